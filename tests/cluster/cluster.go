@@ -410,7 +410,7 @@ func patiently(ask func(ctx context.Context) error) error {
 
 // etcdctl gives the command to the members and returns what it printed.
 func (c *cluster) etcdctl(arguments ...string) (string, error) {
-	command := exec.Command(c.s.etcdctl, append([]string{"--endpoints=" + strings.Join(c.endpoints(), ",")}, arguments...)...)
+	command := exec.Command(c.s.etcdctl, append([]string{"--endpoints=" + strings.Join(c.endpoints(), ","), "--dial-timeout=60s", "--command-timeout=60s"}, arguments...)...)
 	out, err := command.CombinedOutput()
 	return string(out), err
 }

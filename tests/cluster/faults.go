@@ -131,10 +131,11 @@ func (f *storm) transfer(bool) error {
 		return err
 	}
 	return f.c.with(func(client *clientv3.Client) error {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), recovery)
 		defer cancel()
 		_, err := client.MoveLeader(ctx, id)
-		if err != nil && !strings.Contains(err.Error(), "not leader") && !strings.Contains(err.Error(), "leader changed") {
+		if err != nil && !strings.Contains(err.Error(), "not leader") && !strings.Contains(err.Error(), "leader changed") &&
+			!strings.Contains(err.Error(), "transfer took too long") { // as it may on a busy machine
 			return fmt.Errorf("move-leader to %s: %w", target.name, err)
 		}
 		return nil

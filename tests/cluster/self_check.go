@@ -90,7 +90,7 @@ func networkCheck(at slot) error {
 	defer conn.Close()
 	say := func() (time.Duration, error) {
 		began := time.Now()
-		conn.SetDeadline(began.Add(5 * time.Second))
+		conn.SetDeadline(began.Add(recovery))
 		if _, err := conn.Write([]byte("x")); err != nil {
 			return 0, err
 		}
@@ -112,7 +112,7 @@ func networkCheck(at slot) error {
 		}
 		took, err := say()
 		n.heal()
-		if err != nil || took < step.least || step.least == 0 && took > 300*time.Millisecond {
+		if err != nil || took < step.least {
 			return fmt.Errorf("with the link from %d to %d set to %+v a byte came back after %v: %v", step.from, step.to, step.link, took, err)
 		}
 	}

@@ -45,11 +45,11 @@ func init() {
 		for _, k := range []string{"\x00", "a", "a\x00", "aa", "b", "c", "\xff", "\xff\xff"} {
 			s.put(k, "v")
 		}
-		w.allEvents("live")
+		w.allEvents("live", 0)
 		for i, r := range ranges {
 			w.create(&pb.WatchCreateRequest{Key: kb(r[0]), RangeEnd: kb(r[1]), WatchId: int64(100 + i), StartRevision: s.base + 1})
 		}
-		w.allEvents("from history")
+		w.allEvents("from history", len(ranges))
 	})
 	addWatch("watch-refusals", func(s *side, w *watch) {
 		for _, r := range []*pb.WatchCreateRequest{
@@ -108,9 +108,9 @@ func init() {
 	})
 	addWatch("watch-unset-request-and-half-close", func(s *side, w *watch) {
 		w.send(&pb.WatchRequest{})
-		w.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{}})
+		w.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{}}) // on the wire an empty one, which is answered
 		w.create(&pb.WatchCreateRequest{Key: kb("a")})
-		w.recv("created", 1)
+		w.recv("created", 2)
 		w.stream.CloseSend()
 		s.put("a", "1")
 		w.recv("events still come", 1)
@@ -174,11 +174,11 @@ func init() {
 		s.del("k")
 		s.Txn(&pb.TxnRequest{Success: ops(opPut("k", "2"), opPut("k2", "2"))})
 		s.Txn(&pb.TxnRequest{Success: ops(opPut("k3", "2"), opDel("k", "k1"))})
-		w.allEvents("live")
+		w.allEvents("live", 0)
 		for i, x := range f {
 			w.create(&pb.WatchCreateRequest{Key: kb("k"), RangeEnd: kb("l"), Filters: x, StartRevision: s.base + 1, WatchId: int64(100 + i), PrevKv: true})
 		}
-		w.allEvents("from history")
+		w.allEvents("from history", len(f))
 	})
 	addWatch("watch-prev-kv", func(s *side, w *watch) {
 		w.create(&pb.WatchCreateRequest{Key: kb("k"), PrevKv: true})
@@ -525,8 +525,9 @@ func span(ev []*mvccpb.Event) string {
 }
 
 // allEvents records everything up to a progress response, grouped by watcher. Progress is asked for again
-// and again, because a server says nothing while one watcher is behind.
-func (w *watch) allEvents(label string) {
+// and again, because a server says nothing while one watcher is behind. One that comes before `creates` are answered
+// was asked for by the call before.
+func (w *watch) allEvents(label string, creates int) {
 	by := map[string]string{}
 	end := time.Now().Add(watchWait)
 read:
@@ -541,7 +542,12 @@ read:
 			if r == nil {
 				break
 			}
-			if r.WatchId == -1 && len(r.Events) == 0 && !r.Created && !r.Canceled {
+			if r.Created {
+				creates--
+			} else if r.WatchId == -1 && len(r.Events) == 0 && !r.Canceled {
+				if creates > 0 {
+					continue
+				}
 				break read
 			}
 			by[fmt.Sprintf("%020d", uint64(r.WatchId))] += " response\n" + w.s.p.message(r)

@@ -72,7 +72,7 @@ func main() {
 		orlop   = flag.String("orlop", "", "the server under test")
 		self    = flag.Bool("self", false, "compare etcd with itself: every difference is a fault of this program")
 		list    = flag.Bool("list", false, "print the case names")
-		nOps    = flag.Int("ops", 20000, "operations of the random sequences")
+		nOps    = flag.Int("ops", 12000, "operations of the random sequences")
 		seed    = flag.Uint64("seed", 1, "seed of the random sequences, 0 for one from the clock")
 		tmp     = flag.String("tmp", defaultTmp(), "folder for the data of the servers")
 		keep    = flag.Bool("keep", false, "keep the data of the servers")

@@ -181,13 +181,13 @@ func (s *setup) readUntilStopped(node *member.Member, count int) error {
 	if errors.Is(readErr, errWrongAnswer) {
 		return readErr
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	var hashErr error
 	if node.IsRunning() { // the altered value may be the history's copy
 		_, hashErr = client.HashKV(ctx, fmt.Sprintf("127.0.0.1:%d", s.clientPort), 0)
 	}
-	if !node.EndsWithin(10 * time.Second) {
+	if !node.EndsWithin(time.Minute) {
 		return fmt.Errorf("everything was read and the member still runs; the newest state: %v, the history: %v; its log ends:\n%s",
 			readErr, hashErr, node.LogText())
 	}

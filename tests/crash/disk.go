@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -97,13 +96,13 @@ func fillBeside(reserve, ballast string) error {
 }
 
 func waitForFile(path string) error {
-	for range 100 {
+	for range 600 {
 		if _, err := os.Stat(path); err == nil {
 			return nil
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	return fmt.Errorf("%s is not there after 10 s", path)
+	return fmt.Errorf("%s is not there after a minute", path)
 }
 
 // withSmallDisk runs a member whose data directory has a small file system of its own.
@@ -270,7 +269,7 @@ func expectRecovery(client *clientv3.Client, written *diskWriter) error {
 // checkAcknowledged wants every acknowledged key.
 func checkAcknowledged(client *clientv3.Client, written *diskWriter) error {
 	for _, n := range written.acknowledged {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		answer, err := client.Get(ctx, fmt.Sprintf("full/%08d", n))
 		cancel()
 		if err != nil {
@@ -294,14 +293,17 @@ func secondProcess(s *setup) error {
 	if err := s.putAndGet("a", "1"); err != nil {
 		return err
 	}
-	clientPort, peerPort := otherPorts()
+	clientPort, peerPort, err := member.FreePorts(portFirst, portLast)
+	if err != nil {
+		return err
+	}
 	second := s.newMemberOn(clientPort, peerPort, dataDir)
 	if err := second.Launch(); err != nil {
 		return err
 	}
-	if !second.EndsWithin(10 * time.Second) {
+	if !second.EndsWithin(time.Minute) {
 		second.Kill()
-		return fmt.Errorf("a second member on %s was not refused within 10 s:\n%s", dataDir, second.LogText())
+		return fmt.Errorf("a second member on %s was not refused within a minute:\n%s", dataDir, second.LogText())
 	}
 	if second.State().ExitCode() <= 0 {
 		return fmt.Errorf("the second member ended with %v", second.State())
@@ -313,13 +315,4 @@ func secondProcess(s *setup) error {
 		return fmt.Errorf("the first member, after a second was refused: %w", err)
 	}
 	return s.putAndGet("b", "2")
-}
-
-// otherPorts lets the kernel choose: the range of this test is in use by the first member.
-func otherPorts() (int, int) {
-	a, _ := net.Listen("tcp", "127.0.0.1:0")
-	defer a.Close()
-	b, _ := net.Listen("tcp", "127.0.0.1:0")
-	defer b.Close()
-	return a.Addr().(*net.TCPAddr).Port, b.Addr().(*net.TCPAddr).Port
 }

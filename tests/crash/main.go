@@ -23,6 +23,8 @@ import (
 	"orlop/tests/member/suite"
 )
 
+const portFirst, portLast = 21050, 21100
+
 type setup struct {
 	program          string
 	clientPort, peer int
@@ -43,7 +45,7 @@ func main() {
 		long:    suite.Long(),
 		random:  rand.New(rand.NewPCG(suite.Seed(), 0)),
 	}
-	if s.clientPort, s.peer, err = member.FreePorts(21050, 21100); err != nil {
+	if s.clientPort, s.peer, err = member.FreePorts(portFirst, portLast); err != nil {
 		fmt.Fprintln(os.Stderr, "crash test:", err)
 		os.Exit(1)
 	}

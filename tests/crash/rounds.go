@@ -213,7 +213,7 @@ func (s *setup) putAndGet(key, value string) error {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if _, err := client.Put(ctx, key, value); err != nil {
 		return err
@@ -227,7 +227,7 @@ func (s *setup) get(key, value string) error {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	return getWith(ctx, client, key, value)
 }

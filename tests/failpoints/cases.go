@@ -280,7 +280,7 @@ func (f *fleet) endureNoSpace(n *node, d deed) error {
 		return n.clear(d.point.name)
 	}
 	return f.with(func(client *clientv3.Client) error {
-		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), recoveryLimit)
 		defer cancel()
 		if _, err := client.Get(ctx, "x"); err != nil {
 			return fmt.Errorf("a read while there is no space: %w", err)
@@ -460,7 +460,11 @@ func (f *fleet) onceReceiving(n *node, d deed) error {
 	if err != nil {
 		return err
 	}
-	if written := f.writeMuch(l, 40); written < 40 {
+	written := 0
+	for end := time.Now().Add(5 * reachLimit); written < 40 && time.Now().Before(end); { // a busy disk may be late with one
+		written += f.writeMuch(l, 40-written)
+	}
+	if written < 40 {
 		err = fmt.Errorf("of 40 MiB only %d were acknowledged while %s was away", written, n.name)
 	}
 	if err == nil {

@@ -22,7 +22,7 @@ import (
 
 const (
 	reachLimit    = 60 * time.Second // for a point to be reached
-	recoveryLimit = 30 * time.Second
+	recoveryLimit = 60 * time.Second
 )
 
 // fleet is one member or three, with one data directory each over all cases: damage by one case would show in any later one.
@@ -287,7 +287,7 @@ func (n *node) control(method, path, body string) (int, string, error) {
 	if err != nil {
 		return 0, "", err
 	}
-	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: recoveryLimit, Transport: &http.Transport{DisableKeepAlives: true}}
 	answer, err := client.Do(request)
 	if err != nil {
 		return 0, "", err

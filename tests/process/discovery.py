@@ -125,6 +125,7 @@ class Registry:
         for words in ("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable"):
             ctl(self.url, *words, extra=self.tls)
         shown = [f"--discovery-cert={cert}", f"--discovery-key={key}", "--discovery-user=root", "--discovery-password=secret"]
+        shown += ["--discovery-dial-timeout=60s", "--discovery-request-timeout=60s"]  # a busy machine takes its time
         self.flags = [f"--discovery-endpoints={self.url}", f"--discovery-cacert={cert}", *shown]
         self.unverified = [f"--discovery-endpoints=127.0.0.1:{port}", "--discovery-insecure-transport=false", "--discovery-insecure-skip-tls-verify",
                            *shown]

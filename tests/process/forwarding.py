@@ -7,7 +7,7 @@ import threading
 import time
 
 from discovery import Room
-from harness import ETCD, ORLOP, Server, ctl, ended, expect, free_ports, started, test, urls
+from harness import ETCD, ORLOP, PATIENCE, Server, ctl, ended, expect, free_ports, started, test, urls
 
 
 class Echo:
@@ -44,13 +44,13 @@ def gateway(program, endpoints, *more, **how):
 
 
 def who_answers(port):
-    with socket.create_connection(("127.0.0.1", port), 10) as s:
+    with socket.create_connection(("127.0.0.1", port), PATIENCE) as s:
         return s.recv(1)
 
 
 def send_and_hear(port, data, says_end):
     """What an echo makes of it. `says_end`: our side ends before the other has."""
-    with socket.create_connection(("127.0.0.1", port), 10) as s:
+    with socket.create_connection(("127.0.0.1", port), PATIENCE) as s:
         threading.Thread(target=lambda: (s.sendall(data), says_end and s.shutdown(socket.SHUT_WR)), daemon=True).start()
         heard = bytearray()
         while (says_end or len(heard) <= len(data)) and (part := s.recv(1 << 20)):
@@ -93,7 +93,7 @@ def a_slow_reader_costs_a_gateway_no_memory():
     a = Echo(b"a")
     server, port = gateway(ORLOP, [a.address])
     with server:
-        clients = [socket.create_connection(("127.0.0.1", port), 10) for _ in range(50)]
+        clients = [socket.create_connection(("127.0.0.1", port), PATIENCE) for _ in range(50)]
         for s in clients:
             s.setblocking(False)
         end = time.monotonic() + 1

@@ -64,7 +64,7 @@ class Connection:
     """Sends what it is told, whatever that is."""
 
     def __init__(self, port):
-        self.socket = socket.create_connection(("127.0.0.1", port), 10)
+        self.socket = socket.create_connection(("127.0.0.1", port), 60)
         self.stream, self.reader = self.socket.makefile("rb"), Reader()
         self.socket.sendall(PREFACE + frame(SETTINGS, 0, 0))
 

@@ -14,7 +14,7 @@ from http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RESET, C
 
 PAGE = os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "docs", "operations.md")
 MEMORY_KB = 200000  # of the member, at most; it takes a quarter of that
-SECONDS = 20        # for each row; they take less than one on a machine that has time
+SECONDS = 60        # for each row; they take less than one on a machine that has time
 
 
 def ask(url, path, body):
@@ -127,7 +127,7 @@ def past(url, port):
         "open calls of a connection": lambda: many_calls(port),
         "pings while calls are open": lambda: many_pings(port),
         "requests that are not complete": lambda: many_halves(port),
-        "writes that wait": lambda: subprocess.run([os.path.join(CLIENTS, "etcdctl"), f"--endpoints={url}", "--max-request-bytes=9000000", "put", "k"],
+        "writes that wait": lambda: subprocess.run([os.path.join(CLIENTS, "etcdctl"), f"--endpoints={url}", "--dial-timeout=60s", "--command-timeout=60s", "--max-request-bytes=9000000", "put", "k"],
                                                    input="x" * 5000000, capture_output=True, text=True, timeout=SECONDS).stderr,
         "snapshots that are being taken": lambda: many_snapshots(port),
         "a password": lambda: ask(url, "auth/user/add", {"name": "a", "password": "x" * 73}),

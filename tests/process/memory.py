@@ -18,7 +18,7 @@ LIST = message(b"\x0a\x01k\x12\x01l")
 def fill(url):
     value = base64.b64encode(bytes(VALUE)).decode()
     puts = [{"request_put": {"key": base64.b64encode(f"k{i:03}".encode()).decode(), "value": value}} for i in range(KEYS)]
-    urllib.request.urlopen(f"{url}/v3/kv/txn", json.dumps({"success": puts}).encode(), timeout=20).read()
+    urllib.request.urlopen(f"{url}/v3/kv/txn", json.dumps({"success": puts}).encode(), timeout=PATIENCE).read()
 
 
 def ask(port):

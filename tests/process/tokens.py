@@ -6,14 +6,14 @@ import signal
 import urllib.error
 import urllib.request
 
-from harness import client_url, ctl, expect, folder, started, test, urls
+from harness import PATIENCE, client_url, ctl, expect, folder, started, test, urls
 
 
 def posted(url, path, message, token=None):
     """Status and answer of the JSON gateway."""
     request = urllib.request.Request(url + path, json.dumps(message).encode(), {"Authorization": token} if token else {})
     try:
-        with urllib.request.urlopen(request, timeout=20) as answer:
+        with urllib.request.urlopen(request, timeout=PATIENCE) as answer:
             return answer.status, json.load(answer)
     except urllib.error.HTTPError as refused:
         return refused.code, json.load(refused)

@@ -24,8 +24,8 @@ def tracing(collector, rate):
 
 
 def ask(url, words):
-    subprocess.run([os.path.join(CLIENTS, "etcdctl"), f"--endpoints={url}", *(words[:1] if words[0] == "txn" else words)], input=TXNS.get(words[-1], ""),
-                   capture_output=True, text=True, timeout=30)
+    subprocess.run([os.path.join(CLIENTS, "etcdctl"), f"--endpoints={url}", "--dial-timeout=60s", "--command-timeout=60s", *(words[:1] if words[0] == "txn" else words)], input=TXNS.get(words[-1], ""),
+                   capture_output=True, text=True, timeout=2 * PATIENCE)
 
 
 def described(spans):
@@ -68,7 +68,9 @@ def a_client_decides_what_is_traced():
         for key, headers in (b"a", []), (b"b", [(b"traceparent", PARENT + b"0")]), (b"c", [(b"traceparent", PARENT + b"1")]), (b"d", [(b"traceparent", b"00-x")]):
             call(port, "/etcdserverpb.KV/Range", b"\x0a\x01" + key, *headers)
         call(port, "/etcdserverpb.KV/Range", b"\x0a\x02\xff\xfe", (b"traceparent", PARENT + b"1"))  # no text: a collector would refuse it
-        server.stop()  # sends what is left
+        end = time.monotonic() + PATIENCE
+        while len(collector.spans) < 4 and time.monotonic() < end:  # sent every five seconds; at the end there is little time for it
+            time.sleep(0.1)
     collector.close()
     inner = [s["attributes"]["range_begin"] for s in collector.spans if s["kind"] == 1]
     outer = {(s["trace"], s["parent"]) for s in collector.spans if s["kind"] == 2}

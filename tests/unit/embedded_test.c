@@ -2,13 +2,16 @@
  * subject. */
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "client/orlop.h"
@@ -238,7 +241,7 @@ Test(embedded, users_have_their_rights_and_the_program_has_all)
     refused(orlop_get(me, orlop_str("mine")), "etcdserver: authentication failed");
     orlop_client_set_user(me, "me", "new");
     expect_value(me, "mine", "2");
-    r = orlop_next(watch, 10000);
+    r = orlop_next(watch, 60000);
     cr_expect(r != NULL && orlop_code(r) == ORLOP_OK);
     orlop_reply_free(r);
     orlop_close(watch);
@@ -408,11 +411,11 @@ Test(embedded, events_of_two_clients_meet)
         put(b, key, "v");
     }
     while (seen < 100) {
-        struct orlop_reply *r = orlop_next(watch, 10000);
+        struct orlop_reply *r = orlop_next(watch, 60000);
         const struct orlop_event *events;
         size_t count;
 
-        cr_assert_not_null(r, "no event within 10 s, %zu seen", seen);
+        cr_assert_not_null(r, "no event within a minute, %zu seen", seen);
         cr_assert_eq(orlop_code(r), ORLOP_OK, "%s", orlop_text(r));
         events = orlop_events(r, &count);
         seen += count;
@@ -428,16 +431,38 @@ Test(embedded, events_of_two_clients_meet)
 
 /* --- a cluster in this process ---------------------------------------------------------------- */
 
+/* Of a hundred that are this process's own, and that the system gives to nobody: tests/ports.py. */
+static int first_port(void)
+{
+    enum { FIRST = 29000, BLOCKS = 37, SIZE = 100 };
+    int claim = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0); /* as long as the process lives */
+    int port = FIRST, rc = -1;
+
+    for (; rc != 0; port += SIZE) {
+        struct sockaddr_un name = {.sun_family = AF_UNIX};
+        int len = snprintf(name.sun_path + 1, sizeof name.sun_path - 1, "orlop-test-ports-%d", port);
+        size_t size = offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len;
+        cr_assert_lt(port, FIRST + BLOCKS * SIZE, "all ports for tests are taken");
+        rc = bind(claim, (struct sockaddr *)&name, (socklen_t)size);
+    }
+    return port - SIZE;
+}
+
 static int free_port(void)
 {
-    struct sockaddr_in here = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof here;
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    static int next;
+    struct sockaddr_in any = {.sin_family = AF_INET};
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1, rc;
 
-    cr_assert(fd >= 0 && bind(fd, (struct sockaddr *)&here, len) == 0 &&
-              getsockname(fd, (struct sockaddr *)&here, &len) == 0);
+    if (next == 0)
+        next = first_port();
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    do
+        any.sin_port = htons((uint16_t)next++);
+    while ((rc = bind(fd, (struct sockaddr *)&any, sizeof any)) != 0 && errno == EADDRINUSE);
+    cr_assert_eq(rc, 0);
     close(fd);
-    return ntohs(here.sin_port);
+    return next - 1;
 }
 
 struct failure {
@@ -573,7 +598,7 @@ Test(embedded, three_members_in_one_process_and_one_is_removed)
     cr_assert_eq(orlop_code(r), ORLOP_OK, "%s", orlop_text(r));
     remove_member(c[0], (uint64_t)orlop_number(r, ORLOP_MEMBER_ID));
     orlop_reply_free(r);
-    for (int i = 0; i < 1000 && !atomic_load(&failures[2].happened); i++)
+    for (int i = 0; i < 6000 && !atomic_load(&failures[2].happened); i++)
         usleep(10000);
     cr_expect(atomic_load(&failures[2].happened), "nobody heard of the removal");
     cr_expect_str_eq(failures[2].why, "the member was removed from its cluster");
@@ -596,6 +621,7 @@ struct load {
     atomic_bool *stop;
     int64_t acknowledged; /* number of the last put */
     int wrong;            /* reads that did not find it */
+    atomic_bool begun;    /* one was acknowledged */
     int number;
     pthread_t thread;
 };
@@ -626,6 +652,7 @@ static void *write_and_read(void *arg)
         r = orlop_call(orlop_put(l->client, orlop_str(key), orlop_str(value)));
         if (orlop_code(r) == ORLOP_OK) {
             l->acknowledged = i;
+            atomic_store(&l->begun, true);
             l->wrong += !reads(l->client, key, value);
         }
         orlop_reply_free(r);
@@ -648,12 +675,15 @@ Test(embedded, stopped_under_load_it_keeps_what_it_acknowledged)
     s = start(dir, flags);
     inside = orlop_server_client(s);
     outside = orlop_connect(
-        &(struct orlop_options){ORLOP_OPTIONS, .endpoints = strchr(url, '=') + 1, .call_timeout_ms = 500});
+        &(struct orlop_options){ORLOP_OPTIONS, .endpoints = strchr(url, '=') + 1, .call_timeout_ms = 3000});
     for (int i = 0; i < THREADS; i++) {
         loads[i] = (struct load){
             .client = i % 2 ? inside : outside, .stop = i % 2 ? &stop_inside : &stop_outside, .number = i};
         cr_assert_eq(pthread_create(&loads[i].thread, NULL, write_and_read, &loads[i]), 0);
     }
+    for (int i = 0; i < THREADS; i++)
+        while (!atomic_load(&loads[i].begun)) /* the suite's limit ends it */
+            usleep(10000);
     usleep(300000);
     atomic_store(&stop_inside, true); /* they must go first; the others find out */
     for (int i = 1; i < THREADS; i += 2)

@@ -281,7 +281,7 @@ Test(follow, a_revision_can_be_waited_for)
     orlop_reply_free(r);
     cr_expect_eq(f.calls[1].messages, 2);
     say_changes(c, &f.calls[1], 8, CHANGES()); /* a member that is behind */
-    for (int i = 0; i < 2000 && f.calls[1].messages < 3; i++) {
+    for (int i = 0; i < 30000 && f.calls[1].messages < 3; i++) {
         orlop_client_step(c);
         usleep(1000);
     }

@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 
 #include <stdio.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "server/net/gzip.h"
@@ -278,7 +279,7 @@ static void try_every_form(bool relayed)
         peer_open(&p, net_fixture_dial(f));
         encode_call(&p, i, &out);
         peer_send(&p, buf_bytes(&out));
-        got = peer_read(&p, last_line(want), 3000);
+        got = peer_await(&p, last_line(want));
         cr_expect(strncmp(got, want, strlen(want)) == 0, "%s:\n got %s\nwant %s", calls[i].name, got, want);
         buf_deinit(&out);
         peer_close(&p);
@@ -308,7 +309,7 @@ static void try_cuts(bool relayed)
             peer_open(&p, net_fixture_dial(f));
             encode_call(&p, i, &out);
             peer_send_slowly(&p, buf_bytes(&out), chunk);
-            got = peer_read(&p, last_line(want), 3000);
+            got = peer_await(&p, last_line(want));
             cr_expect(strncmp(got, want, strlen(want)) == 0, "%s by %zu:\n got %s\nwant %s", calls[i].name, chunk, got,
                       want);
             buf_deinit(&out);
@@ -339,7 +340,7 @@ Test(grpc_call, gzip_comes_back_as_gzip)
     peer_open(&p, net_fixture_dial(f));
     peer_request(&p, 1, UNARY, (struct header[]){{"grpc-encoding", "gzip"}, {0}}, false);
     peer_frame(&p, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, 1, buf_bytes(&body));
-    got = peer_read(&p, "grpc-status", 3000);
+    got = peer_await(&p, "grpc-status");
     cr_expect(
         strncmp(got, "HEADERS 1 :status=200 content-type=application/grpc grpc-encoding=gzip\nDATA 1 gzip+", 82) == 0,
         "%s", got);
@@ -368,8 +369,8 @@ Test(grpc_call, a_gzip_bomb_stops_at_the_limit)
     for (size_t at = 0; at < body.len; at += 16384)
         peer_frame(&p, NGHTTP2_DATA, at + 16384 >= body.len ? NGHTTP2_FLAG_END_STREAM : 0, 1,
                    bytes_of(body.data + at, body.len - at < 16384 ? body.len - at : 16384));
-    cr_expect(strstr(peer_read(&p, "grpc-status", 5000),
-                     "received message after decompression larger than max 100000") != NULL);
+    cr_expect(strstr(peer_await(&p, "grpc-status"), "received message after decompression larger than max 100000") !=
+              NULL);
     buf_deinit(&zeros);
     buf_deinit(&packed);
     buf_deinit(&body);
@@ -377,15 +378,24 @@ Test(grpc_call, a_gzip_bomb_stops_at_the_limit)
     net_fixture_stop(f);
 }
 
+static uint64_t now_ms(void)
+{
+    struct timespec t;
+
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
 Test(grpc_call, end_stream_on_the_headers_is_answered_at_the_deadline_only)
 {
     struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){0});
+    uint64_t since_ms = now_ms();
     struct peer p;
 
     peer_open(&p, net_fixture_dial(f));
     peer_request(&p, 1, UNARY, (struct header[]){{"grpc-timeout", "150m"}, {0}}, true);
-    cr_expect_str_eq(peer_read(&p, "HEADERS", 70), "");
-    cr_expect_str_eq(peer_read(&p, "grpc-status", 3000), REFUSED("200", "4", "context deadline exceeded"));
+    cr_expect_str_eq(peer_await(&p, "grpc-status"), REFUSED("200", "4", "context deadline exceeded"));
+    cr_expect_geq(now_ms() - since_ms, 140); /* the server's clock may be a little behind */
     peer_close(&p);
     net_fixture_stop(f);
 }
@@ -424,7 +434,7 @@ Test(grpc_call, a_status_is_sent_however_long_its_text_is)
             limit_headers(&p, long_texts[i].limit);
         peer_request(&p, 1, UNARY, NULL, false);
         peer_message(&p, 1, bytes_str(long_texts[i].message), true);
-        got = peer_read(&p, " end\n", 3000);
+        got = peer_await(&p, " end\n");
         at = strstr(got, "grpc-status=5 grpc-message=");
         cr_assert(at != NULL, "%s: %.100s", long_texts[i].name, got);
         for (at += strlen("grpc-status=5 grpc-message="); strncmp(at, "%C3%A4", 6) == 0; at += 6)
@@ -449,9 +459,8 @@ Test(grpc_call, a_subtype_of_any_length_gets_an_answer)
     limit_headers(&p, 1024);
     peer_request(&p, 1, UNARY, extra, false);
     peer_message(&p, 1, BYTES_LIT("a"), true);
-    cr_expect_str_eq(peer_read(&p, " end\n", 3000),
-                     "HEADERS 1 :status=200 content-type=application/grpc\nDATA 1 5+1 a\n"
-                     "HEADERS 1 grpc-status=0 grpc-message= end\n");
+    cr_expect_str_eq(peer_await(&p, " end\n"), "HEADERS 1 :status=200 content-type=application/grpc\nDATA 1 5+1 a\n"
+                                               "HEADERS 1 grpc-status=0 grpc-message= end\n");
     peer_close(&p);
     net_fixture_stop(f);
 }
@@ -471,7 +480,7 @@ static void end_calls(bool relayed)
     peer_message(&p, 5, BYTES_LIT("hold"), true); /* times out */
     peer_request(&p, 7, BIDI, NULL, false);       /* loses its connection */
     peer_frame(&p, NGHTTP2_RST_STREAM, 0, 3, bytes_of(cancel, 4));
-    peer_read(&p, "RST 5 8", 3000);
+    peer_await(&p, "RST 5 8");
     cr_expect(net_fixture_wait(f, offsetof(struct net_counters, closed), 3));
     cr_expect_eq(net_fixture_counters(f).closed, 3);
     peer_close(&p);
@@ -508,10 +517,10 @@ static void talk(bool relayed)
     for (int i = 0; i < 3; i++) {
         peer_forget(&p);
         peer_message(&p, 1, BYTES_LIT("x"), false);
-        cr_expect(strstr(peer_read(&p, "DATA", 3000), "DATA 1 5+1 x\n") != NULL);
+        cr_expect(strstr(peer_await(&p, "DATA"), "DATA 1 5+1 x\n") != NULL);
     }
     peer_frame(&p, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, 1, (struct bytes){0});
-    cr_expect(strstr(peer_read(&p, "grpc-status", 3000), OK_TAIL) != NULL);
+    cr_expect(strstr(peer_await(&p, "grpc-status"), OK_TAIL) != NULL);
     cr_expect_eq(net_fixture_counters(f).half_closed, 1);
     peer_close(&p);
     net_fixture_stop(f);
@@ -540,7 +549,7 @@ static void send_parts(bool relayed)
     be32_encode(window, 64 * 1024 * 1024);
     peer_frame(&p, NGHTTP2_WINDOW_UPDATE, 0, 0, bytes_of(window, 4));
     peer_frame(&p, NGHTTP2_WINDOW_UPDATE, 0, 1, bytes_of(window, 4));
-    cr_expect(strstr(peer_read(&p, "grpc-status", 5000), OK_TAIL) != NULL);
+    cr_expect(strstr(peer_await(&p, "grpc-status"), OK_TAIL) != NULL);
     n = net_fixture_counters(f);
     cr_expect_gt(n.writable, 8);
     cr_expect_lt(n.queued_max, GRPC_QUEUE_HIGH + 128 * 1024);
@@ -562,7 +571,7 @@ static void send_crumbs(bool relayed)
     peer_open(&p, net_fixture_dial(f));
     peer_request(&p, 1, "/test.Echo/Crumbs", NULL, false);
     peer_message(&p, 1, BYTES_LIT("x"), true);
-    cr_expect(strstr(peer_read(&p, "grpc-status", 5000), OK_TAIL) != NULL);
+    cr_expect(strstr(peer_await(&p, "grpc-status"), OK_TAIL) != NULL);
     peer_close(&p);
     net_fixture_stop(f);
 }
@@ -587,7 +596,7 @@ Test(grpc_call, a_turn_is_posted_once_and_answered_from_done)
         peer_encode_frame(&out, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, 1 + 2 * i, bytes_of(message, 5));
     }
     peer_send(&p, buf_bytes(&out)); /* one read of the server */
-    peer_read(&p, "HEADERS 99 grpc-status=0", 3000);
+    peer_await(&p, "HEADERS 99 grpc-status=0");
     cr_expect(strstr((char *)p.text.data, "HEADERS 99 grpc-status=0") != NULL);
     n = net_fixture_counters(f);
     cr_expect_eq(n.worker_items, 50);

@@ -117,7 +117,7 @@ Test(h2_flow, small_calls_and_pings_are_answered_in_the_midst_of_a_large_answer)
         peer_frame(&p, NGHTTP2_PING, 0, 0, BYTES_LIT("12345678"));
         cr_expect(WAIT(f, messages, before + 1), "%s: the call is read at once", large_answers[i].name);
         p.show_all = true;
-        peer_read(&p, "HEADERS 1 grpc-status", 20000);
+        peer_await(&p, "HEADERS 1 grpc-status");
         cr_expect(strstr((char *)p.text.data, "DATA 3 5+5 small") != NULL);
         cr_expect_lt(received(&p, 1, "DATA 3 "), IN_BETWEEN_BYTES, "%s", large_answers[i].name);
         cr_expect_lt(received(&p, 1, "PING ack"), IN_BETWEEN_BYTES, "%s", large_answers[i].name);
@@ -137,7 +137,7 @@ Test(h2_flow, a_cancelled_answer_stops)
         peer_frame(&p, NGHTTP2_RST_STREAM, 0, 1, bytes_of(cancel, sizeof cancel));
         cr_expect(WAIT(f, closed, 1), "%s: it is over before anything is read", large_answers[i].name);
         call(&p, 3, UNARY, BYTES_LIT("next"));
-        peer_read(&p, "HEADERS 3 grpc-status", 5000);
+        peer_await(&p, "HEADERS 3 grpc-status");
         cr_expect_lt(received(&p, 1, "HEADERS 3 grpc-status"), IN_BETWEEN_BYTES, "%s", large_answers[i].name);
         peer_close(&p);
         stop(f);
@@ -155,7 +155,7 @@ Test(h2_flow, large_answers_share_the_line)
         call(&p, 3, UNARY, large_answers[0].message);
         call(&p, 5, PARTS, (struct bytes){0});
         cr_expect(WAIT(f, messages, 3));
-        peer_read(&p, "grpc-status", 20000); /* of the first one to end */
+        peer_await(&p, "grpc-status"); /* of the first one to end */
         first = received(&p, 3, "grpc-status");
         second = received(&p, 5, "grpc-status");
         cr_expect_gt(first, LARGE_BYTES / 2, "%zu", first);

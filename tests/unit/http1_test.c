@@ -17,30 +17,49 @@ TestSuite(http1, .fini = leak_check, .timeout = 60);
     "Access-Control-Allow-Methods: POST, GET, OPTIONS, PUT, DELETE\r\nAccess-Control-Allow-Origin: *\r\n"              \
     "Access-Control-Allow-Headers: accept, content-type, authorization\r\n"
 
-/* Everything up to the close or until nothing came for `ms`, without the Date lines. */
-static char *talk(struct net_fixture *f, struct bytes request, size_t chunk, int ms)
+enum { PATIENCE_MS = 30000, SURPLUS_MS = 20 };
+
+static void drop_dates(char *text)
+{
+    char *date;
+
+    while ((date = strstr(text, "Date: ")) != NULL) {
+        char *end = strstr(date, "\r\n");
+        if (end == NULL)
+            return;
+        memmove(date, end + 2, strlen(end + 2) + 1);
+    }
+}
+
+/* A Date line that is there still has not come whole. */
+static bool is_short(const struct buf *in, const char *want)
+{
+    return in->len < strlen(want) || strstr((const char *)in->data, "Date: ") != NULL;
+}
+
+/* Everything up to the close, without the Date lines; or at least as much as `want` has, and what comes
+ * right behind it. */
+static char *talk(struct net_fixture *f, struct bytes request, size_t chunk, const char *want)
 {
     struct peer p = {.fd = net_fixture_dial(f)};
     struct buf in = {0};
     struct pollfd pfd = {.fd = p.fd, .events = POLLIN};
-    char *date;
 
     if (chunk == 0)
         peer_send(&p, request);
     else
         peer_send_slowly(&p, request, chunk);
-    while (poll(&pfd, 1, ms) > 0) {
-        ssize_t n = recv(p.fd, buf_reserve(&in, 65536), 65536, 0);
+    *buf_reserve(&in, 1) = '\0';
+    while (poll(&pfd, 1, is_short(&in, want) ? PATIENCE_MS : SURPLUS_MS) > 0) {
+        ssize_t n = recv(p.fd, buf_reserve(&in, 65537), 65536, 0);
         if (n <= 0) {
-            buf_append_str(&in, "[closed]");
+            buf_append(&in, "[closed]", sizeof "[closed]");
             break;
         }
         in.len += (size_t)n;
-    }
-    buf_append_byte(&in, '\0');
-    while ((date = strstr((char *)in.data, "Date: ")) != NULL) {
-        char *end = strstr(date, "\r\n") + 2;
-        memmove(date, end, strlen(end) + 1);
+        in.data[in.len] = '\0';
+        drop_dates((char *)in.data);
+        in.len = strlen((char *)in.data);
     }
     close(p.fd);
     return (char *)in.data;
@@ -136,7 +155,7 @@ Test(http1, every_request_is_answered_however_it_is_cut)
 
     for (size_t i = 0; i < ARRAY_LEN(exchanges); i++) {
         for (size_t chunk = 0; chunk <= 3; chunk += 3) {
-            char *got = talk(f, bytes_str(exchanges[i].request), chunk, 100);
+            char *got = talk(f, bytes_str(exchanges[i].request), chunk, exchanges[i].want);
             cr_expect_str_eq(got, exchanges[i].want, "%s (chunk %zu):\n got %s\nwant %s", exchanges[i].name, chunk, got,
                              exchanges[i].want);
             mem_free(got);
@@ -155,7 +174,7 @@ Test(http1, heads_and_bodies_are_bounded)
     memset(buf_reserve(&request, 70000), 'a', 70000);
     buf_advance(&request, 70000);
     buf_append_str(&request, "\r\n\r\n");
-    got = talk(f, buf_bytes(&request), 0, 500);
+    got = talk(f, buf_bytes(&request), 0, "HTTP/1.1 431 ");
     cr_expect(strncmp(got, "HTTP/1.1 431 ", 13) == 0, "%s", got);
     mem_free(got);
 
@@ -163,7 +182,7 @@ Test(http1, heads_and_bodies_are_bounded)
     buf_append_str(&request, "POST /x HTTP/1.1\r\nHost: h\r\nContent-Length: 3000000\r\n\r\n");
     memset(buf_reserve(&request, 3000000), 'a', 3000000);
     buf_advance(&request, 3000000);
-    got = talk(f, buf_bytes(&request), 0, 500);
+    got = talk(f, buf_bytes(&request), 0, "HTTP/1.1 413 ");
     cr_expect(strncmp(got, "HTTP/1.1 413 ", 13) == 0, "%.100s", got);
     mem_free(got);
     buf_deinit(&request);
@@ -173,12 +192,13 @@ Test(http1, heads_and_bodies_are_bounded)
 Test(http1, a_listed_origin_is_allowed_and_another_is_not)
 {
     struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){.cors = "http://good:1"});
-    char *got = talk(f, bytes_str("OPTIONS / HTTP/1.1\r\nHost: h\r\nOrigin: http://good:1\r\n\r\n"), 0, 100);
+    static const char plain[] = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
+    char *got = talk(f, bytes_str("OPTIONS / HTTP/1.1\r\nHost: h\r\nOrigin: http://good:1\r\n\r\n"), 0, plain);
 
     cr_expect(strstr(got, "Access-Control-Allow-Origin: http://good:1\r\n") != NULL, "%s", got);
     mem_free(got);
-    got = talk(f, bytes_str("OPTIONS / HTTP/1.1\r\nHost: h\r\nOrigin: http://bad:1\r\n\r\n"), 0, 100);
-    cr_expect_str_eq(got, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
+    got = talk(f, bytes_str("OPTIONS / HTTP/1.1\r\nHost: h\r\nOrigin: http://bad:1\r\n\r\n"), 0, plain);
+    cr_expect_str_eq(got, plain);
     mem_free(got);
     net_fixture_stop(f);
 }
@@ -186,11 +206,12 @@ Test(http1, a_listed_origin_is_allowed_and_another_is_not)
 Test(http1, a_host_outside_the_whitelist_is_misdirected)
 {
     struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){.host_whitelist = "good"});
-    char *got = talk(f, bytes_str("GET /x HTTP/1.1\r\nHost: evil:2379\r\n\r\n"), 0, 100);
+    char *got =
+        talk(f, bytes_str("GET /x HTTP/1.1\r\nHost: evil:2379\r\n\r\n"), 0, "HTTP/1.1 421 Misdirected Request\r\n");
 
     cr_expect(strncmp(got, "HTTP/1.1 421 Misdirected Request\r\n", 34) == 0, "%s", got);
     mem_free(got);
-    got = talk(f, bytes_str("GET /x HTTP/1.1\r\nHost: Good:2379\r\n\r\n"), 0, 100);
+    got = talk(f, bytes_str("GET /x HTTP/1.1\r\nHost: Good:2379\r\n\r\n"), 0, "HTTP/1.1 404 ");
     cr_expect(strncmp(got, "HTTP/1.1 404 ", 13) == 0, "%s", got);
     mem_free(got);
     net_fixture_stop(f);
@@ -213,7 +234,7 @@ Test(http1, a_listener_without_http_or_grpc_serves_only_the_other)
 {
     struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){.no_http = true});
     struct peer p;
-    char *got = talk(f, bytes_str("GET /x HTTP/1.1\r\nHost: h\r\n\r\n"), 0, 300);
+    char *got = talk(f, bytes_str("GET /x HTTP/1.1\r\nHost: h\r\n\r\n"), 0, "[closed]");
 
     cr_expect_str_eq(got, "[closed]");
     mem_free(got);
@@ -221,7 +242,7 @@ Test(http1, a_listener_without_http_or_grpc_serves_only_the_other)
 
     f = net_fixture_start(&(struct net_fixture_options){.no_grpc = true});
     peer_open(&p, net_fixture_dial(f));
-    cr_expect_str_eq(peer_read(&p, "CLOSED", 1000), "CLOSED\n");
+    cr_expect_str_eq(peer_await(&p, "CLOSED"), "CLOSED\n");
     peer_close(&p);
     net_fixture_stop(f);
 }

@@ -14,7 +14,7 @@
 
 TestSuite(listener, .fini = leak_check, .timeout = 60);
 
-enum { GRACE_MS = 60000, ANSWER_SECONDS = 10 };
+enum { GRACE_MS = 60000, ANSWER_SECONDS = 30 };
 
 /* Two doors on one loop, which runs in a thread of its own. */
 struct doors {

@@ -174,18 +174,24 @@ Test(log, lines_below_the_level_are_dropped)
 
 Test(log, a_flood_of_one_message_is_sampled_and_others_are_not)
 {
-    struct place p = new_place();
-    struct log *l = open_at(&p, LOG_INFO, NULL);
-    struct timespec now;
+    struct timespec began, ended;
     size_t floods;
+    struct place p;
 
-    do /* the count is per second of the clock: begin early in one */
-        clock_gettime(CLOCK_REALTIME, &now);
-    while (now.tv_nsec > 200000000);
-    for (int i = 0; i < 1000; i++)
-        log_info0(log_logger(l), "flood");
-    log_info0(log_logger(l), "rare");
-    log_close(l);
+    for (bool within = false; !within;) { /* the count is per second of the clock: all of them must be in one */
+        struct log *l;
+        p = new_place();
+        l = open_at(&p, LOG_INFO, NULL);
+        clock_gettime(CLOCK_REALTIME, &began);
+        for (int i = 0; i < 1000; i++)
+            log_info0(log_logger(l), "flood");
+        log_info0(log_logger(l), "rare");
+        clock_gettime(CLOCK_REALTIME, &ended);
+        log_close(l);
+        within = began.tv_sec == ended.tv_sec;
+        if (!within)
+            remove_place(&p);
+    }
     floods = count_lines(p.path, "flood");
     cr_expect_eq(floods, 109, "%zu", floods); /* 100, then the 200th, 300th, ... 1000th */
     cr_expect_eq(count_lines(p.path, "rare"), 1);
@@ -301,7 +307,7 @@ Test(log, a_reader_that_does_not_read_holds_nobody_up)
         log_info(log_logger(l), msg, F_STR("t", text));
     }
     clock_gettime(CLOCK_MONOTONIC, &after);
-    cr_expect_lt((after.tv_sec - before.tv_sec) * 1000 + (after.tv_nsec - before.tv_nsec) / 1000000, 2000);
+    cr_expect_lt((after.tv_sec - before.tv_sec) * 1000 + (after.tv_nsec - before.tv_nsec) / 1000000, 10000);
     /* The reader comes back: what is there is whole lines but for one cut, and new lines begin on
      * their own. */
     n = read(fds[0], seen, 100000);

@@ -15,7 +15,7 @@
 #include "base/mem.h"
 #include "server/net/relay.h"
 
-enum { WAIT_MS = 20000, PORT_TRIES = 50 };
+enum { WAIT_MS = 30000, PORT_TRIES = 50 };
 
 struct net_fixture {
     struct runtime *r;    /* of the handlers, and */
@@ -100,6 +100,9 @@ static void on_unary(struct grpc_call *c, struct bytes m)
         buf_deinit(&text);
     } else if (is(m, "hold")) {
         return;
+    } else if (m.len == 8 && memcmp(m.data, "nap", 3) == 0) { /* "napNNNNN": the loop stands still, in ms */
+        usleep((useconds_t)number_of(m) * 1000);
+        grpc_call_finish(c, GRPC_OK, "");
     } else if (is(m, "token")) {
         meta = grpc_call_metadata(c, "token");
         grpc_call_send(c, meta);
@@ -886,6 +889,11 @@ const char *peer_read(struct peer *p, const char *until, int ms)
         if (p->pause_us > 0)
             usleep(p->pause_us);
     }
+}
+
+const char *peer_await(struct peer *p, const char *until)
+{
+    return peer_read(p, until, WAIT_MS);
 }
 
 void peer_forget(struct peer *p)

@@ -40,7 +40,7 @@ void net_fixture_close(struct net_fixture *f, uint64_t grace_ms);
 bool net_fixture_is_closed(struct net_fixture *f); /* the listener says so, now or soon */
 const char *net_fixture_url(const struct net_fixture *f);
 struct net_counters net_fixture_counters(struct net_fixture *f);
-/* Waits up to 5 s until a counter, at `offset` of net_counters, is at least `n`. */
+/* Waits patiently until a counter, at `offset` of net_counters, is at least `n`. */
 bool net_fixture_wait(struct net_fixture *f, size_t offset, int n);
 /* what was logged so far, copied; valid until the next call */
 const char *net_fixture_log(struct net_fixture *f);
@@ -80,8 +80,10 @@ void peer_message(struct peer *p, int32_t stream, struct bytes message, bool end
 void peer_encode_request(struct peer *p, struct buf *out, int32_t stream, const char *path, const struct header *extra,
                          bool end);
 void peer_encode_frame(struct buf *out, uint8_t type, uint8_t flags, int32_t stream, struct bytes payload);
-/* Reads until the transcript contains `until`, the connection closes, or `ms` are over; gives the
+/* Reads until the transcript contains `until` or the connection closes, with much patience; gives the
  * whole transcript. */
+const char *peer_await(struct peer *p, const char *until);
+/* For what should not come: reads no longer than that. */
 const char *peer_read(struct peer *p, const char *until, int ms);
 void peer_forget(struct peer *p); /* empties the transcript */
 

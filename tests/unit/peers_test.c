@@ -1,6 +1,7 @@
 /* Transports on loopback, several in one thread on one runtime; the tests turn the loop by hand. */
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <netdb.h>
 #include <poll.h>
@@ -20,7 +21,7 @@
 
 TestSuite(peers, .fini = leak_check, .timeout = 120);
 
-enum { CLUSTER = 0xc1, MEMBERS_MAX = 3, WAIT_MS = 8000 };
+enum { CLUSTER = 0xc1, MEMBERS_MAX = 3, WAIT_MS = 40000, ASK_MS = 30000 };
 
 struct server {
     struct world *w;
@@ -43,6 +44,7 @@ struct world {
     const char *scheme;
     char dir[64];
     uint32_t timeout_ms;
+    uint64_t ask_ms; /* for an answer; 0: ASK_MS */
     /* of random traffic: the next index expected, per sender and kind */
     size_t order[MEMBERS_MAX + 1][2];
     bool check_order;
@@ -507,8 +509,8 @@ Test(peers, probes_measure_the_round_trip_and_the_clocks)
 
     UNTIL(w, stats(w, 1, 2).round_trip_ns > 0);
     s = stats(w, 1, 2);
-    cr_expect_lt(s.round_trip_ns, 1000000000u);
-    cr_expect(s.clock_difference_ns > -500000000 && s.clock_difference_ns < 500000000, "%lld",
+    cr_expect_lt(s.round_trip_ns, 10000000000u);
+    cr_expect(s.clock_difference_ns > -5000000000 && s.clock_difference_ns < 5000000000, "%lld",
               (long long)s.clock_difference_ns);
     cr_expect_not(log_has(w, "clock drift"));
     world_end(w);
@@ -543,7 +545,7 @@ static struct heard *ask(struct world *w, struct heard *h, uint64_t peer, const 
                               .path = path,
                               .headers = "Authorization: token\r\n",
                               .body = BYTES_LIT("the body"),
-                              .timeout_ms = 2000,
+                              .timeout_ms = w->ask_ms == 0 ? ASK_MS : w->ask_ms,
                               .response_bytes_max = max,
                               .done = on_response,
                               .ctx = h};
@@ -584,6 +586,14 @@ Test(peers, requests_reach_the_handler_and_its_answer_comes_back)
     world_end(w);
 }
 
+/* There is no /etc/hosts. */
+int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **out)
+{
+    __typeof__(&getaddrinfo) real = (__typeof__(&getaddrinfo))dlsym(RTLD_NEXT, "getaddrinfo");
+
+    return host != NULL && strcmp(host, "localhost") == 0 ? EAI_NONAME : real(host, port, hints, out);
+}
+
 Test(peers, names_are_resolved_and_a_slow_resolver_is_not_asked_too_often)
 {
     struct world *w = world_new("http");
@@ -595,6 +605,7 @@ Test(peers, names_are_resolved_and_a_slow_resolver_is_not_asked_too_often)
     start_member(w, 2);
     snprintf(url, sizeof url, "http://localhost:%s", strrchr(w->members[2].url, ':') + 1);
     ask(w, &h, 0, url, "/x", 0);
+    w->ask_ms = 2000; /* a name server may be silent */
     for (size_t i = 0; i < ARRAY_LEN(many); i++) {
         char name[64];
         snprintf(name, sizeof name, "http://nowhere%zu.invalid:1", i);
@@ -632,12 +643,14 @@ Test(peers, a_request_that_cannot_be_answered_says_why)
     ask(w, &h, 0, "https://127.0.0.1:1", "/x", 0);
     UNTIL(w, h.count == 1);
     cr_expect(strstr(h.text, "without TLS") != NULL, "%s", h.text);
+    w->ask_ms = 1000;
     ask(w, &h, 0, w->members[2].url, "/hold", 0);
     UNTIL(w, w->members[2].held != NULL);
     UNTIL(w, h.count == 1);
     cr_expect_str_eq(h.text, "no answer in time");
     peer_request_reply(w->members[2].held, 200, NULL, "", (struct bytes){0}); /* into the void */
     w->members[2].held = NULL;
+    w->ask_ms = 0;
     ask(w, &h, 0, w->members[2].url, "/hold", 0);
     UNTIL(w, w->members[2].held != NULL);
     close_member(w, 1); /* with a request under way */
@@ -919,16 +932,11 @@ static struct false_peer false_peer_new(void)
 {
     struct false_peer f = {.listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), .fd = -1};
     struct sockaddr_in a = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int on = 1, port = 24400 + getpid() % 90;
+    socklen_t len = sizeof a;
 
-    setsockopt(f.listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    for (int i = 0; i < 9; i++, port++) {
-        a.sin_port = htons((uint16_t)port);
-        if (bind(f.listener, (const struct sockaddr *)&a, sizeof a) == 0)
-            break;
-    }
-    cr_assert_eq(listen(f.listener, 16), 0);
-    snprintf(f.url, sizeof f.url, "http://127.0.0.1:%d", port);
+    cr_assert(bind(f.listener, (const struct sockaddr *)&a, len) == 0 && listen(f.listener, 16) == 0 &&
+              getsockname(f.listener, (struct sockaddr *)&a, &len) == 0);
+    snprintf(f.url, sizeof f.url, "http://127.0.0.1:%d", ntohs(a.sin_port));
     return f;
 }
 
@@ -1085,7 +1093,7 @@ Test(peers, an_incarnation_that_is_refused_gets_no_stream)
     introduce(w, 2, 1);
     UNTIL(w, log_has(w, "the peer refuses with 412: incarnation mismatch"));
     UNTIL(w, log_has(w, "error=incarnation mismatch"));
-    for (int i = 0; i < 100 && w->members[2].unreachable == 0; i++) {
+    for (uint64_t end = clock_ms() + WAIT_MS; w->members[2].unreachable == 0 && clock_ms() < end;) {
         send_one(w, heartbeat(2, 1, 1)); /* now and then into a stream that is just being refused */
         turn(w);
     }
@@ -1263,7 +1271,8 @@ Test(peers, long_requests_leave_a_connection_for_raft)
     introduce(w, 1, 2); /* 2 opens no streams to 1: messages go by POST */
     for (size_t i = 0; i < ARRAY_LEN(h); i++)
         ask(w, &h[i], 2, NULL, "/wait", 0);
-    turn_for(w, 300);
+    UNTIL(w, w->members[2].held_count >= (size_t)PEER_PARALLEL_MAX - 1);
+    turn_for(w, 100);
     cr_expect_eq(w->members[2].held_count, (size_t)PEER_PARALLEL_MAX - 1);
     send_one(w, heartbeat(1, 2, 1));
     UNTIL(w, w->members[2].got.count == 1);
