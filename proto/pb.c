@@ -1,5 +1,7 @@
 #include "proto/pb.h"
 
+#include "proto/pb_read.h"
+
 enum {
     PB_DEPTH_MAX = 300, /* a txn in a txn takes two: 128 operations deep must pass */
     FIELD_NUMBER_MAX = (1 << 29) - 1,
@@ -273,15 +275,18 @@ static bool needs_depth_check(const ProtobufCMessageDescriptor *kind)
     return kind == &etcdserverpb__txn_request__descriptor || kind == &internalpb__internal_raft_request__descriptor;
 }
 
-ProtobufCMessage *pb_decode(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in,
-                            bool *bad_utf8)
+static ProtobufCMessage *decode(const ProtobufCMessageDescriptor *kind, const struct pb_place *place, struct bytes in,
+                                bool *bad_utf8)
 {
-    ProtobufCAllocator allocator = {arena_alloc_cb, arena_free_cb, arena};
+    ProtobufCAllocator allocator = {arena_alloc_cb, arena_free_cb, place->arena};
     ProtobufCMessage *m;
     bool not_utf8 = false;
 
     if (bad_utf8 != NULL)
         *bad_utf8 = false;
+    m = pb_read(kind, place, in, PB_DEPTH_MAX);
+    if (m != NULL)
+        return m;
     if (needs_depth_check(kind) && !depth_ok(kind, in, PB_DEPTH_MAX))
         return NULL;
     m = protobuf_c_message_unpack(kind, &allocator, in.len, in.data);
@@ -292,6 +297,18 @@ ProtobufCMessage *pb_decode(const ProtobufCMessageDescriptor *kind, struct arena
     if (bad_utf8 != NULL)
         *bad_utf8 = not_utf8;
     return m;
+}
+
+ProtobufCMessage *pb_decode(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in,
+                            bool *bad_utf8)
+{
+    return decode(kind, &(struct pb_place){arena, false}, in, bad_utf8);
+}
+
+ProtobufCMessage *pb_decode_in_place(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in,
+                                     bool *bad_utf8)
+{
+    return decode(kind, &(struct pb_place){arena, true}, in, bad_utf8);
 }
 
 void pb_encode(const ProtobufCMessage *message, struct buf *out)

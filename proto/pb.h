@@ -25,6 +25,9 @@
  * string that is not UTF-8 (then *bad_utf8 is set, if given). The result lives in `arena`. */
 ProtobufCMessage *pb_decode(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in,
                             bool *bad_utf8);
+/* The same, but keys and values in it may be those in `in`, which must live as long. */
+ProtobufCMessage *pb_decode_in_place(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in,
+                                     bool *bad_utf8);
 void pb_encode(const ProtobufCMessage *message, struct buf *out);
 struct bytes pb_encode_arena(const ProtobufCMessage *message, struct arena *arena);
 

@@ -1,5 +1,7 @@
 #include "proto/wire.h"
 
+#include "proto/varint.h"
+
 uint8_t *wire_put_varint(uint8_t *p, uint64_t v)
 {
     while (v >= 0x80) {
@@ -120,24 +122,9 @@ static err_t malformed(const char **why, const char *text)
 
 err_t wire_read_varint(struct bytes *in, uint64_t *out, const char **why)
 {
-    uint64_t v = 0;
-
-    for (unsigned shift = 0; shift < 70; shift += 7) {
-        uint8_t b;
-
-        if (in->len == 0)
-            return malformed(why, truncated);
-        b = in->data[0];
-        *in = bytes_of(in->data + 1, in->len - 1);
-        if (shift == 63 && b > 1)
-            return malformed(why, bad_varint);
-        v |= (uint64_t)(b & 0x7f) << shift;
-        if (b < 0x80) {
-            *out = v;
-            return OK;
-        }
-    }
-    return malformed(why, bad_varint);
+    if (varint_read(in, VARINT_BYTES_MAX, out))
+        return OK;
+    return malformed(why, in->len < VARINT_BYTES_MAX ? truncated : bad_varint);
 }
 
 static err_t take(struct bytes *in, uint64_t len, struct bytes *out, const char **why)

@@ -63,8 +63,8 @@ bool request_is_relaxed(const struct relaxed_prefixes *p, struct bytes envelope,
 
     if (p->count == 0 || envelope.len == 0)
         return false;
-    q = (const Internalpb__InternalRaftRequest *)pb_decode(&internalpb__internal_raft_request__descriptor, arena,
-                                                           envelope, NULL);
+    q = (const Internalpb__InternalRaftRequest *)pb_decode_in_place(&internalpb__internal_raft_request__descriptor,
+                                                                    arena, envelope, NULL);
     if (q == NULL)
         return false;
     switch ((int)request_kind_of(q)) {

@@ -7,7 +7,7 @@
 void kv_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__PutRequest *q =
-        (Etcdserverpb__PutRequest *)rpc_decode(call, &etcdserverpb__put_request__descriptor, message);
+        (Etcdserverpb__PutRequest *)rpc_decode_in_place(call, &etcdserverpb__put_request__descriptor, message);
     enum status status;
 
     if (q == NULL)
@@ -21,8 +21,8 @@ void kv_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 
 void kv_delete_range(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    Etcdserverpb__DeleteRangeRequest *q =
-        (Etcdserverpb__DeleteRangeRequest *)rpc_decode(call, &etcdserverpb__delete_range_request__descriptor, message);
+    Etcdserverpb__DeleteRangeRequest *q = (Etcdserverpb__DeleteRangeRequest *)rpc_decode_in_place(
+        call, &etcdserverpb__delete_range_request__descriptor, message);
 
     if (q == NULL)
         return;
@@ -63,7 +63,7 @@ static void read_txn(struct grpc_call *call, struct rpc_server *s, void *request
 void kv_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__TxnRequest *q =
-        (Etcdserverpb__TxnRequest *)rpc_decode(call, &etcdserverpb__txn_request__descriptor, message);
+        (Etcdserverpb__TxnRequest *)rpc_decode_in_place(call, &etcdserverpb__txn_request__descriptor, message);
     enum status status;
 
     if (q == NULL)
@@ -73,8 +73,9 @@ void kv_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
         rpc_finish(call, status);
     else if (!txn_is_read_only(q))
         rpc_propose(call, s, REQUEST_TXN, message, txn_cost(q), false);
-    else
-        rpc_read(call, s, txn_is_serializable(q), read_txn, q);
+    else /* which may have to wait, and then needs all of it */
+        rpc_read(call, s, txn_is_serializable(q), read_txn,
+                 rpc_decode(call, &etcdserverpb__txn_request__descriptor, message));
 }
 
 void kv_compact(struct grpc_call *call, struct rpc_server *s, struct bytes message)

@@ -151,19 +151,36 @@ Etcdserverpb__ResponseHeader *rpc_header(struct grpc_call *call, struct rpc_serv
     return h;
 }
 
-ProtobufCMessage *rpc_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes message)
+static void refuse_message(struct grpc_call *call, bool bad_utf8)
 {
-    bool bad_utf8, unary = grpc_call_method(call)->kind == GRPC_UNARY;
-    ProtobufCMessage *m = pb_decode(kind, grpc_call_arena(call), message, &bad_utf8);
+    bool unary = grpc_call_method(call)->kind == GRPC_UNARY;
     char text[128];
 
-    if (m != NULL)
-        return m;
     snprintf(text, sizeof text, "grpc: %s%s",
              unary ? "error unmarshalling request: " : "failed to unmarshal the received message: ",
              bad_utf8 ? "string field contains invalid UTF-8" : "proto: cannot parse invalid wire-format data");
     grpc_call_finish(call, GRPC_INTERNAL, text);
-    return NULL;
+}
+
+ProtobufCMessage *rpc_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes message)
+{
+    bool bad_utf8;
+    ProtobufCMessage *m = pb_decode(kind, grpc_call_arena(call), message, &bad_utf8);
+
+    if (m == NULL)
+        refuse_message(call, bad_utf8);
+    return m;
+}
+
+ProtobufCMessage *rpc_decode_in_place(struct grpc_call *call, const ProtobufCMessageDescriptor *kind,
+                                      struct bytes message)
+{
+    bool bad_utf8;
+    ProtobufCMessage *m = pb_decode_in_place(kind, grpc_call_arena(call), message, &bad_utf8);
+
+    if (m == NULL)
+        refuse_message(call, bad_utf8);
+    return m;
 }
 
 /* --- writes ------------------------------------------------------------------------------------------------------ */

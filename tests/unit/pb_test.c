@@ -1,6 +1,8 @@
 #include <criterion/criterion.h>
 
+#include "base/prng.h"
 #include "proto/pb.h"
+#include "proto/pb_read.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(pb, .fini = leak_check);
@@ -105,4 +107,115 @@ Test(pb, nesting_has_an_end)
     cr_expect(decodes(&etcdserverpb__txn_request__descriptor, nested_txn(&a, 140), NULL));
     cr_expect_not(decodes(&etcdserverpb__txn_request__descriptor, nested_txn(&a, 160), NULL));
     arena_deinit(&a);
+}
+
+/* --- pb_read ---------------------------------------------------------------------------------- */
+
+/* What a client of Kubernetes' sends, with everything that a message can hold. */
+static struct bytes sample_txn(struct arena *a)
+{
+    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT, *compares[] = {&compare, &compare, &compare};
+    Etcdserverpb__RequestOp put = ETCDSERVERPB__REQUEST_OP__INIT, range = put, txn = put;
+    Etcdserverpb__RequestOp *success[] = {&put, &txn}, *failure[] = {&range};
+    Etcdserverpb__PutRequest p = ETCDSERVERPB__PUT_REQUEST__INIT;
+    Etcdserverpb__RangeRequest r = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__TxnRequest inner = ETCDSERVERPB__TXN_REQUEST__INIT, q = inner;
+
+    compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
+    compare.key = p.key = r.key = pb_binary(BYTES_LIT("/registry/pods/default/a"));
+    compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
+    compare.mod_revision = -5;
+    p.value = pb_binary(BYTES_LIT("some value"));
+    p.lease = INT64_MAX;
+    p.ignore_lease = true;
+    r.limit = 500;
+    put.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    put.request_put = &p;
+    range.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    range.request_range = &r;
+    txn.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
+    txn.request_txn = &inner;
+    inner.n_compare = 1;
+    q.compare = inner.compare = compares;
+    q.n_compare = ARRAY_LEN(compares);
+    q.success = success;
+    q.n_success = ARRAY_LEN(success);
+    q.failure = failure;
+    q.n_failure = ARRAY_LEN(failure);
+    return pb_encode_arena(&q.base, a);
+}
+
+static struct bytes sample_user(struct arena *a)
+{
+    Etcdserverpb__AuthUserAddRequest q = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
+
+    q.name = (char[]){"alice"};
+    q.hashedpassword = (char[]){""};
+    options.no_password = true;
+    q.options = &options;
+    return pb_encode_arena(&q.base, a);
+}
+
+static void spoil(struct prng *p, uint8_t *data, size_t *len)
+{
+    for (uint64_t n = prng_below(p, 4); n > 0 && *len > 0; n--) {
+        size_t at = (size_t)prng_below(p, *len);
+        if (prng_below(p, 4) == 0)
+            *len = at;
+        else if (prng_below(p, 2) == 0)
+            data[at] ^= (uint8_t)(1 << prng_below(p, 8));
+        else
+            data[at] = (uint8_t)prng_below(p, 256);
+    }
+}
+
+/* True: it was taken. */
+static bool agrees(const ProtobufCMessageDescriptor *kind, struct arena *a, struct bytes in)
+{
+    const struct pb_place place = {a, in.len % 2 == 0};
+    const ProtobufCMessage *m = pb_read(kind, &place, in, 300);
+    ProtobufCMessage *want;
+    struct buf out = {0}, want_out = {0};
+
+    if (m == NULL)
+        return false;
+    want = protobuf_c_message_unpack(kind, NULL, in.len, in.data);
+    cr_assert_not_null(want, "protobuf-c refuses what was taken");
+    pb_encode(m, &out);
+    pb_encode(want, &want_out);
+    cr_assert(bytes_eq(buf_bytes(&out), buf_bytes(&want_out)), "protobuf-c reads something else");
+    protobuf_c_message_free_unpacked(want, NULL);
+    buf_deinit(&out);
+    buf_deinit(&want_out);
+    return true;
+}
+
+Test(pb, what_is_read_in_one_pass_is_what_protobuf_c_reads)
+{
+    struct arena samples = {0}, a = {0};
+    const struct {
+        const ProtobufCMessageDescriptor *kind;
+        struct bytes in;
+    } rows[] = {{&etcdserverpb__txn_request__descriptor, sample_txn(&samples)},
+                {&etcdserverpb__auth_user_add_request__descriptor, sample_user(&samples)}};
+    struct prng p;
+    size_t taken = 0;
+
+    prng_init(&p, 7);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        cr_expect(agrees(rows[i].kind, &a, rows[i].in), "as it was encoded");
+    for (int i = 0; i < 100000; i++) {
+        uint8_t data[512];
+        size_t row = (size_t)prng_below(&p, ARRAY_LEN(rows)), len = rows[row].in.len;
+
+        cr_assert(len <= sizeof data);
+        memcpy(data, rows[row].in.data, len);
+        spoil(&p, data, &len);
+        taken += agrees(rows[row].kind, &a, bytes_of(data, len));
+        arena_reset(&a);
+    }
+    cr_expect_gt(taken, 10000);
+    arena_deinit(&a);
+    arena_deinit(&samples);
 }

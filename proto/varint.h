@@ -1,0 +1,29 @@
+/* varint -- a number as protobuf writes it: seven bits in each byte, the low ones first. */
+#ifndef ORLOP_PROTO_VARINT_H
+#define ORLOP_PROTO_VARINT_H
+
+#include "base/bytes.h"
+
+enum { VARINT_BYTES_MAX = 10 };
+
+/* False: it does not end within `bytes_max`, or has more than 64 bits; *in and *out stay as they are. */
+static inline bool varint_read(struct bytes *in, size_t bytes_max, uint64_t *out)
+{
+    const uint8_t *p = in->data;
+    size_t n = in->len < bytes_max ? in->len : bytes_max;
+    uint64_t v = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        v |= (uint64_t)(p[i] & 0x7f) << 7 * i;
+        if (p[i] >= 0x80)
+            continue;
+        if (i == VARINT_BYTES_MAX - 1 && p[i] > 1)
+            return false;
+        *in = bytes_of(p + i + 1, in->len - i - 1);
+        *out = v;
+        return true;
+    }
+    return false;
+}
+
+#endif
