@@ -15,6 +15,7 @@
 
 #include "base/buf.h"
 #include "base/failpoint.h"
+#include "base/resolve.h"
 
 enum { REQUEST_BYTES_MAX = 8192, ASK_SECONDS_MAX = 5 };
 
@@ -204,7 +205,7 @@ static bool start_listener(const char *address, char *report, size_t report_size
 
     if (colon != NULL && (size_t)(colon - address) < sizeof host) {
         snprintf(host, sizeof host, "%.*s", (int)(colon - address), address);
-        if (getaddrinfo(host[0] == '\0' ? NULL : host, colon + 1, &hints, &found) == 0) {
+        if (resolve(host[0] == '\0' ? NULL : host, colon + 1, &hints, &found) == 0) {
             fd = listen_at(found);
             freeaddrinfo(found);
         }

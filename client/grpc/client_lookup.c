@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/resolve.h"
 #include "base/thread.h"
 #include "base/value.h"
 #include "client/grpc/client_private.h"
@@ -84,7 +85,7 @@ static void *ask(void *arg)
 {
     struct client_lookup *l = arg;
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_ADDRCONFIG};
-    int error = getaddrinfo(l->host, l->port, &hints, &l->list);
+    int error = resolve(l->host, l->port, &hints, &l->list);
 
     if (error != 0)
         l->why = gai_strerror(error);

@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 
 #include "base/mem.h"
+#include "base/resolve.h"
 
 /* --- parsing ---------------------------------------------------------------------------------- */
 
@@ -140,7 +141,7 @@ bool config_url_resolve(const char *url, char *out, size_t size)
         snprintf(out, size, "%s", url);
         return true;
     }
-    ok = getaddrinfo(name, service, &hints, &found) == 0 &&
+    ok = resolve(name, service, &hints, &found) == 0 &&
          getnameinfo(found->ai_addr, found->ai_addrlen, address, sizeof address, NULL, 0, NI_NUMERICHOST) == 0;
     if (found != NULL)
         freeaddrinfo(found);

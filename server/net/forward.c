@@ -6,6 +6,7 @@
 
 #include "base/list.h"
 #include "base/mem.h"
+#include "base/resolve.h"
 #include "base/url.h"
 
 enum { BUFFER_BYTES = 64 * 1024, CONNECT_TIMEOUT_MS = 5000, HOST_BYTES_MAX = 256, PORT_BYTES_MAX = 16 };
@@ -241,10 +242,14 @@ static void connect_to(struct pair *p, const struct sockaddr *address)
         uv_timer_start(&p->timer, on_timeout, CONNECT_TIMEOUT_MS, 0);
 }
 
+static const struct addrinfo by_stream = {.ai_socktype = SOCK_STREAM};
+
 static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *list)
 {
     struct pair *p = request->data;
 
+    if (status != 0 && resolve_localhost(p->to->host, p->to->port, &by_stream, &list) == 0)
+        status = 0;
     if (!p->closing && status == 0) {
         connect_to(p, list->ai_addr);
     } else if (!p->closing) {
@@ -258,15 +263,13 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
 /* Each endpoint once; then the client has to come again. */
 static void try_next(struct pair *p)
 {
-    static const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-
     if (p->tries++ == p->f->o->endpoint_count) {
         close_pair(p);
         return;
     }
     p->to = choose(p->f);
     p->lookup.data = p;
-    if (uv_getaddrinfo(&p->f->loop, &p->lookup, on_resolved, p->to->host, p->to->port, &hints) != 0)
+    if (uv_getaddrinfo(&p->f->loop, &p->lookup, on_resolved, p->to->host, p->to->port, &by_stream) != 0)
         close_pair(p);
     else
         p->pending++;
@@ -340,6 +343,8 @@ static err_t start_listening(struct forward *f, char *report, size_t size)
     uv_tcp_init(&f->loop, &f->listener);
     f->listener.data = f;
     rc = uv_getaddrinfo(&f->loop, &lookup, NULL, *host == '\0' ? NULL : host, port, &hints);
+    if (rc != 0 && resolve_localhost(host, port, &hints, &lookup.addrinfo) == 0)
+        rc = 0;
     if (rc == 0) {
         rc = uv_tcp_bind(&f->listener, lookup.addrinfo->ai_addr, 0);
         uv_freeaddrinfo(lookup.addrinfo);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/resolve.h"
 #include "base/url.h"
 #include "server/net/conn.h"
 #include "server/net/h2.h"
@@ -156,7 +157,7 @@ static int listen_tcp(const struct runtime *r, const struct listener_options *o,
         snprintf(report, report_size, "listen %s: not of the form host:port", o->url);
         return -1;
     }
-    rc = getaddrinfo(name.len == 0 ? NULL : host, (const char *)port.data, &hints, &list);
+    rc = resolve(name.len == 0 ? NULL : host, (const char *)port.data, &hints, &list);
     if (rc != 0) {
         snprintf(report, report_size, "listen %s: %s", o->url, gai_strerror(rc));
         return -1;

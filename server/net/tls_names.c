@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include "base/mem.h"
+#include "base/resolve.h"
 #include "server/net/tls_peer.h"
 #include "server/net/tls_private.h"
 
@@ -114,7 +115,7 @@ static bool resolves_to(const char *name, const struct address *from)
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
     bool fits = false;
 
-    if (getaddrinfo(name, NULL, &hints, &list) != 0)
+    if (resolve(name, NULL, &hints, &list) != 0)
         return false;
     for (const struct addrinfo *a = list; a != NULL; a = a->ai_next) {
         struct address one;

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/resolve.h"
 #include "server/net/conn.h"
 #include "server/net/tls_peer.h"
 
@@ -615,6 +616,8 @@ static void connect_numeric(struct peer_link *l)
     connect_first(l, list);
 }
 
+static const struct addrinfo by_stream = {.ai_socktype = SOCK_STREAM};
+
 static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *list)
 {
     struct lookup *lookup = LIST_ENTRY(request, struct lookup, request);
@@ -624,6 +627,8 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
         lookup->links->lookup_count--;
         list_remove(&lookup->link);
     }
+    if (l != NULL && status != 0 && resolve_localhost(l->url.host, l->url.port, &by_stream, &list) == 0)
+        status = 0;
     if (l != NULL) {
         l->links->r->unsettled = true;
         l->lookup = NULL;
@@ -640,14 +645,13 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
 /* Now, or when a tick finds that others are done; the deadline runs meanwhile. */
 static void look_up(struct peer_link *l)
 {
-    static const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct peer_links *links = l->links;
     struct lookup *lookup;
 
     if (links->lookup_count >= LOOKUPS_MAX)
         return;
     lookup = mem_zalloc(sizeof *lookup);
-    if (uv_getaddrinfo(&links->r->loop, &lookup->request, on_resolved, l->url.host, l->url.port, &hints) != 0) {
+    if (uv_getaddrinfo(&links->r->loop, &lookup->request, on_resolved, l->url.host, l->url.port, &by_stream) != 0) {
         mem_free(lookup); /* tried again with the next tick */
         return;
     }

@@ -16,6 +16,7 @@ unit_tests = [
     ['grpc_call_test.c', [net_fixture_dep]],
     ['http1_test.c', [net_fixture_dep]],
     ['listener_test.c', [net_fixture_dep]],
+    ['resolve_test.c', [net_fixture_dep]],
     ['mail_test.c', [net_fixture_dep]],
     ['net_limits_test.c', [net_fixture_dep]],
     ['runtime_test.c', [net_fixture_dep]],
