@@ -5,8 +5,8 @@
 
 enum {
     BEHIND_MAX = 1000,      /* entries: who has much to do is always a few behind */
-    OLDEST_MINOR = 6,       /* 3.6: orlop speaks with no older one; */
-    OLDEST_MINOR_ALONE = 5, /* but it reads its data */
+    OLDEST_MINOR = 6,       /* 3.6: an older one does not say of which revision its hash is; */
+    OLDEST_MINOR_ALONE = 5, /* there is nobody to compare with */
     SETTLE_MS = 30 * 1000,
     PAUSE_MS = 500,
 };

@@ -99,16 +99,6 @@ static void type(const char *command, const char *remark)
         printf("    %-28s # %s\n", command, remark);
 }
 
-/* etcd 3.6 and older have some that 3.7 has not, and orlop refuses what it does not know. */
-static void explain_flags(struct ctl *c, const struct patient *p)
-{
-    static const char begin[] = "--experimental-";
-
-    for (const char *at = p->settings; (at = strstr(at, begin)) != NULL; at += strlen(begin))
-        printf("        # without %s: etcd 3.7 has another name for it, or none\n",
-               adopt_word(c, ctl_text(c, "%.*s", (int)strcspn(at, "=\"\\"), at)));
-}
-
 static const char *data_dir(struct ctl *c, const struct patient *p)
 {
     const char *dir = flag_of(c, p, "-data-dir");
@@ -134,7 +124,6 @@ static void explain_import(struct ctl *c, const struct patient *p)
         type("", ctl_text(c, "--data-dir %s.orlop, no --wal-dir", dir));
         type(k->start, NULL);
     }
-    explain_flags(c, p);
 }
 
 /* What lies there is kept; the directory itself may be a mount, and belongs to who runs etcd. */

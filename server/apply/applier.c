@@ -11,6 +11,7 @@
 #include "server/apply/events.h"
 #include "server/apply/txn.h"
 #include "server/apply/txn_check.h"
+#include "server/apply/v2_request.h"
 
 /* --- results ------------------------------------------------------------------------------------------------ */
 
@@ -439,7 +440,9 @@ static err_t apply_request(struct applier *a, const struct raft_entry *e)
     struct txn_outcome o;
 
     if (q == NULL)
-        return ERR_CORRUPT;
+        q = v2_request_decode(&a->arena, e->data);
+    if (q == NULL)
+        return ERR_VERSION; /* no damage: what is stored and sent has checksums */
     request_id = q->id != 0 ? q->id : q->header != NULL ? q->header->id : 0;
     o = filter_and_dispatch(a, q);
     if (o.err != OK)
@@ -478,7 +481,7 @@ static void fail_run(struct applier *a, err_t err, uint64_t index)
 {
     a->run->err = err;
     snprintf(a->run->report, sizeof a->run->report, "applying log entry %llu failed: %s", (unsigned long long)index,
-             err_text(err));
+             err == ERR_VERSION ? "it is a request that this version of orlop does not know" : err_text(err));
 }
 
 static struct applied_run *take_run(struct applier *a)

@@ -80,6 +80,24 @@ bool member_json_decode(struct arena *arena, struct bytes json, struct member_co
     return ok;
 }
 
+Internalpb__Attributes *member_json_attributes_decode(struct arena *arena, struct bytes json)
+{
+    cJSON *root = json.len == 0 ? NULL : cJSON_ParseWithLength((const char *)json.data, json.len);
+    Internalpb__Attributes *out = NULL;
+
+    if (cJSON_IsObject(root)) {
+        const Etcdserverpb__Member *m = member_of(arena, root, 0);
+
+        out = arena_alloc(arena, sizeof *out);
+        internalpb__attributes__init(out);
+        out->name = m->name;
+        out->client_urls = m->clienturls;
+        out->n_client_urls = m->n_clienturls;
+    }
+    cJSON_Delete(root);
+    return out;
+}
+
 bool member_json_list_decode(struct arena *arena, struct bytes json, Etcdserverpb__Member ***out, size_t *count)
 {
     cJSON *root = json.len == 0 ? NULL : cJSON_ParseWithLength((const char *)json.data, json.len);

@@ -20,6 +20,8 @@ struct member_context {
 
 /* false: it is not such JSON. */
 bool member_json_decode(struct arena *arena, struct bytes json, struct member_context *out);
+/* What a member publishes, {"name":"..","clientURLs":[..]}, in the arena; NULL: it is not such JSON. */
+Internalpb__Attributes *member_json_attributes_decode(struct arena *arena, struct bytes json);
 /* The array of /members, with its ids; in the arena. */
 bool member_json_list_decode(struct arena *arena, struct bytes json, Etcdserverpb__Member ***out, size_t *count);
 /* What the same array says of them, in the same order; 0: nothing. */

@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/cli/similar.h"
 #include "base/mem.h"
 
 const char *config_printf(struct config *c, const char *format, ...)
@@ -138,31 +139,58 @@ struct log_options config_log_options(const struct config *c)
 
 /* --- the environment --- */
 
-/* ETCD_LISTEN_CLIENT_URLS -> its row. `name` is what stands before '=', without ETCD_. */
-static const struct config_flag *find_variable(struct bytes name)
+/* ETCD_LISTEN_CLIENT_URLS -> listen-client-urls. `name` is what stands before '=', without ETCD_. "":
+ * no flag has such a name. */
+static struct bytes flag_of_variable(struct config *c, const char *name)
 {
-    char flag[64];
+    char *flag = arena_alloc(&c->arena, strlen(name) + 1);
+    size_t len = 0;
 
-    if (name.len >= sizeof flag)
-        return NULL;
-    for (size_t i = 0; i < name.len; i++) {
-        if (islower(name.data[i]) || name.data[i] == '-')
-            return NULL;
-        flag[i] = name.data[i] == '_' ? '-' : (char)tolower(name.data[i]);
+    for (; *name != '\0'; name++) {
+        if (islower((unsigned char)*name) || *name == '-')
+            return (struct bytes){0};
+        flag[len++] = *name == '_' ? '-' : (char)tolower((unsigned char)*name);
     }
-    return config_table_find(bytes_of(flag, name.len));
+    return bytes_of(flag, len);
+}
+
+static bool set_by_variable(struct config *c, const struct config_flag *f, const char *name, const char *value,
+                            struct config_exit *exit)
+{
+    const char *why = config_value_set(c, f, value);
+
+    if (why != NULL)
+        return config_refuse(c, exit, "invalid value \"%s\" for %s: %s", value, name, why);
+    c->given[config_table_index(f)] = true;
+    config_note(c, LOG_INFO, "recognized and used environment variable", "variable-name", name, "variable-value",
+                config_printf(c, "%s", value));
+    return true;
+}
+
+/* It counts where nothing else does: many hosts have such variables, which 3.7 passes over. */
+static bool use_old_variable(struct config *c, const struct config_old *old, const char *name, const char *value,
+                             struct config_exit *exit)
+{
+    config_old_warn(c, old, name);
+    return *value == '\0' || config_old_is_given(c, old) ||
+           set_by_variable(c, old->flag, name, config_old_value(c, old, value), exit);
 }
 
 static bool use_variable(struct config *c, const bool *by_flag, const char *variable, struct config_exit *exit)
 {
-    const char *equals = strchr(variable, '='), *value, *name, *why;
+    const char *equals = strchr(variable, '='), *value, *name;
     const struct config_flag *f;
+    struct config_old old;
+    struct bytes flag;
 
     if (equals == NULL || strncmp(variable, "ETCD_", 5) != 0)
         return true;
     value = equals + 1;
     name = config_printf(c, "%.*s", (int)(equals - variable), variable);
-    f = find_variable(bytes_str(name + 5));
+    flag = flag_of_variable(c, name + 5);
+    f = config_table_find(flag);
+    if (f == NULL && config_old_find(flag, &old))
+        return use_old_variable(c, &old, name, value, exit);
     if (f == NULL) {
         config_note(c, LOG_WARN, "unrecognized environment variable", "environment-variable",
                     config_printf(c, "%s", variable), NULL, NULL);
@@ -183,15 +211,7 @@ static bool use_variable(struct config *c, const bool *by_flag, const char *vari
                                                 "flag))"};
         return false;
     }
-    if (*value == '\0')
-        return true;
-    why = config_value_set(c, f, value);
-    if (why != NULL)
-        return config_refuse(c, exit, "invalid value \"%s\" for %s: %s", value, name, why);
-    c->given[config_table_index(f)] = true;
-    config_note(c, LOG_INFO, "recognized and used environment variable", "variable-name", name, "variable-value",
-                config_printf(c, "%s", value));
-    return true;
+    return *value == '\0' || set_by_variable(c, f, name, value, exit);
 }
 
 static bool use_environment(struct config *c, char *const *env, struct config_exit *exit)
@@ -229,18 +249,28 @@ struct arguments {
     char *const *argv;
 };
 
-static bool use_flag(struct config *c, struct arguments *a, const struct config_flag *f, const char *value,
-                     struct config_exit *exit)
+static bool is_switch(const struct config_flag *f)
 {
-    bool needs_no_value = f->type == TYPE_BOOL || f->type == TYPE_IGNORED;
+    return f->type == TYPE_BOOL || f->type == TYPE_IGNORED;
+}
+
+/* `value` is what stands behind the equals sign, or NULL. Gives NULL when there is none at all. */
+static const char *take_value(struct arguments *a, const char *value, bool needs_none)
+{
+    if (value != NULL)
+        return value;
+    if (needs_none)
+        return "true";
+    return a->next < a->argc ? a->argv[a->next++] : NULL;
+}
+
+static bool use_flag(struct config *c, const struct config_flag *f, const char *value, struct config_exit *exit)
+{
     const char *why;
 
-    if (value == NULL && !needs_no_value) {
-        if (a->next >= a->argc)
-            return malformed(c, exit, config_printf(c, "flag needs an argument: -%s", f->name));
-        value = a->argv[a->next++];
-    }
-    why = config_value_set(c, f, value == NULL ? "true" : value);
+    if (value == NULL)
+        return malformed(c, exit, config_printf(c, "flag needs an argument: -%s", f->name));
+    why = config_value_set(c, f, value);
     if (why != NULL && f->type == TYPE_BOOL)
         return malformed(c, exit, config_printf(c, "invalid boolean value \"%s\" for -%s: %s", value, f->name, why));
     if (why != NULL)
@@ -249,18 +279,38 @@ static bool use_flag(struct config *c, struct arguments *a, const struct config_
     return true;
 }
 
+static bool use_old_flag(struct config *c, const struct config_old *old, const char *name, const char *value,
+                         struct config_exit *exit)
+{
+    config_old_warn(c, old, name);
+    return use_flag(c, old->flag, value == NULL ? NULL : config_old_value(c, old, value), exit);
+}
+
+static bool refuse_unknown(struct config *c, const char *name, struct config_exit *exit)
+{
+    struct similar near = {.typed = name};
+    char question[256] = "";
+
+    for (size_t i = 0; i < config_table_count; i++)
+        similar_offer(&near, config_table[i].name, config_table[i].name);
+    similar_ask(&near, "--", question, sizeof question);
+    return malformed(c, exit, config_printf(c, "flag provided but not defined: -%s%s", name, question));
+}
+
 /* One argument that begins with a dash. */
 static bool use_argument(struct config *c, struct arguments *a, struct config_exit *exit)
 {
     const char *arg = a->argv[a->next++], *name = arg + 1 + (arg[1] == '-'), *equals = strchr(name, '=');
     struct bytes word = bytes_of(name, equals == NULL ? strlen(name) : (size_t)(equals - name));
+    const char *value = equals == NULL ? NULL : equals + 1;
     const struct config_flag *f;
+    struct config_old old;
 
     if (word.len == 0 || name[0] == '-')
         return malformed(c, exit, config_printf(c, "bad flag syntax: %s", arg));
     f = config_table_find(word);
     if (f != NULL)
-        return use_flag(c, a, f, equals == NULL ? NULL : equals + 1, exit);
+        return use_flag(c, f, take_value(a, value, is_switch(f)), exit);
     if (bytes_eq(word, BYTES_LIT("help")) || bytes_eq(word, BYTES_LIT("h"))) {
         config_show_help(c, false, exit);
         return false;
@@ -269,7 +319,11 @@ static bool use_argument(struct config *c, struct arguments *a, struct config_ex
         config_show_help(c, true, exit);
         return false;
     }
-    return malformed(c, exit, config_printf(c, "flag provided but not defined: -%.*s", (int)word.len, word.data));
+    name = config_printf(c, "%.*s", (int)word.len, word.data);
+    if (!config_old_find(word, &old))
+        return refuse_unknown(c, name, exit);
+    value = take_value(a, value, old.gate < GATE_COUNT || is_switch(old.flag));
+    return use_old_flag(c, &old, name, value, exit);
 }
 
 static bool use_arguments(struct config *c, int argc, char *const *argv, struct config_exit *exit)

@@ -132,8 +132,9 @@ struct config {
     int64_t backup_copy_interval, backup_retention, backup_verify_interval; /* verify: 0: never */
     bool unsafe_no_fsync;
     bool gates[GATE_COUNT];
-    bool all_alpha, all_beta;  /* what their groups were set to */
-    const char *feature_gates; /* those set, as "Name=bool,...", sorted */
+    bool all_alpha, all_beta;      /* what their groups were set to */
+    const char *feature_gates;     /* those set, as "Name=bool,...", sorted */
+    struct gate_state *gate_state; /* config_value.c's */
 
     const char *config_file;
     bool version;

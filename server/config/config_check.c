@@ -154,11 +154,12 @@ static bool check_log(struct config *c, struct config_exit *exit)
         c->log_level = levels[i].level;
     }
     if (!known) {
-        *exit = (struct config_exit){.status = 2,
-                                     .err = config_printf(c,
-                                                          "invalid value \"%s\" for flag -log-level: "
-                                                          "unrecognized level\n",
-                                                          c->log_level_text)};
+        *exit =
+            (struct config_exit){.status = 2,
+                                 .err = config_printf(c,
+                                                      "invalid value \"%s\" for flag -log-level: "
+                                                      "unrecognized level: debug, info, warn, error, panic or fatal\n",
+                                                      c->log_level_text)};
         return false;
     }
     if (strcmp(c->logger, "capnslog") == 0)

@@ -256,6 +256,40 @@ static bool use_node(struct file *f, const struct config_flag *flag, const char 
     }
 }
 
+/* --- old names --- */
+
+static bool use_old_gate(struct file *f, const struct config_old *old, const char *name, const yaml_node_t *node)
+{
+    bool truth, negative;
+    uint64_t magnitude;
+
+    if (node->type != YAML_SCALAR_NODE || scalar_of(node, &truth, &magnitude, &negative) != SCALAR_BOOL)
+        return wrong_type(f, name, "true or false", node);
+    return config_value_set(f->config, old->flag, config_old_value(f->config, old, truth ? "true" : "false")) == NULL;
+}
+
+/* After all others: a new name has said what counts. */
+static bool use_old_keys(struct file *f, const yaml_node_t *root)
+{
+    for (yaml_node_pair_t *p = root->data.mapping.pairs.start; p < root->data.mapping.pairs.top; p++) {
+        const yaml_node_t *key = yaml_document_get_node(&f->document, p->key);
+        const yaml_node_t *node = yaml_document_get_node(&f->document, p->value);
+        struct config_old old;
+        const char *name;
+
+        if (key == NULL || key->type != YAML_SCALAR_NODE || is_null(node))
+            continue;
+        name = (const char *)key->data.scalar.value;
+        if (!config_old_find(bytes_str(name), &old) || config_old_is_given(f->config, &old))
+            continue;
+        if (old.gate < GATE_COUNT ? !use_old_gate(f, &old, name, node) : !use_node(f, old.flag, name, node))
+            return false;
+        config_old_warn(f->config, &old, name);
+        f->config->given[config_table_index(old.flag)] = true;
+    }
+    return true;
+}
+
 /* --- what counts for nothing --- */
 
 /* etcd has this one in the file alone. */
@@ -281,6 +315,10 @@ static bool leads_to(const char *path, const char *within, const char *key)
 /* Is there a flag for `key`, or for what is in it? `within`: the map that it is in, or "". */
 static bool is_known(const char *within, const char *key)
 {
+    struct config_old old;
+
+    if (*within == '\0' && config_old_find(bytes_str(key), &old))
+        return true;
     for (size_t i = 0; i < config_table_count; i++) {
         if (leads_to(path_of(&config_table[i]), within, key))
             return true;
@@ -345,7 +383,7 @@ static bool use_document(struct file *f)
         f->config->given[i] = true;
     }
     look_for_mistakes(f, root, "");
-    return true;
+    return use_old_keys(f, root);
 }
 
 /* --- what is no YAML at all --- */

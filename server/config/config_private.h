@@ -66,7 +66,23 @@ static inline size_t config_table_index(const struct config_flag *f)
     return (size_t)(f - config_table);
 }
 
+/* --- old names (config_old.c) --- */
+
+struct config_old {
+    const struct config_flag *flag;
+    enum config_gate gate; /* GATE_COUNT: none; else the value is true or false for this one */
+};
+/* "experimental-..." as a flag of today; false: there is none. */
+bool config_old_find(struct bytes name, struct config_old *out);
+/* Whether its new name has said something already. */
+bool config_old_is_given(const struct config *c, const struct config_old *old);
+const char *config_old_value(struct config *c, const struct config_old *old, const char *value); /* what it gets */
+/* Says the name to use; `as`: the old one as it was written. */
+void config_old_warn(struct config *c, const struct config_old *old, const char *as);
+
 /* --- values (config_value.c) --- */
+
+bool config_gate_given(const struct config *c, enum config_gate gate);
 
 /* Stores `text` as the flag's value. On failure returns why, in Go's words; the config is
  * unchanged. NULL: good. */

@@ -99,10 +99,10 @@ const char *config_gate_why(enum config_gate gate)
     return gates[gate].why;
 }
 
-/* What one --feature-gates says. */
+/* What every --feature-gates so far says together. */
 struct gate_state {
-    bool value[GATE_COUNT], named[GATE_COUNT]; /* named: given by name, which wins over a group */
-    bool shown[GATE_COUNT];
+    bool value[GATE_COUNT];
+    bool given[GATE_COUNT]; /* by name, or with a group, which leaves alone what was given before */
     bool group_given[2], group[2];
 };
 
@@ -134,11 +134,16 @@ static const char *set_gate(struct config *c, struct gate_state *g, const char *
     for (size_t i = 0; i < GATE_COUNT; i++) {
         if (strcmp(name, gates[i].name) == 0) {
             g->value[i] = value;
-            g->named[i] = g->shown[i] = true;
+            g->given[i] = true;
             return NULL;
         }
     }
     return config_printf(c, "unrecognized feature gate: %s", name);
+}
+
+bool config_gate_given(const struct config *c, enum config_gate gate)
+{
+    return c->gate_state->given[gate];
 }
 
 /* As etcd logs it: what was given, and what a group switched on with it. */
@@ -150,7 +155,7 @@ static void show_gates(struct config *c, const struct gate_state *g)
     size_t n = 0;
 
     for (size_t i = 0; i < GATE_COUNT; i++)
-        if (g->shown[i])
+        if (g->given[i])
             words[n++] = config_printf(c, "%s=%s", gates[i].name, g->value[i] ? "true" : "false");
     if (g->group_given[ALPHA])
         words[n++] = g->group[ALPHA] ? "AllAlpha=true" : "AllAlpha=false";
@@ -164,14 +169,24 @@ static void show_gates(struct config *c, const struct gate_state *g)
     buf_deinit(&b);
 }
 
+static struct gate_state *new_gates(struct config *c)
+{
+    struct gate_state *g = arena_zalloc(&c->arena, sizeof *g);
+
+    for (size_t i = 0; i < GATE_COUNT; i++)
+        g->value[i] = gates[i].initial;
+    return g;
+}
+
 static const char *set_gates(struct config *c, const char *text)
 {
     struct config_list words = split_words(c, text, false);
-    struct gate_state g = {0};
+    struct gate_state g;
     const char *why;
 
-    for (size_t i = 0; i < GATE_COUNT; i++)
-        g.value[i] = gates[i].initial;
+    if (c->gate_state == NULL)
+        c->gate_state = new_gates(c);
+    g = *c->gate_state;
     for (size_t i = 0; i < words.count; i++) {
         /* ours to cut: the arena's, seen by nobody else */
         char *word = (char *)(uintptr_t)words.items[i];
@@ -188,11 +203,12 @@ static const char *set_gates(struct config *c, const char *text)
             return why;
     }
     for (size_t i = 0; i < GATE_COUNT; i++) {
-        if (g.group_given[gates[i].stage] && !g.named[i]) {
+        if (g.group_given[gates[i].stage] && !g.given[i]) {
             g.value[i] = g.group[gates[i].stage];
-            g.shown[i] = true;
+            g.given[i] = true;
         }
     }
+    *c->gate_state = g;
     memcpy(c->gates, g.value, sizeof c->gates);
     c->all_alpha = g.group[ALPHA];
     c->all_beta = g.group[BETA];
@@ -219,7 +235,7 @@ static const char *set_choice(struct config *c, const struct config_flag *f, con
     }
 }
 
-const char *config_value_set(struct config *c, const struct config_flag *f, const char *text)
+static const char *set_value(struct config *c, const struct config_flag *f, const char *text)
 {
     void *field = (char *)c + f->offset;
     const char *why;
@@ -264,4 +280,30 @@ const char *config_value_set(struct config *c, const struct config_flag *f, cons
         return NULL;
     }
     return "parse error";
+}
+
+/* What would be right, for people who are told that there is a parse error. */
+static const char *what_is_wanted(const struct config_flag *f)
+{
+    switch (f->type) {
+    case TYPE_UINT:
+    case TYPE_UINT32:
+    case TYPE_INT:
+        return "a whole number is wanted";
+    case TYPE_SIZE:
+        return "bytes are wanted, or a size such as 512MiB";
+    case TYPE_DURATION:
+        return "a time such as 5s or 300ms is wanted";
+    case TYPE_CHOICE:
+        return f->choices;
+    default:
+        return NULL;
+    }
+}
+
+const char *config_value_set(struct config *c, const struct config_flag *f, const char *text)
+{
+    const char *why = set_value(c, f, text), *wanted = why == NULL ? NULL : what_is_wanted(f);
+
+    return wanted == NULL ? why : config_printf(c, "%s: %s", why, wanted);
 }

@@ -23,7 +23,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/net": ["base"],
     "server/peers": ["base", "proto", "raft", "server/net"],
     "server/log": ["base"],
-    "server/config": ["base", "server/log"],
+    "server/config": ["base", "base/cli", "server/log"],
     "server/usage": ["base", "storage"],
     "server/dashboard": ["base", "server/net"],
     "server/rpc": [*CORE, "server/auth", "server/apply", "server/etcd", "server/node", "server/net", "server/usage"],

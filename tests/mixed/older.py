@@ -1,5 +1,7 @@
-"""A cluster of ours goes back to etcd 3.6: one member after the other is replaced, and clients notice nothing. Only in the long form: etcd 3.6 has to be
-built first."""
+"""Members of ours beside those of an older etcd. Only in the long form: these have to be built first.
+
+    older.py 3.5    a member of ours joins an etcd 3.5, which starts again
+    older.py 3.6    a cluster of ours goes back to etcd 3.6: one member after the other is replaced, and clients notice nothing"""
 import hashlib
 import json
 import os
@@ -15,11 +17,11 @@ work = tempfile.mkdtemp(prefix="orlop-older-")
 running = {}
 
 
-def old_etcd():
+def old_etcd(version):
     """Built once."""
-    module = os.path.join(ROOT, "tests", "tools", "etcd-3.6")
+    module = os.path.join(ROOT, "tests", "tools", f"etcd-{version}")
     with open(os.path.join(module, "go.sum"), "rb") as f:
-        program = os.path.join(os.environ["ORLOP_CACHE"], f"etcd-3.6-{hashlib.sha256(f.read()).hexdigest()[:16]}", "etcd")
+        program = os.path.join(os.environ["ORLOP_CACHE"], f"etcd-{version}-{hashlib.sha256(f.read()).hexdigest()[:16]}", "etcd")
     if not os.path.exists(program):
         os.makedirs(os.path.dirname(program), exist_ok=True)
         subprocess.run([os.environ["GO"], "build", "-trimpath", "-o", program + ".part", "go.etcd.io/etcd/server/v3"], cwd=module, check=True)
@@ -65,8 +67,26 @@ def same_data(members):
     return None not in said and len(set(said)) == 1
 
 
-def main():
-    etcd, members = old_etcd(), [0, 1, 2]
+def lives_with_3_5():
+    etcd = old_etcd("3.5")
+    start(etcd, 0, [0], "new")
+    until("an etcd", lambda: ctl(0, "put", "begun", "yes") is not None)
+    until("m1 is added", lambda: ctl(0, "member", "add", "m1", f"--peer-urls={peer(1)}") is not None)
+    start(os.environ["ORLOP"], 1, [0, 1], "existing")
+    until("m1 serves", lambda: ctl(1, "put", "joined", "yes") is not None)
+    for again in "first", "second":
+        running[0].terminate()
+        running[0].wait()
+        start(etcd, 0, [0, 1], "existing")
+        until(f"a write after the {again} start", lambda: ctl(1, "put", again, "yes") is not None)
+        until("etcd has it", lambda: ctl(0, "get", again, "--print-value-only") == "yes\n")
+    until("both have the same data", lambda: same_data([0, 1]))
+    if running[1].poll() is not None:
+        sys.exit("the member of ours has ended")
+
+
+def goes_back_to_3_6():
+    etcd, members = old_etcd("3.6"), [0, 1, 2]
     for i in members:
         start(os.environ["ORLOP"], i, members, "new")
     until("a cluster", lambda: ctl(0, "put", "begun", "yes") is not None)
@@ -90,7 +110,7 @@ def main():
 
 
 try:
-    main()
+    {"3.5": lives_with_3_5, "3.6": goes_back_to_3_6}[sys.argv[1]]()
 finally:
     for process in running.values():
         process.kill()

@@ -79,8 +79,9 @@ def status_of(url, body=None, token=""):
 
 
 def put(url, value, *extra):
-    return subprocess.run([os.path.join(CLIENTS, "etcdctl"), f"--endpoints={url}", "--max-request-bytes=100000000", *extra, "put", "k"], input=value,
-                          capture_output=True, text=True, timeout=30).stderr
+    return subprocess.run([os.path.join(CLIENTS, "etcdctl"), f"--endpoints={url}", "--max-request-bytes=100000000", "--dial-timeout=60s",
+                           "--command-timeout=60s", *extra, "put", "k"], input=value,
+                          capture_output=True, text=True, timeout=2 * PATIENCE).stderr
 
 
 @shows("listen-client-http-urls", "enable-grpc-gateway", "memory-budget", "warning-apply-duration", "enable-log-rotation", "log-rotation-config-json")

@@ -197,7 +197,7 @@ CHOICES = [
     flag("--feature-gates=StopGRPCServiceOnDefrag=true"), flag("--feature-gates=TxnModeWriteWithSharedBuffer=false"),
     flag("--feature-gates=LeaseCheckpointPersist=true"), flag("--feature-gates=LeaseCheckpoint=true,LeaseCheckpointPersist=true"),
     flag("--feature-gates=InitialCorruptCheck=true,"), flag("--feature-gates= InitialCorruptCheck = true "), flag("--feature-gates=InitialCorruptCheck=1"),
-    flag("--feature-gates=SetMemberLocalAddr=true"), flag("--feature-gates=PriorityRequest=true"),
+    flag("--feature-gates=SetMemberLocalAddr=true"), flag("--feature-gates=LeaseCheckpoint=true", "--feature-gates=LeaseCheckpointPersist=true"), flag("--feature-gates=PriorityRequest=true"),
 ]
 
 LOGGING = [
@@ -244,7 +244,7 @@ OTHERS = [
     flag("--enable-distributed-tracing", "--distributed-tracing-sampling-rate=-1"),
     flag("--distributed-tracing-service-name=x", "--distributed-tracing-instance-id=y"),
     flag("--wal-dir={dir}/wal"), flag("--wal-dir="), flag("--data-dir="), flag("--enable-v2"), flag("--enable-v2=true"), flag("--proxy=on"),
-    flag("--proxy"), flag("--experimental-initial-corrupt-check"), flag("--experimental-x"), flag("--discovery"),
+    flag("--proxy"), flag("--experimental-initial-corrupt-check", mark=KINDER), flag("--experimental-watch-progress-notify-interval=5s", mark=KINDER), flag("--experimental-x"), flag("--discovery"),
     flag("--cluster-active-size=3"), flag("--cluster-active-size"), flag("--cluster-active-size", "3"), flag("--snapshot"), flag("--snapshot=true"),
     flag("--snapshot=x"), flag("--snapshot="), flag("--force=1"), flag("--config=x"), flag("--config"), flag("-v"), flag("-vv"), flag("-v=1"), flag("--v"),
     flag("--max-result-buffer=1"), flag("--max-retry-attempts=1"), flag("--peer-heartbeat-interval=1"), flag("--peer-election-timeout=1"),

@@ -104,17 +104,25 @@ static const struct {
 } refused[] = {
     {{"--nope"}, 2, "flag provided but not defined: -nope"},
     {{"-nope=1"}, 2, "flag provided but not defined: -nope"},
-    {{"--experimental-initial-corrupt-check"}, 2, "-experimental-initial-corrupt-check"},
+    {{"--listen-client-url=x"}, 2, "\t--listen-client-urls"},
+    {{"--experimental-nope"}, 2, "flag provided but not defined: -experimental-nope"},
+    {{"--experimental-max-learners=many"}, 2, "invalid value \"many\" for flag -max-learners"},
+    {{"--experimental-max-learners"}, 2, "flag needs an argument: -max-learners"},
+    {{"--experimental-initial-corrupt-check=maybe"}, 2, "invalid value of InitialCorruptCheck=maybe"},
     {{"--name"}, 2, "flag needs an argument: -name"},
     {{"---name=x"}, 2, "bad flag syntax: ---name=x"},
     {{"--=x"}, 2, "bad flag syntax: --=x"},
-    {{"--heartbeat-interval=abc"}, 2, "invalid value \"abc\" for flag -heartbeat-interval: parse error"},
+    {{"--heartbeat-interval=abc"},
+     2,
+     "invalid value \"abc\" for flag -heartbeat-interval: parse error: a whole number is wanted"},
     {{"--heartbeat-interval=18446744073709551616"}, 2, "value out of range"},
     {{"--quota-backend-bytes=9223372036854775808"}, 2, "-quota-backend-bytes: value out of range"},
     {{"--max-concurrent-streams=4294967296"}, 2, "-max-concurrent-streams: value out of range"},
     {{"--grpc-keepalive-min-time=5"}, 2, "-grpc-keepalive-min-time: parse error"},
     {{"--pre-vote=maybe"}, 2, "invalid boolean value \"maybe\" for -pre-vote: parse error"},
-    {{"--initial-cluster-state=old"}, 2, "invalid value \"old\" for flag -initial-cluster-state: invalid value"},
+    {{"--initial-cluster-state=old"},
+     2,
+     "invalid value \"old\" for flag -initial-cluster-state: invalid value: new|existing"},
     {{"--listen-client-urls=127.0.0.1:2379"}, 2, "first path segment in URL cannot contain colon"},
     {{"--listen-client-urls=http://127.0.0.1:2379/x"}, 2, "URL must not contain a path"},
     {{"--listen-client-urls=http://127.0.0.1"}, 2, "URL address does not have the form \"host:port\""},
@@ -429,12 +437,55 @@ Test(config, a_named_gate_wins_over_its_group)
     config_free(l.c);
 }
 
+Test(config, gates_given_one_after_the_other_add_up)
+{
+    struct loaded l = load(SAY("--feature-gates=CompactHashCheck=false", "--feature-gates=AllAlpha=true",
+                               "--feature-gates=PriorityRequest=false"),
+                           NULL);
+
+    cr_assert_eq(l.outcome, CONFIG_OK, "%s", words(&l));
+    cr_expect(!l.c->gates[GATE_COMPACT_HASH_CHECK], "a group leaves alone what was given before");
+    cr_expect(l.c->gates[GATE_INITIAL_CORRUPT_CHECK]);
+    cr_expect(!l.c->gates[GATE_PRIORITY_REQUEST]);
+    config_free(l.c);
+}
+
 static bool has_note(const struct config *c, const char *msg, const char *value)
 {
     for (size_t i = 0; i < c->note_count; i++)
         if (strcmp(c->notes[i].msg, msg) == 0 && strcmp(c->notes[i].value, value) == 0)
             return true;
     return false;
+}
+
+/* With what an installer of Kubernetes wrote for etcd 3.5. */
+Test(config, flags_of_older_etcds_are_taken_under_their_old_names)
+{
+    struct loaded l =
+        load(SAY("--experimental-initial-corrupt-check=true", "--experimental-watch-progress-notify-interval=5s",
+                 "--experimental-max-learners", "2", "--experimental-enable-lease-checkpoint"),
+             NULL);
+
+    cr_assert_eq(l.outcome, CONFIG_OK, "%s", words(&l));
+    cr_expect(l.c->gates[GATE_INITIAL_CORRUPT_CHECK]);
+    cr_expect(l.c->gates[GATE_LEASE_CHECKPOINT]);
+    cr_expect_eq(l.c->watch_progress_notify_interval, 5000000000);
+    cr_expect_eq(l.c->max_learners, 2);
+    cr_expect(has_note(l.c, "etcd 3.7 has another name for this setting", "experimental-initial-corrupt-check"));
+    config_free(l.c);
+}
+
+Test(config, old_variables_count_where_the_new_name_says_nothing)
+{
+    struct loaded l = load(SAY("--feature-gates=InitialCorruptCheck=false"),
+                           SAY("ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=true", "ETCD_EXPERIMENTAL_MAX_LEARNERS=3",
+                               "ETCD_EXPERIMENTAL_COMPACT_HASH_CHECK_ENABLED=true"));
+
+    cr_assert_eq(l.outcome, CONFIG_OK, "%s", words(&l));
+    cr_expect(!l.c->gates[GATE_INITIAL_CORRUPT_CHECK]);
+    cr_expect(l.c->gates[GATE_COMPACT_HASH_CHECK]);
+    cr_expect_eq(l.c->max_learners, 3);
+    config_free(l.c);
 }
 
 Test(config, a_flag_without_effect_says_so_unless_it_is_at_its_default)
@@ -516,6 +567,24 @@ Test(config, a_file_makes_flags_and_variables_void)
     cr_expect_eq(l.c->max_txn_ops, 5);
     cr_expect_eq(l.c->election_timeout_ms, 2000);
     cr_expect_str_eq(l.c->name, "default");
+    config_free(l.c);
+}
+
+Test(config, a_file_may_have_old_names)
+{
+    struct loaded l = load_file("experimental-compact-hash-check-enabled: true\n"
+                                "experimental-initial-corrupt-check: true\n"
+                                "feature-gates: InitialCorruptCheck=false\n"
+                                "experimental-watch-progress-notify-interval: 5000000000\n",
+                                NULL, NULL);
+
+    cr_assert_eq(l.outcome, CONFIG_OK, "%s", words(&l));
+    cr_expect(l.c->gates[GATE_COMPACT_HASH_CHECK]);
+    cr_expect(!l.c->gates[GATE_INITIAL_CORRUPT_CHECK]);
+    cr_expect_eq(l.c->watch_progress_notify_interval, 5000000000);
+    config_free(l.c);
+    l = load_file("experimental-initial-corrupt-check: 1\n", NULL, NULL);
+    cr_expect_not_null(strstr(words(&l), "line 1: experimental-initial-corrupt-check must be true or false"));
     config_free(l.c);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "proto/pb.h"
+#include "proto/wire.h"
 #include "server/apply/applier.h"
 #include "server/apply/conf_change.h"
 #include "server/apply/member_json.h"
@@ -386,6 +387,74 @@ Test(member_apply, a_cluster_version_above_ours_stops_the_member)
         cr_expect_eq(run->err, rows[i].want, "%s", rows[i].version);
         if (rows[i].want == OK)
             cr_expect_str_eq(run->cluster->cluster_version, rows[i].version);
+        applied_run_free(run);
+        machine_deinit(&m);
+    }
+}
+
+/* As members of etcd 3.5 write it, zeros included. */
+static struct bytes v2_request(struct arena *arena, const char *method, const char *path, const char *value)
+{
+    static const uint8_t zeros[] = {0x28, 0, 0x32, 0, 0x38, 0, 0x48, 0, 0x50, 0, 0x58, 0,
+                                    0x60, 0, 0x68, 0, 0x70, 0, 0x78, 0, 0x80, 1, 0};
+    struct buf b = {0};
+    struct bytes copy;
+
+    wire_append_uint(&b, 1, 7);
+    wire_append_bytes(&b, WIRE_TAG(2), bytes_str(method));
+    wire_append_bytes(&b, WIRE_TAG(3), bytes_str(path));
+    wire_append_bytes(&b, WIRE_TAG(4), bytes_str(value));
+    buf_append(&b, zeros, sizeof zeros);
+    copy = arena_copy(arena, buf_bytes(&b));
+    buf_deinit(&b);
+    return copy;
+}
+
+Test(member_apply, members_of_etcd_3_5_publish_themselves_and_the_version_in_its_older_words)
+{
+    struct machine m;
+    struct applied_run *run;
+
+    machine_init(&m);
+    add_first_member(&m);
+    run = apply(&m, RAFT_ENTRY_NORMAL,
+                v2_request(&m.arena, "PUT", "/0/members/10/attributes",
+                           "{\"name\":\"old\",\"clientURLs\":[\"http://c:1\",\"http://c:2\"]}"));
+    cr_assert_eq(run->err, OK, "%s", run->report);
+    cr_assert_eq(run->cluster->member_count, 1);
+    cr_expect_str_eq(run->cluster->members[0].name, "old");
+    cr_assert_eq(run->cluster->members[0].client_url_count, 2);
+    cr_expect_str_eq(run->cluster->members[0].client_urls[1], "http://c:2");
+    cr_expect_str_eq(run->cluster->members[0].peer_urls[0], "http://a:1");
+    applied_run_free(run);
+    run = apply(&m, RAFT_ENTRY_NORMAL, v2_request(&m.arena, "PUT", "/0/version", "3.5.0"));
+    cr_assert_eq(run->err, OK, "%s", run->report);
+    cr_expect_str_eq(run->cluster->cluster_version, "3.5.0");
+    applied_run_free(run);
+    machine_deinit(&m);
+}
+
+Test(member_apply, a_request_of_another_kind_is_not_called_damaged)
+{
+    static const struct {
+        const char *method, *path, *value;
+    } rows[] = {
+        {"PUT", "/1/key", "of the API v2"},
+        {"DELETE", "/0/members/10/attributes", "{}"},
+        {"PUT", "/0/members/10/attributes", "no JSON"},
+        {"PUT", "/0/members/10/attributes/more", "{}"},
+        {"PUT", "/0/members/nobody/attributes", "{}"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct machine m;
+        struct applied_run *run;
+
+        machine_init(&m);
+        run = apply(&m, RAFT_ENTRY_NORMAL, v2_request(&m.arena, rows[i].method, rows[i].path, rows[i].value));
+        cr_expect_eq(run->err, ERR_VERSION, "%s", rows[i].path);
+        cr_expect_str_eq(run->report,
+                         "applying log entry 1 failed: it is a request that this version of orlop does not know");
         applied_run_free(run);
         machine_deinit(&m);
     }
