@@ -432,8 +432,9 @@ struct orlop_server;
 
 struct orlop_server_options {
     size_t struct_size;
-    /* Where it keeps its data, whatever --data-dir says; made if missing. NULL: there, or without
-     * that flag in a temporary one, removed when it stops. */
+    /* Where it keeps its data, whatever --data-dir says; made if missing. What a stopped etcd left
+     * there is taken over, and kept as `member.etcd` in it. NULL: there, or without that flag in a
+     * temporary one, removed when it stops. */
     const char *data_dir;
     /* etcd's flags, "--name=a", ending with NULL; they say everything else. Without
      * --listen-client-urls nobody outside the process can connect, without --listen-peer-urls it is

@@ -3,8 +3,7 @@
  *
  * Order: configuration, log, process settings, import of what etcd left, member. The member binds
  * its listeners before it recovers, says `ready to serve client requests`, and runs until a signal
- * or a fatal error. A signal ends the process by that same signal, so that the parent sees what
- * happened; as PID 1 that is impossible and the status is 0. */
+ * (server/ending.h) or a fatal error. */
 #include <errno.h>
 #include <fcntl.h>
 #include <locale.h>
@@ -25,11 +24,14 @@
 #endif
 
 #include "server/config/config.h"
+#include "server/ending.h"
 #include "server/failpoint_http.h"
 #include "server/server.h"
 #include "server/snapshot_stats.h"
 #include "server/subcommand.h"
 #include "server/utl/in_place.h"
+
+enum { GIVE_BACK_S = 5 };
 
 /* --- the process --- */
 
@@ -40,6 +42,13 @@ static void set_up_memory(void)
     mallopt(M_ARENA_MAX, 2);
     mallopt(M_TRIM_THRESHOLD, 256 * 1024);
     mallopt(M_MMAP_THRESHOLD, 256 * 1024);
+}
+
+/* Cached blocks of table files come and go between what lives longer: a third of the heap would be
+ * holes. */
+static void give_memory_back(void)
+{
+    malloc_trim(0);
 }
 
 /* Starting runs a lot of code that never runs again: relocation, option parsing, recovery.
@@ -100,14 +109,15 @@ static void end_at_once(int number)
     _exit(0);
 }
 
-/* The first process of a container hears only of signals that it handles, and a start may wait long
- * for other members. */
-static void hear_of_the_end(void)
+/* A gateway's loop handles them from then on. The first process of a container hears only of signals
+ * that somebody handles, and looking for endpoints may take long. */
+static void handle_signals_of_gateway(void)
 {
-    if (getpid() != 1)
-        return;
-    signal(SIGINT, end_at_once);
-    signal(SIGTERM, end_at_once);
+    if (getpid() == 1) {
+        signal(SIGINT, end_at_once);
+        signal(SIGTERM, end_at_once);
+    }
+    ending_unblock();
 }
 
 /* Returns the umask that it was given, which is for log files and sockets. */
@@ -115,10 +125,10 @@ static mode_t set_up_process(void)
 {
     mode_t given = umask(077); /* data is nobody else's business */
 
+    ending_block();
     open_standard_files();
     setlocale(LC_ALL, "C");
     ignore_signals();
-    hear_of_the_end();
     set_up_memory();
     raise_file_limit();
     return given;
@@ -191,51 +201,75 @@ static void check_leaks(void)
 #endif
 }
 
-/* Ends as the parent expects: by the signal that stopped us. */
-static int end_by_signal(int number)
+/* The status, unless it was a signal. */
+static int end_with(int status)
 {
+    if (status <= 1)
+        return status;
     check_leaks();
-    if (getpid() == 1)
-        return 0;
-    signal(number, SIG_DFL);
-    raise(number);
-    return 128 + number; /* the signal was blocked */
+    ending_by(status);
 }
 
-static int run(const struct config *c, mode_t given_umask, struct logger *logger)
+struct life {
+    struct server *server;
+    struct logger *logger;
+};
+
+static void stop(void *ctx, int signal)
+{
+    const struct life *l = ctx;
+
+    log_info(l->logger, "received signal; shutting down",
+             F_STR("signal", signal == SIGINT ? "interrupt" : "terminated"));
+    server_stop(l->server);
+}
+
+/* One life of the member after the other. Returns what server_run() did, or the signal that ended it. */
+static int run_member(const struct server_options *o, struct ending *ending)
+{
+    struct life life = {.logger = o->logger};
+    char report[2048] = "";
+    int result;
+
+    do {
+        if (server_start(o, report, sizeof report, &life.server) != OK) {
+            log_fatal(o->logger, "cannot start", F_STR("error", report));
+            return SERVER_FATAL;
+        }
+        ending_serve(ending, stop, &life);
+        result = server_run(life.server);
+        ending_hold(ending);
+        server_close(life.server);
+    } while (result == SERVER_RESTART && ending_go_on(ending));
+    return result == SERVER_FATAL ? result : *ending_signal(ending);
+}
+
+static int run(const struct config *c, mode_t given_umask, struct logger *logger, struct ending *ending)
 {
     struct snapshot_stats snapshots = {0};
     struct server_options options = {.config = c,
                                      .logger = logger,
-                                     .handle_signals = true,
                                      .socket_mode = 0777 & ~given_umask,
                                      .ready = on_ready,
                                      .ctx = logger,
                                      .snapshots = &snapshots};
-    struct server *server;
     char report[2048] = "";
-    int result, signal = 0;
+    int result;
 
-    if (import_in_place(c->data_dir, c->wal_dir, logger, report, sizeof report, &signal) != OK) {
-        if (signal == 0)
-            log_fatal(logger, "cannot start", F_STR("error", report));
-        return signal != 0 ? signal : 1;
+    ending_hold(ending); /* what was begun is to be removed */
+    if (import_in_place(c->data_dir, c->wal_dir, logger, report, sizeof report, ending_signal(ending)) != OK &&
+        *ending_signal(ending) == 0) {
+        log_fatal(logger, "cannot start", F_STR("error", report));
+        return 1;
     }
+    if (!ending_go_on(ending))
+        return *ending_signal(ending);
     if (c->memory_mlock && mlockall(MCL_CURRENT | MCL_FUTURE) != 0) {
         log_fatal(logger, "cannot lock memory (--memory-mlock)", F_STR("error", strerror(errno)),
                   F_STR("needs", "an unlimited RLIMIT_MEMLOCK (LimitMEMLOCK=infinity, ulimit -l) or CAP_IPC_LOCK"));
         return 1;
     }
-    do {
-        if (server_start(&options, report, sizeof report, &server) != OK) {
-            log_fatal(logger, "cannot start", F_STR("error", report));
-            return 1;
-        }
-        result = server_run(server);
-        signal = server_close(server);
-    } while (result == SERVER_RESTART && signal == 0);
-    if (result == SERVER_RESTART)
-        return signal;
+    result = run_member(&options, ending);
     return result == SERVER_FATAL ? 1 : result;
 }
 
@@ -255,9 +289,10 @@ static int run_subcommand(int argc, char **argv)
 
     if (log_open(&options, report, sizeof report, &log) != OK)
         return 1;
+    handle_signals_of_gateway();
     status = subcommand_run(argc, argv, log_logger(log), on_ready);
     log_close(log);
-    return status > 1 ? end_by_signal(status) : status;
+    return end_with(status);
 }
 
 int main(int argc, char **argv)
@@ -266,6 +301,7 @@ int main(int argc, char **argv)
     struct config_exit exit_with;
     struct log_options log_options;
     struct log *log;
+    struct ending *ending;
     char report[512];
     mode_t given_umask = set_up_process();
     err_t opened;
@@ -277,6 +313,10 @@ int main(int argc, char **argv)
     }
     if (subcommand_given(argc, argv))
         return run_subcommand(argc, argv);
+    if (ending_new(GIVE_BACK_S, give_memory_back, &ending) != OK) {
+        fputs("cannot start a thread\n", stderr);
+        return 1;
+    }
     if (config_load(argc, argv, environ, &config, &exit_with) != CONFIG_OK) {
         status = refuse(&exit_with);
         config_free(config);
@@ -298,8 +338,8 @@ int main(int argc, char **argv)
     }
     log_arguments(log_logger(log), argc, argv);
     config_log_notes(config, log_logger(log));
-    status = run(config, given_umask, log_logger(log));
+    status = run(config, given_umask, log_logger(log), ending);
     log_close(log);
     config_free(config);
-    return status > 1 ? end_by_signal(status) : status;
+    return end_with(status);
 }

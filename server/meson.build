@@ -1,4 +1,4 @@
-server_base_lib = static_library('server_base', 'endpoints.c', 'metrics.c', 'metrics_peers.c', 'metrics_text.c',
+server_base_lib = static_library('server_base', 'ending.c', 'endpoints.c', 'metrics.c', 'metrics_peers.c', 'metrics_text.c',
     'process_stats.c', 'revision_times.c', 'snapshot_stats.c', 'usage_pages.c', dependencies: [config_dep, net_dep, usage_dep, cjson_dep])
 server_base_dep = declare_dependency(link_with: server_base_lib, dependencies: config_dep)
 failpoint_http_sources = get_option('failpoints') ? files('failpoint_http.c') : []

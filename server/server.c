@@ -2,7 +2,6 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <sys/random.h>
 #include <sys/stat.h>
@@ -560,16 +559,6 @@ void server_stop(struct server *s)
     runtime_post(s->runtime, &s->stop);
 }
 
-static void on_signal(void *ctx, int signal)
-{
-    struct server *s = ctx;
-
-    log_info(s->o.logger, "received signal; shutting down",
-             F_STR("signal", signal == SIGINT ? "interrupt" : "terminated"));
-    s->result = signal;
-    stop_politely(s);
-}
-
 /* --- life ------------------------------------------------------------------------------------------------------------------ */
 
 static uint64_t unix_ms(void)
@@ -768,8 +757,6 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
         struct grpc_options grpc = grpc_of(s);
         embedded_calls_attach(o->embedded, s->runtime, &grpc);
     }
-    if (o->handle_signals)
-        runtime_on_signal(s->runtime, on_signal, s);
     serve_metrics(s);
     set_timer(s);
     *out = s;
@@ -796,13 +783,12 @@ int server_run(struct server *s)
     return result;
 }
 
-int server_close(struct server *s)
+void server_close(struct server *s)
 {
     bool clean;
-    int signal;
 
     if (s == NULL)
-        return 0;
+        return;
     clean = s->node != NULL && s->result >= 0 && !s->replaced;
     if (s->timer != NULL)
         runtime_timer_free(s->timer);
@@ -823,7 +809,6 @@ int server_close(struct server *s)
     server_backup_stop(s->backup);
     runtime_free(s->runtime); /* closes connections, so calls go before what they use */
     io_loops_free(s->loops);
-    signal = s->result > 0 ? s->result : 0;
     if (s->node != NULL)
         node_stop(s->node); /* answers who still waits, while there is somebody to tell */
     server_check_free(s->check);
@@ -838,5 +823,4 @@ int server_close(struct server *s)
     slow_calls_free(s->slow);
     server_tls_close(&s->tls);
     mem_free(s);
-    return signal;
 }

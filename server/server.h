@@ -1,9 +1,8 @@
 /* server -- one running member: storage, consensus, services and listeners, put together.
  *
  * main() runs one; the embedding library and tests may run several in one process: nothing here is
- * global, no signal handler is installed unless asked for. A fatal error stops the member (no
- * further acknowledgement) and ends server_run() with SERVER_FATAL; the host decides what becomes
- * of the process. */
+ * global, and signals are the host's. A fatal error stops the member (no further acknowledgement)
+ * and ends server_run() with SERVER_FATAL; the host decides what becomes of the process. */
 #ifndef ORLOP_SERVER_SERVER_H
 #define ORLOP_SERVER_SERVER_H
 
@@ -21,7 +20,6 @@ struct server;
 struct server_options {
     const struct config *config; /* borrowed for the member's life */
     struct logger *logger;       /* borrowed */
-    bool handle_signals;         /* stop on SIGINT and SIGTERM */
     mode_t socket_mode;          /* of unix:// listeners; 0: what the umask makes of it */
     /* on the loop's thread, once, after `ready to serve client requests`; may be NULL */
     void (*ready)(void *ctx);
@@ -39,9 +37,8 @@ struct server_options {
 MUST_CHECK err_t server_start(const struct server_options *o, char *report, size_t report_size, struct server **out);
 
 enum { SERVER_STOPPED = 0, SERVER_FATAL = -1, SERVER_RESTART = -2 };
-/* Runs until stopped. Returns SERVER_STOPPED, SERVER_FATAL, the number of the signal that stopped
- * it, or SERVER_RESTART: a snapshot was received, or the tables are damaged; close the member and
- * start it again to go on. */
+/* Runs until stopped. SERVER_RESTART: a snapshot was received, or the tables are damaged; close the
+ * member and start it again to go on. */
 int server_run(struct server *s);
 /* from any thread, before server_run() returns; hands the lead over first */
 void server_stop(struct server *s);
@@ -49,8 +46,7 @@ void server_stop(struct server *s);
 bool server_is_alone(struct server *s);
 /* after SERVER_FATAL: what made it stop; lives as long as the member */
 const char *server_why(struct server *s);
-/* After server_run() returned, or instead of it; NULL is fine. Returns the signal that it was told
- * to end by, also since then; 0: none. */
-int server_close(struct server *s);
+/* after server_run() returned, or instead of it; NULL is fine */
+void server_close(struct server *s);
 
 #endif

@@ -21,6 +21,7 @@
 #include "server/config/config.h"
 #include "server/server.h"
 #include "server/snapshot_stats.h"
+#include "server/utl/in_place.h"
 
 enum { WHY_BYTES = 1024 };
 
@@ -193,21 +194,30 @@ static int run_once(struct orlop_server *s)
     return result;
 }
 
+/* As `orlop` does it; the first start may take as long as there is data. */
+static bool take_over_etcds_data(struct orlop_server *s)
+{
+    return import_in_place(s->config->data_dir, s->config->wal_dir, log_logger(s->log), s->why, sizeof s->why, NULL) ==
+           OK;
+}
+
 static void *run(void *arg)
 {
     struct orlop_server *s = arg;
     locale_t locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
-    bool was_up, stopping;
-    int result;
+    bool was_up, stopping = false;
+    int result = SERVER_FATAL;
 
     begin_thread(s);
     uselocale(locale);
-    do {
-        result = run_once(s);
-        pthread_mutex_lock(&s->lock);
-        stopping = s->stopping;
-        pthread_mutex_unlock(&s->lock);
-    } while (result == SERVER_RESTART && !stopping);
+    if (take_over_etcds_data(s)) {
+        do {
+            result = run_once(s);
+            pthread_mutex_lock(&s->lock);
+            stopping = s->stopping;
+            pthread_mutex_unlock(&s->lock);
+        } while (result == SERVER_RESTART && !stopping);
+    }
     if (result != SERVER_FATAL)
         snprintf(s->why, sizeof s->why, "the member was removed from its cluster");
     was_up = s->state == UP; /* only this thread changes it */

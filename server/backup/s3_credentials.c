@@ -111,16 +111,15 @@ static int start_program(const char *command, int out, pid_t *pid)
     const char *const args[] = {"sh", "-c", command, NULL};
     posix_spawn_file_actions_t files;
     posix_spawnattr_t how;
-    sigset_t none, pipes;
+    sigset_t none, all;
     int failed;
 
     sigemptyset(&none);
-    sigemptyset(&pipes);
-    sigaddset(&pipes, SIGPIPE);
+    sigfillset(&all);
     posix_spawnattr_init(&how);
     posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP);
     posix_spawnattr_setsigmask(&how, &none);
-    posix_spawnattr_setsigdefault(&how, &pipes);
+    posix_spawnattr_setsigdefault(&how, &all);
     posix_spawn_file_actions_init(&files);
     /* nobody answers a question */
     posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);

@@ -15,6 +15,7 @@
 
 #include "base/folders.h"
 #include "base/mem.h"
+#include "base/thread.h"
 
 struct log_file {
     char *path;
@@ -214,7 +215,7 @@ static void start_cleaner(struct log_file *f)
     join_cleaner(f);
     c->path = mem_strdup(f->path);
     c->rotation = f->rotation;
-    f->cleaning = pthread_create(&f->cleaner, NULL, clean, c) == 0;
+    f->cleaning = thread_start(&f->cleaner, clean, c) == OK;
     if (!f->cleaning)
         clean(c);
 }

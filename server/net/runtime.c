@@ -2,7 +2,6 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <signal.h>
 #include <sys/eventfd.h>
 #include <time.h>
 #include <unistd.h>
@@ -232,25 +231,7 @@ void runtime_timer_free(struct runtime_timer *t)
     mem_free(t);
 }
 
-/* --- signals, offloading ------------------------------------------------------------------------------------ */
-
-static void on_uv_signal(uv_signal_t *handle, int signum)
-{
-    struct runtime *r = handle->data;
-
-    r->unsettled = true;
-    r->on_signal(r->on_signal_ctx, signum);
-}
-
-void runtime_on_signal(struct runtime *r, void (*fire)(void *ctx, int signal), void *ctx)
-{
-    static const int numbers[] = {SIGINT, SIGTERM};
-
-    r->on_signal = fire;
-    r->on_signal_ctx = ctx;
-    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
-        uv_signal_start(&r->signals[i], on_uv_signal, numbers[i]);
-}
+/* --- offloading --------------------------------------------------------------------------------------------------- */
 
 struct offload {
     uv_work_t request;
@@ -296,10 +277,6 @@ static void init_handles(struct runtime *r)
     uv_check_init(&r->loop, &r->check);
     uv_idle_init(&r->loop, &r->busy);
     uv_timer_init(&r->loop, &r->alarm);
-    for (size_t i = 0; i < ARRAY_LEN(r->signals); i++) {
-        uv_signal_init(&r->loop, &r->signals[i]);
-        r->signals[i].data = r;
-    }
     r->prepare.data = r->check.data = r->busy.data = r->alarm.data = r;
     uv_prepare_start(&r->prepare, on_prepare);
     uv_check_start(&r->check, on_check);

@@ -74,9 +74,6 @@ struct runtime_timer *runtime_timer_new(struct runtime *r, void (*fire)(void *ct
 void runtime_timer_set(struct runtime_timer *t, uint64_t at_ms); /* loop time; UINT64_MAX = off */
 void runtime_timer_free(struct runtime_timer *t);
 
-/* SIGINT and SIGTERM. */
-void runtime_on_signal(struct runtime *r, void (*fire)(void *ctx, int signal), void *ctx);
-
 /* A long computation on a pool thread; `after` on the loop. */
 void runtime_offload(struct runtime *r, void (*work)(void *ctx), void (*after)(void *ctx), void *ctx);
 

@@ -61,7 +61,6 @@ struct runtime {
     struct list tasks;    /* struct runtime_task, under the lock */
     atomic_bool has_task; /* a hint, to look without the lock */
     uv_timer_t alarm;
-    uv_signal_t signals[2];
     struct runtime_options options;
     struct worker_thread *worker;
     bool stage_ended;
@@ -73,9 +72,7 @@ struct runtime {
 
     struct heap timers;
     uint64_t timer_tie, alarm_at_ms;
-
-    void (*on_signal)(void *ctx, int signal);
-    void *on_signal_ctx;
+    bool alarm_put_off; /* for one look at the sockets */
 
     struct list dirty;         /* struct conn with something to write */
     struct list listeners;     /* struct listener */

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
+#include "base/thread.h"
 
 struct worker_thread {
     struct worker_ops ops;
@@ -91,7 +92,7 @@ err_t worker_thread_start(const struct worker_ops *ops, void (*signal)(void *ctx
     list_init(&s->done);
     pthread_mutex_init(&s->mutex, NULL);
     sem_init(&s->posted, 0, 0);
-    if (pthread_create(&s->thread, NULL, stage_main, s) != 0) {
+    if (thread_start(&s->thread, stage_main, s) != OK) {
         s->joined = true;
         worker_thread_free(s);
         return ERR_IO;

@@ -1,6 +1,5 @@
 #include "server/utl/in_place.h"
 
-#include <signal.h>
 #include <sys/stat.h>
 
 #include "server/utl/aside.h"
@@ -53,33 +52,17 @@ static err_t import(struct utl *u, const char *data_dir)
     return err;
 }
 
-/* Signals wait for utl_progress(), so that what was begun is removed. */
-static err_t import_undisturbed(struct utl *u, const char *data_dir)
-{
-    sigset_t before;
-    err_t err;
-
-    sigemptyset(&u->signals);
-    sigaddset(&u->signals, SIGINT);
-    sigaddset(&u->signals, SIGTERM);
-    sigprocmask(SIG_BLOCK, &u->signals, &before);
-    err = import(u, data_dir);
-    sigprocmask(SIG_SETMASK, &before, NULL);
-    return err;
-}
-
 err_t import_in_place(const char *data_dir, const char *wal_dir, struct logger *logger, char *report,
-                      size_t report_size, int *signal)
+                      size_t report_size, const atomic_int *signal)
 {
-    struct utl u = {.logger = logger, .lock_timeout_ms = LOCK_TIMEOUT_MS};
+    struct utl u = {.logger = logger, .lock_timeout_ms = LOCK_TIMEOUT_MS, .told = signal};
     err_t err = aside_settle(&u, data_dir, KEPT_AS, "snap/db");
 
     if (err != OK)
         snprintf(report, report_size, "%s", u.report);
     if (err != OK || !is_for_us(data_dir, wal_dir))
         return err;
-    err = import_undisturbed(&u, data_dir);
-    *signal = u.signal;
+    err = import(&u, data_dir);
     if (err != OK)
         snprintf(report, report_size,
                  "data directory %s is etcd's, and cannot be imported: %s (`orloputl import %s --data-dir NEW` makes "

@@ -31,6 +31,8 @@ err_t utl_progress(struct utl *u, uint64_t done, uint64_t total)
     const struct timespec at_once = {0};
     int number = sigtimedwait(&u->signals, NULL, &at_once);
 
+    if (u->told != NULL)
+        number = atomic_load(u->told);
     if (number > 0)
         u->signal = number;
     if (u->signal != 0)

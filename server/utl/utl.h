@@ -36,6 +36,7 @@ struct utl {
     bool misused;            /* it was the command line that was wrong */
     sigset_t signals;        /* held back while a command runs; asked for by utl_progress() */
     atomic_int signal;       /* the one that came, or 0 */
+    const atomic_int *told;  /* who else takes signals notes them here; NULL: nobody */
     int64_t lock_timeout_ms; /* for a directory in use; 0: for ever */
     struct progress progress;
     struct logger *logger; /* of a server, which hears of the progress in place of the terminal, or NULL */

@@ -37,7 +37,7 @@ ALLOWED: dict[str, list[str]] = {
     "client": ["base", "proto", "client/grpc"],
     "client/ctl": ["base", "base/cli", "proto", "client"],
     # The one place where the client meets the server: a member inside the host's process.
-    "client/embedded": ["base", "proto", "client", "client/grpc", "server", "server/apply", "server/config", "server/net"],
+    "client/embedded": ["base", "proto", "client", "client/grpc", "server", "server/apply", "server/config", "server/net", "server/utl"],
     "bench": ["base", "proto", "storage", "server/etcd", "client", "client/grpc"],
     "tests/fake": ["base", "storage"],
 }

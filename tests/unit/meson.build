@@ -71,6 +71,7 @@ unit_tests = [
     ['metrics_test.c', [server_base_dep]],
     ['endpoints_test.c', [server_base_dep]],
     ['revision_times_test.c', [server_base_dep]],
+    ['ending_test.c', [server_base_dep]],
     ['kv_damage_test.c', [fake_dep]],
     ['disk_error_test.c', [etcd_dep]],
     ['forced_cluster_test.c', [node_dep, fake_dep]],

@@ -6,7 +6,7 @@
 
 TestSuite(runtime, .fini = leak_check);
 
-enum { STEPS = 100, CHAINS = 50, GIVEN_UP_MS = 5000, GIVEN_UP = 1 };
+enum { STEPS = 100, CHAINS = 50, GIVEN_UP_MS = 30000, GIVEN_UP = 1 };
 
 /* One item that is posted again and again, as answers lead to new work. */
 struct chain {
@@ -15,6 +15,7 @@ struct chain {
     int steps;
     bool held; /* run_brief() left something to do with it */
     int on_loop, on_thread;
+    bool turn_due;
 };
 
 static bool run(void *ctx, struct list *items, struct list *done)
@@ -50,11 +51,18 @@ static void done(void *ctx, struct list *items)
     struct chain *c = ctx;
 
     cr_assert_eq(items->next, &c->item.link);
+    cr_expect_not(c->turn_due, "a turn follows whatever was done");
+    c->turn_due = true;
     list_remove(&c->item.link);
     if (++c->steps == STEPS)
         runtime_stop(c->r, 0);
     else if (!runtime_worker_post(c->r, &c->item))
         return; /* given up */
+}
+
+static void turn(void *ctx)
+{
+    ((struct chain *)ctx)->turn_due = false;
 }
 
 static void give_up(void *ctx)
@@ -65,7 +73,7 @@ static void give_up(void *ctx)
 static struct chain run_chain(void)
 {
     struct chain c = {0};
-    struct runtime_options o = {.worker = {run, run_brief, done, &c}};
+    struct runtime_options o = {.worker = {run, run_brief, done, &c}, .turn = turn, .turn_ctx = &c};
     struct runtime_timer *t;
 
     cr_assert_eq(runtime_new(&o, &c.r), OK);

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -620,6 +621,9 @@ static const struct {
      "[default]\ncredential_process = echo '{\"AccessKeyId\": \"P\", \"SecretAccessKey\": \"s\"}'; exec >&-; sleep "
      "0.1\n",
      NULL, "P", "s"},
+    {"a program that a signal ends, which a member ignores", "",
+     "[default]\ncredential_process = kill -USR1 $$; echo '{\"AccessKeyId\": \"P\", \"SecretAccessKey\": \"s\"}'\n",
+     NULL, NULL, "credential_process fails"},
     {"a program that fails", "", "[default]\ncredential_process = exit 3\n", NULL, NULL, "credential_process fails"},
     {"a program that says something else", "", "[default]\ncredential_process = echo hello\n", NULL, NULL, "no JSON"},
 };
@@ -638,6 +642,7 @@ static err_t find_keys(struct backup_target **t)
 Test(s3, reads_the_files_of_amazons_tools)
 {
     unsetenv("AWS_ACCESS_KEY_ID");
+    signal(SIGUSR1, SIG_IGN);
     for (size_t i = 0; i < ARRAY_LEN(profiles); i++) {
         struct backup_target *t = NULL;
         write_file(".aws/credentials", profiles[i].credentials, strlen(profiles[i].credentials));
