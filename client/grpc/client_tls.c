@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
+#include "base/tls_shown.h"
 #include "client/grpc/client_private.h"
 
 void client_lose_tls(struct client *c, const char *what)
@@ -39,34 +40,6 @@ void client_shake_hands(struct client *c)
     client_mark_dirty(c); /* OpenSSL has something to say */
 }
 
-/* What the client shows, if it is asked. */
-static err_t set_pair(SSL_CTX *ctx, const char *cert_file, const char *key_file, char *why, size_t size)
-{
-    EVP_PKEY *key = NULL;
-    err_t err = trust_read_key(key_file, why, size, &key);
-
-    if (err == OK &&
-        (SSL_CTX_use_certificate_chain_file(ctx, cert_file) != 1 || SSL_CTX_use_PrivateKey(ctx, key) != 1)) {
-        snprintf(why, size, "cannot load certificate %s: %s", cert_file, trust_take_reason());
-        err = ERR_CONFIG;
-    }
-    EVP_PKEY_free(key);
-    return err;
-}
-
-/* What goes out with it: what the file has, or else CAs that we trust. OpenSSL would look for them in every
- * handshake. */
-static void set_chain(SSL_CTX *ctx)
-{
-    STACK_OF(X509) *given = NULL;
-
-    SSL_CTX_get0_chain_certs(ctx, &given);
-    if (sk_X509_num(given) <= 0)
-        SSL_CTX_build_cert_chain(ctx, SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
-    SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
-    ERR_clear_error();
-}
-
 static SSL_CTX *make_context(const struct client_options *o, char *why, size_t size)
 {
     SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
@@ -80,7 +53,6 @@ static SSL_CTX *make_context(const struct client_options *o, char *why, size_t s
     SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
     SSL_CTX_set_security_level(ctx, TRUST_SECURITY_LEVEL);
     SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS);
-    SSL_CTX_set_default_passwd_cb(ctx, trust_no_passphrase);
     SSL_CTX_set_verify(ctx, o->skip_verify ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_cert_verify_callback(ctx, trust_verify_server, NULL);
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
@@ -89,11 +61,9 @@ static SSL_CTX *make_context(const struct client_options *o, char *why, size_t s
     if (err == OK)
         SSL_CTX_set_cert_store(ctx, trusted); /* takes it */
     if (err == OK && o->cert_file != NULL)
-        err = set_pair(ctx, o->cert_file, o->key_file != NULL ? o->key_file : o->cert_file, why, size);
-    if (err == OK) {
-        set_chain(ctx);
+        err = tls_show(ctx, o->cert_file, o->key_file != NULL ? o->key_file : o->cert_file, why, size);
+    if (err == OK)
         return ctx;
-    }
     SSL_CTX_free(ctx);
     return NULL;
 }

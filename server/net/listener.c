@@ -323,7 +323,8 @@ static err_t open_socket(struct listener *l, const struct url *url, bool is_bran
     return OK;
 }
 
-static err_t open_listener(struct runtime *r, const struct listener_options *o, bool is_branch, char *report,
+/* `of`: whose branch it is, or NULL. */
+static err_t open_listener(struct runtime *r, const struct listener_options *o, const struct listener *of, char *report,
                            size_t report_size, struct listener **out)
 {
     struct url url;
@@ -351,10 +352,12 @@ static err_t open_listener(struct runtime *r, const struct listener_options *o, 
     net_timer_init(r, &l->retry, on_retry);
     net_timer_init(r, &l->grace, on_grace_over);
     copy_options(l, o);
-    if (o->tls != NULL)
+    if (of != NULL && of->tls != NULL)
+        l->tls = tls_context_share(of->tls);
+    else if (o->tls != NULL)
         err = tls_context_new(o->tls, r->options.logger, report, report_size, &l->tls);
     if (err == OK)
-        err = open_socket(l, &url, is_branch, report, report_size);
+        err = open_socket(l, &url, of != NULL, report, report_size);
     if (err != OK) {
         free_listener(l);
         return err;
@@ -372,13 +375,13 @@ static err_t open_listener(struct runtime *r, const struct listener_options *o, 
 err_t listener_open(struct runtime *r, const struct listener_options *o, char *report, size_t report_size,
                     struct listener **out)
 {
-    return open_listener(r, o, false, report, report_size, out);
+    return open_listener(r, o, NULL, report, report_size, out);
 }
 
 err_t listener_branch(struct listener *l, struct runtime *r, const struct listener_options *o, char *report,
                       size_t report_size, struct listener **out)
 {
-    err_t err = open_listener(r, o, true, report, report_size, out);
+    err_t err = open_listener(r, o, l, report, report_size, out);
 
     assert(l->branch_count < LISTENER_BRANCHES_MAX);
     if (err == OK)

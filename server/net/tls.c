@@ -14,12 +14,17 @@ enum { TLS_HANDSHAKE_RECORD = 0x16 };
 
 /* --- sessions --------------------------------------------------------------------------------- */
 
-struct tls_session *tls_session_make(struct tls_context *t, SSL_CTX *ssl)
+struct tls_session *tls_session_make(struct tls_context *t, bool dials)
 {
     struct tls_session *s = mem_zalloc(sizeof *s);
     BIO *bio = tls_wire_open(&s->wire);
 
-    s->ssl = SSL_new(ssl);
+    pthread_mutex_lock(&t->lock);
+    tls_reload_if_changed(t);
+    s->loaded = t->loaded;
+    atomic_fetch_add(&s->loaded->refs, 1);
+    s->ssl = SSL_new(dials ? s->loaded->dial : s->loaded->ssl);
+    pthread_mutex_unlock(&t->lock);
     if (s->ssl == NULL || bio == NULL) {
         BIO_free(bio);
         tls_session_free(s);
@@ -28,19 +33,15 @@ struct tls_session *tls_session_make(struct tls_context *t, SSL_CTX *ssl)
     SSL_set_bio(s->ssl, bio, bio);
     SSL_set_app_data(s->ssl, s);
     s->options = &t->options;
-    if (t->loaded.crl != NULL) {
-        X509_CRL_up_ref(t->loaded.crl);
-        s->crl = t->loaded.crl;
-    }
+    s->trusted = trust_period(NULL);
+    s->dialled = dials;
     return s;
 }
 
 struct tls_session *tls_session_new(struct tls_context *t)
 {
-    struct tls_session *s;
+    struct tls_session *s = tls_session_make(t, false);
 
-    tls_reload_if_changed(t);
-    s = tls_session_make(t, t->loaded.ssl);
     if (s == NULL)
         return NULL;
     SSL_set_accept_state(s->ssl);
@@ -55,7 +56,7 @@ void tls_session_free(struct tls_session *s)
         SSL_set_shutdown(s->ssl, SSL_SENT_SHUTDOWN); /* else OpenSSL makes the ticket void */
     SSL_free(s->ssl);
     tls_wire_deinit(&s->wire);
-    X509_CRL_free(s->crl);
+    tls_loaded_free(s->loaded);
     mem_free(s);
 }
 

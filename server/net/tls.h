@@ -18,7 +18,9 @@ struct tls_session;
 /* Loads everything once. Copies `o`. On error `report` says why. */
 MUST_CHECK err_t tls_context_new(const struct tls_options *o, struct logger *logger, char *report, size_t report_size,
                                  struct tls_context **out);
-void tls_context_free(struct tls_context *t); /* NULL is fine */
+/* For one more listener, which may be on another thread: tickets of one are good for all. */
+struct tls_context *tls_context_share(struct tls_context *t);
+void tls_context_free(struct tls_context *t); /* for one of them; NULL is fine */
 
 /* Starts the handshake of an accepted connection; NULL when OpenSSL refuses. */
 struct tls_session *tls_session_new(struct tls_context *t);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/tls_shown.h"
 #include "base/trust.h"
 #include "server/net/tls_ciphers.h"
 #include "server/net/tls_private.h"
@@ -83,50 +84,21 @@ static err_t load_crl(const struct tls_options *o, char *report, size_t size, X5
     return OK;
 }
 
-/* A server never asks for a passphrase. */
-static err_t set_pair(SSL_CTX *ssl, const char *cert_file, const char *key_file, char *report, size_t size)
-{
-    EVP_PKEY *key = NULL;
-    char why[256];
-    err_t err;
-
-    SSL_CTX_set_default_passwd_cb(ssl, trust_no_passphrase);
-    if (SSL_CTX_use_certificate_chain_file(ssl, cert_file) != 1)
-        return tls_complain(report, size, "cannot load certificate", cert_file);
-    err = trust_read_key(key_file, why, sizeof why, &key);
-    if (err != OK) {
-        snprintf(report, size, "tls: %s", why);
-    } else if (SSL_CTX_use_PrivateKey(ssl, key) != 1 || SSL_CTX_check_private_key(ssl) != 1) {
-        snprintf(report, size, "tls: the key %s does not belong to the certificate %s", key_file, cert_file);
-        err = ERR_CONFIG;
-    }
-    EVP_PKEY_free(key);
-    return err;
-}
-
 err_t tls_set_common(SSL_CTX *ssl, const struct tls_options *o, const char *cert_file, const char *key_file,
                      char *report, size_t size)
 {
     err_t err = set_versions(ssl, o, report, size);
+    char why[400];
 
     SSL_CTX_set_security_level(ssl, TRUST_SECURITY_LEVEL);
     if (err == OK)
         err = tls_ciphers_set(ssl, o, report, size);
-    if (err == OK)
-        err = set_pair(ssl, cert_file, key_file, report, size);
+    if (err != OK)
+        return err;
+    err = tls_show(ssl, cert_file, key_file, why, sizeof why);
+    if (err != OK)
+        snprintf(report, size, "tls: %s", why);
     return err;
-}
-
-/* OpenSSL would look for them in every handshake, check their signatures, and send the root, too. */
-void tls_set_chain(SSL_CTX *ssl)
-{
-    STACK_OF(X509) *given = NULL;
-
-    SSL_CTX_get0_chain_certs(ssl, &given);
-    if (sk_X509_num(given) <= 0)
-        SSL_CTX_build_cert_chain(ssl, SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
-    SSL_CTX_set_mode(ssl, SSL_MODE_NO_AUTO_CHAIN);
-    ERR_clear_error();
 }
 
 static err_t load_ssl(const struct tls_options *o, char *report, size_t size, SSL_CTX **out)
@@ -146,10 +118,9 @@ static err_t load_ssl(const struct tls_options *o, char *report, size_t size, SS
     if (!o->peer)                               /* connections between members last */
         tls_tickets_on(ssl);
     SSL_CTX_set_alpn_select_cb(ssl, select_alpn, o->peer ? ssl : NULL);
-    err = tls_set_common(ssl, o, o->cert_file, o->key_file, report, size);
+    err = tls_trust_clients(ssl, o, report, size);
     if (err == OK)
-        err = tls_trust_clients(ssl, o, report, size);
-    tls_set_chain(ssl);
+        err = tls_set_common(ssl, o, o->cert_file, o->key_file, report, size);
     if (err != OK) {
         SSL_CTX_free(ssl);
         return err;
@@ -158,27 +129,33 @@ static err_t load_ssl(const struct tls_options *o, char *report, size_t size, SS
     return OK;
 }
 
-static void free_loaded(struct tls_loaded *l)
+void tls_loaded_free(struct tls_loaded *l)
 {
+    if (l == NULL || atomic_fetch_sub(&l->refs, 1) != 1)
+        return;
     SSL_CTX_free(l->ssl);
     SSL_CTX_free(l->dial);
     X509_CRL_free(l->crl);
+    pthread_mutex_destroy(&l->known.lock);
+    mem_free(l);
 }
 
 /* All or nothing. `report` is filled with OK, too, when a part of the CA file cannot be read. */
-static err_t load(const struct tls_options *o, char *report, size_t size, struct tls_loaded *out)
+static err_t load(const struct tls_options *o, char *report, size_t size, struct tls_loaded **out)
 {
-    struct tls_loaded l = {0};
+    struct tls_loaded *l = mem_zalloc(sizeof *l);
     err_t err;
 
+    atomic_init(&l->refs, 1);
+    pthread_mutex_init(&l->known.lock, NULL);
     report[0] = '\0';
-    err = load_crl(o, report, size, &l.crl);
+    err = load_crl(o, report, size, &l->crl);
     if (err == OK && o->peer)
-        err = tls_load_dial(o, report, size, &l.dial);
+        err = tls_load_dial(o, report, size, &l->dial);
     if (err == OK)
-        err = load_ssl(o, report, size, &l.ssl);
+        err = load_ssl(o, report, size, &l->ssl);
     if (err != OK) {
-        free_loaded(&l);
+        tls_loaded_free(l);
         return err;
     }
     *out = l;
@@ -235,6 +212,8 @@ err_t tls_context_new(const struct tls_options *o, struct logger *logger, char *
         return ERR_CONFIG;
     }
     t = mem_zalloc(sizeof *t);
+    atomic_init(&t->refs, 1);
+    pthread_mutex_init(&t->lock, NULL);
     t->logger = logger;
     copy_options(t, o);
     take_stamps(&t->options, t->stamps);
@@ -247,9 +226,9 @@ err_t tls_context_new(const struct tls_options *o, struct logger *logger, char *
         log_warn(logger, "net: a part of a TLS file is left out", F_STR("error", report));
         report[0] = '\0';
     }
-    tls_ciphers_log_missing(t->loaded.ssl, o, logger);
+    tls_ciphers_log_missing(t->loaded->ssl, o, logger);
     if (o->allowed_cn_count + o->allowed_hostname_count > 0 &&
-        SSL_CTX_get_verify_mode(t->loaded.ssl) == SSL_VERIFY_NONE)
+        SSL_CTX_get_verify_mode(t->loaded->ssl) == SSL_VERIFY_NONE)
         log_warn(logger,
                  "net: no certificates are asked for, so the allowed names are not looked at: a trusted CA file is "
                  "missing");
@@ -257,32 +236,58 @@ err_t tls_context_new(const struct tls_options *o, struct logger *logger, char *
     return OK;
 }
 
+struct tls_context *tls_context_share(struct tls_context *t)
+{
+    atomic_fetch_add(&t->refs, 1);
+    return t;
+}
+
 void tls_context_free(struct tls_context *t)
 {
-    if (t == NULL)
+    if (t == NULL || atomic_fetch_sub(&t->refs, 1) != 1)
         return;
-    free_loaded(&t->loaded);
+    tls_loaded_free(t->loaded);
+    pthread_mutex_destroy(&t->lock);
     arena_deinit(&t->memory);
     mem_free(t);
+}
+
+/* Only the certificate that we show is another one: the old context shows it from now on, so that tickets stay good.
+ * False: it is of another kind, and would stand beside the old one. */
+static bool renew(SSL_CTX *ssl, SSL_CTX *fresh)
+{
+    EVP_PKEY *key = SSL_CTX_get0_privatekey(fresh);
+    STACK_OF(X509) * chain;
+
+    SSL_CTX_get0_chain_certs(fresh, &chain);
+    return EVP_PKEY_get_base_id(key) == EVP_PKEY_get_base_id(SSL_CTX_get0_privatekey(ssl)) &&
+           SSL_CTX_use_cert_and_key(ssl, SSL_CTX_get0_certificate(fresh), key, chain, 1) == 1;
 }
 
 /* What is only half good is not taken: it may be half written. */
 void tls_reload_if_changed(struct tls_context *t)
 {
     struct file_stamp now[TLS_FILES];
-    struct tls_loaded fresh = {0}, before = t->loaded;
+    struct tls_loaded *fresh = NULL;
     char report[512];
+    bool same_trust;
 
     take_stamps(&t->options, now);
     if (file_stamps_eq(now, t->stamps, TLS_FILES))
         return;
+    same_trust =
+        !t->options.peer && file_stamps_eq(now + TLS_OWN_FILES, t->stamps + TLS_OWN_FILES, TLS_FILES - TLS_OWN_FILES);
     memcpy(t->stamps, now, sizeof now); /* a set that does not load is tried again when it changes again */
     if (load(&t->options, report, sizeof report, &fresh) != OK || report[0] != '\0') {
         log_warn(t->logger, "net: changed TLS files cannot be used, staying with the ones before",
                  F_STR("error", report));
-        free_loaded(&fresh);
+        tls_loaded_free(fresh);
         return;
     }
-    t->loaded = fresh;
-    free_loaded(&before);
+    if (!same_trust || !renew(t->loaded->ssl, fresh->ssl)) {
+        struct tls_loaded *before = t->loaded;
+        t->loaded = fresh;
+        fresh = before;
+    }
+    tls_loaded_free(fresh);
 }

@@ -28,10 +28,9 @@ err_t tls_load_dial(const struct tls_options *o, char *report, size_t size, SSL_
     SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_alpn_protos(ssl, alpn, sizeof alpn);
-    err = tls_set_common(ssl, o, cert, key, report, size);
+    err = tls_trust_servers(ssl, o, report, size);
     if (err == OK)
-        err = tls_trust_servers(ssl, o, report, size);
-    tls_set_chain(ssl);
+        err = tls_set_common(ssl, o, cert, key, report, size);
     if (err != OK) {
         SSL_CTX_free(ssl);
         return err;
@@ -42,14 +41,11 @@ err_t tls_load_dial(const struct tls_options *o, char *report, size_t size, SSL_
 
 struct tls_session *tls_peer_dial(struct tls_context *t, const char *host)
 {
-    struct tls_session *s;
+    struct tls_session *s = tls_session_make(t, true);
     char name[256];
 
-    tls_reload_if_changed(t);
-    s = tls_session_make(t, t->loaded.dial);
     if (s == NULL)
         return NULL;
-    s->dialled = true;
     SSL_set_connect_state(s->ssl);
     if (trust_server_name(host, name, sizeof name))
         SSL_set_tlsext_host_name(s->ssl, name);

@@ -2,7 +2,8 @@
  * sides most of the calculating.
  *
  * None lets in whom a full handshake would refuse. What a ticket stands for is kept with the
- * context, and files that say whom we trust make another one when they change, which knows nobody.
+ * context, which all loops of a listener share. Files that say whom we trust make another one when
+ * they change, which knows nobody; a new certificate of ours alone does not.
  * It ends with the first of the certificates that led to trust. Whose ticket is not known goes
  * through the full handshake, and that one judges. Sealed into the ticket the certificate would
  * have to be read again, which is most of what is saved. */
@@ -16,14 +17,14 @@ enum { TICKET_SECONDS = 3600, TICKETS_MAX = 1024 /* some 10 KB each */ };
 /* The last second in which it is good. */
 static int64_t end_of(SSL *ssl, SSL_SESSION *session)
 {
-    struct trust_period period = trust_period(SSL_get0_verified_chain(ssl));
+    const struct tls_session *s = SSL_get_app_data(ssl);
+    int64_t end = s->trusted.until;
     void *before;
     size_t len;
 
-    if (SSL_session_reused(ssl) && SSL_SESSION_get0_ticket_appdata(session, &before, &len) == 1 &&
-        len == sizeof period.until)
-        memcpy(&period.until, before, len); /* the certificates were not shown again */
-    return period.until;
+    if (SSL_session_reused(ssl) && SSL_SESSION_get0_ticket_appdata(session, &before, &len) == 1 && len == sizeof end)
+        memcpy(&end, before, len); /* the certificates were not shown again */
+    return end;
 }
 
 /* Before TLS 1.3 a session that goes on has no secrets of its own: who learns them of one reads all. */

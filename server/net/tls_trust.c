@@ -1,16 +1,21 @@
 /* Whose certificates a listener takes, and a member that dials (base/trust.h has the rules). */
 #include <openssl/x509v3.h>
+#include <time.h>
 
 #include "base/trust.h"
 #include "server/net/tls_private.h"
 
-/* `ca_file`: NULL or empty for the CAs of the system. */
-static err_t set_store(SSL_CTX *ssl, const char *ca_file, char *report, size_t size)
+static bool is_ca_given(const struct tls_options *o)
+{
+    return o->trusted_ca_file != NULL && o->trusted_ca_file[0] != '\0';
+}
+
+/* Without a file of its own: the CAs of the system. */
+static err_t set_store(SSL_CTX *ssl, const struct tls_options *o, char *report, size_t size)
 {
     X509_STORE *store;
     char why[400];
-    bool own = ca_file != NULL && ca_file[0] != '\0';
-    err_t err = trust_open(own ? ca_file : NULL, why, sizeof why, &store);
+    err_t err = trust_open(is_ca_given(o) ? o->trusted_ca_file : NULL, why, sizeof why, &store);
 
     if (why[0] != '\0')
         snprintf(report, size, "tls: %s", why);
@@ -64,7 +69,20 @@ static int check_allowed(X509_STORE_CTX *ctx, const struct tls_options *o, int g
 
 static int verify_client(X509_STORE_CTX *ctx, void *options)
 {
-    return check_allowed(ctx, options, trust_verify_client(ctx, NULL));
+    struct tls_session *s = SSL_get_app_data(X509_STORE_CTX_get_ex_data(ctx, SSL_get_ex_data_X509_STORE_CTX_idx()));
+    uint8_t id[TLS_ID_BYTES];
+    bool has_id = tls_known_id(ctx, id);
+
+    if (has_id && tls_known_find(&s->loaded->known, id, time(NULL), &s->trusted)) {
+        X509_STORE_CTX_set_error(ctx, X509_V_OK);
+        return 1;
+    }
+    if (check_allowed(ctx, options, trust_verify_client(ctx, NULL)) != 1)
+        return 0;
+    s->trusted = trust_period(X509_STORE_CTX_get0_chain(ctx));
+    if (has_id)
+        tls_known_add(&s->loaded->known, id, &s->trusted);
+    return 1;
 }
 
 /* Whoever is dialled must have the name that was dialled and an allowed one, as in the
@@ -78,12 +96,12 @@ const char tls_name_refused_text[] = "client certificate authentication failed";
 
 err_t tls_trust_clients(SSL_CTX *ssl, const struct tls_options *o, char *report, size_t size)
 {
-    bool own = o->trusted_ca_file != NULL && o->trusted_ca_file[0] != '\0';
+    bool own = is_ca_given(o);
     err_t err;
 
     if (!own && !o->client_cert_auth)
         return OK;
-    err = set_store(ssl, o->trusted_ca_file, report, size);
+    err = set_store(ssl, o, report, size);
     if (err != OK)
         return err;
     if (own)
@@ -97,7 +115,10 @@ err_t tls_trust_servers(SSL_CTX *ssl, const struct tls_options *o, char *report,
 {
     SSL_CTX_set_verify(ssl, o->skip_verify ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_cert_verify_callback(ssl, verify_server, (void *)o);
-    return set_store(ssl, o->trusted_ca_file, report, size);
+    /* The CAs of a system take OpenSSL a quarter of a second. */
+    if (o->skip_verify && !is_ca_given(o))
+        return OK;
+    return set_store(ssl, o, report, size);
 }
 
 static bool is_listed(X509_CRL *crl, const X509 *x)
@@ -113,10 +134,11 @@ static bool is_revoked(const struct tls_session *s)
 {
     const STACK_OF(X509) *sent = SSL_get_peer_cert_chain(s->ssl); /* without the first one, from a client */
     const X509 *first = SSL_get0_peer_certificate(s->ssl);
-    bool revoked = s->crl != NULL && first != NULL && is_listed(s->crl, first);
+    X509_CRL *crl = s->loaded->crl;
+    bool revoked = crl != NULL && first != NULL && is_listed(crl, first);
 
-    for (int i = 0; s->crl != NULL && i < sk_X509_num(sent); i++)
-        revoked |= is_listed(s->crl, sk_X509_value(sent, i));
+    for (int i = 0; crl != NULL && i < sk_X509_num(sent); i++)
+        revoked |= is_listed(crl, sk_X509_value(sent, i));
     return revoked;
 }
 

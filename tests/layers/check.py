@@ -47,8 +47,8 @@ ALLOWED["tests"] = list(ALLOWED)  # a test may look at everything
 LIBRARIES = [
     (r"uv\.h", ("server/net/", "server/peers/", "client/")),
     (r"nghttp2/", ("server/net/", "server/peers/", "client/", "tests/")),
-    (r"openssl/ssl\.h", ("server/net/", "server/peers/", "client/", "tests/")),
-    (r"openssl/", ("server/net/", "server/peers/", "client/", "base/digest.c", "base/trust.", "base/tls_wire.", "server/auth/", "tests/")),
+    (r"openssl/ssl\.h", ("server/net/", "server/peers/", "client/", "base/tls_shown.", "tests/")),
+    (r"openssl/", ("server/net/", "server/peers/", "client/", "base/digest.c", "base/trust.", "base/tls_", "server/auth/", "tests/")),
     (r"crypt\.h", ("server/auth/password.c",)),
     (r"rocksdb/", ("storage/rocksdb_private.h",)),
     (r"curl/", ("server/backup/target_s3.c", "server/backup/s3_", "client/ctl/")),

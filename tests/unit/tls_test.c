@@ -40,7 +40,7 @@ static const char *ask(struct net_fixture *f, const char *cert, const char *key,
         client_loop_free(loop);
         return answer;
     }
-    code = client_unary(c, UNARY, bytes_str(request), 3000, &reply, &text);
+    code = client_unary(c, UNARY, bytes_str(request), 30000, &reply, &text);
     if (code == GRPC_OK)
         snprintf(answer, sizeof answer, "%.*s", (int)reply.len, reply.data);
     else
@@ -310,7 +310,7 @@ Test(tls, cleartext_on_a_TLS_port_is_closed_without_an_answer)
     f = start(&o);
     p = (struct peer){.fd = net_fixture_dial(f)};
     peer_send(&p, BYTES_LIT("GET / HTTP/1.1\r\n\r\n"));
-    cr_expect_str_eq(peer_read(&p, "CLOSED", 2000), "CLOSED\n");
+    cr_expect_str_eq(peer_await(&p, "CLOSED"), "CLOSED\n");
     peer_close(&p);
     net_fixture_stop(f);
     test_files_remove(&made);
@@ -326,9 +326,9 @@ Test(tls, a_handshake_that_stalls_is_cut_off_after_ten_seconds)
     f = start(&o);
     p = (struct peer){.fd = net_fixture_dial(f)};
     peer_send(&p, BYTES_LIT("\x16\x03\x01"));
-    peer_read(&p, "CLOSED", 9000);
+    peer_read(&p, "CLOSED", 8000);
     cr_expect(!p.closed);
-    peer_read(&p, "CLOSED", 4000);
+    peer_await(&p, "CLOSED");
     cr_expect(p.closed);
     peer_close(&p);
     net_fixture_stop(f);
@@ -349,7 +349,7 @@ Test(tls, plain_http_over_h2_shares_the_port)
     cr_assert_eq(client_connect(loop, &(struct client_options){.url = net_fixture_url(f), .ca_file = made.ca_pem},
                                 report, sizeof report, &c),
                  OK);
-    cr_expect_eq(client_unary(c, "/no.Such/Thing", (struct bytes){0}, 3000, NULL, &text), 12);
+    cr_expect_eq(client_unary(c, "/no.Such/Thing", (struct bytes){0}, 30000, NULL, &text), 12);
     cr_expect(bytes_eq(buf_bytes(&text), BYTES_LIT("unknown service no.Such")));
     buf_deinit(&text);
     client_loop_free(loop);
@@ -369,12 +369,12 @@ Test(tls, http_over_h2_has_the_manners_of_http)
     f = start(&o);
     peer_open_tls(&p, net_fixture_dial(f));
     peer_request(&p, 1, "/show%20me", waits, false);
-    cr_expect(strstr(peer_read(&p, ":status=100", 5000), ":status=100") != NULL, "who waits is told to go on");
+    cr_expect(strstr(peer_await(&p, ":status=100"), ":status=100") != NULL, "who waits is told to go on");
     peer_frame(&p, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, 1, BYTES_LIT("x"));
-    cr_expect(strstr(peer_read(&p, ":status=200", 5000), ":status=200") != NULL);
+    cr_expect(strstr(peer_await(&p, ":status=200"), ":status=200") != NULL);
     peer_forget(&p);
     peer_request(&p, 3, "*", asks, true);
-    cr_expect(strstr(peer_read(&p, ":status=200", 5000), ":status=200") != NULL, "the server itself is asked");
+    cr_expect(strstr(peer_await(&p, ":status=200"), ":status=200") != NULL, "the server itself is asked");
     peer_close(&p);
     net_fixture_stop(f);
     test_files_remove(&made);

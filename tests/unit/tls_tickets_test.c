@@ -1,11 +1,14 @@
 /* Tickets let in those who would get in without one, and nobody else. Both sides are in memory. */
 #include <criterion/criterion.h>
 
+#include <openssl/pem.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "server/net/tls_peer.h"
+#include "server/net/tls_private.h"
 #include "tests/unit/leak_check.h"
 #include "tests/unit/test_certs.h"
 
@@ -191,6 +194,133 @@ Test(tls_tickets, a_revoked_CA_on_the_way_gives_none_that_is_good)
     tls_context_free(t);
     test_ca_free(&middle);
     test_files_remove(&made);
+}
+
+static void renew_server(EVP_PKEY *key)
+{
+    FILE *f = fopen(made.cert_pem, "r");
+    X509 *x = PEM_read_X509(f, NULL, NULL, NULL);
+
+    fclose(f);
+    X509_set_pubkey(x, key);
+    X509_sign(x, made.ca.key, EVP_sha256());
+    usleep(20000);
+    f = fopen(made.cert_pem, "w");
+    PEM_write_X509(f, x);
+    fclose(f);
+    f = fopen(made.key_pem, "w");
+    PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL);
+    fclose(f);
+    X509_free(x);
+    EVP_PKEY_free(key);
+}
+
+static int kind_shown(const struct tls_context *t)
+{
+    return EVP_PKEY_get_base_id(X509_get0_pubkey(SSL_CTX_get0_certificate(t->loaded->ssl)));
+}
+
+Test(tls_tickets, outlive_the_certificate_of_the_server)
+{
+    struct tls_context *t;
+    const X509 *before;
+    struct client c;
+
+    test_files_make(&made);
+    t = open_server();
+    c = new_client(0);
+    cr_expect_str_eq(come(&c, t), "in");
+    before = SSL_CTX_get0_certificate(t->loaded->ssl);
+    renew_server(EVP_EC_gen("P-256"));
+    cr_expect_str_eq(come(&c, t), "in again");
+    cr_expect_neq(SSL_CTX_get0_certificate(t->loaded->ssl), before, "a new one is shown");
+    renew_server(EVP_PKEY_Q_keygen(NULL, NULL, "ED25519"));
+    cr_expect_str_eq(come(&c, t), "in", "with a key of another kind it begins anew");
+    cr_expect_eq(kind_shown(t), EVP_PKEY_ED25519);
+    free_client(&c);
+    tls_context_free(t);
+    test_files_remove(&made);
+}
+
+/* --- certificates that are known ------------------------------------------------------------------------------------ */
+
+/* Always with a full handshake. */
+static const char *come_anew(struct client *c, struct tls_context *t)
+{
+    SSL_SESSION_free(c->ticket);
+    c->ticket = NULL;
+    return come(c, t);
+}
+
+Test(tls_tickets, a_known_certificate_is_forgotten_with_the_trust_in_it)
+{
+    struct test_ca other = test_ca_new("another CA");
+    struct tls_context *t;
+    struct client c;
+
+    test_files_make(&made);
+    t = open_server();
+    c = new_client(0);
+    cr_expect_str_eq(come_anew(&c, t), "in");
+    cr_expect_str_eq(come_anew(&c, t), "in");
+    usleep(20000);
+    test_crl_write(&made.ca, 20, made.crl_pem);
+    cr_expect_str_eq(come_anew(&c, t), "out", "revoked");
+    usleep(20000);
+    test_crl_write(&made.ca, 99, made.crl_pem);
+    cr_expect_str_eq(come_anew(&c, t), "in");
+    usleep(20000);
+    test_ca_write(&other, made.ca_pem);
+    cr_expect_str_eq(come_anew(&c, t), "out", "its CA is gone");
+    free_client(&c);
+    tls_context_free(t);
+    test_ca_free(&other);
+    test_files_remove(&made);
+}
+
+Test(tls_tickets, a_certificate_is_known_with_what_was_sent_beside_it)
+{
+    struct test_ca middle;
+    struct tls_context *t;
+    struct client with, without;
+
+    test_files_make(&made);
+    middle = test_ca_below(&made.ca, "middle", 21);
+    test_cert_write(&middle, "alice", 22, made.client_pem, made.client_key);
+    without = new_client(0);
+    test_ca_append(&middle, made.client_pem);
+    with = new_client(0);
+    t = open_server();
+    cr_expect_str_eq(come_anew(&with, t), "in");
+    cr_expect_str_eq(come_anew(&without, t), "out", "nothing leads to the root");
+    cr_expect_str_eq(come_anew(&with, t), "in");
+    free_client(&with);
+    free_client(&without);
+    tls_context_free(t);
+    test_ca_free(&middle);
+    test_files_remove(&made);
+}
+
+Test(tls_tickets, a_known_certificate_ends_in_its_last_second)
+{
+    struct tls_known *k = calloc(1, sizeof *k);
+    const struct trust_period good = {100, 200};
+    struct trust_period found = {0};
+    uint8_t id[TLS_ID_BYTES] = {7}, other[TLS_ID_BYTES] = {7, 1};
+
+    pthread_mutex_init(&k->lock, NULL);
+    cr_expect_not(tls_known_find(k, (uint8_t[TLS_ID_BYTES]){0}, 0, &found), "nobody is known at first");
+    tls_known_add(k, id, &good);
+    cr_expect_not(tls_known_find(k, id, 99, &found));
+    cr_expect(tls_known_find(k, id, 100, &found) && found.until == 200);
+    cr_expect(tls_known_find(k, id, 199, &found));
+    cr_expect_not(tls_known_find(k, id, 200, &found));
+    cr_expect_not(tls_known_find(k, other, 150, &found));
+    tls_known_add(k, other, &good);
+    cr_expect(tls_known_find(k, other, 150, &found));
+    cr_expect_not(tls_known_find(k, id, 150, &found), "the newest stays");
+    pthread_mutex_destroy(&k->lock);
+    free(k);
 }
 
 Test(tls_tickets, end_with_the_certificate)

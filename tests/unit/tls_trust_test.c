@@ -106,6 +106,29 @@ Test(tls_trust, a_ca_file_without_certificates_is_an_error_that_names_it)
     remove_files();
 }
 
+static int trusted_by_dial(bool skip_verify)
+{
+    struct tls_options o = {.cert_file = cert_file, .key_file = key_file, .skip_verify = skip_verify};
+    char report[256] = "";
+    SSL_CTX *ssl;
+    int count;
+
+    cr_assert_eq(tls_load_dial(&o, report, sizeof report, &ssl), OK, "%s", report);
+    count = sk_X509_OBJECT_num(X509_STORE_get0_objects(SSL_CTX_get_cert_store(ssl)));
+    SSL_CTX_free(ssl);
+    return count;
+}
+
+/* It takes as long as all the rest of a start. */
+Test(tls_trust, who_dials_anybody_does_not_read_the_cas_of_the_system)
+{
+    make_files();
+    setenv("SSL_CERT_FILE", ca_file, 1);
+    cr_expect_eq(trusted_by_dial(false), 1);
+    cr_expect_eq(trusted_by_dial(true), 0);
+    remove_files();
+}
+
 Test(tls_trust, a_key_with_a_passphrase_is_an_error_at_the_start)
 {
     struct tls_options o = {.cert_file = cert_file, .key_file = key_file};
@@ -119,42 +142,47 @@ Test(tls_trust, a_key_with_a_passphrase_is_an_error_at_the_start)
     remove_files();
 }
 
+static const X509 *shown(const struct tls_context *t)
+{
+    return SSL_CTX_get0_certificate(t->loaded->ssl);
+}
+
 Test(tls_trust, what_cannot_be_used_later_changes_nothing_and_is_named)
 {
     struct tls_options o = {.cert_file = cert_file, .key_file = key_file, .trusted_ca_file = ca_file};
     struct logger logger = {.level = LOG_DEBUG, .write = write_log};
     struct tls_context *t;
-    const SSL_CTX *first;
+    const X509 *first;
     char report[512], *ca, *key, half[200];
 
     make_files();
     ca = content(ca_file);
     key = content(key_file);
     cr_assert_eq(tls_context_new(&o, &logger, report, sizeof report, &t), OK, "%s", report);
-    first = t->loaded.ssl;
+    first = shown(t);
     lock_key();
     tls_reload_if_changed(t);
-    cr_expect(t->loaded.ssl == first && strstr(logged, "live.key") != NULL, "%s", logged);
+    cr_expect(shown(t) == first && strstr(logged, "live.key") != NULL, "%s", logged);
     snprintf(half, sizeof half, "%s", key);
     replace(key_file, half);
     tls_reload_if_changed(t);
-    cr_expect(t->loaded.ssl == first && strstr(logged, "live.key") != NULL, "%s", logged);
+    cr_expect(shown(t) == first && strstr(logged, "live.key") != NULL, "%s", logged);
     replace(key_file, key);
     tls_reload_if_changed(t);
-    cr_expect_neq(t->loaded.ssl, first, "it is whole again");
+    cr_expect_neq(shown(t), first, "it is whole again");
 
-    first = t->loaded.ssl;
+    first = shown(t);
     usleep(20000);
     cr_assert_eq(chmod(key_file, 0640), 0);
     tls_reload_if_changed(t);
-    cr_expect_neq(t->loaded.ssl, first, "perhaps it may be read from now on");
+    cr_expect_neq(shown(t), first, "perhaps it may be read from now on");
 
-    first = t->loaded.ssl;
+    first = shown(t);
     snprintf(half, sizeof half, "%s", ca);
     strcat(ca, half); /* the second CA is on its way */
     replace(ca_file, ca);
     tls_reload_if_changed(t);
-    cr_expect(t->loaded.ssl == first && strstr(logged, "ca.pem") != NULL, "%s", logged);
+    cr_expect(shown(t) == first && strstr(logged, "ca.pem") != NULL, "%s", logged);
     tls_context_free(t);
     free(ca);
     free(key);
