@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 
-struct token {
+struct auth_token {
     struct list link;
     uint64_t index, revision, until_ms;
     uint64_t good_at;           /* the last revision of authentication that it was looked at by; 0: none */
@@ -18,16 +18,17 @@ void auth_tokens_init(struct auth_tokens *t, uint64_t ttl_ms)
     list_init(&t->by_use);
 }
 
-static void drop(struct auth_tokens *t, struct token *token)
+static void drop(struct auth_tokens *t, struct auth_token *token)
 {
+    t->generation++;
     u64_map_remove(&t->by_index, token->index);
     list_remove(&token->link);
     mem_free(token);
 }
 
-static struct token *oldest(const struct auth_tokens *t)
+static struct auth_token *oldest(const struct auth_tokens *t)
 {
-    return list_empty(&t->by_use) ? NULL : LIST_ENTRY(t->by_use.next, struct token, link);
+    return list_empty(&t->by_use) ? NULL : LIST_ENTRY(t->by_use.next, struct auth_token, link);
 }
 
 void auth_tokens_deinit(struct auth_tokens *t)
@@ -39,7 +40,7 @@ void auth_tokens_deinit(struct auth_tokens *t)
 
 static void drop_expired(struct auth_tokens *t, uint64_t now_ms)
 {
-    struct token *old;
+    struct auth_token *old;
 
     while ((old = oldest(t)) != NULL && now_ms >= old->until_ms)
         drop(t, old);
@@ -49,12 +50,12 @@ void auth_tokens_add(struct auth_tokens *t, const char *letters, uint64_t index,
                      uint64_t now_ms)
 {
     size_t letters_len = strlen(letters), user_len = strlen(user);
-    struct token *token = mem_alloc(sizeof *token + letters_len + user_len);
+    struct auth_token *token = mem_alloc(sizeof *token + letters_len + user_len);
 
     drop_expired(t, now_ms);
     if (t->by_index.count >= AUTH_TOKENS_MAX)
         drop(t, oldest(t));
-    *token = (struct token){.index = index, .revision = revision, .until_ms = now_ms + t->ttl_ms};
+    *token = (struct auth_token){.index = index, .revision = revision, .until_ms = now_ms + t->ttl_ms};
     memcpy(token->text, letters, letters_len);
     memcpy(token->text + letters_len, user, user_len);
     token->letters = bytes_of(token->text, letters_len);
@@ -82,7 +83,7 @@ static uint64_t split(struct bytes token, struct bytes *letters)
 }
 
 /* Whatever makes a token void has a revision of its own: most calls need not look for the user. */
-static bool is_void(struct token *token, const struct auth_state *s)
+static bool is_void(struct auth_token *token, const struct auth_state *s)
 {
     const struct auth_user *u;
 
@@ -95,21 +96,39 @@ static bool is_void(struct token *token, const struct auth_state *s)
     return false;
 }
 
-struct bytes auth_tokens_find(struct auth_tokens *t, struct bytes text, const struct auth_state *s, uint64_t now_ms)
+bool auth_tokens_use(struct auth_tokens *t, struct auth_token *token, uint64_t now_ms)
+{
+    uint64_t until_ms = now_ms + t->ttl_ms;
+
+    if (now_ms >= token->until_ms)
+        return false;
+    if (token->until_ms < until_ms) {
+        token->until_ms = until_ms;
+        list_remove(&token->link);
+        list_add_tail(&t->by_use, &token->link);
+    }
+    return true;
+}
+
+struct auth_token *auth_tokens_get(struct auth_tokens *t, struct bytes text, const struct auth_state *s,
+                                   uint64_t now_ms)
 {
     struct bytes letters = {0};
     uint64_t index = split(text, &letters);
-    struct token *token = index == 0 ? NULL : u64_map_get(&t->by_index, index);
+    struct auth_token *token = index == 0 ? NULL : u64_map_get(&t->by_index, index);
 
     if (token == NULL || token->letters.len != letters.len ||
         CRYPTO_memcmp(token->letters.data, letters.data, letters.len) != 0)
-        return (struct bytes){0};
-    if (now_ms >= token->until_ms || is_void(token, s)) {
-        drop(t, token);
-        return (struct bytes){0};
-    }
-    token->until_ms = now_ms + t->ttl_ms;
-    list_remove(&token->link);
-    list_add_tail(&t->by_use, &token->link);
-    return token->user;
+        return NULL;
+    if (!is_void(token, s) && auth_tokens_use(t, token, now_ms))
+        return token;
+    drop(t, token);
+    return NULL;
+}
+
+struct bytes auth_tokens_find(struct auth_tokens *t, struct bytes text, const struct auth_state *s, uint64_t now_ms)
+{
+    const struct auth_token *token = auth_tokens_get(t, text, s, now_ms);
+
+    return token == NULL ? (struct bytes){0} : token->user;
 }

@@ -13,8 +13,10 @@
 
 enum { AUTH_TOKENS_MAX = 1 << 20 }; /* 200 MB; then the one that was used longest ago goes */
 
+struct auth_token;
 struct auth_tokens { /* init with a time to live, list by auth_tokens_init() */
     uint64_t ttl_ms;
+    uint64_t generation; /* another one whenever a token has gone */
     struct u64_map by_index;
     struct list by_use; /* longest ago first */
 };
@@ -27,5 +29,12 @@ void auth_tokens_add(struct auth_tokens *t, const char *letters, uint64_t index,
 /* The user it was given to, borrowed until the next call here; its time begins again. Empty: it is
  * none, or no more. */
 struct bytes auth_tokens_find(struct auth_tokens *t, struct bytes token, const struct auth_state *s, uint64_t now_ms);
+
+/* For who remembers what became of a text. NULL: nobody's. The token is good for the same users and as long as `generation` stays,
+ * until its time is over. */
+struct auth_token *auth_tokens_get(struct auth_tokens *t, struct bytes token, const struct auth_state *s,
+                                   uint64_t now_ms);
+/* Its time begins again. False: that was over. */
+bool auth_tokens_use(struct auth_tokens *t, struct auth_token *token, uint64_t now_ms);
 
 #endif

@@ -19,7 +19,7 @@ enum {
 struct known { /* a token that was good */
     struct buf token, user;
     uint64_t revision;
-    int64_t begins_s, expires_s; /* Unix time */
+    struct jwt_life life;
 };
 
 struct jwt {
@@ -27,6 +27,7 @@ struct jwt {
     char *method, *public_file, *private_file;
     int64_t ttl_s;
     struct jwt_key *key;
+    uint64_t generation; /* of what was good by it */
     struct file_stamp stamps[KEY_FILES];
     uint64_t refresh_ms;
     struct known *known; /* KNOWN_TOKENS, by hash */
@@ -111,6 +112,7 @@ static err_t read_keys(struct jwt *j, char *report, size_t size, struct jwt_key 
 
 static void forget_known(struct jwt *j)
 {
+    j->generation++;
     for (size_t i = 0; i < KNOWN_TOKENS; i++) {
         buf_deinit(&j->known[i].token);
         buf_deinit(&j->known[i].user);
@@ -138,6 +140,11 @@ void jwt_refresh(struct jwt *j, uint64_t now_ms)
     j->key = key;
     forget_known(j);
     log_info(j->logger, "read the keys of JSON web tokens again", F_STR("sign-method", j->method));
+}
+
+uint64_t jwt_generation(const struct jwt *j)
+{
+    return j->generation;
 }
 
 /* --- life ----------------------------------------------------------------------------------------------------------- */
@@ -249,8 +256,8 @@ static bool read_claims(struct bytes payload, struct known *out)
     cJSON *json = parse_object(payload);
     const char *user = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(json, "username"));
     const cJSON *revision = cJSON_GetObjectItemCaseSensitive(json, "revision");
-    bool good = user != NULL && is_count(revision) && read_time(json, "exp", &out->expires_s) &&
-                read_time(json, "nbf", &out->begins_s);
+    bool good = user != NULL && is_count(revision) && read_time(json, "exp", &out->life.expires_s) &&
+                read_time(json, "nbf", &out->life.begins_s);
 
     if (good) {
         buf_append_str(&out->user, user);
@@ -287,7 +294,7 @@ static struct known *place_of(struct jwt *j, struct bytes token)
 /* False: it is no good; nothing is remembered. */
 static bool learn(struct jwt *j, struct bytes token, struct known *place)
 {
-    struct known fresh = {.expires_s = INT64_MAX};
+    struct known fresh = {.life.expires_s = INT64_MAX};
     struct arena arena = {0};
     bool good = token.len > 0 && token.len <= TOKEN_BYTES_MAX && check(j, token, &arena, &fresh);
 
@@ -309,8 +316,8 @@ bool jwt_verify(struct jwt *j, struct bytes token, int64_t unix_s, struct jwt_cl
 
     if ((place->token.len == 0 || !bytes_eq(buf_bytes(&place->token), token)) && !learn(j, token, place))
         return false;
-    *out = (struct jwt_claims){buf_bytes(&place->user), place->revision};
-    return unix_s >= place->begins_s && unix_s < place->expires_s;
+    *out = (struct jwt_claims){buf_bytes(&place->user), place->revision, place->life};
+    return jwt_lives(out->life, unix_s);
 }
 
 /* --- signing ---------------------------------------------------------------------------------------------------------- */

@@ -22,9 +22,21 @@ void jwt_free(struct jwt *j); /* NULL is fine */
 /* Looks at the key files, once a second at most. */
 void jwt_refresh(struct jwt *j, uint64_t now_ms);
 
+/* Another one whenever the key was exchanged: what was good before may be so no more. */
+uint64_t jwt_generation(const struct jwt *j);
+
+struct jwt_life {
+    int64_t begins_s, expires_s; /* Unix time */
+};
+static inline bool jwt_lives(struct jwt_life l, int64_t unix_s)
+{
+    return unix_s >= l.begins_s && unix_s < l.expires_s;
+}
+
 struct jwt_claims {
     struct bytes user;
     uint64_t revision; /* of authentication */
+    struct jwt_life life;
 };
 /* False: it is none of ours, or its time is over. `user` is borrowed until the next call. */
 bool jwt_verify(struct jwt *j, struct bytes token, int64_t unix_s, struct jwt_claims *out);

@@ -40,12 +40,18 @@ static bool ends_before(struct bytes to, struct bytes other)
     return to.len > 0 && (other.len == 0 || bytes_cmp(to, other) < 0);
 }
 
-void key_spans_join(struct key_spans *s)
+static bool is_prefix(const struct key_span *s)
+{
+    size_t last = s->from.len - 1;
+
+    return s->from.len > 0 && s->to.len == s->from.len && memcmp(s->from.data, s->to.data, last) == 0 &&
+           s->to.data[last] == s->from.data[last] + 1;
+}
+
+static void join(struct key_spans *s)
 {
     size_t kept = 0;
 
-    if (s->count == 0)
-        return;
     qsort(s->items, s->count, sizeof *s->items, by_start);
     for (size_t i = 1; i < s->count; i++) {
         struct key_span *last = &s->items[kept], next = s->items[i];
@@ -57,30 +63,41 @@ void key_spans_join(struct key_spans *s)
     s->count = kept + 1;
 }
 
-/* The last one that begins at or before the key. */
-static const struct key_span *find(const struct key_spans *s, struct bytes key)
+void key_spans_join(struct key_spans *s)
 {
-    size_t low = 0, high = s->count;
+    if (s->count > 0)
+        join(s);
+    for (size_t i = 0; i < s->count; i++)
+        s->items[i].is_prefix = is_prefix(&s->items[i]);
+}
 
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        if (bytes_cmp(s->items[mid].from, key) <= 0)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    return low == 0 ? NULL : &s->items[low - 1];
+/* As bytes_cmp(), but 0 also for a key that begins with all of `from`. */
+static int compare_start(struct bytes key, struct bytes from)
+{
+    return key.len < from.len ? bytes_cmp(key, from) : from.len == 0 ? 0 : memcmp(key.data, from.data, from.len);
 }
 
 bool key_spans_cover(const struct key_spans *s, struct bytes key, struct bytes end)
 {
-    const struct key_span *span = find(s, key);
+    const struct key_span *last; /* that begins at or before the key */
+    size_t low = 0, high = s->count;
 
-    if (span == NULL)
+    while (low < high) {
+        size_t mid = (low + high) / 2;
+        int c = compare_start(key, s->items[mid].from);
+        if (c == 0 && end.len == 0 && s->items[mid].is_prefix)
+            return true;
+        if (c < 0)
+            high = mid;
+        else
+            low = mid + 1;
+    }
+    if (low == 0)
         return false;
-    if (span->to.len == 0)
+    last = &s->items[low - 1];
+    if (last->to.len == 0)
         return true;
     if (is_open_end(end))
         return false;
-    return bytes_cmp(key, span->to) < 0 && (end.len == 0 || bytes_cmp(end, span->to) <= 0);
+    return bytes_cmp(key, last->to) < 0 && (end.len == 0 || bytes_cmp(end, last->to) <= 0);
 }

@@ -10,6 +10,7 @@
 
 struct key_span {
     struct bytes from, to; /* [from, to); `to` empty: no end */
+    bool is_prefix;        /* it has the keys that begin with `from`, as most do: one comparison less */
 };
 struct key_spans {
     struct key_span *items;

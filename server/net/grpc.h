@@ -17,6 +17,7 @@
 #include "base/buf.h"
 #include "base/grpc_code.h"
 
+enum { GRPC_NOTE_BYTES = 64 };
 enum grpc_kind { GRPC_UNARY, GRPC_SERVER_STREAM, GRPC_BIDI };
 
 struct grpc_call;
@@ -42,6 +43,9 @@ void grpc_call_set_state(struct grpc_call *c, void *state);
 /* Request metadata by lower-case name: the first value, or {NULL, 0}. Only token, authorization, hasleader,
  * client-api-version, grpcgateway-accept and, for a tracer, traceparent are kept. */
 struct bytes grpc_call_metadata(const struct grpc_call *c, const char *name);
+/* What the RPC layer remembers of the call's `token`: room for GRPC_NOTE_BYTES, zeroed at first, and the same for all calls of a
+ * connection as long as they bring the same text. NULL: there is none. */
+void *grpc_call_token_note(const struct grpc_call *c);
 bool grpc_call_finished(const struct grpc_call *c);
 /* The socket the client has reached; -1: the call comes from inside the process. */
 int grpc_call_fd(const struct grpc_call *c);

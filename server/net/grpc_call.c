@@ -216,6 +216,7 @@ void grpc_call_closed(struct grpc_call *call)
         leave_connection(call);
     if (call->engaged && call->method->closed != NULL)
         call->method->closed(call);
+    kept_token_unref(call->token);
     free_call(r, call);
 }
 
@@ -719,6 +720,11 @@ struct bytes grpc_call_metadata(const struct grpc_call *call, const char *name)
             return call->meta[i];
     }
     return (struct bytes){0};
+}
+
+void *grpc_call_token_note(const struct grpc_call *call)
+{
+    return call->token == NULL ? NULL : call->token->note;
 }
 
 bool grpc_call_finished(const struct grpc_call *call)

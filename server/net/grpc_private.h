@@ -24,6 +24,14 @@ enum grpc_meta {
     META_COUNT
 };
 
+/* The `token` that came last on a connection. Most clients send the same one with each call: it is checked and copied once. */
+struct kept_token {
+    size_t refs; /* the connection's, and those of the calls that brought it */
+    uint64_t note[GRPC_NOTE_BYTES / sizeof(uint64_t)];
+    size_t len;
+    uint8_t text[];
+};
+
 /* Who made a call inside the process, and takes its answers. Neither calls the handler back. */
 struct grpc_taker {
     void (*message)(struct grpc_taker *t, struct buf *message); /* from GRPC_PREFIX_BYTES on; may take it */
@@ -88,9 +96,13 @@ struct grpc_call {
     struct bytes origin;       /* of the request, on a shared TLS port */
 
     struct bytes meta[META_COUNT];
+    struct kept_token *token; /* a reference: meta[META_TOKEN] points into it; NULL: it does not */
     uint8_t inline_meta[GRPC_INLINE_BYTES];
     uint8_t inline_used;
 };
+
+/* h2_request.c */
+void kept_token_unref(struct kept_token *t); /* NULL is fine */
 
 /* grpc_call.c */
 struct grpc_call *grpc_call_new(struct conn *c, int32_t stream_id);

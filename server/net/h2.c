@@ -454,6 +454,7 @@ void h2_close(struct conn *c)
     while (!list_empty(&h->calls))
         grpc_call_closed(LIST_ENTRY(h->calls.next, struct grpc_call, link));
     nghttp2_session_del(h->session);
+    kept_token_unref(h->token);
     buf_deinit(&h->inject);
     mem_free(h);
     c->h2 = NULL;

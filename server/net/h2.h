@@ -44,6 +44,7 @@ struct h2 {
     size_t call_count, partial_bytes;
     struct grpc_call *head_call; /* whose header block is being read; blocks never interleave */
     struct request_head head;
+    struct kept_token *token; /* that came last; NULL: none did */
     enum h2_phase phase;
     struct buf inject; /* frames made by hand; written between nghttp2's */
     bool settings_sent;

@@ -1,12 +1,16 @@
 #include "server/net/h2_request.h"
 
+#include "base/mem.h"
 #include "server/net/grpc_private.h"
 #include "server/net/grpc_text.h"
 #include "server/net/h2.h"
 #include "server/net/http_head.h"
 #include "server/net/listener.h"
 
-enum { FIELD_OVERHEAD = 32 }; /* RFC 9113 6.5.2: what a field counts on top of its bytes */
+enum {
+    FIELD_OVERHEAD = 32,         /* RFC 9113 6.5.2: what a field counts on top of its bytes */
+    KEPT_TOKEN_BYTES_MAX = 4096, /* by every connection; a JSON web token with an RSA signature takes 500 to 1500 */
+};
 
 #define IS(b, literal) ((b).len == sizeof(literal) - 1 && memcmp((b).data, literal, sizeof(literal) - 1) == 0)
 
@@ -111,6 +115,51 @@ static void keep_meta(struct grpc_call *call, enum grpc_meta which, struct bytes
     }
 }
 
+/* --- the token ------------------------------------------------------------------------------------------------- */
+
+void kept_token_unref(struct kept_token *t)
+{
+    if (t != NULL && --t->refs == 0)
+        mem_free(t);
+}
+
+static void bring_token(struct grpc_call *call, struct kept_token *t)
+{
+    t->refs++;
+    call->token = t;
+    call->meta[META_TOKEN] = bytes_of(t->text, t->len);
+}
+
+/* False: it has to be looked at. memcmp() takes many letters at a time: how long it needs does not give them away one by one. */
+static bool same_token(const struct h2 *h, struct grpc_call *call, struct bytes name, struct bytes value)
+{
+    struct kept_token *t = h->token;
+
+    if (t == NULL || value.len != t->len || !IS(name, "token") || memcmp(value.data, t->text, t->len) != 0 ||
+        call->meta[META_TOKEN].data != NULL)
+        return false;
+    bring_token(call, t);
+    return true;
+}
+
+static void keep_token(struct h2 *h, struct grpc_call *call, struct bytes value)
+{
+    struct kept_token *t;
+
+    if (call->meta[META_TOKEN].data != NULL || value.len == 0 || value.len > KEPT_TOKEN_BYTES_MAX) {
+        keep_meta(call, META_TOKEN, value);
+        return;
+    }
+    t = mem_alloc(sizeof *t + value.len);
+    *t = (struct kept_token){.refs = 1, .len = value.len};
+    memcpy(t->text, value.data, value.len);
+    kept_token_unref(h->token);
+    h->token = t;
+    bring_token(call, t);
+}
+
+/* --- known headers --------------------------------------------------------------------------------------------- */
+
 static void set_error(struct request_head *head, const char *text)
 {
     if (head->error.len == 0)
@@ -189,7 +238,7 @@ static bool known_header(struct h2 *h, struct grpc_call *call, struct bytes name
     case 5:
         if (!IS(name, "token"))
             return false;
-        keep_meta(call, META_TOKEN, value);
+        keep_token(h, call, value);
         return true;
     case 6:
         if (h->c->native)
@@ -262,6 +311,10 @@ bool h2_request_header(struct h2 *h, struct grpc_call *call, struct bytes name, 
     head->list_bytes += name.len + value.len + FIELD_OVERHEAD;
     if (head->list_bytes > H2_HEADER_LIST_BYTES_MAX)
         return false;
+    if (name.len == 5 && same_token(h, call, name, value)) {
+        head->regular = true;
+        return true;
+    }
     if (!valid_value(value)) {
         head->malformed = true;
         return true;

@@ -260,7 +260,8 @@ int64_t node_next_lease_id(struct node *n);
 const struct cluster_info *node_cluster(const struct node *n); /* borrowed for this turn */
 /* The users, as of node_view(); borrowed for this turn. */
 const struct auth_state *node_auth(const struct node *n);
-/* of a simple token; empty: it is none */
+struct auth_tokens *node_tokens(struct node *n); /* the simple ones */
+/* of one of them; empty: it is none */
 struct bytes node_token_user(struct node *n, struct bytes token);
 /* False: a member would stop at an entry of the Auth service, or is not there to say that it would
  * not. */

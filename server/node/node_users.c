@@ -21,9 +21,15 @@ const struct auth_state *node_auth(const struct node *n)
     return users_of(n)->state;
 }
 
+struct auth_tokens *node_tokens(struct node *n)
+{
+    return &users_of(n)->tokens;
+}
+
 struct bytes node_token_user(struct node *n, struct bytes token)
 {
-    return auth_tokens_find(&users_of(n)->tokens, token, node_auth(n), n->now_ms);
+    /* the last event may be long past */
+    return auth_tokens_find(node_tokens(n), token, node_auth(n), node_fresh_ms(n));
 }
 
 /* Where authentication is on, everybody has applied that: a member that could not has stopped. */

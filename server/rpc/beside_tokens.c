@@ -77,6 +77,7 @@ struct buf beside_tokens_take_used(struct beside_tokens *t, uint64_t now_ms)
     if (now_ms < t->tell_ms)
         return (struct buf){0};
     t->tell_ms = UINT64_MAX;
+    t->known.generation++; /* the next use of each is to be told again: it has to come by beside_tokens_find() */
     u64_map_deinit(&t->used_once);
     return buf_take(&t->used);
 }

@@ -31,19 +31,44 @@ static struct bytes user_of_token(struct rpc_server *s, struct bytes token)
     return rpc_is_beside(s) ? rpc_beside_user(s, token) : node_token_user(s->node, token);
 }
 
+/* .name empty: nobody's. `call`: that brought it; NULL: none. */
+static struct auth_caller caller_of_token(const struct grpc_call *call, struct rpc_server *s, struct bytes token)
+{
+    struct jwt_claims claims = {0};
+
+    if (s->o.jwt == NULL) {
+        claims = (struct jwt_claims){.user = user_of_token(s, token), .revision = rpc_auth(s)->revision};
+    } else {
+        jwt_refresh(s->o.jwt, rpc_server_now_ms(s));
+        if (!jwt_verify(s->o.jwt, token, time(NULL), &claims))
+            return (struct auth_caller){0};
+    }
+    if (call != NULL && claims.user.len > 0)
+        known_caller_note(call, s, token, &claims);
+    return (struct auth_caller){claims.user, claims.revision};
+}
+
 bool rpc_knows_token(const struct grpc_call *call, struct rpc_server *s)
 {
-    struct bytes token = token_of(call), user;
+    const struct rpc_identity *known;
+    struct rpc_identity id = {0};
+    struct bytes token;
 
-    if (!rpc_auth(s)->enabled || token.data == NULL || s->o.jwt != NULL)
+    if (!rpc_auth(s)->enabled || s->o.jwt != NULL)
         return true;
-    user = user_of_token(s, token);
-    if (user.len == 0) {
-        rpc_beside_learn(s, token);
-        return false;
+    known = known_caller_find(call, s);
+    if (known == NULL) {
+        token = token_of(call);
+        if (token.data == NULL)
+            return true;
+        id.who = caller_of_token(call, s, token);
+        if (id.who.name.len == 0) {
+            rpc_beside_learn(s, token);
+            return false;
+        }
     }
     s->admitted.call = call;
-    s->admitted.who = (struct auth_caller){user, rpc_auth(s)->revision};
+    s->admitted.id = known == NULL ? id : *known;
     return true;
 }
 
@@ -78,18 +103,6 @@ bool rpc_look(struct rpc_server *s)
     return s->beside.shown != NULL;
 }
 
-static struct auth_caller caller_of_token(struct rpc_server *s, struct bytes token)
-{
-    struct jwt_claims claims;
-
-    if (s->o.jwt == NULL)
-        return (struct auth_caller){user_of_token(s, token), rpc_auth(s)->revision};
-    jwt_refresh(s->o.jwt, rpc_server_now_ms(s));
-    if (!jwt_verify(s->o.jwt, token, time(NULL), &claims))
-        return (struct auth_caller){0};
-    return (struct auth_caller){claims.user, claims.revision};
-}
-
 /* Never for what came through the JSON gateway: that certificate may be of whoever carries requests
  * for others. */
 static struct bytes certified_name(const struct grpc_call *call, const struct rpc_server *s)
@@ -103,46 +116,61 @@ static struct bytes certified_name(const struct grpc_call *call, const struct rp
     return name;
 }
 
-enum status rpc_caller(struct grpc_call *call, struct rpc_server *s, struct auth_caller *out)
+/* While authentication is on. */
+static enum status identify(struct grpc_call *call, struct rpc_server *s, struct rpc_identity *out)
 {
-    const struct auth_state *auth = rpc_auth(s);
+    const struct rpc_identity *known;
     struct bytes token;
 
-    *out = (struct auth_caller){0};
-    if (!auth->enabled)
-        return STATUS_OK;
     if (s->admitted.call == call) {
-        *out = s->admitted.who;
+        *out = s->admitted.id;
         return STATUS_OK;
     }
+    known = known_caller_find(call, s);
+    if (known != NULL) {
+        *out = *known;
+        return STATUS_OK;
+    }
+    *out = (struct rpc_identity){0};
     if (embedded_call_is_by_master(call)) {
-        *out = auth_member;
+        out->who = auth_member;
         return STATUS_OK;
     }
     token = token_of(call);
     if (token.data != NULL) {
-        struct auth_caller who = caller_of_token(s, token);
-        if (who.name.len == 0)
-            return STATUS_AUTH_BAD_TOKEN;
-        *out = who;
-        return STATUS_OK;
+        out->who = caller_of_token(call, s, token);
+        return out->who.name.len == 0 ? STATUS_AUTH_BAD_TOKEN : STATUS_OK;
     }
-    out->name = certified_name(call, s);
-    out->revision = out->name.len > 0 ? auth->revision : 0;
+    out->who.name = certified_name(call, s);
+    out->who.revision = out->who.name.len > 0 ? rpc_auth(s)->revision : 0;
     return STATUS_OK;
+}
+
+enum status rpc_caller(struct grpc_call *call, struct rpc_server *s, struct auth_caller *out)
+{
+    struct rpc_identity id = {0};
+    enum status status = rpc_auth(s)->enabled ? identify(call, s, &id) : STATUS_OK;
+
+    *out = id.who;
+    return status;
 }
 
 enum status rpc_user(struct grpc_call *call, struct rpc_server *s, const struct auth_user **out)
 {
     const struct auth_state *auth = rpc_auth(s);
-    struct auth_caller who;
+    struct rpc_identity id;
     enum status status;
 
     *out = NULL;
     if (!auth->enabled)
         return STATUS_OK;
-    status = rpc_caller(call, s, &who);
-    return status == STATUS_OK ? auth_check_user(auth, who, out) : status;
+    status = identify(call, s, &id);
+    if (status != STATUS_OK)
+        return status;
+    if (id.user == NULL)
+        return auth_check_user(auth, id.who, out);
+    *out = id.user;
+    return STATUS_OK;
 }
 
 enum status rpc_check_token(struct rpc_server *s, struct bytes token, bool *reads_all)
@@ -154,7 +182,7 @@ enum status rpc_check_token(struct rpc_server *s, struct bytes token, bool *read
     *reads_all = !auth->enabled;
     if (!auth->enabled)
         return STATUS_OK;
-    status = auth_check_user(auth, caller_of_token(s, without_scheme(token)), &user);
+    status = auth_check_user(auth, caller_of_token(NULL, s, without_scheme(token)), &user);
     if (status == STATUS_OK)
         *reads_all = auth_user_may(user, AUTH_READ, BYTES_LIT("\0"), BYTES_LIT("\0"));
     return status;
@@ -174,28 +202,26 @@ static enum auth_rule rule_of_alarm(struct bytes message)
     return looks ? AUTH_USER : AUTH_ROOT;
 }
 
-static enum status judge(struct grpc_call *call, struct rpc_server *s, struct bytes message, struct auth_caller *out)
+static enum status judge(struct grpc_call *call, struct rpc_server *s, struct bytes message, struct rpc_identity *out)
 {
     enum auth_rule rule = ((const struct rpc_row *)grpc_call_method(call)->rpc)->auth;
     const struct auth_state *auth = rpc_auth(s);
-    struct auth_caller who;
     enum status status;
 
     if (!auth->enabled || rule == AUTH_NONE)
         return STATUS_OK;
-    status = rpc_caller(call, s, &who);
-    *out = who;
+    status = identify(call, s, out);
     if (status != STATUS_OK)
         return status;
     if (rule == AUTH_ALARM_ACTION)
         rule = rule_of_alarm(message);
     switch (rule) {
     case AUTH_ROOT:
-        return auth_check_root(auth, who);
+        return auth_check_root(auth, out->who);
     case AUTH_USER:
     case AUTH_KEYS:
     case AUTH_SELF:
-        return who.revision == 0 ? STATUS_AUTH_USER_EMPTY : STATUS_OK;
+        return out->who.revision == 0 ? STATUS_AUTH_USER_EMPTY : STATUS_OK;
     default: /* AUTH_TOKEN: nobody may, but not with a bad one */
         return STATUS_OK;
     }
@@ -208,17 +234,18 @@ bool rpc_users_may_lag(const struct rpc_server *s)
 
 enum status rpc_judge(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    struct auth_caller who;
-    return judge(call, s, message, &who);
+    struct rpc_identity id;
+
+    return judge(call, s, message, &id);
 }
 
 /* The handler asks for the caller again, and is told what is known already. */
-static void handle(struct grpc_call *call, struct rpc_server *s, struct bytes message, struct auth_caller who)
+static void handle(struct grpc_call *call, struct rpc_server *s, struct bytes message, const struct rpc_identity *id)
 {
     const struct rpc_row *row = grpc_call_method(call)->rpc;
 
-    s->admitted.call = who.revision == 0 ? NULL : call;
-    s->admitted.who = who;
+    s->admitted.call = id->who.revision == 0 ? NULL : call;
+    s->admitted.id = *id;
     row->handle(call, s, message);
     s->admitted.call = NULL; /* another call may come with the same address */
 }
@@ -237,23 +264,23 @@ static void refuse(struct grpc_call *call, enum status status)
 static void admit_again(struct grpc_call *call, struct rpc_server *s, void *message)
 {
     const struct bytes *kept = message;
-    struct auth_caller who = {0};
-    enum status status = judge(call, s, *kept, &who);
+    struct rpc_identity id = {0};
+    enum status status = judge(call, s, *kept, &id);
 
     if (status == STATUS_OK)
-        handle(call, s, *kept, who);
+        handle(call, s, *kept, &id);
     else
         refuse(call, status);
 }
 
 void rpc_admit(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    struct auth_caller who = {0};
-    enum status status = judge(call, s, message, &who);
+    struct rpc_identity id = {0};
+    enum status status = judge(call, s, message, &id);
     struct bytes *kept;
 
     if (status == STATUS_OK) {
-        handle(call, s, message, who);
+        handle(call, s, message, &id);
     } else if (rpc_users_may_lag(s)) {
         kept = arena_alloc(grpc_call_arena(call), sizeof *kept);
         *kept = arena_copy(grpc_call_arena(call), message);

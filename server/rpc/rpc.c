@@ -21,7 +21,7 @@ struct watch_hub *rpc_server_watch_hub(struct rpc_server *s)
 
 uint64_t rpc_server_now_ms(struct rpc_server *s)
 {
-    return rpc_is_beside(s) ? runtime_now_ms(s->o.runtime) : node_now_ms(s->node);
+    return runtime_now_ms(s->o.runtime);
 }
 
 struct kv_view *rpc_view(const struct rpc_server *s)
@@ -87,6 +87,7 @@ struct rpc_server *rpc_server_new(const struct rpc_options *o)
 void rpc_server_attach(struct rpc_server *s, struct node *node)
 {
     s->node = node;
+    known_callers_forget(&s->callers);
     if (rpc_is_beside(s))
         watch_beside_open(&s->beside.watch, s, node_watch_hub(node));
 }
@@ -107,6 +108,7 @@ void rpc_server_free(struct rpc_server *s)
         return;
     assert(list_empty(&s->jobs) && list_empty(&s->watches));
     rpc_beside_close(s);
+    known_callers_forget(&s->callers);
     mem_free(s);
 }
 

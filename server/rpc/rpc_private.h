@@ -7,6 +7,7 @@
 #include "proto/pb.h"
 #include "proto/wire.h"
 #include "server/rpc/beside.h"
+#include "server/rpc/known_caller.h"
 #include "server/rpc/rpc.h"
 
 struct rpc_server {
@@ -17,8 +18,9 @@ struct rpc_server {
     struct list leaving;       /* queue.c: places of callers that went away */
     struct {                   /* who makes the call that is at its handler; .call NULL: none is */
         const struct grpc_call *call;
-        struct auth_caller who;
+        struct rpc_identity id;
     } admitted;
+    struct known_callers callers;
     struct list watches;      /* struct watch_rights */
     struct list crowded;      /* struct rpc_watch: too much of others is unread */
     uint64_t rights_revision; /* of the users, when the rights of watchers were looked at last, */

@@ -455,6 +455,29 @@ Test(auth_tokens, live_as_long_as_they_are_used)
     auth_state_unref(s);
 }
 
+Test(auth_tokens, that_are_remembered_end_in_time_and_go_with_a_new_generation)
+{
+    struct auth_state *s = auth_state_new();
+    struct auth_token *token;
+    struct auth_tokens t;
+    uint64_t generation;
+
+    add_user(&s, "u");
+    auth_tokens_init(&t, 1000);
+    auth_tokens_add(&t, "abc", 7, "u", s->revision, 0);
+    token = auth_tokens_get(&t, BYTES_LIT("abc.7"), s, 0);
+    cr_assert_not_null(token);
+    generation = t.generation;
+    cr_expect(auth_tokens_use(&t, token, 900));
+    cr_expect(auth_tokens_use(&t, token, 1800));
+    cr_expect_not(auth_tokens_use(&t, token, 2800));
+    cr_expect_eq(t.generation, generation);
+    cr_expect_not(knows(&t, "abc.7", s, 2800));
+    cr_expect_neq(t.generation, generation);
+    auth_tokens_deinit(&t);
+    auth_state_unref(s);
+}
+
 Test(auth_tokens, are_compared_to_the_letter)
 {
     static const char *const wrong[] = {

@@ -116,6 +116,21 @@ Test(beside_tokens, end_with_their_user_without_a_word_of_the_member)
     teardown(&s);
 }
 
+/* Who remembers one goes by the generation of the tokens, and uses it without a word. */
+Test(beside_tokens, are_asked_for_again_when_their_use_was_told)
+{
+    struct sides s;
+    uint64_t generation;
+
+    setup(&s, TTL_MS);
+    cr_expect(near_knows(&s));
+    cr_expect(near_knows(&s));
+    generation = s.near.known.generation;
+    pass(&s, BESIDE_TELL_MS);
+    cr_expect_neq(s.near.known.generation, generation);
+    teardown(&s);
+}
+
 Test(beside_tokens, that_live_shortly_are_the_members_alone)
 {
     struct sides s;
