@@ -48,6 +48,7 @@ struct endpoints {
     uint64_t began_ms;
     struct client_timer next;
     uint32_t code; /* what the last one has ended with */
+    bool absent;   /* it was like that at all of them: nobody listens */
     char why[300];
 };
 
@@ -95,6 +96,7 @@ static void lost(void *ctx, struct client *c, const char *why)
     struct endpoints *e = n->endpoint->all;
     bool found = n->found;
 
+    e->absent &= c->absent;
     if (!n->left) {
         note(e, client_lost_code(c), why);
         leave(n);
@@ -164,6 +166,7 @@ static void waited_long(struct client_timer *t)
     struct endpoints *e = n->endpoint->all;
     char text[300];
 
+    e->absent = false;
     snprintf(text, sizeof text, "%s: no connection in time", n->endpoint->url);
     note(e, GRPC_UNAVAILABLE, text);
     n->endpoint->bad = n->address;
@@ -241,6 +244,7 @@ static void found(void *ctx, const struct client_address *list, size_t count, co
 
     p->lookup = NULL;
     if (why != NULL) {
+        e->absent &= client_is_unknown_name(why);
         snprintf(text, sizeof text, "%s: %s", p->url, why);
         note(e, GRPC_UNAVAILABLE, text);
         go_on(e);
@@ -293,7 +297,7 @@ static void go_on(struct endpoints *e)
         return;
     stop_searching(e);
     memcpy(why, e->why, sizeof why); /* the next round may begin in there */
-    e->o.failed(e->o.ctx, e->code, why);
+    e->o.failed(e->o.ctx, e->code, e->absent, why);
 }
 
 static void next_due(struct client_timer *t)
@@ -317,6 +321,7 @@ static void search(struct endpoints *e)
     e->begun = 0;
     e->began_ms = client_now_ms();
     e->code = GRPC_UNAVAILABLE;
+    e->absent = true;
     for (size_t i = 0; i < e->o.count; i++)
         e->list[i].next = e->list[i].count;
     LIST_EACH(it, &e->connections) {

@@ -22,8 +22,8 @@ struct endpoints_options {
     char *const *urls;            /* at least one; the same */
     size_t count;
     void (*ready)(void *ctx); /* ask again */
-    /* nobody takes calls; `why` is the last one's reason */
-    void (*failed)(void *ctx, uint32_t code, const char *why);
+    /* nobody takes calls; `why` is the last one's reason. `absent`: nobody even listens anywhere */
+    void (*failed)(void *ctx, uint32_t code, bool absent, const char *why);
     void (*trouble)(void *ctx, const char *why); /* for the log */
     void *ctx;
 };

@@ -433,6 +433,7 @@ static struct orlop_client *handle_new(const struct orlop_options *o)
     }
     c->own_loop = o->own_loop;
     c->call_timeout_ms = at_most(o->call_timeout_ms);
+    c->start_wait_ms = o->start_wait_ms;
     c->token = copy(o->token);
     c->user = o->token == NULL ? copy(o->user) : NULL;
     c->password = copy(o->password != NULL ? o->password : "");

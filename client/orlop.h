@@ -138,6 +138,10 @@ struct orlop_options {
     /* Of a cluster that takes tokens made elsewhere; then user and password are not used. See
      * orlop_client_set_token(). */
     const char *token;
+    /* While nobody listens at any endpoint, and no member was reached yet: for so long a request is
+     * tried again, for a server that is starting. 0: until its own time is out, or, without one,
+     * once at each. */
+    uint64_t start_wait_ms;
 };
 #define ORLOP_OPTIONS .struct_size = sizeof(struct orlop_options)
 

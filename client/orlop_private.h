@@ -213,6 +213,7 @@ struct orlop_stream {
     uint64_t deadline_ms;        /* 0: none */
     uint64_t attempt_ms;         /* for one attempt; 0: as long as the deadline allows */
     unsigned failures;           /* in a row */
+    uint64_t absent_ms;          /* since when nobody listens anywhere; 0: somebody did */
     bool lasting;                /* it was there once: without a deadline it is tried for ever */
     struct list waits_for_token; /* in the client's list */
     uint64_t token_number;       /* of the client's, when the call was sent */
@@ -286,7 +287,7 @@ struct orlop_client {
     struct list streams;
     struct list owed; /* streams whose `each` is to be called */
     size_t farewells; /* streams of run_farewell() */
-    uint64_t call_timeout_ms;
+    uint64_t call_timeout_ms, start_wait_ms;
     struct prng prng; /* so that clients do not all do the same at the same time */
     char *user, *password, *token;
     /* neither user nor token: see transport_private.h. Also read without the lock */

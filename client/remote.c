@@ -21,6 +21,8 @@ struct remote {
     struct orlop_client *owner;
     struct endpoints *endpoints;
     struct list waiting; /* struct transport_call */
+    bool met;            /* a member was reached once: one that is gone comes back */
+    bool absent;         /* what waits ends because nobody listens */
     char *strings[4];    /* what the options point to */
     char **urls;         /* ends with NULL */
 };
@@ -74,6 +76,7 @@ static void on_closed(void *ctx, struct client_call *call, const struct client_s
         buf_append_str(&text, endpoints_obstacle(t->remote->endpoints));
         told.text = buf_bytes(&text);
     }
+    told.absent = t->connection == NULL && t->remote->absent;
     t->closed(t->ctx, &told);
     buf_deinit(&text);
     mem_free(t->token);
@@ -92,12 +95,13 @@ static void ready(void *ctx)
     struct remote *r = ctx;
     struct client *c;
 
+    r->met = true;
     r->transport.choices = endpoints_choices(r->endpoints);
     while (!list_empty(&r->waiting) && (c = endpoints_take(r->endpoints)) != NULL)
         join(LIST_ENTRY(r->waiting.next, struct transport_call, waits), c);
 }
 
-static void failed(void *ctx, uint32_t code, const char *why)
+static void failed(void *ctx, uint32_t code, bool absent, const char *why)
 {
     struct remote *r = ctx;
     struct list ends;
@@ -105,8 +109,10 @@ static void failed(void *ctx, uint32_t code, const char *why)
     r->transport.choices = endpoints_choices(r->endpoints);
     list_init(&ends);
     list_move_all(&ends, &r->waiting);
+    r->absent = absent && !r->met;
     while (!list_empty(&ends))
         client_call_give_up(LIST_ENTRY(ends.next, struct transport_call, waits)->call, code, why);
+    r->absent = false;
 }
 
 static void trouble(void *ctx, const char *why)

@@ -117,13 +117,26 @@ static bool has_a_try_left(const struct orlop_stream *s, const struct client_sta
 {
     size_t round = s->client->transport->choices;
 
-    if (mending > 0)
-        return s->failures < round + mending;
     if (s->lasting)
         return true;
+    if (mending > 0)
+        return s->failures < round + mending;
     if (status->foreign && status->code != GRPC_UNAVAILABLE)
         return s->failures < round;
     return s->deadline_ms != 0 || s->failures < round + (status->refused ? REFUSALS_MAX : 0);
+}
+
+/* For how long a server that may be starting is still waited for. UINT64_MAX: that is no question
+ * here, or nobody has said. */
+static uint64_t start_wait_left_ms(struct orlop_stream *s, const struct client_status *status)
+{
+    uint64_t now = client_now_ms(), wait = s->client->start_wait_ms;
+
+    if (!status->absent || wait == 0)
+        return UINT64_MAX;
+    if (s->absent_ms == 0)
+        s->absent_ms = now;
+    return now - s->absent_ms < wait ? wait - (now - s->absent_ms) : 0;
 }
 
 bool run_again(struct orlop_stream *s, const struct client_status *status, bool repeatable)
@@ -131,14 +144,15 @@ bool run_again(struct orlop_stream *s, const struct client_status *status, bool 
     struct orlop_client *c = s->client;
     bool refused = run_token_refused(s, status->text);
     bool learner = says(status, "etcdserver: rpc not supported for learner");
-    uint64_t left = run_left_ms(s), wait = 0;
+    size_t mending = refused ? REFUSALS_MAX : learner ? LEARNER_TRIES : 0;
+    uint64_t left = run_left_ms(s), start_left = start_wait_left_ms(s, status), wait = 0;
     size_t round = c->transport->choices;
 
     if (!refused && !learner && !unsent(status) &&
         !(repeatable && (status->code == GRPC_UNAVAILABLE || status->foreign)))
         return false;
     s->failures++;
-    if (!has_a_try_left(s, status, refused ? REFUSALS_MAX : learner ? LEARNER_TRIES : 0))
+    if (start_left == 0 || (start_left == UINT64_MAX && !has_a_try_left(s, status, mending)))
         return false;
     if (refused ? s->failures > 1 : s->failures >= round) {
         wait = (uint64_t)AGAIN_FIRST_MS << (s->failures / round < 6 ? s->failures / round : 6);
@@ -148,6 +162,7 @@ bool run_again(struct orlop_stream *s, const struct client_status *status, bool 
         return false;
     /* or all clients of a member that died come back at once */
     wait -= prng_below(&c->prng, wait / 2 + 1);
+    wait = wait < start_left ? wait : start_left; /* its end is a try, too */
     s->timer.due = try_again;
     client_timer_set(c->loop, &s->timer, client_now_ms() + wait);
     return true;

@@ -57,13 +57,28 @@ static const struct command *find_named(const char *group, const char *word)
     return rivals == 0 ? found : NULL;
 }
 
+/* NULL: no other program has it either. */
+static const char *find_elsewhere(const struct command *group, const char *word)
+{
+    char name[64];
+
+    snprintf(name, sizeof name, "%s%s%s", group == NULL ? "" : group->name, group == NULL ? "" : " ", word);
+    for (const char *const *e = program.elsewhere; e != NULL && *e != NULL; e++)
+        if (strcmp(strchr(*e, ' ') + 1, name) == 0)
+            return *e;
+    return NULL;
+}
+
 static err_t refuse(const struct command *group, const char *word, char *why, size_t why_size)
 {
     struct similar similar = {.typed = word};
+    const char *elsewhere = find_elsewhere(group, word);
 
     snprintf(why, why_size, "unknown command \"%s\" for \"%s%s%s\"", word, program.name, group == NULL ? "" : " ",
              group == NULL ? "" : group->name);
-    for (const struct command *c = program.commands; c->name != NULL; c++) {
+    if (elsewhere != NULL)
+        similar_offer(&similar, word, elsewhere);
+    for (const struct command *c = program.commands; elsewhere == NULL && c->name != NULL; c++) {
         if (command_is_of(c, group == NULL ? "" : group->name))
             similar_offer(&similar, command_word(c), command_word(c));
         else if (strcmp(command_word(c), word) == 0)

@@ -65,6 +65,8 @@ extern const struct program {
     const char *environment[2];
     /* the first words that etcd's own tool knows; ends with NULL; NULL: it matters nowhere */
     const char *const *etcds;
+    /* what people look for here and another program has: "orloputl import"; ends with NULL, or is */
+    const char *const *elsewhere;
     bool offers;        /* `NAME --offer LINE` prints what may stand at its end */
     bool lists_all;     /* in its help; otherwise groups stand for their commands */
     const char *manual; /* the end of the manual page, as man reads it */

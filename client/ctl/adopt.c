@@ -138,6 +138,7 @@ static void move(struct adopt *a, struct patient *p)
     adopt_work(a, p, ADOPT_IMPORT, NULL);
     adopt_settle(a);
     adopt_compare(a, by_id(a, id));
+    a->moved++;
 }
 
 static void move_all(struct adopt *a)
@@ -152,9 +153,11 @@ static void move_all(struct adopt *a)
         printf("\nStep %zu of %zu: %s\n", orlops(a) + 1, a->count, p->name);
         move(a, p);
     }
-    printf("\n%s orlop. What etcd left is kept as member.etcd in the data directory:\n"
-           "delete it when you are sure. orlopctl doctor looks at all of the cluster.\n",
-           a->count == 1 ? "The member is" : ctl_text(a->c, "All %zu members are", a->count));
+    printf("%s%s orlop%s\n", a->moved == 0 ? "" : "\n",
+           a->count == 1 ? "The member is" : ctl_text(a->c, "All %zu members are", a->count),
+           a->moved == 0 ? ": there is nothing to move."
+                         : ". What etcd left is kept as member.etcd in the data directory:\n"
+                           "delete it when you are sure. orlopctl doctor looks at all of the cluster.");
 }
 
 /* A step may have been under way when this program was ended. */

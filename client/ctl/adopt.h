@@ -32,6 +32,7 @@ struct adopt {
     size_t count;
     bool goes_back;
     struct adopt_hash before; /* of a member that is alone, before its step */
+    size_t moved;             /* members, by this run */
 };
 
 enum adopt_step {

@@ -28,7 +28,9 @@ static const struct flag global_flags[] = {
     {"write-out", 'w', FLAG_TEXT, "simple", "output: simple, fields, json, jsonl, protobuf or table"},
     SWITCH("hex", "print keys, values and ids in hex"),
     {"command-timeout", 0, FLAG_DURATION, "5s", "how long a command may take"},
-    {"dial-timeout", 0, FLAG_DURATION, "2s", "how long connecting to a member may take"},
+    {"dial-timeout", 0, FLAG_DURATION, "2s",
+     "how long connecting to a member may take; at a terminal one that is not there is waited for 1s, or for what is "
+     "given here"},
     TEXT("user", NULL, "NAME or NAME:PASSWORD; the password is asked for if missing"),
     TEXT("password", NULL, "the password of --user"),
     TEXT("auth-jwt-token", NULL, "a token instead of --user, for clusters that take tokens made elsewhere"),
@@ -382,6 +384,14 @@ static const char *const etcdctls[] = {
     "put",      "role", "snapshot", "txn",        "user",       "version",     "watch",  NULL,
 };
 
+static const char *const of_files[] = {"orloputl snapshot restore",
+                                       "orloputl snapshot status",
+                                       "orloputl hashkv",
+                                       "orloputl import",
+                                       "orloputl export",
+                                       "orloputl backup",
+                                       NULL};
+
 const struct program program = {
     .name = "orlopctl",
     .purpose = "talk to an orlop or etcd cluster",
@@ -389,6 +399,7 @@ const struct program program = {
     .commands = commands,
     .flags = global_flags,
     .etcds = etcdctls,
+    .elsewhere = of_files,
     .environment = {"ORLOPCTL_", "ETCDCTL_"},
     .offers = true,
     .manual =

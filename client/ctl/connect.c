@@ -11,6 +11,8 @@
 
 #include "client/ctl/discovery.h"
 
+enum { START_WAIT_MS = 1000 };
+
 /* --- who -------------------------------------------------------------------------------------- */
 
 char *ctl_read_line(struct ctl *c)
@@ -160,6 +162,15 @@ static void set_user(struct ctl *c, struct orlop_options *o)
     o->password = c->password;
 }
 
+/* Somebody at a terminal has mistyped a port more often than he is early; a script that has just
+ * started its server waits as long as the command may take. */
+uint64_t ctl_start_wait_ms(const struct ctl *c)
+{
+    if (!c->seeks_the_dead && !isatty(STDERR_FILENO))
+        return 0;
+    return line_given(&c->line, "dial-timeout") ? (uint64_t)line_ms(&c->line, "dial-timeout") : START_WAIT_MS;
+}
+
 struct orlop_client *ctl_client_of(struct ctl *c, const char *endpoints)
 {
     const struct line *l = &c->line;
@@ -175,6 +186,7 @@ struct orlop_client *ctl_client_of(struct ctl *c, const char *endpoints)
         .keepalive_ms = (uint64_t)line_ms(l, "keepalive-time"),
         .keepalive_timeout_ms = (uint64_t)line_ms(l, "keepalive-timeout"),
         .own_loop = true,
+        .start_wait_ms = ctl_start_wait_ms(c),
         .log = line_has(l, "debug") ? log_line : NULL,
     };
 

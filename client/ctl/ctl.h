@@ -41,6 +41,7 @@ struct ctl {
     const char *user, *password;
     const char *token;     /* for pages that only users see; NULL: nobody has logged in there */
     int signal, signal_fd; /* see ctl_catch_signals() */
+    bool seeks_the_dead;   /* who does not listen is not waited for: it is what the command wants to know */
     struct arena arena;
 };
 
@@ -61,6 +62,8 @@ struct orlop_client *ctl_client_of(struct ctl *c, const char *endpoints);
 /* Sets user and password from "NAME", or "NAME:PASSWORD" when `password` is empty; asks for what is
  * missing. */
 void ctl_credentials(struct ctl *c, const char *user, const char *password, struct orlop_options *o);
+/* How long a server that is not there yet is waited for; 0: as long as the command may take. */
+uint64_t ctl_start_wait_ms(const struct ctl *c);
 /* The endpoints, those without a scheme with https:// if `tls`. */
 const char *ctl_with_scheme(struct ctl *c, const char *endpoints, bool tls);
 bool ctl_uses_tls(const struct line *l); /* where an endpoint has no scheme */

@@ -177,6 +177,7 @@ void ctl_doctor(struct ctl *c)
         ctl_fail(CTL_BAD_ARGUMENTS, "doctor takes no arguments; --endpoints says which cluster");
     if (c->format != CTL_SIMPLE && c->format != CTL_JSON && c->format != CTL_JSONL)
         print_refuse(c);
+    c->seeks_the_dead = true;
     find_patients(&d);
     d.alarms = find_alarms(&d);
     symptoms_look(&d);

@@ -101,6 +101,7 @@ static struct orlop_client *connect_destination(struct ctl *c, const char *endpo
         .key_file = *key == '\0' ? NULL : key,
         .connect_timeout_ms = (uint64_t)line_ms(l, "dial-timeout"),
         .own_loop = true,
+        .start_wait_ms = ctl_start_wait_ms(c),
     };
 
     ctl_credentials(c, line_text(l, "dest-user"), line_text(l, "dest-password"), &o);

@@ -71,7 +71,7 @@ type Follow struct {
 	stream
 }
 
-// Changes returns what has changed since the last time, at first everything; none: nothing has, in time. A negative time is for ever.
+// Changes returns what has changed since the last time, at first everything; none: nothing has, in time, or what had was undone. A negative time is for ever.
 func (f *Follow) Changes(wait time.Duration) ([]Event, error) {
 	return f.events(wait)
 }

@@ -36,6 +36,8 @@ struct client_status {
     bool refused;
     /* there was no gRPC status: a proxy, or something else that is no member, ended it */
     bool foreign;
+    /* nobody listens at any endpoint: of use to who knows endpoints alone, see endpoints.h */
+    bool absent;
 };
 
 struct client_loop;
@@ -104,6 +106,8 @@ int client_loop_timeout_ms(
 void client_loop_share(struct client_loop *loop, pthread_mutex_t *lock);
 /* ends that sleep; from any thread */
 void client_loop_wake(struct client_loop *loop);
+/* The next connection shows no ticket of an earlier one: its TLS handshake is a full one. */
+void client_loop_forget(struct client_loop *loop);
 
 /* Calls `due` in a step at or after `at_ms` of client_now_ms(), once. Zeroed: not set. */
 struct client_timer {
@@ -125,6 +129,7 @@ bool client_is_url(const char *text);
 struct client_lookup;
 typedef void client_found_fn(void *ctx, const struct client_address *list, size_t count, const char *why);
 struct client_lookup *client_look_up(struct client_loop *loop, const char *url, client_found_fn *found, void *ctx);
+bool client_is_unknown_name(const char *why);       /* or the name servers could not be asked, .. */
 void client_lookup_cancel(struct client_lookup *l); /* before `found`; NULL is fine */
 
 /* Begins to connect; whatever can go wrong comes as `lost`. Calls may be started at once and wait

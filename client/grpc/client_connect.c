@@ -59,6 +59,7 @@ static void try_next(struct client *c, int error)
         if (error == 0)
             return;
     }
+    c->absent = error == ECONNREFUSED || error == ENOENT;
     client_lose(c, strerror(error));
 }
 
@@ -130,16 +131,16 @@ static void keepalive_due(struct client_timer *t)
     struct client *c = LIST_ENTRY(t, struct client, keepalive_timer);
     uint64_t now = client_now_ms(), next = c->heard_ms + c->keepalive_ms;
 
-    if (c->pinged && now >= next + c->keepalive_timeout_ms) {
+    if (c->pinged) {
         client_lose(c, "the server does not answer pings");
         return;
     }
-    if (now >= next && c->call_count > 0 && !c->pinged) {
+    if (now >= next && c->call_count > 0) {
         client_ping(c);
         c->pinged = true;
     }
     if (now >= next) /* nothing to ask, or the answer is awaited */
-        next = c->pinged ? next + c->keepalive_timeout_ms : now + c->keepalive_ms;
+        next = now + (c->pinged ? c->keepalive_timeout_ms : c->keepalive_ms);
     client_timer_set(c->loop, t, next);
 }
 

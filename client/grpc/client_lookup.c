@@ -144,6 +144,11 @@ struct client_lookup *client_look_up(struct client_loop *loop, const char *url, 
     return l;
 }
 
+bool client_is_unknown_name(const char *why)
+{
+    return strcmp(why, gai_strerror(EAI_NONAME)) == 0;
+}
+
 void client_lookup_cancel(struct client_lookup *l)
 {
     if (l == NULL)

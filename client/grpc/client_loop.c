@@ -252,6 +252,8 @@ void client_loop_step(struct client_loop *loop, int timeout_ms)
         pthread_mutex_lock(loop->lock);
         loop->sleeps_until_ms = 0;
     }
+    if (n < 0) /* the process may have been stopped: what came meanwhile goes before the timers */
+        n = epoll_wait(loop->epoll_fd, events, EVENTS_PER_STEP, 0);
     for (int i = 0; i < n; i++)
         react(loop, &events[i]);
     close_orphans(loop);

@@ -96,6 +96,7 @@ struct client {
     bool has_writable; /* some call's queue was emptied and it wants to know */
     err_t lost_err;
     char lost_why[256];
+    bool absent;         /* nobody listens at its addresses */
     char last_words[64]; /* what the server said with its GOAWAY; "" */
     char *url;
     struct client_lookup *lookup;     /* CONNECTING: under way */

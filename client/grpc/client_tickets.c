@@ -20,6 +20,11 @@ void client_tickets_drop(struct client_tickets *all)
         drop(&all->list[--all->count]);
 }
 
+void client_loop_forget(struct client_loop *loop)
+{
+    client_tickets_drop(&loop->tickets);
+}
+
 /* Where it connects to, and whom it expects there. */
 static char *server_of(const struct client *c)
 {

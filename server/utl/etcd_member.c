@@ -29,6 +29,22 @@ struct source {
 
 /* --- locks ------------------------------------------------------------------------------------------------- */
 
+/* What people give in place of a data directory of etcd's. */
+static err_t refuse_source(struct utl *u, const struct source *s, int error)
+{
+    char format[sizeof s->db];
+
+    snprintf(format, sizeof format, "%s/member/orlop.format", s->dir);
+    if (error == ENOTDIR)
+        return utl_fail(u, ERR_NOT_DIRECTORY, "%s is a file: for a snapshot there is `orloputl snapshot restore`",
+                        s->dir);
+    if (error == ENOENT && access(format, F_OK) == 0)
+        return utl_fail(u, ERR_EXISTS, "%s is a data directory of orlop already: start orlop on it", s->dir);
+    if (error == ENOENT)
+        return utl_fail(u, ERR_NOT_FOUND, "%s is no data directory of etcd: %s is not there", s->dir, s->db);
+    return utl_fail(u, err_of_errno(error), "cannot open %s: %s", s->db, strerror(error));
+}
+
 /* `alone`: nobody else may read it either, because it will be moved. */
 static err_t take_lock(struct utl *u, struct source *s, bool alone)
 {
@@ -37,9 +53,7 @@ static err_t take_lock(struct utl *u, struct source *s, bool alone)
 
     s->lock = open(s->db, (alone ? O_RDWR : O_RDONLY) | O_CLOEXEC);
     if (s->lock < 0)
-        return errno == ENOENT
-                   ? utl_fail(u, ERR_NOT_FOUND, "%s is no data directory of etcd: %s is not there", s->dir, s->db)
-                   : utl_fail(u, err_of_errno(errno), "cannot open %s: %s", s->db, strerror(errno));
+        return refuse_source(u, s, errno);
     while (err == OK && flock(s->lock, (alone ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0) {
         if (errno != EWOULDBLOCK)
             return utl_fail(u, err_of_errno(errno), "cannot lock %s: %s", s->db, strerror(errno));

@@ -137,6 +137,8 @@ static const struct command commands[] = {
 static const char *const etcdutls[] = {"completion", "defrag",   "hashkv",  "help",
                                        "migrate",    "snapshot", "version", NULL};
 
+static const char *const of_servers[] = {"orlopctl snapshot save", "orlopctl adopt", NULL};
+
 const struct program program = {
     .name = "orloputl",
     .purpose = "work on backup files and on the data directories of stopped members",
@@ -144,6 +146,7 @@ const struct program program = {
     .commands = commands,
     .flags = common_flags,
     .etcds = etcdutls,
+    .elsewhere = of_servers,
     .lists_all = true,
     .manual = ".SH EXIT STATUS\n0: done. 1: refused or failed, with a line that says why. 128: wrong arguments. An "
               "interrupted "

@@ -5,6 +5,7 @@
 """
 import re
 import sys
+import time
 from typing import Any, Callable, Optional
 
 import orlop
@@ -130,10 +131,12 @@ class Test:
         self.sessions.pop(name).close()
 
     def do_gone(self, key: str) -> str:
+        end = time.monotonic() + PATIENCE
         with self.etcd.follow(self.key(key)) as follow:
             while len(follow.view()) > 0:
-                if not follow.changes(PATIENCE):
+                if time.monotonic() > end:
                     return "no"
+                follow.changes(PATIENCE)
         return "yes"
 
     def do_revoke(self, name: str) -> str:

@@ -266,9 +266,9 @@ var cases = []testCase{
 		wait
 		&24 watch k --prefix --rev=1
 		wait
-		&12 watch k --prefix --rev=5 --prev-kv
+		&23 watch k --prefix --rev=5 --prev-kv
 		wait
-		&12 watch k1 k3 --rev=1
+		&18 watch k1 k3 --rev=1
 		wait
 		&1 watch k --prefix --rev=1 --write-out=json
 		wait
@@ -284,8 +284,8 @@ var cases = []testCase{
 	{name: "watch_live", script: `
 		put a 0
 		&6 watch a
-		&9 watch '' --prefix --prev-kv
-		&2 watch -i <<
+		&13 watch '' --prefix --prev-kv
+		&3 watch -i <<
 		watch b
 		.
 		put a 1
@@ -302,7 +302,7 @@ var cases = []testCase{
 		progress
 		.
 		wait
-		&3 watch c -- echo event
+		&12 watch c -- echo event
 		put c 1
 		put c 2
 		put c 3
@@ -311,7 +311,7 @@ var cases = []testCase{
 	{name: "watch_compacted", script: someKeys + `
 		compaction 6
 		watch k --prefix --rev=3
-		&4 watch k --prefix --rev=7
+		&6 watch k --prefix --rev=7
 		wait
 		watch k1 --rev=1 --write-out=json
 	`},
@@ -390,17 +390,16 @@ var cases = []testCase{
 		lease revoke $L1 --write-out=json
 	`},
 	{name: "lease_expires", script: `
-		lease grant 2
+		lease grant 5
 		put a 1 --lease=$L1
 		put b 1 --lease=$L1
-		&4 watch '' --prefix
-		sleep 5s
+		&12 watch '' --prefix --rev=2
 		wait
 		get '' --prefix --write-out=json
 		lease timetolive $L1
 		put a 1 --lease=$L1
-		lease grant 3
-		&3 lease keep-alive $L2
+		lease grant 6
+		&2 lease keep-alive $L2
 		wait
 		lease timetolive $L2
 		lease list
@@ -536,7 +535,7 @@ var cases = []testCase{
 		lease timetolive $L1 --keys
 		lease list
 		put k1 after
-		&6 watch k --prefix --rev=6
+		&12 watch k --prefix --rev=6
 		wait
 		endpoint hashkv --write-out=json --rev=9
 		member list

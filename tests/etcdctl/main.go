@@ -121,6 +121,7 @@ func runAll(s *setup, names []string) (passed, failed int) {
 	report("meanwhile", func() error { return beside(s, meanwhile) })
 	report("own_commands", func() error { return runOwnCommands(s) })
 	report("doctor", func() error { return doctorFinds(s) })
+	report("doctor_leaves_the_dead", func() error { return doctorLeavesTheDead(s) })
 	report("kubeadm_host", func() error { return kubeadmHost(s) })
 	report("help_pages", func() error { return helpPages(s) })
 	report("completions", func() error { return beside(s, completions) })

@@ -221,6 +221,20 @@ func doctorFinds(s *setup) error {
 	return nil
 }
 
+// doctorLeavesTheDead counts how often it tries those that do not answer, not how long that takes: some thirty times, and for all of --command-timeout it would be
+// some hundreds.
+func doctorLeavesTheDead(s *setup) error {
+	const enough = 100
+	out, _ := exec.Command(s.orlopctl, "doctor", "--endpoints=127.0.0.1:1,unix:///no/such/socket", "--command-timeout=1m", "--debug").CombinedOutput()
+	if tries := strings.Count(string(out), "connection to the endpoint is lost"); tries == 0 || tries > enough {
+		return fmt.Errorf("it tries %d times: %s", tries, out)
+	}
+	if strings.Count(string(out), "it does not answer: ") != 2 {
+		return fmt.Errorf("it does not say who is dead: %s", out)
+	}
+	return nil
+}
+
 // kubeadmHost pretends to be one: its certificates are taken where nobody says anything else. Nobody serves there.
 func kubeadmHost(s *setup) error {
 	const script = `mount -t tmpfs none /etc && mkdir -p /etc/kubernetes/pki/etcd && cd /etc/kubernetes/pki/etcd &&

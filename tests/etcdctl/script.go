@@ -263,6 +263,12 @@ func (c *lineCounter) Write(p []byte) (int, error) {
 }
 
 func (r *script) startBackground(line, stdin string, count int) error {
+	// A server learns a little later that a command has ended: its watcher would be counted in place of the new one.
+	if len(r.background) == 0 {
+		if err := r.awaitWatchers(func(count int) bool { return count <= 0 }); err != nil {
+			return err
+		}
+	}
 	b := &backgroundCommand{line: line, cmd: r.process(line), stderr: &bytes.Buffer{}}
 	b.out = &lineCounter{want: count, enough: make(chan struct{})}
 	if count == 0 {
@@ -282,15 +288,22 @@ func (r *script) startBackground(line, stdin string, count int) error {
 		return err
 	}
 	r.background = append(r.background, b)
-	if !strings.Contains(line, "--rev") { // then it must stand before what it is to see
-		watches := strings.Contains(line, "watch") || strings.Contains(line, "make-mirror")
-		for end := time.Now().Add(backgroundTimeout); watches && r.watchers() <= before; time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(end) {
-				fmt.Printf("  `%s` does not watch after %v\n", line, backgroundTimeout)
-				break
-			}
+	if strings.Contains(line, "--rev") {
+		return nil
+	}
+	// It must stand before what it is to see.
+	if strings.Contains(line, "watch") || strings.Contains(line, "make-mirror") {
+		err = r.awaitWatchers(func(count int) bool { return count > before })
+	}
+	time.Sleep(1500 * time.Millisecond) // an interactive one may have more to say; of others nothing tells
+	return err
+}
+
+func (r *script) awaitWatchers(wanted func(count int) bool) error {
+	for end := time.Now().Add(backgroundTimeout); !wanted(r.watchers()); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			return fmt.Errorf("the server still has %d watchers after %v", r.watchers(), backgroundTimeout)
 		}
-		time.Sleep(1500 * time.Millisecond) // an interactive one may have more to say; of others nothing tells
 	}
 	return nil
 }

@@ -29,8 +29,13 @@ static const struct command commands[] = {
 };
 static const char *const etcds[] = {"get",    "del",   "defrag", "txn",     "watch", "compaction",
                                     "member", "lease", "help",   "version", NULL};
-const struct program program = {
-    .name = "tool", .commands = commands, .flags = global_flags, .environment = {"TOOL_"}, .etcds = etcds};
+static const char *const elsewhere[] = {"other restore", "other member add-many", NULL};
+const struct program program = {.elsewhere = elsewhere,
+                                .name = "tool",
+                                .commands = commands,
+                                .flags = global_flags,
+                                .environment = {"TOOL_"},
+                                .etcds = etcds};
 
 static struct arena arena;
 
@@ -90,6 +95,9 @@ static const struct {
     {"de a", "unknown command \"de\" for \"tool\"\n\nDid you mean this?\n\tdel\n\tdefrag\n"},
     {"grant 10", "unknown command \"grant\" for \"tool\"\n\nDid you mean this?\n\tlease grant\n"},
     {"member lsit", "unknown command \"lsit\" for \"tool member\"\n\nDid you mean this?\n\tlist\n"},
+    {"restore x", "unknown command \"restore\" for \"tool\"\n\nDid you mean this?\n\tother restore\n"},
+    {"member add-many",
+     "unknown command \"add-many\" for \"tool member\"\n\nDid you mean this?\n\tother member add-many\n"},
     {"lease nonsense", "unknown command \"nonsense\" for \"tool lease\""},
     {"qqqqqq", "unknown command \"qqqqqq\" for \"tool\""},
     {"'' a", "unknown command \"\" for \"tool\""},

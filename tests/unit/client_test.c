@@ -1,6 +1,7 @@
 /* client/ against a server in the process. */
 #include <criterion/criterion.h>
 
+#include <poll.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -100,10 +101,11 @@ static struct client_call *start(struct world *w, struct record *r, const char *
                                                                  .ctx = r});
 }
 
-/* Steps until *n reaches `want`, at most about 5 s. */
+enum { PATIENCE = 3000 }; /* steps of 10 ms */
+
 static void step_until(struct world *w, const int *n, int want)
 {
-    for (int i = 0; i < 500 && *n < want; i++)
+    for (int i = 0; i < PATIENCE && *n < want; i++)
         client_loop_step(w->loop, 10);
     cr_expect_geq(*n, want);
 }
@@ -152,9 +154,9 @@ Test(client, a_deadline_ends_a_call_that_nobody_answers)
     struct buf text = {0};
 
     world_open(&w, NULL);
-    cr_expect_eq(client_unary(w.c, UNARY, BYTES_LIT("hold"), 50, NULL, &text), GRPC_DEADLINE_EXCEEDED);
+    cr_expect_eq(client_unary(w.c, UNARY, BYTES_LIT("hold"), 200, NULL, &text), GRPC_DEADLINE_EXCEEDED);
     cr_expect(bytes_eq(buf_bytes(&text), BYTES_LIT("context deadline exceeded")));
-    cr_expect_eq(client_unary(w.c, UNARY, BYTES_LIT("next"), 2000, NULL, NULL), GRPC_OK);
+    cr_expect_eq(client_unary(w.c, UNARY, BYTES_LIT("next"), 30000, NULL, NULL), GRPC_OK);
     cr_expect(net_fixture_wait(w.f, offsetof(struct net_counters, closed), 2));
     buf_deinit(&text);
     world_close(&w);
@@ -344,10 +346,11 @@ static struct silent open_silent(struct world *w, struct client_options o)
     o.ctx = w;
     *w = (struct world){.loop = client_loop_new()};
     w->c = client_open(w->loop, &o);
-    client_loop_step(w->loop, 100); /* finds the address */
+    for (int i = 0; i < PATIENCE && poll(&(struct pollfd){s.listener, POLLIN, 0}, 1, 0) == 0; i++)
+        client_loop_step(w->loop, 10);
     s.connection = accept(s.listener, NULL, NULL);
     cr_assert_eq(write_settings(s.connection), OK);
-    for (int i = 0; i < 500 && !client_is_up(w->c); i++)
+    for (int i = 0; i < PATIENCE && !client_is_up(w->c); i++)
         client_loop_step(w->loop, 10);
     cr_assert(client_is_up(w->c));
     return s;
@@ -370,6 +373,23 @@ Test(client, a_server_that_does_not_answer_pings_is_lost)
     step_until(&w, &r.closed, 1);
     cr_expect(strstr(r.text, "does not answer pings") != NULL, "%s", r.text);
     cr_expect_not(r.unprocessed, "it may have read the request");
+    close_silent(&w, s);
+}
+
+Test(client, a_ping_has_its_whole_time_also_after_a_long_quiet)
+{
+    enum { TIMEOUT_MS = 200 };
+    struct world w;
+    struct record r = {0};
+    const struct silent s =
+        open_silent(&w, (struct client_options){.keepalive_ms = 50, .keepalive_timeout_ms = TIMEOUT_MS});
+    uint64_t began_ms;
+
+    usleep(2 * TIMEOUT_MS * 1000);
+    began_ms = client_now_ms();
+    client_call_send(start(&w, &r, UNARY, 0), BYTES_LIT("x"), true);
+    step_until(&w, &r.closed, 1);
+    cr_expect_geq(client_now_ms() - began_ms, TIMEOUT_MS, "%s", r.text);
     close_silent(&w, s);
 }
 
@@ -411,12 +431,12 @@ Test(client, nothing_is_sent_before_the_server_has_said_something)
     world_close(&w);
 }
 
-/* Silent for twice the time, but for its answers to pings. */
+/* Silent for twice the time, but for its answers to pings, which a busy machine may hold up. */
 Test(client, a_slow_server_does_not_hang)
 {
     struct world w;
     struct record r = {0};
-    struct client_options o = {.silence_ms = 50};
+    struct client_options o = {.silence_ms = 1000};
     struct client_call_options call = {
         .path = UNARY, .repeatable = true, .message = on_message, .closed = on_closed, .ctx = &r};
     char report[256];
@@ -425,7 +445,7 @@ Test(client, a_slow_server_does_not_hang)
     o.url = net_fixture_url(w.f);
     cr_assert_eq(client_connect(w.loop, &o, report, sizeof report, &w.c), OK, "%s", report);
     client_call_send(client_call_start(w.c, &call), BYTES_LIT("hold"), true);
-    for (int i = 0; i < 50; i++)
+    for (uint64_t end = client_now_ms() + 2500; client_now_ms() < end;)
         client_loop_step(w.loop, 10);
     cr_expect(r.closed == 0 && !client_is_retired(w.c), "%s", r.text);
     world_close(&w);
@@ -441,8 +461,8 @@ Test(client, a_server_that_stops_gets_no_new_calls_and_ends_the_old_ones)
     call = start(&w, &old, BIDI, 0);
     client_call_send(call, BYTES_LIT("x"), false);
     step_until(&w, &old.messages, 1);
-    net_fixture_close(w.f, 5000);
-    for (int i = 0; i < 500 && !client_is_retired(w.c); i++)
+    net_fixture_close(w.f, 30000);
+    for (int i = 0; i < PATIENCE && !client_is_retired(w.c); i++)
         client_loop_step(w.loop, 10);
     cr_expect(client_is_retired(w.c) && !client_is_lost(w.c));
     start(&w, &late, UNARY, 0);

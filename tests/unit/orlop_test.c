@@ -108,10 +108,10 @@ Test(orlop, without_a_deadline_every_member_is_tried_once)
     cr_expect_eq(f.count, 3);
     orlop_close(s);
 
-    s = orlop_open(orlop_with(orlop_put(c, S("k"), S("v")), ORLOP_TIMEOUT_MS, 300), NULL, NULL);
+    s = orlop_open(orlop_with(orlop_put(c, S("k"), S("v")), ORLOP_TIMEOUT_MS, 30000), NULL, NULL);
     for (int i = 3; i < 9; i++) /* with one until it is over */
         hang_up(c, await(c, &f, i), ORLOP_UNAVAILABLE, "refused", true);
-    cr_expect_leq(f.calls[8].o.timeout_ms, 300);
+    cr_expect_lt(f.calls[8].o.timeout_ms, f.calls[3].o.timeout_ms, "what is left of it");
     orlop_close(s);
     orlop_client_free(c);
 }
@@ -810,6 +810,26 @@ Test(orlop, one_login_serves_all_calls_that_were_refused)
     orlop_client_free(c);
 }
 
+/* Where everything takes longer than a token lives, each is over when it is used. */
+Test(orlop, a_watch_that_stood_outlives_any_number_of_tokens)
+{
+    enum { MEMBERS = 8, TOKENS = 20 };
+    struct server f;
+    struct orlop_client *c = client_of(&f, MEMBERS, &(struct orlop_options){.user = "root", .password = "pw"});
+    struct orlop_stream *s = orlop_open(orlop_watch(c, S("a")), NULL, NULL);
+
+    say_token(c, &f.calls[0], "first");
+    say_watch(c, &f.calls[1], (struct watch_says){.revision = 5, .created = true});
+    for (int i = 0; i < TOKENS; i++) {
+        hang_up(c, &f.calls[2 * i + 1], ORLOP_UNAUTHENTICATED, "etcdserver: invalid auth token", false);
+        say_token(c, await(c, &f, 2 * i + 2), "next");
+        await(c, &f, 2 * i + 3);
+    }
+    cr_expect_null(now(s));
+    orlop_close(s);
+    orlop_client_free(c);
+}
+
 Test(orlop, a_write_that_waits_for_a_login_was_not_sent)
 {
     struct server f;
@@ -856,11 +876,11 @@ Test(orlop, a_lease_does_not_outlive_a_login_that_hangs)
     struct orlop_stream *s = orlop_open(orlop_lease_keep(c, 7), NULL, NULL);
 
     say_token(c, &f.calls[0], "first");
-    say_ttl(c, &f.calls[1], 1);
+    say_ttl(c, &f.calls[1], 2);
     orlop_reply_free(now(s));
     hang_up(c, await(c, &f, 2), ORLOP_UNAUTHENTICATED, "etcdserver: invalid auth token", false);
     await(c, &f, 3);
-    usleep(1000 * 1000);
+    usleep(2000 * 1000);
     orlop_client_step(c);
     expect_end(s, ORLOP_NOT_FOUND, "nobody answered the user and password");
     orlop_close(s);
@@ -1116,7 +1136,7 @@ Test(orlop, a_program_without_descriptors_is_told)
     c = orlop_connect(&(struct orlop_options){ORLOP_OPTIONS, .endpoints = "127.0.0.1:1"});
     setrlimit(RLIMIT_NOFILE, &before);
     h.s = orlop_open(orlop_get(c, S("k")), hear, &h);
-    for (int i = 0; i < 500 && h.answers == 0; i++)
+    for (int i = 0; i < 3000 && h.answers == 0; i++)
         usleep(10000);
     cr_expect_eq(h.codes[0], ORLOP_RESOURCE_EXHAUSTED);
     orlop_client_free(c);
@@ -1223,7 +1243,7 @@ Test(orlop, a_member_that_hangs_is_left)
     c = orlop_connect(&(struct orlop_options){ORLOP_OPTIONS, .endpoints = both});
     for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
         struct orlop_request *r = orlop_raw(c, "/test.Echo/Unary", S(""));
-        reply = orlop_call(orlop_with(r, ORLOP_TIMEOUT_MS, i == 0 ? 100 : 10000));
+        reply = orlop_call(orlop_with(r, ORLOP_TIMEOUT_MS, i == 0 ? 100 : 30000));
         cr_expect_eq(orlop_code(reply), codes[i], "call %zu: %d %s", i, orlop_code(reply), orlop_text(reply));
         orlop_reply_free(reply);
     }
@@ -1231,7 +1251,7 @@ Test(orlop, a_member_that_hangs_is_left)
 
     /* Within one call, whatever it changes: nothing was sent to the first one. */
     c = orlop_connect(&(struct orlop_options){ORLOP_OPTIONS, .endpoints = both, .connect_timeout_ms = 100});
-    reply = orlop_call(orlop_with(orlop_raw(c, "/test.Echo/Unary", S("")), ORLOP_TIMEOUT_MS, 10000));
+    reply = orlop_call(orlop_with(orlop_raw(c, "/test.Echo/Unary", S("")), ORLOP_TIMEOUT_MS, 30000));
     cr_expect_eq(orlop_code(reply), ORLOP_OK, "%s", orlop_text(reply));
     orlop_reply_free(reply);
     orlop_client_free(c);

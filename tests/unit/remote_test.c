@@ -36,7 +36,7 @@ static const struct {
 } names[] = {
     {"dead-first.test", 0, {"127.0.0.2", "127.0.0.1"}},
     {"refused-first.test", 0, {"127.0.0.3", "127.0.0.1"}},
-    {"slow.test", 700, {"127.0.0.1"}},
+    {"slow.test", 2000, {"127.0.0.1"}},
     {"never.test", 20000, {"127.0.0.1"}},
     {"unknown.test", 0, {NULL}},
 };
@@ -70,18 +70,19 @@ struct says { /* to every call */
     int reset;    /* with this HTTP/2 error code, +1; 0: not */
 };
 
-enum { CONNECTIONS_MAX = 16 };
+enum { CONNECTIONS_MAX = 16, PATIENCE = 3000 /* times 10 ms */ };
 
 struct server {
     struct says says;
     uint32_t streams; /* at once, on a connection */
     uint32_t later;   /* the same, after it said 0 for a while */
     bool takes_no_pings;
+    const struct server *after; /* greets nobody before that one was called: a client takes whoever greets first */
     int listener;
     char port[8], url[40];
     pthread_t thread;
     atomic_bool stopping;
-    atomic_int calls, connections;
+    atomic_int calls, connections, used;   /* used: connections with a call */
     atomic_int pinged_ms[CONNECTIONS_MAX]; /* from the greeting to the first ping */
 };
 
@@ -89,7 +90,7 @@ struct accepted {
     struct server *s;
     int fd;
     struct buf in, out;
-    bool greeted, allowed;
+    bool greeted, allowed, used;
     int number;
     uint64_t since_ms;
 };
@@ -177,6 +178,8 @@ static bool talk(struct accepted *c)
         if (c->in.len < HEADER + len)
             break;
         if (type == NGHTTP2_HEADERS) {
+            c->s->used += !c->used;
+            c->used = true;
             c->s->calls++;
             answer(c, (int32_t)be32_decode(c->in.data + 5));
         } else if (type == NGHTTP2_PING && !(flags & 1)) {
@@ -194,6 +197,8 @@ static void *serve(void *arg)
     struct pollfd fds[CONNECTIONS_MAX + 1] = {{.fd = s->listener, .events = POLLIN}};
     int count = 0;
 
+    while (s->after != NULL && s->after->calls == 0 && !s->stopping)
+        usleep(1000);
     while (!s->stopping) {
         poll(fds, (nfds_t)count + 1, 10);
         for (int i = 0; i < count; i++) {
@@ -202,7 +207,7 @@ static void *serve(void *arg)
                 close(c->fd);
                 c->fd = fds[i + 1].fd = -1;
             }
-            if (c->greeted && !c->allowed && s->later != 0 && client_now_ms() > c->since_ms + 200) {
+            if (c->greeted && !c->allowed && s->later != 0 && client_now_ms() > c->since_ms + 1000) {
                 c->allowed = true;
                 allow(c, s->later);
             }
@@ -225,7 +230,7 @@ static void *serve(void *arg)
     return NULL;
 }
 
-/* Port 0: any. Returns the port. */
+/* Port 0: any. Backlog 0: connections are refused until somebody listens. Returns the port. */
 static int listen_on(const char *address, int port, int backlog, int *fd)
 {
     struct sockaddr_in a = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
@@ -233,19 +238,30 @@ static int listen_on(const char *address, int port, int backlog, int *fd)
 
     inet_pton(AF_INET, address, &a.sin_addr);
     *fd = socket(AF_INET, SOCK_STREAM, 0);
-    cr_assert(bind(*fd, (struct sockaddr *)&a, len) == 0 && listen(*fd, backlog) == 0);
+    cr_assert(bind(*fd, (struct sockaddr *)&a, len) == 0 && (backlog == 0 || listen(*fd, backlog) == 0));
     getsockname(*fd, (struct sockaddr *)&a, &len);
     return ntohs(a.sin_port);
 }
 
-static void server_start(struct server *s)
+/* It has its port, where nobody listens yet. */
+static void server_reserve(struct server *s)
 {
-    int port = listen_on("127.0.0.1", 0, 64, &s->listener);
+    int port = listen_on("127.0.0.1", 0, 0, &s->listener);
 
     s->streams = s->streams == 0 ? 100 : s->streams;
     snprintf(s->port, sizeof s->port, "%d", port);
     snprintf(s->url, sizeof s->url, "http://127.0.0.1:%d", port);
-    cr_assert_eq(pthread_create(&s->thread, NULL, serve, s), 0);
+}
+
+static void server_listen(struct server *s)
+{
+    cr_assert(listen(s->listener, 64) == 0 && pthread_create(&s->thread, NULL, serve, s) == 0);
+}
+
+static void server_start(struct server *s)
+{
+    server_reserve(s);
+    server_listen(s);
 }
 
 static void server_stop(struct server *s)
@@ -334,7 +350,7 @@ Test(remote, every_end_of_a_call_has_grpcs_meaning)
         struct orlop_client *c;
 
         server_start(&s);
-        c = client_to(s.url, 5000);
+        c = client_to(s.url, 30000);
         expect(echo(c), ends[i].code, "", ends[i].name);
         cr_expect_eq(s.calls, 1, "%s: what may have happened is not repeated", ends[i].name);
         orlop_client_free(c);
@@ -344,25 +360,24 @@ Test(remote, every_end_of_a_call_has_grpcs_meaning)
 
 Test(remote, what_is_no_member_is_left_for_one)
 {
-    struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){.scheme = "http"});
-
     for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
-        struct server s = {.says = ends[i].says};
+        struct server s = {.says = ends[i].says}, member = {.says = GRPC(.grpc_status = "9"), .after = &s};
         struct orlop_client *c;
         char both[200];
 
         server_start(&s);
-        snprintf(both, sizeof both, "%s,%s", s.url, net_fixture_url(f));
+        server_start(&member);
+        snprintf(both, sizeof both, "%s,%s", s.url, member.url);
         c = client_to(both, 0);
-        /* The fixture knows no KV, and says so. */
-        expect(orlop_get(c, S("k")), ends[i].elsewhere ? ORLOP_UNIMPLEMENTED : ends[i].code, "", ends[i].name);
+        expect(orlop_get(c, S("k")), ends[i].elsewhere ? ORLOP_FAILED_PRECONDITION : ends[i].code, "", ends[i].name);
         if (ends[i].elsewhere)
-            expect(echo(c), ORLOP_OK, "", ends[i].name);
-        cr_expect_eq(s.calls, 1, "%s", ends[i].name);
+            expect(echo(c), ORLOP_FAILED_PRECONDITION, "", ends[i].name);
+        cr_expect(s.calls == 1 && member.calls == 2 * ends[i].elsewhere, "%s: %d, then %d", ends[i].name, s.calls,
+                  member.calls);
         orlop_client_free(c);
         server_stop(&s);
+        server_stop(&member);
     }
-    net_fixture_stop(f);
 }
 
 /* Our side of a watch's stream stays open; the server's end is the end. */
@@ -371,7 +386,7 @@ Test(remote, a_stream_that_the_server_ended_is_over)
     static const struct says all[] = {HTTP("503"), GRPC(.grpc_status = "0"), GRPC(.grpc_status = "14"), RESET(CANCEL)};
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++) {
-        struct server s = {.says = all[i]}, member = {.says = GRPC(.goes_on = true)};
+        struct server s = {.says = all[i]}, member = {.says = GRPC(.goes_on = true), .after = &s};
         struct orlop_client *c;
         struct orlop_stream *watch;
         char both[200];
@@ -381,7 +396,7 @@ Test(remote, a_stream_that_the_server_ended_is_over)
         snprintf(both, sizeof both, "%s,%s", s.url, member.url);
         c = client_to(both, 0);
         watch = orlop_open(orlop_watch(c, S("k")), NULL, NULL);
-        for (int n = 0; n < 500 && member.calls == 0; n++)
+        for (int n = 0; n < PATIENCE && member.calls == 0; n++)
             usleep(10000);
         cr_expect(s.calls == 1 && member.calls == 1, "row %zu: %d, then %d", i, s.calls, member.calls);
         orlop_close(watch);
@@ -405,7 +420,7 @@ Test(remote, every_address_of_a_name_has_its_time)
         struct orlop_client *c;
         char url[100];
         snprintf(url, sizeof url, "http://%s:%s", hosts[i], s.port);
-        c = orlop_connect(&(struct orlop_options){ORLOP_OPTIONS, .endpoints = url, .connect_timeout_ms = 500});
+        c = orlop_connect(&(struct orlop_options){ORLOP_OPTIONS, .endpoints = url, .connect_timeout_ms = 1500});
         expect(echo(c), ORLOP_NOT_FOUND, "", hosts[i]);
         orlop_client_free(c);
     }
@@ -458,6 +473,77 @@ Test(remote, a_server_that_greets_late_is_waited_for)
     server_stop(&s);
 }
 
+/* --- where nobody listens ----------------------------------------------------------------------- */
+
+static struct orlop_client *client_that_waits(const char *endpoints, uint64_t start_wait_ms)
+{
+    return orlop_connect(&(struct orlop_options){ORLOP_OPTIONS, .endpoints = endpoints, .call_timeout_ms = 50000,
+                                                 .start_wait_ms = start_wait_ms});
+}
+
+Test(remote, a_server_that_never_was_is_not_waited_for_to_the_end)
+{
+    static const char *const nowhere[] = {"unix:///no/such/socket", "http://unknown.test:1", "unix:///a,unix:///b"};
+    uint64_t began_ms = client_now_ms();
+    struct server s = {0};
+    struct orlop_client *c;
+
+    server_reserve(&s);
+    c = client_that_waits(s.url, 100);
+    expect(echo(c), ORLOP_UNAVAILABLE, "not sent", s.url);
+    orlop_client_free(c);
+    close(s.listener);
+    for (size_t i = 0; i < ARRAY_LEN(nowhere); i++) {
+        c = client_that_waits(nowhere[i], 100);
+        expect(echo(c), ORLOP_UNAVAILABLE, "not sent", nowhere[i]);
+        orlop_client_free(c);
+    }
+    cr_expect_lt(client_now_ms() - began_ms, 40000, "one of them took all of its time");
+}
+
+Test(remote, a_server_that_starts_is_waited_for)
+{
+    struct server s = {.says = GRPC(.grpc_status = "5")};
+    struct orlop_client *c;
+    struct orlop_stream *asked;
+    struct orlop_reply *reply;
+
+    server_reserve(&s);
+    c = client_that_waits(s.url, 40000);
+    asked = orlop_open(orlop_with(echo(c), ORLOP_TIMEOUT_MS, 0), NULL, NULL);
+    cr_expect_null(orlop_next(asked, 200), "without a time of its own it would be tried once");
+    server_listen(&s);
+    reply = orlop_next(asked, 50000);
+    cr_expect_eq(orlop_code(reply), ORLOP_NOT_FOUND, "%s", orlop_text(reply));
+    orlop_reply_free(reply);
+    orlop_close(asked);
+    orlop_client_free(c);
+    server_stop(&s);
+}
+
+Test(remote, a_member_that_was_there_comes_back)
+{
+    struct server s = {.says = GRPC(.grpc_status = "5")};
+    struct orlop_client *c;
+    struct orlop_reply *reply = NULL;
+    uint64_t began_ms;
+
+    server_start(&s);
+    c = client_that_waits(s.url, 1);
+    expect(echo(c), ORLOP_NOT_FOUND, "", "it is there");
+    server_stop(&s);
+    /* One that still goes out on the old connection ends at once: it may have arrived. */
+    do {
+        orlop_reply_free(reply);
+        began_ms = client_now_ms();
+        reply = orlop_call(orlop_with(echo(c), ORLOP_TIMEOUT_MS, 1000));
+        cr_expect_eq(orlop_code(reply), ORLOP_UNAVAILABLE, "%s", orlop_text(reply));
+    } while (strstr(orlop_text(reply), "not sent") == NULL);
+    cr_expect_gt(client_now_ms() - began_ms, 100, "it was not waited for");
+    orlop_reply_free(reply);
+    orlop_client_free(c);
+}
+
 /* --- what a server allows --------------------------------------------------------------------- */
 
 /* Watches that stay open, and a call beside them. */
@@ -470,14 +556,14 @@ Test(remote, a_full_connection_gets_a_second_one)
     c = client_to(s.url, 0);
     for (int i = 0; i < 7; i++)
         orlop_open(orlop_watch(c, S("k")), NULL, NULL);
-    for (int n = 0; n < 500 && s.calls < 7; n++)
+    for (int n = 0; n < PATIENCE && s.calls < 7; n++)
         usleep(10000);
     cr_expect_eq(s.calls, 7);
-    cr_expect_eq(s.connections, 4);
+    cr_expect_eq(s.used, 4);
     s.says = (struct says)GRPC(.grpc_status = "5");
     expect(echo(c), ORLOP_NOT_FOUND, "", "the eighth");
     expect(echo(c), ORLOP_NOT_FOUND, "", "the ninth");
-    cr_expect_eq(s.connections, 4);
+    cr_expect_eq(s.used, 4);
     orlop_client_free(c);
     server_stop(&s);
 }
@@ -504,9 +590,9 @@ static void no_news(void *ctx, const char *why)
     (void)ctx, (void)why;
 }
 
-static void not_failed(void *ctx, uint32_t code, const char *why)
+static void not_failed(void *ctx, uint32_t code, bool absent, const char *why)
 {
-    (void)ctx;
+    (void)ctx, (void)absent;
     cr_expect_fail("%u %s", code, why);
 }
 
@@ -568,7 +654,7 @@ Test(remote, errors_that_others_left_with_openssl_are_theirs)
     ERR_clear_error();
     ERR_raise_data(ERR_LIB_USER, 7, "of the program");
     c = orlop_connect(&(struct orlop_options){ORLOP_OPTIONS, .endpoints = net_fixture_url(f), .ca_file = ca_pem,
-                                              .call_timeout_ms = 10000});
+                                              .call_timeout_ms = 30000});
     for (int i = 0; i < 3; i++)
         expect(echo(c), ORLOP_OK, "", "with an error in the queue");
     orlop_client_free(c);

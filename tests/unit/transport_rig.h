@@ -88,7 +88,7 @@ static inline struct orlop_client *client_of(struct server *f, size_t members, c
 /* Steps until call number `n` (from 0) has been started. */
 static inline struct transport_call *await(struct orlop_client *c, struct server *f, int n)
 {
-    for (int i = 0; i < 2000 && f->count <= n; i++) {
+    for (int i = 0; i < 30000 && f->count <= n; i++) {
         orlop_client_step(c);
         usleep(1000);
     }

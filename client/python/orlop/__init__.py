@@ -188,7 +188,7 @@ class Follow(_Stream):
     """A prefix that is kept in memory and always current."""
 
     def changes(self, timeout: Optional[float] = None) -> list[Event]:
-        """What has changed since the last time, at first everything; [] when nothing has, in time."""
+        """What has changed since the last time, at first everything; [] when nothing has, in time, or what had was undone."""
         reply = self._next(timeout)
         return reply.events() if reply else []
 

@@ -136,15 +136,16 @@ func (t *test) fill(key string, count int) (string, error) {
 func (t *test) gone(key string) (string, error) {
 	follow := t.etcd.Follow(key)
 	defer follow.Close()
-	for {
+	for end := time.Now().Add(patience); time.Now().Before(end); {
 		view, err := follow.View(0, -1)
 		if err != nil || view.Get(key) == nil {
 			return "yes", err
 		}
-		if events, err := follow.Changes(patience); err != nil || len(events) == 0 {
-			return "no", err
+		if _, err := follow.Changes(patience); err != nil {
+			return "", err
 		}
 	}
+	return "no", nil
 }
 
 func (t *test) lock(key, session string) (string, error) {
