@@ -113,9 +113,12 @@ struct rocksdb_backend_options {
     size_t cache_bytes;        /* block cache, all tables */
     size_t write_buffer_bytes; /* per table */
     size_t file_bytes;         /* about, of a table file; 0: 64 MiB */
+    uint64_t page_cache_bytes; /* up to so much of `latest` is read ahead: read_ahead.h */
     struct logger *logger;
     bool create;    /* false: must exist */
     bool read_only; /* nothing in the directory changes; writes fail */
+    /* A close writes no files, as any other end: what was not flushed can be had from elsewhere. */
+    bool close_as_is;
 };
 /* `report` gets RocksDB's own words on error (file names in them). */
 MUST_CHECK err_t rocksdb_backend_open(const struct rocksdb_backend_options *o, char *report, size_t report_size,

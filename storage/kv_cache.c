@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
+#include "storage/coarse_clock.h"
 #include "storage/kv_overlay.h"
 
 enum {
@@ -12,6 +13,9 @@ enum {
     BYTES_PER_BUCKET = 1024,   /* of the ring: full of entries of 256 bytes, a bucket has four */
     ENTRY_BYTES_MAX = 8 << 10, /* for larger ones the lookup is the smaller part */
     HEAD_WORDS = 6,
+    UNITS_FIRST = (1 << 20) / UNIT_BYTES,
+    /* Each costs a lookup: a fiftieth of a processor. Up to here more room is not worth it. */
+    LOST_PER_SECOND = 4000,
     PLACE_BITS = 48, /* some months of putting as fast as it goes; then nothing is put any more */
 };
 
@@ -21,14 +25,18 @@ struct bucket {
 };
 
 struct kv_cache {
-    size_t units; /* of the ring, a power of two */
+    size_t units_max;
+    _Atomic uint64_t units; /* of the ring, a power of two */
+    _Atomic uint64_t first; /* what lies before was placed in a smaller ring */
     size_t bucket_count;
     struct bucket *buckets;
     _Atomic uint64_t *words;
     /* The unit behind the newest entry, counted from the start: what is `units` before it is
      * overwritten. */
     _Atomic uint64_t end;
+    uint64_t since_ms; /* the ring came round; under the lock */
     pthread_mutex_t putting;
+    _Atomic uint64_t lost; /* gets of what was overwritten, ditto; not beside what gets read */
 };
 
 struct kv_cache *kv_cache_new(size_t bytes_max)
@@ -41,11 +49,12 @@ struct kv_cache *kv_cache_new(size_t bytes_max)
         return c;
     while (2 * bytes <= bytes_max)
         bytes *= 2;
-    c->units = bytes / UNIT_BYTES;
+    c->units_max = bytes / UNIT_BYTES;
+    atomic_init(&c->units, c->units_max < UNITS_FIRST ? c->units_max : UNITS_FIRST);
     c->bucket_count = bytes / BYTES_PER_BUCKET;
     c->buckets = mem_zalloc(c->bucket_count * sizeof *c->buckets);
     c->words = mem_alloc(bytes);
-    atomic_init(&c->end, c->units);
+    atomic_init(&c->end, c->units_max);
     return c;
 }
 
@@ -66,7 +75,7 @@ static struct bucket *bucket_of(struct kv_cache *c, uint64_t hash)
 
 void kv_cache_changed(struct kv_cache *c, uint64_t hash, int64_t rev)
 {
-    if (c->units > 0)
+    if (c->units_max > 0)
         atomic_store_explicit(&bucket_of(c, hash)->changed, rev, memory_order_release);
 }
 
@@ -127,9 +136,10 @@ static void load_words(const _Atomic uint64_t *from, uint8_t *to, size_t len)
 
 /* --- getting ---------------------------------------------------------------------------------------------------------- */
 
-static bool is_there(const struct kv_cache *c, uint64_t place)
+/* `units` is what the ring had when the reader looked for the place. */
+static bool is_there(const struct kv_cache *c, uint64_t units, uint64_t place)
 {
-    return load(&c->end) - place <= c->units;
+    return load(&c->end) - place <= units && place >= load(&c->first) && load(&c->units) == units;
 }
 
 static uint64_t tag_of(uint64_t hash)
@@ -137,7 +147,8 @@ static uint64_t tag_of(uint64_t hash)
     return hash >> PLACE_BITS << PLACE_BITS;
 }
 
-static const _Atomic uint64_t *find(struct kv_cache *c, struct bytes key, uint64_t hash, uint64_t *place)
+static const _Atomic uint64_t *find(struct kv_cache *c, uint64_t units, struct bytes key, uint64_t hash,
+                                    uint64_t *place)
 {
     const struct bucket *b = bucket_of(c, hash);
 
@@ -146,8 +157,12 @@ static const _Atomic uint64_t *find(struct kv_cache *c, struct bytes key, uint64
         *place = load(&b->places[i]) ^ tag_of(hash);
         if (*place >> PLACE_BITS != 0 || *place == 0)
             continue;
-        entry = &c->words[2 * (*place & (c->units - 1))];
-        if ((uint32_t)load(&entry[5]) == key.len && is_there(c, *place) && same_words(entry + HEAD_WORDS, key))
+        if (!is_there(c, units, *place)) {
+            atomic_fetch_add_explicit(&c->lost, 1, memory_order_relaxed);
+            continue;
+        }
+        entry = &c->words[2 * (*place & (units - 1))];
+        if ((uint32_t)load(&entry[5]) == key.len && is_there(c, units, *place) && same_words(entry + HEAD_WORDS, key))
             return entry;
     }
     return NULL;
@@ -155,8 +170,8 @@ static const _Atomic uint64_t *find(struct kv_cache *c, struct bytes key, uint64
 
 bool kv_cache_get(struct kv_cache *c, struct bytes key, int64_t rev, struct arena *arena, struct kv_pair *out)
 {
-    uint64_t hash = kv_overlay_hash(key), place;
-    const _Atomic uint64_t *entry = c->units == 0 ? NULL : find(c, key, hash, &place);
+    uint64_t hash = kv_overlay_hash(key), units = load(&c->units), place;
+    const _Atomic uint64_t *entry = units == 0 ? NULL : find(c, units, key, hash, &place);
     struct kv_pair pair;
     uint8_t *data;
 
@@ -169,7 +184,7 @@ bool kv_cache_get(struct kv_cache *c, struct bytes key, int64_t rev, struct aren
                             .version = (int64_t)load(&entry[3]),
                             .lease = (int64_t)load(&entry[4]),
                             .value.len = load(&entry[5]) >> 32};
-    if (pair.mod_rev > rev || !is_there(c, place))
+    if (pair.mod_rev > rev || !is_there(c, units, place))
         return false;
     data = arena_alloc(arena, key.len + pair.value.len);
     memcpy(data, key.data, key.len);
@@ -177,19 +192,35 @@ bool kv_cache_get(struct kv_cache *c, struct bytes key, int64_t rev, struct aren
     pair.key = bytes_of(data, key.len);
     pair.value.data = data + key.len;
     *out = pair;
-    return is_there(c, place);
+    return is_there(c, units, place);
 }
 
 /* --- putting ---------------------------------------------------------------------------------------------------------- */
+
+/* The ring has come round. */
+static void judge(struct kv_cache *c)
+{
+    uint64_t lost = atomic_exchange_explicit(&c->lost, 0, memory_order_relaxed), units = load(&c->units);
+    uint64_t now = coarse_clock_ms();
+
+    if (lost * 1000 > (now - c->since_ms) * LOST_PER_SECOND && units < c->units_max) {
+        atomic_store_explicit(&c->first, load(&c->end), memory_order_release);
+        atomic_store_explicit(&c->units, 2 * units, memory_order_release);
+    }
+    c->since_ms = now;
+}
 
 /* Room for so many words in one piece. 0: there is none. */
 static uint64_t reserve(struct kv_cache *c, size_t words)
 {
     size_t units = (words + 1) / 2;
-    uint64_t at = atomic_load_explicit(&c->end, memory_order_relaxed), left = c->units - (at & (c->units - 1));
+    uint64_t at = atomic_load_explicit(&c->end, memory_order_relaxed), left = -at & (load(&c->units) - 1);
 
-    if (left < units)
+    if (left < units) {
         at += left;
+        atomic_store_explicit(&c->end, at, memory_order_relaxed);
+        judge(c);
+    }
     if ((at + units) >> PLACE_BITS != 0)
         return 0;
     atomic_store_explicit(&c->end, at + units, memory_order_relaxed);
@@ -216,7 +247,7 @@ static void put(struct kv_cache *c, uint64_t hash, int64_t seen, const struct kv
 {
     size_t words = HEAD_WORDS + words_of(p->key.len) + words_of(p->value.len);
     uint64_t place = reserve(c, words);
-    _Atomic uint64_t *to = &c->words[2 * (place & (c->units - 1))];
+    _Atomic uint64_t *to = &c->words[2 * (place & (load(&c->units) - 1))];
     const uint64_t head[HEAD_WORDS] = {(uint64_t)seen,       (uint64_t)p->mod_rev, (uint64_t)p->create_rev,
                                        (uint64_t)p->version, (uint64_t)p->lease,   p->value.len << 32 | p->key.len};
 
@@ -232,7 +263,7 @@ void kv_cache_put(struct kv_cache *c, int64_t seen, const struct kv_pair *pair)
 {
     size_t bytes = pair->key.len + pair->value.len;
 
-    if (bytes > ENTRY_BYTES_MAX || bytes > c->units * UNIT_BYTES / 4 || pthread_mutex_trylock(&c->putting) != 0)
+    if (bytes > ENTRY_BYTES_MAX || bytes > load(&c->units) * UNIT_BYTES / 4 || pthread_mutex_trylock(&c->putting) != 0)
         return;
     put(c, kv_overlay_hash(pair->key), seen, pair);
     pthread_mutex_unlock(&c->putting);

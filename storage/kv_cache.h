@@ -10,9 +10,10 @@
  * every view of a revision from its own `mod_rev` on has. The writer notes a change before the view
  * that shows it is published, and a reader learns its revision from a view.
  *
- * Bounded. Entries follow one another in a ring of a fixed size, and the newest one overwrites the
- * oldest. So a reader copies first and then looks whether the ring has come round meanwhile. Memory
- * that was never written is never touched.
+ * Bounded. Entries follow one another in a ring, and the newest one overwrites the oldest. So a
+ * reader copies first and then looks whether the ring has come round meanwhile. Only the beginning of
+ * the ring is used, until many are looked for that it has overwritten: then it begins anew with twice
+ * as much. Memory that was never written is never touched.
  *
  *   ring     units of two words: seen, mod, create, version, lease, lengths; key; value, each filled up to a word
  *   bucket   changed; places of entries: 16 bits of the hash, 48 bits of the unit it begins at, counted from the start */

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "storage/coarse_clock.h"
 #include "storage/kv_table_file.h"
 
 enum {
@@ -146,20 +147,12 @@ static err_t read_place(const struct kv_fault_place *p)
     return err;
 }
 
-static uint64_t now_ms(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 static void doubt(struct kv_faults *f, const struct kv_fault_place *place)
 {
     pthread_mutex_lock(&f->lock);
     if (!f->doubtful) {
         f->doubt = *place;
-        f->doubt_ms = now_ms();
+        f->doubt_ms = coarse_clock_ms();
         f->doubtful = true;
     }
     pthread_mutex_unlock(&f->lock);
@@ -176,7 +169,7 @@ err_t kv_faults_look(struct kv_faults *f)
         f->doubtful = false;
         log_info(f->logger, "a place that could not be read can be read again", F_STR("file", f->doubt.path),
                  F_UINT("offset", f->doubt.offset));
-    } else if (f->doubtful && now_ms() - f->doubt_ms >= BAD_AFTER_MS) {
+    } else if (f->doubtful && coarse_clock_ms() - f->doubt_ms >= BAD_AFTER_MS) {
         log_error(f->logger, "a place cannot be read: what stood there is lost", F_STR("file", f->doubt.path),
                   F_UINT("offset", f->doubt.offset));
         f->damaged = true;

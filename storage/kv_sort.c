@@ -12,7 +12,7 @@ enum {
     /* Of a run, while it is merged. All of them together take no more than the rows did, unless
      * there are very many. */
     WINDOW_BYTES_MIN = 64 << 10,
-    WINDOW_BYTES_MAX = 1 << 20,
+    WINDOW_BYTES_MAX = 128 << 10,
 };
 
 struct item {

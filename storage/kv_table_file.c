@@ -11,10 +11,11 @@
 #include "base/buf.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "storage/kv_table_list.h"
 
 enum {
-    TRAILER_BYTES = 5,
-    FOOTER_BYTES = 53,
+    TRAILER_BYTES = KV_TABLE_TRAILER_BYTES,
+    FOOTER_BYTES = KV_TABLE_FOOTER_BYTES,
     HANDLES_BYTES = 40,
     CHECKSUM_CRC32C = 1,
     CHECKSUM_XXH3 = 4,
@@ -32,10 +33,6 @@ struct table_file {
     int checksum;
     char *report;
     size_t report_size;
-};
-
-struct handle {
-    uint64_t offset, size;
 };
 
 static err_t bad(struct table_file *f, uint64_t at, const char *what)
@@ -95,8 +92,18 @@ static bool checksum_of(const struct table_file *f, struct bytes block, uint8_t 
     }
 }
 
+bool kv_table_block_good(int checksum, struct bytes block)
+{
+    const struct table_file f = {.checksum = checksum};
+    size_t len = block.len - TRAILER_BYTES;
+    uint32_t found;
+
+    return !checksum_of(&f, bytes_of(block.data, len), block.data[len], &found) ||
+           found == number_at(block.data + len + 1);
+}
+
 /* *out (optional) gets the block's bytes. */
-static err_t check_block(struct table_file *f, struct handle h, struct buf *out)
+static err_t check_block(struct table_file *f, struct kv_table_handle h, struct buf *out)
 {
     size_t len = (size_t)h.size + TRAILER_BYTES;
     uint32_t found;
@@ -118,25 +125,7 @@ static err_t check_block(struct table_file *f, struct handle h, struct buf *out)
 
 /* --- the ends of the file -------------------------------------------------------------------------------- */
 
-static bool take_varint(struct bytes *in, uint64_t *out)
-{
-    *out = 0;
-    for (int shift = 0; in->len > 0 && shift < 64; shift += 7) {
-        uint8_t byte = in->data[0];
-        *in = bytes_of(in->data + 1, in->len - 1);
-        *out |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80)
-            return true;
-    }
-    return false;
-}
-
-static bool take_handle(struct bytes *in, struct handle *out)
-{
-    return take_varint(in, &out->offset) && take_varint(in, &out->size);
-}
-
-static err_t read_footer(struct table_file *f, struct handle *metaindex, struct handle *index)
+static err_t read_footer(struct table_file *f, struct kv_table_handle *metaindex, struct kv_table_handle *index)
 {
     uint8_t footer[FOOTER_BYTES];
     struct bytes handles = bytes_of(footer + 1, HANDLES_BYTES);
@@ -149,8 +138,8 @@ static err_t read_footer(struct table_file *f, struct handle *metaindex, struct 
     if (err != OK)
         return err;
     if (memcmp(footer + FOOTER_BYTES - sizeof magic, magic, sizeof magic) != 0 ||
-        number_at(footer + 1 + HANDLES_BYTES) != KV_TABLE_FORMAT || !take_handle(&handles, metaindex) ||
-        !take_handle(&handles, index))
+        number_at(footer + 1 + HANDLES_BYTES) != KV_TABLE_FORMAT || !kv_table_take_handle(&handles, metaindex) ||
+        !kv_table_take_handle(&handles, index))
         return bad(f, at, "this is not the end of a table");
     for (size_t i = 0; i < handles.len; i++)
         if (handles.data[i] != 0)
@@ -159,36 +148,45 @@ static err_t read_footer(struct table_file *f, struct handle *metaindex, struct 
     return OK;
 }
 
-/* An entry: bytes it shares with the key before, others, length of the value, the others, the
- * value. Behind the last one stand offsets of some of them, and how many. */
+static err_t bad_list(struct table_file *f, uint64_t at)
+{
+    return bad(f, at, "the list of blocks makes no sense");
+}
+
+static err_t check_pieces(struct table_file *f, struct kv_table_handle list)
+{
+    struct kv_table_handle piece = {0};
+    struct buf block = {0};
+    struct bytes in;
+    err_t err = check_block(f, list, &block);
+
+    if (err == OK && !kv_table_entries(buf_bytes(&block), &in))
+        err = bad_list(f, list.offset);
+    while (err == OK && in.len > 0)
+        err = kv_table_take_next(&in, &piece) ? check_block(f, piece, NULL) : bad_list(f, list.offset);
+    buf_deinit(&block);
+    return err;
+}
+
 static err_t check_named(struct table_file *f, struct bytes metaindex, uint64_t at)
 {
-    uint32_t offsets = metaindex.len < 4 ? UINT32_MAX : number_at(metaindex.data + metaindex.len - 4);
-    struct bytes in;
+    struct kv_table_handle named;
+    struct bytes in, name;
     err_t err = OK;
 
-    if (offsets >= metaindex.len / 4)
-        return bad(f, at, "the list of blocks makes no sense");
-    in = bytes_of(metaindex.data, metaindex.len - 4 * ((size_t)offsets + 1));
+    if (!kv_table_entries(metaindex, &in))
+        return bad_list(f, at);
     while (err == OK && in.len > 0) {
-        uint64_t shared, others, value;
-        struct handle named;
-        struct bytes handle;
-        if (!take_varint(&in, &shared) || !take_varint(&in, &others) || !take_varint(&in, &value) || others > in.len ||
-            value > in.len - others)
-            return bad(f, at, "the list of blocks makes no sense");
-        handle = bytes_of(in.data + others, (size_t)value);
-        in = bytes_of(handle.data + value, in.len - (size_t)(others + value));
-        if (!take_handle(&handle, &named))
-            return bad(f, at, "the list of blocks makes no sense");
-        err = check_block(f, named, NULL);
+        if (!kv_table_take_named(&in, &name, &named))
+            return bad_list(f, at);
+        err = kv_table_names_list(name) ? check_pieces(f, named) : check_block(f, named, NULL);
     }
     return err;
 }
 
 /* --- files ----------------------------------------------------------------------------------------------- */
 
-static err_t open_file(struct table_file *f, struct handle *metaindex, struct handle *index)
+static err_t open_file(struct table_file *f, struct kv_table_handle *metaindex, struct kv_table_handle *index)
 {
     struct stat st;
 
@@ -209,11 +207,11 @@ err_t kv_table_file_check_block(const char *path, uint64_t offset, uint64_t size
 {
     char report[256]; /* unread */
     struct table_file f = {.path = path, .report = report, .report_size = sizeof report};
-    struct handle metaindex, index;
+    struct kv_table_handle metaindex, index;
     err_t err = open_file(&f, &metaindex, &index);
 
     if (err == OK)
-        err = check_block(&f, (struct handle){offset, size}, NULL);
+        err = check_block(&f, (struct kv_table_handle){offset, size}, NULL);
     close_file(&f);
     return err;
 }
@@ -221,7 +219,7 @@ err_t kv_table_file_check_block(const char *path, uint64_t offset, uint64_t size
 err_t kv_table_file_check(const char *path, char *report, size_t report_size)
 {
     struct table_file f = {.path = path, .report = report, .report_size = report_size};
-    struct handle metaindex, index;
+    struct kv_table_handle metaindex, index;
     struct buf names = {0};
     err_t err = open_file(&f, &metaindex, &index);
 

@@ -10,6 +10,7 @@ storage_sources = files(
     'raft_log_read.c',
     'raft_log_recover.c',
     'raft_log_walk.c',
+    'read_ahead.c',
     'snap_file.c',
     'kv_cache.c',
     'kv_compact.c',
@@ -33,9 +34,12 @@ storage_sources = files(
     'kv_store.c',
     'kv_swap.c',
     'kv_table_file.c',
+    'kv_table_list.c',
     'rocksdb_backend.c',
+    'rocksdb_memory.c',
     'rocksdb_files.c',
     'rocksdb_iter.c',
+    'rocksdb_new.c',
     'rocksdb_tables.c',
 )
 storage_lib = static_library('storage', storage_sources, dependencies: [base_dep, proto_dep, thread_dep, rocksdb_dep])

@@ -20,7 +20,10 @@
 #include "base/mem.h"
 #include "storage/raft_log_private.h"
 
-enum { GATHER_BYTES_MIN = 4096 }; /* larger data is written from where it is */
+enum {
+    GATHER_BYTES_MIN = 4096, /* larger data is written from where it is */
+    KEEP_BYTES = 256 * 1024, /* of a buffer: what some hundred clients write at once */
+};
 
 static const uint8_t zeros[16384];
 
@@ -318,11 +321,16 @@ static void batch_write(struct batch *b, const struct raft_log_write *w)
     batch_close_part(b);
 }
 
-/* The buffers of an unusually large append are not kept. */
+/* A member that has caught up, or was loaded, may have nothing to do for days. */
 static void batch_release(struct raft_log *l)
 {
-    if (l->scratch.cap > 4 * 1024 * 1024)
+    if (l->scratch.cap > KEEP_BYTES)
         buf_deinit(&l->scratch);
+    if (l->part_cap * sizeof *l->parts > KEEP_BYTES) {
+        mem_free(l->parts);
+        l->parts = NULL;
+        l->part_cap = 0;
+    }
 }
 
 /* --- what one write asks and changes --- */

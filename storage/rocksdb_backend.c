@@ -33,6 +33,7 @@
 #include "base/descriptors.h"
 #include "base/mem.h"
 #include "base/min.h"
+#include "storage/coarse_clock.h"
 #include "storage/dir_files.h"
 
 enum {
@@ -171,7 +172,7 @@ static void batch_free(struct kv_batch *w)
 
 /* --- sizes --------------------------------------------------------------------------------------------- */
 
-static uint64_t sum_of_property(struct rocksdb_backend *b, const char *property)
+uint64_t kv_rocksdb_sum(struct rocksdb_backend *b, const char *property)
 {
     uint64_t sum = 0;
 
@@ -185,12 +186,12 @@ static uint64_t sum_of_property(struct rocksdb_backend *b, const char *property)
 
 static uint64_t disk_bytes(struct kv_backend *base)
 {
-    return sum_of_property(kv_rocksdb_self(base), "rocksdb.total-sst-files-size");
+    return kv_rocksdb_sum(kv_rocksdb_self(base), "rocksdb.total-sst-files-size");
 }
 
 static uint64_t memtable_bytes(struct kv_backend *base)
 {
-    return sum_of_property(kv_rocksdb_self(base), "rocksdb.cur-size-all-mem-tables");
+    return kv_rocksdb_sum(kv_rocksdb_self(base), "rocksdb.cur-size-all-mem-tables");
 }
 
 /* --- writing ------------------------------------------------------------------------------------------- */
@@ -233,9 +234,12 @@ err_t kv_rocksdb_end_write(struct rocksdb_backend *b, const char *doing, char *t
 static err_t write_with(struct rocksdb_backend *b, const rocksdb_writeoptions_t *options, struct kv_batch *w)
 {
     char *text = NULL;
+    size_t bytes;
 
     if (is_damaged(&b->base))
         return ERR_CORRUPT;
+    (void)rocksdb_writebatch_data(w->writes, &bytes);
+    atomic_fetch_add_explicit(&b->buffers.written, bytes, memory_order_relaxed);
     kv_rocksdb_count_nothing();
     rocksdb_write(b->db, options, w->writes, &text);
     if (text != NULL && options == b->try_options && strncmp(text, "Result incomplete", 17) == 0) {
@@ -260,11 +264,14 @@ static err_t try_write_batch(struct kv_backend *base, struct kv_batch *w)
 static err_t get_once(struct rocksdb_backend *b, const rocksdb_readoptions_t *options, int family, struct bytes key,
                       rocksdb_pinnableslice_t **out)
 {
+    struct kv_block_count before;
+    bool counted = kv_blocks_begin_get(&before);
     rocksdb_pinnableslice_t *slice;
     char *text = NULL;
 
-    kv_rocksdb_count_nothing();
     slice = rocksdb_get_pinned_cf(b->db, options, b->families[family], (const char *)key.data, key.len, &text);
+    if (counted)
+        kv_blocks_end_get(&b->blocks, before);
     if (text != NULL)
         return kv_rocksdb_take_error(b, "get", text);
     if (slice == NULL)
@@ -339,26 +346,42 @@ static err_t get_persisted(struct kv_backend *base, enum kv_table t, struct byte
 
     if (kv_faults_look(&b->faults) == ERR_CORRUPT)
         return ERR_CORRUPT;
+    kv_rocksdb_tend_memory(b); /* upkeep asks every second */
     return kv_rocksdb_get_with(b, b->persisted_options, (int)t, key, value);
 }
 
+/* There is one for every run, and the next one comes when the last one goes: what is around it is
+ * used again. */
 static struct kv_snapshot *snapshot(struct kv_backend *base)
 {
-    struct kv_snapshot *s = mem_zalloc(sizeof *s);
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    struct kv_snapshot *s = atomic_exchange(&b->spare_snapshot, NULL);
 
-    s->snapshot = rocksdb_create_snapshot(kv_rocksdb_self(base)->db);
-    s->read_options = kv_rocksdb_read_options_new();
+    if (s == NULL) {
+        s = mem_zalloc(sizeof *s);
+        s->read_options = kv_rocksdb_read_options_new();
+    }
+    s->snapshot = rocksdb_create_snapshot(b->db);
     rocksdb_readoptions_set_snapshot(s->read_options, s->snapshot);
     return s;
 }
 
-static void snapshot_free(struct kv_backend *base, struct kv_snapshot *s)
+static void snapshot_destroy(struct kv_snapshot *s)
 {
     if (s == NULL)
         return;
     rocksdb_readoptions_destroy(s->read_options);
-    rocksdb_release_snapshot(kv_rocksdb_self(base)->db, s->snapshot);
     mem_free(s);
+}
+
+static void snapshot_free(struct kv_backend *base, struct kv_snapshot *s)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+
+    if (s == NULL)
+        return;
+    rocksdb_release_snapshot(b->db, s->snapshot);
+    snapshot_destroy(atomic_exchange(&b->spare_snapshot, s));
 }
 
 /* --- open and close ------------------------------------------------------------------------------------ */
@@ -369,6 +392,7 @@ static void backend_close(struct kv_backend *base)
     err_t err = kv_rocksdb_flush_end(b);
 
     (void)err; /* nobody is left who would want to know */
+    read_ahead_free(b->read_ahead);
     /* RocksDB asserts that no handle outlives the database. */
     for (int f = 0; f < FAMILY_COUNT; f++)
         if (b->families[f] != NULL)
@@ -380,7 +404,9 @@ static void backend_close(struct kv_backend *base)
     rocksdb_readoptions_destroy(b->read_options);
     rocksdb_readoptions_destroy(b->persisted_options);
     rocksdb_compactoptions_destroy(b->compact_options);
+    snapshot_destroy(b->spare_snapshot);
     kv_faults_deinit(&b->faults);
+    kv_blocks_deinit(&b->blocks);
     pthread_mutex_destroy(&b->flush_lock);
     mem_free(b->path);
     mem_free(b);
@@ -439,9 +465,28 @@ static size_t arena_block_bytes(size_t write_buffer_bytes)
     return min_u64(ARENA_BLOCK_BYTES, write_buffer_bytes / ARENA_BLOCKS_MIN);
 }
 
-static rocksdb_options_t *make_options(const struct rocksdb_backend_options *from, int family, rocksdb_cache_t *cache)
+/* Options that have no C function; who refuses them is slower.
+ *   hint    A new row is looked for from the place of the last one on, which in history is the one
+ *           before it. Without an own place for the marker, whose key is empty, the two would take
+ *           turns, and each insert begin anew.
+ *   avoid   kv_backend.h: close_as_is */
+static rocksdb_options_t *options_by_name(bool close_as_is)
 {
-    rocksdb_options_t *o = rocksdb_options_create();
+    static const char hint[] = "memtable_insert_with_hint_prefix_extractor=fixed:1";
+    static const char both[] = "memtable_insert_with_hint_prefix_extractor=fixed:1;avoid_flush_during_shutdown=true";
+    rocksdb_options_t *defaults = rocksdb_options_create(), *o = rocksdb_options_create();
+    char *refusal = NULL;
+
+    rocksdb_get_options_from_string(defaults, close_as_is ? both : hint, o, &refusal);
+    rocksdb_free(refusal);
+    rocksdb_options_destroy(defaults);
+    return o;
+}
+
+static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const struct rocksdb_backend_options *from,
+                                       int family)
+{
+    rocksdb_options_t *o = options_by_name(from->close_as_is);
     rocksdb_env_t *env = rocksdb_create_default_env();
 
     rocksdb_options_set_create_if_missing(o, from->create);
@@ -449,12 +494,12 @@ static rocksdb_options_t *make_options(const struct rocksdb_backend_options *fro
     rocksdb_options_set_atomic_flush(o, 1);
     rocksdb_options_set_max_background_jobs(o, BACKGROUND_JOBS);
     rocksdb_options_set_bytes_per_sync(o, BYTES_PER_SYNC);
-    rocksdb_options_set_write_buffer_size(o, from->write_buffer_bytes);
+    rocksdb_options_set_write_buffer_size(o, b->buffers.bytes);
     rocksdb_options_set_target_file_size_base(o, file_bytes(from));
     rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
     rocksdb_options_set_max_open_files(o, (int)descriptors_of_process().tables);
     rocksdb_options_set_max_file_opening_threads(o, OPENING_THREADS);
-    rocksdb_options_set_arena_block_size(o, arena_block_bytes(from->write_buffer_bytes));
+    rocksdb_options_set_arena_block_size(o, arena_block_bytes(b->buffers.bytes));
     rocksdb_options_set_allow_concurrent_memtable_write(o, 0); /* one writer; saves its atomics */
     rocksdb_options_set_skip_stats_update_on_db_open(o, 1);
     rocksdb_options_set_skip_checking_sst_file_sizes_on_db_open(o, 1);
@@ -469,7 +514,8 @@ static rocksdb_options_t *make_options(const struct rocksdb_backend_options *fro
     rocksdb_options_set_env(o, env);
     rocksdb_env_destroy(env);
     kv_rocksdb_set_compression(o);
-    kv_rocksdb_set_table_options(o, family, cache);
+    kv_rocksdb_set_merging(o, family);
+    kv_rocksdb_set_table_options(o, family, b->blocks.cache, b->large);
     return o;
 }
 
@@ -494,6 +540,8 @@ static struct rocksdb_backend *backend_new(const struct rocksdb_backend_options 
     pthread_mutex_init(&b->flush_lock, NULL);
     b->path = absolute_path(from->path);
     b->file_bytes = file_bytes(from);
+    kv_blocks_init(&b->blocks, from->cache_bytes, coarse_clock_ms());
+    kv_buffers_init(&b->buffers, from->write_buffer_bytes, coarse_clock_ms());
     b->write_options = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(b->write_options, 1);
     b->try_options = rocksdb_writeoptions_create();
@@ -533,22 +581,30 @@ static void remove_empty_wals(const char *path)
     closedir(dir);
 }
 
-/* RocksDB would take tables without the file that leads to them for none, and remove them. */
-static bool is_headless(const char *path)
+/* Of the tables' files. *headless: RocksDB would take tables without the file that leads to them for
+ * none, and remove them. */
+static uint64_t stored_bytes(const char *path, bool *headless)
 {
     DIR *dir = opendir(path);
     struct dirent *entry;
+    uint64_t bytes = 0;
+    struct stat st;
     bool any = false;
 
+    *headless = false;
     if (dir == NULL)
-        return false;
-    while (!any && (entry = readdir(dir)) != NULL) {
+        return 0;
+    while ((entry = readdir(dir)) != NULL) {
         size_t len = strlen(entry->d_name);
-        any = len > 4 && strcmp(entry->d_name + len - 4, ".sst") == 0;
+        if (len <= 4 || strcmp(entry->d_name + len - 4, ".sst") != 0)
+            continue;
+        any = true;
+        if (fstatat(dirfd(dir), entry->d_name, &st, 0) == 0)
+            bytes += (uint64_t)st.st_size;
     }
-    any = any && faccessat(dirfd(dir), "CURRENT", F_OK, 0) != 0 && errno == ENOENT;
+    *headless = any && faccessat(dirfd(dir), "CURRENT", F_OK, 0) != 0 && errno == ENOENT;
     closedir(dir);
-    return any;
+    return bytes;
 }
 
 static void open_database(struct rocksdb_backend *b, const struct rocksdb_backend_options *from,
@@ -568,25 +624,26 @@ err_t rocksdb_backend_open(const struct rocksdb_backend_options *from, char *rep
                            struct kv_backend **out)
 {
     struct rocksdb_backend *b = backend_new(from);
-    rocksdb_cache_t *cache = rocksdb_cache_create_lru(from->cache_bytes);
     rocksdb_options_t *options[FAMILY_COUNT];
     char *text = NULL;
+    bool headless;
     err_t err;
 
-    if (is_headless(b->path)) {
+    b->large = kv_blocks_hold_indexes(&b->blocks, stored_bytes(b->path, &headless));
+    if (headless) {
         snprintf(report, report_size, "%s/CURRENT: %s", b->path, strerror(ENOENT));
-        rocksdb_cache_destroy(cache);
         err = ERR_CORRUPT;
         goto fail;
     }
     for (int f = 0; f < FAMILY_COUNT; f++)
-        options[f] = make_options(from, f, cache);
+        options[f] = make_options(b, from, f);
     if (!from->read_only)
         remove_empty_wals(b->path);
+    if (from->create)
+        kv_rocksdb_begin(b->path);
     open_database(b, from, options, &text);
     for (int f = 0; f < FAMILY_COUNT; f++)
         rocksdb_options_destroy(options[f]);
-    rocksdb_cache_destroy(cache);
     if (text != NULL) {
         kv_fault_words(text, report, report_size);
         err = kv_rocksdb_take_error(b, "open", text);
@@ -597,6 +654,8 @@ err_t rocksdb_backend_open(const struct rocksdb_backend_options *from, char *rep
         snprintf(report, report_size, "the flush counter cannot be read: %s", err_text(err));
         goto fail;
     }
+    if (from->page_cache_bytes > 0)
+        kv_rocksdb_read_ahead(b, from->page_cache_bytes);
     *out = &b->base;
     return OK;
 

@@ -4,30 +4,21 @@
 
 #include "base/mem.h"
 
-enum { COUNT_READS = rocksdb_enable_count /* or the metric of file_reads() stands still */ };
+enum { COUNT_READS = rocksdb_enable_count /* or kv_blocks_of_thread() stands still */ };
 
 struct kv_iter {
     rocksdb_iterator_t *it;
     struct rocksdb_backend *backend;
     rocksdb_readoptions_t *read_options;
-    uint8_t *bounds;     /* lower, then upper: RocksDB borrows both */
-    const void *thread;  /* that made it, */
-    uint64_t file_reads; /* and what it had read before */
+    uint8_t *bounds;              /* lower, then upper: RocksDB borrows both */
+    const void *thread;           /* that made it, */
+    struct kv_block_count before; /* and what it had read before */
+    bool fills_cache;
     /* The writer's: the last step, to do it again after a fault */
     bool patient;
     enum step { STEP_SEEK, STEP_SEEK_LAST, STEP_SEEK_BEFORE, STEP_NEXT, STEP_PREV } step;
     struct buf from;
 };
-
-/* By this thread, since it began. */
-static uint64_t file_reads(void)
-{
-    rocksdb_perfcontext_t *c = rocksdb_perfcontext_create();
-    uint64_t n = rocksdb_perfcontext_metric(c, rocksdb_block_read_count);
-
-    rocksdb_perfcontext_destroy(c);
-    return n;
-}
 
 static const void *this_thread(void)
 {
@@ -44,7 +35,8 @@ struct kv_iter *kv_rocksdb_family_iter(struct rocksdb_backend *b, const struct k
     i->backend = b;
     i->patient = snap == NULL;
     i->thread = this_thread();
-    i->file_reads = file_reads();
+    i->before = kv_blocks_of_thread();
+    i->fills_cache = fill_cache;
     i->read_options = kv_rocksdb_read_options_new();
     rocksdb_readoptions_set_fill_cache(i->read_options, fill_cache);
     if (snap != NULL)
@@ -193,13 +185,15 @@ void kv_rocksdb_iter_prev(struct kv_iter *i)
 
 bool kv_rocksdb_iter_read_files(const struct kv_iter *i)
 {
-    return i->thread != this_thread() || i->file_reads != file_reads();
+    return i->thread != this_thread() || i->before.read != kv_blocks_of_thread().read;
 }
 
 void kv_rocksdb_iter_free(struct kv_iter *i)
 {
     if (i == NULL)
         return;
+    if (i->fills_cache && i->thread == this_thread())
+        kv_blocks_note(&i->backend->blocks, i->before);
     rocksdb_iter_destroy(i->it);
     rocksdb_readoptions_destroy(i->read_options);
     mem_free(i->bounds);

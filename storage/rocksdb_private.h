@@ -3,6 +3,7 @@
  *
  *   rocksdb_backend  open, close, batches, single rows     rocksdb_files   flush, checkpoints, verification
  *   rocksdb_iter     iterators                             rocksdb_tables  the form of table files, and filling them
+ *   rocksdb_memory   how large cache and write buffers are   rocksdb_new     an empty store
  *
  * RocksDB's own functions are called rocksdb_*; ours kv_rocksdb_*. */
 #ifndef ORLOP_STORAGE_ROCKSDB_PRIVATE_H
@@ -10,16 +11,23 @@
 
 #include <pthread.h>
 #include <rocksdb/c.h>
+#include <stdatomic.h>
 
 #include "base/list.h"
 #include "storage/kv_backend.h"
 #include "storage/kv_fault.h"
+#include "storage/read_ahead.h"
+#include "storage/rocksdb_memory.h"
 
 enum {
     FAMILY_COUNT = KV_TABLE_COUNT + 1,
     FAMILY_FLUSH = KV_TABLE_COUNT, /* `default` */
 };
 extern const char *const kv_rocksdb_families[FAMILY_COUNT];
+
+struct kv_block_count { /* by a thread, since it began */
+    uint64_t read, found;
+};
 
 struct rocksdb_backend {
     struct kv_backend base;
@@ -38,6 +46,11 @@ struct rocksdb_backend {
         err_t err;
     } flusher;
     size_t file_bytes;
+    bool large; /* indexes and filters of new files are cached blocks */
+    struct kv_blocks blocks;
+    struct kv_buffers buffers;
+    struct read_ahead *read_ahead;                /* or NULL */
+    _Atomic(struct kv_snapshot *) spare_snapshot; /* released */
     /* Once something is damaged, whoever read it, writes and get_persisted answer ERR_CORRUPT: the
      * member does one or the other every second and notices, so that no reader has to know how. */
     struct kv_faults faults;
@@ -60,6 +73,17 @@ rocksdb_readoptions_t *kv_rocksdb_read_options_new(void);
 MUST_CHECK err_t kv_rocksdb_end_write(struct rocksdb_backend *b, const char *doing, char *text);
 MUST_CHECK err_t kv_rocksdb_get_with(struct rocksdb_backend *b, const rocksdb_readoptions_t *options, int family,
                                      struct bytes key, struct buf *value);
+uint64_t kv_rocksdb_sum(struct rocksdb_backend *b, const char *property); /* of all tables */
+
+/* rocksdb_memory.c */
+struct kv_block_count kv_blocks_of_thread(void);
+/* What this thread has asked for since `before`, while it counted. */
+void kv_blocks_note(struct kv_blocks *c, struct kv_block_count before);
+/* Around a get. Only some are counted: false, and there is no end to be told. */
+bool kv_blocks_begin_get(struct kv_block_count *before);
+void kv_blocks_end_get(struct kv_blocks *c, struct kv_block_count before);
+void kv_rocksdb_tend_memory(struct rocksdb_backend *b); /* about once a second */
+void kv_rocksdb_read_ahead(struct rocksdb_backend *b, uint64_t bytes_max);
 
 /* rocksdb_iter.c */
 struct kv_iter *kv_rocksdb_family_iter(struct rocksdb_backend *b, const struct kv_snapshot *snap, int family,
@@ -81,6 +105,9 @@ MUST_CHECK err_t kv_rocksdb_iter_error(const struct kv_iter *i);
 bool kv_rocksdb_iter_read_files(const struct kv_iter *i);
 void kv_rocksdb_iter_free(struct kv_iter *i);
 
+/* Where no store is, makes an empty one, if it can: else RocksDB tries, and says why not. */
+void kv_rocksdb_begin(const char *path);
+
 /* rocksdb_files.c. link_refused: this file system has no link for us, and it is not an error */
 bool kv_rocksdb_link_refused(const char *text);
 MUST_CHECK err_t kv_rocksdb_load_flush_count(struct rocksdb_backend *b);
@@ -94,8 +121,10 @@ MUST_CHECK err_t kv_rocksdb_verify(struct kv_backend *base, char *report, size_t
 MUST_CHECK err_t kv_rocksdb_checkpoint(struct kv_backend *base, const char *name, bool copy);
 
 /* rocksdb_tables.c */
-void kv_rocksdb_set_table_options(rocksdb_options_t *o, int family, rocksdb_cache_t *cache);
+/* `large`: see kv_blocks_hold_indexes(). */
+void kv_rocksdb_set_table_options(rocksdb_options_t *o, int family, rocksdb_cache_t *cache, bool large);
 void kv_rocksdb_set_compression(rocksdb_options_t *o);
+void kv_rocksdb_set_merging(rocksdb_options_t *o, int family);
 struct kv_bulk *kv_rocksdb_bulk_new(struct kv_backend *base, enum kv_table t);
 MUST_CHECK err_t kv_rocksdb_bulk_put(struct kv_bulk *f, struct bytes key, struct bytes value);
 MUST_CHECK err_t kv_rocksdb_bulk_finish(struct kv_bulk *f);

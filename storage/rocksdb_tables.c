@@ -10,12 +10,24 @@ enum {
     BLOCK_BYTES = 16 << 10, /* an index, which lies in memory, four times smaller than with 4 KiB */
     BLOOM_BITS = 10,
     RESTART_INTERVAL = 4, /* in blocks of latest: less to decode per lookup */
+    /* An index is three times smaller than with 1; what a get then takes longer there, it saves by
+     * hashes in the blocks. */
+    INDEX_RESTART_INTERVAL = 4,
+    BINARY_AND_HASH = rocksdb_block_based_table_data_block_index_type_binary_search_and_hash,
+    INDEX_IN_PIECES = rocksdb_block_based_table_index_type_two_level_index_search,
+    /* What a flush writes, before it is merged with the rest of the table */
+    YOUNG_FILES = 8,
+    YOUNG_FILES_OF_HISTORY = 16,
+    YOUNG_FILES_SLOW = 40, /* writes wait a little, */
+    YOUNG_FILES_STOP = 60, /* or until there are fewer */
     CHECKSUM_XXH3 = 4,
     /* A table that is filled: LZ4 costs as much as the rest of it, and is left out where it saves
      * nothing, but for a small file now and then that asks again. */
     ASKING_BYTES = 4 << 20,
     PLAIN_FILES = 8,
 };
+/* From here on a member with the usual memory has them in pieces, too. */
+static const uint64_t large_fill_bytes = 3ull << 30;
 
 /* Of the write buffer; 4 MiB hold some 10,000 rows, so about 30 bits for each. Saves a search of
  * the skip list. */
@@ -23,7 +35,7 @@ enum {
 
 /* The table options take their own reference to the cache, the family options one to the table
  * options. */
-void kv_rocksdb_set_table_options(rocksdb_options_t *o, int family, rocksdb_cache_t *cache)
+void kv_rocksdb_set_table_options(rocksdb_options_t *o, int family, rocksdb_cache_t *cache, bool large)
 {
     rocksdb_block_based_table_options_t *t = rocksdb_block_based_options_create();
 
@@ -31,11 +43,19 @@ void kv_rocksdb_set_table_options(rocksdb_options_t *o, int family, rocksdb_cach
     rocksdb_block_based_options_set_checksum(t, CHECKSUM_XXH3);
     rocksdb_block_based_options_set_block_size(t, BLOCK_BYTES);
     rocksdb_block_based_options_set_block_cache(t, cache);
+    rocksdb_block_based_options_set_index_block_restart_interval(t, INDEX_RESTART_INTERVAL);
+    if (large) {
+        rocksdb_block_based_options_set_index_type(t, INDEX_IN_PIECES);
+        rocksdb_block_based_options_set_partition_filters(t, 1);
+        /* of the young files, which every lookup asks */
+        rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(t, 1);
+    }
     if (family == KV_LATEST) {
         /* Every get and every put looks one key up here, and half of the time it is new. The other
          * tables are only searched for what is there. */
         rocksdb_block_based_options_set_filter_policy(t, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS));
         rocksdb_block_based_options_set_block_restart_interval(t, RESTART_INTERVAL);
+        rocksdb_block_based_options_set_data_block_index_type(t, BINARY_AND_HASH);
         rocksdb_options_set_memtable_whole_key_filtering(o, 1);
         rocksdb_options_set_memtable_prefix_bloom_size_ratio(o, MEMTABLE_BLOOM_RATIO);
     }
@@ -50,6 +70,17 @@ void kv_rocksdb_set_compression(rocksdb_options_t *o)
     rocksdb_options_set_compression(o, rocksdb_lz4_compression);
 }
 
+/* Merging writes all of a small table anew: twice the usual number of young files halves that. A get
+ * looks into one of them, thanks to their filters. In history they follow one another, and reading
+ * many is like reading one. */
+void kv_rocksdb_set_merging(rocksdb_options_t *o, int family)
+{
+    rocksdb_options_set_level0_file_num_compaction_trigger(o,
+                                                           family == KV_HISTORY ? YOUNG_FILES_OF_HISTORY : YOUNG_FILES);
+    rocksdb_options_set_level0_slowdown_writes_trigger(o, YOUNG_FILES_SLOW);
+    rocksdb_options_set_level0_stop_writes_trigger(o, YOUNG_FILES_STOP);
+}
+
 /* --- filling a table ------------------------------------------------------------------------------------- */
 
 struct kv_bulk {
@@ -61,10 +92,12 @@ struct kv_bulk {
     /* of the file being written, in the tables' directory, where RocksDB does not know the name */
     char *path;
     size_t bytes;
+    uint64_t filled; /* bytes of the files before it */
     bool open;
+    bool large; /* see kv_blocks_hold_indexes() */
 };
 
-static rocksdb_sstfilewriter_t *writer_new(enum kv_table t, bool compressing)
+static rocksdb_sstfilewriter_t *writer_new(enum kv_table t, bool compressing, bool large)
 {
     rocksdb_envoptions_t *env = rocksdb_envoptions_create();
     rocksdb_options_t *o = rocksdb_options_create();
@@ -74,11 +107,24 @@ static rocksdb_sstfilewriter_t *writer_new(enum kv_table t, bool compressing)
         kv_rocksdb_set_compression(o);
     else
         rocksdb_options_set_compression(o, rocksdb_no_compression);
-    kv_rocksdb_set_table_options(o, (int)t, NULL);
+    kv_rocksdb_set_table_options(o, (int)t, NULL, large);
     w = rocksdb_sstfilewriter_create(env, o);
     rocksdb_options_destroy(o);
     rocksdb_envoptions_destroy(env);
     return w;
+}
+
+static void make_writers(struct kv_bulk *f, bool large)
+{
+    f->compressing = writer_new(f->table, true, large);
+    f->plain = writer_new(f->table, false, large);
+    f->large = large;
+}
+
+static void destroy_writers(struct kv_bulk *f)
+{
+    rocksdb_sstfilewriter_destroy(f->compressing);
+    rocksdb_sstfilewriter_destroy(f->plain);
 }
 
 struct kv_bulk *kv_rocksdb_bulk_new(struct kv_backend *base, enum kv_table t)
@@ -89,8 +135,7 @@ struct kv_bulk *kv_rocksdb_bulk_new(struct kv_backend *base, enum kv_table t)
 
     f->backend = b;
     f->table = t;
-    f->compressing = writer_new(t, true);
-    f->plain = writer_new(t, false);
+    make_writers(f, b->large);
     buf_printf(&path, "%s/%s.bulk", b->path, kv_rocksdb_families[t]);
     buf_append_byte(&path, 0);
     f->path = (char *)path.data;
@@ -157,7 +202,12 @@ static err_t end_file(struct kv_bulk *f)
     if (err == OK)
         choose_writer(f);
     f->open = false;
+    f->filled += f->bytes;
     f->bytes = 0;
+    if (!f->large && f->filled >= large_fill_bytes) {
+        destroy_writers(f);
+        make_writers(f, true);
+    }
     return err;
 }
 
@@ -189,8 +239,7 @@ void kv_rocksdb_bulk_free(struct kv_bulk *f)
 {
     if (f == NULL)
         return;
-    rocksdb_sstfilewriter_destroy(f->compressing);
-    rocksdb_sstfilewriter_destroy(f->plain);
+    destroy_writers(f);
     if (f->open)
         unlink(f->path);
     mem_free(f->path);

@@ -21,6 +21,13 @@ uint64_t memory_budget_default(const struct memory_limit *limit)
     return budget < MEMORY_BUDGET_MIN ? MEMORY_BUDGET_MIN : budget;
 }
 
+uint64_t memory_budget_page_cache(const struct memory_limit *limit, uint64_t budget)
+{
+    const uint64_t all = min_u64(limit->machine_bytes, limit->group_bytes);
+
+    return all > budget ? (all - budget) / 2 : 0;
+}
+
 static size_t within(uint64_t share, size_t min, size_t max)
 {
     return share < min ? min : (size_t)min_u64(share, max);

@@ -31,6 +31,8 @@ struct memory_shares {
 
 /* Three quarters of the groups' limit, or a quarter of the machine; 1 GiB at most. */
 uint64_t memory_budget_default(const struct memory_limit *limit);
+/* Half of what the budget leaves: so much may be read ahead into the kernel's cache. */
+uint64_t memory_budget_page_cache(const struct memory_limit *limit, uint64_t budget);
 /* `request_bytes_max`: of one message. */
 struct memory_shares memory_budget_shares(uint64_t budget, size_t request_bytes_max);
 

@@ -15,6 +15,8 @@ enum {
     PAGE_BYTES_MIN = 1024,
     PAGE_BYTES_MAX = 65536,
     REPORT_MAX = 256,
+    AHEAD_BYTES = 64 << 10, /* a call for each page takes longer than the page */
+    GAP_BYTES = 16 << 10,   /* pages this close count as following each other */
 };
 
 struct level { /* a page on the way from the root to where the walk stands */
@@ -38,6 +40,8 @@ struct bbolt_reader {
     struct disk_file *file;
     struct meta_page meta;
     struct bbolt_info info;
+    struct buf ahead; /* bytes of the file, from `ahead_at` on */
+    uint64_t ahead_at;
     uint8_t *seen;
     uint64_t seen_count;
     struct tree names, records;
@@ -70,11 +74,41 @@ __attribute__((format(printf, 3, 4))) static err_t damaged_page(struct bbolt_rea
                    (unsigned long long)(id * r->info.page_bytes), what);
 }
 
-static err_t read_at(struct bbolt_reader *r, uint64_t at, void *out, size_t len)
+static bool take_ahead(const struct bbolt_reader *r, uint64_t at, void *out, size_t len)
+{
+    if (at < r->ahead_at || at - r->ahead_at > r->ahead.len || len > r->ahead.len - (at - r->ahead_at))
+        return false;
+    memcpy(out, r->ahead.data + (at - r->ahead_at), len);
+    return true;
+}
+
+/* What cannot be read, or is not there, is found again by whoever needs it. */
+static void read_ahead(struct bbolt_reader *r, uint64_t at)
 {
     size_t got = 0;
-    err_t err = r->disk->ops->read(r->disk, r->file, at, out, len, &got);
 
+    r->ahead_at = at;
+    buf_clear(&r->ahead);
+    if (r->disk->ops->read(r->disk, r->file, at, buf_reserve(&r->ahead, AHEAD_BYTES), AHEAD_BYTES, &got) == OK)
+        buf_advance(&r->ahead, got);
+}
+
+static err_t read_at(struct bbolt_reader *r, uint64_t at, void *out, size_t len)
+{
+    uint64_t end = r->ahead_at + r->ahead.len;
+    size_t got = 0;
+    err_t err;
+
+    if (take_ahead(r, at, out, len))
+        return OK;
+    if (at + len > end && at <= end + GAP_BYTES && at + GAP_BYTES >= end && len <= GAP_BYTES) {
+        read_ahead(r, at);
+        if (take_ahead(r, at, out, len))
+            return OK;
+    }
+    r->ahead_at = at + len; /* the next ones may follow */
+    buf_clear(&r->ahead);
+    err = r->disk->ops->read(r->disk, r->file, at, out, len, &got);
     if (err != OK)
         damaged(r, "%zu bytes at byte %llu cannot be read: %s", len, (unsigned long long)at, err_text(err));
     else if (got < len)
@@ -452,6 +486,7 @@ void bbolt_close(struct bbolt_reader *r)
         r->disk->ops->close(r->disk, r->file);
     free_tree(&r->names);
     free_tree(&r->records);
+    buf_deinit(&r->ahead);
     mem_free(r->seen);
     mem_free(r);
 }

@@ -8,7 +8,7 @@
 enum {
     SHA256_BYTES = 32,
     TRAILER_UNIT = 512,
-    HASH_BYTES = 256 << 10, /* read at once */
+    HASH_BYTES = 64 << 10, /* read at once: still in the processor's cache when it is hashed */
 };
 
 struct etcd_db_hash {

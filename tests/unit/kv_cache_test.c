@@ -86,6 +86,32 @@ Test(kv_cache, what_is_known_is_what_the_view_has)
     cr_expect_eq(race(1000), 0);
 }
 
+/* More keys than the ring has room for at first. How soon it grows depends on the machine. */
+Test(kv_cache, what_is_known_stays_right_while_the_ring_grows)
+{
+    struct kv_cache *c = kv_cache_new(8 << 20);
+    struct arena arena = {0};
+    uint8_t space[2 * VALUE_BYTES_MAX];
+    struct kv_pair got;
+    struct prng prng;
+    int known = 0;
+
+    prng_init(&prng, 1);
+    for (int i = 0; i < 300000; i++) {
+        struct kv_pair want = pair_of((uint32_t)prng_below(&prng, 20000), 7, space);
+        if (kv_cache_get(c, want.key, 7, &arena, &got)) {
+            cr_assert(same(&want, &got));
+            known++;
+        } else {
+            kv_cache_put(c, 7, &want);
+        }
+        arena_reset(&arena);
+    }
+    cr_expect_gt(known, 10000);
+    arena_deinit(&arena);
+    kv_cache_free(c);
+}
+
 Test(kv_cache, keeps_no_large_values)
 {
     struct kv_cache *c = kv_cache_new(1 << 20);

@@ -33,6 +33,15 @@ Test(memory_budget, the_smallest_has_room_for_the_largest_request)
     cr_expect_geq(s.requests / 4, 1536 << 10);
 }
 
+Test(memory_budget, half_of_what_it_leaves_may_be_read_ahead)
+{
+    const struct memory_limit machine = {9000 * MIB, UINT64_MAX}, group = {9000 * MIB, 128 * MIB};
+
+    cr_expect_eq(memory_budget_page_cache(&machine, 1000 * MIB), 4000 * MIB);
+    cr_expect_eq(memory_budget_page_cache(&group, 96 * MIB), 16 * MIB);
+    cr_expect_eq(memory_budget_page_cache(&group, 1000 * MIB), 0);
+}
+
 Test(memory_budget, it_follows_from_what_there_is)
 {
     static const struct {

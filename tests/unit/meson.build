@@ -37,6 +37,8 @@ unit_tests = [
     ['backup_test.c', [backup_dep]],
     ['bbolt_test.c', [fake_dep, etcd_dep]],
     ['kv_backend_test.c', [fake_dep]],
+    ['read_ahead_test.c', [storage_dep]],
+    ['rocksdb_memory_test.c', [storage_dep]],
     ['kv_cache_test.c', [storage_dep]],
     ['kv_count_test.c', [storage_dep]],
     ['kv_heads_test.c', [storage_dep]],

@@ -1,9 +1,12 @@
 #include <criterion/criterion.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "base/prng.h"
+#include "storage/dir_files.h"
 #include "storage/raft_log.h"
 #include "storage/raft_log_walk.h"
 #include "tests/fake/disk_memory.h"
@@ -114,6 +117,38 @@ static void expect_damage(struct rig *g, uint64_t applied, const char *word)
     cr_expect_not_null(strstr(rec.report, "wal/"), "%s", rec.report);
     cr_expect_not_null(strstr(rec.report, ".wal, offset "), "%s", rec.report);
     cr_expect_not_null(strstr(rec.report, word), "report says \"%s\", not \"%s\"", rec.report, word);
+}
+
+/* What the allocator has given out. With sanitizers it says nothing. */
+static size_t memory_in_use(void)
+{
+    struct mallinfo2 m = mallinfo2();
+
+    return m.uordblks + m.hblkhd;
+}
+
+Test(raft_log, a_large_append_leaves_no_large_buffers)
+{
+    enum { ENTRIES = 20000, DATA = 100, MEMORY_MAX = 1024 * 1024 };
+    char dir[] = "/tmp/orlop-log-XXXXXX";
+    struct raft_log_options o = {.disk = disk_posix_new(mkdtemp(dir)), .dir = "wal", .member_id = 7, .cluster_id = 9};
+    struct raft_log_entry *entries = mem_zalloc(ENTRIES * sizeof *entries);
+    struct raft_log_write w = {.entries = entries, .entry_count = ENTRIES, .state = {1, 7, 0}, .number = 1};
+    static const uint8_t data[DATA];
+    struct raft_log *log;
+    size_t before;
+
+    for (size_t i = 0; i < ENTRIES; i++)
+        entries[i] = (struct raft_log_entry){.term = 1, .index = i + 1, .data = {data, DATA}};
+    cr_assert_eq(raft_log_create(&o, &log), OK);
+    before = memory_in_use();
+    cr_expect_eq(raft_log_append(log, &w), OK);
+    cr_expect_lt(memory_in_use(), before + MEMORY_MAX);
+    raft_log_close(log);
+    mem_free(entries);
+    cr_expect_eq(dir_remove_all(o.disk, ".", "wal"), OK);
+    disk_destroy(o.disk);
+    rmdir(dir);
 }
 
 /* --- files by name --- */
