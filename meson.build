@@ -30,6 +30,8 @@ rocksdb_dep = dependency('rocksdb', include_type: 'system', required: false)
 if not rocksdb_dep.found()
     rocksdb_dep = cc.find_library('rocksdb', has_headers: 'rocksdb/c.h')
 endif
+# What compresses its blocks.
+rocksdb_dep = declare_dependency(dependencies: [rocksdb_dep, dependency('liblz4', include_type: 'system')])
 http_parser_dep = cc.find_library('http_parser', has_headers: 'http_parser.h')
 crypt_dep = cc.find_library('crypt', has_headers: 'crypt.h')
 cjson_dep = dependency('libcjson', include_type: 'system')

@@ -191,7 +191,7 @@ static void question_done(struct node_asked *a, int http_status, struct bytes bo
             snapshot_in_used(q->p->snapshot_in, http_status == 200);
         http_status = http_status == 200 ? 204 : http_status;
     }
-    peer_request_reply(q->request, http_status, type_of_answer(a->kind, http_status), "", body);
+    peer_request_reply_block(q->request, http_status, type_of_answer(a->kind, http_status), a->block, body);
     mem_free(q);
 }
 

@@ -28,6 +28,9 @@ struct disk_ops {
     /* All or an error. Gathers: the parts are written one after the other from `at`. */
     err_t (*write)(struct disk *d, struct disk_file *f, uint64_t at, const struct bytes *parts, size_t count);
     err_t (*sync)(struct disk *d, struct disk_file *f); /* fdatasync */
+    /* Begins to bring what was written in a range to the device, so that a later sync has less to
+     * wait for. Promises nothing. NULL: there is no such call. */
+    void (*write_back)(struct disk *d, struct disk_file *f, uint64_t at, uint64_t len);
     err_t (*truncate)(struct disk *d, struct disk_file *f, uint64_t bytes);
     err_t (*allocate)(struct disk *d, struct disk_file *f,
                       uint64_t bytes); /* grows to `bytes`, every block of them there */

@@ -216,6 +216,12 @@ static err_t sync_file(struct disk *d, struct disk_file *f)
     return fdatasync(f->fd) == 0 ? OK : file_failed(d, SYNC, f);
 }
 
+static void write_back(struct disk *d, struct disk_file *f, uint64_t at, uint64_t len)
+{
+    (void)d;
+    (void)!sync_file_range(f->fd, (off_t)at, (off_t)len, SYNC_FILE_RANGE_WRITE); /* the sync will tell */
+}
+
 static err_t truncate_file(struct disk *d, struct disk_file *f, uint64_t bytes)
 {
     int rc;
@@ -365,6 +371,7 @@ static const struct disk_ops posix_ops = {
     .read = read_file,
     .write = write_file,
     .sync = sync_file,
+    .write_back = write_back,
     .truncate = truncate_file,
     .allocate = allocate,
     .rename = rename_file,

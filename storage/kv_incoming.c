@@ -17,8 +17,8 @@
 #include "storage/kv_snapshot_private.h"
 
 enum {
-    ASKED_MAX = 64,            /* chunks on their way: 64 MiB, more than any link holds */
-    PART_SYNC_BYTES = 4 << 20, /* or the end of a large file would wait for all of it */
+    ASKED_MAX = 64,             /* chunks on their way: 64 MiB, more than any link holds */
+    WRITE_BACK_BYTES = 4 << 20, /* at a time, or the end of a large file would wait for all of it */
 };
 
 struct stage_file {
@@ -321,7 +321,9 @@ err_t kv_incoming_write(struct kv_incoming *s, const struct kv_chunk *chunk, str
     memmove(s->asked, s->asked + 1, s->asked_count * sizeof *s->asked);
     if (s->part_bytes == s->manifest.files[s->part_file].bytes)
         return close_part(s);
-    return s->part_bytes % PART_SYNC_BYTES == 0 ? disk_of(s)->ops->sync(disk_of(s), s->part) : OK;
+    if (s->part_bytes % WRITE_BACK_BYTES == 0 && disk_of(s)->ops->write_back != NULL)
+        disk_of(s)->ops->write_back(disk_of(s), s->part, s->part_bytes - WRITE_BACK_BYTES, WRITE_BACK_BYTES);
+    return OK;
 }
 
 /* --- checking -------------------------------------------------------------------------------------------- */

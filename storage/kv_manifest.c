@@ -282,7 +282,6 @@ err_t kv_hashing_start(struct kv_hashing *h, struct disk *d, const char *path, u
     if (err != OK)
         return err;
     begin_hash(h, quick);
-    h->space = mem_alloc(KV_HASH_BYTES);
     return OK;
 }
 
@@ -292,20 +291,45 @@ void kv_hashing_stop(struct kv_hashing *h)
         h->disk->ops->close(h->disk, h->file);
     digest_free(h->digest);
     xxh3_free(h->quick);
-    mem_free(h->space);
+    buf_deinit(&h->space);
+    kv_table_blocks_free(h->blocks);
     *h = (struct kv_hashing){0};
+}
+
+err_t kv_hashing_check_blocks(struct kv_hashing *h, bool *known)
+{
+    err_t err = kv_table_blocks_open(h->disk, h->file, h->bytes, &h->blocks);
+
+    *known = h->blocks != NULL;
+    return err;
+}
+
+/* What is wrong is read once more: it may have been a fault of a moment. */
+static err_t read_some(struct kv_hashing *h, size_t len, size_t *got)
+{
+    uint8_t *space;
+    err_t err = OK;
+
+    buf_clear(&h->space);
+    space = buf_reserve(&h->space, len);
+    for (int tries = 0; err == OK && tries < 2; tries++) {
+        err = h->disk->ops->read(h->disk, h->file, h->at, space, len, got);
+        if (err != OK || h->blocks == NULL || kv_table_blocks_good(h->blocks, h->at, bytes_of(space, *got)))
+            return err;
+    }
+    return err == OK ? ERR_CORRUPT : err;
 }
 
 /* One read; 0 bytes at the end of the file. */
 static err_t hash_some(struct kv_hashing *h, size_t len, size_t *got)
 {
-    err_t err = h->disk->ops->read(h->disk, h->file, h->at, h->space, len, got);
+    err_t err = read_some(h, len, got);
 
     if (err == OK) {
         if (h->quick != NULL)
-            xxh3_add(h->quick, bytes_of(h->space, *got));
+            xxh3_add(h->quick, bytes_of(h->space.data, *got));
         else
-            digest_add(h->digest, bytes_of(h->space, *got));
+            digest_add(h->digest, bytes_of(h->space.data, *got));
         h->at += *got;
     }
     return err;
@@ -319,8 +343,10 @@ err_t kv_hashing_step(struct kv_hashing *h, size_t *budget, bool *done, uint8_t 
     while (err == OK && *budget > 0) {
         size_t len = *budget < KV_HASH_BYTES ? *budget : KV_HASH_BYTES, got = 0;
 
+        if (h->blocks != NULL)
+            len = kv_table_blocks_next(h->blocks, h->at, len);
         err = hash_some(h, len, &got);
-        *budget -= got;
+        *budget -= got < *budget ? got : *budget;
         if (err == OK && got < len) {
             *done = true;
             break;

@@ -13,11 +13,11 @@ struct kv_send {
     bool stays; /* the copy is an incoming set */
     struct kv_manifest manifest;
     struct kv_backend *tables;
-    struct kv_iter *rows[KV_TABLE_COUNT]; /* of the tables at that moment; NULL: read to the end */
+    struct kv_iter *rows[KV_TABLE_COUNT]; /* of the tables at that moment; NULL: read to the end, or no need */
     size_t hashed;                        /* files whose hash is known */
+    bool checked, unknown;                /* some tables' blocks; but not those of others */
+    bool ready;
     struct kv_hashing hashing;
-    struct disk_file *open; /* of file `open_file`, the last one asked for */
-    uint32_t open_file;
 };
 
 static err_t add_file(struct kv_send *s, const char *name)
@@ -79,8 +79,7 @@ static void stop_reading(struct kv_send *s)
     }
 }
 
-/* A hash says that a file arrives as it is, not that it is whole: damage would travel, and in the
- * end be everywhere. */
+/* Checks the blocks where nobody knows how to find them in the files. */
 static err_t read_rows(struct kv_send *s, int t, size_t *budget)
 {
     const struct kv_backend_ops *ops = s->tables->ops;
@@ -158,30 +157,64 @@ err_t kv_send_to_stage(const struct kv_place *p, struct kv_backend *tables, char
     return copy_tables(s, tables, report, report_size, out);
 }
 
-err_t kv_send_step(struct kv_send *s, size_t bytes_max, bool *more)
+static bool is_table(const char *name)
+{
+    const char *dot = strrchr(name, '.');
+    return dot != NULL && strcmp(dot, ".sst") == 0;
+}
+
+/* A hash says that a file arrives as it is, not that it is whole: damage would travel, and in the
+ * end be everywhere. */
+static err_t begin_file(struct kv_send *s, const struct kv_manifest_file *f)
+{
+    char path[DIR_PATH_MAX];
+    bool known = false;
+    err_t err = kv_place_file(s->place, s->name, f->name, path);
+
+    if (err == OK)
+        err = kv_hashing_start(&s->hashing, s->place->disk, path, f->bytes, s->manifest.quick);
+    if (err != OK || s->stays || !is_table(f->name))
+        return err;
+    err = kv_hashing_check_blocks(&s->hashing, &known);
+    s->checked |= known;
+    s->unknown |= !known;
+    return err;
+}
+
+static err_t hash_files(struct kv_send *s, size_t *budget)
 {
     struct kv_manifest *m = &s->manifest;
-    char path[DIR_PATH_MAX];
-    size_t budget = bytes_max;
     err_t err = OK;
 
-    for (int t = 0; t < KV_TABLE_COUNT && err == OK && budget > 0; t++)
-        if (s->rows[t] != NULL)
-            err = read_rows(s, t, &budget);
-    while (err == OK && budget > 0 && s->hashed < m->file_count) {
+    while (err == OK && *budget > 0 && s->hashed < m->file_count) {
         struct kv_manifest_file *f = &m->files[s->hashed];
         bool done = false;
 
-        if (s->hashing.file == NULL) {
-            err = kv_place_file(s->place, s->name, f->name, path);
-            if (err == OK)
-                err = kv_hashing_start(&s->hashing, s->place->disk, path, f->bytes, m->quick);
-        }
+        if (s->hashing.file == NULL)
+            err = begin_file(s, f);
         if (err == OK)
-            err = kv_hashing_step(&s->hashing, &budget, &done, f->hash);
+            err = kv_hashing_step(&s->hashing, budget, &done, f->hash);
         s->hashed += done && err == OK;
     }
-    *more = s->hashed < m->file_count;
+    return err;
+}
+
+err_t kv_send_step(struct kv_send *s, size_t bytes_max, bool *more)
+{
+    size_t budget = bytes_max;
+    err_t err = hash_files(s, &budget);
+
+    if (err == ERR_CORRUPT && s->tables != NULL)
+        s->tables->ops->note_damage(s->tables);
+    if (s->hashed == s->manifest.file_count && s->checked && !s->unknown)
+        stop_reading(s);
+    for (int t = 0; t < KV_TABLE_COUNT && err == OK && budget > 0; t++)
+        if (s->rows[t] != NULL)
+            err = read_rows(s, t, &budget);
+    s->ready = err == OK && s->hashed == s->manifest.file_count;
+    for (int t = 0; t < KV_TABLE_COUNT; t++)
+        s->ready &= s->rows[t] == NULL;
+    *more = !s->ready;
     return err;
 }
 
@@ -198,46 +231,28 @@ const struct raft_log_snapshot *kv_send_at(const struct kv_send *s)
 
 const struct kv_manifest *kv_send_manifest(const struct kv_send *s)
 {
-    return s->hashed == s->manifest.file_count ? &s->manifest : NULL;
+    return s->ready ? &s->manifest : NULL;
 }
 
-static void close_file(struct kv_send *s)
-{
-    if (s->open != NULL)
-        s->place->disk->ops->close(s->place->disk, s->open);
-    s->open = NULL;
-}
-
-static err_t open_file(struct kv_send *s, uint32_t file)
-{
-    char path[DIR_PATH_MAX];
-    err_t err;
-
-    if (s->open != NULL && s->open_file == file)
-        return OK;
-    close_file(s);
-    err = kv_place_file(s->place, s->name, s->manifest.files[file].name, path);
-    s->open_file = file;
-    return err == OK ? s->place->disk->ops->open(s->place->disk, path, DISK_READ_ONLY, &s->open) : err;
-}
-
-err_t kv_send_read(struct kv_send *s, uint32_t file, uint64_t offset, size_t len, struct buf *out)
+err_t kv_send_read(const struct kv_send *s, uint32_t file, uint64_t offset, size_t len, void *out)
 {
     struct disk *d = s->place->disk;
+    char path[DIR_PATH_MAX];
+    struct disk_file *f;
     size_t got = 0;
     err_t err;
 
     if (file >= s->manifest.file_count || len > KV_CHUNK_BYTES_MAX || offset > s->manifest.files[file].bytes ||
         len > s->manifest.files[file].bytes - offset)
         return ERR_NOT_FOUND;
-    err = open_file(s, file);
+    err = kv_place_file(s->place, s->name, s->manifest.files[file].name, path);
     if (err == OK)
-        err = d->ops->read(d, s->open, offset, buf_reserve(out, len), len, &got);
-    if (err == OK && got < len)
-        err = ERR_IO; /* it was longer a moment ago */
-    if (err == OK)
-        buf_advance(out, len);
-    return err;
+        err = d->ops->open(d, path, DISK_READ_ONLY, &f);
+    if (err != OK)
+        return err;
+    err = d->ops->read(d, f, offset, out, len, &got);
+    d->ops->close(d, f);
+    return err == OK && got < len ? ERR_IO : err; /* it was longer a moment ago */
 }
 
 static void remove_copy(const struct kv_send *s)
@@ -256,7 +271,6 @@ void kv_send_free(struct kv_send *s)
     if (s == NULL)
         return;
     stop_reading(s);
-    close_file(s);
     kv_hashing_stop(&s->hashing);
     if (!s->stays)
         remove_copy(s);

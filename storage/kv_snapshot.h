@@ -95,9 +95,10 @@ struct kv_send;
  * `tables` must stay open until kv_send_free(). From here on: any thread, one at a time. */
 MUST_CHECK err_t kv_send_new(const struct kv_place *p, struct kv_backend *tables, uint64_t number, char *report,
                              size_t report_size, struct kv_send **out);
-/* Reads up to `bytes_max` bytes (3 ms per MiB): first all rows of the tables, which must be open
- * until then, so that nothing damaged is sent on; then the files, for their hashes. *more false:
- * the manifest is ready. ERR_CORRUPT: the tables are damaged. */
+/* Reads up to about `bytes_max` bytes (some ms per 10 MiB): the files, for their hashes, and on the way
+ * what each block says of itself, so that nothing damaged is sent on. Where the blocks are not
+ * known (kv_table_blocks.h), all rows of the tables are read behind that; these must be open until
+ * then. *more false: the manifest is ready. ERR_CORRUPT: the tables are damaged. */
 MUST_CHECK err_t kv_send_step(struct kv_send *s, size_t bytes_max, bool *more);
 /* Before the first step: whoever gets it takes XXH3 for SHA-256, and a GiB costs both sides five
  * seconds less. */
@@ -106,9 +107,9 @@ void kv_send_hash_quickly(struct kv_send *s);
 const struct raft_log_snapshot *kv_send_at(const struct kv_send *s);
 /* Borrowed until kv_send_free(); NULL while kv_send_step() has work. */
 const struct kv_manifest *kv_send_manifest(const struct kv_send *s);
-/* Appends `len` bytes of a file of the manifest. ERR_NOT_FOUND: no such file, not that long, or
- * more than a chunk: whoever asked is not to be trusted. */
-MUST_CHECK err_t kv_send_read(struct kv_send *s, uint32_t file, uint64_t offset, size_t len, struct buf *out);
+/* Reads `len` bytes of a file of the manifest; several threads may at once. ERR_NOT_FOUND: no such
+ * file, not that long, or more than a chunk: whoever asked is not to be trusted. */
+MUST_CHECK err_t kv_send_read(const struct kv_send *s, uint32_t file, uint64_t offset, size_t len, void *out);
 void kv_send_free(struct kv_send *s); /* removes the copy; NULL is fine */
 
 /* Tables that were filled here (kv_load.h), as an incoming set: copies them to where received ones

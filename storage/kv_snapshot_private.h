@@ -8,6 +8,7 @@
 #include "base/xxh3.h"
 #include "storage/dir_files.h"
 #include "storage/kv_snapshot.h"
+#include "storage/kv_table_blocks.h"
 
 /* Names in `place.dir`. */
 #define KV_NAME          "kv"
@@ -42,13 +43,17 @@ struct kv_hashing {
     struct disk_file *file;
     struct digest *digest; /* or: */
     struct xxh3 *quick;
-    uint8_t *space;
+    struct buf space;
     uint64_t at, bytes;
+    struct kv_table_blocks *blocks; /* to be checked, too; or NULL */
 };
 MUST_CHECK err_t kv_hashing_start(struct kv_hashing *h, struct disk *d, const char *path, uint64_t bytes, bool quick);
 /* Takes up to *budget bytes, and counts them off. *done: the hash is in `out`, `h` is at rest
  * again. ERR_CORRUPT: the file has another length. After an error `h` is at rest. */
 MUST_CHECK err_t kv_hashing_step(struct kv_hashing *h, size_t *budget, bool *done, uint8_t out[KV_SHA256_BYTES]);
 void kv_hashing_stop(struct kv_hashing *h);
+/* After the start: what the file's tables say of their bytes is compared, too. *known false: it is no
+ * table, or of a form that is not known. ERR_CORRUPT, here and from the steps: it is damaged. */
+MUST_CHECK err_t kv_hashing_check_blocks(struct kv_hashing *h, bool *known);
 
 #endif

@@ -33,6 +33,7 @@ storage_sources = files(
     'kv_incoming.c',
     'kv_store.c',
     'kv_swap.c',
+    'kv_table_blocks.c',
     'kv_table_file.c',
     'kv_table_list.c',
     'rocksdb_backend.c',

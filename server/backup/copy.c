@@ -20,9 +20,13 @@ struct file_source {
 static err_t read_file(void *ctx, uint64_t at, size_t len, struct buf *out)
 {
     const struct file_source *f = ctx;
+    err_t err;
 
     rest();
-    return kv_send_read(f->send, f->file, at, len, out);
+    err = kv_send_read(f->send, f->file, at, len, buf_reserve(out, len));
+    if (err == OK)
+        buf_advance(out, len);
+    return err;
 }
 
 static err_t hash_files(struct backup_copy *c)

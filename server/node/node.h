@@ -85,6 +85,9 @@ struct node_options {
     bool repairing;                                /* boot.h: the tables are lost, and the log does without them */
     struct stage *stage;                           /* borrowed: only stage_disk_full() is asked */
     void (*post)(void *ctx, struct stage_work *w); /* hands work to the stage */
+    /* Hands a STAGE_CALL to any other thread, in no order; it comes back like the rest. NULL: to
+     * the stage. */
+    void (*post_aside)(void *ctx, struct stage_work *w);
     void (*send)(void *ctx, struct raft_messages *messages); /* to the other members; takes them */
     /* A question to another member; `ask_id` comes back once with node_answered(), also when it
      * could not be put. */
@@ -232,14 +235,7 @@ struct node_asked {
     enum node_question kind;
     struct lease_call lease;
     struct asked_promotion *promotion; /* node_member.c's */
-    struct {
-        struct node *node;
-        uint32_t file;
-        uint64_t offset;
-        size_t len;
-        struct buf data;
-        err_t err;
-    } chunk;
+    struct raft_block *block;          /* where the answer's body lies, so that nobody needs to copy it; or NULL */
 };
 void node_asked(struct node *n, struct node_asked *a, enum node_question kind, struct bytes body);
 /* Not while the stage runs. */
@@ -278,6 +274,9 @@ void node_users_forget(struct node_users_wait *w);
 /* Runs `call` on the stage's thread, behind what is posted already, and then `called` here; not
  * when the member fails or stops. */
 void node_call(struct node *n, void (*call)(void *ctx), void (*called)(void *ctx), void *ctx);
+/* The same beside the stage, in no order: for what touches neither log nor tables in use and would
+ * only hold up writes. */
+void node_call_aside(struct node *n, void (*call)(void *ctx), void (*called)(void *ctx), void *ctx);
 /* From a stage_listener: answers those who need no more than the reply. Linearizable reads wait
  * until their member has applied what is committed, so none can miss the change although the tables
  * do not have it yet. A sole voter serves reads at once, and events go before answers: it does

@@ -1,5 +1,8 @@
 /* The snapshot that a member receives (node_snapshot_send.c has the drawing). Once it is
- * complete, raft decides, or, of a member that is repaired, the commit index. */
+ * complete, raft decides, or, of a member that is repaired, the commit index.
+ *
+ * A few chunks are on their way while one is written and what is complete is read back. All that
+ * happens beside the stage: a follower takes part in writes meanwhile. */
 #include <assert.h>
 
 #include "base/mem.h"
@@ -8,10 +11,20 @@
 #include "server/node/node_private.h"
 
 enum {
-    STEP_BYTES = 1 << 20, /* 3 ms on the thread that writes the log, too */
+    STEP_BYTES = 4 << 20,   /* read back after a chunk: more than was written */
+    IMPORT_BYTES = 1 << 20, /* 3 ms on the thread that writes the log, too */
+    /* On their way: one connection to a member is left for others (peers.h, PEER_PARALLEL_MAX). */
+    FETCHES_MAX = 3,
     CHUNK_TIMEOUT_MS = 30000,
     RESERVE_BYTES = 16 << 20, /* of the disk, that stay free */
     REPORT_MAX = 256,
+};
+
+/* A chunk that was asked for. */
+struct fetch {
+    uint64_t ask_id; /* 0: it is here */
+    struct kv_chunk chunk;
+    struct buf data;
 };
 
 struct incoming {
@@ -21,11 +34,12 @@ struct incoming {
     struct kv_incoming *incoming;
     struct etcd_db_import *database; /* of an etcd; instead of all that is asked for */
     struct node_asked *offer;        /* to be answered; NULL: its connection is gone */
-    bool busy;                       /* a piece runs on the stage, or a chunk is on its way */
-    bool more, complete, finished, failed;
-    uint64_t ask_id;
+    bool working;                    /* another thread has `incoming`, `chunk` and `data` */
+    bool more, finished, refused;    /* refused: a chunk that was asked for did not come */
+    struct fetch fetches[FETCHES_MAX];
+    size_t fetch_count; /* the oldest first */
     struct kv_chunk chunk;
-    struct buf data;
+    struct buf data; /* of `chunk`; empty: none is to be written */
     err_t err;
     char report[REPORT_MAX];
 };
@@ -53,6 +67,8 @@ static void end_receive(struct incoming *r, int http_status, const char *text)
     kv_incoming_free(r->incoming);
     etcd_db_import_free(r->database);
     kv_manifest_deinit(&r->manifest);
+    for (size_t i = 0; i < FETCHES_MAX; i++)
+        buf_deinit(&r->fetches[i].data);
     buf_deinit(&r->data);
     mem_free(r);
     if (offer != NULL)
@@ -99,27 +115,53 @@ static void receive_called(void *ctx)
 {
     struct incoming *r = ctx;
 
-    r->busy = false;
+    r->working = false;
     if (r->err != OK)
         fail_receive(r, r->report[0] != '\0' ? r->report : err_text(r->err));
     else
         receive_next(r);
 }
 
-static void ask_chunk(struct incoming *r)
+static void ask_chunk(struct incoming *r, struct fetch *f)
 {
     Internalpb__SnapshotChunk q = INTERNALPB__SNAPSHOT_CHUNK__INIT;
     struct node *n = r->node;
     struct buf body = {0};
 
     q.number = r->number;
-    q.file = r->chunk.file;
-    q.offset = r->chunk.offset;
-    q.length = (uint32_t)r->chunk.len;
+    q.file = f->chunk.file;
+    q.offset = f->chunk.offset;
+    q.length = (uint32_t)f->chunk.len;
     pb_encode(&q.base, &body);
-    r->ask_id = node_next_ask(n);
-    n->o.ask(n->o.ctx, r->leader, r->ask_id, ASK_SNAPSHOT_CHUNK, buf_bytes(&body), CHUNK_TIMEOUT_MS);
+    f->ask_id = node_next_ask(n);
+    n->o.ask(n->o.ctx, r->leader, f->ask_id, ASK_SNAPSHOT_CHUNK, buf_bytes(&body), CHUNK_TIMEOUT_MS);
     buf_deinit(&body);
+}
+
+static void ask_chunks(struct incoming *r)
+{
+    while (r->fetch_count < FETCHES_MAX && kv_incoming_next(r->incoming, &r->fetches[r->fetch_count].chunk))
+        ask_chunk(r, &r->fetches[r->fetch_count++]);
+}
+
+/* The oldest chunk, once it is here, goes to the thread that writes; its memory is used again. */
+static void take_chunk(struct incoming *r)
+{
+    struct fetch oldest = r->fetches[0];
+
+    if (r->fetch_count == 0 || oldest.ask_id != 0)
+        return;
+    memmove(r->fetches, r->fetches + 1, (FETCHES_MAX - 1) * sizeof *r->fetches);
+    r->fetch_count--;
+    r->fetches[FETCHES_MAX - 1] = (struct fetch){.data = r->data};
+    r->chunk = oldest.chunk;
+    r->data = oldest.data;
+}
+
+static void work(struct incoming *r, void (*call)(void *ctx))
+{
+    r->working = true;
+    node_call_aside(r->node, call, receive_called, r);
 }
 
 static void discard(void *ctx)
@@ -188,24 +230,29 @@ static void give_to_raft(struct incoming *r)
     node_call(n, discard, discarded, n);
 }
 
+/* No other thread is at it. */
 static void receive_next(struct incoming *r)
 {
-    r->busy = true;
-    if (r->more) {
-        node_call(r->node, receive_write, receive_called, r);
-    } else if (kv_incoming_next(r->incoming, &r->chunk)) {
-        ask_chunk(r);
-    } else if (!r->finished) {
-        node_call(r->node, receive_finish, receive_called, r);
-    } else {
-        give_to_raft(r);
+    if (r->refused) {
+        fail_receive(r, "the leader did not send a chunk that was asked for");
+        return;
     }
+    take_chunk(r);
+    ask_chunks(r);
+    if (r->data.len > 0 || r->more)
+        work(r, receive_write);
+    else if (r->fetch_count > 0)
+        return;
+    else if (!r->finished)
+        work(r, receive_finish);
+    else
+        give_to_raft(r);
 }
 
 static void convert(void *ctx)
 {
     struct incoming *r = ctx;
-    r->err = etcd_db_import_step(r->database, STEP_BYTES, &r->more, r->report, sizeof r->report);
+    r->err = etcd_db_import_step(r->database, IMPORT_BYTES, &r->more, r->report, sizeof r->report);
 }
 
 /* The message says where the leader believes the file to stand. */
@@ -247,7 +294,7 @@ void node_snapshot_db_received(struct node *n, struct node_asked *a, struct byte
         a->done(a, 503, BYTES_LIT("a snapshot is being received"));
     } else {
         r = receive_of(n)->now = mem_zalloc(sizeof *r);
-        *r = (struct incoming){.node = n, .leader = m.from, .term = m.term, .offer = a, .busy = true};
+        *r = (struct incoming){.node = n, .leader = m.from, .term = m.term, .offer = a, .working = true};
         r->manifest.at.index = m.snapshot.index;
         r->manifest.at.term = m.snapshot.term;
         r->database = etcd_db_import_new(stage_place(n->o.stage));
@@ -258,15 +305,15 @@ void node_snapshot_db_received(struct node *n, struct node_asked *a, struct byte
     raft_message_deinit(&m);
 }
 
-static void chunk_answered(struct incoming *r, int http_status, struct bytes body)
+static void chunk_answered(struct incoming *r, struct fetch *f, int http_status, struct bytes body)
 {
-    r->ask_id = 0;
-    if (http_status != 200 || body.len != r->chunk.len) {
-        fail_receive(r, "the leader did not send a chunk that was asked for");
-        return;
-    }
-    buf_append_bytes(&r->data, body);
-    node_call(r->node, receive_write, receive_called, r);
+    f->ask_id = 0;
+    if (http_status == 200 && body.len == f->chunk.len)
+        buf_append_bytes(&f->data, body);
+    else
+        r->refused = true;
+    if (!r->working)
+        receive_next(r);
 }
 
 void node_snapshot_offered(struct node *n, struct node_asked *a, struct bytes body)
@@ -293,7 +340,7 @@ void node_snapshot_offered(struct node *n, struct node_asked *a, struct bytes bo
                                .term = q->term,
                                .manifest = manifest,
                                .offer = a,
-                               .busy = true};
+                               .working = true};
         log_info(n->o.logger, "receiving database snapshot", F_ID("remote-peer-id", q->leader),
                  F_UINT("snapshot-index", manifest.at.index), F_UINT("bytes", kv_manifest_bytes(&manifest)));
         node_call(n, receive_open, receive_called, r);
@@ -318,10 +365,13 @@ static bool answered(struct node *n, uint64_t ask_id, int http_status, struct by
 {
     struct incoming *r = receive_of(n)->now;
 
-    if (r == NULL || r->ask_id != ask_id)
-        return false;
-    chunk_answered(r, http_status, body);
-    return true;
+    for (size_t i = 0; r != NULL && i < r->fetch_count; i++) {
+        if (r->fetches[i].ask_id != ask_id)
+            continue;
+        chunk_answered(r, &r->fetches[i], http_status, body);
+        return true;
+    }
+    return false;
 }
 
 /* The leader does not wait for the answer any more. What runs goes on. */
@@ -349,7 +399,7 @@ static void check(const struct node *n)
 
     if (r == NULL)
         return;
-    assert(r->node == n && r->busy);
+    assert(r->node == n && r->fetch_count <= FETCHES_MAX);
     assert((r->incoming != NULL) + (r->database != NULL) < 2);
 }
 

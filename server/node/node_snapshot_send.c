@@ -1,11 +1,11 @@
 /* Snapshots that a leader sends, and how they travel: between members of our own kind as files
- * of the tables (kv_snapshot.h). Disk work runs on the stage, one piece at a time; between the
- * pieces everything is state of the loop.
+ * of the tables (kv_snapshot.h). The checkpoint is made on the stage, and then read beside it, so
+ * that no write waits; between the pieces everything is state of the loop.
  *
  *   leader                                              follower (node_snapshot_receive.c)
  *   raft says RAFT_MSG_SNAP: freeze, hash
  *   ASK_SNAPSHOT_OFFER ───────────────────────────────► stage: what is missing?
- *        ◄──────────────────────────── ASK_SNAPSHOT_CHUNK, one after the other, until all is there and verified
+ *        ◄──────────────────────────── ASK_SNAPSHOT_CHUNK, a few at a time, until all is there and verified
  *                                                       raft gets the RAFT_MSG_SNAP: one log write
  *        ◄──────────────────────────── answer of the offer: 200
  *   raft hears RAFT_SNAPSHOT_STATUS, probes             o.restored: the host closes this node and starts a new one, which finds
@@ -26,7 +26,8 @@
 #include "server/node/node_private.h"
 
 enum {
-    HASH_STEP_BYTES = 1 << 20, /* 3 ms on the thread that writes the log, too */
+    HASH_STEP_BYTES = 16 << 20, /* some 20 ms, for which a stop waits */
+    SPARE_BLOCKS = 4,           /* as many as a follower asks for at a time, and one on its way */
     IDLE_KEEP_MS = 30000,
     OFFER_TIMEOUT_MS = 3600 * 1000,
     REPORT_MAX = 256,
@@ -34,6 +35,18 @@ enum {
 
 struct target {
     uint64_t peer, ask_id; /* 0: not offered yet */
+};
+
+/* A chunk that somebody has asked for. */
+struct chunk_read {
+    struct list link;
+    struct snapshot_send *of;
+    struct node_asked *asked; /* NULL: its connection is gone */
+    uint32_t file;
+    uint64_t offset;
+    size_t len;
+    struct raft_block *block;
+    err_t err;
 };
 
 struct snapshot_send {
@@ -48,7 +61,10 @@ struct snapshot_send {
     size_t stranger_count;
     struct target databases[RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX]; /* on their way to such */
     size_t database_count;
-    size_t reads_out;
+    struct list reads; /* struct chunk_read, on their threads */
+    /* For chunks: memory that is new costs as much as copying it twice. Free where nobody else has a
+     * reference. */
+    struct raft_block *spare[SPARE_BLOCKS];
     uint64_t last_used_ms;
     bool quick; /* its hashes: members that do not know them need another one */
     bool more;
@@ -155,9 +171,19 @@ static void remove_copy(void *ctx)
     s->send = NULL;
 }
 
+static void forget_blocks(struct snapshot_send *s)
+{
+    for (size_t i = 0; i < SPARE_BLOCKS; i++) {
+        raft_block_unref(s->spare[i]);
+        s->spare[i] = NULL;
+    }
+}
+
 static void removed(void *ctx)
 {
     struct snapshot_send *s = ctx;
+
+    forget_blocks(s);
     s->state = SEND_NOTHING;
 }
 
@@ -165,7 +191,7 @@ static void abandon(struct snapshot_send *s)
 {
     s->state = SEND_REMOVING; /* first: raft may ask for the next one at once */
     fail_targets(s);
-    node_call(s->node, remove_copy, removed, s);
+    node_call_aside(s->node, remove_copy, removed, s);
 }
 
 static void hashed(void *ctx)
@@ -179,7 +205,7 @@ static void hashed(void *ctx)
         return;
     }
     if (s->more) {
-        node_call(s->node, hash, hashed, s);
+        node_call_aside(s->node, hash, hashed, s);
         return;
     }
     s->state = SEND_READY;
@@ -306,7 +332,7 @@ bool node_snapshot_send(struct node *n, uint64_t peer, uint64_t from)
     usable = usable && s->target_count < ARRAY_LEN(s->targets) && (!s->quick || knows_quick_hashes(n, peer));
     if (usable)
         add_target(s, peer);
-    else if (s->state == SEND_READY && s->target_count == 0 && s->reads_out == 0)
+    else if (s->state == SEND_READY && s->target_count == 0 && list_empty(&s->reads))
         abandon(s); /* it is too old, and stands in the way of the next */
     return usable;
 }
@@ -359,26 +385,43 @@ static bool offer_answered(struct node *n, uint64_t ask_id, int http_status)
 
 /* --- answering chunks ------------------------------------------------------------------------- */
 
+static struct raft_block *take_block(struct snapshot_send *s)
+{
+    for (size_t i = 0; i < SPARE_BLOCKS; i++) {
+        if (s->spare[i] == NULL)
+            s->spare[i] = raft_block_new(KV_CHUNK_BYTES_MAX);
+        if (atomic_load(&s->spare[i]->refs) == 1)
+            return raft_block_ref(s->spare[i]);
+    }
+    return raft_block_new(KV_CHUNK_BYTES_MAX);
+}
+
+static void free_read(struct chunk_read *r)
+{
+    list_remove(&r->link);
+    raft_block_unref(r->block);
+    mem_free(r);
+}
+
 static void read_chunk(void *ctx)
 {
-    struct node_asked *a = ctx;
-    a->chunk.err =
-        kv_send_read(send_of(a->chunk.node)->send, a->chunk.file, a->chunk.offset, a->chunk.len, &a->chunk.data);
+    struct chunk_read *r = ctx;
+    r->err = kv_send_read(r->of->send, r->file, r->offset, r->len, r->block->data);
 }
 
 static void chunk_read(void *ctx)
 {
-    struct node_asked *a = ctx;
-    struct buf data = buf_take(&a->chunk.data);
-    struct snapshot_send *s = send_of(a->chunk.node);
+    struct chunk_read *r = ctx;
+    struct node_asked *a = r->asked;
 
-    s->reads_out--;
-    s->last_used_ms = s->node->now_ms;
-    if (a->chunk.err == OK)
-        a->done(a, 200, buf_bytes(&data));
-    else
-        a->done(a, 404, bytes_str(err_text(a->chunk.err)));
-    buf_deinit(&data);
+    r->of->last_used_ms = r->of->node->now_ms;
+    if (a != NULL && r->err == OK) {
+        a->block = r->block;
+        a->done(a, 200, bytes_of(r->block->data, r->len));
+    } else if (a != NULL) {
+        a->done(a, 404, bytes_str(err_text(r->err)));
+    }
+    free_read(r);
 }
 
 void node_snapshot_chunk_asked(struct node *n, struct node_asked *a, struct bytes body)
@@ -387,18 +430,18 @@ void node_snapshot_chunk_asked(struct node *n, struct node_asked *a, struct byte
     Internalpb__SnapshotChunk *q =
         (Internalpb__SnapshotChunk *)pb_decode(&internalpb__snapshot_chunk__descriptor, &arena, body, NULL);
     struct snapshot_send *s = send_of(n);
+    struct chunk_read *r;
 
     if (q == NULL) {
         a->done(a, 400, BYTES_LIT("error unmarshalling request"));
     } else if (s->state != SEND_READY || s->number != q->number || q->length > KV_CHUNK_BYTES_MAX) {
         a->done(a, 404, BYTES_LIT("no such snapshot"));
     } else {
-        a->chunk.node = n;
-        a->chunk.file = q->file;
-        a->chunk.offset = q->offset;
-        a->chunk.len = q->length;
-        s->reads_out++;
-        node_call(n, read_chunk, chunk_read, a);
+        r = mem_zalloc(sizeof *r);
+        *r = (struct chunk_read){
+            .of = s, .asked = a, .file = q->file, .offset = q->offset, .len = q->length, .block = take_block(s)};
+        list_add_tail(&s->reads, &r->link);
+        node_call_aside(n, read_chunk, chunk_read, r);
     }
     arena_deinit(&arena);
 }
@@ -409,6 +452,7 @@ static void init(struct node *n, const struct applied_run *first)
 {
     (void)first;
     send_of(n)->node = n;
+    list_init(&send_of(n)->reads);
 }
 
 static bool answered(struct node *n, uint64_t ask_id, int http_status, struct bytes body)
@@ -421,7 +465,7 @@ static void timeout(struct node *n)
 {
     struct snapshot_send *s = send_of(n);
 
-    if (s->state != SEND_READY || s->reads_out > 0)
+    if (s->state != SEND_READY || !list_empty(&s->reads))
         return;
     if (n->status.role != RAFT_LEADER || (s->target_count == 0 && n->now_ms >= s->last_used_ms + IDLE_KEEP_MS))
         abandon(s);
@@ -434,9 +478,24 @@ static uint64_t deadline_ms(const struct node *n)
     return s->state == SEND_READY && s->target_count == 0 ? s->last_used_ms + IDLE_KEEP_MS : UINT64_MAX;
 }
 
+/* Who asked for a chunk does not wait any more. */
+static void forget(struct node *n, struct node_asked *a)
+{
+    LIST_EACH(it, &send_of(n)->reads) {
+        struct chunk_read *r = LIST_ENTRY(it, struct chunk_read, link);
+        if (r->asked == a)
+            r->asked = NULL;
+    }
+}
+
 static void deinit(struct node *n)
 {
-    kv_send_free(send_of(n)->send);
+    struct snapshot_send *s = send_of(n);
+
+    while (!list_empty(&s->reads))
+        free_read(LIST_ENTRY(s->reads.next, struct chunk_read, link));
+    forget_blocks(s);
+    kv_send_free(s->send);
 }
 
 static void check(const struct node *n)
@@ -446,7 +505,7 @@ static void check(const struct node *n)
     assert(s->node == n);
     if (s->state == SEND_NOTHING || s->state == SEND_REMOVING)
         assert(s->target_count == 0);
-    if (s->reads_out > 0)
+    if (!list_empty(&s->reads))
         assert(s->state == SEND_READY);
     for (size_t i = 0; i < s->target_count; i++)
         assert((s->targets[i].ask_id != 0) == (s->state == SEND_READY));
@@ -458,6 +517,7 @@ const struct node_part node_snapshot_send_part = {
     .timeout = timeout,
     .deadline_ms = deadline_ms,
     .answered = answered,
+    .forget = forget,
     .deinit = deinit,
     .check = check,
 };

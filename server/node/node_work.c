@@ -16,6 +16,17 @@ static struct works *works_of(const struct node *n)
     return n->parts[PART_WORKS];
 }
 
+static struct stage_work *work_of_call(void (*call)(void *ctx), void (*called)(void *ctx), void *ctx)
+{
+    struct stage_work *w = mem_zalloc(sizeof *w);
+
+    w->kind = STAGE_CALL;
+    w->call = call;
+    w->called = called;
+    w->call_ctx = ctx;
+    return w;
+}
+
 void node_post(struct node *n, struct stage_work *w)
 {
     struct works *o = works_of(n);
@@ -39,13 +50,17 @@ void node_work_back(struct node *n, const struct stage_work *w)
 
 void node_call(struct node *n, void (*call)(void *ctx), void (*called)(void *ctx), void *ctx)
 {
-    struct stage_work *w = mem_zalloc(sizeof *w);
+    node_post(n, work_of_call(call, called, ctx));
+}
 
-    w->kind = STAGE_CALL;
-    w->call = call;
-    w->called = called;
-    w->call_ctx = ctx;
-    node_post(n, w);
+void node_call_aside(struct node *n, void (*call)(void *ctx), void (*called)(void *ctx), void *ctx)
+{
+    if (n->o.post_aside == NULL) {
+        node_call(n, call, called, ctx);
+        return;
+    }
+    works_of(n)->out++;
+    n->o.post_aside(n->o.ctx, work_of_call(call, called, ctx));
 }
 
 size_t node_works_out(const struct node *n)

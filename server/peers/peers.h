@@ -64,6 +64,10 @@ void peer_request_resume(struct peer_request *r);
  * value\r\n"...), or "". */
 void peer_request_reply(struct peer_request *r, int status, const char *content_type, const char *headers,
                         struct bytes body);
+/* The same for a large one: `body` lies in `block`, which is held until the kernel has it, and not
+ * copied. */
+void peer_request_reply_block(struct peer_request *r, int status, const char *content_type, struct raft_block *block,
+                              struct bytes body);
 
 /* --- the transport ------------------------------------------------------------------------------------------------ */
 

@@ -136,8 +136,9 @@ static void next_request(struct inbound *in)
     buf_deinit(&rest);
 }
 
-static void answer(struct inbound *in, int status, const char *type, const char *headers, struct bytes body,
-                   bool with_cluster)
+/* `block`: where the body lies; or NULL. */
+static void answer_from(struct inbound *in, int status, const char *type, const char *headers, struct raft_block *block,
+                        struct bytes body, bool with_cluster)
 {
     bool keep = in->http.whole && peer_http_keep_alive(&in->http);
     struct buf head = {0};
@@ -153,13 +154,19 @@ static void answer(struct inbound *in, int status, const char *type, const char 
     buf_append_str(&head, "\r\n");
     peer_out_copy(&in->l->out, buf_bytes(&head));
     if (status != 204 && !http_method_is_head(&in->http.method))
-        peer_out_copy(&in->l->out, body);
+        peer_out_refer(&in->l->out, block, body);
     buf_deinit(&head);
     peer_link_dirty(in->l);
     if (keep)
         next_request(in);
     else
         finish(in);
+}
+
+static void answer(struct inbound *in, int status, const char *type, const char *headers, struct bytes body,
+                   bool with_cluster)
+{
+    answer_from(in, status, type, headers, NULL, body, with_cluster);
 }
 
 #define ALLOW(method) "Allow: " method "\r\nX-Content-Type-Options: nosniff\r\n"
@@ -533,8 +540,8 @@ static void hand_over(struct inbound *in)
     p->o.on.handle(p->o.ctx, &ir->request); /* may be answered when this returns */
 }
 
-void peer_request_reply(struct peer_request *r, int status, const char *content_type, const char *headers,
-                        struct bytes body)
+static void reply(struct peer_request *r, int status, const char *content_type, const char *headers,
+                  struct raft_block *block, struct bytes body)
 {
     struct inbound_request *ir = LIST_ENTRY(r, struct inbound_request, request);
     struct inbound *in = ir->in;
@@ -543,10 +550,22 @@ void peer_request_reply(struct peer_request *r, int status, const char *content_
         bool with_cluster = !bytes_eq(r->path, BYTES_LIT("/version"));
         in->request = NULL;
         in->p->handled_count--;
-        answer(in, status, content_type, headers, body, with_cluster);
+        answer_from(in, status, content_type, headers, block, body, with_cluster);
     }
     arena_deinit(&ir->arena);
     mem_free(ir);
+}
+
+void peer_request_reply(struct peer_request *r, int status, const char *content_type, const char *headers,
+                        struct bytes body)
+{
+    reply(r, status, content_type, headers, NULL, body);
+}
+
+void peer_request_reply_block(struct peer_request *r, int status, const char *content_type, struct raft_block *block,
+                              struct bytes body)
+{
+    reply(r, status, content_type, "", block, body);
 }
 
 static void on_complete(struct peer_http *h)

@@ -16,7 +16,7 @@ enum {
     PROBE_TIMEOUT_MS = 3000,
     PROBE_BYTES_MAX = 1024,
     POST_ANSWER_BYTES_MAX = 64 * 1024,
-    BODY_KEEP_BYTES = 64 * 1024,
+    ANSWER_KEEP_BYTES = 1 << 20, /* of a connection's memory for them, while it is there */
     TAIL_LOW_BYTES = 256 * 1024,
 };
 
@@ -265,10 +265,9 @@ static void on_complete(struct peer_http *h)
     struct peer_endpoint *e = c->e;
     struct peer_call *call = c->call;
     struct peer_link *l = c->l;
-    struct buf body = buf_take(&c->body);
     struct peers_response response = {.status = peer_http_status(h),
                                       .error = "",
-                                      .body = buf_bytes(&body),
+                                      .body = buf_bytes(&c->body),
                                       .elapsed_ns = runtime_fresh_ns() - call->sent_ns};
     bool keep = peer_http_keep_alive(h);
 
@@ -285,8 +284,10 @@ static void on_complete(struct peer_http *h)
         peer_link_close(l);
     }
     pump(e);
-    end_call(call, &response); /* last: it may change anything */
-    buf_deinit(&body);
+    end_call(call, &response); /* it may change anything, but `c` lives until the turn settles */
+    buf_clear(&c->body);
+    if (c->body.cap > ANSWER_KEEP_BYTES)
+        buf_deinit(&c->body);
 }
 
 static const struct peer_http_ops http_ops = {.head = on_head, .body = on_body, .complete = on_complete};

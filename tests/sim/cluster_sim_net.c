@@ -321,7 +321,6 @@ void cs_net_forget_questions(struct cs_member *m)
     while (!list_empty(&m->questions)) {
         struct cs_question *q = LIST_ENTRY(m->questions.next, struct cs_question, link);
         node_asked_forget(m->node, &q->asked);
-        buf_deinit(&q->asked.chunk.data); /* read, and not reported any more */
         list_remove(&q->link);
         answer_later(s, q->number, 0, (struct bytes){0}, delay(s));
         mem_free(q);

@@ -368,6 +368,15 @@ static struct kv_manifest over_the_wire(const struct kv_manifest *m)
     return out;
 }
 
+static err_t read_part(const struct kv_send *s, uint32_t file, uint64_t offset, size_t len, struct buf *out)
+{
+    err_t err = kv_send_read(s, file, offset, len, buf_reserve(out, KV_CHUNK_BYTES_MAX));
+
+    if (err == OK)
+        buf_advance(out, len);
+    return err;
+}
+
 /* Asks for up to `chunks` chunks and writes them, checking in between. *fetched counts bytes. */
 static err_t fetch(struct kv_incoming *g, struct kv_send *s, size_t chunks, uint64_t *fetched)
 {
@@ -382,7 +391,7 @@ static err_t fetch(struct kv_incoming *g, struct kv_send *s, size_t chunks, uint
             err = kv_incoming_step(g, STEP_BYTES, &more);
             continue;
         }
-        cr_assert_eq(kv_send_read(s, c.file, c.offset, c.len, &data), OK);
+        cr_assert_eq(read_part(s, c.file, c.offset, c.len, &data), OK);
         err = kv_incoming_write(g, &c, buf_bytes(&data));
         *fetched += c.len;
         done++;
@@ -623,10 +632,10 @@ Test(kv_snapshot, only_the_oldest_unanswered_chunk_is_taken)
                  "nothing was asked");
     cr_assert(kv_incoming_next(g, &a));
     cr_assert(kv_incoming_next(g, &b));
-    cr_assert_eq(kv_send_read(s, b.file, b.offset, b.len, &data), OK);
+    cr_assert_eq(read_part(s, b.file, b.offset, b.len, &data), OK);
     cr_expect_eq(kv_incoming_write(g, &b, buf_bytes(&data)), ERR_MALFORMED, "out of order");
     buf_clear(&data);
-    cr_assert_eq(kv_send_read(s, a.file, a.offset, a.len, &data), OK);
+    cr_assert_eq(read_part(s, a.file, a.offset, a.len, &data), OK);
     cr_expect_eq(kv_incoming_write(g, &a, bytes_of(data.data, data.len - 1)), ERR_MALFORMED, "short");
     odd = a;
     odd.offset++;
@@ -642,10 +651,10 @@ Test(kv_snapshot, only_the_oldest_unanswered_chunk_is_taken)
     kv_incoming_free(g);
     buf_deinit(&data);
 
-    cr_expect_eq(kv_send_read(s, 99999, 0, 1, &data), ERR_NOT_FOUND);
-    cr_expect_eq(kv_send_read(s, 0, 0, KV_CHUNK_BYTES_MAX + 1, &data), ERR_NOT_FOUND);
-    cr_expect_eq(kv_send_read(s, 0, kv_send_manifest(s)->files[0].bytes, 1, &data), ERR_NOT_FOUND);
-    cr_expect_eq(kv_send_read(s, 0, UINT64_MAX, 1, &data), ERR_NOT_FOUND);
+    cr_expect_eq(read_part(s, 99999, 0, 1, &data), ERR_NOT_FOUND);
+    cr_expect_eq(read_part(s, 0, 0, KV_CHUNK_BYTES_MAX + 1, &data), ERR_NOT_FOUND);
+    cr_expect_eq(read_part(s, 0, kv_send_manifest(s)->files[0].bytes, 1, &data), ERR_NOT_FOUND);
+    cr_expect_eq(read_part(s, 0, UINT64_MAX, 1, &data), ERR_NOT_FOUND);
     cr_expect_eq(data.len, 0u);
     buf_deinit(&data);
     kv_send_free(s);
@@ -1072,7 +1081,7 @@ static void check_flips(bool rocksdb)
         cr_assert(kv_incoming_next(g, &c));
         cr_assert_eq(c.file, i);
         cr_assert_eq(c.len, m->files[i].bytes, "the test wants files of one chunk");
-        cr_assert_eq(kv_send_read(s, c.file, c.offset, c.len, &data), OK);
+        cr_assert_eq(read_part(s, c.file, c.offset, c.len, &data), OK);
         data.data[prng_below(&p, data.len)] ^= (uint8_t)(1u << prng_below(&p, 8));
         cr_assert_eq(kv_incoming_write(g, &c, buf_bytes(&data)), OK);
         cr_expect_eq(kv_incoming_step(g, 1 << 20, &more), ERR_CORRUPT, "%s", m->files[i].name);

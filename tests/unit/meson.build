@@ -46,6 +46,7 @@ unit_tests = [
     ['kv_snapshot_test.c', [fake_dep]],
     ['kv_sort_test.c', [fake_dep]],
     ['kv_store_test.c', [fake_dep]],
+    ['kv_table_blocks_test.c', [storage_dep]],
     ['member_apply_test.c', [node_dep, fake_dep]],
     ['bootstrap_test.c', [node_dep, fake_dep]],
     ['etcd_db_test.c', [node_dep, fake_dep]],
