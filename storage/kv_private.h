@@ -1,4 +1,4 @@
-/* kv_private -- what the files of the key space share: kv_store.c (open, close, views), kv_run.c
+/* kv_private -- what the files of the key space share: kv_store.c (open, close, views), kv_run.c and kv_lease.c
  * (writing), kv_scan.c (reading), kv_hash.c and kv_compact.c. Only they include it. */
 #ifndef ORLOP_STORAGE_KV_PRIVATE_H
 #define ORLOP_STORAGE_KV_PRIVATE_H
@@ -52,6 +52,13 @@ struct kv_stored_hash {
     uint32_t hash;
 };
 
+struct kv_ending { /* a lease and the keys that it had before the run */
+    int64_t lease;
+    struct bytes *keys;
+    size_t count;
+    bool known; /* false: they were not read */
+};
+
 struct kv_hash_job;
 
 /* One compaction on its way: first its hash, if wanted, then the removal. */
@@ -87,7 +94,9 @@ struct kv_store {
     bool run_sealed; /* its batch is complete; the write may have failed and be tried again */
     struct kv_numbers run;
     struct kv_batch *batch;
-    struct kv_overlay overlay, fences;   /* fences: changed fence rows, the last value of each */
+    struct kv_overlay overlay, fences; /* fences: changed fence rows, the last value of each */
+    struct kv_ending *ending;          /* kv_run_end_leases(); by id, in the overlay's arena */
+    size_t ending_count;
     bool prevs_wanted;                   /* by the last put: a key that is compared first is read once for both */
     struct kv_compaction run_compaction; /* begins with the commit */
     struct buf row, version_key, record; /* scratch */

@@ -31,6 +31,8 @@ void kv_run_begin(struct kv_store *s)
     kv_ops(s)->batch_clear(s->batch);
     kv_overlay_clear(&s->overlay);
     kv_overlay_clear(&s->fences);
+    s->ending = NULL;
+    s->ending_count = 0;
 }
 
 static void meta_key(struct kv_store *s, enum kv_meta table, struct bytes key)
@@ -645,89 +647,3 @@ static void run_store_row(void *source, struct bytes first_key, const struct byt
 }
 
 const struct kv_count_io kv_run_count_io = {.key_at = run_key_at, .store_row = run_store_row};
-
-/* --- lease keys ---------------------------------------------------------------------------------------- */
-
-struct key_list {
-    struct bytes *items;
-    size_t count, cap;
-};
-
-static void keys_push(struct key_list *l, struct bytes key)
-{
-    if (l->count == l->cap) {
-        l->cap = l->cap == 0 ? 16 : 2 * l->cap;
-        l->items = mem_realloc_array(l->items, l->cap, sizeof *l->items);
-    }
-    l->items[l->count++] = key;
-}
-
-static int key_cmp(const void *a, const void *b)
-{
-    return bytes_cmp(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
-static err_t committed_lease_keys(struct kv_store *s, int64_t lease, struct arena *arena, struct key_list *keys)
-{
-    const struct kv_backend_ops *ops = kv_ops(s);
-    uint8_t prefix[9] = {KV_META_LEASE_KEY};
-    struct kv_walked walked = {0};
-    struct buf end = {0};
-    struct kv_iter *i;
-    err_t err;
-
-    be64_encode(prefix + 1, (uint64_t)lease);
-    kv_prefix_end(bytes_of(prefix, sizeof prefix), &end);
-    i = ops->iter_new(s->backend, NULL, KV_META, bytes_of(prefix, sizeof prefix), buf_bytes(&end));
-    for (ops->iter_seek(i, bytes_of(prefix, sizeof prefix)); ops->iter_valid(i); ops->iter_next(i)) {
-        struct bytes key = ops->iter_key(i);
-        kv_walked_add(&walked, key);
-        key = bytes_of(key.data + sizeof prefix, key.len - sizeof prefix);
-        keys_push(keys, arena_copy(arena, key));
-    }
-    err = ops->iter_error(i);
-    if (err == OK)
-        err = kv_expect_same(s, i, walked);
-    ops->iter_free(i);
-    buf_deinit(&end);
-    return err;
-}
-
-/* A key that the run attached or detached is in the overlay, and its newest version names its
- * lease. */
-static bool detached_in_run(const struct kv_store *s, struct bytes key, int64_t lease)
-{
-    const struct overlay_entry *e = kv_overlay_find(&s->overlay, key, kv_overlay_hash(key));
-
-    return e != NULL && e->newest != NULL && e->newest->v.lease != lease;
-}
-
-err_t kv_run_lease_keys(struct kv_store *s, int64_t lease, struct arena *arena, struct bytes **keys, size_t *count)
-{
-    struct key_list all = {0};
-    size_t kept = 0;
-    err_t err;
-
-    assert(s->run_open && lease != 0);
-    err = committed_lease_keys(s, lease, arena, &all);
-    if (err != OK) {
-        mem_free(all.items);
-        return err;
-    }
-    for (const struct overlay_attachment *a = kv_overlay_attachments(&s->overlay, lease); a != NULL; a = a->older)
-        keys_push(&all, a->key);
-    if (all.count > 0)
-        qsort(all.items, all.count, sizeof *all.items, key_cmp);
-    for (size_t i = 0; i < all.count; i++) {
-        if (kept > 0 && bytes_eq(all.items[kept - 1], all.items[i]))
-            continue;
-        if (!detached_in_run(s, all.items[i], lease))
-            all.items[kept++] = all.items[i];
-    }
-    *keys = arena_alloc(arena, (kept + 1) * sizeof **keys);
-    if (kept > 0)
-        memcpy(*keys, all.items, kept * sizeof **keys);
-    *count = kept;
-    mem_free(all.items);
-    return OK;
-}

@@ -145,6 +145,8 @@ static inline int64_t kv_txn_rev(const struct kv_txn *t)
 /* Keys attached to a lease, ascending, as the run sees them. */
 MUST_CHECK err_t kv_run_lease_keys(struct kv_store *s, int64_t lease, struct arena *arena, struct bytes **keys,
                                    size_t *count);
+/* At the beginning of a run: these leases will be asked for, and cost less together. No promise. */
+void kv_run_end_leases(struct kv_store *s, const int64_t *leases, size_t count);
 
 /* Other replicated rows, in the same batch. */
 void kv_run_meta_put(struct kv_store *s, enum kv_meta table, struct bytes key, struct bytes value);

@@ -22,6 +22,7 @@ storage_sources = files(
     'kv_hash.c',
     'kv_heads.c',
     'kv_history.c',
+    'kv_lease.c',
     'kv_load.c',
     'kv_manifest.c',
     'kv_overlay.c',

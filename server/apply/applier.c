@@ -214,8 +214,8 @@ static err_t delete_lease_keys(struct applier *a, int64_t id)
     if (MUTANT(LEASE_KEY_STAYS) && count > 1)
         count--;
     for (size_t i = 0; i < count && err == OK; i++) {
-        struct kv_pair prev;
-        err = kv_txn_delete(&txn, keys[i], &a->arena, &prev);
+        struct kv_pair prev = {.key = keys[i]};
+        err = kv_txn_delete(&txn, keys[i], &a->arena, event_recorder_wants_prev(&a->events) ? &prev : NULL);
         if (err == OK)
             event_recorder_delete(&a->events, &prev, txn.main);
     }
@@ -492,6 +492,24 @@ static struct applied_run *take_run(struct applier *a)
     return run;
 }
 
+/* Their keys are read together. */
+static void tell_ending_leases(struct applier *a, const struct raft_entry *entries, size_t count)
+{
+    int64_t *leases = NULL;
+    size_t ending = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        int64_t lease = entries[i].type == RAFT_ENTRY_NORMAL ? request_ended_lease(entries[i].data) : 0;
+        if (lease == 0 || !lease_exists(a, lease))
+            continue;
+        if (leases == NULL)
+            leases = arena_alloc(&a->arena, (count - i) * sizeof *leases);
+        leases[ending++] = lease;
+    }
+    kv_run_end_leases(a->o.store, leases, ending);
+    arena_reset(&a->arena);
+}
+
 const struct applied_run *applier_prepare(struct applier *a, const struct raft_entry *entries, size_t count,
                                           int watch_demand)
 {
@@ -500,6 +518,7 @@ const struct applied_run *applier_prepare(struct applier *a, const struct raft_e
     a->run->compacted_to = -1;
     a->events.demand = watch_demand;
     kv_run_begin(a->o.store);
+    tell_ending_leases(a, entries, count);
     for (size_t i = 0; i < count; i++) {
         err_t err;
         if (entries[i].index <= a->applied_index)

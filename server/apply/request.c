@@ -97,6 +97,17 @@ bool request_writes_keys(struct bytes envelope)
     return begins_with(envelope, REQUEST_PUT) || begins_with(envelope, REQUEST_TXN);
 }
 
+int64_t request_ended_lease(struct bytes envelope)
+{
+    struct wire_field body, id;
+    const char *why;
+
+    if (!begins_with(envelope, REQUEST_LEASE_REVOKE) || wire_read_field(&envelope, &body, &why) != OK ||
+        body.bytes.len == 0 || wire_read_field(&body.bytes, &id, &why) != OK || id.kind != WIRE_VARINT)
+        return 0;
+    return (int64_t)id.value;
+}
+
 static bool ops_are_brief(Etcdserverpb__RequestOp *const *ops, size_t count)
 {
     for (size_t i = 0; i < count; i++) {

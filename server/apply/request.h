@@ -65,6 +65,8 @@ struct raft_block *request_encode(const struct request_header *h, enum request_k
 /* Is this the envelope of a put or a transaction, as orlop and etcd encode it? By its first
  * byte. */
 bool request_writes_keys(struct bytes envelope);
+/* The lease that it revokes, as far as its first bytes say so; 0: none. */
+int64_t request_ended_lease(struct bytes envelope);
 /* An envelope of a request that touches no more keys than it names: a put, a compaction, or a
  * transaction of single keys. */
 bool request_is_brief(struct bytes envelope, struct arena *arena);

@@ -18,7 +18,8 @@ struct lease {
     bool is_stale;                 /* in lessor.stale, or taken from there */
 };
 
-static const uint64_t spread_per_second = 750;
+/* A million are gone within a minute, and there is time for others. */
+static const uint64_t spread_per_second = 20000;
 enum { SPREAD_FROM = 1000 };
 
 static struct lease *lease_of(struct heap_entry *e)

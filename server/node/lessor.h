@@ -37,7 +37,7 @@ void lessor_deinit(struct lessor *l);
 void lessor_grant(struct lessor *l, int64_t id, int64_t ttl, uint64_t now_ms);
 void lessor_revoked(struct lessor *l, int64_t id); /* wakes its waiters */
 /* Starts every clock anew at now + extend + TTL, or what its checkpoint says; with 1000 leases or
- * more, spread so that at most 750 a second end. */
+ * more, spread so that at most 20,000 a second end. */
 void lessor_promote(struct lessor *l, uint64_t now_ms, uint64_t extend_ms);
 
 enum lease_renewal { LEASE_RENEWED, LEASE_UNKNOWN, LEASE_NOT_NOW };

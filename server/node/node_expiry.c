@@ -1,16 +1,19 @@
 /* Leases that have ended are revoked through the log, by the leader: a round every 500 ms, so
  * that expiry costs nothing while there is none. When more have ended than one round takes, the next begins as
- * soon as it is applied: a million leases are gone within a minute, and a write waits for one round at
- * most. */
+ * soon as it is applied, or after 3 ms where the other members are far: a million leases are gone within a
+ * minute, and a write waits for one round or two, which take a millisecond or two each. */
 #include <assert.h>
 
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "proto/wire.h"
 #include "server/node/node_private.h"
 
 enum {
-    REVOKES_IN_FLIGHT_MAX = 256, /* some milliseconds of applying */
+    ROUND_REVOKES = 64,
+    REVOKES_IN_FLIGHT_MAX = 256, /* on their way to the other members */
     ROUND_MS = 500,
+    NEXT_ROUND_MS = 3,
 };
 
 struct revoke { /* on its way through the log */
@@ -21,7 +24,7 @@ struct revoke { /* on its way through the log */
 struct expiry {
     uint64_t round_ms; /* when the next one is due */
     int in_flight;     /* struct revoke */
-    bool full;         /* the last one took as many as it may */
+    bool full;         /* the last one took as many as it might */
 };
 
 static struct expiry *expiry_of(const struct node *n)
@@ -49,19 +52,16 @@ static void revoke_done(struct node_request *request, enum status status, struct
 
 static bool propose_revoke(struct node *n, int64_t id)
 {
-    Etcdserverpb__LeaseRevokeRequest q = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     struct revoke *r = mem_zalloc(sizeof *r);
-    struct buf body = {0};
+    uint8_t encoded[11] = {1 << 3 | WIRE_VARINT}; /* LeaseRevokeRequest { ID = 1 } */
+    struct bytes body = bytes_of(encoded, (size_t)(wire_put_varint(encoded + 1, (uint64_t)id) - encoded));
     enum status s;
 
     r->node = n;
     r->request.done = revoke_done;
     r->request.by = auth_member;
-    q.id = id;
-    pb_encode(&q.base, &body);
-    s = MUTANT(LEASE_DEPOSED) ? node_propose(n, &r->request, REQUEST_LEASE_REVOKE, buf_bytes(&body), 0, true)
-                              : node_propose_as_leader(n, &r->request, REQUEST_LEASE_REVOKE, buf_bytes(&body));
-    buf_deinit(&body);
+    s = MUTANT(LEASE_DEPOSED) ? node_propose(n, &r->request, REQUEST_LEASE_REVOKE, body, 0, true)
+                              : node_propose_as_leader(n, &r->request, REQUEST_LEASE_REVOKE, body);
     if (s != STATUS_OK) {
         mem_free(r);
         return false;
@@ -71,20 +71,29 @@ static bool propose_revoke(struct node *n, int64_t id)
     return true;
 }
 
+static size_t round_max(const struct node *n)
+{
+    int room = (n->alone ? ROUND_REVOKES : REVOKES_IN_FLIGHT_MAX) - expiry_of(n)->in_flight;
+
+    return room <= 0 ? 0 : room < ROUND_REVOKES ? (size_t)room : ROUND_REVOKES;
+}
+
 /* Only the clocks of a leader that a quorum has just confirmed count. */
 static void timeout(struct node *n)
 {
     struct expiry *e = expiry_of(n);
-    int64_t ids[REVOKES_IN_FLIGHT_MAX];
-    size_t count;
+    int64_t ids[ROUND_REVOKES];
+    size_t max = round_max(n), count;
 
     if (n->now_ms < e->round_ms || n->life != LIFE_READY)
         return;
     e->round_ms = n->now_ms + ROUND_MS;
     if (!node_lease_leads(n) && !MUTANT(LEASE_DEPOSED))
         return;
-    count = lessor_take_expired(node_lessor(n), n->now_ms, ids, (size_t)(REVOKES_IN_FLIGHT_MAX - e->in_flight));
-    e->full = e->in_flight + (int)count == REVOKES_IN_FLIGHT_MAX;
+    count = lessor_take_expired(node_lessor(n), n->now_ms, ids, max);
+    e->full = count == max;
+    if (e->full && !n->alone)
+        e->round_ms = n->now_ms + NEXT_ROUND_MS;
     for (size_t i = 0; i < count; i++)
         if (!propose_revoke(n, ids[i]))
             return;

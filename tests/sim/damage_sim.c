@@ -5,7 +5,8 @@
  * One rule: every reader gets the right answer or an error. A small store with many table files is
  * made once and asked for everything. Then each seed takes a copy and flips one bit in it, or lets
  * one read fail, and asks again. After a read that failed once all answers are right, and nothing
- * is called damaged.
+ * is called damaged. With an odd seed indexes and filters of the files are in pieces, as those of
+ * large stores are.
  *
  * RocksDB 7.8.3 had a fault that let iterators end early without an error. With --deaf the tables
  * have it, everywhere: no iterator tells of an error. The readers must notice by themselves. Only
@@ -39,6 +40,7 @@ enum {
 
 static bool deaf, blind;
 static char root[64];
+static size_t cache_bytes; /* every store is large beside a cache of nothing */
 
 /* --- reads that fail ------------------------------------------------------------------------------------- */
 
@@ -80,7 +82,7 @@ static err_t open_backend(const char *name, bool read_only, struct kv_backend **
 {
     char path[128], report[1024];
     struct rocksdb_backend_options o = {.path = path,
-                                        .cache_bytes = 1 << 20,
+                                        .cache_bytes = cache_bytes,
                                         .write_buffer_bytes = 256 << 10,
                                         .file_bytes = FILE_BYTES,
                                         .create = !read_only,
@@ -345,12 +347,14 @@ static void change(struct tables *t, struct answer *a)
 {
     struct arena arena = {0};
     struct kv_view *view = NULL;
+    const int64_t ending[] = {LEASE, LEASE + 1};
     struct bytes *keys;
     size_t count = 0;
     char from[32], to[32];
     bool done = false;
 
     kv_run_begin(t->store);
+    kv_run_end_leases(t->store, ending, ARRAY_LEN(ending));
     a->err = kv_run_lease_keys(t->store, LEASE, &arena, &keys, &count);
     add(a, bytes_of(&count, sizeof count));
     if (a->err == OK)
@@ -595,12 +599,27 @@ static void answers_wanted(struct answer want[QUESTIONS + 1])
     tables_close(&t);
 }
 
-int main(int argc, char **argv)
+/* On a store of their own. */
+static void run_seeds(uint64_t first, uint64_t end, struct totals *n)
 {
     struct answer want[QUESTIONS + 1];
+    char command[128];
+
+    snprintf(root, sizeof root, "/tmp/damage_sim-XXXXXX");
+    if (mkdtemp(root) == NULL)
+        must(ERR_IO, root);
+    make_store();
+    answers_wanted(want);
+    for (uint64_t seed = first; seed < end; seed += 2)
+        run_seed(seed, want, n);
+    snprintf(command, sizeof command, "rm -rf %s", root);
+    must(system(command) == 0 ? OK : ERR_IO, command);
+}
+
+int main(int argc, char **argv)
+{
     uint64_t first = 1, seeds = 100;
     struct totals n = {0};
-    char command[128];
 
     for (int i = 1; i < argc; i++) {
         deaf = deaf || strcmp(argv[i], "--deaf") == 0;
@@ -613,15 +632,11 @@ int main(int argc, char **argv)
         }
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
-    snprintf(root, sizeof root, "/tmp/damage_sim-XXXXXX");
-    if (mkdtemp(root) == NULL)
-        must(ERR_IO, root);
-    make_store();
-    answers_wanted(want);
-    for (uint64_t seed = first; seed < first + seeds; seed++)
-        run_seed(seed, want, &n);
-    snprintf(command, sizeof command, "rm -rf %s", root);
+    for (uint64_t seed = first; seed < first + seeds && seed < first + 2; seed++) {
+        cache_bytes = seed % 2 != 0 ? 0 : 1 << 20;
+        run_seeds(seed, first + seeds, &n);
+    }
     printf("%llu seeds, %u right answers, %u errors, %u starts refused, %u wrong answers\n", (unsigned long long)seeds,
            n.right, n.errors, n.refused, n.wrong);
-    return system(command) != 0 || n.wrong > 0;
+    return n.wrong > 0;
 }

@@ -58,6 +58,7 @@ unit_tests = [
     ['node_users_test.c', [node_dep, fake_dep]],
     ['node_version_test.c', [node_dep, fake_dep]],
     ['node_checkpoint_test.c', [node_dep, fake_dep]],
+    ['node_expiry_test.c', [node_dep, fake_dep]],
     ['watch_index_test.c', [watch_dep]],
     ['watch_hub_test.c', [watch_dep]],
     ['dashboard_test.c', [dashboard_dep]],

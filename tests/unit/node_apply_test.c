@@ -1,5 +1,5 @@
 /* node_apply: a follower lets entries gather only while nobody waits for them; when a compaction
- * is answered; what counts as brief, for the stage. */
+ * is answered; what counts as brief, for the stage, and which lease a request ends. */
 #include <criterion/criterion.h>
 
 #include "server/apply/request.h"
@@ -309,4 +309,27 @@ Test(node_apply, brief_is_what_touches_no_more_keys_than_it_names)
     cr_expect(!is_brief(REQUEST_TXN, &txn.base), "reads a range");
     cr_expect(!request_is_brief(bytes_str("\xff\xff"), &arena), "no request at all");
     arena_deinit(&arena);
+}
+
+Test(node_apply, a_revocation_names_its_lease_and_nothing_else_does)
+{
+    const struct request_header header = {7, auth_member};
+    const struct {
+        enum request_kind kind;
+        struct bytes body;
+        int64_t lease;
+    } rows[] = {
+        {REQUEST_LEASE_REVOKE, BYTES_LIT("\x08\x2a"), 42},
+        {REQUEST_LEASE_REVOKE, BYTES_LIT("\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"), -1},
+        {REQUEST_LEASE_REVOKE, BYTES_LIT(""), 0},
+        {REQUEST_LEASE_REVOKE, BYTES_LIT("\x08"), 0},
+        {REQUEST_LEASE_GRANT, BYTES_LIT("\x08\x2a"), 0},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct raft_block *block = request_encode(&header, rows[i].kind, rows[i].body);
+        cr_expect_eq(request_ended_lease(bytes_of(block->data, block->len)), rows[i].lease, "row %zu", i);
+        raft_block_unref(block);
+    }
+    cr_expect_eq(request_ended_lease((struct bytes){0}), 0);
 }
