@@ -2,10 +2,10 @@
  * etcd (docs/etcd/behaviour.md 5.6).
  *
  * The leader asks every --corrupt-check-time at the current revision, and with the gate
- * CompactHashCheck every --compact-hash-check-time at the newest compaction, whose hash costs
- * nothing. Only hashes of equal revision and compact revision say anything. Who differs from most
- * gets the alarm CORRUPT. With the gate InitialCorruptCheck a member compares itself with the
- * others before it serves anybody.
+ * CompactHashCheck every --compact-hash-check-time at the newest compaction, which then leaves a
+ * hash in a store of any size. Only hashes of equal revision and compact revision say anything. Who
+ * differs from most gets the alarm CORRUPT. With the gate InitialCorruptCheck a member compares
+ * itself with the others before it serves anybody.
  *
  * Members of ours compare each other all the time without any of this (node_compare.c). */
 #ifndef ORLOP_SERVER_SERVER_CHECK_H

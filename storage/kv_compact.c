@@ -23,14 +23,23 @@
 enum {
     /* of one change in history, in rows of a walk (kv_bench: a random seek against a step) */
     VISIT_COST = 16,
+    /* Of a walk, whose rows are cheap: a step holds the writer up for as long as half as many
+     * visits, or as many removals, would. */
+    WALKED_PER_VISIT = VISIT_COST / 2,
+    /* The hash reads every value of the store before anything is removed, to answer a question that
+     * hardly anybody asks (kv_hash.c): of a larger store that would take longer than the removal,
+     * and the caches with it. So it is there for who says that he will ask. */
+    HASHED_ROWS_MAX = 1 << 18,
 };
+
+static int64_t rows_about(const struct kv_store *s, int64_t previous)
+{
+    return kv_count_total(s->view->counts) + s->committed.revision - (previous < 0 ? 0 : previous);
+}
 
 static bool walk_is_cheaper(const struct kv_store *s, int64_t rev, int64_t previous)
 {
-    int64_t from = previous < 0 ? 0 : previous;
-    int64_t rows = kv_count_total(s->view->counts) + s->committed.revision - from;
-
-    return (rev - from) * VISIT_COST > rows;
+    return (rev - (previous < 0 ? 0 : previous)) * VISIT_COST > rows_about(s, previous);
 }
 
 void kv_compaction_begin(struct kv_store *s)
@@ -45,6 +54,7 @@ void kv_compaction_begin(struct kv_store *s)
     else /* left over from before a restart, or ordered while another one was running: its hash is not wanted */
         *c = (struct kv_compaction){.active = true, .rev = n->compact_rev, .previous = n->removed_rev};
     s->run_compaction.active = false;
+    c->hash_wanted = c->hash_wanted && (s->hashes_large || rows_about(s, c->previous) <= HASHED_ROWS_MAX);
     c->walk = walk_is_cheaper(s, c->rev, c->previous);
     c->next_main = c->previous < 0 ? 0 : c->previous;
     buf_clear(&s->walk_key);
@@ -330,7 +340,8 @@ static err_t walk_some(struct removal *r, size_t rows_max, bool *end)
     if (r->store->walk_key.len > 0) /* left in the middle of its versions */
         err = walk_load_key(r);
     r->ops->iter_seek(r->versions, buf_bytes(&r->store->walk_next));
-    for (size_t rows = 0; err == OK && rows < rows_max && r->ops->iter_valid(r->versions); rows++) {
+    for (size_t rows = 0; err == OK && rows / WALKED_PER_VISIT + r->count < rows_max && r->ops->iter_valid(r->versions);
+         rows++) {
         err = walk_row(r);
         if (err == OK)
             r->ops->iter_next(r->versions);
@@ -435,6 +446,7 @@ static err_t removal_step(struct kv_store *s, size_t rows_max)
     cursor_deinit(&before);
     if (err != OK)
         return err;
+    atomic_fetch_add(&s->compacted_bytes, s->committed.db_bytes - r.n.db_bytes);
     s->committed = r.n;
     s->removed_count += r.count;
     s->compaction.next_main = r.main;

@@ -269,6 +269,19 @@ static bool below_end(struct bytes key, struct bytes end)
     return end.len == 0 || bytes_cmp(key, end) < 0;
 }
 
+/* The first possible key is one zero byte, and as the end of a range that would mean something
+ * else. */
+static bool is_first_key(struct bytes key)
+{
+    return key.len == 0 || (key.len == 1 && key.data[0] == 0);
+}
+
+/* Whoever asks for all keys names the first possible one, and the first fence begins below it. */
+static bool begins_by(struct bytes from, struct bytes key)
+{
+    return is_first_key(from) || bytes_cmp(from, key) <= 0;
+}
+
 static err_t scan_flush(struct query *q)
 {
     int64_t count = 0;
@@ -301,7 +314,7 @@ static err_t scan_add(struct query *q, struct bytes from, struct bytes to)
 static err_t count_fence(struct query *q, const struct kv_fence *n, struct bytes end)
 {
     struct bytes key = kv_fence_key(n);
-    bool whole = bytes_cmp(q->from, key) <= 0 && end_cmp(end, q->to) <= 0;
+    bool whole = begins_by(q->from, key) && end_cmp(end, q->to) <= 0;
     bool known = q->rev >= n->floor;
 
     if (known && kv_fence_count_at(n, q->rev) == 0)
@@ -320,7 +333,7 @@ static err_t count_subtree(struct query *q, const struct kv_fence *n, struct byt
 
     if (n == NULL || !below_end(low, q->to) || !below_end(q->from, end))
         return OK;
-    if (n->newest_rev <= q->rev && bytes_cmp(q->from, low) <= 0 && end_cmp(end, q->to) <= 0) {
+    if (n->newest_rev <= q->rev && begins_by(q->from, low) && end_cmp(end, q->to) <= 0) {
         q->count += n->sum;
         return OK;
     }
@@ -367,13 +380,6 @@ static int64_t sum_below(const struct kv_fence *n, struct bytes key)
         }
     }
     return key.len > 0 ? sum : kv_fence_sum(n);
-}
-
-/* The first possible key is one zero byte, and as the end of a range that would mean something
- * else. */
-static bool is_first_key(struct bytes key)
-{
-    return key.len == 0 || (key.len == 1 && key.data[0] == 0);
 }
 
 err_t kv_count_expect(const struct kv_count_root *r, const struct kv_count_io *io, void *source, struct bytes from,

@@ -45,6 +45,7 @@ struct kv_view {
     struct kv_snapshot *snapshot; /* the pin's */
     struct kv_count_root *counts;
     struct kv_numbers n;
+    int64_t compacted_bytes; /* the store's, then */
 };
 
 struct kv_stored_hash {
@@ -106,10 +107,12 @@ struct kv_store {
 
     /* Compaction; writer thread only. */
     struct kv_compaction compaction;
+    bool hashes_large; /* as in the options */
     /* of a walk: the next row's key; the escaped user key it was last at */
     struct buf walk_next, walk_key;
     struct kv_batch *compact_batch;
-    uint64_t removed_count; /* records of history, since the open */
+    uint64_t removed_count;          /* records of history, since the open */
+    _Atomic int64_t compacted_bytes; /* of these; any thread reads it */
 
     pthread_mutex_t lock; /* of what readers of any thread touch: */
     struct list views, copies;

@@ -199,6 +199,7 @@ err_t kv_store_open(const struct kv_store_options *o, char *report, size_t repor
         report[0] = '\0';
     s->backend = o->backend;
     s->logger = o->logger;
+    s->hashes_large = o->hashes_large;
     s->heads.bytes_max = o->heads_bytes_max;
     s->cache = kv_cache_new(o->heads_bytes_max / 2);
     pthread_mutex_init(&s->lock, NULL);
@@ -349,6 +350,7 @@ static struct kv_view *view_new(struct kv_store *s, struct list *in, const struc
     v->pin = pin;
     v->snapshot = pin->snapshot;
     v->counts = counts;
+    v->compacted_bytes = atomic_load(&s->compacted_bytes);
     pthread_mutex_lock(&s->lock);
     list_add_tail(in, &v->link);
     pthread_mutex_unlock(&s->lock);
@@ -365,8 +367,12 @@ void kv_store_publish(struct kv_store *s)
 
 struct kv_view *kv_view_copy(struct kv_view *v)
 {
+    struct kv_view *copy;
+
     atomic_fetch_add(&v->pin->refs, 1);
-    return view_new(v->store, &v->store->copies, &v->n, v->pin, kv_count_root_ref(v->counts));
+    copy = view_new(v->store, &v->store->copies, &v->n, v->pin, kv_count_root_ref(v->counts));
+    copy->compacted_bytes = v->compacted_bytes;
+    return copy;
 }
 
 struct kv_view *kv_store_view(struct kv_store *s)
@@ -439,7 +445,9 @@ int64_t kv_view_removed_rev(const struct kv_view *v)
 
 int64_t kv_view_db_bytes(const struct kv_view *v)
 {
-    return v->n.db_bytes;
+    int64_t removed = atomic_load(&v->store->compacted_bytes) - v->compacted_bytes, left = v->n.db_bytes - removed;
+
+    return left < v->n.live_bytes ? v->n.live_bytes : left; /* newer runs may have brought some of what was removed */
 }
 
 int64_t kv_view_db_bytes_in_use(const struct kv_view *v)

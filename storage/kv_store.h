@@ -71,6 +71,8 @@ struct kv_store_options {
     /* Memory for what the writer knows of keys without reading them (kv_heads.h), and half as much
      * again for what readers do (kv_cache.h); 0: none */
     size_t heads_bytes_max;
+    /* Every compaction leaves its hash; else only that of a store with up to 262,144 records. */
+    bool hashes_large;
 };
 
 struct kv_store_status { /* of the newest committed run */
@@ -205,6 +207,7 @@ int64_t kv_view_chain_from(const struct kv_view *v);
 int64_t kv_view_compact_rev(const struct kv_view *v);
 /* What compactions up to here made useless is gone; -1: none was done. */
 int64_t kv_view_removed_rev(const struct kv_view *v);
+/* Without what compaction has removed since: after the last write of a day there is no newer view. */
 int64_t kv_view_db_bytes(const struct kv_view *v);
 int64_t kv_view_db_bytes_in_use(const struct kv_view *v);
 

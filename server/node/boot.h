@@ -36,7 +36,8 @@ struct boot_options {
     struct disk *disk; /* borrowed, like all that follows */
     /* opens the tables `kv` in it; must live as long as what was booted */
     const struct kv_place *place;
-    size_t heads_bytes_max; /* of the store's options */
+    size_t heads_bytes_max; /* of the store's options, as the next */
+    bool hashes_large;
     const char *wal_dir, *snap_dir;
     uint64_t segment_bytes; /* 0: the default */
     bool unsafe_no_sync;

@@ -15,6 +15,8 @@ enum {
     /* Of stage_run_brief(): tens of microseconds */
     BRIEF_ENTRIES_MAX = 8,
     BRIEF_BYTES_MAX = 16 << 10,
+    /* A compaction that removed less gives its space back with the next flush that comes by itself. */
+    REMOVED_BYTES_MIN = 64 << 20,
 };
 
 struct term_start { /* entries from `index` on have `term` */
@@ -41,7 +43,8 @@ struct stage {
     /* entries were written and not synced: those behind this index */
     bool unsynced;
     uint64_t synced_index;
-    struct arena arena; /* scratch */
+    struct arena arena;    /* scratch */
+    int64_t removed_bytes; /* by the compaction under way */
     uint64_t applied_index;
     uint64_t conf_index;      /* of the newest configuration entry applied since the start */
     uint64_t snapshot_index;  /* of the newest WAL snapshot record */
@@ -562,6 +565,15 @@ static void maintain(struct stage *s, struct stage_work *w)
         fail(s, w, err, "upkeep of the log");
 }
 
+/* Files that are free of what was removed are written from files: the deletions must be in one. */
+static err_t end_compaction(struct stage *s)
+{
+    bool much = s->removed_bytes >= REMOVED_BYTES_MIN;
+
+    s->removed_bytes = 0;
+    return much ? s->o.tables->ops->flush_soon(s->o.tables) : OK;
+}
+
 static err_t compact(struct stage *s, struct stage_work *w)
 {
     struct kv_store_status before, after;
@@ -577,7 +589,8 @@ static err_t compact(struct stage *s, struct stage_work *w)
     histogram_observe(&s->stats.compaction_step_ms, now_ns(s) - start);
     atomic_fetch_add_explicit(&s->stats.compacted_keys, after.removed_count - before.removed_count,
                               memory_order_relaxed);
-    return OK;
+    s->removed_bytes += before.db_bytes - after.db_bytes;
+    return w->compact_done ? end_compaction(s) : OK;
 }
 
 static void run_upkeep(struct stage *s, struct stage_work *w)

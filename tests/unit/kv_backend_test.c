@@ -392,6 +392,103 @@ Test(kv_backend, tables_are_filled_in_order, .init = make_directory, .fini = rem
     rocksdb->ops->close(rocksdb);
 }
 
+enum { SHAPES = 3000, SHAPE_KEY_MAX = 40 };
+
+struct shape { /* a row that is like its neighbours, or not at all */
+    uint8_t key[SHAPE_KEY_MAX];
+    size_t key_len;
+};
+
+static struct bytes shape_key(const struct shape *s)
+{
+    return bytes_of(s->key, s->key_len);
+}
+
+static int shape_cmp(const void *a, const void *b)
+{
+    return bytes_cmp(shape_key(a), shape_key(b));
+}
+
+/* Few different bytes, so that keys begin alike and are parts of each other. */
+static size_t make_shapes(struct shape *out, uint64_t seed)
+{
+    static const uint8_t some[] = {0, 1, 'a', 'b', 0x7f, 0x80, 0xff};
+    struct prng p;
+    size_t count = 1;
+
+    prng_init(&p, seed);
+    for (size_t i = 0; i < SHAPES; i++) {
+        out[i].key_len = 1 + prng_below(&p, SHAPE_KEY_MAX);
+        for (size_t k = 0; k < out[i].key_len; k++)
+            out[i].key[k] = k < out[i].key_len / 2 ? 'k' : some[prng_below(&p, sizeof some)];
+    }
+    qsort(out, SHAPES, sizeof *out, shape_cmp);
+    for (size_t i = 1; i < SHAPES; i++)
+        if (shape_cmp(&out[i], &out[count - 1]) != 0)
+            out[count++] = out[i];
+    return count;
+}
+
+/* Every third row is left out, and some values are larger than a block. */
+static bool shape_is_there(size_t i)
+{
+    return i % 3 != 0;
+}
+
+static struct bytes shape_value(size_t i, uint8_t *space)
+{
+    size_t len = i % 500 == 1 ? VALUE_MAX : i % 7 * i % 400;
+    struct prng p;
+
+    prng_init(&p, i);
+    for (size_t k = 0; k < len; k++)
+        space[k] = i / 300 % 2 == 0 ? (uint8_t)prng_next(&p) : (uint8_t)i;
+    return bytes_of(space, len);
+}
+
+static void expect_shapes(struct kv_backend *b, enum kv_table t, const struct shape *shapes, size_t count)
+{
+    struct kv_iter *i = b->ops->iter_new(b, NULL, t, keys[0], keys[0]);
+    static uint8_t space[VALUE_MAX];
+
+    for (size_t n = 0; n < count; n++) {
+        struct buf value = {0};
+        size_t next = shape_is_there(n) ? n : n + 1;
+        cr_assert_eq(b->ops->get(b, NULL, t, shape_key(&shapes[n]), &value), shape_is_there(n) ? OK : ERR_NOT_FOUND,
+                     "row %zu", n);
+        cr_assert(!shape_is_there(n) || bytes_eq(buf_bytes(&value), shape_value(n, space)), "row %zu", n);
+        b->ops->iter_seek(i, shape_key(&shapes[n]));
+        cr_assert_eq(b->ops->iter_valid(i), next < count, "row %zu", n);
+        if (next < count)
+            cr_assert(bytes_eq(b->ops->iter_key(i), shape_key(&shapes[next])), "row %zu", n);
+        buf_deinit(&value);
+    }
+    b->ops->iter_free(i);
+}
+
+Test(kv_backend, a_filled_table_gives_every_row_back, .init = make_directory, .fini = remove_directory)
+{
+    static struct shape shapes[SHAPES];
+    static uint8_t space[VALUE_MAX];
+    const enum kv_table tables[] = {KV_LATEST, KV_HISTORY};
+    struct kv_backend *b = open_or_die();
+    char report[256];
+
+    for (size_t t = 0; t < ARRAY_LEN(tables); t++) {
+        size_t count = make_shapes(shapes, t);
+        struct kv_bulk *f = b->ops->bulk_new(b, tables[t]);
+        for (size_t i = 0; i < count; i++)
+            if (shape_is_there(i))
+                cr_assert_eq(b->ops->bulk_put(f, shape_key(&shapes[i]), shape_value(i, space)), OK);
+        cr_assert_neq(b->ops->bulk_put(f, shape_key(&shapes[1]), keys[0]), OK, "not in order");
+        cr_assert_eq(b->ops->bulk_finish(f), OK);
+        b->ops->bulk_free(f);
+        expect_shapes(b, tables[t], shapes, count);
+    }
+    cr_assert_eq(b->ops->verify(b, report, sizeof report), OK, "%s", report);
+    b->ops->close(b);
+}
+
 /* Runs batches [first, last] with random flushes; returns the last one that a flush covered. */
 static uint32_t run_and_flush(struct kv_backend *b, uint64_t seed, uint32_t first, uint32_t last, struct twin *twin)
 {
@@ -619,6 +716,40 @@ Test(kv_backend, rocksdb_flushes_beside_the_writer, .init = make_directory, .fin
     b = open_or_die();
     cr_expect_eq(last_batch(b), batch);
     expect_all(b, &twin);
+    b->ops->close(b);
+}
+
+/* Nothing is written after the deletions that would move files. */
+Test(kv_backend, rocksdb_gives_the_space_of_deleted_rows_back, .init = make_directory, .fini = remove_directory)
+{
+    enum { ROWS = 90, ROW_BYTES = 1 << 20, LEFT = 10, TRIES = 3000 };
+    struct kv_backend *b = open_or_die();
+    struct kv_batch *w = b->ops->batch_new(b);
+    uint64_t *value = malloc(ROW_BYTES);
+    struct prng p;
+
+    prng_init(&p, 1);
+    for (uint8_t row = 0; row < ROWS; row++) {
+        for (size_t i = 0; i < ROW_BYTES / sizeof *value; i++)
+            value[i] = prng_next(&p);
+        b->ops->batch_clear(w);
+        b->ops->batch_put(w, KV_HISTORY, bytes_of(&row, 1), bytes_of(value, ROW_BYTES));
+        cr_assert_eq(b->ops->write(b, w), OK);
+    }
+    cr_assert_eq(b->ops->flush(b), OK);
+    cr_assert_eq(b->ops->compact_tables(b, KV_HISTORY, (struct bytes){0}, (struct bytes){0}), OK);
+    cr_assert_gt(b->ops->disk_bytes(b), (uint64_t)ROWS * ROW_BYTES);
+    b->ops->batch_clear(w);
+    for (uint8_t row = LEFT; row < ROWS; row++)
+        b->ops->batch_delete(w, KV_HISTORY, bytes_of(&row, 1));
+    cr_assert_eq(b->ops->write(b, w), OK);
+    cr_assert_eq(b->ops->flush_soon(b), OK);
+    for (int tries = 0; b->ops->disk_bytes(b) > (uint64_t)2 * LEFT * ROW_BYTES; tries++) {
+        cr_assert_lt(tries, TRIES);
+        usleep(20000);
+    }
+    free(value);
+    b->ops->batch_free(w);
     b->ops->close(b);
 }
 

@@ -335,6 +335,7 @@ Test(kv_count, reads_rows_only_of_the_two_partial_fences)
     }
     m.scans = 0;
     cr_expect_eq(count(r, &m, (struct bytes){0}, (struct bytes){0}, m.rev), 8000);
+    cr_expect_eq(count(r, &m, BYTES_LIT("\0"), (struct bytes){0}, m.rev), 8000, "as whoever asks for all names them");
     cr_expect_eq(count(r, &m, buf_bytes(&m.rows[2].key), buf_bytes(&m.rows[9].key), m.rev),
                  naive_count(&m, buf_bytes(&m.rows[2].key), buf_bytes(&m.rows[9].key), m.rev));
     cr_expect_eq(m.scans, 0, "whole fences need no rows");

@@ -9,6 +9,8 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "proto/pb.h"
+#include "storage/disk.h"
+#include "storage/kv_load.h"
 #include "storage/kv_store.h"
 #include "tests/fake/memory_backend.h"
 #include "tests/unit/leak_check.h"
@@ -438,9 +440,21 @@ static void apply_entry(struct bench *b, uint64_t seed)
     w->marks[w->entries] = (struct entry_mark){w->count, w->rev, w->compact_rev};
 }
 
+/* Some that will be asked for and some that will not, in any order, one twice. */
+static void tell_ending_leases(struct bench *b)
+{
+    int64_t leases[LEASES + 1];
+    size_t count = prng_below(&b->prng, LEASES + 2);
+
+    for (size_t i = 0; i < count; i++)
+        leases[i] = -2 + (int64_t)prng_below(&b->prng, LEASES);
+    kv_run_end_leases(b->store, leases, count);
+}
+
 static void run_entries(struct bench *b, uint64_t seed, size_t count)
 {
     kv_run_begin(b->store);
+    tell_ending_leases(b);
     while (count-- > 0)
         apply_entry(b, seed);
     kv_view_unref(b->view);
@@ -831,10 +845,12 @@ Test(kv_store, sizes_count_exactly_what_is_stored)
 
     for (int round = 0; round < 5; round++) {
         struct kv_iter *i;
+        struct kv_view *last; /* nothing is written afterwards */
         int64_t stored = 0;
         write_entries(b, 4, 80);
         if (round % 2 == 1 && b->twin->rev > b->twin->compact_rev)
             compact_now(b, b->twin->rev);
+        last = kv_view_ref(b->view);
         finish_compaction(b);
         i = b->backend->ops->iter_new(b->backend, NULL, KV_HISTORY, (struct bytes){0}, (struct bytes){0});
         for (b->backend->ops->iter_seek(i, (struct bytes){0}); b->backend->ops->iter_valid(i);
@@ -843,7 +859,9 @@ Test(kv_store, sizes_count_exactly_what_is_stored)
         b->backend->ops->iter_free(i);
         kv_store_status(b->store, &status);
         cr_expect_eq(status.db_bytes, stored);
+        cr_expect_eq(kv_view_db_bytes(last), stored);
         cr_expect(status.db_bytes_in_use <= stored);
+        kv_view_unref(last);
     }
     bench_free(b);
 }
@@ -870,6 +888,73 @@ Test(kv_store, removal_waits_for_older_views)
     kv_view_unref(old);
     finish_compaction(b);
     cr_expect(rows_in(b->backend, KV_HISTORY) < rows);
+    bench_free(b);
+}
+
+/* --- leases that end together -------------------------------------------------------------------------- */
+
+static const struct kv_backend_ops *counted_ops;
+static int iterators;
+
+static struct kv_iter *counted_iter_new(struct kv_backend *b, const struct kv_snapshot *snap, enum kv_table t,
+                                        struct bytes lower, struct bytes upper)
+{
+    iterators++;
+    return counted_ops->iter_new(b, snap, t, lower, upper);
+}
+
+static void put_leased(struct bench *b, int key, int64_t lease)
+{
+    struct kv_txn t;
+
+    kv_txn_begin(b->store, &t);
+    cr_assert_eq(kv_txn_put(&t, key_at(key), value_at(1), lease, &b->arena, NULL, NULL, NULL), OK);
+    kv_txn_end(&t);
+}
+
+Test(kv_store, the_keys_of_leases_that_end_together_are_read_in_one_walk)
+{
+    enum { LEASE_COUNT = 50 };
+    struct bench *b = bench_new(1, 2 * LEASE_COUNT, true);
+    struct kv_backend_ops ops = *b->backend->ops;
+    int64_t leases[LEASE_COUNT];
+    struct bytes *keys;
+    size_t count;
+
+    counted_ops = b->backend->ops;
+    ops.iter_new = counted_iter_new;
+    b->backend->ops = &ops;
+    kv_run_begin(b->store);
+    for (int i = 0; i < 2 * LEASE_COUNT; i++)
+        put_leased(b, i, i < 10 ? 0 : i / 2 + 1);
+    kv_view_unref(b->view);
+    cr_assert_eq(kv_run_commit(b->store, 1, 1, &b->view), OK);
+    kv_run_begin(b->store);
+    for (int i = 0; i < LEASE_COUNT; i++)
+        leases[i] = LEASE_COUNT - i;
+    iterators = 0;
+    kv_run_end_leases(b->store, leases, LEASE_COUNT);
+    put_leased(b, 99, 40);
+    for (int i = 1; i <= LEASE_COUNT; i++) {
+        cr_assert_eq(kv_run_lease_keys(b->store, i, &b->arena, &keys, &count), OK);
+        cr_expect_eq(count, i <= 5 ? 0 : i == 40 ? 3 : i == 50 ? 1 : 2, "lease %d has %zu keys", i, count);
+    }
+    cr_expect_eq(iterators, 1);
+    kv_view_unref(b->view);
+    cr_assert_eq(kv_run_commit(b->store, 2, 1, &b->view), OK);
+    kv_run_begin(b->store);
+    iterators = 0;
+    kv_run_end_leases(b->store, (const int64_t[]){6, 1000000, 7}, 3);
+    cr_expect_eq(iterators, 1);
+    cr_assert_eq(kv_run_lease_keys(b->store, 7, &b->arena, &keys, &count), OK);
+    cr_expect_eq(count, 2);
+    cr_assert_eq(kv_run_lease_keys(b->store, 1000000, &b->arena, &keys, &count), OK);
+    cr_expect_eq(count, 0);
+    cr_expect_eq(iterators, 2,
+                 "one that is far from the others is read by itself: between them may be much that is deleted");
+    kv_view_unref(b->view);
+    cr_assert_eq(kv_run_commit(b->store, 3, 1, &b->view), OK);
+    b->backend->ops = counted_ops;
     bench_free(b);
 }
 
@@ -1077,6 +1162,58 @@ Test(kv_store, a_compaction_that_is_done_again_leaves_no_hash)
     cr_expect_eq(kv_view_hash_kv(b->view, first + 5, &hash, &compact_rev, &hash_rev), OK);
     cr_expect_eq(compact_rev, first);
     bench_free(b);
+}
+
+/* One record, at a revision behind which there may be more of them than a compaction reads for its hash. */
+static void load_one(struct kv_backend *tables)
+{
+    static const uint8_t revision[] = {0, 0, 0, 0, 0, 4, 0x93, 0xe0, '_', 0, 0, 0, 0, 0, 0, 0, 0};
+    const struct bytes record = BYTES_LIT("\x0a\1k\x10\xe0\xa7\x12\x18\xe0\xa7\x12\x20\1\x2a\1v");
+    const struct kv_load_position at = {
+        .applied_index = 1, .term = 1, .revision = 300000, .compact_rev = -1, .removed_rev = -1};
+    struct disk *disk = disk_posix_new("/tmp");
+    struct kv_load *load;
+    bool more = true;
+
+    cr_assert_eq(kv_load_new(tables, disk, "orlop-kv-store-sort", &load), OK);
+    cr_assert_eq(kv_load_record(load, bytes_of(revision, sizeof revision), record), OK);
+    while (more)
+        cr_assert_eq(kv_load_finish(load, &at, 100, &more), OK);
+    kv_load_free(load);
+    disk_destroy(disk);
+}
+
+/* Of a store that may be large; its own hash has the compact revision before it. */
+static int64_t compact_rev_of_hash(bool hashes_large)
+{
+    struct kv_backend *tables = memory_backend_new(15);
+    const struct kv_store_options o = {.backend = tables, .hashes_large = hashes_large};
+    struct kv_store *store;
+    struct kv_view *view;
+    int64_t compact_rev, hash_rev;
+    char report[256];
+    uint32_t hash;
+    bool done;
+
+    load_one(tables);
+    cr_assert_eq(kv_store_open(&o, report, sizeof report, &store), OK, "%s", report);
+    kv_run_begin(store);
+    cr_assert_eq(kv_run_compact(store, 300000), OK);
+    cr_assert_eq(kv_run_commit(store, 2, 1, &view), OK);
+    do
+        cr_assert_eq(kv_compact_step(store, 100, &done), OK);
+    while (!done);
+    cr_assert_eq(kv_view_hash_kv(view, 300000, &hash, &compact_rev, &hash_rev), OK);
+    kv_view_unref(view);
+    kv_store_close(store);
+    tables->ops->close(tables);
+    return compact_rev;
+}
+
+Test(kv_store, a_compaction_of_a_large_store_leaves_a_hash_for_who_wants_it)
+{
+    cr_expect_eq(compact_rev_of_hash(true), -1);
+    cr_expect_eq(compact_rev_of_hash(false), 300000);
 }
 
 Test(kv_store, hash_kv_of_odd_revisions)
