@@ -100,7 +100,8 @@
     X(CACHE_OUTLIVED, "readers go on with what they knew of a key that has changed")                                   \
     X(USER_ROW_LOST, "a user is not in the batch")                                                                     \
     X(RIGHTS_IGNORED, "an entry is applied whatever its author may do")                                                \
-    X(RIGHTS_AS_ASKED, "an entry is applied although the users have changed since it was proposed")
+    X(RIGHTS_AS_ASKED, "an entry is applied although the users have changed since it was proposed")                    \
+    X(BESIDE_NOT_ASKED, "a loop beside the member's reads without asking whether that is the newest")
 
 enum mutant {
     MUTANT_NONE,

@@ -155,6 +155,8 @@ err_t io_loops_new(const struct io_loops_options *o, struct io_loops **out)
     s = mem_zalloc(sizeof *s + o->count * sizeof *s->loops);
     s->o = *o;
     published_init(&s->published);
+    s->published.publish = o->publish;
+    s->published.ctx = o->publish_ctx;
     for (size_t i = 0; i < o->count && err == OK; i++)
         err = open_loop(s, &s->loops[i]);
     *out = s; /* to be freed with home's runtime, which knows it already */

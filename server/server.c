@@ -67,6 +67,7 @@ struct server {
     const struct kv_view *shown; /* what o.view holds */
     bool replaced;               /* its tables, by those of a snapshot: not worth a flush */
     bool untrusted, handing_over, removed, stopping, preparing;
+    bool ended; /* what pool threads still finish is nobody's any more */
     /* written by prepare_work() on its thread; apart, because several flags may be read at once */
     err_t prepare_err;
     bool prepare_more;
@@ -131,8 +132,9 @@ static void show_view(struct server *s)
 }
 
 /* At the same moments, for loops beside this one. */
-static void publish(struct server *s)
+static void publish(void *ctx)
 {
+    struct server *s = ctx;
     bool may_read = node_is_ready(s->node) && !s->stopping && !node_is_learner(s->node);
 
     if (s->loops != NULL)
@@ -149,9 +151,41 @@ static void works_done(void *ctx, struct list *done)
     }
     show_view(s);
     publish(s);
-    /* what the results made the member propose itself */
-    node_turn(s->node, runtime_now_ms(s->runtime));
-    set_timer(s);
+}
+
+/* Work for a thread of the pool. */
+struct aside {
+    struct server *s;
+    struct stage_work *work;
+};
+
+static void aside_run(void *ctx)
+{
+    const struct aside *a = ctx;
+    a->work->call(a->work->call_ctx);
+}
+
+static void aside_done(void *ctx)
+{
+    struct aside *a = ctx;
+    struct list done;
+
+    list_init(&done);
+    list_add_tail(&done, &a->work->link);
+    if (a->s->ended)
+        stage_work_free(a->work);
+    else
+        works_done(a->s, &done);
+    mem_free(a);
+}
+
+static void post_aside(void *ctx, struct stage_work *w)
+{
+    struct server *s = ctx;
+    struct aside *a = mem_alloc(sizeof *a);
+
+    *a = (struct aside){s, w};
+    runtime_offload(s->runtime, aside_run, aside_done, a);
 }
 
 static void stop_if_handed_over(struct server *s);
@@ -610,6 +644,7 @@ static err_t start_node(struct server *s)
         .untrusted = s->store.booted.untrusted,
         .stage = s->store.booted.stage,
         .post = post_work,
+        .post_aside = post_aside,
         .send = send_messages,
         .ask = ask_member,
         .send_db = send_database,
@@ -661,6 +696,8 @@ static err_t open_loops(struct server *s, const struct rpc_options *rpc)
         .logger = s->o.logger,
         .partial_bytes_max = memory.requests,
         .queued_bytes_max = memory.answers,
+        .publish = publish,
+        .publish_ctx = s,
     };
     err_t err = io_loops_new(&o, &s->loops);
 
@@ -790,6 +827,7 @@ void server_close(struct server *s)
     if (s == NULL)
         return;
     clean = s->node != NULL && s->result >= 0 && !s->replaced;
+    s->ended = true;
     if (s->timer != NULL)
         runtime_timer_free(s->timer);
     if (s->prepare_timer != NULL)

@@ -1,13 +1,18 @@
 #include "server/shared_view.h"
 
 #include <assert.h>
+#include <sched.h>
 #include <time.h>
 
 #include "server/node/node.h"
 #include "storage/kv_cache.h"
 
-enum { CLEAR_PAUSE_NS = 100 * 1000 };
-static_assert(SHARED_VIEW_PLACES == 16, "a place is chosen by four bits");
+enum {
+    CLEAR_PAUSE_NS = 100 * 1000,
+    READER = 1, /* of readers_known */
+    KNOWN_BITS = 16,
+    KNOWN = 1 << KNOWN_BITS,
+};
 
 void shared_view_init(struct shared_view *s)
 {
@@ -58,7 +63,7 @@ void shared_view_clear(struct shared_view *s)
 {
     shared_view_set(s, NULL);
     for (size_t i = 0; i < SHARED_VIEW_PLACES; i++)
-        while (atomic_load(&s->places[i].readers) > 0)
+        while (atomic_load(&s->places[i].readers_known) % KNOWN > 0)
             nanosleep(&(struct timespec){.tv_nsec = CLEAR_PAUSE_NS}, NULL);
 }
 
@@ -67,7 +72,7 @@ struct shared_view_gets shared_view_gets(const struct shared_view *s)
     struct shared_view_gets sum = {0};
 
     for (size_t i = 0; i < SHARED_VIEW_PLACES; i++) {
-        sum.known += atomic_load_explicit(&s->places[i].known, memory_order_relaxed);
+        sum.known += atomic_load_explicit(&s->places[i].readers_known, memory_order_relaxed) >> KNOWN_BITS;
         sum.looked_up += atomic_load_explicit(&s->places[i].looked_up, memory_order_relaxed);
     }
     return sum;
@@ -125,19 +130,19 @@ static err_t look_up(struct shared_view *s, bool by_master, struct bytes key, in
 err_t shared_view_get(struct shared_view *s, bool by_master, struct bytes key, int64_t rev, struct arena *arena,
                       struct wire_header *header, struct kv_pair *out)
 {
-    size_t place = (uint64_t)pthread_self() * 0x9e3779b97f4a7c15u >> 60;
+    size_t place = (unsigned)sched_getcpu() % SHARED_VIEW_PLACES;
     struct kv_cache *cache;
-    err_t err = OK;
+    err_t err;
 
-    atomic_fetch_add(&s->places[place].readers, 1);
+    atomic_fetch_add(&s->places[place].readers_known, READER);
     cache = read_numbers(s, by_master, header);
     if (rev <= 0 && cache != NULL && kv_cache_get(cache, key, header->revision, arena, out)) {
-        atomic_fetch_add_explicit(&s->places[place].known, 1, memory_order_relaxed);
-    } else {
-        err = look_up(s, by_master, key, rev, arena, header, out);
-        if (err == OK || err == ERR_NOT_FOUND)
-            atomic_fetch_add_explicit(&s->places[place].looked_up, 1, memory_order_relaxed);
+        atomic_fetch_add(&s->places[place].readers_known, KNOWN - READER);
+        return OK;
     }
-    atomic_fetch_sub(&s->places[place].readers, 1);
+    err = look_up(s, by_master, key, rev, arena, header, out);
+    if (err == OK || err == ERR_NOT_FOUND)
+        atomic_fetch_add_explicit(&s->places[place].looked_up, 1, memory_order_relaxed);
+    atomic_fetch_sub(&s->places[place].readers_known, READER);
     return err;
 }

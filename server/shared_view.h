@@ -11,8 +11,8 @@
  *
  * Readers share nothing that they write. What kv_cache.h knows needs only the numbers of the view,
  * which are read without a lock; for the rest a reference to the view is taken under one, which
- * nobody holds while he reads. Each thread says in one of a few places that it reads, and counts
- * there, too: metrics are gathered from them when somebody asks. */
+ * nobody holds while he reads. Each core has a place where it is said that somebody reads, and what
+ * was read: metrics are gathered from them when somebody asks. */
 #ifndef ORLOP_SERVER_SHARED_VIEW_H
 #define ORLOP_SERVER_SHARED_VIEW_H
 
@@ -24,7 +24,7 @@
 
 struct node;
 
-enum { SHARED_VIEW_PLACES = 16 };
+enum { SHARED_VIEW_PLACES = 64 };
 
 struct shared_view {
     pthread_mutex_t lock;
@@ -36,9 +36,13 @@ struct shared_view {
     /* `asks`: authentication is on */
     _Atomic uint64_t cluster_id, member_id, revision, raft_term, asks;
     struct kv_cache *_Atomic cache; /* NULL: no view */
+    /* Two places, or one and what is above, never meet in a cache line, wherever the struct begins. */
+    uint8_t apart[64];
     struct {
-        _Atomic uint64_t readers, known, looked_up;
-        uint8_t apart[40]; /* in a cache line of its own */
+        /* The lowest 16 bits: who reads now; above them: gets that needed the numbers alone. */
+        _Atomic uint64_t readers_known;
+        _Atomic uint64_t looked_up;
+        uint8_t apart[112];
     } places[SHARED_VIEW_PLACES];
 };
 

@@ -142,10 +142,12 @@ struct watch_follower {
     struct list link;
     /* On this hub's thread, for each batch while the other one wants events. Takes references of its own. */
     void (*notify)(struct watch_follower *f, struct watch_batch *batch);
+    /* Of the last one of these, before this hub's own watchers are told: the others may begin. NULL is fine. */
+    void (*begin)(struct watch_follower *f);
     int demand;                   /* written by watch_follower_note(), */
     struct watch_hub_stats stats; /* likewise */
 };
-/* A hub as `h` is, but with a source of its own, for another thread; `f`, of which only `notify` is set, follows `h` for it. */
+/* A hub as `h` is, but with a source of its own, for another thread; `f`, of which only the functions are set, follows `h` for it. */
 struct watch_hub *watch_hub_new_beside(struct watch_hub *h, const struct watch_source *source,
                                        struct watch_follower *f);
 void watch_follower_end(struct watch_follower *f); /* on the thread of `h` */

@@ -125,11 +125,17 @@ static void lose_up_to(struct watch_hub *h, int64_t rev)
 
 static void tell_followers(const struct watch_hub *h, struct watch_batch *batch)
 {
+    struct watch_follower *told = NULL;
+
     LIST_EACH(it, &h->followers) {
         struct watch_follower *f = LIST_ENTRY(it, struct watch_follower, link);
-        if (__atomic_load_n(&f->demand, __ATOMIC_RELAXED) > 0)
+        if (__atomic_load_n(&f->demand, __ATOMIC_RELAXED) > 0) {
             f->notify(f, batch);
+            told = f;
+        }
     }
+    if (told != NULL && told->begin != NULL)
+        told->begin(told);
 }
 
 void watch_hub_notify(struct watch_hub *h, struct watch_batch *batch)

@@ -29,7 +29,7 @@ void applier_add_result(struct applier *a, uint64_t request_id, enum status stat
         return;
     }
     if (run->result_count == a->result_cap) {
-        a->result_cap = a->result_cap == 0 ? 64 : 2 * a->result_cap;
+        a->result_cap = a->result_cap == 0 ? 8 : 2 * a->result_cap; /* a lone write costs no more than it needs */
         run->results = mem_realloc_array(run->results, a->result_cap, sizeof *run->results);
     }
     run->results[run->result_count++] = (struct applied_result){
@@ -514,7 +514,9 @@ const struct applied_run *applier_prepare(struct applier *a, const struct raft_e
                                           int watch_demand)
 {
     assert(a->run == NULL);
-    a->run = mem_zalloc(sizeof *a->run);
+    a->run = mem_alloc(sizeof *a->run);
+    memset(a->run, 0, offsetof(struct applied_run, conf));
+    a->run->report[0] = '\0';
     a->run->compacted_to = -1;
     a->events.demand = watch_demand;
     kv_run_begin(a->o.store);

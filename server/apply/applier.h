@@ -94,7 +94,6 @@ struct applied_run {
     /* Not OK: nothing below is set, and the member must stop; but after ERR_NO_SPACE and ERR_BUSY
      * applier_commit() may be called again. */
     err_t err;
-    char report[256];
     uint64_t applied_index, term;
     struct kv_view *view;
     struct applied_result *results;
@@ -108,12 +107,13 @@ struct applied_run {
     struct issued_token *tokens;
     size_t token_count;
     bool conf_changed;
-    struct raft_conf conf;
     bool removed_self;    /* this member is no part of the cluster any more and must stop; also in the first one */
     bool raise_nospace;   /* a request was applied over the quota: propose the alarm */
     int64_t compacted_to; /* a compaction was scheduled by this run (0 is possible once); else -1 */
     uint64_t entry_count, put_count, put_bytes, delete_count, txn_count, range_count;
-    uint64_t slowest_ns;
+    /* large, rarely of use, and last: a run of one write leaves their memory alone */
+    struct raft_conf conf; /* when it has changed; always in the first one and in applier_state()'s */
+    char report[256];
 };
 void applied_run_free(struct applied_run *r); /* NULL is fine */
 

@@ -1,5 +1,8 @@
 #include "server/net/relay_private.h"
 
+#include <stdalign.h>
+#include <stddef.h>
+
 #include "base/mem.h"
 
 enum {
@@ -22,28 +25,41 @@ struct relay_call {
     /* Home's. */
     struct grpc_call *home; /* NULL: not here yet, or over */
     struct list ended;
+    struct relay_letter *answer; /* of a call that has one: it leaves with the end */
     bool begun;
 
-    uint8_t text[]; /* of the metadata */
+    uint8_t text[]; /* of the metadata, and the first letter */
 };
 
 /* --- letters --------------------------------------------------------------------------------------------------- */
 
-struct relay_letter *relay_letter_new(void (*read)(struct relay_letter *l), struct relay_both *of, struct bytes data)
+static size_t letter_bytes(struct bytes data)
 {
-    struct relay_letter *l = mem_alloc(sizeof *l + data.len + 1);
+    return sizeof(struct relay_letter) + data.len + 1;
+}
 
+static void write_letter(struct relay_letter *l, void (*read)(struct relay_letter *l), struct relay_both *of,
+                         struct bytes data)
+{
     *l = (struct relay_letter){.read = read, .of = of, .len = data.len};
     if (data.len > 0)
         memcpy(l->data, data.data, data.len);
     l->data[data.len] = '\0';
+}
+
+struct relay_letter *relay_letter_new(void (*read)(struct relay_letter *l), struct relay_both *of, struct bytes data)
+{
+    struct relay_letter *l = mem_alloc(letter_bytes(data));
+
+    write_letter(l, read, of, data);
     return l;
 }
 
 static void free_letter(struct relay_letter *l)
 {
     buf_deinit(&l->buf);
-    mem_free(l);
+    if (!l->inside)
+        mem_free(l);
 }
 
 void relay_unref(struct relay_both *b)
@@ -76,6 +92,15 @@ void relay_answer(struct relay *r, struct relay_letter *l)
     mail_write(&r->to_near, &l->letter);
 }
 
+/* It may lie in what the reference keeps. */
+static void free_asked(struct relay_letter *l)
+{
+    struct relay_both *of = l->of;
+
+    free_letter(l);
+    relay_unref(of);
+}
+
 static void read_at_home(void *ctx, struct letter *letter)
 {
     struct relay *r = ctx;
@@ -83,8 +108,7 @@ static void read_at_home(void *ctx, struct letter *letter)
 
     atomic_fetch_sub_explicit(&r->asked_bytes, cost(l), memory_order_relaxed);
     l->read(l);
-    relay_unref(l->of);
-    free_letter(l);
+    free_asked(l);
 }
 
 static void read_near(void *ctx, struct letter *letter)
@@ -98,10 +122,7 @@ static void read_near(void *ctx, struct letter *letter)
 
 static void drop_asked(struct letter *letter)
 {
-    struct relay_letter *l = LIST_ENTRY(letter, struct relay_letter, letter);
-
-    relay_unref(l->of);
-    free_letter(l);
+    free_asked(LIST_ENTRY(letter, struct relay_letter, letter));
 }
 
 static void drop_answered(struct letter *letter)
@@ -130,7 +151,8 @@ bool relay_room_taken(struct relay_room *m, size_t bytes, size_t queued)
     atomic_store_explicit(&m->queued, queued, memory_order_relaxed);
     if (bytes > 0)
         atomic_fetch_sub_explicit(&m->travelling, bytes, memory_order_relaxed);
-    return atomic_load(&m->wanted) && relay_room_unread(m) < GRPC_QUEUE_LOW && atomic_exchange(&m->wanted, false);
+    /* While something travels home is told when that has come: who waits until all has left would take no notice now. */
+    return atomic_load(&m->wanted) && relay_room_unread(m) == 0 && atomic_exchange(&m->wanted, false);
 }
 
 /* --- home -------------------------------------------------------------------------------------------------------- */
@@ -139,6 +161,7 @@ static void message_came(struct relay_letter *l);
 static void message_begins(struct relay_letter *l);
 static void part_came(struct relay_letter *l);
 static void end_came(struct relay_letter *l);
+static void answer_came(struct relay_letter *l);
 static void home_is_gone(struct relay_letter *l);
 
 static struct relay_call *of_taker(struct grpc_taker *t)
@@ -162,14 +185,18 @@ static void take_message(struct grpc_taker *t, struct buf *message)
     struct relay_call *c = of_taker(t);
     struct relay_letter *l;
 
-    relay_room_given(&c->both.room, message->len, false);
     if (message->len > KEPT_BYTES) {
         l = note(message_came, c);
         l->buf = buf_take(message);
     } else {
         l = relay_letter_new(message_came, &c->both,
                              bytes_of(message->data + GRPC_PREFIX_BYTES, message->len - GRPC_PREFIX_BYTES));
+        if (c->method->kind == GRPC_UNARY) {
+            c->answer = l;
+            return;
+        }
     }
+    relay_room_given(&c->both.room, l->buf.len > 0 ? l->buf.len : l->len + GRPC_PREFIX_BYTES, false);
     relay_answer(c->relay, l);
 }
 
@@ -208,14 +235,23 @@ static void close_at_home(struct relay_call *c)
     list_remove(&c->ended);
     grpc_call_closed(c->home);
     c->home = NULL;
+    if (c->answer != NULL)
+        free_letter(c->answer); /* to nobody */
+    c->answer = NULL;
 }
 
 /* Near has the call for itself from here on. */
 static void tell_end(struct relay_call *c)
 {
-    struct relay_letter *l = relay_letter_new(end_came, &c->both, c->home->status);
+    struct relay_letter *l = c->answer;
 
-    l->number = c->home->code;
+    if (l != NULL && c->home->code == GRPC_OK) {
+        l->read = answer_came;
+        c->answer = NULL;
+    } else {
+        l = relay_letter_new(end_came, &c->both, c->home->status);
+        l->number = c->home->code;
+    }
     close_at_home(c);
     relay_answer(c->relay, l);
 }
@@ -348,6 +384,17 @@ static void end_came(struct relay_letter *l)
         grpc_call_finish(c->near, (enum grpc_code)l->number, (const char *)l->data);
 }
 
+static void answer_came(struct relay_letter *l)
+{
+    struct relay_call *c = of_letter(l);
+
+    c->over = true;
+    if (c->near != NULL) {
+        grpc_call_send(c->near, bytes_of(l->data, l->len));
+        grpc_call_finish(c->near, GRPC_OK, "");
+    }
+}
+
 static void home_is_gone(struct relay_letter *l)
 {
     free_call(of_letter(l));
@@ -367,17 +414,20 @@ static struct bytes copy_text(uint8_t **to, struct bytes from)
     return out;
 }
 
-static struct relay_call *open_call(struct grpc_call *near)
+/* `more` bytes of its block are for others: *behind. */
+static struct relay_call *new_call(struct grpc_call *near, size_t more, void **behind)
 {
     struct relay *r = near->r->relay;
     struct bytes name = grpc_call_tls_common_name(near);
-    size_t text_bytes = name.len;
+    size_t bytes = sizeof(struct relay_call) + name.len + 1;
     struct relay_call *c;
     uint8_t *to;
 
     for (size_t i = 0; i < META_COUNT; i++)
-        text_bytes += near->meta[i].len;
-    c = mem_zalloc(sizeof *c + text_bytes + 1);
+        bytes += near->meta[i].len;
+    bytes = (bytes + alignof(max_align_t) - 1) & ~(alignof(max_align_t) - 1);
+    c = mem_zalloc(bytes + more);
+    *behind = (uint8_t *)c + bytes;
     atomic_init(&c->both.refs, 1);
     c->taker = (struct grpc_taker){take_message, take_end, unread, take_beginning, take_part};
     c->relay = r;
@@ -394,6 +444,24 @@ static struct relay_call *open_call(struct grpc_call *near)
     return c;
 }
 
+/* A small letter travels in the same block, which comes back. */
+static void open_call(struct grpc_call *near, void (*read)(struct relay_letter *l), struct bytes data)
+{
+    bool inside = data.len <= KEPT_BYTES;
+    struct relay_letter *l;
+    void *behind;
+    struct relay_call *c = new_call(near, inside ? letter_bytes(data) : 0, &behind);
+
+    if (inside) {
+        l = behind;
+        write_letter(l, read, &c->both, data);
+        l->inside = true;
+    } else {
+        l = relay_letter_new(read, &c->both, data);
+    }
+    relay_ask(c->relay, l);
+}
+
 static const struct grpc_method *own_method(const struct grpc_call *near)
 {
     const struct relay *r = near->r->relay;
@@ -408,7 +476,7 @@ static void start(struct grpc_call *near)
     if (r->o.open != NULL && r->o.open(r->o.ctx, near))
         own_method(near)->start(near);
     else
-        relay_ask(r, note(call_begins, open_call(near)));
+        open_call(near, call_begins, (struct bytes){0});
 }
 
 static void message(struct grpc_call *near, struct bytes message)
@@ -426,8 +494,9 @@ static void message(struct grpc_call *near, struct bytes message)
         return;
     }
     if (near->relayed == NULL)
-        open_call(near);
-    relay_ask(r, relay_letter_new(request_came, &near->relayed->both, message));
+        open_call(near, request_came, message);
+    else
+        relay_ask(r, relay_letter_new(request_came, &near->relayed->both, message));
 }
 
 bool relay_finish(struct grpc_call *near, enum grpc_code code, const char *text)
@@ -477,54 +546,6 @@ static void closed(struct grpc_call *near)
         free_call(c);
     else
         relay_ask(r, note(client_is_gone, c));
-}
-
-/* --- errands --------------------------------------------------------------------------------------------------------- */
-
-static void run_errand(struct relay_letter *l)
-{
-    l->errand->running = true;
-    l->errand->run(l->errand);
-}
-
-static void free_errand(struct relay_errand *e)
-{
-    list_remove(&e->link);
-    buf_deinit(&e->text);
-    mem_free(e);
-}
-
-static void errand_done(struct relay_letter *l)
-{
-    l->errand->done(l->errand);
-    free_errand(l->errand);
-}
-
-static struct relay_letter *errand_letter(void (*read)(struct relay_letter *l), struct relay_errand *e)
-{
-    struct relay_letter *l = relay_letter_new(read, NULL, (struct bytes){0});
-
-    l->errand = e;
-    return l;
-}
-
-void relay_errand_send(struct relay *r, struct relay_errand *e)
-{
-    e->relay = r;
-    list_add_tail(&r->errands, &e->link);
-    relay_ask(r, errand_letter(run_errand, e));
-}
-
-void relay_errand_done(struct relay_errand *e)
-{
-    e->running = false;
-    relay_answer(e->relay, errand_letter(errand_done, e));
-}
-
-static void free_errands(struct relay *r)
-{
-    while (!list_empty(&r->errands))
-        free_errand(LIST_ENTRY(r->errands.next, struct relay_errand, link));
 }
 
 /* --- life ------------------------------------------------------------------------------------------------------------ */
@@ -581,12 +602,7 @@ void relay_stop(struct relay *r)
         if (c->home != NULL)
             close_at_home(c);
     }
-    LIST_EACH(it, &r->errands) {
-        struct relay_errand *e = LIST_ENTRY(it, struct relay_errand, link);
-
-        if (e->running)
-            e->cancel(e);
-    }
+    relay_errands_stop(r);
     relay_pages_stop(r);
 }
 
@@ -599,7 +615,7 @@ void relay_free(struct relay *r)
     while (!list_empty(&r->calls))
         free_call(LIST_ENTRY(r->calls.next, struct relay_call, link));
     relay_pages_free(r);
-    free_errands(r);
+    relay_errands_free(r);
     mem_free(r->methods);
     mem_free(r);
 }

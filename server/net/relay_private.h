@@ -1,4 +1,4 @@
-/* relay_private -- what travels between two loops, shared by relay.c and relay_http.c. */
+/* relay_private -- what travels between two loops, shared by relay.c, relay_http.c and relay_errand.c. */
 #ifndef ORLOP_SERVER_NET_RELAY_PRIVATE_H
 #define ORLOP_SERVER_NET_RELAY_PRIVATE_H
 
@@ -26,6 +26,7 @@ struct relay_letter {
     struct relay_both *of;                /* NULL: it is an errand's */
     struct relay_errand *errand;          /* likewise */
     uint64_t number;
+    bool inside;    /* a block that is freed by somebody else */
     struct buf buf; /* a large message: it changes owner */
     size_t len;
     uint8_t data[]; /* a small one, or a text, with a zero behind */
@@ -60,5 +61,7 @@ bool relay_room_taken(struct relay_room *m, size_t bytes, size_t queued);
 
 void relay_pages_stop(struct relay *r);
 void relay_pages_free(struct relay *r);
+void relay_errands_stop(struct relay *r);
+void relay_errands_free(struct relay *r);
 
 #endif

@@ -10,7 +10,8 @@
 #include "server/net/h2.h"
 
 enum {
-    SETTLE_ROUNDS = 4, /* turn() and done() per turn of the loop; more would starve the sockets */
+    SETTLE_ROUNDS = 4,   /* done() and turn() per turn of the loop; more would starve the sockets */
+    STOOD_STILL_MS = 20, /* an alarm that is later than this */
     /* what an owner without a wish gets */
     PARTIAL_BYTES_MAX = 128 * 1024 * 1024,
     QUEUED_BYTES_MAX = 256 * 1024 * 1024,
@@ -90,37 +91,58 @@ static void stay_awake(uv_idle_t *handle)
     (void)handle; /* an active idle handle makes the next poll return at once; that is all it is for */
 }
 
+/* What came in has its turn, and the worker gets what is to be done. True: that was brief, and is done already. */
+static bool take_turn(struct runtime *r)
+{
+    r->woken = false;
+    run_tasks(r);
+    if (r->options.turn != NULL)
+        r->options.turn(r->options.turn_ctx);
+    return r->worker != NULL && worker_thread_submit(r->worker, &r->posted);
+}
+
+static bool take_results(struct runtime *r)
+{
+    struct list done;
+
+    list_init(&done);
+    if (r->worker == NULL || !worker_thread_collect(r->worker, &done))
+        return false;
+    r->options.worker.done(r->options.worker.ctx, &done);
+    return true;
+}
+
+/* The worker gets new work before its results are looked at; but when they alone have woken the loop, one turn serves what
+ * they bring. True: something was done here and is not looked at yet. */
+static bool take_turns(struct runtime *r)
+{
+    bool turned = r->unsettled, brief = false;
+
+    if (turned)
+        take_turn(r);
+    for (int round = 0; round < SETTLE_ROUNDS; round++) {
+        if (!take_results(r) && turned)
+            return false;
+        turned = true;
+        brief = take_turn(r);
+        if (!brief)
+            return false;
+    }
+    return brief;
+}
+
 static void settle(struct runtime *r)
 {
-    bool again = false, brief = false; /* brief: something was done here and is not looked at yet */
+    bool again = take_turns(r);
 
-    r->unsettled = false;
-    for (int round = 0; round < SETTLE_ROUNDS; round++) {
-        struct list done;
-
-        r->woken = false;
-        run_tasks(r);
-        if (r->options.turn != NULL)
-            r->options.turn(r->options.turn_ctx);
-        again = r->woken; /* woken by turn() itself: later, after the sockets had their chance */
-        r->woken = false;
-        if (r->worker == NULL)
-            break;
-        worker_thread_submit(r->worker, &r->posted);
-        brief = false;
-        list_init(&done);
-        if (!worker_thread_collect(r->worker, &done))
-            break;
-        r->options.worker.done(r->options.worker.ctx, &done);
-        brief = worker_thread_submit(r->worker, &r->posted);
-        if (!r->woken && !brief)
-            break;
-    }
+    again |=
+        r->woken || !list_empty(&r->posted); /* by the last turn itself: later, after the sockets had their chance */
+    r->unsettled = again;                    /* else only by what is flushed */
     LIST_EACH(it, &r->flushers)
         again |= LIST_ENTRY(it, struct net_flusher, link)->flush(LIST_ENTRY(it, struct net_flusher, link));
     if (conn_flush_dirty(r))
         again = true;
-    if (again || brief || r->woken || !list_empty(&r->posted))
+    if (again || r->woken || !list_empty(&r->posted))
         uv_idle_start(&r->busy, stay_awake);
     else
         uv_idle_stop(&r->busy);
@@ -152,8 +174,8 @@ static void arm(struct runtime *r)
 
     if (first == NULL || first->key >= r->alarm_at_ms)
         return; /* an alarm that comes too early finds nothing due and is armed again */
-    r->alarm_at_ms = first->key;
-    uv_timer_start(&r->alarm, on_alarm, first->key > now ? first->key - now : 0, 0);
+    r->alarm_at_ms = first->key > now ? first->key : now;
+    uv_timer_start(&r->alarm, on_alarm, r->alarm_at_ms - now, 0);
 }
 
 static void on_alarm(uv_timer_t *handle)
@@ -163,6 +185,12 @@ static void on_alarm(uv_timer_t *handle)
     size_t budget = r->timers.count; /* a timer that sets itself to now waits for the next turn */
     struct heap_entry *first;
 
+    /* What came in while the loop stood still is read first, or timers would take it for the others' silence. */
+    r->alarm_put_off = !r->alarm_put_off && now > r->alarm_at_ms + STOOD_STILL_MS;
+    if (r->alarm_put_off) {
+        uv_timer_start(&r->alarm, on_alarm, 1, 0);
+        return;
+    }
     r->unsettled = true;
     while (budget-- > 0 && (first = heap_min(&r->timers)) != NULL && first->key <= now) {
         struct net_timer *t = LIST_ENTRY(first, struct net_timer, entry);
@@ -335,7 +363,10 @@ err_t runtime_new(const struct runtime_options *o, struct runtime **out)
 int runtime_run(struct runtime *r)
 {
     struct list done;
+    clockid_t clock;
 
+    if (pthread_getcpuclockid(pthread_self(), &clock) == 0)
+        atomic_store_explicit(&r->clock, clock, memory_order_relaxed);
     if (!r->stopping)
         uv_run(&r->loop, UV_RUN_DEFAULT);
     if (r->worker == NULL)

@@ -28,7 +28,7 @@ struct worker_ops {
     /* On the loop, while the thread has nothing to do: what is quicker done than handed over is done at once. False: nothing was
      * taken; else `more` is as what run() returns. NULL: never. */
     bool (*run_brief)(void *ctx, struct list *items, struct list *done, bool *more);
-    /* On the loop: completed items, in order. */
+    /* On the loop: completed items, in order. A turn() follows before anything leaves. */
     void (*done)(void *ctx, struct list *done);
     void *ctx;
 };

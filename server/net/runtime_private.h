@@ -78,6 +78,11 @@ struct runtime {
     struct list listeners;     /* struct listener */
     struct list flushers;      /* struct net_flusher */
     atomic_size_t connections; /* other loops look at it */
+    atomic_int clock;          /* of its thread's processor time, likewise; 0: it does not run yet */
+    struct spread_lately {     /* for who spreads connections (spread.c) */
+        uint64_t at_ns, used_ns;
+        uint32_t busy; /* in tenths of a processor's time */
+    } lately;
     size_t connections_max;
     uint8_t *read_buffer;  /* READ_BYTES */
     uint8_t *plain_buffer; /* READ_BYTES, decrypted input */

@@ -1,12 +1,16 @@
 #include "server/net/spread.h"
 
 #include <fcntl.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/mem.h"
 #include "server/net/listener.h"
 
-enum { STAY_MAX = 4 /* connections that are never spread */ };
+enum {
+    STAY_MAX = 4, /* connections that are never spread */
+    LATELY_NS = 1000 * 1000 * 1000,
+};
 
 /* --- what it speaks ------------------------------------------------------------------------------------------------ */
 
@@ -84,23 +88,65 @@ static bool speaks_h2_alone(const struct conn *c, struct bytes first)
 
 /* --- where it goes -------------------------------------------------------------------------------------------------- */
 
+static bool is_better(const struct spread_loop *a, const struct spread_loop *b)
+{
+    return a->busy != b->busy ? a->busy < b->busy : a->connections < b->connections;
+}
+
+size_t spread_choose(const struct spread_loop *loops, size_t count)
+{
+    size_t fewest = 0, chosen;
+
+    for (size_t i = 1; i < count; i++)
+        fewest = loops[i].connections < loops[fewest].connections ? i : fewest;
+    chosen = fewest;
+    for (size_t i = 0; i < count; i++) {
+        if (loops[i].connections <= loops[fewest].connections + 1 && is_better(&loops[i], &loops[chosen]))
+            chosen = i;
+    }
+    return chosen;
+}
+
+static uint64_t ns_of(clockid_t clock)
+{
+    struct timespec t = {0};
+
+    if (clock != 0)
+        (void)clock_gettime(clock, &t); /* fails when its thread has ended */
+    return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+}
+
+/* Since somebody connected before, but for a second at least. */
+static struct spread_loop look_at(struct runtime *r, uint64_t now_ns)
+{
+    struct spread_lately *last = &r->lately;
+
+    if (now_ns - last->at_ns >= LATELY_NS) {
+        uint64_t used_ns = ns_of(atomic_load_explicit(&r->clock, memory_order_relaxed));
+
+        last->busy =
+            used_ns < last->used_ns ? 0 : (uint32_t)((used_ns - last->used_ns) / ((now_ns - last->at_ns) / 10));
+        last->used_ns = used_ns;
+        last->at_ns = now_ns;
+    }
+    return (struct spread_loop){r->connections, last->busy};
+}
+
 /* NULL: it stays. */
 static struct listener *choose(const struct listener *l)
 {
-    size_t least = l->r->connections;
-    struct listener *chosen = NULL;
+    struct spread_loop loops[1 + LISTENER_BRANCHES_MAX];
+    uint64_t now_ns = runtime_fresh_ns();
+    size_t chosen;
 
-    if (least <= STAY_MAX)
+    if (l->r->connections <= STAY_MAX)
         return NULL;
-    for (size_t i = 0; i < l->branch_count; i++) {
-        size_t count = l->branches[i]->r->connections + 1; /* with this one, which is counted here */
-
-        if (count < least) {
-            least = count;
-            chosen = l->branches[i];
-        }
-    }
-    return chosen;
+    loops[0] = look_at(l->r, now_ns);
+    loops[0].connections--; /* this one */
+    for (size_t i = 0; i < l->branch_count; i++)
+        loops[i + 1] = look_at(l->branches[i]->r, now_ns);
+    chosen = spread_choose(loops, l->branch_count + 1);
+    return chosen == 0 ? NULL : l->branches[chosen - 1];
 }
 
 struct arrival {

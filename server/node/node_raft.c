@@ -8,8 +8,10 @@
 
 struct stage_work *node_raft_work(const struct node *n)
 {
-    struct stage_work *w = mem_zalloc(sizeof *w);
+    struct stage_work *w = mem_alloc(sizeof *w);
 
+    memset(w, 0, offsetof(struct stage_work, snapshot));
+    w->report[0] = '\0';
     w->kind = STAGE_RAFT;
     w->watch_demand = node_watch_demand(n);
     return w;

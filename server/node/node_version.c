@@ -24,8 +24,9 @@ struct version {
     uint64_t ask_ms;                            /* not before */
     struct member_version members[MEMBERS_MAX]; /* the others */
     size_t member_count;
-    char seen[16]; /* the version that was logged last */
-    bool cut;      /* the log, for this version */
+    uint32_t own, cluster, target; /* minor_of() this program, the cluster, and its downgrade: looked at each turn */
+    char seen[16];                 /* the version that was logged last */
+    bool cut;                      /* the log, for this version */
 };
 
 static struct version *version_of(const struct node *n)
@@ -111,7 +112,7 @@ static void decide(struct node *n)
 {
     const struct version *v = version_of(n);
     const struct cluster_info *c = n->cluster;
-    uint32_t own = minor_of(ETCD_VERSION), lowest = own, highest = own;
+    uint32_t lowest = v->own, highest = v->own;
     bool all = true;
 
     for (size_t i = 0; i < v->member_count; i++) {
@@ -124,9 +125,9 @@ static void decide(struct node *n)
         set(n, lowest);
     else if (!all)
         return;
-    else if (!c->downgrade.enabled && lowest > minor_of(c->cluster_version))
+    else if (!c->downgrade.enabled && lowest > v->cluster)
         set(n, lowest);
-    else if (c->downgrade.enabled && highest == minor_of(c->downgrade.target))
+    else if (c->downgrade.enabled && highest == v->target)
         end_downgrade(n);
 }
 
@@ -168,25 +169,26 @@ static bool answered(struct node *n, uint64_t ask_id, int http_status, struct by
 
 /* --- what is to be done ----------------------------------------------------------------------- */
 
-static bool is_to_be_lowered(const struct cluster_info *c)
+static bool is_to_be_lowered(const struct node *n)
 {
-    return c->downgrade.enabled && minor_of(c->downgrade.target) != 0 &&
-           minor_of(c->downgrade.target) < minor_of(c->cluster_version);
+    const struct version *v = version_of(n);
+
+    return n->cluster->downgrade.enabled && v->target != 0 && v->target < v->cluster;
 }
 
 /* Who joins asks this. An etcd of the older version takes "yes" for a cluster that it cannot join
  * yet. */
 bool node_awaits_downgrade(const struct node *n)
 {
-    return is_to_be_lowered(n->cluster);
+    return is_to_be_lowered(n);
 }
 
 /* There is something that the answers could change. */
-static bool is_open(const struct cluster_info *c)
+static bool is_open(const struct node *n)
 {
-    uint32_t own = minor_of(ETCD_VERSION);
+    const struct version *v = version_of(n);
 
-    return c->downgrade.enabled ? minor_of(c->downgrade.target) == own : minor_of(c->cluster_version) < own;
+    return n->cluster->downgrade.enabled ? v->target == v->own : v->cluster < v->own;
 }
 
 /* The log knows a newer version than an older program that joins now may meet: it begins with the
@@ -195,8 +197,7 @@ static void cut_log(struct node *n)
 {
     struct version *v = version_of(n);
 
-    if (v->cut || n->cluster->cluster_version[0] == '\0' ||
-        minor_of(n->cluster->cluster_version) >= minor_of(ETCD_VERSION))
+    if (v->cut || v->cluster >= v->own || n->cluster->cluster_version[0] == '\0')
         return;
     v->cut = true;
     node_step(n,
@@ -208,13 +209,22 @@ static void go_on(struct node *n)
     cut_log(n);
     if (!leads(n))
         return;
-    if (is_to_be_lowered(n->cluster))
-        set(n, minor_of(n->cluster->downgrade.target));
-    else if (is_open(n->cluster) && n->now_ms >= version_of(n)->ask_ms)
+    if (is_to_be_lowered(n))
+        set(n, version_of(n)->target);
+    else if (is_open(n) && n->now_ms >= version_of(n)->ask_ms)
         ask_everybody(n);
 }
 
 /* --- the part --------------------------------------------------------------------------------- */
+
+static void read_versions(struct node *n)
+{
+    struct version *v = version_of(n);
+
+    v->own = minor_of(ETCD_VERSION);
+    v->cluster = minor_of(n->cluster->cluster_version);
+    v->target = minor_of(n->cluster->downgrade.target);
+}
 
 /* Tools wait for these lines before they exchange a member's program. */
 static void note_change(struct node *n)
@@ -236,12 +246,14 @@ static void note_change(struct node *n)
 static void init(struct node *n, const struct applied_run *first)
 {
     (void)first;
+    read_versions(n);
     snprintf(version_of(n)->seen, sizeof version_of(n)->seen, "%s", n->cluster->cluster_version);
 }
 
 static void applied(struct node *n, const struct applied_run *run)
 {
     if (run->cluster != NULL) {
+        read_versions(n);
         note_change(n);
         version_of(n)->ask_ms = 0; /* what was asked for is looked at once */
     }
@@ -250,12 +262,14 @@ static void applied(struct node *n, const struct applied_run *run)
 
 static uint64_t deadline_ms(const struct node *n)
 {
-    return leads(n) && is_open(n->cluster) ? version_of(n)->ask_ms : UINT64_MAX;
+    return leads(n) && is_open(n) ? version_of(n)->ask_ms : UINT64_MAX;
 }
 
 static void check(const struct node *n)
 {
     assert(version_of(n)->member_count <= MEMBERS_MAX);
+    assert(version_of(n)->cluster == minor_of(n->cluster->cluster_version));
+    assert(version_of(n)->target == minor_of(n->cluster->downgrade.target));
 }
 
 const struct node_part node_version_part = {

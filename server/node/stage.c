@@ -52,6 +52,8 @@ struct stage {
     size_t term_count;
     struct raft_log_entry *log_entries; /* scratch of one append */
     size_t log_entry_cap;
+    struct raft_entry *run_entries; /* scratch of one run; borrowed data */
+    size_t run_entry_cap;
 };
 
 static uint64_t now_ns(const struct stage *s)
@@ -132,6 +134,7 @@ void stage_free(struct stage *s)
     arena_deinit(&s->arena);
     mem_free(s->terms);
     mem_free(s->log_entries);
+    mem_free(s->run_entries);
     mem_free(s);
 }
 
@@ -343,28 +346,28 @@ static err_t append_all(struct stage *s, struct list *items)
 /* --- applying ------------------------------------------------------------------------------------------------ */
 
 struct committed {
-    struct raft_entry *entries; /* borrowed data */
-    size_t count, cap;
+    const struct raft_entry *entries; /* borrowed */
+    size_t count;
     int watch_demand;
     struct stage_work *last;
 };
 
-static void add_committed(struct committed *c, const struct raft_entries *list, uint64_t above, uint64_t up_to)
+static void add_committed(struct stage *s, struct committed *c, const struct raft_entries *list, uint64_t up_to)
 {
     for (size_t i = 0; i < list->count; i++) {
-        if (list->items[i].index <= above || list->items[i].index > up_to)
+        if (list->items[i].index <= s->applied_index || list->items[i].index > up_to)
             continue;
-        if (c->count == c->cap) {
-            c->cap = c->cap == 0 ? 64 : 2 * c->cap;
-            c->entries = mem_realloc_array(c->entries, c->cap, sizeof *c->entries);
+        if (c->count == s->run_entry_cap) {
+            s->run_entry_cap = s->run_entry_cap == 0 ? 64 : 2 * s->run_entry_cap;
+            s->run_entries = mem_realloc_array(s->run_entries, s->run_entry_cap, sizeof *s->run_entries);
         }
-        c->entries[c->count++] = list->items[i];
+        s->run_entries[c->count++] = list->items[i];
     }
 }
 
 /* Everything that may be applied now, as one run: what raft handed out, and what this batch's sync
  * committed. */
-static struct committed gather_committed(const struct stage *s, struct list *items)
+static struct committed gather_committed(struct stage *s, struct list *items)
 {
     struct committed c = {0};
 
@@ -372,11 +375,12 @@ static struct committed gather_committed(const struct stage *s, struct list *ite
         struct stage_work *w = work_of(it);
         if (w->kind != STAGE_RAFT)
             continue;
-        add_committed(&c, &w->apply, s->applied_index, UINT64_MAX);
-        add_committed(&c, &w->append, s->applied_index, w->commit_on_persist);
+        add_committed(s, &c, &w->apply, UINT64_MAX);
+        add_committed(s, &c, &w->append, w->commit_on_persist);
         c.watch_demand = w->watch_demand > c.watch_demand ? w->watch_demand : c.watch_demand;
         c.last = w;
     }
+    c.entries = s->run_entries;
     return c;
 }
 
@@ -462,7 +466,6 @@ static err_t apply_all(struct stage *s, struct list *items)
         }
         note_run(s, &c, now_ns(s) - start);
     }
-    mem_free(c.entries);
     return err;
 }
 

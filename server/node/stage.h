@@ -36,7 +36,6 @@ struct stage_work {
     struct raft_entries apply;
     int watch_demand;
     bool restore; /* a received snapshot's record, alone in its write: `snapshot` */
-    struct raft_log_snapshot snapshot;
     /* STAGE_COMPACT */
     size_t rows_max;
     /* STAGE_CALL: any other work for the stage's thread; `called` comes on the loop, from
@@ -51,10 +50,12 @@ struct stage_work {
     bool compact_found; /* there was something to do, if only to say that it is done */
     bool unsynced;      /* the write is in the log, and applied, but not durable: relaxed.h */
     err_t err;          /* not OK: the member must stop */
-    char report[256];
     uint64_t persisted_index;
     /* with an error: 1 when the log has all that the tables are made of */
     uint64_t first_log_index;
+    /* large, rarely of use, and last: a write leaves their memory alone */
+    struct raft_log_snapshot snapshot;
+    char report[256];
 };
 
 struct stage_limits {

@@ -1,6 +1,7 @@
 #include <assert.h>
 
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "server/net/relay.h"
 #include "server/rpc/rpc_private.h"
 
@@ -68,7 +69,7 @@ static void ask(struct relay_errand *e)
     struct round *r = of_errand(e);
 
     r->read.done = confirmed;
-    if (!r->newest || node_reads_now(r->node))
+    if (!r->newest || node_reads_now(r->node) || MUTANT(BESIDE_NOT_ASKED))
         answer_round(r, STATUS_OK);
     else
         node_read(r->node, &r->read);

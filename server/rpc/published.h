@@ -24,9 +24,11 @@ void shown_unref(struct shown *s); /* NULL is fine; any thread */
 
 struct published {
     pthread_mutex_t lock;
-    struct shown *newest;    /* a reference; NULL: come to the member's loop */
-    _Atomic uint64_t number; /* of the newest one: to see without the lock whether there is another */
-    atomic_bool behind;      /* somebody has an answer already that the next one is needed for */
+    struct shown *newest;       /* a reference; NULL: come to the member's loop */
+    _Atomic uint64_t number;    /* of the newest one: to see without the lock whether there is another */
+    atomic_bool behind;         /* somebody has an answer already that the next one is needed for */
+    void (*publish)(void *ctx); /* the member's loop: what there is by now; NULL is fine */
+    void *ctx;
 };
 
 void published_init(struct published *p);

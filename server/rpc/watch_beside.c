@@ -63,6 +63,16 @@ static void pass(struct watch_follower *f, struct watch_batch *batch)
     drop_all(&dropped);
 }
 
+/* The member's own watchers may be thousands: those here need not wait for them. What was answered ahead of its view is
+ * published with all that came back from the stage. */
+static void begin(struct watch_follower *f)
+{
+    struct published *p = LIST_ENTRY(f, struct watch_beside, follower)->published;
+
+    if (p->publish != NULL && !atomic_load(&p->behind))
+        p->publish(p->ctx);
+}
+
 bool watch_beside_listens(const struct watch_beside *w)
 {
     return __atomic_load_n(&w->follower.stats.streams, __ATOMIC_RELAXED) > 0;
@@ -178,7 +188,8 @@ void watch_beside_open(struct watch_beside *w, struct rpc_server *s, struct watc
 {
     const struct watch_source source = {source_revision, source_compact_rev, source_history, s};
 
-    *w = (struct watch_beside){.follower.notify = pass, .compact_rev = -1};
+    *w = (struct watch_beside){
+        .published = s->o.published, .follower = {.notify = pass, .begin = begin}, .compact_rev = -1};
     pthread_mutex_init(&w->lock, NULL);
     list_init(&w->passed);
     w->hub = watch_hub_new_beside(of_member, &source, &w->follower);

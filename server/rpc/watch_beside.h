@@ -4,6 +4,7 @@
  *     a run is applied: its hub hears the events
  *       one reference to the batch ──── passed ─────►       waits
  *     the new state is published, the loop is woken ──►   looks: rights, then events, then reads
+ *     its own watchers are told
  *
  * The hub here (watch/watch_hub.h) is told of all events up to the published state that the loop sees, and never of a later one. So
  * all that it says of revisions is as on the member's own loop, and a connection reads nothing that its watchers were not told of.
@@ -15,6 +16,7 @@
 
 #include "watch/watch_hub.h"
 
+struct published;
 struct rpc_server;
 
 enum { PASSED_BYTES_MAX = 16 * 1024 * 1024 }; /* a busy turn's events; more are cheaper read than kept */
@@ -22,8 +24,9 @@ enum { PASSED_BYTES_MAX = 16 * 1024 * 1024 }; /* a busy turn's events; more are 
 struct watch_beside {
     struct watch_hub *hub;          /* NULL: no member is attached */
     struct watch_follower follower; /* of the member's hub */
-    int64_t rev, compact_rev;       /* of the state that the hub knows, */
-    uint64_t told;                  /* and its number */
+    struct published *published;
+    int64_t rev, compact_rev; /* of the state that the hub knows, */
+    uint64_t told;            /* and its number */
     uint64_t tick_ms, retry_ms;
     bool listens, wants; /* there were streams and watchers when the last turn ended */
     pthread_mutex_t lock;

@@ -14,8 +14,8 @@
  * and sends events as they say (cluster_sim_model.h). A run has two phases: everything at once, then no more faults and
  * everything must heal.
  *
- * Files: cluster_sim_model (reference), cluster_sim_member (boot, stage, crash), cluster_sim_net (messages and
- * questions), cluster_sim_load (clients), cluster_sim_users (their rights), cluster_sim_watch (watchers), cluster_sim_fault (what goes wrong),
+ * Files: cluster_sim_model (reference), cluster_sim_member (boot, stage, crash), cluster_sim_loops (threads beside the member's),
+ * cluster_sim_net (messages and questions), cluster_sim_load (clients), cluster_sim_users (their rights), cluster_sim_watch (watchers), cluster_sim_fault (what goes wrong),
  * cluster_sim_conf (members that come and go), cluster_sim_loss (members that lose what they had), cluster_sim_run (one seed
  * from start to verdict), cluster_sim (the program). Decisions come from tape, the command line is that of seeds; the network
  * and the disk of raft_sim carry bare raft messages and a toy state, and are of no use here. */
@@ -90,6 +90,10 @@ enum {
     X(STOPS, "graceful stops")                                                                                         \
     X(PAUSES, "pauses")                                                                                                \
     X(EARLY_ANSWERS, "answers before the tables")                                                                      \
+    X(READS_BESIDE, "reads on a loop beside the member's")                                                             \
+    X(WATCHES_BESIDE, "watches there")                                                                                 \
+    X(WATCHES_ASKED, "of them, those that waited for the member")                                                      \
+    X(LOOPS_LATE, "times that such a loop, or its letters, came late")                                                 \
     X(STALLS, "disk stalls")                                                                                           \
     X(DISK_FULL, "full disks")                                                                                         \
     X(PARTITIONS, "partitions")                                                                                        \
@@ -147,10 +151,13 @@ struct cs_options { /* of one seed. Chances are per million, times are means; 0:
     uint32_t quota_bytes, auto_compact_ms, auto_compact_revisions;
     uint32_t clock_jump_s, clock_resets; /* of the wall clock between two lives */
     uint32_t users;                      /* changes of them */
+    uint32_t loops, loop_us, loop_late;  /* beside the member's */
 };
 
 struct cs;
 struct cs_event;
+struct cs_loop;
+struct cs_loops;
 
 struct cs_question { /* of another member, at the one that answers */
     struct list link;
@@ -184,6 +191,7 @@ struct cs_member {
     struct kv_place tables;
     struct booted booted;
     struct node *node;
+    struct cs_loops *loops; /* NULL: none but its own */
     struct list posted, finished, questions;
     bool run_scheduled;
     bool stage_more;    /* the stage is in the middle of a batch */
@@ -205,6 +213,7 @@ struct cs_member {
     uint64_t written_index;         /* the end of its log, when it was synced last */
     struct cluster_info *cluster;   /* the one that members_hash is of */
     uint64_t members_hash;
+    int64_t answered_rev; /* the newest that it told a client, in this life */
     struct node_transfer transfer;
     bool transferring;
 };
@@ -217,6 +226,8 @@ enum cs_event_kind {
     CS_STAGE_RUN,
     CS_STAGE_DONE,
     CS_PREPARE,
+    CS_LOOP_TURN,
+    CS_LOOP_LETTERS,
     CS_START,
     CS_CRASH,
     CS_REBOOT, /* closes in an orderly way, and starts again */
@@ -263,6 +274,7 @@ struct cs_client {
     enum cs_op_kind kind;
     struct node_request request;
     struct node_read read;
+    struct cs_loop *loop; /* that reads for it; NULL: the member's own */
     struct lease_call renewal;
     uint64_t call_us, floor_index;
     int64_t floor_rev;
@@ -285,6 +297,10 @@ struct cs_watcher {
     struct cs *sim;
     uint32_t number, at;
     struct watch_stream *stream; /* NULL: none is open */
+    struct cs_loop *loop;        /* that serves it; NULL: the member's own */
+    struct list listed;          /* there */
+    struct node_read read;       /* before the watcher is made */
+    int64_t told_rev;            /* what its member had answered before */
     bool created, blocked, prev_kv, no_put, no_delete, fragment, again;
     struct buf parts; /* of a response that comes in fragments */
     int key, key_end;
@@ -389,6 +405,22 @@ uint64_t cs_member_ms(struct cs_member *m);
 bool cs_member_serves(const struct cs_member *m);
 struct cs_member *cs_member_by_id(struct cs *s, uint64_t id); /* NULL: nobody */
 struct cs_member *cs_leader(struct cs *s);                    /* of the highest term; NULL: nobody leads */
+
+/* cluster_sim_loops */
+void cs_loops_open(struct cs_member *m);
+void cs_loops_close(struct cs_member *m); /* clients and watchers have left */
+void cs_loops_publish(struct cs_member *m);
+void cs_loops_run_late(struct cs_member *m); /* an answer leaves ahead of what is published */
+void cs_loops_settle(struct cs_member *m);   /* a turn of its own loop is over */
+bool cs_loops_event(struct cs_member *m, struct cs_event *e);
+struct cs_loop *cs_loops_choose(struct cs_member *m); /* for a client; NULL: the member's own */
+void cs_loop_wake(struct cs_loop *l);                 /* something was done there: its turn will follow */
+struct kv_view *cs_loop_view(struct cs_loop *l);      /* until then */
+bool cs_loop_reads_now(const struct cs_loop *l);
+void cs_loop_read(struct cs_loop *l, struct node_read *r);
+struct watch_hub *cs_loop_hub(struct cs_loop *l, struct list *watcher);
+bool cs_loop_must_ask(struct cs_loop *l,
+                      struct node_read *r); /* before a watcher is made; then `r` is done when it may be */
 
 /* cluster_sim_net */
 void cs_net_send(void *ctx, struct raft_messages *messages);

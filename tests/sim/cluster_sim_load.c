@@ -160,6 +160,8 @@ static void acknowledged(struct cs_client *c, enum status status, struct bytes r
         s->acked_index = index;
     if (commit->rev > s->acked_rev)
         s->acked_rev = commit->rev;
+    if (commit->rev > member_of(c)->answered_rev)
+        member_of(c)->answered_rev = commit->rev;
     arena_deinit(&arena);
 }
 
@@ -436,7 +438,7 @@ static void read_view(struct cs_client *c, bool linearizable)
 {
     struct cs *s = c->sim;
     struct cs_member *m = member_of(c);
-    struct kv_view *view = node_view(m->node);
+    struct kv_view *view = c->loop == NULL ? node_view(m->node) : cs_loop_view(c->loop);
     struct reader reader = {.view = view};
     struct arena arena = {0};
     Etcdserverpb__RangeRequest q = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -471,6 +473,8 @@ static void read_view(struct cs_client *c, bool linearizable)
         check_pairs(c, &got, at);
         check_gets(c, view, at, &arena);
     }
+    if (c->loop != NULL)
+        cs_cover(s, CS_COVER_READS_BESIDE);
     cs_cover(s, c->read_rev != 0 ? CS_COVER_READS_OLD
                 : linearizable   ? CS_COVER_READS_LINEARIZABLE
                                  : CS_COVER_READS_SERIALIZABLE);
@@ -502,15 +506,19 @@ static void read_something(struct cs_client *c, struct cs_member *m)
     /* What a compaction must leave. */
     if (c->read_rev != 0 && s->model.compact_rev > 0 && draw(s, 3) == 2)
         c->read_rev = s->model.compact_rev;
+    c->loop = cs_loops_choose(m);
     if (draw(s, 4) == 0) {
         read_view(c, false);
         think(c);
-    } else if (node_reads_now(m->node)) {
+    } else if (c->loop == NULL ? node_reads_now(m->node) : cs_loop_reads_now(c->loop)) {
         read_view(c, true);
         think(c);
     } else {
         c->read = (struct node_read){.done = read_done};
-        node_read(m->node, &c->read);
+        if (c->loop == NULL)
+            node_read(m->node, &c->read);
+        else
+            cs_loop_read(c->loop, &c->read);
     }
 }
 
@@ -655,6 +663,7 @@ static void call(struct cs_client *c)
     /* A learner answers serializable reads only. */
     if (node_is_learner(m->node)) {
         c->kind = CS_OP_READ;
+        c->loop = NULL;
         c->key = 0;
         c->key_end = CS_KEYS;
         c->read_rev = 0;

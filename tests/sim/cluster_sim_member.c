@@ -410,9 +410,10 @@ void cs_member_start(struct cs_member *m)
     m->up = true;
     m->fatal = m->sync_failed = m->closing = m->ready = m->run_scheduled = m->stage_more = m->stage_failed = false;
     m->done_us = m->seen_index = m->leader_term = 0;
-    m->seen_rev = 0;
+    m->seen_rev = m->answered_rev = 0;
     memset(m->met, 0, sizeof m->met);
     open_node(m);
+    cs_loops_open(m);
     check_promises(m);
     check_tables(m);
     kv_store_check(m->booted.store);
@@ -443,6 +444,7 @@ static void close_node(struct cs_member *m, bool clean)
     cs_load_forget(s, m);
     cs_watch_forget(s, m);
     cs_conf_forget(s, m);
+    cs_loops_close(m);
     cs_net_forget_questions(m);
     if (m->transferring)
         node_transfer_forget(&m->transfer);
@@ -753,6 +755,8 @@ static void turn(struct cs_member *m)
     bool more = node_idle(m->node, cs_member_ms(m));
 
     node_turn(m->node, cs_member_ms(m));
+    cs_loops_publish(m);
+    cs_loops_settle(m);
     note_leader(m);
     if (m->closing)
         return;
@@ -812,8 +816,10 @@ static void answer_early(void *ctx, const struct applied_run *run)
     struct cs_member *m = ctx;
 
     m->answers_early = true;
-    if (node_answer_early(m->node, run))
+    if (node_answer_early(m->node, run)) {
         cs_cover(m->sim, CS_COVER_EARLY_ANSWERS);
+        cs_loops_run_late(m);
+    }
     m->answers_early = false;
 }
 
@@ -871,6 +877,7 @@ static void stage_done(struct cs_member *m)
         node_done(m->node, cs_member_ms(m), LIST_ENTRY(it, struct stage_work, link));
         cs_member_observe(m);
     }
+    cs_loops_publish(m);
     if (!m->closing && m->sim->options.turn_us != 0)
         node_turn(m->node, cs_member_ms(m));
 }
@@ -911,6 +918,11 @@ void cs_member_event(struct cs_member *m, struct cs_event *e)
         break;
     case CS_PREPARE:
         prepare(m);
+        break;
+    case CS_LOOP_TURN:
+    case CS_LOOP_LETTERS:
+        if (!cs_loops_event(m, e))
+            return;
         break;
     default:
         cs_net_event(m, e);

@@ -339,6 +339,9 @@ void cs_options_draw(struct cs *s)
     if (o->rot_ms != 0 && tape_draw(&s->tape, TAPE_OPTIONS, 3) == 2)
         o->conf_ms = o->loss_ms = 0; /* likewise */
     o->users = tape_draw(&s->tape, TAPE_OPTIONS, 3) == 2 ? between(s, 30000, 200000) : 0;
+    o->loops = tape_draw(&s->tape, TAPE_OPTIONS, 3);
+    o->loop_us = between(s, 5, 3000);
+    o->loop_late = maybe(s, 1000, 50000);
 }
 
 void cs_options_print(const struct cs *s)
@@ -357,9 +360,9 @@ void cs_options_print(const struct cs *s)
            o->quota_bytes, o->auto_compact_ms, o->auto_compact_revisions, o->fragment_bytes, o->clock_jump_s,
            o->clock_resets ? ", and is reset" : "");
     printf("  drift %u ppm, transfer %u ms, membership %u ms, loss %u ms, rot %u ms, think %u ms, ttl %u s, compact "
-           "%u, block %u, users %u\n",
+           "%u, block %u, users %u, loops %u (%u us, late %u)\n",
            o->drift_ppm, o->transfer_ms, o->conf_ms, o->loss_ms, o->rot_ms, o->think_ms, o->lease_ttl_s, o->compact,
-           o->watch_block, o->users);
+           o->watch_block, o->users, o->loops, o->loop_us, o->loop_late);
 }
 
 static void set_up(struct cs *s, uint64_t seconds)

@@ -101,6 +101,8 @@ static size_t check_revision(struct cs_watcher *w, Mvccpb__Event *const *events,
     CS_CHECK(w->sim, "W3 events", used > 0, "watcher %u on %s gets an event of revision %" PRId64 " that is not there",
              w->number, member_of(w)->name, rev);
     w->next_rev = rev + 1;
+    if (rev > s->acked_rev) /* from here on everybody must read it */
+        s->acked_rev = rev;
     return used;
 }
 
@@ -110,6 +112,9 @@ static void on_created(struct cs_watcher *w, const Etcdserverpb__WatchResponse *
 {
     CS_CHECK(w->sim, "W10 created", !w->created, "watcher %u is created twice", w->number);
     w->created = true;
+    CS_CHECK(w->sim, "W11 behind", r->header->revision >= w->told_rev,
+             "watcher %u begins at revision %" PRId64 " on %s, which has answered with %" PRId64, w->number,
+             r->header->revision, member_of(w)->name, w->told_rev);
     if (w->next_rev == 0)
         w->next_rev = r->header->revision + 1;
     else if (w->next_rev > r->header->revision + 1)
@@ -200,28 +205,33 @@ static void close_stream(struct cs_watcher *w)
 {
     if (w->stream != NULL)
         watch_stream_close(w->stream);
+    node_read_forget(&w->read);
+    list_remove(&w->listed);
     w->stream = NULL;
     buf_clear(&w->parts);
     w->created = w->again = false;
 }
 
-static void open_stream(struct cs_watcher *w)
+/* What was done goes on at the end of a turn. */
+static void touch(struct cs_watcher *w)
 {
-    struct cs *s = w->sim;
-    struct cs_member *m = member_of(w);
-    const struct watch_sink sink = {on_response, is_full, w};
-    uint8_t key[CS_KEY_BYTES], end[CS_KEY_BYTES];
-    struct watch_create create = {.key = bytes_of(key, sizeof key), .start_rev = w->next_rev, .progress_notify = true};
+    if (w->loop == NULL)
+        cs_member_touch(member_of(w));
+    else
+        cs_loop_wake(w->loop);
+}
 
-    cs_member_observe(m);
-    if (w->next_rev > 5 && tape_draw(&s->tape, TAPE_LOAD, 4) == 3)
-        w->next_rev -= tape_draw(&s->tape, TAPE_LOAD, 5); /* it lost the last responses, and asks for them again */
-    create.start_rev = w->next_rev;
-    w->blocked = false;
-    w->prev_kv = create.prev_kv = tape_draw(&s->tape, TAPE_LOAD, 2) == 1;
-    w->fragment = create.fragment = tape_draw(&s->tape, TAPE_LOAD, 2) == 1;
-    w->no_put = create.no_put = tape_draw(&s->tape, TAPE_LOAD, 8) == 7;
-    w->no_delete = create.no_delete = tape_draw(&s->tape, TAPE_LOAD, 8) == 7;
+static void create(struct cs_watcher *w)
+{
+    uint8_t key[CS_KEY_BYTES], end[CS_KEY_BYTES];
+    struct watch_create create = {.key = bytes_of(key, sizeof key),
+                                  .start_rev = w->next_rev,
+                                  .progress_notify = true,
+                                  .prev_kv = w->prev_kv,
+                                  .fragment = w->fragment,
+                                  .no_put = w->no_put,
+                                  .no_delete = w->no_delete};
+
     cs_key_name(w->key, key);
     if (w->key_end == CS_KEYS) {
         create.end = BYTES_LIT("l");
@@ -229,13 +239,48 @@ static void open_stream(struct cs_watcher *w)
         cs_key_name(w->key_end, end);
         create.end = bytes_of(end, sizeof end);
     }
+    watch_stream_create(w->stream, &create);
+    touch(w);
+}
+
+static void asked(struct node_read *r, enum status status)
+{
+    struct cs_watcher *w = LIST_ENTRY(r, struct cs_watcher, read);
+
+    w->again = status != STATUS_OK;
+    if (status == STATUS_OK)
+        create(w);
+}
+
+static void open_stream(struct cs_watcher *w)
+{
+    struct cs *s = w->sim;
+    struct cs_member *m = member_of(w);
+    const struct watch_sink sink = {on_response, is_full, w};
+
+    cs_member_observe(m);
+    if (w->next_rev > 5 && tape_draw(&s->tape, TAPE_LOAD, 4) == 3)
+        w->next_rev -= tape_draw(&s->tape, TAPE_LOAD, 5); /* it lost the last responses, and asks for them again */
+    w->blocked = false;
+    w->prev_kv = tape_draw(&s->tape, TAPE_LOAD, 2) == 1;
+    w->fragment = tape_draw(&s->tape, TAPE_LOAD, 2) == 1;
+    w->no_put = tape_draw(&s->tape, TAPE_LOAD, 8) == 7;
+    w->no_delete = tape_draw(&s->tape, TAPE_LOAD, 8) == 7;
     CS_TRACE(s, "watcher %u: keys %d to %d from revision %" PRId64 " on %s", w->number, w->key, w->key_end, w->next_rev,
              m->name);
     if (w->next_rev != 0)
         cs_cover(s, CS_COVER_WATCH_RESUMED);
-    w->stream = watch_stream_open(node_watch_hub(m->node), &sink, cs_member_ms(m));
-    watch_stream_create(w->stream, &create);
-    cs_member_touch(m);
+    w->loop = cs_loops_choose(m);
+    w->told_rev = w->loop == NULL ? 0 : m->answered_rev;
+    w->stream = watch_stream_open(w->loop == NULL ? node_watch_hub(m->node) : cs_loop_hub(w->loop, &w->listed), &sink,
+                                  cs_member_ms(m));
+    w->read.done = asked;
+    if (w->loop != NULL)
+        cs_cover(s, CS_COVER_WATCHES_BESIDE);
+    if (w->loop == NULL || !cs_loop_must_ask(w->loop, &w->read))
+        create(w);
+    else
+        cs_cover(s, CS_COVER_WATCHES_ASKED);
 }
 
 static void block_sometimes(struct cs_watcher *w)
@@ -268,7 +313,7 @@ void cs_watch_event(struct cs *s, struct cs_event *e)
         block_sometimes(w);
         if (tape_draw(&s->tape, TAPE_LOAD, 8) == 7 || s->healing)
             watch_stream_progress(w->stream);
-        cs_member_touch(member_of(w));
+        touch(w);
     }
     look_again(w, LOOK_MS);
 }
@@ -293,6 +338,8 @@ void cs_watch_start(struct cs *s)
     for (uint32_t i = 0; i < CS_WATCHERS; i++) {
         struct cs_watcher *w = &s->watchers[i];
         *w = (struct cs_watcher){.sim = s, .number = i};
+        list_init(&w->listed);
+        list_init(&w->read.link);
         w->key = i % 3 == 0 ? 0 : (int)tape_draw(&s->tape, TAPE_LOAD, CS_KEYS);
         w->key_end = i % 3 == 0 ? CS_KEYS : i % 3 == 1 ? w->key + 1 : (w->key + CS_KEYS + 1) / 2;
         if (w->key_end <= w->key)

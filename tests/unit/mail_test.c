@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "server/net/mail.h"
+#include "server/net/relay_private.h"
 #include "server/net/spread.h"
 #include "tests/unit/leak_check.h"
 
@@ -162,4 +163,36 @@ Test(mail, only_who_offers_http2_and_nothing_else_may_leave_the_first_loop)
     cr_expect(!spread_offers_h2_alone(hello(&b, "\x08http/1.1", 9)));
     cr_expect(!spread_offers_h2_alone(hello(&b, "\x02h3", 3)));
     buf_deinit(&b);
+}
+
+Test(mail, connections_go_to_the_loop_with_the_fewest_and_the_least_to_do)
+{
+    static const struct {
+        const char *name;
+        struct spread_loop loops[3];
+        size_t want;
+    } rows[] = {
+        {"nobody has any", {{0, 0}, {0, 0}, {0, 0}}, 0},
+        {"the fewest", {{5, 0}, {5, 0}, {4, 0}}, 2},
+        {"the fewest, though it has much to do", {{5, 0}, {4, 0}, {2, 9}}, 2},
+        {"as many, and less to do", {{5, 5}, {5, 0}, {5, 4}}, 1},
+        {"one more, and less to do", {{5, 5}, {5, 4}, {6, 0}}, 2},
+        {"two more", {{5, 5}, {5, 4}, {7, 0}}, 1},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        cr_expect_eq(spread_choose(rows[i].loops, 3), rows[i].want, "%s", rows[i].name);
+}
+
+/* A sender of small pieces waits until each has left, and is told once. */
+Test(mail, room_is_told_of_when_nothing_travels)
+{
+    struct relay_room room = {0};
+
+    relay_room_given(&room, 100, true);
+    cr_expect(relay_room_taken(&room, 100, 100), "the first piece has come");
+    relay_room_given(&room, 100, true);
+    cr_expect(!relay_room_taken(&room, 0, 0), "the first piece has left, the second one is on its way");
+    cr_expect(relay_room_taken(&room, 100, 100), "the second one has come");
+    cr_expect(!relay_room_taken(&room, 0, 0), "nobody waits");
 }

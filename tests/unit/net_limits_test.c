@@ -20,6 +20,25 @@ static void ping(struct peer *p)
     peer_frame(p, NGHTTP2_PING, 0, 0, BYTES_LIT("12345678"));
 }
 
+/* Returns when the server has read it, so that it cannot find two of them at once. */
+static void ping_and_wait(struct peer *p)
+{
+    peer_forget(p);
+    ping(p);
+    peer_await(p, "PING ack");
+}
+
+/* The server reads them at once. */
+static void ping_at_once(struct peer *p, int count)
+{
+    struct buf out = {0};
+
+    for (int i = 0; i < count; i++)
+        peer_encode_frame(&out, NGHTTP2_PING, 0, 0, BYTES_LIT("12345678"));
+    peer_send(p, buf_bytes(&out));
+    buf_deinit(&out);
+}
+
 /* The server is well when another connection gets its answer. */
 static void expect_well(struct net_fixture *f)
 {
@@ -28,7 +47,7 @@ static void expect_well(struct net_fixture *f)
     peer_open(&p, net_fixture_dial(f));
     peer_request(&p, 1, UNARY, NULL, false);
     peer_message(&p, 1, BYTES_LIT("a"), true);
-    cr_expect(strstr(peer_read(&p, "grpc-status", 3000), "grpc-status=0") != NULL);
+    cr_expect(strstr(peer_await(&p, "grpc-status"), "grpc-status=0") != NULL);
     peer_close(&p);
 }
 
@@ -39,18 +58,18 @@ Test(net_limits, the_stream_limit_is_announced_and_excess_streams_are_refused)
 
     peer_open(&p, net_fixture_dial(f));
     p.show_all = true;
-    cr_expect(strstr(peer_read(&p, "SETTING 3=2", 2000), "SETTING 3=2\n") != NULL);
+    cr_expect(strstr(peer_await(&p, "SETTING 3=2"), "SETTING 3=2\n") != NULL);
     peer_frame(&p, NGHTTP2_SETTINGS, NGHTTP2_FLAG_ACK, 0, (struct bytes){0});
     peer_request(&p, 1, BIDI, NULL, false);
     peer_request(&p, 3, BIDI, NULL, false);
     peer_request(&p, 5, BIDI, NULL, false);
-    cr_expect(strstr(peer_read(&p, "RST 5 7", 2000), "RST 5 7\n") != NULL);
+    cr_expect(strstr(peer_await(&p, "RST 5 7"), "RST 5 7\n") != NULL);
     peer_forget(&p);
     peer_message(&p, 1, BYTES_LIT("still"), true);
-    cr_expect(strstr(peer_read(&p, "grpc-status", 2000), "DATA 1 5+5 still") != NULL);
+    cr_expect(strstr(peer_await(&p, "grpc-status"), "DATA 1 5+5 still") != NULL);
     peer_request(&p, 7, BIDI, NULL, false); /* there is room again */
     peer_message(&p, 7, BYTES_LIT("x"), true);
-    cr_expect(strstr(peer_read(&p, "HEADERS 7 grpc-status=0", 2000), "HEADERS 7 grpc-status=0") != NULL);
+    cr_expect(strstr(peer_await(&p, "HEADERS 7 grpc-status=0"), "HEADERS 7 grpc-status=0") != NULL);
     peer_close(&p);
     net_fixture_stop(f);
 }
@@ -66,7 +85,7 @@ Test(net_limits, the_fourth_ping_without_a_stream_ends_the_connection)
     peer_read(&p, "GOAWAY", 100);
     cr_expect(!p.closed);
     ping(&p);
-    cr_expect_str_eq(peer_read(&p, "CLOSED", 2000), "GOAWAY 0 11 too_many_pings\nCLOSED\n");
+    cr_expect_str_eq(peer_await(&p, "CLOSED"), "GOAWAY 0 11 too_many_pings\nCLOSED\n");
     peer_close(&p);
     expect_well(f);
     net_fixture_stop(f);
@@ -82,18 +101,17 @@ Test(net_limits, pings_beside_answers_are_forgiven_and_slow_ones_allowed)
     for (int i = 0; i < 10; i++) { /* as fast as you like, because data flows */
         peer_forget(&p);
         peer_message(&p, 1, BYTES_LIT("x"), false);
-        peer_read(&p, "DATA", 2000);
+        peer_await(&p, "DATA");
         ping(&p);
     }
+    p.show_all = true;
     for (int i = 0; i < 8; i++) { /* slower than the minimum */
         usleep(30000);
-        ping(&p);
+        ping_and_wait(&p);
+        cr_expect(strstr((char *)p.text.data, "GOAWAY") == NULL);
     }
-    peer_read(&p, "GOAWAY", 100);
-    cr_expect(strstr((char *)p.text.data, "GOAWAY") == NULL);
-    for (int i = 0; i < 6; i++)
-        ping(&p);
-    cr_expect(strstr(peer_read(&p, "CLOSED", 2000), "GOAWAY 1 11 too_many_pings") != NULL);
+    ping_at_once(&p, 6);
+    cr_expect(strstr(peer_await(&p, "CLOSED"), "GOAWAY 1 11 too_many_pings") != NULL);
     peer_close(&p);
     net_fixture_stop(f);
 }
@@ -101,19 +119,39 @@ Test(net_limits, pings_beside_answers_are_forgiven_and_slow_ones_allowed)
 Test(net_limits, a_silent_client_is_pinged_and_then_dropped)
 {
     struct net_fixture *f =
-        net_fixture_start(&(struct net_fixture_options){.keepalive_interval_ms = 60, .keepalive_timeout_ms = 60});
+        net_fixture_start(&(struct net_fixture_options){.keepalive_interval_ms = 60, .keepalive_timeout_ms = 1500});
     struct peer p;
 
     peer_open(&p, net_fixture_dial(f));
     p.show_all = true; /* shows the PING and does not answer it */
-    cr_expect(strstr(peer_read(&p, "PING\n", 2000), "PING\n") != NULL);
-    cr_expect(strstr(peer_read(&p, "CLOSED", 2000), "CLOSED") != NULL);
+    cr_expect(strstr(peer_await(&p, "PING\n"), "PING\n") != NULL);
+    cr_expect(strstr(peer_await(&p, "CLOSED"), "CLOSED") != NULL);
     peer_close(&p);
 
     peer_open(&p, net_fixture_dial(f)); /* this one answers and stays */
-    peer_read(&p, "CLOSED", 500);
+    peer_read(&p, "CLOSED", 2000);
     cr_expect(!p.closed);
     peer_close(&p);
+    net_fixture_stop(f);
+}
+
+Test(net_limits, a_loop_that_stood_still_does_not_take_that_for_the_clients_silence)
+{
+    struct net_fixture *const f =
+        net_fixture_start(&(struct net_fixture_options){.keepalive_interval_ms = 60, .keepalive_timeout_ms = 3000});
+    struct peer pinged, other;
+
+    peer_open(&pinged, net_fixture_dial(f));
+    pinged.show_all = true;
+    peer_await(&pinged, "PING\n");
+    peer_open(&other, net_fixture_dial(f));
+    peer_request(&other, 1, UNARY, NULL, false);
+    peer_message(&other, 1, BYTES_LIT("nap03100"), true);
+    cr_assert(net_fixture_wait(f, offsetof(struct net_counters, messages), 1));
+    ping(&pinged);
+    cr_expect(strstr(peer_await(&pinged, "PING ack"), "PING ack") != NULL);
+    peer_close(&other);
+    peer_close(&pinged);
     net_fixture_stop(f);
 }
 
@@ -125,14 +163,13 @@ Test(net_limits, shutdown_says_goaway_twice_and_lets_calls_finish)
     peer_open(&p, net_fixture_dial(f));
     peer_request(&p, 1, BIDI, NULL, false);
     peer_message(&p, 1, BYTES_LIT("x"), false);
-    peer_read(&p, "DATA", 2000);
+    peer_await(&p, "DATA");
     peer_forget(&p);
-    net_fixture_close(f, 5000);
-    cr_expect_str_eq(peer_read(&p, "GOAWAY 1 0", 3000), "GOAWAY 2147483647 0 graceful_stop\nGOAWAY 1 0 \n");
+    net_fixture_close(f, 30000);
+    cr_expect_str_eq(peer_await(&p, "GOAWAY 1 0"), "GOAWAY 2147483647 0 graceful_stop\nGOAWAY 1 0 \n");
     peer_forget(&p);
     peer_message(&p, 1, BYTES_LIT("y"), true);
-    cr_expect_str_eq(peer_read(&p, "CLOSED", 3000),
-                     "DATA 1 5+1 y\nHEADERS 1 grpc-status=0 grpc-message= end\nCLOSED\n");
+    cr_expect_str_eq(peer_await(&p, "CLOSED"), "DATA 1 5+1 y\nHEADERS 1 grpc-status=0 grpc-message= end\nCLOSED\n");
     cr_expect(net_fixture_is_closed(f));
     peer_close(&p);
     net_fixture_stop(f);
@@ -147,7 +184,7 @@ Test(net_limits, shutdown_ends_what_outlasts_the_grace)
     peer_request(&p, 1, BIDI, NULL, false);
     cr_expect(net_fixture_wait(f, offsetof(struct net_counters, started), 1));
     net_fixture_close(f, 100);
-    cr_expect(strstr(peer_read(&p, "CLOSED", 3000), "CLOSED") != NULL);
+    cr_expect(strstr(peer_await(&p, "CLOSED"), "CLOSED") != NULL);
     cr_expect(net_fixture_wait(f, offsetof(struct net_counters, closed), 1));
     cr_expect(net_fixture_is_closed(f));
     peer_close(&p);
@@ -162,7 +199,7 @@ Test(net_limits, an_idle_server_is_closed_at_once)
     peer_open(&p, net_fixture_dial(f)); /* idle, answers PINGs */
     peer_read(&p, "nothing", 30);
     net_fixture_close(f, 7000);
-    peer_read(&p, "CLOSED", 1000);
+    peer_await(&p, "CLOSED");
     cr_expect(net_fixture_is_closed(f));
     peer_close(&p);
     net_fixture_stop(f);
@@ -182,10 +219,10 @@ Test(net_limits, rapid_resets_end_the_connection_and_no_other)
         peer_encode_frame(&out, NGHTTP2_RST_STREAM, 0, 1 + 2 * i, bytes_of(cancel, 4));
     }
     peer_send(&p, buf_bytes(&out));
-    cr_expect(strstr(peer_read(&p, "CLOSED", 20000), " 11 ") != NULL, "%s", (char *)p.text.data);
+    cr_expect(strstr(peer_await(&p, "CLOSED"), " 11 ") != NULL, "%s", (char *)p.text.data);
     cr_expect(p.closed);
     n = net_fixture_counters(f);
-    cr_expect_eq(n.started, n.closed);
+    cr_expect_eq(n.started, n.closed); /* calls close before their connection */
     expect_well(f);
     buf_deinit(&out);
     peer_close(&p);
@@ -220,7 +257,7 @@ Test(net_limits, floods_of_frames_that_do_no_work_end_the_connection)
         for (int n = 0; n < floods[i].count; n++)
             peer_encode_frame(&out, floods[i].type, floods[i].flags, floods[i].stream, floods[i].payload);
         peer_send(&p, buf_bytes(&out));
-        peer_read(&p, "CLOSED", 5000);
+        peer_await(&p, "CLOSED");
         cr_expect(p.closed, "%s", floods[i].name);
         buf_deinit(&out);
         peer_close(&p);
@@ -239,7 +276,7 @@ Test(net_limits, unknown_frame_types_are_skipped)
         peer_frame(&p, (uint8_t)type, 0xff, 0, BYTES_LIT("whatever"));
     peer_request(&p, 1, UNARY, NULL, false);
     peer_message(&p, 1, BYTES_LIT("a"), true);
-    cr_expect(strstr(peer_read(&p, "grpc-status", 3000), "grpc-status=0") != NULL);
+    cr_expect(strstr(peer_await(&p, "grpc-status"), "grpc-status=0") != NULL);
     peer_close(&p);
     net_fixture_stop(f);
 }
@@ -268,7 +305,7 @@ Test(net_limits, a_header_list_above_the_limit_ends_the_connection)
         buf_append_byte(&block, 0x80 | 62);
     peer_open(&p, net_fixture_dial(f));
     peer_frame(&p, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, 1, buf_bytes(&block));
-    peer_read(&p, "CLOSED", 3000);
+    peer_await(&p, "CLOSED");
     cr_expect(p.closed);
     expect_well(f);
     buf_deinit(&block);
@@ -310,7 +347,7 @@ Test(net_limits, unread_answers_beyond_the_cap_refuse_new_calls)
         peer_request(&p, 1 + 2 * i, UNARY, NULL, false);
         peer_message(&p, 1 + 2 * i, BYTES_LIT("big08192"), true);
     }
-    cr_expect(strstr(peer_read(&p, "too many unread answers", 5000), "grpc-status=8") != NULL);
+    cr_expect(strstr(peer_await(&p, "too many unread answers"), "grpc-status=8") != NULL);
     peer_close(&p);
     expect_well(f);
     net_fixture_stop(f);
@@ -332,7 +369,7 @@ Test(net_limits, messages_begun_and_not_finished_are_bounded)
         }
         peer_read(&p, "incomplete", 1); /* a client that does not read is not read either */
     }
-    cr_expect(strstr(peer_read(&p, "incomplete", 5000), "grpc: too many incomplete requests") != NULL);
+    cr_expect(strstr(peer_await(&p, "incomplete"), "grpc: too many incomplete requests") != NULL);
     peer_close(&p);
     expect_well(f);
     net_fixture_stop(f);
@@ -367,7 +404,7 @@ Test(net_limits, the_first_bytes_decide)
         struct peer p = {.fd = net_fixture_dial(f)};
         const char *got;
         peer_send(&p, first_bytes[i].bytes);
-        got = peer_read(&p, "CLOSED", first_bytes[i].closes ? 2000 : 50);
+        got = first_bytes[i].closes ? peer_await(&p, "CLOSED") : peer_read(&p, "CLOSED", 50);
         cr_expect_str_eq(got, first_bytes[i].closes ? "CLOSED\n" : "", "%s: %s", first_bytes[i].name, got);
         peer_close(&p);
     }
@@ -375,7 +412,7 @@ Test(net_limits, the_first_bytes_decide)
     {
         struct peer p = {.fd = net_fixture_dial(f)};
         peer_send(&p, bytes_of(long_line, sizeof long_line));
-        cr_expect_str_eq(peer_read(&p, "CLOSED", 2000), "CLOSED\n", "4 KiB without a line end");
+        cr_expect_str_eq(peer_await(&p, "CLOSED"), "CLOSED\n", "4 KiB without a line end");
         peer_close(&p);
     }
     expect_well(f);

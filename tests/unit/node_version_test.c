@@ -43,7 +43,7 @@ static struct leader *leader_new(const char *version, const char *target)
     n->cluster = &l->cluster;
     n->alone = false;
     n->now_ms += 60000;
-    node_version_part.timeout(n);
+    node_version_part.applied(n, &(struct applied_run){.cluster = &l->cluster});
     return l;
 }
 

@@ -97,6 +97,7 @@ struct client {
 struct rig {
     struct watch_hub *member;
     struct rpc_server near;
+    struct published published;
     struct shown shown;
     struct kv_view view;
     struct client clients[WATCHERS];
@@ -126,6 +127,7 @@ static void setup(struct rig *g)
     g->member = watch_hub_new(&o);
     g->near.beside.shown = &g->shown;
     g->shown.view = &g->view;
+    g->near.o.published = &g->published;
     list_init(&g->near.watches);
     watch_beside_open(&g->near.beside.watch, &g->near, g->member);
 }
@@ -286,6 +288,34 @@ Test(watch_beside, hears_of_what_is_published_and_no_more)
     turn(&g);
     cr_expect_eq(watch_hub_demand(g.member), 0);
     cr_expect_not(watch_beside_listens(&g.near.beside.watch));
+    teardown(&g);
+}
+
+static void publish_and_turn(void *ctx)
+{
+    publish(ctx);
+    turn(ctx);
+}
+
+Test(watch_beside, need_not_wait_until_the_members_own_watchers_are_told)
+{
+    struct rig g;
+    struct client *c;
+
+    setup(&g);
+    publish(&g);
+    c = watch(&g, -1, 0);
+    turn(&g);
+    g.published.publish = publish_and_turn;
+    g.published.ctx = &g;
+    apply(&g, 5, false);
+    cr_expect_eq(c->events, 4);
+    atomic_store(&g.published.behind, true); /* there is an answer that is newer than this run */
+    apply(&g, 7, false);
+    cr_expect_eq(c->events, 4);
+    publish_and_turn(&g);
+    cr_expect_eq(c->events, 6);
+    cr_expect_eq(store.histories, 0, "nothing had to be read");
     teardown(&g);
 }
 

@@ -1,0 +1,337 @@
+/* Loops beside a member's own (server/io_loops.h): where clients read and watch, too. What they read, and what they ask the member
+ * for, is the server's code (server/rpc/beside.h, watch_beside.h); threads and sockets between them are events here, and each loop is
+ * as late as the seed has it. */
+#include "server/net/relay.h"
+#include "server/rpc/rpc_private.h"
+#include "server/rpc/watch_rights.h"
+#include "tests/sim/cluster_sim.h"
+
+struct relay {            /* errands between one loop and the member's */
+    struct list asked;    /* on their way to the member */
+    struct list there;    /* it has them */
+    struct list answered; /* in this turn of the member's loop */
+    struct list back;     /* on their way back */
+};
+
+struct cs_loop {
+    struct cs_member *member;
+    struct relay relay;
+    struct rpc_server rpc;
+    struct cs_event turn, letters; /* letters: the member reads them */
+};
+
+struct cs_loops {
+    struct published published;
+    struct { /* what is published */
+        const struct kv_view *view;
+        bool reads_now, has_leader;
+    } shown;
+    uint32_t count;
+    struct cs_loop loops[];
+};
+
+/* --- time --------------------------------------------------------------------------------------------------------- */
+
+static void come_round(struct cs_loop *l, struct cs_event *e, uint64_t delay_us)
+{
+    struct cs *s = l->member->sim;
+
+    if (e->at.place != 0 && e->at.key <= s->now_us + delay_us)
+        return;
+    e->life = l->member->life;
+    heap_set(&s->events, &e->at, s->now_us + delay_us);
+}
+
+/* A loop has other things to do, and some of them take long. */
+static void come_round_late(struct cs_loop *l, struct cs_event *e)
+{
+    struct cs *s = l->member->sim;
+    uint64_t delay_us = tape_exponential(&s->tape, TAPE_LOOPS, s->options.loop_us);
+
+    if (tape_chance(&s->tape, TAPE_LOOPS, s->options.loop_late)) {
+        delay_us += tape_between(&s->tape, TAPE_LOOPS, 10, 3000) * 1000;
+        cs_cover(s, CS_COVER_LOOPS_LATE);
+    }
+    come_round(l, e, delay_us);
+}
+
+void cs_loop_wake(struct cs_loop *l)
+{
+    come_round_late(l, &l->turn);
+}
+
+/* --- what the server's code needs of a loop ------------------------------------------------------------------------- */
+
+static struct cs_loop *of_rpc(const struct rpc_server *s)
+{
+    return (struct cs_loop *)(uintptr_t)LIST_ENTRY(s, struct cs_loop, rpc);
+}
+
+uint64_t rpc_server_now_ms(struct rpc_server *s)
+{
+    return cs_member_ms(of_rpc(s)->member);
+}
+
+struct kv_view *rpc_view(const struct rpc_server *s)
+{
+    return s->beside.shown == NULL ? NULL : s->beside.shown->view;
+}
+
+const struct auth_state *rpc_auth(const struct rpc_server *s)
+{
+    return s->beside.shown->auth;
+}
+
+/* Who may watch is asked elsewhere: these watchers have no names. */
+void watch_rights_turn(struct rpc_server *s)
+{
+    (void)s;
+}
+
+static void move(struct list *to, struct relay_errand *e)
+{
+    list_remove(&e->link);
+    list_add_tail(to, &e->link);
+}
+
+void relay_errand_send(struct relay *r, struct relay_errand *e)
+{
+    struct cs_loop *l = LIST_ENTRY(r, struct cs_loop, relay);
+
+    e->relay = r;
+    list_add_tail(&r->asked, &e->link);
+    come_round_late(l, &l->letters);
+}
+
+void relay_errand_done(struct relay_errand *e)
+{
+    e->running = false;
+    move(&e->relay->answered, e);
+}
+
+/* --- the member's loop ---------------------------------------------------------------------------------------------- */
+
+static void read_letters(struct cs_loop *l)
+{
+    struct list asked;
+
+    list_init(&asked);
+    list_move_all(&asked, &l->relay.asked);
+    while (!list_empty(&asked)) {
+        struct relay_errand *e = LIST_ENTRY(asked.next, struct relay_errand, link);
+
+        move(&l->relay.there, e);
+        e->running = true;
+        e->run(e);
+    }
+}
+
+/* As publish() in server.c. */
+void cs_loops_publish(struct cs_member *m)
+{
+    struct cs_loops *s = m->loops;
+    struct node *node = node_is_ready(m->node) && !m->closing && !node_is_learner(m->node) ? m->node : NULL;
+    const struct kv_view *view = node == NULL ? NULL : node_view(node);
+    bool reads_now = node != NULL && node_reads_now(node), has_leader = node != NULL && node_has_leader(node);
+
+    if (s == NULL || (view == s->shown.view && reads_now == s->shown.reads_now && has_leader == s->shown.has_leader))
+        return;
+    published_set(&s->published, node, false);
+    s->shown.view = view;
+    s->shown.reads_now = reads_now;
+    s->shown.has_leader = has_leader;
+    for (uint32_t i = 0; i < s->count; i++)
+        if (watch_beside_listens(&s->loops[i].rpc.beside.watch))
+            cs_loop_wake(&s->loops[i]);
+}
+
+static void publish_early(void *ctx)
+{
+    cs_loops_publish(ctx);
+}
+
+void cs_loops_run_late(struct cs_member *m)
+{
+    if (m->loops != NULL)
+        atomic_store(&m->loops->published.behind, true);
+}
+
+void cs_loops_settle(struct cs_member *m)
+{
+    for (uint32_t i = 0; m->loops != NULL && i < m->loops->count; i++) {
+        struct cs_loop *l = &m->loops->loops[i];
+
+        if (list_empty(&l->relay.answered))
+            continue;
+        list_move_all(&l->relay.back, &l->relay.answered);
+        cs_loop_wake(l);
+    }
+}
+
+/* --- the others -------------------------------------------------------------------------------------------------------- */
+
+static void free_errand(struct relay_errand *e)
+{
+    list_remove(&e->link);
+    buf_deinit(&e->text);
+    mem_free(e);
+}
+
+static void turn(struct cs_loop *l)
+{
+    uint64_t now_ms = cs_member_ms(l->member), due_ms;
+    bool more;
+
+    while (!list_empty(&l->relay.back)) {
+        struct relay_errand *e = LIST_ENTRY(l->relay.back.next, struct relay_errand, link);
+
+        e->done(e);
+        free_errand(e);
+    }
+    if (!list_empty(&l->rpc.watches))
+        rpc_beside_look(&l->rpc);
+    more = rpc_beside_turn(&l->rpc);
+    rpc_beside_let_go(&l->rpc);
+    due_ms = rpc_server_deadline_ms(&l->rpc);
+    if (more)
+        cs_loop_wake(l);
+    else if (due_ms != UINT64_MAX)
+        come_round(l, &l->turn, (due_ms > now_ms ? due_ms - now_ms : 1) * 1000);
+}
+
+/* False: the member's own loop has nothing to do because of it. */
+bool cs_loops_event(struct cs_member *m, struct cs_event *e)
+{
+    struct cs_loop *l = &m->loops->loops[e->number];
+
+    if (e->kind == CS_LOOP_TURN) {
+        turn(l);
+        return false;
+    }
+    if (atomic_load(&m->loops->published.behind)) { /* it is busy with what it has answered already */
+        come_round(l, e, m->done_us > m->sim->now_us ? m->done_us - m->sim->now_us + 1 : 1000);
+        return false;
+    }
+    read_letters(l);
+    return true;
+}
+
+/* --- clients ------------------------------------------------------------------------------------------------------------ */
+
+struct cs_loop *cs_loops_choose(struct cs_member *m)
+{
+    uint32_t at = m->loops == NULL ? 0 : tape_draw(&m->sim->tape, TAPE_LOOPS, m->loops->count + 1);
+    struct cs_loop *l = at == 0 ? NULL : &m->loops->loops[at - 1];
+
+    if (l == NULL)
+        return NULL;
+    rpc_beside_look(&l->rpc);
+    cs_loop_wake(l);
+    return l->rpc.beside.shown == NULL ? NULL : l;
+}
+
+struct kv_view *cs_loop_view(struct cs_loop *l)
+{
+    return rpc_view(&l->rpc);
+}
+
+bool cs_loop_reads_now(const struct cs_loop *l)
+{
+    return l->rpc.beside.shown->reads_now;
+}
+
+void cs_loop_read(struct cs_loop *l, struct node_read *r)
+{
+    rpc_beside_read(&l->rpc, r);
+}
+
+struct watch_hub *cs_loop_hub(struct cs_loop *l, struct list *watcher)
+{
+    list_add_tail(&l->rpc.watches, watcher);
+    return l->rpc.beside.watch.hub;
+}
+
+bool cs_loop_must_ask(struct cs_loop *l, struct node_read *r)
+{
+    rpc_beside_look(&l->rpc);
+    if (!atomic_load(&l->rpc.o.published->behind))
+        return false;
+    rpc_beside_ask(&l->rpc, (struct bytes){0}, false, r);
+    return true;
+}
+
+/* --- life --------------------------------------------------------------------------------------------------------------- */
+
+static void open_loop(struct cs_member *m, uint32_t i)
+{
+    struct cs_loop *l = &m->loops->loops[i];
+    const struct cs_event event = {.place = m->place, .number = i, .keep = true};
+
+    l->member = m;
+    list_init(&l->relay.asked);
+    list_init(&l->relay.there);
+    list_init(&l->relay.answered);
+    list_init(&l->relay.back);
+    l->turn = l->letters = event;
+    l->turn.kind = CS_LOOP_TURN;
+    l->letters.kind = CS_LOOP_LETTERS;
+    l->turn.at.tie = m->sim->order++;
+    l->letters.at.tie = m->sim->order++;
+    l->rpc.o.published = &m->loops->published;
+    l->rpc.node = m->node;
+    l->rpc.beside.relay = &l->relay;
+    list_init(&l->rpc.watches);
+    rpc_beside_open(&l->rpc);
+    watch_beside_open(&l->rpc.beside.watch, &l->rpc, node_watch_hub(m->node));
+}
+
+void cs_loops_open(struct cs_member *m)
+{
+    uint32_t count = m->sim->options.loops;
+
+    if (count == 0)
+        return;
+    m->loops = mem_zalloc(sizeof *m->loops + count * sizeof *m->loops->loops);
+    m->loops->count = count;
+    published_init(&m->loops->published);
+    m->loops->published.publish = publish_early;
+    m->loops->published.ctx = m;
+    for (uint32_t i = 0; i < count; i++)
+        open_loop(m, i);
+}
+
+static void free_errands(struct list *errands)
+{
+    while (!list_empty(errands)) {
+        struct relay_errand *e = LIST_ENTRY(errands->next, struct relay_errand, link);
+
+        if (e->running)
+            e->cancel(e);
+        free_errand(e);
+    }
+}
+
+static void close_loop(struct cs_loop *l)
+{
+    struct cs *s = l->member->sim;
+
+    free_errands(&l->relay.asked);
+    free_errands(&l->relay.there);
+    free_errands(&l->relay.answered);
+    free_errands(&l->relay.back);
+    watch_beside_end(&l->rpc.beside.watch);
+    rpc_beside_close(&l->rpc);
+    heap_remove(&s->events, &l->turn.at);
+    heap_remove(&s->events, &l->letters.at);
+}
+
+void cs_loops_close(struct cs_member *m)
+{
+    if (m->loops == NULL)
+        return;
+    for (uint32_t i = 0; i < m->loops->count; i++)
+        close_loop(&m->loops->loops[i]);
+    published_deinit(&m->loops->published);
+    mem_free(m->loops);
+    m->loops = NULL;
+}
