@@ -429,7 +429,8 @@ static void serve_clients(struct server *s)
         embedded_calls_open(s->o.embedded);
     if (s->o.ready != NULL)
         s->o.ready(s->o.ctx);
-    prepare_next(s);
+    /* Not at once: whoever ends a member as soon as it is ready may be removing its directory. */
+    runtime_timer_set(s->prepare_timer, runtime_now_ms(s->runtime) + PREPARE_EVERY_MS);
 }
 
 static void checked(void *ctx, bool differs)

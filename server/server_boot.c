@@ -37,6 +37,7 @@ static err_t open_tables(void *ctx, const char *name, bool read_only, char *repo
         .logger = t->logger,
         .create = !read_only,
         .read_only = read_only,
+        .close_as_is = true, /* the raft log has it */
     };
 
     if ((size_t)snprintf(path, sizeof path, "%s/member/%s", c->data_dir, name) >= sizeof path) {

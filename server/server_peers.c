@@ -627,6 +627,12 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
     return OK;
 }
 
+/* One that was stopped while it joined, before anything came: the others know it. */
+static bool knows_nobody(const struct server_store *store)
+{
+    return store->booted.raft.hard_state.commit == 0 && !store->join.found;
+}
+
 void server_peers_start(struct server_peers *p, struct node *node, const struct server_store *store)
 {
     p->node = node;
@@ -639,7 +645,7 @@ void server_peers_start(struct server_peers *p, struct node *node, const struct 
         err_t err = peers_set(p->transport, m->id, (const char *const *)m->peerurls, m->n_peerurls);
         (void)err; /* as below */
     }
-    if (store->booted.repairing)
+    if (store->booted.repairing || knows_nobody(store))
         peers_dial_callers(p->transport);
     server_peers_members(p, node_cluster(node));
 }

@@ -21,9 +21,9 @@ static void *open_library(void)
     if (dladdr(&host, &here) != 0 && strchr(here.dli_fname, '/') != NULL) {
         int folder = (int)(strrchr(here.dli_fname, '/') - here.dli_fname);
         if (snprintf(path, sizeof path, "%.*s/%s", folder, here.dli_fname, EMBEDDED_LIBRARY) < (int)sizeof path)
-            library = dlopen(path, RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
+            library = dlopen(path, RTLD_LAZY | RTLD_LOCAL | RTLD_NODELETE);
     }
-    return library != NULL ? library : dlopen(EMBEDDED_LIBRARY, RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
+    return library != NULL ? library : dlopen(EMBEDDED_LIBRARY, RTLD_LAZY | RTLD_LOCAL | RTLD_NODELETE);
 }
 
 struct orlop_server *orlop_server_start(const struct orlop_server_options *options, char *why, size_t why_size)

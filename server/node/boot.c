@@ -12,6 +12,7 @@
 enum {
     KEEP_ENTRIES = 10000, /* of the log's tail in memory, while there are followers */
     KEEP_BYTES = 32 << 20,
+    FIRST_ENTRIES = 16, /* what a member has that ends right after its first start */
 };
 
 /* --- a new log ------------------------------------------------------------------------------------------------- */
@@ -127,6 +128,26 @@ static struct raft_log_options log_options_of(const struct boot_options *o)
                                      .logger = o->logger};
 }
 
+static bool count_row(void *ctx, struct bytes key, struct bytes value)
+{
+    size_t *const count = ctx;
+
+    (void)key, (void)value;
+    ++*count;
+    return true;
+}
+
+/* Rows that cannot be read are the applier's to tell of. */
+static bool has_one_member(struct kv_store *s)
+{
+    struct kv_view *const v = kv_store_view(s);
+    size_t count = 0;
+    const err_t err = kv_view_meta_scan(v, KV_META_MEMBER, (struct bytes){0}, count_row, &count);
+
+    kv_view_unref(v);
+    return err == OK && count == 1;
+}
+
 /* `repair`: the record to go on from instead of the tables; or NULL. */
 static err_t open_log(const struct boot_options *o, const struct raft_log_snapshot *repair, char *report, size_t size,
                       struct booted *b, struct raft_log **log, struct raft_log_recovered *rec)
@@ -142,7 +163,7 @@ static err_t open_log(const struct boot_options *o, const struct raft_log_snapsh
     if (err != OK)
         return err;
     if (repair == NULL) {
-        log_options.keep_entries = keep_entries(o);
+        log_options.keep_entries = has_one_member(b->store) ? 0 : keep_entries(o); /* they are for followers */
         log_options.keep_bytes = keep_bytes(o);
         err = unsynced_sure_index(b->store, &log_options.sure_index);
         if (err != OK)
@@ -501,13 +522,23 @@ err_t boot_open(const struct boot_options *o, char *report, size_t report_size, 
     return err;
 }
 
+/* A member that somebody tried for a moment is gone at once, and makes no files in a directory that
+ * may be on its way out already: tests of other programs do so. */
+static bool is_left_to_log(struct booted *b)
+{
+    return b->fresh && b->stage != NULL && stage_applied_index(b->stage) <= FIRST_ENTRIES &&
+           stage_note_applied(b->stage) == OK;
+}
+
 void boot_close(struct booted *b, bool clean)
 {
+    bool flush = clean && b->store != NULL && !b->damaged && !is_left_to_log(b);
+
     raft_entries_deinit(&b->raft.entries);
     applied_run_free(b->first);
     stage_free(b->stage);
     incarnations_close(b->incarnations);
-    if (clean && b->store != NULL && !b->damaged) {
+    if (flush) {
         err_t err = kv_store_flush(b->store);
         (void)err; /* the log has everything; only the next start takes longer */
     }

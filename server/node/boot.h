@@ -87,7 +87,7 @@ MUST_CHECK err_t boot_is_fresh(const struct boot_options *o, bool *fresh);
 /* On error `report` holds a sentence for people, or is empty. */
 MUST_CHECK err_t boot_open(const struct boot_options *o, char *report, size_t report_size, struct booted *out);
 /* The node is gone, all views are released. With `clean` the tables are made durable first, so that
- * the next start is quick. */
+ * the next start is quick; but the first few entries are left to the log. */
 void boot_close(struct booted *b, bool clean);
 
 #endif

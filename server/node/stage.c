@@ -487,6 +487,26 @@ err_t stage_record_snapshot(struct stage *s, const struct raft_log_snapshot *rec
     return err;
 }
 
+uint64_t stage_applied_index(const struct stage *s)
+{
+    return s->applied_index;
+}
+
+err_t stage_note_applied(struct stage *s)
+{
+    struct raft_log_write write = {.state = s->state, .number = s->log_number + 1, .sync = true};
+    err_t err;
+
+    if (write.state.commit < s->applied_index)
+        write.state.commit = s->applied_index;
+    err = raft_log_append(s->o.log, &write);
+    if (err == OK) {
+        s->log_number = write.number;
+        s->state = write.state;
+    }
+    return err;
+}
+
 static err_t write_snapshot_record(struct stage *s, const struct applied_run *state, uint64_t index)
 {
     struct raft_log_snapshot record = {.index = index, .term = term_of(s, index)};

@@ -90,6 +90,11 @@ struct stage_options {
 
 struct stage *stage_new(const struct stage_options *o);
 void stage_free(struct stage *s); /* closes log and applier */
+
+uint64_t stage_applied_index(const struct stage *s); /* while nothing runs */
+/* Likewise, and the last thing before stage_free(): the log says durably that all that was applied is
+ * committed, so that whoever opens it next finds the same state without the tables. */
+MUST_CHECK err_t stage_note_applied(struct stage *s);
 /* While the disk is full works are held, and every later call tries them again. True: call it again
  * when `done` was looked at, without new items. */
 bool stage_run(struct stage *s, struct list *items, struct list *done);

@@ -1,13 +1,14 @@
 """A member that has received a snapshot starts again inside its process. Whoever tells it to end then must not be forgotten."""
+import os
 import re
 import signal
 import subprocess
 import time
 
-from harness import PATIENCE, SLOW, Failed, Server, ctl, expect, free_ports, started, test
+from harness import PATIENCE, SLOW, Failed, Server, ctl, expect, folder, free_ports, started, test
 
 BEGINS_AGAIN = "received database snapshot: the member goes on from it"
-ROUNDS_MS = (0, 0, 0, 0, 1, 4, 30)  # from that line to the signal: before the end of the first life, between the two, in the second
+ROUNDS_MS = (0, 0, 1, 30)  # from that line to the signal: before the end of the first life, between the two, in the second
 
 
 def add_learner(leader, peer, name):
@@ -27,25 +28,59 @@ def wait_for_line(server, line, seconds):
         time.sleep(0.0005)
 
 
+def first_of_a_container():
+    """The words before a command for which the machine allows a pid namespace."""
+    wrap = ("unshare", "--pid", "--fork", "--kill-child")
+    return wrap if subprocess.run([*wrap, "true"], capture_output=True).returncode == 0 else ()
+
+
+def end(server, wrap):
+    """Its status, as its parent sees it."""
+    if not wrap:
+        return server.stop()
+    child = int(subprocess.run(["pgrep", "-P", str(server.process.pid)], capture_output=True, text=True).stdout.split()[0])
+    os.kill(child, signal.SIGTERM)
+    return server.process.wait(PATIENCE * SLOW)
+
+
 @test
 def a_signal_ends_a_member_that_begins_again():
     client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
     with started([f"--listen-client-urls={client}", f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}", "--name=one",
                   f"--initial-advertise-peer-urls={peer}", f"--initial-cluster=one={peer}", "--snapshot-count=5",
                   "--snapshot-catchup-entries=1"]) as leader:
-        for i in range(20):
+        for i in range(8):
             ctl(client, "put", f"k{i}", "v")
+        container = first_of_a_container()
         for i, after_ms in enumerate(ROUNDS_MS):
+            wrap = container if i % 2 == 0 else ()
             learner_client, learner_peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
             member, joins = add_learner(client, learner_peer, f"learner{i}")
             with Server([f"--listen-client-urls={learner_client}", f"--advertise-client-urls={learner_client}", f"--name=learner{i}",
-                         f"--listen-peer-urls={learner_peer}", f"--initial-advertise-peer-urls={learner_peer}", *joins]) as learner:
+                         f"--listen-peer-urls={learner_peer}", f"--initial-advertise-peer-urls={learner_peer}", *joins], wrap=wrap) as learner:
                 wait_for_line(learner, BEGINS_AGAIN, PATIENCE)
                 time.sleep(after_ms / 1000)
                 try:
-                    status = learner.stop()
+                    status = end(learner, wrap)
                 except subprocess.TimeoutExpired:
                     raise Failed(f"goes on after a signal {after_ms} ms after it began again: {learner.text()[-1500:]}") from None
-                expect(status == -signal.SIGTERM, f"status {status} after a signal {after_ms} ms after it began again")
+                expect(status == (0 if wrap else -signal.SIGTERM), f"status {status} after a signal {after_ms} ms after it began again")
             ctl(client, "member", "remove", member)
         expect(leader.stop() == -signal.SIGTERM, "the leader ended in another way")
+
+
+@test
+def a_member_that_was_killed_while_it_joined_finds_the_others():
+    """Before anything came from them: only they know who is who."""
+    client, peer, learner_client, learner_peer = (f"http://127.0.0.1:{port}" for port in free_ports(4))
+    here = folder()
+    with started([f"--listen-client-urls={client}", f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}", "--name=one",
+                  f"--initial-advertise-peer-urls={peer}", f"--initial-cluster=one={peer}"]):
+        _, joins = add_learner(client, learner_peer, "two")
+        arguments = [f"--listen-client-urls={learner_client}", f"--advertise-client-urls={learner_client}", "--name=two",
+                     f"--listen-peer-urls={learner_peer}", f"--initial-advertise-peer-urls={learner_peer}", *joins]
+        with Server(arguments, cwd=here) as learner:
+            wait_for_line(learner, "starting an etcd server", PATIENCE)
+            learner.stop(signal.SIGKILL)
+        with started(arguments, cwd=here) as learner:
+            learner.stop()

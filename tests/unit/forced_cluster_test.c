@@ -61,6 +61,7 @@ static void expect_alone(struct place *p, uint64_t id, uint64_t index)
         cr_expect_eq(p->b.first->conf.voters[0], id);
         cr_expect_eq(p->b.first->cluster->member_count, 1);
         cr_expect(!p->b.untrusted);
+        cr_expect_eq(p->b.raft.entries.count, 0, "what is applied is kept for followers only");
         expect_raft_opens(p);
         cr_assert_eq(boot(p, (struct how){3, "m2", NULL, start == 0}), OK, "start %d: %s", start, p->report);
     }
