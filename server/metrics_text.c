@@ -199,6 +199,10 @@ void metrics_render_process(const struct process_stats *p, struct buf *out)
 {
     render_process(out, "process_cpu_seconds_total", "counter", p->cpu_seconds, "CPU seconds used, user and system.");
     render_process(out, "process_max_fds", "gauge", (double)p->fd_limit, "Files that may be open.");
+    render_process(out, "process_network_receive_bytes_total", "counter", (double)p->received_bytes,
+                   "Bytes that came over IP, as the kernel counts them for the network namespace.");
+    render_process(out, "process_network_transmit_bytes_total", "counter", (double)p->sent_bytes,
+                   "Bytes that went over IP, as the kernel counts them for the network namespace.");
     render_process(out, "process_open_fds", "gauge", (double)p->fd_count, "Files that are open.");
     render_process(out, "process_resident_memory_bytes", "gauge", (double)p->resident_bytes, "Resident memory.");
     render_process(out, "process_start_time_seconds", "gauge", p->start_seconds, "Unix time of the start.");

@@ -1,6 +1,7 @@
 #include "server/process_stats.h"
 
 #include <dirent.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -45,6 +46,40 @@ static void read_stat(struct process_stats *out)
     fclose(f);
 }
 
+/* Names and values are two lines of the same table. */
+static uint64_t column(const char *names, const char *values, const char *name)
+{
+    uint64_t value = 0;
+
+    for (;;) {
+        size_t len = strcspn(names, " \n"), width = strcspn(values, " \n");
+
+        if (len == 0 || width == 0)
+            return 0;
+        if (len == strlen(name) && memcmp(names, name, len) == 0)
+            return sscanf(values, "%" SCNu64, &value) == 1 ? value : 0;
+        names += len + (names[len] == ' ');
+        values += width + (values[width] == ' ');
+    }
+}
+
+static void read_network(struct process_stats *out)
+{
+    char names[1024], values[1024];
+    FILE *f = fopen("/proc/self/net/netstat", "re");
+
+    if (f == NULL)
+        return;
+    while (fgets(names, sizeof names, f) != NULL) {
+        if (strncmp(names, "IpExt:", 6) != 0 || fgets(values, sizeof values, f) == NULL)
+            continue;
+        out->received_bytes = column(names, values, "InOctets");
+        out->sent_bytes = column(names, values, "OutOctets");
+        break;
+    }
+    fclose(f);
+}
+
 static uint64_t count_files(void)
 {
     uint64_t count = 0;
@@ -64,6 +99,7 @@ void process_stats_read(struct process_stats *out)
 
     memset(out, 0, sizeof *out);
     read_stat(out);
+    read_network(out);
     out->fd_count = count_files();
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
         out->fd_limit = limit.rlim_cur;

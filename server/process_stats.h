@@ -8,6 +8,7 @@
 struct process_stats {
     double cpu_seconds, start_seconds, virtual_max;
     uint64_t fd_limit, fd_count, thread_count, resident_bytes, virtual_bytes;
+    uint64_t received_bytes, sent_bytes; /* by IP, of everybody in its network namespace */
 };
 
 void process_stats_read(struct process_stats *out);

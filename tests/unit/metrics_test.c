@@ -254,6 +254,8 @@ Test(metrics, the_process_describes_itself)
     cr_expect_gt(p.fd_count, 2);
     cr_expect_geq(p.fd_limit, p.fd_count);
     cr_expect_gt(p.start_seconds, 1.6e9);
+    expect_text(&b, "\nprocess_network_receive_bytes_total ");
+    expect_text(&b, "\nprocess_network_transmit_bytes_total ");
     expect_text(&b, "# TYPE process_resident_memory_bytes gauge\n");
     expect_text(&b, "# TYPE process_cpu_seconds_total counter\n");
     buf_deinit(&b);
