@@ -22,8 +22,9 @@ enum { KEYS = 1000, MANY_KEYS = 100000, FILL_KEYS = 100, VALUE_BYTES = 256, THRE
 
 static const char value[VALUE_BYTES];
 
-struct bench { /* one for each thread */
-    struct orlop_client *client;
+/* One for each thread. None writes where another one reads: not even into the cache line beside it. */
+struct bench {
+    _Alignas(128) struct orlop_client *client;
     struct orlop_stream *watch;
     uint64_t keys;
     void (*once)(struct bench *b);
@@ -135,40 +136,50 @@ static void measure(const struct bench *b, const char *name, void (*once)(struct
         if (i > 0)
             latency_join(sum, &all[i].latency);
     }
-    printf("\"%s\": {\"p50_us\": %.2f, \"p99_us\": %.2f, \"cpu_us\": %.2f}%s", name,
-           (double)latency_percentile(sum, 50) / 1e3, (double)latency_percentile(sum, 99) / 1e3,
-           (cpu_us() - cpu) / (double)sum->total, end);
+    printf("\"%s\": {\"per_second\": %.0f, \"p50_us\": %.2f, \"p99_us\": %.2f, \"cpu_us\": %.2f}%s", name,
+           (double)sum->total / b->seconds, (double)latency_percentile(sum, 50) / 1e3,
+           (double)latency_percentile(sum, 99) / 1e3, (cpu_us() - cpu) / (double)sum->total, end);
+}
+
+static void measure_calls(struct bench *b)
+{
+    printf(", ");
+    for (int i = 0; i < KEYS; i++)
+        put(b);
+    measure(b, "get", get, 1, ", ");
+    measure(b, "get by 2 threads", get, 2, ", ");
+    measure(b, "get by 8 threads", get, 8, ", ");
+    measure(b, "put", put, 1, ", ");
+    b->watch = orlop_open(orlop_with(orlop_watch(b->client, orlop_str("/")), ORLOP_PREFIX, 1), NULL, NULL);
+    expect_ok("progress", orlop_call(orlop_get(b->client, orlop_str("x"))));
+    measure(b, "put and its event", put_and_event, 1, ", ");
+    orlop_close(b->watch);
+    fill(b);
+    measure(b, "get among 100,000 keys", get_any, 1, "");
 }
 
 int main(int argc, char **argv)
 {
     static const char *const flags[] = {"--log-level=error", NULL};
-    double seconds = argc == 3 ? atof(argv[2]) : 0;
+    double seconds = argc == 3 ? atof(argv[2]) : -1;
+    uint64_t began = now_ns();
     struct orlop_server *server;
     static struct bench b;
     char why[512];
 
     b.seconds = seconds;
-    if (seconds <= 0)
-        die("usage", "embed_bench DIR SECONDS");
+    if (seconds < 0)
+        die("usage", "embed_bench DIR SECONDS; 0: starts and ends");
     server = orlop_server_start(
         &(struct orlop_server_options){ORLOP_SERVER_OPTIONS, .data_dir = argv[1], .flags = flags}, why, sizeof why);
     if (server == NULL)
         die("start", why);
     b.client = orlop_server_client(server);
-    printf("{");
-    for (int i = 0; i < KEYS; i++)
-        put(&b);
-    measure(&b, "get", get, 1, ", ");
-    measure(&b, "get by 2 threads", get, 2, ", ");
-    measure(&b, "get by 8 threads", get, 8, ", ");
-    measure(&b, "put", put, 1, ", ");
-    b.watch = orlop_open(orlop_with(orlop_watch(b.client, orlop_str("/")), ORLOP_PREFIX, 1), NULL, NULL);
-    expect_ok("progress", orlop_call(orlop_get(b.client, orlop_str("x"))));
-    measure(&b, "put and its event", put_and_event, 1, ", ");
-    orlop_close(b.watch);
-    fill(&b);
-    measure(&b, "get among 100,000 keys", get_any, 1, "}\n");
+    expect_ok("get", orlop_call(orlop_get(b.client, orlop_str("x"))));
+    printf("{\"start_ms\": %.1f", (double)(now_ns() - began) / 1e6);
+    if (seconds > 0)
+        measure_calls(&b);
+    puts("}");
     orlop_client_free(b.client);
     orlop_server_stop(server);
     return 0;

@@ -6,7 +6,8 @@
  * (about 2 us per call) not to be the bottleneck.
  *
  *   fill      puts --keys keys once, 1000 under way
- *   put       sequential keys; --uniform: over --keys keys
+ *   put       sequential keys; --uniform: over --keys keys; --rate N: so many a second, txn too; --leased: each key on the
+ *             lease that `grant --leased` made for it
  *   txn       what kube-apiserver sends: compare the mod revision, then put, else range
  *   get       linearizable, uniform over --keys
  *   list      1000 keys each, from a random place
@@ -14,18 +15,22 @@
  *   limit     limit=10 over all keys; --rev N: at that revision
  *   page      limit=500, from a random place
  *   keepalive one lease and stream per client
- *   grant     leases of --ttl seconds
- *   watch     --clients watchers (--own: each on its own prefix, else all on one key), one writer; operations = events.
- *             --rate N: puts per second; latencies are then those from a put to its events
- *   past      one watch of everything from --rev on, until --total events have come
- *   connect   --clients connections being set up at a time, each closed when it is up
+ *   grant     leases of --ttl seconds; --leased: with ids from 1 on
+ *   watch     --clients watchers (--own: each on its own prefix, else all on one key), one writer or --writers; operations = events.
+ *             --rate N: puts per second of one writer; latencies are then those from a put to its events
+ *   past      one watch of everything from --rev on, until --total events have come, or as many as came in --seconds
+ *   connect   --clients connections being set up at a time, each closed when it is up; TLS begins anew for each, or with
+ *             --resume by the ticket of one before
  *   mixed     --clients gets beside --rate puts per second; latencies are those of the gets
  *   behind    one put at the first --url, then at once serializable gets at the second until one shows it; operations = puts,
  *             old = those that the first get did not show, latencies = until one did
  *   rangestream, pages   one list of everything, by stream or in pages of 1000
  *
+ * --within: seconds until it gives up with an error, whatever it waits for; ten minutes more than --seconds unless given.
  * --varied: each value is another one, and does not compress; without it a store of any size is a small one.
  * --pid: "cpu_s" is that process' processor time from the first request on, without connecting. */
+#include <dirent.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -37,7 +42,15 @@
 #include "bench/die.h"
 #include "bench/latency.h"
 
-enum { KEY_BYTES = 48, CLIENTS_MAX = 10000, URLS_MAX = 16, TIMEOUT_MS = 0, VARIED_STARTS = 1 << 20 };
+enum {
+    KEY_BYTES = 48,
+    CLIENTS_MAX = 10000,
+    WRITERS_MAX = 64,
+    URLS_MAX = 16,
+    TIMEOUT_MS = 0,
+    VARIED_STARTS = 1 << 20,
+    PATIENCE_S = 600
+};
 
 struct bench;
 struct slot { /* one client */
@@ -53,14 +66,15 @@ struct slot { /* one client */
 struct bench {
     const char *workload, *ca, *cert, *key_file;
     const char *urls[URLS_MAX]; /* connections take them in turn */
-    int url_count, conns, clients;
+    int url_count, conns, clients, writers;
     uint64_t keys, total, rate, put_ns;
     int64_t ttl;
     const char *pid; /* NULL: nobody's processor time is asked for */
     double cpu_s;
     size_t value_bytes, value_starts; /* in `value`, at random; 1: always the same value */
     double seconds;
-    bool uniform, own;
+    unsigned within_s;
+    bool uniform, own, resume, leased;
     int64_t rev;
     char *user;                 /* "name:password"; NULL: none */
     struct client_header token; /* of that user */
@@ -157,9 +171,11 @@ static void begin_put(struct slot *s)
 {
     Etcdserverpb__PutRequest q = ETCDSERVERPB__PUT_REQUEST__INIT;
     struct bench *b = s->b;
+    uint64_t n = b->uniform ? prng_below(&b->random, b->keys) : b->next_key++;
 
-    q.key = key_of(b, b->uniform ? prng_below(&b->random, b->keys) : b->next_key++);
+    q.key = key_of(b, n);
     q.value = value_of(b);
+    q.lease = b->leased ? (int64_t)n + 1 : 0;
     start(s, "/etcdserverpb.KV/Put", &q.base);
 }
 
@@ -226,6 +242,7 @@ static void begin_grant(struct slot *s)
     Etcdserverpb__LeaseGrantRequest q = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
 
     q.ttl = s->b->ttl;
+    q.id = s->b->leased ? (int64_t)++s->b->next_key : 0;
     start(s, "/etcdserverpb.Lease/LeaseGrant", &q.base);
 }
 
@@ -412,27 +429,45 @@ static void connect_all(struct bench *b)
         if (client_connect(b->loop, &o, report, sizeof report, &b->connections[i]) != OK)
             die(url, report);
     }
-    b->slots = mem_zalloc((size_t)(b->clients + 1) * sizeof *b->slots);
-    for (int i = 0; i <= b->clients; i++) {
+    b->slots = mem_zalloc((size_t)(b->clients + b->writers) * sizeof *b->slots);
+    for (int i = 0; i < b->clients + b->writers; i++) {
         b->slots[i].b = b;
         b->slots[i].conn = b->connections[i % b->conns];
     }
 }
 
-/* User and system, of all threads. */
-static double cpu_of(const char *pid)
+static uint64_t thread_ns(const char *pid, const char *thread)
 {
-    unsigned long long user = 0, system = 0;
-    char path[64];
+    unsigned long long ns = 0;
+    char path[320];
     FILE *f;
 
-    snprintf(path, sizeof path, "/proc/%s/stat", pid);
+    snprintf(path, sizeof path, "/proc/%s/task/%s/schedstat", pid, thread);
     f = fopen(path, "re");
-    if (f == NULL ||
-        fscanf(f, "%*d (%*[^)]) %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu", &user, &system) != 2)
+    if (f == NULL)
+        return 0; /* it has just ended */
+    if (fscanf(f, "%llu", &ns) != 1)
         die(path, "no processor time");
     fclose(f);
-    return (double)(user + system) / (double)sysconf(_SC_CLK_TCK);
+    return ns;
+}
+
+/* Of all threads that there are, to the nanosecond: a tick is too much for a short run. */
+static double cpu_of(const char *pid)
+{
+    const struct dirent *thread;
+    uint64_t sum_ns = 0;
+    char path[64];
+    DIR *threads;
+
+    snprintf(path, sizeof path, "/proc/%s/task", pid);
+    threads = opendir(path);
+    if (threads == NULL)
+        die(path, "no such process");
+    while ((thread = readdir(threads)) != NULL)
+        sum_ns += thread->d_name[0] == '.' ? 0 : thread_ns(pid, thread->d_name);
+    closedir(threads);
+    return (double)sum_ns * 1e-9;
 }
 
 static void set_clock(struct bench *b)
@@ -443,9 +478,39 @@ static void set_clock(struct bench *b)
     b->stop_ns = b->start_ns + (uint64_t)(b->seconds * 1e9);
 }
 
+/* The next one is not due yet. */
+static void wait_for_turn(struct bench *b, uint64_t begun)
+{
+    uint64_t due_ns;
+
+    if (b->rate == 0)
+        return;
+    due_ns = b->start_ns + begun * 1000000000u / b->rate;
+    while (now_ns() < due_ns)
+        client_loop_step(b->loop, 1);
+    b->put_ns = now_ns();
+}
+
+static void run_at_rate(struct bench *b)
+{
+    void (*begin)(struct slot * s) = b->begin;
+
+    b->begin = NULL; /* an answer calls for no next one */
+    set_clock(b);
+    for (int i = 0; more(b); i = (i + 1) % b->clients) {
+        wait_for_turn(b, b->started);
+        while (b->slots[i].call != NULL)
+            client_loop_step(b->loop, 1000);
+        begin(&b->slots[i]);
+    }
+}
+
 static void run_closed_loop(struct bench *b)
 {
-    set_clock(b);
+    if (b->rate > 0)
+        run_at_rate(b);
+    else
+        set_clock(b);
     for (int i = 0; i < b->clients && more(b); i++)
         b->begin(&b->slots[i]);
     while (b->running > 0)
@@ -477,30 +542,21 @@ static void cancel_streams(struct bench *b)
 
 static void run_past(struct bench *b)
 {
+    bool in_time = true;
+
     set_clock(b);
     begin_watch(&b->slots[0]);
-    while (b->events < b->total && b->running > 0)
-        client_loop_step(b->loop, 1000);
+    while (b->events < b->total && b->running > 0 && in_time) {
+        client_loop_step(b->loop, 100);
+        in_time = b->seconds <= 0 || now_ns() < b->stop_ns;
+    }
     b->stop_ns = now_ns();
-    b->errors += b->events < b->total;
+    b->errors += b->events < b->total && in_time;
     b->done = b->events;
     cancel_streams(b);
 }
 
-/* The next put is not due yet. */
-static void wait_for_turn(struct bench *b, uint64_t puts)
-{
-    uint64_t due_ns;
-
-    if (b->rate == 0)
-        return;
-    due_ns = b->start_ns + puts * 1000000000u / b->rate;
-    while (now_ns() < due_ns)
-        client_loop_step(b->loop, 1);
-    b->put_ns = now_ns();
-}
-
-/* One writer, closed loop; all of its events must arrive before the clock stops. */
+/* The writers take turns, in a closed loop; all of their events must arrive before the clock stops. */
 static void run_watch(struct bench *b)
 {
     struct slot *writer = &b->slots[b->clients];
@@ -511,15 +567,16 @@ static void run_watch(struct bench *b)
     while (b->started < (uint64_t)b->clients && b->running == (uint64_t)b->clients)
         client_loop_step(b->loop, 1000);
     b->begin = NULL;
-    writer->putting = b->rate > 0;
     set_clock(b);
     while (now_ns() < b->stop_ns && b->errors == 0) {
         Etcdserverpb__PutRequest q = ETCDSERVERPB__PUT_REQUEST__INIT;
         wait_for_turn(b, puts);
         q.key = key_of(b, b->own ? puts % (uint64_t)b->clients : 0);
         q.value = value_of(b);
+        writer->putting = b->rate > 0;
         start(writer, "/etcdserverpb.KV/Put", &q.base);
         puts++;
+        writer = &b->slots[b->clients + (int)(puts % (uint64_t)b->writers)];
         /* Many puts may be under way towards watchers, but not without end. */
         while (writer->call != NULL || b->events + 64 * per_put < puts * per_put)
             client_loop_step(b->loop, 1000);
@@ -602,6 +659,8 @@ static void run_pages(struct bench *b)
 
 /* --- connections -------------------------------------------------------------------------------------------------------- */
 
+enum { DIAL_TIMEOUT_MS = 60000 /* a slow server is measured, too */ };
+
 struct dial {
     struct client *conn;
     uint64_t started_ns;
@@ -630,10 +689,14 @@ static void dial(struct bench *b, struct dial *d)
                                .ca_file = b->ca,
                                .cert_file = b->cert,
                                .key_file = b->key_file,
+                               .connect_timeout_ms = DIAL_TIMEOUT_MS,
                                .ready = on_up,
                                .lost = on_lost,
                                .ctx = d};
 
+    if (!b->resume)
+        client_loop_forget(b->loop);
+    b->started++;
     *d = (struct dial){.started_ns = now_ns()};
     d->conn = client_open(b->loop, &o);
 }
@@ -656,7 +719,7 @@ static void run_connect(struct bench *b)
             latency_add(&b->latency, now_ns() - dials[i].started_ns);
             client_close(dials[i].conn);
             dials[i].conn = NULL;
-            if (now_ns() < b->stop_ns && b->errors == 0)
+            if (more(b) && b->errors == 0)
                 dial(b, &dials[i]);
             else
                 left--;
@@ -758,18 +821,25 @@ static void report(struct bench *b)
     double seconds = (double)(b->stop_ns - b->start_ns) / 1e9;
 
     printf("{\"workload\":\"%s\",\"ops\":%llu,\"seconds\":%.3f,\"per_second\":%.1f,\"errors\":%llu,\"bytes\":%llu,"
-           "\"old\":%llu,\"cpu_s\":%.2f,\"p50_us\":%.1f,\"p99_us\":%.1f}\n",
+           "\"old\":%llu,\"cpu_s\":%.6f,\"p50_us\":%.1f,\"p99_us\":%.1f}\n",
            b->workload, (unsigned long long)b->done, seconds, (double)b->done / seconds, (unsigned long long)b->errors,
            (unsigned long long)b->bytes, (unsigned long long)b->old, b->cpu_s,
            (double)latency_percentile(&b->latency, 50) / 1e3, (double)latency_percentile(&b->latency, 99) / 1e3);
 }
 
+static void give_up(int signal)
+{
+    static const char text[] = "loadgen: not done in the time of --within\n";
+
+    (void)signal;
+    _exit(write(STDERR_FILENO, text, sizeof text - 1) < 0 ? 2 : 1);
+}
+
 static const char usage[] =
-    "usage: loadgen WORKLOAD [--url U]... [--ca F] [--cert F] [--key F] [--conns N] [--clients N] [--keys N]\n"
-    "               [--value BYTES] [--seconds S | --total N] [--rate N] [--rev N] [--ttl S] [--pid SERVER] "
-    "[--uniform] [--own] [--varied] "
-    "[--seed N] "
-    "[--first N] [--user NAME:PASSWORD]\n";
+    "usage: loadgen WORKLOAD [--url U]... [--ca F] [--cert F] [--key F] [--conns N] [--clients N] [--writers N]\n"
+    "               [--keys N] [--value BYTES] [--seconds S | --total N] [--rate N] [--rev N] [--ttl S] [--within S]\n"
+    "               [--pid SERVER] [--uniform] [--own] [--resume] [--leased] [--varied] [--seed N] [--first N]\n"
+    "               [--user NAME:PASSWORD]\n";
 
 static void parse(struct bench *b, int argc, char **argv)
 {
@@ -783,6 +853,14 @@ static void parse(struct bench *b, int argc, char **argv)
         }
         if (strcmp(flag, "--own") == 0) {
             b->own = true;
+            continue;
+        }
+        if (strcmp(flag, "--resume") == 0) {
+            b->resume = true;
+            continue;
+        }
+        if (strcmp(flag, "--leased") == 0) {
+            b->leased = true;
             continue;
         }
         if (strcmp(flag, "--varied") == 0) {
@@ -804,6 +882,8 @@ static void parse(struct bench *b, int argc, char **argv)
             b->conns = atoi(value);
         else if (strcmp(flag, "--clients") == 0)
             b->clients = atoi(value);
+        else if (strcmp(flag, "--writers") == 0)
+            b->writers = atoi(value);
         else if (strcmp(flag, "--keys") == 0)
             b->keys = strtoull(value, NULL, 10);
         else if (strcmp(flag, "--value") == 0)
@@ -818,6 +898,8 @@ static void parse(struct bench *b, int argc, char **argv)
             b->pid = value;
         else if (strcmp(flag, "--ttl") == 0)
             b->ttl = strtoll(value, NULL, 10);
+        else if (strcmp(flag, "--within") == 0)
+            b->within_s = (unsigned)atoi(value);
         else if (strcmp(flag, "--rev") == 0)
             b->rev = strtoll(value, NULL, 10);
         else if (strcmp(flag, "--seed") == 0)
@@ -833,14 +915,20 @@ static void parse(struct bench *b, int argc, char **argv)
         b->urls[b->url_count++] = "http://127.0.0.1:2379";
     prng_init(&b->random, seed);
     if (b->conns < 1 || b->conns > (int)ARRAY_LEN(b->connections) || b->clients < 1 || b->clients > CLIENTS_MAX ||
-        b->keys < 1)
+        b->writers < 1 || b->writers > WRITERS_MAX || b->keys < 1)
         die("flags", "out of range");
 }
 
 int main(int argc, char **argv)
 {
-    static struct bench b = {
-        .conns = 1, .clients = 1, .keys = 100000, .value_bytes = 256, .value_starts = 1, .seconds = 5, .ttl = 60};
+    static struct bench b = {.conns = 1,
+                             .clients = 1,
+                             .writers = 1,
+                             .keys = 100000,
+                             .value_bytes = 256,
+                             .value_starts = 1,
+                             .seconds = 5,
+                             .ttl = 60};
     size_t w;
 
     for (w = 0; argc > 1 && w < ARRAY_LEN(workloads) && strcmp(argv[1], workloads[w].name) != 0; w++)
@@ -852,6 +940,8 @@ int main(int argc, char **argv)
     b.workload = workloads[w].name;
     b.begin = workloads[w].begin;
     parse(&b, argc, argv);
+    signal(SIGALRM, give_up);
+    alarm(b.within_s > 0 ? b.within_s : (unsigned)b.seconds + PATIENCE_S);
     if (strcmp(b.workload, "fill") == 0 && b.total == 0)
         b.total = b.keys;
     if (strcmp(b.workload, "txn") == 0)

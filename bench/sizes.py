@@ -29,12 +29,15 @@ def figures_of(results):
 
 # ---------------------------------------------------------------------------------------------- a control plane
 
+STORES = {"etcd": [], "orlop": [], "orlop, events and leases relaxed": ["--relaxed-prefix", "/registry/events/,/registry/leases/"]}
+
+
 def control_plane(rounds, seconds, speed=10):
-    """The same requests at the same times for both, so that processor seconds compare."""
+    """The same requests at the same times for all, so that processor seconds compare."""
     found = {}
     for n in range(rounds):
-        for kind in both(n):
-            with Run(kind) as s:
+        for kind, flags in list(STORES.items())[::1 if n % 2 == 0 else -1]:
+            with Run(kind.split(",")[0], flags=flags) as s:
                 s.load("fill", 0, KUBE_LOAD)
                 s.forget_high()
                 cpu, disk = s.cpu_us(), s.written()
@@ -47,7 +50,7 @@ def control_plane(rounds, seconds, speed=10):
     m = {kind: {k: median(r, k) for k in keys} for kind, r in found.items()}
     rows = ["| a control plane, 14,000 objects, 50 watches | requests, events | CPU seconds | memory, highest, MiB | MiB to disk | p50/p99 us |",
             "| --- | --- | --- | --- | --- | --- |"]
-    for kind, r in m.items():
+    for kind, r in ((kind, m[kind]) for kind in STORES):
         rows.append(f"| {kind} | " + "{ops:,.0f}, {watched:,.0f} | {cpu_s:.2f} | {mib:.0f}, {high_mib:.0f} | {disk_mib:.0f} | {p50_us:,.0f}/{p99_us:,.0f} |"
                     .format(**r))
     rows.append("| orlop / etcd | | 1/{:.1f} | {:.2f}x | {:.2f}x | |".format(
@@ -60,7 +63,8 @@ def control_plane(rounds, seconds, speed=10):
 
 TLS = [(f"{what}, {n} connections", f"{load} --keys 10000 --conns {n} --clients {min(n, most)}") for n in (1, 100, 1000) for what, load, most in (
     ("put", "put --uniform", n), ("get", "get", n), ("list of 1000 keys", "list", 10), ("event", "watch", n))] + [
-    ("connection set up, one after the other", "connect --clients 1"), ("connection set up, 50 at a time", "connect --clients 50")]
+    (f"connection set up {how}, {what}", f"connect --clients {n}{flag}") for how, flag in (("anew", ""), ("by a ticket", " --resume"))
+    for what, n in (("one after the other", 1), ("50 at a time", 50))]
 
 
 def certificates(folder):
@@ -162,37 +166,73 @@ def metric(server, name):
         return sum(float(line.rsplit(" ", 1)[1]) for line in page.read().decode().splitlines() if line.startswith((name + " ", name + "{")))
 
 
-LEASE_TTL_S, EXPIRY_S = 10, 60
+EXPIRY_S = 60
+NEIGHBOURS = {"get": "get --conns 1 --clients 4 --keys 10000", "put": "put --uniform --conns 1 --clients 4 --keys 10000"}
+
+
+def neighbours(server):
+    """Others, whom ending leases must not disturb: one second of each."""
+    return {name: server.load(arguments, 1, too_much=True) for name, arguments in NEIGHBOURS.items()}
 
 
 def leases(count):
-    """Granted as fast as it goes, then nobody keeps them alive."""
-    rows = [f"| {count:,} leases of {LEASE_TTL_S} s | granted | a second | CPU us of a grant | KiB of a lease | expired a second | CPU us | left after {EXPIRY_S} s |",
-            "| --- | --- | --- | --- | --- | --- | --- | --- |"]
+    """A key on each; then nobody keeps them alive."""
+    ttl = 10 + count // 4000  # all have their key before the first one ends
+    rows = [f"| {count:,} leases of {ttl} s, a key on each | granted | a second | CPU us of a grant | KiB of a lease | expired a second | CPU us |"
+            f" left after {EXPIRY_S} s | p50/p99 us before -> meanwhile: gets | puts |", "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |"]
     for kind in both(0):
         with Run(kind) as s:
-            time.sleep(1)
-            before = s.rss_kib()
-            r = s.load(f"grant --conns 10 --clients 1000 --ttl {LEASE_TTL_S} --total {count}", 600, too_much=True)
+            s.load("fill --conns 10 --clients 100 --keys 10000", 0)
+            alone, before, first_end = neighbours(s), s.rss_kib(), time.monotonic() + ttl
+            many = f"--leased --first 1000000000 --conns 10 --clients 1000 --total {count}"
+            r = s.load(f"grant --ttl {ttl} {many}", 600, too_much=True)
             granted = r["ops"]
             kib = (s.rss_kib() - before) / granted
-            cpu, began, gone = s.cpu_us(), metric(s, "etcd_debugging_lease_revoked_total"), []
+            s.load(f"put {many}", 600, too_much=True)
+            time.sleep(max(0, first_end - time.monotonic()))
+            cpu, began, gone, beside = s.cpu_us(), metric(s, "etcd_debugging_lease_revoked_total"), [], []
             end = time.monotonic() + EXPIRY_S
             while time.monotonic() < end and (not gone or gone[-1][1] < granted):
                 gone.append((time.monotonic(), metric(s, "etcd_debugging_lease_revoked_total")))
-                time.sleep(0.2)
+                beside.append(neighbours(s))
             first = next((at for at, n in gone if n > began), gone[-1][0])
             expired = gone[-1][1] - began
+            cpu = s.cpu_us() - cpu - sum(m["ops"] * alone[name]["cpu_us"] for r in beside for name, m in r.items())
+            waits = " | ".join("{:,.0f}/{:,.0f} -> {:,.0f}/{:,.0f}".format(
+                *(alone[name][p] for p in ("p50_us", "p99_us")), *(median([r[name] for r in beside], p) for p in ("p50_us", "p99_us")))
+                               for name in NEIGHBOURS)
             rows.append(f"| {kind} | {granted:,} | {r['per_second']:,.0f} | {r['cpu_us']:.1f} | {kib:.2f} | {expired / max(0.2, gone[-1][0] - first):,.0f} |"
-                        f" {(s.cpu_us() - cpu) / max(1, expired):.1f} | {granted - gone[-1][1]:,.0f} |")
+                        f" {cpu / max(1, expired):.1f} | {granted - gone[-1][1]:,.0f} | {waits} |")
+            say("  " + rows[-1])
+    return rows + ["", "CPU of an expiry is what is left when that of the gets and puts is taken off, as it was before.", ""] + node_leases()
+
+
+NODES, NODE_LEASE_BYTES, RENEWAL_S = 100000, 420, 10
+
+
+def node_leases():
+    """Each node of a large cluster renews an object, every ten seconds."""
+    rate = NODES // RENEWAL_S
+    rows = [f"| renewals of {NODES:,} nodes: {rate:,} transactions a second | had | p50/p99 us | CPU us | of a core for all |", "| --- | --- | --- | --- | --- |"]
+    for kind in both(0):
+        with Run(kind) as s:
+            r = s.load(f"txn --conns 100 --clients 1000 --keys {NODES} --value {NODE_LEASE_BYTES} --rate {rate}", RENEWAL_S)
+            rows.append(f"| {kind} | {r['per_second']:,.0f} | {r['p50_us']:,.0f}/{r['p99_us']:,.0f} | {r['cpu_us']:.1f} | {r['cpu_us'] * rate / 1e4:.0f} % |")
             say("  " + rows[-1])
     return rows
 
 
 # ---------------------------------------------------------------------------------------------- large stores
 
-VALUE_BYTES, CATCH_UP_S = 1000, 300
-LARGE = [("put over all keys, 100 clients", "put --uniform --conns 10 --clients 100"), ("get, 100 clients", "get --conns 10 --clients 100"),
+VALUE_BYTES, CATCH_UP_S, SPACE_S, PAST, PAST_S = 1000, 300, 60, 200000, 10
+REST_S = 10
+LARGER_GIB_MIN = 2
+LARGE_QUOTA = 200 << 30
+SMALL_VALUE_BYTES = 64
+WHOLE_GIB_MAX = 4  # beyond it what reads or writes all of the store is left out
+COMPACTION_S, BESIDE_S = 600, 20  # the second: of one that is not waited for
+PUT = "put over all keys, 100 clients"
+LARGE = [(PUT, "put --uniform --conns 10 --clients 100"), ("get, 100 clients", "get --conns 10 --clients 100"),
          ("page of 500", "page --conns 10 --clients 10"), ("count", "count --conns 1 --clients 1"), ("limit=10", "limit --conns 1 --clients 1")]
 
 
@@ -212,13 +252,31 @@ def disk_bytes(folder):
 
 
 def compact_beside(server, load, seconds):
-    """Puts while everything but the newest revisions is removed."""
-    done = []
-    compaction = threading.Thread(target=lambda: done.append(timed(etcdctl, server, "compact", "--physical", str(server.revision()))))
+    """Puts while everything but the newest revisions is removed: a second of them again and again, for so long at most. And how
+    long it took."""
+    took, loads = [], []
+
+    def compact():
+        try:
+            took.append(timed(etcdctl, server, "compact", "--physical", str(server.revision())))
+        except subprocess.CalledProcessError:
+            pass  # nobody waited for it, and the server was killed
+
+    compaction = threading.Thread(target=compact)
     compaction.start()
-    r = load(LARGE[0][1], seconds)
-    compaction.join()
-    return r, done[0]
+    end = time.monotonic() + seconds
+    while not loads or (compaction.is_alive() and time.monotonic() < end):
+        loads.append(load(LARGE[0][1], 1))
+    return figures_of(loads), took[0] if took else f"more than {seconds}"
+
+
+def space_back(directory):
+    """MiB on disk at each second, until a minute is over or it has stood still for a quarter of one."""
+    sizes = []
+    while len(sizes) < SPACE_S and (len(sizes) < 15 or max(sizes[-15:]) > min(sizes[-15:])):
+        sizes.append(disk_bytes(directory) >> 20)
+        time.sleep(1)
+    return sizes
 
 
 def shown_revision(server):
@@ -248,43 +306,105 @@ def snapshot_file(keys, value_bytes, file):
     subprocess.run([os.path.join(BUILD, "bench/snapshot_file"), str(keys), str(value_bytes), file], check=True)
 
 
-def large_store(kind, keys, seconds, snapshot):
-    """Rows by name, as text, and the figures of the loads."""
+def read_whole(server, others):
+    with tempfile.TemporaryDirectory(prefix="bench-", dir=server.directory) as folder:
+        others["snapshot, s"] = timed(etcdctl, server, "snapshot", "save", os.path.join(folder, "snapshot.db"))
+    with tempfile.TemporaryDirectory(prefix="bench-", dir=server.directory) as folder:
+        others["a new member has it all, s"] = catch_up(server, folder)
+
+
+def await_read_ahead(server: Server) -> None:
+    """etcd reads all of its file before it is ready, orlop while it serves."""
+    while "read-ahead" in subprocess.run(["ps", "-L", "-o", "comm=", str(server.pid)], capture_output=True, text=True, check=True).stdout:
+        time.sleep(0.1)
+
+
+def await_rest(server: Server) -> None:
+    """What one load leaves to be done in the background is not the next one's."""
+    for _ in range(4 * REST_S):
+        cpu = server.cpu_us()
+        time.sleep(0.25)
+        if server.cpu_us() - cpu <= 20000:
+            return
+
+
+def large_store(kind: str, keys: int, seconds: float, whole: bool = True, value_bytes: int = VALUE_BYTES) -> tuple[dict, dict]:
+    """Rows by name, as text, and the figures of the loads. Not `whole`: without what takes the longer the more there is."""
     loads, others = {}, {}
-    with Run(kind, snapshot=snapshot) as s:
+    with tempfile.TemporaryDirectory(prefix="bench-", dir=os.environ.get("BENCH_DIR", BUILD)) as folder:
+        file = os.path.join(folder, "snapshot.db")
+        snapshot_file(keys, value_bytes, file)
+        run = Run(kind, snapshot=file, flags=["--quota-backend-bytes", str(LARGE_QUOTA)])
+        ready_s = run.server.ready_ms / 1000
+        others["after the restore: ready, files read, s"] = f"{ready_s:.1f}, {ready_s + timed(await_read_ahead, run.server):.1f}"
+    os.sync()  # giving the snapshot's space back keeps a disk busy
+    with run as s:
         def load(arguments, wanted):
-            return s.load(f"{arguments} --keys {keys} --value {VALUE_BYTES} --varied", wanted)
+            return s.load(f"{arguments} --keys {keys} --value {value_bytes} --varied", wanted)
 
         for name, arguments in LARGE:
+            await_rest(s)
             loads[name] = load(arguments, seconds)
             say(f"  {kind:5} {name}: {per_second(loads[name])}")
-        past = min(keys, 200000)
-        loads["watch of the past"] = load(f"past --rev {s.revision() - past + 1} --total {past}", 0)
-        full = disk_bytes(s.directory)
-        loads["put beside a compaction"], compaction = compact_beside(s, load, max(seconds, 10))
-        others["compaction, s"] = compaction
-        time.sleep(10)
-        others["MiB on disk: before it, 10 s after"] = f"{full >> 20:,}, {disk_bytes(s.directory) >> 20:,}"
+        past = min(keys, PAST)
+        loads["event of the past"] = load(f"past --rev {s.revision() - past + 1} --total {past}", PAST_S)
+        if whole:
+            load(f"{LARGE[0][1]} --total {keys // 2}", 0)  # something to remove
+        full = disk_bytes(s.directory) >> 20
+        beside, others["compaction, s"] = compact_beside(s, load, COMPACTION_S if whole else BESIDE_S)
+        loads["put while revisions are removed"] = beside
+        others["of the puts without it"] = f"{100 * beside['per_second'] / loads[PUT]['per_second']:.0f} %"
+        sizes = space_back(s.directory) if whole else [disk_bytes(s.directory) >> 20]
+        others["MiB on disk: before it, after it, in the end"] = f"{full:,}, {sizes[0]:,}, {sizes[-1]:,} after {sizes.index(sizes[-1])} s"
         others["memory, highest, MiB"] = f"{s.rss_kib() >> 10:,}, {s.rss_kib(high=True) >> 10:,}"
         s.stop(signal.SIGKILL)
         s.start()
         others["ready after kill -9, s"] = s.ready_ms / 1000
-        with tempfile.TemporaryDirectory(prefix="bench-", dir=s.directory) as folder:
-            others["snapshot, s"] = timed(etcdctl, s, "snapshot", "save", os.path.join(folder, "snapshot.db"))
-        with tempfile.TemporaryDirectory(prefix="bench-", dir=s.directory) as folder:
-            others["a new member has it all, s"] = catch_up(s, folder)
+        if whole:
+            read_whole(s, others)
+    say(f"  {kind:5} {others}")
     return loads, others
 
 
-def large(gib, seconds):
-    keys = int(gib * (1 << 30) / VALUE_BYTES)
-    with tempfile.TemporaryDirectory(prefix="bench-", dir=os.environ.get("BENCH_DIR", BUILD)) as folder:
-        file = os.path.join(folder, "snapshot.db")
-        snapshot_file(keys, VALUE_BYTES, file)
-        found = {kind: large_store(kind, keys, seconds, file) for kind in both(0)}
-    rows = compared(f"{gib:g} GiB: {keys:,} keys", list(found["etcd"][0]), {(name, kind): [r] for kind, (loads, _) in found.items() for name, r in loads.items()})
-    rows += ["", "| | etcd | orlop |", "| --- | --- | --- |"]
-    for name, etcd in found["etcd"][1].items():
-        cells = [x if isinstance(x, str) else f"{x:.1f}" for x in (etcd, found["orlop"][1][name])]
-        rows.append(f"| {name} | {cells[0]} | {cells[1]} |")
+def keys_of(gib):
+    return int(gib * (1 << 30) / VALUE_BYTES)
+
+
+def other_rows(found):
+    """`found`: columns by their heading."""
+    rows = ["", f"| | {' | '.join(found)} |", f"| --- |{' --- |' * len(found)}"]
+    for name in next(iter(found.values())):
+        cells = [f"{x:.1f}" if isinstance(x, float) else str(x) for x in (others[name] for others in found.values())]
+        rows.append(f"| {name} | {' | '.join(cells)} |")
     return rows
+
+
+def beside_itself(keys: dict[str, int], value_bytes: int, seconds: float, whole: bool) -> list[str]:
+    """Two stores by their heading, the small one first: what grows that should not?"""
+    found = {heading: large_store("orlop", count, seconds, whole, value_bytes) for heading, count in keys.items()}
+    (small, (small_loads, _)), (big, (big_loads, _)) = found.items()
+    rows = [f"| values of {value_bytes} bytes | {small}: per second, p50/p99 us, CPU us | {big} | p99 | CPU |", "| --- | --- | --- | --- | --- |"]
+    for name, m in big_loads.items():
+        one = small_loads[name]
+        p99 = f"{m['p99_us'] / one['p99_us']:.2f}x" if one["p99_us"] else ""
+        rows.append(f"| {name} | {per_second(one)} | {per_second(m)} | {p99} | {m['cpu_us'] / one['cpu_us']:.2f}x |")
+    note = "orlop alone, beside itself: etcd takes too long to be measured at this size."
+    if not whole:
+        note += f" Puts while revisions are removed: the first {BESIDE_S} s. Snapshot, new member and the space that comes back were left out."
+    return rows + other_rows({heading: others for heading, (_, others) in found.items()}) + ["", note]
+
+
+def larger(gib: float, seconds: float) -> list[str]:
+    gib = max(gib, LARGER_GIB_MIN)
+    return beside_itself({f"{n:g} GiB": keys_of(n) for n in (1, gib)}, VALUE_BYTES, seconds, whole=gib <= WHOLE_GIB_MAX)
+
+
+def many_keys(count: int, seconds: float) -> list[str]:
+    return beside_itself({f"{n:,} keys": n for n in (count // 10, count)}, SMALL_VALUE_BYTES, seconds, whole=False)
+
+
+def large(gib, seconds):
+    found = {kind: large_store(kind, keys_of(gib), seconds) for kind in both(0)}
+    rows = compared(f"{gib:g} GiB: {keys_of(gib):,} keys", list(found["etcd"][0]),
+                    {(name, kind): [r] for kind, (loads, _) in found.items() for name, r in loads.items()})
+    return rows + other_rows({kind: others for kind, (_, others) in found.items()})

@@ -1,7 +1,7 @@
 // embed_bench measures a member of etcd inside the process, as bench/embed_bench.c does with orlop: what a get needs by one and by more
 // callers, a put, a put with its event, and a get here and there among many keys. CPU is that of the whole process.
 //
-//	embed_bench DIR SECONDS
+//	embed_bench DIR SECONDS     0: starts and ends
 package main
 
 import (
@@ -90,6 +90,7 @@ func main() {
 	config.LogLevel = "error"
 	config.ListenClientUrls = []url.URL{socket(os.Args[1], "client")}
 	config.ListenPeerUrls = []url.URL{socket(os.Args[1], "peer")}
+	began := time.Now()
 	server, err := embed.StartEtcd(config)
 	if err != nil {
 		log.Fatal(err)
@@ -99,6 +100,19 @@ func main() {
 
 	client := v3client.New(server.Server)
 	ctx := context.Background()
+	if _, err := client.Get(ctx, "x"); err != nil {
+		log.Fatal(err)
+	}
+	results := map[string]any{"start_ms": float64(time.Since(began).Microseconds()) / 1000}
+	if seconds > 0 {
+		measureCalls(ctx, client, seconds, results)
+	}
+	if err := json.NewEncoder(os.Stdout).Encode(results); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func measureCalls(ctx context.Context, client *clientv3.Client, seconds float64, results map[string]any) {
 	put := func(key string) error {
 		_, err := client.Put(ctx, key, value)
 		return err
@@ -112,12 +126,10 @@ func main() {
 		_, err := client.Get(ctx, key)
 		return err
 	}
-	results := map[string]figures{
-		"get":              measure(get, 1, seconds),
-		"get by 2 threads": measure(get, 2, seconds),
-		"get by 8 threads": measure(get, 8, seconds),
-		"put":              measure(put, 1, seconds),
-	}
+	results["get"] = measure(get, 1, seconds)
+	results["get by 2 threads"] = measure(get, 2, seconds)
+	results["get by 8 threads"] = measure(get, 8, seconds)
+	results["put"] = measure(put, 1, seconds)
 	events := client.Watch(ctx, "/", clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 	<-events
 	results["put and its event"] = measure(func(key string) error {
@@ -142,7 +154,4 @@ func main() {
 		n++
 		return get(many(n * 61803))
 	}, 1, seconds)
-	if err := json.NewEncoder(os.Stdout).Encode(results); err != nil {
-		log.Fatal(err)
-	}
 }
