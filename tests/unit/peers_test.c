@@ -92,7 +92,8 @@ static bool receive(void *ctx, struct raft_message *m)
         cr_assert_eq(m->commit, *next, "from %d", (int)m->from);
         (*next)++;
     }
-    me->got.items = mem_realloc_array(me->got.items, me->got.count + 1, sizeof *me->got.items);
+    if ((me->got.count & (me->got.count - 1)) == 0) /* doubles: a sanitizer copies at each call */
+        me->got.items = mem_realloc_array(me->got.items, 2 * me->got.count + 1, sizeof *me->got.items);
     me->got.items[me->got.count++] = *m;
     m->entries = (struct raft_entries){0};
     return true;
@@ -147,6 +148,7 @@ static struct world *world_new(const char *scheme)
     struct runtime_options o = {.logger = &w->logger, .worker = {.run = stage_run, .done = stage_done}};
 
     w->scheme = scheme;
+    w->timeout_ms = WAIT_MS; /* all members stand still together, and would take that for the others' silence */
     w->logger = (struct logger){.level = LOG_DEBUG, .write = write_log};
     snprintf(w->dir, sizeof w->dir, "/tmp/orlop-peers-XXXXXX");
     cr_assert_not_null(mkdtemp(w->dir));
@@ -379,11 +381,19 @@ Test(peers, streams_are_opened_both_ways_and_carry_messages)
     world_end(w);
 }
 
+static size_t got_by_all(const struct world *w)
+{
+    size_t count = 0;
+
+    for (size_t id = 1; id <= MEMBERS_MAX; id++)
+        count += w->members[id].got.count;
+    return count;
+}
+
 static void random_traffic(struct world *w, size_t rounds)
 {
     static size_t sent[MEMBERS_MAX + 1][2];
     struct prng r;
-    size_t total = 0, expect = 0;
 
     prng_init(&r, 5);
     memset(sent, 0, sizeof sent);
@@ -397,17 +407,10 @@ static void random_traffic(struct world *w, size_t rounds)
             app ? append(from, to, i, prng_below(&r, 3), prng_below(&r, 9000)) : heartbeat(from, to, 0);
         m.commit = sent[from][app]++;
         send_one(w, m);
-        total++;
         if (prng_below(&r, 20) == 0)
             turn(w);
     }
-    do {
-        expect = 0;
-        for (size_t id = 1; id <= 3; id++)
-            expect += w->members[id].got.count;
-        turn(w);
-    } while (expect < total && clock_ms() > 0 && w->members[1].unreachable + w->members[2].unreachable == 0);
-    cr_assert_eq(expect, total);
+    UNTIL(w, got_by_all(w) == rounds);
 }
 
 Test(peers, three_members_exchange_everything_in_order)
@@ -885,7 +888,7 @@ Test(peers, a_request_too_large_is_refused)
 
 Test(peers, a_reader_that_does_not_read_costs_a_bounded_queue)
 {
-    struct world *w = cluster_of(1, NULL);
+    struct world *w = world_new("http");
     const char *urls[] = {"http://127.0.0.1:1"};
     static const char get[] =
         "GET /raft/stream/msgapp/7 HTTP/1.1\r\nHost: x\r\nX-Server-From: 7\r\nX-Server-Version: 3.7.1\r\n"
@@ -893,6 +896,9 @@ Test(peers, a_reader_that_does_not_read_costs_a_bounded_queue)
     struct server *a = &w->members[1];
     int fd;
 
+    w->timeout_ms = 0; /* the transport's own */
+    open_member(w, 1, NULL);
+    start_member(w, 1);
     cr_assert_eq(peers_set(a->p, 7, urls, 1), OK);
     fd = dial_raw(w, 1);
     cr_assert_eq(send(fd, get, sizeof get - 1, 0), (ssize_t)(sizeof get - 1));
