@@ -336,6 +336,16 @@ static bool produce(struct conn *c, struct buf *out)
     return c->state == CONN_HTTP1 && http1_output(c, out, FLUSH_BYTES);
 }
 
+/* What goes on the wire for `plain`; borrowed until another connection writes. */
+static struct bytes wire_of(struct conn *c, struct bytes plain)
+{
+    if (c->tls == NULL)
+        return plain;
+    buf_clear(&c->r->sealed);
+    tls_output(c->tls, plain, &c->r->sealed);
+    return buf_bytes(&c->r->sealed);
+}
+
 static void close_when_done(struct conn *c)
 {
     if (c->state == CONN_H2)
@@ -343,12 +353,8 @@ static void close_when_done(struct conn *c)
     if (!c->finishing || c->draining)
         return;
     if (c->tls != NULL) {
-        struct bytes wire;
         tls_shutdown(c->tls);
-        wire = tls_output(c->tls, (struct bytes){0});
-        if (write_socket(c, wire) < 0)
-            wire.len = 0; /* closing anyway */
-        tls_sent(c->tls);
+        (void)write_socket(c, wire_of(c, (struct bytes){0})); /* closing anyway */
     }
     shutdown(c->fd, SHUT_WR);
     if (c->read_closed || c->l->closing || c->state == CONN_TLS) {
@@ -363,7 +369,6 @@ static void close_when_done(struct conn *c)
 static void flush(struct conn *c)
 {
     struct buf *gather = &c->r->gather;
-    struct bytes wire;
     bool more, taken;
 
     if (c->failed) {
@@ -374,18 +379,9 @@ static void flush(struct conn *c)
         return;
     buf_clear(gather);
     more = produce(c, gather);
-    wire = buf_bytes(gather);
-    if (c->tls != NULL) {
-        wire = tls_output(c->tls, wire);
-        taken = write_out(c, wire);
-        if (c->state == CONN_CLOSED)
-            return;
-        tls_sent(c->tls);
-    } else {
-        taken = write_out(c, wire);
-        if (c->state == CONN_CLOSED)
-            return;
-    }
+    taken = write_out(c, wire_of(c, buf_bytes(gather)));
+    if (c->state == CONN_CLOSED)
+        return;
     if (more)
         conn_mark_dirty(c);
     if (c->state == CONN_H2)

@@ -419,6 +419,7 @@ void runtime_free(struct runtime *r)
     pthread_mutex_destroy(&r->tasks_lock);
     heap_deinit(&r->timers);
     buf_deinit(&r->gather);
+    buf_deinit(&r->sealed);
     mem_free(r->method_stats);
     mem_free(r->read_buffer);
     mem_free(r->plain_buffer);

@@ -86,7 +86,8 @@ struct runtime {
     size_t connections_max;
     uint8_t *read_buffer;  /* READ_BYTES */
     uint8_t *plain_buffer; /* READ_BYTES, decrypted input */
-    struct buf gather;     /* what one connection writes in one turn */
+    struct buf gather;     /* what one connection writes in one turn, */
+    struct buf sealed;     /* and the same encrypted */
 
     nghttp2_session_callbacks *h2_callbacks;
     nghttp2_option *h2_option;

@@ -249,7 +249,7 @@ void tls_input(struct conn *c, struct bytes in)
     read_plain(c);
 }
 
-struct bytes tls_output(struct tls_session *s, struct bytes plain)
+static void seal_records(struct tls_session *s, struct bytes plain)
 {
     enum { WRITE_MAX = 1 << 30 };
 
@@ -262,12 +262,16 @@ struct bytes tls_output(struct tls_session *s, struct bytes plain)
         }
         plain = bytes_of(plain.data + n, plain.len - (size_t)n);
     }
-    return buf_bytes(&s->wire.out);
 }
 
-void tls_sent(struct tls_session *s)
+/* The records go straight into the caller's memory, which is used again: fresh pages cost more than encrypting them. */
+void tls_output(struct tls_session *s, struct bytes plain, struct buf *wire)
 {
-    tls_wire_sent(&s->wire);
+    buf_append_bytes(wire, buf_bytes(&s->wire.out));
+    buf_deinit(&s->wire.out);
+    s->wire.out = buf_take(wire);
+    seal_records(s, plain);
+    *wire = buf_take(&s->wire.out);
 }
 
 void tls_shutdown(struct tls_session *s)

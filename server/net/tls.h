@@ -29,10 +29,8 @@ void tls_session_free(struct tls_session *s); /* NULL is fine */
 /* Bytes from the socket: continues the handshake, then hands decrypted bytes to conn_input().
  * Fails or finishes `c`. */
 void tls_input(struct conn *c, struct bytes in);
-/* Encrypts `plain` (may be empty) and gives everything for the wire, valid until the next call;
- * then tls_sent(). */
-struct bytes tls_output(struct tls_session *s, struct bytes plain);
-void tls_sent(struct tls_session *s);
+/* Appends what the session has to say itself, then `plain` (may be empty), encrypted. */
+void tls_output(struct tls_session *s, struct bytes plain, struct buf *wire);
 /* The close_notify goes into the output. */
 void tls_shutdown(struct tls_session *s);
 /* CN of the verified client certificate, or {NULL, 0}. */

@@ -187,19 +187,17 @@ static void seal(struct peer_link *l)
     struct iovec vectors[VECTORS_MAX];
     int count = l->state == LINK_OPEN ? peer_out_vectors(&l->out, vectors, VECTORS_MAX) : 0;
     size_t taken = 0;
-    struct bytes records = tls_output(l->tls, (struct bytes){0});
 
+    buf_clear(&l->sealed);
+    l->sealed_at = 0;
+    tls_output(l->tls, (struct bytes){0}, &l->sealed);
     for (int i = 0; i < count && taken < SEAL_BYTES; i++) {
         size_t n = vectors[i].iov_len < SEAL_BYTES ? vectors[i].iov_len : SEAL_BYTES;
-        records = tls_output(l->tls, bytes_of(vectors[i].iov_base, n));
+        tls_output(l->tls, bytes_of(vectors[i].iov_base, n), &l->sealed);
         taken += n;
         if (n < vectors[i].iov_len)
             break;
     }
-    buf_clear(&l->sealed);
-    l->sealed_at = 0;
-    buf_append_bytes(&l->sealed, records);
-    tls_sent(l->tls);
     peer_out_consume(&l->out, taken);
 }
 

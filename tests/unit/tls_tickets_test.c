@@ -73,12 +73,12 @@ static enum tls_progress pass(SSL *ssl, struct tls_session *s)
     char *data, why[256];
     long len = BIO_get_mem_data(from, &data);
     enum tls_progress progress = tls_peer_feed(s, bytes_of(data, (size_t)len), why, sizeof why);
-    struct bytes answer;
+    struct buf answer = {0};
 
     (void)BIO_reset(from);
-    answer = tls_output(s, progress == TLS_ESTABLISHED ? BYTES_LIT("welcome") : (struct bytes){0});
+    tls_output(s, progress == TLS_ESTABLISHED ? BYTES_LIT("welcome") : (struct bytes){0}, &answer);
     BIO_write(SSL_get_rbio(ssl), answer.data, (int)answer.len);
-    tls_sent(s);
+    buf_deinit(&answer);
     return progress;
 }
 
