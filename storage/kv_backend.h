@@ -86,6 +86,9 @@ struct kv_backend_ops {
     /* The same for one who need not wait for it, as get_persisted will tell. What went wrong is the
      * answer to the next call. */
     err_t (*flush_soon)(struct kv_backend *b);
+    /* Now and then, while the disk has room: begins what makes reading cheaper, if that is worth
+     * it. Errors as of flush_soon. NULL: nothing does. */
+    err_t (*tidy)(struct kv_backend *b);
     err_t (*compact_tables)(struct kv_backend *b, enum kv_table t, struct bytes lower,
                             /* gives space back; blocking */
                             struct bytes upper);

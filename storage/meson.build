@@ -39,6 +39,7 @@ storage_sources = files(
     'kv_table_list.c',
     'rocksdb_backend.c',
     'rocksdb_memory.c',
+    'rocksdb_merge.c',
     'rocksdb_files.c',
     'rocksdb_iter.c',
     'rocksdb_new.c',

@@ -445,6 +445,7 @@ static const struct kv_backend_ops rocksdb_ops = {
     .iter_free = kv_rocksdb_iter_free,
     .flush = kv_rocksdb_flush,
     .flush_soon = kv_rocksdb_flush_soon,
+    .tidy = kv_rocksdb_tidy,
     .compact_tables = kv_rocksdb_compact_tables,
     .disk_bytes = disk_bytes,
     .memtable_bytes = memtable_bytes,

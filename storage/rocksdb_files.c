@@ -13,9 +13,6 @@
 enum {
     FLUSH_TRIES = 5,
     FLUSH_PAUSE_NS = 10 * 1000 * 1000, /* the first; then twice as long each */
-    /* Of deleted rows in a table, from which on it is written anew: a part of its bytes, and so many at least. */
-    GARBAGE_PART = 4,
-    GARBAGE_BYTES_MIN = 64 << 20,
 };
 
 static const struct bytes flush_key = {(const uint8_t *)"flush", 5};
@@ -74,61 +71,7 @@ err_t kv_rocksdb_flush(struct kv_backend *base)
     return err == ERR_NOT_FOUND ? ERR_NO_SPACE : err;
 }
 
-/* --- space that comes back ----------------------------------------------------------------------------- */
-
-struct family_rows {
-    uint64_t bytes;
-    uint64_t rows, row_bytes; /* of the last level, where RocksDB has looked since it was opened */
-    uint64_t deletions;       /* above it: each keeps a row there from going */
-    int last_level;
-};
-
-static void count_rows(const rocksdb_livefiles_t *files, const char *family, struct family_rows *r)
-{
-    for (int pass = 0; pass < 2; pass++) {
-        for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
-            uint64_t rows = rocksdb_livefiles_entries(files, i), bytes = rocksdb_livefiles_size(files, i);
-            int level = rocksdb_livefiles_level(files, i);
-            if (strcmp(rocksdb_livefiles_column_family_name(files, i), family) != 0)
-                continue;
-            if (pass == 0) {
-                r->bytes += bytes;
-                r->last_level = level > r->last_level ? level : r->last_level;
-            } else if (level < r->last_level) {
-                r->deletions += rocksdb_livefiles_deletions(files, i);
-            } else {
-                r->rows += rows;
-                r->row_bytes += rows > 0 ? bytes : 0;
-            }
-        }
-    }
-}
-
-static bool is_worth_a_merge(const struct family_rows *r)
-{
-    uint64_t garbage = r->rows == 0 ? 0 : r->row_bytes / r->rows * r->deletions;
-
-    return garbage >= GARBAGE_BYTES_MIN && garbage >= r->bytes / GARBAGE_PART;
-}
-
-/* A deleted row takes its space until its file meets the one with the deletion. Where little is
- * written afterwards that would be never; and always at once would be all of a large table for a few
- * rows. RocksDB chooses the time. */
-static void merge_deletions(struct rocksdb_backend *b)
-{
-    const rocksdb_livefiles_t *files = rocksdb_livefiles(b->db);
-
-    for (int f = 0; f < KV_TABLE_COUNT; f++) {
-        struct family_rows r = {0};
-        char *text = NULL;
-        count_rows(files, kv_rocksdb_families[f], &r);
-        if (is_worth_a_merge(&r))
-            rocksdb_suggest_compact_range_cf(b->db, b->families[f], NULL, 0, NULL, 0, &text);
-        if (text != NULL)
-            rocksdb_free(text); /* what fails while merging is the next write's error */
-    }
-    rocksdb_livefiles_destroy(files);
-}
+/* --- beside the writer ---------------------------------------------------------------------------------- */
 
 static void *flush_aside(void *ctx)
 {
@@ -136,7 +79,7 @@ static void *flush_aside(void *ctx)
 
     b->flusher.err = kv_rocksdb_flush(&b->base);
     if (b->flusher.err == OK)
-        merge_deletions(b);
+        kv_rocksdb_merge(b);
     b->flusher.done = true;
     return NULL;
 }

@@ -13,18 +13,20 @@ struct kv_iter {
     uint8_t *bounds;              /* lower, then upper: RocksDB borrows both */
     const void *thread;           /* that made it, */
     struct kv_block_count before; /* and what it had read before */
-    bool fills_cache;
+    uint64_t nexts_before;
+    bool fills_cache, of_latest;
     /* The writer's: the last step, to do it again after a fault */
     bool patient;
     enum step { STEP_SEEK, STEP_SEEK_LAST, STEP_SEEK_BEFORE, STEP_NEXT, STEP_PREV } step;
     struct buf from;
 };
 
+/* Calls of next() by all iterators of a thread: RocksDB counts their steps together, too. */
+static _Thread_local uint64_t nexts;
+
 static const void *this_thread(void)
 {
-    static _Thread_local char here;
-
-    return &here;
+    return &nexts;
 }
 
 struct kv_iter *kv_rocksdb_family_iter(struct rocksdb_backend *b, const struct kv_snapshot *snap, int family,
@@ -36,7 +38,9 @@ struct kv_iter *kv_rocksdb_family_iter(struct rocksdb_backend *b, const struct k
     i->patient = snap == NULL;
     i->thread = this_thread();
     i->before = kv_blocks_of_thread();
+    i->nexts_before = nexts;
     i->fills_cache = fill_cache;
+    i->of_latest = family == KV_LATEST;
     i->read_options = kv_rocksdb_read_options_new();
     rocksdb_readoptions_set_fill_cache(i->read_options, fill_cache);
     if (snap != NULL)
@@ -105,6 +109,7 @@ static void take_step(struct kv_iter *i, enum step step, struct bytes key)
             rocksdb_iter_prev(i->it);
         break;
     case STEP_NEXT:
+        nexts++;
         rocksdb_iter_next(i->it);
         break;
     case STEP_PREV:
@@ -188,12 +193,23 @@ bool kv_rocksdb_iter_read_files(const struct kv_iter *i)
     return i->thread != this_thread() || i->before.read != kv_blocks_of_thread().read;
 }
 
+/* What it has cost, for the size of the cache and for rocksdb_merge.c. */
+static void note_use(const struct kv_iter *i)
+{
+    const struct kv_block_count now = kv_blocks_of_thread();
+    const uint64_t steps = now.steps - i->before.steps, wanted = nexts - i->nexts_before;
+
+    kv_blocks_note(&i->backend->blocks, i->before, now, 1);
+    if (i->of_latest && steps > wanted)
+        atomic_fetch_add_explicit(&i->backend->stale_steps, steps - wanted, memory_order_relaxed);
+}
+
 void kv_rocksdb_iter_free(struct kv_iter *i)
 {
     if (i == NULL)
         return;
     if (i->fills_cache && i->thread == this_thread())
-        kv_blocks_note(&i->backend->blocks, i->before);
+        note_use(i);
     rocksdb_iter_destroy(i->it);
     rocksdb_readoptions_destroy(i->read_options);
     mem_free(i->bounds);

@@ -42,7 +42,9 @@ struct kv_block_count kv_blocks_of_thread(void)
 {
     rocksdb_perfcontext_t *c = rocksdb_perfcontext_create();
     struct kv_block_count n = {.read = rocksdb_perfcontext_metric(c, rocksdb_block_read_count),
-                               .found = rocksdb_perfcontext_metric(c, rocksdb_block_cache_hit_count)};
+                               .found = rocksdb_perfcontext_metric(c, rocksdb_block_cache_hit_count),
+                               .steps = rocksdb_perfcontext_metric(c, rocksdb_internal_key_skipped_count) +
+                                        rocksdb_perfcontext_metric(c, rocksdb_internal_delete_skipped_count)};
 
     rocksdb_perfcontext_destroy(c);
     return n;
@@ -72,18 +74,12 @@ void kv_blocks_judge(struct kv_blocks *c, uint64_t now_ms)
     pthread_mutex_unlock(&c->lock);
 }
 
-static void note(struct kv_blocks *c, struct kv_block_count before, unsigned times)
+void kv_blocks_note(struct kv_blocks *c, struct kv_block_count before, struct kv_block_count now, unsigned times)
 {
-    struct kv_block_count now = kv_blocks_of_thread();
     uint64_t read = (now.read - before.read) * times, asked = read + (now.found - before.found) * times;
 
     if (kv_blocks_add(c, read, asked))
         kv_blocks_judge(c, coarse_clock_ms());
-}
-
-void kv_blocks_note(struct kv_blocks *c, struct kv_block_count before)
-{
-    note(c, before, 1);
 }
 
 bool kv_blocks_begin_get(struct kv_block_count *before)
@@ -99,7 +95,7 @@ bool kv_blocks_begin_get(struct kv_block_count *before)
 
 void kv_blocks_end_get(struct kv_blocks *c, struct kv_block_count before)
 {
-    note(c, before, GETS_PER_SAMPLE);
+    kv_blocks_note(c, before, kv_blocks_of_thread(), GETS_PER_SAMPLE);
 }
 
 bool kv_blocks_are_due(const struct kv_blocks *c, uint64_t now_ms)

@@ -3,7 +3,8 @@
  *
  *   rocksdb_backend  open, close, batches, single rows     rocksdb_files   flush, checkpoints, verification
  *   rocksdb_iter     iterators                             rocksdb_tables  the form of table files, and filling them
- *   rocksdb_memory   how large cache and write buffers are   rocksdb_new     an empty store
+ *   rocksdb_memory   how large cache and write buffers are rocksdb_new     an empty store
+ *   rocksdb_merge    merges for space, and for lists
  *
  * RocksDB's own functions are called rocksdb_*; ours kv_rocksdb_*. */
 #ifndef ORLOP_STORAGE_ROCKSDB_PRIVATE_H
@@ -27,6 +28,7 @@ extern const char *const kv_rocksdb_families[FAMILY_COUNT];
 
 struct kv_block_count { /* by a thread, since it began */
     uint64_t read, found;
+    uint64_t steps; /* from a row to the next, also over those that no iterator shows */
 };
 
 struct rocksdb_backend {
@@ -45,6 +47,7 @@ struct rocksdb_backend {
         _Atomic bool done;
         err_t err;
     } flusher;
+    _Atomic uint64_t stale_steps; /* of readers of `latest`, over older and deleted rows, since it was merged for that */
     size_t file_bytes;
     bool large; /* indexes and filters of new files are cached blocks */
     struct kv_blocks blocks;
@@ -77,8 +80,8 @@ uint64_t kv_rocksdb_sum(struct rocksdb_backend *b, const char *property); /* of 
 
 /* rocksdb_memory.c */
 struct kv_block_count kv_blocks_of_thread(void);
-/* What this thread has asked for since `before`, while it counted. */
-void kv_blocks_note(struct kv_blocks *c, struct kv_block_count before);
+/* What this thread has asked for between the two, while it counted; `times`: it stands for so many. */
+void kv_blocks_note(struct kv_blocks *c, struct kv_block_count before, struct kv_block_count now, unsigned times);
 /* Around a get. Only some are counted: false, and there is no end to be told. */
 bool kv_blocks_begin_get(struct kv_block_count *before);
 void kv_blocks_end_get(struct kv_blocks *c, struct kv_block_count before);
@@ -119,6 +122,10 @@ MUST_CHECK err_t kv_rocksdb_compact_tables(struct kv_backend *base, enum kv_tabl
                                            struct bytes upper);
 MUST_CHECK err_t kv_rocksdb_verify(struct kv_backend *base, char *report, size_t report_size);
 MUST_CHECK err_t kv_rocksdb_checkpoint(struct kv_backend *base, const char *name, bool copy);
+
+/* rocksdb_merge.c */
+void kv_rocksdb_merge(struct rocksdb_backend *b); /* what is worth it, after a flush; may take a second */
+MUST_CHECK err_t kv_rocksdb_tidy(struct kv_backend *base);
 
 /* rocksdb_tables.c */
 /* `large`: see kv_blocks_hold_indexes(). */

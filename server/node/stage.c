@@ -577,6 +577,8 @@ static void maintain(struct stage *s, struct stage_work *w)
         if (err == OK)
             err = kv_store_persisted_index(s->o.store, &persisted);
     }
+    if (err == OK && s->o.tables->ops->tidy != NULL && has_room(s))
+        err = s->o.tables->ops->tidy(s->o.tables);
     if (err == OK)
         err = trim(s, MUTANT(TRIM_BY_APPLIED) ? s->applied_index : persisted);
     if (err == ERR_NO_SPACE) {

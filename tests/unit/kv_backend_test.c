@@ -753,6 +753,69 @@ Test(kv_backend, rocksdb_gives_the_space_of_deleted_rows_back, .init = make_dire
     b->ops->close(b);
 }
 
+enum { LISTED_ROWS = 1000 };
+
+static void write_listed(struct kv_backend *b, int times)
+{
+    struct kv_batch *const w = b->ops->batch_new(b);
+
+    for (int n = 0; n < times; n++) {
+        b->ops->batch_clear(w);
+        for (uint32_t row = 0; row < LISTED_ROWS; row++)
+            b->ops->batch_put(w, KV_LATEST, bytes_of(&row, sizeof row), bytes_of(&n, sizeof n));
+        cr_assert_eq(b->ops->write(b, w), OK);
+    }
+    b->ops->batch_free(w);
+}
+
+/* Two lists side by side, as those of two clients are. */
+static void list_twice(struct kv_backend *b)
+{
+    const struct bytes all = {0};
+    struct kv_iter *const both[] = {b->ops->iter_new(b, NULL, KV_LATEST, all, all),
+                                    b->ops->iter_new(b, NULL, KV_LATEST, all, all)};
+
+    for (int row = 0; row <= LISTED_ROWS; row++) {
+        for (size_t i = 0; i < ARRAY_LEN(both); i++) {
+            row == 0 ? b->ops->iter_seek(both[i], all) : b->ops->iter_next(both[i]);
+            cr_assert_eq(b->ops->iter_valid(both[i]), row < LISTED_ROWS);
+        }
+    }
+    for (size_t i = 0; i < ARRAY_LEN(both); i++)
+        b->ops->iter_free(both[i]);
+}
+
+Test(kv_backend, rocksdb_merges_for_lists_that_step_over_much, .init = make_directory, .fini = remove_directory)
+{
+    enum { LISTS = 120, TRIES = 3000 };
+    struct kv_backend *const b = open_or_die();
+    uint64_t once;
+
+    write_listed(b, 1);
+    for (int i = 0; i < LISTS; i++)
+        list_twice(b);
+    cr_assert_eq(b->ops->tidy(b), OK);
+    usleep(200000);
+    cr_expect_eq(b->ops->disk_bytes(b), 0, "there is nothing to step over");
+    cr_assert_eq(b->ops->flush(b), OK);
+    once = b->ops->disk_bytes(b);
+    for (int round = 0; round < 2; round++) { /* with young files alone, then with a merged one below them */
+        for (int file = 0; file < 3; file++) {
+            write_listed(b, 1);
+            cr_assert_eq(b->ops->flush(b), OK);
+        }
+        write_listed(b, 2);
+        cr_assert_gt(b->ops->disk_bytes(b), 2 * once);
+        for (int tries = 0; b->ops->disk_bytes(b) > 2 * once; tries++) {
+            cr_assert_lt(tries, TRIES);
+            list_twice(b);
+            cr_assert_eq(b->ops->tidy(b), OK);
+            usleep(10000);
+        }
+    }
+    b->ops->close(b);
+}
+
 /* Memory for two tables, and writes much faster than files. */
 Test(kv_backend, rocksdb_can_refuse_to_wait, .init = make_directory, .fini = remove_directory)
 {

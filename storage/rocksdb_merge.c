@@ -1,0 +1,97 @@
+/* Merges that RocksDB would not make by itself: it merges by what is written, and nothing may be written for long.
+ *
+ * For space. A deleted row takes its space until its file meets the one with the deletion.
+ *
+ * For lists. They step over every older row of a key that is in memory or in a young file: after many writes to few keys that is
+ * most of their time. The table is merged when these steps have cost about twice as much as that does. */
+#include "storage/rocksdb_private.h"
+
+#include <string.h>
+
+enum {
+    /* Of deleted rows in a table, from which on it is written anew: a part of its bytes, and so many at least. */
+    GARBAGE_PART = 4,
+    GARBAGE_BYTES_MIN = 64 << 20,
+    /* A step takes 0.3 us, a byte that is merged 10 ns, and the flush before it some 30 ms. */
+    BYTES_PER_STALE_STEP = 16,
+    STALE_STEPS_MIN = 200000,
+};
+
+struct family_rows {
+    uint64_t bytes;
+    uint64_t rows, row_bytes; /* of the last level, where RocksDB has looked since it was opened */
+    uint64_t deletions;       /* above it: each keeps a row there from going */
+    int last_level;
+};
+
+static void count_rows(const rocksdb_livefiles_t *files, const char *family, struct family_rows *r)
+{
+    for (int pass = 0; pass < 2; pass++) {
+        for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
+            uint64_t rows = rocksdb_livefiles_entries(files, i), bytes = rocksdb_livefiles_size(files, i);
+            int level = rocksdb_livefiles_level(files, i);
+            if (strcmp(rocksdb_livefiles_column_family_name(files, i), family) != 0)
+                continue;
+            if (pass == 0) {
+                r->bytes += bytes;
+                r->last_level = level > r->last_level ? level : r->last_level;
+            } else if (level < r->last_level) {
+                r->deletions += rocksdb_livefiles_deletions(files, i);
+            } else {
+                r->rows += rows;
+                r->row_bytes += rows > 0 ? bytes : 0;
+            }
+        }
+    }
+}
+
+static bool has_much_garbage(const struct family_rows *r)
+{
+    const uint64_t garbage = r->rows == 0 ? 0 : r->row_bytes / r->rows * r->deletions;
+
+    return garbage >= GARBAGE_BYTES_MIN && garbage >= r->bytes / GARBAGE_PART;
+}
+
+static bool slows_lists(struct rocksdb_backend *b)
+{
+    const uint64_t steps = atomic_load_explicit(&b->stale_steps, memory_order_relaxed);
+    uint64_t bytes;
+
+    return steps >= STALE_STEPS_MIN &&
+           rocksdb_property_int_cf(b->db, b->families[KV_LATEST], "rocksdb.live-sst-files-size", &bytes) == 0 &&
+           steps >= bytes / BYTES_PER_STALE_STEP;
+}
+
+/* RocksDB chooses the time. But it takes no suggestion for a table of young files alone, which is a small one. */
+static void merge(struct rocksdb_backend *b, enum kv_table t, const struct family_rows *r)
+{
+    char *text = NULL;
+
+    if (r->last_level == 0)
+        rocksdb_compact_range_cf_opt(b->db, b->families[t], b->compact_options, NULL, 0, NULL, 0);
+    else
+        rocksdb_suggest_compact_range_cf(b->db, b->families[t], NULL, 0, NULL, 0, &text);
+    rocksdb_free(text); /* what fails while merging is the next write's error */
+}
+
+void kv_rocksdb_merge(struct rocksdb_backend *b)
+{
+    const rocksdb_livefiles_t *const files = rocksdb_livefiles(b->db);
+
+    for (enum kv_table t = 0; t < KV_TABLE_COUNT; t++) {
+        const bool for_lists = t == KV_LATEST && slows_lists(b);
+        struct family_rows r = {0};
+
+        count_rows(files, kv_rocksdb_families[t], &r);
+        if (for_lists || has_much_garbage(&r))
+            merge(b, t, &r);
+        if (for_lists)
+            atomic_store_explicit(&b->stale_steps, 0, memory_order_relaxed);
+    }
+    rocksdb_livefiles_destroy(files);
+}
+
+err_t kv_rocksdb_tidy(struct kv_backend *base)
+{
+    return slows_lists(kv_rocksdb_self(base)) ? kv_rocksdb_flush_soon(base) : OK;
+}
