@@ -14,7 +14,17 @@
 
 #include "base/prng.h"
 
-enum tape_stream { TAPE_OPTIONS, TAPE_NET, TAPE_DISK, TAPE_CLOCK, TAPE_LOAD, TAPE_APPLY, TAPE_FAULT, TAPE_LOOPS, TAPE_STREAMS };
+enum tape_stream {
+    TAPE_OPTIONS,
+    TAPE_NET,
+    TAPE_DISK,
+    TAPE_CLOCK,
+    TAPE_LOAD,
+    TAPE_APPLY,
+    TAPE_FAULT,
+    TAPE_LOOPS,
+    TAPE_STREAMS
+};
 
 struct tape_values {
     uint32_t *items;
