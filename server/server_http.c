@@ -366,6 +366,7 @@ static void show_times(struct server_http *h)
     }
     for (int i = 0; i < 2; i++)
         show(h, METRIC_RANGE_DURATION, success[i], &node->range_seconds[i]);
+    set(h, METRIC_DISK_FETCHES, atomic_load_explicit(&node->disk_fetches, memory_order_relaxed));
 }
 
 static void set_peers(struct server_http *h)

@@ -323,6 +323,13 @@ static err_t get_old(struct kv_view *v, struct bytes key, int64_t rev, struct ar
     return err;
 }
 
+bool kv_view_has_cached(struct kv_view *v, struct bytes key, struct arena *arena)
+{
+    struct kv_pair pair;
+
+    return kv_cache_get(v->store->cache, key, v->n.revision, arena, &pair);
+}
+
 err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena, struct kv_pair *out)
 {
     struct kv_version version;

@@ -211,6 +211,8 @@ int64_t kv_view_removed_rev(const struct kv_view *v);
 int64_t kv_view_db_bytes(const struct kv_view *v);
 int64_t kv_view_db_bytes_in_use(const struct kv_view *v);
 
+/* Whether its newest version is known without a look into the tables. `arena` is for scratch. */
+bool kv_view_has_cached(struct kv_view *v, struct bytes key, struct arena *arena);
 /* One key at `rev` (0 = the view's). Copied into arena. ERR_NOT_FOUND, ERR_COMPACTED,
  * ERR_FUTURE_REV. */
 MUST_CHECK err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena,

@@ -4,6 +4,15 @@
 #include "server/apply/txn_check.h"
 #include "server/rpc/caller.h"
 
+/* `key`: the first one that it will read; empty: none is known. Nothing is fetched for who is refused. */
+static void propose_write(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes message,
+                          int64_t cost, struct bytes key)
+{
+    rpc_propose(call, s, kind, message, cost, false);
+    if (key.len > 0 && !grpc_call_finished(call))
+        fetch_for_write(call, s, key);
+}
+
 void kv_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__PutRequest *q =
@@ -16,7 +25,7 @@ void kv_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
     if (status != STATUS_OK)
         rpc_finish(call, status);
     else
-        rpc_propose(call, s, REQUEST_PUT, message, put_cost(q), false);
+        propose_write(call, s, REQUEST_PUT, message, put_cost(q), pb_bytes(q->key));
 }
 
 void kv_delete_range(struct grpc_call *call, struct rpc_server *s, struct bytes message)
@@ -29,7 +38,7 @@ void kv_delete_range(struct grpc_call *call, struct rpc_server *s, struct bytes 
     if (q->key.len == 0)
         rpc_finish(call, STATUS_EMPTY_KEY);
     else
-        rpc_propose(call, s, REQUEST_DELETE_RANGE, message, 0, false);
+        propose_write(call, s, REQUEST_DELETE_RANGE, message, 0, pb_bytes(q->key));
 }
 
 static enum status may_read(struct grpc_call *call, struct rpc_server *s, const Etcdserverpb__TxnRequest *q)
@@ -60,6 +69,11 @@ static void read_txn(struct grpc_call *call, struct rpc_server *s, void *request
     rpc_reply_pb(call, &reply->base);
 }
 
+static struct bytes first_compared(const Etcdserverpb__TxnRequest *q)
+{
+    return q->n_compare == 0 ? (struct bytes){0} : pb_bytes(q->compare[0]->key);
+}
+
 void kv_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__TxnRequest *q =
@@ -72,7 +86,7 @@ void kv_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
     if (status != STATUS_OK)
         rpc_finish(call, status);
     else if (!txn_is_read_only(q))
-        rpc_propose(call, s, REQUEST_TXN, message, txn_cost(q), false);
+        propose_write(call, s, REQUEST_TXN, message, txn_cost(q), first_compared(q));
     else /* which may have to wait, and then needs all of it */
         rpc_read(call, s, txn_is_serializable(q), read_txn,
                  rpc_decode(call, &etcdserverpb__txn_request__descriptor, message));

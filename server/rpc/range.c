@@ -417,14 +417,12 @@ static void answer_list(struct grpc_call *call, struct rpc_server *s, const Etcd
 }
 
 /* A single key: the everyday get. */
-static void answer_get(struct grpc_call *call, struct rpc_server *s, const Etcdserverpb__RangeRequest *q)
+static void answer_get(struct grpc_call *call, struct rpc_server *s, const struct fetched_get *g)
 {
-    struct wire_header header = rpc_view_header(s);
-    uint64_t start = node_clock_ns(s->node);
     struct buf out = {0};
-    err_t err = range_get(rpc_view(s), &header, q, grpc_call_arena(call), &out);
+    err_t err = range_get(g->view, &g->header, g->q, grpc_call_arena(call), &out);
 
-    node_note_range(s->node, start, true, err == OK);
+    node_note_range(s->node, g->started_ns, true, err == OK);
     if (err == OK)
         rpc_reply(call, buf_bytes(&out));
     else
@@ -476,7 +474,8 @@ static void answer_range(struct grpc_call *call, struct rpc_server *s, void *req
     if (!range_is_plain(q))
         answer_held(call, s, q);
     else if (q->range_end.len == 0)
-        answer_get(call, s, q);
+        fetch_get(call, s,
+                  &(struct fetched_get){q, rpc_view(s), rpc_view_header(s), node_clock_ns(s->node), answer_get});
     else
         answer_list(call, s, q);
 }

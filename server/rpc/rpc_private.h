@@ -7,6 +7,7 @@
 #include "proto/pb.h"
 #include "proto/wire.h"
 #include "server/rpc/beside.h"
+#include "server/rpc/fetch.h"
 #include "server/rpc/known_caller.h"
 #include "server/rpc/rpc.h"
 
@@ -27,6 +28,7 @@ struct rpc_server {
     bool rights_asked;        /* and whether authentication was on */
     struct list turns;        /* struct rpc_offload that wait for theirs */
     size_t turns_waiting, turns_taken;
+    struct fetches fetches;
     uint32_t snapshot_count; /* being sent */
     struct rpc_stats stats;
     struct rpc_times times;

@@ -132,6 +132,11 @@ void rpc_read(struct grpc_call *c, struct rpc_server *s, bool serializable,
     go(c, s, q);
 }
 
+void fetch_get(struct grpc_call *c, struct rpc_server *s, const struct fetched_get *g)
+{
+    g->answer(c, s, g);
+}
+
 ProtobufCMessage *rpc_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *kind, struct bytes message)
 {
     return pb_decode(kind, &c->arena, message, NULL);

@@ -1,0 +1,111 @@
+"""Keys that are on the disk alone are fetched by other threads, and answered as all others."""
+import base64
+import glob
+import json
+import os
+import random
+import re
+import resource
+import tempfile
+import time
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import PATIENCE, client_url, expect, started, test, urls
+from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, Connection, frame, message, request
+
+KEYS, VALUE_BYTES, PER_BLOCK = 1500, 6000, 3  # too little to be read ahead
+CONNECTIONS = 12  # enough for both loops
+
+
+def key(n: int) -> bytes:
+    return f"k{n:04}".encode()
+
+
+def value(n: int) -> bytes:
+    return random.Random(n).randbytes(VALUE_BYTES)
+
+
+def post(url: str, call: str, body: dict) -> dict:
+    with urllib.request.urlopen(f"{url}/v3/kv/{call}", json.dumps(body).encode(), timeout=PATIENCE) as answer:
+        return json.load(answer)
+
+
+def put(n: int, **more: bool) -> dict:
+    return {"key": base64.b64encode(key(n)).decode(), "value": base64.b64encode(value(n)).decode(), **more}
+
+
+def fetches(url: str) -> int:
+    with urllib.request.urlopen(f"{url}/metrics", timeout=PATIENCE) as page:
+        return int(re.search(r"^orlop_disk_fetches_total (\d+)", page.read().decode(), re.M).group(1))
+
+
+def forget_files(data: str) -> bool:
+    """Takes the tables out of the kernel's cache. False: this file system has no disk below it."""
+    files = [os.open(name, os.O_RDONLY) for name in glob.glob(f"{data}/member/kv/*.sst")]
+    before = resource.getrusage(resource.RUSAGE_THREAD).ru_inblock
+    for fd in files:
+        os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+        os.pread(fd, 1, 0)
+        os.close(fd)
+    return resource.getrusage(resource.RUSAGE_THREAD).ru_inblock > before
+
+
+def get_all(c: Connection, numbers: range) -> None:
+    """All at once, and in the first window."""
+    streams = {2 * i + 1: n for i, n in enumerate(numbers)}
+    answers, left = dict.fromkeys(streams, b""), len(streams)
+    c.send(b"".join(frame(HEADERS, END_HEADERS, stream, request("/etcdserverpb.KV/Range")) +
+                    frame(DATA, END_STREAM, stream, message(b"\x0a\x05" + key(n))) for stream, n in streams.items()))
+    for kind, flags, stream, payload in c.frames():
+        if kind == DATA:
+            answers[stream] += payload
+        left -= kind == HEADERS and flags & END_STREAM
+        if left == 0:
+            break
+    expect(all(value(n) in answers[stream] for stream, n in streams.items()), f"wrong answers for {numbers}")
+
+
+def get_on_many_connections(url: str) -> None:
+    connections = [Connection(int(url.rsplit(":", 1)[1])) for _ in range(CONNECTIONS)]
+    each = 8 * PER_BLOCK
+    with ThreadPoolExecutor(CONNECTIONS) as pool:
+        list(pool.map(get_all, connections, (range(i * each, (i + 1) * each, PER_BLOCK) for i in range(CONNECTIONS))))
+    for c in connections:
+        c.__exit__()
+
+
+def write_until_fetched(url: str, data: str) -> None:
+    """The thread that writes may be quicker than a sample, now and then."""
+    before, end = fetches(url), time.monotonic() + PATIENCE
+    for n in range(KEYS - 1, 0, -2 * PER_BLOCK):
+        for _ in range(255):  # so that each of these is a sample
+            post(url, "deleterange", {"key": base64.b64encode(b"none").decode()})
+        forget_files(data)
+        expect(base64.b64decode(post(url, "put", put(n, prev_kv=True))["prev_kv"]["value"]) == value(n), f"another value of {n}")
+        if fetches(url) > before:
+            return
+        expect(time.monotonic() < end, "nothing is fetched for writes")
+
+
+@test
+def keys_on_the_disk_alone_are_fetched_beside_the_loop() -> None:
+    with tempfile.TemporaryDirectory(prefix="orlop-cold-", dir="/var/tmp") as data:  # /tmp may be memory
+        arguments = [*urls(), f"--data-dir={data}", "--io-threads=2"]
+        url = client_url(arguments)
+        with started(arguments) as server:
+            for first in range(0, KEYS, 50):
+                post(url, "txn", {"success": [{"request_put": put(n)} for n in range(first, first + 50)]})
+            server.stop()
+        with started(arguments) as server:
+            has_disk = forget_files(data)
+            get_on_many_connections(url)
+            fetched = fetches(url)
+            expect(fetched > 0 or not has_disk, "no get was fetched")
+            get_on_many_connections(url)
+            expect(fetches(url) == fetched, "what is in memory was fetched from the disk")
+            server.stop()
+        with started(arguments) as server:
+            if has_disk:
+                write_until_fetched(url, data)
+            server.stop()
