@@ -16,6 +16,7 @@ BUILD = os.environ.get("BUILD", os.path.join(ROOT, "build"))
 ORLOP = os.environ.get("ORLOP", os.path.join(BUILD, "orlop"))
 CLIENTS = os.environ.get("CLIENTS", os.path.join(ROOT, ".cache/clients/bin"))
 LOADGEN = os.path.join(BUILD, "bench/loadgen")
+PROGRAMS = {"orlop": ORLOP, "static": os.path.join(ROOT, "build-static/orlop"), "etcd": os.path.join(CLIENTS, "etcd")}
 TICKS = os.sysconf("SC_CLK_TCK")
 
 
@@ -43,8 +44,7 @@ class Server:
         if self.kind == "kine":
             return [os.path.join(CLIENTS, "kine"), f"--listen-address={self.url}", "--endpoint=sqlite://",
                     "--metrics-bind-address=0"]
-        program = ORLOP if self.kind == "orlop" else os.path.join(CLIENTS, "etcd")
-        return [program, "--name", self.name, "--data-dir", os.path.join(self.directory, "data"), "--listen-client-urls", self.url,
+        return [PROGRAMS[self.kind], "--name", self.name, "--data-dir", os.path.join(self.directory, "data"), "--listen-client-urls", self.url,
                 "--advertise-client-urls", self.url, "--listen-peer-urls", self.peer, "--initial-advertise-peer-urls", self.peer,
                 "--initial-cluster", self.cluster, "--quota-backend-bytes", "16000000000", "--log-level", "error",
                 *self.flags]
@@ -91,7 +91,7 @@ class Server:
         if not self.prefix:
             return self.process.pid
         with open(f"/proc/{self.process.pid}/task/{self.process.pid}/children") as f:
-            return int(f.read().split()[0])
+            return int([*f.read().split(), self.process.pid][0])
 
     def cpu_us(self):
         with open(f"/proc/{self.pid}/stat") as f:
@@ -170,8 +170,7 @@ class Member(Server):
         self.door = self.peer_port # where the others reach it
 
     def command(self):
-        program = ORLOP if self.kind == "orlop" else os.path.join(CLIENTS, "etcd")
-        return [program, "--name", self.name, "--data-dir", os.path.join(self.directory, self.name), "--listen-client-urls", self.url,
+        return [PROGRAMS[self.kind], "--name", self.name, "--data-dir", os.path.join(self.directory, self.name), "--listen-client-urls", self.url,
                 "--advertise-client-urls", self.url, "--listen-peer-urls", f"http://127.0.0.1:{self.peer_port}", "--initial-advertise-peer-urls",
                 f"http://127.0.0.1:{self.door}", "--initial-cluster", self.initial, "--quota-backend-bytes", "16000000000", "--log-level", "error"]
 

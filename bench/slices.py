@@ -7,14 +7,14 @@ PERIOD_US = 5000
 WEIGHT = 262144  # the most there is
 
 
-def own_group():
-    """The folder of the group that we are in, for processor time; None: there is none, or it is not ours to change."""
+def own_group(controller: str = "cpu") -> str | None:
+    """The folder of the group that we are in; None: there is none, or it is not ours to change."""
     with open("/proc/self/mounts") as f:
         mounts = [line.split() for line in f]
     with open("/proc/self/cgroup") as f:
         groups = [line.rstrip("\n").split(":", 2) for line in f]
-    roots = [m[1] for m in mounts if m[2] == "cgroup" and "cpu" in m[3].split(",")]
-    paths = [path for _, controllers, path in groups if "cpu" in controllers.split(",")]
+    roots = [m[1] for m in mounts if m[2] == "cgroup" and controller in m[3].split(",")]
+    paths = [path for _, controllers, path in groups if controller in controllers.split(",")]
     if not roots or not paths:
         return None
     folder = os.path.join(roots[0], paths[0].lstrip("/"))
