@@ -231,6 +231,8 @@ LARGE_QUOTA = 200 << 30
 SMALL_VALUE_BYTES = 64
 WHOLE_GIB_MAX = 4  # beyond it what reads or writes all of the store is left out
 COMPACTION_S, BESIDE_S = 600, 20  # the second: of one that is not waited for
+CALCULATED_GIB = (30, 100)
+READY_AGAIN, SNAPSHOT, CATCH_UP = "ready after kill -9, s", "snapshot, s", "a new member has it all, s"
 PUT = "put over all keys, 100 clients"
 LARGE = [(PUT, "put --uniform --conns 10 --clients 100"), ("get, 100 clients", "get --conns 10 --clients 100"),
          ("page of 500", "page --conns 10 --clients 10"), ("count", "count --conns 1 --clients 1"), ("limit=10", "limit --conns 1 --clients 1")]
@@ -308,9 +310,9 @@ def snapshot_file(keys, value_bytes, file):
 
 def read_whole(server, others):
     with tempfile.TemporaryDirectory(prefix="bench-", dir=server.directory) as folder:
-        others["snapshot, s"] = timed(etcdctl, server, "snapshot", "save", os.path.join(folder, "snapshot.db"))
+        others[SNAPSHOT] = timed(etcdctl, server, "snapshot", "save", os.path.join(folder, "snapshot.db"))
     with tempfile.TemporaryDirectory(prefix="bench-", dir=server.directory) as folder:
-        others["a new member has it all, s"] = catch_up(server, folder)
+        others[CATCH_UP] = catch_up(server, folder)
 
 
 def await_read_ahead(server: Server) -> None:
@@ -356,10 +358,12 @@ def large_store(kind: str, keys: int, seconds: float, whole: bool = True, value_
         others["of the puts without it"] = f"{100 * beside['per_second'] / loads[PUT]['per_second']:.0f} %"
         sizes = space_back(s.directory) if whole else [disk_bytes(s.directory) >> 20]
         others["MiB on disk: before it, after it, in the end"] = f"{full:,}, {sizes[0]:,}, {sizes[-1]:,} after {sizes.index(sizes[-1])} s"
+        if kind == "orlop":
+            others["keys fetched from the disk"] = f"{metric(s, 'orlop_disk_fetches_total'):,.0f}"
         others["memory, highest, MiB"] = f"{s.rss_kib() >> 10:,}, {s.rss_kib(high=True) >> 10:,}"
         s.stop(signal.SIGKILL)
         s.start()
-        others["ready after kill -9, s"] = s.ready_ms / 1000
+        others[READY_AGAIN] = s.ready_ms / 1000
         if whole:
             read_whole(s, others)
     say(f"  {kind:5} {others}")
@@ -373,15 +377,14 @@ def keys_of(gib):
 def other_rows(found):
     """`found`: columns by their heading."""
     rows = ["", f"| | {' | '.join(found)} |", f"| --- |{' --- |' * len(found)}"]
-    for name in next(iter(found.values())):
-        cells = [f"{x:.1f}" if isinstance(x, float) else str(x) for x in (others[name] for others in found.values())]
+    for name in max(found.values(), key=len):
+        cells = [f"{x:.1f}" if isinstance(x, float) else str(x) for x in (others.get(name, "") for others in found.values())]
         rows.append(f"| {name} | {' | '.join(cells)} |")
     return rows
 
 
-def beside_itself(keys: dict[str, int], value_bytes: int, seconds: float, whole: bool) -> list[str]:
+def beside_itself(found: dict[str, tuple[dict, dict]], value_bytes: int, whole: bool) -> list[str]:
     """Two stores by their heading, the small one first: what grows that should not?"""
-    found = {heading: large_store("orlop", count, seconds, whole, value_bytes) for heading, count in keys.items()}
     (small, (small_loads, _)), (big, (big_loads, _)) = found.items()
     rows = [f"| values of {value_bytes} bytes | {small}: per second, p50/p99 us, CPU us | {big} | p99 | CPU |", "| --- | --- | --- | --- | --- |"]
     for name, m in big_loads.items():
@@ -396,15 +399,26 @@ def beside_itself(keys: dict[str, int], value_bytes: int, seconds: float, whole:
 
 def larger(gib: float, seconds: float) -> list[str]:
     gib = max(gib, LARGER_GIB_MIN)
-    return beside_itself({f"{n:g} GiB": keys_of(n) for n in (1, gib)}, VALUE_BYTES, seconds, whole=gib <= WHOLE_GIB_MAX)
+    whole = gib <= WHOLE_GIB_MAX
+    found = {f"{n:g} GiB": large_store("orlop", keys_of(n), seconds, whole) for n in (1, gib)}
+    small, big = (others[READY_AGAIN] for _, others in found.values())
+    ready = " and ".join(f"{big + max(0, big - small) * (n - gib) / (gib - 1):.1f}" for n in CALCULATED_GIB)
+    return beside_itself(found, VALUE_BYTES, whole) + [
+        "", f"Calculated for {CALCULATED_GIB[0]} and {CALCULATED_GIB[1]} GiB, by the line through these two: ready after kill -9 in {ready} s. Rates are those of"
+        " the larger one while the newest values fit into the kernel's cache, and beyond that those of a store that is larger than memory, below."]
 
 
 def many_keys(count: int, seconds: float) -> list[str]:
-    return beside_itself({f"{n:,} keys": n for n in (count // 10, count)}, SMALL_VALUE_BYTES, seconds, whole=False)
+    found = {f"{n:,} keys": large_store("orlop", n, seconds, False, SMALL_VALUE_BYTES) for n in (count // 10, count)}
+    return beside_itself(found, SMALL_VALUE_BYTES, whole=False)
 
 
 def large(gib, seconds):
     found = {kind: large_store(kind, keys_of(gib), seconds) for kind in both(0)}
     rows = compared(f"{gib:g} GiB: {keys_of(gib):,} keys", list(found["etcd"][0]),
                     {(name, kind): [r] for kind, (loads, _) in found.items() for name, r in loads.items()})
-    return rows + other_rows({kind: others for kind, (_, others) in found.items()})
+    minutes = {name: " and ".join(f"{took * n / gib / 60:.0f}" for n in CALCULATED_GIB) if isinstance(took, float) else "unknown"
+               for name, took in found["orlop"][1].items() if name in (SNAPSHOT, CATCH_UP)}
+    return rows + other_rows({kind: others for kind, (_, others) in found.items()}) + [
+        "", f"The last two read all there is. Calculated for orlop with {CALCULATED_GIB[0]} and {CALCULATED_GIB[1]} GiB: a snapshot takes {minutes[SNAPSHOT]}"
+        f" minutes, a new member {minutes[CATCH_UP]}."]
