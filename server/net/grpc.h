@@ -70,6 +70,9 @@ void grpc_call_finish(struct grpc_call *c, enum grpc_code code, const char *text
 size_t grpc_call_room(const struct grpc_call *c);
 /* So much of all clients is unread that this one must have read all of its own before it gets more. For messages that come as a whole. */
 bool grpc_call_crowded(const struct grpc_call *c);
+/* False: too much is unread for one more answer, and the call is ended. Asked when it begins, and again by a read that has waited: many
+ * may have begun before the first of them is answered. */
+bool grpc_call_admit(struct grpc_call *c);
 bool grpc_call_gzip(const struct grpc_call *c); /* the answer will be compressed */
 
 enum {

@@ -766,6 +766,18 @@ bool grpc_call_crowded(const struct grpc_call *call)
            call->r->queued_bytes > call->r->queued_bytes_max / CROWDED_SHARE_WHOLE;
 }
 
+bool grpc_call_admit(struct grpc_call *call)
+{
+    const struct runtime *const r = call->r;
+    const bool own = call->c != NULL && call->c->queued_bytes > r->options.queued_bytes_max / H2_QUEUED_SHARE;
+
+    if (!own && r->queued_bytes <= r->queued_bytes_max)
+        return true;
+    grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED,
+                     call->c != NULL ? "too many unread answers on this connection" : "too many unread answers");
+    return false;
+}
+
 bool grpc_call_gzip(const struct grpc_call *call)
 {
     return call->gzip_out;

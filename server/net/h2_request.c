@@ -492,13 +492,6 @@ static bool is_path(const struct request_head *head, const struct grpc_method *m
     return method != NULL || (head->path.len > 0 && head->path.data[0] == '/') || IS(head->path, "*");
 }
 
-static bool overloaded(const struct h2 *h)
-{
-    size_t all = h->c->r->options.queued_bytes_max;
-
-    return h->c->queued_bytes > all / H2_QUEUED_SHARE || h->c->r->queued_bytes > h->c->r->queued_bytes_max;
-}
-
 void h2_request_complete(struct h2 *h, struct grpc_call *call, bool end_stream)
 {
     struct request_head *head = &h->head;
@@ -521,10 +514,8 @@ void h2_request_complete(struct h2 *h, struct grpc_call *call, bool end_stream)
         return;
     }
     echo_content_type(call, head->plain_grpc ? (struct bytes){0} : head->content_type);
-    if (overloaded(h)) {
-        grpc_call_refuse(call, "200", GRPC_RESOURCE_EXHAUSTED, "too many unread answers on this connection");
+    if (!grpc_call_admit(call))
         return;
-    }
     if (head->has_timeout)
         grpc_call_set_deadline(call, head->timeout_ms);
     if (method == NULL) {

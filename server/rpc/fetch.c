@@ -91,7 +91,8 @@ static void answer_fetched(struct rpc_offload *o)
 {
     const struct fetch *const f = o->ctx;
 
-    f->get.answer(o->call, o->server, &f->get);
+    if (grpc_call_admit(o->call))
+        f->get.answer(o->call, o->server, &f->get);
 }
 
 static void answer_here(struct grpc_call *call, struct rpc_server *s, const struct fetched_get *g)

@@ -281,10 +281,10 @@ static void read_done(struct node_read *done, enum status status)
         node_count_failed_read(s->node);
     if (status == STATUS_OK) /* authentication may be on since: who was let in then is judged now */
         status = rpc_judge(r->call, s, (struct bytes){0});
-    if (status == STATUS_OK)
-        r->go(r->call, s, r->q);
-    else
+    if (status != STATUS_OK)
         rpc_finish(r->call, status);
+    else if (grpc_call_admit(r->call))
+        r->go(r->call, s, r->q);
 }
 
 void rpc_read(struct grpc_call *call, struct rpc_server *s, bool serializable,

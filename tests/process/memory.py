@@ -6,7 +6,7 @@ import re
 import time
 import urllib.request
 
-from harness import PATIENCE, Failed, client_url, expect, started, test, urls
+from harness import PATIENCE, Failed, Server, client_url, expect, free_ports, started, test, urls
 from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, WINDOW, Connection, call, frame, message, request
 
 BUDGET_MIB = 32
@@ -28,16 +28,16 @@ def ask(port):
     return c
 
 
-def read_all(c):
+def read_all(c: Connection, calls: int = LISTS) -> tuple[int, list[str]]:
     """Bytes of answers, and how each call ended."""
     size, ends = 0, []
     window = (1 << 30).to_bytes(4, "big")
-    c.send(frame(WINDOW, 0, 0, window) + b"".join(frame(WINDOW, 0, stream, window) for stream in range(1, 2 * LISTS, 2)))
+    c.send(frame(WINDOW, 0, 0, window) + b"".join(frame(WINDOW, 0, stream, window) for stream in range(1, 2 * calls, 2)))
     for kind, flags, _, payload in c.frames():
         size += len(payload) if kind == DATA else 0
         if kind == HEADERS and flags & END_STREAM:
             ends.append(payload["grpc-status"])
-            if len(ends) == LISTS:
+            if len(ends) == calls:
                 return size, ends
 
 
@@ -61,6 +61,24 @@ def unread_lists_wait_within_the_budget():
         high = high_mib(server)
         print(f"the member had {high} MiB at most, for {CONNECTIONS * LISTS * KEYS * VALUE >> 20} MiB of lists")
         expect(high < 2 * BUDGET_MIB, f"{high} MiB")
+
+
+@test
+def reads_that_waited_for_the_others_stay_within_the_budget() -> None:
+    """In a cluster all of them have begun before the first one is answered."""
+    gets, peers = 300, [f"http://127.0.0.1:{port}" for port in free_ports(2)]
+    both = [f"--initial-cluster=a={peers[0]},b={peers[1]}", f"--memory-budget={BUDGET_MIB}MiB"]
+    with Server([*urls(peer=peers[0]), "--name=a", *both]) as server, started([*urls(peer=peers[1]), "--name=b", *both]):
+        expect(server.wait_ready(), "not ready")
+        url = client_url(server.process.args)
+        put = {"key": base64.b64encode(b"k").decode(), "value": base64.b64encode(bytes(1 << 20)).decode()}
+        urllib.request.urlopen(f"{url}/v3/kv/put", json.dumps(put).encode(), timeout=PATIENCE).read()
+        with Connection(int(url.rsplit(":", 1)[1])) as c:
+            c.send(b"".join(frame(HEADERS, END_HEADERS, stream, request("/etcdserverpb.KV/Range")) + frame(DATA, END_STREAM, stream, message(b"\x0a\x01k"))
+                            for stream in range(1, 2 * gets, 2)))
+            _, ends = read_all(c, gets)
+        high = high_mib(server)
+        expect(high < 2 * BUDGET_MIB and set(ends) == {"0", "8"}, f"{high} MiB, ended by {set(ends)}")
 
 
 # ------------------------------------------------------------------------------------------- all at once
