@@ -10,7 +10,7 @@ enum {
     OUT_MAX = 256,           /* others need the pool, too; then the loop reads, and takes no new calls meanwhile */
     KEY_BYTES_MAX = 4096,    /* that are copied for it */
     WRITES_PER_SAMPLE = 256, /* the loop does not see what the thread that writes waits for */
-    DISK_NS_MIN = 20000,     /* no disk is quicker, and to ask the kernel is not for free */
+    DISK_NS_MIN = 50000,     /* a get that needs the disk is hardly quicker, and to ask the kernel is not for free */
 };
 
 struct fetch {
