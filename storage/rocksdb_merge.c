@@ -12,7 +12,8 @@ enum {
     /* Of deleted rows in a table, from which on it is written anew: a part of its bytes, and so many at least. */
     GARBAGE_PART = 4,
     GARBAGE_BYTES_MIN = 64 << 20,
-    /* A step takes 0.3 us, a byte that is merged 10 ns, and the flush before it some 30 ms. */
+    /* A step takes 0.3 us; merging 1.5 us for a row and 10 ns for a byte, and the flush before it some 30 ms. */
+    STALE_STEPS_PER_ROW = 10,
     BYTES_PER_STALE_STEP = 16,
     STALE_STEPS_MIN = 200000,
 };
@@ -52,14 +53,20 @@ static bool has_much_garbage(const struct family_rows *r)
     return garbage >= GARBAGE_BYTES_MIN && garbage >= r->bytes / GARBAGE_PART;
 }
 
-static bool slows_lists(struct rocksdb_backend *b)
+static uint64_t of_latest(const struct rocksdb_backend *b, const char *property)
+{
+    uint64_t value = 0;
+
+    (void)rocksdb_property_int_cf(b->db, b->families[KV_LATEST], property, &value);
+    return value;
+}
+
+static bool slows_lists(const struct rocksdb_backend *b)
 {
     const uint64_t steps = atomic_load_explicit(&b->stale_steps, memory_order_relaxed);
-    uint64_t bytes;
 
-    return steps >= STALE_STEPS_MIN &&
-           rocksdb_property_int_cf(b->db, b->families[KV_LATEST], "rocksdb.live-sst-files-size", &bytes) == 0 &&
-           steps >= bytes / BYTES_PER_STALE_STEP;
+    return steps >= STALE_STEPS_MIN && steps >= of_latest(b, "rocksdb.estimate-num-keys") * STALE_STEPS_PER_ROW +
+                                                    of_latest(b, "rocksdb.live-sst-files-size") / BYTES_PER_STALE_STEP;
 }
 
 /* RocksDB chooses the time. But it takes no suggestion for a table of young files alone, which is a small one. */
