@@ -7,11 +7,10 @@ import random
 import re
 import resource
 import tempfile
-import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import PATIENCE, client_url, expect, started, test, urls
+from harness import PATIENCE, Failed, client_url, expect, started, test, urls
 from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, Connection, frame, message, request
 
 KEYS, VALUE_BYTES, PER_BLOCK = 1500, 6000, 3  # too little to be read ahead
@@ -77,7 +76,7 @@ def get_on_many_connections(url: str) -> None:
 
 def write_until_fetched(url: str, data: str) -> None:
     """The thread that writes may be quicker than a sample, now and then."""
-    before, end = fetches(url), time.monotonic() + PATIENCE
+    before = fetches(url)
     for n in range(KEYS - 1, 0, -2 * PER_BLOCK):
         for _ in range(255):  # so that each of these is a sample
             post(url, "deleterange", {"key": base64.b64encode(b"none").decode()})
@@ -85,7 +84,7 @@ def write_until_fetched(url: str, data: str) -> None:
         expect(base64.b64decode(post(url, "put", put(n, prev_kv=True))["prev_kv"]["value"]) == value(n), f"another value of {n}")
         if fetches(url) > before:
             return
-        expect(time.monotonic() < end, "nothing is fetched for writes")
+    raise Failed("nothing is fetched for writes")
 
 
 @test
