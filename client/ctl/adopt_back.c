@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "base/status.h"
 #include "client/ctl/adopt.h"
 
 enum { JOIN_MS = 60 * 1000, END_MS = 15 * 1000, PAUSE_MS = 1000 };
@@ -61,14 +62,16 @@ static void go_back(struct adopt *a, struct patient *p)
 
 /* --- as a new one ----------------------------------------------------------------------------- */
 
-/* An etcd refuses changes for some seconds after the last one, and learners that are behind. */
+/* An etcd refuses changes for some seconds after the last one, and learners that are behind. A try whose answer was
+ * lost may have taken effect: the next one is then refused with `done`. */
 static void insist(struct adopt *a, struct orlop_request *(*request)(struct adopt *a, const void *what),
-                   const void *what, const ProtobufCMessageDescriptor *kind, const char *otherwise)
+                   const void *what, const ProtobufCMessageDescriptor *kind, const enum status done,
+                   const char *otherwise)
 {
     int64_t until_ms = ctl_now_ms() + JOIN_MS;
     const char *why;
 
-    while (ctl_try(a->c, request(a, what), kind, &why) == NULL) {
+    while (ctl_try(a->c, request(a, what), kind, &why) == NULL && strcmp(why, status_text(done)) != 0) {
         if (ctl_now_ms() > until_ms)
             ctl_fail(CTL_ERROR, "%s -- go on with: %s", why, otherwise);
         (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
@@ -109,10 +112,10 @@ static void leave_and_join(struct adopt *a, const struct patient *p)
         urls = ctl_text(a->c, "%s%s%s", urls, i == 0 ? "" : ",", p->member->peerurls[i]);
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, &before);
-    insist(a, removal, &p->member->id, &etcdserverpb__member_remove_response__descriptor,
+    insist(a, removal, &p->member->id, &etcdserverpb__member_remove_response__descriptor, STATUS_MEMBER_NOT_FOUND,
            ctl_text(a->c, "orlopctl adopt --back %s", p->name));
     await_end(a, p);
-    insist(a, addition, urls, &etcdserverpb__member_add_response__descriptor,
+    insist(a, addition, urls, &etcdserverpb__member_add_response__descriptor, STATUS_PEER_URL_EXISTS,
            ctl_text(a->c, "orlopctl member add %s --learner --peer-urls %s, and orlopctl adopt --back %s", p->name,
                     urls, p->name));
     sigprocmask(SIG_SETMASK, &before, NULL);
@@ -140,7 +143,7 @@ static void take_in(struct adopt *a, struct patient *p, const char *name, bool v
     p->name = adopt_word(a->c, name);
     adopt_work(a, p, ADOPT_EMPTY, cluster);
     if (votes)
-        insist(a, promotion, &id, &etcdserverpb__member_promote_response__descriptor,
+        insist(a, promotion, &id, &etcdserverpb__member_promote_response__descriptor, STATUS_MEMBER_NOT_LEARNER,
                ctl_text(a->c, "orlopctl member promote %" PRIx64, id));
     adopt_settle(a);
     adopt_compare(a, find(a, name));

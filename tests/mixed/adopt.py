@@ -58,10 +58,10 @@ class Hosts:
             m.start(ETCD, self.cluster)
 
     def put_aside(self, m):
-        os.mkdir(m.dir + "/old")
+        old = tempfile.mkdtemp(prefix="old-", dir=m.dir)  # a member may go back twice
         for name in os.listdir(m.dir):
             if name.startswith("member"):
-                os.rename(f"{m.dir}/{name}", f"{m.dir}/old/{name}")
+                os.rename(f"{m.dir}/{name}", f"{old}/{name}")
 
     def work(self, name, step, cluster):
         """What adopt tells people to do."""
