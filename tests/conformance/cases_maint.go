@@ -233,7 +233,9 @@ func init() {
 	})
 	add("health-watch", func(s *side) {
 		for _, n := range []string{"", "nobody"} {
-			ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+			// No deadline: the server would know it, and which side ends the call first is chance.
+			ctx, cancel := context.WithCancel(context.Background())
+			time.AfterFunc(time.Minute, cancel)
 			st, err := healthpb.NewHealthClient(s.conn).Watch(ctx, &healthpb.HealthCheckRequest{Service: n})
 			if err != nil {
 				s.note("watch", errText(err))
@@ -246,8 +248,9 @@ func init() {
 			} else {
 				s.note("first", s.p.message(r))
 			}
+			time.AfterFunc(2*time.Second, cancel)
 			_, err = st.Recv()
-			s.notef("stays open until the client's deadline", "%v", status.Code(err) == codes.DeadlineExceeded)
+			s.notef("stays open until the client ends it", "%v", err != nil && ctx.Err() != nil)
 			cancel()
 		}
 	})
