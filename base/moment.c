@@ -497,6 +497,14 @@ static err_t read_calendar(const char *text, uint64_t now_ms, const struct why *
     return OK;
 }
 
+uint64_t moment_now_ms(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
 err_t moment_parse(const char *text, uint64_t now_ms, struct moment *out, char *why, size_t why_size)
 {
     const struct why reason = {text, why, why_size};

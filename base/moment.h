@@ -27,6 +27,8 @@ struct moment {
     uint64_t from_ms, to_ms;
 };
 
+/* Unix time. time() will not do beside it: that is a few milliseconds late. */
+uint64_t moment_now_ms(void);
 /* ERR_MALFORMED: `why` says in one line what is wrong with `text`. */
 MUST_CHECK err_t moment_parse(const char *text, uint64_t now_ms, struct moment *out, char *why, size_t why_size);
 

@@ -10,8 +10,9 @@ void revision_times_deinit(struct revision_times *t)
     *t = (struct revision_times){0};
 }
 
-void revision_times_note(struct revision_times *t, int64_t unix_s, int64_t revision)
+void revision_times_note(struct revision_times *t, uint64_t unix_ms, int64_t revision)
 {
+    const int64_t unix_s = (int64_t)(unix_ms / 1000) + 1; /* the first second at whose beginning it was so */
     const struct revision_time *last = t->count == 0 ? NULL : &t->notes[t->count - 1];
 
     if (last != NULL && (last->revision == revision || unix_s < last->unix_s))

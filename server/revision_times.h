@@ -23,8 +23,8 @@ struct revision_times { /* zeroed: none */
 
 void revision_times_deinit(struct revision_times *t);
 /* A clock that was set back gives no note until it has caught up. */
-void revision_times_note(struct revision_times *t, int64_t unix_s, int64_t revision);
-/* The newest revision that the store had by then at least: every later change comes after it. 0:
+void revision_times_note(struct revision_times *t, uint64_t unix_ms, int64_t revision);
+/* The newest revision that the store had when that second began, at least: every later change comes after it. 0:
  * nobody knows any more, or not yet. */
 int64_t revision_times_at(const struct revision_times *t, int64_t unix_s);
 

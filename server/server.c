@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <sys/random.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #include "base/mem.h"
+#include "base/moment.h"
 #include "base/url.h"
 #include "server/auth/jwt.h"
 #include "server/auth/password.h"
@@ -596,14 +596,6 @@ void server_stop(struct server *s)
 
 /* --- life ------------------------------------------------------------------------------------------------------------------ */
 
-static uint64_t unix_ms(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 static uint64_t token_ttl_ms(const struct config *c)
 {
     return (c->auth_token_ttl == 0 ? TOKEN_TTL_S : c->auth_token_ttl) * 1000;
@@ -620,7 +612,7 @@ static err_t start_node(struct server *s)
         .name = c->name,
         .client_urls = c->advertise_client_urls.items,
         .client_url_count = c->advertise_client_urls.count,
-        .unix_ms = unix_ms(),
+        .unix_ms = moment_now_ms(),
         .now_ms = runtime_now_ms(s->runtime),
         .request_bytes_max = c->max_request_bytes,
         .watch_fragment_bytes = c->max_request_bytes + 512 * 1024,

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "base/moment.h"
 #include "server/backup/copy.h"
 #include "server/backup/restore.h"
 #include "server/backup/writer.h"
@@ -61,14 +62,6 @@ struct server_backup {
     struct server_backup_stats stats;
     bool failing, unlisted; /* the last operation, the last check */
 };
-
-static uint64_t unix_ms(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 /* One line when it begins to fail and one when it works again. */
 static void note_result(struct server_backup *b, const struct backup_target *t, err_t err, bool *failing)
@@ -197,7 +190,7 @@ static struct backup_facts facts(const struct server_backup *b)
     node_raft_status(b->node, &raft);
     return (struct backup_facts){
         .now_ms = runtime_now_ms(b->runtime),
-        .unix_ms = unix_ms(),
+        .unix_ms = moment_now_ms(),
         .leads = raft.role == RAFT_LEADER && node_term(b->node) == raft.term,
         .applied = kv_view_applied_index(view),
         .revision = kv_view_revision(view),
@@ -363,7 +356,7 @@ static void note_trial(struct server_backup *b)
     if (l->trial != TRIAL_NONE)
         l->doubted = l->trial == TRIAL_BAD;
     if (l->trial == TRIAL_GOOD) {
-        b->stats.verified_unix_s = unix_ms() / 1000;
+        b->stats.verified_unix_s = moment_now_ms() / 1000;
         log_info(b->logger, "the backup was restored aside and is good", F_INT("revision", kv_view_revision(l->view)));
     } else if (l->trial == TRIAL_BAD) {
         b->stats.failures++;
@@ -440,7 +433,7 @@ static void frozen(void *ctx)
         copy_ended(b);
         return;
     }
-    l->copy.unix_ms = unix_ms(); /* what is in it was so by now */
+    l->copy.unix_ms = moment_now_ms(); /* what is in it was so by now */
     if (l->try_it) {
         l->tried_ms = runtime_now_ms(b->runtime);
         l->view = kv_view_ref(node_view(b->node));
@@ -499,7 +492,7 @@ void server_backup_start(struct server_backup *b, struct node *node, struct serv
     b->node = node;
     b->store = store;
     b->log.writer = backup_writer_new(store->booted.cluster_id, (uint64_t)b->config->backup_copy_interval / 1000000,
-                                      data_dir_incarnation(store->dir) ^ unix_ms());
+                                      data_dir_incarnation(store->dir) ^ moment_now_ms());
     b->log.timer = runtime_timer_new(b->runtime, next_step, b);
     runtime_timer_set(b->log.timer, runtime_now_ms(b->runtime));
 }
@@ -530,7 +523,7 @@ void server_backup_free(struct server_backup *b)
 
 void server_backup_stats(const struct server_backup *b, struct server_backup_stats *out)
 {
-    uint64_t safe = backup_writer_safe_unix_ms(b->log.writer), now = unix_ms();
+    uint64_t safe = backup_writer_safe_unix_ms(b->log.writer), now = moment_now_ms();
 
     *out = b->stats;
     out->age_seconds = safe == 0 || safe > now ? 0 : (now - safe) / 1000;

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "base/moment.h"
 #include "base/version.h"
 #include "server/gateway/gateway.h"
 #include "server/io_loops.h"
@@ -489,7 +490,7 @@ void server_http_note_revision(struct server_http *h)
 {
     const struct dashboard_facts f = facts(h);
 
-    revision_times_note(&h->revisions, (int64_t)time(NULL), kv_view_revision(node_view(h->node)));
+    revision_times_note(&h->revisions, moment_now_ms(), kv_view_revision(node_view(h->node)));
     if (h->dashboard != NULL)
         server_dashboard_sample(h->dashboard, &f);
 }

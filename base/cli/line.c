@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/cli/find.h"
 #include "base/cli/similar.h"
@@ -95,7 +94,7 @@ bool line_is_moment(const char *text)
     struct moment moment;
     char why[256];
 
-    return moment_parse(text, (uint64_t)time(NULL) * 1000, &moment, why, sizeof why) == OK;
+    return moment_parse(text, moment_now_ms(), &moment, why, sizeof why) == OK;
 }
 
 static const char *wanted(const struct flag *f, const char *value)

@@ -13,8 +13,8 @@
 #include "client/ctl/print.h"
 
 enum {
-    SHOWN_MAX = 50,   /* changes that are shown before the question */
-    NOTED_EVERY_S = 5 /* how often a member notes its revision */
+    SHOWN_MAX = 50, /* changes that are shown before the question */
+    EARLY_S_MAX = 6 /* a member notes its revision every five seconds, and is asked by whole ones */
 };
 
 struct restore {
@@ -142,7 +142,7 @@ void ctl_restore(struct ctl *c)
         return;
     }
     if (line_given(l, "time") || line_is_moment(line_text(l, "rev")))
-        fprintf(stderr, "Revision %" PRId64 " is from then, or up to %d seconds before.\n", r.then, NOTED_EVERY_S);
+        fprintf(stderr, "Revision %" PRId64 " is from then, or up to %d seconds before.\n", r.then, EARLY_S_MAX);
     if (r.leases > 0)
         fprintf(stderr, "%" PRIu64 " of them had a lease then; what is restored has none and stays.\n", r.leases);
     if (line_has(l, "dry-run"))

@@ -2,7 +2,6 @@
  * (server/revision_times.h). */
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/moment.h"
 #include "base/value.h"
@@ -45,20 +44,18 @@ int64_t ctl_revision_now(struct ctl *c)
     return revision;
 }
 
-/* The newest revision that the store had then, or a few seconds before. */
+/* The newest revision that the store had when that moment began, or a few seconds before; never one of later. */
 static int64_t revision_then(struct ctl *c, const char *text)
 {
     const char **endpoint = ctl_endpoints(c);
-    struct timespec now;
+    const uint64_t now_ms = moment_now_ms();
     struct moment since;
     char path[64], why[256];
     int64_t revision = 0;
 
-    clock_gettime(CLOCK_REALTIME, &now);
-    if (moment_parse(text, (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000, &since, why, sizeof why) !=
-        OK)
+    if (moment_parse(text, now_ms, &since, why, sizeof why) != OK)
         ctl_fail(CTL_BAD_ARGUMENTS, "%s", why);
-    if (since.to_ms / 1000 >= (uint64_t)now.tv_sec)
+    if (since.from_ms == now_ms)
         return ctl_revision_now(c);
     snprintf(path, sizeof path, "/orlop/revision?time=%" PRIu64, since.from_ms / 1000);
     for (; *endpoint != NULL && revision <= 0; endpoint++)

@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "base/moment.h"
 #include "server/backup/s3_private.h"
 
 enum {
@@ -280,14 +281,6 @@ static void s3_close(struct backup_target *t)
 
 /* --- opening ------------------------------------------------------------------------------------------------- */
 
-static uint64_t unix_ms(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 static void pause_ms(uint32_t ms)
 {
     nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L}, NULL);
@@ -327,9 +320,9 @@ err_t target_s3_open(const char *place, const atomic_bool *stop, char *report, s
     err_t err;
 
     s->base = (struct backup_target){.ops = &ops, .stop = stop};
-    s->now_ms = unix_ms;
+    s->now_ms = moment_now_ms;
     s->pause = pause_ms;
-    prng_init(&s->jitter, unix_ms() ^ (uintptr_t)s);
+    prng_init(&s->jitter, moment_now_ms() ^ (uintptr_t)s);
     err = find_place(s, place, why);
     if (err == OK)
         err = s3_http_open(&s->http, stop, why);
@@ -337,7 +330,7 @@ err_t target_s3_open(const char *place, const atomic_bool *stop, char *report, s
         err = s3_settings_read(&s->settings, why);
     s->http.ca_file = s->settings.ca_file;
     if (err == OK)
-        err = s3_credentials_refresh(&s->credentials, NULL, unix_ms() / 1000, false, why);
+        err = s3_credentials_refresh(&s->credentials, NULL, moment_now_ms() / 1000, false, why);
     if (err == OK)
         *out = &s->base;
     else

@@ -1,6 +1,4 @@
 /* Which moment of a continuous backup is wanted. */
-#include <time.h>
-
 #include "base/moment.h"
 #include "server/utl/backup.h"
 
@@ -8,13 +6,10 @@
  * that has arrived. */
 static err_t read_time(struct utl *u, struct backup_goal *out)
 {
-    struct timespec now;
+    const uint64_t now_ms = moment_now_ms();
     struct moment at;
     char why[256];
-    uint64_t now_ms;
 
-    clock_gettime(CLOCK_REALTIME, &now);
-    now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
     if (moment_parse(line_text(&u->line, "time"), now_ms, &at, why, sizeof why) != OK)
         return utl_misused(u, "--time: %s", why);
     if (at.from_ms == 0)

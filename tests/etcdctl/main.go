@@ -120,6 +120,7 @@ func runAll(s *setup, names []string) (passed, failed int) {
 	report("screens", func() error { return beside(s, screens) })
 	report("meanwhile", func() error { return beside(s, meanwhile) })
 	report("own_commands", func() error { return runOwnCommands(s) })
+	report("times", func() error { return beside(s, times) })
 	report("doctor", func() error { return doctorFinds(s) })
 	report("doctor_leaves_the_dead", func() error { return doctorLeavesTheDead(s) })
 	report("kubeadm_host", func() error { return kubeadmHost(s) })

@@ -1,0 +1,50 @@
+package main
+
+import (
+	"fmt"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// times counts up in a key and notes the time before each write. The state of that time must be without the write: when it is asked for at
+// once, and when the member has noted a revision in the same second.
+func times(s *setup) error {
+	const untilNoted = 6 * time.Second
+	run := func(arguments ...string) (string, error) {
+		arguments = append(arguments, fmt.Sprintf("--endpoints=127.0.0.1:%d", s.besides.clientPort), "--dial-timeout=10s", "--command-timeout=20s")
+		out, err := exec.Command(s.orlopctl, arguments...).CombinedOutput()
+		if err != nil {
+			err = fmt.Errorf("%q: %s", arguments, out)
+		}
+		return strings.TrimSpace(string(out)), err
+	}
+	var before []string
+	check := func(count int) error {
+		out, err := run("get", "count", "--print-value-only", "--rev="+before[count])
+		if then, _ := strconv.Atoi(out); err == nil && out != "" && then >= count {
+			err = fmt.Errorf("the state of %s has %d, which was written later", before[count], then)
+		}
+		return err
+	}
+	for began := time.Now(); time.Since(began) < untilNoted; time.Sleep(20 * time.Millisecond) {
+		count := len(before)
+		before = append(before, fmt.Sprintf("@%d", time.Now().UnixMilli()))
+		if _, err := run("put", "count", strconv.Itoa(count)); err != nil {
+			return err
+		}
+		if err := check(count); err != nil {
+			return err
+		}
+	}
+	for count := range before {
+		if err := check(count); err != nil {
+			return err
+		}
+	}
+	if out, err := run("get", "count", "--print-value-only", "--rev=now"); err != nil || out != strconv.Itoa(len(before)-1) {
+		return fmt.Errorf("of %d writes the state of now has %q (%v)", len(before), out, err)
+	}
+	return nil
+}
