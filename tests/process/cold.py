@@ -1,5 +1,6 @@
 """Keys that are on the disk alone are fetched by other threads, and answered as all others."""
 import base64
+import contextlib
 import glob
 import json
 import os
@@ -41,7 +42,10 @@ def fetches(url: str) -> int:
 
 def forget_files(data: str) -> bool:
     """Takes the tables out of the kernel's cache. False: this file system has no disk below it."""
-    files = [os.open(name, os.O_RDONLY) for name in glob.glob(f"{data}/member/kv/*.sst")]
+    files = []
+    for name in glob.glob(f"{data}/member/kv/*.sst"):
+        with contextlib.suppress(FileNotFoundError):  # merged meanwhile
+            files.append(os.open(name, os.O_RDONLY))
     before = resource.getrusage(resource.RUSAGE_THREAD).ru_inblock
     for fd in files:
         os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
