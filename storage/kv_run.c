@@ -265,11 +265,17 @@ static bool entry_alive(const struct overlay_entry *e)
     return e->newest != NULL && kv_version_alive(&e->newest->v);
 }
 
-/* Loads the committed version behind `e`, which has no other. A large value is kept only when
- * wanted: a run of small puts over large values must not hold them all. A small one is at hand now
- * and may be asked for next. */
-static err_t load_committed(struct kv_store *s, struct overlay_entry *e, bool value_wanted)
+/* A run of small puts over large values must not hold them all, nor a delete of many keys theirs. */
+enum value_need {
+    VALUE_UNUSED,
+    VALUE_IF_SMALL, /* it is at hand now, and may be asked for next */
+    VALUE_WANTED,
+};
+
+/* Loads the committed version behind `e`, which has no other. */
+static err_t load_committed(struct kv_store *s, struct overlay_entry *e, enum value_need need)
 {
+    const bool value_wanted = need == VALUE_WANTED;
     struct overlay_version *o = e->newest;
     struct kv_version v;
     struct bytes row, value;
@@ -294,7 +300,7 @@ static err_t load_committed(struct kv_store *s, struct overlay_entry *e, bool va
         return ERR_CORRUPT; /* the tables have lost a write since */
     o->v = v;
     e->existed = kv_version_alive(&v);
-    o->value_known = value_wanted || v.value_len <= UNASKED_VALUE_BYTES_MAX;
+    o->value_known = value_wanted || (need == VALUE_IF_SMALL && v.value_len <= UNASKED_VALUE_BYTES_MAX);
     if (o->value_known)
         o->value = value_wanted ? value : arena_copy(&s->overlay.arena, value);
     return OK;
@@ -327,7 +333,7 @@ static bool load_cached_value(struct kv_store *s, struct overlay_entry *e)
     return true;
 }
 
-static err_t run_entry(struct kv_store *s, struct bytes key, bool value_wanted, struct overlay_entry **out)
+static err_t run_entry(struct kv_store *s, struct bytes key, enum value_need need, struct overlay_entry **out)
 {
     uint64_t hash = kv_overlay_hash(key);
     struct overlay_entry *e = kv_overlay_find(&s->overlay, key, hash);
@@ -336,10 +342,10 @@ static err_t run_entry(struct kv_store *s, struct bytes key, bool value_wanted, 
     if (e == NULL) {
         e = kv_overlay_add(&s->overlay, key, hash);
         if (!load_head(s, e))
-            err = load_committed(s, e, value_wanted || s->prevs_wanted);
+            err = load_committed(s, e, need == VALUE_IF_SMALL && s->prevs_wanted ? VALUE_WANTED : need);
     }
-    if (err == OK && value_wanted && e->newest != NULL && !e->newest->value_known && !load_cached_value(s, e))
-        err = load_committed(s, e, true);
+    if (err == OK && need == VALUE_WANTED && e->newest != NULL && !e->newest->value_known && !load_cached_value(s, e))
+        err = load_committed(s, e, VALUE_WANTED);
     *out = e;
     return err;
 }
@@ -376,7 +382,7 @@ err_t kv_txn_get(struct kv_txn *t, struct bytes key, bool value, struct arena *a
     (void)arena; /* the pair lives in the overlay until the commit */
     if (key.len == 0)
         return ERR_NOT_FOUND;
-    err = run_entry(t->store, key, value, &e);
+    err = run_entry(t->store, key, value ? VALUE_WANTED : VALUE_IF_SMALL, &e);
     if (err != OK)
         return err;
     if (!entry_alive(e))
@@ -472,7 +478,7 @@ err_t kv_txn_put(struct kv_txn *t, struct bytes key, struct bytes value, int64_t
     (void)arena; /* the pair lives in the overlay until the commit */
     assert(key.len > 0 && value.len <= UINT32_MAX);
     t->store->prevs_wanted = prev != NULL;
-    err = run_entry(t->store, key, prev != NULL, &e);
+    err = run_entry(t->store, key, prev != NULL ? VALUE_WANTED : VALUE_IF_SMALL, &e);
     if (err != OK)
         return err;
     e->prev_wanted = prev != NULL;
@@ -505,7 +511,7 @@ err_t kv_txn_delete(struct kv_txn *t, struct bytes key, struct arena *arena, str
     (void)arena; /* the pair lives in the overlay until the commit */
     if (key.len == 0)
         return ERR_NOT_FOUND;
-    err = run_entry(t->store, key, prev != NULL, &e);
+    err = run_entry(t->store, key, prev != NULL ? VALUE_WANTED : VALUE_UNUSED, &e);
     if (err != OK)
         return err;
     if (!entry_alive(e))

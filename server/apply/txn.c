@@ -307,6 +307,7 @@ struct txn_outcome txn_put(struct txn_env *env, const Etcdserverpb__PutRequest *
 struct txn_outcome txn_delete_range(struct txn_env *env, const Etcdserverpb__DeleteRangeRequest *q,
                                     struct kv_pairs *deleted)
 {
+    const bool prevs = q->prev_kv || event_recorder_wants_prev(env->events);
     int64_t count;
     err_t err = kv_txn_range(env->txn, range_of(q->key, q->range_end), 0, 0, false, env->arena, deleted, &count);
 
@@ -315,8 +316,7 @@ struct txn_outcome txn_delete_range(struct txn_env *env, const Etcdserverpb__Del
     env->delete_count++;
     for (size_t i = 0; i < deleted->count; i++) {
         struct kv_pair *p = &deleted->items[i];
-        struct bytes key = p->key;
-        err = kv_txn_delete(env->txn, key, env->arena, p);
+        err = kv_txn_delete(env->txn, p->key, env->arena, prevs ? p : NULL);
         if (err != OK)
             return of_err(err);
         event_recorder_delete(env->events, p, env->txn->main);
