@@ -87,6 +87,8 @@
     X(STATUS_DOWNGRADE_BAD_ACTION, 2, "etcdserver: unknown method")                                                    \
     X(STATUS_ANSWER_TOO_LARGE, 8,                                                                                      \
       "orlop: a sorted, filtered or compressed answer this large is refused; use limit and pages")                     \
+    X(STATUS_WRITE_TOO_LARGE, 8,                                                                                       \
+      "orlop: this write needs more memory than this member has for one; delete or read fewer keys at a time")         \
     X(STATUS_STORAGE, 13, "orlop: the storage of this member failed; its log says why")                                \
     X(STATUS_NO_DISK_SPACE, 8, "orlop: no space left on the disk of this member; writes wait until some is free")
 

@@ -27,13 +27,12 @@ static err_t open_tables(void *ctx, const char *name, bool read_only, char *repo
     const struct server_tables *t = ctx;
     const struct config *c = t->config;
     const struct memory_shares memory = config_memory(c);
-    const struct memory_limit limit = memory_limit_of_process();
     char path[4096];
     struct rocksdb_backend_options o = {
         .path = path,
         .write_buffer_bytes = memory.write_buffer,
         .cache_bytes = memory.block_cache,
-        .page_cache_bytes = read_only ? 0 : memory_budget_page_cache(&limit, (uint64_t)c->memory_budget_bytes),
+        .page_cache_bytes = read_only ? 0 : c->page_cache_bytes,
         .logger = t->logger,
         .create = !read_only,
         .read_only = read_only,

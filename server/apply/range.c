@@ -32,6 +32,11 @@ bool range_is_plain(const Etcdserverpb__RangeRequest *q)
                              q->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND);
 }
 
+bool range_reads_values(const Etcdserverpb__RangeRequest *q)
+{
+    return !q->keys_only || q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+}
+
 static bool passes(const Etcdserverpb__RangeRequest *q, const struct kv_pair *p)
 {
     return (q->max_mod_revision == 0 || p->mod_rev <= q->max_mod_revision) &&
@@ -113,7 +118,7 @@ static err_t count_only(const struct reader *r, const Etcdserverpb__RangeRequest
 err_t range_select(const struct reader *r, const Etcdserverpb__RangeRequest *q, size_t bytes_max, struct arena *arena,
                    struct range_result *out)
 {
-    bool values = !q->keys_only || q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    bool values = range_reads_values(q);
     bool cut_early = !range_has_filter(q) && range_is_default_order(q);
     size_t limit = q->limit > 0 ? (size_t)q->limit : 0;
     struct range_result result = {0};

@@ -9,6 +9,7 @@ enum status range_validate(const Etcdserverpb__RangeRequest *q);
 bool range_has_filter(const Etcdserverpb__RangeRequest *q);
 bool range_is_default_order(const Etcdserverpb__RangeRequest *q);
 bool range_is_plain(const Etcdserverpb__RangeRequest *q); /* in key order, without a filter; or only counted */
+bool range_reads_values(const Etcdserverpb__RangeRequest *q);
 
 /* Sorts as the request asks; equal ones by key. */
 void range_sort(const Etcdserverpb__RangeRequest *q, struct kv_pairs *pairs);

@@ -84,14 +84,14 @@ static uint64_t io_threads_for(unsigned cores)
 
 static void derive_numbers(struct config *c)
 {
-    struct memory_limit memory;
+    const struct memory_limit memory = memory_limit_of_process();
 
     if (c->quota_backend_bytes == 0)
         c->quota_backend_bytes = quota_default;
-    if (c->memory_budget_bytes == 0) {
-        memory = memory_limit_of_process();
+    c->write_memory_bytes = memory_budget_write(&memory, (uint64_t)c->memory_budget_bytes);
+    if (c->memory_budget_bytes == 0)
         c->memory_budget_bytes = (int64_t)memory_budget_default(&memory);
-    }
+    c->page_cache_bytes = memory_budget_page_cache(&memory, (uint64_t)c->memory_budget_bytes);
     if (c->io_threads == 0)
         c->io_threads = io_threads_for(cores_of_process());
     if (c->max_concurrent_streams == 0)

@@ -28,6 +28,11 @@ uint64_t memory_budget_page_cache(const struct memory_limit *limit, uint64_t bud
     return all > budget ? (all - budget) / 2 : 0;
 }
 
+uint64_t memory_budget_write(const struct memory_limit *limit, const uint64_t given)
+{
+    return min_u64(given == 0 ? UINT64_MAX : given, min_u64(limit->machine_bytes, limit->group_bytes)) / 2;
+}
+
 static size_t within(uint64_t share, size_t min, size_t max)
 {
     return share < min ? min : (size_t)min_u64(share, max);

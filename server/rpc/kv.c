@@ -5,10 +5,13 @@
 #include "server/rpc/caller.h"
 
 /* `key`: the first one that it will read; empty: none is known. Nothing is fetched for who is refused. */
-static void propose_write(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes message,
-                          int64_t cost, struct bytes key)
+static void propose_write(struct grpc_call *call, struct rpc_server *s, const struct key_write *w, struct bytes key)
 {
-    rpc_propose(call, s, kind, message, cost, false);
+    if (w->kind != REQUEST_PUT && !weigh_is_light(s, w)) {
+        weigh_and_propose(call, s, w);
+        return;
+    }
+    rpc_propose(call, s, w->kind, w->message, w->cost, false);
     if (key.len > 0 && !grpc_call_finished(call))
         fetch_for_write(call, s, key);
 }
@@ -25,7 +28,7 @@ void kv_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
     if (status != STATUS_OK)
         rpc_finish(call, status);
     else
-        propose_write(call, s, REQUEST_PUT, message, put_cost(q), pb_bytes(q->key));
+        propose_write(call, s, &(struct key_write){REQUEST_PUT, message, &q->base, put_cost(q)}, pb_bytes(q->key));
 }
 
 void kv_delete_range(struct grpc_call *call, struct rpc_server *s, struct bytes message)
@@ -38,7 +41,7 @@ void kv_delete_range(struct grpc_call *call, struct rpc_server *s, struct bytes 
     if (q->key.len == 0)
         rpc_finish(call, STATUS_EMPTY_KEY);
     else
-        propose_write(call, s, REQUEST_DELETE_RANGE, message, 0, pb_bytes(q->key));
+        propose_write(call, s, &(struct key_write){REQUEST_DELETE_RANGE, message, &q->base, 0}, pb_bytes(q->key));
 }
 
 static enum status may_read(struct grpc_call *call, struct rpc_server *s, const Etcdserverpb__TxnRequest *q)
@@ -86,7 +89,7 @@ void kv_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
     if (status != STATUS_OK)
         rpc_finish(call, status);
     else if (!txn_is_read_only(q))
-        propose_write(call, s, REQUEST_TXN, message, txn_cost(q), first_compared(q));
+        propose_write(call, s, &(struct key_write){REQUEST_TXN, message, &q->base, txn_cost(q)}, first_compared(q));
     else /* which may have to wait, and then needs all of it */
         rpc_read(call, s, txn_is_serializable(q), read_txn,
                  rpc_decode(call, &etcdserverpb__txn_request__descriptor, message));

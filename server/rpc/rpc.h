@@ -23,8 +23,10 @@ struct rpc_options {
     size_t txn_ops_max;      /* --max-txn-ops */
     /* of an answer that is held in memory as a whole: a sorted or filtered list, a transaction of reads */
     size_t held_answer_bytes_max;
-    int64_t quota_shown;    /* Status.dbSizeQuota */
-    uint64_t leaderless_ms; /* without a leader for so long, streams that want one are ended */
+    uint64_t write_bytes_max;   /* of memory, for what writes find in the store: server/apply/weight.h */
+    uint64_t request_bytes_max; /* --max-request-bytes */
+    int64_t quota_shown;        /* Status.dbSizeQuota */
+    uint64_t leaderless_ms;     /* without a leader for so long, streams that want one are ended */
     unsigned bcrypt_cost;
     bool simple_tokens;     /* --auth-token=simple */
     uint64_t token_ttl_ms;  /* of those */

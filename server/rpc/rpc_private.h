@@ -29,6 +29,7 @@ struct rpc_server {
     struct list turns;        /* struct rpc_offload that wait for theirs */
     size_t turns_waiting, turns_taken;
     struct fetches fetches;
+    uint64_t weighed_bytes;  /* of writes under way: weigh.c */
     uint32_t snapshot_count; /* being sent */
     struct rpc_stats stats;
     struct rpc_times times;
@@ -78,6 +79,19 @@ Etcdserverpb__ResponseHeader *rpc_header(struct grpc_call *call, struct rpc_serv
 /* Proposes and answers the call with whatever comes of it. */
 void rpc_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes body, int64_t cost,
                  bool reserve);
+/* Just after that: so much counts in `weighed_bytes` until the call is answered or gone. */
+void rpc_write_weighs(struct grpc_call *call, uint64_t bytes);
+
+/* A put, a delete or a transaction that was found valid. */
+struct key_write {
+    enum request_kind kind;
+    struct bytes message;
+    const ProtobufCMessage *decoded;
+    int64_t cost;
+};
+/* weigh.c, not for puts. False: it may need more memory than a write has, and is for weigh_and_propose(), which refuses it if so. */
+bool weigh_is_light(struct rpc_server *s, const struct key_write *w);
+void weigh_and_propose(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
 
 /* On behalf of somebody else than the caller. */
 void rpc_propose_as(struct grpc_call *call, struct rpc_server *s, struct auth_caller who, enum request_kind kind,

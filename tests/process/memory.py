@@ -3,7 +3,9 @@ import base64
 import json
 import os
 import re
+import signal
 import time
+import urllib.error
 import urllib.request
 
 from harness import PATIENCE, Failed, Server, client_url, expect, free_ports, started, test, urls
@@ -177,3 +179,114 @@ def everything_at_once_stays_within_the_group():
                 c.__exit__()
     finally:
         group.remove()
+
+
+# ------------------------------------------------------------------------------------------- what writes find
+
+LARGE_KEYS, LARGE_VALUE = 1000, 100000  # three times the budget
+
+
+def text64(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
+def post(url: str, route: str, body: dict, token: str = "") -> dict:
+    """The answer, or the error."""
+    ask = urllib.request.Request(f"{url}/v3/{route}", json.dumps(body).encode(), {"Authorization": token} if token else {})
+    try:
+        return json.load(urllib.request.urlopen(ask, timeout=PATIENCE))
+    except urllib.error.HTTPError as refusal:
+        return json.load(refusal)
+
+
+def put_all(url: str, keys: list[str], value_bytes: int, at_once: int) -> None:
+    value = base64.b64encode(bytes(value_bytes)).decode()
+    for at in range(0, len(keys), at_once):
+        answer = post(url, "kv/txn", {"success": [{"request_put": {"key": text64(key), "value": value}} for key in keys[at:at + at_once]]})
+        expect(answer.get("succeeded"), f"{answer}")
+
+
+def between(first: str, end: str, **more: object) -> dict:
+    return {"key": text64(first), "range_end": text64(end), **more}
+
+
+def is_too_heavy(answer: dict) -> bool:
+    return answer.get("code") == 8 and "more memory than this member has" in answer["message"]
+
+
+@test
+def a_write_that_would_not_fit_is_refused_and_changes_nothing() -> None:
+    put = {"request_put": {"key": text64("x")}}
+    large, small = between("l", "m"), between("s", "t")
+    heavy = {
+        "many keys are deleted": ("kv/deleterange", small),
+        "previous values": ("kv/deleterange", {**large, "prev_kv": True}),
+        "a range beside a put": ("kv/txn", {"success": [put, {"request_range": large}]}),
+        "the same in the other branch, nested": ("kv/txn", {"failure": [{"request_txn": {"success": [put, {"request_range": large}]}}]}),
+        "a sorted range with a limit": ("kv/txn", {"success": [put, {"request_range": {**large, "limit": 1, "sort_target": "MOD"}}]}),
+        "a range is compared": ("kv/txn", {"compare": [{**large, "target": "MOD"}], "success": [put]}),
+        "many single keys": ("kv/txn", {"success": [put] + [{"request_range": {"key": text64(f"l{n:04}")}} for n in range(127)]}),
+    }
+    light = {
+        "a page": {**large, "limit": 10},
+        "keys alone": {**large, "keys_only": True},
+        "a count": {**small, "count_only": True},
+        "a small range": between("l0000", "l0010"),
+    }
+    with started([*urls(), f"--memory-budget={BUDGET_MIB}MiB"]) as server:
+        url = client_url(server.process.args)
+        put_all(url, [f"l{n:04}" for n in range(LARGE_KEYS)], LARGE_VALUE, 5)
+        put_all(url, [f"s{n:05}" for n in range(25000)], 1, 125)
+        before = post(url, "kv/range", {"key": text64("x")})
+        for name, (route, body) in heavy.items():
+            expect(is_too_heavy(post(url, route, body)), f"{name}: not refused")
+        expect(post(url, "kv/range", {"key": text64("x")}) == before, "something was written")
+        for name, one in light.items():
+            expect(post(url, "kv/txn", {"success": [put, {"request_range": one}]}).get("succeeded"), f"{name}: refused")
+        for n in range(5):  # together more than a write has: each gives it back
+            expect(post(url, "kv/deleterange", between(f"s{5000 * n:05}", f"s{5000 * n + 5000:05}")).get("deleted") == "5000", f"part {n}")
+        with open_calls(int(url.rsplit(":", 1)[1]), "/etcdserverpb.Watch/Watch", b"\x0a\x05\x0a\x01l\x30\x01", 1) as watcher:
+            next(came for came in watcher.frames() if came[0] == DATA)
+            expect(is_too_heavy(post(url, "kv/deleterange", large)), "previous values for a watcher: not refused")
+        until = time.monotonic() + PATIENCE
+        while is_too_heavy(answer := post(url, "kv/deleterange", large)) and time.monotonic() < until:
+            time.sleep(0.05)  # until the watcher is gone
+        expect(answer.get("deleted") == str(LARGE_KEYS), f"values that nobody wants: {answer}")
+        high = high_mib(server)
+        print(f"the member had {high} MiB at most")
+        expect(high < 2 * BUDGET_MIB, f"{high} MiB")
+
+
+@test
+def heavy_writes_under_way_count_together() -> None:
+    """They stay under way while the other member stands still; the third is one too many."""
+    peers = [f"http://127.0.0.1:{port}" for port in free_ports(2)]
+    both = [f"--initial-cluster=a={peers[0]},b={peers[1]}", f"--memory-budget={BUDGET_MIB}MiB", "--election-timeout=2000"]
+    with Server([*urls(peer=peers[0]), "--name=a", *both]) as server, started([*urls(peer=peers[1]), "--name=b", *both]) as other:
+        expect(server.wait_ready(), "not ready")
+        url = client_url(server.process.args)
+        put_all(url, [f"s{n:04}" for n in range(6000)], 100, 125)
+        expect("count" in post(url, "kv/range", {"key": text64("s5999")}), "the keys are not there")
+        other.process.send_signal(signal.SIGSTOP)
+        try:
+            with open_calls(int(url.rsplit(":", 1)[1]), "/etcdserverpb.KV/DeleteRange", b"\x0a\x01s\x12\x01t", 3, END_STREAM) as c:
+                first = next(payload for kind, flags, _, payload in c.frames() if kind == HEADERS and flags & END_STREAM)
+        finally:
+            other.process.send_signal(signal.SIGCONT)
+        expect(first["grpc-message"] == "etcdserver: too many requests", f"{first}")
+
+
+@test
+def the_size_of_a_range_is_not_told_to_who_may_not_touch_it() -> None:
+    with started([*urls(), f"--memory-budget={BUDGET_MIB}MiB", "--bcrypt-cost=4"]) as server:
+        url = client_url(server.process.args)
+        put_all(url, [f"l{n:04}" for n in range(100)], LARGE_VALUE, 5)
+        for route, body in (("user/add", {"name": "root", "password": "r"}), ("user/add", {"name": "guest", "password": "g"}),
+                            ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
+            expect("code" not in post(url, f"auth/{route}", body), route)
+        root, guest = (post(url, "auth/authenticate", {"name": name, "password": name[0]})["token"] for name in ("root", "guest"))
+        everything = between("l", "m", prev_kv=True)
+        expect(is_too_heavy(post(url, "kv/deleterange", everything, root)), "root is not refused")
+        for token, want in ((guest, "etcdserver: permission denied"), ("", "etcdserver: user name is empty")):
+            answer = post(url, "kv/deleterange", everything, token)
+            expect(answer.get("message") == want, f"{answer}")
