@@ -286,7 +286,7 @@ static void on_deadline(struct net_timer *t)
         return;
     }
     count_handled(call, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
-    if (call->c != NULL && ((call->c->native && !call->mute) || call->finished))
+    if (call->c != NULL && ((call->c->native && !call->mute) || call->finished || call->part_left > 0))
         grpc_call_reset(call, NGHTTP2_CANCEL);
     else
         grpc_call_finish(call, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");

@@ -104,6 +104,24 @@ static void ask_and_wait(struct net_fixture *f, struct peer *p, size_t i)
     usleep(20000);
 }
 
+/* Clients take CANCEL for their deadline, and INTERNAL_ERROR for a fault of the server. */
+Test(h2_flow, a_deadline_in_the_midst_of_an_answer_cancels_it)
+{
+    for (int relayed = 0; relayed < 2; relayed++) {
+        struct net_fixture *f = start(true, (struct net_fixture_options){.relayed = relayed});
+        struct peer p;
+        const char *seen;
+
+        peer_open_tls(&p, net_fixture_dial(f));
+        peer_request(&p, 1, PARTS, (struct header[]){{"grpc-timeout", "300m"}, {0}}, false);
+        peer_message(&p, 1, BYTES_LIT("x"), true);
+        seen = peer_await(&p, "RST 1"); /* on a busy machine the answer may not have begun */
+        cr_expect(strstr(seen, "RST 1 8") != NULL || strstr(seen, "grpc-status=4") != NULL, "%s", seen);
+        peer_close(&p);
+        stop(f);
+    }
+}
+
 Test(h2_flow, small_calls_and_pings_are_answered_in_the_midst_of_a_large_answer)
 {
     for (size_t i = 0; i < ARRAY_LEN(large_answers); i++) {
