@@ -462,7 +462,8 @@ static bool check_discovery(struct config *c, struct config_exit *exit)
     bool token = *c->discovery_token != '\0', endpoints = c->discovery_endpoints.count > 0;
     bool srv = *c->discovery_srv != '\0';
 
-    if (strcmp(c->discovery_fallback, "proxy") == 0)
+    /* etcd passes over it in a file, and its sample of one has it. */
+    if (*c->config_file == '\0' && strcmp(c->discovery_fallback, "proxy") == 0)
         return config_refuse(c, exit,
                              "v2 proxy is deprecated, and --discovery-fallback can't be configured as \"proxy\"");
     if (endpoints + srv + config_given(c, "initial-cluster") > 1)

@@ -307,7 +307,7 @@ FILES = [
     base("unsafe-no-fsync: true\n"), base("force-new-cluster: true\n"), base("discovery-config:\n  token: x\n"), base("discovery-config:\n  endpoints: [http://127.0.0.1:1]\n"), base("tls-min-version: TLS1.3\n"),
     base("tls-min-version: x\n"), base("election-timeout: 100\n"), base("election-timeout: 60000\n"), base("Name: m\n"), base("NAME: [m]\n"),
     base("enable-log-rotation: true\nlog-outputs: [{dir}/log]\n"), base("bcrypt-cost: 40\n"), base("auth-token: x\n"), base("strict-reconfig-check: false\n"),
-    base("self-signed-cert-validity: 2\n"), base("backend-batch-interval: 1000\n"), base("enable-pprof: false\n"), base("discovery-fallback: x\n"), base("discovery-fallback: proxy\n", mark=STRICTER),
+    base("self-signed-cert-validity: 2\n"), base("backend-batch-interval: 1000\n"), base("enable-pprof: false\n"), base("discovery-fallback: x\n"), base("discovery-fallback: proxy\n"),
     base("proxy: on\n"), base("enable-v2: true\n"), base("experimental-x: true\n"), base("v2-deprecation: x\n"), base("snapshot-count: 5\nsnapshot-count: 6\n"),
     base("max-learners: 0\n"), base("warning-apply-duration: -1\n"), base("compact-hash-check-time: 0\n"), base("wal-dir: {dir}/w\n"), base("memory-mlock: false\n"),
     base("raft-read-timeout: 1\n"), base("client-crl-file: x\n"), base("enable-distributed-tracing: true\n"), base("distributed-tracing-sampling-rate: 1000001\n"),
