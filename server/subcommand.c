@@ -179,13 +179,13 @@ int subcommand_run(int argc, char **argv, struct logger *logger, void (*ready)(v
         err = program_run(&line, why, sizeof why);
     if (err == OK) {
         status = 0;
+    } else if (line.command == program_command("grpc-proxy")) { /* whatever its flags are */
+        fprintf(stderr, "Error: there is no grpc-proxy: a member serves many watchers for little, and `orlop gateway` "
+                        "spreads connections.\n");
     } else if (err != ERR_NOT_FOUND || line.command == NULL) {
         line_refuse(&line, why);
     } else if (strcmp(line.command->name, "gateway start") == 0 && line.arg_count == 0) {
         status = run_gateway(&line, logger, ready);
-    } else if (strcmp(line.command->name, "grpc-proxy") == 0) {
-        fprintf(stderr, "Error: there is no grpc-proxy: a member serves many watchers for little, and `orlop gateway` "
-                        "spreads connections.\n");
     } else {
         line_refuse(&line, "it takes no arguments");
     }

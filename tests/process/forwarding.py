@@ -117,7 +117,7 @@ def what_a_gateway_refuses():
                         (["start", "--listen-addr=nonsense", "--endpoints=127.0.0.1:1"], "nonsense"), (["start", "--nope"], "--nope"), (["stop"], "stop")):
         status, _, err = ended(["gateway", *words])
         expect(status == 1 and says in err, f"{words}: {status}: {err}")
-    status, _, err = ended(["grpc-proxy", "start"])
+    status, _, err = ended(["grpc-proxy", "start", "--listen-addr=127.0.0.1:23790"])
     expect(status == 1 and "orlop gateway" in err, f"{status}: {err}")
     status, out, _ = ended(["gateway", "start", "--help"])
     expect(status == 0 and "--retry-delay" in out, f"{status}: {out}")
