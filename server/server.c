@@ -302,9 +302,7 @@ static struct grpc_options grpc_of(struct server *s)
         .keepalive_min_ms = (uint64_t)c->grpc_keepalive_min_time / 1000000,
         .keepalive_interval_ms = (uint64_t)c->grpc_keepalive_interval / 1000000,
         .keepalive_timeout_ms = (uint64_t)c->grpc_keepalive_timeout / 1000000,
-        /* 0 or less: every one that is not done within a millisecond, as close as this comes to etcd's "every one" */
-        .slow_unary_ms =
-            c->warning_unary_request_duration < 1000000 ? 1 : (uint64_t)c->warning_unary_request_duration / 1000000,
+        .slow_unary_ns = c->warning_unary_request_duration < 0 ? 1 : (uint64_t)c->warning_unary_request_duration,
         .histograms = strcmp(c->metrics, "extensive") == 0,
         .slow = s->slow == NULL ? NULL : slow_calls_note,
         .slow_ctx = s->slow,

@@ -96,7 +96,7 @@ struct grpc_options {
     size_t receive_bytes_max; /* max-request-bytes + 524288 */
     uint32_t concurrent_streams_max;
     uint64_t keepalive_min_ms, keepalive_interval_ms, keepalive_timeout_ms;
-    uint64_t slow_unary_ms; /* unary calls that take longer are logged; 0: none. In steps of the loop's turns */
+    uint64_t slow_unary_ns; /* unary calls that take longer are logged; 0: none */
     /* Hears of them, too, on the thread of the call; NULL: nobody. */
     void (*slow)(void *slow_ctx, const struct grpc_method *method, uint64_t took_ms, size_t request_bytes);
     void *slow_ctx;

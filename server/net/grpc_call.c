@@ -18,6 +18,7 @@ enum {
     CROWDED_PIECE_BYTES = 12 * 1024, /* with the row that ends it, mostly in a buffer of 16 KiB */
     SPARES_SHARE = 16,               /* of it, too */
     REQUEST_END_MS = 10,             /* for the end of a request that was refused by its headers */
+    CLOSE_LIMIT_NS = 10 * 1000 * 1000,
 };
 
 static const char *const code_texts[GRPC_CODE_COUNT] = {"0", "1",  "2",  "3",  "4",  "5",  "6",  "7", "8",
@@ -146,27 +147,39 @@ static void uncharge_output(struct grpc_call *call, size_t bytes)
     call->c->r->queued_bytes -= bytes;
 }
 
+/* The loop's time costs nothing, but goes in steps of its turns and of milliseconds. */
+static bool is_timed_closely(const struct grpc_options *o)
+{
+    return o->histograms || (o->slow_unary_ns != 0 && o->slow_unary_ns < CLOSE_LIMIT_NS);
+}
+
+static uint64_t now_ns(const struct grpc_call *call)
+{
+    return is_timed_closely(call->options) ? runtime_fresh_ns() : runtime_now_ms(call->r) * 1000000;
+}
+
 /* etcd's line for it, without the content: that may be a secret. Only its own services: who waits for a lock is not slow. */
-static void log_if_slow(const struct grpc_call *call)
+static void log_if_slow(const struct grpc_call *call, const uint64_t took_ns)
 {
     static const char own[] = "etcdserverpb.";
     const struct runtime *r = call->r;
-    uint64_t limit_ms = call->options->slow_unary_ms, took_ms = runtime_now_ms(r) - call->started_ms;
+    const uint64_t limit_ns = call->options->slow_unary_ns;
     char name[128];
 
-    if (call->method->kind != GRPC_UNARY || limit_ms == 0 || took_ms <= limit_ms ||
+    if (call->method->kind != GRPC_UNARY || limit_ns == 0 || took_ns <= limit_ns ||
         strncmp(call->method->service, own, sizeof own - 1) != 0)
         return;
     snprintf(name, sizeof name, "/%s/%s", call->method->service, call->method->name);
-    log_warn(r->options.logger, "request stats", F_NS("time spent", (int64_t)took_ms * 1000000),
-             F_STR("response type", name), F_UINT("request size", call->message_len));
+    log_warn(r->options.logger, "request stats", F_NS("time spent", (int64_t)took_ns), F_STR("response type", name),
+             F_UINT("request size", call->message_len));
     if (call->options->slow != NULL)
-        call->options->slow(call->options->slow_ctx, call->method, took_ms, call->message_len);
+        call->options->slow(call->options->slow_ctx, call->method, took_ns / 1000000, call->message_len);
 }
 
 static void count_handled(struct grpc_call *call, enum grpc_code code, const char *text)
 {
     struct grpc_method_stats *s = call->stats;
+    uint64_t took_ns;
     double seconds;
 
     if (s == NULL || call->counted)
@@ -176,12 +189,13 @@ static void count_handled(struct grpc_call *call, enum grpc_code code, const cha
     if (code != GRPC_OK && call->method != NULL && call->method->kind == GRPC_UNARY)
         stat_add(&s->sent,
                  1); /* etcd's interceptor counts the answer of every unary call, also one that is only a status */
-    log_if_slow(call);
+    took_ns = now_ns(call) - call->started_ns;
+    log_if_slow(call, took_ns);
     if (call->span != NULL)
         call->options->tracer->end(call->span, code, text == NULL ? "" : text);
-    if (call->started_ns == 0)
+    if (!call->options->histograms)
         return;
-    seconds = (double)(runtime_fresh_ns() - call->started_ns) * 1e-9;
+    seconds = (double)took_ns * 1e-9;
     for (size_t i = 0; i < ARRAY_LEN(bucket_seconds); i++)
         stat_add(&s->seconds_buckets[i], seconds <= bucket_seconds[i]);
     stat_add(&s->seconds_buckets[ARRAY_LEN(bucket_seconds)], 1);
@@ -228,9 +242,7 @@ void grpc_call_begin(struct grpc_call *call, const struct grpc_method *method)
     if (call->stats == NULL)
         call->stats = &r->method_stats[method - r->methods];
     stat_add(&call->stats->started, 1);
-    call->started_ms = runtime_now_ms(r);
-    if (call->options->histograms)
-        call->started_ns = runtime_fresh_ns();
+    call->started_ns = now_ns(call);
     if (call->options->tracer != NULL)
         call->span = call->options->tracer->begin(call->options->tracer->ctx, call);
     if (method->kind == GRPC_BIDI && !call->mute) {

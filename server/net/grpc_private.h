@@ -59,7 +59,7 @@ struct grpc_call {
     void *span; /* the tracer's; NULL: none */
     struct arena arena;
     struct net_timer deadline;
-    uint64_t deadline_ms, started_ms, started_ns;
+    uint64_t deadline_ms, started_ns;
     struct http_exchange *http; /* until it is answered */
     struct buf body;            /* of an HTTP request */
 

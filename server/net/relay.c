@@ -556,7 +556,7 @@ struct relay *relay_new(const struct relay_options *o)
 
     r->o = *o;
     r->asked = o->grpc;
-    r->asked.slow_unary_ms = 0;
+    r->asked.slow_unary_ns = 0;
     r->asked.histograms = false;
     r->asked.tracer = NULL;
     r->methods = mem_alloc(o->grpc.method_count * sizeof *r->methods);
