@@ -36,8 +36,7 @@ static void wake(struct observer *o)
     if (!list_empty(&o->job.link))
         return;
     list_add_tail(&o->server->jobs, &o->job.link);
-    if (o->server->o.runtime != NULL)
-        runtime_wake(o->server->o.runtime);
+    runtime_wake(o->server->o.runtime);
 }
 
 static void send(struct observer *o, Etcdserverpb__ResponseHeader *header, Mvccpb__KeyValue *kv)

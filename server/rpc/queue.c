@@ -66,8 +66,7 @@ static void wake(struct place *p)
     if (!list_empty(&p->job.link))
         return;
     list_add_tail(&p->server->jobs, &p->job.link);
-    if (p->server->o.runtime != NULL)
-        runtime_wake(p->server->o.runtime);
+    runtime_wake(p->server->o.runtime);
 }
 
 static struct bytes prefix_of(const struct place *p)

@@ -339,8 +339,7 @@ void rpc_job_start(struct rpc_server *s, struct grpc_call *call, struct rpc_job 
     job->call = call;
     grpc_call_set_state(call, &state->state);
     list_add_tail(&s->jobs, &job->link);
-    if (s->o.runtime != NULL)
-        runtime_wake(s->o.runtime);
+    runtime_wake(s->o.runtime);
 }
 
 static bool wants_leader(const struct grpc_call *call)
@@ -531,7 +530,7 @@ static void on_writable(struct grpc_call *call)
 {
     struct rpc_server *s = server_of(call);
 
-    if (grpc_call_state(call) != NULL && s->o.runtime != NULL)
+    if (grpc_call_state(call) != NULL)
         runtime_wake(s->o.runtime);
 }
 

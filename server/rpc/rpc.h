@@ -19,7 +19,7 @@ struct rpc_server;
 struct usage;
 
 struct rpc_options {
-    struct runtime *runtime; /* borrowed; may be NULL in tests that make no call that is offloaded */
+    struct runtime *runtime; /* borrowed */
     size_t txn_ops_max;      /* --max-txn-ops */
     /* of an answer that is held in memory as a whole: a sorted or filtered list, a transaction of reads */
     size_t held_answer_bytes_max;
