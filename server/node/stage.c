@@ -471,19 +471,28 @@ static err_t apply_all(struct stage *s, struct list *items)
 
 /* --- upkeep ---------------------------------------------------------------------------------------------------- */
 
-err_t stage_record_snapshot(struct stage *s, const struct raft_log_snapshot *record)
+/* The log says durably that so much is committed. `record`: with it; or NULL. */
+static err_t record_commit(struct stage *s, const uint64_t commit, const struct raft_log_snapshot *record)
 {
     struct raft_log_write write = {.state = s->state, .snapshot = record, .number = s->log_number + 1, .sync = true};
     err_t err;
 
-    if (write.state.commit < record->index)
-        write.state.commit = record->index;
+    if (write.state.commit < commit)
+        write.state.commit = commit;
     err = raft_log_append(s->o.log, &write);
     if (err == OK) {
         s->log_number = write.number;
         s->state = write.state;
-        s->snapshot_index = record->index;
     }
+    return err;
+}
+
+err_t stage_record_snapshot(struct stage *s, const struct raft_log_snapshot *record)
+{
+    const err_t err = record_commit(s, record->index, record);
+
+    if (err == OK)
+        s->snapshot_index = record->index;
     return err;
 }
 
@@ -494,17 +503,7 @@ uint64_t stage_applied_index(const struct stage *s)
 
 err_t stage_note_applied(struct stage *s)
 {
-    struct raft_log_write write = {.state = s->state, .number = s->log_number + 1, .sync = true};
-    err_t err;
-
-    if (write.state.commit < s->applied_index)
-        write.state.commit = s->applied_index;
-    err = raft_log_append(s->o.log, &write);
-    if (err == OK) {
-        s->log_number = write.number;
-        s->state = write.state;
-    }
-    return err;
+    return record_commit(s, s->applied_index, NULL);
 }
 
 static err_t write_snapshot_record(struct stage *s, const struct applied_run *state, uint64_t index)
