@@ -1,6 +1,6 @@
 /* read_ahead -- brings files into the kernel's page cache, beside whoever reads them.
  *
- * After a reboot or a restore each get waits for the disk, and with it the loop that serves it: block by block it takes
+ * After a reboot or a restore each get waits for the disk: block by block it takes
  * minutes until a large table is in memory. Read in order it takes seconds. The disk is left to others for half of the time,
  * because the log is synced on it, too.
  *

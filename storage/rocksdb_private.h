@@ -47,8 +47,8 @@ struct rocksdb_backend {
         _Atomic bool done;
         err_t err;
     } flusher;
-    _Atomic uint64_t
-        stale_steps; /* of readers of `latest`, over older and deleted rows, since it was merged for that */
+    /* of readers of `latest`, over older and deleted rows, since it was merged for that */
+    _Atomic uint64_t stale_steps;
     size_t file_bytes;
     bool large; /* indexes and filters of new files are cached blocks */
     struct kv_blocks blocks;

@@ -135,9 +135,9 @@ static void settle(struct runtime *r)
 {
     bool again = take_turns(r);
 
-    again |=
-        r->woken || !list_empty(&r->posted); /* by the last turn itself: later, after the sockets had their chance */
-    r->unsettled = again;                    /* else only by what is flushed */
+    /* by the last turn itself: later, after the sockets had their chance */
+    again |= r->woken || !list_empty(&r->posted);
+    r->unsettled = again; /* else only by what is flushed */
     LIST_EACH(it, &r->flushers)
         again |= LIST_ENTRY(it, struct net_flusher, link)->flush(LIST_ENTRY(it, struct net_flusher, link));
     if (conn_flush_dirty(r))
