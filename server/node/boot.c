@@ -460,15 +460,14 @@ static err_t set_tables_aside(const struct boot_options *o, uint64_t applied, ch
 /* --- open, close -------------------------------------------------------------------------------------------------- */
 
 /* Tables that do not reach the log: a received snapshot takes their place, if there is one, or the
- * member starts without them. */
+ * member starts without them. Tools wait for these lines of etcd's. */
 static err_t open_behind(const struct boot_options *o, const struct raft_log_snapshot *restore, char *report,
                          size_t report_size, struct booted *out)
 {
     struct obstacle found;
     err_t err;
 
-    log_info(o->logger, "the raft log goes on from a snapshot: looking for its tables",
-             F_UINT("snapshot-index", restore->index));
+    log_info(o->logger, "Recovering from snapshot backend", F_UINT("snapshot-index", restore->index));
     FAILPOINT(raftBeforeApplySnap);
     err = kv_swap_recover(o->place, restore, report, report_size);
     FAILPOINT(raftAfterApplySnap);
@@ -477,9 +476,13 @@ static err_t open_behind(const struct boot_options *o, const struct raft_log_sna
         err = open_once(o, NULL, report, report_size, &found, out);
     else if (err == ERR_CORRUPT && others_can_help(o))
         err = open_once(o, restore, report, report_size, &found, out);
-    FAILPOINT(applyAfterOpenSnapshot);
     assert(err != OK || !found.pending);
-    return err;
+    if (err != OK || out->repairing)
+        return err;
+    log_info0(o->logger, "applySnapshot: opened snapshot backend");
+    FAILPOINT(applyAfterOpenSnapshot);
+    log_info(o->logger, "applied snapshot", F_UINT("incoming-leader-snapshot-index", restore->index));
+    return OK;
 }
 
 /* The tables in use are good: nobody needs the others. */

@@ -1,9 +1,11 @@
 """A member that has received a snapshot starts again inside its process. Whoever tells it to end then must not be forgotten."""
+import contextlib
 import os
 import re
 import signal
 import subprocess
 import time
+from collections.abc import Iterator
 
 from harness import PATIENCE, SLOW, Failed, Server, ctl, expect, folder, free_ports, started, test
 
@@ -43,21 +45,41 @@ def end(server, wrap):
     return server.process.wait(PATIENCE * SLOW)
 
 
-@test
-def a_signal_ends_a_member_that_begins_again():
+def flags_of(name: str, client: str, peer: str) -> list[str]:
+    return [f"--name={name}", f"--listen-client-urls={client}", f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}",
+            f"--initial-advertise-peer-urls={peer}"]
+
+
+@contextlib.contextmanager
+def leader_with_a_cut_log() -> Iterator[tuple[Server, str]]:
+    """And its URL for clients."""
     client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
-    with started([f"--listen-client-urls={client}", f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}", "--name=one",
-                  f"--initial-advertise-peer-urls={peer}", f"--initial-cluster=one={peer}", "--snapshot-count=5",
-                  "--snapshot-catchup-entries=1"]) as leader:
+    with started([*flags_of("one", client, peer), f"--initial-cluster=one={peer}", "--snapshot-count=5", "--snapshot-catchup-entries=1"]) as leader:
         for i in range(8):
             ctl(client, "put", f"k{i}", "v")
+        yield leader, client
+
+
+@test
+def a_snapshot_is_applied_in_etcds_words() -> None:
+    lines = [BEGINS_AGAIN, "Recovering from snapshot backend", "applySnapshot: opened snapshot backend", "applied snapshot"]
+    with leader_with_a_cut_log() as (_, leader_client):
+        client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
+        with Server([*flags_of("two", client, peer), *add_learner(leader_client, peer, "two")[1]]) as learner:
+            wait_for_line(learner, f'"{lines[-1]}"', PATIENCE)
+            learner.stop()
+            expect([line for line in learner.messages() if line in lines][:len(lines)] == lines, learner.text()[-3000:])
+
+
+@test
+def a_signal_ends_a_member_that_begins_again():
+    with leader_with_a_cut_log() as (leader, client):
         container = first_of_a_container()
         for i, after_ms in enumerate(ROUNDS_MS):
             wrap = container if i % 2 == 0 else ()
             learner_client, learner_peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
             member, joins = add_learner(client, learner_peer, f"learner{i}")
-            with Server([f"--listen-client-urls={learner_client}", f"--advertise-client-urls={learner_client}", f"--name=learner{i}",
-                         f"--listen-peer-urls={learner_peer}", f"--initial-advertise-peer-urls={learner_peer}", *joins], wrap=wrap) as learner:
+            with Server([*flags_of(f"learner{i}", learner_client, learner_peer), *joins], wrap=wrap) as learner:
                 wait_for_line(learner, BEGINS_AGAIN, PATIENCE)
                 time.sleep(after_ms / 1000)
                 try:
