@@ -123,6 +123,11 @@ static void read_key(void *ctx, bool serializable, struct endpoint_read *page)
         endpoint_read_done(page, status_text(STATUS_TIMEOUT));
         return;
     }
+    /* A sole voter reads on, and nothing else would tell that every write times out. */
+    if (!serializable && node_log_hangs(h->node, runtime_now_ms(h->o.runtime))) {
+        endpoint_read_done(page, "orlop: writes wait for the disk of this member, which does not answer");
+        return;
+    }
     if (serializable || node_reads_now(h->node)) {
         look(h, page);
         return;

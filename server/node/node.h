@@ -282,6 +282,8 @@ void node_call_aside(struct node *n, void (*call)(void *ctx), void (*called)(voi
  * do not have it yet. A sole voter serves reads at once, and events go before answers: it does
  * nothing there, nor while somebody watches. True: somebody was answered. */
 bool node_answer_early(struct node *n, const struct applied_run *run);
+/* The disk has taken no write of the log for as long as a request may take, and is not merely full. */
+bool node_log_hangs(const struct node *n, uint64_t now_ms);
 size_t node_works_out(const struct node *n); /* posted and not back yet */
 bool node_has_leader(const struct node *n);
 /* how long no leader has been known; 0: one is */

@@ -9,6 +9,7 @@ struct works {
     size_t out;
     size_t writes_out;    /* of them, log writes */
     uint64_t progress_ms; /* when the first of those was posted, or one came back */
+    uint64_t offered_ms;  /* when the lead was last offered for that */
 };
 
 static struct works *works_of(const struct node *n)
@@ -68,13 +69,28 @@ size_t node_works_out(const struct node *n)
     return works_of(n)->out;
 }
 
+bool node_log_hangs(const struct node *n, const uint64_t now_ms)
+{
+    const struct works *const o = works_of(n);
+
+    return o->writes_out > 0 && now_ms >= o->progress_ms + n->o.request_timeout_ms && !stage_disk_full(n->o.stage);
+}
+
+/* At most one try per election timeout. */
+static uint64_t yield_ms(const struct node *n)
+{
+    const struct works *const o = works_of(n);
+
+    return (o->progress_ms > o->offered_ms ? o->progress_ms : o->offered_ms) + n->o.raft.election_ms;
+}
+
 static void yield_slow_disk(struct node *n)
 {
     struct works *o = works_of(n);
 
-    if (o->writes_out == 0 || n->alone || n->now_ms < o->progress_ms + n->o.raft.election_ms)
+    if (o->writes_out == 0 || n->alone || n->now_ms < yield_ms(n))
         return;
-    o->progress_ms = n->now_ms; /* at most one try per election timeout */
+    o->offered_ms = n->now_ms;
     if (node_hand_over(n))
         log_warn(n->o.logger, "the log of this leader waits for its disk: handing the lead over",
                  F_UINT("election-timeout-ms", n->o.raft.election_ms));
@@ -82,10 +98,7 @@ static void yield_slow_disk(struct node *n)
 
 static uint64_t deadline_ms(const struct node *n)
 {
-    const struct works *o = works_of(n);
-
-    return o->writes_out > 0 && !n->alone && n->status.role == RAFT_LEADER ? o->progress_ms + n->o.raft.election_ms
-                                                                           : UINT64_MAX;
+    return works_of(n)->writes_out > 0 && !n->alone && n->status.role == RAFT_LEADER ? yield_ms(n) : UINT64_MAX;
 }
 
 static void check(const struct node *n)
