@@ -31,6 +31,12 @@ def put(url, size):
     return ask(url, "kv/put", {"key": "YQ==", "value": base64.b64encode(bytes(size)).decode()})
 
 
+def delete_much(url: str) -> str:
+    for n in range(5):
+        ask(url, "kv/put", {"key": base64.b64encode(f"d{n}".encode()).decode(), "value": base64.b64encode(bytes(600000)).decode()})
+    return ask(url, "kv/deleterange", {"key": "ZA==", "range_end": "ZQ==", "prev_kv": True})
+
+
 def nested(count):
     """A transaction in a transaction, and so on."""
     body = b""
@@ -153,6 +159,7 @@ def limits_are_kept():
             ctl(url, "put", f"k{i}", "x" * 100000)
         tries = past(url, port)
         tries["writes that wait"] = past(client_url(small.process.args), port)["writes that wait"]
+        tries["what a write deletes or reads"] = lambda: delete_much(client_url(small.process.args))
         documented = rows()
         expect(tries.keys() == documented.keys(), f"only in one: {tries.keys() ^ documented.keys()}")
         for what, says in documented.items():
