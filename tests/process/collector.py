@@ -1,9 +1,10 @@
 """An OpenTelemetry collector, as much of it as a test needs: it takes traces over gRPC and gives them back as dictionaries."""
-import socket
+import contextlib
 import struct
-import threading
 
 from http2 import ACK, DATA, END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, SETTINGS, WINDOW, frame, literal
+from listener import Listener
+
 
 def varint(data, at):
     value = shift = 0
@@ -56,24 +57,15 @@ def spans(request):
                        "events": [(e[2][0].decode(), attributes(e.get(3, []))) for e in map(fields, s.get(11, []))]}
 
 
-class Collector:
+class Collector(Listener):
     """`spans` grows as they come."""
 
     def __init__(self):
-        self.spans, self.requests = [], 0
-        self.socket = socket.create_server(("127.0.0.1", 0))
-        self.address = f"127.0.0.1:{self.socket.getsockname()[1]}"
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        while True:
-            try:
-                threading.Thread(target=self.serve, args=(self.socket.accept()[0],), daemon=True).start()
-            except OSError:
-                return
+        self.spans = []
+        super().__init__(self.serve)
 
     def serve(self, s):
-        with s, s.makefile("rb") as stream:
+        with s, s.makefile("rb") as stream, contextlib.suppress(ConnectionError):  # servers are killed
             messages = {}
             if stream.read(len(PREFACE)) != PREFACE:
                 return
@@ -93,9 +85,4 @@ class Collector:
                               frame(DATA, 0, number, bytes(5)) + frame(HEADERS, END_HEADERS | END_STREAM, number, literal(b"grpc-status", b"0")))
 
     def take(self, message):
-        self.requests += 1
         self.spans += spans(message[5:])
-
-    def close(self):
-        self.socket.close()
-

@@ -1,12 +1,13 @@
 """Clusters that are found: by SRV records, and by a token at an etcd that is there already. Each has an etcd as a member, too."""
+import contextlib
 import os
 import socket
 import subprocess
 import sys
-import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import ETCD, ORLOP, Server, certificate, ctl, ended, expect, folder, free_ports, test
+from listener import Listener
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -167,15 +168,12 @@ def members_from_a_token():
             s.close()
 
 
-def greet(server):
-    """HTTP/2's first frame to each who comes, and never a word more."""
-    kept = []
-    while True:
-        try:
-            kept.append(server.accept()[0])
-            kept[-1].sendall(b"\0\0\0\4\0\0\0\0\0")
-        except OSError:
-            return
+def greet(s: socket.socket) -> None:
+    """HTTP/2's first frame, and never a word more."""
+    with s, contextlib.suppress(ConnectionError):
+        s.sendall(b"\0\0\0\4\0\0\0\0\0")
+        while s.recv(65536):
+            pass
 
 
 @test
@@ -183,7 +181,6 @@ def discovery_services_that_do_not_answer():
     """Nobody there; nobody who says anything; one who falls silent after his greeting, which pings find out."""
     quick = ["--discovery-dial-timeout=100ms", "--discovery-request-timeout=100ms"]
     pings = ["--discovery-request-timeout=1h", "--discovery-keepalive-time=100ms", "--discovery-keepalive-timeout=100ms"]
-    with socket.create_server(("127.0.0.1", 0)) as silent, socket.create_server(("127.0.0.1", 0)) as greeting, ThreadPoolExecutor(3) as pool:
-        threading.Thread(target=greet, args=(greeting,), daemon=True).start()
-        cases = [(free_ports(1)[0], quick), (silent.getsockname()[1], quick), (greeting.getsockname()[1], pings)]
+    with socket.create_server(("127.0.0.1", 0)) as silent, Listener(greet) as greeting, ThreadPoolExecutor(3) as pool:
+        cases = [(free_ports(1)[0], quick), (silent.getsockname()[1], quick), (greeting.socket.getsockname()[1], pings)]
         list(pool.map(lambda case: refusal([f"--discovery-endpoints=127.0.0.1:{case[0]}", *case[1]], "t", "discovery service"), cases))

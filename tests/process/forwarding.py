@@ -8,32 +8,21 @@ import time
 
 from discovery import Room
 from harness import ETCD, ORLOP, PATIENCE, Server, ctl, ended, expect, free_ports, started, test, urls
+from listener import Listener
 
 
-class Echo:
+class Echo(Listener):
     """Says its name to each who comes, then what it hears, until they end."""
 
     def __init__(self, name):
-        self.name, self.socket = name, socket.create_server(("127.0.0.1", 0))
-        self.address = f"127.0.0.1:{self.socket.getsockname()[1]}"
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        while True:
-            try:
-                threading.Thread(target=self.serve, args=(self.socket.accept()[0],), daemon=True).start()
-            except OSError:
-                return
+        self.name = name
+        super().__init__(self.serve)
 
     def serve(self, s):
         with s, contextlib.suppress(ConnectionError):
             s.sendall(self.name)
             while data := s.recv(65536):
                 s.sendall(data)
-
-    def close(self):
-        self.socket.shutdown(socket.SHUT_RDWR)
-        self.socket.close()
 
 
 def gateway(program, endpoints, *more, **how):

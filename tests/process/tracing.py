@@ -8,7 +8,7 @@ import urllib.request
 
 from collector import Collector
 from effects import shows
-from harness import CLIENTS, ETCD, ORLOP, PATIENCE, client_url, ctl, expect, free_ports, started, urls
+from harness import CLIENTS, ETCD, ORLOP, PATIENCE, Server, client_url, ctl, expect, free_ports, started, urls
 from http2 import call
 
 ASKED = [["put", "a", "1"], ["get", "a"], ["get", "a", "b", "--limit=3", "--keys-only", "--rev=1"], ["get", "a", "--from-key", "--count-only"], ["del", "a"],
@@ -60,18 +60,22 @@ def traces_are_those_of_etcd():
             end.close()
 
 
+def await_spans(collector: Collector, server: Server, count: int) -> None:
+    """They are sent every five seconds; at the end there is little time for it."""
+    end = time.monotonic() + PATIENCE
+    while len(collector.spans) < count:
+        expect(time.monotonic() < end, f"{len(collector.spans)} spans of {count}; the member's last words: {server.text()[-600:]}")
+        time.sleep(0.1)
+
+
 @shows("distributed-tracing-sampling-rate")
 def a_client_decides_what_is_traced():
-    collector = Collector()
-    with started([*urls(), *tracing(collector.address, 0)]) as server:
+    with Collector() as collector, started([*urls(), *tracing(collector.address, 0)]) as server:
         port = int(client_url(server.process.args).rsplit(":", 1)[1])
         for key, headers in (b"a", []), (b"b", [(b"traceparent", PARENT + b"0")]), (b"c", [(b"traceparent", PARENT + b"1")]), (b"d", [(b"traceparent", b"00-x")]):
             call(port, "/etcdserverpb.KV/Range", b"\x0a\x01" + key, *headers)
         call(port, "/etcdserverpb.KV/Range", b"\x0a\x02\xff\xfe", (b"traceparent", PARENT + b"1"))  # no text: a collector would refuse it
-        end = time.monotonic() + PATIENCE
-        while len(collector.spans) < 4 and time.monotonic() < end:  # sent every five seconds; at the end there is little time for it
-            time.sleep(0.1)
-    collector.close()
+        await_spans(collector, server, 4)
     inner = [s["attributes"]["range_begin"] for s in collector.spans if s["kind"] == 1]
     outer = {(s["trace"], s["parent"]) for s in collector.spans if s["kind"] == 2}
     expect(inner == ["c", "??"] and outer == {(PARENT[3:35].decode(), PARENT[36:52].decode())}, f"{inner} {outer}")
