@@ -2,20 +2,18 @@
 import base64
 import contextlib
 import glob
-import json
 import os
 import random
-import re
 import resource
 import tempfile
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import PATIENCE, Failed, client_url, expect, started, test, urls
+from harness import Failed, client_url, expect, metric, served, started, test, urls
 from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, Connection, frame, message, request
 
 KEYS, VALUE_BYTES, PER_BLOCK = 1500, 6000, 3  # too little to be read ahead
 CONNECTIONS = 12  # enough for both loops
+FETCHES = "orlop_disk_fetches_total"
 
 
 def key(n: int) -> bytes:
@@ -26,18 +24,8 @@ def value(n: int) -> bytes:
     return random.Random(n).randbytes(VALUE_BYTES)
 
 
-def post(url: str, call: str, body: dict) -> dict:
-    with urllib.request.urlopen(f"{url}/v3/kv/{call}", json.dumps(body).encode(), timeout=PATIENCE) as answer:
-        return json.load(answer)
-
-
 def put(n: int, **more: bool) -> dict:
     return {"key": base64.b64encode(key(n)).decode(), "value": base64.b64encode(value(n)).decode(), **more}
-
-
-def fetches(url: str) -> int:
-    with urllib.request.urlopen(f"{url}/metrics", timeout=PATIENCE) as page:
-        return int(re.search(r"^orlop_disk_fetches_total (\d+)", page.read().decode(), re.M).group(1))
 
 
 def forget_files(data: str) -> bool:
@@ -80,13 +68,13 @@ def get_on_many_connections(url: str) -> None:
 
 def write_until_fetched(url: str, data: str) -> None:
     """The thread that writes may be quicker than a sample, now and then."""
-    before = fetches(url)
+    before = metric(url, FETCHES)
     for n in range(KEYS - 1, 0, -2 * PER_BLOCK):
         for _ in range(255):  # so that each of these is a sample
-            post(url, "deleterange", {"key": base64.b64encode(b"none").decode()})
+            served(url, "kv/deleterange", {"key": base64.b64encode(b"none").decode()})
         forget_files(data)
-        expect(base64.b64decode(post(url, "put", put(n, prev_kv=True))["prev_kv"]["value"]) == value(n), f"another value of {n}")
-        if fetches(url) > before:
+        expect(base64.b64decode(served(url, "kv/put", put(n, prev_kv=True))["prev_kv"]["value"]) == value(n), f"another value of {n}")
+        if metric(url, FETCHES) > before:
             return
     raise Failed("nothing is fetched for writes")
 
@@ -98,15 +86,15 @@ def keys_on_the_disk_alone_are_fetched_beside_the_loop() -> None:
         url = client_url(arguments)
         with started(arguments) as server:
             for first in range(0, KEYS, 50):
-                post(url, "txn", {"success": [{"request_put": put(n)} for n in range(first, first + 50)]})
+                served(url, "kv/txn", {"success": [{"request_put": put(n)} for n in range(first, first + 50)]})
             server.stop()
         with started(arguments) as server:
             has_disk = forget_files(data)
             get_on_many_connections(url)
-            fetched = fetches(url)
+            fetched = metric(url, FETCHES)
             expect(fetched > 0 or not has_disk, "no get was fetched")
             get_on_many_connections(url)
-            expect(fetches(url) == fetched, "what is in memory was fetched from the disk")
+            expect(metric(url, FETCHES) == fetched, "what is in memory was fetched from the disk")
             server.stop()
         with started(arguments) as server:
             if has_disk:

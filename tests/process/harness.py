@@ -1,6 +1,7 @@
 """Starting servers and asking them, for the tests of the process."""
 import json
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -8,6 +9,8 @@ import sys
 import tempfile
 import threading
 import time
+import urllib.error
+import urllib.request
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from ports import free_ports  # noqa: E402,F401
@@ -135,6 +138,44 @@ def ended(arguments, seconds=PATIENCE, **more):
         except subprocess.TimeoutExpired:
             raise Failed(f"still running after {seconds} s: {arguments}") from None
         return status, server.text(server.out), server.text()
+
+
+def preloaded(source: str, **texts: str) -> dict[str, str]:
+    """The environment for a server that has these C functions in place of libc's. `texts` are macros."""
+    library = os.path.join(folder(), "preloaded.so")
+    macros = [f'-D{name}="{text}"' for name, text in texts.items()]
+    subprocess.run(["cc", "-shared", "-fPIC", "-x", "c", "-", "-o", library, *macros, "-ldl"], input=source, text=True, check=True)
+    return {"LD_PRELOAD": library}
+
+
+# ------------------------------------------------------------------------------------------- asking them
+
+def post_text(url: str, route: str, body: dict | bytes, token: str = "") -> str:
+    """What the JSON gateway says, be it an error."""
+    data = body if isinstance(body, bytes) else json.dumps(body).encode()
+    try:
+        answer = urllib.request.urlopen(urllib.request.Request(f"{url}/v3/{route}", data, {"Authorization": token} if token else {}), timeout=PATIENCE)
+    except urllib.error.HTTPError as refusal:
+        answer = refusal
+    with answer:
+        return answer.read().decode()
+
+
+def post(url: str, route: str, body: dict, token: str = "") -> dict:
+    """The answer, or the error."""
+    return json.loads(post_text(url, route, body, token))
+
+
+def served(url: str, route: str, body: dict, token: str = "") -> dict:
+    """The answer; an error fails the test."""
+    answer = post(url, route, body, token)
+    expect("code" not in answer, f"{route}: {answer}")
+    return answer
+
+
+def metric(url: str, name: str) -> float:
+    with urllib.request.urlopen(f"{url}/metrics", timeout=PATIENCE) as page:
+        return float(re.search(rf"^{name} (\S+)$", page.read().decode(), re.M)[1])
 
 
 def ctl(url, *words, extra=()):

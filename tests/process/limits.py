@@ -1,15 +1,12 @@
 """Every row of the table of limits in docs/operations.md: one step past it there is a clear answer, soon, and the member has not grown."""
 import base64
-import json
 import os
 import re
 import socket
 import subprocess
 import time
-import urllib.error
-import urllib.request
 
-from harness import CLIENTS, client_url, ctl, ended, expect, folder, started, test, urls
+from harness import CLIENTS, client_url, ctl, ended, expect, folder, post_text, started, test, urls
 from http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RESET, Connection, call, frame, literal, message, request
 
 PAGE = os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "docs", "operations.md")
@@ -17,24 +14,14 @@ MEMORY_KB = 200000  # of the member, at most; it takes a quarter of that
 SECONDS = 60        # for each row; they take less than one on a machine that has time
 
 
-def ask(url, path, body):
-    """The text of the answer, whatever it is."""
-    data = body if isinstance(body, bytes) else json.dumps(body).encode()
-    try:
-        with urllib.request.urlopen(f"{url}/v3/{path}", data=data, timeout=SECONDS) as answer:
-            return answer.read().decode()
-    except urllib.error.HTTPError as e:
-        return e.read().decode()
-
-
 def put(url, size):
-    return ask(url, "kv/put", {"key": "YQ==", "value": base64.b64encode(bytes(size)).decode()})
+    return post_text(url, "kv/put", {"key": "YQ==", "value": base64.b64encode(bytes(size)).decode()})
 
 
 def delete_much(url: str) -> str:
     for n in range(5):
-        ask(url, "kv/put", {"key": base64.b64encode(f"d{n}".encode()).decode(), "value": base64.b64encode(bytes(600000)).decode()})
-    return ask(url, "kv/deleterange", {"key": "ZA==", "range_end": "ZQ==", "prev_kv": True})
+        post_text(url, "kv/put", {"key": base64.b64encode(f"d{n}".encode()).decode(), "value": base64.b64encode(bytes(600000)).decode()})
+    return post_text(url, "kv/deleterange", {"key": "ZA==", "range_end": "ZQ==", "prev_kv": True})
 
 
 def nested(count):
@@ -54,7 +41,7 @@ def varint(n):
 
 
 def many_messages(url, port):
-    return ask(url, "kv/txn", b'{"success":[{"request_txn":' * 200 + b"{}" + b"}]}" * 200) + " ".join(call(port, "/etcdserverpb.KV/Txn", nested(200)))
+    return post_text(url, "kv/txn", b'{"success":[{"request_txn":' * 200 + b"{}" + b"}]}" * 200) + " ".join(call(port, "/etcdserverpb.KV/Txn", nested(200)))
 
 
 def long_head(port):
@@ -124,10 +111,10 @@ def past(url, port):
     return {
         "a write": lambda: put(url, 1600000),
         "any message": lambda: put(url, 2100000),
-        "operations in a list of a transaction": lambda: ask(url, "kv/txn", {"success": [{"request_range": {"key": "YQ=="}}] * 129}),
+        "operations in a list of a transaction": lambda: post_text(url, "kv/txn", {"success": [{"request_range": {"key": "YQ=="}}] * 129}),
         "messages within messages": lambda: many_messages(url, port),
-        "values within values of JSON": lambda: ask(url, "kv/put", b'{"x":' + b"[" * 10001 + b"]" * 10001 + b"}"),
-        "a body of JSON": lambda: ask(url, "kv/put", b" " * 20000000),
+        "values within values of JSON": lambda: post_text(url, "kv/put", b'{"x":' + b"[" * 10001 + b"]" * 10001 + b"}"),
+        "a body of JSON": lambda: post_text(url, "kv/put", b" " * 20000000),
         "headers over HTTP/1": lambda: long_head(port),
         "headers over HTTP/2": lambda: long_headers(port),
         "open calls of a connection": lambda: many_calls(port),
@@ -136,7 +123,7 @@ def past(url, port):
         "writes that wait": lambda: subprocess.run([os.path.join(CLIENTS, "etcdctl"), f"--endpoints={url}", "--dial-timeout=60s", "--command-timeout=60s", "--max-request-bytes=9000000", "put", "k"],
                                                    input="x" * 5000000, capture_output=True, text=True, timeout=SECONDS).stderr,
         "snapshots that are being taken": lambda: many_snapshots(port),
-        "a password": lambda: ask(url, "auth/user/add", {"name": "a", "password": "x" * 73}),
+        "a password": lambda: post_text(url, "auth/user/add", {"name": "a", "password": "x" * 73}),
         "the configuration file": large_file,
     }
 

@@ -1,14 +1,11 @@
 """What clients ask for and do not read costs a member no more than its --memory-budget."""
 import base64
-import json
 import os
 import re
 import signal
 import time
-import urllib.error
-import urllib.request
 
-from harness import PATIENCE, Failed, Server, client_url, expect, free_ports, started, test, urls
+from harness import PATIENCE, Failed, Server, client_url, expect, free_ports, post, served, started, test, urls
 from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, WINDOW, Connection, call, frame, message, request
 
 BUDGET_MIB = 32
@@ -20,7 +17,7 @@ LIST = message(b"\x0a\x01k\x12\x01l")
 def fill(url):
     value = base64.b64encode(bytes(VALUE)).decode()
     puts = [{"request_put": {"key": base64.b64encode(f"k{i:03}".encode()).decode(), "value": value}} for i in range(KEYS)]
-    urllib.request.urlopen(f"{url}/v3/kv/txn", json.dumps({"success": puts}).encode(), timeout=PATIENCE).read()
+    served(url, "kv/txn", {"success": puts})
 
 
 def ask(port):
@@ -74,7 +71,7 @@ def reads_that_waited_for_the_others_stay_within_the_budget() -> None:
         expect(server.wait_ready(), "not ready")
         url = client_url(server.process.args)
         put = {"key": base64.b64encode(b"k").decode(), "value": base64.b64encode(bytes(1 << 20)).decode()}
-        urllib.request.urlopen(f"{url}/v3/kv/put", json.dumps(put).encode(), timeout=PATIENCE).read()
+        served(url, "kv/put", put)
         with Connection(int(url.rsplit(":", 1)[1])) as c:
             c.send(b"".join(frame(HEADERS, END_HEADERS, stream, request("/etcdserverpb.KV/Range")) + frame(DATA, END_STREAM, stream, message(b"\x0a\x01k"))
                             for stream in range(1, 2 * gets, 2)))
@@ -128,7 +125,7 @@ def write_objects(url):
     value = base64.b64encode(os.urandom(OBJECT)).decode()
     for i in range(0, OBJECTS, 9):
         puts = [{"request_put": {"key": base64.b64encode(f"/{n:04}".encode()).decode(), "value": value}} for n in range(i, i + 9)]
-        urllib.request.urlopen(f"{url}/v3/kv/txn", json.dumps({"success": puts}).encode(), timeout=PATIENCE).read()
+        served(url, "kv/txn", {"success": puts})
 
 
 def open_calls(port, path, body, count, flags=0):
@@ -190,20 +187,10 @@ def text64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def post(url: str, route: str, body: dict, token: str = "") -> dict:
-    """The answer, or the error."""
-    ask = urllib.request.Request(f"{url}/v3/{route}", json.dumps(body).encode(), {"Authorization": token} if token else {})
-    try:
-        return json.load(urllib.request.urlopen(ask, timeout=PATIENCE))
-    except urllib.error.HTTPError as refusal:
-        return json.load(refusal)
-
-
 def put_all(url: str, keys: list[str], value_bytes: int, at_once: int) -> None:
     value = base64.b64encode(bytes(value_bytes)).decode()
     for at in range(0, len(keys), at_once):
-        answer = post(url, "kv/txn", {"success": [{"request_put": {"key": text64(key), "value": value}} for key in keys[at:at + at_once]]})
-        expect(answer.get("succeeded"), f"{answer}")
+        served(url, "kv/txn", {"success": [{"request_put": {"key": text64(key), "value": value}} for key in keys[at:at + at_once]]})
 
 
 def between(first: str, end: str, **more: object) -> dict:
@@ -283,7 +270,7 @@ def the_size_of_a_range_is_not_told_to_who_may_not_touch_it() -> None:
         put_all(url, [f"l{n:04}" for n in range(100)], LARGE_VALUE, 5)
         for route, body in (("user/add", {"name": "root", "password": "r"}), ("user/add", {"name": "guest", "password": "g"}),
                             ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
-            expect("code" not in post(url, f"auth/{route}", body), route)
+            served(url, f"auth/{route}", body)
         root, guest = (post(url, "auth/authenticate", {"name": name, "password": name[0]})["token"] for name in ("root", "guest"))
         everything = between("l", "m", prev_kv=True)
         expect(is_too_heavy(post(url, "kv/deleterange", everything, root)), "root is not refused")

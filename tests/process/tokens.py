@@ -1,22 +1,9 @@
 """A signed token goes on being good through a crash. (A simple one may or may not: the log makes young ones again.)"""
 import base64
-import json
 import os
 import signal
-import urllib.error
-import urllib.request
 
-from harness import PATIENCE, client_url, ctl, expect, folder, started, test, urls
-
-
-def posted(url, path, message, token=None):
-    """Status and answer of the JSON gateway."""
-    request = urllib.request.Request(url + path, json.dumps(message).encode(), {"Authorization": token} if token else {})
-    try:
-        with urllib.request.urlopen(request, timeout=PATIENCE) as answer:
-            return answer.status, json.load(answer)
-    except urllib.error.HTTPError as refused:
-        return refused.code, json.load(refused)
+from harness import client_url, ctl, expect, folder, post, served, started, test, urls
 
 
 @test
@@ -26,18 +13,15 @@ def signed_tokens_outlive_a_crash():
         f.write("nobody knows")
     arguments = [*urls(), f"--auth-token=jwt,sign-method=HS256,priv-key={secret},ttl=10m", "--bcrypt-cost=4"]
     url = client_url(arguments)
-    get = ("/v3/kv/range", {"key": base64.b64encode(b"k").decode()})
+    get = ("kv/range", {"key": base64.b64encode(b"k").decode()})
     with started(arguments) as server:
         ctl(url, "put", "k", "v")
         ctl(url, "user", "add", "root:secret")
         ctl(url, "user", "grant-role", "root", "root")
         ctl(url, "auth", "enable")
-        status, answer = posted(url, "/v3/auth/authenticate", {"name": "root", "password": "secret"})
-        expect(status == 200, answer)
-        token = answer["token"]
-        expect(posted(url, *get, token)[0] == 200, "the token is no good from the start")
+        token = served(url, "auth/authenticate", {"name": "root", "password": "secret"})["token"]
+        served(url, *get, token)
         server.stop(signal.SIGKILL)
     with started(arguments, cwd=server.dir):
-        expect(posted(url, *get)[0] != 200, "authentication is off after the crash")
-        status, answer = posted(url, *get, token)
-        expect(status == 200 and answer["count"] == "1", answer)
+        expect("code" in post(url, *get), "authentication is off after the crash")
+        expect(served(url, *get, token)["count"] == "1", "the key is gone")

@@ -1,14 +1,12 @@
 """Traces: the same ones as etcd's, and no harm from a collector that takes none."""
 import os
-import re
 import socket
 import subprocess
 import time
-import urllib.request
 
 from collector import Collector
 from effects import shows
-from harness import CLIENTS, ETCD, ORLOP, PATIENCE, Server, client_url, ctl, expect, free_ports, started, urls
+from harness import CLIENTS, ETCD, ORLOP, PATIENCE, Server, client_url, ctl, expect, free_ports, metric, started, urls
 from http2 import call
 
 ASKED = [["put", "a", "1"], ["get", "a"], ["get", "a", "b", "--limit=3", "--keys-only", "--rev=1"], ["get", "a", "--from-key", "--count-only"], ["del", "a"],
@@ -79,11 +77,6 @@ def a_client_decides_what_is_traced():
     inner = [s["attributes"]["range_begin"] for s in collector.spans if s["kind"] == 1]
     outer = {(s["trace"], s["parent"]) for s in collector.spans if s["kind"] == 2}
     expect(inner == ["c", "??"] and outer == {(PARENT[3:35].decode(), PARENT[36:52].decode())}, f"{inner} {outer}")
-
-
-def metric(url, name):
-    with urllib.request.urlopen(f"{url}/metrics", timeout=PATIENCE) as answer:
-        return float(re.search(rf"^{name} (\S+)$", answer.read().decode(), re.M)[1])
 
 
 def a_collector_that_takes_nothing(address):
