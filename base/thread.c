@@ -1,6 +1,7 @@
 #include "base/thread.h"
 
 #include <signal.h>
+#include <time.h>
 
 err_t thread_start(pthread_t *thread, void *(*run)(void *), void *arg)
 {
@@ -12,4 +13,14 @@ err_t thread_start(pthread_t *thread, void *(*run)(void *), void *arg)
     rc = pthread_create(thread, NULL, run, arg);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return rc == 0 ? OK : err_of_errno(rc);
+}
+
+void thread_cond_init(pthread_cond_t *const cond)
+{
+    pthread_condattr_t monotonic;
+
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(cond, &monotonic);
+    pthread_condattr_destroy(&monotonic);
 }

@@ -8,5 +8,7 @@
 #include "base/err.h"
 
 MUST_CHECK err_t thread_start(pthread_t *thread, void *(*run)(void *), void *arg);
+/* Its time limits are of CLOCK_MONOTONIC: the wall clock may be set back. */
+void thread_cond_init(pthread_cond_t *cond);
 
 #endif

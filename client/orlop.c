@@ -68,11 +68,8 @@ static void sleep_until(struct orlop_client *c, const struct orlop_stream *s, ui
 {
     struct timespec at = {.tv_sec = (time_t)(until_ms / 1000), .tv_nsec = (long)(until_ms % 1000 * 1000000)};
     struct sleeper me = {.s = s, .wants_turn = wants_turn};
-    pthread_condattr_t monotonic;
 
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&me.wake, &monotonic);
+    thread_cond_init(&me.wake);
     list_add_tail(&c->sleepers, &me.link);
     if (until_ms == UINT64_MAX)
         pthread_cond_wait(&me.wake, &c->lock);
@@ -80,7 +77,6 @@ static void sleep_until(struct orlop_client *c, const struct orlop_stream *s, ui
         pthread_cond_timedwait(&me.wake, &c->lock, &at);
     list_remove(&me.link);
     pthread_cond_destroy(&me.wake);
-    pthread_condattr_destroy(&monotonic);
     give_way(c);
 }
 

@@ -78,7 +78,7 @@ static struct item *take_batch(struct exporter *e, size_t *count)
     struct item *batch, **end = &batch;
     struct timespec until;
 
-    clock_gettime(CLOCK_REALTIME, &until);
+    clock_gettime(CLOCK_MONOTONIC, &until);
     until.tv_sec += BATCH_EVERY_S;
     pthread_mutex_lock(&e->lock);
     while (e->count < BATCH_MAX && !atomic_load(&e->stopping))
@@ -241,7 +241,7 @@ struct exporter *exporter_new(const struct config *c, struct logger *logger)
     e->instance = mem_strdup(c->distributed_tracing_instance_id);
     e->last = &e->first;
     pthread_mutex_init(&e->lock, NULL);
-    pthread_cond_init(&e->more, NULL);
+    thread_cond_init(&e->more);
     if (thread_start(&e->thread, run, e) != OK)
         abort(); /* as without memory */
     return e;

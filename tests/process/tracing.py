@@ -6,7 +6,7 @@ import time
 
 from collector import Collector
 from effects import shows
-from harness import CLIENTS, ETCD, ORLOP, PATIENCE, Server, client_url, ctl, expect, free_ports, metric, started, urls
+from harness import CLIENTS, ETCD, ORLOP, PATIENCE, Server, client_url, ctl, expect, free_ports, metric, preloaded, started, urls
 from http2 import call
 
 ASKED = [["put", "a", "1"], ["get", "a"], ["get", "a", "b", "--limit=3", "--keys-only", "--rev=1"], ["get", "a", "--from-key", "--count-only"], ["del", "a"],
@@ -77,6 +77,29 @@ def a_client_decides_what_is_traced():
     inner = [s["attributes"]["range_begin"] for s in collector.spans if s["kind"] == 1]
     outer = {(s["trace"], s["parent"]) for s in collector.spans if s["kind"] == 2}
     expect(inner == ["c", "??"] and outer == {(PARENT[3:35].decode(), PARENT[36:52].decode())}, f"{inner} {outer}")
+
+
+# As if it were set back by an hour after each look at it.
+CLOCK_SET_BACK = """
+#define _GNU_SOURCE
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+int clock_gettime(clockid_t id, struct timespec *now)
+{
+    const long rc = syscall(SYS_clock_gettime, id, now);
+
+    now->tv_sec += id == CLOCK_REALTIME ? 3600 : 0;
+    return (int)rc;
+}
+"""
+
+
+@shows()
+def a_clock_that_is_set_back_holds_no_trace_up() -> None:
+    with Collector() as collector, started([*urls(), *tracing(collector.address, 1000000)], env=preloaded(CLOCK_SET_BACK)) as server:
+        ctl(client_url(server.process.args), "get", "k")
+        await_spans(collector, server, 2)
 
 
 def a_collector_that_takes_nothing(address):
