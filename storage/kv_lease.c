@@ -13,6 +13,7 @@ enum {
     /* Between two leases of one walk. Rows that were deleted lately cost as much as others, and there may be a
      * million of them. */
     GAP_MAX = 4096,
+    TOGETHER_BYTES_MAX = 1 << 20, /* of the run: the keys of further leases are read when they end */
 };
 
 struct key_list {
@@ -85,13 +86,13 @@ static bool read_together(struct kv_store *s, struct kv_ending *all, size_t coun
     const struct kv_backend_ops *ops = kv_ops(s);
     struct kv_iter *i = rows_iter(s, all[0].lease, all[count - 1].lease);
     struct key_list keys = {0};
-    size_t before = 0;
+    size_t before = 0, read = 0;
     bool sure;
 
     ops->iter_seek(i, (struct bytes){0});
-    for (size_t n = 0; n < count; n++) {
-        read_keys(s, i, all[n].lease, &keys);
-        all[n].count = keys.count - before;
+    for (; read < count && s->overlay.arena.bytes < TOGETHER_BYTES_MAX; read++) {
+        read_keys(s, i, all[read].lease, &keys);
+        all[read].count = keys.count - before;
         before = keys.count;
     }
     sure = ops->iter_error(i) == OK && !ops->iter_read_files(i);
@@ -100,7 +101,7 @@ static bool read_together(struct kv_store *s, struct kv_ending *all, size_t coun
         struct bytes *at = arena_alloc(&s->overlay.arena, (keys.count + 1) * sizeof *at);
         if (keys.count > 0)
             memcpy(at, keys.items, keys.count * sizeof *at);
-        for (size_t n = 0; n < count; at += all[n++].count) {
+        for (size_t n = 0; n < read; at += all[n++].count) {
             all[n].keys = at;
             all[n].known = true;
         }
@@ -142,7 +143,7 @@ void kv_run_end_leases(struct kv_store *s, const int64_t *leases, size_t count)
     for (size_t i = 0; i < count; i++)
         all[i].lease = leases[i];
     count = sort_leases(all, count);
-    for (size_t at = 0, n; at < count; at += n) {
+    for (size_t at = 0, n; at < count && s->overlay.arena.bytes < TOGETHER_BYTES_MAX; at += n) {
         n = neighbours(all + at, count - at);
         if (n > 1 && !read_together(s, all + at, n))
             (void)read_together(s, all + at, n);

@@ -214,6 +214,14 @@ int64_t kv_run_revision(const struct kv_store *s)
     return s->run.revision;
 }
 
+size_t kv_run_bytes(const struct kv_store *const s)
+{
+    enum { ROWS = 3 }; /* of a change in the batch, none larger than its record */
+
+    assert(s->run_open);
+    return s->overlay.arena.bytes + ROWS * (size_t)(s->run.db_bytes - s->committed.db_bytes);
+}
+
 int64_t kv_run_compact_rev(const struct kv_store *s)
 {
     assert(s->run_open);

@@ -157,6 +157,8 @@ void kv_run_meta_delete(struct kv_store *s, enum kv_meta table, struct bytes key
 /* Current state as the run sees it. */
 int64_t kv_run_revision(const struct kv_store *s);
 int64_t kv_run_compact_rev(const struct kv_store *s);
+/* About so much memory its changes take until the commit. */
+size_t kv_run_bytes(const struct kv_store *s);
 /* ERR_COMPACTED: rev <= compact rev. ERR_FUTURE_REV: rev > current. Else rev is the compact
  * revision from now on. */
 MUST_CHECK err_t kv_run_compact(struct kv_store *s, int64_t rev);

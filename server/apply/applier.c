@@ -5,6 +5,7 @@
 
 #include "base/failpoint.h"
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/mutant.h"
 #include "base/u64_map.h"
 #include "server/apply/applier_private.h"
@@ -12,6 +13,11 @@
 #include "server/apply/txn.h"
 #include "server/apply/txn_check.h"
 #include "server/apply/v2_request.h"
+
+enum {
+    RUN_BYTES_DEFAULT = 16 << 20,
+    ENDING_LEASES_MAX = 4096, /* that the store is told of before a run */
+};
 
 /* --- results ------------------------------------------------------------------------------------------------ */
 
@@ -498,16 +504,24 @@ static void tell_ending_leases(struct applier *a, const struct raft_entry *entri
     int64_t *leases = NULL;
     size_t ending = 0;
 
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && ending < ENDING_LEASES_MAX; i++) {
         int64_t lease = entries[i].type == RAFT_ENTRY_NORMAL ? request_ended_lease(entries[i].data) : 0;
         if (lease == 0 || !lease_exists(a, lease))
             continue;
         if (leases == NULL)
-            leases = arena_alloc(&a->arena, (count - i) * sizeof *leases);
+            leases = arena_alloc(&a->arena, min_u64(count - i, ENDING_LEASES_MAX) * sizeof *leases);
         leases[ending++] = lease;
     }
     kv_run_end_leases(a->o.store, leases, ending);
     arena_reset(&a->arena);
+}
+
+/* An entry of a few bytes may find many keys, and a log may have many such entries side by side. */
+static bool run_is_full(const struct applier *const a)
+{
+    const size_t bytes = kv_run_bytes(a->o.store) + a->run->replies.len + a->events.storage.len;
+
+    return a->run->entry_count > 0 && bytes > (a->o.run_bytes_max == 0 ? RUN_BYTES_DEFAULT : a->o.run_bytes_max);
 }
 
 const struct applied_run *applier_prepare(struct applier *a, const struct raft_entry *entries, size_t count,
@@ -521,7 +535,7 @@ const struct applied_run *applier_prepare(struct applier *a, const struct raft_e
     a->events.demand = watch_demand;
     kv_run_begin(a->o.store);
     tell_ending_leases(a, entries, count);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && !run_is_full(a); i++) {
         err_t err;
         if (entries[i].index <= a->applied_index)
             continue;
@@ -535,6 +549,7 @@ const struct applied_run *applier_prepare(struct applier *a, const struct raft_e
         a->applied_term = entries[i].term;
         a->run->entry_count++;
     }
+    a->run->applied_index = a->applied_index;
     return a->run;
 }
 
@@ -558,7 +573,6 @@ struct applied_run *applier_commit(struct applier *a)
         return take_run(a);
     }
     kv_store_status(a->o.store, &status);
-    run->applied_index = a->applied_index;
     run->term = a->applied_term;
     run->events = event_recorder_take(&a->events, a->revision + 1, status.revision);
     a->revision = status.revision;
@@ -578,6 +592,22 @@ struct applied_run *applier_run(struct applier *a, const struct raft_entry *entr
 {
     applier_prepare(a, entries, count, watch_demand);
     return applier_commit(a);
+}
+
+err_t applier_run_all(struct applier *const a, const struct raft_entry *const entries, const size_t count,
+                      char *const report, const size_t size)
+{
+    err_t err = OK;
+
+    while (err == OK && count > 0 && a->applied_index < entries[count - 1].index) {
+        struct applied_run *const run = applier_run(a, entries, count, 0);
+
+        err = run->err;
+        if (err != OK)
+            snprintf(report, size, "%s", run->report);
+        applied_run_free(run);
+    }
+    return err;
 }
 
 struct request_times *applier_times(struct applier *a)

@@ -30,6 +30,7 @@ struct applier_options {
     int64_t lease_min_ttl;    /* seconds */
     int64_t max_learners;     /* for entries that do not carry their proposer's limit */
     uint64_t replay_index;    /* entries up to here were in the log at the start */
+    size_t run_bytes_max;     /* a run ends with the entry that takes it beyond so much memory; 0: a default */
     uint64_t (*now_ns)(void); /* for statistics only; NULL: none */
     struct logger *logger;
 };
@@ -123,14 +124,18 @@ MUST_CHECK err_t applier_open(const struct applier_options *o, struct applier **
 void applier_close(struct applier *a);
 struct request_times *applier_times(struct applier *a); /* of applying, without the commit; may be read by any thread */
 
-/* Applies entries with index > the applied one (others are skipped). watch_demand as
- * watch_hub_demand(). Requests whose id begins with this member's prefix get a result. */
+/* Applies entries with index > the applied one (others are skipped): at least one, and all unless the run
+ * becomes too large; its `applied_index` tells. watch_demand as watch_hub_demand(). Requests whose id
+ * begins with this member's prefix get a result. */
 struct applied_run *applier_run(struct applier *a, const struct raft_entry *entries, size_t count, int watch_demand);
-/* The same in two steps. After the first there are results and replies, and nothing in the tables
+/* The same in two steps. After the first there are `applied_index`, results and replies, and nothing in the tables
  * yet; borrowed until the second, which also reports what went wrong in the first. */
 const struct applied_run *applier_prepare(struct applier *a, const struct raft_entry *entries, size_t count,
                                           int watch_demand);
 struct applied_run *applier_commit(struct applier *a);
+/* All of them, in as many runs as it takes, for who waits for no results. */
+MUST_CHECK err_t applier_run_all(struct applier *a, const struct raft_entry *entries, size_t count, char *report,
+                                 size_t size);
 /* The members and the configuration as of now, in an otherwise empty run. */
 struct applied_run *applier_state(struct applier *a);
 

@@ -222,18 +222,16 @@ struct replay {
 
 static err_t apply_batch(struct replay *p)
 {
-    struct applied_run *run;
-    err_t err;
+    struct kv_store_status status;
+    char report[256];
+    const err_t err = applier_run_all(p->applier, p->batch, p->count, report, sizeof report);
 
-    if (p->count == 0)
-        return OK;
-    run = applier_run(p->applier, p->batch, p->count, 0);
-    err = run->err == OK ? OK : fail(p->restore, run->err, "%s", run->report);
-    if (err == OK)
-        p->revision = kv_view_revision(run->view);
-    applied_run_free(run);
     p->count = 0;
-    return err;
+    if (err != OK)
+        return fail(p->restore, err, "%s", report);
+    kv_store_status(p->restore->store, &status);
+    p->revision = status.revision;
+    return OK;
 }
 
 /* An entry takes one revision at most: so many may go together without passing the goal. */

@@ -228,6 +228,7 @@ static err_t open_applier(const struct boot_options *o, struct booted *b, const 
                                       .lease_min_ttl = lease_min_ttl(o),
                                       .max_learners = o->max_learners,
                                       .replay_index = rec->last_index,
+                                      .run_bytes_max = o->run_bytes_max,
                                       .now_ns = o->now_ns,
                                       .logger = o->logger};
     return applier_open(&applier, out, &b->first);

@@ -38,6 +38,7 @@ struct boot_options {
     const struct kv_place *place;
     size_t heads_bytes_max; /* of the store's options, as the next */
     bool hashes_large;
+    size_t run_bytes_max; /* of the applier's */
     const char *wal_dir, *snap_dir;
     uint64_t segment_bytes; /* 0: the default */
     bool unsafe_no_sync;

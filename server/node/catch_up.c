@@ -13,7 +13,6 @@ static err_t apply_some(const struct catch_up *c, const struct raft_log_entry *e
                         size_t size)
 {
     struct raft_entry *items = mem_alloc((count + 1) * sizeof *items);
-    struct applied_run *run;
     err_t err;
 
     for (size_t i = 0; i < count; i++)
@@ -21,11 +20,7 @@ static err_t apply_some(const struct catch_up *c, const struct raft_log_entry *e
                                        .index = entries[i].index,
                                        .type = (enum raft_entry_type)entries[i].type,
                                        .data = entries[i].data};
-    run = applier_run(c->applier, items, count, 0);
-    err = run->err;
-    if (err != OK)
-        snprintf(report, size, "%s", run->report);
-    applied_run_free(run);
+    err = applier_run_all(c->applier, items, count, report, size);
     mem_free(items);
     return err;
 }

@@ -42,7 +42,8 @@ void node_work_back(struct node *n, const struct stage_work *w)
 {
     struct works *o = works_of(n);
 
-    o->out--;
+    if (!w->has_rest)
+        o->out--;
     if (w->write_number == 0)
         return;
     o->writes_out--;

@@ -5,6 +5,7 @@
 
 #include "base/failpoint.h"
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/mutant.h"
 #include "server/apply/request.h"
 #include "server/etcd/v2_members.h"
@@ -349,7 +350,8 @@ struct committed {
     const struct raft_entry *entries; /* borrowed */
     size_t count;
     int watch_demand;
-    struct stage_work *last;
+    struct stage_work *last; /* gets the run */
+    bool cut;                /* the run has ended early, at `count` and `last` */
 };
 
 static void add_committed(struct stage *s, struct committed *c, const struct raft_entries *list, uint64_t up_to)
@@ -382,6 +384,50 @@ static struct committed gather_committed(struct stage *s, struct list *items)
     }
     c.entries = s->run_entries;
     return c;
+}
+
+static bool commits_up_to(const struct stage_work *const w, const uint64_t index)
+{
+    return w->kind == STAGE_RAFT &&
+           (w->commit_on_persist >= index || (w->apply.count > 0 && w->apply.items[w->apply.count - 1].index >= index));
+}
+
+/* What `w` commits of `c` behind its first `count` entries goes to a new work behind it. */
+static void split_work(struct stage_work *const w, const struct committed *const c, const size_t count)
+{
+    const uint64_t applied = c->entries[count - 1].index;
+    struct stage_work *const rest = mem_zalloc(sizeof *rest);
+    struct raft_entries *const moved = &rest->apply;
+
+    rest->kind = STAGE_RAFT;
+    rest->watch_demand = w->watch_demand;
+    while (count + moved->count < c->count && commits_up_to(w, applied + moved->count + 1))
+        moved->count++;
+    moved->items = mem_realloc_array(NULL, moved->count, sizeof *moved->items);
+    for (size_t i = 0; i < moved->count; i++) {
+        moved->items[i] = c->entries[count + i];
+        raft_block_ref(moved->items[i].block);
+    }
+    while (w->apply.count > 0 && w->apply.items[w->apply.count - 1].index > applied)
+        raft_block_unref(w->apply.items[--w->apply.count].block);
+    w->commit_on_persist = min_u64(w->commit_on_persist, applied);
+    w->has_rest = true;
+    list_add_tail(w->link.next, &rest->link);
+}
+
+/* The run has ended at `applied`, before the last of `c`. */
+static void cut_committed(struct stage *const s, struct committed *const c, const uint64_t applied)
+{
+    const size_t count = applied - s->applied_index;
+    struct list *it = s->held.next;
+
+    while (!commits_up_to(work_of(it), applied))
+        it = it->next;
+    c->last = work_of(it);
+    if (commits_up_to(c->last, applied + 1))
+        split_work(c->last, c, count);
+    c->count = count;
+    c->cut = true;
 }
 
 static void note_run(struct stage *s, const struct committed *c, uint64_t took_ns)
@@ -431,10 +477,12 @@ static err_t finish_held_run(struct stage *s)
     return err;
 }
 
-static struct applied_run *run_entries(struct stage *s, const struct committed *c)
+static struct applied_run *run_entries(struct stage *s, struct committed *c)
 {
     const struct applied_run *results = applier_prepare(s->o.applier, c->entries, c->count, c->watch_demand);
 
+    if (results->err == OK && results->applied_index < c->entries[c->count - 1].index)
+        cut_committed(s, c, results->applied_index);
     if (s->listener != NULL && results->err == OK)
         s->listener->applied(s->listener->ctx, results);
     if (s->unsynced && results->err == OK)
@@ -443,8 +491,8 @@ static struct applied_run *run_entries(struct stage *s, const struct committed *
 }
 
 /* Not OK: the run is held, because the disk is full (ERR_NO_SPACE) or it would have to wait
- * (ERR_BUSY). */
-static err_t apply_all(struct stage *s, struct list *items)
+ * (ERR_BUSY). `later` gets the works behind a run that has ended early. */
+static err_t apply_held(struct stage *s, struct list *later)
 {
     struct committed c;
     struct applied_run *run;
@@ -453,7 +501,7 @@ static err_t apply_all(struct stage *s, struct list *items)
 
     if (err != OK)
         return is_held(err) ? err : OK;
-    c = gather_committed(s, items);
+    c = gather_committed(s, &s->held);
     start = now_ns(s);
     if (c.count > 0) {
         run = run_entries(s, &c);
@@ -465,6 +513,11 @@ static err_t apply_all(struct stage *s, struct list *items)
             take_run(s, c.last, run);
         }
         note_run(s, &c, now_ns(s) - start);
+    }
+    while (err == OK && c.cut && c.last->link.next != &s->held) {
+        struct list *const it = c.last->link.next;
+        list_remove(it);
+        list_add_tail(later, it);
     }
     return err;
 }
@@ -715,8 +768,10 @@ static bool give_writes_back(struct stage *s, struct list *done)
 /* Runs what is held. True: there is more to do. */
 static bool run_held_works(struct stage *s, struct list *done)
 {
+    struct list later;
     err_t err;
 
+    list_init(&later);
     if (refuse_after_failure(s, done))
         return false;
     look_at_space(s);
@@ -726,7 +781,7 @@ static bool run_held_works(struct stage *s, struct list *done)
     if (err == OK && give_writes_back(s, done))
         return true;
     if (err == OK)
-        err = apply_all(s, &s->held);
+        err = apply_held(s, &later);
     if (err == ERR_BUSY)
         return true;
     if (err == ERR_NO_SPACE) {
@@ -747,7 +802,8 @@ static bool run_held_works(struct stage *s, struct list *done)
     LIST_EACH(it, &s->held)
         work_of(it)->unsynced = s->unsynced && work_of(it)->kind == STAGE_RAFT;
     list_move_all(done, &s->held);
-    return false;
+    list_move_all(&s->held, &later);
+    return !list_empty(&s->held);
 }
 
 bool stage_run(struct stage *s, struct list *items, struct list *done)

@@ -4,7 +4,8 @@
  * append with one sync, then one run of the state machine over all that is committed. In the
  * simulator the same function runs in line. A write that others must confirm comes back as soon as
  * it is durable: its acknowledgement does not wait for the state machine. All else comes back in
- * order.
+ * order. A run that becomes too large ends early: the works up to there come back, and the next
+ * run has the others.
  *
  * must: entries are applied only at or below min(commit, own persisted index). For a sole voter the
  * append's own sync commits it (raft.h, commit_on_persist); everything else comes in `apply`, which
@@ -46,6 +47,7 @@ struct stage_work {
     /* results */
     /* of this and all works before it in the batch that had none; or NULL */
     struct applied_run *run;
+    bool has_rest; /* the run ended among its entries: the others come back in a work of their own */
     bool compact_done;
     bool compact_found; /* there was something to do, if only to say that it is done */
     bool unsynced;      /* the write is in the log, and applied, but not durable: relaxed.h */

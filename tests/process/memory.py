@@ -277,3 +277,45 @@ def the_size_of_a_range_is_not_told_to_who_may_not_touch_it() -> None:
         for token, want in ((guest, "etcdserver: permission denied"), ("", "etcdserver: user name is empty")):
             answer = post(url, "kv/deleterange", everything, token)
             expect(answer.get("message") == want, f"{answer}")
+
+
+# ------------------------------------------------------------------------------------------- many of them, from the log
+
+def expect_within_the_budget(server: Server) -> None:
+    high = high_mib(server)
+    print(f"the member had {high} MiB at most")
+    expect(high < 2 * BUDGET_MIB, f"{high} MiB")
+
+
+@test
+def a_start_applies_heavy_writes_a_few_at_a_time() -> None:
+    """Each was weighed alone, and the log has them side by side."""
+    arguments = [*urls(), f"--memory-budget={BUDGET_MIB}MiB"]
+    url = client_url(arguments)
+    with started(arguments) as server:
+        put_all(url, [f"l{n:04}" for n in range(20)], LARGE_VALUE, 5)
+        for _ in range(100):
+            served(url, "kv/txn", {"success": [{"request_put": {"key": text64("x")}}, {"request_range": between("l", "m")}]})
+        server.stop(signal.SIGKILL)
+    with started(arguments, cwd=server.dir) as server:
+        expect(served(url, "kv/range", {"key": text64("x")})["kvs"][0]["version"] == "100", "writes are lost")
+        expect_within_the_budget(server)
+
+
+@test
+def a_follower_that_was_away_applies_heavy_writes_a_few_at_a_time() -> None:
+    parts, keys = 40, 5000
+    peers = {name: f"http://127.0.0.1:{port}" for name, port in zip("abc", free_ports(3))}
+    cluster = ",".join(f"{name}={peer}" for name, peer in peers.items())
+    a, b, c = ([*urls(peer=peer), f"--name={name}", f"--initial-cluster={cluster}"] for name, peer in peers.items())
+    c.append(f"--memory-budget={BUDGET_MIB}MiB")
+    with Server(a) as first, started(b), started(c) as follower:
+        expect(first.wait_ready(), "not ready")
+        put_all(client_url(a), [f"{n:06}" for n in range(parts * keys)], 1, 125)
+        expect(served(client_url(c), "kv/range", between("0", ":", count_only=True))["count"] == str(parts * keys), "keys are missing")
+        follower.stop()
+        for n in range(parts):
+            served(client_url(a), "kv/deleterange", between(f"{n * keys:06}", f"{n * keys + keys:06}"))
+        with started(c, cwd=follower.dir) as follower:
+            expect("count" not in served(client_url(c), "kv/range", between("0", ":", count_only=True)), "keys are left")
+            expect_within_the_budget(follower)

@@ -89,6 +89,7 @@ enum {
     X(RESTARTS, "restarts")                                                                                            \
     X(STOPS, "graceful stops")                                                                                         \
     X(PAUSES, "pauses")                                                                                                \
+    X(SPLIT_WORKS, "runs that ended among the entries of a work")                                                      \
     X(EARLY_ANSWERS, "answers before the tables")                                                                      \
     X(READS_BESIDE, "reads on a loop beside the member's")                                                             \
     X(WATCHES_BESIDE, "watches there")                                                                                 \
@@ -139,7 +140,7 @@ enum cs_cover {
 struct cs_options { /* of one seed. Chances are per million, times are means; 0: never */
     uint32_t members;
     bool pre_vote;
-    uint32_t keep_entries, snapshot_count, catchup_entries, flush_entries, segment_bytes, heads_bytes;
+    uint32_t keep_entries, snapshot_count, catchup_entries, flush_entries, segment_bytes, heads_bytes, run_bytes;
     uint32_t delay_us, loss, duplicate, reorder, unreachable_told;
     uint32_t disk_us, report_us, stall;
     uint32_t turn_us; /* until the loop comes round; 0: it does after each event */

@@ -276,6 +276,7 @@ static struct boot_options boot_options_of(struct cs_member *m)
                  .keep_entries = o->keep_entries},
         .quota_bytes = quota_of(m->sim),
         .max_learners = 2,
+        .run_bytes_max = o->run_bytes,
         .limits = {.snapshot_count = o->snapshot_count,
                    .catchup_entries = o->catchup_entries,
                    .flush_entries = o->flush_entries},
@@ -799,6 +800,8 @@ static void note_done(struct cs_member *m, struct list *done)
         }
         if (w->kind != STAGE_RAFT)
             continue;
+        if (w->has_rest)
+            cs_cover(m->sim, CS_COVER_SPLIT_WORKS);
         if (w->restore)
             m->written_index = w->snapshot.index;
         if (w->append.count > 0)

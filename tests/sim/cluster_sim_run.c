@@ -342,15 +342,16 @@ void cs_options_draw(struct cs *s)
     o->loops = tape_draw(&s->tape, TAPE_OPTIONS, 3);
     o->loop_us = between(s, 5, 3000);
     o->loop_late = maybe(s, 1000, 50000);
+    o->run_bytes = maybe(s, 1, 5000);
 }
 
 void cs_options_print(const struct cs *s)
 {
     const struct cs_options *o = &s->options;
 
-    printf("  members %u%s, keep %u, snapshot every %u, catch-up %u, flush %u, segments %u\n", o->members,
+    printf("  members %u%s, keep %u, snapshot every %u, catch-up %u, flush %u, segments %u, runs %u\n", o->members,
            o->pre_vote ? "" : ", no pre-vote", o->keep_entries, o->snapshot_count, o->catchup_entries, o->flush_entries,
-           o->segment_bytes);
+           o->segment_bytes, o->run_bytes);
     printf("  delay %u us, loss %u, duplicate %u, reorder %u, disk %u us, stall %u, report %u us\n", o->delay_us,
            o->loss, o->duplicate, o->reorder, o->disk_us, o->stall, o->report_us);
     printf("  partition %u ms (one way %u), crash %u ms (power %u, in sync %u, graceful %u), pause %u ms, full %u ms\n",

@@ -140,6 +140,7 @@ static void boot(struct sim *s)
         .initial = &initial,
         .raft = {.seed = s->seed, .heartbeat_ms = 100, .election_ms = 1000},
         .quota_bytes = INT64_MAX,
+        .run_bytes_max = prng_below(&s->random, 2) * prng_below(&s->random, 5000),
         .limits = {.snapshot_count = 1 + prng_below(&s->random, 60),
                    .catchup_entries = prng_below(&s->random, 30),
                    .flush_entries = 1 + prng_below(&s->random, 80),
