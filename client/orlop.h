@@ -71,7 +71,7 @@ enum orlop_code {
     ORLOP_NOT_FOUND = 5,
     ORLOP_ALREADY_EXISTS = 6,
     ORLOP_PERMISSION_DENIED = 7,
-    ORLOP_RESOURCE_EXHAUSTED = 8,
+    ORLOP_RESOURCE_EXHAUSTED = 8, /* a write has happened if orlop_text() says that it was carried out */
     ORLOP_FAILED_PRECONDITION = 9,
     ORLOP_ABORTED = 10,
     ORLOP_OUT_OF_RANGE = 11, /* the revision was compacted, or is in the future */

@@ -53,7 +53,8 @@ int grpc_call_fd(const struct grpc_call *c);
 struct bytes grpc_call_tls_common_name(const struct grpc_call *c);
 
 /* What a handler may do. None of them calls back before returning. */
-void grpc_call_send(struct grpc_call *c, struct bytes message); /* one message; copies */
+/* One message; copies. In place of a large answer to a unary call comes an error where grpc_call_admit() would refuse. */
+void grpc_call_send(struct grpc_call *c, struct bytes message);
 /* For a large one, without a copy: append it to a buffer from take, leaving what is in it alone, then send it. Send takes the
  * buffer; give returns it unsent. */
 struct buf grpc_call_take_buf(struct grpc_call *c);

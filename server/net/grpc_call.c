@@ -17,6 +17,7 @@ enum {
     CROWDED_SHARE_WHOLE = 4,         /* likewise, of messages that are not cut */
     CROWDED_PIECE_BYTES = 12 * 1024, /* with the row that ends it, mostly in a buffer of 16 KiB */
     SPARES_SHARE = 16,               /* of it, too */
+    SMALL_ANSWER_BYTES = 1024,       /* no more than its call costs anyway */
     REQUEST_END_MS = 10,             /* for the end of a request that was refused by its headers */
     CLOSE_LIMIT_NS = 10 * 1000 * 1000,
 };
@@ -493,6 +494,25 @@ static bool begin_message(struct grpc_call *call, uint64_t bytes)
     return true;
 }
 
+static bool is_too_much_unread(const struct grpc_call *const call)
+{
+    const struct runtime *const r = call->r;
+
+    return r->queued_bytes > r->queued_bytes_max ||
+           (call->c != NULL && call->c->queued_bytes > r->options.queued_bytes_max / H2_QUEUED_SHARE);
+}
+
+/* Likewise, of one that is queued at once. Thousands of writes may be under way before the first is answered, and their answers
+ * cannot wait to be made. */
+static bool begin_whole_message(struct grpc_call *const call, const size_t bytes)
+{
+    if (bytes <= SMALL_ANSWER_BYTES || call->method->kind != GRPC_UNARY || !is_too_much_unread(call))
+        return begin_message(call, bytes);
+    grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED,
+                     "too many unread answers: the call was carried out, but its answer is dropped");
+    return false;
+}
+
 /* Inside the process a message is collected whole, and then changes owner. */
 static void begin_inside(struct grpc_call *call, uint64_t message_bytes)
 {
@@ -511,7 +531,7 @@ void grpc_call_send(struct grpc_call *call, struct bytes message)
     if (call->finished)
         return;
     assert(call->part_left == 0);
-    if (!begin_message(call, message.len))
+    if (!begin_whole_message(call, message.len))
         return;
     if (call->taker != NULL) {
         begin_inside(call, message.len);
@@ -554,7 +574,7 @@ void grpc_call_send_buf(struct grpc_call *call, struct buf *b)
 
     if (call->finished || call->gzip_out || call->out.len > 0 || b->len <= KEEP_BUFFER_BYTES) {
         grpc_call_send(call, message);
-    } else if (!begin_message(call, message.len)) {
+    } else if (!begin_whole_message(call, message.len)) {
         /* refused */
     } else if (call->taker != NULL) {
         call->taker->message(call->taker, b);
@@ -780,10 +800,7 @@ bool grpc_call_crowded(const struct grpc_call *call)
 
 bool grpc_call_admit(struct grpc_call *call)
 {
-    const struct runtime *const r = call->r;
-    const bool own = call->c != NULL && call->c->queued_bytes > r->options.queued_bytes_max / H2_QUEUED_SHARE;
-
-    if (!own && r->queued_bytes <= r->queued_bytes_max)
+    if (!is_too_much_unread(call))
         return true;
     grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED,
                      call->c != NULL ? "too many unread answers on this connection" : "too many unread answers");

@@ -27,7 +27,7 @@ def ask(port):
     return c
 
 
-def read_all(c: Connection, calls: int = LISTS) -> tuple[int, list[str]]:
+def read_all(c: Connection, calls: int = LISTS, ended: int = 0) -> tuple[int, list[dict[str, str]]]:
     """Bytes of answers, and how each call ended."""
     size, ends = 0, []
     window = (1 << 30).to_bytes(4, "big")
@@ -35,14 +35,28 @@ def read_all(c: Connection, calls: int = LISTS) -> tuple[int, list[str]]:
     for kind, flags, _, payload in c.frames():
         size += len(payload) if kind == DATA else 0
         if kind == HEADERS and flags & END_STREAM:
-            ends.append(payload["grpc-status"])
-            if len(ends) == calls:
+            ends.append(payload)
+            if ended + len(ends) == calls:
                 return size, ends
+
+
+def next_end(c: Connection) -> dict[str, str]:
+    return next(payload for kind, flags, _, payload in c.frames() if kind == HEADERS and flags & END_STREAM)
+
+
+def codes(ends: list[dict[str, str]]) -> set[str]:
+    return {end["grpc-status"] for end in ends}
 
 
 def high_mib(server):
     with open(f"/proc/{server.process.pid}/status") as f:
         return int(re.search(r"VmHWM:\s+(\d+)", f.read()).group(1)) >> 10
+
+
+def expect_within_the_budget(server: Server) -> None:
+    high = high_mib(server)
+    print(f"the member had {high} MiB at most")
+    expect(high < 2 * BUDGET_MIB, f"{high} MiB")
 
 
 @test
@@ -55,7 +69,7 @@ def unread_lists_wait_within_the_budget():
         expect(call(port, "/etcdserverpb.KV/Range", b"\x0a\x04none") is not None, "somebody else gets no answer")
         for c in connections:
             size, ends = read_all(c)
-            expect(set(ends) == {"0"} and size > LISTS * KEYS * VALUE, f"{size} bytes, ended by {ends}")
+            expect(codes(ends) == {"0"} and size > LISTS * KEYS * VALUE, f"{size} bytes, ended by {codes(ends)}")
             c.__exit__()
         high = high_mib(server)
         print(f"the member had {high} MiB at most, for {CONNECTIONS * LISTS * KEYS * VALUE >> 20} MiB of lists")
@@ -77,7 +91,23 @@ def reads_that_waited_for_the_others_stay_within_the_budget() -> None:
                             for stream in range(1, 2 * gets, 2)))
             _, ends = read_all(c, gets)
         high = high_mib(server)
-        expect(high < 2 * BUDGET_MIB and set(ends) == {"0", "8"}, f"{high} MiB, ended by {set(ends)}")
+        expect(high < 2 * BUDGET_MIB and codes(ends) == {"0", "8"}, f"{high} MiB, ended by {codes(ends)}")
+
+
+@test
+def unread_answers_of_writes_stay_within_the_budget() -> None:
+    """All are under way before the first one is answered. Who gets no answer hears that his write was done."""
+    writes, put_x_and_get_k = 300, b"\x12\x05\x12\x03\x0a\x01x\x12\x05\x0a\x03\x0a\x01k"
+    with started([*urls(), f"--memory-budget={BUDGET_MIB}MiB"]) as server:
+        url = client_url(server.process.args)
+        served(url, "kv/put", {"key": text64("k"), "value": base64.b64encode(bytes(1 << 20)).decode()})
+        with open_calls(int(url.rsplit(":", 1)[1]), "/etcdserverpb.KV/Txn", put_x_and_get_k, writes, END_STREAM) as c:
+            first = next_end(c)  # while the windows are shut
+            ends = [first, *read_all(c, writes, ended=1)[1]]
+        done = [end for end in ends if end["grpc-status"] == "0" or "was carried out" in end["grpc-message"]]
+        expect(served(url, "kv/range", {"key": text64("x")})["kvs"][0]["version"] == str(len(done)), f"not {len(done)} were done")
+        expect("0" in codes(ends), "none is answered")
+        expect_within_the_budget(server)
 
 
 # ------------------------------------------------------------------------------------------- all at once
@@ -131,8 +161,7 @@ def write_objects(url):
 def open_calls(port, path, body, count, flags=0):
     c = Connection(port)
     c.socket.settimeout(PATIENCE)
-    for stream in range(1, 2 * count, 2):
-        c.send(frame(HEADERS, END_HEADERS, stream, request(path)) + frame(DATA, flags, stream, message(body)))
+    c.send(b"".join(frame(HEADERS, END_HEADERS, stream, request(path)) + frame(DATA, flags, stream, message(body)) for stream in range(1, 2 * count, 2)))
     return c
 
 
@@ -239,9 +268,7 @@ def a_write_that_would_not_fit_is_refused_and_changes_nothing() -> None:
         while is_too_heavy(answer := post(url, "kv/deleterange", large)) and time.monotonic() < until:
             time.sleep(0.05)  # until the watcher is gone
         expect(answer.get("deleted") == str(LARGE_KEYS), f"values that nobody wants: {answer}")
-        high = high_mib(server)
-        print(f"the member had {high} MiB at most")
-        expect(high < 2 * BUDGET_MIB, f"{high} MiB")
+        expect_within_the_budget(server)
 
 
 @test
@@ -257,7 +284,7 @@ def heavy_writes_under_way_count_together() -> None:
         other.process.send_signal(signal.SIGSTOP)
         try:
             with open_calls(int(url.rsplit(":", 1)[1]), "/etcdserverpb.KV/DeleteRange", b"\x0a\x01s\x12\x01t", 3, END_STREAM) as c:
-                first = next(payload for kind, flags, _, payload in c.frames() if kind == HEADERS and flags & END_STREAM)
+                first = next_end(c)
         finally:
             other.process.send_signal(signal.SIGCONT)
         expect(first["grpc-message"] == "etcdserver: too many requests", f"{first}")
@@ -280,12 +307,6 @@ def the_size_of_a_range_is_not_told_to_who_may_not_touch_it() -> None:
 
 
 # ------------------------------------------------------------------------------------------- many of them, from the log
-
-def expect_within_the_budget(server: Server) -> None:
-    high = high_mib(server)
-    print(f"the member had {high} MiB at most")
-    expect(high < 2 * BUDGET_MIB, f"{high} MiB")
-
 
 @test
 def a_start_applies_heavy_writes_a_few_at_a_time() -> None:
