@@ -710,6 +710,7 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
     struct rpc_options rpc = {.txn_ops_max = o->config->max_txn_ops,
                               .held_answer_bytes_max = memory.held_answer,
                               .write_bytes_max = o->config->write_memory_bytes,
+                              .weighing_bytes_max = config_memory(o->config).proposals,
                               .request_bytes_max = o->config->max_request_bytes,
                               .quota_shown = o->config->quota_backend_bytes,
                               .leaderless_ms = 3 * o->config->election_timeout_ms,

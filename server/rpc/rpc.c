@@ -195,7 +195,6 @@ struct write {
     struct bytes body; /* .data NULL: not kept */
     int64_t cost;
     bool reserve;
-    uint64_t weight_bytes;
 };
 
 /* The users changed on the way. A simple token is as good as before, or not: it is looked at
@@ -216,7 +215,6 @@ static void write_done(struct node_request *request, enum status status, struct 
     struct grpc_call *call = w->call;
 
     grpc_call_set_state(call, NULL); /* nothing to forget any more */
-    server_of(call)->weighed_bytes -= w->weight_bytes;
     if (status == STATUS_OK)
         rpc_reply(call, reply);
     else if (!try_again(w, status))
@@ -252,22 +250,6 @@ void rpc_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind
     if (w->request.by.revision != 0)
         w->body = arena_copy(grpc_call_arena(call), body);
     propose(w, s, body);
-}
-
-void rpc_write_weighs(struct grpc_call *call, const uint64_t bytes)
-{
-    if (grpc_call_finished(call))
-        return;
-    LIST_ENTRY(grpc_call_state(call), struct write, state)->weight_bytes = bytes;
-    server_of(call)->weighed_bytes += bytes;
-}
-
-static void write_closed(struct write *w)
-{
-    struct rpc_server *const s = server_of(w->call);
-
-    s->weighed_bytes -= w->weight_bytes;
-    node_forget(s->node, &w->request);
 }
 
 void rpc_propose_as(struct grpc_call *call, struct rpc_server *s, struct auth_caller who, enum request_kind kind,
@@ -542,7 +524,7 @@ static void on_closed(struct grpc_call *call)
         return;
     switch (state->kind) {
     case RPC_STATE_WRITE:
-        write_closed(LIST_ENTRY(state, struct write, state));
+        node_forget(server_of(call)->node, &LIST_ENTRY(state, struct write, state)->request);
         break;
     case RPC_STATE_READ:
         node_read_forget(&LIST_ENTRY(state, struct read, state)->read);

@@ -29,7 +29,7 @@ struct rpc_server {
     struct list turns;        /* struct rpc_offload that wait for theirs */
     size_t turns_waiting, turns_taken;
     struct fetches fetches;
-    uint64_t weighed_bytes;  /* of writes under way: weigh.c */
+    size_t weighing_bytes;   /* of writes that are being weighed, or wait for it: weigh.c */
     uint32_t snapshot_count; /* being sent */
     struct rpc_stats stats;
     struct rpc_times times;
@@ -79,8 +79,6 @@ Etcdserverpb__ResponseHeader *rpc_header(struct grpc_call *call, struct rpc_serv
 /* Proposes and answers the call with whatever comes of it. */
 void rpc_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes body, int64_t cost,
                  bool reserve);
-/* Just after that: so much counts in `weighed_bytes` until the call is answered or gone. */
-void rpc_write_weighs(struct grpc_call *call, uint64_t bytes);
 
 /* A put, a delete or a transaction that was found valid. */
 struct key_write {

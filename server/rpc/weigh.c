@@ -4,7 +4,10 @@
 #include "server/apply/weight.h"
 #include "server/rpc/caller.h"
 
+enum { CALL_BYTES = 4096 }; /* about what any call has beside its message */
+
 struct weighing {
+    struct rpc_server *server;
     struct arena arena;
     struct key_write write; /* without what is decoded */
     struct buf parts;       /* struct weight_part */
@@ -72,20 +75,22 @@ static void judge(struct rpc_offload *o)
 {
     const struct weighing *const w = o->ctx;
 
-    if (w->bytes > w->bytes_max) {
+    if (w->bytes > w->bytes_max)
         rpc_finish(o->call, STATUS_WRITE_TOO_LARGE);
-    } else if (w->bytes > w->bytes_max - o->server->weighed_bytes) {
-        rpc_finish(o->call, STATUS_TOO_MANY_REQUESTS);
-    } else {
+    else
         rpc_propose(o->call, o->server, w->write.kind, w->write.message, w->write.cost, false);
-        rpc_write_weighs(o->call, w->bytes);
-    }
+}
+
+static size_t held_bytes(const struct weighing *const w)
+{
+    return CALL_BYTES + w->arena.bytes + w->parts.len;
 }
 
 static void weighing_free(void *ctx)
 {
     struct weighing *const w = ctx;
 
+    w->server->weighing_bytes -= held_bytes(w);
     arena_deinit(&w->arena);
     buf_deinit(&w->parts);
     mem_free(w);
@@ -100,11 +105,17 @@ void weigh_and_propose(struct grpc_call *call, struct rpc_server *s, const struc
         rpc_propose(call, s, write->kind, write->message, write->cost, false);
         return;
     }
+    if (s->weighing_bytes > s->o.weighing_bytes_max) {
+        rpc_finish(call, STATUS_TOO_MANY_REQUESTS);
+        return;
+    }
     by.ctx = w = mem_zalloc(sizeof *w);
+    w->server = s;
     w->write =
         (struct key_write){.kind = write->kind, .message = arena_copy(&w->arena, write->message), .cost = write->cost};
     w->bytes_max = s->o.write_bytes_max;
     walk(write, &by);
+    s->weighing_bytes += held_bytes(w);
     rpc_offload(
         call, s,
         &(struct rpc_offload){

@@ -4,6 +4,7 @@ import os
 import re
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import PATIENCE, Failed, Server, client_url, expect, free_ports, post, served, started, test, urls
 from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, WINDOW, Connection, call, frame, message, request
@@ -259,7 +260,7 @@ def a_write_that_would_not_fit_is_refused_and_changes_nothing() -> None:
         expect(post(url, "kv/range", {"key": text64("x")}) == before, "something was written")
         for name, one in light.items():
             expect(post(url, "kv/txn", {"success": [put, {"request_range": one}]}).get("succeeded"), f"{name}: refused")
-        for n in range(5):  # together more than a write has: each gives it back
+        for n in range(5):  # together more than a write has
             expect(post(url, "kv/deleterange", between(f"s{5000 * n:05}", f"s{5000 * n + 5000:05}")).get("deleted") == "5000", f"part {n}")
         with open_calls(int(url.rsplit(":", 1)[1]), "/etcdserverpb.Watch/Watch", b"\x0a\x05\x0a\x01l\x30\x01", 1) as watcher:
             next(came for came in watcher.frames() if came[0] == DATA)
@@ -272,22 +273,33 @@ def a_write_that_would_not_fit_is_refused_and_changes_nothing() -> None:
 
 
 @test
-def heavy_writes_under_way_count_together() -> None:
-    """They stay under way while the other member stands still; the third is one too many."""
-    peers = [f"http://127.0.0.1:{port}" for port in free_ports(2)]
-    both = [f"--initial-cluster=a={peers[0]},b={peers[1]}", f"--memory-budget={BUDGET_MIB}MiB", "--election-timeout=2000"]
-    with Server([*urls(peer=peers[0]), "--name=a", *both]) as server, started([*urls(peer=peers[1]), "--name=b", *both]) as other:
-        expect(server.wait_ready(), "not ready")
+def heavy_writes_under_way_together_are_all_done() -> None:
+    parts, keys = 12, 8000
+    with started([*urls(), f"--memory-budget={BUDGET_MIB}MiB"]) as server, ThreadPoolExecutor(parts) as pool:
         url = client_url(server.process.args)
-        put_all(url, [f"s{n:04}" for n in range(6000)], 100, 125)
-        expect("count" in post(url, "kv/range", {"key": text64("s5999")}), "the keys are not there")
-        other.process.send_signal(signal.SIGSTOP)
-        try:
-            with open_calls(int(url.rsplit(":", 1)[1]), "/etcdserverpb.KV/DeleteRange", b"\x0a\x01s\x12\x01t", 3, END_STREAM) as c:
-                first = next_end(c)
-        finally:
-            other.process.send_signal(signal.SIGCONT)
-        expect(first["grpc-message"] == "etcdserver: too many requests", f"{first}")
+        put_all(url, [f"{n:05}" for n in range(parts * keys)], 1, 125)
+        answers = pool.map(lambda n: served(url, "kv/deleterange", between(f"{n * keys:05}", f"{n * keys + keys:05}")), range(parts))
+        expect([answer["deleted"] for answer in answers] == [str(keys)] * parts, "not all are deleted")
+        expect_within_the_budget(server)
+
+
+def field(number: int, data: bytes) -> bytes:
+    """Of a protobuf message; its length always in two bytes."""
+    return bytes([number << 3 | 2, len(data) & 127 | 128, len(data) >> 7]) + data
+
+
+@test
+def writes_that_wait_to_be_weighed_have_a_limit() -> None:
+    """They come much quicker than their ranges are walked, and each is too heavy in the end."""
+    writes, compared = 300, field(1, field(3, b"s") + b"\x82\x04\x01t")
+    body = compared * 4 + field(2, field(2, field(1, b"x") + field(2, bytes(8000))))
+    with started([*urls(), "--memory-budget=16MiB", "--max-request-bytes=100000"]) as server:
+        url = client_url(server.process.args)
+        put_all(url, [f"s{n:05}" for n in range(10000)], 1, 125)
+        with open_calls(int(url.rsplit(":", 1)[1]), "/etcdserverpb.KV/Txn", body, writes, END_STREAM) as c:
+            ends = {next_end(c)["grpc-message"] for _ in range(writes)}
+        expect("etcdserver: too many requests" in ends and len(ends) == 2, f"{ends}")
+        expect(served(url, "kv/deleterange", between("s00000", "s05000"))["deleted"] == "5000", "their room is not given back")
 
 
 @test
