@@ -65,8 +65,8 @@ void watch_hub_set_term(struct watch_hub *h, uint64_t raft_term)
 static int own_demand(const struct watch_hub *h)
 {
     if (h->live_count + h->behind_count == 0)
-        return 0;
-    return h->prev_count == 0 ? 1 : 2;
+        return WATCH_NOTHING;
+    return h->prev_count == 0 ? WATCH_EVENTS : WATCH_EVENTS_WITH_PREV;
 }
 
 int watch_hub_demand(const struct watch_hub *h)

@@ -101,8 +101,8 @@ bool watch_hub_behind(const struct watch_hub *h);
 /* Periodic progress; *next_ms = when to call again, which also covers streams that are opened in
  * the meantime. */
 void watch_hub_tick(struct watch_hub *h, uint64_t now_ms, uint64_t *next_ms);
-/* What the apply stage should capture: 0 nobody watches, 1 events, 2 events with previous
- * values. */
+/* What the apply stage should capture; each is more than the one before. */
+enum { WATCH_NOTHING, WATCH_EVENTS, WATCH_EVENTS_WITH_PREV };
 int watch_hub_demand(const struct watch_hub *h);
 
 struct watch_stream *watch_stream_open(struct watch_hub *h, const struct watch_sink *sink, uint64_t now_ms);

@@ -600,7 +600,7 @@ err_t applier_run_all(struct applier *const a, const struct raft_entry *const en
     err_t err = OK;
 
     while (err == OK && count > 0 && a->applied_index < entries[count - 1].index) {
-        struct applied_run *const run = applier_run(a, entries, count, 0);
+        struct applied_run *const run = applier_run(a, entries, count, WATCH_NOTHING);
 
         err = run->err;
         if (err != OK)

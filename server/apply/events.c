@@ -27,7 +27,7 @@ static void record(struct event_recorder *r, const struct wire_kv *kv, bool is_d
 {
     struct recorded_event *e;
 
-    if (r->demand == 0)
+    if (r->demand == WATCH_NOTHING)
         return;
     e = add(r);
     *e = (struct recorded_event){.rev = kv->mod_revision, .is_delete = is_delete, .key_len = kv->key.len};
@@ -63,7 +63,7 @@ struct watch_batch *event_recorder_take(struct event_recorder *r, int64_t first_
 {
     struct watch_batch *b;
 
-    if (r->demand == 0 || first_rev > last_rev)
+    if (r->demand == WATCH_NOTHING || first_rev > last_rev)
         return NULL;
     b = mem_zalloc(sizeof *b);
     b->refs = 1;

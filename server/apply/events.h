@@ -7,7 +7,7 @@
 #include "watch/watch_hub.h"
 
 struct event_recorder { /* zeroed = nobody watches, records nothing */
-    int demand;         /* watch_hub_demand(): 0 none, 1 events, 2 with previous values */
+    int demand;         /* watch_hub_demand() */
     struct buf storage; /* keys and bodies, one after the other */
     struct recorded_event *items;
     size_t count, cap;
@@ -16,7 +16,7 @@ struct event_recorder { /* zeroed = nobody watches, records nothing */
 /* Whether event_recorder_put() has a use for the previous pair of a key that existed. */
 static inline bool event_recorder_wants_prev(const struct event_recorder *r)
 {
-    return r->demand >= 2;
+    return r->demand == WATCH_EVENTS_WITH_PREV;
 }
 /* `prev` NULL: the key did not exist, or nobody wants it. For a delete `now` holds only key and mod_rev. */
 void event_recorder_put(struct event_recorder *r, const struct kv_pair *now, const struct kv_pair *prev);

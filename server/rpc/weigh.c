@@ -24,7 +24,7 @@ static void walk(const struct key_write *w, const struct weight_walk *by)
 
 static bool wants_prev_events(struct rpc_server *s)
 {
-    return watch_hub_demand(node_watch_hub(s->node)) >= 2;
+    return watch_hub_demand(node_watch_hub(s->node)) == WATCH_EVENTS_WITH_PREV;
 }
 
 /* --- at a glance ----------------------------------------------------------------------------------------------- */
