@@ -254,6 +254,7 @@ struct query {
     /* Neighbouring stretches that only rows can answer are counted in one call. */
     bool scan_open;
     struct bytes scan_from, scan_to;
+    bool scan_changed; /* keys came or went there since `rev`; else the newest rows tell, and cost less */
 };
 
 /* An empty range end is after every key; an empty key is before every other. */
@@ -290,23 +291,25 @@ static err_t scan_flush(struct query *q)
     if (!q->scan_open)
         return OK;
     q->scan_open = false;
-    err = q->io->count_rows(q->source, q->scan_from, q->scan_to, q->rev, &count);
+    err = q->io->count_rows(q->source, q->scan_from, q->scan_to, q->scan_changed ? q->rev : INT64_MAX, &count);
     q->count += count;
     return err;
 }
 
-static err_t scan_add(struct query *q, struct bytes from, struct bytes to)
+static err_t scan_add(struct query *q, struct bytes from, struct bytes to, const bool changed)
 {
     err_t err = OK;
 
     if (q->scan_open && bytes_eq(q->scan_to, from)) {
         q->scan_to = to;
+        q->scan_changed |= changed;
         return OK;
     }
     err = scan_flush(q);
     q->scan_open = true;
     q->scan_from = from;
     q->scan_to = to;
+    q->scan_changed = changed;
     return err;
 }
 
@@ -320,7 +323,8 @@ static err_t count_fence(struct query *q, const struct kv_fence *n, struct bytes
     if (known && kv_fence_count_at(n, q->rev) == 0)
         return OK;
     if (!whole || !known)
-        return scan_add(q, bytes_cmp(q->from, key) > 0 ? q->from : key, end_cmp(end, q->to) < 0 ? end : q->to);
+        return scan_add(q, bytes_cmp(q->from, key) > 0 ? q->from : key, end_cmp(end, q->to) < 0 ? end : q->to,
+                        n->changed_rev > q->rev);
     q->count += kv_fence_count_at(n, q->rev);
     return OK;
 }

@@ -26,7 +26,7 @@ struct kv_count_root; /* an immutable version */
 
 /* What the module asks of the store around it. */
 struct kv_count_io {
-    /* Counts live keys in [from, to) (to empty = end) at revision `rev` by looking at key-only
+    /* Counts live keys in [from, to) (to empty = end) at revision `rev` (INT64_MAX: the newest) by looking at key-only
      * rows, in the state of the `source` that was passed along (a view for readers, the open run
      * for the writer). */
     err_t (*count_rows)(void *source, struct bytes from, struct bytes to, int64_t rev, int64_t *count);

@@ -31,8 +31,8 @@ struct naive {
     size_t key_count;
     struct row *rows; /* the stored fences, in order */
     size_t row_count, row_cap;
-    int64_t rev;
-    size_t scans, rows_read; /* what the module asked for since the last reset */
+    int64_t rev;                        /* the newest that is seen */
+    size_t scans, old_scans, rows_read; /* what the module asked for since the last reset */
 };
 
 static struct bytes key_bytes(const struct naive_key *k)
@@ -87,8 +87,9 @@ static err_t count_rows(void *source, struct bytes from, struct bytes to, int64_
 {
     struct naive *m = source;
 
-    *count = naive_count(m, from, to, rev);
+    *count = naive_count(m, from, to, rev < m->rev ? rev : m->rev);
     m->scans++;
+    m->old_scans += rev < m->rev;
     m->rows_read += (size_t)*count;
     return OK;
 }
@@ -244,9 +245,11 @@ Test(kv_count, races_a_sorted_array_at_new_and_old_revisions_and_across_reloads)
                 cr_assert_eq(count(r, &m, from, to, at), empty ? 0 : naive_count(&m, from, to, at), "seed %d step %d",
                              (int)seed, step);
                 if (old[slot] != NULL) {
+                    struct naive then = m; /* as a view has root and rows of one moment */
+                    then.rev = old_rev[slot];
                     kv_count_check(old[slot]);
                     at = old_rev[slot] - (int64_t)prng_below(&p, 40);
-                    cr_assert_eq(count(old[slot], &m, from, to, at), empty ? 0 : naive_count(&m, from, to, at));
+                    cr_assert_eq(count(old[slot], &then, from, to, at), empty ? 0 : naive_count(&m, from, to, at));
                 }
                 cr_assert_eq(kv_count_total(r), naive_count(&m, (struct bytes){0}, (struct bytes){0}, rev));
                 kv_count_root_unref(r);
@@ -368,6 +371,26 @@ Test(kv_count, the_journal_answers_recent_revisions_without_rows_and_its_floor_r
     m.scans = 0;
     cr_expect_eq(count(r, &m, (struct bytes){0}, (struct bytes){0}, 1), 0);
     cr_expect_eq(m.scans, 1, "neighbours share one scan");
+    kv_count_root_unref(r);
+    kv_count_free(c);
+    naive_deinit(&m);
+}
+
+Test(kv_count, old_versions_are_read_only_where_keys_came_or_went_since)
+{
+    struct naive m;
+    struct kv_count *const c = kv_count_new(&io);
+    struct kv_count_root *r;
+
+    naive_init(&m, 2000);
+    for (size_t i = 0; i < m.key_count; i++)
+        flip(&m, c, i, 2);
+    flip(&m, c, 1000, 9);
+    r = kv_count_publish(c);
+    cr_expect_eq(count(r, &m, key_bytes(&m.keys[10]), key_bytes(&m.keys[1990]), 5), 1980);
+    cr_expect(m.scans == 2 && m.old_scans == 0);
+    cr_expect_eq(count(r, &m, key_bytes(&m.keys[10]), key_bytes(&m.keys[1001]), 5), 991);
+    cr_expect(m.scans == 4 && m.old_scans == 1);
     kv_count_root_unref(r);
     kv_count_free(c);
     naive_deinit(&m);
