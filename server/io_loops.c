@@ -110,7 +110,8 @@ static err_t open_loop(struct io_loops *s, struct io_loop *l)
                                             .turn_ctx = l,
                                             .loops = s->o.count + 1,
                                             .partial_bytes_max = s->o.partial_bytes_max,
-                                            .queued_bytes_max = s->o.queued_bytes_max};
+                                            .queued_bytes_max = s->o.queued_bytes_max,
+                                            .held = s->o.held};
     struct rpc_options rpc = s->o.rpc;
     char report[256];
     err_t err = runtime_new(&runtime, &l->r);

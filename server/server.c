@@ -46,6 +46,7 @@ struct server {
     struct server_options o;
     const struct config *config;
     struct runtime *runtime;
+    struct held_memory held;
     struct server_tls tls;
     struct server_store store;
     struct node *node;
@@ -687,6 +688,7 @@ static err_t open_loops(struct server *s, const struct rpc_options *rpc)
         .logger = s->o.logger,
         .partial_bytes_max = memory.requests,
         .queued_bytes_max = memory.answers,
+        .held = &s->held,
         .publish = publish,
         .publish_ctx = s,
     };
@@ -706,11 +708,12 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
                                       .turn_ctx = s,
                                       .partial_bytes_max = memory.requests,
                                       .queued_bytes_max = memory.answers,
-                                      .loops = o->config->io_threads};
+                                      .loops = o->config->io_threads,
+                                      .held = &s->held};
     struct rpc_options rpc = {.txn_ops_max = o->config->max_txn_ops,
                               .held_answer_bytes_max = memory.held_answer,
-                              .write_bytes_max = o->config->write_memory_bytes,
-                              .weighing_bytes_max = config_memory(o->config).proposals,
+                              .write_bytes_max = o->config->half_memory_bytes,
+                              .weighing_bytes_max = memory.proposals,
                               .request_bytes_max = o->config->max_request_bytes,
                               .quota_shown = o->config->quota_backend_bytes,
                               .leaderless_ms = 3 * o->config->election_timeout_ms,
@@ -725,6 +728,7 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
     report[0] = '\0';
     s->o = *o;
     s->config = o->config;
+    s->held.bytes_max = (int64_t)o->config->half_memory_bytes;
     s->stop.run = stop_asked;
     if (strncmp(s->config->auth_token, "jwt", 3) == 0)
         err = jwt_open(s->config->auth_token + 3, o->logger, report, report_size, &s->jwt);

@@ -113,13 +113,14 @@ struct watch_create {
     struct bytes key, end; /* as received; copied */
     int64_t start_rev, watch_id;
     bool progress_notify, prev_kv, fragment, no_put, no_delete;
-    /* NULL, or the cancel_reason of a caller who may not read the range (auth) */
+    /* NULL, or the cancel_reason of a caller who may not have it */
     const char *denied;
 };
 /* Each answers through the sink as docs/etcd/behaviour.md 2.2 to 2.6 say. */
 void watch_stream_create(struct watch_stream *s, const struct watch_create *c);
 void watch_stream_cancel(struct watch_stream *s, int64_t watch_id);
 void watch_stream_progress(struct watch_stream *s);
+size_t watch_stream_bytes(const struct watch_stream *s); /* of its watchers, as if none shared its range */
 /* Ends the watchers whose ranges somebody may not read any more: `denied` gives the cancel_reason,
  * or NULL. */
 void watch_stream_expel(struct watch_stream *s, const char *(*denied)(void *ctx, struct bytes key, struct bytes end),

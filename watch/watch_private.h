@@ -50,6 +50,7 @@ struct watch_stream {
     uint64_t tick_period_ms;
     int64_t next_id;
     size_t watcher_count, live_count;
+    size_t bytes; /* of its watchers */
     bool blocked; /* the sink was full; watch_stream_writable() ends it */
 };
 

@@ -89,6 +89,18 @@ struct watch_stream *watch_stream_open(struct watch_hub *h, const struct watch_s
     return s;
 }
 
+static size_t watcher_bytes(const struct watcher *const w)
+{
+    enum { SLOT_BYTES = 64 }; /* in two hash tables, and of malloc */
+
+    return sizeof *w + sizeof *w->range + SLOT_BYTES + w->range->begin_len + w->range->end_len;
+}
+
+size_t watch_stream_bytes(const struct watch_stream *const s)
+{
+    return s->bytes;
+}
+
 static void watcher_free(struct watcher *w)
 {
     struct watch_stream *s = w->stream;
@@ -110,6 +122,7 @@ static void watcher_free(struct watcher *w)
     if (h->turn.watcher == w)
         h->turn.watcher = NULL;
     s->watcher_count--;
+    s->bytes -= watcher_bytes(w);
     watch_index_put(&h->index, w->range);
     mem_free(w);
     if (h->behind_count == 0)
@@ -176,6 +189,7 @@ static struct watcher *watcher_new(struct watch_stream *s, const struct watch_cr
     list_init(&w->place);
     list_add_tail(&s->watchers, &w->in_stream);
     s->watcher_count++;
+    s->bytes += watcher_bytes(w);
     s->hub->prev_count += w->prev_kv;
     add_id(s->hub, w);
     return w;

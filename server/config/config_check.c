@@ -88,7 +88,7 @@ static void derive_numbers(struct config *c)
 
     if (c->quota_backend_bytes == 0)
         c->quota_backend_bytes = quota_default;
-    c->write_memory_bytes = memory_budget_write(&memory, (uint64_t)c->memory_budget_bytes);
+    c->half_memory_bytes = memory_budget_half(&memory, (uint64_t)c->memory_budget_bytes);
     if (c->memory_budget_bytes == 0)
         c->memory_budget_bytes = (int64_t)memory_budget_default(&memory);
     c->page_cache_bytes = memory_budget_page_cache(&memory, (uint64_t)c->memory_budget_bytes);

@@ -28,7 +28,7 @@ uint64_t memory_budget_page_cache(const struct memory_limit *limit, uint64_t bud
     return all > budget ? (all - budget) / 2 : 0;
 }
 
-uint64_t memory_budget_write(const struct memory_limit *limit, const uint64_t given)
+uint64_t memory_budget_half(const struct memory_limit *limit, const uint64_t given)
 {
     return min_u64(given == 0 ? UINT64_MAX : given, min_u64(limit->machine_bytes, limit->group_bytes)) / 2;
 }

@@ -34,9 +34,10 @@ struct memory_shares {
 uint64_t memory_budget_default(const struct memory_limit *limit);
 /* Half of what the budget leaves: so much may be read ahead into the kernel's cache. */
 uint64_t memory_budget_page_cache(const struct memory_limit *limit, uint64_t budget);
-/* For what a write finds in the store (server/apply/weight.h): half of the budget that was `given`; without one (0) half of all there
- * is, so that no default stands in the way. It is no share: for that moment the others are not expected to be full. */
-uint64_t memory_budget_write(const struct memory_limit *limit, uint64_t given);
+/* For what a write finds in the store (server/apply/weight.h), and for what open calls hold: half of the budget that was `given`;
+ * without one (0) half of all there is, so that no default stands in the way. It is no share: the others are not expected to be full
+ * at the same time. */
+uint64_t memory_budget_half(const struct memory_limit *limit, uint64_t given);
 /* `request_bytes_max`: of one message. */
 struct memory_shares memory_budget_shares(uint64_t budget, size_t request_bytes_max);
 

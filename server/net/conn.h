@@ -68,6 +68,7 @@ struct conn {
     int64_t written;        /* bytes that the kernel took */
     struct net_timer timer; /* handshake, request head, keepalive, linger: one at a time */
     size_t queued_bytes;    /* answers of calls waiting for the client */
+    int64_t held_bytes;     /* by its open calls: grpc_held.c */
 };
 
 /* Takes `fd`. NULL: it cannot be served, and is closed. */

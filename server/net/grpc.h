@@ -74,6 +74,11 @@ bool grpc_call_crowded(const struct grpc_call *c);
 /* False: too much is unread for one more answer, and the call is ended. Asked when it begins, and again by a read that has waited: many
  * may have begun before the first of them is answered. */
 bool grpc_call_admit(struct grpc_call *c);
+/* So much its handler keeps for it, outside its arena. Streams say it themselves; of others the request counts. */
+void grpc_call_keeps(struct grpc_call *c, size_t bytes);
+/* False: calls hold all that they may, of its connection or of all. The text says so. */
+bool grpc_call_may_keep_more(const struct grpc_call *c);
+extern const char grpc_too_much_held[];
 bool grpc_call_gzip(const struct grpc_call *c); /* the answer will be compressed */
 
 enum {

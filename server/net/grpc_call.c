@@ -227,6 +227,7 @@ void grpc_call_closed(struct grpc_call *call)
     list_remove(&call->link);
     list_remove(&call->writable);
     r->call_count--;
+    grpc_call_release(call);
     if (call->c != NULL)
         leave_connection(call);
     if (call->engaged && call->method->closed != NULL)
@@ -246,11 +247,27 @@ void grpc_call_begin(struct grpc_call *call, const struct grpc_method *method)
     call->started_ns = now_ns(call);
     if (call->options->tracer != NULL)
         call->span = call->options->tracer->begin(call->options->tracer->ctx, call);
+    if (!grpc_call_fits(call))
+        return;
+    grpc_call_keeps(call, 0);
     if (method->kind == GRPC_BIDI && !call->mute) {
         call->engaged = true;
         if (method->start != NULL)
             method->start(call);
     }
+}
+
+void grpc_call_hand_over(struct grpc_call *const call, const struct bytes message)
+{
+    const bool is_request = call->method->kind != GRPC_BIDI;
+
+    if (is_request && !grpc_call_fits(call))
+        return;
+    if (call->span != NULL)
+        call->options->tracer->message(call->span, call, message);
+    call->method->message(call, message);
+    if (is_request)
+        grpc_call_keeps(call, call->finished ? 0 : message.len);
 }
 
 void grpc_call_receive(struct grpc_call *call, struct bytes message)

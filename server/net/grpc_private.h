@@ -58,6 +58,7 @@ struct grpc_call {
     void *state;
     void *span; /* the tracer's; NULL: none */
     struct arena arena;
+    size_t held_bytes; /* grpc_held.c */
     struct net_timer deadline;
     uint64_t deadline_ms, started_ns;
     struct http_exchange *http; /* until it is answered */
@@ -130,13 +131,11 @@ bool relay_finish(struct grpc_call *call, enum grpc_code code, const char *text)
 void grpc_call_send_raw(struct grpc_call *call, struct bytes body);
 void grpc_call_end_raw(struct grpc_call *call);
 
-/* The handler gets it. */
-static inline void grpc_call_hand_over(struct grpc_call *call, struct bytes message)
-{
-    if (call->span != NULL)
-        call->options->tracer->message(call->span, call, message);
-    call->method->message(call, message);
-}
+void grpc_call_hand_over(struct grpc_call *call, struct bytes message); /* to the handler */
+
+/* grpc_held.c */
+bool grpc_call_fits(struct grpc_call *call); /* as grpc_call_may_keep_more(); if not, it is ended */
+void grpc_call_release(struct grpc_call *call);
 
 /* grpc_message.c */
 void grpc_call_input(struct grpc_call *call, struct bytes in);

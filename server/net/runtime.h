@@ -37,6 +37,12 @@ MUST_CHECK bool runtime_worker_post(struct runtime *r, struct worker_item *item)
 
 /* --- the loop ------------------------------------------------------------------------------------------------ */
 
+/* By open calls, on all loops together. Beyond the limit calls and watchers are refused. */
+struct held_memory {
+    _Atomic int64_t bytes;
+    int64_t bytes_max;
+};
+
 struct runtime_options {
     struct logger *logger;
     struct worker_ops worker; /* .run NULL: there is no such thread */
@@ -49,6 +55,7 @@ struct runtime_options {
     size_t partial_bytes_max; /* request messages not complete yet */
     size_t queued_bytes_max;  /* answers that clients do not read */
     size_t loops;             /* that serve the same listeners, and so share these; 0: this one alone */
+    struct held_memory *held; /* borrowed; NULL: there is no limit */
 };
 
 /* Starts the worker thread. */

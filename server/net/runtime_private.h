@@ -96,6 +96,7 @@ struct runtime {
     size_t spare_count, spare_bytes;
     size_t calls_free_count, call_count;
     size_t partial_bytes, queued_bytes;
+    int64_t held_untold;                                   /* what options.held does not know yet */
     size_t calls_max, partial_bytes_max, queued_bytes_max; /* of this loop */
     struct relay *relay;                                   /* NULL: what comes here is answered here */
 

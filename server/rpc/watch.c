@@ -22,7 +22,7 @@ struct rpc_watch {
     struct list crowded;      /* in the server's list while others have to be read first */
     struct node_read read;    /* linked while more is asked for, */
     struct list held;         /* and these wait: struct held */
-    size_t held_count;
+    size_t held_count, held_bytes;
     enum knowledge known; /* for the first of them */
 };
 
@@ -141,7 +141,8 @@ static bool try_create(struct rpc_watch *w, const Etcdserverpb__WatchCreateReque
         ask(w, KNOWN_TO_ALL);
         return false;
     }
-    create(w->stream, r, watch_denial_text(status));
+    create(w->stream, r,
+           status == STATUS_OK && !grpc_call_may_keep_more(w->call) ? grpc_too_much_held : watch_denial_text(status));
     return true;
 }
 
@@ -161,6 +162,11 @@ static bool dispatch(struct rpc_watch *w, const Etcdserverpb__WatchRequest *r)
     }
 }
 
+static void note_kept(struct rpc_watch *const w)
+{
+    grpc_call_keeps(w->call, watch_stream_bytes(w->stream) + w->held_bytes);
+}
+
 /* False: it has to wait. */
 static bool handle(struct rpc_watch *w, struct bytes message)
 {
@@ -174,6 +180,7 @@ static bool handle(struct rpc_watch *w, struct bytes message)
     else
         done = dispatch(w, (const Etcdserverpb__WatchRequest *)request);
     arena_reset(&w->arena);
+    note_kept(w);
     return done;
 }
 
@@ -187,6 +194,8 @@ static void hold(struct rpc_watch *w, struct bytes message)
     memcpy(h->message, message.data, message.len);
     list_add_tail(&w->held, &h->link);
     w->held_count++;
+    w->held_bytes += h->len;
+    note_kept(w);
 }
 
 static void drop_first_held(struct rpc_watch *w)
@@ -194,6 +203,7 @@ static void drop_first_held(struct rpc_watch *w)
     struct held *h = LIST_ENTRY(w->held.next, struct held, link);
 
     list_remove(&h->link);
+    w->held_bytes -= h->len;
     mem_free(h);
     w->held_count--;
 }
@@ -210,6 +220,7 @@ static void answered(struct node_read *read, enum status status)
             return;
         w->known = KNOWN_HERE;
         drop_first_held(w);
+        note_kept(w);
     }
 }
 
@@ -236,7 +247,7 @@ void rpc_watch_message(struct grpc_call *call, struct bytes message)
         rpc_finish(call, STATUS_STOPPED);
     else if (list_empty(&w->held) && handle(w, message))
         w->known = KNOWN_HERE;
-    else if (w->held_count < UNREAD_REQUESTS_MAX)
+    else if (w->held_count < UNREAD_REQUESTS_MAX && grpc_call_may_keep_more(call))
         hold(w, message);
     else
         grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");

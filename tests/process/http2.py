@@ -8,10 +8,17 @@ PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, RESET, SETTINGS, PING, GOAWAY, WINDOW = 0, 1, 3, 4, 6, 7, 8
 ACK = END_STREAM = 1
 END_HEADERS = 4
+CANCEL = struct.pack(">I", 8)  # of a RESET
+FRAME_BYTES_MAX = 16384
 
 
 def frame(kind, flags, stream, payload=b""):
     return struct.pack(">I", len(payload))[1:] + bytes([kind, flags]) + struct.pack(">I", stream) + payload
+
+
+def data_frames(stream: int, data: bytes, last_flags: int = 0) -> bytes:
+    return b"".join(frame(DATA, last_flags if at + FRAME_BYTES_MAX >= len(data) else 0, stream, data[at:at + FRAME_BYTES_MAX])
+                    for at in range(0, len(data), FRAME_BYTES_MAX))
 
 
 def literal(name, value):
@@ -23,6 +30,15 @@ def request(path, *headers):
     """The headers of a gRPC call."""
     return (b"\x83\x86\x04" + bytes([len(path)]) + path.encode() + b"\x01\x01x" + literal(b"content-type", b"application/grpc") + literal(b"te", b"trailers") +
             b"".join(literal(*h) for h in headers))
+
+
+def varint(number: int) -> bytes:
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+
+def field(number: int, data: bytes) -> bytes:
+    """Of a protobuf message."""
+    return varint(number << 3 | 2) + varint(len(data)) + data
 
 
 def message(body):

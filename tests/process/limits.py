@@ -7,7 +7,8 @@ import subprocess
 import time
 
 from harness import CLIENTS, client_url, ctl, ended, expect, folder, post_text, started, test, urls
-from http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RESET, Connection, call, frame, literal, message, request
+from http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RESET, Connection, call, frame, literal, message, request, varint
+from memory import next_end, open_calls
 
 PAGE = os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "docs", "operations.md")
 MEMORY_KB = 200000  # of the member, at most; it takes a quarter of that
@@ -31,13 +32,6 @@ def nested(count):
         inner = b"\x22" + varint(len(body)) + body
         body = b"\x12" + varint(len(inner)) + inner
     return body
-
-
-def varint(n):
-    out = b""
-    while n > 127:
-        out, n = out + bytes([n & 127 | 128]), n >> 7
-    return out + bytes([n])
 
 
 def many_messages(url, port):
@@ -99,6 +93,11 @@ def many_snapshots(port):
             c.__exit__()
 
 
+def many_streams(port: int) -> str:
+    with open_calls(port, "/etcdserverpb.Watch/Watch", b"", 1000) as c:
+        return next_end(c)["grpc-message"]
+
+
 def large_file():
     path = os.path.join(folder(), "config")
     with open(path, "w") as f:
@@ -147,6 +146,7 @@ def limits_are_kept():
         tries = past(url, port)
         tries["writes that wait"] = past(client_url(small.process.args), port)["writes that wait"]
         tries["what a write deletes or reads"] = lambda: delete_much(client_url(small.process.args))
+        tries["what open calls and watchers hold"] = lambda: many_streams(int(client_url(small.process.args).rsplit(":", 1)[1]))
         documented = rows()
         expect(tries.keys() == documented.keys(), f"only in one: {tries.keys() ^ documented.keys()}")
         for what, says in documented.items():

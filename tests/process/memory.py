@@ -7,7 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import PATIENCE, Failed, Server, client_url, expect, free_ports, post, served, started, test, urls
-from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, WINDOW, Connection, call, frame, message, request
+from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, WINDOW, Connection, call, field, frame, message, request
 
 BUDGET_MIB = 32
 KEYS, VALUE = 90, 10000  # one list: just what is answered at once
@@ -283,15 +283,10 @@ def heavy_writes_under_way_together_are_all_done() -> None:
         expect_within_the_budget(server)
 
 
-def field(number: int, data: bytes) -> bytes:
-    """Of a protobuf message; its length always in two bytes."""
-    return bytes([number << 3 | 2, len(data) & 127 | 128, len(data) >> 7]) + data
-
-
 @test
 def writes_that_wait_to_be_weighed_have_a_limit() -> None:
     """They come much quicker than their ranges are walked, and each is too heavy in the end."""
-    writes, compared = 300, field(1, field(3, b"s") + b"\x82\x04\x01t")
+    writes, compared = 300, field(1, field(3, b"s") + field(64, b"t"))
     body = compared * 4 + field(2, field(2, field(1, b"x") + field(2, bytes(8000))))
     with started([*urls(), "--memory-budget=16MiB", "--max-request-bytes=100000"]) as server:
         url = client_url(server.process.args)

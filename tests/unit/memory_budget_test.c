@@ -46,10 +46,10 @@ Test(memory_budget, a_write_has_half_of_it_or_of_all_there_is)
 {
     const struct memory_limit machine = {9000 * MIB, UINT64_MAX}, group = {9000 * MIB, 128 * MIB};
 
-    cr_expect_eq(memory_budget_write(&machine, 0), 4500 * MIB);
-    cr_expect_eq(memory_budget_write(&machine, 100 * MIB), 50 * MIB);
-    cr_expect_eq(memory_budget_write(&group, 0), 64 * MIB);
-    cr_expect_eq(memory_budget_write(&group, 1000 * MIB), 64 * MIB);
+    cr_expect_eq(memory_budget_half(&machine, 0), 4500 * MIB);
+    cr_expect_eq(memory_budget_half(&machine, 100 * MIB), 50 * MIB);
+    cr_expect_eq(memory_budget_half(&group, 0), 64 * MIB);
+    cr_expect_eq(memory_budget_half(&group, 1000 * MIB), 64 * MIB);
 }
 
 Test(memory_budget, it_follows_from_what_there_is)

@@ -15,6 +15,7 @@ struct grpc_call {
     void *state;
     struct watch_hub *hub;
     size_t queued, sent;
+    size_t kept, kept_max; /* 0: no limit */
     bool finished;
     enum grpc_code code;
     char text[160];
@@ -69,6 +70,18 @@ bool grpc_call_crowded(const struct grpc_call *c)
 {
     (void)c;
     return false; /* tests/process/memory.py has many that do not read */
+}
+
+const char grpc_too_much_held[] = "too much";
+
+void grpc_call_keeps(struct grpc_call *const c, const size_t bytes)
+{
+    c->kept = bytes;
+}
+
+bool grpc_call_may_keep_more(const struct grpc_call *const c)
+{
+    return c->kept_max == 0 || c->kept <= c->kept_max;
 }
 
 void grpc_call_send(struct grpc_call *c, struct bytes message)
@@ -366,6 +379,24 @@ Test(rpc_watch, a_client_that_asks_and_never_reads_is_cut)
         request_create(c, &create);
     cr_expect_eq(asked, UNREAD_REQUESTS_MAX + 1);
     cr_expect_eq(c->code, GRPC_RESOURCE_EXHAUSTED);
+    finish(c);
+}
+
+Test(rpc_watch, a_watcher_too_many_is_refused_and_the_others_go_on)
+{
+    struct grpc_call *const c = start();
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+
+    c->kept_max = 1;
+    request_create(c, &create);
+    cr_expect(c->last->created && !c->last->canceled);
+    request_create(c, &create);
+    cr_expect(c->last->canceled);
+    cr_expect_str_eq(c->last->cancel_reason, grpc_too_much_held);
+    write_key(c);
+    cr_expect_eq(c->last->n_events, 1);
+    request_cancel(c, 0);
+    cr_expect_eq(c->kept, 0);
     finish(c);
 }
 

@@ -1,0 +1,97 @@
+"""What calls keep while they are open, and what writes leave behind when their clients go, stays within --memory-budget."""
+import contextlib
+import signal
+import time
+from collections.abc import Iterator
+
+from harness import PATIENCE, Server, client_url, expect, free_ports, metric, started, test, urls
+from http2 import ACK, CANCEL, DATA, END_HEADERS, END_STREAM, HEADERS, PING, RESET, WINDOW, Connection, call, data_frames, field, frame, message, request
+from memory import BUDGET_MIB, expect_within_the_budget, open_calls
+
+BUDGET = f"--memory-budget={BUDGET_MIB}MiB"
+LARGE, COUNT = b"k" * 500000, 300  # five times the budget
+REFUSAL = "hold too much of this member's memory"
+GET, PUT, WATCH = "/etcdserverpb.KV/Range", "/etcdserverpb.KV/Put", "/etcdserverpb.Watch/Watch"
+
+
+def port_of(server: Server) -> int:
+    return int(client_url(server.process.args).rsplit(":", 1)[1])
+
+
+def ends_so_far(c: Connection) -> set[str]:
+    """Of the calls that ended before the member had read all that was sent."""
+    ends = set()
+    c.send(frame(PING, 0, 0, bytes(8)))
+    for kind, flags, _, payload in c.frames():
+        if kind == PING and flags & ACK:
+            break
+        if kind == HEADERS and flags & END_STREAM:
+            ends.add(payload.get("grpc-message", ""))
+    return ends
+
+
+def send_many(c: Connection, path: str, body: bytes, leave: bool = False) -> set[str]:
+    for stream in range(1, 2 * COUNT, 2):
+        c.send(frame(HEADERS, END_HEADERS, stream, request(path)) + data_frames(stream, message(body), END_STREAM) + (frame(RESET, 0, stream, CANCEL) if leave else b""))
+    return ends_so_far(c)
+
+
+@contextlib.contextmanager
+def one_of_two(leads: bool) -> Iterator[Server]:
+    """The other one stands still."""
+    peers = [f"http://127.0.0.1:{port}" for port in free_ports(2)]
+    both = [f"--initial-cluster=a={peers[0]},b={peers[1]}", BUDGET, "--election-timeout=2000"]
+    with Server([*urls(peer=peers[0]), "--name=a", *both]) as one, started([*urls(peer=peers[1]), "--name=b", *both]) as other:
+        expect(one.wait_ready(), "not ready")
+        if metric(client_url(one.process.args), "etcd_server_is_leader") != leads:
+            one, other = other, one
+        other.process.send_signal(signal.SIGSTOP)
+        yield one
+
+
+@test
+def reads_that_wait_keep_their_requests_within_the_budget() -> None:
+    with one_of_two(leads=True) as server, Connection(port_of(server)) as c:
+        ends = send_many(c, GET, field(1, LARGE))
+        expect(any(REFUSAL in end for end in ends), f"{ends}")
+        expect(call(port_of(server), GET, field(1, b"k") + b"\x38\x01")[0] == "0", "a serializable read of somebody else is refused")
+        expect_within_the_budget(server)
+
+
+def await_answer(c: Connection) -> bytes:
+    return next(payload for kind, _, _, payload in c.frames() if kind == DATA)
+
+
+@test
+def watchers_stay_within_the_budget() -> None:
+    with started([*urls(), BUDGET]) as server, Connection(port_of(server)) as c:
+        def is_refused(n: int) -> bool:
+            c.send(data_frames(1, message(field(1, field(1, LARGE + str(n).encode())))))
+            return REFUSAL.encode() in await_answer(c)
+
+        c.send(frame(HEADERS, END_HEADERS, 1, request(WATCH)) + frame(WINDOW, 0, 0, (1 << 30).to_bytes(4, "big")))
+        refused = [is_refused(n) for n in range(COUNT)]
+        expect(not refused[0] and refused[-1], f"{sum(refused)} are refused")
+        expect_within_the_budget(server)
+        c.send(data_frames(1, message(field(2, b"\x08\x01"))))  # cancels the second
+        await_answer(c)
+        expect(not is_refused(COUNT), "one that is cancelled keeps its room")
+
+
+def await_put(server: Server) -> None:
+    """Until the room is given back."""
+    end = time.monotonic() + PATIENCE
+    while (ended := call(port_of(server), PUT, field(1, b"k")))[0] != "0":
+        expect(time.monotonic() < end, f"{ended}")
+        time.sleep(0.05)
+
+
+@test
+def open_streams_stay_within_the_budget() -> None:
+    with started([*urls(), BUDGET]) as server:
+        with contextlib.ExitStack() as open_now:
+            for _ in range(8):
+                ends = ends_so_far(open_now.enter_context(open_calls(port_of(server), WATCH, field(1, field(1, b"k")), 2500)))
+            expect(any(REFUSAL in end for end in ends), f"{ends}")
+            expect_within_the_budget(server)
+        await_put(server)
