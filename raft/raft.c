@@ -263,6 +263,8 @@ err_t raft_open(struct raft_options *o, struct raft **out)
     r->written = o->hard_state;
     r->items = o->entries.items;
     r->count = r->cap = o->entries.count;
+    for (size_t i = 0; i < r->count; i++)
+        r->bytes += raft_tail_entry_bytes(&r->items[i]);
     o->entries = (struct raft_entries){0};
     r->base_index = r->done_index = o->snapshot_index;
     r->base_term = o->snapshot_term;
@@ -302,6 +304,7 @@ void raft_status(const struct raft *r, struct raft_status *out)
         .persisted = r->persisted,
         .last_index = raft_tail_last(r),
         .first_index = r->base_index + 1,
+        .pending_bytes = r->bytes - r->done_bytes,
         .transferee = r->transferee,
         .confirmed_ms = !leads               ? 0
                         : raft_sole_voter(r) ? r->now_ms
@@ -347,6 +350,7 @@ static void check_positions(const struct raft *r)
 static void check_tail(const struct raft *r)
 {
     uint64_t term = r->base_term;
+    size_t bytes = 0;
 
     for (size_t i = 0; i < r->count; i++) {
         const struct raft_entry *e = &r->items[r->first + i];
@@ -354,7 +358,9 @@ static void check_tail(const struct raft *r)
         assert(e->index == r->base_index + 1 + i);
         assert(e->term >= term && e->term <= r->term);
         term = e->term;
+        bytes += raft_tail_entry_bytes(e);
     }
+    assert(bytes == r->bytes && r->done_bytes <= bytes);
     for (size_t i = 0; i < r->write_count; i++) {
         assert(r->writes[i].number > r->persisted_number && r->writes[i].last_index <= r->issued);
         if (i > 0)

@@ -240,7 +240,8 @@ struct raft_ready {
 struct raft_status {
     enum raft_role role;
     uint64_t term, vote, leader, commit, applied, persisted, last_index, first_index;
-    uint64_t transferee; /* the lead is being handed to it; 0: no */
+    size_t pending_bytes; /* of the entries that are not applied and durable yet */
+    uint64_t transferee;  /* the lead is being handed to it; 0: no */
     /* Leader: a quorum has echoed a round sent at this time; a sole voter: the time of the last
      * step. 0: not in this term. Whoever needs to know that it still leads compares this with a
      * fresh clock and the election timeout. */

@@ -122,8 +122,8 @@ struct raft {
     struct raft_entry *items;
     size_t first, count, cap;
     uint64_t base_index, base_term;
-    uint64_t done_index; /* entries up to here are applied and durable; kept for followers only */
-    size_t done_bytes;
+    uint64_t done_index;      /* entries up to here are applied and durable; kept for followers only */
+    size_t bytes, done_bytes; /* of all entries, and of those */
 
     uint64_t applied, handed, persisted, issued;
     /* by RAFT_APPLIED, which may overtake the RAFT_PERSISTED of a write that commits itself */

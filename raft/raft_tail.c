@@ -59,7 +59,7 @@ void raft_tail_append(struct raft *r, enum raft_entry_type type, struct bytes da
     make_room(r, 1);
     r->items[r->first + r->count] = (struct raft_entry){
         .term = r->term, .index = raft_tail_last(r) + 1, .type = type, .data = data, .block = block};
-    r->count++;
+    r->bytes += raft_tail_entry_bytes(&r->items[r->first + r->count++]);
 }
 
 void raft_tail_append_entry(struct raft *r, const struct raft_entry *e)
@@ -68,6 +68,7 @@ void raft_tail_append_entry(struct raft *r, const struct raft_entry *e)
     make_room(r, 1);
     raft_block_ref(e->block);
     r->items[r->first + r->count++] = *e;
+    r->bytes += raft_tail_entry_bytes(e);
 }
 
 /* A write that is still under way brought entries that are gone now. Its number will come back all
@@ -86,8 +87,12 @@ static void clamp_writes(struct raft *r, uint64_t index)
 void raft_tail_truncate(struct raft *r, uint64_t index)
 {
     assert(index >= r->commit && index >= r->handed && index >= r->base_index);
-    while (raft_tail_last(r) > index)
-        raft_block_unref(r->items[r->first + --r->count].block);
+    while (raft_tail_last(r) > index) {
+        const struct raft_entry *const e = &r->items[r->first + --r->count];
+
+        r->bytes -= raft_tail_entry_bytes(e);
+        raft_block_unref(e->block);
+    }
     clamp_writes(r, index);
 }
 
@@ -103,7 +108,7 @@ void raft_tail_reset(struct raft *r, uint64_t index, uint64_t term)
         r->persisted = index;
     r->base_index = r->done_index = index;
     r->base_term = term;
-    r->done_bytes = 0;
+    r->bytes = r->done_bytes = 0;
 }
 
 static void drop_first(struct raft *r)
@@ -112,6 +117,7 @@ static void drop_first(struct raft *r)
 
     r->base_index = e->index;
     r->base_term = e->term;
+    r->bytes -= raft_tail_entry_bytes(e);
     r->done_bytes -= raft_tail_entry_bytes(e);
     raft_block_unref(e->block);
     r->first++;

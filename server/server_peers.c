@@ -584,6 +584,7 @@ static struct peers_options options_of(const struct server_peers_options *o)
         .reuse_port = c->socket_reuse_port,
         .reuse_address = c->socket_reuse_address,
         .body_bytes_max = config_memory(c).peer_bodies,
+        .queue_bytes_max = config_memory(c).peer_queue,
         .version = ETCD_VERSION,
         .cluster_version = "3.0.0",
         .election_ms = (uint32_t)c->election_timeout_ms,

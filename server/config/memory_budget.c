@@ -51,5 +51,6 @@ struct memory_shares memory_budget_shares(uint64_t budget, size_t request_bytes_
         .held_answer = budget / 16,
         .catch_up = budget / 64,
         .peer_bodies = budget / 64,
+        .peer_queue = budget / 4,
     };
 }

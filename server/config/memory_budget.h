@@ -27,6 +27,8 @@ struct memory_shares {
     size_t answers;     /* that clients have not read */
     size_t catch_up;    /* to watchers that are behind, at a time: what is read for them, then an answer */
     size_t peer_bodies; /* requests of other members that are being read; a single one may be larger */
+    size_t
+        peer_queue; /* for a member that does not read: what the tail or proposals have anyway, until their clients leave */
     size_t held_answer; /* one that must be whole before it begins: sorted, filtered, of a transaction */
 };
 

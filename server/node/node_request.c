@@ -10,7 +10,12 @@
 #include "server/apply/conf_change.h"
 #include "server/node/node_private.h"
 
-enum { TAKEN_MAX = 1000 }; /* proposals, when others add to them: a handover takes a moment */
+enum {
+    TAKEN_MAX = 1000, /* proposals, when others add to them: a handover takes a moment */
+    /* Of the budget, for entries that are not applied, whoever waits for them: seven members may use up theirs. */
+    BACKLOG_FACTOR = 8,
+    RESERVE_BYTES_MAX = 1024, /* of a proposal that passes a full backlog */
+};
 
 struct queued { /* beside each proposal */
     uint64_t at_ms;
@@ -25,7 +30,7 @@ struct requests {
     size_t bytes; /* charged for them */
     struct raft_proposal *proposals;
     struct queued *queued;
-    size_t proposal_count, proposal_cap;
+    size_t proposal_count, proposal_cap, proposal_bytes;
     struct own_request nospace; /* the alarm */
 };
 
@@ -194,12 +199,22 @@ static void raise_nospace(struct node *n)
     node_propose_own(n, &requests_of(n)->nospace, REQUEST_ALARM, &q.base);
 }
 
+/* A request gives its budget back when its client leaves or its time is over, but its entry stays. */
+static bool has_backlog(const struct node *const n)
+{
+    const size_t in_log = n->status.role == RAFT_LEADER ? n->status.pending_bytes : 0;
+
+    return requests_of(n)->proposal_bytes + in_log > BACKLOG_FACTOR * n->o.inflight_bytes_max;
+}
+
 static enum status admit(struct node *n, size_t bytes, int64_t cost, bool reserve)
 {
     if (!life_takes_requests(n->life))
         return STATUS_STOPPED;
     if (bytes > n->o.request_bytes_max)
         return STATUS_REQUEST_TOO_LARGE;
+    if (has_backlog(n) && (!reserve || bytes > RESERVE_BYTES_MAX))
+        return STATUS_TOO_MANY_REQUESTS;
     if (reserve)
         return STATUS_OK;
     if (stage_disk_full(n->o.stage))
@@ -226,14 +241,18 @@ static void enqueue(struct node *n, enum raft_entry_type type, struct bytes data
     }
     q->queued[q->proposal_count] = (struct queued){n->now_ms, leader_only};
     q->proposals[q->proposal_count++] = (struct raft_proposal){type, data, block};
+    q->proposal_bytes += data.len;
 }
 
 /* What a follower has sent here while the lead is handed over would be dropped by raft, and its
- * client would wait in vain: it waits here instead, and goes to whoever leads next. */
+ * client would wait in vain: it waits here instead, and goes to whoever leads next. Behind a full backlog
+ * it is lost, as on the way. */
 void node_take_proposals(struct node *n, struct raft_message *m)
 {
     struct requests *q = requests_of(n);
 
+    if (has_backlog(n))
+        raft_entries_deinit(&m->entries);
     if (n->status.transferee == 0 || !life_takes_requests(n->life))
         return;
     for (size_t i = 0; i < m->entries.count && q->proposal_count < TAKEN_MAX; i++) {
@@ -332,6 +351,7 @@ static void sieve_proposals(struct node *n, bool (*keep)(const struct node *n, c
             q->proposals[kept] = q->proposals[i];
             q->queued[kept++] = q->queued[i];
         } else {
+            q->proposal_bytes -= q->proposals[i].data.len;
             raft_block_unref(q->proposals[i].block);
         }
     }
@@ -372,7 +392,7 @@ static void submit_proposals(struct node *n)
         raft_block_ref(q->proposals[i].block);
     err = node_try_step(n, &event);
     if (err == OK && (!MUTANT(PROPOSED_TWICE) || n->now_ms % 64 != 0))
-        q->proposal_count = 0;
+        q->proposal_count = q->proposal_bytes = 0;
     else if (err != OK && err != ERR_STOPPED)
         node_raft_failed(n, err);
 }

@@ -493,6 +493,8 @@ static void copy_options(struct peers *p, const struct peers_options *o)
         p->o.write_timeout_ms = TIMEOUT_MS;
     if (p->o.body_bytes_max == 0)
         p->o.body_bytes_max = BODY_BYTES_MAX;
+    if (p->o.queue_bytes_max == 0 || p->o.queue_bytes_max > PEER_QUEUE_BYTES_MAX)
+        p->o.queue_bytes_max = PEER_QUEUE_BYTES_MAX;
 }
 
 static err_t set_local_address(struct peers *p, char *report, size_t report_size)

@@ -13,7 +13,7 @@
  * blocks are held until the kernel has them.
  *
  * Nothing is promised: a message arrives or does not. A full queue (PEER_MESSAGES_MAX,
- * PEER_QUEUE_BYTES_MAX) or a broken connection drops messages and says `unreachable`, raft sends
+ * `queue_bytes_max`) or a broken connection drops messages and says `unreachable`, raft sends
  * again. Bytes of peers are hostile: lengths are bounded before anything is allocated, memory grows
  * only as bytes arrive, and whoever breaks a rule loses its connection.
  *
@@ -33,10 +33,8 @@
 struct peers;
 
 enum {
-    PEER_MESSAGES_MAX = 4096, /* waiting for one stream, as etcd has it */
-    PEER_QUEUE_BYTES_MAX =
-        /* likewise in bytes; one message is taken whatever its size when nothing waits */
-    64 * 1024 * 1024,
+    PEER_MESSAGES_MAX = 4096,                  /* waiting for one stream, as etcd has it */
+    PEER_QUEUE_BYTES_MAX = 64 * 1024 * 1024,   /* likewise in bytes, unless the options say less */
     PEER_MESSAGE_BYTES_MAX = 64 * 1024 * 1024, /* of one received message */
     PEER_REQUEST_BYTES_MAX = 4 * 1024 * 1024,  /* body of a request for the handler */
     PEER_PARALLEL_MAX = 4,                     /* requests to one peer at the same time */
@@ -109,6 +107,8 @@ struct peers_options {
     uint32_t read_timeout_ms, write_timeout_ms; /* --raft-*-timeout; 0: 5 s */
     /* Of requests that are being read, over all of them; a single one may have any size. 0: 256 MiB */
     size_t body_bytes_max;
+    /* Waiting for one stream; below it a message is taken whatever its size. 0: PEER_QUEUE_BYTES_MAX */
+    size_t queue_bytes_max;
     struct peers_callbacks on;
     void *ctx;
 };

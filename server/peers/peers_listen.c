@@ -669,7 +669,7 @@ bool inbound_has_room(const struct inbound *in)
 {
     const struct peer_out *out = &in->l->out;
 
-    return out->messages < PEER_MESSAGES_MAX && out->bytes < PEER_QUEUE_BYTES_MAX;
+    return out->messages < PEER_MESSAGES_MAX && out->bytes < in->p->o.queue_bytes_max;
 }
 
 void inbound_send(struct inbound *in, const struct raft_message *m)

@@ -1,9 +1,11 @@
 """What calls keep while they are open, and what writes leave behind when their clients go, stays within --memory-budget."""
 import contextlib
+import os
 import signal
 import time
 from collections.abc import Iterator
 
+from disks import HANGING_DISK, disk_with_a_switch
 from harness import PATIENCE, Server, client_url, expect, free_ports, metric, started, test, urls
 from http2 import ACK, CANCEL, DATA, END_HEADERS, END_STREAM, HEADERS, PING, RESET, WINDOW, Connection, call, data_frames, field, frame, message, request
 from memory import BUDGET_MIB, expect_within_the_budget, open_calls
@@ -37,21 +39,18 @@ def send_many(c: Connection, path: str, body: bytes, leave: bool = False) -> set
 
 
 @contextlib.contextmanager
-def one_of_two(leads: bool) -> Iterator[Server]:
-    """The other one stands still."""
+def leader_and_follower(env: dict[str, str] | None = None) -> Iterator[tuple[Server, Server]]:
     peers = [f"http://127.0.0.1:{port}" for port in free_ports(2)]
     both = [f"--initial-cluster=a={peers[0]},b={peers[1]}", BUDGET, "--election-timeout=2000"]
-    with Server([*urls(peer=peers[0]), "--name=a", *both]) as one, started([*urls(peer=peers[1]), "--name=b", *both]) as other:
-        expect(one.wait_ready(), "not ready")
-        if metric(client_url(one.process.args), "etcd_server_is_leader") != leads:
-            one, other = other, one
-        other.process.send_signal(signal.SIGSTOP)
-        yield one
+    with Server([*urls(peer=peers[0]), "--name=a", *both], env=env) as a, started([*urls(peer=peers[1]), "--name=b", *both], env=env) as b:
+        expect(a.wait_ready(), "not ready")
+        yield (a, b) if metric(client_url(a.process.args), "etcd_server_is_leader") else (b, a)
 
 
 @test
 def reads_that_wait_keep_their_requests_within_the_budget() -> None:
-    with one_of_two(leads=True) as server, Connection(port_of(server)) as c:
+    with leader_and_follower() as (server, other), Connection(port_of(server)) as c:
+        other.process.send_signal(signal.SIGSTOP)
         ends = send_many(c, GET, field(1, LARGE))
         expect(any(REFUSAL in end for end in ends), f"{ends}")
         expect(call(port_of(server), GET, field(1, b"k") + b"\x38\x01")[0] == "0", "a serializable read of somebody else is refused")
@@ -95,3 +94,47 @@ def open_streams_stay_within_the_budget() -> None:
             expect(any(REFUSAL in end for end in ends), f"{ends}")
             expect_within_the_budget(server)
         await_put(server)
+
+
+# ------------------------------------------------------------------------------------------- writes that nobody waits for
+
+def leave_writes(server: Server) -> None:
+    with Connection(port_of(server)) as c:
+        send_many(c, PUT, field(1, b"k") + field(2, LARGE), leave=True)
+    expect_within_the_budget(server)
+
+
+@test
+def writes_left_behind_a_disk_that_hangs_stay_within_the_budget() -> None:
+    switch, env = disk_with_a_switch(HANGING_DISK)
+    with started([*urls(), BUDGET], env=env) as server:
+        with open(switch, "w"):
+            leave_writes(server)
+        os.remove(switch)
+        await_put(server)
+
+
+@test
+def writes_left_at_a_follower_of_a_leader_that_stands_still_stay_within_the_budget() -> None:
+    with leader_and_follower() as (leader, follower):
+        leader.process.send_signal(signal.SIGSTOP)
+        leave_writes(follower)
+
+
+@test
+def writes_left_at_a_follower_stay_within_the_budget_of_a_leader_whose_disk_hangs() -> None:
+    switch, env = disk_with_a_switch(HANGING_DISK)
+    with leader_and_follower(env) as (leader, follower), open(switch, "w"):
+        leave_writes(follower)
+        expect_within_the_budget(leader)
+
+
+@test
+def writes_left_at_a_member_without_a_leader_stay_within_the_budget() -> None:
+    with leader_and_follower() as (server, other):
+        other.process.send_signal(signal.SIGSTOP)
+        end = time.monotonic() + PATIENCE
+        while metric(client_url(server.process.args), "etcd_server_has_leader"):
+            expect(time.monotonic() < end, "it goes on leading")
+            time.sleep(0.1)
+        leave_writes(server)

@@ -1,0 +1,22 @@
+"""Disks that are slow, or hang, while a file is there."""
+import os
+
+from harness import folder, preloaded
+
+SLOW_DISK = """
+#include <unistd.h>
+int fdatasync(int fd)
+{
+    (void)fd;
+    if (access(SWITCH, F_OK) == 0)
+        usleep(2200 * 1000);
+    return 0;
+}
+"""
+HANGING_DISK = SLOW_DISK.replace("if (access", "while (access").replace("2200", "10")
+
+
+def disk_with_a_switch(source: str) -> tuple[str, dict[str, str]]:
+    """The file that switches it on, and the server's environment."""
+    switch = os.path.join(folder(), "slow")
+    return switch, preloaded(source, SWITCH=switch)
