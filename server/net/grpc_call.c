@@ -613,6 +613,9 @@ void grpc_call_send_begin(struct grpc_call *call, uint64_t message_bytes)
     if (call->finished)
         return;
     assert(call->part_left == 0);
+    if (call->taker != NULL && call->taker->copies > 0 &&
+        !grpc_call_collects(call, call->taker->copies * message_bytes))
+        return;
     if (!begin_message(call, message_bytes))
         return;
     call->part_left = message_bytes;

@@ -27,7 +27,7 @@ static void hold(struct grpc_call *const call, const size_t bytes)
 
 void grpc_call_keeps(struct grpc_call *const call, const size_t bytes)
 {
-    hold(call, CALL_BYTES + call->arena.bytes + bytes);
+    hold(call, CALL_BYTES + call->arena.bytes + call->collected_bytes + bytes);
 }
 
 void grpc_call_release(struct grpc_call *const call)
@@ -49,4 +49,21 @@ bool grpc_call_fits(struct grpc_call *const call)
         return true;
     grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, grpc_too_much_held);
     return false;
+}
+
+bool grpc_call_collects(struct grpc_call *const call, const uint64_t bytes)
+{
+    const struct held_memory *const all = call->r->options.held;
+
+    if (!grpc_call_admit(call)) /* it will be unread as a whole */
+        return false;
+    if (all != NULL && (int64_t)bytes > all->bytes_max - atomic_load_explicit(&all->bytes, memory_order_relaxed)) {
+        grpc_call_finish(
+            call, GRPC_RESOURCE_EXHAUSTED,
+            "orlop: this member has no room for so large an answer as JSON; ask for fewer keys at a time, or use gRPC");
+        return false;
+    }
+    hold(call, call->held_bytes - call->collected_bytes + bytes);
+    call->collected_bytes = bytes;
+    return true;
 }

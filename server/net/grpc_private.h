@@ -40,6 +40,7 @@ struct grpc_taker {
     /* A message that is made in pieces. NULL: it is collected and given whole. */
     void (*begin)(struct grpc_taker *t, uint64_t message_bytes);
     void (*part)(struct grpc_taker *t, struct bytes part);
+    uint32_t copies; /* so many times one that is collected takes its size; 0: the memory is the caller's */
 };
 
 struct grpc_call {
@@ -58,7 +59,7 @@ struct grpc_call {
     void *state;
     void *span; /* the tracer's; NULL: none */
     struct arena arena;
-    size_t held_bytes; /* grpc_held.c */
+    size_t held_bytes, collected_bytes; /* grpc_held.c: all, and of that for its answer */
     struct net_timer deadline;
     uint64_t deadline_ms, started_ns;
     struct http_exchange *http; /* until it is answered */
@@ -135,6 +136,8 @@ void grpc_call_hand_over(struct grpc_call *call, struct bytes message); /* to th
 
 /* grpc_held.c */
 bool grpc_call_fits(struct grpc_call *call); /* as grpc_call_may_keep_more(); if not, it is ended */
+/* Room for an answer that is collected. False: there is none, and it is ended. */
+bool grpc_call_collects(struct grpc_call *call, uint64_t bytes);
 void grpc_call_release(struct grpc_call *call);
 
 /* grpc_message.c */

@@ -5,6 +5,8 @@
 #include "server/net/grpc_text.h"
 #include "server/net/method_table.h"
 
+enum { ANSWER_COPIES = 4 }; /* as it is, decoded, as text, and on its way out */
+
 struct local_calls {
     struct runtime *r;
     struct grpc_options options;
@@ -105,7 +107,10 @@ struct local_call *local_call_start(struct local_calls *p, const struct local_ca
     struct local_call *c = arena_alloc(&call->arena, sizeof *c);
 
     *c = (struct local_call){
-        .taker = {.message = take_message, .ended = take_end, .unread = unread}, .p = p, .o = *o, .call = call};
+        .taker = {.message = take_message, .ended = take_end, .unread = unread, .copies = ANSWER_COPIES},
+        .p = p,
+        .o = *o,
+        .call = call};
     call->taker = &c->taker;
     list_init(&c->ended);
     set_metadata(call, META_TOKEN, o->token);

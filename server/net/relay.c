@@ -429,7 +429,8 @@ static struct relay_call *new_call(struct grpc_call *near, size_t more, void **b
     c = mem_zalloc(bytes + more);
     *behind = (uint8_t *)c + bytes;
     atomic_init(&c->both.refs, 1);
-    c->taker = (struct grpc_taker){take_message, take_end, unread, take_beginning, take_part};
+    c->taker = (struct grpc_taker){
+        .message = take_message, .ended = take_end, .unread = unread, .begin = take_beginning, .part = take_part};
     c->relay = r;
     c->method = &r->o.grpc.methods[near->method - r->methods];
     c->near = near;

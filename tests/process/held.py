@@ -4,11 +4,12 @@ import os
 import signal
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 from disks import HANGING_DISK, disk_with_a_switch
-from harness import PATIENCE, Server, client_url, expect, free_ports, metric, started, test, urls
+from harness import PATIENCE, Server, client_url, expect, free_ports, metric, post, served, started, test, urls
 from http2 import ACK, CANCEL, DATA, END_HEADERS, END_STREAM, HEADERS, PING, RESET, WINDOW, Connection, call, data_frames, field, frame, message, request
-from memory import BUDGET_MIB, expect_within_the_budget, open_calls
+from memory import BUDGET_MIB, between, expect_within_the_budget, open_calls, put_all
 
 BUDGET = f"--memory-budget={BUDGET_MIB}MiB"
 LARGE, COUNT = b"k" * 500000, 300  # five times the budget
@@ -138,3 +139,20 @@ def writes_left_at_a_member_without_a_leader_stay_within_the_budget() -> None:
             expect(time.monotonic() < end, "it goes on leading")
             time.sleep(0.1)
         leave_writes(server)
+
+
+# ------------------------------------------------------------------------------------------- JSON
+
+@test
+def a_list_too_large_for_json_is_refused() -> None:
+    """It is in memory as a whole, and again as text. Over gRPC it leaves piece by piece."""
+    with started([*urls(), BUDGET]) as server, ThreadPoolExecutor(20) as pool:
+        url = client_url(server.process.args)
+        put_all(url, [f"k{n:04}" for n in range(3000)], 10000, 10)
+        answer = post(url, "kv/range", between("k", "l"))
+        expect(answer.get("code") == 8 and "use gRPC" in answer["message"], f"{answer.get('message', 'it is answered')}")
+        for _ in range(10):
+            expect(len(served(url, "kv/range", between("k", "l", limit=300))["kvs"]) == 300, "a page is short")
+        pages = pool.map(lambda _: post(url, "kv/range", between("k", "l", limit=300)), range(20))
+        expect(all(page.get("code") == 8 or len(page["kvs"]) == 300 for page in pages), "a page among many is short")
+        expect_within_the_budget(server)
