@@ -13,7 +13,7 @@ enum {
     /* Between two leases of one walk. Rows that were deleted lately cost as much as others, and there may be a
      * million of them. */
     GAP_MAX = 4096,
-    TOGETHER_BYTES_MAX = 1 << 20, /* of the run: the keys of further leases are read when they end */
+    TOGETHER_BYTES_MAX = 512 << 10, /* of the run: the keys of further leases are read when they end */
 };
 
 struct key_list {

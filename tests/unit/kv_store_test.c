@@ -958,6 +958,40 @@ Test(kv_store, the_keys_of_leases_that_end_together_are_read_in_one_walk)
     bench_free(b);
 }
 
+Test(kv_store, leases_with_many_keys_are_not_all_read_ahead)
+{
+    enum { LEASE_COUNT = 40, KEYS_EACH = 10, KEY_BYTES = 10000 };
+    struct bench *const b = bench_new(1, 1, true);
+    static uint8_t key[KEY_BYTES];
+    int64_t leases[LEASE_COUNT];
+    struct bytes *keys;
+    struct kv_txn t;
+    size_t count;
+
+    kv_run_begin(b->store);
+    kv_txn_begin(b->store, &t);
+    for (uint32_t i = 0; i < LEASE_COUNT * KEYS_EACH; i++) {
+        const int64_t lease = leases[i / KEYS_EACH] = i / KEYS_EACH + 1;
+
+        be32_encode(key, i);
+        cr_assert_eq(kv_txn_put(&t, bytes_of(key, sizeof key), value_at(1), lease, &b->arena, NULL, NULL, NULL), OK);
+    }
+    kv_txn_end(&t);
+    kv_view_unref(b->view);
+    cr_assert_eq(kv_run_commit(b->store, 1, 1, &b->view), OK);
+    kv_run_begin(b->store);
+    kv_run_end_leases(b->store, leases, LEASE_COUNT);
+    cr_expect_lt(kv_run_bytes(b->store), LEASE_COUNT * KEYS_EACH * KEY_BYTES / 4);
+    for (uint32_t i = 0; i < LEASE_COUNT; i++) {
+        cr_assert_eq(kv_run_lease_keys(b->store, leases[i], &b->arena, &keys, &count), OK);
+        cr_assert_eq(count, KEYS_EACH);
+        cr_expect_eq(be32_decode(keys[0].data), i * KEYS_EACH);
+    }
+    kv_view_unref(b->view);
+    cr_assert_eq(kv_run_commit(b->store, 2, 1, &b->view), OK);
+    bench_free(b);
+}
+
 /* --- writes that fail ---------------------------------------------------------------------------------- */
 
 /* A backend whose disk is full now and then. */
