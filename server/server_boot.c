@@ -147,7 +147,7 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
         .place = &s->tables->place,
         .heads_bytes_max = memory.heads, /* by default 100,000 keys of some 50 bytes */
         .hashes_large = c->gates[GATE_COMPACT_HASH_CHECK],
-        .run_bytes_max = memory.proposals,
+        .run_bytes_max = memory.run,
         .wal_dir = data_dir_wal(s->dir),
         .snap_dir = data_dir_snap(s->dir),
         .unsafe_no_sync = c->unsafe_no_fsync,

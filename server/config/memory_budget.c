@@ -46,6 +46,7 @@ struct memory_shares memory_budget_shares(uint64_t budget, size_t request_bytes_
         .heads = budget / 64,
         .log_tail = within(budget / 32, 0, LOG_TAIL_MAX),
         .proposals = within(budget / 16, min_u64(budget / 8, request_bytes_max), SIZE_MAX),
+        .run = budget / 16,
         .requests = within(budget / 16, REQUESTS_AT_ONCE * request_bytes_max, SIZE_MAX),
         .answers = budget / 4,
         .held_answer = budget / 16,

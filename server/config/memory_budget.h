@@ -21,15 +21,14 @@ struct memory_shares {
     size_t write_buffer; /* of each table; two of them while one is written out */
     size_t heads;        /* of keys in use; half as much again for what gets have found */
     size_t log_tail;     /* for followers; up to four times that while one gets a snapshot; on its way to each */
-    size_t
-        proposals; /* that are not answered yet; on its way to the tables each is in memory four times. Also: of one run */
-    size_t requests;    /* that are not complete */
-    size_t answers;     /* that clients have not read */
-    size_t catch_up;    /* to watchers that are behind, at a time: what is read for them, then an answer */
-    size_t peer_bodies; /* requests of other members that are being read; a single one may be larger */
-    size_t
-        peer_queue; /* for a member that does not read: what the tail or proposals have anyway, until their clients leave */
-    size_t held_answer; /* one that must be whole before it begins: sorted, filtered, of a transaction */
+    size_t proposals;    /* that are not answered yet; on its way to the tables each is in memory four times */
+    size_t run;          /* of the state machine: a part of those four */
+    size_t requests;     /* that are not complete */
+    size_t answers;      /* that clients have not read */
+    size_t catch_up;     /* to watchers that are behind, at a time: what is read for them, then an answer */
+    size_t peer_bodies;  /* requests of other members that are being read; a single one may be larger */
+    size_t peer_queue;   /* for a member that does not read; mostly of the tail and of proposals */
+    size_t held_answer;  /* one that must be whole before it begins: sorted, filtered, of a transaction */
 };
 
 /* Three quarters of the groups' limit, or a quarter of the machine; 1 GiB at most. */

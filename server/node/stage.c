@@ -418,7 +418,7 @@ static void split_work(struct stage_work *const w, const struct committed *const
 /* The run has ended at `applied`, before the last of `c`. */
 static void cut_committed(struct stage *const s, struct committed *const c, const uint64_t applied)
 {
-    const size_t count = applied - s->applied_index;
+    const size_t count = applied - c->entries[0].index + 1;
     struct list *it = s->held.next;
 
     while (!commits_up_to(work_of(it), applied))
