@@ -5,10 +5,10 @@
 
 #include "base/failpoint.h"
 #include "base/mem.h"
-#include "base/min.h"
 #include "base/mutant.h"
 #include "server/apply/request.h"
 #include "server/etcd/v2_members.h"
+#include "server/node/committed.h"
 #include "server/node/unsynced.h"
 
 enum {
@@ -53,8 +53,7 @@ struct stage {
     size_t term_count;
     struct raft_log_entry *log_entries; /* scratch of one append */
     size_t log_entry_cap;
-    struct raft_entry *run_entries; /* scratch of one run; borrowed data */
-    size_t run_entry_cap;
+    struct committed committed; /* scratch of one run */
 };
 
 static uint64_t now_ns(const struct stage *s)
@@ -135,7 +134,7 @@ void stage_free(struct stage *s)
     arena_deinit(&s->arena);
     mem_free(s->terms);
     mem_free(s->log_entries);
-    mem_free(s->run_entries);
+    committed_deinit(&s->committed);
     mem_free(s);
 }
 
@@ -346,90 +345,6 @@ static err_t append_all(struct stage *s, struct list *items)
 
 /* --- applying ------------------------------------------------------------------------------------------------ */
 
-struct committed {
-    const struct raft_entry *entries; /* borrowed */
-    size_t count;
-    int watch_demand;
-    struct stage_work *last; /* gets the run */
-    bool cut;                /* the run has ended early, at `count` and `last` */
-};
-
-static void add_committed(struct stage *s, struct committed *c, const struct raft_entries *list, uint64_t up_to)
-{
-    for (size_t i = 0; i < list->count; i++) {
-        if (list->items[i].index <= s->applied_index || list->items[i].index > up_to)
-            continue;
-        if (c->count == s->run_entry_cap) {
-            s->run_entry_cap = s->run_entry_cap == 0 ? 64 : 2 * s->run_entry_cap;
-            s->run_entries = mem_realloc_array(s->run_entries, s->run_entry_cap, sizeof *s->run_entries);
-        }
-        s->run_entries[c->count++] = list->items[i];
-    }
-}
-
-/* Everything that may be applied now, as one run: what raft handed out, and what this batch's sync
- * committed. */
-static struct committed gather_committed(struct stage *s, struct list *items)
-{
-    struct committed c = {0};
-
-    LIST_EACH(it, items) {
-        struct stage_work *w = work_of(it);
-        if (w->kind != STAGE_RAFT)
-            continue;
-        add_committed(s, &c, &w->apply, UINT64_MAX);
-        add_committed(s, &c, &w->append, w->commit_on_persist);
-        c.watch_demand = w->watch_demand > c.watch_demand ? w->watch_demand : c.watch_demand;
-        c.last = w;
-    }
-    c.entries = s->run_entries;
-    return c;
-}
-
-static bool commits_up_to(const struct stage_work *const w, const uint64_t index)
-{
-    return w->kind == STAGE_RAFT &&
-           (w->commit_on_persist >= index || (w->apply.count > 0 && w->apply.items[w->apply.count - 1].index >= index));
-}
-
-/* What `w` commits of `c` behind its first `count` entries goes to a new work behind it. */
-static void split_work(struct stage_work *const w, const struct committed *const c, const size_t count)
-{
-    const uint64_t applied = c->entries[count - 1].index;
-    struct stage_work *const rest = mem_zalloc(sizeof *rest);
-    struct raft_entries *const moved = &rest->apply;
-
-    rest->kind = STAGE_RAFT;
-    rest->watch_demand = w->watch_demand;
-    while (count + moved->count < c->count && commits_up_to(w, applied + moved->count + 1))
-        moved->count++;
-    moved->items = mem_realloc_array(NULL, moved->count, sizeof *moved->items);
-    for (size_t i = 0; i < moved->count; i++) {
-        moved->items[i] = c->entries[count + i];
-        raft_block_ref(moved->items[i].block);
-    }
-    while (w->apply.count > 0 && w->apply.items[w->apply.count - 1].index > applied)
-        raft_block_unref(w->apply.items[--w->apply.count].block);
-    w->commit_on_persist = min_u64(w->commit_on_persist, applied);
-    w->has_rest = true;
-    list_add_tail(w->link.next, &rest->link);
-}
-
-/* The run has ended at `applied`, before the last of `c`. */
-static void cut_committed(struct stage *const s, struct committed *const c, const uint64_t applied)
-{
-    const size_t count = applied - c->entries[0].index + 1;
-    struct list *it = s->held.next;
-
-    while (!commits_up_to(work_of(it), applied))
-        it = it->next;
-    c->last = work_of(it);
-    if (commits_up_to(c->last, applied + 1))
-        split_work(c->last, c, count);
-    c->count = count;
-    c->cut = true;
-}
-
 static void note_run(struct stage *s, const struct committed *c, uint64_t took_ns)
 {
     for (size_t i = 0; i < c->count; i++) {
@@ -482,7 +397,7 @@ static struct applied_run *run_entries(struct stage *s, struct committed *c)
     const struct applied_run *results = applier_prepare(s->o.applier, c->entries, c->count, c->watch_demand);
 
     if (results->err == OK && results->applied_index < c->entries[c->count - 1].index)
-        cut_committed(s, c, results->applied_index);
+        committed_cut(c, &s->held, results->applied_index);
     if (s->listener != NULL && results->err == OK)
         s->listener->applied(s->listener->ctx, results);
     if (s->unsynced && results->err == OK)
@@ -494,28 +409,28 @@ static struct applied_run *run_entries(struct stage *s, struct committed *c)
  * (ERR_BUSY). `later` gets the works behind a run that has ended early. */
 static err_t apply_held(struct stage *s, struct list *later)
 {
-    struct committed c;
+    struct committed *const c = &s->committed;
     struct applied_run *run;
     uint64_t start;
     err_t err = s->run_held != NULL ? finish_held_run(s) : OK;
 
     if (err != OK)
         return is_held(err) ? err : OK;
-    c = gather_committed(s, &s->held);
+    committed_gather(c, &s->held, s->applied_index);
     start = now_ns(s);
-    if (c.count > 0) {
-        run = run_entries(s, &c);
+    if (c->count > 0) {
+        run = run_entries(s, c);
         if (is_held(run->err)) {
             err = run->err;
-            s->run_held = c.last;
+            s->run_held = c->last;
             applied_run_free(run);
         } else {
-            take_run(s, c.last, run);
+            take_run(s, c->last, run);
         }
-        note_run(s, &c, now_ns(s) - start);
+        note_run(s, c, now_ns(s) - start);
     }
-    while (err == OK && c.cut && c.last->link.next != &s->held) {
-        struct list *const it = c.last->link.next;
+    while (err == OK && c->cut && c->last->link.next != &s->held) {
+        struct list *const it = c->last->link.next;
         list_remove(it);
         list_add_tail(later, it);
     }
