@@ -121,6 +121,10 @@ def client_url(arguments):
     return next(a for a in arguments if a.startswith("--listen-client-urls=")).split("=", 1)[1]
 
 
+def port_of(server: Server) -> int:
+    return int(client_url(server.process.args).rsplit(":", 1)[1])
+
+
 def started(arguments, **more):
     server = Server(arguments, **more)
     if not server.wait_ready():

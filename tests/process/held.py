@@ -7,18 +7,14 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from disks import HANGING_DISK, disk_with_a_switch
-from harness import PATIENCE, Server, client_url, expect, free_ports, metric, post, served, started, test, urls
+from harness import PATIENCE, Server, client_url, expect, free_ports, metric, port_of, post, served, started, test, urls
 from http2 import ACK, CANCEL, DATA, END_HEADERS, END_STREAM, HEADERS, PING, RESET, WINDOW, Connection, call, data_frames, field, frame, message, request
-from memory import BUDGET_MIB, between, expect_within_the_budget, open_calls, put_all
+from memory import BUDGET_MIB, between, expect_within_the_budget, next_end, open_calls, put_all
 
 BUDGET = f"--memory-budget={BUDGET_MIB}MiB"
 LARGE, COUNT = b"k" * 500000, 300  # five times the budget
 REFUSAL = "hold too much of this member's memory"
 GET, PUT, WATCH = "/etcdserverpb.KV/Range", "/etcdserverpb.KV/Put", "/etcdserverpb.Watch/Watch"
-
-
-def port_of(server: Server) -> int:
-    return int(client_url(server.process.args).rsplit(":", 1)[1])
 
 
 def ends_so_far(c: Connection) -> set[str]:
@@ -90,9 +86,9 @@ def await_put(server: Server) -> None:
 def open_streams_stay_within_the_budget() -> None:
     with started([*urls(), BUDGET]) as server:
         with contextlib.ExitStack() as open_now:
-            for _ in range(8):
-                ends = ends_so_far(open_now.enter_context(open_calls(port_of(server), WATCH, field(1, field(1, b"k")), 2500)))
-            expect(any(REFUSAL in end for end in ends), f"{ends}")
+            for _ in range(8):  # each asks for more than a connection may have
+                end = next_end(open_now.enter_context(open_calls(port_of(server), WATCH, field(1, field(1, b"k")), 2500)))
+                expect(REFUSAL in end["grpc-message"], f"{end}")
             expect_within_the_budget(server)
         await_put(server)
 

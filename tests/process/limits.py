@@ -6,7 +6,7 @@ import socket
 import subprocess
 import time
 
-from harness import CLIENTS, client_url, ctl, ended, expect, folder, post_text, started, test, urls
+from harness import CLIENTS, client_url, ctl, ended, expect, folder, port_of, post_text, started, test, urls
 from http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RESET, Connection, call, frame, literal, message, request, varint
 from memory import next_end, open_calls
 
@@ -140,13 +140,13 @@ def limits_are_kept():
     with started([*urls(), "--max-concurrent-streams=100"]) as plain, \
             started([*urls(), "--max-request-bytes=9000000", "--memory-budget-bytes=16777216"]) as small:
         url = client_url(plain.process.args)
-        port = int(url.rsplit(":", 1)[1])
+        port = port_of(plain)
         for i in range(20):
             ctl(url, "put", f"k{i}", "x" * 100000)
         tries = past(url, port)
         tries["writes that wait"] = past(client_url(small.process.args), port)["writes that wait"]
         tries["what a write deletes or reads"] = lambda: delete_much(client_url(small.process.args))
-        tries["what open calls and watchers hold"] = lambda: many_streams(int(client_url(small.process.args).rsplit(":", 1)[1]))
+        tries["what open calls and watchers hold"] = lambda: many_streams(port_of(small))
         documented = rows()
         expect(tries.keys() == documented.keys(), f"only in one: {tries.keys() ^ documented.keys()}")
         for what, says in documented.items():

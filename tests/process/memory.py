@@ -6,10 +6,11 @@ import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import PATIENCE, Failed, Server, client_url, expect, free_ports, post, served, started, test, urls
+from harness import PATIENCE, Failed, Server, client_url, expect, free_ports, port_of, post, served, started, test, urls
 from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, WINDOW, Connection, call, field, frame, message, request
 
 BUDGET_MIB = 32
+PATIENT = "--election-timeout=10000"  # which a request has twice, and five seconds
 KEYS, VALUE = 90, 10000  # one list: just what is answered at once
 CONNECTIONS, LISTS = 12, 12
 LIST = message(b"\x0a\x01k\x12\x01l")
@@ -64,7 +65,7 @@ def expect_within_the_budget(server: Server) -> None:
 def unread_lists_wait_within_the_budget():
     with started([*urls(), f"--memory-budget={BUDGET_MIB}MiB"]) as server:
         url = client_url(server.process.args)
-        port = int(url.rsplit(":", 1)[1])
+        port = port_of(server)
         fill(url)
         connections = [ask(port) for _ in range(CONNECTIONS)]
         expect(call(port, "/etcdserverpb.KV/Range", b"\x0a\x04none") is not None, "somebody else gets no answer")
@@ -87,7 +88,7 @@ def reads_that_waited_for_the_others_stay_within_the_budget() -> None:
         url = client_url(server.process.args)
         put = {"key": base64.b64encode(b"k").decode(), "value": base64.b64encode(bytes(1 << 20)).decode()}
         served(url, "kv/put", put)
-        with Connection(int(url.rsplit(":", 1)[1])) as c:
+        with Connection(port_of(server)) as c:
             c.send(b"".join(frame(HEADERS, END_HEADERS, stream, request("/etcdserverpb.KV/Range")) + frame(DATA, END_STREAM, stream, message(b"\x0a\x01k"))
                             for stream in range(1, 2 * gets, 2)))
             _, ends = read_all(c, gets)
@@ -99,10 +100,10 @@ def reads_that_waited_for_the_others_stay_within_the_budget() -> None:
 def unread_answers_of_writes_stay_within_the_budget() -> None:
     """All are under way before the first one is answered. Who gets no answer hears that his write was done."""
     writes, put_x_and_get_k = 300, b"\x12\x05\x12\x03\x0a\x01x\x12\x05\x0a\x03\x0a\x01k"
-    with started([*urls(), f"--memory-budget={BUDGET_MIB}MiB"]) as server:
+    with started([*urls(), f"--memory-budget={BUDGET_MIB}MiB", PATIENT]) as server:
         url = client_url(server.process.args)
         served(url, "kv/put", {"key": text64("k"), "value": base64.b64encode(bytes(1 << 20)).decode()})
-        with open_calls(int(url.rsplit(":", 1)[1]), "/etcdserverpb.KV/Txn", put_x_and_get_k, writes, END_STREAM) as c:
+        with open_calls(port_of(server), "/etcdserverpb.KV/Txn", put_x_and_get_k, writes, END_STREAM) as c:
             first = next_end(c)  # while the windows are shut
             ends = [first, *read_all(c, writes, ended=1)[1]]
         done = [end for end in ends if end["grpc-status"] == "0" or "was carried out" in end["grpc-message"]]
@@ -191,7 +192,7 @@ def everything_at_once_stays_within_the_group():
     try:
         with started([*urls(), "--log-level=error", *flags], wrap=group.wrap()) as server:
             url = client_url(server.process.args)
-            port = int(url.rsplit(":", 1)[1])
+            port = port_of(server)
             write_objects(url)
             unread = [open_calls(port, "/etcdserverpb.Watch/Watch", WATCH, STREAMS) for _ in range(10)]
             unread += [open_calls(port, "/etcdserverpb.KV/Range", EVERYTHING, STREAMS, END_STREAM) for _ in range(4)]
@@ -262,7 +263,7 @@ def a_write_that_would_not_fit_is_refused_and_changes_nothing() -> None:
             expect(post(url, "kv/txn", {"success": [put, {"request_range": one}]}).get("succeeded"), f"{name}: refused")
         for n in range(5):  # together more than a write has
             expect(post(url, "kv/deleterange", between(f"s{5000 * n:05}", f"s{5000 * n + 5000:05}")).get("deleted") == "5000", f"part {n}")
-        with open_calls(int(url.rsplit(":", 1)[1]), "/etcdserverpb.Watch/Watch", b"\x0a\x05\x0a\x01l\x30\x01", 1) as watcher:
+        with open_calls(port_of(server), "/etcdserverpb.Watch/Watch", b"\x0a\x05\x0a\x01l\x30\x01", 1) as watcher:
             next(came for came in watcher.frames() if came[0] == DATA)
             expect(is_too_heavy(post(url, "kv/deleterange", large)), "previous values for a watcher: not refused")
         until = time.monotonic() + PATIENCE
@@ -275,7 +276,7 @@ def a_write_that_would_not_fit_is_refused_and_changes_nothing() -> None:
 @test
 def heavy_writes_under_way_together_are_all_done() -> None:
     parts, keys = 12, 8000
-    with started([*urls(), f"--memory-budget={BUDGET_MIB}MiB"]) as server, ThreadPoolExecutor(parts) as pool:
+    with started([*urls(), f"--memory-budget={BUDGET_MIB}MiB", PATIENT]) as server, ThreadPoolExecutor(parts) as pool:
         url = client_url(server.process.args)
         put_all(url, [f"{n:05}" for n in range(parts * keys)], 1, 125)
         answers = pool.map(lambda n: served(url, "kv/deleterange", between(f"{n * keys:05}", f"{n * keys + keys:05}")), range(parts))
@@ -291,9 +292,9 @@ def writes_that_wait_to_be_weighed_have_a_limit() -> None:
     with started([*urls(), "--memory-budget=16MiB", "--max-request-bytes=100000"]) as server:
         url = client_url(server.process.args)
         put_all(url, [f"s{n:05}" for n in range(10000)], 1, 125)
-        with open_calls(int(url.rsplit(":", 1)[1]), "/etcdserverpb.KV/Txn", body, writes, END_STREAM) as c:
+        with open_calls(port_of(server), "/etcdserverpb.KV/Txn", body, writes, END_STREAM) as c:
             ends = {next_end(c)["grpc-message"] for _ in range(writes)}
-        expect("etcdserver: too many requests" in ends and len(ends) == 2, f"{ends}")
+        expect("etcdserver: too many requests" in ends and any("more memory" in end for end in ends), f"{ends}")
         expect(served(url, "kv/deleterange", between("s00000", "s05000"))["deleted"] == "5000", "their room is not given back")
 
 
@@ -335,7 +336,7 @@ def a_follower_that_was_away_applies_heavy_writes_a_few_at_a_time() -> None:
     parts, keys = 40, 5000
     peers = {name: f"http://127.0.0.1:{port}" for name, port in zip("abc", free_ports(3))}
     cluster = ",".join(f"{name}={peer}" for name, peer in peers.items())
-    a, b, c = ([*urls(peer=peer), f"--name={name}", f"--initial-cluster={cluster}"] for name, peer in peers.items())
+    a, b, c = ([*urls(peer=peer), f"--name={name}", f"--initial-cluster={cluster}", "--election-timeout=3000"] for name, peer in peers.items())
     c.append(f"--memory-budget={BUDGET_MIB}MiB")
     with Server(a) as first, started(b), started(c) as follower:
         expect(first.wait_ready(), "not ready")

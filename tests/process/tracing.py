@@ -6,7 +6,7 @@ import time
 
 from collector import Collector
 from effects import shows
-from harness import CLIENTS, ETCD, ORLOP, PATIENCE, Server, client_url, ctl, expect, free_ports, metric, preloaded, started, urls
+from harness import CLIENTS, ETCD, ORLOP, PATIENCE, Server, client_url, ctl, expect, free_ports, metric, port_of, preloaded, started, urls
 from http2 import call
 
 ASKED = [["put", "a", "1"], ["get", "a"], ["get", "a", "b", "--limit=3", "--keys-only", "--rev=1"], ["get", "a", "--from-key", "--count-only"], ["del", "a"],
@@ -69,7 +69,7 @@ def await_spans(collector: Collector, server: Server, count: int) -> None:
 @shows("distributed-tracing-sampling-rate")
 def a_client_decides_what_is_traced():
     with Collector() as collector, started([*urls(), *tracing(collector.address, 0)]) as server:
-        port = int(client_url(server.process.args).rsplit(":", 1)[1])
+        port = port_of(server)
         for key, headers in (b"a", []), (b"b", [(b"traceparent", PARENT + b"0")]), (b"c", [(b"traceparent", PARENT + b"1")]), (b"d", [(b"traceparent", b"00-x")]):
             call(port, "/etcdserverpb.KV/Range", b"\x0a\x01" + key, *headers)
         call(port, "/etcdserverpb.KV/Range", b"\x0a\x02\xff\xfe", (b"traceparent", PARENT + b"1"))  # no text: a collector would refuse it
