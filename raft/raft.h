@@ -87,6 +87,8 @@ struct raft_entries {
     struct raft_entry *items;
     size_t count;
 };
+/* An array of its own, and one more reference to each block. */
+struct raft_entries raft_entries_share(const struct raft_entry *items, size_t count);
 void raft_entries_deinit(struct raft_entries *e);
 
 struct raft_options {

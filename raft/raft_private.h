@@ -285,7 +285,6 @@ void raft_mark(struct raft_message *m);
 bool raft_marked(const struct raft_message *m);
 /* A copy of a message that goes on to the leader. */
 void raft_forward(struct raft *r, const struct raft_message *m);
-struct raft_entries raft_entries_share(const struct raft_entry *items, size_t count);
 /* Moves what may leave to `out`, keeps the rest. */
 void raft_release_messages(struct raft *r, struct raft_messages *out);
 void raft_messages_close(struct raft *r);

@@ -148,7 +148,7 @@ static void works_done(void *ctx, struct list *done)
 
     LIST_EACH_SAFE(it, next, done) {
         list_remove(it);
-        node_done(s->node, runtime_now_ms(s->runtime), LIST_ENTRY(it, struct stage_work, link));
+        node_done(s->node, runtime_now_ms(s->runtime), stage_work_of(it));
     }
     show_view(s);
     publish(s);

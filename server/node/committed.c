@@ -3,11 +3,6 @@
 #include "base/mem.h"
 #include "base/min.h"
 
-static struct stage_work *work_of(struct list *const it)
-{
-    return LIST_ENTRY(it, struct stage_work, link);
-}
-
 static void add(struct committed *const c, const struct raft_entries *const list, const uint64_t after,
                 const uint64_t up_to)
 {
@@ -26,7 +21,7 @@ void committed_gather(struct committed *const c, struct list *const works, const
 {
     *c = (struct committed){.entries = c->entries, .cap = c->cap};
     LIST_EACH(it, works) {
-        struct stage_work *const w = work_of(it);
+        struct stage_work *const w = stage_work_of(it);
         if (w->kind != STAGE_RAFT)
             continue;
         add(c, &w->apply, applied, UINT64_MAX);
@@ -47,17 +42,13 @@ static void split(struct stage_work *const w, const uint64_t applied, const stru
                   const size_t count)
 {
     struct stage_work *const rest = mem_zalloc(sizeof *rest);
-    struct raft_entries *const moved = &rest->apply;
+    size_t moved = 0;
 
     rest->kind = STAGE_RAFT;
     rest->watch_demand = w->watch_demand;
-    while (moved->count < count && commits_up_to(w, behind[moved->count].index))
-        moved->count++;
-    moved->items = mem_realloc_array(NULL, moved->count, sizeof *moved->items);
-    for (size_t i = 0; i < moved->count; i++) {
-        moved->items[i] = behind[i];
-        raft_block_ref(behind[i].block);
-    }
+    while (moved < count && commits_up_to(w, behind[moved].index))
+        moved++;
+    rest->apply = raft_entries_share(behind, moved);
     while (w->apply.count > 0 && w->apply.items[w->apply.count - 1].index > applied)
         raft_block_unref(w->apply.items[--w->apply.count].block);
     w->commit_on_persist = min_u64(w->commit_on_persist, applied);
@@ -70,9 +61,9 @@ void committed_cut(struct committed *const c, struct list *const works, const ui
     const size_t count = applied - c->entries[0].index + 1;
     struct list *it = works->next;
 
-    while (!commits_up_to(work_of(it), applied))
+    while (!commits_up_to(stage_work_of(it), applied))
         it = it->next;
-    c->last = work_of(it);
+    c->last = stage_work_of(it);
     if (commits_up_to(c->last, applied + 1))
         split(c->last, applied, c->entries + count, c->count - count);
     c->count = count;

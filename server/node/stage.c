@@ -128,7 +128,7 @@ void stage_free(struct stage *s)
     if (s == NULL)
         return;
     LIST_EACH_SAFE(it, next, &s->held)
-        stage_work_free(LIST_ENTRY(it, struct stage_work, link));
+        stage_work_free(stage_work_of(it));
     applier_close(s->o.applier);
     raft_log_close(s->o.log);
     arena_deinit(&s->arena);
@@ -187,11 +187,6 @@ static bool has_room(const struct stage *s)
     return !stage_disk_full(s) || s->o.space == NULL || !disk_space_is_short(s->o.space);
 }
 
-static struct stage_work *work_of(struct list *it)
-{
-    return LIST_ENTRY(it, struct stage_work, link);
-}
-
 static void fail(const struct stage *s, struct stage_work *w, err_t err, const char *what)
 {
     struct raft_log_stats stats;
@@ -226,7 +221,7 @@ static size_t gather(struct stage *s, struct list *items, struct raft_log_write 
 
     *any = false;
     LIST_EACH(it, items) {
-        struct stage_work *w = work_of(it);
+        struct stage_work *w = stage_work_of(it);
         if (w->kind != STAGE_RAFT || w->write_number <= s->written)
             continue;
         if (w->restore) {
@@ -639,7 +634,7 @@ static bool refuse_after_failure(struct stage *s, struct list *done)
     if (s->failed == OK)
         return false;
     LIST_EACH(it, &s->held)
-        fail(s, work_of(it), s->failed, STOPPED_WRITING);
+        fail(s, stage_work_of(it), s->failed, STOPPED_WRITING);
     list_move_all(done, &s->held);
     return true;
 }
@@ -648,7 +643,7 @@ static void note_failure(struct stage *s)
 {
     LIST_EACH(it, &s->held) {
         if (s->failed == OK)
-            s->failed = work_of(it)->err;
+            s->failed = stage_work_of(it)->err;
     }
 }
 
@@ -664,7 +659,7 @@ static bool give_writes_back(struct stage *s, struct list *done)
     size_t writes = 0, others = 0;
 
     LIST_EACH(it, &s->held) {
-        if (is_bare_write(work_of(it)))
+        if (is_bare_write(stage_work_of(it)))
             writes++;
         else
             others++;
@@ -672,7 +667,7 @@ static bool give_writes_back(struct stage *s, struct list *done)
     if (writes == 0 || others == 0)
         return false;
     LIST_EACH_SAFE(it, next, &s->held) {
-        if (!is_bare_write(work_of(it)))
+        if (!is_bare_write(stage_work_of(it)))
             continue;
         list_remove(it);
         list_add_tail(done, it);
@@ -704,10 +699,10 @@ static bool run_held_works(struct stage *s, struct list *done)
         return false;
     }
     if (err != OK)
-        fail(s, work_of(s->held.next), err, "writing the raft log");
+        fail(s, stage_work_of(s->held.next), err, "writing the raft log");
     note_failure(s);
     LIST_EACH(it, &s->held) {
-        struct stage_work *w = work_of(it);
+        struct stage_work *w = stage_work_of(it);
         if (s->failed == OK) /* a run that failed is still open in the store */
             run_upkeep(s, w);
         else if (w->kind != STAGE_RAFT)
@@ -715,7 +710,7 @@ static bool run_held_works(struct stage *s, struct list *done)
         note_failure(s);
     }
     LIST_EACH(it, &s->held)
-        work_of(it)->unsynced = s->unsynced && work_of(it)->kind == STAGE_RAFT;
+        stage_work_of(it)->unsynced = s->unsynced && stage_work_of(it)->kind == STAGE_RAFT;
     list_move_all(done, &s->held);
     list_move_all(&s->held, &later);
     return !list_empty(&s->held);

@@ -60,6 +60,11 @@ struct stage_work {
     char report[256];
 };
 
+static inline struct stage_work *stage_work_of(struct list *const link)
+{
+    return LIST_ENTRY(link, struct stage_work, link);
+}
+
 struct stage_limits {
     /* entries behind the newest snapshot record, after which there is another and the log is
      * trimmed */
