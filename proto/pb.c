@@ -1,5 +1,6 @@
 #include "proto/pb.h"
 
+#include "base/utf8.h"
 #include "proto/pb_read.h"
 
 enum {
@@ -16,35 +17,6 @@ static void arena_free_cb(void *ctx, void *p)
 {
     (void)ctx;
     (void)p; /* goes with the arena */
-}
-
-static bool utf8_valid(const uint8_t *s)
-{
-    while (*s != 0) {
-        unsigned need;
-        uint32_t code, least;
-        if (*s < 0x80) {
-            s++;
-            continue;
-        }
-        if (*s >= 0xc2 && *s <= 0xdf) {
-            need = 1, code = *s & 0x1fu, least = 0x80;
-        } else if ((*s & 0xf0) == 0xe0) {
-            need = 2, code = *s & 0x0fu, least = 0x800;
-        } else if (*s >= 0xf0 && *s <= 0xf4) {
-            need = 3, code = *s & 0x07u, least = 0x10000;
-        } else {
-            return false;
-        }
-        for (s++; need > 0; need--, s++) {
-            if ((*s & 0xc0) != 0x80)
-                return false;
-            code = code << 6 | (*s & 0x3fu);
-        }
-        if (code < least || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
-            return false;
-    }
-    return true;
 }
 
 /* protobuf-c's parser recurses once per nesting level: count the levels on the raw bytes first.
@@ -259,7 +231,7 @@ static bool is_valid(const ProtobufCMessage *m, bool *bad_utf8)
             if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
                 if (!is_valid(items[k], bad_utf8))
                     return false;
-            } else if (!utf8_valid(items[k])) {
+            } else if (!utf8_is_valid(bytes_str(items[k]))) {
                 *bad_utf8 = true;
                 return false;
             }

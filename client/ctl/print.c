@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/utf8.h"
+
 static const char *const format_names[] = {"simple", "fields", "json", "protobuf", "table", "jsonl"};
 
 void print_refuse(const struct ctl *c)
@@ -65,22 +67,7 @@ const char *print_size(struct arena *arena, uint64_t bytes)
 
 size_t print_character(const uint8_t *p, size_t left)
 {
-    uint32_t code;
-    size_t len = p[0] < 0x80 ? 1 : p[0] >= 0xc2 && p[0] < 0xe0 ? 2 : p[0] >> 4 == 0xe ? 3 : p[0] >> 3 == 0x1e ? 4 : 0;
-
-    if (len == 0 || len > left)
-        return 0;
-    if (len == 1)
-        return p[0] >= 0x20 && p[0] != 0x7f;
-    code = p[0] & (0x7fU >> len);
-    for (size_t i = 1; i < len; i++) {
-        if (p[i] >> 6 != 2)
-            return 0;
-        code = code << 6 | (p[i] & 0x3f);
-    }
-    if ((len == 3 && (code < 0x800 || code >> 11 == 0x1b)) || (len == 4 && (code < 0x10000 || code > 0x10ffff)))
-        return 0;
-    return len;
+    return p[0] < 0x20 || p[0] == 0x7f ? 0 : utf8_length(p, left);
 }
 
 void print_quote(struct buf *out, struct bytes b)

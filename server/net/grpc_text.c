@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/utf8.h"
+
 const char *grpc_printf(struct arena *a, const char *format, ...)
 {
     va_list args;
@@ -22,27 +24,6 @@ const char *grpc_printf(struct arena *a, const char *format, ...)
     return out;
 }
 
-/* Length of the UTF-8 sequence at `p`, or 0 when it is none. */
-static size_t utf8_len(const uint8_t *p, size_t left)
-{
-    size_t n = p[0] < 0x80                   ? 1
-               : p[0] >= 0xc2 && p[0] < 0xe0 ? 2
-               : p[0] >= 0xe0 && p[0] < 0xf0 ? 3
-               : p[0] >= 0xf0 && p[0] < 0xf5 ? 4
-                                             : 0;
-
-    if (n == 0 || n > left)
-        return 0;
-    for (size_t i = 1; i < n; i++) {
-        if ((p[i] & 0xc0) != 0x80)
-            return 0;
-    }
-    if ((p[0] == 0xe0 && p[1] < 0xa0) || (p[0] == 0xed && p[1] >= 0xa0) || (p[0] == 0xf0 && p[1] < 0x90) ||
-        (p[0] == 0xf4 && p[1] >= 0x90))
-        return 0;
-    return n;
-}
-
 static bool is_plain(uint8_t b)
 {
     return b >= 0x20 && b <= 0x7e && b != '%';
@@ -54,7 +35,7 @@ static size_t encoded_prefix(struct bytes text, size_t bytes_max)
     size_t at = 0, size = 0;
 
     while (at < text.len) {
-        size_t n = utf8_len(text.data + at, text.len - at);
+        size_t n = utf8_length(text.data + at, text.len - at);
         size += is_plain(text.data[at]) ? 1 : 3 * (n == 0 ? 1 : n);
         if (size > bytes_max)
             break;
@@ -97,7 +78,7 @@ const char *grpc_quote(struct arena *a, struct bytes text)
     *at++ = '"';
     for (size_t i = 0; i < text.len;) {
         uint8_t b = text.data[i];
-        size_t n = utf8_len(text.data + i, text.len - i);
+        size_t n = utf8_length(text.data + i, text.len - i);
         if (b == '"' || b == '\\') {
             *at++ = '\\';
             *at++ = (char)b;

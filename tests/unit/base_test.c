@@ -16,6 +16,7 @@
 #include "base/prng.h"
 #include "base/u64_map.h"
 #include "base/url.h"
+#include "base/utf8.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(base, .fini = leak_check);
@@ -131,6 +132,26 @@ Test(base, arena_hands_out_aligned_memory_of_any_size)
         arena_reset(&a);
     }
     arena_deinit(&a);
+}
+
+Test(base, utf8_is_the_shortest_form_of_a_character_that_there_can_be)
+{
+    static const char *const good[] = {
+        "", "a\x7f", "\xc2\x80", "\xe0\xa0\x80", "\xed\x9f\xbf", "\xf0\x90\x80\x80", "\xf4\x8f\xbf\xbf"};
+    static const char *const bad[] = {"\x80",
+                                      "a\xfc",
+                                      "\xc1\xbf",
+                                      "\xc2",
+                                      "\xc2z",
+                                      "\xe0\x9f\xbf",
+                                      "\xed\xa0\x80",
+                                      "\xf0\x8f\xbf\xbf",
+                                      "\xf4\x90\x80\x80"};
+
+    for (size_t i = 0; i < ARRAY_LEN(good); i++)
+        cr_expect(utf8_is_valid(bytes_str(good[i])), "good %zu", i);
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++)
+        cr_expect_not(utf8_is_valid(bytes_str(bad[i])), "bad %zu", i);
 }
 
 Test(base, urls_are_taken_apart)
