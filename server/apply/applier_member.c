@@ -331,10 +331,6 @@ static err_t decode_change(struct applier *a, const struct raft_entry *e, Raftpb
         return OK;
     if (!member_json_decode(&a->arena, pb_bytes(c->context), context) || context->member->id != c->node_id)
         return ERR_CORRUPT;
-    /* JSON takes texts that are no UTF-8, and a row with one could not be read. */
-    if (pb_decode(&etcdserverpb__member__descriptor, &a->arena, pb_encode_arena(&context->member->base, &a->arena),
-                  NULL) == NULL)
-        return ERR_CORRUPT;
     /* What raft does with the entry is what the row must say. */
     context->member->islearner = c->type == RAFTPB__CONF_CHANGE__TYPE__ADD_LEARNER_NODE;
     return OK;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/utf8.h"
 #include "base/version.h"
 #include "server/apply/conf_change.h"
 #include "server/apply/ids.h"
@@ -79,6 +80,7 @@ static bool has_duplicate(const struct initial_cluster *c)
 err_t initial_cluster_check(const struct initial_cluster *c, const char *own_name, char *report, size_t size)
 {
     struct buf text = {0};
+    err_t err = ERR_CONFIG;
 
     if (find_name(c, own_name) == NULL) {
         snprintf(report, size, "couldn't find local name \"%s\" in the initial cluster configuration", own_name);
@@ -89,12 +91,15 @@ err_t initial_cluster_check(const struct initial_cluster *c, const char *own_nam
                  RAFT_VOTERS_MAX);
         return ERR_CONFIG;
     }
-    if (!has_duplicate(c))
-        return OK;
     append_cluster(&text, c);
-    snprintf(report, size, "initial cluster %.*s has duplicate url", (int)text.len, (const char *)text.data);
+    if (has_duplicate(c))
+        snprintf(report, size, "initial cluster %.*s has duplicate url", (int)text.len, (const char *)text.data);
+    else if (!utf8_is_valid(buf_bytes(&text)))
+        snprintf(report, size, "the names and URLs of the initial cluster must be written in UTF-8");
+    else
+        err = OK;
     buf_deinit(&text);
-    return ERR_CONFIG;
+    return err;
 }
 
 /* --- a new cluster ------------------------------------------------------------------------------------------------ */

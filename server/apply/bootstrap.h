@@ -42,7 +42,7 @@ struct bootstrap {
 
 /* All fail with ERR_CONFIG and a sentence in `report`. */
 
-/* The own name is listed, no URL twice. Not asked when there is data. */
+/* The own name is listed, no URL twice, all in UTF-8. Not asked when there is data. */
 MUST_CHECK err_t initial_cluster_check(const struct initial_cluster *c, const char *own_name, char *report,
                                        size_t size);
 MUST_CHECK err_t bootstrap_new(struct arena *arena, const struct initial_cluster *c, const char *own_name, char *report,

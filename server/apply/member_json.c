@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/utf8.h"
+
 enum { MEMBERS_MAX = 1000 }; /* of one array; far above what a cluster holds */
 
 static char *copy_string(struct arena *arena, const char *s)
@@ -48,6 +50,15 @@ static bool next_id(struct bytes *json, uint64_t *id)
     return at > first;
 }
 
+static bool all_are_utf8(char *const *const texts, const size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!utf8_is_valid(bytes_str(texts[i])))
+            return false;
+    return true;
+}
+
+/* NULL: a text is no UTF-8. cJSON takes that, but a row with it could not be read. */
 static Etcdserverpb__Member *member_of(struct arena *arena, const cJSON *object, uint64_t id)
 {
     Etcdserverpb__Member *m = arena_alloc(arena, sizeof *m);
@@ -60,7 +71,10 @@ static Etcdserverpb__Member *member_of(struct arena *arena, const cJSON *object,
     if (cJSON_IsString(name))
         m->name = copy_string(arena, name->valuestring);
     m->islearner = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(object, "isLearner"));
-    return m;
+    return all_are_utf8(&m->name, 1) && all_are_utf8(m->peerurls, m->n_peerurls) &&
+                   all_are_utf8(m->clienturls, m->n_clienturls)
+               ? m
+               : NULL;
 }
 
 bool member_json_decode(struct arena *arena, struct bytes json, struct member_context *out)
@@ -75,6 +89,7 @@ bool member_json_decode(struct arena *arena, struct bytes json, struct member_co
         out->member = member_of(arena, root, id);
         out->is_promote = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "isPromote"));
         out->max_learners = cJSON_IsNumber(limit) && limit->valueint >= 0 ? limit->valueint : -1;
+        ok = out->member != NULL;
     }
     cJSON_Delete(root);
     return ok;
@@ -83,11 +98,10 @@ bool member_json_decode(struct arena *arena, struct bytes json, struct member_co
 Internalpb__Attributes *member_json_attributes_decode(struct arena *arena, struct bytes json)
 {
     cJSON *root = json.len == 0 ? NULL : cJSON_ParseWithLength((const char *)json.data, json.len);
+    const Etcdserverpb__Member *m = cJSON_IsObject(root) ? member_of(arena, root, 0) : NULL;
     Internalpb__Attributes *out = NULL;
 
-    if (cJSON_IsObject(root)) {
-        const Etcdserverpb__Member *m = member_of(arena, root, 0);
-
+    if (m != NULL) {
         out = arena_alloc(arena, sizeof *out);
         internalpb__attributes__init(out);
         out->name = m->name;
@@ -108,9 +122,8 @@ bool member_json_list_decode(struct arena *arena, struct bytes json, Etcdserverp
 
     for (item = ok ? root->child : NULL; item != NULL && ok; item = item->next) {
         uint64_t id;
-        ok = cJSON_IsObject(item) && next_id(&json, &id);
-        if (ok)
-            list[n++] = member_of(arena, item, id);
+        list[n] = cJSON_IsObject(item) && next_id(&json, &id) ? member_of(arena, item, id) : NULL;
+        ok = list[n++] != NULL;
     }
     ok = ok && !next_id(&json, &(uint64_t){0}); /* one for each, or they may not be the right ones */
     cJSON_Delete(root);

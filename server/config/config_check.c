@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/utf8.h"
 
 #define MS(n)      ((int64_t)(n)*1000000)
 #define SECONDS(n) MS((n)*1000LL)
@@ -296,6 +297,17 @@ static bool check_urls(struct config *c, struct config_exit *exit)
            check_tls_files(c, &c->listen_metrics_urls, "metrics", exit) && check_peer_tls(c, exit);
 }
 
+/* It goes into the log, and no member could read that entry. */
+static bool check_published(struct config *const c, struct config_exit *const exit)
+{
+    if (!utf8_is_valid(bytes_str(c->name)))
+        return config_refuse(c, exit, "--name must be written in UTF-8");
+    for (size_t i = 0; i < c->advertise_client_urls.count; i++)
+        if (!utf8_is_valid(bytes_str(c->advertise_client_urls.items[i])))
+            return config_refuse(c, exit, "--advertise-client-urls must be written in UTF-8");
+    return true;
+}
+
 /* The address other machines reach us at: that of the interface with the default route. Nothing
  * is sent. */
 static const char *default_host(struct config *c)
@@ -570,8 +582,8 @@ static bool check_values(struct config *c, struct config_exit *exit)
     struct config *defaults;
 
     if (!check_log(c, exit) || !check_timing(c, exit) || !check_compaction(c, exit) || !check_tls(c, exit) ||
-        !check_urls(c, exit) || !check_tracing(c, exit) || !check_discovery(c, exit) || !check_auth_token(c, exit) ||
-        !check_gates(c, exit))
+        !check_urls(c, exit) || !check_published(c, exit) || !check_tracing(c, exit) || !check_discovery(c, exit) ||
+        !check_auth_token(c, exit) || !check_gates(c, exit))
         return false;
     defaults = config_new();
     note_effects(c, defaults);

@@ -148,12 +148,9 @@ static bool add_to_conf(struct raft_conf *conf, uint64_t id, bool learner)
 static err_t put_member(struct etcd_db_loader *l, const Etcdserverpb__Member *m, struct arena *arena)
 {
     uint8_t id[8];
-    struct bytes row = pb_encode_arena(&m->base, arena);
 
-    if (pb_decode(&etcdserverpb__member__descriptor, arena, row, NULL) == NULL)
-        return refuse(l, ERR_CORRUPT, "the name or a URL of member %llx is not UTF-8", (unsigned long long)m->id);
     be64_encode(id, m->id);
-    return put(l, KV_META_MEMBER, bytes_of(id, sizeof id), row);
+    return put(l, KV_META_MEMBER, bytes_of(id, sizeof id), pb_encode_arena(&m->base, arena));
 }
 
 static err_t take_member(struct etcd_db_loader *l, const struct bbolt_item *i)

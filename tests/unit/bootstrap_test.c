@@ -73,14 +73,20 @@ Test(bootstrap, a_list_that_cannot_be_is_refused)
 {
     static const char *const twice[] = {"http://a:1", "http://a:1"};
     static const struct initial_member shared[] = {{"a", url_1, 1}, {"b", url_1, 1}}, doubled[] = {{"a", twice, 2}};
+    static const char *const latin_url[] = {"http://h\xfc:1"};
+    static const struct initial_member latin[] = {{"a", url_1, 1}, {"b", latin_url, 1}};
     static struct initial_member many[17];
-    struct initial_cluster rows[] = {
-        {three, 3, "t", NULL}, {shared, 2, "t", NULL}, {doubled, 1, "t", NULL}, {many, 17, "t", NULL}};
+    struct initial_cluster rows[] = {{three, 3, "t", NULL},
+                                     {shared, 2, "t", NULL},
+                                     {doubled, 1, "t", NULL},
+                                     {many, 17, "t", NULL},
+                                     {latin, 2, "t", NULL}};
     static const char *const words[] = {
         "couldn't find local name \"a\" in the initial cluster configuration",
         "initial cluster a=http://127.0.0.1:23801,b=http://127.0.0.1:23801 has duplicate url",
         "initial cluster a=http://a:1,a=http://a:1 has duplicate url",
-        "--initial-cluster names 17 members, at most 16 are possible"};
+        "--initial-cluster names 17 members, at most 16 are possible",
+        "the names and URLs of the initial cluster must be written in UTF-8"};
     struct arena arena = {0};
     struct bootstrap b;
     char report[256];

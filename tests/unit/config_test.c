@@ -159,6 +159,8 @@ static const struct {
     {{"--log-format=xml"}, 1, "unknown log format: xml"},
     {{"--log-outputs=default,stderr"}, 1, "multi logoutput"},
     {{"--initial-cluster=default"}, 1, "error setting up initial cluster"},
+    {{"--name=m\xfc"}, 1, "--name must be written in UTF-8"},
+    {{"--advertise-client-urls=http://a:1,http://h\xfc:1"}, 1, "--advertise-client-urls must be written in UTF-8"},
     {{"--discovery-token=x"}, 1, "both --discovery-token and --discovery-endpoints must be set"},
     {{"--config-file=/nonexistent/file"}, 1, "open /nonexistent/file: No such file or directory"},
     {{"--memory-budget=1MiB"}, 1, "--memory-budget must be at least 16MiB"},

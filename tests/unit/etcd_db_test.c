@@ -430,7 +430,7 @@ static const struct {
     {"a member whose URL is no text",
      {"members", BYTES_LIT("a"), BYTES_LIT("{\"id\":10,\"peerURLs\":[\"\xf4\"]}")},
      ERR_CORRUPT,
-     "not UTF-8"},
+     "members"},
     {"a member that is no JSON", {"members", BYTES_LIT("a"), BYTES_LIT("{")}, ERR_CORRUPT, "members"},
     {"an id in capitals", {"members_removed", BYTES_LIT("A"), BYTES_LIT("removed")}, ERR_CORRUPT, "members_removed"},
     {"an alarm that is no message", {"alarm", BYTES_LIT("\xff"), BYTES_LIT("")}, ERR_CORRUPT, "alarm"},

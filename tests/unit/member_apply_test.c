@@ -539,6 +539,27 @@ Test(member_apply, stores_are_equal_on_every_member_and_wherever_runs_end)
 
 /* --- JSON ------------------------------------------------------------------------------------------------------------------ */
 
+Test(member_json, a_text_that_is_no_utf8_makes_no_member)
+{
+    static const char *const fields[] = {"\"name\":\"m\xfc\"", "\"peerURLs\":[\"a\",\"\xfc\"]",
+                                         "\"clientURLs\":[\"\xfc\"]"};
+    struct arena arena = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
+        struct member_context context;
+        Etcdserverpb__Member **members;
+        size_t count;
+        char list[64];
+        const size_t len = (size_t)snprintf(list, sizeof list, "[{\"id\":1,%s}]", fields[i]);
+        const struct bytes one = bytes_of(list + 1, len - 2);
+
+        cr_expect_not(member_json_decode(&arena, one, &context), "%zu", i);
+        cr_expect_null(member_json_attributes_decode(&arena, one), "%zu", i);
+        cr_expect_not(member_json_list_decode(&arena, bytes_str(list), &members, &count), "%zu", i);
+    }
+    arena_deinit(&arena);
+}
+
 Test(member_json, ids_keep_all_their_bits_and_lists_come_back)
 {
     static const char text[] =
