@@ -405,18 +405,20 @@ bool trust_name_fits(const X509 *certificate, const char *name)
     return fits;
 }
 
-struct bytes trust_common_name(const X509 *certificate)
+void trust_common_name(const X509 *const certificate, struct buf *const out)
 {
     const X509_NAME *subject = X509_get_subject_name(certificate);
-    const ASN1_STRING *text;
-    int at = -1;
+    unsigned char *text = NULL;
+    int at = -1, len;
 
     for (int next = -1; (next = X509_NAME_get_index_by_NID(subject, NID_commonName, next)) >= 0;)
         at = next;
     if (at < 0)
-        return (struct bytes){0};
-    text = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
-    return bytes_of(ASN1_STRING_get0_data(text), (size_t)ASN1_STRING_length(text));
+        return;
+    len = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+    if (len > 0)
+        buf_append(out, text, (size_t)len);
+    OPENSSL_free(text);
 }
 
 /* --- dates --------------------------------------------------------------------------------------------------------------- */

@@ -16,7 +16,7 @@
 
 #include <openssl/x509_vfy.h>
 
-#include "base/bytes.h"
+#include "base/buf.h"
 #include "base/err.h"
 
 /* OpenSSL's security level with the same limits: RSA keys from 1024 bits on, no SHA-1. */
@@ -38,8 +38,8 @@ void trust_expect(X509_VERIFY_PARAM *param, const char *name);
  * False: `host` is an address, and nothing is said. */
 bool trust_server_name(const char *host, char *out, size_t size);
 bool trust_name_fits(const X509 *certificate, const char *name);
-/* The last one of the subject, as etcd reads it; {NULL, 0}: none. Borrowed from the certificate. */
-struct bytes trust_common_name(const X509 *certificate);
+/* Appends the last one of the subject, as etcd reads it: in UTF-8, however it is written. Nothing: it has none. */
+void trust_common_name(const X509 *certificate, struct buf *out);
 
 /* When all certificates of a way are valid; Unix time. */
 struct trust_period {

@@ -33,7 +33,7 @@ void tls_input(struct conn *c, struct bytes in);
 void tls_output(struct tls_session *s, struct bytes plain, struct buf *wire);
 /* The close_notify goes into the output. */
 void tls_shutdown(struct tls_session *s);
-/* CN of the verified client certificate, or {NULL, 0}. */
-struct bytes tls_common_name(const struct tls_session *s);
+/* CN of the verified client certificate, in UTF-8, or {NULL, 0}. It lives as long as the session. */
+struct bytes tls_common_name(struct tls_session *s);
 
 #endif

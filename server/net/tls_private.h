@@ -39,6 +39,7 @@ struct tls_session {
     struct tls_loaded *loaded;         /* a reference to what the handshake began with */
     const struct tls_options *options; /* the context's */
     struct trust_period trusted;       /* of the certificates that led to trust; always, if none were asked for */
+    struct buf common_name;            /* of the other side, once it was asked for */
     bool began, established, failed;
     bool dialled;
 };
@@ -62,7 +63,7 @@ err_t tls_trust_servers(SSL_CTX *ssl, const struct tls_options *o, char *report,
 #define TLS_NAME_REFUSED X509_V_ERR_CERT_REJECTED
 extern const char tls_name_refused_text[];
 /* Of a verified certificate: NULL, or why it is refused nevertheless. */
-const char *tls_refused(const struct tls_session *s);
+const char *tls_refused(struct tls_session *s);
 
 /* The context to dial with (tls_peer.c). */
 err_t tls_load_dial(const struct tls_options *o, char *report, size_t size, SSL_CTX **out);

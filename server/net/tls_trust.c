@@ -55,13 +55,24 @@ static bool is_common_name_allowed(struct bytes name, const struct tls_options *
     return o->allowed_cn_count == 0;
 }
 
+static bool has_allowed_common_name(const X509 *const leaf, const struct tls_options *const o)
+{
+    struct buf name = {0};
+    bool allowed;
+
+    trust_common_name(leaf, &name);
+    allowed = is_common_name_allowed(buf_bytes(&name), o);
+    buf_deinit(&name);
+    return allowed;
+}
+
 /* One of the allowed names is enough, whichever it is. Refused here, the other side gets an alert and can say why it
  * is out. */
 static int check_allowed(X509_STORE_CTX *ctx, const struct tls_options *o, int good)
 {
     X509 *leaf = X509_STORE_CTX_get0_cert(ctx);
 
-    if (good != 1 || (is_hostname_allowed(leaf, o) && is_common_name_allowed(trust_common_name(leaf), o)))
+    if (good != 1 || (is_hostname_allowed(leaf, o) && has_allowed_common_name(leaf, o)))
         return good;
     X509_STORE_CTX_set_error(ctx, TLS_NAME_REFUSED);
     return 0;
@@ -142,7 +153,7 @@ static bool is_revoked(const struct tls_session *s)
     return revoked;
 }
 
-const char *tls_refused(const struct tls_session *s)
+const char *tls_refused(struct tls_session *const s)
 {
     if (is_revoked(s))
         return "tls: a certificate of the other side is revoked";
@@ -150,11 +161,11 @@ const char *tls_refused(const struct tls_session *s)
     return !s->dialled || is_common_name_allowed(tls_common_name(s), s->options) ? NULL : tls_name_refused_text;
 }
 
-struct bytes tls_common_name(const struct tls_session *s)
+struct bytes tls_common_name(struct tls_session *const s)
 {
-    X509 *leaf = SSL_get0_peer_certificate(s->ssl);
+    const X509 *const leaf = SSL_get0_peer_certificate(s->ssl);
 
-    if (leaf == NULL || SSL_get_verify_result(s->ssl) != X509_V_OK)
-        return (struct bytes){0};
-    return trust_common_name(leaf);
+    if (s->common_name.len == 0 && leaf != NULL && SSL_get_verify_result(s->ssl) == X509_V_OK)
+        trust_common_name(leaf, &s->common_name);
+    return buf_bytes(&s->common_name);
 }

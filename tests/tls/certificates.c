@@ -59,10 +59,13 @@ static X509 *read_certificate(const char *path)
     return x;
 }
 
-/* /CN=a/CN=b */
+/* /CN=a/CN=b; T61 or BMP before the first stroke: its texts are written so, and not as UTF-8. */
 static void set_subject(X509 *x, char *text)
 {
-    for (char *part = strtok(text, "/"), *value; part != NULL; part = strtok(NULL, "/")) {
+    ASN1_STRING_set_default_mask(text[0] == 'T'   ? B_ASN1_T61STRING
+                                 : text[0] == 'B' ? B_ASN1_BMPSTRING
+                                                  : B_ASN1_UTF8STRING);
+    for (char *part = strtok(strchr(text, '/'), "/"), *value; part != NULL; part = strtok(NULL, "/")) {
         value = strchr(part, '=');
         *value++ = '\0';
         X509_NAME_add_entry_by_txt(X509_get_subject_name(x), part, MBSTRING_UTF8, (unsigned char *)value, -1, -1, 0);
