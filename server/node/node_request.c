@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "base/utf8.h"
 #include "server/apply/conf_change.h"
 #include "server/node/node_private.h"
 
@@ -287,7 +288,8 @@ static enum status propose(struct node *n, struct node_request *r, enum request_
 {
     const struct request_header header = {id_source_next(&n->ids), r->by};
     size_t bytes = request_bytes(&header, kind, body);
-    enum status s = admit(n, bytes, cost, reserve);
+    /* No member could read an entry with such a name, which a token signed elsewhere may hold. */
+    const enum status s = utf8_is_valid(r->by.name) ? admit(n, bytes, cost, reserve) : STATUS_AUTH_DENIED;
     struct raft_block *block;
 
     r->op = request_op_of(kind);

@@ -55,6 +55,7 @@ unit_tests = [
     ['node_compare_test.c', [node_dep, fake_dep]],
     ['node_life_test.c', [node_dep]],
     ['node_member_test.c', [node_dep, fake_dep]],
+    ['node_request_test.c', [node_dep, fake_dep]],
     ['node_users_test.c', [node_dep, fake_dep]],
     ['node_version_test.c', [node_dep, fake_dep]],
     ['node_checkpoint_test.c', [node_dep, fake_dep]],
