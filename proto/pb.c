@@ -19,56 +19,6 @@ static void arena_free_cb(void *ctx, void *p)
     (void)p; /* goes with the arena */
 }
 
-/* protobuf-c's parser recurses once per nesting level: count the levels on the raw bytes first.
- * Only length-delimited fields that the descriptor knows as messages can nest. */
-static bool depth_ok(const ProtobufCMessageDescriptor *kind, struct bytes in, int levels)
-{
-    size_t at = 0;
-
-    if (levels == 0)
-        return false;
-    while (at < in.len) {
-        uint64_t tag = 0, len = 0;
-        const ProtobufCFieldDescriptor *field;
-        int shift;
-        for (shift = 0; at < in.len && shift < 64; shift += 7) {
-            tag |= (uint64_t)(in.data[at] & 0x7f) << shift;
-            if ((in.data[at++] & 0x80) == 0)
-                break;
-        }
-        switch (tag & 7) {
-        case 0:
-            while (at < in.len && (in.data[at] & 0x80) != 0)
-                at++;
-            at++;
-            break;
-        case 1:
-            at += 8;
-            break;
-        case 5:
-            at += 4;
-            break;
-        case 2:
-            for (shift = 0; at < in.len && shift < 64; shift += 7) {
-                len |= (uint64_t)(in.data[at] & 0x7f) << shift;
-                if ((in.data[at++] & 0x80) == 0)
-                    break;
-            }
-            if (len > in.len - at)
-                return true; /* the parser refuses it */
-            field = protobuf_c_message_descriptor_get_field(kind, (unsigned)(tag >> 3));
-            if (field != NULL && field->type == PROTOBUF_C_TYPE_MESSAGE &&
-                !depth_ok(field->descriptor, bytes_of(in.data + at, (size_t)len), levels - 1))
-                return false;
-            at += (size_t)len;
-            break;
-        default:
-            return true; /* the parser refuses it */
-        }
-    }
-    return true;
-}
-
 /* --- groups, and fields of another wire type ----------------------------------------------------------------------------
  *
  * A known field that comes with another wire type than its own is an unknown field, to be skipped;
@@ -147,6 +97,24 @@ static bool take_field(struct bytes *in, unsigned wire_type, struct bytes *conte
     *contents = bytes_of(in->data, (size_t)n);
     *in = bytes_of(in->data + n, in->len - (size_t)n);
     return true;
+}
+
+/* protobuf-c and copy_fitting() recurse once per level: count the levels on the raw bytes first. False also for what is
+ * malformed, where the count cannot go on. */
+static bool depth_ok(const ProtobufCMessageDescriptor *const kind, struct bytes in, const int levels)
+{
+    while (levels > 0 && in.len > 0) {
+        const ProtobufCFieldDescriptor *f;
+        struct bytes contents;
+        uint64_t tag;
+
+        if (!take_varint(&in, &tag) || !take_field(&in, tag & 7, &contents))
+            return false;
+        f = (tag & 7) == 2 ? protobuf_c_message_descriptor_get_field(kind, (unsigned)(tag >> 3)) : NULL;
+        if (f != NULL && f->type == PROTOBUF_C_TYPE_MESSAGE && !depth_ok(f->descriptor, contents, levels - 1))
+            return false;
+    }
+    return levels > 0;
 }
 
 static bool copy_fitting(const ProtobufCMessageDescriptor *kind, struct bytes in, struct buf *out)
@@ -240,26 +208,28 @@ static bool is_valid(const ProtobufCMessage *m, bool *bad_utf8)
     return true;
 }
 
-/* Whether any message below `kind` can nest without end or holds a string at all is a fact of the
- * schema, but cheap enough to find at run time only for the few kinds that matter. */
+/* Only transactions and their answers can nest without end. */
 static bool needs_depth_check(const ProtobufCMessageDescriptor *kind)
 {
-    return kind == &etcdserverpb__txn_request__descriptor || kind == &internalpb__internal_raft_request__descriptor;
+    return kind == &etcdserverpb__txn_request__descriptor || kind == &etcdserverpb__txn_response__descriptor ||
+           kind == &internalpb__internal_raft_request__descriptor;
 }
 
 static ProtobufCMessage *decode(const ProtobufCMessageDescriptor *kind, const struct pb_place *place, struct bytes in,
                                 bool *bad_utf8)
 {
     ProtobufCAllocator allocator = {arena_alloc_cb, arena_free_cb, place->arena};
+    /* Whatever was taken from a client must be read again in its envelope. */
+    const int levels = PB_DEPTH_MAX + (kind == &internalpb__internal_raft_request__descriptor);
     ProtobufCMessage *m;
     bool not_utf8 = false;
 
     if (bad_utf8 != NULL)
         *bad_utf8 = false;
-    m = pb_read(kind, place, in, PB_DEPTH_MAX);
+    m = pb_read(kind, place, in, levels);
     if (m != NULL)
         return m;
-    if (needs_depth_check(kind) && !depth_ok(kind, in, PB_DEPTH_MAX))
+    if (needs_depth_check(kind) && !depth_ok(kind, in, levels))
         return NULL;
     m = protobuf_c_message_unpack(kind, &allocator, in.len, in.data);
     if (m == NULL)

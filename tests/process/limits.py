@@ -25,9 +25,8 @@ def delete_much(url: str) -> str:
     return post_text(url, "kv/deleterange", {"key": "ZA==", "range_end": "ZQ==", "prev_kv": True})
 
 
-def nested(count):
+def nested(count: int, body: bytes = b"") -> bytes:
     """A transaction in a transaction, and so on."""
-    body = b""
     for _ in range(count):
         inner = b"\x22" + varint(len(body)) + body
         body = b"\x12" + varint(len(inner)) + inner
@@ -162,3 +161,14 @@ def limits_are_kept():
             memory = next(int(line.split()[1]) for line in f if line.startswith("VmHWM"))
         print(f"the member had {memory} kB at most")
         expect(memory < MEMORY_KB, f"{memory} kB")
+
+
+@test
+def the_deepest_write_that_is_taken_is_applied() -> None:
+    """Its entry is one level deeper than the request."""
+    compare, put = b"\x0a\x03\x1a\x01k", b"\x12\x05\x12\x03\x0a\x01k"
+    with started([*urls(), "--max-txn-ops=1000"]) as member:
+        answer = call(port_of(member), "/etcdserverpb.KV/Txn", put + nested(149, compare))
+        expect(answer == ("0", ""), f"{answer}: {member.text()[-300:]}")
+        answer = call(port_of(member), "/etcdserverpb.KV/Txn", put + nested(150))
+        expect("error unmarshalling request" in answer[1], answer)

@@ -109,6 +109,46 @@ Test(pb, nesting_has_an_end)
     arena_deinit(&a);
 }
 
+/* `count` times the field of an operation, and in it that of a transaction. */
+static struct bytes nested_fields(struct arena *const a, const uint8_t operation, const size_t count)
+{
+    struct bytes inner = {0};
+
+    for (size_t i = 0; i < 2 * count; i++) {
+        struct buf b = {0};
+
+        buf_append_byte(&b, i % 2 == 0 ? 0x22 : operation);
+        buf_append_varint(&b, inner.len);
+        buf_append_bytes(&b, inner);
+        inner = arena_copy(a, buf_bytes(&b));
+        buf_deinit(&b);
+    }
+    return inner;
+}
+
+Test(pb, nesting_has_an_end_behind_a_group_and_in_answers)
+{
+    static const struct {
+        const ProtobufCMessageDescriptor *kind;
+        uint8_t operation;
+    } rows[] = {{&etcdserverpb__txn_request__descriptor, 0x12}, {&etcdserverpb__txn_response__descriptor, 0x1a}};
+    struct arena a = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        for (size_t count = 149; count <= 150; count++) {
+            const struct bytes plain = nested_fields(&a, rows[i].operation, count);
+            struct buf b = {0};
+
+            buf_append_str(&b, "\x7b\x7c"); /* an empty group */
+            buf_append_bytes(&b, plain);
+            cr_expect_eq(decodes(rows[i].kind, plain, NULL), count == 149, "%zu: %zu", i, count);
+            cr_expect_eq(decodes(rows[i].kind, buf_bytes(&b), NULL), count == 149, "%zu: %zu behind a group", i, count);
+            buf_deinit(&b);
+        }
+    }
+    arena_deinit(&a);
+}
+
 /* --- pb_read ---------------------------------------------------------------------------------- */
 
 /* What a client of Kubernetes' sends, with everything that a message can hold. */
