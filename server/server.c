@@ -709,6 +709,7 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
                                       .partial_bytes_max = memory.requests,
                                       .queued_bytes_max = memory.answers,
                                       .loops = o->config->io_threads,
+                                      .connections_max = o->config->connections_max,
                                       .held = &s->held};
     struct rpc_options rpc = {.txn_ops_max = o->config->max_txn_ops,
                               .held_answer_bytes_max = memory.held_answer,

@@ -83,6 +83,14 @@ static uint64_t io_threads_for(unsigned cores)
     return cores - 1 < IO_THREADS_ENOUGH ? cores - 1 : IO_THREADS_ENOUGH;
 }
 
+static bool has_tls(const struct config_list *const urls)
+{
+    for (size_t i = 0; i < urls->count; i++)
+        if (url_is_secure(urls->items[i]))
+            return true;
+    return false;
+}
+
 static void derive_numbers(struct config *c)
 {
     const struct memory_limit memory = memory_limit_of_process();
@@ -90,6 +98,7 @@ static void derive_numbers(struct config *c)
     if (c->quota_backend_bytes == 0)
         c->quota_backend_bytes = quota_default;
     c->half_memory_bytes = memory_budget_half(&memory, (uint64_t)c->memory_budget_bytes);
+    c->connections_max = memory_budget_connections(&memory, has_tls(&c->listen_client_urls));
     if (c->memory_budget_bytes == 0)
         c->memory_budget_bytes = (int64_t)memory_budget_default(&memory);
     c->page_cache_bytes = memory_budget_page_cache(&memory, (uint64_t)c->memory_budget_bytes);

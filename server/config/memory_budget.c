@@ -7,7 +7,9 @@ enum {
     WRITE_BUFFER_MAX = 16 << 20,
     BLOCK_CACHE_MIN = 4 << 20,
     LOG_TAIL_MAX = 32 << 20,
-    REQUESTS_AT_ONCE = 4, /* a connection may have a quarter of what all may */
+    REQUESTS_AT_ONCE = 4,        /* a connection may have a quarter of what all may */
+    CONNECTION_BYTES = 20 << 10, /* with its socket in the kernel */
+    TLS_CONNECTION_BYTES = 48 << 10,
 };
 
 static const uint64_t budget_default_max = 1 << 30;
@@ -31,6 +33,11 @@ uint64_t memory_budget_page_cache(const struct memory_limit *limit, uint64_t bud
 uint64_t memory_budget_half(const struct memory_limit *limit, const uint64_t given)
 {
     return min_u64(given == 0 ? UINT64_MAX : given, min_u64(limit->machine_bytes, limit->group_bytes)) / 2;
+}
+
+uint64_t memory_budget_connections(const struct memory_limit *const limit, const bool tls)
+{
+    return memory_budget_half(limit, 0) / (tls ? TLS_CONNECTION_BYTES : CONNECTION_BYTES);
 }
 
 static size_t within(uint64_t share, size_t min, size_t max)

@@ -12,6 +12,7 @@
 
 #include "base/allowance.h"
 
+#include <stdbool.h>
 #include <stddef.h>
 
 enum { MEMORY_BUDGET_MIN = 16 << 20 };
@@ -39,6 +40,8 @@ uint64_t memory_budget_page_cache(const struct memory_limit *limit, uint64_t bud
  * without one (0) half of all there is, so that no default stands in the way. It is no share: the others are not expected to be full
  * at the same time. */
 uint64_t memory_budget_half(const struct memory_limit *limit, uint64_t given);
+/* Of clients, that fit into half of all there is. */
+uint64_t memory_budget_connections(const struct memory_limit *limit, bool tls);
 /* `request_bytes_max`: of one message. */
 struct memory_shares memory_budget_shares(uint64_t budget, size_t request_bytes_max);
 

@@ -24,6 +24,7 @@
 enum {
     ACCEPTS_PER_TURN = 64, /* then the connections there are have their turn */
     ACCEPT_RETRY_MS = 100,
+    FULL_QUIET_MS = 60 * 1000,
     TCP_KEEPALIVE_SECONDS = 30,
     TCP_KEEPALIVE_PROBES = 9,
     KEEPALIVE_MIN_MS = 5 * 60 * 1000,
@@ -179,11 +180,13 @@ static int listen_tcp(const struct runtime *r, const struct listener_options *o,
 
 static void on_acceptable(uv_poll_t *handle, int status, int events);
 
-/* Of all loops together. */
+/* Of all loops together. Members, whose connections are handed on, have a reserve and do not wait for clients. */
 static bool is_full(const struct listener *l)
 {
     size_t count = l->r->connections;
 
+    if (l->options.accepted != NULL)
+        return false;
     for (size_t i = 0; i < l->branch_count; i++)
         count += l->branches[i]->r->connections;
     return count >= l->r->connections_max;
@@ -215,6 +218,16 @@ static void set_tcp_options(const struct listener *l, int fd)
         setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &user_timeout, sizeof user_timeout);
 }
 
+static void warn_of_waiting(struct runtime *const r)
+{
+    if (uv_now(&r->loop) < r->full_quiet_until_ms)
+        return;
+    r->full_quiet_until_ms = uv_now(&r->loop) + FULL_QUIET_MS;
+    log_warn(r->options.logger, "net: new connections wait until others end", F_UINT("connections", r->connections_max),
+             F_STR("remedy", r->connections_max == r->options.connections_max ? "give the member more memory"
+                                                                              : "raise the limit of open files"));
+}
+
 static void on_acceptable(uv_poll_t *handle, int status, int events)
 {
     struct listener *l = LIST_ENTRY(handle, struct listener, poll);
@@ -240,6 +253,8 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
         if (errno != ECONNABORTED && errno != EINTR)
             break;
     }
+    if (is_full(l))
+        warn_of_waiting(r);
     if (l->branch_count > 0 && is_full(l)) /* other loops do not say when there is room again */
         net_timer_set(r, &l->retry, uv_now(&r->loop) + ACCEPT_RETRY_MS);
     update_poll(l); /* the cap may be reached */

@@ -339,6 +339,8 @@ err_t runtime_new(const struct runtime_options *o, struct runtime **out)
     r->alarm_at_ms = UINT64_MAX;
     r->signal_fd = -1;
     r->connections_max = descriptors_of_process().connections;
+    if (o->connections_max != 0 && o->connections_max < r->connections_max)
+        r->connections_max = o->connections_max;
     share_limits(r);
     if (uv_loop_init(&r->loop) != 0) {
         pthread_mutex_destroy(&r->tasks_lock);

@@ -55,6 +55,7 @@ struct runtime_options {
     size_t partial_bytes_max; /* request messages not complete yet */
     size_t queued_bytes_max;  /* answers that clients do not read */
     size_t loops;             /* that serve the same listeners, and so share these; 0: this one alone */
+    size_t connections_max;   /* that memory allows, on all loops together; 0: as many as descriptors do */
     struct held_memory *held; /* borrowed; NULL: there is no limit */
 };
 

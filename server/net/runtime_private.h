@@ -84,10 +84,11 @@ struct runtime {
         uint32_t busy; /* in tenths of a processor's time */
     } lately;
     size_t connections_max;
-    uint8_t *read_buffer;  /* READ_BYTES */
-    uint8_t *plain_buffer; /* READ_BYTES, decrypted input */
-    struct buf gather;     /* what one connection writes in one turn, */
-    struct buf sealed;     /* and the same encrypted */
+    uint64_t full_quiet_until_ms; /* it was said that they are too many */
+    uint8_t *read_buffer;         /* READ_BYTES */
+    uint8_t *plain_buffer;        /* READ_BYTES, decrypted input */
+    struct buf gather;            /* what one connection writes in one turn, */
+    struct buf sealed;            /* and the same encrypted */
 
     nghttp2_session_callbacks *h2_callbacks;
     nghttp2_option *h2_option;

@@ -52,6 +52,14 @@ Test(memory_budget, a_write_has_half_of_it_or_of_all_there_is)
     cr_expect_eq(memory_budget_half(&group, 1000 * MIB), 64 * MIB);
 }
 
+Test(memory_budget, connections_fit_into_half_of_the_group)
+{
+    const struct memory_limit group = {9000 * MIB, 120 * MIB};
+
+    cr_expect_eq(memory_budget_connections(&group, false), 3072);
+    cr_expect_eq(memory_budget_connections(&group, true), 1280);
+}
+
 Test(memory_budget, it_follows_from_what_there_is)
 {
     static const struct {

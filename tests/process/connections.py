@@ -1,0 +1,50 @@
+"""More connections than files or memory allow wait; those that are there, and other members, are served."""
+import contextlib
+import resource
+import socket
+import time
+import urllib.request
+from collections.abc import Iterator
+
+from harness import PATIENCE, Server, expect, free_ports, port_of, started, test, urls
+from http2 import PREFACE, SETTINGS, call, field, frame
+from memory import GROUP_MIB, Group
+
+GET = "/etcdserverpb.KV/Range"
+
+
+@contextlib.contextmanager
+def crowd(server: Server, count: int) -> Iterator[dict]:
+    """What the member says of so many connections, while they are open."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with contextlib.ExitStack() as open_now:
+        for _ in range(count):
+            open_now.enter_context(socket.create_connection(("127.0.0.1", port_of(server)), PATIENCE)).sendall(PREFACE + frame(SETTINGS, 0, 0))
+        end = time.monotonic() + PATIENCE
+        while not (said := [line for line in server.lines() if "new connections wait" in line["msg"]]):
+            expect(time.monotonic() < end, "all are taken")
+            time.sleep(0.05)
+        yield said[0]
+    expect(call(port_of(server), GET, field(1, b"k"))[0] == "0", "the room does not come back")
+
+
+@test
+def members_do_not_wait_for_connections_of_clients() -> None:
+    peer = f"http://127.0.0.1:{free_ports(1)[0]}"
+    with started(urls(peer=peer), wrap=["sh", "-c", 'ulimit -n 200 && exec "$@"', "sh"]) as server, crowd(server, 100) as said:
+        expect("open files" in said["remedy"], said)
+        expect(b"etcdserver" in urllib.request.urlopen(f"{peer}/version", timeout=PATIENCE).read(), "no version")
+
+
+@test
+def connections_stay_within_the_group() -> None:
+    group = Group(GROUP_MIB)
+    if group.path is None or resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 4096:
+        print("  no control group or too few files here: not tested")
+        group.remove()
+        return
+    try:
+        with started(urls(), wrap=group.wrap()) as server, crowd(server, 1700) as said:
+            expect(said["connections"] == (GROUP_MIB << 20) // 2 // (20 << 10) and "memory" in said["remedy"], said)
+    finally:
+        group.remove()
