@@ -74,6 +74,7 @@ bool grpc_call_crowded(const struct grpc_call *c);
 /* False: too much is unread for one more answer, and the call is ended. Asked when it begins, and again by a read that has waited: many
  * may have begun before the first of them is answered. */
 bool grpc_call_admit(struct grpc_call *c);
+enum { GRPC_CALL_BYTES = 5 * 1024 }; /* what any call holds: itself, a block of its arena, and its stream in nghttp2 */
 /* So much its handler keeps for it, outside its arena. Streams say it themselves; of others the request counts. */
 void grpc_call_keeps(struct grpc_call *c, size_t bytes);
 /* False: calls hold all that they may, of its connection or of all. The text says so. */

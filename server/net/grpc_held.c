@@ -3,7 +3,6 @@
 #include "server/net/grpc_private.h"
 
 enum {
-    CALL_BYTES = 5 * 1024, /* itself, a block of its arena, and its stream in nghttp2 */
     CONNECTION_SHARE = 2,
     TELL_BYTES = 64 * 1024, /* loops add to the common count in such steps: it stays in the cache of each */
 };
@@ -27,7 +26,7 @@ static void hold(struct grpc_call *const call, const size_t bytes)
 
 void grpc_call_keeps(struct grpc_call *const call, const size_t bytes)
 {
-    hold(call, CALL_BYTES + call->arena.bytes + call->collected_bytes + bytes);
+    hold(call, GRPC_CALL_BYTES + call->arena.bytes + call->collected_bytes + bytes);
 }
 
 void grpc_call_release(struct grpc_call *const call)

@@ -4,8 +4,6 @@
 #include "server/apply/weight.h"
 #include "server/rpc/caller.h"
 
-enum { CALL_BYTES = 4096 }; /* about what any call has beside its message */
-
 struct weighing {
     struct rpc_server *server;
     struct arena arena;
@@ -83,7 +81,7 @@ static void judge(struct rpc_offload *o)
 
 static size_t held_bytes(const struct weighing *const w)
 {
-    return CALL_BYTES + w->arena.bytes + w->parts.len;
+    return GRPC_CALL_BYTES + w->arena.bytes + w->parts.len;
 }
 
 static void weighing_free(void *ctx)
