@@ -35,7 +35,7 @@ bool call_succeeded(const struct client_status *status, const char *what, uint64
 bool call_learn(struct bytes answer, struct arena *arena, int64_t *mod_rev, int64_t *revision)
 {
     const Etcdserverpb__TxnResponse *r =
-        (const Etcdserverpb__TxnResponse *)pb_decode(&etcdserverpb__txn_response__descriptor, arena, answer, NULL);
+        (const Etcdserverpb__TxnResponse *)pb_decode(&etcdserverpb__txn_response__descriptor, arena, answer);
 
     if (r == NULL || r->header == NULL)
         return false;

@@ -231,7 +231,7 @@ static void grant_lease(struct load *l)
     q.ttl = EVENT_LEASE_S;
     unary(l, "/etcdserverpb.Lease/LeaseGrant", &q.base, &reply);
     r = (Etcdserverpb__LeaseGrantResponse *)pb_decode(&etcdserverpb__lease_grant_response__descriptor, &l->arena,
-                                                      buf_bytes(&reply), NULL);
+                                                      buf_bytes(&reply));
     if (r == NULL)
         die("lease", "undecodable answer");
     l->lease = r->id;
@@ -366,7 +366,7 @@ static int64_t list_kind(struct load *l, uint32_t kind)
         q.revision = revision;
         unary(l, "/etcdserverpb.KV/Range", &q.base, &reply);
         r = (Etcdserverpb__RangeResponse *)pb_decode(&etcdserverpb__range_response__descriptor, &l->arena,
-                                                     buf_bytes(&reply), NULL);
+                                                     buf_bytes(&reply));
         if (r == NULL || r->header == NULL)
             die("list", "undecodable answer");
         revision = revision == 0 ? r->header->revision : revision;

@@ -288,7 +288,7 @@ static void log_in(struct bench *b)
     q.password = colon + 1;
     unary(b, 0, "/etcdserverpb.Auth/Authenticate", &q.base, &reply);
     r = (Etcdserverpb__AuthenticateResponse *)pb_decode(&etcdserverpb__authenticate_response__descriptor, &b->arena,
-                                                        buf_bytes(&reply), NULL);
+                                                        buf_bytes(&reply));
     if (r == NULL)
         die("log-in", "undecodable answer");
     b->token = (struct client_header){"token", mem_strdup(r->token)};
@@ -344,7 +344,7 @@ static void begin_keep_alive(struct slot *s)
     q.ttl = 600;
     unary(s->b, 0, "/etcdserverpb.Lease/LeaseGrant", &q.base, &reply);
     r = (Etcdserverpb__LeaseGrantResponse *)pb_decode(&etcdserverpb__lease_grant_response__descriptor, &s->b->arena,
-                                                      buf_bytes(&reply), NULL);
+                                                      buf_bytes(&reply));
     if (r == NULL)
         die("lease grant", "undecodable answer");
     s->lease = r->id;
@@ -639,7 +639,7 @@ static void run_pages(struct bench *b)
         q.limit = 1000;
         unary(b, 0, "/etcdserverpb.KV/Range", &q.base, &reply);
         r = (Etcdserverpb__RangeResponse *)pb_decode(&etcdserverpb__range_response__descriptor, &b->arena,
-                                                     buf_bytes(&reply), NULL);
+                                                     buf_bytes(&reply));
         if (r == NULL)
             die("pages", "undecodable answer");
         b->done += r->n_kvs;
@@ -737,8 +737,7 @@ static int64_t put_revision(struct bench *b, struct buf *reply)
     q.key = key_of(b, 0);
     q.value = value_of(b);
     unary(b, 0, "/etcdserverpb.KV/Put", &q.base, reply);
-    r = (Etcdserverpb__PutResponse *)pb_decode(&etcdserverpb__put_response__descriptor, &b->arena, buf_bytes(reply),
-                                               NULL);
+    r = (Etcdserverpb__PutResponse *)pb_decode(&etcdserverpb__put_response__descriptor, &b->arena, buf_bytes(reply));
     if (r == NULL || r->header == NULL)
         die("behind", "undecodable answer");
     return r->header->revision;
@@ -752,8 +751,8 @@ static bool follower_shows(struct bench *b, int64_t revision, struct buf *reply)
     q.key = key_of(b, 0);
     q.serializable = true;
     unary(b, 1, "/etcdserverpb.KV/Range", &q.base, reply);
-    r = (Etcdserverpb__RangeResponse *)pb_decode(&etcdserverpb__range_response__descriptor, &b->arena, buf_bytes(reply),
-                                                 NULL);
+    r = (Etcdserverpb__RangeResponse *)pb_decode(&etcdserverpb__range_response__descriptor, &b->arena,
+                                                 buf_bytes(reply));
     return r != NULL && r->n_kvs == 1 && r->kvs[0]->mod_revision >= revision;
 }
 

@@ -1,7 +1,7 @@
 #include "proto/pb.h"
 
 #include "base/utf8.h"
-#include "proto/pb_read.h"
+#include "proto/pb_plain.h"
 
 enum {
     PB_DEPTH_MAX = 300, /* a txn in a txn takes two: 128 operations deep must pass */
@@ -23,7 +23,8 @@ static void arena_free_cb(void *ctx, void *p)
  *
  * A known field that comes with another wire type than its own is an unknown field, to be skipped;
  * so is a group, the oldest form of a nested message. protobuf-c refuses the whole message instead;
- * so a refused message is copied without such fields and tried once more. */
+ * so a refused message is copied without such fields and tried once more. Requests are made plain
+ * before (pb_plain.h), but logs of etcd and of older versions hold them as they came. */
 
 static bool wire_type_fits(const ProtobufCFieldDescriptor *f, unsigned wire_type)
 {
@@ -171,7 +172,7 @@ static bool unknown_valid(const ProtobufCMessage *m)
 }
 
 /* Looks into every set string and at what is unknown, also in nested messages. */
-static bool is_valid(const ProtobufCMessage *m, bool *bad_utf8)
+static bool is_valid(const ProtobufCMessage *m)
 {
     const ProtobufCMessageDescriptor *kind = m->descriptor;
 
@@ -197,10 +198,9 @@ static bool is_valid(const ProtobufCMessage *m, bool *bad_utf8)
             if (items[k] == NULL)
                 continue;
             if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
-                if (!is_valid(items[k], bad_utf8))
+                if (!is_valid(items[k]))
                     return false;
             } else if (!utf8_is_valid(bytes_str(items[k]))) {
-                *bad_utf8 = true;
                 return false;
             }
         }
@@ -215,42 +215,48 @@ static bool needs_depth_check(const ProtobufCMessageDescriptor *kind)
            kind == &internalpb__internal_raft_request__descriptor;
 }
 
-static ProtobufCMessage *decode(const ProtobufCMessageDescriptor *kind, const struct pb_place *place, struct bytes in,
-                                bool *bad_utf8)
+/* What pb_read() has not taken, and is not too deep. */
+static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *const kind, struct arena *const arena,
+                                const struct bytes in)
 {
-    ProtobufCAllocator allocator = {arena_alloc_cb, arena_free_cb, place->arena};
-    /* Whatever was taken from a client must be read again in its envelope. */
-    const int levels = PB_DEPTH_MAX + (kind == &internalpb__internal_raft_request__descriptor);
-    ProtobufCMessage *m;
-    bool not_utf8 = false;
+    ProtobufCAllocator allocator = {arena_alloc_cb, arena_free_cb, arena};
+    ProtobufCMessage *m = protobuf_c_message_unpack(kind, &allocator, in.len, in.data);
 
-    if (bad_utf8 != NULL)
-        *bad_utf8 = false;
-    m = pb_read(kind, place, in, levels);
-    if (m != NULL)
-        return m;
-    if (needs_depth_check(kind) && !depth_ok(kind, in, levels))
-        return NULL;
-    m = protobuf_c_message_unpack(kind, &allocator, in.len, in.data);
     if (m == NULL)
         m = unpack_fitting(kind, &allocator, in);
-    if (m != NULL && !is_valid(m, &not_utf8))
-        m = NULL;
+    return m != NULL && is_valid(m) ? m : NULL;
+}
+
+static ProtobufCMessage *decode(const ProtobufCMessageDescriptor *kind, const struct pb_place *place, struct bytes in)
+{
+    /* Whatever was taken from a client must be read again in its envelope. */
+    const int levels = PB_DEPTH_MAX + (kind == &internalpb__internal_raft_request__descriptor);
+    ProtobufCMessage *const m = pb_read(kind, place, in, levels);
+
+    if (m != NULL || (needs_depth_check(kind) && !depth_ok(kind, in, levels)))
+        return m;
+    return unpack(kind, place->arena, in);
+}
+
+ProtobufCMessage *pb_decode(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in)
+{
+    return decode(kind, &(struct pb_place){arena, false}, in);
+}
+
+ProtobufCMessage *pb_decode_in_place(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in)
+{
+    return decode(kind, &(struct pb_place){arena, true}, in);
+}
+
+ProtobufCMessage *pb_decode_request(const ProtobufCMessageDescriptor *const kind, const struct pb_place *const place,
+                                    struct bytes *const in, bool *const bad_utf8)
+{
+    ProtobufCMessage *const m = pb_read(kind, place, *in, PB_DEPTH_MAX);
+    const enum pb_verdict verdict = m != NULL ? PB_GOOD : pb_make_plain(kind, PB_DEPTH_MAX, place->arena, in);
+
     if (bad_utf8 != NULL)
-        *bad_utf8 = not_utf8;
-    return m;
-}
-
-ProtobufCMessage *pb_decode(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in,
-                            bool *bad_utf8)
-{
-    return decode(kind, &(struct pb_place){arena, false}, in, bad_utf8);
-}
-
-ProtobufCMessage *pb_decode_in_place(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in,
-                                     bool *bad_utf8)
-{
-    return decode(kind, &(struct pb_place){arena, true}, in, bad_utf8);
+        *bad_utf8 = verdict == PB_NOT_UTF8;
+    return m != NULL || verdict != PB_GOOD ? m : unpack(kind, place->arena, *in);
 }
 
 void pb_encode(const ProtobufCMessage *message, struct buf *out)

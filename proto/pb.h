@@ -11,6 +11,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/err.h"
+#include "proto/pb_read.h"
 
 #include "auth.pb-c.h"
 #include "election.pb-c.h"
@@ -22,12 +23,13 @@
 #include "rpc.pb-c.h"
 
 /* NULL when `in` is not a valid message of that kind, nests deeper than 300 levels, or holds a
- * string that is not UTF-8 (then *bad_utf8 is set, if given). The result lives in `arena`. */
-ProtobufCMessage *pb_decode(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in,
-                            bool *bad_utf8);
+ * string that is not UTF-8. The result lives in `arena`. */
+ProtobufCMessage *pb_decode(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in);
 /* The same, but keys and values in it may be those in `in`, which must live as long. */
-ProtobufCMessage *pb_decode_in_place(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in,
-                                     bool *bad_utf8);
+ProtobufCMessage *pb_decode_in_place(const ProtobufCMessageDescriptor *kind, struct arena *arena, struct bytes in);
+/* Of what a client has sent. Afterwards *in may go into the log: see pb_plain.h. *bad_utf8, if given: that is why it is NULL. */
+ProtobufCMessage *pb_decode_request(const ProtobufCMessageDescriptor *kind, const struct pb_place *place,
+                                    struct bytes *in, bool *bad_utf8);
 void pb_encode(const ProtobufCMessage *message, struct buf *out);
 struct bytes pb_encode_arena(const ProtobufCMessage *message, struct arena *arena);
 

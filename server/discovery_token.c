@@ -147,7 +147,7 @@ static err_t ask(struct registry *r, const char *path, const ProtobufCMessage *r
             disconnect(r);
     }
     if (a.code == GRPC_OK)
-        reply = pb_decode(kind, &r->arena, buf_bytes(&a.message), NULL);
+        reply = pb_decode(kind, &r->arena, buf_bytes(&a.message));
     buf_deinit(&a.message);
     if (reply == NULL) {
         snprintf(r->report, r->report_size, "discovery service %s: %s", r->endpoint,

@@ -201,7 +201,7 @@ const char *tracing_request(const struct grpc_method *m, struct arena *arena, st
 
         if (strcmp(m->name, requests[i].method) != 0 || strncmp(m->service, "etcdserverpb.", 13) != 0)
             continue;
-        decoded = pb_decode(requests[i].kind, arena, message, NULL);
+        decoded = pb_decode(requests[i].kind, arena, message);
         if (decoded == NULL)
             return NULL;
         *proposes = requests[i].describe(out, arena, decoded);

@@ -275,7 +275,7 @@ void *ctl_decode(struct arena *arena, const struct orlop_reply *r, const Protobu
 
     if (orlop_code(r) != ORLOP_OK)
         ctl_fail(CTL_ERROR, "%s", orlop_text(r));
-    m = pb_decode(kind, arena, ctl_from(orlop_message(r)), NULL);
+    m = pb_decode(kind, arena, ctl_from(orlop_message(r)));
     if (m == NULL)
         ctl_fail(CTL_ERROR, "the server's answer cannot be read");
     return m;

@@ -134,7 +134,7 @@ static void print_end(struct ctl *c, const struct orlop_reply *reply)
     struct bytes message = ctl_from(orlop_message(reply));
 
     if (message.len > 0 && c->format != CTL_SIMPLE)
-        print_events(c, (const void *)pb_decode(&etcdserverpb__watch_response__descriptor, &c->arena, message, NULL));
+        print_events(c, (const void *)pb_decode(&etcdserverpb__watch_response__descriptor, &c->arena, message));
     fflush(stdout);
     fprintf(stderr, "watch was canceled (%s)\n", orlop_text(reply));
 }

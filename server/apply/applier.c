@@ -440,7 +440,7 @@ static uint64_t now_ns(const struct applier *a)
 static err_t apply_request(struct applier *a, const struct raft_entry *e)
 {
     Internalpb__InternalRaftRequest *q = (Internalpb__InternalRaftRequest *)pb_decode_in_place(
-        &internalpb__internal_raft_request__descriptor, &a->arena, e->data, NULL);
+        &internalpb__internal_raft_request__descriptor, &a->arena, e->data);
     size_t reply_at = a->run->replies.len;
     uint64_t request_id, start = now_ns(a);
     struct txn_outcome o;

@@ -106,7 +106,7 @@ static void member_remove(struct applier *a, struct member_row *m)
 static Etcdserverpb__Member *member_decode(struct applier *a, const struct member_row *row)
 {
     Etcdserverpb__Member *m =
-        (Etcdserverpb__Member *)pb_decode(&etcdserverpb__member__descriptor, &a->arena, buf_bytes(&row->row), NULL);
+        (Etcdserverpb__Member *)pb_decode(&etcdserverpb__member__descriptor, &a->arena, buf_bytes(&row->row));
 
     assert(m != NULL);
     return m;
@@ -320,7 +320,7 @@ static enum status change_members(struct applier *a, const Raftpb__ConfChange *c
 static err_t decode_change(struct applier *a, const struct raft_entry *e, Raftpb__ConfChange **change,
                            struct member_context *context)
 {
-    Raftpb__ConfChange *c = (Raftpb__ConfChange *)pb_decode(&raftpb__conf_change__descriptor, &a->arena, e->data, NULL);
+    Raftpb__ConfChange *c = (Raftpb__ConfChange *)pb_decode(&raftpb__conf_change__descriptor, &a->arena, e->data);
 
     if (c == NULL)
         return ERR_CORRUPT;

@@ -18,7 +18,7 @@ static struct member_info info_of_row(const struct member_row *row)
     struct arena arena = {0};
     struct member_info info = {.id = row->id};
     Etcdserverpb__Member *m =
-        (Etcdserverpb__Member *)pb_decode(&etcdserverpb__member__descriptor, &arena, buf_bytes(&row->row), NULL);
+        (Etcdserverpb__Member *)pb_decode(&etcdserverpb__member__descriptor, &arena, buf_bytes(&row->row));
 
     if (m != NULL) { /* checked when it was loaded or stored */
         info.name = mem_strdup(m->name);
@@ -79,7 +79,7 @@ static bool load_lease(void *ctx, struct bytes key, struct bytes value)
 {
     struct load *l = ctx;
     struct arena arena = {0};
-    Internalpb__Lease *row = (Internalpb__Lease *)pb_decode(&internalpb__lease__descriptor, &arena, value, NULL);
+    Internalpb__Lease *row = (Internalpb__Lease *)pb_decode(&internalpb__lease__descriptor, &arena, value);
 
     if (row == NULL || key.len != 8 || row->id == 0 || (uint64_t)row->id != be64_decode(key.data) || row->ttl < 0) {
         l->damaged = true;
@@ -120,7 +120,7 @@ static bool load_member(void *ctx, struct bytes key, struct bytes value)
     struct arena arena = {0};
     struct member_row *m;
 
-    if (key.len != 8 || pb_decode(&etcdserverpb__member__descriptor, &arena, value, NULL) == NULL) {
+    if (key.len != 8 || pb_decode(&etcdserverpb__member__descriptor, &arena, value) == NULL) {
         l->damaged = true;
     } else { /* rows come in order of the id */
         a->members = mem_realloc_array(a->members, a->member_count + 1, sizeof *a->members);
@@ -156,7 +156,7 @@ static bool same_ids(const uint64_t *ids, size_t count, const uint64_t *others, 
 static bool load_conf(struct applier *a, struct bytes value)
 {
     struct arena arena = {0};
-    Raftpb__ConfState *s = (Raftpb__ConfState *)pb_decode(&raftpb__conf_state__descriptor, &arena, value, NULL);
+    Raftpb__ConfState *s = (Raftpb__ConfState *)pb_decode(&raftpb__conf_state__descriptor, &arena, value);
     bool fits = s != NULL && applier_derive_conf(a, &a->conf) &&
                 same_ids(s->voters, s->n_voters, a->conf.voters, a->conf.voter_count) &&
                 same_ids(s->learners, s->n_learners, a->conf.learners, a->conf.learner_count);

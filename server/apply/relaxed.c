@@ -64,7 +64,7 @@ bool request_is_relaxed(const struct relaxed_prefixes *p, struct bytes envelope,
     if (p->count == 0 || envelope.len == 0)
         return false;
     q = (const Internalpb__InternalRaftRequest *)pb_decode_in_place(&internalpb__internal_raft_request__descriptor,
-                                                                    arena, envelope, NULL);
+                                                                    arena, envelope);
     if (q == NULL)
         return false;
     switch ((int)request_kind_of(q)) {

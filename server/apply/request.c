@@ -138,6 +138,6 @@ bool request_is_brief(struct bytes envelope, struct arena *arena)
     if (begins_with(envelope, REQUEST_PUT) || begins_with(envelope, REQUEST_COMPACTION)) /* no need to decode it */
         return true;
     q = (const Internalpb__InternalRaftRequest *)pb_decode_in_place(&internalpb__internal_raft_request__descriptor,
-                                                                    arena, envelope, NULL);
+                                                                    arena, envelope);
     return q != NULL && (q->put != NULL || (q->txn != NULL && txn_is_brief(q->txn)));
 }

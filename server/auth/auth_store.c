@@ -20,7 +20,7 @@ static ProtobufCMessage *decode_row(const ProtobufCMessageDescriptor *kind, stru
     atomic_init(&i->refs, 1);
     arena_reserve(&i->arena, 512 + 4 * row.len); /* there may be many: about what it takes, not a whole block */
     i->row = arena_copy(&i->arena, row);
-    m = pb_decode(kind, &i->arena, i->row, NULL);
+    m = pb_decode(kind, &i->arena, i->row);
     if (m == NULL)
         auth_item_unref(i);
     return m;

@@ -77,7 +77,7 @@ static err_t take_alarm(struct etcd_db_loader *l, const struct bbolt_item *i)
 {
     struct arena arena = {0};
     Etcdserverpb__AlarmMember *m =
-        (Etcdserverpb__AlarmMember *)pb_decode(&etcdserverpb__alarm_member__descriptor, &arena, i->key, NULL);
+        (Etcdserverpb__AlarmMember *)pb_decode(&etcdserverpb__alarm_member__descriptor, &arena, i->key);
     bool ok = m != NULL && m->memberid != 0 && m->alarm != ETCDSERVERPB__ALARM_TYPE__NONE;
     uint8_t key[12];
     err_t err;
@@ -94,7 +94,7 @@ static err_t take_alarm(struct etcd_db_loader *l, const struct bbolt_item *i)
 static err_t take_lease(struct etcd_db_loader *l, const struct bbolt_item *i)
 {
     struct arena arena = {0};
-    Internalpb__Lease *lease = (Internalpb__Lease *)pb_decode(&internalpb__lease__descriptor, &arena, i->value, NULL);
+    Internalpb__Lease *lease = (Internalpb__Lease *)pb_decode(&internalpb__lease__descriptor, &arena, i->value);
     bool ok = lease != NULL && i->key.len == 8 && lease->id != 0 && (uint64_t)lease->id == be64_decode(i->key.data) &&
               lease->ttl >= 0;
 

@@ -120,8 +120,7 @@ static struct bytes hex_id(struct pairs *p, struct bytes id)
 static bool each_member(void *ctx, struct bytes key, struct bytes value)
 {
     struct pairs *p = ctx;
-    Etcdserverpb__Member *m =
-        (Etcdserverpb__Member *)pb_decode(&etcdserverpb__member__descriptor, &p->arena, value, NULL);
+    Etcdserverpb__Member *m = (Etcdserverpb__Member *)pb_decode(&etcdserverpb__member__descriptor, &p->arena, value);
     struct buf json = {0};
 
     p->damaged = key.len != 8 || m == NULL;
@@ -198,7 +197,7 @@ static bool each_meta(void *ctx, struct bytes key, struct bytes value)
     Raftpb__ConfState *conf;
 
     if (bytes_eq(key, BYTES_LIT("confState"))) {
-        conf = (Raftpb__ConfState *)pb_decode(&raftpb__conf_state__descriptor, &p->arena, value, NULL);
+        conf = (Raftpb__ConfState *)pb_decode(&raftpb__conf_state__descriptor, &p->arena, value);
         p->damaged = conf == NULL;
         if (conf != NULL)
             add(p, BYTES_LIT("confState"), conf_json(p, conf));

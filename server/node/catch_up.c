@@ -91,7 +91,7 @@ static bool removes(const struct raft_log_entry *e, uint64_t id, struct arena *a
 
     if (e->type != RAFT_ENTRY_CONF_CHANGE)
         return false;
-    change = (const Raftpb__ConfChange *)pb_decode(&raftpb__conf_change__descriptor, arena, e->data, NULL);
+    change = (const Raftpb__ConfChange *)pb_decode(&raftpb__conf_change__descriptor, arena, e->data);
     return change != NULL && change->type == RAFTPB__CONF_CHANGE__TYPE__REMOVE_NODE && change->node_id == id;
 }
 

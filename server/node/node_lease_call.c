@@ -169,8 +169,8 @@ static void ask_leader(struct node *n, struct lease_call *c)
 static bool take_ttl_answer(struct lease_call *c, struct bytes body)
 {
     struct arena arena = {0};
-    Internalpb__LeaseInternalResponse *reply = (Internalpb__LeaseInternalResponse *)pb_decode(
-        &internalpb__lease_internal_response__descriptor, &arena, body, NULL);
+    Internalpb__LeaseInternalResponse *reply =
+        (Internalpb__LeaseInternalResponse *)pb_decode(&internalpb__lease_internal_response__descriptor, &arena, body);
     bool good = reply != NULL && reply->time_to_live_response != NULL;
 
     if (good)
@@ -183,7 +183,7 @@ static bool take_renewal(struct lease_call *c, struct bytes body)
 {
     struct arena arena = {0};
     Etcdserverpb__LeaseKeepAliveResponse *reply = (Etcdserverpb__LeaseKeepAliveResponse *)pb_decode(
-        &etcdserverpb__lease_keep_alive_response__descriptor, &arena, body, NULL);
+        &etcdserverpb__lease_keep_alive_response__descriptor, &arena, body);
     bool good = reply != NULL;
 
     if (good)
@@ -360,7 +360,7 @@ static bool decode_question(enum node_question kind, struct bytes body, struct l
     struct arena arena = {0};
     ProtobufCMessage *m = pb_decode(kind == ASK_LEASE_RENEW ? &etcdserverpb__lease_keep_alive_request__descriptor
                                                             : &internalpb__lease_internal_request__descriptor,
-                                    &arena, body, NULL);
+                                    &arena, body);
     bool good = m != NULL;
 
     if (good && kind == ASK_LEASE_RENEW) {

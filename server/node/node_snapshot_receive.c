@@ -320,7 +320,7 @@ void node_snapshot_offered(struct node *n, struct node_asked *a, struct bytes bo
 {
     struct arena arena = {0};
     Internalpb__SnapshotOffer *q =
-        (Internalpb__SnapshotOffer *)pb_decode(&internalpb__snapshot_offer__descriptor, &arena, body, NULL);
+        (Internalpb__SnapshotOffer *)pb_decode(&internalpb__snapshot_offer__descriptor, &arena, body);
     struct incoming *r = receive_of(n)->now;
     struct kv_manifest manifest;
 

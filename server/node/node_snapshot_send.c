@@ -428,7 +428,7 @@ void node_snapshot_chunk_asked(struct node *n, struct node_asked *a, struct byte
 {
     struct arena arena = {0};
     Internalpb__SnapshotChunk *q =
-        (Internalpb__SnapshotChunk *)pb_decode(&internalpb__snapshot_chunk__descriptor, &arena, body, NULL);
+        (Internalpb__SnapshotChunk *)pb_decode(&internalpb__snapshot_chunk__descriptor, &arena, body);
     struct snapshot_send *s = send_of(n);
     struct chunk_read *r;
 

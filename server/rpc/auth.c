@@ -30,11 +30,11 @@ static bool has_zero_byte(const ProtobufCMessageDescriptor *kind, struct bytes m
     return false;
 }
 
-ProtobufCMessage *auth_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes message)
+ProtobufCMessage *auth_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes *message)
 {
-    ProtobufCMessage *m = rpc_decode(call, kind, message);
+    ProtobufCMessage *m = rpc_decode_write(call, kind, message);
 
-    if (m == NULL || !has_zero_byte(kind, message))
+    if (m == NULL || !has_zero_byte(kind, *message))
         return m;
     rpc_finish(call, STATUS_AUTH_ZERO_BYTE);
     return NULL;
@@ -110,7 +110,7 @@ void auth_change(struct grpc_call *call, struct rpc_server *s, struct bytes mess
 
     while (strcmp(rows[i].name, grpc_call_method(call)->name) != 0)
         i++;
-    if (auth_decode(call, rows[i].request, message) != NULL)
+    if (auth_decode(call, rows[i].request, &message) != NULL)
         auth_propose(call, s, rows[i].kind, message);
 }
 
@@ -218,7 +218,7 @@ static void answer_user(struct grpc_call *call, struct rpc_server *s, void *requ
 
 void auth_user_get(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    ProtobufCMessage *q = auth_decode(call, &etcdserverpb__auth_user_get_request__descriptor, message);
+    ProtobufCMessage *q = auth_decode(call, &etcdserverpb__auth_user_get_request__descriptor, &message);
 
     if (q != NULL)
         rpc_read(call, s, false, answer_user, q);
@@ -261,7 +261,7 @@ static void answer_role(struct grpc_call *call, struct rpc_server *s, void *requ
 
 void auth_role_get(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    ProtobufCMessage *q = auth_decode(call, &etcdserverpb__auth_role_get_request__descriptor, message);
+    ProtobufCMessage *q = auth_decode(call, &etcdserverpb__auth_role_get_request__descriptor, &message);
 
     if (q != NULL)
         rpc_read(call, s, false, answer_role, q);

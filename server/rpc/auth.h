@@ -4,8 +4,8 @@
 
 #include "server/rpc/rpc_private.h"
 
-/* As rpc_decode(), for messages whose texts are names and passwords. */
-ProtobufCMessage *auth_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes message);
+/* As rpc_decode_write(), for messages whose texts are names and passwords. */
+ProtobufCMessage *auth_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes *message);
 /* As rpc_propose(), unless a member of the cluster would stop at such an entry. */
 void auth_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes message);
 

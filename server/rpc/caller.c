@@ -194,8 +194,8 @@ enum status rpc_check_token(struct rpc_server *s, struct bytes token, bool *read
 static enum auth_rule rule_of_alarm(struct bytes message)
 {
     struct arena arena = {0};
-    const Etcdserverpb__AlarmRequest *q =
-        (const Etcdserverpb__AlarmRequest *)pb_decode(&etcdserverpb__alarm_request__descriptor, &arena, message, NULL);
+    const Etcdserverpb__AlarmRequest *q = (const Etcdserverpb__AlarmRequest *)pb_decode_request(
+        &etcdserverpb__alarm_request__descriptor, &(struct pb_place){&arena, false}, &message, NULL);
     bool looks = q != NULL && q->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET;
 
     arena_deinit(&arena);

@@ -41,7 +41,7 @@ void election_campaign(struct grpc_call *call, struct rpc_server *s, struct byte
 static const Etcdserverpb__TxnResponse *decode_txn(struct grpc_call *call, struct bytes reply)
 {
     return (const Etcdserverpb__TxnResponse *)pb_decode(&etcdserverpb__txn_response__descriptor, grpc_call_arena(call),
-                                                        reply, NULL);
+                                                        reply);
 }
 
 static void proclaimed(struct grpc_call *call, struct rpc_server *s, struct bytes reply, void *ctx)

@@ -19,7 +19,7 @@ static void propose_write(struct grpc_call *call, struct rpc_server *s, const st
 void kv_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__PutRequest *q =
-        (Etcdserverpb__PutRequest *)rpc_decode_in_place(call, &etcdserverpb__put_request__descriptor, message);
+        (Etcdserverpb__PutRequest *)rpc_decode_write(call, &etcdserverpb__put_request__descriptor, &message);
     enum status status;
 
     if (q == NULL)
@@ -33,8 +33,8 @@ void kv_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 
 void kv_delete_range(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    Etcdserverpb__DeleteRangeRequest *q = (Etcdserverpb__DeleteRangeRequest *)rpc_decode_in_place(
-        call, &etcdserverpb__delete_range_request__descriptor, message);
+    Etcdserverpb__DeleteRangeRequest *q = (Etcdserverpb__DeleteRangeRequest *)rpc_decode_write(
+        call, &etcdserverpb__delete_range_request__descriptor, &message);
 
     if (q == NULL)
         return;
@@ -80,7 +80,7 @@ static struct bytes first_compared(const Etcdserverpb__TxnRequest *q)
 void kv_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__TxnRequest *q =
-        (Etcdserverpb__TxnRequest *)rpc_decode_in_place(call, &etcdserverpb__txn_request__descriptor, message);
+        (Etcdserverpb__TxnRequest *)rpc_decode_write(call, &etcdserverpb__txn_request__descriptor, &message);
     enum status status;
 
     if (q == NULL)
@@ -97,6 +97,6 @@ void kv_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 
 void kv_compact(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    if (rpc_decode(call, &etcdserverpb__compaction_request__descriptor, message) != NULL)
+    if (rpc_decode_write(call, &etcdserverpb__compaction_request__descriptor, &message) != NULL)
         rpc_propose(call, s, REQUEST_COMPACTION, message, 0, true);
 }

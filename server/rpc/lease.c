@@ -4,8 +4,8 @@
 
 void lease_grant(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    Etcdserverpb__LeaseGrantRequest *q =
-        (Etcdserverpb__LeaseGrantRequest *)rpc_decode(call, &etcdserverpb__lease_grant_request__descriptor, message);
+    Etcdserverpb__LeaseGrantRequest *q = (Etcdserverpb__LeaseGrantRequest *)rpc_decode_write(
+        call, &etcdserverpb__lease_grant_request__descriptor, &message);
 
     if (q == NULL)
         return;
@@ -18,7 +18,7 @@ void lease_grant(struct grpc_call *call, struct rpc_server *s, struct bytes mess
 
 void lease_revoke(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    if (rpc_decode(call, &etcdserverpb__lease_revoke_request__descriptor, message) != NULL)
+    if (rpc_decode_write(call, &etcdserverpb__lease_revoke_request__descriptor, &message) != NULL)
         rpc_propose(call, s, REQUEST_LEASE_REVOKE, message, 0, true);
 }
 
@@ -336,8 +336,8 @@ void lease_keep_alive_message(struct grpc_call *call, struct bytes message)
 
     if (k == NULL || grpc_call_finished(call))
         return;
-    q = (Etcdserverpb__LeaseKeepAliveRequest *)pb_decode(&etcdserverpb__lease_keep_alive_request__descriptor, &arena,
-                                                         message, NULL);
+    q = (Etcdserverpb__LeaseKeepAliveRequest *)pb_decode_request(&etcdserverpb__lease_keep_alive_request__descriptor,
+                                                                 &(struct pb_place){&arena, false}, &message, NULL);
     if (q == NULL) {
         rpc_decode(call, &etcdserverpb__lease_keep_alive_request__descriptor, message); /* says why */
     } else if (k->count >= WAITING_MAX || grpc_call_queued(call) > 4 * GRPC_QUEUE_HIGH) {

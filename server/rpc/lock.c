@@ -26,7 +26,7 @@ static void unlocked(struct grpc_call *call, struct rpc_server *s, struct bytes 
 {
     V3lockpb__UnlockResponse r = V3LOCKPB__UNLOCK_RESPONSE__INIT;
     const Etcdserverpb__DeleteRangeResponse *deleted = (Etcdserverpb__DeleteRangeResponse *)pb_decode(
-        &etcdserverpb__delete_range_response__descriptor, grpc_call_arena(call), reply, NULL);
+        &etcdserverpb__delete_range_response__descriptor, grpc_call_arena(call), reply);
 
     (void)s, (void)ctx;
     r.header = deleted->header;

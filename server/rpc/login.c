@@ -96,7 +96,7 @@ static void user_hashed(struct rpc_offload *o)
 void auth_user_add(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__AuthUserAddRequest *q = (Etcdserverpb__AuthUserAddRequest *)auth_decode(
-        call, &etcdserverpb__auth_user_add_request__descriptor, message);
+        call, &etcdserverpb__auth_user_add_request__descriptor, &message);
 
     if (q == NULL)
         return;
@@ -125,7 +125,7 @@ static void password_hashed(struct rpc_offload *o)
 void auth_user_change_password(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__AuthUserChangePasswordRequest *q = (Etcdserverpb__AuthUserChangePasswordRequest *)auth_decode(
-        call, &etcdserverpb__auth_user_change_password_request__descriptor, message);
+        call, &etcdserverpb__auth_user_change_password_request__descriptor, &message);
 
     if (q == NULL)
         return;
@@ -236,7 +236,7 @@ static void login(struct grpc_call *call, struct rpc_server *s, void *request)
 
 void auth_authenticate(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    ProtobufCMessage *q = auth_decode(call, &etcdserverpb__authenticate_request__descriptor, message);
+    ProtobufCMessage *q = auth_decode(call, &etcdserverpb__authenticate_request__descriptor, &message);
 
     if (q != NULL)
         rpc_read(call, s, false, login, q);

@@ -32,7 +32,7 @@ static void list_alarms(struct grpc_call *call, struct rpc_server *s, void *requ
 void maintenance_alarm(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__AlarmRequest *q =
-        (Etcdserverpb__AlarmRequest *)rpc_decode(call, &etcdserverpb__alarm_request__descriptor, message);
+        (Etcdserverpb__AlarmRequest *)rpc_decode_write(call, &etcdserverpb__alarm_request__descriptor, &message);
 
     if (q == NULL)
         return;

@@ -76,7 +76,7 @@ static void heard(void *ctx, struct bytes response)
     struct observer *o = ctx;
     struct arena arena = {0};
     const Etcdserverpb__WatchResponse *r =
-        (Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, &arena, response, NULL);
+        (Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, &arena, response);
 
     if (r->canceled) /* what it wanted is compacted */
         watch_over(o, 0);

@@ -361,7 +361,7 @@ static void take_txn(struct place *p, struct bytes reply)
 {
     struct arena arena = {0};
     const Etcdserverpb__TxnResponse *r =
-        (Etcdserverpb__TxnResponse *)pb_decode(&etcdserverpb__txn_response__descriptor, &arena, reply, NULL);
+        (Etcdserverpb__TxnResponse *)pb_decode(&etcdserverpb__txn_response__descriptor, &arena, reply);
 
     if (p->phase == ENTER)
         entered(p, r);

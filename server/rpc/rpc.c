@@ -164,25 +164,27 @@ static void refuse_message(struct grpc_call *call, bool bad_utf8)
     grpc_call_finish(call, GRPC_INTERNAL, text);
 }
 
-ProtobufCMessage *rpc_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes message)
+static ProtobufCMessage *decode(struct grpc_call *const call, const ProtobufCMessageDescriptor *const kind,
+                                const bool in_place, struct bytes *const message)
 {
     bool bad_utf8;
-    ProtobufCMessage *m = pb_decode(kind, grpc_call_arena(call), message, &bad_utf8);
+    ProtobufCMessage *const m =
+        pb_decode_request(kind, &(struct pb_place){grpc_call_arena(call), in_place}, message, &bad_utf8);
 
     if (m == NULL)
         refuse_message(call, bad_utf8);
     return m;
 }
 
-ProtobufCMessage *rpc_decode_in_place(struct grpc_call *call, const ProtobufCMessageDescriptor *kind,
-                                      struct bytes message)
+ProtobufCMessage *rpc_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes message)
 {
-    bool bad_utf8;
-    ProtobufCMessage *m = pb_decode_in_place(kind, grpc_call_arena(call), message, &bad_utf8);
+    return decode(call, kind, false, &message);
+}
 
-    if (m == NULL)
-        refuse_message(call, bad_utf8);
-    return m;
+ProtobufCMessage *rpc_decode_write(struct grpc_call *const call, const ProtobufCMessageDescriptor *const kind,
+                                   struct bytes *const message)
+{
+    return decode(call, kind, true, message);
 }
 
 /* --- writes ------------------------------------------------------------------------------------------------------ */

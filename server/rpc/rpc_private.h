@@ -68,9 +68,9 @@ static inline bool rpc_is_beside(const struct rpc_server *s)
 
 /* Decodes into the call's arena; on failure ends the call and returns NULL. */
 ProtobufCMessage *rpc_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes message);
-/* The same for who is done with it before the handler returns: keys and values stay in `message`. */
-ProtobufCMessage *rpc_decode_in_place(struct grpc_call *call, const ProtobufCMessageDescriptor *kind,
-                                      struct bytes message);
+/* The same for who proposes *message, which may be another one afterwards. Keys and values stay in it: they are good until the handler returns. */
+ProtobufCMessage *rpc_decode_write(struct grpc_call *call, const ProtobufCMessageDescriptor *kind,
+                                   struct bytes *message);
 void rpc_finish(struct grpc_call *call, enum status status);
 void rpc_reply(struct grpc_call *call, struct bytes message); /* unary: sends and ends OK */
 void rpc_reply_pb(struct grpc_call *call, const ProtobufCMessage *message);

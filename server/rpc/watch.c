@@ -170,7 +170,8 @@ static void note_kept(struct rpc_watch *const w)
 /* False: it has to wait. */
 static bool handle(struct rpc_watch *w, struct bytes message)
 {
-    ProtobufCMessage *request = pb_decode(&etcdserverpb__watch_request__descriptor, &w->arena, message, NULL);
+    ProtobufCMessage *request = pb_decode_request(&etcdserverpb__watch_request__descriptor,
+                                                  &(struct pb_place){&w->arena, false}, &message, NULL);
     bool done = true;
 
     if (request == NULL)

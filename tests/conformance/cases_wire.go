@@ -159,6 +159,9 @@ func init() {
 			s.send("server stream "+x.label, grpcFields(pathStream), frameMsg(0, x.body))
 			s.send("keep-alive "+x.label, grpcFields(pathKeep), frameMsg(0, x.body))
 		}
+		s.send("a number of more than 64 bits", grpcFields(pathPut), frameMsg(0, []byte("\x0a\x01k\x78\xff\xff\xff\xff\xff\xff\xff\xff\xff\x7f")))
+		s.send("the end of another group", grpcFields(pathPut), frameMsg(0, []byte("\x0a\x01k\x7b\x74")))
+		s.send("not UTF-8, and given again", grpcFields(pathHealth), frameMsg(0, []byte("\x0a\x01\xff\x0a\x00")))
 		s.send("string that is not UTF-8", grpcFields(pathHealth), frameMsg(0, []byte{0x0a, 2, 0xff, 0xfe}))
 		s.send("bytes that are not UTF-8", grpcFields(pathRange), frameMsg(0, []byte{0x0a, 2, 0xff, 0xfe}))
 		s.send("packed and unpacked filters", grpcFields(pathPut), frameMsg(0, []byte{0x0a, 1, 'k', 0x12, 0}))

@@ -20,7 +20,7 @@ static struct buf repack(const ProtobufCMessageDescriptor *kind, struct bytes me
 {
     struct arena arena = {0};
     struct buf out = {0};
-    ProtobufCMessage *m = pb_decode(kind, &arena, message, bad_utf8);
+    ProtobufCMessage *m = pb_decode_request(kind, &(struct pb_place){&arena, false}, &message, bad_utf8);
 
     expect(m != NULL || *bad_utf8);
     if (m != NULL)

@@ -178,8 +178,11 @@ static void propose(struct input *in, enum request_kind kind, struct bytes body)
 {
     /* this member's own: it gets a result */
     uint64_t id = (uint64_t)MEMBER << 48 | (in->count + 1);
+    /* Root changes the users; once they are asked for, all else is done by one of them. */
+    const struct auth_caller by =
+        request_is_auth(kind) ? auth_member : (struct auth_caller){BYTES_LIT("u"), UINT64_MAX};
 
-    apply(in, RAFT_ENTRY_NORMAL, request_encode(&(struct request_header){.id = id}, kind, body), false);
+    apply(in, RAFT_ENTRY_NORMAL, request_encode(&(struct request_header){id, by}, kind, body), false);
 }
 
 static void answer_range(struct input *in, const Etcdserverpb__RangeRequest *q)
@@ -224,6 +227,17 @@ static void grant(struct input *in, Etcdserverpb__LeaseGrantRequest *q)
     propose(in, REQUEST_LEASE_GRANT, pb_encode_arena(&q->base, &in->arena));
 }
 
+/* As it came, if the log has a place for its kind. */
+static void propose_unchecked(struct input *const in, const ProtobufCMessageDescriptor *const kind,
+                              const struct bytes message)
+{
+    const ProtobufCMessageDescriptor *const envelope = &internalpb__internal_raft_request__descriptor;
+
+    for (unsigned i = 0; i < envelope->n_fields; i++)
+        if (envelope->fields[i].descriptor == kind)
+            propose(in, (enum request_kind)envelope->fields[i].id, message);
+}
+
 static void ask(struct input *in, ProtobufCMessage *m, struct bytes message)
 {
     const ProtobufCMessageDescriptor *kind = m->descriptor;
@@ -238,14 +252,10 @@ static void ask(struct input *in, ProtobufCMessage *m, struct bytes message)
     } else if (kind == &etcdserverpb__delete_range_request__descriptor) {
         if (((Etcdserverpb__DeleteRangeRequest *)m)->key.len > 0)
             propose(in, REQUEST_DELETE_RANGE, message);
-    } else if (kind == &etcdserverpb__compaction_request__descriptor) {
-        propose(in, REQUEST_COMPACTION, message);
     } else if (kind == &etcdserverpb__lease_grant_request__descriptor) {
         grant(in, (Etcdserverpb__LeaseGrantRequest *)m);
-    } else if (kind == &etcdserverpb__lease_revoke_request__descriptor) {
-        propose(in, REQUEST_LEASE_REVOKE, message);
-    } else if (kind == &etcdserverpb__alarm_request__descriptor) {
-        propose(in, REQUEST_ALARM, message);
+    } else {
+        propose_unchecked(in, kind, message);
     }
 }
 
@@ -253,7 +263,7 @@ static void ask(struct input *in, ProtobufCMessage *m, struct bytes message)
 static void check_encoding(const ProtobufCMessage *m, struct arena *arena)
 {
     struct bytes once = pb_encode_arena(m, arena), twice;
-    ProtobufCMessage *again = pb_decode(m->descriptor, arena, once, NULL);
+    ProtobufCMessage *again = pb_decode(m->descriptor, arena, once);
 
     assert(again != NULL);
     twice = pb_encode_arena(again, arena);
@@ -275,7 +285,7 @@ static void take_entry(struct input *in, enum raft_entry_type type, struct bytes
     struct raft_block *block;
 
     if (type == RAFT_ENTRY_NORMAL) {
-        ProtobufCMessage *m = pb_decode(&internalpb__internal_raft_request__descriptor, &in->arena, data, NULL);
+        ProtobufCMessage *m = pb_decode(&internalpb__internal_raft_request__descriptor, &in->arena, data);
         if (m != NULL) {
             check_encoding(m, &in->arena);
             if (!was_checked((Internalpb__InternalRaftRequest *)m, &in->arena))
@@ -296,10 +306,13 @@ static void take_message(struct input *in, uint8_t kind, struct bytes message)
         take_entry(in, kind == ENTRY ? RAFT_ENTRY_NORMAL : RAFT_ENTRY_CONF_CHANGE, message);
         return;
     }
-    m = pb_decode(kinds[kind % ARRAY_LEN(kinds)], &in->arena, message, NULL);
+    m = pb_decode_request(kinds[kind % ARRAY_LEN(kinds)], &(struct pb_place){&in->arena, false}, &message, NULL);
     if (m == NULL)
         return;
     check_encoding(m, &in->arena);
+    /* What goes into the log is what was looked at. */
+    assert(bytes_eq(pb_encode_arena(pb_decode(m->descriptor, &in->arena, message), &in->arena),
+                    pb_encode_arena(m, &in->arena)));
     ask(in, m, message);
 }
 

@@ -59,7 +59,7 @@ static int64_t header_revision(struct cs_client *c, struct bytes reply, struct a
 {
     /* Every response has its header in field 1, whatever else follows. */
     Etcdserverpb__CompactionResponse *r =
-        (Etcdserverpb__CompactionResponse *)pb_decode(&etcdserverpb__compaction_response__descriptor, a, reply, NULL);
+        (Etcdserverpb__CompactionResponse *)pb_decode(&etcdserverpb__compaction_response__descriptor, a, reply);
 
     CS_CHECK(c->sim, "C1 answer", r != NULL && r->header != NULL, "an answer without a header");
     return r->header->revision;
@@ -71,7 +71,7 @@ static void check_body(struct cs_client *c, const struct cs_commit *commit, stru
 
     if (c->kind == CS_OP_PUT) {
         Etcdserverpb__PutResponse *r =
-            (Etcdserverpb__PutResponse *)pb_decode(&etcdserverpb__put_response__descriptor, a, reply, NULL);
+            (Etcdserverpb__PutResponse *)pb_decode(&etcdserverpb__put_response__descriptor, a, reply);
         const struct cs_version *v = c->prev_kv ? cs_model_get(&s->model, c->key, commit->rev - 1) : NULL;
         CS_CHECK(s, "C1 answer", r != NULL && (r->prev_kv != NULL) == (v != NULL), "a put %s a previous pair",
                  v == NULL ? "shows" : "does not show");
@@ -82,13 +82,13 @@ static void check_body(struct cs_client *c, const struct cs_commit *commit, stru
         if (v != NULL)
             cs_cover(s, CS_COVER_PREVIOUS);
     } else if (c->kind == CS_OP_DELETE) {
-        Etcdserverpb__DeleteRangeResponse *r = (Etcdserverpb__DeleteRangeResponse *)pb_decode(
-            &etcdserverpb__delete_range_response__descriptor, a, reply, NULL);
+        Etcdserverpb__DeleteRangeResponse *r =
+            (Etcdserverpb__DeleteRangeResponse *)pb_decode(&etcdserverpb__delete_range_response__descriptor, a, reply);
         CS_CHECK(s, "C1 answer", r != NULL && r->deleted == commit->deleted, "a delete says %" PRId64 ", not %" PRId64,
                  r == NULL ? -1 : r->deleted, commit->deleted);
     } else if (c->kind == CS_OP_TXN) {
         Etcdserverpb__TxnResponse *r =
-            (Etcdserverpb__TxnResponse *)pb_decode(&etcdserverpb__txn_response__descriptor, a, reply, NULL);
+            (Etcdserverpb__TxnResponse *)pb_decode(&etcdserverpb__txn_response__descriptor, a, reply);
         CS_CHECK(s, "C1 answer", r != NULL && (r->succeeded != 0) == commit->succeeded, "a transaction says %d",
                  r == NULL ? -1 : r->succeeded);
         cs_cover(s, commit->succeeded ? CS_COVER_TXN_SUCCEEDED : CS_COVER_TXN_FAILED);
@@ -101,7 +101,7 @@ static void granted(struct cs_client *c, struct bytes reply, struct arena *a)
 {
     struct cs *s = c->sim;
     Etcdserverpb__LeaseGrantResponse *r =
-        (Etcdserverpb__LeaseGrantResponse *)pb_decode(&etcdserverpb__lease_grant_response__descriptor, a, reply, NULL);
+        (Etcdserverpb__LeaseGrantResponse *)pb_decode(&etcdserverpb__lease_grant_response__descriptor, a, reply);
 
     CS_CHECK(s, "C1 answer", r != NULL && r->id == c->lease->id && r->ttl >= c->lease->ttl,
              "a grant says another lease");

@@ -529,7 +529,7 @@ static void compare_change(struct cs_member *m, const struct kv_change *c, const
              "%s shows another change at revision %" PRId64 ".%" PRId64, m->name, c->main, c->sub);
     if (v->deleted || v->record == record) /* the same bytes as on another member, where they were right */
         return;
-    kv = (Mvccpb__KeyValue *)pb_decode(&mvccpb__key_value__descriptor, a, c->record, NULL);
+    kv = (Mvccpb__KeyValue *)pb_decode(&mvccpb__key_value__descriptor, a, c->record);
     CS_CHECK(s, "S2 history",
              kv != NULL && kv->create_revision == v->create && kv->version == v->version && kv->lease == v->lease &&
                  kv->mod_revision == v->rev && cs_value(pb_bytes(kv->value)) == v->value,

@@ -353,7 +353,7 @@ static void request(struct step *t, const Internalpb__InternalRaftRequest *q)
 static void decode(struct step *t, const struct raft_entry *e)
 {
     Internalpb__InternalRaftRequest *q = (Internalpb__InternalRaftRequest *)pb_decode(
-        &internalpb__internal_raft_request__descriptor, &t->m->arena, e->data, NULL);
+        &internalpb__internal_raft_request__descriptor, &t->m->arena, e->data);
 
     CS_CHECK(t->sim, "R8 decode", q != NULL, "entry %" PRIu64 " cannot be decoded", e->index);
     t->commit->request_id = q->header == NULL ? q->id : q->header->id;

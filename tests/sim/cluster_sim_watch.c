@@ -134,7 +134,7 @@ static void on_canceled(struct cs_watcher *w, const Etcdserverpb__WatchResponse 
 static Etcdserverpb__WatchResponse *decode(struct cs_watcher *w, struct bytes response, struct arena *a)
 {
     Etcdserverpb__WatchResponse *r =
-        (Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, a, response, NULL);
+        (Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, a, response);
 
     CS_CHECK(w->sim, "W3 events", r != NULL && r->header != NULL, "a watch response cannot be decoded");
     return r;

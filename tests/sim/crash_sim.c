@@ -243,7 +243,7 @@ static int64_t revision_of(struct sim *s, const struct op *op, struct bytes repl
     /* Every response has its header in field 1, whatever else follows. */
     struct arena arena = {0};
     Etcdserverpb__PutResponse *r =
-        (Etcdserverpb__PutResponse *)pb_decode(&etcdserverpb__compaction_response__descriptor, &arena, reply, NULL);
+        (Etcdserverpb__PutResponse *)pb_decode(&etcdserverpb__compaction_response__descriptor, &arena, reply);
     int64_t rev;
 
     CHECK(s, r != NULL && r->header != NULL, "op %d: no header in the answer", op->id);
@@ -470,7 +470,7 @@ static void check_history(struct sim *s)
         Mvccpb__KeyValue *kv;
         if (c.tombstone)
             continue;
-        kv = (Mvccpb__KeyValue *)pb_decode(&mvccpb__key_value__descriptor, &a, c.record, NULL);
+        kv = (Mvccpb__KeyValue *)pb_decode(&mvccpb__key_value__descriptor, &a, c.record);
         CHECK(s, kv != NULL, "record at %lld", (long long)c.main);
         check_put(s, &c, pb_bytes(kv->value));
         arena_reset(&a);

@@ -232,7 +232,7 @@ static char *login(struct member *m, struct bytes name_and_password)
     struct answer a = ask(m, "etcdserverpb.Auth", "Authenticate", name_and_password, NULL);
     struct arena arena = {0};
     Etcdserverpb__AuthenticateResponse *r = (Etcdserverpb__AuthenticateResponse *)pb_decode(
-        &etcdserverpb__authenticate_response__descriptor, &arena, buf_bytes(&a.message), NULL);
+        &etcdserverpb__authenticate_response__descriptor, &arena, buf_bytes(&a.message));
     char *token;
 
     cr_assert_eq(a.code, 0, "%s", a.text);

@@ -54,8 +54,7 @@ Test(bootstrap, all_members_begin_with_the_same_bytes)
     cr_expect_neq(b[0].member_id, b[1].member_id);
     for (size_t m = 0; m < 3; m++) {
         struct bytes first = bootstrap_entry(&arena, b[0].members[m]);
-        Raftpb__ConfChange *change =
-            (Raftpb__ConfChange *)pb_decode(&raftpb__conf_change__descriptor, &arena, first, NULL);
+        Raftpb__ConfChange *change = (Raftpb__ConfChange *)pb_decode(&raftpb__conf_change__descriptor, &arena, first);
         struct member_context context;
 
         cr_expect(bytes_eq(first, bootstrap_entry(&arena, b[1].members[m])));

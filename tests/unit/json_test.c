@@ -91,7 +91,7 @@ Test(json, lengths_of_nested_messages_are_right_and_as_short_as_can_be)
         append_txn(&json, &r, 5);
         in = buf_bytes(&json);
         cr_assert_eq(json_decode(&etcdserverpb__txn_request__descriptor, &in, &message, &why), OK);
-        m = pb_decode(&etcdserverpb__txn_request__descriptor, &a, buf_bytes(&message), NULL);
+        m = pb_decode(&etcdserverpb__txn_request__descriptor, &a, buf_bytes(&message));
         cr_assert_not_null(m);
         pb_encode(m, &again);
         cr_assert(bytes_eq(buf_bytes(&message), buf_bytes(&again)));

@@ -229,7 +229,7 @@ Test(member_apply, the_answer_holds_header_member_and_members)
     cr_assert_eq(run->result_count, 1);
     r = (Etcdserverpb__MemberAddResponse *)pb_decode(
         &etcdserverpb__member_add_response__descriptor, &m.arena,
-        bytes_of(run->replies.data + run->results[0].reply_at, run->results[0].reply_len), NULL);
+        bytes_of(run->replies.data + run->results[0].reply_at, run->results[0].reply_len));
     cr_assert_not_null(r);
     cr_expect_eq(r->header->revision, 0);
     cr_expect_eq(r->header->raft_term, 5);

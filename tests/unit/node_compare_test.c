@@ -105,7 +105,7 @@ static uint64_t accused(struct leader *l)
         const struct stage_work *w = LIST_ENTRY(it, struct stage_work, link);
         for (size_t i = 0; i < w->append.count; i++) {
             Internalpb__InternalRaftRequest *q = (Internalpb__InternalRaftRequest *)pb_decode(
-                &internalpb__internal_raft_request__descriptor, &arena, w->append.items[i].data, NULL);
+                &internalpb__internal_raft_request__descriptor, &arena, w->append.items[i].data);
             cr_assert(id == UINT64_MAX && q != NULL && q->alarm != NULL, "one alarm and nothing else");
             cr_expect_eq(q->alarm->alarm, ETCDSERVERPB__ALARM_TYPE__CORRUPT);
             cr_expect_eq(q->alarm->action, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE);

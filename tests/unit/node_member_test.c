@@ -241,10 +241,9 @@ static void change_done(struct member_change *member, enum status status, const 
     c->status = status;
     snprintf(c->text, sizeof c->text, "%s", text);
     if (status == STATUS_OK) {
-        r = (Etcdserverpb__MemberAddResponse *)pb_decode(&etcdserverpb__member_add_response__descriptor, &arena, reply,
-                                                         NULL);
+        r = (Etcdserverpb__MemberAddResponse *)pb_decode(&etcdserverpb__member_add_response__descriptor, &arena, reply);
         other = (Etcdserverpb__MemberRemoveResponse *)pb_decode(&etcdserverpb__member_remove_response__descriptor,
-                                                                &arena, reply, NULL);
+                                                                &arena, reply);
         cr_assert(r != NULL || other != NULL);
         if (r != NULL && r->n_members > 0 && r->member != NULL)
             c->member_id = r->member->id;

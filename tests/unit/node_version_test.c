@@ -66,7 +66,7 @@ static const char *proposed(struct leader *l)
         const struct stage_work *w = LIST_ENTRY(it, struct stage_work, link);
         for (size_t i = 0; i < w->append.count; i++) {
             Internalpb__InternalRaftRequest *q = (Internalpb__InternalRaftRequest *)pb_decode(
-                &internalpb__internal_raft_request__descriptor, &arena, w->append.items[i].data, NULL);
+                &internalpb__internal_raft_request__descriptor, &arena, w->append.items[i].data);
             cr_assert(text[0] == '\0' && q != NULL, "one thing at a time");
             if (q->cluster_version_set != NULL)
                 snprintf(text, sizeof text, "version %s", q->cluster_version_set->ver);

@@ -28,7 +28,7 @@ Test(orlop, a_get_is_asked_and_answered)
     struct orlop_stream *s = orlop_open(orlop_with(orlop_get(c, S("k")), ORLOP_SERIALIZABLE, 1), NULL, NULL);
     struct arena arena = {0};
     Etcdserverpb__RangeRequest *m = (Etcdserverpb__RangeRequest *)pb_decode(&etcdserverpb__range_request__descriptor,
-                                                                            &arena, buf_bytes(&f.calls[0].sent), NULL);
+                                                                            &arena, buf_bytes(&f.calls[0].sent));
     struct orlop_reply *r;
     const struct orlop_kv *kvs;
     size_t n;
@@ -129,7 +129,7 @@ static const char *put_in(const struct transport_call *call)
     static char text[64];
     struct arena arena = {0};
     const Etcdserverpb__PutRequest *m = (const Etcdserverpb__PutRequest *)pb_decode(
-        &etcdserverpb__put_request__descriptor, &arena, buf_bytes(&call->sent), NULL);
+        &etcdserverpb__put_request__descriptor, &arena, buf_bytes(&call->sent));
 
     snprintf(text, sizeof text, "%.*s=%.*s", (int)m->key.len, (const char *)m->key.data, (int)m->value.len,
              (const char *)m->value.data);
@@ -284,7 +284,7 @@ Test(orlop, a_transaction_holds_what_was_put_into_it)
     orlop_txn_else(txn, orlop_txn_then(orlop_txn(c), orlop_delete(c, S("d"))));
     s = orlop_open(txn, NULL, NULL);
     m = (Etcdserverpb__TxnRequest *)pb_decode(&etcdserverpb__txn_request__descriptor, &arena,
-                                              buf_bytes(&f.calls[0].sent), NULL);
+                                              buf_bytes(&f.calls[0].sent));
     cr_assert_not_null(m);
     cr_expect_eq(m->n_compare, 10);
     cr_expect_eq(m->n_success, 9);
@@ -358,7 +358,7 @@ Test(orlop, an_answer_that_is_there_twice_is_read_once)
 static Etcdserverpb__WatchCreateRequest *asked(struct transport_call *call, struct arena *arena)
 {
     Etcdserverpb__WatchRequest *m = (Etcdserverpb__WatchRequest *)pb_decode(&etcdserverpb__watch_request__descriptor,
-                                                                            arena, buf_bytes(&call->sent), NULL);
+                                                                            arena, buf_bytes(&call->sent));
 
     cr_assert_not_null(m);
     cr_assert_eq(m->request_union_case, ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST);
@@ -567,7 +567,7 @@ static const char *piece(struct orlop_stream *s)
 
 static Etcdserverpb__RangeRequest *asked_range(struct transport_call *call, struct arena *arena)
 {
-    ProtobufCMessage *m = pb_decode(&etcdserverpb__range_request__descriptor, arena, buf_bytes(&call->sent), NULL);
+    ProtobufCMessage *m = pb_decode(&etcdserverpb__range_request__descriptor, arena, buf_bytes(&call->sent));
 
     cr_assert_not_null(m);
     return (Etcdserverpb__RangeRequest *)m;
@@ -956,7 +956,7 @@ Test(orlop, who_stops_waiting_for_a_lock_takes_its_key_away)
     cr_assert_eq(f.count, 2);
     cr_expect_str_eq(f.calls[1].o.path, "/etcdserverpb.KV/DeleteRange");
     m = (Etcdserverpb__DeleteRangeRequest *)pb_decode(&etcdserverpb__delete_range_request__descriptor, &arena,
-                                                      buf_bytes(&f.calls[1].sent), NULL);
+                                                      buf_bytes(&f.calls[1].sent));
     cr_expect(bytes_eq(pb_bytes(m->key), BYTES_LIT("l/ab")));
     s = orlop_open(orlop_lock(c, S("l"), 0xab), NULL, NULL); /* comes back: the old key must not go then */
     orlop_client_step(c);

@@ -10,8 +10,10 @@ TestSuite(pb, .fini = leak_check);
 static bool decodes(const ProtobufCMessageDescriptor *kind, struct bytes in, bool *bad_utf8)
 {
     struct arena a = {0};
-    bool ok = pb_decode(kind, &a, in, bad_utf8) != NULL;
+    const bool stored = pb_decode(kind, &a, in) != NULL;
+    const bool ok = pb_decode_request(kind, &(struct pb_place){&a, false}, &in, bad_utf8) != NULL;
 
+    cr_expect_eq(stored, ok);
     arena_deinit(&a);
     return ok;
 }
@@ -43,13 +45,73 @@ Test(pb, a_known_field_of_another_wire_type_is_skipped)
 {
     struct arena a = {0};
     /* key as a varint, then a real key, then value as fixed64 */
-    Etcdserverpb__PutRequest *q =
-        (Etcdserverpb__PutRequest *)pb_decode(&etcdserverpb__put_request__descriptor, &a,
-                                              BYTES_LIT("\x08\x05\x0a\x01k\x11\x01\x02\x03\x04\x05\x06\x07\x08"), NULL);
+    Etcdserverpb__PutRequest *q = (Etcdserverpb__PutRequest *)pb_decode(
+        &etcdserverpb__put_request__descriptor, &a, BYTES_LIT("\x08\x05\x0a\x01k\x11\x01\x02\x03\x04\x05\x06\x07\x08"));
 
     cr_assert_not_null(q);
     cr_expect_eq(q->key.len, 1);
     cr_expect_eq(q->value.len, 0);
+    arena_deinit(&a);
+}
+
+/* etcd's members stop at such bytes in the log; ours read on, since older versions have put them there. */
+Test(pb, a_request_is_judged_as_strictly_as_by_etcd)
+{
+    static const struct bytes rows[] = {
+        BYTES_LIT("\x0a\x01r\x78\xff\xff\xff\xff\xff\xff\xff\xff\xff\x7f"), /* more than 64 bits */
+        BYTES_LIT("\x0a\x01r\x7b\x74"),                                     /* the end of another group */
+        BYTES_LIT("\x0a\x01\xff\x0a\x01r"),                                 /* no UTF-8, and given again */
+        BYTES_LIT("\x0a\x03r\x00\xff"),                                     /* no UTF-8 behind a zero */
+    };
+    const ProtobufCMessageDescriptor *const kind = &etcdserverpb__auth_role_add_request__descriptor;
+    struct arena a = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct bytes in = rows[i];
+        bool bad_utf8;
+
+        cr_expect_null(pb_decode_request(kind, &(struct pb_place){&a, false}, &in, &bad_utf8), "%zu", i);
+        cr_expect_eq(bad_utf8, i >= 2, "%zu", i);
+        cr_expect_not_null(pb_decode(kind, &a, rows[i]), "%zu", i);
+    }
+    arena_deinit(&a);
+}
+
+Test(pb, a_request_is_made_plain)
+{
+    static const struct {
+        const char *name;
+        struct bytes in, plain; /* an operation of a transaction */
+    } rows[] = {
+        {"unknown fields", BYTES_LIT("\x12\x05\x0a\x01k\x78\x01\x7b\x73\x74\x7c"), BYTES_LIT("\x12\x03\x0a\x01k")},
+        {"a flag as bytes", BYTES_LIT("\x12\x06\x0a\x01k\x2a\x01\x01"), BYTES_LIT("\x12\x03\x0a\x01k")},
+        {"pieces", BYTES_LIT("\x12\x06\x12\x01v\x0a\x01j\x12\x03\x0a\x01k"), BYTES_LIT("\x12\x06\x0a\x01k\x12\x01v")},
+        {"another one between", BYTES_LIT("\x12\x03\x12\x01v\x0a\x00\x12\x03\x0a\x01k"),
+         BYTES_LIT("\x12\x03\x0a\x01k")},
+    };
+    struct arena a = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct bytes in = rows[i].in;
+        const ProtobufCMessage *const m =
+            pb_decode_request(&etcdserverpb__request_op__descriptor, &(struct pb_place){&a, false}, &in, NULL);
+
+        cr_assert_not_null(m, "%s", rows[i].name);
+        cr_expect(bytes_eq(in, rows[i].plain), "%s", rows[i].name);
+        cr_expect(bytes_eq(pb_encode_arena(m, &a), rows[i].plain), "%s", rows[i].name);
+    }
+    arena_deinit(&a);
+}
+
+Test(pb, a_large_request_that_is_plain_is_not_copied)
+{
+    static const uint8_t put[100004] = {0x12, 0xa0, 0x8d, 0x06};
+    struct bytes in = bytes_of(put, sizeof put);
+    struct arena a = {0};
+
+    cr_expect_not_null(
+        pb_decode_request(&etcdserverpb__put_request__descriptor, &(struct pb_place){&a, true}, &in, NULL));
+    cr_expect_eq(in.data, put);
     arena_deinit(&a);
 }
 

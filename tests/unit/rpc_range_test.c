@@ -139,7 +139,7 @@ void fetch_get(struct grpc_call *c, struct rpc_server *s, const struct fetched_g
 
 ProtobufCMessage *rpc_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *kind, struct bytes message)
 {
-    return pb_decode(kind, &c->arena, message, NULL);
+    return pb_decode(kind, &c->arena, message);
 }
 
 void rpc_job_start(struct rpc_server *s, struct grpc_call *c, struct rpc_job *job)
@@ -378,7 +378,7 @@ static void expect_list(struct bench *b, const char *name, int64_t limit)
     kv_range(&call, &b->server, buf_bytes(&message));
     cr_assert(call.finished && call.code == GRPC_OK && call.job == NULL, "%s, limit %d", name, (int)limit);
     r = (Etcdserverpb__RangeResponse *)pb_decode(&etcdserverpb__range_response__descriptor, &call.arena,
-                                                 buf_bytes(&call.answer), NULL);
+                                                 buf_bytes(&call.answer));
     cr_assert_not_null(r);
     cr_expect_eq(r->count, LIVE, "%s, limit %d: count %d", name, (int)limit, (int)r->count);
     cr_expect_eq(r->more, want < LIVE, "%s, limit %d", name, (int)limit);

@@ -88,8 +88,7 @@ void grpc_call_send(struct grpc_call *c, struct bytes message)
 {
     cr_assert_not(c->finished, "a message after the end");
     arena_reset(&c->arena);
-    c->last =
-        (Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, &c->arena, message, NULL);
+    c->last = (Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, &c->arena, message);
     c->sent++;
 }
 

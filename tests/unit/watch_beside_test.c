@@ -207,7 +207,7 @@ static void take(void *ctx, struct bytes response)
     struct client *c = ctx;
     struct arena arena = {0};
     const Etcdserverpb__WatchResponse *r =
-        (Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, &arena, response, NULL);
+        (Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, &arena, response);
 
     cr_assert_not_null(r);
     cr_assert_not(c->canceled, "a word after the end");

@@ -198,7 +198,7 @@ static void sink_send(void *ctx, struct bytes response)
     struct client *c = ctx;
     struct buf again = {0};
     Etcdserverpb__WatchResponse *r =
-        (Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, &c->arena, response, NULL);
+        (Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, &c->arena, response);
 
     cr_assert_not_null(r);
     /* The generated encoder writes fields in order and leaves out zero ones: so must the hub. */
@@ -1019,8 +1019,8 @@ static void large_take(void *ctx, struct bytes response)
 {
     struct large *l = ctx;
     struct arena arena = {0};
-    const Etcdserverpb__WatchResponse *r = (const Etcdserverpb__WatchResponse *)pb_decode(
-        &etcdserverpb__watch_response__descriptor, &arena, response, NULL);
+    const Etcdserverpb__WatchResponse *r =
+        (const Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, &arena, response);
     int64_t first = l->next_rev;
 
     for (size_t i = 0; i < r->n_events; i++) {
