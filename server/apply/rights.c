@@ -49,7 +49,7 @@ struct txn_outcome rights_lease(const struct rights *r, int64_t lease)
     size_t count;
     err_t err;
 
-    if (r->user->is_root)
+    if (lease == 0 || r->user->is_root)
         return decided(true);
     err = r->lease_keys(r->ctx, lease, r->arena, &keys, &count);
     if (err != OK)
@@ -66,7 +66,7 @@ struct txn_outcome rights_put(const struct rights *r, const Etcdserverpb__PutReq
 
     if (!may(r->user, AUTH_WRITE, q->key, single) || (q->prev_kv && !may(r->user, AUTH_READ, q->key, single)))
         return decided(false);
-    return q->lease == 0 ? decided(true) : rights_lease(r, q->lease);
+    return rights_lease(r, q->lease);
 }
 
 struct txn_outcome rights_delete(const struct rights *r, const Etcdserverpb__DeleteRangeRequest *q)

@@ -192,6 +192,16 @@ Test(auth_apply, a_lease_with_the_keys_of_others_is_theirs)
     machine_deinit(&m);
 }
 
+Test(auth_apply, the_lease_0_is_not_found_for_anybody)
+{
+    const Etcdserverpb__LeaseRevokeRequest q = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    struct machine m;
+
+    machine_init(&m);
+    cr_expect_eq(apply(&m, user(&m, "u"), REQUEST_LEASE_REVOKE, &q.base), STATUS_LEASE_NOT_FOUND);
+    machine_deinit(&m);
+}
+
 enum place { COMPARED, SUCCESS, FAILURE, PLACE_COUNT };
 
 /* The put of `key`, or a comparison of it, `depth` transactions deep, where nothing else is. */
