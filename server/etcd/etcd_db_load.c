@@ -78,7 +78,7 @@ static err_t take_alarm(struct etcd_db_loader *l, const struct bbolt_item *i)
     struct arena arena = {0};
     Etcdserverpb__AlarmMember *m =
         (Etcdserverpb__AlarmMember *)pb_decode(&etcdserverpb__alarm_member__descriptor, &arena, i->key);
-    bool ok = m != NULL && m->memberid != 0 && m->alarm != ETCDSERVERPB__ALARM_TYPE__NONE;
+    bool ok = m != NULL && m->alarm != ETCDSERVERPB__ALARM_TYPE__NONE;
     uint8_t key[12];
     err_t err;
 

@@ -435,7 +435,6 @@ static const struct {
     {"an id in capitals", {"members_removed", BYTES_LIT("A"), BYTES_LIT("removed")}, ERR_CORRUPT, "members_removed"},
     {"an alarm that is no message", {"alarm", BYTES_LIT("\xff"), BYTES_LIT("")}, ERR_CORRUPT, "alarm"},
     {"an alarm of no kind", {"alarm", BYTES_LIT("\x08\1\x10\0"), BYTES_LIT("")}, ERR_CORRUPT, "alarm"},
-    {"an alarm of no member", {"alarm", BYTES_LIT("\x10\1"), BYTES_LIT("")}, ERR_CORRUPT, "alarm"},
     {"a short index", {"meta", BYTES_LIT("term"), BYTES_LIT("1")}, ERR_CORRUPT, "meta"},
 };
 
