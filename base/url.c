@@ -1,5 +1,7 @@
 #include "base/url.h"
 
+#include <arpa/inet.h>
+#include <ctype.h>
 #include <strings.h>
 
 #include "base/err.h"
@@ -66,4 +68,50 @@ bool url_split(struct bytes a, struct bytes *host, struct bytes *port)
     *host = h;
     *port = bytes_of(colon + 1, (size_t)(a.data + a.len - colon - 1));
     return true;
+}
+
+bool url_is_host_byte(const uint8_t c)
+{
+    return isalnum(c) || c >= 0x80 || (c != 0 && strchr("-._~!$&'()*+,;=:[]<>\"", c) != NULL);
+}
+
+static bool is_escape(const char *const p)
+{
+    return p[0] == '%' && isxdigit((unsigned char)p[1]) && isxdigit((unsigned char)p[2]);
+}
+
+/* What stands in brackets: an address of IPv6, and perhaps its zone. */
+static bool is_ipv6(const struct bytes host)
+{
+    char text[128], *zone;
+    uint8_t address[16];
+
+    if (!bytes_to_str(host, text, sizeof text))
+        return false;
+    zone = strchr(text, '%');
+    if (zone != NULL && (strncmp(zone, "%25", 3) != 0 || zone[3] == '\0' || strchr(zone + 1, '%') != NULL))
+        return false;
+    text[strcspn(text, "%")] = '\0';
+    return inet_pton(AF_INET6, text, address) == 1;
+}
+
+/* In a host only the percent sign and what is no ASCII may be escaped. */
+static bool is_authority(const char *const text, const size_t len)
+{
+    struct bytes host, port;
+
+    for (const char *p = text; p < text + len; p++)
+        if (!url_is_host_byte((uint8_t)*p) && !(is_escape(p) && (p[1] >= '8' || (p[1] == '2' && p[2] == '5'))))
+            return false;
+    if (!url_split(bytes_of(text, len), &host, &port))
+        return strcspn(text, ":[]") >= len;
+    return strspn((const char *)port.data, "0123456789") == port.len && (text[0] != '[' || is_ipv6(host));
+}
+
+bool url_is_well_formed(const struct url *const url)
+{
+    for (const char *p = url->rest; *p != '\0'; p++)
+        if ((uint8_t)*p < 0x20 || *p == 0x7f || (*p == '%' && !is_escape(p)))
+            return false;
+    return is_authority(url->rest, strcspn(url->rest, "/?#"));
 }

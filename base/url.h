@@ -24,4 +24,8 @@ const char *url_scheme(struct bytes name);
  * or another one outside of brackets. */
 bool url_split(struct bytes host_port, struct bytes *host, struct bytes *port);
 
+bool url_is_host_byte(uint8_t c);
+/* Go's parser takes it, and it has no user. */
+bool url_is_well_formed(const struct url *url);
+
 #endif

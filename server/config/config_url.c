@@ -32,11 +32,6 @@ struct bytes config_url_port(const char *url)
     return url_split(config_url_authority(url), &host, &port) ? port : (struct bytes){0};
 }
 
-static bool is_host_byte(uint8_t c)
-{
-    return isalnum(c) || c >= 0x80 || (c != 0 && strchr("-._~!$&'()*+,;=:[]<>\"", c) != NULL);
-}
-
 /* What Go says about the text between "//" and the path. */
 static const char *check_authority(struct config *c, struct bytes text, struct bytes a)
 {
@@ -46,7 +41,7 @@ static const char *check_authority(struct config *c, struct bytes text, struct b
         if (a.data[i] == '%' && memchr(a.data, '[', i) == NULL)
             return config_printf(c, "parse \"%.*s\": invalid URL escape \"%.*s\"", (int)text.len, text.data,
                                  (int)(a.len - i < 3 ? a.len - i : 3), a.data + i);
-        if (a.data[i] != '%' && !is_host_byte(a.data[i]))
+        if (a.data[i] != '%' && !url_is_host_byte(a.data[i]))
             return config_printf(c, "parse \"%.*s\": invalid character \"%c\" in host name", (int)text.len, text.data,
                                  a.data[i]);
     }

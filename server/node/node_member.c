@@ -16,20 +16,20 @@ enum {
 
 /* --- URLs ------------------------------------------------------------------------------------- */
 
-/* host:port, host perhaps empty or in brackets, port of digits or empty, and nothing behind */
+/* host:port, both perhaps empty, and nothing behind */
 static bool is_host_port(const char *text)
 {
     struct bytes host, port;
 
-    return strpbrk(text, "/?# ") == NULL && url_split(bytes_str(text), &host, &port) &&
-           strspn((const char *)port.data, "0123456789") == port.len;
+    return strpbrk(text, "/?#") == NULL && url_split(bytes_str(text), &host, &port);
 }
 
+/* Members of etcd stop for good at one that they cannot parse. */
 static bool url_is_valid(const char *text)
 {
     struct url url;
 
-    return url_parse(text, &url) && (url.is_unix || is_host_port(url.rest));
+    return url_parse(text, &url) && url_is_well_formed(&url) && (url.is_unix || is_host_port(url.rest));
 }
 
 bool member_urls_are_valid(char *const *urls, size_t count)

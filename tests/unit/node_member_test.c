@@ -364,6 +364,19 @@ Test(node_member, urls_are_checked_as_etcd_checks_them)
         {"http://a:b", false},
         {"unix://", false},
         {"http://a b:1", false},
+        {"http://[fe80::1%25eth0]:1", true},
+        {"http://h%C3%BC:1", true},
+        {"unix:///a%20b c", true},
+        {"unix://socket", true},
+        {"http://127.0.0.1%zz:1", false},
+        {"http://a%41:1", false},
+        {"http://a\\b:1", false},
+        {"http://a\tb:1", false},
+        {"http://[fe80::1%eth0]:1", false},
+        {"http://[name]:1", false},
+        {"unix://a:b", false},
+        {"unix://a b", false},
+        {"unix:///a%", false},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
