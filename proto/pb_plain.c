@@ -73,6 +73,19 @@ static enum pb_verdict judge(const ProtobufCMessageDescriptor *const kind, struc
     return verdict;
 }
 
+bool pb_has_zero_byte(const ProtobufCMessageDescriptor *const kind, struct bytes message)
+{
+    struct wire_field w;
+
+    while (message.len > 0 && take_field(&message, &w, 0)) {
+        const ProtobufCFieldDescriptor *const f = known_field(kind, &w);
+
+        if (f != NULL && f->type == PROTOBUF_C_TYPE_STRING && memchr(w.bytes.data, '\0', w.bytes.len) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* --- writing it again ----------------------------------------------------------------------------------------------- */
 
 struct pieces { /* of one message, which was judged */

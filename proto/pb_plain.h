@@ -16,5 +16,7 @@ enum pb_verdict { PB_GOOD, PB_MALFORMED, PB_NOT_UTF8 };
 /* *message stays as it is if it is plain, or bad; else it is a copy in `arena`. Deeper than `levels` is malformed. */
 enum pb_verdict pb_make_plain(const ProtobufCMessageDescriptor *kind, int levels, struct arena *arena,
                               struct bytes *message);
+/* In a string of `message` itself, which is good. C would take what stands before it for all: another name. */
+bool pb_has_zero_byte(const ProtobufCMessageDescriptor *kind, struct bytes message);
 
 #endif

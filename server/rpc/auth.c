@@ -2,41 +2,35 @@
  * questions are answered from the users of a linearizable read. */
 #include "server/rpc/auth.h"
 
+#include "proto/pb_plain.h"
 #include "server/auth/auth_store.h"
 #include "server/rpc/caller.h"
 
 /* --- names ---------------------------------------------------------------------------------------------------------- */
 
-static const ProtobufCFieldDescriptor *text_field(const ProtobufCMessageDescriptor *kind, uint64_t number)
-{
-    const ProtobufCFieldDescriptor *f =
-        number > UINT32_MAX ? NULL : protobuf_c_message_descriptor_get_field(kind, (unsigned)number);
+enum { NAME_BYTES_MAX = 32768 }; /* it is a key in etcd's file, and so in every snapshot */
 
-    return f != NULL && f->type == PROTOBUF_C_TYPE_STRING ? f : NULL;
-}
-
-/* C would take what stands before a zero byte for the whole name: another one. */
-static bool has_zero_byte(const ProtobufCMessageDescriptor *kind, struct bytes message)
+static const char *name_to_add(const ProtobufCMessage *const m)
 {
-    while (message.len > 0) {
-        struct wire_field f;
-        const char *why;
-        if (wire_read_field(&message, &f, &why) != OK)
-            return true;
-        if (f.kind == WIRE_BYTES && text_field(kind, f.number) != NULL && f.bytes.len > 0 &&
-            memchr(f.bytes.data, '\0', f.bytes.len) != NULL)
-            return true;
-    }
-    return false;
+    if (m->descriptor == &etcdserverpb__auth_user_add_request__descriptor)
+        return ((const Etcdserverpb__AuthUserAddRequest *)m)->name;
+    if (m->descriptor == &etcdserverpb__auth_role_add_request__descriptor)
+        return ((const Etcdserverpb__AuthRoleAddRequest *)m)->name;
+    return "";
 }
 
 ProtobufCMessage *auth_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes *message)
 {
     ProtobufCMessage *m = rpc_decode_write(call, kind, message);
 
-    if (m == NULL || !has_zero_byte(kind, *message))
+    if (m == NULL)
+        return NULL;
+    if (pb_has_zero_byte(kind, *message))
+        rpc_finish(call, STATUS_AUTH_ZERO_BYTE);
+    else if (strlen(name_to_add(m)) > NAME_BYTES_MAX)
+        grpc_call_finish(call, GRPC_INVALID_ARGUMENT, "orlop: the name of a user or role has 32768 bytes at most");
+    else
         return m;
-    rpc_finish(call, STATUS_AUTH_ZERO_BYTE);
     return NULL;
 }
 

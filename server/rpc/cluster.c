@@ -1,3 +1,4 @@
+#include "proto/pb_plain.h"
 #include "server/node/node_member.h"
 #include "server/rpc/rpc_private.h"
 
@@ -86,10 +87,22 @@ static void await(struct change *c, enum status status)
         rpc_finish(c->call, status);
 }
 
+/* As rpc_decode(), for a request whose strings are URLs. */
+static ProtobufCMessage *decode_urls(struct grpc_call *const call, const ProtobufCMessageDescriptor *const kind,
+                                     const struct bytes message)
+{
+    ProtobufCMessage *const m = rpc_decode(call, kind, message);
+
+    if (m == NULL || !pb_has_zero_byte(kind, message))
+        return m;
+    rpc_finish(call, STATUS_BAD_MEMBER_URLS);
+    return NULL;
+}
+
 void cluster_member_add(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__MemberAddRequest *q =
-        (Etcdserverpb__MemberAddRequest *)rpc_decode(call, &etcdserverpb__member_add_request__descriptor, message);
+        (Etcdserverpb__MemberAddRequest *)decode_urls(call, &etcdserverpb__member_add_request__descriptor, message);
     struct change *c;
 
     if (q == NULL)
@@ -117,7 +130,7 @@ void cluster_member_remove(struct grpc_call *call, struct rpc_server *s, struct 
 
 void cluster_member_update(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    Etcdserverpb__MemberUpdateRequest *q = (Etcdserverpb__MemberUpdateRequest *)rpc_decode(
+    Etcdserverpb__MemberUpdateRequest *q = (Etcdserverpb__MemberUpdateRequest *)decode_urls(
         call, &etcdserverpb__member_update_request__descriptor, message);
     struct change *c;
 

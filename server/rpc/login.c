@@ -121,7 +121,7 @@ static void password_hashed(struct rpc_offload *o)
                      hash_text(o->call, p));
 }
 
-/* An empty one fits nothing from then on. */
+/* Without a password the hash that came is taken; without that too, none fits from then on. */
 void auth_user_change_password(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__AuthUserChangePasswordRequest *q = (Etcdserverpb__AuthUserChangePasswordRequest *)auth_decode(
@@ -130,7 +130,7 @@ void auth_user_change_password(struct grpc_call *call, struct rpc_server *s, str
     if (q == NULL)
         return;
     if (q->password[0] == '\0')
-        propose_password(call, s, q, no_text);
+        propose_password(call, s, q, q->hashedpassword);
     else
         hash_password(call, s, &q->base, q->password, password_hashed);
 }

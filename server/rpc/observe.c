@@ -18,6 +18,7 @@ struct observer {       /* in the call's arena */
     struct rpc_leader_wish wish;
     struct rpc_server *server;
     struct buf prefix;
+    struct buf user; /* who was allowed to look: his token may be over before the stream is */
     struct node_read read;
     bool reading, searching, told, over; /* over: the watch has said what it was for */
     bool full;                           /* the client has to read first */
@@ -51,6 +52,38 @@ static void send(struct observer *o, Etcdserverpb__ResponseHeader *header, Mvccp
     buf_deinit(&out);
 }
 
+/* --- rights ----------------------------------------------------------------------------------- */
+
+static bool may_read(const struct observer *const o, const struct auth_user *const user)
+{
+    struct buf end = {0};
+    const struct kv_range all = oldest_range(buf_bytes(&o->prefix), &end);
+    const bool may = auth_user_may(user, AUTH_READ, all.key, all.end);
+
+    buf_deinit(&end);
+    return may;
+}
+
+static enum status may_look(struct observer *const o)
+{
+    const struct auth_user *user;
+    const enum status status = rpc_user(o->job.call, o->server, &user);
+
+    buf_clear(&o->user);
+    if (status != STATUS_OK || user == NULL)
+        return status;
+    buf_append_bytes(&o->user, user->item.name);
+    return may_read(o, user) ? STATUS_OK : STATUS_AUTH_DENIED;
+}
+
+static bool may_still_look(const struct observer *const o)
+{
+    const struct auth_state *const auth = rpc_auth(o->server);
+    const struct auth_user *const user = auth_state_user(auth, buf_bytes(&o->user));
+
+    return !auth->enabled || (user != NULL && may_read(o, user));
+}
+
 /* --- watching --------------------------------------------------------------------------------- */
 
 static void watch_over(struct observer *o, int64_t next_rev)
@@ -64,8 +97,8 @@ static void take_event(struct observer *o, Etcdserverpb__ResponseHeader *header,
 {
     if (o->over || grpc_call_finished(o->job.call))
         return;
-    if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE || !o->told)
-        watch_over(o, event->kv->mod_revision);
+    if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE || !o->told || !may_still_look(o))
+        watch_over(o, event->kv->mod_revision); /* find() asks for the right, too */
     else
         send(o, header, event->kv);
 }
@@ -179,19 +212,6 @@ static err_t search(struct observer *o)
     return err;
 }
 
-static enum status may_look(struct observer *o)
-{
-    const struct auth_user *user;
-    enum status status = rpc_user(o->job.call, o->server, &user);
-    struct buf end = {0};
-    struct kv_range all = oldest_range(buf_bytes(&o->prefix), &end);
-
-    if (status == STATUS_OK && user != NULL && !auth_user_may(user, AUTH_READ, all.key, all.end))
-        status = STATUS_AUTH_DENIED;
-    buf_deinit(&end);
-    return status;
-}
-
 static void find(struct observer *o)
 {
     enum status status = may_look(o);
@@ -241,6 +261,7 @@ static void closed(struct rpc_job *job)
     stop_watching(o);
     oldest_deinit(&o->oldest);
     buf_deinit(&o->prefix);
+    buf_deinit(&o->user);
 }
 
 static void read_done(struct node_read *read, enum status status)
