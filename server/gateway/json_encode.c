@@ -160,7 +160,8 @@ void json_encode(const ProtobufCMessageDescriptor *kind, struct bytes message, s
 
         assert(err == OK);
         f = find_field(kind, field.number, &from);
-        assert(f != NULL);
+        if (f == NULL) /* a stored permission may have brought it; such fields come last */
+            continue;
         if (last != NULL && f != last)
             buf_append_byte(out, ']');
         if (!first)

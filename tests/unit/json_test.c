@@ -103,6 +103,15 @@ Test(json, lengths_of_nested_messages_are_right_and_as_short_as_can_be)
     }
 }
 
+Test(json, an_unknown_field_of_a_stored_permission_is_left_out)
+{
+    struct buf out = {0};
+
+    json_encode(&authpb__permission__descriptor, BYTES_LIT("\x12\x01k\x48\x01"), &out);
+    cr_expect(bytes_eq(buf_bytes(&out), BYTES_LIT("{\"key\":\"aw==\"}")));
+    buf_deinit(&out);
+}
+
 Test(json, values_follow_each_other)
 {
     struct bytes in = BYTES_LIT(" {\"ID\":\"1\"}{\"ID\":2} \n{\"ID\":3");
