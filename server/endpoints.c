@@ -288,10 +288,10 @@ static void start_probe(struct endpoints *e, struct http_request *r, const char 
 
 static bool is_excluded(struct http_request *r, const char *name)
 {
-    bool found = true;
+    struct bytes query = r->query;
 
-    for (size_t i = 0; found; i++) {
-        struct bytes value = http_query_value(r, "exclude", i, &found);
+    for (bool found = true; found;) {
+        const struct bytes value = http_query_next(r->arena, &query, "exclude", &found);
 
         if (found && bytes_eq(value, bytes_str(name)))
             return true;
@@ -303,7 +303,7 @@ static void health_page(struct endpoints *e, struct http_request *r)
 {
     const struct endpoint_facts *f = &e->options.facts;
     unsigned alarms = f->alarms(f->ctx);
-    bool found, serializable = bytes_eq(http_query_value(r, "serializable", 0, &found), BYTES_LIT("true"));
+    bool found, serializable = bytes_eq(http_query_value(r, "serializable", &found), BYTES_LIT("true"));
     const bool checks[CHECK_COUNT] = {
         [CHECK_SERIALIZABLE_READ] = serializable, [CHECK_LINEARIZABLE_READ] = !serializable};
 
@@ -339,7 +339,7 @@ static bool checks_page(struct endpoints *e, struct http_request *r, const char 
         return false;
     if (!require_get(r))
         return true;
-    http_query_value(r, "verbose", 0, &verbose);
+    http_query_value(r, "verbose", &verbose);
     start_probe(e, r, root + 1, checks, verbose);
     return true;
 }
@@ -377,7 +377,7 @@ static void revision_page(struct endpoints *e, struct http_request *r)
 {
     char body[64];
     bool found;
-    struct bytes text = http_query_value(r, "time", 0, &found);
+    struct bytes text = http_query_value(r, "time", &found);
     int64_t unix_s = 0;
 
     for (size_t i = 0; i < text.len; i++) {

@@ -350,7 +350,7 @@ static void close_when_done(struct conn *c)
 {
     if (c->state == CONN_H2)
         c->finishing |= h2_finished(c);
-    if (!c->finishing || c->draining)
+    if (!c->finishing || c->draining || (c->state == CONN_HTTP1 && http1_queued(c) > 0)) /* of requests that waited */
         return;
     if (c->tls != NULL) {
         tls_shutdown(c->tls);
@@ -412,11 +412,23 @@ bool conn_flush_dirty(struct runtime *r)
 
 /* --- life ---------------------------------------------------------------------------------------------------- */
 
+/* A large answer may take longer than any time limit. */
+static bool is_being_read(struct conn *const c)
+{
+    const struct conn_progress now = conn_progress(c);
+    const bool more = now.taken > c->taken_at_timer;
+
+    c->taken_at_timer = now.taken;
+    return more && (is_blocked(c) || !list_empty(&c->dirty));
+}
+
 static void on_timer(struct net_timer *t)
 {
     struct conn *c = LIST_ENTRY(t, struct conn, timer);
 
-    if (c->finishing)
+    if ((c->finishing || c->state == CONN_HTTP1) && is_being_read(c))
+        net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + LINGER_TIMEOUT_MS);
+    else if (c->finishing)
         conn_fail(c);
     else if (c->state == CONN_H2)
         h2_timer(c);

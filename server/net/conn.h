@@ -66,6 +66,7 @@ struct conn {
     size_t kept_at;
     bool full;              /* the kernel takes no more of it until poll says so */
     int64_t written;        /* bytes that the kernel took */
+    int64_t taken_at_timer; /* by the client, when the time was last over */
     struct net_timer timer; /* handshake, request head, keepalive, linger: one at a time */
     size_t queued_bytes;    /* answers of calls waiting for the client */
     int64_t held_bytes;     /* by its open calls: grpc_held.c */

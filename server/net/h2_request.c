@@ -8,8 +8,9 @@
 #include "server/net/listener.h"
 
 enum {
-    FIELD_OVERHEAD = 32,         /* RFC 9113 6.5.2: what a field counts on top of its bytes */
-    KEPT_TOKEN_BYTES_MAX = 4096, /* by every connection; a JSON web token with an RSA signature takes 500 to 1500 */
+    FIELD_OVERHEAD = 32,          /* RFC 9113 6.5.2: what a field counts on top of its bytes */
+    KEPT_TOKEN_BYTES_MAX = 4096,  /* by every connection; a JSON web token with an RSA signature takes 500 to 1500 */
+    SMALL_HEAD_BYTES = 16 * 1024, /* of the arena, for what is kept of a head */
 };
 
 #define IS(b, literal) ((b).len == sizeof(literal) - 1 && memcmp((b).data, literal, sizeof(literal) - 1) == 0)
@@ -72,6 +73,14 @@ static bool is_connection_header(const struct conn *c, struct bytes name)
 
 /* --- headers one by one -------------------------------------------------------------------------------------- */
 
+/* One byte of HPACK repeats a header of 4 KiB: in a head that is large already the one before stays. */
+static struct bytes keep_last(struct grpc_call *const call, struct bytes *const kept, const struct bytes value)
+{
+    if (kept->len == 0 || call->arena.bytes <= SMALL_HEAD_BYTES)
+        *kept = arena_copy(&call->arena, value);
+    return *kept;
+}
+
 static void pseudo_header(struct h2 *h, struct grpc_call *call, struct bytes name, struct bytes value)
 {
     struct request_head *head = &h->head;
@@ -81,18 +90,18 @@ static void pseudo_header(struct h2 *h, struct grpc_call *call, struct bytes nam
         seen = &head->has_path;
         call->method = method_table_find(&h->c->l->methods, value);
         if (call->method == NULL)
-            head->path = arena_copy(&call->arena, value);
+            keep_last(call, &head->path, value);
     } else if (IS(name, ":method")) {
         seen = &head->has_method;
         head->post = IS(value, "POST");
         if (!head->post)
-            head->method = arena_copy(&call->arena, value);
+            keep_last(call, &head->method, value);
     } else if (IS(name, ":scheme")) {
         seen = &head->has_scheme;
     } else if (IS(name, ":authority")) {
         seen = &head->has_authority;
         if (!h->c->native)
-            head->authority = arena_copy(&call->arena, value);
+            keep_last(call, &head->authority, value);
     }
     if (seen == NULL || *seen || head->regular)
         head->malformed = true;
@@ -160,23 +169,18 @@ static void keep_token(struct h2 *h, struct grpc_call *call, struct bytes value)
 
 /* --- known headers --------------------------------------------------------------------------------------------- */
 
-static void set_error(struct request_head *head, const char *text)
-{
-    if (head->error.len == 0)
-        head->error = bytes_str(text);
-}
-
 static void timeout_header(struct request_head *head, struct grpc_call *call, struct bytes value)
 {
     const char *why;
 
-    if (value.len == 0 && !call->c->native)
-        return; /* there an empty header is an absent one */
-    if (grpc_timeout_decode(&call->arena, value, &head->timeout_ms, &why) == OK)
-        head->has_timeout = true;
-    else
+    if (head->bad_timeout || (value.len == 0 && !call->c->native)) /* there an empty header is an absent one */
+        return;
+    head->bad_timeout = grpc_timeout_decode(&call->arena, value, &head->timeout_ms, &why) != OK;
+    if (head->bad_timeout)
         head->error =
             bytes_str(grpc_printf(&call->arena, "malformed grpc-timeout: %s", why)); /* judged before metadata */
+    else
+        head->has_timeout = true;
 }
 
 static void encoding_header(struct request_head *head, struct grpc_call *call, struct bytes value)
@@ -187,7 +191,7 @@ static void encoding_header(struct request_head *head, struct grpc_call *call, s
         head->encoding = ENCODING_IDENTITY;
     } else {
         head->encoding = ENCODING_OTHER;
-        head->encoding_name = arena_copy(&call->arena, value);
+        keep_last(call, &head->encoding_name, value);
     }
 }
 
@@ -195,10 +199,10 @@ static void binary_header(struct request_head *head, struct grpc_call *call, str
 {
     const char *why;
 
-    if (grpc_base64_check(&call->arena, value, &why) == OK)
+    if (head->error.len > 0 || grpc_base64_check(&call->arena, value, &why) == OK)
         return;
-    set_error(head, grpc_printf(&call->arena, "malformed binary metadata %s in header %s: %s",
-                                grpc_quote(&call->arena, value), grpc_quote(&call->arena, name), why));
+    head->error = bytes_str(grpc_printf(&call->arena, "malformed binary metadata %s in header %s: %s",
+                                        grpc_quote(&call->arena, value), grpc_quote(&call->arena, name), why));
 }
 
 /* A shared port's request may turn out to be no gRPC. */
@@ -231,7 +235,7 @@ static bool known_header(struct h2 *h, struct grpc_call *call, struct bytes name
         return IS(name, "te");
     case 4:
         if (IS(name, "host") && !h->c->native) {
-            head->host = arena_copy(&call->arena, value);
+            keep_last(call, &head->host, value);
             return true;
         }
         return false;
@@ -244,7 +248,7 @@ static bool known_header(struct h2 *h, struct grpc_call *call, struct bytes name
         if (h->c->native)
             return false;
         if (IS(name, "origin"))
-            call->origin = head->origin = arena_copy(&call->arena, value);
+            call->origin = keep_last(call, &head->origin, value);
         else if (IS(name, "expect"))
             head->waits = http_expects_continue(value);
         else
@@ -268,7 +272,7 @@ static bool known_header(struct h2 *h, struct grpc_call *call, struct bytes name
             head->has_content_type = true;
             head->plain_grpc = IS(value, "application/grpc");
             if (!head->plain_grpc)
-                head->content_type = arena_copy(&call->arena, value);
+                keep_last(call, &head->content_type, value);
             return true;
         }
         if (!IS(name, "grpc-timeout"))
@@ -492,11 +496,21 @@ static bool is_path(const struct request_head *head, const struct grpc_method *m
     return method != NULL || (head->path.len > 0 && head->path.data[0] == '/') || IS(head->path, "*");
 }
 
+/* Calls of gRPC are counted when they begin. Not so plain HTTP, whose body may never end, and refusals that nobody reads. A
+ * probe of health is small and whole, and always has room. */
+static bool has_room(struct grpc_call *const call, const bool is_open_http)
+{
+    if (call->c->native || (!is_open_http && call->arena.bytes <= SMALL_HEAD_BYTES))
+        return true;
+    grpc_call_keeps(call, call->arena.bytes); /* the exchange has copies */
+    return grpc_call_may_keep_more(call);
+}
+
 void h2_request_complete(struct h2 *h, struct grpc_call *call, bool end_stream)
 {
     struct request_head *head = &h->head;
     const struct grpc_method *method = call->method;
-    const struct listener *l = h->c->l;
+    const bool is_http = !h->c->native && (!h->c->l->options.serve_grpc || !contains_grpc(head));
 
     call->half_closed = end_stream;
     if (head->malformed || (!h->c->native && !(head->has_method && head->has_scheme && is_path(head, method)))) {
@@ -504,7 +518,12 @@ void h2_request_complete(struct h2 *h, struct grpc_call *call, bool end_stream)
         grpc_call_reset(call, NGHTTP2_PROTOCOL_ERROR);
         return;
     }
-    if (!h->c->native && (!l->options.serve_grpc || !contains_grpc(head))) {
+    if (!has_room(call, is_http && !end_stream)) {
+        call->method = NULL;
+        grpc_call_reset(call, NGHTTP2_REFUSED_STREAM);
+        return;
+    }
+    if (is_http) {
         begin_http(head, call, end_stream);
         return;
     }

@@ -25,7 +25,7 @@ struct request_head {
     struct bytes error;                       /* the "malformed ..." text to answer with, in the call's arena */
     struct bytes for_http[HTTP_HEADER_COUNT]; /* in the call's arena; not of a native connection */
     uint64_t timeout_ms;                      /* of grpc-timeout */
-    bool has_timeout;
+    bool has_timeout, bad_timeout;
 };
 
 /* One header. False: the header list is too large and the connection must go. */

@@ -63,9 +63,16 @@ struct bytes http_tls_common_name(const struct http_request *r);
 /* False: a page of another origin asks, which --cors does not name. */
 bool http_origin_allowed(const struct http_request *r);
 
-/* value of the first query parameter of that name, decoded into the arena; *found. With `nth` the
- * n-th one. */
-struct bytes http_query_value(struct http_request *r, const char *name, size_t nth, bool *found);
+/* The value of the next parameter of that name in *query, which moves behind it; decoded into the arena. *found. */
+struct bytes http_query_next(struct arena *arena, struct bytes *query, const char *name, bool *found);
+/* Of the first one. */
+static inline struct bytes http_query_value(const struct http_request *const r, const char *const name,
+                                            bool *const found)
+{
+    struct bytes query = r->query;
+
+    return http_query_next(r->arena, &query, name, found);
+}
 
 enum { HTTP_BODY_BYTES_MAX = 2 * 1024 * 1024 + 4096 };
 

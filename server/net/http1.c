@@ -36,6 +36,7 @@ struct http1 {
     bool in_value;
     bool complete;            /* the request is whole */
     bool waiting;             /* and with the handler */
+    bool backed_up;           /* the next one waits until the client has read the answers so far */
     bool feeding;             /* feed() is on the stack */
     bool too_large;           /* of the body */
     bool too_many;            /* bodies at once */
@@ -233,19 +234,27 @@ static void append_cors(const struct http1 *h, struct bytes origin, struct buf *
 
 static void feed(struct http1 *h, struct bytes in);
 
+static bool takes_input(const struct http1 *const h)
+{
+    return !h->waiting && !h->backed_up;
+}
+
 static void ready_for_next(struct http1 *h)
 {
     struct conn *c = h->c;
     struct buf rest;
 
     net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + HTTP1_HEAD_TIMEOUT_MS);
+    h->backed_up = http1_queued(c) >= GRPC_QUEUE_HIGH;
+    if (h->backed_up)
+        return;
     conn_pause_read(c, false);
     if (h->feeding || h->rest.len == 0)
         return; /* feed() goes on by itself */
     rest = buf_take(&h->rest);
     feed(h, buf_bytes(&rest));
     buf_deinit(&rest);
-    if (h->ended && !h->waiting) /* it broke off */
+    if (h->ended && takes_input(h)) /* it broke off */
         conn_finish(c);
 }
 
@@ -495,11 +504,11 @@ static void tell_hung_up(struct http1 *h)
         h->x->request.hung_up(&h->x->request);
 }
 
-/* Parses until the input ends or a request waits for its answer; then the rest is kept. */
+/* Parses until the input ends, a request waits for its answer or too many answers do; then the rest is kept. */
 static void feed(struct http1 *h, struct bytes in)
 {
     h->feeding = true;
-    while (in.len > 0 && !h->waiting && !h->c->finishing) {
+    while (in.len > 0 && takes_input(h) && !h->c->finishing) {
         enum http_errno error = parse(h, &in);
 
         if (error == HPE_PAUSED)
@@ -519,7 +528,7 @@ static void feed(struct http1 *h, struct bytes in)
         }
     }
     h->feeding = false;
-    if (h->waiting)
+    if (!takes_input(h))
         keep_rest(h, in);
 }
 
@@ -529,10 +538,10 @@ void http1_input(struct conn *c, struct bytes in)
 
     if (c->finishing)
         return;
-    if (h->waiting)
-        keep_rest(h, in);
-    else
+    if (takes_input(h))
         feed(h, in);
+    else
+        keep_rest(h, in);
 }
 
 void http1_input_ended(struct conn *c)
@@ -584,6 +593,8 @@ void http1_after_output(struct conn *c)
     h->above_low = false;
     if (h->waiting && h->x->request.writable != NULL)
         h->x->request.writable(&h->x->request);
+    else if (h->backed_up && !c->finishing)
+        ready_for_next(h);
 }
 
 /* --- life ---------------------------------------------------------------------------------------------------- */

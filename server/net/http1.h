@@ -1,6 +1,6 @@
 /* http1 -- HTTP/1.x on one connection, on http_parser.
  *
- * One request at a time: while a request waits for its answer the parser is paused, and what comes
+ * One request at a time: while a request waits for its answer, or many answers for the client, the parser is paused, and what comes
  * of the next one is kept; too much of that is not read. A request head has five minutes, as in the
  * reference; head and body are bounded. An upgrade to HTTP/2 is not done: the request is answered
  * as if it had not asked. One to a WebSocket is the handler's choice. */
@@ -18,8 +18,9 @@ void http1_start(struct conn *c);
 void http1_close(struct conn *c);
 void http1_input(struct conn *c, struct bytes in);
 void http1_input_ended(struct conn *c);
-void http1_hung_up(struct conn *c);    /* its end is known, though not everything before it was read */
-bool http1_busy(const struct conn *c); /* a request waits for its answer */
+void http1_hung_up(struct conn *c);        /* its end is known, though not everything before it was read */
+bool http1_busy(const struct conn *c);     /* a request waits for its answer */
+size_t http1_queued(const struct conn *c); /* bytes of answers */
 /* Appends up to `limit` bytes; true: there is more. */
 bool http1_output(struct conn *c, struct buf *out, size_t limit);
 void http1_after_output(struct conn *c); /* calls back who may send again */

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "server/net/conn.h"
+#include "server/net/http1.h"
 #include "server/net/http_head.h"
 #include "server/net/listener.h"
 #include "server/net/tls.h"
@@ -210,25 +211,24 @@ bool http_exchange_set_target(struct http_exchange *x, struct bytes target)
     return percent_decode(&x->arena, single_slashes(&x->arena, target), false, &x->request.path);
 }
 
-struct bytes http_query_value(struct http_request *r, const char *name, size_t nth, bool *found)
+struct bytes http_query_next(struct arena *const arena, struct bytes *const query, const char *const name,
+                             bool *const found)
 {
-    struct bytes left = r->query;
-
     *found = false;
-    while (left.len > 0) {
-        const uint8_t *amp = memchr(left.data, '&', left.len), *eq;
-        struct bytes pair = {left.data, amp == NULL ? left.len : (size_t)(amp - left.data)};
+    while (query->len > 0) {
+        const uint8_t *amp = memchr(query->data, '&', query->len), *eq;
+        struct bytes pair = {query->data, amp == NULL ? query->len : (size_t)(amp - query->data)};
         struct bytes key = pair, value = {0};
 
-        left = skip(left, pair.len + (amp != NULL));
+        *query = skip(*query, pair.len + (amp != NULL));
         eq = pair.len == 0 ? NULL : memchr(pair.data, '=', pair.len);
         if (eq != NULL) {
             key.len = (size_t)(eq - pair.data);
             value = skip(pair, key.len + 1);
         }
-        if (!percent_decode(r->arena, key, true, &key) || !bytes_eq(key, bytes_str(name)) || nth-- > 0)
+        if (key.len < strlen(name) || !percent_decode(arena, key, true, &key) || !bytes_eq(key, bytes_str(name)))
             continue;
-        if (!percent_decode(r->arena, value, true, &value))
+        if (!percent_decode(arena, value, true, &value))
             continue;
         *found = true;
         return value;

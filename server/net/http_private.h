@@ -55,7 +55,6 @@ void http1_stream_begin(struct http_exchange *x, int status, const char *content
 void http1_stream_send(struct http_exchange *x, struct bytes part);
 void http1_stream_end(struct http_exchange *x);
 void http1_websocket_accept(struct http_exchange *x);
-size_t http1_queued(const struct conn *c);
 void h2_http_continue(struct grpc_call *call); /* "100 Continue": the client may send the body */
 void h2_http_reply(struct http_exchange *x, int status, const char *content_type, const char *headers,
                    struct bytes body);

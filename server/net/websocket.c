@@ -10,6 +10,7 @@ enum {
     MASKED = 0x80,
     CONTROL_BYTES_MAX = 125,
     MASK_BYTES = 4,
+    KEEP_BYTES = 4096,
     SHA1_BYTES = 20,
     STATUS_PROTOCOL = 1002,
     STATUS_TOO_LARGE = 1009,
@@ -139,6 +140,22 @@ static enum websocket_event take(struct websocket *w, struct bytes in, const str
     return f->opcode == CLOSE ? WEBSOCKET_ENDS : WEBSOCKET_WAITS;
 }
 
+/* Only what they hold is counted, so buffers do not stay as large as the largest message was. */
+static void drop_front(struct buf *const b, const size_t bytes)
+{
+    struct buf rest = {0};
+
+    if (bytes == 0)
+        return;
+    b->len -= bytes;
+    memmove(b->data, b->data + bytes, b->len);
+    if (b->cap <= KEEP_BYTES || b->len >= b->cap / 4)
+        return;
+    buf_append_bytes(&rest, buf_bytes(b));
+    buf_deinit(b);
+    *b = rest;
+}
+
 enum websocket_event websocket_next(struct websocket *w, struct buf *out)
 {
     enum websocket_event event = WEBSOCKET_WAITS;
@@ -146,7 +163,7 @@ enum websocket_event websocket_next(struct websocket *w, struct buf *out)
     size_t at = 0;
 
     if (w->told)
-        buf_clear(&w->message);
+        drop_front(&w->message, w->message.len);
     w->told = false;
     while (event == WEBSOCKET_WAITS) {
         struct bytes in = bytes_of(w->in.data + at, w->in.len - at);
@@ -164,8 +181,6 @@ enum websocket_event websocket_next(struct websocket *w, struct buf *out)
         event = take(w, in, &f, out);
         at += f.head + (size_t)f.len;
     }
-    if (at > 0)
-        memmove(w->in.data, w->in.data + at, w->in.len - at);
-    w->in.len -= at;
+    drop_front(&w->in, at);
     return event;
 }

@@ -75,7 +75,7 @@ static void on_http(void *ctx, struct http_request *r)
     bool found;
 
     (void)ctx;
-    http_query_value(r, "a", 0, &found);
+    http_query_value(r, "a", &found);
     http_reply(r, found ? 200 : 404, "text/plain", "X-A: b\r\n", r->body);
 }
 

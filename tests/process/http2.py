@@ -2,6 +2,7 @@
 import ctypes
 import ctypes.util
 import socket
+import ssl
 import struct
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -79,8 +80,13 @@ class Reader:
 class Connection:
     """Sends what it is told, whatever that is."""
 
-    def __init__(self, port):
+    def __init__(self, port: int, tls: bool = False) -> None:
         self.socket = socket.create_connection(("127.0.0.1", port), 60)
+        if tls:  # whoever it is
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            context.set_alpn_protocols(["h2"])
+            self.socket = context.wrap_socket(self.socket)
         self.stream, self.reader = self.socket.makefile("rb"), Reader()
         self.socket.sendall(PREFACE + frame(SETTINGS, 0, 0))
 

@@ -25,10 +25,12 @@ void http_reply(struct http_request *r, int status, const char *content_type, co
 }
 
 /* Enough of a query parser: a=b&c, nothing encoded. */
-struct bytes http_query_value(struct http_request *r, const char *name, size_t nth, bool *found)
+struct bytes http_query_next(struct arena *const arena, struct bytes *const query, const char *const name,
+                             bool *const found)
 {
-    const char *p = (const char *)r->query.data, *end = p + r->query.len;
+    const char *p = (const char *)query->data, *end = p + query->len;
 
+    (void)arena;
     *found = false;
     while (p < end) {
         const char *stop = memchr(p, '&', (size_t)(end - p)), *equals;
@@ -38,7 +40,8 @@ struct bytes http_query_value(struct http_request *r, const char *name, size_t n
         equals = memchr(p, '=', (size_t)(stop - p));
         if (equals == NULL)
             equals = stop;
-        if ((size_t)(equals - p) == strlen(name) && memcmp(p, name, strlen(name)) == 0 && nth-- == 0) {
+        if ((size_t)(equals - p) == strlen(name) && memcmp(p, name, strlen(name)) == 0) {
+            *query = stop == end ? bytes_of(end, 0) : bytes_of(stop + 1, (size_t)(end - stop - 1));
             *found = true;
             return equals == stop ? bytes_of("", 0) : bytes_of(equals + 1, (size_t)(stop - equals - 1));
         }

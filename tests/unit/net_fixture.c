@@ -264,7 +264,7 @@ static void on_http(void *ctx, struct http_request *r)
     struct net_fixture *f = ctx;
     struct buf text = {0};
     bool found;
-    struct bytes value;
+    struct bytes value, query;
 
     if (is(r->path, "/hold")) {
         r->handler_state = f;
@@ -277,7 +277,9 @@ static void on_http(void *ctx, struct http_request *r)
                    BYTES_LIT("404 page not found\n"));
         return;
     }
-    value = http_query_value(r, "b", 1, &found);
+    query = r->query;
+    http_query_next(r->arena, &query, "b", &found);
+    value = http_query_next(r->arena, &query, "b", &found);
     buf_printf(&text, "%.*s host=%.*s body=%zu second b=%.*s%s", (int)r->method.len, r->method.data, (int)r->host.len,
                r->host.data, r->body.len, (int)value.len, value.data, found ? "" : "(none)");
     http_reply(r, 200, "text/plain", "", buf_bytes(&text));
