@@ -9,6 +9,8 @@ enum { MEMBERS_MAX = RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX };
 
 enum occasion { FIRST, PERIODIC, COMPACTION };
 
+enum { COMPACTION_TRIES = 3 };
+
 struct data_hash {
     bool known;
     uint32_t hash;
@@ -27,6 +29,7 @@ struct server_check {
     struct runtime_timer *timer;
     bool stopped;
     uint64_t compactions; /* finished ones that were compared */
+    unsigned tries;       /* of the last one */
     void (*first_done)(void *ctx, bool differs);
     void *first_ctx;
     /* the round under way */
@@ -99,6 +102,17 @@ static void plan(struct server_check *c)
     runtime_timer_set(c->timer, at);
 }
 
+/* Who is still compacting cannot be compared, and without him it may not be known who differs. */
+static bool tries_again(struct server_check *const c, const size_t compared)
+{
+    if (c->occasion != COMPACTION)
+        return false;
+    c->tries = compared + 1 < c->answer_count ? (c->tries + 1) % COMPACTION_TRIES : 0;
+    if (c->tries > 0)
+        c->compactions = 0;
+    return c->tries > 0;
+}
+
 static void finish(struct server_check *c)
 {
     size_t compared = 0, different = 0;
@@ -121,7 +135,7 @@ static void finish(struct server_check *c)
         log_info(c->o.logger,
                  c->occasion == PERIODIC ? "finished peer corruption check" : "finished compaction hash check",
                  F_UINT("number-of-peers-checked", compared));
-        if (different > 0)
+        if (!tries_again(c, compared) && different > 0)
             raise_alarms(c);
     }
     plan(c);

@@ -4,7 +4,7 @@ import os
 import time
 
 from effects import shows
-from harness import ETCD, PATIENCE, SLOW, Server, ctl, expect, folder, free_ports
+from harness import ETCD, PATIENCE, SLOW, Server, ctl, expect, folder, free_ports, test
 
 OLD, NEW = b"A" * 16, b"A" * 15 + b"B"
 NAMES = ("ours", "theirs", "third")
@@ -98,5 +98,21 @@ def members_with_other_data_are_found():
         ours = c.restart_ours("--feature-gates=InitialCorruptCheck=true")
         expect(not ours.wait_ready(), "serves beside members with other data")
         expect(ours.process.returncode == 1 and "found data inconsistency with peers" in ours.text(), f"its last words: {ours.text()[-500:]}")
+    finally:
+        c.close()
+
+
+@test
+def a_compaction_is_compared_again_while_a_member_is_missing() -> None:
+    c = Cluster()
+    try:
+        for i, more in enumerate((("--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=100ms"), (), ())):
+            c.start(i, "--election-timeout=4000", *more)
+        expect(all(s.wait_ready() for s in c.servers), "the cluster does not start")
+        c.lead()
+        ctl(c.clients[0], "put", "k", "v")
+        c.servers[2].process.kill()
+        ctl(c.clients[0], "compaction", "2")
+        until(lambda: c.servers[0].messages().count("finished compaction hash check") == 3)
     finally:
         c.close()
