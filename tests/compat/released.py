@@ -91,7 +91,7 @@ class Member:
             self.process.wait(60)
 
     def ask(self, *words: str) -> str:
-        return run(ctl(), f"--endpoints={self.url}", *words)
+        return run(ctl(), f"--endpoints={self.url}", "--dial-timeout=30s", "--command-timeout=50s", *words)
 
 
 def ctl() -> Path:

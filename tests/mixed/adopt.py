@@ -170,7 +170,7 @@ def a_cluster_moves_and_comes_back():
         m2.stop()
         expect(hosts.adopt(*run, status=1, seconds=8), "m2 does not answer: ", "nothing was begun")
         m2.start(ETCD, hosts.cluster)
-        until("m2 is back", lambda: ctl(m2.client, "get", "a", wanted=False) is not None and "healthy" in ctl(hosts.endpoints, "endpoint", "health", wanted=False))
+        until("m2 is back", lambda: ctl(hosts.endpoints, "endpoint", "health", wanted=False).count("is healthy") == 3)
         expect(hosts.adopt("--dry-run"), "Step 3 of 3: ", "Nothing was changed")
 
         first = re.search(r"(m\d) has the same data as the others", hosts.adopt(*run, steps=1, status=1))[1]  # stopped on the way

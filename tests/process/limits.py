@@ -1,5 +1,6 @@
 """Every row of the table of limits in docs/operations.md: one step past it there is a clear answer, soon, and the member has not grown."""
 import base64
+import contextlib
 import os
 import re
 import socket
@@ -40,6 +41,15 @@ def many_messages(url, port):
 def long_head(port):
     with socket.create_connection(("127.0.0.1", port), SECONDS) as s:
         s.sendall(b"GET /version HTTP/1.1\r\nHost: x\r\n" + b"X-A: " + b"b" * 70000 + b"\r\n\r\n")
+        return s.recv(1000).decode()
+
+
+def long_body(port: int) -> str:
+    """The answer comes before its end, and is read even if the rest cannot be sent."""
+    with socket.create_connection(("127.0.0.1", port), SECONDS) as s:
+        s.sendall(b"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 20000000\r\n\r\n")
+        with contextlib.suppress(OSError):
+            s.sendall(b" " * 20000000)
         return s.recv(1000).decode()
 
 
@@ -112,7 +122,7 @@ def past(url, port):
         "operations in a list of a transaction": lambda: post_text(url, "kv/txn", {"success": [{"request_range": {"key": "YQ=="}}] * 129}),
         "messages within messages": lambda: many_messages(url, port),
         "values within values of JSON": lambda: post_text(url, "kv/put", b'{"x":' + b"[" * 10001 + b"]" * 10001 + b"}"),
-        "a body of JSON": lambda: post_text(url, "kv/put", b" " * 20000000),
+        "a body of JSON": lambda: long_body(port),
         "headers over HTTP/1": lambda: long_head(port),
         "headers over HTTP/2": lambda: long_headers(port),
         "open calls of a connection": lambda: many_calls(port),
