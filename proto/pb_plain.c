@@ -118,16 +118,28 @@ static void collect(const ProtobufCMessageDescriptor *const kind, const Protobuf
 
 static void write_message(const ProtobufCMessageDescriptor *kind, struct pieces message, struct buf *out);
 
+/* In place, and moved up for its tag and length, which is cheaper than a buffer for each level. */
+static void write_inner(const ProtobufCFieldDescriptor *const f, const struct pieces given, struct buf *const out)
+{
+    const size_t at = out->len;
+    size_t len, head;
+
+    write_message(f->descriptor, given, out);
+    len = out->len - at;
+    head = wire_varint_bytes(WIRE_TAG(f->id)) + wire_varint_bytes(len);
+    buf_reserve(out, head);
+    buf_advance(out, head);
+    memmove(out->data + at + head, out->data + at, len);
+    wire_put_varint(wire_put_varint(out->data + at, WIRE_TAG(f->id)), len);
+}
+
 /* The pieces of a message are merged; of anything else the last one counts. */
 static void write_field(const ProtobufCFieldDescriptor *const f, const struct pieces given, struct buf *const out)
 {
     const struct wire_field *const last = &given.items[given.count - 1];
-    struct buf inner = {0};
 
     if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
-        write_message(f->descriptor, given, &inner);
-        wire_append_bytes(out, WIRE_TAG(f->id), buf_bytes(&inner));
-        buf_deinit(&inner);
+        write_inner(f, given, out);
     } else if (last->kind == WIRE_BYTES) {
         wire_append_bytes(out, WIRE_TAG(f->id), last->bytes);
     } else {
