@@ -12,6 +12,7 @@ struct place {
     struct rpc_server *server;
     struct grpc_call *call; /* NULL: the caller went away, and the place is in server->leaving */
     struct list link;
+    struct list entering;   /* in server->entering, until ENTER has an answer */
     struct queue_want want; /* its texts are those below */
     struct buf key;         /* NAME/, then LEASE */
     size_t prefix_len;      /* of it, with the slash */
@@ -35,6 +36,7 @@ static void place_free(struct place *p)
 {
     list_remove(&p->job.link);
     list_remove(&p->link);
+    list_remove(&p->entering);
     list_remove(&p->lease_ended.link);
     buf_deinit(&p->value);
     buf_deinit(&p->key);
@@ -47,13 +49,6 @@ static void end(struct place *p)
     p->phase = DONE;
     if (p->call == NULL)
         place_free(p);
-}
-
-static void refuse(struct place *p, enum status status)
-{
-    if (p->call != NULL)
-        inner_refuse(p->call, status);
-    end(p);
 }
 
 static bool is_abandoned(const struct place *p)
@@ -76,12 +71,37 @@ static struct bytes prefix_of(const struct place *p)
 
 /* --- leaving ---------------------------------------------------------------------------------- */
 
+static void hand_over(const struct place *const from, struct place *const to)
+{
+    to->made = true;
+    to->created = from->created;
+}
+
+/* Who is entering with the same key will find it, and a deletion would come behind him. */
+static struct place *heir_of(const struct place *const p)
+{
+    LIST_EACH(it, &p->server->entering) {
+        struct place *const other = LIST_ENTRY(it, struct place, entering);
+
+        if (bytes_eq(buf_bytes(&other->key), buf_bytes(&p->key)))
+            return other;
+    }
+    return NULL;
+}
+
 static void leave(struct place *p)
 {
+    struct place *const heir = heir_of(p);
     struct arena arena = {0};
-    Etcdserverpb__TxnRequest *q = inner_if_created(&arena, buf_bytes(&p->key), p->created);
+    Etcdserverpb__TxnRequest *q;
     enum status status;
 
+    if (heir != NULL) {
+        hand_over(p, heir);
+        end(p);
+        return;
+    }
+    q = inner_if_created(&arena, buf_bytes(&p->key), p->created);
     inner_then(q, inner_delete(&arena, buf_bytes(&p->key)));
     p->phase = LEAVE;
     p->request.by = auth_member; /* also when the caller's token is over, or his right */
@@ -145,7 +165,8 @@ static void abandon(struct place *p)
 
 static void give_up(struct place *p, enum status status)
 {
-    inner_refuse(p->call, status);
+    if (p->call != NULL)
+        inner_refuse(p->call, status);
     abandon(p);
 }
 
@@ -288,7 +309,7 @@ static void say_news(struct place *p)
     status = inner_propose_txn(p->server, &p->request, q, false);
     arena_deinit(&arena);
     if (status != STATUS_OK)
-        refuse(p, status);
+        give_up(p, status);
 }
 
 static void said(struct place *p, const Etcdserverpb__TxnResponse *reply)
@@ -314,7 +335,7 @@ static void entered(struct place *p, const Etcdserverpb__TxnResponse *reply)
     const Mvccpb__KeyValue *own = found(reply);
 
     p->entered = *reply->header;
-    p->made = p->made || own == NULL;
+    p->made = own == NULL || (p->made && own->create_revision == p->created);
     p->created = own == NULL ? reply->header->revision : own->create_revision;
     if (is_abandoned(p))
         abandon(p);
@@ -344,8 +365,10 @@ static void enter(struct place *p)
     status = inner_propose_txn(p->server, &p->request, q, false);
     arena_deinit(&arena);
     buf_deinit(&range_end);
-    if (status != STATUS_OK)
-        refuse(p, status);
+    if (status == STATUS_OK)
+        list_add_tail(&p->server->entering, &p->entering);
+    else
+        give_up(p, status);
 }
 
 static void granted(struct place *p)
@@ -375,12 +398,13 @@ static void write_done(struct node_request *request, enum status status, struct 
     struct place *p = LIST_ENTRY(request, struct place, request);
 
     list_remove(&p->lease_ended.link);
+    list_remove(&p->entering);
     if (p->phase == LEAVE)
         left(p, status);
     else if (p->phase == ENTER && is_open(status))
         wait_for_late_entry(p, status);
     else if (status != STATUS_OK)
-        refuse(p, status);
+        give_up(p, status);
     else if (p->phase == GRANT)
         granted(p);
     else
@@ -418,17 +442,17 @@ static void caller_left(struct rpc_job *job)
     }
 }
 
-/* Who stood here before with the same lease has left, and may not have told the others yet. */
+/* Who stood here before with the same lease is deleting the key: if that fails, it must not be tried again. */
 static void take_over(struct place *p)
 {
     LIST_EACH_SAFE(it, next, &p->server->leaving) {
         struct place *old = LIST_ENTRY(it, struct place, link);
 
-        if (old->want.lease != p->want.lease || !bytes_eq(prefix_of(old), prefix_of(p)))
+        if (old->phase != LEAVE || old->want.lease != p->want.lease || !bytes_eq(prefix_of(old), prefix_of(p)))
             continue;
         node_forget(p->server->node, &old->request);
+        hand_over(old, p);
         place_free(old);
-        p->made = true;
     }
 }
 
@@ -445,6 +469,7 @@ void queue_enter(struct grpc_call *call, struct rpc_server *s, const struct queu
     p->request.done = write_done;
     p->lease_ended.gone = lease_ended;
     list_init(&p->link);
+    list_init(&p->entering);
     list_init(&p->lease_ended.link);
     buf_append_bytes(&p->key, want->name);
     buf_append_byte(&p->key, '/');
@@ -460,5 +485,5 @@ void queue_enter(struct grpc_call *call, struct rpc_server *s, const struct queu
     p->phase = GRANT;
     status = inner_propose_lease(s, &p->request, &p->want.lease);
     if (status != STATUS_OK)
-        refuse(p, status);
+        give_up(p, status);
 }

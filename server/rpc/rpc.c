@@ -73,6 +73,7 @@ struct rpc_server *rpc_server_new(const struct rpc_options *o)
     list_init(&s->jobs);
     list_init(&s->leader_wishes);
     list_init(&s->crowded);
+    list_init(&s->entering);
     list_init(&s->leaving);
     list_init(&s->turns);
     list_init(&s->watches);

@@ -16,6 +16,7 @@ struct rpc_server {
     struct node *node;
     struct list jobs;          /* struct rpc_job, served in turn */
     struct list leader_wishes; /* struct rpc_leader_wish */
+    struct list entering;      /* queue.c: places whose key is on its way */
     struct list leaving;       /* queue.c: places of callers that went away */
     struct {                   /* who makes the call that is at its handler; .call NULL: none is */
         const struct grpc_call *call;

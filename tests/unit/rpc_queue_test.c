@@ -197,6 +197,7 @@ static struct world *world_new(void)
     n->hub = watch_hub_new(&hub);
     w->server = (struct rpc_server){.node = n, .o.txn_ops_max = 128};
     list_init(&w->server.jobs);
+    list_init(&w->server.entering);
     list_init(&w->server.leaving);
     return w;
 }
@@ -453,6 +454,46 @@ Test(rpc_queue, who_comes_again_takes_over)
     grant(w, 2); /* both go away: the key is the second one's to delete */
     close_call(lock(w, 2));
     close_call(lock(w, 2));
+    apply_all(w);
+    cr_expect_eq(keys(w), 0);
+    world_free(w);
+}
+
+Test(rpc_queue, repeats_that_go_away_do_not_release_a_lock_that_is_held)
+{
+    struct world *const w = world_new();
+    struct grpc_call *holder, *next;
+
+    grant(w, 1);
+    grant(w, 2);
+    holder = lock(w, 1);
+    next = lock(w, 2);
+    apply_all(w);
+    close_call(holder);
+    close_call(lock(w, 1));
+    close_call(lock(w, 1));
+    apply_all(w);
+    cr_expect_eq(keys(w), 2);
+    cr_expect_not(next->finished);
+    close_call(next);
+    apply_all(w);
+    world_free(w);
+}
+
+Test(rpc_queue, who_comes_again_and_is_refused_leaves_no_key_behind)
+{
+    struct world *const w = world_new();
+    struct grpc_call *again;
+    struct entry *e;
+
+    grant(w, 1);
+    close_call(lock(w, 1));
+    again = lock(w, 1);
+    apply_one(w);
+    e = &w->node.entries[w->node.applied];
+    e->request->done(e->request, STATUS_AUTH_DENIED, (struct bytes){0});
+    e->request = NULL;
+    close_call(again);
     apply_all(w);
     cr_expect_eq(keys(w), 0);
     world_free(w);
