@@ -444,6 +444,11 @@ static void checked(void *ctx, bool differs)
         serve_clients(s);
 }
 
+static void users_changed(void *const ctx)
+{
+    rpc_server_users_changed(((const struct server *)ctx)->rpc);
+}
+
 static void node_ready(void *ctx)
 {
     server_check_first(((struct server *)ctx)->check, checked, ctx);
@@ -648,6 +653,7 @@ static err_t start_node(struct server *s)
         .repairing = s->store.booted.repairing,
         .restored = restored_from_snapshot,
         .damaged = tables_damaged,
+        .users_changed = users_changed,
         .ready = node_ready,
         .fatal = node_fatal,
         .ctx = s,

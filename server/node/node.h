@@ -112,6 +112,8 @@ struct node_options {
     void (*damaged)(void *ctx);
     /* this member was removed from the cluster and must stop */
     void (*removed)(void *ctx);
+    /* node_auth() is another one, and no watcher has heard of what came with it yet. NULL: nobody cares */
+    void (*users_changed)(void *ctx);
     /* once: leader, everything committed before is applied, published */
     void (*ready)(void *ctx);
     /* the member must stop: no further acknowledgement */

@@ -77,6 +77,8 @@ static void applied(struct node *n, const struct applied_run *run)
         return;
     auth_state_unref(u->state);
     u->state = auth_state_ref(run->auth);
+    if (n->o.users_changed != NULL)
+        n->o.users_changed(n->o.ctx);
 }
 
 static void turn(struct node *n)

@@ -384,6 +384,11 @@ static bool step_beside(struct rpc_server *s)
     return more;
 }
 
+void rpc_server_users_changed(struct rpc_server *const s)
+{
+    watch_rights_turn(s);
+}
+
 bool rpc_server_step(struct rpc_server *s)
 {
     bool more;
@@ -392,7 +397,6 @@ bool rpc_server_step(struct rpc_server *s)
         return step_beside(s);
     if (node_leaderless_ms(s->node) > s->o.leaderless_ms)
         end_leaderless_streams(s);
-    watch_rights_turn(s);
     more = rpc_watch_turn(s);
     return step_jobs(s) || more;
 }

@@ -19,7 +19,7 @@ void watch_rights_deinit(struct watch_rights *r);
 enum status watch_rights_check(struct watch_rights *r, struct bytes key, struct bytes end);
 /* The cancel_reason that etcd's clients know; NULL: STATUS_OK. */
 const char *watch_denial_text(enum status status);
-/* Once a turn of the member's loop; beside it, when another state is seen. */
+/* When the users may have changed, before any event that came with that. */
 void watch_rights_turn(struct rpc_server *s);
 
 #endif

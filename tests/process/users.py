@@ -1,8 +1,10 @@
 """Users and members, by requests that etcdctl does not send."""
+import contextlib
 import json
+import signal
 import urllib.request
 
-from harness import PATIENCE, client_url, ctl, expect, port_of, post, served, started, test, urls
+from harness import PATIENCE, Server, client_url, ctl, expect, free_ports, metric, port_of, post, served, started, test, urls
 from http2 import call, field
 from memory import text64
 
@@ -35,6 +37,30 @@ def an_observer_hears_nothing_once_his_right_is_gone() -> None:
             expect(json.loads(lines.readline())["result"]["kv"]["value"] == text64("second"), "no news")
             served(url, "auth/user/revoke", {"name": "u", "role": "r"}, root)
             put("secret")
+            last = lines.readline().decode()
+            expect("permission denied" in last, last)
+
+
+@test
+def a_watcher_hears_nothing_that_came_after_his_right_was_gone() -> None:
+    """Also from a follower that applies both at once."""
+    peers = [f"http://127.0.0.1:{port}" for port in free_ports(3)]
+    same = ["--initial-cluster=" + ",".join(f"m{i}={peer}" for i, peer in enumerate(peers)), "--bcrypt-cost=4", "--election-timeout=4000", "--io-threads=1"]
+    with contextlib.ExitStack() as running:
+        members = [running.enter_context(Server([*urls(peer=peer), f"--name=m{i}", *same])) for i, peer in enumerate(peers)]
+        expect(all(m.wait_ready() for m in members), "not ready")
+        follower, _, leader = sorted(members, key=lambda m: metric(client_url(m.process.args), "etcd_server_is_leader"))
+        url, there = client_url(leader.process.args), client_url(follower.process.args)
+        root = with_users(url)
+        served(there, "kv/range", {"key": text64("k")}, root)  # it knows the users
+        token = served(there, "auth/authenticate", {"name": "u", "password": "old"})["token"]
+        watch = urllib.request.Request(f"{there}/v3/watch", json.dumps({"create_request": {"key": text64("e/1")}}).encode(), {"Authorization": token})
+        with urllib.request.urlopen(watch, timeout=PATIENCE) as lines:
+            expect(b"canceled" not in lines.readline(), "no watcher")
+            follower.process.send_signal(signal.SIGSTOP)
+            served(url, "auth/user/revoke", {"name": "u", "role": "r"}, root)
+            served(url, "kv/put", {"key": text64("e/1"), "value": text64("secret")}, root)
+            follower.process.send_signal(signal.SIGCONT)
             last = lines.readline().decode()
             expect("permission denied" in last, last)
 
