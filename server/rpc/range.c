@@ -514,7 +514,7 @@ static void adapt_chunk(struct list_job *l)
 {
     size_t target = node_request_bytes_max(l->server->node);
 
-    if (l->chunk.len < target / 2)
+    if (l->chunk.len < target / 2 && l->chunk_keys < UINT64_MAX / 4) /* added to the keys so far, it must not wrap */
         l->chunk_keys *= 2;
     else if (l->chunk.len > target * 2 && l->chunk_keys > 1)
         l->chunk_keys /= 2;

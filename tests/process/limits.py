@@ -7,9 +7,9 @@ import socket
 import subprocess
 import time
 
-from harness import CLIENTS, client_url, ctl, ended, expect, folder, port_of, post_text, started, test, urls
-from http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RESET, Connection, call, frame, literal, message, request, varint
-from memory import next_end, open_calls
+from harness import CLIENTS, client_url, ctl, ended, expect, folder, port_of, post_text, served, started, test, urls
+from http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RESET, WINDOW, Connection, call, field, frame, literal, message, request, varint
+from memory import next_end, open_calls, text64
 
 PAGE = os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "docs", "operations.md")
 MEMORY_KB = 200000  # of the member, at most; it takes a quarter of that
@@ -172,6 +172,21 @@ def limits_are_kept():
             memory = next(int(line.split()[1]) for line in f if line.startswith("VmHWM"))
         print(f"the member had {memory} kB at most")
         expect(memory < MEMORY_KB, f"{memory} kB")
+
+
+@test
+def a_sorted_stream_of_many_chunks_ends_well() -> None:
+    """Each is small, so the next may be twice as large."""
+    with started([*urls(), "--max-txn-ops=5000"]) as member:
+        for at in range(0, 50000, 5000):
+            served(client_url(member.process.args), "kv/txn", {"success": [{"request_put": {"key": text64(f"{n:05}")}} for n in range(at, at + 5000)]})
+        with Connection(port_of(member)) as c:
+            window = (1 << 30).to_bytes(4, "big")
+            everything_by_revision = field(1, b"\0") + field(2, b"\0") + b"\x18" + varint(2**64 - 1) + b"\x30\x03"  # with a limit of -1
+            c.send(frame(HEADERS, END_HEADERS, 1, request("/etcdserverpb.KV/RangeStream")) + frame(WINDOW, 0, 0, window) + frame(WINDOW, 0, 1, window) +
+                   frame(DATA, END_STREAM, 1, message(everything_by_revision)))
+            end = next_end(c)
+            expect(end["grpc-status"] == "0", end)
 
 
 @test
