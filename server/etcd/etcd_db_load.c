@@ -63,7 +63,9 @@ static err_t put(struct etcd_db_loader *l, enum kv_meta table, struct bytes key,
 
 static err_t take_record(struct etcd_db_loader *l, const struct bbolt_item *i)
 {
-    err_t err = kv_load_record(l->load, i->key, i->value);
+    /* To etcd phantoms are versions of one key: that of this bump supersedes those of earlier ones. */
+    const bool superseded = i->value.len == 0 && l->o.bump_revision > 0;
+    const err_t err = superseded ? OK : kv_load_record(l->load, i->key, i->value);
 
     if (err == ERR_CORRUPT)
         return refuse(l, err, "the record after revision %lld is damaged", (long long)kv_load_revision(l->load));
