@@ -109,6 +109,10 @@ static err_t take_auth(struct etcd_db_loader *l, const struct bbolt_item *i)
     struct buf key = {0};
     err_t err;
 
+    if (i->key.len > 0 && memchr(i->key.data, '\0', i->key.len) != NULL) /* C would take "root\0x" for root */
+        return refuse(l, ERR_VERSION,
+                      "a name in %.*s has a zero byte behind \"%.60s\": delete that user or role with etcd first",
+                      (int)i->bucket.len, (const char *)i->bucket.data, (const char *)i->key.data);
     buf_append_bytes(&key, i->bucket);
     buf_append_byte(&key, '/');
     buf_append_bytes(&key, i->key);
