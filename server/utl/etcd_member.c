@@ -168,7 +168,8 @@ static err_t copy_item(struct copy *c, const struct source *s, const struct raft
     uint64_t done, total;
     err_t err;
 
-    if (i->kind != LOG_ITEM_ENTRY || i->entry.index <= s->snapshot.index)
+    /* Of an older term: what a deposed leader had not committed when it was sent the snapshot. */
+    if (i->kind != LOG_ITEM_ENTRY || i->entry.index <= s->snapshot.index || i->entry.term < s->snapshot.term)
         return OK;
     err = copy_entry(c, &i->entry);
     raft_log_walk_progress(w, &done, &total);
