@@ -519,8 +519,7 @@ void server_peers_members(struct server_peers *p, const struct cluster_info *c)
 {
     for (size_t i = 0; i < c->member_count; i++) {
         const struct member_info *m = &c->members[i];
-        /* A URL that cannot be dialled leaves the member as it was known; the rest of the cluster
-         * goes on. */
+        /* Without a URL to dial the member stays as it was known; the rest of the cluster goes on. */
         err_t err = peers_set(p->transport, m->id, (const char *const *)m->peer_urls, m->peer_url_count);
         (void)err;
     }

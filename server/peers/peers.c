@@ -123,27 +123,26 @@ static void drop_peer(struct peer *peer, const char *why)
     peers_bury(p, &peer->grave, release_peer);
 }
 
-static bool parse_urls(const char *const *urls, size_t count, struct peer_url **out)
+static bool parse_dialable(const struct peers *const p, const char *const text, struct peer_url *const out)
 {
-    struct peer_url *parsed = mem_zalloc((count + 1) * sizeof *parsed);
-
-    for (size_t i = 0; i < count; i++) {
-        if (!peer_url_parse(urls[i], &parsed[i])) {
-            mem_free(parsed);
-            return false;
-        }
-    }
-    *out = parsed;
-    return count > 0;
+    return peer_url_parse(text, out) && (!out->secure || p->tls != NULL);
 }
 
-static bool can_dial(const struct peers *p, const struct peer_url *urls, size_t count)
+/* One that is of no use here does not hide the others: a cluster that moves to TLS has both kinds for a while. */
+static size_t parse_urls(const struct peers *const p, const uint64_t id, const char *const *const urls,
+                         const size_t count, struct peer_url *const out)
 {
+    size_t good = 0;
+
     for (size_t i = 0; i < count; i++) {
-        if (urls[i].secure && p->tls == NULL)
-            return false;
+        if (parse_dialable(p, urls[i], &out[good]))
+            good++;
+        else if (id != p->id)
+            log_warn(p->logger,
+                     "peers: a URL of a member cannot be dialled; https needs --peer-cert-file or --peer-auto-tls",
+                     F_ID("remote-peer-id", id), F_STR("url", urls[i]));
     }
-    return true;
+    return good;
 }
 
 static bool same_urls(const struct peer_endpoint *e, const struct peer_url *urls, size_t count)
@@ -152,7 +151,7 @@ static bool same_urls(const struct peer_endpoint *e, const struct peer_url *urls
         return false;
     for (size_t i = 0; i < count; i++) {
         if (e->urls[i].secure != urls[i].secure || strcmp(e->urls[i].host, urls[i].host) != 0 ||
-            strcmp(e->urls[i].port, urls[i].port) != 0)
+            strcmp(e->urls[i].port, urls[i].port) != 0 || strcmp(e->urls[i].path, urls[i].path) != 0)
             return false;
     }
     return true;
@@ -161,14 +160,15 @@ static bool same_urls(const struct peer_endpoint *e, const struct peer_url *urls
 err_t peers_set(struct peers *p, uint64_t id, const char *const *urls, size_t count)
 {
     struct peer *peer = peers_find(p, id);
-    struct peer_url *parsed = NULL;
+    struct peer_url *const parsed = mem_zalloc((count + 1) * sizeof *parsed);
+    const size_t good = parse_urls(p, id, urls, count, parsed);
 
-    if (id == 0 || !parse_urls(urls, count, &parsed) || !can_dial(p, parsed, count)) {
+    if (id == 0 || good == 0) {
         mem_free(parsed);
         return ERR_CONFIG;
     }
     u64_map_remove(&p->removed_ids, id);
-    if (id == p->id || (peer != NULL && !peer->remote && same_urls(&peer->endpoint, parsed, count))) {
+    if (id == p->id || (peer != NULL && !peer->remote && same_urls(&peer->endpoint, parsed, good))) {
         mem_free(parsed);
         return OK;
     }
@@ -182,7 +182,7 @@ err_t peers_set(struct peers *p, uint64_t id, const char *const *urls, size_t co
         peer->remote = false;
     }
     peer->round_trips = round_trips_of(p, id);
-    endpoint_set_urls(&peer->endpoint, parsed, count);
+    endpoint_set_urls(&peer->endpoint, parsed, good);
     net_timer_set(p->r, &p->timer, peers_now(p));
     return OK;
 }
@@ -234,8 +234,7 @@ void peers_learn_remote(struct peers *p, uint64_t id, struct bytes urls)
             memcpy(text, at, len);
             text[len] = '\0';
             /* Nobody outside says which socket of this machine we speak to. */
-            count +=
-                peer_url_parse(text, &parsed[count]) && can_dial(p, &parsed[count], 1) && parsed[count].path[0] == '\0';
+            count += parse_dialable(p, text, &parsed[count]) && parsed[count].path[0] == '\0';
         }
         at += len + 1;
     }

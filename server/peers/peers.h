@@ -124,8 +124,8 @@ void peers_dial_callers(struct peers *p);
 /* Before runtime_free(); also after runtime_run() returned. NULL is fine. */
 void peers_close(struct peers *p);
 
-/* Adds a peer and dials it, or replaces its URLs. Own id: ignored. ERR_CONFIG: no URL, or one that
- * is not http://host:port or https://host:port; nothing changed. */
+/* Adds a peer and dials it, or replaces its URLs. Own id: ignored. A URL that cannot be dialled from
+ * here is left out, with a warning. ERR_CONFIG: none is left; nothing changed. */
 MUST_CHECK err_t peers_set(struct peers *p, uint64_t id, const char *const *urls, size_t count);
 /* Drops it and remembers that it was removed: it hears 410 and 403 from now on. Also for ids never
  * set. */

@@ -1109,6 +1109,16 @@ Test(peers, an_incarnation_that_is_refused_gets_no_stream)
     world_end(w);
 }
 
+Test(peers, a_url_that_cannot_be_dialled_does_not_hide_the_others)
+{
+    struct world *const w = cluster_of(1, NULL);
+    const char *const urls[] = {"https://127.0.0.1:1", w->members[1].url};
+
+    cr_expect_eq(peers_set(w->members[1].p, 5, urls, 2), OK);
+    cr_expect_eq(peers_stats(w->members[1].p, NULL, 0), 1u);
+    world_end(w);
+}
+
 Test(peers, bad_urls_change_nothing)
 {
     static const char *const bad[] = {"",
