@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/version.h"
 #include "server/apply/member_json.h"
 #include "server/server_snapshot.h"
@@ -461,6 +462,15 @@ static void unreachable(void *ctx, uint64_t id)
         node_unreachable(p->node, runtime_now_ms(p->runtime), id);
 }
 
+/* Callers that never became members, and removed ones, must not keep a new member out. */
+static err_t make_room(struct incarnations *const met, const struct cluster_info *const cluster)
+{
+    for (size_t i = 0; incarnations_count(met) == INCARNATIONS_MAX && i < INCARNATIONS_MAX; i++)
+        if (cluster_info_member(cluster, incarnations_member(met, i)) == NULL)
+            return incarnations_forget(met, incarnations_member(met, i));
+    return OK;
+}
+
 /* Whoever lost its directory comes back as somebody else, and is refused. Members that are etcd say
  * nothing. The first meeting is written down before it counts. */
 static bool identity(void *ctx, uint64_t id, uint64_t incarnation, const char *capabilities)
@@ -482,7 +492,7 @@ static bool identity(void *ctx, uint64_t id, uint64_t incarnation, const char *c
     case INCARNATION_KNOWN:
         return true;
     case INCARNATION_NEW:
-        return incarnations_add(met, id, incarnation) == OK;
+        return make_room(met, node_cluster(p->node)) == OK && incarnations_add(met, id, incarnation) == OK;
     case INCARNATION_WRONG:
         break;
     }
@@ -587,8 +597,8 @@ static struct peers_options options_of(const struct server_peers_options *o)
         .version = ETCD_VERSION,
         .cluster_version = "3.0.0",
         .election_ms = (uint32_t)c->election_timeout_ms,
-        .read_timeout_ms = (uint32_t)(c->raft_read_timeout / 1000000),
-        .write_timeout_ms = (uint32_t)(c->raft_write_timeout / 1000000),
+        .read_timeout_ms = (uint32_t)min_u64((uint64_t)c->raft_read_timeout / 1000000, UINT32_MAX),
+        .write_timeout_ms = (uint32_t)min_u64((uint64_t)c->raft_write_timeout / 1000000, UINT32_MAX),
     };
 }
 

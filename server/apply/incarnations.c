@@ -138,6 +138,11 @@ static void erase(struct incarnations *t, size_t at)
     memmove(t->rows + at, t->rows + at + 1, (t->count - at) * sizeof *t->rows);
 }
 
+uint64_t incarnations_member(const struct incarnations *const t, const size_t place)
+{
+    return t->rows[place].member_id;
+}
+
 err_t incarnations_add(struct incarnations *t, uint64_t member_id, uint64_t incarnation)
 {
     size_t at = position(t, member_id);

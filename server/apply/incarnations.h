@@ -28,6 +28,7 @@ void incarnations_close(struct incarnations *t); /* NULL is fine */
 
 enum incarnation_verdict incarnations_check(const struct incarnations *t, uint64_t member_id, uint64_t incarnation);
 size_t incarnations_count(const struct incarnations *t);
+uint64_t incarnations_member(const struct incarnations *t, size_t place);    /* below the count */
 uint64_t incarnations_get(const struct incarnations *t, uint64_t member_id); /* 0: never met */
 
 /* Both write and sync (milliseconds) unless nothing changes. ERR_EXISTS: another incarnation is known. ERR_BUSY: full. After

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 
-enum { HEADERS_USUAL = 16, VERSION_PARTS = 3, NUMBER_MAX = 1000000 };
+enum { HEADERS_USUAL = 16, HEADERS_MAX = 2048, VERSION_PARTS = 3, NUMBER_MAX = 1000000 };
 
 static int begin_message(http_parser *parser)
 {
@@ -48,7 +48,7 @@ static int on_name(http_parser *parser, const char *at, size_t len)
     if (h->in_value || h->header_count == 0)
         add_header(h);
     h->headers[h->header_count - 1].name_len += (uint32_t)len;
-    return !http_is_name(bytes_of(at, len)) || append(h, at, len, true);
+    return h->header_count > HEADERS_MAX || !http_is_name(bytes_of(at, len)) || append(h, at, len, true);
 }
 
 static int on_value(http_parser *parser, const char *at, size_t len)

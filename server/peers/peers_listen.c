@@ -17,6 +17,7 @@ enum {
     REFUSED_BODY_BYTES_MAX = 1024 * 1024, /* read and thrown away */
     /* of requests behind one that waits; we send none so early, nor does etcd */
     REST_BYTES_MAX = 256 * 1024,
+    UNREAD_BYTES_MAX = 256 * 1024, /* of earlier answers; then the connection ends behind this one */
     BODY_KEEP_BYTES = 64 * 1024,
     POST_BODY_BYTES_MAX = PEER_MESSAGE_BYTES_MAX,
 };
@@ -140,7 +141,7 @@ static void next_request(struct inbound *in)
 static void answer_from(struct inbound *in, int status, const char *type, const char *headers, struct raft_block *block,
                         struct bytes body, bool with_cluster)
 {
-    bool keep = in->http.whole && peer_http_keep_alive(&in->http);
+    bool keep = in->http.whole && peer_http_keep_alive(&in->http) && in->l->out.bytes <= UNREAD_BYTES_MAX;
     struct buf head = {0};
 
     append_status(in, &head, status, with_cluster);

@@ -82,3 +82,26 @@ def a_websocket_does_not_stay_as_large_as_its_largest_message() -> None:
             c.sendall(b"\x81\xff" + struct.pack(">Q", len(watch)) + bytes(4) + watch)
             expect(b"created" in c.recv(1000), "no watcher")
         expect_within_the_budget(server)
+
+
+@test
+def the_peer_port_ends_a_connection_whose_answers_are_not_read() -> None:
+    port = free_ports(1)[0]
+    with started([*urls(peer=f"http://127.0.0.1:{port}"), BUDGET]) as server, socket.create_connection(("127.0.0.1", port), PATIENCE) as c:
+        with contextlib.suppress(OSError):
+            for _ in range(500):
+                c.sendall(b"GET /members HTTP/1.1\r\nHost: a\r\n\r\n" * 1000)
+        expect_within_the_budget(server)
+
+
+@test
+def callers_that_are_no_members_do_not_fill_the_list_of_those_met() -> None:
+    port = free_ports(1)[0]
+    with started(urls(peer=f"http://127.0.0.1:{port}")), contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, PATIENCE)) as c:
+        c.request("GET", "/members")
+        with c.getresponse() as answer:
+            answer.read()
+            same = {"X-Etcd-Cluster-ID": answer.headers["X-Etcd-Cluster-ID"], "X-Server-Version": "3.7.0", "X-Orlop-Incarnation": "1"}
+        for caller in range(1, 260):
+            c.request("POST", "/raft", b"", {**same, "X-Server-From": f"{caller:x}"})
+            expect(b"incarnation" not in c.getresponse().read(), f"caller {caller} is refused")
