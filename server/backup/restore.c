@@ -9,7 +9,7 @@
 #include "server/backup/log.h"
 
 enum {
-    LOG_BYTES_MAX = 64 << 20, /* a few MiB, and one entry of any size that a member takes */
+    LOG_BYTES_MAX = 1 << 30, /* a few MiB, and one entry of any size that a member takes */
     HASH_BYTES = 4 << 20,
     BATCH_ENTRIES = 1000,
     FETCH_TRIES = 5,

@@ -34,6 +34,10 @@ static bool url_is_valid(const char *text)
 
 bool member_urls_are_valid(char *const *urls, size_t count)
 {
+    enum { URLS_MAX = 256 }; /* each is compared with all of the other members', by every member */
+
+    if (count > URLS_MAX)
+        return false;
     for (size_t i = 0; i < count; i++)
         if (!url_is_valid(urls[i]))
             return false;

@@ -29,7 +29,7 @@ struct member_change {
     uint64_t after_index; /* a leader decides with this much applied */
 };
 
-/* http, https, unix or unixs; of the first two host:port and nothing behind; at least one. */
+/* http, https, unix or unixs; of the first two host:port and nothing behind; 1 to 256 of them. */
 bool member_urls_are_valid(char *const *urls, size_t count);
 
 /* Another status than OK refuses at once, and `done` will not be called. */

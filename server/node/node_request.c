@@ -15,7 +15,8 @@ enum {
     TAKEN_MAX = 1000, /* proposals, when others add to them: a handover takes a moment */
     /* Of the budget, for entries that are not applied, whoever waits for them: seven members may use up theirs. */
     BACKLOG_FACTOR = 8,
-    RESERVE_BYTES_MAX = 1024, /* of a proposal that passes a full backlog */
+    SENT_BYTES_MAX = 60 << 20, /* members take no message above 64 MiB, and would be cut off for good */
+    RESERVE_BYTES_MAX = 1024,  /* of a proposal that passes a full backlog */
 };
 
 struct queued { /* beside each proposal */
@@ -212,7 +213,7 @@ static enum status admit(struct node *n, size_t bytes, int64_t cost, bool reserv
 {
     if (!life_takes_requests(n->life))
         return STATUS_STOPPED;
-    if (bytes > n->o.request_bytes_max)
+    if (bytes > n->o.request_bytes_max || (bytes > SENT_BYTES_MAX && n->cluster->member_count > 1))
         return STATUS_REQUEST_TOO_LARGE;
     if (has_backlog(n) && (!reserve || bytes > RESERVE_BYTES_MAX))
         return STATUS_TOO_MANY_REQUESTS;

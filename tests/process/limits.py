@@ -131,6 +131,7 @@ def past(url, port):
         "writes that wait": lambda: subprocess.run([os.path.join(CLIENTS, "etcdctl"), f"--endpoints={url}", "--dial-timeout=60s", "--command-timeout=60s", "--max-request-bytes=9000000", "put", "k"],
                                                    input="x" * 5000000, capture_output=True, text=True, timeout=SECONDS).stderr,
         "snapshots that are being taken": lambda: many_snapshots(port),
+        "peer URLs of a member": lambda: post_text(url, "cluster/member/add", {"peerURLs": [f"unix://s{n}" for n in range(257)], "isLearner": True}),
         "the name of a user or role": lambda: min((post_text(url, f"auth/{what}/add", {"name": "n" * 32769}) for what in ("user", "role")), key=len),
         "a password": lambda: post_text(url, "auth/user/add", {"name": "a", "password": "x" * 73}),
         "the configuration file": large_file,

@@ -29,6 +29,20 @@ Test(node_request, a_name_that_is_no_utf8_gets_into_no_entry)
     rig_free(g);
 }
 
+Test(node_request, what_no_member_could_be_sent_is_too_large)
+{
+    struct rig *const g = rig_new(3);
+    const size_t bytes = 61 << 20;
+    uint8_t *const large = mem_alloc(bytes);
+    struct node_request r = {0};
+
+    g->n->o.request_bytes_max = g->n->o.inflight_bytes_max = 2 * bytes;
+    cr_assert_eq(g->n->cluster->member_count, 3);
+    cr_expect_eq(node_propose(g->n, &r, REQUEST_PUT, bytes_of(large, bytes), 0, false), STATUS_REQUEST_TOO_LARGE);
+    mem_free(large);
+    rig_free(g);
+}
+
 Test(node_request, of_the_reserve_only_what_is_small_passes_a_full_backlog)
 {
     struct rig *const g = rig_new(3); /* without a leader everything stays */
