@@ -41,12 +41,12 @@ static uint64_t period_ms(const struct node *n)
     return n->o.auto_compact_ms < HOUR_MS ? n->o.auto_compact_ms : HOUR_MS;
 }
 
-/* Samples the revision ten times a period; the oldest of the last ten is the revision of one
- * period ago. With a retention above an hour that many more samples would be needed: the window
- * is counted in samples of an hour's tenth. */
+/* The revision is sampled ten times a period; between the oldest sample and the newest lies the whole retention. */
 static size_t samples_wanted(const struct node *n)
 {
-    return (size_t)(n->o.auto_compact_ms / (period_ms(n) / SAMPLES_PER_PERIOD));
+    const uint64_t interval_ms = period_ms(n) / SAMPLES_PER_PERIOD;
+
+    return (size_t)((n->o.auto_compact_ms + interval_ms - 1) / interval_ms) + 1;
 }
 
 static void sample_periodic(struct node *n)

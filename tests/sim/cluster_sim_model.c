@@ -282,8 +282,8 @@ static void check_retention(struct step *t, int64_t rev)
         CS_CHECK(t->sim, "S5 retention",
                  s->options.auto_compact_revisions > 0 && rev <= t->m->rev - s->options.auto_compact_revisions,
                  "revision %" PRId64 " of %" PRId64 " is compacted by nobody's wish", rev, t->m->rev);
-    else /* nine of ten intervals, by a clock that may be fast */
-        CS_CHECK(t->sim, "S5 retention", rev < 2 || age_us > (uint64_t)s->options.auto_compact_ms * 850,
+    else /* by a clock that may be fast */
+        CS_CHECK(t->sim, "S5 retention", rev < 2 || age_us > (uint64_t)s->options.auto_compact_ms * 940,
                  "revision %" PRId64 " is compacted after %" PRIu64 " us", rev, age_us);
 }
 
