@@ -46,10 +46,24 @@ static void answered(void *ctx, const struct peers_response *r)
     mem_free(a);
 }
 
+/* Of "ID" or "ID TOKEN": the token as a header, and how long the id is. */
+static size_t take_token(const struct bytes body, struct buf *const headers)
+{
+    const uint8_t *const space = memchr(body.data, ' ', body.len);
+    const size_t len = space == NULL ? body.len : (size_t)(space - body.data);
+
+    if (space != NULL) {
+        buf_printf(headers, "Authorization:%.*s\r\n", (int)(body.len - len), (const char *)space);
+        buf_append_byte(headers, '\0');
+    }
+    return len;
+}
+
 void server_peers_ask(struct server_peers *p, uint64_t to, uint64_t ask_id, enum node_question kind, struct bytes body,
                       uint64_t timeout_ms)
 {
     struct asked *a = mem_zalloc(sizeof *a);
+    struct buf headers = {0};
     char path[64];
     struct peers_request request = {
         .peer = to,
@@ -90,11 +104,13 @@ void server_peers_ask(struct server_peers *p, uint64_t to, uint64_t ask_id, enum
         snprintf(path, sizeof path, "/version");
         break;
     case ASK_PROMOTE:
-        snprintf(path, sizeof path, "/members/promote/%.*s", (int)body.len, body.data);
+        snprintf(path, sizeof path, "/members/promote/%.*s", (int)take_token(body, &headers), body.data);
+        request.headers = (const char *)headers.data;
         request.body = (struct bytes){0};
         break;
     }
     peers_request(p->transport, &request);
+    buf_deinit(&headers);
 }
 
 /* --- databases for members that are an etcd ------------------------------------------------------------------------- */

@@ -115,6 +115,12 @@ static enum status change(struct auth_state *s, const Internalpb__InternalRaftRe
 
 /* --- log-ins --------------------------------------------------------------------------------------------------------- */
 
+/* That of the entry before, as members of etcd count: in a mixed cluster a token is good at both. */
+static uint64_t token_index(const struct applier *const a)
+{
+    return a->entry->index - 1;
+}
+
 /* It counts as of the users that the password was checked against, if the proposer says which. */
 static void add_token(struct applier *a, const Internalpb__InternalAuthenticateRequest *q, uint64_t checked)
 {
@@ -124,7 +130,7 @@ static void add_token(struct applier *a, const Internalpb__InternalAuthenticateR
     run->tokens[run->token_count++] = (struct issued_token){
         .letters = mem_strdup(q->simple_token),
         .user = mem_strdup(q->name),
-        .index = a->entry->index,
+        .index = token_index(a),
         .auth_revision = checked != 0 && checked < a->auth->revision ? checked : a->auth->revision,
     };
 }
@@ -143,7 +149,7 @@ static struct txn_outcome authenticate(struct applier *a, const Internalpb__Inte
         return outcome(STATUS_AUTH_FAILED);
     if (q->simple_token[0] != '\0') /* else it is one that its bearer proves */
         add_token(a, q, checked);
-    snprintf(token, sizeof token, "%s.%llu", q->simple_token, (unsigned long long)a->entry->index);
+    snprintf(token, sizeof token, "%s.%llu", q->simple_token, (unsigned long long)token_index(a));
     reply.header = applier_pb_header(a, kv_run_revision(a->o.store));
     reply.token = token;
     pb_encode(&reply.base, &a->run->replies);

@@ -1,6 +1,6 @@
 /* auth_tokens -- who has logged in: simple tokens as etcd's (docs/etcd/behaviour.md 6.1).
  *
- * A token is 16 letters, a dot and the log index of the log-in, so every member knows it once it
+ * A token is 16 letters, a dot and the log index before the log-in, so every member knows it once it
  * has applied that. It lives in memory only, for a while after its last use. A new password,
  * another user of that name, or authentication turned off make it void: auth_tokens_find() looks at
  * the state for that. */

@@ -43,7 +43,7 @@ enum node_question {
     /* POST /orlop/marks: nothing -> pairs {revision, chain}, 16 bytes big-endian each
      * (node_compare.c) */
     ASK_MARKS,
-    /* POST /members/promote/<id>; the body is the id in decimal -> JSON array of members */
+    /* POST /members/promote/<id>; the body is the id in decimal, and on the way out perhaps a space and a token -> JSON array of members */
     ASK_PROMOTE,
     ASK_MEMBER_VERSION, /* GET /version: nothing -> {"etcdserver":"3.7.1",...} */
 };

@@ -26,6 +26,7 @@ struct member_change {
     /* of a promotion */
     struct list link; /* in node->promotions: it looks for the leader */
     uint64_t id, ask_id, deadline_ms;
+    struct bytes token;   /* of who asks, set before and borrowed: a leader that is an etcd wants to see it */
     uint64_t after_index; /* a leader decides with this much applied */
 };
 

@@ -43,12 +43,15 @@ static void finish(struct member_change *c, enum status status, const char *text
 
 static void ask_leader(struct node *n, struct member_change *c)
 {
-    char id[24];
+    struct buf body = {0};
 
-    snprintf(id, sizeof id, "%llu", (unsigned long long)c->id);
+    buf_printf(&body, "%llu", (unsigned long long)c->id);
+    if (c->token.len > 0)
+        buf_printf(&body, " %.*s", (int)c->token.len, (const char *)c->token.data);
     c->ask_id = node_next_ask(n);
     u64_map_set(&promotions_of(n)->asks, c->ask_id, c);
-    n->o.ask(n->o.ctx, n->status.leader, c->ask_id, ASK_PROMOTE, bytes_str(id), c->deadline_ms - n->now_ms);
+    n->o.ask(n->o.ctx, n->status.leader, c->ask_id, ASK_PROMOTE, buf_bytes(&body), c->deadline_ms - n->now_ms);
+    buf_deinit(&body);
 }
 
 /* The leader's list of members as our answer. */

@@ -17,8 +17,7 @@ static struct bytes without_scheme(struct bytes token)
     return token;
 }
 
-/* .data NULL: there is none. An empty one is one, and no good. */
-static struct bytes token_of(const struct grpc_call *call)
+struct bytes rpc_token(const struct grpc_call *call)
 {
     struct bytes token = grpc_call_metadata(call, "token");
 
@@ -58,7 +57,7 @@ bool rpc_knows_token(const struct grpc_call *call, struct rpc_server *s)
         return true;
     known = known_caller_find(call, s);
     if (known == NULL) {
-        token = token_of(call);
+        token = rpc_token(call);
         if (token.data == NULL)
             return true;
         id.who = caller_of_token(call, s, token);
@@ -74,12 +73,12 @@ bool rpc_knows_token(const struct grpc_call *call, struct rpc_server *s)
 
 bool rpc_may_know_token(const struct grpc_call *call, const struct rpc_server *s)
 {
-    return token_of(call).data == NULL || s->o.jwt != NULL || s->o.token_ttl_ms >= BESIDE_TOKEN_TTL_MIN_MS;
+    return rpc_token(call).data == NULL || s->o.jwt != NULL || s->o.token_ttl_ms >= BESIDE_TOKEN_TTL_MIN_MS;
 }
 
 bool rpc_must_ask(const struct grpc_call *call, struct rpc_server *s)
 {
-    struct bytes token = token_of(call);
+    struct bytes token = rpc_token(call);
 
     if (!rpc_is_beside(s))
         return false;
@@ -90,7 +89,7 @@ bool rpc_must_ask(const struct grpc_call *call, struct rpc_server *s)
 void rpc_ask(const struct grpc_call *call, struct rpc_server *s, bool newest, struct node_read *r)
 {
     if (rpc_is_beside(s))
-        rpc_beside_ask(s, s->o.jwt == NULL ? token_of(call) : (struct bytes){0}, newest, r);
+        rpc_beside_ask(s, s->o.jwt == NULL ? rpc_token(call) : (struct bytes){0}, newest, r);
     else
         node_read(s->node, r);
 }
@@ -136,7 +135,7 @@ static enum status identify(struct grpc_call *call, struct rpc_server *s, struct
         out->who = auth_member;
         return STATUS_OK;
     }
-    token = token_of(call);
+    token = rpc_token(call);
     if (token.data != NULL) {
         out->who = caller_of_token(call, s, token);
         return out->who.name.len == 0 ? STATUS_AUTH_BAD_TOKEN : STATUS_OK;

@@ -29,5 +29,7 @@ enum status rpc_judge(struct grpc_call *call, struct rpc_server *s, struct bytes
 void rpc_admit(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 /* Whether the users that are known here may be those of a moment ago. */
 bool rpc_users_may_lag(const struct rpc_server *s);
+/* As it came, not looked at. .data NULL: there is none. An empty one is one, and no good. */
+struct bytes rpc_token(const struct grpc_call *call);
 
 #endif

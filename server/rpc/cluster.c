@@ -1,5 +1,7 @@
 #include "proto/pb_plain.h"
+#include "server/net/embedded_calls.h"
 #include "server/node/node_member.h"
+#include "server/rpc/caller.h"
 #include "server/rpc/rpc_private.h"
 
 static Etcdserverpb__Member *pb_of_member(struct arena *arena, const struct member_info *m)
@@ -149,5 +151,7 @@ void cluster_member_promote(struct grpc_call *call, struct rpc_server *s, struct
     if (q == NULL)
         return;
     c = change_new(call);
+    if (rpc_auth(s)->enabled && !embedded_call_is_by_master(call)) /* so it was found good */
+        c->member.token = arena_copy(grpc_call_arena(call), rpc_token(call));
     await(c, node_member_promote(s->node, &c->member, q->id));
 }

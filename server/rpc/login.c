@@ -146,7 +146,7 @@ static void login_work(struct rpc_offload *o)
         o->err = jwt_sign(&p->signer, p->user, p->revision, time(NULL), &p->token);
 }
 
-/* The token's letters; its number is the entry's. */
+/* The token's letters; its number comes from the entry's. */
 static char *random_letters(struct arena *arena)
 {
     static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";

@@ -4,7 +4,7 @@ import os
 import time
 
 from effects import shows
-from harness import ETCD, PATIENCE, SLOW, Server, ctl, expect, folder, free_ports, test
+from harness import ETCD, PATIENCE, SLOW, Server, ctl, expect, folder, free_ports, post, served, test
 
 OLD, NEW = b"A" * 16, b"A" * 15 + b"B"
 NAMES = ("ours", "theirs", "third")
@@ -114,5 +114,25 @@ def a_compaction_is_compared_again_while_a_member_is_missing() -> None:
         c.servers[2].process.kill()
         ctl(c.clients[0], "compaction", "2")
         until(lambda: c.servers[0].messages().count("finished compaction hash check") == 3)
+    finally:
+        c.close()
+
+
+@test
+def tokens_are_good_at_members_of_both_kinds_and_for_a_promotion() -> None:
+    c = Cluster()
+    try:
+        for i in range(3):
+            c.start(i, "--election-timeout=4000", "--bcrypt-cost=4")
+        expect(all(s.wait_ready() for s in c.servers), "the cluster does not start")
+        c.lead()
+        voter = c.status(1)["header"]["member_id"]
+        for command in f"move-leader {voter:x}", "user add root:root", "user grant-role root root", "auth enable":
+            ctl(c.clients[0], *command.split())
+        token = served(c.clients[0], "auth/authenticate", {"name": "root", "password": "root"})["token"]
+        until(lambda: "code" not in post(c.clients[1], "kv/range", {"key": "aw=="}, token))  # once it has applied the log-in
+        served(c.clients[0], "kv/range", {"key": "aw=="}, served(c.clients[1], "auth/authenticate", {"name": "root", "password": "root"})["token"])
+        answer = post(c.clients[0], "cluster/member/promote", {"ID": str(voter)}, token)
+        expect("can only promote a learner member" in answer["message"], answer)  # so it has looked at the member
     finally:
         c.close()
