@@ -62,7 +62,7 @@ func testConfigMaps(t *T) {
 		return object{"kind": "ConfigMap", "apiVersion": "v1", "metadata": object{"name": name}, "data": data}
 	}
 	first := t.mustObject(t.admin.create(path, configMap("settings", object{"color": "red"})))
-	_, err := t.admin.create(path, configMap("settings", nil))
+	_, err := t.admin.create(path, configMap("settings", object{"color": "white"})) // another one: see doneBefore
 	t.wantError(err, 409, "already exists")
 
 	// Two writers that read the same state: the second is refused and nothing of it is kept.
