@@ -1,7 +1,9 @@
 """Members of etcd whose data differs from ours are found, by each of the flags that ask for it."""
+import contextlib
 import json
 import os
 import time
+from collections.abc import Iterator, Sequence
 
 from effects import shows
 from harness import ETCD, PATIENCE, SLOW, Server, ctl, expect, folder, free_ports, post, served, test
@@ -61,6 +63,17 @@ class Cluster:
                 server.close()
 
 
+@contextlib.contextmanager
+def led_by_ours(ours: Sequence[str] = (), every: Sequence[str] = ()) -> Iterator[Cluster]:
+    """With these flags for our member, and those for all three."""
+    with contextlib.closing(Cluster()) as c:
+        for i, more in enumerate((ours, (), ())):
+            c.start(i, *every, *more)
+        expect(all(s.wait_ready() for s in c.servers), "the cluster does not start")
+        c.lead()
+        yield c
+
+
 def change_a_value(path):
     """etcd's files have no checksums over keys and values."""
     with open(path, "rb") as f:
@@ -72,12 +85,7 @@ def change_a_value(path):
 
 @shows("corrupt-check-time", "compact-hash-check-time")
 def members_with_other_data_are_found():
-    c = Cluster()
-    try:
-        for i, more in enumerate((("--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=500ms"), (), ())):
-            c.start(i, *more)
-        expect(all(s.wait_ready() for s in c.servers), "the cluster does not start")
-        c.lead()
+    with led_by_ours(["--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=500ms"]) as c:
         for key in "abc":
             ctl(c.clients[0], "put", key, OLD.decode())
         victim = f"memberID:{c.status(2)['header']['member_id']}"
@@ -98,34 +106,20 @@ def members_with_other_data_are_found():
         ours = c.restart_ours("--feature-gates=InitialCorruptCheck=true")
         expect(not ours.wait_ready(), "serves beside members with other data")
         expect(ours.process.returncode == 1 and "found data inconsistency with peers" in ours.text(), f"its last words: {ours.text()[-500:]}")
-    finally:
-        c.close()
 
 
 @test
 def a_compaction_is_compared_again_while_a_member_is_missing() -> None:
-    c = Cluster()
-    try:
-        for i, more in enumerate((("--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=100ms"), (), ())):
-            c.start(i, "--election-timeout=4000", *more)
-        expect(all(s.wait_ready() for s in c.servers), "the cluster does not start")
-        c.lead()
+    with led_by_ours(["--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=100ms"], every=["--election-timeout=4000"]) as c:
         ctl(c.clients[0], "put", "k", "v")
         c.servers[2].process.kill()
         ctl(c.clients[0], "compaction", "2")
         until(lambda: c.servers[0].messages().count("finished compaction hash check") == 3)
-    finally:
-        c.close()
 
 
 @test
 def tokens_are_good_at_members_of_both_kinds_and_for_a_promotion() -> None:
-    c = Cluster()
-    try:
-        for i in range(3):
-            c.start(i, "--election-timeout=4000", "--bcrypt-cost=4")
-        expect(all(s.wait_ready() for s in c.servers), "the cluster does not start")
-        c.lead()
+    with led_by_ours(every=["--election-timeout=4000", "--bcrypt-cost=4"]) as c:
         voter = c.status(1)["header"]["member_id"]
         for command in f"move-leader {voter:x}", "user add root:root", "user grant-role root root", "auth enable":
             ctl(c.clients[0], *command.split())
@@ -134,5 +128,3 @@ def tokens_are_good_at_members_of_both_kinds_and_for_a_promotion() -> None:
         served(c.clients[0], "kv/range", {"key": "aw=="}, served(c.clients[1], "auth/authenticate", {"name": "root", "password": "root"})["token"])
         answer = post(c.clients[0], "cluster/member/promote", {"ID": str(voter)}, token)
         expect("can only promote a learner member" in answer["message"], answer)  # so it has looked at the member
-    finally:
-        c.close()
