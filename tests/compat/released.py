@@ -8,8 +8,8 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
-from ports import free_ports  # noqa: E402
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib/python"))
+from testlib import free_ports  # noqa: E402
 
 RELEASE = "eacd8c9"  # storage format 1
 ROOT = Path(__file__).resolve().parent.parent.parent

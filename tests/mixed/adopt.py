@@ -15,8 +15,8 @@ import time
 import urllib.parse
 from types import SimpleNamespace
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from ports import free_ports  # noqa: E402
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib/python"))
+from testlib import free_ports  # noqa: E402
 
 ETCD, ORLOP = os.path.join(os.environ["CLIENTS"], "etcd"), os.environ["ORLOP"]
 ORLOPCTL, ORLOPUTL = (os.path.join(os.environ["BUILD"], name) for name in ("orlopctl", "orloputl"))

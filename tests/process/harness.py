@@ -12,8 +12,8 @@ import time
 import urllib.error
 import urllib.request
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from ports import free_ports  # noqa: E402,F401
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib/python"))
+from testlib import free_ports  # noqa: E402,F401
 
 ORLOP = os.environ.get("ORLOP", "build/orlop")
 CLIENTS = os.environ.get("CLIENTS", ".cache/clients/bin")

@@ -431,7 +431,7 @@ Test(embedded, events_of_two_clients_meet)
 
 /* --- a cluster in this process ---------------------------------------------------------------- */
 
-/* Of a hundred that are this process's own, and that the system gives to nobody: tests/ports.py. */
+/* Of a hundred that are this process's own, and that the system gives to nobody: tests/lib/python/testlib/ports.py. */
 static int first_port(void)
 {
     enum { FIRST = 29000, BLOCKS = 37, SIZE = 100 };

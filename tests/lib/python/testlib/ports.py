@@ -8,10 +8,10 @@ FIRST, BLOCKS, SIZE = 29000, 37, 100
 
 lock = threading.Lock()
 claim = socket.socket(socket.AF_UNIX)  # bound to the name of our block; gone with the process
-ports = []  # the next one first
+ports: list[int] = []  # the next one first
 
 
-def take_block():
+def take_block() -> list[int]:
     for first in range(FIRST, FIRST + BLOCKS * SIZE, SIZE):
         try:
             claim.bind(f"\0orlop-test-ports-{first}")
@@ -21,7 +21,7 @@ def take_block():
     raise OSError("all ports for tests are taken")
 
 
-def is_free(port):
+def is_free(port: int) -> bool:
     with socket.socket() as s:
         s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
@@ -31,9 +31,9 @@ def is_free(port):
             return False
 
 
-def free_ports(count):
+def free_ports(count: int) -> list[int]:
     """Nobody listens on them. Each comes round again when all others were given."""
-    found = []
+    found: list[int] = []
     with lock:
         if not ports:
             ports.extend(take_block())
@@ -49,5 +49,5 @@ def free_ports(count):
     return found
 
 
-def free_port():
+def free_port() -> int:
     return free_ports(1)[0]

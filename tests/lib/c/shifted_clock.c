@@ -1,0 +1,59 @@
+/* shifted_clock -- preloaded into a program, it adds the nanoseconds stored in OFFSET_FILE to the wall clock.
+ * tests/lib/python/testlib/clock.py compiles it and writes the file. */
+#include <fcntl.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <sys/time.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { NS_PER_SECOND = 1000000000 };
+
+static const volatile int64_t *offset_ns;
+
+__attribute__((constructor)) static void map_offset(void)
+{
+    const int fd = open(OFFSET_FILE, O_RDONLY | O_CLOEXEC);
+    void *mapped = mmap(NULL, sizeof *offset_ns, PROT_READ, MAP_SHARED, fd, 0);
+
+    if (mapped == MAP_FAILED)
+        abort();
+    close(fd);
+    offset_ns = mapped;
+}
+
+int clock_gettime(clockid_t clock, struct timespec *now)
+{
+    if (syscall(SYS_clock_gettime, clock, now) != 0)
+        return -1;
+    if (offset_ns != NULL && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)) {
+        const int64_t ns = (int64_t)now->tv_sec * NS_PER_SECOND + now->tv_nsec + *offset_ns;
+
+        *now = (struct timespec){ns / NS_PER_SECOND, ns % NS_PER_SECOND};
+    }
+    return 0;
+}
+
+int gettimeofday(struct timeval *restrict now, void *restrict zone)
+{
+    struct timespec precise;
+
+    (void)zone;
+    if (clock_gettime(CLOCK_REALTIME, &precise) != 0)
+        return -1;
+    *now = (struct timeval){precise.tv_sec, precise.tv_nsec / 1000};
+    return 0;
+}
+
+time_t time(time_t *out)
+{
+    struct timespec now;
+
+    if (clock_gettime(CLOCK_REALTIME, &now) != 0)
+        return -1;
+    if (out != NULL)
+        *out = now.tv_sec;
+    return now.tv_sec;
+}

@@ -1,0 +1,159 @@
+"""Members that keep their ports and data directory over restarts, and clusters of them."""
+import base64
+import http.client
+import signal
+import subprocess
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from .gateway import b64, post, served
+from .ports import free_ports
+from .programs import ETCDCTL, ORLOP, ORLOPCTL, attempt, output_of
+from .runner import expect, folder
+from .server import Server
+from .wait import PATIENCE, until
+
+# Under --stress a process is paused for up to half a second. With this timeout that starts no election.
+STEADY_LEADER = ("--heartbeat-interval=50", "--election-timeout=2000")
+
+
+class Member:
+    """A member on its own, unless `initial_cluster` is set. Its attributes may be changed between starts."""
+
+    server: Server  # the process of the last start
+
+    def __init__(self, *flags: str, name: str = "m0", program: str = ORLOP, env: Mapping[str, str] | None = None) -> None:
+        self.name, self.program, self.flags, self.env = name, program, list(flags), dict(env or {})
+        self.data_dir = f"{folder()}/{name}"
+        self.url, self.peer_url = (f"http://127.0.0.1:{port}" for port in free_ports(2))
+        self.initial_cluster = ""
+
+    def identity_flags(self) -> list[str]:
+        """The flags that the server and `snapshot restore` have in common."""
+        return [f"--name={self.name}", f"--data-dir={self.data_dir}", f"--initial-advertise-peer-urls={self.peer_url}",
+                f"--initial-cluster={self.initial_cluster or f'{self.name}={self.peer_url}'}"]
+
+    def arguments(self) -> list[str]:
+        return [*self.identity_flags(), f"--listen-client-urls={self.url}", f"--advertise-client-urls={self.url}",
+                f"--listen-peer-urls={self.peer_url}", *self.flags]
+
+    def launch(self, *flags: str, wrap: Sequence[str] = ()) -> Server:
+        """Starts the process without waiting for it. `flags` apply to this start only."""
+        expect(not self.running, f"{self.name} is already running")
+        self.server = Server([*self.arguments(), *flags], program=self.program, env=self.env, wrap=wrap)
+        return self.server
+
+    def start(self, *flags: str, wrap: Sequence[str] = ()) -> "Member":
+        self.launch(*flags, wrap=wrap).wait_ready()
+        return self
+
+    @property
+    def running(self) -> bool:
+        return hasattr(self, "server") and self.server.running
+
+    def stop(self) -> None:
+        self.server.stop()
+
+    def kill(self) -> None:
+        self.server.stop(signal.SIGKILL)
+
+    def restart(self, *flags: str) -> None:
+        self.stop()
+        self.start(*flags)
+
+    def attempt(self, *words: object, program: str = ORLOPCTL, **options: Any) -> subprocess.CompletedProcess[str]:
+        """Runs orlopctl, or `program`, against this member. The command may fail."""
+        return attempt(program, f"--endpoints={self.url}", f"--dial-timeout={PATIENCE}s", f"--command-timeout={PATIENCE}s",
+                       *words, **options)
+
+    def ctl(self, *words: object, **options: Any) -> str:
+        """The output of an orlopctl command that must succeed."""
+        return output_of(self.attempt(*words, **options))
+
+    def etcdctl(self, *words: object, **options: Any) -> str:
+        return self.ctl(*words, program=ETCDCTL, **options)
+
+    def put(self, key: str | bytes, value: str | bytes, token: str = "") -> int:
+        """Returns the revision of the write."""
+        return int(served(self.url, "kv/put", {"key": b64(key), "value": b64(value)}, token)["header"]["revision"])
+
+    def contents(self, token: str = "", revision: int = 0) -> dict[str, str]:
+        """Every key and its value, by a linearizable read."""
+        found = served(self.url, "kv/range", {"key": b64("\0"), "range_end": b64("\0"), "revision": revision}, token)
+        return {_text(kv["key"]): _text(kv.get("value", "")) for kv in found.get("kvs", [])}
+
+    def status(self, token: str = "") -> dict[str, Any]:
+        """The Status response, or {} when the member does not give one."""
+        try:
+            response = post(self.url, "maintenance/status", {}, token)
+        except (OSError, http.client.HTTPException):
+            return {}
+        return {} if "code" in response else response
+
+    def id(self, token: str = "") -> int:
+        return int(until(lambda: self.status(token), f"the status of {self.name}")["header"]["member_id"])
+
+
+def _text(encoded: str) -> str:
+    return base64.b64decode(encoded).decode(errors="surrogateescape")
+
+
+class Cluster:
+    """Members m0, m1, ... with the same flags. `programs` has the server of each member, orlop by default."""
+
+    def __init__(self, *flags: str, size: int = 3, programs: Sequence[str] = ()) -> None:
+        self.flags = [*STEADY_LEADER, *flags]
+        self.token = ""  # root's, once authentication is on
+        self.members = [Member(*self.flags, name=f"m{i}", program=p) for i, p in enumerate(programs or [ORLOP] * size)]
+        for member in self.members:
+            member.initial_cluster = self.initial_cluster()
+
+    def __getitem__(self, index: int) -> Member:
+        return self.members[index]
+
+    def __iter__(self) -> Iterator[Member]:
+        return iter(self.members)
+
+    def initial_cluster(self) -> str:
+        return ",".join(f"{m.name}={m.peer_url}" for m in self.members)
+
+    def endpoints(self) -> str:
+        return ",".join(m.url for m in self.members)
+
+    def running(self) -> list[Member]:
+        return [m for m in self.members if m.running]
+
+    def start(self) -> "Cluster":
+        """Starts every member that is not running, and waits for a leader."""
+        for server in [m.launch() for m in self.members if not m.running]:
+            server.wait_ready()
+        self.leader()
+        return self
+
+    def stop(self) -> None:
+        servers = [m.server for m in self.running()]
+        for server in servers:
+            server.process.terminate()
+        for server in servers:
+            server.wait_exit()
+
+    def _agreed_leader(self) -> Member | None:
+        statuses = [(m, m.status(self.token)) for m in self.running()]
+        leaders = {status.get("leader") for _, status in statuses}
+        if len(leaders) != 1 or None in leaders:
+            return None
+        return next((m for m, status in statuses if status["header"]["member_id"] in leaders), None)
+
+    def leader(self) -> Member:
+        """Waits until all running members name the same running member as their leader."""
+        return until(self._agreed_leader, "a leader that all running members know")
+
+    def followers(self) -> list[Member]:
+        leader = self.leader()
+        return [m for m in self.running() if m is not leader]
+
+    def transfer_leadership(self, to: Member) -> None:
+        leader = self.leader()
+        if leader is not to:
+            served(leader.url, "maintenance/transfer-leadership", {"targetID": to.id(self.token)}, self.token)
+            until(lambda: self._agreed_leader() is to, f"{to.name} to lead")

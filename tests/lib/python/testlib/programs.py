@@ -1,0 +1,55 @@
+"""The programs under test, and how to run a command with a timeout and a clean environment."""
+import os
+import subprocess
+from collections.abc import Mapping
+from pathlib import Path
+
+from .runner import Failed, expect, folder
+from .wait import PATIENCE
+
+ROOT = str(Path(__file__).resolve().parents[4])
+BUILD = os.path.abspath(os.environ.get("BUILD", f"{ROOT}/build"))
+CLIENTS = os.path.abspath(os.environ.get("CLIENTS", f"{ROOT}/.cache/clients/bin"))
+ORLOP = os.path.abspath(os.environ.get("ORLOP", f"{BUILD}/orlop"))
+ORLOPCTL, ORLOPUTL = f"{BUILD}/orlopctl", f"{BUILD}/orloputl"
+ETCD, ETCDCTL, ETCDUTL = f"{CLIENTS}/etcd", f"{CLIENTS}/etcdctl", f"{CLIENTS}/etcdutl"
+
+_SETTINGS = ("ETCD", "ORLOPCTL_", "AWS_", "OTEL_", "GOFAIL_", "NOTIFY_SOCKET")
+
+
+def environment(more: Mapping[str, str] | None = None) -> dict[str, str]:
+    """This process's environment without the variables that configure the programs under test, plus `more`."""
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith(_SETTINGS)}
+    return {**inherited, "XDG_CONFIG_HOME": "/nonexistent", **(more or {})}
+
+
+def attempt(*command: object, env: Mapping[str, str] | None = None, cwd: str | Path | None = None, stdin: str = "",
+            seconds: float = 2 * PATIENCE) -> subprocess.CompletedProcess[str]:
+    """Runs a command that may fail. Only a timeout fails the test."""
+    words = [str(word) for word in command]
+    try:
+        return subprocess.run(words, env=environment(env), cwd=cwd, input=stdin, capture_output=True, text=True,
+                              errors="surrogateescape", timeout=seconds, check=False)
+    except subprocess.TimeoutExpired:
+        raise Failed(f"still running after {seconds:.0f} s: {' '.join(words)[:400]}") from None
+
+
+def output_of(done: subprocess.CompletedProcess[str]) -> str:
+    """The standard output of a command that must have succeeded."""
+    expect(done.returncode == 0,
+           f"{' '.join(done.args)[:400]}: exit status {done.returncode}: {done.stdout[-300:]} {done.stderr[-600:]}")
+    return done.stdout
+
+
+def run(*command: object, env: Mapping[str, str] | None = None, cwd: str | Path | None = None, stdin: str = "",
+        seconds: float = 2 * PATIENCE) -> str:
+    """Runs a command that must succeed, and returns its standard output."""
+    return output_of(attempt(*command, env=env, cwd=cwd, stdin=stdin, seconds=seconds))
+
+
+def preloaded(source: str, **texts: str) -> dict[str, str]:
+    """The environment in which the C functions of `source` replace libc's. `texts` become string macros."""
+    library = f"{folder()}/preloaded.so"
+    macros = [f'-D{name}="{text}"' for name, text in texts.items()]
+    run("cc", "-shared", "-fPIC", "-x", "c", "-", "-o", library, *macros, "-ldl", stdin=source)
+    return {"LD_PRELOAD": library, "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}

@@ -1,0 +1,37 @@
+"""The programs of released versions, built once from this repository's history."""
+import fcntl
+import os
+import shutil
+from pathlib import Path
+
+from .programs import ROOT, attempt, run
+from .runner import expect
+
+RELEASES = ("eacd8c9", "d60e420")  # oldest first
+
+
+def released(commit: str) -> str:
+    """The build directory of a release. Its parent directory holds the release's source."""
+    cache = Path(os.environ.get("ORLOP_CACHE", Path.home() / ".cache/orlop"))
+    cache.mkdir(parents=True, exist_ok=True)
+    tree = cache / f"release-{commit}"
+    with open(cache / f"release-{commit}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # parts run in parallel
+        if not (tree / "complete").exists():
+            _build(commit, tree)
+    return str(tree / "build")
+
+
+def _build(commit: str, tree: Path) -> None:
+    expect(attempt("git", "-C", ROOT, "cat-file", "-e", commit + "^{commit}").returncode == 0,
+           f"this clone lacks the released commit {commit}: run git fetch --unshallow")
+    print(f"building release {commit}", flush=True)
+    shutil.rmtree(tree, ignore_errors=True)
+    tree.mkdir()
+    run("git", "-C", ROOT, "archive", "-o", tree / "source.tar", commit)
+    run("tar", "-xf", "source.tar", cwd=tree)
+    (tree / "source.tar").unlink()
+    env = {"CCACHE_BASEDIR": str(tree), "CCACHE_NOHASHDIR": "1"}
+    run("meson", "setup", "build", "--buildtype=release", "-Db_ndebug=false", cwd=tree, env=env, seconds=600)
+    run("ninja", "-C", "build", "orlop", "orlopctl", "orloputl", "tests/unit/embedded_test", cwd=tree, env=env, seconds=3000)
+    (tree / "complete").touch()
