@@ -10,6 +10,8 @@
 #include "client/ctl/endpoint.h"
 #include "client/ctl/print.h"
 
+static const char never_started[] = "it was added but has never been started";
+
 /* --- telling ---------------------------------------------------------------------------------- */
 
 void doctor_tell(struct doctor *d, bool is_problem, const char *who, const char *what, const char *todo)
@@ -21,7 +23,8 @@ void doctor_tell(struct doctor *d, bool is_problem, const char *who, const char 
     d->notes += !is_problem;
     if (d->c->format == CTL_SIMPLE) {
         printf("%s%s%s  %s%s%s\n         %s\n", colour, is_problem ? "problem" : "note   ",
-               *colour == '\0' ? "" : "\033[0m", who == NULL ? "" : who, who == NULL ? "" : ": ", what, todo);
+               *colour == '\0' ? "" : "\033[0m", who == NULL ? "" : print_escaped(d->c, who), who == NULL ? "" : ": ",
+               print_escaped(d->c, what), print_escaped(d->c, todo));
         return;
     }
     buf_append_byte(&out, '{');
@@ -35,7 +38,29 @@ void doctor_tell(struct doctor *d, bool is_problem, const char *who, const char 
 
 void doctor_praise(struct doctor *d, const char *what)
 {
-    buf_printf(&d->good, "%s%s", d->good.len == 0 ? "" : "; ", what);
+    buf_printf(&d->good, "%s%s", d->good.len == 0 ? "" : "; ", print_escaped(d->c, what));
+}
+
+const char *doctor_access_advice(const char *why)
+{
+    static const char credentials[] =
+        "Authentication is enabled. Run doctor with --user root, or with root's certificate.";
+    static const char tls[] =
+        "Check --cacert, --cert and --key, and that the member's certificate is valid for this address.";
+    static const char *const rows[][2] = {
+        {"etcdserver: user name is empty", credentials},
+        {"etcdserver: authentication failed", credentials},
+        {"etcdserver: permission denied", credentials},
+        {"etcdserver: invalid auth token", credentials},
+        {"certificate", tls},
+        {"TLS", tls},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        if (strstr(why, rows[i][0]) != NULL)
+            return rows[i][1];
+    }
+    return NULL;
 }
 
 /* --- asking ----------------------------------------------------------------------------------- */
@@ -64,7 +89,7 @@ void doctor_ask(struct ctl *c, struct patient *patients, size_t count)
 
     for (size_t i = 0; i < count; i++) {
         patients[i].status = NULL;
-        patients[i].why = "it has not been started yet";
+        patients[i].why = never_started;
         if (*patients[i].endpoint == '\0')
             continue;
         all[asked_count].client = ctl_client_of(c, patients[i].endpoint);
@@ -115,8 +140,63 @@ void doctor_admit(struct ctl *c, const Etcdserverpb__Member *member, struct pati
     };
 }
 
-/* Everybody whom a member knows of, or --endpoints when none answers. A cluster without a majority
- * agrees on no list, and is the one that needs a doctor. */
+static bool has_url(const struct patient *addresses, size_t count, const char *url)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(addresses[i].endpoint, url) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Asks every address in --endpoints, then every advertised one, for its status. `m` may be NULL. */
+static struct patient *ask_addresses(struct ctl *c, const Etcdserverpb__MemberListResponse *m, size_t *count)
+{
+    const char **endpoints = ctl_endpoints(c);
+    size_t members = m == NULL ? 0 : m->n_members, most = 0;
+    struct patient *all;
+
+    while (endpoints[most] != NULL)
+        most++;
+    for (size_t i = 0; i < members; i++)
+        most += m->members[i]->n_clienturls;
+    all = arena_zalloc(&c->arena, (most + 1) * sizeof *all);
+    for (*count = 0; endpoints[*count] != NULL; ++*count)
+        all[*count].name = all[*count].endpoint = endpoints[*count];
+    for (size_t i = 0; i < members; i++) {
+        for (size_t n = 0; n < m->members[i]->n_clienturls; n++) {
+            if (!has_url(all, *count, m->members[i]->clienturls[n]))
+                all[(*count)++].endpoint = m->members[i]->clienturls[n];
+        }
+    }
+    doctor_ask(c, all, *count);
+    return all;
+}
+
+/* A member is recognized by the IDs in its response: from this host, its advertised URL may lead nowhere or to
+ * another member. That URL is preferred, because an address in --endpoints may be a load balancer. */
+static void locate(struct ctl *c, struct patient *p, uint64_t cluster_id, const struct patient *addresses, size_t count)
+{
+    const char *advertised = p->endpoint;
+
+    p->why = never_started;
+    for (const struct patient *a = addresses; a < addresses + count; a++) {
+        const Etcdserverpb__ResponseHeader *h = a->status == NULL ? NULL : a->status->header;
+        bool is_advertised = strcmp(a->endpoint, advertised) == 0;
+
+        if (h != NULL && h->member_id == p->member->id && h->cluster_id == cluster_id) {
+            if (p->status == NULL || is_advertised) {
+                p->status = a->status;
+                p->endpoint = a->endpoint;
+            }
+        } else if (is_advertised) {
+            p->why = a->status == NULL ? a->why : ctl_text(c, "a different member responds at %s", advertised);
+        }
+    }
+}
+
+/* All members, or the addresses in --endpoints when the member list cannot be read. The list is read without
+ * consensus, because a cluster that has lost quorum must be examined too. */
 static void find_patients(struct doctor *d)
 {
     struct ctl *c = d->c;
@@ -125,24 +205,20 @@ static void find_patients(struct doctor *d)
     const Etcdserverpb__MemberListResponse *m =
         ctl_try(c, ctl_raw(ctl_client(c), "/etcdserverpb.Cluster/MemberList", &request.base),
                 &etcdserverpb__member_list_response__descriptor, &why);
-    const char **endpoints = ctl_endpoints(c);
+    size_t count;
+    struct patient *addresses = ask_addresses(c, m, &count);
 
-    if (m == NULL) {
-        doctor_tell(d, true, NULL, ctl_text(c, "the cluster does not answer: %s", why),
-                    "Start enough members for a majority, or see what they log. Is --endpoints right?");
-        for (d->count = 0; endpoints[d->count] != NULL;)
-            d->count++;
-    } else {
-        d->count = m->n_members;
+    d->knows_members = m != NULL;
+    d->count = m == NULL ? count : m->n_members;
+    d->patients = m == NULL ? addresses : arena_zalloc(&c->arena, (d->count + 1) * sizeof *d->patients);
+    if (m == NULL)
+        doctor_tell(d, true, NULL, ctl_text(c, "cannot read the member list: %s", why),
+                    doctor_access_advice(why)
+                        ?: "Check that --endpoints names a running, voting member, and read its log.");
+    for (size_t i = 0; m != NULL && i < d->count; i++) {
+        doctor_admit(c, m->members[i], &d->patients[i]);
+        locate(c, &d->patients[i], m->header == NULL ? 0 : m->header->cluster_id, addresses, count);
     }
-    d->patients = arena_zalloc(&c->arena, (d->count + 1) * sizeof *d->patients);
-    for (size_t i = 0; i < d->count; i++) {
-        if (m == NULL)
-            d->patients[i].name = d->patients[i].endpoint = endpoints[i];
-        else
-            doctor_admit(c, m->members[i], &d->patients[i]);
-    }
-    doctor_ask(c, d->patients, d->count);
     doctor_read(c, d->patients, d->count);
 }
 
@@ -157,16 +233,18 @@ bool doctor_has_majority(const struct patient *patients, size_t count)
     return answer > voters / 2;
 }
 
-/* They are read by agreement, too. */
-static const Etcdserverpb__AlarmResponse *find_alarms(const struct doctor *d)
+/* The request needs quorum, so it is sent only when a member reports a leader. */
+static void find_alarms(struct doctor *d)
 {
     Etcdserverpb__AlarmRequest request = ETCDSERVERPB__ALARM_REQUEST__INIT;
-    const char *why;
+    bool has_leader = false;
 
-    return !doctor_has_majority(d->patients, d->count)
-               ? NULL
-               : ctl_try(d->c, ctl_raw(ctl_client(d->c), "/etcdserverpb.Maintenance/Alarm", &request.base),
-                         &etcdserverpb__alarm_response__descriptor, &why);
+    for (size_t i = 0; i < d->count; i++)
+        has_leader |= d->patients[i].status != NULL && d->patients[i].status->leader != 0;
+    d->alarms_why = "there is no leader";
+    if (has_leader)
+        d->alarms = ctl_try(d->c, ctl_raw(ctl_client(d->c), "/etcdserverpb.Maintenance/Alarm", &request.base),
+                            &etcdserverpb__alarm_response__descriptor, &d->alarms_why);
 }
 
 void ctl_doctor(struct ctl *c)
@@ -174,12 +252,12 @@ void ctl_doctor(struct ctl *c)
     struct doctor d = {.c = c};
 
     if (c->line.arg_count > 0)
-        ctl_fail(CTL_BAD_ARGUMENTS, "doctor takes no arguments; --endpoints says which cluster");
+        ctl_fail(CTL_BAD_ARGUMENTS, "doctor takes no arguments; select the cluster with --endpoints");
     if (c->format != CTL_SIMPLE && c->format != CTL_JSON && c->format != CTL_JSONL)
         print_refuse(c);
     c->seeks_the_dead = true;
     find_patients(&d);
-    d.alarms = find_alarms(&d);
+    find_alarms(&d);
     symptoms_look(&d);
     if (c->format == CTL_SIMPLE && d.good.len > 0)
         printf("good     %.*s\n", (int)d.good.len, (const char *)d.good.data);

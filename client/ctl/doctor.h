@@ -26,8 +26,10 @@ struct doctor {
     struct ctl *c;
     struct patient *patients;
     size_t count;
-    const Etcdserverpb__AlarmResponse *alarms; /* NULL: nobody told */
-    struct buf good;                           /* what is in order, in a few words each */
+    bool knows_members; /* false: the member list could not be read, and the patients are the endpoints */
+    const Etcdserverpb__AlarmResponse *alarms; /* NULL: they could not be read, for the reason in `alarms_why` */
+    const char *alarms_why;
+    struct buf good; /* what is in order, in a few words each */
     size_t problems, notes;
 };
 
@@ -44,6 +46,8 @@ bool doctor_has_majority(const struct patient *patients, size_t count); /* of th
 /* Something is wrong, or only worth knowing. `who`: a member, or NULL for all of it. */
 void doctor_tell(struct doctor *d, bool is_problem, const char *who, const char *what, const char *todo);
 void doctor_praise(struct doctor *d, const char *what); /* it is in order */
+/* What to do if the error `why` is about credentials or TLS, which says nothing about a member's health; else NULL. */
+const char *doctor_access_advice(const char *why);
 
 void symptoms_look(struct doctor *d); /* at everything */
 

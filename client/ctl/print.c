@@ -95,6 +95,26 @@ void print_quote(struct buf *out, struct bytes b)
     buf_append_byte(out, '"');
 }
 
+const char *print_escaped(struct ctl *c, const char *text)
+{
+    struct bytes b = bytes_str(text);
+    struct buf out = {0};
+
+    for (size_t i = 0, len; i < b.len; i += len) {
+        len = print_character(b.data + i, b.len - i);
+        if (len == 0 || (b.data[i] == 0xc2 && b.data[i + 1] < 0xa0)) { /* C1 controls are valid UTF-8 */
+            buf_printf(&out, "\\x%02x", b.data[i]);
+            len = 1;
+        } else {
+            buf_append(&out, b.data + i, len);
+        }
+    }
+    buf_append_byte(&out, 0);
+    text = (const char *)arena_copy(&c->arena, buf_bytes(&out)).data;
+    buf_deinit(&out);
+    return text;
+}
+
 void field_text(const char *name, const char *value)
 {
     field_bytes(name, pb_binary(bytes_str(value)));

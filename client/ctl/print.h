@@ -25,6 +25,8 @@ const char *print_size(struct arena *arena, uint64_t bytes);
 
 /* Appends the bytes in quotes, with everything that is no text escaped. */
 void print_quote(struct buf *out, struct bytes b);
+/* The text with control characters and invalid UTF-8 escaped, so that it is safe to show on a terminal. */
+const char *print_escaped(struct ctl *c, const char *text);
 
 /* Length of the character at `p` if it is one of UTF-8 that can be printed, else 0. */
 size_t print_character(const uint8_t *p, size_t left);

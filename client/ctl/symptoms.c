@@ -53,41 +53,87 @@ static double slowest(struct ctl *c, const struct patient *p, const char *histog
 
 /* --- members ---------------------------------------------------------------------------------- */
 
+/* Whether a member that was reached has a peer connection to `p`. */
+static bool is_seen_by_peers(const struct doctor *d, const struct patient *p)
+{
+    EACH_PATIENT(peer, d) {
+        if (peer->status != NULL && peer->member != NULL &&
+            metric(peer, ctl_text(d->c, "etcd_network_active_peers{Local=\"%" PRIx64 "\",Remote=\"%" PRIx64 "\"}",
+                                  peer->member->id, p->member->id)) > 0)
+            return true;
+    }
+    return false;
+}
+
+/* Replacing a member is advised only when nothing indicates that it runs. */
+static void tell_unreachable(struct doctor *d, const struct patient *p)
+{
+    const char *todo = doctor_access_advice(p->why);
+
+    if (todo != NULL)
+        doctor_tell(d, true, p->name, ctl_text(d->c, "not checked: %s", p->why), todo);
+    else if (p->member == NULL)
+        doctor_tell(d, true, p->name, ctl_text(d->c, "unreachable: %s", p->why),
+                    "Check that a member is running and listens on this address.");
+    else if (is_seen_by_peers(d, p))
+        doctor_tell(d, true, p->name,
+                    ctl_text(d->c, "not checked: connected to its peers, but unreachable from this host: %s", p->why),
+                    "Add an address that reaches it to --endpoints, or correct its --advertise-client-urls.");
+    else
+        doctor_tell(d, true, p->name, ctl_text(d->c, "unreachable: %s", p->why),
+                    "Start it, or read its log. If it is permanently lost, replace it: orlopctl member remove, then "
+                    "orlopctl member add.");
+}
+
 static void look_at_members(struct doctor *d)
 {
-    struct ctl *c = d->c;
-    size_t voters = 0, answer = 0;
+    size_t reached = 0;
+
+    EACH_PATIENT(p, d) {
+        reached += p->status != NULL;
+        if (p->status == NULL)
+            tell_unreachable(d, p);
+        else if (*p->metrics == '\0')
+            doctor_tell(d, false, p->name, "cannot read /metrics: disk, file descriptors and backups were not checked",
+                        "Give --endpoints an http:// or https:// URL on which the member serves /metrics.");
+        if (p->is_learner)
+            doctor_tell(d, false, p->name, "is a learner and does not vote",
+                        "When it has caught up, promote it with orlopctl member promote.");
+    }
+    if (d->knows_members && reached == d->count)
+        doctor_praise(d, reached == 1 ? "the member is reachable"
+                                      : ctl_text(d->c, "all %zu members are reachable", reached));
+}
+
+static void look_at_quorum(struct doctor *d)
+{
+    size_t voters = 0, reached = 0;
 
     EACH_PATIENT(p, d) {
         voters += !p->is_learner;
-        answer += p->status != NULL;
-        if (p->status == NULL)
-            doctor_tell(
-                d, true, p->name, ctl_text(c, "it does not answer: %s", p->why),
-                "Start it, or see what it logs. If it is gone for good: orlopctl member remove, then member add.");
-        if (p->is_learner)
-            doctor_tell(d, false, p->name, "it is a learner, and has no vote",
-                        "orlopctl member promote gives it one, once it has caught up.");
+        reached += !p->is_learner && p->status != NULL;
     }
-    if (answer > 0 && !doctor_has_majority(d->patients, d->count))
-        doctor_tell(d, true, NULL,
-                    ctl_text(c, "%zu of %zu members are no majority: nobody is served", answer, d->count),
-                    "Start more of them. If they are gone for good: orlop --force-new-cluster, on one of the rest.");
-    if (voters == 1 && answer > 0)
-        doctor_tell(d, false, NULL, "there is one member: while it is down nobody is served",
-                    "Three members go on when one is lost: orlopctl member add.");
-    else if (voters % 2 == 0 && answer > 0)
-        doctor_tell(d, false, NULL, ctl_text(c, "%zu members survive no more losses than %zu do", voters, voters - 1),
-                    "Add one, or remove one.");
-    if (answer > 0 && answer == d->count)
-        doctor_praise(d, answer == 1 ? "the member answers" : ctl_text(c, "all %zu members answer", answer));
+    /* Reading the alarms needs quorum, so it proves that there is one, however few members this host reaches. */
+    if (d->alarms == NULL && reached <= voters / 2 && doctor_access_advice(d->alarms_why) == NULL)
+        doctor_tell(d, true, NULL, ctl_text(d->c, "quorum lost: %zu of %zu voting members reachable", reached, voters),
+                    "Start the other members. If they are permanently lost, restart one surviving member with "
+                    "--force-new-cluster.");
+    if (voters == 1)
+        doctor_tell(d, false, NULL, "the cluster has one voting member and tolerates no failure",
+                    "Three members tolerate one failure. Add members with orlopctl member add.");
+    else if (voters % 2 == 0)
+        doctor_tell(d, false, NULL,
+                    ctl_text(d->c, "%zu voting members tolerate no more failures than %zu", voters, voters - 1),
+                    "Use an odd number: add or remove one member.");
 }
 
 static void look_at_progress(struct doctor *d)
 {
     uint64_t newest = 0, behind = 0;
+    size_t reached = 0;
 
     EACH_PATIENT(p, d) {
+        reached += p->status != NULL;
         if (p->status != NULL && p->status->raftappliedindex > newest)
             newest = p->status->raftappliedindex;
     }
@@ -96,16 +142,16 @@ static void look_at_progress(struct doctor *d)
 
         behind = own > behind ? own : behind;
         if (own > BEHIND_MAX)
-            doctor_tell(d, true, p->name, ctl_text(d->c, "it is %" PRIu64 " entries behind", own),
-                        "Its disk or its network is slower than those of the others, or it has just been started.");
+            doctor_tell(d, true, p->name, ctl_text(d->c, "is %" PRIu64 " Raft entries behind", own),
+                        "This is normal just after a start. Otherwise check its disk and network latency.");
         if (p->status != NULL && p->status->leader == 0)
-            doctor_tell(d, true, p->name, "it knows no leader, and takes no writes",
-                        "A majority of the members must run and reach each other's peer URLs.");
+            doctor_tell(d, true, p->name, "has no leader and cannot accept writes",
+                        "Check that a quorum of members is running and that they can reach each other's peer URLs.");
         else if (p->status != NULL && p->status->header != NULL && p->status->leader == p->status->header->member_id)
-            doctor_praise(d, ctl_text(d->c, "%s leads", p->name));
+            doctor_praise(d, ctl_text(d->c, "%s is the leader", p->name));
     }
-    if (d->count > 1 && newest > 0 && behind <= BEHIND_MAX)
-        doctor_praise(d, "none is behind");
+    if (d->count > 1 && reached == d->count && behind <= BEHIND_MAX)
+        doctor_praise(d, "no member is lagging");
 }
 
 static void look_at_versions(struct doctor *d)
@@ -125,11 +171,12 @@ static void look_at_versions(struct doctor *d)
         differ = true;
         doctor_tell(
             d, false, p->name,
-            ctl_text(d->c, "it is version %s, %s is %s", p->status->version, first->name, first->status->version),
-            "Finish the upgrade: the cluster does what its oldest member can.");
+            ctl_text(d->c, "runs version %s, but %s runs %s", p->status->version, first->name, first->status->version),
+            "Finish the rolling upgrade. Until then the cluster has only the features of its oldest member.");
     }
     if (has_etcd && has_orlop)
-        doctor_tell(d, false, NULL, "some members are etcd, others orlop", "orlopctl adopt moves the rest.");
+        doctor_tell(d, false, NULL, "the cluster mixes etcd and orlop members",
+                    "Migrate the remaining etcd members with orlopctl adopt.");
     if (first != NULL && !differ)
         doctor_praise(d, ctl_text(d->c, "version %s", first->status->version));
 }
@@ -138,6 +185,9 @@ static void look_at_versions(struct doctor *d)
 
 static void look_at_alarms(struct doctor *d)
 {
+    if (d->alarms == NULL && doctor_has_majority(d->patients, d->count))
+        doctor_tell(d, true, NULL, ctl_text(d->c, "cannot read the alarms: %s", d->alarms_why),
+                    doctor_access_advice(d->alarms_why) ?: "Fix the other problems, then run orlopctl alarm list.");
     for (size_t i = 0; d->alarms != NULL && i < d->alarms->n_alarms; i++) {
         const Etcdserverpb__AlarmMember *alarm = d->alarms->alarms[i];
         const char *who = ctl_text(d->c, "%" PRIx64, alarm->memberid);
@@ -147,39 +197,40 @@ static void look_at_alarms(struct doctor *d)
                 who = p->name;
         }
         if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE)
-            doctor_tell(
-                d, true, who, "alarm NOSPACE: writes are refused",
-                "Make room: orlopctl du shows what is large, compaction forgets the past; then orlopctl alarm disarm.");
+            doctor_tell(d, true, who, "alarm NOSPACE: writes are rejected",
+                        "Find large prefixes with orlopctl du, free space with orlopctl compaction and orlopctl "
+                        "defrag, then run orlopctl alarm disarm.");
         else
-            doctor_tell(d, true, who, "alarm CORRUPT: its data differs from the others'",
-                        "orlopctl member remove, member add, start it empty; then orlopctl alarm disarm.");
+            doctor_tell(d, true, who, "alarm CORRUPT: its data differs from that of the other members",
+                        "Replace it: orlopctl member remove, orlopctl member add, start it with an empty data "
+                        "directory. Then run orlopctl alarm disarm.");
     }
 }
 
 static void look_at_room(struct doctor *d)
 {
-    int64_t fullest = 0;
+    int64_t fullest = -1;
 
     EACH_PATIENT(p, d) {
         int64_t quota = p->status == NULL ? 0 : p->status->dbsizequota;
-        int64_t percent = quota <= 0 ? 0 : (int64_t)((double)p->status->dbsize / (double)quota * 100);
+        int64_t percent = quota <= 0 ? -1 : (int64_t)((double)p->status->dbsize / (double)quota * 100);
         double files = metric(p, "process_open_fds"), files_max = metric(p, "process_max_fds");
         double room = metric(p, "orlop_disk_free_bytes");
 
         fullest = percent > fullest ? percent : fullest;
         if (percent >= 80)
-            doctor_tell(
-                d, true, p->name, ctl_text(d->c, "%" PRId64 " %% of its quota are used", percent),
-                "orlopctl du shows what is large; compaction and defrag free space; --quota-backend-bytes raises it.");
+            doctor_tell(d, true, p->name, ctl_text(d->c, "%" PRId64 " %% of the storage quota is used", percent),
+                        "Find large prefixes with orlopctl du, free space with orlopctl compaction and orlopctl "
+                        "defrag, or raise --quota-backend-bytes.");
         if (room >= 0 && room < 1e9)
             doctor_tell(d, true, p->name,
-                        ctl_text(d->c, "%s are free on its disk", print_size(&d->c->arena, (uint64_t)room)),
-                        "Make room there: without any, writes are refused.");
+                        ctl_text(d->c, "only %s of disk space is free", print_size(&d->c->arena, (uint64_t)room)),
+                        "Free disk space. Writes are rejected when the disk is full.");
         if (files_max > 0 && files > files_max * 0.8)
-            doctor_tell(d, true, p->name, ctl_text(d->c, "%.0f of %.0f files are open", files, files_max),
-                        "Raise LimitNOFILE of its service, or see who connects so often.");
+            doctor_tell(d, true, p->name, ctl_text(d->c, "%.0f of %.0f file descriptors are in use", files, files_max),
+                        "Raise LimitNOFILE in its systemd unit, or find the client that opens so many connections.");
     }
-    if (fullest < 80)
+    if (fullest >= 0 && fullest < 80)
         doctor_praise(d, ctl_text(d->c, "quota used: %" PRId64 " %%", fullest));
 }
 
@@ -194,12 +245,11 @@ static void look_at_disks(struct doctor *d)
 
         slow = s > slow ? s : slow;
         if (s > 0.016)
-            doctor_tell(d, s > 0.064, p->name,
-                        ctl_text(d->c, "one in a hundred writes waits more than %.0f ms for its disk", s / 2 * 1000),
-                        "Give the data a disk of its own, an SSD; --wal-dir puts the log on another one.");
+            doctor_tell(d, s > 0.064, p->name, ctl_text(d->c, "p99 WAL fsync latency is above %.0f ms", s / 2 * 1000),
+                        "Use a dedicated SSD for the data directory, or move the WAL to one with --wal-dir.");
     }
     if (slow > 0 && slow <= 0.016)
-        doctor_praise(d, ctl_text(d->c, "disks sync within %.0f ms", slow * 1000));
+        doctor_praise(d, ctl_text(d->c, "p99 WAL fsync latency is at most %.0f ms", slow * 1000));
 }
 
 static void look_at_clocks(struct doctor *d)
@@ -216,9 +266,9 @@ static void look_at_clocks(struct doctor *d)
             continue;
         wrong = true;
         doctor_tell(d, true, p->name,
-                    ctl_text(d->c, "its clock is %" PRId64 " s %s this machine's", off < 0 ? -off : off,
-                             off < 0 ? "behind" : "before"),
-                    "Let chrony or systemd-timesyncd keep both: certificates, tokens and backups go by the time.");
+                    ctl_text(d->c, "its clock is %" PRId64 " s %s this host's", off < 0 ? -off : off,
+                             off < 0 ? "behind" : "ahead of"),
+                    "Synchronize both hosts with NTP. Certificates, tokens and backups depend on the clock.");
     }
     if (known && !wrong)
         doctor_praise(d, "clocks agree");
@@ -226,7 +276,8 @@ static void look_at_clocks(struct doctor *d)
 
 /* --- certificates ----------------------------------------------------------------------------- */
 
-static void look_at_certificate(struct doctor *d, const char *who, const char *what, int64_t ends_s, int64_t *first)
+static void look_at_certificate(struct doctor *d, const char *who, const char *what, const char *todo, int64_t ends_s,
+                                int64_t *first)
 {
     int64_t days = (ends_s - time(NULL)) / DAY_S;
 
@@ -234,11 +285,9 @@ static void look_at_certificate(struct doctor *d, const char *who, const char *w
         return;
     *first = *first == 0 || ends_s < *first ? ends_s : *first;
     if (ends_s < time(NULL))
-        doctor_tell(d, true, who, ctl_text(d->c, "%s is over", what), "Put a new one in its place.");
+        doctor_tell(d, true, who, ctl_text(d->c, "%s has expired", what), todo);
     else if (days < CERTIFICATE_DAYS)
-        doctor_tell(
-            d, true, who, ctl_text(d->c, "%s ends in %" PRId64 " days", what, days),
-            "Put a new one in its place; members read it without a restart. On kubeadm's hosts: kubeadm certs renew.");
+        doctor_tell(d, true, who, ctl_text(d->c, "%s expires in %" PRId64 " days", what, days), todo);
 }
 
 /* 0: it cannot be read. */
@@ -259,21 +308,30 @@ static int64_t end_of_file(const char *path)
 
 static void look_at_certificates(struct doctor *d)
 {
-    static const char *const flags[][2] = {{"cert", "your certificate"}, {"cacert", "the certificate of the CA"}};
+    static const char *const flags[][3] = {
+        {"cert", "the client certificate", "Issue a new client certificate. On a kubeadm host: kubeadm certs renew."},
+        {"cacert", "the CA certificate",
+         "Rotate the CA: add a new CA certificate to the trusted CA files of all members and clients, reissue their "
+         "certificates, then remove the old CA."},
+    };
     int64_t first = 0;
     struct tm day;
     char text[16];
 
     EACH_PATIENT(p, d)
-        look_at_certificate(d, p->name, "its certificate", p->facts.certificate_ends_s, &first);
+        look_at_certificate(
+            d, p->name, "its server certificate",
+            "Replace the certificate and key files; no restart is needed. On a kubeadm host: kubeadm certs renew.",
+            p->facts.certificate_ends_s, &first);
     for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
         const char *path = line_text(&d->c->line, flags[i][0]);
 
-        look_at_certificate(d, NULL, ctl_text(d->c, "%s, %s,", flags[i][1], path), end_of_file(path), &first);
+        look_at_certificate(d, NULL, ctl_text(d->c, "%s %s", flags[i][1], path), flags[i][2], end_of_file(path),
+                            &first);
     }
     if (first > time(NULL) + (int64_t)CERTIFICATE_DAYS * DAY_S && gmtime_r(&first, &day) != NULL &&
         strftime(text, sizeof text, "%Y-%m-%d", &day) > 0)
-        doctor_praise(d, ctl_text(d->c, "certificates are good until %s", text));
+        doctor_praise(d, ctl_text(d->c, "certificates are valid until %s", text));
 }
 
 /* --- settings and backups --------------------------------------------------------------------- */
@@ -299,12 +357,12 @@ static void look_at_settings(struct doctor *d)
         const char *flag, *what, *todo;
         bool is_problem;
     } rows[] = {
-        {"--unsafe-no-fsync", "--unsafe-no-fsync: it says that writes are safe before they are on disk",
-         "Start it without the flag.", true},
-        {"--force-new-cluster", "--force-new-cluster: its next start leaves the other members",
-         "Start it without the flag from now on.", true},
-        {"--log-level=debug", "it logs at level debug, which costs time and room", "Start it with --log-level info.",
-         false},
+        {"--unsafe-no-fsync", "--unsafe-no-fsync: a power failure can lose acknowledged writes",
+         "Restart it without this flag.", true},
+        {"--force-new-cluster", "--force-new-cluster: its next start removes all other members",
+         "Remove this flag before the next start.", true},
+        {"--log-level=debug", "debug logging is on, which costs CPU time and disk space",
+         "Restart it with --log-level info.", false},
     };
 
     EACH_PATIENT(p, d) {
@@ -314,28 +372,30 @@ static void look_at_settings(struct doctor *d)
         }
         if (strncmp(p->endpoint, "http://", 7) == 0 && strncmp(p->endpoint, "http://127.", 11) != 0 &&
             strncmp(p->endpoint, "http://localhost", 16) != 0 && strncmp(p->endpoint, "http://[::1]", 12) != 0)
-            doctor_tell(d, false, p->name, "clients talk to it without TLS: the network sees every value",
-                        "--cert-file, --key-file, --trusted-ca-file and --client-cert-auth.");
+            doctor_tell(d, false, p->name, "client traffic is not encrypted",
+                        "Enable TLS with --cert-file, --key-file, --trusted-ca-file and --client-cert-auth.");
     }
 }
 
 static void look_at_backups(struct doctor *d)
 {
     double age = -1;
+    bool all_read = d->knows_members;
 
     EACH_PATIENT(p, d) {
         double own = metric(p, "orlop_backup_age_seconds");
 
+        all_read &= *p->metrics != '\0';
         age = own > age ? own : age;
     }
     if (age > BACKUP_S)
         doctor_tell(d, true, NULL, ctl_text(d->c, "the newest backup is %.0f minutes old", age / 60),
-                    "The leader's log says why its --backup-target does not take more.");
+                    "Read the leader's log to find out why writes to --backup-target fail.");
     else if (age >= 0)
         doctor_praise(d, ctl_text(d->c, "the backup is %.0f s old", age));
-    else
-        doctor_tell(d, false, NULL, "no member makes backups by itself",
-                    "orlop --backup-target does, all the time; or let a timer run orlopctl snapshot save.");
+    else if (all_read)
+        doctor_tell(d, false, NULL, "continuous backup is not configured",
+                    "Start the members with --backup-target, or run orlopctl snapshot save on a schedule.");
 }
 
 void symptoms_look(struct doctor *d)
@@ -346,6 +406,8 @@ void symptoms_look(struct doctor *d)
     EACH_PATIENT(p, d)
         any |= p->status != NULL;
     if (any) { /* of who does not answer nothing more is known */
+        if (d->knows_members)
+            look_at_quorum(d);
         look_at_progress(d);
         look_at_versions(d);
         look_at_alarms(d);

@@ -197,8 +197,8 @@ func doctorFinds(s *setup) error {
 		pattern  string
 		exitCode int
 	}{
-		{nil, `(?s)^note     there is one member.*\ngood     the member answers; .* leads; version \S+; quota used: 0 %; clocks agree\n$`, 0},
-		{[]string{"--force-new-cluster"}, `(?m)^problem  \w+: --force-new-cluster: .*\n +Start it without the flag`, 1},
+		{nil, `(?s)^note     the cluster has one voting member.*\ngood     the member is reachable; .* is the leader; version \S+; quota used: 0 %; clocks agree\n$`, 0},
+		{[]string{"--force-new-cluster"}, `(?m)^problem  \w+: --force-new-cluster: .*\n +Remove this flag`, 1},
 	} {
 		steps, err := s.runScript(s.orlop, s.orlopctl, &s.besides, c.flags, "doctor\ndoctor --write-out=json\n"+
 			"doctor --endpoints=127.0.0.1:1 --command-timeout=300ms\ndoctor --endpoints=http://$ENDPOINT --cacert=$FILE")
@@ -208,13 +208,13 @@ func doctorFinds(s *setup) error {
 		if !regexp.MustCompile(c.pattern).MatchString(steps[0].stdout) || steps[0].exitCode != c.exitCode || steps[1].exitCode != c.exitCode {
 			return fmt.Errorf("with %q it ends with %d and says %s%s", c.flags, steps[0].exitCode, steps[0].stdout, steps[0].stderr)
 		}
-		if !strings.Contains(steps[1].stdout, `{"level":"note","what":"there is one member`) {
+		if !strings.Contains(steps[1].stdout, `{"level":"note","what":"the cluster has one voting member`) {
 			return fmt.Errorf("as JSON it says %s", steps[1].stdout)
 		}
-		if !strings.HasPrefix(steps[2].stdout, "problem  the cluster does not answer: ") || steps[2].exitCode != 1 {
+		if !strings.HasPrefix(steps[2].stdout, "problem  cannot read the member list: ") || steps[2].exitCode != 1 {
 			return fmt.Errorf("of nobody it says %s", steps[2].stdout)
 		}
-		if !regexp.MustCompile(`problem  the certificate of the CA, .*, ends in 9 days\n`).MatchString(steps[3].stdout) {
+		if !regexp.MustCompile(`problem  the CA certificate .* expires in 9 days\n`).MatchString(steps[3].stdout) {
 			return fmt.Errorf("of a certificate that ends it says %s%s", steps[3].stdout, steps[3].stderr)
 		}
 	}
@@ -229,7 +229,7 @@ func doctorLeavesTheDead(s *setup) error {
 	if tries := strings.Count(string(out), "connection to the endpoint is lost"); tries == 0 || tries > enough {
 		return fmt.Errorf("it tries %d times: %s", tries, out)
 	}
-	if strings.Count(string(out), "it does not answer: ") != 2 {
+	if strings.Count(string(out), ": unreachable: ") != 2 {
 		return fmt.Errorf("it does not say who is dead: %s", out)
 	}
 	return nil

@@ -1,0 +1,76 @@
+"""orlopctl doctor examines the members that it can reach, and its advice fits the finding."""
+from testlib import ORLOPCTL, Authority, Cluster, Member, attempt, expect, expect_equal, free_port, metrics, test, until
+
+
+def lacks(output, *texts):
+    for text in texts:
+        expect(text not in output, f"{text!r} is in {output}")
+
+
+def has(output, *texts):
+    for text in texts:
+        expect(text in output, f"{text!r} is not in {output}")
+
+
+@test
+def doctor_examines_a_member_at_the_address_that_reached_it():
+    other = Member(name="other").start()
+    for advertised in f"http://127.0.0.1:{free_port()}", other.url:
+        member = Member("--unsafe-no-fsync", f"--advertise-client-urls={advertised}").start()
+        output = member.attempt("doctor", "--dial-timeout=3s").stdout
+        has(output, "m0: --unsafe-no-fsync", "the member is reachable")
+        lacks(output, "member remove")
+
+
+@test
+def doctor_tells_unreachable_members_from_lost_quorum():
+    cluster = Cluster()
+    for member in cluster:  # from here, every advertised URL leads to m0
+        member.flags.append(f"--advertise-client-urls={cluster[0].url}")
+    cluster.start()
+    until(lambda: sum(v for name, v in metrics(cluster[0].url).items() if name.startswith("etcd_network_active_peers")) == 2,
+          "both peer connections")
+    done = cluster[0].attempt("doctor")
+    has(done.stdout, "m1: not checked: connected to its peers", "m2: not checked: connected to its peers")
+    lacks(done.stdout, "quorum lost", "member remove", "--force-new-cluster", "members are reachable", "no member is lagging")
+    expect_equal(done.returncode, 1, "the exit status")
+    has(cluster[0].attempt("doctor", f"--endpoints={cluster.endpoints()}").stdout, "all 3 members are reachable")
+
+    cluster[1].kill()
+    cluster[2].kill()
+    until(lambda: "leader" not in cluster[0].status(), "m0 to have no leader")
+    has(cluster[0].attempt("doctor").stdout, "quorum lost: 1 of 3 voting members reachable")
+
+
+@test
+def doctor_asks_for_credentials_instead_of_replacing_members():
+    member = Member("--bcrypt-cost=4").start()
+    member.ctl("user", "add", "root:secret")
+    member.ctl("auth", "enable")
+    for flags in [], ["--user=root:wrong"]:
+        done = member.attempt("doctor", *flags)
+        has(done.stdout, "--user root")
+        lacks(done.stdout, "member remove", "good ")
+        expect_equal(done.returncode, 1, "the exit status")
+    has(member.attempt("doctor", "--user=root:secret").stdout, "the member is reachable")
+
+
+@test
+def doctor_does_not_advise_kubeadm_for_an_expiring_ca():
+    output = Member().start().attempt("doctor", f"--cacert={Authority(days=10).cert}").stdout
+    has(output, "the CA certificate", "Rotate the CA")
+    lacks(output, "kubeadm")
+
+
+@test
+def doctor_escapes_member_names():
+    output = Member("--unsafe-no-fsync", name="a\x1b[2Jb\u009b").start().attempt("doctor").stdout
+    has(output, r"a\x1b[2Jb\xc2\x9b: --unsafe-no-fsync", r"a\x1b[2Jb\xc2\x9b is the leader")
+    lacks(output, "\x1b", "\u009b")
+
+
+@test
+def doctor_does_not_take_a_wrong_address_for_a_lost_member():
+    output = attempt(ORLOPCTL, "doctor", f"--endpoints=127.0.0.1:{free_port()}", "--dial-timeout=100ms").stdout
+    has(output, "cannot read the member list", "unreachable")
+    lacks(output, "member remove", "--force-new-cluster")
