@@ -169,11 +169,12 @@ static bool answered(struct node *n, uint64_t ask_id, int http_status, struct by
 
 /* --- what is to be done ----------------------------------------------------------------------- */
 
+/* Never more than one minor version below this program, whichever member accepted the request. */
 static bool is_to_be_lowered(const struct node *n)
 {
     const struct version *v = version_of(n);
 
-    return n->cluster->downgrade.enabled && v->target != 0 && v->target < v->cluster;
+    return n->cluster->downgrade.enabled && v->target + 1 >= v->own && v->target < v->cluster;
 }
 
 /* Who joins asks this. An etcd of the older version takes "yes" for a cluster that it cannot join

@@ -2,6 +2,7 @@
  * (docs/etcd/behaviour.md 5.9). What follows is the leader's work: node_version.c. */
 #include <stdio.h>
 
+#include "base/version.h"
 #include "server/rpc/inner.h"
 
 struct wanted {
@@ -101,7 +102,12 @@ static enum status check(const struct cluster_info *cluster, const struct wanted
         return STATUS_DOWNGRADE_NO_VERSION;
     if (w->major != major || w->minor != minor - 1)
         return STATUS_DOWNGRADE_BAD_TARGET;
-    return cluster->downgrade.enabled ? STATUS_DOWNGRADE_RUNS : STATUS_OK;
+    if (cluster->downgrade.enabled)
+        return STATUS_DOWNGRADE_RUNS;
+    /* After a cancelled downgrade the cluster's version stays low until every member has answered. */
+    if (!parse_version(ETCD_VERSION, &major, &minor) || w->major != major || w->minor != minor - 1)
+        return STATUS_DOWNGRADE_BAD_TARGET;
+    return STATUS_OK;
 }
 
 static void go_on(struct grpc_call *call, struct rpc_server *s, void *ctx)
