@@ -127,6 +127,14 @@ static uint64_t flush_entries(const struct config *c)
     return c->snapshot_count < SNAPSHOT_COUNT_USUAL ? c->snapshot_count : FLUSH_ENTRIES;
 }
 
+/* Without the flag no segment is kept beyond need: etcd's default of five would take 320 MB. */
+static size_t segments_kept(const struct config *c)
+{
+    if (!config_given(c, "max-wals"))
+        return 0;
+    return c->max_wals == 0 ? SIZE_MAX : (size_t)c->max_wals;
+}
+
 /* What the tables hold in memory is in the log, too. */
 static uint64_t unflushed_bytes(void *ctx)
 {
@@ -167,6 +175,7 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
                  .inflight_bytes_max = memory.log_tail},
         .limits = {.snapshot_count = c->snapshot_count,
                    .catchup_entries = c->snapshot_catchup_entries,
+                   .segments_kept = segments_kept(c),
                    .flush_entries = flush_entries(c),
                    .slow_apply_ns = (uint64_t)c->warning_apply_duration,
                    .relaxed = {c->relaxed_prefix.items, c->relaxed_prefix.count}},

@@ -86,9 +86,10 @@ struct kv_backend_ops {
     /* The same for one who need not wait for it, as get_persisted will tell. What went wrong is the
      * answer to the next call. */
     err_t (*flush_soon)(struct kv_backend *b);
-    /* Now and then, while the disk has room: begins what makes reading cheaper, if that is worth
-     * it. Errors as of flush_soon. NULL: nothing does. */
-    err_t (*tidy)(struct kv_backend *b);
+    /* Now and then, while the disk has room: begins what makes reading cheaper or frees disk
+     * space, if that is worth it. `history_bytes`: keys and values of the rows that KV_HISTORY has
+     * now. Errors as of flush_soon. NULL: nothing does. */
+    err_t (*tidy)(struct kv_backend *b, uint64_t history_bytes);
     err_t (*compact_tables)(struct kv_backend *b, enum kv_table t, struct bytes lower,
                             /* gives space back; blocking */
                             struct bytes upper);

@@ -81,6 +81,7 @@ struct raft_log *raft_log_new(const struct raft_log_options *o)
     l->segment_bytes = o->segment_bytes != 0 ? o->segment_bytes : SEGMENT_BYTES_DEFAULT;
     l->halvings = o->segment_bytes != 0 ? o->halvings : HALVINGS_DEFAULT;
     l->limit = l->segment_bytes;
+    l->segments_kept = o->segments_kept;
     l->member_id = o->member_id;
     l->cluster_id = o->cluster_id;
     l->no_sync = o->unsafe_no_sync;
@@ -715,7 +716,8 @@ err_t raft_log_trim(struct raft_log *l, uint64_t index)
         return err;
     /* Readers start at the last file whose name is at or below their snapshot: that one stays,
      * too. */
-    while (gone + 1 < l->segment_count && l->segments[gone + 1].first_index <= limit)
+    while (gone + 1 < l->segment_count && l->segment_count - gone > l->segments_kept &&
+           l->segments[gone + 1].first_index <= limit)
         gone++;
     if (gone == 0)
         return OK;

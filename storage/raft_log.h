@@ -56,6 +56,7 @@ struct raft_log_options {
     unsigned halvings;              /* how often that may be halved for those of a short log */
     uint64_t member_id, cluster_id; /* create: written; open: compared when not 0 (ERR_CONFIG) */
     bool unsafe_no_sync;            /* --unsafe-no-fsync */
+    size_t segments_kept;           /* raft_log_trim() leaves at least this many, needed or not */
     /* open: how much of the entries at or below the applied index to give back, too, for followers
      * that lag; 0: none */
     uint64_t keep_entries, keep_bytes;
@@ -124,7 +125,7 @@ MUST_CHECK err_t raft_log_append(struct raft_log *l, const struct raft_log_write
 MUST_CHECK err_t raft_log_sync(struct raft_log *l);
 
 /* Gives back whole segments that hold only entries at or below `index` (and a newer snapshot record
- * exists): they are queued for recycling. */
+ * exists), except the newest `segments_kept`: they are queued for recycling. */
 MUST_CHECK err_t raft_log_trim(struct raft_log *l, uint64_t index);
 
 /* Zeroes ahead or recycles, at most about `bytes_max` bytes of writing per call; *more tells

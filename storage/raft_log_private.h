@@ -69,6 +69,7 @@ struct raft_log {
 
     struct segment *segments; /* oldest first; the last one is written to */
     size_t segment_count, segment_cap;
+    size_t segments_kept; /* as in the options */
     struct disk_file *file;
     bool zeroed;       /* that file was zeroed whole before its first frame */
     uint64_t limit;    /* where it ends, then; else segment_bytes */

@@ -123,6 +123,7 @@ static struct raft_log_options log_options_of(const struct boot_options *o)
     return (struct raft_log_options){.disk = o->disk,
                                      .dir = o->wal_dir,
                                      .segment_bytes = o->segment_bytes,
+                                     .segments_kept = o->limits.segments_kept,
                                      .unsafe_no_sync = o->unsafe_no_sync,
                                      .now_ns = o->now_ns,
                                      .logger = o->logger};
@@ -480,6 +481,7 @@ static err_t open_behind(const struct boot_options *o, const struct raft_log_sna
     assert(err != OK || !found.pending);
     if (err != OK || out->repairing)
         return err;
+    FAILPOINT(raftAfterWALRelease); /* as in etcd, only after a received snapshot has replaced the log */
     log_info0(o->logger, "applySnapshot: opened snapshot backend");
     FAILPOINT(applyAfterOpenSnapshot);
     log_info(o->logger, "applied snapshot", F_UINT("incoming-leader-snapshot-index", restore->index));

@@ -515,7 +515,7 @@ static err_t trim(struct stage *s, uint64_t persisted)
     if (err != OK || persisted <= s->o.limits.catchup_entries)
         return err;
     err = trim_log(s, persisted - s->o.limits.catchup_entries);
-    FAILPOINT(raftAfterWALRelease);
+    FAILPOINT(afterWALTrim);
     return err;
 }
 
@@ -525,6 +525,14 @@ static void tend_space(struct stage *s)
     if (s->o.space != NULL)
         disk_space_tend(s->o.space);
     set_disk_full(s, s->o.space != NULL && s->o.space->full);
+}
+
+static err_t tidy(struct stage *s)
+{
+    struct kv_store_status status;
+
+    kv_store_status(s->o.store, &status);
+    return s->o.tables->ops->tidy(s->o.tables, (uint64_t)status.db_bytes);
 }
 
 static void maintain(struct stage *s, struct stage_work *w)
@@ -540,7 +548,7 @@ static void maintain(struct stage *s, struct stage_work *w)
             err = kv_store_persisted_index(s->o.store, &persisted);
     }
     if (err == OK && s->o.tables->ops->tidy != NULL && has_room(s))
-        err = s->o.tables->ops->tidy(s->o.tables);
+        err = tidy(s);
     if (err == OK)
         err = trim(s, MUTANT(TRIM_BY_APPLIED) ? s->applied_index : persisted);
     if (err == ERR_NO_SPACE) {

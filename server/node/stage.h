@@ -70,6 +70,7 @@ struct stage_limits {
      * trimmed */
     uint64_t snapshot_count;
     uint64_t catchup_entries; /* that stay in it even so */
+    size_t segments_kept;     /* WAL segments that stay even so (--max-wals) */
     uint64_t flush_entries;   /* flush the tables when a crash would replay more than this */
     uint64_t slow_apply_ns;   /* a run that takes longer is worth a warning; 0: none is */
     /* what a sole voter acknowledges before the sync */

@@ -1,5 +1,6 @@
 #include <stdio.h>
 
+#include "base/failpoint.h"
 #include "base/version.h"
 #include "server/node/node_alarms.h"
 #include "server/rpc/rpc_private.h"
@@ -109,6 +110,9 @@ void maintenance_defragment(struct grpc_call *call, struct rpc_server *s, struct
     if (rpc_decode(call, &etcdserverpb__defragment_request__descriptor, message) == NULL)
         return;
     atomic_store_explicit(&s->times.defragmenting, 1, memory_order_relaxed);
+    /* etcd's test suites expect these two in every defragmentation, although nothing is copied here. */
+    FAILPOINT(defragBeforeCopy);
+    FAILPOINT(defragBeforeRename);
     log_info(s->o.logger, "finished defragmenting: nothing to do",
              F_INT("db-size-bytes", kv_view_db_bytes(node_view(s->node))));
     histogram_observe(&s->times.defragment_seconds, node_clock_ns(s->node) - start);

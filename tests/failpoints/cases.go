@@ -44,7 +44,7 @@ var points = []point{
 	{"beforeSyncWatchers", false, byWriting},
 	{"beforeProgressIfSync", false, byWriting},
 	{"beforeApplyOneConfChange", false, byConfChange},
-	{"raftAfterWALRelease", false, byTrim},
+	{"afterWALTrim", false, byTrim},
 	{"raftBeforeLeaderSend", false, byLeading},
 	{"raftBeforeFollowerSend", false, byFollowing},
 	{"raftBeforeSaveSnap", true, bySnapshot},
@@ -52,6 +52,7 @@ var points = []point{
 	{"raftBeforeApplySnap", false, bySnapshot},
 	{"raftAfterApplySnap", false, bySnapshot},
 	{"applyBeforeOpenSnapshot", false, bySnapshot},
+	{"raftAfterWALRelease", false, bySnapshot},
 	{"applyAfterOpenSnapshot", false, bySnapshot},
 }
 

@@ -794,7 +794,7 @@ Test(kv_backend, rocksdb_merges_for_lists_that_step_over_much, .init = make_dire
     write_listed(b, 1);
     for (int i = 0; i < LISTS; i++)
         list_twice(b);
-    cr_assert_eq(b->ops->tidy(b), OK);
+    cr_assert_eq(b->ops->tidy(b, 0), OK);
     usleep(200000);
     cr_expect_eq(b->ops->disk_bytes(b), 0, "there is nothing to step over");
     cr_assert_eq(b->ops->flush(b), OK);
@@ -809,7 +809,7 @@ Test(kv_backend, rocksdb_merges_for_lists_that_step_over_much, .init = make_dire
         for (int tries = 0; b->ops->disk_bytes(b) > 2 * once; tries++) {
             cr_assert_lt(tries, TRIES);
             list_twice(b);
-            cr_assert_eq(b->ops->tidy(b), OK);
+            cr_assert_eq(b->ops->tidy(b, 0), OK);
             usleep(10000);
         }
     }
