@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Many requests at once from one task's loop, through the Python package: asynchronous.py ENDPOINTS PREFIX."""
 import asyncio
 import sys

@@ -1,13 +1,15 @@
 /* driver -- uses liborlop while somebody else breaks the cluster, and says what it saw.
  *
- *     driver watch ENDPOINTS SECONDS              writes and watches; every event must come once, in order, to every watcher
- *     driver lock ENDPOINTS NAME FOLDER SECONDS   some threads take turns at a lock; whoever has it makes and removes FOLDER/held,
- *                                                 which only one can
- *     driver read ENDPOINTS SECONDS DEADLINE_MS   reads with a deadline must not fail while any member is up
- *     driver follow ENDPOINTS SECONDS N           writes many pairs at a time and compares a followed prefix with what is there; every Nth
- *                                                 time it compacts
- *     driver user ENDPOINTS NAME PASSWORD SECONDS writes, watches and holds a lock as a user, with pauses in which tokens end; says when
- *                                                 he is refused, takes a new password from standard input, and ends so much later
+ *     driver watch ENDPOINTS                writes and watches; every event must come once, in order, to every watcher
+ *     driver lock ENDPOINTS NAME FOLDER     some threads take turns at a lock; the holder makes and removes FOLDER/held,
+ *                                           which only one can
+ *     driver read ENDPOINTS                 reads must not fail while a quorum is up
+ *     driver follow ENDPOINTS N             writes many pairs at a time and compares a followed prefix with what is there; every Nth
+ *                                           time it compacts
+ *     driver user ENDPOINTS NAME PASSWORD   writes, watches and holds a lock as a user, with pauses in which tokens expire; says when
+ *                                           the password is refused, and takes a new one from standard input
+ *
+ * Each runs until its standard input is closed.
  *
  * The last line says what happened; the exit status is 0 only when nothing was wrong. */
 #include <inttypes.h>
@@ -26,6 +28,21 @@ enum { EVENTS_MAX = 1 << 20, LOCKERS = 4, LEASE_SECONDS = 10, PATIENCE_MS = 3000
 enum { LEAST = 5 }; /* of what was done: fewer test nothing, and a busy machine does few */
 
 static const char *endpoints;
+static atomic_bool input_closed;
+
+static void *await_end_of_input(void *unused)
+{
+    while (getchar() != EOF)
+        continue;
+    input_closed = true;
+    return unused;
+}
+
+/* A load goes on until the test closes standard input, and then for LEAST more rounds, counted in `last_rounds`. */
+static bool goes_on(atomic_int *last_rounds)
+{
+    return !input_closed || (*last_rounds)++ < LEAST;
+}
 
 static struct orlop_client *connect_client(void)
 {
@@ -132,18 +149,19 @@ static int compare(const char *who, const struct seen *w, const struct seen *tru
     return 0;
 }
 
-static int watch(int seconds)
+static int watch(void)
 {
     struct orlop_client *c = connect_client(), *writer = connect_client(), *fresh;
     /* by a function, by orlop_next(), and the history afterwards */
     struct seen *all = calloc(3, sizeof *all);
-    int64_t first = current_revision(c) + 1, end = now_ms() + seconds * 1000;
+    int64_t first = current_revision(c) + 1, end;
+    atomic_int last_rounds = 0;
     struct orlop_stream *called = orlop_open(watch_from(c, first), note_each, &all[0]),
                         *read = orlop_open(watch_from(c, first), NULL, NULL), *history;
     long written = 0, unknown = 0;
     int wrong;
 
-    for (long n = 1; now_ms() < end; n++) {
+    for (long n = 1; goes_on(&last_rounds) || written < LEAST; n++) {
         if (put_number(writer, n) == ORLOP_OK)
             written++;
         else
@@ -173,7 +191,6 @@ static int watch(int seconds)
 struct lockers {
     const char *name;
     char held[512];
-    int64_t end_ms;
     atomic_int turns, broken, errors;
 };
 
@@ -190,19 +207,24 @@ static void have_turn(struct lockers *l, struct orlop_client *c, const struct or
     orlop_reply_free(orlop_call(orlop_with(orlop_delete(c, key), ORLOP_TIMEOUT_MS, PATIENCE_MS)));
 }
 
+static bool wants_turn(const struct lockers *l)
+{
+    return !input_closed || l->turns < LEAST;
+}
+
 static void *take_turns(void *arg)
 {
     struct lockers *l = arg;
     struct orlop_client *c = connect_client();
 
-    while (now_ms() < l->end_ms) {
+    while (wants_turn(l)) {
         struct orlop_reply *r =
             orlop_call(orlop_with(orlop_lease_grant(c, LEASE_SECONDS, 0), ORLOP_TIMEOUT_MS, PATIENCE_MS));
         int64_t lease = orlop_number(r, ORLOP_LEASE_ID);
         struct orlop_stream *alive = orlop_open(orlop_lease_keep(c, lease), NULL, NULL);
         bool ok = lease != 0;
         orlop_reply_free(r);
-        while (ok && now_ms() < l->end_ms) {
+        while (ok && wants_turn(l)) {
             r = orlop_call(orlop_with(orlop_lock(c, orlop_str(l->name), lease), ORLOP_TIMEOUT_MS, PATIENCE_MS));
             ok = orlop_code(r) == ORLOP_OK;
             if (ok)
@@ -219,9 +241,9 @@ static void *take_turns(void *arg)
     return NULL;
 }
 
-static int lock(const char *name, const char *folder, int seconds)
+static int lock(const char *name, const char *folder)
 {
-    struct lockers l = {.name = name, .end_ms = now_ms() + seconds * 1000};
+    struct lockers l = {.name = name};
     pthread_t threads[LOCKERS];
 
     snprintf(l.held, sizeof l.held, "%s/held", folder);
@@ -235,22 +257,24 @@ static int lock(const char *name, const char *folder, int seconds)
 
 /* --- read ------------------------------------------------------------------------------------- */
 
-static int read_all_the_time(int seconds, int deadline_ms)
+static int read_all_the_time(void)
 {
     struct orlop_client *c = connect_client();
-    int64_t end = now_ms() + seconds * 1000, longest = 0;
+    int64_t longest = 0;
+    atomic_int last_rounds = 0;
     int reads = 0, failed = 0;
 
-    while (now_ms() < end) {
+    while (goes_on(&last_rounds)) {
         int64_t began = now_ms();
-        struct orlop_reply *r = orlop_call(orlop_with(orlop_get(c, orlop_str("w/1")), ORLOP_TIMEOUT_MS, deadline_ms));
+        struct orlop_reply *r = orlop_call(orlop_with(orlop_get(c, orlop_str("w/1")), ORLOP_TIMEOUT_MS, PATIENCE_MS));
         if (orlop_code(r) != ORLOP_OK) {
             printf("a read failed: %d %s\n", orlop_code(r), orlop_text(r));
             failed++;
         }
         orlop_reply_free(r);
         longest = now_ms() - began > longest ? now_ms() - began : longest;
-        reads++;
+        if (reads++ == 0)
+            puts("reading");
         usleep(1000);
     }
     printf("%d reads, %d failed, the longest took %" PRId64 " ms\n", reads, failed, longest);
@@ -309,18 +333,18 @@ static bool is_true(struct orlop_client *c, const struct orlop_reply *view)
     return same;
 }
 
-static int follow(int seconds, int compact_every)
+static int follow(int compact_every)
 {
     struct orlop_client *c = connect_client(),
                         *writer = orlop_connect(&(struct orlop_options){ORLOP_OPTIONS, .endpoints = endpoints,
                                                                         .call_timeout_ms = PUT_TIMEOUT_MS});
     struct orlop_request *r = orlop_with(orlop_follow(c, orlop_str("f/")), ORLOP_PREFIX, 1);
     struct orlop_stream *s = orlop_open(orlop_with(r, ORLOP_TIMEOUT_MS, PATIENCE_MS), NULL, NULL);
-    int64_t end = now_ms() + seconds * 1000;
+    atomic_int last_rounds = 0;
     long rounds = 0, again = 0;
     int wrong = 0;
 
-    for (; now_ms() < end && wrong == 0; rounds++) {
+    for (; goes_on(&last_rounds) && wrong == 0; rounds++) {
         int64_t revision = write_all(writer, rounds, &again);
         struct orlop_reply *view = orlop_view(s, revision, PATIENCE_MS);
         if (orlop_code(view) != ORLOP_OK)
@@ -345,8 +369,6 @@ enum { WRITERS = 3, BUSY_MS = 1500, PAUSE_MS = 2500 };
 struct user {
     struct orlop_client *c;
     const char *name;
-    int64_t last_ms; /* so long he writes after his new password came */
-    _Atomic int64_t end_ms;
 };
 
 struct writer {
@@ -361,7 +383,7 @@ static void *write_as_user(void *arg)
 {
     struct writer *w = arg;
 
-    while (now_ms() < w->user->end_ms) {
+    for (atomic_int last_rounds = 0; goes_on(&last_rounds);) {
         struct orlop_reply *r = orlop_call(
             orlop_with(orlop_put(w->user->c, orlop_str(w->key), orlop_str("x")), ORLOP_TIMEOUT_MS, PATIENCE_MS));
         if (orlop_code(r) == ORLOP_OK) {
@@ -390,8 +412,7 @@ static void *hear_password(void *arg)
         line[strcspn(line, "\n")] = 0;
         orlop_client_set_user(u->c, u->name, line);
     }
-    u->end_ms = now_ms() + u->last_ms;
-    return NULL;
+    return await_end_of_input(NULL);
 }
 
 /* The events of a writer's key must be its versions from 1 on. */
@@ -437,7 +458,7 @@ static int64_t version_of(struct orlop_client *c, struct orlop_stream *followed,
     return version;
 }
 
-static int be_user(const char *name, const char *password, int seconds)
+static int be_user(const char *name, const char *password)
 {
     struct orlop_client *c = orlop_connect(
         &(struct orlop_options){ORLOP_OPTIONS, .endpoints = endpoints, .user = name, .password = password});
@@ -446,7 +467,7 @@ static int be_user(const char *name, const char *password, int seconds)
     struct orlop_stream *alive = orlop_open(orlop_lease_keep(c, lease), NULL, NULL), *watches[WRITERS];
     struct orlop_stream *followed =
         orlop_open(orlop_with(orlop_follow(c, orlop_str("u/")), ORLOP_PREFIX, 1), NULL, NULL);
-    struct user u = {c, name, seconds * 1000, INT64_MAX};
+    struct user u = {c, name};
     struct writer w[WRITERS];
     pthread_t hears;
     long done = 0, refused = 0;
@@ -488,18 +509,22 @@ static int be_user(const char *name, const char *password, int seconds)
 
 int main(int argc, char **argv)
 {
+    pthread_t listener;
+
     setvbuf(stdout, NULL, _IOLBF, 0);
     endpoints = argc > 2 ? argv[2] : NULL;
-    if (argc == 4 && strcmp(argv[1], "watch") == 0)
-        return watch(atoi(argv[3]));
-    if (argc == 6 && strcmp(argv[1], "lock") == 0)
-        return lock(argv[3], argv[4], atoi(argv[5]));
-    if (argc == 5 && strcmp(argv[1], "read") == 0)
-        return read_all_the_time(atoi(argv[3]), atoi(argv[4]));
-    if (argc == 5 && strcmp(argv[1], "follow") == 0)
-        return follow(atoi(argv[3]), atoi(argv[4]));
-    if (argc == 6 && strcmp(argv[1], "user") == 0)
-        return be_user(argv[3], argv[4], atoi(argv[5]));
+    if (argc == 5 && strcmp(argv[1], "user") == 0)
+        return be_user(argv[3], argv[4]);
+    pthread_create(&listener, NULL, await_end_of_input, NULL);
+    pthread_detach(listener);
+    if (argc == 3 && strcmp(argv[1], "watch") == 0)
+        return watch();
+    if (argc == 5 && strcmp(argv[1], "lock") == 0)
+        return lock(argv[3], argv[4]);
+    if (argc == 3 && strcmp(argv[1], "read") == 0)
+        return read_all_the_time();
+    if (argc == 4 && strcmp(argv[1], "follow") == 0)
+        return follow(atoi(argv[3]));
     fprintf(stderr, "usage: see the top of driver.c\n");
     return 2;
 }

@@ -7,7 +7,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 
-from harness import PATIENCE, SLOW, Failed, Server, ctl, expect, folder, free_ports, started, test
+from testlib import Server, etcdctl, expect, folder, free_ports, started, test
 
 BEGINS_AGAIN = "received database snapshot: the member goes on from it"
 ROUNDS_MS = (0, 0, 1, 30)  # from that line to the signal: before the end of the first life, between the two, in the second
@@ -15,19 +15,11 @@ ROUNDS_MS = (0, 0, 1, 30)  # from that line to the signal: before the end of the
 
 def add_learner(leader, peer, name):
     """What `member add` prints for the new one, as flags."""
-    text = ctl(leader, "member", "add", name, "--learner", f"--peer-urls={peer}")
+    text = etcdctl(leader, "member", "add", name, "--learner", f"--peer-urls={peer}")
     cluster = re.search(r'ETCD_INITIAL_CLUSTER="(.*)"', text)
     member = re.search(r"Member +([0-9a-f]+) added", text)
     expect(cluster is not None and member is not None, text)
     return member.group(1), [f"--initial-cluster={cluster.group(1)}", "--initial-cluster-state=existing"]
-
-
-def wait_for_line(server, line, seconds):
-    end = time.monotonic() + seconds * SLOW
-    while line not in server.text():
-        if time.monotonic() > end or server.process.poll() is not None:
-            raise Failed(f"no snapshot was received: {server.text()[-1500:]}")
-        time.sleep(0.0005)
 
 
 def first_of_a_container():
@@ -42,7 +34,7 @@ def end(server, wrap):
         return server.stop()
     child = int(subprocess.run(["pgrep", "-P", str(server.process.pid)], capture_output=True, text=True).stdout.split()[0])
     os.kill(child, signal.SIGTERM)
-    return server.process.wait(PATIENCE * SLOW)
+    return server.wait_exit()
 
 
 def flags_of(name: str, client: str, peer: str) -> list[str]:
@@ -56,7 +48,7 @@ def leader_with_a_cut_log() -> Iterator[tuple[Server, str]]:
     client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
     with started([*flags_of("one", client, peer), f"--initial-cluster=one={peer}", "--snapshot-count=5", "--snapshot-catchup-entries=1"]) as leader:
         for i in range(8):
-            ctl(client, "put", f"k{i}", "v")
+            etcdctl(client, "put", f"k{i}", "v")
         yield leader, client
 
 
@@ -66,7 +58,7 @@ def a_snapshot_is_applied_in_etcds_words() -> None:
     with leader_with_a_cut_log() as (_, leader_client):
         client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
         with Server([*flags_of("two", client, peer), *add_learner(leader_client, peer, "two")[1]]) as learner:
-            wait_for_line(learner, f'"{lines[-1]}"', PATIENCE)
+            learner.wait_log(f'"{lines[-1]}"')
             learner.stop()
             expect([line for line in learner.messages() if line in lines][:len(lines)] == lines, learner.text()[-3000:])
 
@@ -80,14 +72,11 @@ def a_signal_ends_a_member_that_begins_again():
             learner_client, learner_peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
             member, joins = add_learner(client, learner_peer, f"learner{i}")
             with Server([*flags_of(f"learner{i}", learner_client, learner_peer), *joins], wrap=wrap) as learner:
-                wait_for_line(learner, BEGINS_AGAIN, PATIENCE)
+                learner.wait_log(BEGINS_AGAIN, poll_seconds=0.0005)
                 time.sleep(after_ms / 1000)
-                try:
-                    status = end(learner, wrap)
-                except subprocess.TimeoutExpired:
-                    raise Failed(f"goes on after a signal {after_ms} ms after it began again: {learner.text()[-1500:]}") from None
+                status = end(learner, wrap)
                 expect(status == (0 if wrap else -signal.SIGTERM), f"status {status} after a signal {after_ms} ms after it began again")
-            ctl(client, "member", "remove", member)
+            etcdctl(client, "member", "remove", member)
         expect(leader.stop() == -signal.SIGTERM, "the leader ended in another way")
 
 
@@ -102,7 +91,7 @@ def a_member_that_was_killed_while_it_joined_finds_the_others():
         arguments = [f"--listen-client-urls={learner_client}", f"--advertise-client-urls={learner_client}", "--name=two",
                      f"--listen-peer-urls={learner_peer}", f"--initial-advertise-peer-urls={learner_peer}", *joins]
         with Server(arguments, cwd=here) as learner:
-            wait_for_line(learner, "starting an etcd server", PATIENCE)
+            learner.wait_log("starting an etcd server", poll_seconds=0.0005)
             learner.stop(signal.SIGKILL)
         with started(arguments, cwd=here) as learner:
             learner.stop()

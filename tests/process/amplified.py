@@ -4,9 +4,9 @@ import http.client
 import socket
 import struct
 
-from harness import PATIENCE, Server, client_url, expect, free_ports, port_of, served, started, test, urls
+from testlib import PATIENCE, Server, client_url, expect, free_ports, port_of, served, started, test, urls
 from held import BUDGET, GET, ends_so_far
-from http2 import END_HEADERS, HEADERS, RESET, Connection, frame, request, varint
+from testlib.http2 import END_HEADERS, HEADERS, RESET, Connection, frame, request, varint
 from memory import expect_within_the_budget
 
 

@@ -8,8 +8,8 @@ import resource
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Failed, client_url, expect, metric, served, started, test, urls
-from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, Connection, frame, message, request
+from testlib import Failed, client_url, expect, metric, served, started, test, urls
+from testlib.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, Connection, frame, message, request
 
 KEYS, VALUE_BYTES, PER_BLOCK = 1500, 6000, 3  # too little to be read ahead
 CONNECTIONS = 12  # enough for both loops

@@ -2,7 +2,7 @@
 import contextlib
 import struct
 
-from http2 import ACK, DATA, END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, SETTINGS, WINDOW, frame, literal
+from testlib.http2 import ACK, DATA, END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, SETTINGS, WINDOW, frame, literal
 from listener import Listener
 
 

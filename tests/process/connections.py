@@ -2,12 +2,11 @@
 import contextlib
 import resource
 import socket
-import time
 import urllib.request
 from collections.abc import Iterator
 
-from harness import PATIENCE, Server, expect, free_ports, port_of, started, test, urls
-from http2 import PREFACE, SETTINGS, call, field, frame
+from testlib import PATIENCE, Server, expect, free_ports, port_of, started, test, until, urls
+from testlib.http2 import PREFACE, SETTINGS, call, field, frame
 from memory import GROUP_MIB, Group
 
 GET = "/etcdserverpb.KV/Range"
@@ -20,10 +19,7 @@ def crowd(server: Server, count: int) -> Iterator[dict]:
     with contextlib.ExitStack() as open_now:
         for _ in range(count):
             open_now.enter_context(socket.create_connection(("127.0.0.1", port_of(server)), PATIENCE)).sendall(PREFACE + frame(SETTINGS, 0, 0))
-        end = time.monotonic() + PATIENCE
-        while not (said := [line for line in server.lines() if "new connections wait" in line["msg"]]):
-            expect(time.monotonic() < end, "all are taken")
-            time.sleep(0.05)
+        said = until(lambda: [line for line in server.lines() if "new connections wait" in line["msg"]], "connections to be held back")
         yield said[0]
     expect(call(port_of(server), GET, field(1, b"k"))[0] == "0", "the room does not come back")
 

@@ -6,8 +6,8 @@ import re
 import urllib.error
 import urllib.request
 
-from effects import TESTS_FOLDER, ask_json, shows
-from harness import PATIENCE, Failed, certificate, client_url, ctl, ended, expect, free_ports, started, test, urls
+from effects import TESTS_FOLDER, shows
+from testlib import PATIENCE, Failed, certificate, client_url, ended, etcdctl, expect, free_ports, served, started, test, urls
 from usage import get, put, wait_counted
 
 PAGE = os.path.join(os.path.dirname(TESTS_FOLDER), "server", "dashboard", "page")
@@ -45,7 +45,7 @@ def the_dashboard_shows_and_changes_nothing():
         expect(state["has_leader"] and state["keys"] == 1 and state["members"][0]["self"] and state["members"][0]["leader"], state)
         expect(wait_counted(page)["prefixes"][0]["keys"] == 1, "no usage")
         key = base64.b64encode(b"k").decode()
-        expect(ask_json(page, "kv/range", {"key": "AA==", "range_end": "AA=="})["count"] == "1", "no keys")
+        expect(served(page, "kv/range", {"key": "AA==", "range_end": "AA=="})["count"] == "1", "no keys")
         for path, message in ("kv/put", {"key": key}), ("kv/txn", {}), ("kv/deleterange", {"key": key}), ("maintenance/alarm", {}), ("lease/grant", {"TTL": 5}):
             expect(refused(page, f"/v3/{path}", message) == 404, f"{path} is there")
         everything = {"key": "AA==", "range_end": "AA=="}
@@ -62,14 +62,14 @@ def the_dashboard_obeys_authentication():
         put(url, b"yours/a", b"1")
         for words in ("user", "add", "root:r"), ("user", "grant-role", "root", "root"), ("user", "add", "some:s"), ("role", "add", "part"), \
                 ("role", "grant-permission", "part", "read", "mine/", "--prefix"), ("user", "grant-role", "some", "part"), ("auth", "enable"):
-            ctl(url, *words)
+            etcdctl(url, *words)
         expect(get(page, "/dashboard.json")[0] == 401 and get(page, "/dashboard")[0] == 200, "it does not ask who is there")
         expect(refused(page, "/v3/auth/authenticate", {"name": "some", "password": "r"}) == 400, "another password will do")
-        some, root = (ask_json(page, "auth/authenticate", {"name": name, "password": name[0]})["token"] for name in ("some", "root"))
+        some, root = (served(page, "auth/authenticate", {"name": name, "password": name[0]})["token"] for name in ("some", "root"))
         expect("usage" not in json.loads(get(page, "/dashboard.json", some)[1]), "names of prefixes for somebody")
         expect("usage" in json.loads(get(page, "/dashboard.json", root)[1]), "and none for root")
         mine, yours = ({"key": base64.b64encode(key).decode()} for key in (b"mine/a", b"yours/a"))
-        expect(ask_json(page, "kv/range", mine, some)["count"] == "1", "not what he may read")
+        expect(served(page, "kv/range", mine, some)["count"] == "1", "not what he may read")
         for token, wanted in (some, 403), ("", 400), ("nonsense", 401):
             status = refused(page, "/v3/kv/range", yours, token)
             expect(status == wanted, f"{status} and not {wanted} for '{token}'")
@@ -83,7 +83,7 @@ def the_dashboard_hides_keys_where_only_clients_need_a_certificate():
     url, page, tls = f"https://127.0.0.1:{port}", f"http://127.0.0.1:{page}", [f"--cacert={cert}", f"--cert={cert}", f"--key={key}"]
     with started([*urls(url), f"--cert-file={cert}", f"--key-file={key}", f"--trusted-ca-file={cert}", "--client-cert-auth", "--enable-dashboard",
                   f"--listen-metrics-urls={page}"]):
-        ctl(url, "put", "whose-key", "secret", extra=tls)
+        etcdctl(url, "put", "whose-key", "secret", extra=tls)
         status, state = get(page, "/dashboard.json")
         expect(status == 200 and json.loads(state)["keys"] == 1 and not json.loads(state)["shows_keys"], state)
         expect("whose-key" not in state and "whose-key" not in get(page, "/metrics")[1], "a key's name is shown")

@@ -1,15 +1,10 @@
 """Clusters that are found: by SRV records, and by a token at an etcd that is there already. Each has an etcd as a member, too."""
 import contextlib
-import os
 import socket
-import subprocess
-import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import ETCD, ORLOP, Server, certificate, ctl, ended, expect, folder, free_ports, test
+from testlib import ETCD, ORLOP, Room, Server, certificate, ended, etcdctl, expect, folder, free_ports, test
 from listener import Listener
-
-HERE = os.path.dirname(os.path.abspath(__file__))
 
 ZONE = """
 one.test A 127.0.0.1
@@ -29,29 +24,6 @@ _etcd-server._tcp.loop.test RAW 81800001000100000000c00c00210001c00c002100010000
 """ + "\n".join(f"_etcd-server._tcp.crowd.test SRV 0 0 {port} one.test" for port in range(1, 30))
 
 
-class Room:
-    """Network and resolver of its own: nothing that is asked here leaves it."""
-
-    def __init__(self, zone):
-        here = folder()
-        for name, text in (("zone", zone), ("resolv", "nameserver 127.0.0.1\noptions timeout:1 attempts:1\n")):
-            with open(os.path.join(here, name), "w") as f:
-                f.write(text)
-        script = 'ip link set lo up && mount --bind "$0/resolv" /etc/resolv.conf && exec "$1" -S "$2" "$0/zone"'
-        self.process = subprocess.Popen(["unshare", "--net", "--mount", "sh", "-c", script, here, os.path.realpath(sys.executable), f"{HERE}/dns.py"],
-                                        stdout=subprocess.PIPE, text=True)
-        self.there = self.process.stdout.readline() == "ready\n"
-        self.wrap = ["nsenter", f"--target={self.process.pid}", "--net", "--mount"]
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *ignored):
-        self.process.kill()
-        self.process.wait()
-        self.process.stdout.close()
-
-
 def flags(name, host, port, client, *more):
     """A member whose clients come by a socket in a folder, whatever its network is. nsenter moves it out of the folder it begins in."""
     return [f"--name={name}", f"--data-dir={folder()}/data", f"--listen-client-urls={client}", f"--advertise-client-urls={client}", f"--listen-peer-urls=http://{host}:{port}", *more]
@@ -64,9 +36,9 @@ def sockets(count):
 
 def is_one_cluster(servers, urls):
     for s in servers:
-        expect(s.wait_ready(), f"not ready: {s.text()[-600:]}")
-    ctl(urls[0], "put", "k", "v")
-    expect(ctl(urls[1], "get", "k", "--print-value-only") == "v\n", "two clusters")
+        expect(s.becomes_ready(), f"not ready: {s.text()[-600:]}")
+    etcdctl(urls[0], "put", "k", "v")
+    expect(etcdctl(urls[1], "get", "k", "--print-value-only") == "v\n", "two clusters")
 
 
 @test
@@ -107,7 +79,7 @@ def dns_answers_that_are_no_cluster():
             last = err.splitlines()[-1]
             expect(status == 1 and words in last and err.count('"fatal"') == 1, f"{domain}: status {status}: {last}")
         with Server(flags("a", "127.0.0.1", ports[0], sockets(1)[0], *own, "--discovery-srv=named.test", "--discovery-srv-name=blue"), wrap=room.wrap) as s:
-            expect(s.wait_ready(), f"--discovery-srv-name: {s.text()[-600:]}")
+            expect(s.becomes_ready(), f"--discovery-srv-name: {s.text()[-600:]}")
 
 
 class Registry:
@@ -122,9 +94,9 @@ class Registry:
                               f"--trusted-ca-file={cert}", "--client-cert-auth", "--bcrypt-cost=4",
                               f"--listen-peer-urls=http://127.0.0.1:{peer}", f"--initial-advertise-peer-urls=http://127.0.0.1:{peer}",
                               f"--initial-cluster=default=http://127.0.0.1:{peer}"], program=ETCD)
-        expect(self.server.wait_ready(), "no registry")
+        expect(self.server.becomes_ready(), "no registry")
         for words in ("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable"):
-            ctl(self.url, *words, extra=self.tls)
+            etcdctl(self.url, *words, extra=self.tls)
         shown = [f"--discovery-cert={cert}", f"--discovery-key={key}", "--discovery-user=root", "--discovery-password=secret"]
         shown += ["--discovery-dial-timeout=60s", "--discovery-request-timeout=60s"]  # a busy machine takes its time
         self.flags = [f"--discovery-endpoints={self.url}", f"--discovery-cacert={cert}", *shown]
@@ -132,7 +104,7 @@ class Registry:
                            *shown]
 
     def resize(self, token, size):
-        ctl(self.url, "--user=root:secret", "put", f"/_etcd/registry/{token}/_config/size", "--", size, extra=self.tls)
+        etcdctl(self.url, "--user=root:secret", "put", f"/_etcd/registry/{token}/_config/size", "--", size, extra=self.tls)
 
 
 def found_by(registry, token, name, client, program=None):

@@ -1,7 +1,7 @@
 """Disks that are slow, or hang, while a file is there."""
 import os
 
-from harness import folder, preloaded
+from testlib import folder, preloaded
 
 SLOW_DISK = """
 #include <unistd.h>

@@ -1,15 +1,12 @@
 """What each flag changes, seen from outside. A flag is in one of these tests, or another part of the tests has it and is named here."""
 import contextlib
-import json
 import os
 import re
 import subprocess
-import time
 import urllib.error
 import urllib.request
 
-from discovery import Room
-from harness import CLIENTS, ETCD, ORLOP, PATIENCE, Server, certificate, client_url, ctl, ended, expect, folder, free_ports, started, test, urls
+from testlib import CLIENTS, ETCD, ORLOP, PATIENCE, Authority, Room, Server, certificate, client_url, ended, etcdctl, expect, folder, free_ports, outlast, served, started, test, until, urls
 
 TESTS_FOLDER = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 SHOWN = set()  # flags that a test of this file is about
@@ -111,11 +108,8 @@ def snapshots_as_often_as_asked_for():
     """Tools wait for this line."""
     with started([*urls(), "--snapshot-count=10"]) as server:
         for _ in range(25):
-            ask_json(client_url(server.process.args), "kv/put", {"key": "aw==", "value": "dg=="})
-        end = time.monotonic() + PATIENCE
-        while "saved snapshot to disk" not in server.messages():
-            expect(time.monotonic() < end, "no snapshot after 25 entries")
-            time.sleep(0.05)
+            served(client_url(server.process.args), "kv/put", {"key": "aw==", "value": "dg=="})
+        server.wait_log("saved snapshot to disk")
 
 
 @test
@@ -124,21 +118,12 @@ def a_compaction_that_was_cut_short_goes_on_and_says_so():
     url = client_url(arguments)
     with started([*arguments, "--compaction-batch-limit=1", "--compaction-sleep-interval=1h"]) as server:
         for _ in range(10):
-            ask_json(url, "kv/put", {"key": "aw==", "value": "dg=="})
-        ask_json(url, "kv/compaction", {"revision": "10"})
+            served(url, "kv/put", {"key": "aw==", "value": "dg=="})
+        served(url, "kv/compaction", {"revision": "10"})
         server.stop()
         expect("finished scheduled compaction" not in server.messages(), "it was too quick for this test")
     with started(arguments, cwd=server.dir) as server:
-        end = time.monotonic() + PATIENCE
-        while "finished scheduled compaction" not in server.messages():
-            expect(time.monotonic() < end, "nobody hears of its end")
-            time.sleep(0.05)
-
-
-def ask_json(url, path, message, token=""):
-    request = urllib.request.Request(f"{url}/v3/{path}", json.dumps(message).encode(), {"Authorization": token} if token else {})
-    with urllib.request.urlopen(request, timeout=PATIENCE) as answer:
-        return json.load(answer)
+        server.wait_log("finished scheduled compaction")
 
 
 def turns_of_threads(pid, name):
@@ -173,19 +158,19 @@ def settings_of_users():
     with started(arguments) as server:
         url, copy = client_url(arguments), os.path.join(folder(), "copy")
         for words in ("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("snapshot", "save", copy), ("auth", "enable"):
-            ctl(url, *words)
+            etcdctl(url, *words)
         with open(copy, "rb") as f:
             expect(re.search(rb"\$2[ab]\$05\$", f.read()), "another cost")
 
         def log_in():
-            return ask_json(url, "auth/authenticate", {"name": "root", "password": "secret"})["token"]
+            return served(url, "auth/authenticate", {"name": "root", "password": "secret"})["token"]
 
         def answer_to(token):
             return status_of(f"{url}/v3/kv/range", b'{"key":"aw=="}', token)
 
+        until(lambda: answer_to(log_in()) == 200, "a token to be used within its second")
         unused = log_in()
-        expect(200 in [answer_to(log_in()) for _ in range(3)], "no token")  # a busy machine may take a second for one
-        time.sleep(3)
+        outlast(3)  # polling would renew the token
         expect(answer_to(unused) == 401, "the token lives on")
         server.stop()
 
@@ -203,13 +188,13 @@ def settings_of_membership():
             url = client_url(arguments)
             answers = [member_add(url, f"l{i}", "--learner") for i in range(3)]
             expect(answers[:2] == ["", ""] and "too many learner members" in answers[2], f"learners: {answers}")
-            ctl(url, "put", "k", "v")
+            etcdctl(url, "put", "k", "v")
             expect(member_add(url, "b") == "", "no second member")
             words = member_add(url, "c", *["--command-timeout=1s"] * (strict == "false"))  # that needs the second one, which is not there
             expect(("not enough started members" in words) == (strict == "true") and words, f"strict-reconfig-check={strict}: {words}")
             server.stop()
     with started([*arguments, "--force-new-cluster"], cwd=server.dir):
-        expect(ctl(url, "get", "k", "--print-value-only") == "v\n" and len(ctl(url, "member", "list").splitlines()) == 1, "not alone")
+        expect(etcdctl(url, "get", "k", "--print-value-only") == "v\n" and len(etcdctl(url, "member", "list").splitlines()) == 1, "not alone")
 
 
 @shows("auto-tls", "self-signed-cert-validity")
@@ -220,7 +205,7 @@ def certificates_that_it_makes():
         years = [subprocess.run(["openssl", "x509", "-in", cert, "-noout", "-checkend", str(days * 86400)], capture_output=True).returncode
                  for days in (3 * 365 - 5, 3 * 365 + 5)]
         expect(years == [0, 1], f"not three years: {years}")
-        ctl(url, "put", "k", "v", extra=["--insecure-skip-tls-verify"])
+        etcdctl(url, "put", "k", "v", extra=["--insecure-skip-tls-verify"])
 
 
 @test
@@ -229,8 +214,8 @@ def cleartext_and_tls_at_one_address():
     port = free_ports(1)[0]
     cert, key = certificate()
     with started([*urls(client=f"http://127.0.0.1:{port},https://127.0.0.1:{port}"), f"--cert-file={cert}", f"--key-file={key}"]) as server:
-        ctl(f"http://127.0.0.1:{port}", "put", "k", "v")
-        expect(ctl(f"https://127.0.0.1:{port}", "get", "k", "--print-value-only", extra=[f"--cacert={cert}"]) == "v\n", "another member")
+        etcdctl(f"http://127.0.0.1:{port}", "put", "k", "v")
+        expect(etcdctl(f"https://127.0.0.1:{port}", "get", "k", "--print-value-only", extra=[f"--cacert={cert}"]) == "v\n", "another member")
         expect([m[:23] for m in server.messages() if m.startswith("serving client traffic")] == ["serving client traffic "] * 2, server.messages())
 
 
@@ -238,14 +223,12 @@ def cleartext_and_tls_at_one_address():
 def certificate_for_other_members():
     """Who is dialled sees the one that is meant for that."""
     cert, key = certificate()
-    here, port = folder(), free_ports(1)[0]
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=dialling",
-                    "-keyout", f"{here}/key", "-out", f"{here}/cert"], check=True, capture_output=True)
+    dialling, port = Authority("dialling"), free_ports(1)[0]
     other = subprocess.Popen(["openssl", "s_server", "-accept", f"127.0.0.1:{port}", "-cert", cert, "-key", key, "-Verify", "1", "-naccept", "1"],
                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     peer = f"https://127.0.0.1:{free_ports(1)[0]}"
-    tls = [f"--peer-cert-file={cert}", f"--peer-key-file={key}", f"--peer-trusted-ca-file={cert}", f"--peer-client-cert-file={here}/cert",
-           f"--peer-client-key-file={here}/key"]
+    tls = [f"--peer-cert-file={cert}", f"--peer-key-file={key}", f"--peer-trusted-ca-file={cert}", f"--peer-client-cert-file={dialling.cert}",
+           f"--peer-client-key-file={dialling.key}"]
     arguments = [a for a in urls(peer=peer) if "initial-cluster" not in a]
     with Server([*arguments, f"--initial-cluster=default={peer},o=https://127.0.0.1:{port}", *tls]):
         seen = ""

@@ -4,10 +4,8 @@ import os
 import signal
 import socket
 import threading
-import time
 
-from discovery import Room
-from harness import ETCD, ORLOP, PATIENCE, Server, ctl, ended, expect, free_ports, started, test, urls
+from testlib import ETCD, ORLOP, PATIENCE, Room, Server, ended, etcdctl, expect, free_ports, started, test, urls
 from listener import Listener
 
 
@@ -28,7 +26,7 @@ class Echo(Listener):
 def gateway(program, endpoints, *more, **how):
     port = free_ports(1)[0]
     server = Server(["gateway", "start", f"--listen-addr=127.0.0.1:{port}", f"--endpoints={','.join(endpoints)}", *more], program=program, **how)
-    expect(server.wait_ready(), f"not ready: {server.text()[-500:]}")
+    expect(server.becomes_ready(), f"not ready: {server.text()[-500:]}")
     return server, port
 
 
@@ -72,8 +70,8 @@ def a_client_behind_a_gateway():
         member = next(a for a in arguments if a.startswith("--listen-client")).split("//")[1]
         server, port = gateway(ORLOP, [member])
         with server:
-            ctl(f"127.0.0.1:{port}", "put", "k", "v")
-            expect(ctl(f"127.0.0.1:{port}", "get", "k", "--print-value-only") == "v\n", "another value")
+            etcdctl(f"127.0.0.1:{port}", "put", "k", "v")
+            expect(etcdctl(f"127.0.0.1:{port}", "get", "k", "--print-value-only") == "v\n", "another value")
 
 
 @test
@@ -85,8 +83,7 @@ def a_slow_reader_costs_a_gateway_no_memory():
         clients = [socket.create_connection(("127.0.0.1", port), PATIENCE) for _ in range(50)]
         for s in clients:
             s.setblocking(False)
-        end = time.monotonic() + 1
-        while time.monotonic() < end:
+        for _ in range(200):
             for s in clients:
                 try:
                     s.send(bytes(1 << 20))
@@ -119,6 +116,6 @@ def a_gateway_finds_members_by_dns():
             print("no namespaces here: not tried")
             return
         with Server(["gateway", "start", "--discovery-srv=pair.test", "--insecure-discovery"], wrap=room.wrap) as s:
-            expect(s.wait_ready() and '"endpoints":["one.test:7"]' in s.text(), s.text())
+            expect(s.becomes_ready() and '"endpoints":["one.test:7"]' in s.text(), s.text())
         status, _, err = ended(["gateway", "start", "--discovery-srv=pair.test"], wrap=room.wrap)
         expect(status == 1 and "no endpoints found" in err, err)

@@ -1,14 +1,12 @@
 """What calls keep while they are open, and what writes leave behind when their clients go, stays within --memory-budget."""
 import contextlib
 import os
-import signal
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from disks import HANGING_DISK, disk_with_a_switch
-from harness import PATIENCE, Server, client_url, expect, free_ports, metric, port_of, post, served, started, test, urls
-from http2 import ACK, CANCEL, DATA, END_HEADERS, END_STREAM, HEADERS, PING, RESET, WINDOW, Connection, call, data_frames, field, frame, message, request
+from testlib import Server, client_url, expect, free_ports, metric, port_of, post, served, started, test, until, urls
+from testlib.http2 import ACK, CANCEL, DATA, END_HEADERS, END_STREAM, HEADERS, PING, RESET, WINDOW, Connection, call, data_frames, field, frame, message, request
 from memory import BUDGET_MIB, between, expect_within_the_budget, next_end, open_calls, put_all
 
 BUDGET = f"--memory-budget={BUDGET_MIB}MiB"
@@ -40,14 +38,14 @@ def leader_and_follower(env: dict[str, str] | None = None) -> Iterator[tuple[Ser
     peers = [f"http://127.0.0.1:{port}" for port in free_ports(2)]
     both = [f"--initial-cluster=a={peers[0]},b={peers[1]}", BUDGET, "--election-timeout=2000"]
     with Server([*urls(peer=peers[0]), "--name=a", *both], env=env) as a, started([*urls(peer=peers[1]), "--name=b", *both], env=env) as b:
-        expect(a.wait_ready(), "not ready")
+        expect(a.becomes_ready(), "not ready")
         yield (a, b) if metric(client_url(a.process.args), "etcd_server_is_leader") else (b, a)
 
 
 @test
 def reads_that_wait_keep_their_requests_within_the_budget() -> None:
     with leader_and_follower() as (server, other), Connection(port_of(server)) as c:
-        other.process.send_signal(signal.SIGSTOP)
+        other.pause()
         ends = send_many(c, GET, field(1, LARGE))
         expect(any(REFUSAL in end for end in ends), f"{ends}")
         expect(call(port_of(server), GET, field(1, b"k") + b"\x38\x01")[0] == "0", "a serializable read of somebody else is refused")
@@ -76,10 +74,7 @@ def watchers_stay_within_the_budget() -> None:
 
 def await_put(server: Server) -> None:
     """Until the room is given back."""
-    end = time.monotonic() + PATIENCE
-    while (ended := call(port_of(server), PUT, field(1, b"k")))[0] != "0":
-        expect(time.monotonic() < end, f"{ended}")
-        time.sleep(0.05)
+    until(lambda: call(port_of(server), PUT, field(1, b"k"))[0] == "0", "a put to be accepted")
 
 
 @test
@@ -114,7 +109,7 @@ def writes_left_behind_a_disk_that_hangs_stay_within_the_budget() -> None:
 @test
 def writes_left_at_a_follower_of_a_leader_that_stands_still_stay_within_the_budget() -> None:
     with leader_and_follower() as (leader, follower):
-        leader.process.send_signal(signal.SIGSTOP)
+        leader.pause()
         leave_writes(follower)
 
 
@@ -129,11 +124,8 @@ def writes_left_at_a_follower_stay_within_the_budget_of_a_leader_whose_disk_hang
 @test
 def writes_left_at_a_member_without_a_leader_stay_within_the_budget() -> None:
     with leader_and_follower() as (server, other):
-        other.process.send_signal(signal.SIGSTOP)
-        end = time.monotonic() + PATIENCE
-        while metric(client_url(server.process.args), "etcd_server_has_leader"):
-            expect(time.monotonic() < end, "it goes on leading")
-            time.sleep(0.1)
+        other.pause()
+        until(lambda: not metric(client_url(server.process.args), "etcd_server_has_leader"), "the leader to step down")
         leave_writes(server)
 
 

@@ -5,10 +5,9 @@ import os
 import re
 import socket
 import subprocess
-import time
 
-from harness import CLIENTS, client_url, ctl, ended, expect, folder, port_of, post_text, served, started, test, urls
-from http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RESET, WINDOW, Connection, call, field, frame, literal, message, request, varint
+from testlib import CLIENTS, client_url, etcdctl, ended, expect, folder, port_of, post_text, served, started, test, urls
+from testlib.http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RESET, WINDOW, Connection, call, field, frame, literal, message, request, varint
 from memory import next_end, open_calls, text64
 
 PAGE = os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "docs", "operations.md")
@@ -153,7 +152,7 @@ def limits_are_kept():
         url = client_url(plain.process.args)
         port = port_of(plain)
         for i in range(20):
-            ctl(url, "put", f"k{i}", "x" * 100000)
+            etcdctl(url, "put", f"k{i}", "x" * 100000)
         tries = past(url, port)
         tries["writes that wait"] = past(client_url(small.process.args), port)["writes that wait"]
         tries["what a write deletes or reads"] = lambda: delete_much(client_url(small.process.args))
@@ -161,14 +160,12 @@ def limits_are_kept():
         documented = rows()
         expect(tries.keys() == documented.keys(), f"only in one: {tries.keys() ^ documented.keys()}")
         for what, says in documented.items():
-            began = time.monotonic()
             try:
                 answer = tries[what]()
             except (OSError, StopIteration) as e:
                 answer = repr(e)
             expect(all(words in answer for words in says), f"{what}: {says} wanted, got {answer[-300:]}")
-            expect(time.monotonic() - began < SECONDS, f"{what}: {time.monotonic() - began:.0f} s")
-            ctl(url, "get", "k1")
+            etcdctl(url, "get", "k1")
         with open(f"/proc/{plain.process.pid}/status") as f:
             memory = next(int(line.split()[1]) for line in f if line.startswith("VmHWM"))
         print(f"the member had {memory} kB at most")

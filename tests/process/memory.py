@@ -3,11 +3,10 @@ import base64
 import os
 import re
 import signal
-import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import PATIENCE, Failed, Server, client_url, expect, free_ports, port_of, post, served, started, test, urls
-from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, WINDOW, Connection, call, field, frame, message, request
+from testlib import PATIENCE, Failed, Server, attempt, client_url, expect, free_ports, port_of, post, served, started, test, until, urls
+from testlib.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, WINDOW, Connection, call, field, frame, message, request
 
 BUDGET_MIB = 32
 PATIENT = "--election-timeout=10000"  # which a request has twice, and five seconds
@@ -84,7 +83,7 @@ def reads_that_waited_for_the_others_stay_within_the_budget() -> None:
     gets, peers = 300, [f"http://127.0.0.1:{port}" for port in free_ports(2)]
     both = [f"--initial-cluster=a={peers[0]},b={peers[1]}", f"--memory-budget={BUDGET_MIB}MiB"]
     with Server([*urls(peer=peers[0]), "--name=a", *both]) as server, started([*urls(peer=peers[1]), "--name=b", *both]):
-        expect(server.wait_ready(), "not ready")
+        expect(server.becomes_ready(), "not ready")
         url = client_url(server.process.args)
         put = {"key": base64.b64encode(b"k").decode(), "value": base64.b64encode(bytes(1 << 20)).decode()}
         served(url, "kv/put", put)
@@ -145,12 +144,8 @@ class Group:
 
     def remove(self):
         """The kernel forgets a process a little after its end."""
-        for _ in range(100 if self.path else 0):
-            try:
-                os.rmdir(self.path)
-                return
-            except OSError:
-                time.sleep(0.05)
+        if self.path:
+            until(lambda: attempt("rmdir", self.path).returncode == 0, "the cgroup to be empty")
 
 
 def write_objects(url):
@@ -266,9 +261,7 @@ def a_write_that_would_not_fit_is_refused_and_changes_nothing() -> None:
         with open_calls(port_of(server), "/etcdserverpb.Watch/Watch", b"\x0a\x05\x0a\x01l\x30\x01", 1) as watcher:
             next(came for came in watcher.frames() if came[0] == DATA)
             expect(is_too_heavy(post(url, "kv/deleterange", large)), "previous values for a watcher: not refused")
-        until = time.monotonic() + PATIENCE
-        while is_too_heavy(answer := post(url, "kv/deleterange", large)) and time.monotonic() < until:
-            time.sleep(0.05)  # until the watcher is gone
+        answer = until(lambda: not is_too_heavy(said := post(url, "kv/deleterange", large)) and said, "the watcher to be gone")
         expect(answer.get("deleted") == str(LARGE_KEYS), f"values that nobody wants: {answer}")
         expect_within_the_budget(server)
 
@@ -339,7 +332,7 @@ def a_follower_that_was_away_applies_heavy_writes_a_few_at_a_time() -> None:
     a, b, c = ([*urls(peer=peer), f"--name={name}", f"--initial-cluster={cluster}", "--election-timeout=3000"] for name, peer in peers.items())
     c.append(f"--memory-budget={BUDGET_MIB}MiB")
     with Server(a) as first, started(b), started(c) as follower:
-        expect(first.wait_ready(), "not ready")
+        expect(first.becomes_ready(), "not ready")
         put_all(client_url(a), [f"{n:06}" for n in range(parts * keys)], 1, 125)
         expect(served(client_url(c), "kv/range", between("0", ":", count_only=True))["count"] == str(parts * keys), "keys are missing")
         follower.stop()

@@ -2,10 +2,9 @@
 import json
 import os
 import re
-import time
 
 from effects import TESTS_FOLDER
-from harness import PATIENCE, client_url, ctl, expect, folder, started, test, urls
+from testlib import client_url, etcdctl, expect, folder, started, test, until, urls
 from usage import get, wait_counted
 
 FOLDER = os.path.join(os.path.dirname(TESTS_FOLDER), "docs", "monitoring")
@@ -25,8 +24,5 @@ def dashboards_and_alerts_ask_for_what_there_is():
     asked -= {"etcd_network_peer_round_trip_time_seconds_bucket"}  # a member alone has no peers
     with started(arguments):
         wait_counted(url)
-        ctl(url, "put", "a/b", "c")
-        end = time.monotonic() + PATIENCE
-        while (missing := asked - set(METRIC.findall(get(url, "/metrics")[1]))) and time.monotonic() < end:
-            time.sleep(0.1)
-        expect(not missing, f"no member has {missing}")
+        etcdctl(url, "put", "a/b", "c")
+        until(lambda: asked <= set(METRIC.findall(get(url, "/metrics")[1])), f"all of the metrics {sorted(asked)}")

@@ -3,7 +3,7 @@ import base64
 import os
 import signal
 
-from harness import client_url, ctl, expect, folder, post, served, started, test, urls
+from testlib import client_url, etcdctl, expect, folder, post, served, started, test, urls
 
 
 @test
@@ -15,10 +15,10 @@ def signed_tokens_outlive_a_crash():
     url = client_url(arguments)
     get = ("kv/range", {"key": base64.b64encode(b"k").decode()})
     with started(arguments) as server:
-        ctl(url, "put", "k", "v")
-        ctl(url, "user", "add", "root:secret")
-        ctl(url, "user", "grant-role", "root", "root")
-        ctl(url, "auth", "enable")
+        etcdctl(url, "put", "k", "v")
+        etcdctl(url, "user", "add", "root:secret")
+        etcdctl(url, "user", "grant-role", "root", "root")
+        etcdctl(url, "auth", "enable")
         token = served(url, "auth/authenticate", {"name": "root", "password": "secret"})["token"]
         served(url, *get, token)
         server.stop(signal.SIGKILL)

@@ -1,13 +1,14 @@
 """Traces: the same ones as etcd's, and no harm from a collector that takes none."""
+import contextlib
 import os
+import signal
 import socket
 import subprocess
-import time
 
 from collector import Collector
 from effects import shows
-from harness import CLIENTS, ETCD, ORLOP, PATIENCE, Server, client_url, ctl, expect, free_ports, metric, port_of, preloaded, started, urls
-from http2 import call
+from testlib import CLIENTS, ETCD, ORLOP, PATIENCE, Failed, client_url, etcdctl, expect, free_ports, metric, port_of, preloaded, started, until, urls
+from testlib.http2 import call
 
 ASKED = [["put", "a", "1"], ["get", "a"], ["get", "a", "b", "--limit=3", "--keys-only", "--rev=1"], ["get", "a", "--from-key", "--count-only"], ["del", "a"],
          ["lease", "grant", "100"], ["lease", "list"], ["lease", "revoke", "5"], ["lease", "keep-alive", "--once", "5"], ["compact", "2", "--physical"],
@@ -45,25 +46,23 @@ def traces_are_those_of_etcd():
         for server in servers:
             for words in ASKED:
                 ask(client_url(server.process.args), words)
-        end = time.monotonic() + PATIENCE
-        only = ["nothing yet"]
-        while only and time.monotonic() < end:
-            time.sleep(5.5)  # etcd sends every five seconds
+
+        def differences():
             theirs, ours = (described(list(c.spans)) for c in collectors)
-            only = [f"etcd: {s}" for s in theirs if s not in ours] + [f"orlop: {s}" for s in ours if s not in theirs]
-        expect(len(ours) > 20 and not only, f"{len(theirs)} and {len(ours)} spans; {only}")
+            return [f"etcd: {s}" for s in theirs if s not in ours] + [f"orlop: {s}" for s in ours if s not in theirs]
+
+        with contextlib.suppress(Failed):  # the next line names the differences
+            until(lambda: len(collectors[1].spans) > 20 and not differences(), "the same spans")
+        expect(len(collectors[1].spans) > 20 and not differences(), f"{len(collectors[1].spans)} spans; {differences()}")
         expect(all(s["start"] <= s["end"] and len(s["trace"]) == 32 for s in collectors[1].spans), "times or ids")
     finally:
         for end in (*servers, *collectors):
             end.close()
 
 
-def await_spans(collector: Collector, server: Server, count: int) -> None:
+def await_spans(collector: Collector, count: int) -> None:
     """They are sent every five seconds; at the end there is little time for it."""
-    end = time.monotonic() + PATIENCE
-    while len(collector.spans) < count:
-        expect(time.monotonic() < end, f"{len(collector.spans)} spans of {count}; the member's last words: {server.text()[-600:]}")
-        time.sleep(0.1)
+    until(lambda: len(collector.spans) >= count, f"{count} spans")
 
 
 @shows("distributed-tracing-sampling-rate")
@@ -73,7 +72,7 @@ def a_client_decides_what_is_traced():
         for key, headers in (b"a", []), (b"b", [(b"traceparent", PARENT + b"0")]), (b"c", [(b"traceparent", PARENT + b"1")]), (b"d", [(b"traceparent", b"00-x")]):
             call(port, "/etcdserverpb.KV/Range", b"\x0a\x01" + key, *headers)
         call(port, "/etcdserverpb.KV/Range", b"\x0a\x02\xff\xfe", (b"traceparent", PARENT + b"1"))  # no text: a collector would refuse it
-        await_spans(collector, server, 4)
+        await_spans(collector, 4)
     inner = [s["attributes"]["range_begin"] for s in collector.spans if s["kind"] == 1]
     outer = {(s["trace"], s["parent"]) for s in collector.spans if s["kind"] == 2}
     expect(inner == ["c", "??"] and outer == {(PARENT[3:35].decode(), PARENT[36:52].decode())}, f"{inner} {outer}")
@@ -98,8 +97,8 @@ int clock_gettime(clockid_t id, struct timespec *now)
 @shows()
 def a_clock_that_is_set_back_holds_no_trace_up() -> None:
     with Collector() as collector, started([*urls(), *tracing(collector.address, 1000000)], env=preloaded(CLOCK_SET_BACK)) as server:
-        ctl(client_url(server.process.args), "get", "k")
-        await_spans(collector, server, 2)
+        etcdctl(client_url(server.process.args), "get", "k")
+        await_spans(collector, 2)
 
 
 def a_collector_that_takes_nothing(address):
@@ -108,10 +107,8 @@ def a_collector_that_takes_nothing(address):
         url = client_url(arguments)
         subprocess.run([os.path.join(CLIENTS, "benchmark"), f"--endpoints={url}", "--clients=10", "--conns=2", "put", "--total=3000"], check=True, capture_output=True, timeout=60)
         expect(metric(url, "orlop_trace_spans_dropped_total") >= 6000 - 2048 - 512 and metric(url, "orlop_trace_spans_sent_total") == 0, "nothing was dropped")
-        ctl(url, "get", "k")
-        began = time.monotonic()
-        server.stop()
-        expect(time.monotonic() - began < 5, "it waits for its collector")
+        etcdctl(url, "get", "k")
+        expect(server.stop() == -signal.SIGTERM, "it does not stop normally")
 
 
 @shows()

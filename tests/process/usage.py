@@ -3,12 +3,11 @@ import base64
 import json
 import re
 import signal
-import time
 import urllib.error
 import urllib.request
 
-from effects import ask_json, shows
-from harness import Failed, PATIENCE, client_url, ctl, ended, expect, free_ports, started, urls
+from effects import shows
+from testlib import PATIENCE, client_url, ended, etcdctl, expect, free_ports, served, started, until, urls
 
 
 def get(url, path, token=""):
@@ -26,17 +25,11 @@ def metrics(url, name):
 
 
 def wait_counted(url):
-    end = time.monotonic() + PATIENCE
-    while time.monotonic() < end:
-        page = json.loads(get(url, "/orlop/usage")[1])
-        if page["counted"]:
-            return page
-        time.sleep(0.05)
-    raise Failed("not counted in time")
+    return until(lambda: (page := json.loads(get(url, "/orlop/usage")[1]))["counted"] and page, "the usage to be counted")
 
 
 def put(url, key, value):
-    ask_json(url, "kv/put", {"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()})
+    served(url, "kv/put", {"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()})
 
 
 @shows("usage-prefix-depth")
@@ -52,9 +45,9 @@ def usage_by_prefix():
             put(url, b"/registry/pods/%d" % i, b"12345")
         put(url, b'a"\n\xff\\/b/c', b"")
         put(url, b"plain", b"1")
-        ctl(url, "del", "/registry/pods/4")
-        ctl(url, "get", "/registry/pods/", "--prefix")
-        ctl(url, "compact", "5")
+        etcdctl(url, "del", "/registry/pods/4")
+        etcdctl(url, "get", "/registry/pods/", "--prefix")
+        etcdctl(url, "compact", "5")
         keys = {"": 1, "/registry/pods/": 4, r'a\\\"\\n\\xff\\\\/b/': 1, "other": 0}
         expect(metrics(url, "orlop_usage_keys") == keys, metrics(url, "orlop_usage_keys"))
         expect(metrics(url, "orlop_usage_bytes")["/registry/pods/"] == 4 * 21, "bytes")
@@ -77,8 +70,8 @@ def names_of_prefixes_are_for_those_who_may_read():
         put(url, b"secret/a", b"1")
         for words in ("user", "add", "root:r"), ("user", "grant-role", "root", "root"), ("user", "add", "some:s"), ("role", "add", "part"), \
                 ("role", "grant-permission", "part", "read", "secret/", "--prefix"), ("user", "grant-role", "some", "part"), ("auth", "enable"):
-            ctl(url, *words)
-        root, some = (ask_json(url, "auth/authenticate", {"name": name, "password": name[0]})["token"] for name in ("root", "some"))
+            etcdctl(url, *words)
+        root, some = (served(url, "auth/authenticate", {"name": name, "password": name[0]})["token"] for name in ("root", "some"))
         for token, wanted in ("", 401), ("nonsense", 401), (some, 403), (root, 200), (f"Bearer {root}", 200):
             status, text = get(url, "/orlop/usage", token)
             expect(status == wanted, f"{status} and not {wanted}: {text}")

@@ -1,11 +1,10 @@
 """Users and members, by requests that etcdctl does not send."""
 import contextlib
 import json
-import signal
 import urllib.request
 
-from harness import PATIENCE, Server, client_url, ctl, expect, free_ports, metric, port_of, post, served, started, test, urls
-from http2 import call, field
+from testlib import PATIENCE, Server, client_url, etcdctl, expect, free_ports, metric, port_of, post, served, started, test, urls
+from testlib.http2 import call, field
 from memory import text64
 
 HASH_OF_NEW = "$2a$04$aaaaaaaaaaaaaaaaaaaaae7CiAoUG.7SHqJkAzfnqa9jtsa.zlLHe"
@@ -15,7 +14,7 @@ def with_users(url: str) -> str:
     """Root, and `u`, who reads below e/. Returns root's token."""
     for command in ("user add root:root", "user grant-role root root", "user add u:old", "role add r", "role grant-permission r --prefix read e/",
                     "user grant-role u r", "auth enable"):
-        ctl(url, *command.split())
+        etcdctl(url, *command.split())
     return served(url, "auth/authenticate", {"name": "root", "password": "root"})["token"]
 
 
@@ -48,7 +47,7 @@ def a_watcher_hears_nothing_that_came_after_his_right_was_gone() -> None:
     same = ["--initial-cluster=" + ",".join(f"m{i}={peer}" for i, peer in enumerate(peers)), "--bcrypt-cost=4", "--election-timeout=4000", "--io-threads=1"]
     with contextlib.ExitStack() as running:
         members = [running.enter_context(Server([*urls(peer=peer), f"--name=m{i}", *same])) for i, peer in enumerate(peers)]
-        expect(all(m.wait_ready() for m in members), "not ready")
+        expect(all(m.becomes_ready() for m in members), "not ready")
         follower, _, leader = sorted(members, key=lambda m: metric(client_url(m.process.args), "etcd_server_is_leader"))
         url, there = client_url(leader.process.args), client_url(follower.process.args)
         root = with_users(url)
@@ -57,10 +56,10 @@ def a_watcher_hears_nothing_that_came_after_his_right_was_gone() -> None:
         watch = urllib.request.Request(f"{there}/v3/watch", json.dumps({"create_request": {"key": text64("e/1")}}).encode(), {"Authorization": token})
         with urllib.request.urlopen(watch, timeout=PATIENCE) as lines:
             expect(b"canceled" not in lines.readline(), "no watcher")
-            follower.process.send_signal(signal.SIGSTOP)
+            follower.pause()
             served(url, "auth/user/revoke", {"name": "u", "role": "r"}, root)
             served(url, "kv/put", {"key": text64("e/1"), "value": text64("secret")}, root)
-            follower.process.send_signal(signal.SIGCONT)
+            follower.resume()
             last = lines.readline().decode()
             expect("permission denied" in last, last)
 

@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Runs a program as on a Linux of 2016: old_kernel.py PROGRAM [ARGS]. What the kernel has learnt since 4.9 says "no such call"."""
 import ctypes
 import errno

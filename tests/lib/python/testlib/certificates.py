@@ -3,8 +3,9 @@ import secrets
 from typing import NamedTuple
 
 from .programs import run
-from .runner import folder
+from .runner import fixture, folder
 
+LOCALHOST = "DNS:localhost,IP:127.0.0.1"
 _NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
 
 
@@ -29,15 +30,23 @@ class Identity(NamedTuple):
 class Authority:
     """A self-signed CA."""
 
-    def __init__(self, name: str = "test CA", days: int = 365) -> None:
+    def __init__(self, name: str = "test CA", days: int = 365, names: str = "") -> None:
         self._dir = folder()
         self.cert, self.key = f"{self._dir}/ca.pem", f"{self._dir}/ca.key"
-        run("openssl", "req", "-x509", *_NEW_KEY, "-days", days, "-subj", f"/CN={name}", "-keyout", self.key, "-out", self.cert)
+        run("openssl", "req", "-x509", *_NEW_KEY, "-days", days, "-subj", f"/CN={name}", "-keyout", self.key, "-out", self.cert,
+            *(["-addext", f"subjectAltName={names}"] if names else []))
 
-    def issue(self, common_name: str = "localhost", names: str = "DNS:localhost,IP:127.0.0.1", days: int = 365) -> Identity:
+    def issue(self, common_name: str = "localhost", names: str = LOCALHOST, days: int = 365) -> Identity:
         """A certificate for both server and client use."""
         stem = f"{self._dir}/{secrets.token_hex(4)}"
         run("openssl", "req", "-x509", *_NEW_KEY, "-CA", self.cert, "-CAkey", self.key, "-days", days,
             "-subj", f"/CN={common_name}", "-addext", f"subjectAltName={names}", "-addext", "basicConstraints=CA:FALSE",
             "-addext", "extendedKeyUsage=serverAuth,clientAuth", "-keyout", f"{stem}.key", "-out", f"{stem}.pem")
         return Identity(f"{stem}.pem", f"{stem}.key", self.cert)
+
+
+@fixture
+def certificate() -> tuple[str, str]:
+    """A certificate for localhost that is its own CA, and its key."""
+    own = Authority("localhost", names=LOCALHOST)
+    return own.cert, own.key

@@ -8,13 +8,14 @@ from typing import Any
 
 from .gateway import b64, post, served
 from .ports import free_ports
-from .programs import ETCDCTL, ORLOP, ORLOPCTL, attempt, output_of
+from .programs import CLIENTS, ETCDCTL, ORLOP, ORLOPCTL, attempt, output_of, spawn
 from .runner import expect, folder
 from .server import Server
 from .wait import PATIENCE, until
 
 # Under --stress a process is paused for up to half a second. With this timeout that starts no election.
 STEADY_LEADER = ("--heartbeat-interval=50", "--election-timeout=2000")
+_NOT_YET = ("unhealthy cluster", "not enough started members", "in sync with leader")
 
 
 class Member:
@@ -81,6 +82,13 @@ class Member:
         """Every key and its value, by a linearizable read."""
         found = served(self.url, "kv/range", {"key": b64("\0"), "range_end": b64("\0"), "revision": revision}, token)
         return {_text(kv["key"]): _text(kv.get("value", "")) for kv in found.get("kvs", [])}
+
+    def revision(self, token: str = "") -> int:
+        return int(served(self.url, "kv/range", {"key": b64("\0")}, token)["header"]["revision"])
+
+    def load(self, *words: object) -> subprocess.Popen[str]:
+        """Starts etcd's benchmark tool against this member."""
+        return spawn(f"{CLIENTS}/benchmark", f"--endpoints={self.url}", *words)
 
     def status(self, token: str = "") -> dict[str, Any]:
         """The Status response, or {} when the member does not give one."""
@@ -151,6 +159,33 @@ class Cluster:
     def followers(self) -> list[Member]:
         leader = self.leader()
         return [m for m in self.running() if m is not leader]
+
+    def add(self, name: str, program: str = ORLOP, learner: bool = False) -> Member:
+        """Announces a new member, which the caller starts. Members refuse this until they have been connected for a while."""
+        member = Member(*self.flags, "--initial-cluster-state=existing", name=name, program=program)
+        self._reconfigure("add", {"peerURLs": [member.peer_url], "isLearner": learner})
+        self.members.append(member)
+        member.initial_cluster = self.initial_cluster()
+        return member
+
+    def promote(self, learner: Member) -> None:
+        self._reconfigure("promote", {"ID": learner.id(self.token)})
+
+    def remove(self, member: Member) -> None:
+        """The member, if it runs, stops by itself."""
+        listed = served(self.leader().url, "cluster/member/list", {"linearizable": True}, self.token)["members"]
+        if member.running:
+            self.transfer_leadership(next(m for m in [self.leader(), *self.running()] if m is not member))
+        self._reconfigure("remove", {"ID": next(m["ID"] for m in listed if member.peer_url in m["peerURLs"])})
+        self.members.remove(member)
+
+    def _reconfigure(self, route: str, body: dict[str, Any]) -> None:
+        """Waits while the leader says that the cluster is not ready for the change; any other error fails the test."""
+        def accepted() -> bool:
+            response = post(self.leader().url, f"cluster/member/{route}", body, self.token)
+            expect("code" not in response or any(words in response["message"] for words in _NOT_YET), f"member {route}: {response}")
+            return "code" not in response
+        until(accepted, f"the cluster to accept member {route}")
 
     def transfer_leadership(self, to: Member) -> None:
         leader = self.leader()

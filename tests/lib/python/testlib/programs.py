@@ -4,7 +4,7 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
-from .runner import Failed, expect, folder
+from .runner import Failed, at_end, expect, folder
 from .wait import PATIENCE
 
 ROOT = str(Path(__file__).resolve().parents[4])
@@ -45,6 +45,26 @@ def run(*command: object, env: Mapping[str, str] | None = None, cwd: str | Path 
         seconds: float = 2 * PATIENCE) -> str:
     """Runs a command that must succeed, and returns its standard output."""
     return output_of(attempt(*command, env=env, cwd=cwd, stdin=stdin, seconds=seconds))
+
+
+def spawn(*command: object, env: Mapping[str, str] | None = None, cwd: str | Path | None = None) -> subprocess.Popen[str]:
+    """Starts a command with pipes for its input and its merged output. It is killed when the test ends."""
+    process = subprocess.Popen([str(word) for word in command], env=environment(env), cwd=cwd, text=True, errors="replace",
+                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    at_end(process.wait)
+    at_end(process.kill)
+    return process
+
+
+def finish(process: subprocess.Popen[str], stdin: str = "", seconds: float = 2 * PATIENCE) -> str:
+    """Closes the input of a spawned command, which must then succeed. Returns its remaining output."""
+    try:
+        output = process.communicate(stdin, timeout=seconds)[0]
+    except subprocess.TimeoutExpired:
+        process.kill()
+        raise Failed(f"still running after {seconds:.0f} s: {process.args!r:.400}: {process.communicate()[0][-1000:]}") from None
+    expect(process.returncode == 0, f"{process.args!r:.400}: exit status {process.returncode}: {output[-1500:]}")
+    return output
 
 
 def preloaded(source: str, **texts: str) -> dict[str, str]:

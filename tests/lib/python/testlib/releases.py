@@ -1,5 +1,6 @@
-"""The programs of released versions, built once from this repository's history."""
+"""The programs of released versions, of orlop and of etcd. Each is built once."""
 import fcntl
+import hashlib
 import os
 import shutil
 from pathlib import Path
@@ -7,15 +8,15 @@ from pathlib import Path
 from .programs import ROOT, attempt, run
 from .runner import expect
 
+CACHE = Path(os.environ.get("ORLOP_CACHE", Path.home() / ".cache/orlop"))
 RELEASES = ("eacd8c9", "d60e420")  # oldest first
 
 
 def released(commit: str) -> str:
     """The build directory of a release. Its parent directory holds the release's source."""
-    cache = Path(os.environ.get("ORLOP_CACHE", Path.home() / ".cache/orlop"))
-    cache.mkdir(parents=True, exist_ok=True)
-    tree = cache / f"release-{commit}"
-    with open(cache / f"release-{commit}.lock", "w") as lock:
+    CACHE.mkdir(parents=True, exist_ok=True)
+    tree = CACHE / f"release-{commit}"
+    with open(CACHE / f"release-{commit}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # parts run in parallel
         if not (tree / "complete").exists():
             _build(commit, tree)
@@ -35,3 +36,14 @@ def _build(commit: str, tree: Path) -> None:
     run("meson", "setup", "build", "--buildtype=release", "-Db_ndebug=false", cwd=tree, env=env, seconds=600)
     run("ninja", "-C", "build", "orlop", "orlopctl", "orloputl", "tests/unit/embedded_test", cwd=tree, env=env, seconds=3000)
     (tree / "complete").touch()
+
+
+def old_etcd(version: str) -> str:
+    """The server of etcd "3.5" or "3.6", from the module in tests/tools."""
+    module = Path(ROOT, "tests/tools", f"etcd-{version}")
+    program = CACHE / f"etcd-{version}-{hashlib.sha256((module / 'go.sum').read_bytes()).hexdigest()[:16]}" / "etcd"
+    if not program.exists():
+        part = f"{program}.part{os.getpid()}"
+        run(os.environ.get("GO", "go"), "build", "-trimpath", "-o", part, "go.etcd.io/etcd/server/v3", cwd=module, seconds=3000)
+        os.rename(part, program)
+    return str(program)

@@ -1,30 +1,36 @@
 """Collects and runs the tests of one part, and prints what ./dev expects of a part."""
 import atexit
 import contextlib
+import functools
 import importlib
 import os
+import re
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import NoReturn
+from typing import NoReturn, TypeVar
 
 LONG = "--long" in sys.argv
 TESTS: dict[str, Callable[[], None]] = {}
 
-_cleanups = contextlib.ExitStack()
-atexit.register(_cleanups.close)
+T = TypeVar("T")
+
+_scopes = [contextlib.ExitStack()]  # the cleanups of the process, then those of the running test
+atexit.register(_scopes[0].close)
 
 
 class Failed(Exception):
     """A test's expectation does not hold."""
 
 
-def expect(condition: object, message: str) -> None:
+def expect(condition: object, message: object) -> None:
     if not condition:
         raise Failed(message)
 
@@ -33,17 +39,40 @@ def expect_equal(got: object, wanted: object, what: str) -> None:
     expect(got == wanted, f"{what}: expected {wanted!r:.600}, got {got!r:.600}")
 
 
+def add_test(name: str, function: Callable[[], None]) -> None:
+    """For tests that are generated from a table."""
+    if name in TESTS:
+        raise ValueError(f"two tests are named {name}")
+    TESTS[name] = function
+
+
 def test(function: Callable[[], None]) -> Callable[[], None]:
     """Registers a test under the function's name."""
-    if function.__name__ in TESTS:
-        raise ValueError(f"two tests are named {function.__name__}")
-    TESTS[function.__name__] = function
+    add_test(function.__name__, function)
     return function
 
 
 def at_end(function: Callable[..., object], *arguments: object) -> None:
     """Calls the function when the current test ends. The last one registered is called first."""
-    _cleanups.callback(function, *arguments)
+    _scopes[-1].callback(function, *arguments)
+
+
+@contextlib.contextmanager
+def _scope(cleanups: contextlib.ExitStack) -> Iterator[None]:
+    _scopes.append(cleanups)
+    try:
+        yield
+    finally:
+        _scopes.pop()
+
+
+def fixture(function: Callable[[], T]) -> Callable[[], T]:
+    """For something that several tests share: it is made on first use, and cleaned up when the part ends."""
+    @functools.cache
+    def once() -> T:
+        with _scope(_scopes[0]):
+            return function()
+    return once
 
 
 def folder() -> str:
@@ -58,7 +87,7 @@ def _failure_of(name: str, part: Path) -> str | None:
     if name not in TESTS:
         return "there is no such test"
     try:
-        with _cleanups:
+        with contextlib.ExitStack() as cleanups, _scope(cleanups):
             TESTS[name]()
     except Exception as error:
         frames = [f for f in traceback.extract_tb(error.__traceback__) if Path(f.filename).resolve().parent == part]
@@ -67,21 +96,37 @@ def _failure_of(name: str, part: Path) -> str | None:
     return None
 
 
-def main(run_script: str) -> NoReturn:
-    """Imports every module beside `run_script`, then runs the tests named on the command line, or all of them."""
+def _run_here(name: str, part: Path) -> bool:
+    began = time.monotonic()
+    failure = _failure_of(name, part)
+    if failure is None:
+        print(f"ok {name} ({time.monotonic() - began:.1f}s)", flush=True)
+    else:
+        print(f"FAIL {name}: {failure} -- run alone: ./dev test {part.name} {name}", flush=True)
+    return failure is None
+
+
+def _run_in_child(name: str, part: Path) -> bool:
+    done = subprocess.run([part / "run", name, *(["--long"] if LONG else [])], stdout=subprocess.PIPE, text=True, check=False)
+    print(re.sub(r"^\d+ passed, \d+ failed\n", "", done.stdout, flags=re.M), end="", flush=True)
+    return done.returncode == 0
+
+
+def main(run_script: str, parallel: int = 1) -> NoReturn:
+    """Imports every module beside `run_script`, then runs the tests named on the command line, or all of them.
+
+    With `parallel`, that many tests run at a time, each in its own process: for parts that mostly wait for timers.
+    """
     part = Path(run_script).resolve().parent
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the cleanups run
     for module in sorted(part.glob("*.py")):
-        importlib.import_module(module.stem)
-    passed = failed = 0
-    for name in [a for a in sys.argv[1:] if not a.startswith("--")] or list(TESTS):
-        began = time.monotonic()
-        failure = _failure_of(name, part)
-        if failure is None:
-            passed += 1
-            print(f"ok {name} ({time.monotonic() - began:.1f}s)", flush=True)
-        else:
-            failed += 1
-            print(f"FAIL {name}: {failure} -- run alone: ./dev test {part.name} {name}", flush=True)
-    print(f"{passed} passed, {failed} failed")
-    sys.exit(0 if passed and not failed else 1)
+        if not os.access(module, os.X_OK):  # an executable one is a program that a test runs
+            importlib.import_module(module.stem)
+    names = [a for a in sys.argv[1:] if not a.startswith("--")] or list(TESTS)
+    if parallel > 1 and len(names) > 1:
+        with ThreadPoolExecutor(parallel) as pool:
+            results = list(pool.map(lambda name: _run_in_child(name, part), names))
+    else:
+        results = [_run_here(name, part) for name in names]
+    print(f"{results.count(True)} passed, {results.count(False)} failed")
+    sys.exit(0 if results and all(results) else 1)

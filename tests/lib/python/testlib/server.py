@@ -19,6 +19,7 @@ class Server:
 
     def __init__(self, arguments: Sequence[str], program: str | None = None, env: Mapping[str, str] | None = None,
                  cwd: str | None = None, wrap: Sequence[str] = ()) -> None:
+        self.arguments = list(arguments)
         self.dir = cwd or folder()
         self._files = Path(folder())
         self._notifications: list[str] = []
@@ -60,8 +61,9 @@ class Server:
         except subprocess.TimeoutExpired:
             raise Failed(f"the server still runs after {seconds:.0f} s; its log ends: {self.text()[-1500:]}") from None
 
-    def wait_log(self, text: str) -> None:
-        until(lambda: text in self.text(), f"{text!r} in the server's log")
+    def wait_log(self, text: str, poll_seconds: float = 0.2) -> None:
+        until(lambda: not self.running or text in self.text(), f"{text!r} in the server's log", poll_seconds=poll_seconds)
+        expect(text in self.text(), f"the server exited without logging {text!r}: {self.text()[-1500:]}")
 
     def text(self) -> str:
         """Standard error so far."""
@@ -98,6 +100,7 @@ class Server:
     def close(self) -> None:
         self.process.kill()
         self.process.wait()
+        self.notifications()
         self._notify.close()
 
     def __enter__(self) -> "Server":

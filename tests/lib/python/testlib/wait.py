@@ -10,10 +10,10 @@ PATIENCE = 120  # seconds; only a failing test waits this long, so it can be gen
 T = TypeVar("T")
 
 
-def until(condition: Callable[[], T | None], what: str, seconds: float = PATIENCE) -> T:
+def until(condition: Callable[[], T | None], what: str, seconds: float = PATIENCE, poll_seconds: float = 0.2) -> T:
     """Polls until the condition returns a true value, and returns that value. Exceptions are not caught."""
     deadline = time.monotonic() + seconds
-    pause = 0.005
+    pause = min(0.005, poll_seconds)
     while True:
         late = time.monotonic() > deadline  # read first: the last poll starts after the deadline, even if we were paused
         value = condition()
@@ -22,4 +22,9 @@ def until(condition: Callable[[], T | None], what: str, seconds: float = PATIENC
         if late:
             raise Failed(f"timed out after {seconds:.0f} s waiting for {what}")
         time.sleep(pause)
-        pause = min(pause * 1.5, 0.2)
+        pause = min(pause * 1.5, poll_seconds)
+
+
+def outlast(seconds: float) -> None:
+    """Lets time pass where that is the subject of the test, such as a TTL. Waking late must not change the result."""
+    time.sleep(seconds)

@@ -29,8 +29,8 @@ def literal(name, value):
 
 def request(path, *headers):
     """The headers of a gRPC call."""
-    return (b"\x83\x86\x04" + bytes([len(path)]) + path.encode() + b"\x01\x01x" + literal(b"content-type", b"application/grpc") + literal(b"te", b"trailers") +
-            b"".join(literal(*h) for h in headers))
+    return (b"\x83\x86\x04" + bytes([len(path)]) + path.encode() + b"\x01\x01x" + literal(b"content-type", b"application/grpc") +
+            literal(b"te", b"trailers") + b"".join(literal(*h) for h in headers))
 
 
 def varint(number: int) -> bytes:
@@ -57,8 +57,8 @@ class Reader:
     def __init__(self):
         self.library = ctypes.CDLL(ctypes.util.find_library("nghttp2"))
         self.library.nghttp2_hd_inflate_hd2.restype = ctypes.c_ssize_t
-        self.library.nghttp2_hd_inflate_hd2.argtypes = [ctypes.c_void_p, ctypes.POINTER(Field), ctypes.POINTER(ctypes.c_int), ctypes.c_char_p, ctypes.c_size_t,
-                                                        ctypes.c_int]
+        self.library.nghttp2_hd_inflate_hd2.argtypes = [ctypes.c_void_p, ctypes.POINTER(Field), ctypes.POINTER(ctypes.c_int),
+                                                        ctypes.c_char_p, ctypes.c_size_t, ctypes.c_int]
         self.inflater = ctypes.c_void_p()
         self.library.nghttp2_hd_inflate_new(ctypes.byref(self.inflater))
 
