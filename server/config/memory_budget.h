@@ -3,7 +3,7 @@
  * Everything that grows with data, load or the slowness of others has a ceiling, and all ceilings come from
  * --memory-budget, here. Together they leave a sixteenth of it, and they are never all full at once: that is for the program itself
  * and what lies between blocks. What reaches its ceiling waits, is refused, or is dropped from a cache; the table in
- * docs/operations.md says which.
+ * docs/reference/memory.md says which.
  *
  * Two floors do not shrink with the budget: what a single request of the largest size needs, and a cache of blocks
  * without which every read would begin at the file. */

@@ -87,7 +87,7 @@ static bool damage(struct cs *s, struct cs_member *m, const char *dir)
 }
 
 /* Somebody who never met it would take it in as new while those who did cannot be reached: no rule can tell that from a first
- * start (docs/evidence.md, not covered). */
+ * start (docs/internals/evidence.md, not covered). */
 static bool is_known_to_all(const struct cs *s, const struct cs_member *m)
 {
     for (uint32_t i = 0; i < s->member_count; i++) {
