@@ -77,7 +77,7 @@ err_t srv_look_up(struct arena *arena, const char *service, const char *domain, 
     if (snprintf(name, sizeof name, "_%s._tcp.%s", service, domain) >= (int)sizeof name)
         why = NO_RECOVERY;
     else if (res_ninit(&resolver) == 0) {
-        len = res_nquery(&resolver, name, ns_c_in, ns_t_srv, answer, ANSWER_BYTES_MAX);
+        len = res_nsearch(&resolver, name, ns_c_in, ns_t_srv, answer, ANSWER_BYTES_MAX);
         why = resolver.res_h_errno;
         res_nclose(&resolver);
     }

@@ -6,13 +6,15 @@
  *
  * The first SIZE members, by create revision, are the cluster. Whoever comes later is told that
  * it is full. The list is read once a second until it is complete, which may take as long as
- * people need to start the others; the etcd itself must answer within a few tries. */
+ * people need to start the others. The service must give its first response within a few tries.
+ * After that the member outlasts any outage, and logs in again when its token expires. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "base/grpc_code.h"
 #include "base/mem.h"
+#include "base/status.h"
 #include "base/value.h"
 #include "client/grpc/client.h"
 #include "proto/pb.h"
@@ -21,8 +23,9 @@
 #include "server/discovery.h"
 
 enum {
-    TRIES_MAX = 5, /* of one question, at all endpoints in turn */
+    TRIES_MAX = 5, /* of the first request, at all endpoints in turn; and of logins for one request */
     PAUSE_US = 1000000,
+    WARN_EVERY_TRIES = 60,
     VALUE_BYTES_MAX = 16 * 1024, /* of one member, with all its URLs */
 };
 
@@ -33,9 +36,10 @@ struct registry {
     struct client *client; /* NULL: not connected */
     size_t next_endpoint;
     const char *endpoint;
-    const char *auth_token; /* NULL: nobody logs in */
-    struct arena kept;      /* until the end */
-    struct arena arena;     /* of one look at the registry */
+    struct buf auth_token; /* with its NUL; empty: none */
+    bool has_responded;
+    struct arena kept;  /* until the end */
+    struct arena arena; /* of one look at the registry */
     uint64_t size;
     char *report;
     size_t report_size;
@@ -71,12 +75,12 @@ static void take_status(void *ctx, struct client_call *call, const struct client
 
 static void ask_once(struct registry *r, const char *path, struct bytes request, struct answer *a)
 {
-    const struct client_header header = {"token", r->auth_token};
+    const struct client_header header = {"token", (const char *)r->auth_token.data};
     const struct client_call_options o = {
         .path = path,
         .timeout_ms = (uint64_t)r->config->discovery_request_timeout / 1000000,
         .headers = &header,
-        .header_count = r->auth_token != NULL,
+        .header_count = r->auth_token.len > 0,
         .message = take_message,
         .closed = take_status,
         .ctx = a,
@@ -129,33 +133,98 @@ static bool may_pass(uint32_t code)
     return code == GRPC_UNAVAILABLE || code == GRPC_DEADLINE_EXCEEDED;
 }
 
-/* A question may be asked twice: none of them does harm again. */
-static err_t ask(struct registry *r, const char *path, const ProtobufCMessage *request,
-                 const ProtobufCMessageDescriptor *kind, void *out)
+/* A request may be sent twice: all of them are idempotent. */
+static void ask_until_answered(struct registry *r, const char *path, const ProtobufCMessage *request, struct answer *a)
 {
     struct bytes encoded = pb_encode_arena(request, &r->arena);
-    struct answer a = {.code = GRPC_UNAVAILABLE};
-    ProtobufCMessage *reply = NULL;
 
-    for (int tries = 0; tries < TRIES_MAX && may_pass(a.code); tries++) {
-        if (tries > 0)
-            usleep(PAUSE_US);
-        a.closed = false;
-        if (r->client != NULL || connect_to_next(r, &a))
-            ask_once(r, path, encoded, &a);
-        if (may_pass(a.code))
-            disconnect(r);
+    for (uint64_t tries = 1;; tries++) {
+        a->closed = false;
+        if (r->client != NULL || connect_to_next(r, a))
+            ask_once(r, path, encoded, a);
+        if (!may_pass(a->code))
+            break;
+        disconnect(r);
+        if (!r->has_responded && tries == TRIES_MAX)
+            return;
+        if (r->has_responded && tries % WARN_EVERY_TRIES == 1)
+            log_warn(r->logger, "the discovery service is unavailable; retrying", F_STR("endpoint", r->endpoint),
+                     F_STR("error", a->why));
+        usleep(PAUSE_US);
     }
-    if (a.code == GRPC_OK)
-        reply = pb_decode(kind, &r->arena, buf_bytes(&a.message));
-    buf_deinit(&a.message);
+    r->has_responded = true;
+}
+
+/* Frees the answer. */
+static err_t take_reply(struct registry *r, struct answer *a, const ProtobufCMessageDescriptor *kind, void *out)
+{
+    ProtobufCMessage *reply = a->code == GRPC_OK ? pb_decode(kind, &r->arena, buf_bytes(&a->message)) : NULL;
+
+    buf_deinit(&a->message);
     if (reply == NULL) {
         snprintf(r->report, r->report_size, "discovery service %s: %s", r->endpoint,
-                 a.code == GRPC_OK ? "its answer is not etcd's" : a.why);
+                 a->code == GRPC_OK ? "its answer is not etcd's" : a->why);
         return ERR_CONFIG;
     }
     *(ProtobufCMessage **)out = reply;
     return OK;
+}
+
+static bool says(const struct answer *a, enum status status)
+{
+    return a->code != GRPC_OK && strcmp(a->why, status_text(status)) == 0;
+}
+
+static err_t log_in(struct registry *r)
+{
+    const char *given = r->config->discovery_user, *password = r->config->discovery_password;
+    char *user = (char *)(uintptr_t)arena_copy(&r->arena, bytes_of(given, strlen(given) + 1)).data;
+    char *colon = strchr(user, ':');
+    Etcdserverpb__AuthenticateRequest q = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
+    Etcdserverpb__AuthenticateResponse *reply;
+    struct answer a = {0};
+    err_t err;
+
+    if (*password == '\0' && colon != NULL) {
+        password = colon + 1;
+        *colon = '\0';
+    }
+    q.name = user;
+    q.password = (char *)(uintptr_t)password;
+    buf_clear(&r->auth_token);
+    ask_until_answered(r, "/etcdserverpb.Auth/Authenticate", &q.base, &a);
+    if (says(&a, STATUS_AUTH_OFF)) { /* no token is needed, so far */
+        buf_deinit(&a.message);
+        return OK;
+    }
+    err = take_reply(r, &a, &etcdserverpb__authenticate_response__descriptor, &reply);
+    if (err == OK)
+        buf_append(&r->auth_token, reply->token, strlen(reply->token) + 1);
+    return err;
+}
+
+static bool needs_new_token(const struct registry *r, const struct answer *a)
+{
+    return *r->config->discovery_user != '\0' &&
+           (says(a, STATUS_AUTH_BAD_TOKEN) || says(a, STATUS_AUTH_OLD_REVISION) || says(a, STATUS_AUTH_USER_EMPTY));
+}
+
+static err_t ask(struct registry *r, const char *path, const ProtobufCMessage *request,
+                 const ProtobufCMessageDescriptor *kind, void *out)
+{
+    struct answer a = {0};
+
+    ask_until_answered(r, path, request, &a);
+    for (int logins = 0; logins < TRIES_MAX && needs_new_token(r, &a); logins++) {
+        err_t err = log_in(r);
+
+        if (err != OK) {
+            buf_deinit(&a.message);
+            return err;
+        }
+        ask_until_answered(r, path, request, &a);
+    }
+    return take_reply(r, &a, kind, out);
 }
 
 /* --- the registry ----------------------------------------------------------------------------- */
@@ -175,28 +244,6 @@ static struct bytes key_of(const struct registry *r, struct arena *arena, const 
     copy = arena_copy(arena, buf_bytes(&key));
     buf_deinit(&key);
     return copy;
-}
-
-static err_t log_in(struct registry *r)
-{
-    const char *user = r->config->discovery_user, *colon = strchr(user, ':'), *password = r->config->discovery_password;
-    Etcdserverpb__AuthenticateRequest q = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
-    Etcdserverpb__AuthenticateResponse *reply;
-    err_t err;
-
-    if (*user == '\0')
-        return OK;
-    if (*password == '\0' && colon != NULL) {
-        password = colon + 1;
-        user = (const char *)arena_copy(&r->arena, bytes_of(user, (size_t)(colon - user) + 1)).data;
-        ((char *)(uintptr_t)user)[colon - r->config->discovery_user] = '\0';
-    }
-    q.name = (char *)(uintptr_t)user;
-    q.password = (char *)(uintptr_t)password;
-    err = ask(r, "/etcdserverpb.Auth/Authenticate", &q.base, &etcdserverpb__authenticate_response__descriptor, &reply);
-    if (err == OK)
-        r->auth_token = (const char *)arena_copy(&r->kept, bytes_of(reply->token, strlen(reply->token) + 1)).data;
-    return err;
 }
 
 /* How many members, and who has come: the first of them. */
@@ -310,7 +357,7 @@ static err_t join(struct registry *r, struct discovered *out)
 {
     Etcdserverpb__RangeResponse *members;
     struct bytes own;
-    err_t err = log_in(r);
+    err_t err = *r->config->discovery_user == '\0' ? OK : log_in(r);
 
     if (err == OK)
         err = read_size(r);
@@ -338,6 +385,7 @@ err_t discovery_token(const struct config *c, struct logger *logger, char *repor
              F_STRS("discovery-endpoints", c->discovery_endpoints.items, c->discovery_endpoints.count));
     err = join(&r, out);
     disconnect(&r);
+    buf_deinit(&r.auth_token);
     client_loop_free(r.loop);
     arena_deinit(&r.arena);
     arena_deinit(&r.kept);

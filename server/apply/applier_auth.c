@@ -18,7 +18,7 @@ static struct auth_caller author_of(const Internalpb__InternalRaftRequest *q)
 {
     if (q->header == NULL)
         return (struct auth_caller){0};
-    return (struct auth_caller){bytes_str(q->header->username), q->header->auth_revision};
+    return (struct auth_caller){pb_bytes(q->header->username), q->header->auth_revision};
 }
 
 /* --- who may ------------------------------------------------------------------------------------------------------ */
@@ -125,11 +125,16 @@ static uint64_t token_index(const struct applier *const a)
 static void add_token(struct applier *a, const Internalpb__InternalAuthenticateRequest *q, uint64_t checked)
 {
     struct applied_run *run = a->run;
+    char *user;
 
+    if (memchr(q->name.data, '\0', q->name.len) != NULL)
+        return; /* such a user can log in only at etcd, and the token is valid only there */
+    user = mem_zalloc(q->name.len + 1);
+    memcpy(user, q->name.data, q->name.len);
     run->tokens = mem_realloc_array(run->tokens, run->token_count + 1, sizeof *run->tokens);
     run->tokens[run->token_count++] = (struct issued_token){
         .letters = mem_strdup(q->simple_token),
-        .user = mem_strdup(q->name),
+        .user = user,
         .index = token_index(a),
         .auth_revision = checked != 0 && checked < a->auth->revision ? checked : a->auth->revision,
     };
@@ -140,7 +145,7 @@ static struct txn_outcome authenticate(struct applier *a, const Internalpb__Inte
                                        uint64_t checked)
 {
     Etcdserverpb__AuthenticateResponse reply = ETCDSERVERPB__AUTHENTICATE_RESPONSE__INIT;
-    const struct auth_user *u = auth_state_user(a->auth, bytes_str(q->name));
+    const struct auth_user *u = auth_state_user(a->auth, pb_bytes(q->name));
     char token[128];
 
     if (!a->auth->enabled)
@@ -160,6 +165,7 @@ struct txn_outcome applier_auth(struct applier *a, const Internalpb__InternalRaf
 {
     struct auth_state *next;
     enum status status;
+    bool changed;
 
     if (q->authenticate != NULL)
         return authenticate(a, q->authenticate, author_of(q).revision);
@@ -167,9 +173,12 @@ struct txn_outcome applier_auth(struct applier *a, const Internalpb__InternalRaf
     if (status != STATUS_OK)
         return outcome(status);
     auth_state_diff(a->auth, next, &(struct auth_rows){put_row, remove_row, a});
-    a->auth_changed = a->auth_changed || next != a->auth;
+    changed = next != a->auth;
+    a->auth_changed = a->auth_changed || changed;
     auth_state_unref(a->auth);
     a->auth = next;
+    if (changed)
+        applier_auth_log(a, q);
     applier_reply_header(a, kv_run_revision(a->o.store));
     return outcome(STATUS_OK);
 }

@@ -62,6 +62,8 @@ bool applier_was_removed(const struct applier *a, uint64_t id);
 struct txn_outcome applier_auth_check(struct applier *a, const Internalpb__InternalRaftRequest *q);
 /* A request of the Auth service. */
 struct txn_outcome applier_auth(struct applier *a, const Internalpb__InternalRaftRequest *q);
+/* After a request has changed a->auth. */
+void applier_auth_log(const struct applier *a, const Internalpb__InternalRaftRequest *q);
 
 extern const struct bytes incarnation_key_prefix; /* + member id BE8, in KV_META_CLUSTER */
 

@@ -36,16 +36,16 @@ static void put_role(struct auth_state *s, const Authpb__Role *m)
     arena_deinit(&arena);
 }
 
-static size_t role_index(const Authpb__User *m, const char *role)
+static size_t role_index(const Authpb__User *m, ProtobufCBinaryData role)
 {
     size_t i = 0;
 
-    while (i < m->n_roles && strcmp(m->roles[i], role) != 0)
+    while (i < m->n_roles && !bytes_eq(pb_bytes(m->roles[i]), pb_bytes(role)))
         i++;
     return i;
 }
 
-static bool has_role(const Authpb__User *m, const char *role)
+static bool has_role(const Authpb__User *m, ProtobufCBinaryData role)
 {
     return role_index(m, role) < m->n_roles;
 }
@@ -67,7 +67,7 @@ static void put_user_without(struct auth_state *s, const struct auth_user *old, 
 
 /* The rights of everybody who has the role, anew. `from` is where the users are read from: a state
  * that stays as it is. */
-static void renew_users(struct auth_state *s, const struct auth_state *from, const char *role)
+static void renew_users(struct auth_state *s, const struct auth_state *from, ProtobufCBinaryData role)
 {
     for (size_t i = 0; i < from->users.count; i++) {
         const struct auth_user *u = (const struct auth_user *)from->users.items[i];
@@ -78,9 +78,9 @@ static void renew_users(struct auth_state *s, const struct auth_state *from, con
 
 /* --- on and off ----------------------------------------------------------------------------------------------------- */
 
-static bool is_root(const char *name)
+static bool is_root(ProtobufCBinaryData name)
 {
-    return strcmp(name, AUTH_ROOT) == 0;
+    return bytes_eq(pb_bytes(name), BYTES_LIT(AUTH_ROOT));
 }
 
 enum status auth_change_enable(struct auth_state *s, struct auth_state **out)
@@ -119,41 +119,58 @@ enum status auth_change_disable(struct auth_state *s, struct auth_state **out)
 
 /* --- users ------------------------------------------------------------------------------------------------------------ */
 
-/* Empty when there is none, or nothing that could be one: then no password fits. */
-static ProtobufCBinaryData stored_password(const char *hashed, struct arena *arena)
+/* As strict as etcd: the standard alphabet, with padding. Line ends are skipped. */
+bool auth_decode_hash(struct bytes text, struct arena *arena, ProtobufCBinaryData *out)
 {
-    struct bytes text = bytes_str(hashed);
     uint8_t *hash = arena_alloc(arena, text.len + 1);
-    size_t len;
+    uint8_t *letters = arena_alloc(arena, text.len + 1);
+    size_t count = 0, len;
 
-    return base64_decode(text, hash, &len) ? pb_binary(bytes_of(hash, len)) : (ProtobufCBinaryData){0};
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.data[i] == '-' || text.data[i] == '_')
+            return false;
+        if (text.data[i] != '\r' && text.data[i] != '\n')
+            letters[count++] = text.data[i];
+    }
+    if (count % 4 != 0 || !base64_decode(bytes_of(letters, count), hash, &len))
+        return false;
+    *out = pb_binary(bytes_of(hash, len));
+    return true;
 }
 
-enum status auth_change_user_add(struct auth_state *s, const Etcdserverpb__AuthUserAddRequest *q,
-                                 struct auth_state **out)
+/* Stores the user with a new password. A user with no_password keeps none. */
+static enum status set_password(struct auth_state *s, Authpb__User m, ProtobufCBinaryData hashed,
+                                struct auth_state **out)
+{
+    struct arena arena = {0};
+    bool good =
+        (m.options != NULL && m.options->no_password) || auth_decode_hash(pb_bytes(hashed), &arena, &m.password);
+
+    if (good) {
+        *out = next_state(s);
+        put_user(*out, &m, (*out)->revision);
+    }
+    arena_deinit(&arena);
+    return good ? STATUS_OK : STATUS_AUTH_NO_PASSWORD; /* etcd's error for a hash that is not base64 */
+}
+
+enum status auth_change_user_add(struct auth_state *s, const Internalpb__AuthUserAdd *q, struct auth_state **out)
 {
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
     Authpb__User m = AUTHPB__USER__INIT;
-    struct arena arena = {0};
 
-    if (q->name[0] == '\0')
+    if (q->name.len == 0)
         return STATUS_AUTH_USER_EMPTY;
-    if (auth_state_user(s, bytes_str(q->name)) != NULL)
+    if (auth_state_user(s, pb_bytes(q->name)) != NULL)
         return STATUS_AUTH_USER_EXISTS;
-    m.name = pb_binary(bytes_str(q->name));
+    m.name = q->name;
     m.options = q->options != NULL ? q->options : &options;
-    if (!m.options->no_password)
-        m.password = stored_password(q->hashedpassword, &arena);
-    *out = next_state(s);
-    put_user(*out, &m, (*out)->revision);
-    arena_deinit(&arena);
-    return STATUS_OK;
+    return set_password(s, m, q->hashed_password, out);
 }
 
-enum status auth_change_user_delete(struct auth_state *s, const Etcdserverpb__AuthUserDeleteRequest *q,
-                                    struct auth_state **out)
+enum status auth_change_user_delete(struct auth_state *s, const Internalpb__AuthNames *q, struct auth_state **out)
 {
-    struct bytes name = bytes_str(q->name);
+    struct bytes name = pb_bytes(q->name);
 
     if (s->enabled && is_root(q->name))
         return STATUS_AUTH_BAD_MANAGEMENT;
@@ -164,35 +181,23 @@ enum status auth_change_user_delete(struct auth_state *s, const Etcdserverpb__Au
     return STATUS_OK;
 }
 
-enum status auth_change_password(struct auth_state *s, const Etcdserverpb__AuthUserChangePasswordRequest *q,
-                                 struct auth_state **out)
+enum status auth_change_password(struct auth_state *s, const Internalpb__AuthPasswordChange *q, struct auth_state **out)
 {
-    const struct auth_user *u = auth_state_user(s, bytes_str(q->name));
-    struct arena arena = {0};
-    Authpb__User m;
+    const struct auth_user *u = auth_state_user(s, pb_bytes(q->name));
 
-    if (u == NULL)
-        return STATUS_AUTH_USER_NOT_FOUND;
-    m = *u->m;
-    if (m.options == NULL || !m.options->no_password)
-        m.password = stored_password(q->hashedpassword, &arena);
-    *out = next_state(s);
-    put_user(*out, &m, (*out)->revision);
-    arena_deinit(&arena);
-    return STATUS_OK;
+    return u == NULL ? STATUS_AUTH_USER_NOT_FOUND : set_password(s, *u->m, q->hashed_password, out);
 }
 
-enum status auth_change_user_grant_role(struct auth_state *s, const Etcdserverpb__AuthUserGrantRoleRequest *q,
-                                        struct auth_state **out)
+enum status auth_change_user_grant_role(struct auth_state *s, const Internalpb__AuthNames *q, struct auth_state **out)
 {
-    const struct auth_user *u = auth_state_user(s, bytes_str(q->user));
+    const struct auth_user *u = auth_state_user(s, pb_bytes(q->name));
     struct arena arena = {0};
     Authpb__User m;
     size_t at;
 
     if (u == NULL)
         return STATUS_AUTH_USER_NOT_FOUND;
-    if (!is_root(q->role) && auth_state_role(s, bytes_str(q->role)) == NULL)
+    if (!is_root(q->role) && auth_state_role(s, pb_bytes(q->role)) == NULL)
         return STATUS_AUTH_ROLE_NOT_FOUND;
     if (has_role(u->m, q->role)) {
         *out = auth_state_ref(s);
@@ -200,7 +205,7 @@ enum status auth_change_user_grant_role(struct auth_state *s, const Etcdserverpb
     }
     m = *u->m;
     m.roles = arena_alloc(&arena, (m.n_roles + 1) * sizeof *m.roles);
-    for (at = m.n_roles; at > 0 && strcmp(u->m->roles[at - 1], q->role) > 0; at--)
+    for (at = m.n_roles; at > 0 && bytes_cmp(pb_bytes(u->m->roles[at - 1]), pb_bytes(q->role)) > 0; at--)
         m.roles[at] = u->m->roles[at - 1];
     m.roles[at] = q->role;
     if (at > 0)
@@ -212,10 +217,9 @@ enum status auth_change_user_grant_role(struct auth_state *s, const Etcdserverpb
     return STATUS_OK;
 }
 
-enum status auth_change_user_revoke_role(struct auth_state *s, const Etcdserverpb__AuthUserRevokeRoleRequest *q,
-                                         struct auth_state **out)
+enum status auth_change_user_revoke_role(struct auth_state *s, const Internalpb__AuthNames *q, struct auth_state **out)
 {
-    const struct auth_user *u = auth_state_user(s, bytes_str(q->name));
+    const struct auth_user *u = auth_state_user(s, pb_bytes(q->name));
 
     if (s->enabled && is_root(q->name) && is_root(q->role))
         return STATUS_AUTH_BAD_MANAGEMENT;
@@ -230,34 +234,32 @@ enum status auth_change_user_revoke_role(struct auth_state *s, const Etcdserverp
 
 /* --- roles ------------------------------------------------------------------------------------------------------------ */
 
-enum status auth_change_role_add(struct auth_state *s, const Etcdserverpb__AuthRoleAddRequest *q,
-                                 struct auth_state **out)
+enum status auth_change_role_add(struct auth_state *s, const Internalpb__AuthNames *q, struct auth_state **out)
 {
     Authpb__Role m = AUTHPB__ROLE__INIT;
 
-    if (q->name[0] == '\0')
+    if (q->name.len == 0)
         return STATUS_AUTH_ROLE_EMPTY;
-    if (auth_state_role(s, bytes_str(q->name)) != NULL)
+    if (auth_state_role(s, pb_bytes(q->name)) != NULL)
         return STATUS_AUTH_ROLE_EXISTS;
-    m.name = pb_binary(bytes_str(q->name));
+    m.name = q->name;
     *out = next_state(s);
     put_role(*out, &m);
     return STATUS_OK;
 }
 
-enum status auth_change_role_delete(struct auth_state *s, const Etcdserverpb__AuthRoleDeleteRequest *q,
-                                    struct auth_state **out)
+enum status auth_change_role_delete(struct auth_state *s, const Internalpb__AuthNames *q, struct auth_state **out)
 {
-    if (s->enabled && is_root(q->role))
+    if (s->enabled && is_root(q->name))
         return STATUS_AUTH_BAD_MANAGEMENT;
-    if (auth_state_role(s, bytes_str(q->role)) == NULL)
+    if (auth_state_role(s, pb_bytes(q->name)) == NULL)
         return STATUS_AUTH_ROLE_NOT_FOUND;
     *out = next_state(s);
-    auth_set_drop(&(*out)->roles, bytes_str(q->role));
+    auth_set_drop(&(*out)->roles, pb_bytes(q->name));
     for (size_t i = 0; i < s->users.count; i++) {
         const struct auth_user *u = (const struct auth_user *)s->users.items[i];
-        if (has_role(u->m, q->role))
-            put_user_without(*out, u, role_index(u->m, q->role));
+        if (has_role(u->m, q->name))
+            put_user_without(*out, u, role_index(u->m, q->name));
     }
     return STATUS_OK;
 }
@@ -300,11 +302,10 @@ static Authpb__Role copy_role(const Authpb__Role *from, struct arena *arena)
     return m;
 }
 
-enum status auth_change_role_grant_permission(struct auth_state *s,
-                                              const Etcdserverpb__AuthRoleGrantPermissionRequest *q,
+enum status auth_change_role_grant_permission(struct auth_state *s, const Internalpb__AuthPermissionGrant *q,
                                               struct auth_state **out)
 {
-    const struct auth_role *r = auth_state_role(s, bytes_str(q->name));
+    const struct auth_role *r = auth_state_role(s, pb_bytes(q->role));
     struct arena arena = {0};
     Authpb__Role m;
     size_t at;
@@ -323,16 +324,15 @@ enum status auth_change_role_grant_permission(struct auth_state *s,
         insert_permission(&m, q->perm);
     *out = next_state(s);
     put_role(*out, &m);
-    renew_users(*out, s, q->name);
+    renew_users(*out, s, q->role);
     arena_deinit(&arena);
     return STATUS_OK;
 }
 
-enum status auth_change_role_revoke_permission(struct auth_state *s,
-                                               const Etcdserverpb__AuthRoleRevokePermissionRequest *q,
+enum status auth_change_role_revoke_permission(struct auth_state *s, const Internalpb__AuthPermissionRevoke *q,
                                                struct auth_state **out)
 {
-    const struct auth_role *r = auth_state_role(s, bytes_str(q->role));
+    const struct auth_role *r = auth_state_role(s, pb_bytes(q->role));
     struct arena arena = {0};
     Authpb__Role m;
     size_t at;
@@ -343,8 +343,11 @@ enum status auth_change_role_revoke_permission(struct auth_state *s,
     if (at == r->m->n_keypermission)
         return STATUS_AUTH_PERMISSION_NOT_GRANTED;
     m = copy_role(r->m, &arena);
-    m.n_keypermission--;
-    memmove(m.keypermission + at, m.keypermission + at + 1, (m.n_keypermission - at) * sizeof *m.keypermission);
+    while (at < m.n_keypermission) { /* a role that etcd wrote may have the same range more than once */
+        m.n_keypermission--;
+        memmove(m.keypermission + at, m.keypermission + at + 1, (m.n_keypermission - at) * sizeof *m.keypermission);
+        at = permission_index(&m, pb_bytes(q->key), pb_bytes(q->range_end));
+    }
     *out = next_state(s);
     put_role(*out, &m);
     renew_users(*out, s, q->role);

@@ -10,26 +10,19 @@
 
 enum status auth_change_enable(struct auth_state *s, struct auth_state **out);
 enum status auth_change_disable(struct auth_state *s, struct auth_state **out);
-/* Passwords come as base64 of their hash; what else is in them is not looked at. */
-enum status auth_change_user_add(struct auth_state *s, const Etcdserverpb__AuthUserAddRequest *q,
+/* A password comes as the base64 of its hash. False: `text` is not base64. */
+bool auth_decode_hash(struct bytes text, struct arena *arena, ProtobufCBinaryData *out);
+enum status auth_change_user_add(struct auth_state *s, const Internalpb__AuthUserAdd *q, struct auth_state **out);
+enum status auth_change_user_delete(struct auth_state *s, const Internalpb__AuthNames *q, struct auth_state **out);
+enum status auth_change_password(struct auth_state *s, const Internalpb__AuthPasswordChange *q,
                                  struct auth_state **out);
-enum status auth_change_user_delete(struct auth_state *s, const Etcdserverpb__AuthUserDeleteRequest *q,
-                                    struct auth_state **out);
-enum status auth_change_password(struct auth_state *s, const Etcdserverpb__AuthUserChangePasswordRequest *q,
-                                 struct auth_state **out);
-enum status auth_change_user_grant_role(struct auth_state *s, const Etcdserverpb__AuthUserGrantRoleRequest *q,
-                                        struct auth_state **out);
-enum status auth_change_user_revoke_role(struct auth_state *s, const Etcdserverpb__AuthUserRevokeRoleRequest *q,
-                                         struct auth_state **out);
-enum status auth_change_role_add(struct auth_state *s, const Etcdserverpb__AuthRoleAddRequest *q,
-                                 struct auth_state **out);
-enum status auth_change_role_delete(struct auth_state *s, const Etcdserverpb__AuthRoleDeleteRequest *q,
-                                    struct auth_state **out);
-enum status auth_change_role_grant_permission(struct auth_state *s,
-                                              const Etcdserverpb__AuthRoleGrantPermissionRequest *q,
+enum status auth_change_user_grant_role(struct auth_state *s, const Internalpb__AuthNames *q, struct auth_state **out);
+enum status auth_change_user_revoke_role(struct auth_state *s, const Internalpb__AuthNames *q, struct auth_state **out);
+enum status auth_change_role_add(struct auth_state *s, const Internalpb__AuthNames *q, struct auth_state **out);
+enum status auth_change_role_delete(struct auth_state *s, const Internalpb__AuthNames *q, struct auth_state **out);
+enum status auth_change_role_grant_permission(struct auth_state *s, const Internalpb__AuthPermissionGrant *q,
                                               struct auth_state **out);
-enum status auth_change_role_revoke_permission(struct auth_state *s,
-                                               const Etcdserverpb__AuthRoleRevokePermissionRequest *q,
+enum status auth_change_role_revoke_permission(struct auth_state *s, const Internalpb__AuthPermissionRevoke *q,
                                                struct auth_state **out);
 
 #endif

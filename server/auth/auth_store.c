@@ -70,8 +70,8 @@ static void resolve_roles(struct auth_user *u, const struct auth_set *all)
     size_t count = 0;
 
     for (size_t i = 0; i < u->m->n_roles; i++) {
-        const struct auth_role *r = (const struct auth_role *)auth_set_get(all, bytes_str(u->m->roles[i]));
-        u->is_root = u->is_root || strcmp(u->m->roles[i], AUTH_ROOT) == 0;
+        const struct auth_role *r = (const struct auth_role *)auth_set_get(all, pb_bytes(u->m->roles[i]));
+        u->is_root = u->is_root || bytes_eq(pb_bytes(u->m->roles[i]), BYTES_LIT(AUTH_ROOT));
         if (r != NULL)
             roles[count++] = r->m;
     }

@@ -10,7 +10,7 @@
 #include "base/value.h"
 
 enum {
-    TOKEN_BYTES_MAX = 8192, /* an RSA signature of 8192 bits takes 1400 letters */
+    KNOWN_BYTES_MAX = 8192, /* longer tokens share one place in the cache, which bounds its memory */
     KNOWN_TOKENS = 1024,    /* a power of two */
     REFRESH_MS = 1000,
     KEY_FILES = 2,
@@ -30,7 +30,7 @@ struct jwt {
     uint64_t generation; /* of what was good by it */
     struct file_stamp stamps[KEY_FILES];
     uint64_t refresh_ms;
-    struct known *known; /* KNOWN_TOKENS, by hash */
+    struct known *known; /* KNOWN_TOKENS, by hash; then the place for long tokens */
 };
 
 /* --- options -------------------------------------------------------------------------------------------------- */
@@ -113,7 +113,7 @@ static err_t read_keys(struct jwt *j, char *report, size_t size, struct jwt_key 
 static void forget_known(struct jwt *j)
 {
     j->generation++;
-    for (size_t i = 0; i < KNOWN_TOKENS; i++) {
+    for (size_t i = 0; i <= KNOWN_TOKENS; i++) {
         buf_deinit(&j->known[i].token);
         buf_deinit(&j->known[i].user);
     }
@@ -164,7 +164,7 @@ err_t jwt_open(const char *options, struct logger *logger, char *report, size_t 
     err_t err;
 
     j->logger = logger;
-    j->known = mem_zalloc(KNOWN_TOKENS * sizeof *j->known);
+    j->known = mem_zalloc((KNOWN_TOKENS + 1) * sizeof *j->known);
     err = set_options(j, options, report, size);
     set_defaults(j);
     if (err == OK) {
@@ -211,13 +211,32 @@ static bool decode_part(struct bytes text, struct arena *arena, struct bytes *ou
     return true;
 }
 
-/* NULL: no object, or one with a zero byte in a text, which C would read as its end. */
+static bool has_escaped_zero(const char *text)
+{
+    for (const char *at = strchr(text, '\\'); at != NULL && at[1] != '\0'; at = strchr(at + 2, '\\'))
+        if (strncmp(at + 1, "u0000", 5) == 0)
+            return true;
+    return false;
+}
+
+/* Of duplicate names the last one counts (RFC 7519, section 4). */
+static const cJSON *last_member(const cJSON *object, const char *name)
+{
+    const cJSON *found = NULL;
+
+    for (const cJSON *member = object == NULL ? NULL : object->child; member != NULL; member = member->next)
+        if (strcmp(member->string, name) == 0)
+            found = member;
+    return found;
+}
+
+/* NULL: not exactly one object, or one with a zero byte in a text, which C would read as its end. */
 static cJSON *parse_object(struct bytes text)
 {
     cJSON *json = NULL;
 
-    if (memchr(text.data, '\0', text.len) == NULL && strstr((const char *)text.data, "\\u0000") == NULL)
-        json = cJSON_ParseWithLength((const char *)text.data, text.len);
+    if (memchr(text.data, '\0', text.len) == NULL && !has_escaped_zero((const char *)text.data))
+        json = cJSON_ParseWithOpts((const char *)text.data, NULL, true);
     if (json != NULL && !cJSON_IsObject(json)) {
         cJSON_Delete(json);
         return NULL;
@@ -229,7 +248,7 @@ static cJSON *parse_object(struct bytes text)
 static bool has_method(struct bytes header, const struct jwt_key *key)
 {
     cJSON *json = parse_object(header);
-    const char *said = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(json, "alg"));
+    const char *said = cJSON_GetStringValue(last_member(json, "alg"));
     bool same = said != NULL && strcmp(said, jwt_key_method(key)) == 0;
 
     cJSON_Delete(json);
@@ -244,7 +263,7 @@ static bool is_count(const cJSON *number)
 /* A time that need not be given. */
 static bool read_time(const cJSON *json, const char *name, int64_t *out)
 {
-    const cJSON *time = cJSON_GetObjectItemCaseSensitive(json, name);
+    const cJSON *time = last_member(json, name);
 
     if (is_count(time))
         *out = (int64_t)time->valuedouble;
@@ -254,8 +273,8 @@ static bool read_time(const cJSON *json, const char *name, int64_t *out)
 static bool read_claims(struct bytes payload, struct known *out)
 {
     cJSON *json = parse_object(payload);
-    const char *user = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(json, "username"));
-    const cJSON *revision = cJSON_GetObjectItemCaseSensitive(json, "revision");
+    const char *user = cJSON_GetStringValue(last_member(json, "username"));
+    const cJSON *revision = last_member(json, "revision");
     bool good = user != NULL && is_count(revision) && read_time(json, "exp", &out->life.expires_s) &&
                 read_time(json, "nbf", &out->life.begins_s);
 
@@ -276,9 +295,8 @@ static bool check(const struct jwt *j, struct bytes token, struct arena *arena, 
     return second != NULL && decode_part(bytes_of(token.data, (size_t)(first - token.data)), arena, &header) &&
            decode_part(bytes_of(first + 1, (size_t)(second - first - 1)), arena, &payload) &&
            decode_part(bytes_of(second + 1, (size_t)(end - second - 1)), arena, &signature) &&
-           has_method(header, j->key) &&
            jwt_key_verify(j->key, bytes_of(token.data, (size_t)(second - token.data)), signature) &&
-           read_claims(payload, out);
+           has_method(header, j->key) && read_claims(payload, out);
 }
 
 /* The end of a token is its signature, as random as anything. */
@@ -286,6 +304,8 @@ static struct known *place_of(struct jwt *j, struct bytes token)
 {
     uint32_t hash = 2166136261u;
 
+    if (token.len > KNOWN_BYTES_MAX)
+        return &j->known[KNOWN_TOKENS];
     for (size_t i = token.len < 16 ? 0 : token.len - 16; i < token.len; i++)
         hash = (hash ^ token.data[i]) * 16777619u;
     return &j->known[(hash ^ hash >> 16) % KNOWN_TOKENS];
@@ -296,7 +316,7 @@ static bool learn(struct jwt *j, struct bytes token, struct known *place)
 {
     struct known fresh = {.life.expires_s = INT64_MAX};
     struct arena arena = {0};
-    bool good = token.len > 0 && token.len <= TOKEN_BYTES_MAX && check(j, token, &arena, &fresh);
+    bool good = token.len > 0 && check(j, token, &arena, &fresh);
 
     arena_deinit(&arena);
     if (!good) {

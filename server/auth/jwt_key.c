@@ -63,7 +63,7 @@ static err_t read_file(const char *path, struct buf *out, char *report, size_t s
     }
     buf_advance(out, fread(buf_reserve(out, KEY_FILE_BYTES_MAX), 1, KEY_FILE_BYTES_MAX, f));
     if (ferror(f) != 0 || out->len == 0 || out->len == KEY_FILE_BYTES_MAX) {
-        snprintf(report, size, "%s: %s", path, ferror(f) != 0 ? "cannot be read" : "holds no key");
+        snprintf(report, size, "%s: %s", path, ferror(f) != 0 ? strerror(errno) : "holds no key");
         err = ERR_CONFIG;
     }
     fclose(f);
@@ -165,6 +165,24 @@ static err_t read_keys(struct jwt_key *k, const struct jwt_key_options *o, char 
     return err;
 }
 
+/* With keys that fail this test every login would fail, or would give a token that is refused. */
+static err_t test_keys(const struct jwt_key *k, const struct jwt_key_options *o, char *report, size_t size)
+{
+    const struct bytes text = BYTES_LIT("test");
+    struct buf signature = {0};
+    err_t err = ERR_CONFIG;
+
+    if (jwt_key_sign(k, text, &signature) != OK)
+        snprintf(report, size, "%s: the key cannot sign with %s; it may be too short", o->private_file,
+                 k->method->name);
+    else if (!jwt_key_verify(k, text, buf_bytes(&signature)))
+        snprintf(report, size, "public and private keys don't match: %s and %s", o->public_file, o->private_file);
+    else
+        err = OK;
+    buf_deinit(&signature);
+    return err;
+}
+
 /* --- life ---------------------------------------------------------------------------------------------------------- */
 
 err_t jwt_key_open(const struct jwt_key_options *o, char *report, size_t size, struct jwt_key **out)
@@ -182,6 +200,8 @@ err_t jwt_key_open(const struct jwt_key_options *o, char *report, size_t size, s
     k->method = m;
     k->digest = m->digest == NULL ? NULL : EVP_get_digestbyname(m->digest);
     err = read_keys(k, o, report, size);
+    if (err == OK && jwt_key_signs(k))
+        err = test_keys(k, o, report, size);
     if (err != OK) {
         jwt_key_unref(k);
         return err;

@@ -69,7 +69,9 @@ static void applied(struct node *n, const struct applied_run *run)
 {
     struct users *u = users_of(n);
 
-    for (size_t i = 0; i < run->token_count; i++) {
+    /* Until it is ready, the member replays its WAL or catches up. Those logins are of any age, and their tokens may
+     * have expired. */
+    for (size_t i = 0; i < run->token_count && n->life >= LIFE_READY; i++) {
         const struct issued_token *t = &run->tokens[i];
         auth_tokens_add(&u->tokens, t->letters, t->index, t->user, t->auth_revision, n->now_ms);
     }

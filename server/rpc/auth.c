@@ -3,6 +3,7 @@
 #include "server/rpc/auth.h"
 
 #include "proto/pb_plain.h"
+#include "proto/wire.h"
 #include "server/auth/auth_store.h"
 #include "server/rpc/caller.h"
 
@@ -127,16 +128,26 @@ void auth_status(struct grpc_call *call, struct rpc_server *s, struct bytes mess
         rpc_read(call, s, false, answer_status, NULL);
 }
 
-static char **names_of(const struct auth_set *set, struct arena *arena)
+/* A response of a header and a list of names. Encoded here, because a name from etcd may contain a zero byte. */
+static void reply_names(struct grpc_call *call, struct rpc_server *s, const ProtobufCBinaryData *names, size_t count)
 {
-    char **names = arena_alloc(arena, (set->count + 1) * sizeof *names);
+    const struct wire_header header = node_header(s->node);
+    struct buf reply = {0};
 
-    for (size_t i = 0; i < set->count; i++) {
-        struct bytes name = set->items[i]->name;
-        names[i] = arena_zalloc(arena, name.len + 1);
-        memcpy(names[i], name.data, name.len);
-    }
-    return names;
+    wire_append_header(&reply, WIRE_TAG(1), &header);
+    for (size_t i = 0; i < count; i++)
+        wire_append_bytes(&reply, WIRE_TAG(2), pb_bytes(names[i]));
+    rpc_reply(call, buf_bytes(&reply));
+    buf_deinit(&reply);
+}
+
+static void reply_set(struct grpc_call *call, struct rpc_server *s, const struct auth_set *set)
+{
+    ProtobufCBinaryData *names = arena_alloc(grpc_call_arena(call), (set->count + 1) * sizeof *names);
+
+    for (size_t i = 0; i < set->count; i++)
+        names[i] = pb_binary(set->items[i]->name);
+    reply_names(call, s, names, set->count);
 }
 
 /* Who asked is looked at again: the view may be a newer one. */
@@ -154,15 +165,9 @@ static bool is_root(struct grpc_call *call, struct rpc_server *s)
 
 static void answer_users(struct grpc_call *call, struct rpc_server *s, void *request)
 {
-    Etcdserverpb__AuthUserListResponse r = ETCDSERVERPB__AUTH_USER_LIST_RESPONSE__INIT;
-
     (void)request;
-    if (!is_root(call, s))
-        return;
-    r.header = rpc_header(call, s);
-    r.users = names_of(&node_auth(s->node)->users, grpc_call_arena(call));
-    r.n_users = node_auth(s->node)->users.count;
-    rpc_reply_pb(call, &r.base);
+    if (is_root(call, s))
+        reply_set(call, s, &node_auth(s->node)->users);
 }
 
 void auth_user_list(struct grpc_call *call, struct rpc_server *s, struct bytes message)
@@ -173,15 +178,9 @@ void auth_user_list(struct grpc_call *call, struct rpc_server *s, struct bytes m
 
 static void answer_roles(struct grpc_call *call, struct rpc_server *s, void *request)
 {
-    Etcdserverpb__AuthRoleListResponse r = ETCDSERVERPB__AUTH_ROLE_LIST_RESPONSE__INIT;
-
     (void)request;
-    if (!is_root(call, s))
-        return;
-    r.header = rpc_header(call, s);
-    r.roles = names_of(&node_auth(s->node)->roles, grpc_call_arena(call));
-    r.n_roles = node_auth(s->node)->roles.count;
-    rpc_reply_pb(call, &r.base);
+    if (is_root(call, s))
+        reply_set(call, s, &node_auth(s->node)->roles);
 }
 
 void auth_role_list(struct grpc_call *call, struct rpc_server *s, struct bytes message)
@@ -194,7 +193,6 @@ static void answer_user(struct grpc_call *call, struct rpc_server *s, void *requ
 {
     const Etcdserverpb__AuthUserGetRequest *q = request;
     const struct auth_user *u = auth_state_user(node_auth(s->node), bytes_str(q->name));
-    Etcdserverpb__AuthUserGetResponse r = ETCDSERVERPB__AUTH_USER_GET_RESPONSE__INIT;
     struct auth_caller who;
     bool himself = rpc_caller(call, s, &who) == STATUS_OK && u != NULL && bytes_eq(who.name, u->item.name);
 
@@ -204,10 +202,7 @@ static void answer_user(struct grpc_call *call, struct rpc_server *s, void *requ
         rpc_finish(call, STATUS_AUTH_USER_NOT_FOUND);
         return;
     }
-    r.header = rpc_header(call, s);
-    r.roles = u->m->roles;
-    r.n_roles = u->m->n_roles;
-    rpc_reply_pb(call, &r.base);
+    reply_names(call, s, u->m->roles, u->m->n_roles);
 }
 
 void auth_user_get(struct grpc_call *call, struct rpc_server *s, struct bytes message)
@@ -227,7 +222,7 @@ static bool has_role(struct grpc_call *call, struct rpc_server *s, const char *r
         return false;
     u = auth_state_user(node_auth(s->node), who.name);
     for (size_t i = 0; u != NULL && i < u->m->n_roles; i++)
-        if (strcmp(u->m->roles[i], role) == 0)
+        if (bytes_eq(pb_bytes(u->m->roles[i]), bytes_str(role)))
             return true;
     return false;
 }

@@ -115,6 +115,22 @@ static struct bytes certified_name(const struct grpc_call *call, const struct rp
     return name;
 }
 
+/* A JSON web token is revoked when its user gets a new password or is deleted, and when authentication is disabled.
+ * The state machine cannot check this for requests of root: etcd would apply them. */
+static enum status check_token_owner(const struct auth_state *auth, struct auth_caller who)
+{
+    const struct auth_user *user;
+
+    if (who.name.len == 0)
+        return STATUS_AUTH_BAD_TOKEN;
+    if (who.revision >= auth->revision)
+        return STATUS_OK;
+    user = auth_state_user(auth, who.name);
+    if (user == NULL || who.revision < user->password_since || who.revision < auth->disabled_since)
+        return STATUS_AUTH_OLD_REVISION;
+    return STATUS_OK;
+}
+
 /* While authentication is on. */
 static enum status identify(struct grpc_call *call, struct rpc_server *s, struct rpc_identity *out)
 {
@@ -138,7 +154,7 @@ static enum status identify(struct grpc_call *call, struct rpc_server *s, struct
     token = rpc_token(call);
     if (token.data != NULL) {
         out->who = caller_of_token(call, s, token);
-        return out->who.name.len == 0 ? STATUS_AUTH_BAD_TOKEN : STATUS_OK;
+        return check_token_owner(rpc_auth(s), out->who);
     }
     out->who.name = certified_name(call, s);
     out->who.revision = out->who.name.len > 0 ? rpc_auth(s)->revision : 0;
@@ -185,6 +201,21 @@ enum status rpc_check_token(struct rpc_server *s, struct bytes token, bool *read
     if (status == STATUS_OK)
         *reads_all = auth_user_may(user, AUTH_READ, BYTES_LIT("\0"), BYTES_LIT("\0"));
     return status;
+}
+
+enum status rpc_check_root_token(struct rpc_server *s, struct bytes token)
+{
+    const struct auth_state *auth = rpc_auth(s);
+    struct auth_caller who;
+    enum status status;
+
+    if (!auth->enabled)
+        return STATUS_OK;
+    if (token.len == 0)
+        return STATUS_AUTH_USER_EMPTY;
+    who = caller_of_token(NULL, s, without_scheme(token));
+    status = check_token_owner(auth, who);
+    return status == STATUS_OK ? auth_check_root(auth, who) : status;
 }
 
 /* --- whether he may -------------------------------------------------------------------------------------------------- */

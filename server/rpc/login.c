@@ -6,6 +6,8 @@
 
 #include "base/base64.h"
 #include "base/mem.h"
+#include "server/auth/auth_change.h"
+#include "server/auth/auth_log_name.h"
 #include "server/auth/jwt.h"
 #include "server/auth/password.h"
 #include "server/rpc/auth.h"
@@ -121,6 +123,17 @@ static void password_hashed(struct rpc_offload *o)
                      hash_text(o->call, p));
 }
 
+/* Older members would apply a hash that is not base64, and others refuse it, so it stays out of the log. */
+static void propose_hash(struct grpc_call *call, struct rpc_server *s, Etcdserverpb__AuthUserChangePasswordRequest *q)
+{
+    ProtobufCBinaryData hash;
+
+    if (auth_decode_hash(bytes_str(q->hashedpassword), grpc_call_arena(call), &hash))
+        propose_password(call, s, q, q->hashedpassword);
+    else
+        rpc_finish(call, STATUS_AUTH_NO_PASSWORD);
+}
+
 /* Without a password the hash that came is taken; without that too, none fits from then on. */
 void auth_user_change_password(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
@@ -130,7 +143,7 @@ void auth_user_change_password(struct grpc_call *call, struct rpc_server *s, str
     if (q == NULL)
         return;
     if (q->password[0] == '\0')
-        propose_password(call, s, q, q->hashedpassword);
+        propose_hash(call, s, q);
     else
         hash_password(call, s, &q->base, q->password, password_hashed);
 }
@@ -166,7 +179,7 @@ static void propose_login(struct grpc_call *call, struct rpc_server *s, const st
 {
     Internalpb__InternalAuthenticateRequest q = INTERNALPB__INTERNAL_AUTHENTICATE_REQUEST__INIT;
 
-    q.name = p->user;
+    q.name = pb_binary(bytes_str(p->user));
     q.simple_token = random_letters(grpc_call_arena(call));
     if (q.simple_token == NULL)
         rpc_finish(call, STATUS_STORAGE);
@@ -188,9 +201,11 @@ static void answer_token(struct grpc_call *call, struct rpc_server *s, struct se
 static void login_checked(struct rpc_offload *o)
 {
     struct secret *p = o->ctx;
+    char name[AUTH_LOG_NAME_BYTES];
 
     if (!p->fits) {
-        log_warn(o->server->o.logger, "refused a log-in: invalid user name or password", F_STR("user-name", p->user));
+        log_warn(o->server->o.logger, "refused a log-in: invalid user name or password",
+                 F_STR("user-name", auth_log_name(bytes_str(p->user), name)));
         rpc_finish(o->call, STATUS_AUTH_FAILED);
     } else if (p->signer.key != NULL) {
         answer_token(o->call, o->server, p);

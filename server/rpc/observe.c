@@ -11,6 +11,7 @@
 #include "server/rpc/caller.h"
 #include "server/rpc/inner.h"
 #include "server/rpc/oldest.h"
+#include "server/rpc/stream_user.h"
 #include "watch/watch_hub.h"
 
 struct observer {       /* in the call's arena */
@@ -18,7 +19,7 @@ struct observer {       /* in the call's arena */
     struct rpc_leader_wish wish;
     struct rpc_server *server;
     struct buf prefix;
-    struct buf user; /* who was allowed to look: his token may be over before the stream is */
+    struct stream_user user; /* who was allowed to look */
     struct node_read read;
     bool reading, searching, told, over; /* over: the watch has said what it was for */
     bool full;                           /* the client has to read first */
@@ -69,19 +70,19 @@ static enum status may_look(struct observer *const o)
     const struct auth_user *user;
     const enum status status = rpc_user(o->job.call, o->server, &user);
 
-    buf_clear(&o->user);
+    stream_user_deinit(&o->user);
     if (status != STATUS_OK || user == NULL)
         return status;
-    buf_append_bytes(&o->user, user->item.name);
+    stream_user_set(&o->user, o->job.call, user);
     return may_read(o, user) ? STATUS_OK : STATUS_AUTH_DENIED;
 }
 
 static bool may_still_look(const struct observer *const o)
 {
     const struct auth_state *const auth = rpc_auth(o->server);
-    const struct auth_user *const user = auth_state_user(auth, buf_bytes(&o->user));
+    const struct auth_user *const user = auth_state_user(auth, buf_bytes(&o->user.name));
 
-    return !auth->enabled || (user != NULL && may_read(o, user));
+    return !auth->enabled || (user != NULL && !stream_user_is_revoked(&o->user, user) && may_read(o, user));
 }
 
 /* --- watching --------------------------------------------------------------------------------- */
@@ -261,7 +262,7 @@ static void closed(struct rpc_job *job)
     stop_watching(o);
     oldest_deinit(&o->oldest);
     buf_deinit(&o->prefix);
-    buf_deinit(&o->user);
+    stream_user_deinit(&o->user);
 }
 
 static void read_done(struct node_read *read, enum status status)

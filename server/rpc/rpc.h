@@ -98,6 +98,8 @@ void rpc_wish_leader(struct grpc_call *call,
 /* For pages that are no calls: whose token this is, with "Bearer " before it or without. While
  * authentication is off everybody's is good. `reads_all`: he may read every key. */
 enum status rpc_check_token(struct rpc_server *s, struct bytes token, bool *reads_all);
+/* Likewise, for a request that needs the role root. */
+enum status rpc_check_root_token(struct rpc_server *s, struct bytes token);
 
 /* For the handlers. */
 struct watch_hub *rpc_server_watch_hub(struct rpc_server *s);

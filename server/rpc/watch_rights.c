@@ -13,7 +13,7 @@ void watch_rights_init(struct watch_rights *r, struct grpc_call *call, struct wa
 void watch_rights_deinit(struct watch_rights *r)
 {
     list_remove(&r->link);
-    buf_deinit(&r->user);
+    stream_user_deinit(&r->user);
 }
 
 const char *watch_denial_text(enum status status)
@@ -47,23 +47,44 @@ enum status watch_rights_check(struct watch_rights *r, struct bytes key, struct 
 
     if (status == STATUS_OK)
         status = check_range(user, key, end);
-    if (status == STATUS_OK && user != NULL) {
-        buf_clear(&r->user);
-        buf_append_bytes(&r->user, user->item.name);
-    }
+    if (status == STATUS_OK && user != NULL)
+        stream_user_set(&r->user, r->call, user);
     return status;
 }
 
+struct review {                   /* of the watchers of one stream */
+    const struct auth_user *user; /* NULL: deleted */
+    bool must_log_in, has_watchers;
+};
+
 static const char *denied(void *ctx, struct bytes key, struct bytes end)
 {
-    struct watch_rights *r = ctx;
-    struct rpc_server *s = grpc_call_server_ctx(r->call);
-    const struct auth_user *user = auth_state_user(rpc_auth(s), buf_bytes(&r->user));
-    enum status status = user == NULL ? STATUS_AUTH_DENIED : STATUS_OK;
+    struct review *v = ctx;
 
-    if (r->user.len == 0) /* it began while nobody was asked */
-        status = rpc_user(r->call, s, &user);
-    return watch_denial_text(status == STATUS_OK ? check_range(user, key, end) : status);
+    v->has_watchers = true;
+    if (v->must_log_in)
+        return NULL;
+    return watch_denial_text(v->user == NULL ? STATUS_AUTH_DENIED : check_range(v->user, key, end));
+}
+
+static void review_stream(struct watch_rights *r, struct rpc_server *s)
+{
+    struct review v = {0};
+
+    if (r->user.name.len > 0) {
+        v.user = auth_state_user(rpc_auth(s), buf_bytes(&r->user.name));
+        v.must_log_in = v.user != NULL && stream_user_is_revoked(&r->user, v.user);
+    } else { /* it began while authentication was off */
+        const enum status status = rpc_user(r->call, s, &v.user);
+
+        v.must_log_in = status != STATUS_OK && status != STATUS_AUTH_DENIED;
+        if (v.user != NULL)
+            stream_user_set(&r->user, r->call, v.user);
+    }
+    watch_stream_expel(r->stream, denied, &v);
+    if (v.must_log_in && v.has_watchers && !grpc_call_finished(r->call))
+        grpc_call_finish(r->call, GRPC_UNAVAILABLE,
+                         "orlop: authentication was enabled or the password was changed: log in and resume the watch");
 }
 
 void watch_rights_turn(struct rpc_server *s)
@@ -74,11 +95,11 @@ void watch_rights_turn(struct rpc_server *s)
         return;
     s->rights_revision = auth->revision;
     s->rights_asked = auth->enabled;
-    LIST_EACH(it, &s->watches) {
+    LIST_EACH_SAFE(it, next, &s->watches) {
         struct watch_rights *r = LIST_ENTRY(it, struct watch_rights, link);
         if (auth->enabled)
-            watch_stream_expel(r->stream, denied, r);
+            review_stream(r, s);
         else
-            buf_clear(&r->user);
+            stream_user_deinit(&r->user);
     }
 }

@@ -1,16 +1,20 @@
 /* watch_rights -- who may watch what. It is looked at when a watcher is made, and again for all
  * that run when users or roles have changed, so that a right that is taken away ends at once what
- * it allowed. */
+ * it allowed.
+ *
+ * A stream that only lacks valid credentials (authentication was enabled, or the password was changed) ends with
+ * UNAVAILABLE. Clients take a cancelled watch as final; after UNAVAILABLE they log in and resume. */
 #ifndef ORLOP_SERVER_RPC_WATCH_RIGHTS_H
 #define ORLOP_SERVER_RPC_WATCH_RIGHTS_H
 
 #include "server/rpc/rpc_private.h"
+#include "server/rpc/stream_user.h"
 
 struct watch_rights { /* of a stream */
     struct list link; /* in rpc_server.watches */
     struct grpc_call *call;
     struct watch_stream *stream;
-    struct buf user; /* who made a watcher: his token may be over before the stream is */
+    struct stream_user user; /* who made a watcher */
 };
 
 void watch_rights_init(struct watch_rights *r, struct grpc_call *call, struct watch_stream *stream);

@@ -228,7 +228,7 @@ static enum status check_change(const struct cs_model *m, struct bytes name)
 
 enum status cs_users_check(const struct cs_model *m, const Internalpb__InternalRaftRequest *q)
 {
-    struct bytes name = q->header == NULL ? (struct bytes){0} : bytes_str(q->header->username);
+    struct bytes name = q->header == NULL ? (struct bytes){0} : pb_bytes(q->header->username);
     uint64_t revision = q->header == NULL ? 0 : q->header->auth_revision;
 
     if (!m->users.on)
@@ -317,14 +317,14 @@ enum status cs_users_change(struct cs_users *u, const Internalpb__InternalRaftRe
     case REQUEST_AUTH_DISABLE:
         return disable(u);
     case REQUEST_AUTH_USER_ADD:
-        return appear(u, bytes_eq(bytes_str(q->auth_user_add->name), root) ? &u->root : &u->user,
+        return appear(u, bytes_eq(pb_bytes(q->auth_user_add->name), root) ? &u->root : &u->user,
                       STATUS_AUTH_USER_EXISTS);
     case REQUEST_AUTH_USER_DELETE:
         status = vanish(u, &u->user, STATUS_AUTH_USER_NOT_FOUND);
         u->user_role = u->user_role && u->user;
         return status;
     case REQUEST_AUTH_USER_GRANT_ROLE:
-        return role_to(u, bytes_eq(bytes_str(q->auth_user_grant_role->user), root));
+        return role_to(u, bytes_eq(pb_bytes(q->auth_user_grant_role->name), root));
     case REQUEST_AUTH_USER_REVOKE_ROLE:
         return u->user ? vanish(u, &u->user_role, STATUS_AUTH_ROLE_NOT_GRANTED) : STATUS_AUTH_USER_NOT_FOUND;
     case REQUEST_AUTH_ROLE_ADD:

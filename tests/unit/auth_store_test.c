@@ -148,82 +148,82 @@ Test(key_spans, agree_with_a_search_of_all_permissions)
 
 static enum status add_user(struct auth_state **s, const char *name)
 {
-    Etcdserverpb__AuthUserAddRequest q = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Internalpb__AuthUserAdd q = INTERNALPB__AUTH_USER_ADD__INIT;
 
-    q.name = (char *)name;
-    q.hashedpassword = (char *)"aGFzaA==";
+    q.name = pb_binary(bytes_str(name));
+    q.hashed_password = pb_binary(bytes_str("aGFzaA=="));
     return CHANGE(*s, auth_change_user_add(*s, &q, &next));
 }
 
 static enum status delete_user(struct auth_state **s, const char *name)
 {
-    Etcdserverpb__AuthUserDeleteRequest q = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
+    Internalpb__AuthNames q = INTERNALPB__AUTH_NAMES__INIT;
 
-    q.name = (char *)name;
+    q.name = pb_binary(bytes_str(name));
     return CHANGE(*s, auth_change_user_delete(*s, &q, &next));
 }
 
 static enum status change_password(struct auth_state **s, const char *name)
 {
-    Etcdserverpb__AuthUserChangePasswordRequest q = ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+    Internalpb__AuthPasswordChange q = INTERNALPB__AUTH_PASSWORD_CHANGE__INIT;
 
-    q.name = (char *)name;
+    q.name = pb_binary(bytes_str(name));
     return CHANGE(*s, auth_change_password(*s, &q, &next));
 }
 
 static enum status grant_role(struct auth_state **s, const char *user, const char *role)
 {
-    Etcdserverpb__AuthUserGrantRoleRequest q = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    Internalpb__AuthNames q = INTERNALPB__AUTH_NAMES__INIT;
 
-    q.user = (char *)user;
-    q.role = (char *)role;
+    q.name = pb_binary(bytes_str(user));
+    q.role = pb_binary(bytes_str(role));
     return CHANGE(*s, auth_change_user_grant_role(*s, &q, &next));
 }
 
 static enum status revoke_role(struct auth_state **s, const char *user, const char *role)
 {
-    Etcdserverpb__AuthUserRevokeRoleRequest q = ETCDSERVERPB__AUTH_USER_REVOKE_ROLE_REQUEST__INIT;
+    Internalpb__AuthNames q = INTERNALPB__AUTH_NAMES__INIT;
 
-    q.name = (char *)user;
-    q.role = (char *)role;
+    q.name = pb_binary(bytes_str(user));
+    q.role = pb_binary(bytes_str(role));
     return CHANGE(*s, auth_change_user_revoke_role(*s, &q, &next));
 }
 
 static enum status add_role(struct auth_state **s, const char *name)
 {
-    Etcdserverpb__AuthRoleAddRequest q = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
+    Internalpb__AuthNames q = INTERNALPB__AUTH_NAMES__INIT;
 
-    q.name = (char *)name;
+    q.name = pb_binary(bytes_str(name));
     return CHANGE(*s, auth_change_role_add(*s, &q, &next));
 }
 
 static enum status delete_role(struct auth_state **s, const char *name)
 {
-    Etcdserverpb__AuthRoleDeleteRequest q = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    Internalpb__AuthNames q = INTERNALPB__AUTH_NAMES__INIT;
 
-    q.role = (char *)name;
+    q.name = pb_binary(bytes_str(name));
     return CHANGE(*s, auth_change_role_delete(*s, &q, &next));
 }
 
 static enum status permit(struct auth_state **s, const char *role, Authpb__Permission__Type type, struct bytes key,
                           struct bytes end)
 {
-    Etcdserverpb__AuthRoleGrantPermissionRequest q = ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
+    Internalpb__AuthPermissionGrant q = INTERNALPB__AUTH_PERMISSION_GRANT__INIT;
     Authpb__Permission p = AUTHPB__PERMISSION__INIT;
 
     p.permtype = type;
     p.key = pb_binary(key);
     p.range_end = pb_binary(end);
-    q.name = (char *)role;
+    q.role = pb_binary(bytes_str(role));
     q.perm = &p;
     return CHANGE(*s, auth_change_role_grant_permission(*s, &q, &next));
 }
 
 static enum status withdraw(struct auth_state **s, const char *role, struct bytes key, struct bytes end)
 {
-    Etcdserverpb__AuthRoleRevokePermissionRequest q = ETCDSERVERPB__AUTH_ROLE_REVOKE_PERMISSION_REQUEST__INIT;
+    Internalpb__AuthPermissionRevoke q = INTERNALPB__AUTH_PERMISSION_REVOKE__INIT;
 
-    q.role = (char *)role;
+    q.role = pb_binary(bytes_str(role));
     q.key = pb_binary(key);
     q.range_end = pb_binary(end);
     return CHANGE(*s, auth_change_role_revoke_permission(*s, &q, &next));

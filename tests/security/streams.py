@@ -1,0 +1,48 @@
+"""Streams that are open while authentication is enabled, a password changes or the member stops."""
+import json
+
+from testlib import ETCDCTL, PATIENCE, Member, Server, b64, expect, expect_equal, metric, served, test, until
+from users import FAST_HASH, add_users, enable_auth, jwt_flag, log_in, send
+
+
+def open_stream(member, route, body, token):
+    """Returns after the first message."""
+    response = send(member.url, f"/v3/{route}", body, {"Authorization": token}).getresponse()
+    expect("result" in json.loads(response.readline()), f"{route} did not begin")
+    return response
+
+
+@test
+def etcdctl_watch_outlives_enabling_authentication():
+    member = Member(FAST_HASH).start()
+    add_users(member)
+    watch = Server([f"--endpoints={member.url}", f"--dial-timeout={PATIENCE}s", "--user=app:secret", "watch", "app/a"], program=ETCDCTL)
+    until(lambda: metric(member.url, "etcd_debugging_mvcc_watcher_total") == 1, "the watch to begin")
+    served(member.url, "auth/enable", {})
+    member.put("app/a", "news", log_in(member))
+    until(lambda: "news" in watch.output() or not watch.running, "the event")
+    expect(watch.running, f"the watch ended: {watch.text()}")
+
+
+@test
+def a_watch_ends_with_the_password_of_its_user():
+    for flags in [], [jwt_flag()]:
+        member = Member(FAST_HASH, *flags).start()
+        enable_auth(member)
+        revoked, other = (open_stream(member, "watch", {"create_request": {"key": b64("app/a")}}, log_in(member, name))
+                          for name in ("app", "root"))
+        served(member.url, "auth/user/changepw", {"name": "app", "password": "another"}, log_in(member))
+        member.put("app/a", "news", log_in(member))
+        expect_equal(json.loads(revoked.readline()).get("error", {}).get("code"), 14, "the end of the watch")
+        expect("events" in json.loads(other.readline()).get("result", {}), "another user's watch ended")
+
+
+@test
+def observing_an_election_ends_with_the_password():
+    member = Member(FAST_HASH).start()
+    root = enable_auth(member)
+    member.put("app/e/1", "first", root)
+    observer = open_stream(member, "election/observe", {"name": b64("app/e")}, log_in(member, "app"))
+    served(member.url, "auth/user/changepw", {"name": "app", "password": "another"}, root)
+    member.put("app/e/1", "second", root)
+    expect("error" in json.loads(observer.readline()), "the observer saw a value that was written after the change")
