@@ -76,12 +76,25 @@ static void take_run(struct node *n, struct applied_run *run)
     TELL_PARTS(applied, n, run);
 }
 
+/* The same state without the rows that a compaction removed. An idle member would otherwise pin them on disk. */
+static void take_compacted_view(struct node *n, struct stage_work *w)
+{
+    struct kv_view *const old = n->view;
+
+    if (kv_view_applied_index(w->compacted) != kv_view_applied_index(old))
+        return;
+    n->view = w->compacted;
+    w->compacted = old;
+}
+
 static void take_results(struct node *n, struct stage_work *w)
 {
     if (w->write_number != 0)
         node_written(n, w);
     if (w->run != NULL)
         take_run(n, w->run);
+    if (w->compacted != NULL)
+        take_compacted_view(n, w);
     if (w->kind == STAGE_COMPACT)
         node_compact_done(n, w);
     if (w->kind == STAGE_CALL)

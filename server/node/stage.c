@@ -120,6 +120,7 @@ void stage_work_free(struct stage_work *w)
     raft_entries_deinit(&w->append);
     raft_entries_deinit(&w->apply);
     applied_run_free(w->run);
+    kv_view_unref(w->compacted);
     mem_free(w);
 }
 
@@ -585,7 +586,10 @@ static err_t compact(struct stage *s, struct stage_work *w)
     atomic_fetch_add_explicit(&s->stats.compacted_keys, after.removed_count - before.removed_count,
                               memory_order_relaxed);
     s->removed_bytes += before.db_bytes - after.db_bytes;
-    return w->compact_done ? end_compaction(s) : OK;
+    if (!w->compact_done)
+        return OK;
+    w->compacted = kv_store_view(s->o.store);
+    return end_compaction(s);
 }
 
 static void run_upkeep(struct stage *s, struct stage_work *w)

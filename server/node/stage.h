@@ -49,9 +49,10 @@ struct stage_work {
     struct applied_run *run;
     bool has_rest; /* the run ended among its entries: the others come back in a work of their own */
     bool compact_done;
-    bool compact_found; /* there was something to do, if only to say that it is done */
-    bool unsynced;      /* the write is in the log, and applied, but not durable: relaxed.h */
-    err_t err;          /* not OK: the member must stop */
+    struct kv_view *compacted; /* with compact_done: the newest view, which no longer pins the removed rows */
+    bool compact_found;        /* there was something to do, if only to say that it is done */
+    bool unsynced;             /* the write is in the log, and applied, but not durable: relaxed.h */
+    err_t err;                 /* not OK: the member must stop */
     uint64_t persisted_index;
     /* with an error: 1 when the log has all that the tables are made of */
     uint64_t first_log_index;
