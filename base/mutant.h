@@ -85,6 +85,7 @@
     X(WATCH_PREV_NEW, "the previous value is the new one")                                                             \
     X(WIPED_WELCOME,                                                                                                   \
       "nobody looks at the incarnation of a member, and one that lost its directory takes part at once")               \
+    X(REFUSER_RECORDED, "a member records the incarnation of a peer that refuses it")                                  \
     X(SNAPSHOT_INDEX, "a snapshot is announced as one entry further than it is")                                       \
     X(SWAP_NOT_SYNCED, "the new names of the tables are not synced")                                                   \
     X(IDS_BEGIN_ANEW, "request ids begin at the same place in each life")                                              \

@@ -200,7 +200,7 @@ static void turn(void *ctx)
 
     if (s->node == NULL)
         return;
-    if (s->untrusted && server_peers_active(s->peers) > 0) {
+    if (s->untrusted && server_peers_accept_us(s->peers)) {
         s->untrusted = false;
         node_trust(s->node);
     }

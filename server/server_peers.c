@@ -20,6 +20,8 @@ struct server_peers {
     struct list databases;           /* struct database, on their way to etcd members */
     struct snapshot_in *snapshot_in; /* NULL: not started, or stopped */
     struct snapshot_stats *snapshots;
+    uint64_t election_ms;
+    bool accepted; /* a request of another member has shown that it accepts our incarnation */
     void (*removed)(void *ctx);
     void *ctx;
 };
@@ -487,32 +489,39 @@ static err_t make_room(struct incarnations *const met, const struct cluster_info
     return OK;
 }
 
-/* Whoever lost its directory comes back as somebody else, and is refused. Members that are etcd say
- * nothing. The first meeting is written down before it counts. */
-static bool identity(void *ctx, uint64_t id, uint64_t incarnation, const char *capabilities)
+static uint64_t published_incarnation(const struct server_peers *p, uint64_t id)
+{
+    const struct member_info *row = cluster_info_member(node_cluster(p->node), id);
+
+    return row == NULL ? 0 : row->incarnation;
+}
+
+static uint64_t expected_incarnation(void *ctx, uint64_t id)
+{
+    const struct server_peers *p = ctx;
+
+    return p->node == NULL ? 0 : incarnations_expected(p->store->booted.incarnations, id, published_incarnation(p, id));
+}
+
+/* A member that lost its data directory comes back with another incarnation and is refused (incarnations.h). */
+static bool identity(void *ctx, uint64_t id, uint64_t incarnation, uint64_t expected)
 {
     struct server_peers *p = ctx;
-    struct incarnations *met;
+    const struct introduction caller = {id, incarnation, expected};
     const struct member_info *row;
+    struct incarnations *met;
 
-    (void)capabilities;
     if (p->node == NULL)
         return true;
     met = p->store->booted.incarnations;
-    if (incarnation == 0) /* etcd; but not one who has said it before */
-        return incarnations_get(met, id) == 0;
-    row = cluster_info_member(node_cluster(p->node), id);
-    if (row != NULL && row->incarnation != 0 && row->incarnation != incarnation)
+    if (incarnation != 0 && incarnations_get(met, id) == 0 && make_room(met, node_cluster(p->node)) != OK)
         return false;
-    switch (incarnations_check(met, id, incarnation)) {
-    case INCARNATION_KNOWN:
-        return true;
-    case INCARNATION_NEW:
-        return make_room(met, node_cluster(p->node)) == OK && incarnations_add(met, id, incarnation) == OK;
-    case INCARNATION_WRONG:
-        break;
-    }
-    return false;
+    if (!incarnations_admit(met, data_dir_incarnation(p->store->dir), published_incarnation(p, id), &caller))
+        return false;
+    row = cluster_info_member(node_cluster(p->node), id);
+    if (row != NULL && (expected != 0 || (incarnation == 0 && row->incarnation == 0))) /* etcd accepts any */
+        p->accepted = true;
+    return true;
 }
 
 static void removed(void *ctx)
@@ -557,8 +566,11 @@ uint64_t server_peers_connected_ms(const struct server_peers *p, uint64_t peer)
     struct peer_stats s;
     uint64_t now_ms = runtime_now_ms(p->runtime);
 
-    if (!peers_stats_of(p->transport, peer, &s) || !s.active)
+    if (!peers_stats_of(p->transport, peer, &s))
         return 0;
+    /* If only the peer can dial, we write to its stream and it posts to us. */
+    if (!s.active)
+        return s.writable_message && s.last_received_ms != 0 && now_ms < s.last_received_ms + p->election_ms;
     return now_ms > s.active_since_ms ? now_ms - s.active_since_ms : 1;
 }
 
@@ -583,9 +595,9 @@ bool server_peers_knows(const struct server_peers *p, uint64_t peer, const char 
     return row == NULL || row->incarnation == 0;
 }
 
-size_t server_peers_active(const struct server_peers *p)
+bool server_peers_accept_us(const struct server_peers *p)
 {
-    return peers_active(p->transport);
+    return p->accepted || peers_active(p->transport) > 0;
 }
 
 struct peers *server_peers_transport(struct server_peers *p)
@@ -634,6 +646,7 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
 
     p->runtime = o->runtime;
     p->snapshots = o->snapshots;
+    p->election_ms = o->config->election_timeout_ms;
     p->removed = o->removed;
     p->ctx = o->ctx;
     list_init(&p->questions);
@@ -642,7 +655,7 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
     list_init(&p->databases);
     peers.listen_urls = o->config->listen_peer_urls.items;
     peers.listen_count = o->config->listen_peer_urls.count;
-    peers.on = (struct peers_callbacks){receive, unreachable, removed, identity, upload, handle};
+    peers.on = (struct peers_callbacks){receive, unreachable, removed, identity, expected_incarnation, upload, handle};
     peers.ctx = p;
     err = peers_open(&peers, report, report_size, &p->transport);
     if (err != OK) {

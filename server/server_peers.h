@@ -47,8 +47,9 @@ void server_peers_send_db(struct server_peers *p, uint64_t to, uint64_t ask_id, 
 uint64_t server_peers_connected_ms(const struct server_peers *p, uint64_t peer);
 bool server_peers_knows(const struct server_peers *p, uint64_t peer, const char *capability);
 
-void server_peers_turn(struct server_peers *p);           /* once a turn of the loop */
-size_t server_peers_active(const struct server_peers *p); /* members that have accepted this one */
+void server_peers_turn(struct server_peers *p); /* once a turn of the loop */
+/* Another member has accepted this one's incarnation, on a connection of either direction. */
+bool server_peers_accept_us(const struct server_peers *p);
 
 struct peers *server_peers_transport(struct server_peers *p);
 

@@ -6,6 +6,7 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "storage/dir_files.h"
 
 enum { PATH_BYTES_MAX = 4096, LINE_BYTES = 34, FILE_BYTES_MAX = LINE_BYTES * INCARNATIONS_MAX + 32 };
@@ -158,6 +159,30 @@ err_t incarnations_add(struct incarnations *t, uint64_t member_id, uint64_t inca
     if (err != OK)
         erase(t, at);
     return err;
+}
+
+uint64_t incarnations_expected(const struct incarnations *t, uint64_t member_id, uint64_t published)
+{
+    return published != 0 ? published : incarnations_get(t, member_id);
+}
+
+bool incarnations_admit(struct incarnations *t, uint64_t own, uint64_t published, const struct introduction *caller)
+{
+    if (caller->expected != 0 && caller->expected != own && !MUTANT(REFUSER_RECORDED))
+        return false;
+    if (caller->incarnation == 0) /* etcd, unless this id has shown an incarnation before */
+        return incarnations_get(t, caller->member_id) == 0;
+    if (published != 0 && published != caller->incarnation)
+        return false;
+    switch (incarnations_check(t, caller->member_id, caller->incarnation)) {
+    case INCARNATION_KNOWN:
+        return true;
+    case INCARNATION_NEW:
+        return incarnations_add(t, caller->member_id, caller->incarnation) == OK;
+    case INCARNATION_WRONG:
+        break;
+    }
+    return false;
 }
 
 err_t incarnations_forget(struct incarnations *t, uint64_t member_id)

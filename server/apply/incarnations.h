@@ -4,6 +4,10 @@
  * second, so that no id votes twice. An entry is durable before incarnations_add() returns: the file is written
  * aside, synced and renamed, and carries a checksum.
  *
+ * Admission is mutual. A caller also names the incarnation that it expects of this member, and a caller that expects another
+ * one is refused and not recorded. None of its messages has counted here, so its successor cannot vote twice. This lets a cluster
+ * be restored one host at a time while members of the old cluster still run.
+ *
  *   <member id> <incarnation id>    16 hex digits each, one line per member, ascending
  *   crc32c <8 hex digits>           of all that stands before */
 #ifndef ORLOP_SERVER_APPLY_INCARNATIONS_H
@@ -30,6 +34,15 @@ enum incarnation_verdict incarnations_check(const struct incarnations *t, uint64
 size_t incarnations_count(const struct incarnations *t);
 uint64_t incarnations_member(const struct incarnations *t, size_t place);    /* below the count */
 uint64_t incarnations_get(const struct incarnations *t, uint64_t member_id); /* 0: never met */
+
+struct introduction {
+    uint64_t member_id, incarnation; /* of the caller; incarnation 0: etcd */
+    uint64_t expected;               /* this member's incarnation as the caller knows it; 0: unknown, or not sent */
+};
+/* The incarnation to expect of a member; 0: any. `published`: the one in its member record, or 0. */
+uint64_t incarnations_expected(const struct incarnations *t, uint64_t member_id, uint64_t published);
+/* Whether a member with incarnation `own` accepts the caller. A first meeting is durable before this returns true. */
+bool incarnations_admit(struct incarnations *t, uint64_t own, uint64_t published, const struct introduction *caller);
 
 /* Both write and sync (milliseconds) unless nothing changes. ERR_EXISTS: another incarnation is known. ERR_BUSY: full. After
  * another error the table is as before. */

@@ -1,7 +1,9 @@
 /* Does the certificate of a member that connects belong to the address it comes from? */
+#include <arpa/inet.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <openssl/x509v3.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -83,6 +85,38 @@ enum tls_address tls_peer_check_address(const struct tls_session *s, const struc
     }
     GENERAL_NAMES_free(names);
     return fits || !any ? TLS_ADDRESS_FITS : dns ? TLS_ADDRESS_ASK : TLS_ADDRESS_WRONG;
+}
+
+static void append_address(const uint8_t *raw, size_t len, struct buf *out)
+{
+    char text[INET6_ADDRSTRLEN];
+    const bool valid =
+        (len == 4 || len == 16) && inet_ntop(len == 4 ? AF_INET : AF_INET6, raw, text, sizeof text) != NULL;
+
+    buf_printf(out, " %s", valid ? text : "?");
+}
+
+void tls_peer_address_error(const struct tls_session *s, int fd, char *out, size_t size)
+{
+    GENERAL_NAMES *names = X509_get_ext_d2i(SSL_get0_peer_certificate(s->ssl), NID_subject_alt_name, NULL, NULL);
+    struct address from = {0};
+    struct buf text = {0};
+
+    (void)remote_address(fd, &from);
+    buf_append_str(&text, "tls: the certificate of the peer does not belong to its address");
+    append_address(from.raw, from.len, &text);
+    buf_append_str(&text, "; add that address to the certificate, which is valid for");
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        if (name->type == GEN_IPADD)
+            append_address(ASN1_STRING_get0_data(name->d.iPAddress), (size_t)ASN1_STRING_length(name->d.iPAddress),
+                           &text);
+        else if (name->type == GEN_DNS)
+            buf_printf(&text, " %.*s", ASN1_STRING_length(name->d.dNSName), ASN1_STRING_get0_data(name->d.dNSName));
+    }
+    snprintf(out, size, "%.*s", (int)text.len, (const char *)text.data);
+    buf_deinit(&text);
+    GENERAL_NAMES_free(names);
 }
 
 struct tls_address_question *tls_peer_question(const struct tls_session *s, int fd)

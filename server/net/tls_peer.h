@@ -26,6 +26,8 @@ int tls_peer_read(struct tls_session *s, uint8_t *out, size_t cap);
  * its names must be resolved first, by tls_peer_resolve(), which blocks. */
 enum tls_address { TLS_ADDRESS_FITS, TLS_ADDRESS_ASK, TLS_ADDRESS_WRONG };
 enum tls_address tls_peer_check_address(const struct tls_session *s, const struct tls_context *t, int fd);
+/* The error text for a certificate that does not fit: it names the address and what the certificate has. */
+void tls_peer_address_error(const struct tls_session *s, int fd, char *out, size_t size);
 struct tls_address_question;
 struct tls_address_question *tls_peer_question(const struct tls_session *s, int fd);
 bool tls_peer_resolve(struct tls_address_question *q); /* true: it fits; for a pool thread */

@@ -302,6 +302,14 @@ static void reject(struct peer_link *l, const char *why)
     fail(l, why);
 }
 
+static void reject_address(struct peer_link *l)
+{
+    char why[512];
+
+    tls_peer_address_error(l->tls, l->fd, why, sizeof why);
+    reject(l, why);
+}
+
 struct address_work {
     struct peer_link *l;
     bool fits;
@@ -329,7 +337,7 @@ static void after_address(void *ctx)
         return;
     }
     if (!fits) {
-        reject(l, "tls: the certificate of the peer does not belong to its address");
+        reject_address(l);
         return;
     }
     open_up(l);
@@ -352,7 +360,7 @@ static void established(struct peer_link *l)
     enum tls_address fits = l->dialled ? TLS_ADDRESS_FITS : tls_peer_check_address(l->tls, l->links->tls, l->fd);
 
     if (fits == TLS_ADDRESS_WRONG)
-        reject(l, "tls: the certificate of the peer does not belong to its address");
+        reject_address(l);
     else if (fits == TLS_ADDRESS_ASK)
         ask_address(l);
     else

@@ -318,14 +318,26 @@ void peers_update_active(struct peer *peer, const char *why)
     }
 }
 
+void peers_append_headers(const struct peers *p, uint64_t to, struct buf *out)
+{
+    const uint64_t expected = to == 0 || p->o.on.expected == NULL ? 0 : p->o.on.expected(p->o.ctx, to);
+
+    buf_append_bytes(out, buf_bytes(&p->request_headers));
+    if (expected != 0)
+        buf_printf(out, "X-Orlop-Expected-Incarnation: %llx\r\n", (unsigned long long)expected);
+}
+
 bool peers_note_identity(struct peers *p, uint64_t id, const struct peer_http *h)
 {
     struct bytes incarnation = peer_http_header(h, "x-orlop-incarnation"),
+                 expects = peer_http_header(h, "x-orlop-expected-incarnation"),
                  said = peer_http_header(h, "x-orlop-capabilities");
     struct peer *peer = peers_find(p, id);
     char capabilities[sizeof peer->capabilities];
-    uint64_t number = 0;
+    uint64_t number = 0, expected = 0;
 
+    if (expects.len > 0 && !peer_parse_hex(expects, &expected))
+        return false;
     if (incarnation.len > 0 && !peer_parse_hex(incarnation, &number))
         return false;
     if (said.len >= sizeof capabilities || (said.len > 0 && memchr(said.data, '\0', said.len) != NULL))
@@ -333,7 +345,7 @@ bool peers_note_identity(struct peers *p, uint64_t id, const struct peer_http *h
     if (said.len > 0)
         memcpy(capabilities, said.data, said.len);
     capabilities[said.len] = '\0';
-    if (p->o.on.identity != NULL && !p->o.on.identity(p->o.ctx, id, number, capabilities))
+    if (p->o.on.identity != NULL && !p->o.on.identity(p->o.ctx, id, number, expected))
         return false;
     if (peer != NULL) {
         peer->stats.incarnation = number;

@@ -78,10 +78,12 @@ struct peers_callbacks {
     void (*unreachable)(void *ctx, uint64_t id);
     /* A peer says that we were removed from the cluster (410 or 403). Once. */
     void (*removed)(void *ctx);
-    /* A peer shows who it is: `incarnation` is 0 and `capabilities` "" when it sent none (etcd).
-     * false: it is refused with 412. May be called from peers.c at any request; must not call back
-     * into peers. NULL: everybody. */
-    bool (*identity)(void *ctx, uint64_t id, uint64_t incarnation, const char *capabilities);
+    /* A peer shows who it is: `incarnation` is 0 when it sent none (etcd), and `expected` is the
+     * incarnation that it expects of us, or 0. false: it is refused with 412. May be called from
+     * peers.c at any request; must not call back into peers. NULL: everybody. */
+    bool (*identity)(void *ctx, uint64_t id, uint64_t incarnation, uint64_t expected);
+    /* The incarnation that we expect of a peer, sent with every request to it. 0 or NULL: none. */
+    uint64_t (*expected)(void *ctx, uint64_t id);
     /* A part of the body of POST /raft/snapshot, which is too large to hold; handle() comes behind
      * the last one. Empty: the connection broke, and the request is gone. false: no more before
      * peer_request_resume(); what was read already still comes. */

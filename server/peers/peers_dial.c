@@ -201,7 +201,7 @@ static void on_opened(struct peer_link *l)
     buf_printf(&text, "GET /raft/stream/%s/%llx HTTP/1.1\r\nHost: ", stream_name(s), (unsigned long long)p->id);
     peers_append_host(&text, &l->url);
     buf_append_str(&text, "\r\n");
-    buf_append_bytes(&text, buf_bytes(&p->request_headers));
+    peers_append_headers(p, s->peer->id, &text);
     buf_printf(&text, "X-Raft-To: %llx\r\n\r\n", (unsigned long long)s->peer->id);
     peer_out_copy(&l->out, buf_bytes(&text));
     buf_deinit(&text);

@@ -191,6 +191,8 @@ void peers_we_are_removed(struct peers *p);
 void peers_learn_remote(struct peers *p, uint64_t id, struct bytes urls);
 /* What `h` says about its sender; false: refused by the member. */
 bool peers_note_identity(struct peers *p, uint64_t id, const struct peer_http *h);
+/* The header lines of a request to peer `to`; 0: to a URL. */
+void peers_append_headers(const struct peers *p, uint64_t to, struct buf *out);
 void peers_received(struct peer *peer, size_t bytes);
 void peers_update_active(struct peer *peer, const char *why);
 /* Makes sure that time is looked at: there is something to look after. */

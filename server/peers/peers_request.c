@@ -178,7 +178,7 @@ static void write_call(struct request_conn *c)
     buf_printf(&text, "%s %s HTTP/1.1\r\nHost: ", r->method, r->path);
     peers_append_host(&text, &c->l->url);
     buf_append_str(&text, "\r\n");
-    buf_append_bytes(&text, buf_bytes(&p->request_headers));
+    peers_append_headers(p, c->e->peer == NULL ? 0 : c->e->peer->id, &text);
     if (r->content_type != NULL)
         buf_printf(&text, "Content-Type: %s\r\n", r->content_type);
     if (r->headers != NULL)

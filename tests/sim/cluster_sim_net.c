@@ -48,24 +48,30 @@ uint64_t cs_net_connected_ms(void *ctx, uint64_t peer)
     return since == 0 ? 0 : 1 + (m->sim->now_us + 1 - since) / 1000;
 }
 
-/* As server_peers.c: the first meeting is written down before it counts. */
-static bool knows(struct cs_member *m, const struct cs_member *other)
+static uint64_t published_at(const struct cs_member *m, const struct cs_member *other)
 {
     const struct member_info *row = cluster_info_member(node_cluster(m->node), other->id);
 
+    return row == NULL ? 0 : row->incarnation;
+}
+
+/* As server_peers.c. A member that records a peer which refuses it would lock out that peer's restored successor. */
+static bool knows(struct cs_member *m, const struct cs_member *other)
+{
+    const struct introduction caller = {
+        other->id, other->incarnation,
+        incarnations_expected(other->booted.incarnations, m->id, published_at(other, m))};
+    const uint64_t before = incarnations_get(m->booted.incarnations, other->id);
+    bool admitted;
+
     if (MUTANT(WIPED_WELCOME))
         return true;
-    if (row != NULL && row->incarnation != 0 && row->incarnation != other->incarnation)
-        return false;
-    switch (incarnations_check(m->booted.incarnations, other->id, other->incarnation)) {
-    case INCARNATION_KNOWN:
-        return true;
-    case INCARNATION_NEW:
-        return incarnations_add(m->booted.incarnations, other->id, other->incarnation) == OK;
-    case INCARNATION_WRONG:
-        break;
-    }
-    return false;
+    admitted = incarnations_admit(m->booted.incarnations, m->incarnation, published_at(m, other), &caller);
+    CS_CHECK(m->sim, "R3 vote",
+             caller.expected == 0 || caller.expected == m->incarnation ||
+                 incarnations_get(m->booted.incarnations, other->id) == before,
+             "%s records %s, which refuses it", m->name, other->name);
+    return admitted;
 }
 
 /* Whoever was removed and calls is told so (410). */

@@ -112,11 +112,11 @@ static void removed(void *ctx)
     ((struct server *)ctx)->removed++;
 }
 
-static bool identity(void *ctx, uint64_t id, uint64_t incarnation, const char *capabilities)
+static bool identity(void *ctx, uint64_t id, uint64_t incarnation, uint64_t expected)
 {
     struct server *me = ctx;
 
-    (void)id, (void)capabilities;
+    (void)id, (void)expected;
     return incarnation == 0 || incarnation != me->refuse_incarnation;
 }
 
