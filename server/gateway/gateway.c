@@ -225,6 +225,8 @@ static void start_call(struct exchange *x, const struct grpc_method *method, uin
         .hasleader = headers[HTTP_METADATA_HASLEADER],
         .client_api_version = headers[HTTP_METADATA_CLIENT_API_VERSION],
         .gateway_accept = BYTES_LIT(json_type),
+        .traceparent = headers[HTTP_METADATA_TRACEPARENT],
+        .tracestate = headers[HTTP_METADATA_TRACESTATE],
         .message = on_message,
         .closed = on_closed,
         .unread = on_unread,

@@ -41,7 +41,7 @@ struct arena *grpc_call_arena(struct grpc_call *c);    /* reset when the call is
 void *grpc_call_state(const struct grpc_call *c);      /* the handler's own; NULL at first */
 void grpc_call_set_state(struct grpc_call *c, void *state);
 /* Request metadata by lower-case name: the first value, or {NULL, 0}. Only token, authorization, hasleader,
- * client-api-version, grpcgateway-accept and, for a tracer, traceparent are kept. */
+ * client-api-version, grpcgateway-accept and, for a tracer, traceparent and tracestate are kept. */
 struct bytes grpc_call_metadata(const struct grpc_call *c, const char *name);
 /* What the RPC layer remembers of the call's `token`: room for GRPC_NOTE_BYTES, zeroed at first, and the same for all calls of a
  * connection as long as they bring the same text. NULL: there is none. */

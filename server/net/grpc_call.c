@@ -763,6 +763,7 @@ static const char *const meta_names[META_COUNT] = {
     [META_CLIENT_API_VERSION] = "client-api-version",
     [META_GATEWAY_ACCEPT] = "grpcgateway-accept",
     [META_TRACEPARENT] = "traceparent",
+    [META_TRACESTATE] = "tracestate",
 };
 
 struct bytes grpc_call_metadata(const struct grpc_call *call, const char *name)

@@ -71,6 +71,8 @@ bool h2_has_backlog(const struct conn *c); /* more waits for the client than it 
 void h2_timer(struct conn *c);
 bool h2_suspect(const struct conn *c); /* a quarter of an abuse budget is gone */
 void h2_shutdown(struct conn *c);
+bool h2_http_cut_off(
+    struct conn *c); /* http_exchange_cut_off() for each plain HTTP request; true: one got a response */
 /* The client is up to no good: GOAWAY ENHANCE_YOUR_CALM, then the end. */
 void h2_terminate(struct h2 *h, uint32_t error_code);
 

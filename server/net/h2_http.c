@@ -95,6 +95,19 @@ void h2_http_reply(struct http_exchange *x, int status, const char *content_type
     conn_mark_dirty(call->c);
 }
 
+bool h2_http_cut_off(struct conn *c)
+{
+    bool any = false;
+
+    LIST_EACH_SAFE(it, next, &c->h2->calls) {
+        struct grpc_call *call = LIST_ENTRY(it, struct grpc_call, link);
+
+        if (call->http != NULL && http_exchange_cut_off(call->http))
+            any = true;
+    }
+    return any;
+}
+
 void h2_http_stream_begin(struct http_exchange *x, int status, const char *content_type, const char *headers)
 {
     struct grpc_call *call = x->call;

@@ -260,7 +260,11 @@ static bool known_header(struct h2 *h, struct grpc_call *call, struct bytes name
         keep_meta(call, META_HASLEADER, value);
         return true;
     case 10:
-        return IS(name, "user-agent");
+        if (!IS(name, "tracestate"))
+            return IS(name, "user-agent");
+        if (call->options->tracer != NULL)
+            keep_meta(call, META_TRACESTATE, value);
+        return true;
     case 11:
         if (!IS(name, "traceparent"))
             return false;
@@ -300,6 +304,8 @@ static bool known_header(struct h2 *h, struct grpc_call *call, struct bytes name
         return true;
     case 19:
     case 23:
+    case 24:
+    case 25:
     case 27:
     case 32:
         return gateway_header(h, call, name, value);

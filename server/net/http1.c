@@ -621,6 +621,11 @@ void http1_shutdown(struct conn *c)
         conn_finish(c);
 }
 
+bool http1_cut_off(struct conn *c)
+{
+    return c->http1->waiting && http_exchange_cut_off(c->http1->x);
+}
+
 void http1_close(struct conn *c)
 {
     struct http1 *h = c->http1;

@@ -25,5 +25,6 @@ size_t http1_queued(const struct conn *c); /* bytes of answers */
 bool http1_output(struct conn *c, struct buf *out, size_t limit);
 void http1_after_output(struct conn *c); /* calls back who may send again */
 void http1_shutdown(struct conn *c);     /* no request after the current one */
+bool http1_cut_off(struct conn *c);      /* http_exchange_cut_off() for that one; true: it got a response */
 
 #endif

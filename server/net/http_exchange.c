@@ -51,6 +51,20 @@ void http_exchange_gone(struct http_exchange *x)
     free_exchange(x);
 }
 
+bool http_exchange_cut_off(struct http_exchange *x)
+{
+    const struct bytes body = BYTES_LIT("{\"code\":14,\"message\":\"etcdserver: server stopped\"}");
+
+    if (!x->dispatched || x->streams)
+        return false;
+    if (x->call != NULL)
+        h2_http_reply(x, 503, "application/json", "", body);
+    else
+        http1_reply(x, 503, "application/json", "", body);
+    http_exchange_gone(x);
+    return true;
+}
+
 void http_reply(struct http_request *r, int status, const char *content_type, const char *headers, struct bytes body)
 {
     struct http_exchange *x = LIST_ENTRY(r, struct http_exchange, request);
@@ -69,6 +83,7 @@ void http_stream_begin(struct http_request *r, int status, const char *content_t
     struct http_exchange *x = LIST_ENTRY(r, struct http_exchange, request);
 
     assert(r->gone != NULL); /* so there is a connection */
+    x->streams = true;
     if (x->taker != NULL)
         x->taker->begin(x->taker, status, content_type, headers);
     else if (x->call != NULL)
@@ -97,6 +112,7 @@ bool http_websocket_accept(struct http_request *r)
     if (x->taker != NULL || x->call != NULL || !same_letters(r->headers[HTTP_UPGRADE], "websocket") ||
         r->headers[HTTP_WEBSOCKET_KEY].len == 0 || !bytes_eq(r->method, BYTES_LIT("GET")))
         return false;
+    x->streams = true;
     http1_websocket_accept(x);
     return true;
 }

@@ -49,6 +49,8 @@ bool http_header_find(struct bytes name, enum http_header *out)
         [HTTP_METADATA_AUTHORIZATION] = BYTES_LIT("grpc-metadata-authorization"),
         [HTTP_METADATA_HASLEADER] = BYTES_LIT("grpc-metadata-hasleader"),
         [HTTP_METADATA_CLIENT_API_VERSION] = BYTES_LIT("grpc-metadata-client-api-version"),
+        [HTTP_METADATA_TRACEPARENT] = BYTES_LIT("grpc-metadata-traceparent"),
+        [HTTP_METADATA_TRACESTATE] = BYTES_LIT("grpc-metadata-tracestate"),
         [HTTP_UPGRADE] = BYTES_LIT("upgrade"),
         [HTTP_WEBSOCKET_KEY] = BYTES_LIT("sec-websocket-key"),
         [HTTP_WEBSOCKET_PROTOCOL] = BYTES_LIT("sec-websocket-protocol"),

@@ -27,6 +27,7 @@ struct http_exchange {
     struct grpc_call *call; /* HTTP/2; NULL: HTTP/1 */
     bool is_head;
     bool dispatched; /* the handler has it */
+    bool streams;    /* the head of a streamed response was sent */
 };
 
 struct http_exchange *http_exchange_new(struct conn *c);
@@ -36,6 +37,9 @@ bool http_exchange_set_target(struct http_exchange *x, struct bytes target);
 void http_exchange_dispatch(struct http_exchange *x);
 /* The connection or stream is gone before the answer. */
 void http_exchange_gone(struct http_exchange *x);
+/* The listener closes, and the grace period is over. Responds with 503 and ends the exchange, unless it has not been
+ * dispatched or its response has begun: then false. */
+bool http_exchange_cut_off(struct http_exchange *x);
 
 /* The CORS header lines for an answer to `origin`; n of 0 or 3. Values are static or `origin`. */
 struct http_cors {

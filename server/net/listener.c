@@ -450,12 +450,29 @@ static void close_conns(struct listener *l)
         conn_close(LIST_ENTRY(it, struct conn, link));
 }
 
+/* A gRPC client takes a closed connection as UNAVAILABLE; an HTTP client needs a response. True: there was one to send. */
+static bool cut_off_requests(struct listener *l)
+{
+    bool any = false;
+
+    LIST_EACH_SAFE(it, next, &l->conns) {
+        struct conn *c = LIST_ENTRY(it, struct conn, link);
+
+        if (c->state == CONN_H2 ? h2_http_cut_off(c) : c->state == CONN_HTTP1 && http1_cut_off(c))
+            any = true;
+    }
+    return any;
+}
+
 static void on_grace_over(struct net_timer *t)
 {
+    enum { LAST_RESPONSES_MS = 100 };
     struct listener *l = LIST_ENTRY(t, struct listener, grace);
 
     if (list_empty(&l->conns))
         finish_closing(l);
+    else if (cut_off_requests(l))
+        net_timer_set(l->r, &l->grace, uv_now(&l->r->loop) + LAST_RESPONSES_MS);
     else
         close_conns(l);
 }

@@ -118,6 +118,8 @@ struct local_call *local_call_start(struct local_calls *p, const struct local_ca
     set_metadata(call, META_HASLEADER, o->hasleader);
     set_metadata(call, META_CLIENT_API_VERSION, o->client_api_version);
     set_metadata(call, META_GATEWAY_ACCEPT, o->gateway_accept);
+    set_metadata(call, META_TRACEPARENT, o->traceparent);
+    set_metadata(call, META_TRACESTATE, o->tracestate);
     if (o->timeout_ms != UINT64_MAX)
         grpc_call_set_deadline(call, o->timeout_ms);
     p->started = true;

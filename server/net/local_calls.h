@@ -20,7 +20,7 @@ struct local_call_options {
     const struct grpc_method *method;
     uint64_t timeout_ms; /* UINT64_MAX: none */
     /* Metadata, copied; data NULL: absent. */
-    struct bytes token, authorization, hasleader, client_api_version, gateway_accept;
+    struct bytes token, authorization, hasleader, client_api_version, gateway_accept, traceparent, tracestate;
     void (*message)(void *ctx, struct bytes message); /* borrowed for the call */
     void (*closed)(void *ctx, enum grpc_code code, struct bytes text);
     size_t (*unread)(void *ctx); /* bytes of answers that wait for the client */

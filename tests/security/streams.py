@@ -46,3 +46,17 @@ def observing_an_election_ends_with_the_password():
     served(member.url, "auth/user/changepw", {"name": "app", "password": "another"}, root)
     member.put("app/e/1", "second", root)
     expect("error" in json.loads(observer.readline()), "the observer saw a value that was written after the change")
+
+
+@test
+def a_waiting_json_lock_gets_503_when_the_member_stops():
+    member = Member().start()
+    leases = [served(member.url, "lease/grant", {"TTL": 600})["ID"] for _ in range(3)]
+    served(member.url, "lock/lock", {"name": b64("l"), "lease": leases[0]})
+    waiting = [send(member.url, "/v3/lock/lock", {"name": b64("l"), "lease": leases[1]}),
+               send(member.url, "/v3/election/campaign", {"name": b64("l"), "lease": leases[2], "value": b64("v")})]
+    until(lambda: len(member.contents()) == 3, "both requests to wait")
+    member.stop()
+    for connection in waiting:
+        response = connection.getresponse()
+        expect_equal((response.status, json.load(response)["code"]), (503, 14), "the response")
