@@ -34,6 +34,7 @@ struct span {
     struct tracing *tracing;
     struct grpc_call *call;
     uint8_t trace_id[TRACE_ID_BYTES], id[SPAN_ID_BYTES], parent[SPAN_ID_BYTES], inner_id[SPAN_ID_BYTES];
+    ProtobufCBinaryData state; /* the client's tracestate */
     bool has_parent, proposes;
     uint64_t began_ns, inner_began_ns;
     const char *inner; /* what the member does; NULL: that has no span */
@@ -106,13 +107,17 @@ static void *begin(void *ctx, struct grpc_call *call)
 {
     struct tracing *t = ctx;
     struct span *s, first = {.tracing = t, .call = call};
+    struct bytes state;
     bool sampled = false;
 
     first.has_parent = read_parent(grpc_call_metadata(call, "traceparent"), &first, &sampled);
     if (first.has_parent ? !sampled : !is_sampled(t))
         return NULL;
+    state = grpc_call_metadata(call, "tracestate");
     if (!first.has_parent)
         random_id(t, first.trace_id, sizeof first.trace_id);
+    else if (state.len <= TRACING_TEXT_BYTES_MAX) /* a part of it would be wrong */
+        first.state = tracing_utf8(grpc_call_arena(call), state);
     random_id(t, first.id, sizeof first.id);
     first.began_ns = unix_ns();
     s = arena_alloc(grpc_call_arena(call), sizeof *s);
@@ -144,6 +149,7 @@ static Otlp__Span describe(const struct span *s, const uint8_t *id, const char *
 
     out.trace_id = id_bytes(s->trace_id, sizeof s->trace_id);
     out.span_id = id_bytes(id, SPAN_ID_BYTES);
+    out.trace_state = s->state;
     out.name = (char *)(uintptr_t)name;
     out.start_time_unix_nano = began_ns;
     out.end_time_unix_nano = ended_ns;

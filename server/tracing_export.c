@@ -27,7 +27,9 @@ struct item {
 
 struct exporter {
     struct logger *logger;
-    char *url, *service, *instance;
+    char *url;
+    Otlp__Resource *resource; /* in the arena */
+    struct arena arena;
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t more;
@@ -113,30 +115,21 @@ static void encode_batch(const struct exporter *e, const struct item *batch, siz
     ProtobufCBinaryData *spans = mem_alloc((count + 1) * sizeof *spans);
     Otlp__Scope scope = OTLP__SCOPE__INIT;
     Otlp__ScopeSpans in_scope = OTLP__SCOPE_SPANS__INIT, *scopes = &in_scope;
-    Otlp__Resource resource = OTLP__RESOURCE__INIT;
     Otlp__ResourceSpans of_resource = OTLP__RESOURCE_SPANS__INIT, *resources = &of_resource;
     Otlp__ExportRequest request = OTLP__EXPORT_REQUEST__INIT;
-    struct tracing_attributes a = {0};
-    struct arena arena = {0};
 
-    tracing_text(&a, &arena, "service.name", bytes_str(e->service));
-    if (*e->instance != '\0')
-        tracing_text(&a, &arena, "service.instance.id", bytes_str(e->instance));
     for (size_t i = 0; i < count; i++, batch = batch->next)
         spans[i] = batch->span;
     scope.name = (char *)"go.etcd.io/etcd"; /* as collectors that know etcd expect it */
     in_scope.scope = &scope;
     in_scope.spans = spans;
     in_scope.n_spans = count;
-    resource.attributes = a.list;
-    resource.n_attributes = a.count;
-    of_resource.resource = &resource;
+    of_resource.resource = e->resource;
     of_resource.scope_spans = &scopes;
     of_resource.n_scope_spans = 1;
     request.resource_spans = &resources;
     request.n_resource_spans = 1;
     pb_encode(&request.base, out);
-    arena_deinit(&arena);
     mem_free(spans);
 }
 
@@ -237,8 +230,7 @@ struct exporter *exporter_new(const struct config *c, struct logger *logger)
     e->logger = logger;
     e->url = mem_alloc(size);
     snprintf(e->url, size, "http://%s", c->distributed_tracing_address);
-    e->service = mem_strdup(c->distributed_tracing_service_name);
-    e->instance = mem_strdup(c->distributed_tracing_instance_id);
+    e->resource = tracing_resource(c, logger, &e->arena);
     e->last = &e->first;
     pthread_mutex_init(&e->lock, NULL);
     thread_cond_init(&e->more);
@@ -258,7 +250,6 @@ void exporter_free(struct exporter *e)
     pthread_cond_destroy(&e->more);
     pthread_mutex_destroy(&e->lock);
     mem_free(e->url);
-    mem_free(e->service);
-    mem_free(e->instance);
+    arena_deinit(&e->arena);
     mem_free(e);
 }

@@ -14,6 +14,8 @@ struct tracing_attributes {
     Otlp__Attribute *list[TRACING_ATTRIBUTES_MAX];
     size_t count;
 };
+/* A copy that is valid UTF-8, at most TRACING_TEXT_BYTES_MAX long, with a NUL after it. */
+ProtobufCBinaryData tracing_utf8(struct arena *arena, struct bytes value);
 void tracing_text(struct tracing_attributes *a, struct arena *arena, const char *key, struct bytes value);
 void tracing_number(struct tracing_attributes *a, const char *key, int64_t value);
 void tracing_truth(struct tracing_attributes *a, const char *key, bool value);
@@ -22,6 +24,9 @@ void tracing_truth(struct tracing_attributes *a, const char *key, bool value);
  * `proposes`: it goes through the log. */
 const char *tracing_request(const struct grpc_method *m, struct arena *arena, struct bytes message,
                             struct tracing_attributes *out, bool *proposes);
+
+/* tracing_resource.c: the attributes of OTEL_RESOURCE_ATTRIBUTES, and those of the flags, which win. */
+Otlp__Resource *tracing_resource(const struct config *c, struct logger *logger, struct arena *arena);
 
 /* tracing_export.c: the queue and the thread. */
 struct exporter;

@@ -1,5 +1,7 @@
 #include "server/tracing_private.h"
 
+#include "base/utf8.h"
+
 static Otlp__Value *add(struct tracing_attributes *a, const char *key)
 {
     size_t i = a->count++;
@@ -14,16 +16,34 @@ static Otlp__Value *add(struct tracing_attributes *a, const char *key)
 
 /* Keys are any bytes, texts of OTLP are UTF-8: a collector refuses everything that comes along
  * with another one. */
+ProtobufCBinaryData tracing_utf8(struct arena *arena, struct bytes value)
+{
+    const size_t max = value.len < TRACING_TEXT_BYTES_MAX ? value.len : TRACING_TEXT_BYTES_MAX;
+    uint8_t *text = arena_alloc(arena, max + 1);
+    size_t len = 0;
+
+    while (len < max) {
+        const size_t bytes = utf8_length(value.data + len, value.len - len);
+
+        if (bytes == 0) {
+            text[len++] = '?';
+        } else if (len + bytes <= max) {
+            memcpy(text + len, value.data + len, bytes);
+            len += bytes;
+        } else {
+            break;
+        }
+    }
+    text[len] = '\0';
+    return (ProtobufCBinaryData){len, text};
+}
+
 void tracing_text(struct tracing_attributes *a, struct arena *arena, const char *key, struct bytes value)
 {
-    size_t len = value.len < TRACING_TEXT_BYTES_MAX ? value.len : TRACING_TEXT_BYTES_MAX;
-    uint8_t *text = arena_alloc(arena, len + 1);
     Otlp__Value *v = add(a, key);
 
-    for (size_t i = 0; i < len; i++)
-        text[i] = value.data[i] < 0x80 ? value.data[i] : '?';
     v->value_case = OTLP__VALUE__VALUE_TEXT;
-    v->text = (ProtobufCBinaryData){len, text};
+    v->text = tracing_utf8(arena, value);
 }
 
 void tracing_number(struct tracing_attributes *a, const char *key, int64_t value)

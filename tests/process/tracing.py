@@ -1,5 +1,7 @@
 """Traces: the same ones as etcd's, and no harm from a collector that takes none."""
 import contextlib
+import http.client
+import json
 import os
 import signal
 import socket
@@ -7,8 +9,8 @@ import subprocess
 
 from collector import Collector
 from effects import shows
-from testlib import CLIENTS, ETCD, ORLOP, PATIENCE, Failed, client_url, etcdctl, expect, free_ports, metric, port_of, preloaded, started, until, urls
-from testlib.http2 import call
+from testlib import CLIENTS, ETCD, ORLOP, PATIENCE, Failed, b64, client_url, etcdctl, expect, free_ports, metric, port_of, preloaded, started, until, urls
+from testlib.http2 import call, field
 
 ASKED = [["put", "a", "1"], ["get", "a"], ["get", "a", "b", "--limit=3", "--keys-only", "--rev=1"], ["get", "a", "--from-key", "--count-only"], ["del", "a"],
          ["lease", "grant", "100"], ["lease", "list"], ["lease", "revoke", "5"], ["lease", "keep-alive", "--once", "5"], ["compact", "2", "--physical"],
@@ -76,6 +78,22 @@ def a_client_decides_what_is_traced():
     inner = [s["attributes"]["range_begin"] for s in collector.spans if s["kind"] == 1]
     outer = {(s["trace"], s["parent"]) for s in collector.spans if s["kind"] == 2}
     expect(inner == ["c", "??"] and outer == {(PARENT[3:35].decode(), PARENT[36:52].decode())}, f"{inner} {outer}")
+
+
+@shows()
+def traces_keep_text_trace_state_and_resource_attributes():
+    env = {"OTEL_RESOURCE_ATTRIBUTES": "zone = a%2Cb ,service.name=other,nonsense,rack=1,rack=2"}
+    with Collector() as collector, started([*urls(), *tracing(collector.address, 0)], env=env) as server:
+        call(port_of(server), "/etcdserverpb.KV/Range", field(1, "ü€".encode() + b"\xff"), (b"traceparent", PARENT + b"1"), (b"tracestate", b"a=1"))
+        headers = {"Grpc-Metadata-Traceparent": PARENT + b"1", "Grpc-Metadata-Tracestate": "b=2"}
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port_of(server), timeout=PATIENCE)) as connection:
+            connection.request("POST", "/v3/kv/range", json.dumps({"key": b64("€" * 400)}), headers)
+            expect(connection.getresponse().status == 200, "the gateway refused the request")
+        await_spans(collector, 4)
+    inner = [(s["attributes"]["range_begin"], s["state"]) for s in collector.spans if s["kind"] == 1]
+    expect(inner == [("ü€?", "a=1"), ("€" * 341, "b=2")], f"{inner}")
+    resource = collector.spans[0]["resource"]
+    expect(resource == {"zone": "a,b", "rack": "2", "service.name": "store", "service.instance.id": "one"}, f"{resource}")
 
 
 # As if it were set back by an hour after each look at it.
