@@ -9,6 +9,7 @@
  *
  * A profile that stands for a role or a login has keys of somebody else beside it, if any: it is an
  * error, and never passed over. */
+#include <cjson/cJSON.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -51,27 +52,10 @@ static err_t take_keys(struct s3_credentials *c, const char *id, const char *sec
 
 /* --- JSON as programs and servers give it ----------------------------------------------------------------------- */
 
-/* The string of this name; keys hold no others than plain letters, so escapes are only skipped.
- * False: it is not there. */
-static bool json_string(const char *json, const char *name, char *out, size_t size)
+/* NULL: it is missing, or not a string. */
+static const char *json_string(const cJSON *object, const char *name)
 {
-    char quoted[64];
-    size_t len = 0;
-
-    snprintf(quoted, sizeof quoted, "\"%s\"", name);
-    json = strstr(json, quoted);
-    if (json == NULL)
-        return false;
-    json += strlen(quoted);
-    json += strspn(json, " \t\r\n:");
-    if (*json++ != '"')
-        return false;
-    for (; *json != '"' && *json != '\0' && len + 1 < size; json++) {
-        json += *json == '\\' && json[1] != '\0';
-        out[len++] = *json;
-    }
-    out[len] = '\0';
-    return *json == '"';
+    return cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
 }
 
 /* 2026-01-31T12:00:00Z, also with parts of a second or "+01:00" behind it. 0: none, or something else. */
@@ -89,18 +73,18 @@ static uint64_t parse_time(const char *text)
 static err_t take_json(struct s3_credentials *c, const char *json, const char *token_name, const char *where,
                        struct s3_report report)
 {
-    char *text = mem_alloc(3 * TOKEN_BYTES), *secret = text + TOKEN_BYTES, *token = secret + TOKEN_BYTES, when[64];
+    cJSON *object = cJSON_ParseWithOpts(json, NULL, true);
+    const char *id = json_string(object, "AccessKeyId"), *secret = json_string(object, "SecretAccessKey");
+    const char *when = json_string(object, "Expiration");
     err_t err;
 
-    if (!json_string(json, "AccessKeyId", text, TOKEN_BYTES) ||
-        !json_string(json, "SecretAccessKey", secret, TOKEN_BYTES))
+    if (id == NULL || secret == NULL)
         err = s3_fail(report, ERR_CONFIG, "%s gives no JSON with AccessKeyId and SecretAccessKey", where);
     else
-        err =
-            take_keys(c, text, secret, json_string(json, token_name, token, TOKEN_BYTES) ? token : NULL, where, report);
+        err = take_keys(c, id, secret, json_string(object, token_name), where, report);
     c->fetched = true;
-    c->expire_s = json_string(json, "Expiration", when, sizeof when) ? parse_time(when) : 0;
-    mem_free(text);
+    c->expire_s = when != NULL ? parse_time(when) : 0;
+    cJSON_Delete(object);
     return err;
 }
 

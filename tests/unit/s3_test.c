@@ -613,6 +613,13 @@ static const struct {
     {"a program", "",
      "[default]\ncredential_process = echo '{\"Version\": 1, \"AccessKeyId\": \"P\", \"SecretAccessKey\": \"s\\/\"}'\n",
      NULL, "P", "s/"},
+    {"a program that writes escapes, and a name inside another value", "",
+     "[default]\ncredential_process = printf %s '{\"Note\": \"AccessKeyId\", \"AccessKeyId\": \"P\", "
+     "\"SecretAccessKey\": \"a\\u002Bb\"}'\n",
+     NULL, "P", "a+b"},
+    {"a program whose JSON is cut off", "",
+     "[default]\ncredential_process = echo '{\"AccessKeyId\": \"P\", \"SecretAccessKey\": \"s\", \"SessionTo'\n", NULL,
+     NULL, "no JSON"},
     {"a program with quotes, as Amazon documents it", "",
      "[default]\ncredential_process = \"printf\" '{\"AccessKeyId\": \"%s\", \"SecretAccessKey\": \"%s\"}' \"a b\" \"c "
      "; d\"\n",
