@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/trust.h"
+#include "base/unreadable.h"
 
 /* OpenSSL would look for the chain in every handshake, check its signatures, and send the root, too. */
 static void set_chain(SSL_CTX *ssl)
@@ -19,12 +20,20 @@ static void set_chain(SSL_CTX *ssl)
 
 err_t tls_show(SSL_CTX *ssl, const char *cert_file, const char *key_file, char *report, size_t report_size)
 {
+    const char *why = unreadable_why(cert_file);
     EVP_PKEY *key = NULL;
     err_t err;
 
     SSL_CTX_set_default_passwd_cb(ssl, trust_no_passphrase);
-    if (SSL_CTX_use_certificate_chain_file(ssl, cert_file) != 1) {
-        snprintf(report, report_size, "cannot load certificate %s: %s", cert_file, trust_take_reason());
+    if (why == NULL && SSL_CTX_use_certificate_chain_file(ssl, cert_file) != 1)
+        why = trust_take_reason();
+    if (why != NULL) {
+        snprintf(report, report_size, "cannot load certificate %s: %s", cert_file, why);
+        return ERR_CONFIG;
+    }
+    why = unreadable_why(key_file);
+    if (why != NULL) {
+        snprintf(report, report_size, "cannot load key %s: %s", key_file, why);
         return ERR_CONFIG;
     }
     err = trust_read_key(key_file, report, report_size, &key);

@@ -4,6 +4,7 @@
 #include <openssl/ssl.h>
 
 #include "base/trust.h"
+#include "base/unreadable.h"
 
 static size_t collect(char *data, size_t size, size_t count, void *ctx)
 {
@@ -35,10 +36,21 @@ static CURLcode trust_as_others(CURL *curl, void *ssl_ctx, void *line)
     return CURLE_OK;
 }
 
+static void check_file(const struct line *l, const char *flag, const char *what)
+{
+    const char *path = line_text(l, flag), *why = *path == '\0' ? NULL : unreadable_why(path);
+
+    if (why != NULL)
+        ctl_fail(CTL_BAD_ARGUMENTS, "cannot load %s %s: %s", what, path, why);
+}
+
 static void set_tls(CURL *curl, const struct line *l)
 {
     bool careless = line_has(l, "insecure-skip-tls-verify");
 
+    check_file(l, "cacert", "CA");
+    check_file(l, "cert", "certificate");
+    check_file(l, "key", "key");
     curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, careless ? 0L : 1L);
     if (!careless) {
         curl_easy_setopt(curl, CURLOPT_SSL_CTX_FUNCTION, trust_as_others);

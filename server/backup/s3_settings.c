@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/unreadable.h"
 #include "base/value.h"
 #include "server/backup/s3_private.h"
 
@@ -393,11 +394,13 @@ static err_t take_region(struct s3_settings *s, const char *region, struct s3_re
 
 static err_t take_ca_file(struct s3_settings *s, const char *path, struct s3_report report)
 {
+    const char *why;
+
     if (path == NULL)
         return OK;
-    if (access(path, R_OK) != 0)
-        return s3_fail(report, ERR_CONFIG, "the file of AWS_CA_BUNDLE cannot be read: %.200s: %s", path,
-                       strerror(errno));
+    why = access(path, R_OK) != 0 ? strerror(errno) : unreadable_why(path);
+    if (why != NULL)
+        return s3_fail(report, ERR_CONFIG, "the file of AWS_CA_BUNDLE cannot be read: %.200s: %s", path, why);
     s->ca_file = mem_strdup(path);
     return OK;
 }

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/tls_shown.h"
 #include "base/trust.h"
+#include "base/unreadable.h"
 #include "server/net/tls_ciphers.h"
 #include "server/net/tls_private.h"
 
@@ -64,12 +65,18 @@ static err_t set_versions(SSL_CTX *ssl, const struct tls_options *o, char *repor
  * signature nor its age. */
 static err_t load_crl(const struct tls_options *o, char *report, size_t size, X509_CRL **out)
 {
+    const char *why;
     BIO *file;
     X509_CRL *crl;
 
     *out = NULL;
     if (o->crl_file == NULL || o->crl_file[0] == '\0')
         return OK;
+    why = unreadable_why(o->crl_file);
+    if (why != NULL) {
+        snprintf(report, size, "tls: cannot open CRL %s: %s", o->crl_file, why);
+        return ERR_CONFIG;
+    }
     file = BIO_new_file(o->crl_file, "r");
     if (file == NULL)
         return tls_complain(report, size, "cannot open CRL", o->crl_file);
