@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "server/config/redact.h"
 
 struct endpoints {
     struct endpoint_options options;
@@ -84,7 +85,9 @@ static void append_json_string(struct buf *b, const char *text)
 static void append_command_line(struct buf *b)
 {
     char text[16384];
-    size_t len = 0;
+    struct arena arena = {0};
+    const char **arguments, *const *shown;
+    size_t len = 0, count = 0;
     FILE *f = fopen("/proc/self/cmdline", "re");
 
     if (f == NULL)
@@ -92,10 +95,15 @@ static void append_command_line(struct buf *b)
     len = fread(text, 1, sizeof text - 1, f);
     fclose(f);
     text[len] = '\0';
-    for (const char *p = text; p < text + len; p += strlen(p) + 1) {
-        buf_append_str(b, p == text ? "" : ",");
-        append_json_string(b, p);
+    arguments = arena_alloc(&arena, (len + 1) * sizeof *arguments);
+    for (const char *p = text; p < text + len; p += strlen(p) + 1)
+        arguments[count++] = p;
+    shown = redact_arguments(&arena, arguments, count);
+    for (size_t i = 0; i < count; i++) {
+        buf_append_str(b, i == 0 ? "" : ",");
+        append_json_string(b, shown[i]);
     }
+    arena_deinit(&arena);
 }
 
 static void vars_page(struct endpoints *e, struct http_request *r)

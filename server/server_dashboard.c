@@ -89,7 +89,7 @@ static bool is_address(struct bytes host)
 }
 
 /* Those of a list were looked at before the request came here. */
-static bool host_is_safe(const struct config *c, struct bytes host)
+bool server_dashboard_host_is_safe(const struct config *c, struct bytes host)
 {
     bool any = false;
 
@@ -146,7 +146,7 @@ bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_fa
 
     if (!is_state && !calls)
         return dashboard_page(r);
-    if (!host_is_safe(d->o.config, r->host))
+    if (!server_dashboard_host_is_safe(d->o.config, r->host))
         refuse(r, 421, "reach the dashboard by an address, by https, or by a name of --host-whitelist");
     else if (is_state)
         state_page(d, facts, rpc, r);

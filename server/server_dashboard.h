@@ -29,5 +29,7 @@ void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_
 /* facts->node NULL: the member has not started yet. False: not one of its pages. */
 bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,
                            struct http_request *r);
+/* Whether a request to a metrics listener may see keys or their prefixes, by the rule against DNS rebinding above. */
+bool server_dashboard_host_is_safe(const struct config *c, struct bytes host);
 
 #endif

@@ -435,6 +435,11 @@ static bool refuses(struct server_http *h, bool client, struct http_request *r)
     bool reads_all = true;
     enum status status = STATUS_OK;
 
+    if (!client && !server_dashboard_host_is_safe(h->o.config, r->host)) {
+        http_reply(r, 421, "text/plain; charset=utf-8", "X-Content-Type-Options: nosniff\r\n",
+                   BYTES_LIT("reach this page by an address, by https, or by a name of --host-whitelist\n"));
+        return true;
+    }
     if (client && auth_enabled(h))
         status = rpc_check_token(h->rpc, r->headers[HTTP_AUTHORIZATION], &reads_all);
     if (status == STATUS_OK && reads_all)

@@ -18,7 +18,7 @@ static bool are_below(const struct relaxed_prefixes *p, ProtobufCBinaryData key,
 {
     for (size_t i = 0; i < p->count; i++) {
         struct bytes prefix = bytes_str(p->items[i]);
-        if (bytes_start_with(pb_bytes(key), prefix) &&
+        if (prefix.len > 0 && bytes_start_with(pb_bytes(key), prefix) &&
             (end.len == 0 || bytes_start_with(pb_bytes(end), prefix) || is_end_of(pb_bytes(end), prefix)))
             return true;
     }

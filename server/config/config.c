@@ -8,6 +8,7 @@
 
 #include "base/cli/similar.h"
 #include "base/mem.h"
+#include "server/config/redact.h"
 
 const char *config_printf(struct config *c, const char *format, ...)
 {
@@ -163,7 +164,7 @@ static bool set_by_variable(struct config *c, const struct config_flag *f, const
         return config_refuse(c, exit, "invalid value \"%s\" for %s: %s", value, name, why);
     c->given[config_table_index(f)] = true;
     config_note(c, LOG_INFO, "recognized and used environment variable", "variable-name", name, "variable-value",
-                config_printf(c, "%s", value));
+                config_printf(c, "%s", redact_value(&c->arena, bytes_str(name), value)));
     return true;
 }
 
@@ -193,7 +194,7 @@ static bool use_variable(struct config *c, const bool *by_flag, const char *vari
         return use_old_variable(c, &old, name, value, exit);
     if (f == NULL) {
         config_note(c, LOG_WARN, "unrecognized environment variable", "environment-variable",
-                    config_printf(c, "%s", variable), NULL, NULL);
+                    redact_assignment(&c->arena, variable), NULL, NULL);
         return true;
     }
     if (strcmp(f->name, "version") == 0) {

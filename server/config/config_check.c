@@ -601,6 +601,21 @@ static bool check_values(struct config *c, struct config_exit *exit)
     return true;
 }
 
+/* An empty prefix would match every key. It comes from an unset variable or a stray comma. */
+static void drop_empty_prefixes(struct config *c)
+{
+    const struct config_list given = c->relaxed_prefix;
+    const char **kept = arena_alloc(&c->arena, (given.count + 1) * sizeof *kept);
+    size_t count = 0;
+
+    for (size_t i = 0; i < given.count; i++)
+        if (given.items[i][strspn(given.items[i], " \t")] != '\0')
+            kept[count++] = given.items[i];
+    if (count < given.count)
+        config_note(c, LOG_WARN, "an empty prefix is ignored", "flag", "--relaxed-prefix", NULL, NULL);
+    c->relaxed_prefix = (struct config_list){kept, count};
+}
+
 bool config_check(struct config *c, struct config_exit *exit)
 {
     static const char *const star[] = {"*"};
@@ -609,6 +624,7 @@ bool config_check(struct config *c, struct config_exit *exit)
         return false;
     if (c->host_whitelist.count == 1 && *c->host_whitelist.items[0] == '\0')
         c->host_whitelist = config_value_list(c, star, 1, true);
+    drop_empty_prefixes(c);
     derive_numbers(c);
     derive_names(c);
     return config_check_cluster(c, exit);

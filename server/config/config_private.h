@@ -53,6 +53,7 @@ struct config_flag {
     enum config_effect effect;
     const char *why;
     const char *choices; /* TYPE_CHOICE: "a|b" */
+    bool adds;           /* TYPE_WORDS: each use adds to the list, and blanks around a word are dropped */
     bool repeats;        /* TYPE_CHOICE: etcd's refusal names the value twice */
     const char *warning; /* etcd's own words, logged whenever the flag is given */
 };

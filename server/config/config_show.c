@@ -6,6 +6,7 @@
 
 #include "base/duration.h"
 #include "base/version.h"
+#include "server/config/redact.h"
 
 const char *config_duration_text(struct config *c, int64_t ns)
 {
@@ -14,7 +15,8 @@ const char *config_duration_text(struct config *c, int64_t ns)
     return config_printf(c, "%s", duration_text(ns, text));
 }
 
-#define LIST(key, list) F_STRS(key, (list).items, (list).count)
+#define LIST(key, list)             F_STRS(key, (list).items, (list).count)
+#define REDACTED(arena, key, value) F_STR(key, redact_value(arena, BYTES_LIT(key), value))
 
 static const char *joined(struct arena *a, const struct config_list *list)
 {
@@ -57,15 +59,15 @@ void config_log(const struct config *c, struct logger *logger, bool member_initi
         F_UINT("max-request-bytes", c->max_request_bytes), F_UINT("max-txn-ops", c->max_txn_ops),
         F_UINT("max-concurrent-streams", c->max_concurrent_streams),
         F_INT("memory-budget-bytes", c->memory_budget_bytes), F_UINT("io-threads", c->io_threads),
-        F_STR("relaxed-prefix", joined(&scratch, &c->relaxed_prefix)), F_STR("backup-target", c->backup_target),
-        F_BOOL("pre-vote", c->pre_vote), F_STR("feature-gates", c->feature_gates),
-        F_BOOL("initial-corrupt-check", c->gates[GATE_INITIAL_CORRUPT_CHECK]),
+        F_STR("relaxed-prefix", joined(&scratch, &c->relaxed_prefix)),
+        REDACTED(&scratch, "backup-target", c->backup_target), F_BOOL("pre-vote", c->pre_vote),
+        F_STR("feature-gates", c->feature_gates), F_BOOL("initial-corrupt-check", c->gates[GATE_INITIAL_CORRUPT_CHECK]),
         F_NS("corrupt-check-time-interval", c->corrupt_check_time),
         F_NS("compact-check-time-interval", c->compact_hash_check_time),
         F_STR("auto-compaction-mode", c->auto_compaction_mode),
         F_NS("auto-compaction-retention", c->auto_compaction_retention),
         F_NS("auto-compaction-interval", c->auto_compaction_retention), F_STR("discovery-token", c->discovery_token),
-        F_STR("discovery-endpoints", joined(&scratch, &c->discovery_endpoints)),
+        REDACTED(&scratch, "discovery-endpoints", joined(&scratch, &c->discovery_endpoints)),
         F_NS("discovery-dial-timeout", c->discovery_dial_timeout),
         F_NS("discovery-request-timeout", c->discovery_request_timeout),
         F_NS("discovery-keepalive-time", c->discovery_keepalive_time),
@@ -73,7 +75,7 @@ void config_log(const struct config *c, struct logger *logger, bool member_initi
         F_BOOL("discovery-insecure-transport", c->discovery_insecure_transport),
         F_BOOL("discovery-insecure-skip-tls-verify", c->discovery_insecure_skip_tls_verify),
         F_STR("discovery-cert", c->discovery_cert), F_STR("discovery-key", c->discovery_key),
-        F_STR("discovery-cacert", c->discovery_cacert), F_STR("discovery-user", c->discovery_user),
+        F_STR("discovery-cacert", c->discovery_cacert), REDACTED(&scratch, "discovery-user", c->discovery_user),
         F_NS("downgrade-check-interval", c->downgrade_check_time), F_INT("max-learners", c->max_learners),
         F_STR("metrics", c->metrics), F_UINT("usage-prefix-depth", c->usage_prefix_depth),
         F_BOOL("enable-dashboard", c->enable_dashboard), F_BOOL("unsafe-no-fsync", c->unsafe_no_fsync),

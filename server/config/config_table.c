@@ -72,7 +72,8 @@ const struct config_flag config_table[] = {
     MEMBER(
         "relaxed-prefix", TYPE_WORDS, relaxed_prefix, "", false,
         "orlop: prefixes of keys whose writes are acknowledged before they are synced, separated by commas; only where "
-        "no other member votes."),
+        "no other member votes. May be repeated.",
+        .adds = true),
     MEMBER("grpc-keepalive-min-time", TYPE_DURATION, grpc_keepalive_min_time, "5s", false,
            "Pings of a client that come faster than this are an offence."),
     MEMBER("grpc-keepalive-interval", TYPE_DURATION, grpc_keepalive_interval, "2h", false,

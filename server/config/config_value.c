@@ -116,6 +116,18 @@ static char *trim(char *s)
     return s;
 }
 
+static void add_words(struct config *c, struct config_list *list, const char *text)
+{
+    const struct config_list more = split_words(c, text, false);
+    const char **items = arena_alloc(&c->arena, (list->count + more.count) * sizeof *items);
+
+    for (size_t i = 0; i < list->count; i++)
+        items[i] = list->items[i];
+    for (size_t i = 0; i < more.count; i++)
+        items[list->count + i] = trim((char *)(uintptr_t)more.items[i]);
+    *list = (struct config_list){items, list->count + more.count};
+}
+
 static const char *set_gate(struct config *c, struct gate_state *g, const char *name, const char *text)
 {
     static const char *const groups[] = {[ALPHA] = "AllAlpha", [BETA] = "AllBeta"};
@@ -272,7 +284,10 @@ static const char *set_value(struct config *c, const struct config_flag *f, cons
         return NULL;
     case TYPE_SET:
     case TYPE_WORDS:
-        *(struct config_list *)field = split_words(c, text, f->type == TYPE_SET);
+        if (f->adds)
+            add_words(c, field, text);
+        else
+            *(struct config_list *)field = split_words(c, text, f->type == TYPE_SET);
         return NULL;
     case TYPE_GATES:
         return set_gates(c, text);

@@ -80,6 +80,9 @@ def dns_answers_that_are_no_cluster():
             expect(status == 1 and words in last and err.count('"fatal"') == 1, f"{domain}: status {status}: {last}")
         with Server(flags("a", "127.0.0.1", ports[0], sockets(1)[0], *own, "--discovery-srv=named.test", "--discovery-srv-name=blue"), wrap=room.wrap) as s:
             expect(s.becomes_ready(), f"--discovery-srv-name: {s.text()[-600:]}")
+        short = flags("a", "127.0.0.1", ports[0], sockets(1)[0], *own, "--discovery-srv=named", "--discovery-srv-name=blue")
+        with Server(short, env={"LOCALDOMAIN": "other.test test"}, wrap=room.wrap) as s:
+            expect(s.becomes_ready(), f"a name in a search domain: {s.text()[-600:]}")
 
 
 class Registry:
