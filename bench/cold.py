@@ -11,7 +11,7 @@ from slices import own_group, write
 STORE_MIB, GROUP_MIB, VALUE_BYTES = 2048, 512, 4000
 KEYS = (STORE_MIB << 20) // VALUE_BYTES
 ALL = f"--keys {KEYS} --value {VALUE_BYTES} --varied --conns 10 --clients 100"
-IN_USE = "get of a key in use, 1 client, beside these"
+IN_USE = "get of a hot key, 1 client, during these gets"
 
 
 def forget(folder: str) -> None:
@@ -49,7 +49,7 @@ def measure(kind: str, file: str, group: str, rounds: int, seconds: float) -> li
 def cold(rounds: int, seconds: float) -> list[str]:
     home = own_group("memory")
     if home is None:
-        return ["Not run: that takes a control group of version 1 for memory."]
+        return ["Not run: this needs the memory controller of cgroup v1."]
     group, found = os.path.join(home, f"orlop-bench-{os.getpid()}"), {}
     with tempfile.TemporaryDirectory(prefix="bench-", dir=os.environ.get("BENCH_DIR", BUILD)) as folder:
         file = os.path.join(folder, "snapshot.db")
@@ -64,5 +64,6 @@ def cold(rounds: int, seconds: float) -> list[str]:
                         found.setdefault((name, kind), []).append(r)
         finally:
             os.rmdir(group)
-    return compared(f"{STORE_MIB >> 10} GiB in a control group of {GROUP_MIB} MiB", list(results), found) + [
-        "", f"Values have {VALUE_BYTES} bytes. The CPU of the second row includes that of the other clients' gets."]
+    return [*compared(list(results), found), "",
+            f"The database has {STORE_MIB >> 10} GiB, in values of {VALUE_BYTES} bytes. The server's cgroup is limited to {GROUP_MIB} MiB, including the page cache."
+            " The CPU per get of a hot key includes the other clients' gets."]

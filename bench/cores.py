@@ -6,6 +6,7 @@ import subprocess
 import tempfile
 import time
 
+from report import comparison, medians, table
 from servers import BUILD, Run, median, say
 from sizes import certificates
 from slices import Slices, own_group
@@ -15,12 +16,12 @@ LOADS = [("put", "put --conns 48 --clients 1920"), ("get", "get --conns 48 --cli
          ("event, 2000 watchers of one key", "watch --conns 48 --clients 2000 --writers 64")]
 TLS_LOADS = [("list of 1000 keys over TLS", "list --conns 24 --clients 48")]
 # By the beginning of a thread's name; RocksDB's are the rest.
-THREADS = ("the member's loop", "the other loop", "the one that writes", "the rest")
+THREADS = ("main thread", "second I/O thread", "storage thread", "other threads")
 LOOP, OTHER, WRITER, REST = THREADS
 SLICE = 0.25
 CORES = sorted(os.sched_getaffinity(0))[:2]
 SHARES = {LOOP: SLICE, OTHER: SLICE, WRITER: SLICE, REST: None}
-NO_SLICES = ["What a second loop brings is left out: that takes two cores, and control groups of version 1 to give each thread a part of one."]
+NO_SLICES = ["I/O threads were not measured: that needs two cores and cgroup v1."]
 
 
 def tasks(pid):
@@ -89,22 +90,19 @@ def busiest(results):
     """Which thread had most of its slice, and how much."""
     share = {kind: median([r["busy"] for r in results], kind) / SLICE for kind in (LOOP, OTHER, WRITER)}
     kind = max(share, key=share.get)
-    return f"{kind}, {share[kind]:.0%}"
+    return kind, round(100 * share[kind])
 
 
 def loop_rows(found):
-    rows = [f"| each loop, and the thread that writes, with {SLICE:.0%} of a core | 1 loop: a second | 2 loops | ratio | CPU us of an operation | ratio "
-            "| the busiest thread of 2 loops, of its part |", "| --- | --- | --- | --- | --- | --- | --- |"]
-    for name, _ in LOADS + TLS_LOADS:
-        one, two = ({key: median(found[name, count], key) for key in ("per_second", "cpu_us")} for count in (1, 2))
-        rows.append(f"| {name} | {one['per_second']:,.0f} | {two['per_second']:,.0f} | {two['per_second'] / one['per_second']:.2f}x | {one['cpu_us']:.2f}, "
-                    f"{two['cpu_us']:.2f} | {two['cpu_us'] / one['cpu_us']:.2f}x | {busiest(found[name, 2])} |")
+    names = [name for name, _ in LOADS + TLS_LOADS]
+    rows = comparison({name: {str(count): medians(found[name, count], ("per_second", "cpu_us")) for count in (1, 2)} for name in names}, "I/O threads")
+    rows += ["", *table(["workload, 2 I/O threads", "busiest thread", "use of its CPU limit (%)"], ([name, *busiest(found[name, 2])] for name in names))]
     load = max(r["load"] for results in found.values() for r in results)
-    return rows + ["", f"The load generator has the rest of the two cores, and used {load:.0%} of one at most.", ""]
+    return rows + ["", f"Each I/O thread and the storage thread are limited to {SLICE:.0%} of a core. The load generator used at most {load:.0%} of a core.", ""]
 
 
 def thread_rows(found):
-    rows = [f"| CPU us of an operation, 2 loops | {' | '.join(THREADS)} | a core for each thread: a second |", "| --- | --- | --- | --- | --- | --- |"]
+    rows = [f"| CPU per op (µs), 2 I/O threads | {' | '.join(THREADS)} | calculated ops/s with a core per thread |", "| --- | --- | --- | --- | --- | --- |"]
     for name, _ in LOADS + TLS_LOADS:
         shares = [median(found[name, 2], kind) for kind in THREADS]
         rows.append(f"| {name} | {' | '.join(f'{us:.2f}' for us in shares)} | {1e6 / max(shares[:3]):,.0f} |")
@@ -116,10 +114,10 @@ def further(found):
     get_us = sum(median(found["get", 2], kind) for kind in (LOOP, OTHER))
     alone, half, writer = median(found["put", 1], LOOP), median(found["put", 2], LOOP), median(found["put", 2], WRITER)
     relayed = max(2 * half - alone, 0.01)
-    return ["", "Calculated from that, with a core for each thread: "
-            f"{7e6 / get_us:,.0f} gets a second on 8 cores, where 7 loops are the default, and {63e6 / get_us:,.0f} on 64 with `--io-threads=63`, if memory and "
-            f"network take that. Puts end at {1e6 / writer:,.0f} a second on both: the thread that writes is the limit. The next one is the member's loop, "
-            f"which has {relayed:.1f} us to do for a put of another loop: {1e6 / relayed:,.0f} a second."]
+    return ["", "Extrapolated to one core per thread, and ignoring memory and network limits: "
+            f"{7e6 / get_us:,.0f} gets/s on 8 cores with the default 7 I/O threads, and {63e6 / get_us:,.0f} on 64 cores with `--io-threads=63`. "
+            f"On both, the storage thread limits puts to {1e6 / writer:,.0f} per second. The next limit is the main thread, "
+            f"which spends {relayed:.1f} µs on each relayed put: {1e6 / relayed:,.0f} per second."]
 
 
 def embedded(processes, seconds):
@@ -139,7 +137,7 @@ def embedded_rows(rounds, seconds):
         found["2 threads"].append(alone["get by 2 threads"])
         found["2 processes"].append({"per_second": sum(f["per_second"] for f in beside), "cpu_us": sum(f["cpu_us"] for f in beside) / 2})
         say(f"  embedded: {alone}, beside another one: {beside}")
-    rows = ["", "| gets inside the process | a second | ratio | CPU us of each | ratio |", "| --- | --- | --- | --- | --- |"]
+    rows = ["", "| embedded gets | ops/s | relative throughput | CPU per op (µs) | relative CPU |", "| --- | --- | --- | --- | --- |"]
     one = {key: median(found["1 thread"], key) for key in ("per_second", "cpu_us")}
     for name, results in found.items():
         per_second, cpu_us = median(results, "per_second"), median(results, "cpu_us")

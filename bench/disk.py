@@ -67,8 +67,8 @@ def disk(seconds):
         t.start()
     for t in threads:
         t.join()
-    rows = ["| puts and transactions, as many of each | operations a second | disk B/op | CPU us | memory, MiB |", "| --- | --- | --- | --- | --- |"]
+    rows = ["| equal numbers of puts and transactions | ops/s | disk bytes per op | CPU per op (µs) | memory (MiB) |", "| --- | --- | --- | --- | --- |"]
     for kind in ("etcd", "orlop"):
         rows.append("| {} | {per_second:,.0f} | {bytes:,.0f} | {cpu_us:,.0f} | {mib:,.0f} |".format(kind, **found[kind]))
     return rows + [f"| orlop / etcd | | {found['orlop']['bytes'] / found['etcd']['bytes']:.2f}x | | |", "",
-                   f"Both at once, at a fixed rate over {KEYS:,} keys; revisions older than a minute are compacted every minute."]
+                   f"Both servers run at once, at a fixed rate over {KEYS:,} keys. Revisions older than a minute are compacted every minute."]

@@ -28,7 +28,7 @@ def bare(seconds):
 
 
 def floor(rounds, seconds):
-    found = {"a record written and synced, alone": [], "etcd": [], "orlop": []}
+    found = {"bare write and fsync": [], "etcd": [], "orlop": []}
     for _ in range(rounds):
         for kind, results in found.items():
             if kind in ("etcd", "orlop"):
@@ -37,7 +37,7 @@ def floor(rounds, seconds):
             else:
                 results.append(bare(seconds))
             say("  {}: p50 {p50_us:.0f} us".format(kind, **results[-1]))
-    rows = ["| one client, one put after the other | p50 us | p99 us | p50 without the sync alone |", "| --- | --- | --- | --- |"]
+    rows = ["| sequential puts from one client | p50 (µs) | p99 (µs) | p50 minus the bare fsync (µs) |", "| --- | --- | --- | --- |"]
     alone = statistics.median(r["p50_us"] for r in next(iter(found.values())))
     for kind, results in found.items():
         half, most = (statistics.median(r[k] for r in results) for k in ("p50_us", "p99_us"))

@@ -1,13 +1,14 @@
 /* kube_load -- what the API server of a cluster sends to its store, by shape: how many objects of which size, who
  * watches, what is written how often. No recorded data.
  *
- *   kube_load fill --url U             the objects, once
- *   kube_load run --url U [--seconds S] [--speed N]
+ *   kube_load fill --url U [--nodes N]   the objects, once
+ *   kube_load run --url U [--nodes N] [--seconds S] [--speed N]
  *
  * `run` begins as an API server does: it lists every kind in pages of 500 and watches it from there on. Then each kind is
  * updated at its rate, by a transaction that compares the revision; events come with a lease of an hour, one lease for a
  * thousand of them; some objects are read, some kinds listed or counted, and what is older than five minutes is compacted. --speed
  * makes all of that N times as often. Rates are kept whatever the server needs, so that the processor time of two servers compares.
+ * --nodes scales objects and rates down from 1000 nodes. The number of watches and the compaction interval stay the same.
  * Prints one line of JSON: operations, seconds, errors, events watched, latencies of the operations in microseconds. */
 #include <stdarg.h>
 #include <stdio.h>
@@ -40,6 +41,7 @@ static const struct kind {
 };
 enum {
     KINDS = ARRAY_LEN(kinds),
+    NODES_MAX = 1000,
     QUIET_KINDS = 37, /* each with a watch, and with 30 objects that nobody changes */
     QUIET_OBJECTS = 30,
     QUIET_BYTES = 800,
@@ -76,6 +78,7 @@ struct load {
     uint8_t value[8192];
     const char *url;
     double seconds, speed;
+    uint32_t nodes;
 };
 
 /* --- keys ------------------------------------------------------------------------------------------------------------- */
@@ -123,9 +126,14 @@ static uint32_t first_of(uint32_t kind)
     return first + (kind > KINDS ? (kind - KINDS - 1) * QUIET_OBJECTS : 0);
 }
 
-static uint32_t objects_of(uint32_t kind)
+static uint32_t scaled_objects(const struct load *l, uint32_t kind)
 {
-    return kind < KINDS ? kinds[kind].objects : kind == KINDS ? 0 : QUIET_OBJECTS;
+    return (kinds[kind].objects * l->nodes + NODES_MAX - 1) / NODES_MAX;
+}
+
+static uint32_t objects_of(const struct load *l, uint32_t kind)
+{
+    return kind < KINDS ? scaled_objects(l, kind) : kind == KINDS ? 0 : QUIET_OBJECTS;
 }
 
 /* --- calls ------------------------------------------------------------------------------------------------------------- */
@@ -217,7 +225,7 @@ static void write_object(struct load *l, ProtobufCBinaryData key, uint32_t objec
 
 static void update(struct load *l, uint32_t kind)
 {
-    uint32_t object = first_of(kind) + (uint32_t)prng_below(&l->random, kinds[kind].objects);
+    uint32_t object = first_of(kind) + (uint32_t)prng_below(&l->random, scaled_objects(l, kind));
 
     write_object(l, key_of(l, kind, object), object, kinds[kind].bytes, 0);
 }
@@ -251,7 +259,7 @@ static void read_object(struct load *l, uint32_t kind)
 {
     Etcdserverpb__RangeRequest q = ETCDSERVERPB__RANGE_REQUEST__INIT;
 
-    q.key = key_of(l, kind, first_of(kind) + prng_below(&l->random, kinds[kind].objects));
+    q.key = key_of(l, kind, first_of(kind) + prng_below(&l->random, scaled_objects(l, kind)));
     start(l, OBJECTS_MAX, "/etcdserverpb.KV/Range", &q.base);
 }
 
@@ -397,7 +405,7 @@ static void fill(struct load *l)
     for (uint32_t kind = 0; kind < WATCHERS; kind++) {
         size_t bytes = kind < KINDS ? kinds[kind].bytes : QUIET_BYTES;
 
-        for (uint32_t i = 0; i < objects_of(kind); i++) {
+        for (uint32_t i = 0; i < objects_of(l, kind); i++) {
             write_object(l, key_of(l, kind, first_of(kind) + i), OBJECTS_MAX, bytes, 0);
             client_loop_step(l->loop, 0);
         }
@@ -407,7 +415,9 @@ static void fill(struct load *l)
 
 static void begin_due(struct load *l, const struct flow *f, uint64_t *begun, double passed)
 {
-    for (; (double)*begun < passed * f->per_second * l->speed; (*begun)++)
+    double share = f->begin == compact ? 1 : (double)l->nodes / NODES_MAX;
+
+    for (; (double)*begun < passed * f->per_second * share * l->speed; (*begun)++)
         f->begin(l, f->kind);
 }
 
@@ -450,7 +460,7 @@ static void connect_all(struct load *l)
 
 int main(int argc, char **argv)
 {
-    static struct load l = {.url = "http://127.0.0.1:2379", .seconds = 10, .speed = 10};
+    static struct load l = {.url = "http://127.0.0.1:2379", .seconds = 10, .speed = 10, .nodes = NODES_MAX};
     uint64_t start_ns;
 
     for (int i = 2; i + 1 < argc; i += 2) {
@@ -460,11 +470,15 @@ int main(int argc, char **argv)
             l.seconds = atof(argv[i + 1]);
         else if (strcmp(argv[i], "--speed") == 0)
             l.speed = atof(argv[i + 1]);
+        else if (strcmp(argv[i], "--nodes") == 0)
+            l.nodes = (uint32_t)strtoul(argv[i + 1], NULL, 10);
         else
             die(argv[i], "no such flag");
     }
+    if (l.nodes < 1 || l.nodes > NODES_MAX)
+        die("--nodes", "must be between 1 and 1000");
     if (argc < 2 || (strcmp(argv[1], "fill") != 0 && strcmp(argv[1], "run") != 0))
-        die("usage", "kube_load fill|run [--url U] [--seconds S] [--speed N]");
+        die("usage", "kube_load fill|run [--url U] [--nodes N] [--seconds S] [--speed N]");
     prng_init(&l.random, 1);
     for (size_t i = 0; i < sizeof l.value; i++)
         l.value[i] =

@@ -9,6 +9,7 @@ import threading
 import time
 import urllib.request
 
+from report import comparison, medians, table
 from servers import BUILD, CLIENTS, Run, Server, Trio, median, say
 
 KUBE_LOAD = os.path.join(BUILD, "bench/kube_load")
@@ -17,14 +18,6 @@ KUBE_LOAD = os.path.join(BUILD, "bench/kube_load")
 def both(n):
     """Who begins changes from round to round."""
     return ("etcd", "orlop") if n % 2 == 0 else ("orlop", "etcd")
-
-
-def per_second(m):
-    return "{per_second:,.0f}, {p50_us:,.0f}/{p99_us:,.0f}, {cpu_us:.1f}".format(**m)
-
-
-def figures_of(results):
-    return {k: median(results, k) for k in ("per_second", "p50_us", "p99_us", "cpu_us")}
 
 
 # ---------------------------------------------------------------------------------------------- a control plane
@@ -46,25 +39,18 @@ def control_plane(rounds, seconds, speed=10):
                       "high_mib": s.rss_kib(high=True) / 1024}
                 found.setdefault(kind, []).append(r)
                 say(f"  {kind}: {r}")
-    keys = ("ops", "watched", "cpu_s", "mib", "high_mib", "disk_mib", "p50_us", "p99_us", "lagging")
-    m = {kind: {k: median(r, k) for k in keys} for kind, r in found.items()}
-    rows = ["| a control plane, 14,000 objects, 50 watches | requests, events | CPU seconds | memory, highest, MiB | MiB to disk | p50/p99 us |",
-            "| --- | --- | --- | --- | --- | --- |"]
-    for kind, r in ((kind, m[kind]) for kind in STORES):
-        rows.append(f"| {kind} | " + "{ops:,.0f}, {watched:,.0f} | {cpu_s:.2f} | {mib:.0f}, {high_mib:.0f} | {disk_mib:.0f} | {p50_us:,.0f}/{p99_us:,.0f} |"
-                    .format(**r))
-    rows.append("| orlop / etcd | | 1/{:.1f} | {:.2f}x | {:.2f}x | |".format(
-        m["etcd"]["cpu_s"] / max(0.01, m["orlop"]["cpu_s"]), m["orlop"]["mib"] / m["etcd"]["mib"],
-        m["orlop"]["disk_mib"] / max(0.1, m["etcd"]["disk_mib"])))
-    return rows + ["", f"The load of a cluster of 1000 nodes by its shape (`bench/kube_load.c`), {speed} times as fast as it is."]
+    columns = {"ops": "requests", "watched": "events", "cpu_s": "CPU seconds", "mib": "memory (MiB)", "high_mib": "peak memory (MiB)",
+               "disk_mib": "written to disk (MiB)", "p50_us": "p50 (µs)", "p99_us": "p99 (µs)"}
+    return [*table(["server", *columns.values()], ([kind, *medians(found[kind], list(columns)).values()] for kind in STORES)), "",
+            f"`bench/kube_load.c` models a cluster of 1,000 nodes with 14,000 objects and 50 watches. It runs at {speed} times the real rate."]
 
 
 # ---------------------------------------------------------------------------------------------- TLS
 
 TLS = [(f"{what}, {n} connections", f"{load} --keys 10000 --conns {n} --clients {min(n, most)}") for n in (1, 100, 1000) for what, load, most in (
     ("put", "put --uniform", n), ("get", "get", n), ("list of 1000 keys", "list", 10), ("event", "watch", n))] + [
-    (f"connection set up {how}, {what}", f"connect --clients {n}{flag}") for how, flag in (("anew", ""), ("by a ticket", " --resume"))
-    for what, n in (("one after the other", 1), ("50 at a time", 50))]
+    (f"handshake, {how}, {what}", f"connect --clients {n}{flag}") for how, flag in (("full", ""), ("resumed", " --resume"))
+    for what, n in (("sequential", 1), ("50 at a time", 50))]
 
 
 def certificates(folder):
@@ -100,16 +86,11 @@ def tls(rounds, seconds):
                         r = load(arguments)
                         found.setdefault((name, kind), []).append(r)
                         say(f"  {kind:5} {name}: {r['per_second']:.0f}/s, {r['cpu_us']:.1f} us CPU")
-    return compared("TLS with client certificates", [name for name, _ in TLS], found)
+    return [*compared([name for name, _ in TLS], found), "", "Clients present a certificate."]
 
 
-def compared(title, names, found):
-    rows = [f"| {title} | etcd: per second, p50/p99 us, CPU us | orlop | throughput | CPU |", "| --- | --- | --- | --- | --- |"]
-    for name in names:
-        etcd, ours = (figures_of(found[name, kind]) for kind in ("etcd", "orlop"))
-        rows.append(f"| {name} | {per_second(etcd)} | {per_second(ours)} | {ours['per_second'] / etcd['per_second']:.2f}x |"
-                    f" 1/{etcd['cpu_us'] / max(1e-9, ours['cpu_us']):.1f} |")
-    return rows
+def compared(names, found):
+    return comparison({name: {kind: medians(found[name, kind]) for kind in ("etcd", "orlop")} for name in names})
 
 
 # ---------------------------------------------------------------------------------------------- members far apart
@@ -135,7 +116,7 @@ def wan(rounds, seconds):
                         r = t.load(arguments, where, seconds)
                         found.setdefault((name, kind), []).append(r)
                         say(f"  {kind:5} {name}: {r['per_second']:.0f}/s, p50 {r['p50_us']:.0f} us")
-    return compared("round trip between three members", names, found)
+    return [*compared(names, found), "", "Each workload begins with the round-trip time between the three members."]
 
 
 # ---------------------------------------------------------------------------------------------- watchers and leases
@@ -145,8 +126,8 @@ WATCHERS, EVENT_BYTES = 10000, 500
 
 def watchers(rounds, seconds):
     """10,000 watchers of one key: each put is 5 MB of events."""
-    rows = [f"| {WATCHERS:,} watchers | events/s asked for | had | MB/s | p50/p99 ms from the put | CPU us per event | memory, MiB | calls that failed |",
-            "| --- | --- | --- | --- | --- | --- | --- | --- |"]
+    rows = [f"| {WATCHERS:,} watchers | target events/s | events/s | MB/s | p50 after the put (ms) | p99 after the put (ms) | CPU per event (µs) |"
+            " peak memory (MiB) | failed requests |", "| --- | --- | --- | --- | --- | --- | --- | --- | --- |"]
     for rate in (1, 2, 10):
         for kind in both(rate):
             found = []
@@ -156,7 +137,7 @@ def watchers(rounds, seconds):
                     found.append(r | {"mib": s.rss_kib(high=True) / 1024})
             m = {k: median(found, k) for k in ("per_second", "p50_us", "p99_us", "cpu_us", "mib", "errors")}
             rows.append(f"| {kind} | {rate * WATCHERS:,} | {m['per_second']:,.0f} | {m['per_second'] * EVENT_BYTES / 1e6:.1f} |"
-                        f" {m['p50_us'] / 1000:,.0f}/{m['p99_us'] / 1000:,.0f} | {m['cpu_us']:.2f} | {m['mib']:.0f} | {m['errors']:.0f} |")
+                        f" {m['p50_us'] / 1000:,.0f} | {m['p99_us'] / 1000:,.0f} | {m['cpu_us']:.2f} | {m['mib']:.0f} | {m['errors']:.0f} |")
             say("  " + rows[-1])
     return rows
 
@@ -178,8 +159,7 @@ def neighbours(server):
 def leases(count):
     """A key on each; then nobody keeps them alive."""
     ttl = 10 + count // 4000  # all have their key before the first one ends
-    rows = [f"| {count:,} leases of {ttl} s, a key on each | granted | a second | CPU us of a grant | KiB of a lease | expired a second | CPU us |"
-            f" left after {EXPIRY_S} s | p50/p99 us before -> meanwhile: gets | puts |", "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |"]
+    rows, latencies = [], []
     for kind in both(0):
         with Run(kind) as s:
             s.load("fill --conns 10 --clients 100 --keys 10000", 0)
@@ -198,13 +178,16 @@ def leases(count):
             first = next((at for at, n in gone if n > began), gone[-1][0])
             expired = gone[-1][1] - began
             cpu = s.cpu_us() - cpu - sum(m["ops"] * alone[name]["cpu_us"] for r in beside for name, m in r.items())
-            waits = " | ".join("{:,.0f}/{:,.0f} -> {:,.0f}/{:,.0f}".format(
-                *(alone[name][p] for p in ("p50_us", "p99_us")), *(median([r[name] for r in beside], p) for p in ("p50_us", "p99_us")))
-                               for name in NEIGHBOURS)
-            rows.append(f"| {kind} | {granted:,} | {r['per_second']:,.0f} | {r['cpu_us']:.1f} | {kib:.2f} | {expired / max(0.2, gone[-1][0] - first):,.0f} |"
-                        f" {cpu / max(1, expired):.1f} | {granted - gone[-1][1]:,.0f} | {waits} |")
-            say("  " + rows[-1])
-    return rows + ["", "CPU of an expiry is what is left when that of the gets and puts is taken off, as it was before.", ""] + node_leases()
+            latencies += [[name, kind, *(x for p in ("p50_us", "p99_us") for x in (alone[name][p], median([b[name] for b in beside], p)))]
+                          for name in NEIGHBOURS]
+            rows.append([kind, granted, r["per_second"], r["cpu_us"], kib, expired / max(0.2, gone[-1][0] - first), cpu / max(1, expired),
+                         granted - gone[-1][1]])
+            say(f"  {rows[-1]}")
+    return [*table(["server", "leases granted", "grants/s", "CPU per grant (µs)", "memory per lease (KiB)", "expiries/s", "CPU per expiry (µs)",
+                    f"left after {EXPIRY_S} s"], rows), "",
+            f"Each lease has one key and a TTL of {ttl} s. The CPU per expiry excludes that of the gets and puts below, as measured before the expiry.", "",
+            *table(["request", "server", "p50 before (µs)", "p50 during expiry (µs)", "p99 before (µs)", "p99 during expiry (µs)"], latencies), "",
+            *node_leases()]
 
 
 NODES, NODE_LEASE_BYTES, RENEWAL_S = 100000, 420, 10
@@ -213,11 +196,12 @@ NODES, NODE_LEASE_BYTES, RENEWAL_S = 100000, 420, 10
 def node_leases():
     """Each node of a large cluster renews an object, every ten seconds."""
     rate = NODES // RENEWAL_S
-    rows = [f"| renewals of {NODES:,} nodes: {rate:,} transactions a second | had | p50/p99 us | CPU us | of a core for all |", "| --- | --- | --- | --- | --- |"]
+    rows = [f"| {NODES:,} node leases at {rate:,} transactions/s | ops/s | p50 (µs) | p99 (µs) | CPU per op (µs) | CPU (% of one core) |",
+            "| --- | --- | --- | --- | --- | --- |"]
     for kind in both(0):
         with Run(kind) as s:
             r = s.load(f"txn --conns 100 --clients 1000 --keys {NODES} --value {NODE_LEASE_BYTES} --rate {rate}", RENEWAL_S)
-            rows.append(f"| {kind} | {r['per_second']:,.0f} | {r['p50_us']:,.0f}/{r['p99_us']:,.0f} | {r['cpu_us']:.1f} | {r['cpu_us'] * rate / 1e4:.0f} % |")
+            rows.append(f"| {kind} | {r['per_second']:,.0f} | {r['p50_us']:,.0f} | {r['p99_us']:,.0f} | {r['cpu_us']:.1f} | {r['cpu_us'] * rate / 1e4:.0f} |")
             say("  " + rows[-1])
     return rows
 
@@ -232,7 +216,7 @@ SMALL_VALUE_BYTES = 64
 WHOLE_GIB_MAX = 4  # beyond it what reads or writes all of the store is left out
 COMPACTION_S, BESIDE_S = 600, 20  # the second: of one that is not waited for
 CALCULATED_GIB = (30, 100)
-READY_AGAIN, SNAPSHOT, CATCH_UP = "ready after kill -9, s", "snapshot, s", "a new member has it all, s"
+READY_AGAIN, SNAPSHOT, CATCH_UP = "ready after kill -9 (s)", "snapshot save (s)", "catch-up of a new member (s)"
 PUT = "put over all keys, 100 clients"
 LARGE = [(PUT, "put --uniform --conns 10 --clients 100"), ("get, 100 clients", "get --conns 10 --clients 100"),
          ("page of 500", "page --conns 10 --clients 10"), ("count", "count --conns 1 --clients 1"), ("limit=10", "limit --conns 1 --clients 1")]
@@ -269,7 +253,7 @@ def compact_beside(server, load, seconds):
     end = time.monotonic() + seconds
     while not loads or (compaction.is_alive() and time.monotonic() < end):
         loads.append(load(LARGE[0][1], 1))
-    return figures_of(loads), took[0] if took else f"more than {seconds}"
+    return medians(loads), took[0] if took else f"more than {seconds}"
 
 
 def space_back(directory):
@@ -338,7 +322,8 @@ def large_store(kind: str, keys: int, seconds: float, whole: bool = True, value_
         snapshot_file(keys, value_bytes, file)
         run = Run(kind, snapshot=file, flags=["--quota-backend-bytes", str(LARGE_QUOTA)])
         ready_s = run.server.ready_ms / 1000
-        others["after the restore: ready, files read, s"] = f"{ready_s:.1f}, {ready_s + timed(await_read_ahead, run.server):.1f}"
+        others["ready after a restore (s)"] = ready_s
+        others["ready with a warm page cache (s)"] = ready_s + timed(await_read_ahead, run.server)
     os.sync()  # giving the snapshot's space back keeps a disk busy
     with run as s:
         def load(arguments, wanted):
@@ -347,20 +332,21 @@ def large_store(kind: str, keys: int, seconds: float, whole: bool = True, value_
         for name, arguments in LARGE:
             await_rest(s)
             loads[name] = load(arguments, seconds)
-            say(f"  {kind:5} {name}: {per_second(loads[name])}")
+            say(f"  {kind:5} {name}: {medians([loads[name]])}")
         past = min(keys, PAST)
-        loads["event of the past"] = load(f"past --rev {s.revision() - past + 1} --total {past}", PAST_S)
+        loads["historical event"] = load(f"past --rev {s.revision() - past + 1} --total {past}", PAST_S)
         if whole:
             load(f"{LARGE[0][1]} --total {keys // 2}", 0)  # something to remove
         full = disk_bytes(s.directory) >> 20
-        beside, others["compaction, s"] = compact_beside(s, load, COMPACTION_S if whole else BESIDE_S)
-        loads["put while revisions are removed"] = beside
-        others["of the puts without it"] = f"{100 * beside['per_second'] / loads[PUT]['per_second']:.0f} %"
+        beside, others["compaction (s)"] = compact_beside(s, load, COMPACTION_S if whole else BESIDE_S)
+        loads["put during compaction"] = beside
+        others["put throughput during compaction (% of normal)"] = round(100 * beside["per_second"] / loads[PUT]["per_second"])
         sizes = space_back(s.directory) if whole else [disk_bytes(s.directory) >> 20]
-        others["MiB on disk: before it, after it, in the end"] = f"{full:,}, {sizes[0]:,}, {sizes[-1]:,} after {sizes.index(sizes[-1])} s"
+        others |= {"on disk before compaction (MiB)": full, "on disk after compaction (MiB)": sizes[0], "on disk when settled (MiB)": sizes[-1],
+                   "time to settle (s)": sizes.index(sizes[-1])}
         if kind == "orlop":
             others["keys fetched from the disk"] = f"{metric(s, 'orlop_disk_fetches_total'):,.0f}"
-        others["memory, highest, MiB"] = f"{s.rss_kib() >> 10:,}, {s.rss_kib(high=True) >> 10:,}"
+        others |= {"memory (MiB)": s.rss_kib() >> 10, "peak memory (MiB)": s.rss_kib(high=True) >> 10}
         s.stop(signal.SIGKILL)
         s.start()
         others[READY_AGAIN] = s.ready_ms / 1000
@@ -376,24 +362,16 @@ def keys_of(gib):
 
 def other_rows(found):
     """`found`: columns by their heading."""
-    rows = ["", f"| | {' | '.join(found)} |", f"| --- |{' --- |' * len(found)}"]
-    for name in max(found.values(), key=len):
-        cells = [f"{x:.1f}" if isinstance(x, float) else str(x) for x in (others.get(name, "") for others in found.values())]
-        rows.append(f"| {name} | {' | '.join(cells)} |")
-    return rows
+    return ["", *table(["measure", *found], ([name, *(others.get(name, "") for others in found.values())] for name in max(found.values(), key=len)))]
 
 
 def beside_itself(found: dict[str, tuple[dict, dict]], value_bytes: int, whole: bool) -> list[str]:
     """Two stores by their heading, the small one first: what grows that should not?"""
-    (small, (small_loads, _)), (big, (big_loads, _)) = found.items()
-    rows = [f"| values of {value_bytes} bytes | {small}: per second, p50/p99 us, CPU us | {big} | p99 | CPU |", "| --- | --- | --- | --- | --- |"]
-    for name, m in big_loads.items():
-        one = small_loads[name]
-        p99 = f"{m['p99_us'] / one['p99_us']:.2f}x" if one["p99_us"] else ""
-        rows.append(f"| {name} | {per_second(one)} | {per_second(m)} | {p99} | {m['cpu_us'] / one['cpu_us']:.2f}x |")
-    note = "orlop alone, beside itself: etcd takes too long to be measured at this size."
+    names = next(iter(found.values()))[0]
+    rows = comparison({name: {size: medians([loads[name]]) for size, (loads, _) in found.items()} for name in names}, "database")
+    note = f"Values have {value_bytes} bytes. Only orlop is measured, because etcd takes too long at this size."
     if not whole:
-        note += f" Puts while revisions are removed: the first {BESIDE_S} s. Snapshot, new member and the space that comes back were left out."
+        note += f" Puts during compaction cover its first {BESIDE_S} s. Snapshots, catch-up and space reclamation were not measured."
     return rows + other_rows({heading: others for heading, (_, others) in found.items()}) + ["", note]
 
 
@@ -404,8 +382,8 @@ def larger(gib: float, seconds: float) -> list[str]:
     small, big = (others[READY_AGAIN] for _, others in found.values())
     ready = " and ".join(f"{big + max(0, big - small) * (n - gib) / (gib - 1):.1f}" for n in CALCULATED_GIB)
     return beside_itself(found, VALUE_BYTES, whole) + [
-        "", f"Calculated for {CALCULATED_GIB[0]} and {CALCULATED_GIB[1]} GiB, by the line through these two: ready after kill -9 in {ready} s. Rates are those of"
-        " the larger one while the newest values fit into the kernel's cache, and beyond that those of a store that is larger than memory, below."]
+        "", f"Extrapolated linearly to {CALCULATED_GIB[0]} and {CALCULATED_GIB[1]} GiB, a member is ready after kill -9 in {ready} s. The rates hold"
+        " while the live values fit in the page cache. Beyond that, see the section on a database larger than memory."]
 
 
 def many_keys(count: int, seconds: float) -> list[str]:
@@ -415,10 +393,9 @@ def many_keys(count: int, seconds: float) -> list[str]:
 
 def large(gib, seconds):
     found = {kind: large_store(kind, keys_of(gib), seconds) for kind in both(0)}
-    rows = compared(f"{gib:g} GiB: {keys_of(gib):,} keys", list(found["etcd"][0]),
-                    {(name, kind): [r] for kind, (loads, _) in found.items() for name, r in loads.items()})
+    rows = compared(list(found["etcd"][0]), {(name, kind): [r] for kind, (loads, _) in found.items() for name, r in loads.items()})
     minutes = {name: " and ".join(f"{took * n / gib / 60:.0f}" for n in CALCULATED_GIB) if isinstance(took, float) else "unknown"
                for name, took in found["orlop"][1].items() if name in (SNAPSHOT, CATCH_UP)}
     return rows + other_rows({kind: others for kind, (_, others) in found.items()}) + [
-        "", f"The last two read all there is. Calculated for orlop with {CALCULATED_GIB[0]} and {CALCULATED_GIB[1]} GiB: a snapshot takes {minutes[SNAPSHOT]}"
-        f" minutes, a new member {minutes[CATCH_UP]}."]
+        "", f"The database has {gib:g} GiB in {keys_of(gib):,} keys. Extrapolated linearly to {CALCULATED_GIB[0]} and {CALCULATED_GIB[1]} GiB, orlop saves a snapshot in"
+        f" {minutes[SNAPSHOT]} minutes, and a new member catches up in {minutes[CATCH_UP]} minutes."]

@@ -18,12 +18,12 @@ def one_round(kind: str, seconds: float) -> dict[str, float]:
             ready.append(s.ready_ms)
     with Run(kind) as s:
         time.sleep(1)
-        found = {"program, MiB": os.path.getsize(PROGRAMS[kind]) / (1 << 20), "ready, ms": statistics.median(ready), "idle, MiB": s.rss_kib() / 1024}
+        found = {"binary size (MiB)": os.path.getsize(PROGRAMS[kind]) / (1 << 20), "time until ready (ms)": statistics.median(ready), "idle memory (MiB)": s.rss_kib() / 1024}
         s.load("fill --keys 1", 0)
         time.sleep(2)  # what is set aside on the disk is made a second after the start
-        found["on disk with one key, MiB"] = disk_bytes(s.directory) / (1 << 20)
+        found["on disk with one key (MiB)"] = disk_bytes(s.directory) / (1 << 20)
         s.load("fill --conns 10 --clients 1000 --keys 100000", 0)
-        return found | {f"CPU us of a {name}": s.load(arguments, seconds)["cpu_us"] for name, arguments in LOADS.items()}
+        return found | {f"CPU per {name} (µs)": s.load(arguments, seconds)["cpu_us"] for name, arguments in LOADS.items()}
 
 
 def small(rounds: int, seconds: float) -> list[str]:
@@ -34,7 +34,7 @@ def small(rounds: int, seconds: float) -> list[str]:
         for kind in list(found)[::1 if n % 2 == 0 else -1]:
             found[kind].append(one_round(kind, seconds))
             say(f"  {kind}: {found[kind][-1]}")
-    rows = ["| | etcd | orlop, without its libraries' files | orlop, static | static / usual |", "| --- | --- | --- | --- | --- |"]
+    rows = ["| measure | etcd | orlop, dynamically linked | orlop, static | static / dynamic |", "| --- | --- | --- | --- | --- |"]
     for name in found["etcd"][0]:
         etcd, usual, static = (median(results, name) for results in found.values())
         rows.append(f"| {name} | {etcd:,.1f} | {usual:,.1f} | {static:,.1f} | {static / usual:.2f}x |")
