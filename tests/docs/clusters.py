@@ -1,0 +1,161 @@
+"""The procedures for deploying, operating and migrating a cluster."""
+import json
+import os
+import re
+import shutil
+import signal
+
+from hosts import Site, procedure
+from testlib import BUILD, expect, expect_equal, released, until
+
+DEPLOY = "docs/deploy/cluster.md"
+ALERTS, BACKUP, RESTORE = "docs/operate/alerts.md", "docs/operate/backup.md", "docs/operate/restore.md"
+FROM_ETCD, ROLL_BACK = "docs/migrate/from-etcd.md", "docs/migrate/roll-back.md"
+CERTIFICATES = "--cacert ca.crt --cert root.crt --key root.key"
+
+
+def deploy(site: Site) -> None:
+    for section in ("Create the certificates", "Start the members", "Check the cluster"):
+        site.follow(DEPLOY, section)
+
+
+def deploy_etcd(site: Site) -> None:
+    """The same cluster, but of etcd members."""
+    site.follow(DEPLOY, "Create the certificates")
+    site.follow(DEPLOY, "Start the members", 1)
+    for host in site.members:
+        site.shell("mv /etc/default/orlop /etc/default/etcd; systemctl start --no-block etcd", host.name)
+    site.follow(DEPLOY, "Check the cluster")
+
+
+def put(site: Site, key: str, value: str) -> None:
+    site.shell(f"until orlopctl put {key} {value}; do sleep 0.2; done")  # a member may have restarted a moment ago
+
+
+def expect_everywhere(site: Site, contents: dict[str, str]) -> None:
+    """Three voting members, each with exactly these keys."""
+    for host in site.members:
+        at = f"orlopctl --endpoints https://{host.address}:2379 {CERTIFICATES}"
+        site.shell(f"until {at} get '' --prefix -w jsonl > keys.jsonl; do sleep 0.2; done")
+        pairs = [json.loads(line) for line in (site.admin.dir / "keys.jsonl").read_text().splitlines()]
+        expect_equal({pair["key"]: pair["value"] for pair in pairs}, contents, f"the keys on {host.name}")
+    voters = re.findall(r", started, (m\d), .*, false$", site.shell("orlopctl member list"), re.M)
+    expect_equal(sorted(voters), ["m1", "m2", "m3"], "the voting members")
+
+
+def expect_service(site: Site, unit: str) -> None:
+    for host in site.members:
+        expect_equal([name for name in host.services if host.is_active(name)], [unit], f"the services on {host.name}")
+
+
+def destroy(site: Site, name: str) -> None:
+    host = site.hosts[name]
+    host.services["orlop"].stop(signal.SIGKILL)
+    shutil.rmtree(host.dir / "var/lib/orlop/data")
+
+
+@procedure((FROM_ETCD,), (ROLL_BACK, "Rolling rollback"))
+def migrate_from_etcd_and_roll_back(site: Site) -> None:
+    deploy_etcd(site)
+    site.follow(FROM_ETCD, "Rolling migration")
+    expect_service(site, "orlop")
+    put(site, "written-on", "orlop")
+    site.follow(ROLL_BACK, "Rolling rollback")
+    expect_service(site, "etcd")
+    expect_everywhere(site, {"greeting": "hello", "written-on": "orlop"})
+
+
+@procedure((ROLL_BACK, "Roll back the whole cluster at once"))
+def roll_back_the_whole_cluster(site: Site) -> None:
+    deploy(site)
+    for host in site.members:
+        site.shell("cp /etc/default/orlop /etc/default/etcd", host.name)
+    site.follow(ROLL_BACK, "Roll back the whole cluster at once")
+    expect_service(site, "etcd")
+    expect_everywhere(site, {"greeting": "hello"})
+
+
+@procedure()
+def migrate_from_a_snapshot_of_etcd(site: Site) -> None:
+    deploy_etcd(site)
+    site.shell(f"{os.environ['CLIENTS']}/etcdctl --endpoints https://10.0.0.1:2379 {CERTIFICATES} snapshot save restore.db")
+    for host in site.members:
+        site.shell("cp /etc/default/etcd /etc/default/orlop", host.name)
+        host.services["etcd"].stop(signal.SIGKILL)
+    site.follow(RESTORE, "Restore a cluster", 3, 4, 5, 6)
+    expect_everywhere(site, {"greeting": "hello"})
+
+
+@procedure((BACKUP,), (RESTORE, "Restore a cluster"))
+def restore_three_members_from_a_backup(site: Site) -> None:
+    deploy(site)
+    site.follow(BACKUP, "Enable continuous backup")
+    site.follow(BACKUP, "Save a snapshot")
+    put(site, "after-the-base-backup", "1")
+    revision = json.loads(site.shell("orlopctl get greeting -w json"))["header"]["revision"]
+    site.shell(f"until orloputl backup restore has-it.db --target file:///mnt/backup --revision {revision}; do sleep 0.2; done")
+    for host in site.members:
+        destroy(site, host.name)
+    site.follow(RESTORE, "Restore a cluster")
+    put(site, "after-the-restore", "2")
+    expect_everywhere(site, {"greeting": "hello", "after-the-base-backup": "1", "after-the-restore": "2"})
+
+
+@procedure(("docs/operate/lost-quorum.md",))
+def recover_from_lost_quorum(site: Site) -> None:
+    deploy(site)
+    expect_everywhere(site, {"greeting": "hello"})  # the survivor may be a follower
+    destroy(site, "m2")
+    destroy(site, "m3")
+    site.follow("docs/operate/lost-quorum.md", "Force a new cluster")
+    put(site, "written", "alone")
+    site.follow("docs/operate/lost-quorum.md", "Grow back to three members")
+    site.shell("systemctl restart orlop", "m1")  # must not force a new cluster again
+    expect_everywhere(site, {"greeting": "hello", "written": "alone"})
+
+
+@procedure(("docs/operate/replace-member.md",))
+def replace_a_member(site: Site) -> None:
+    deploy(site)
+    destroy(site, "m3")
+    site.follow("docs/operate/replace-member.md", "Replace a member")
+    expect_everywhere(site, {"greeting": "hello"})
+
+
+@procedure(("docs/operate/upgrade.md",))
+def rolling_upgrade_from_the_last_release(site: Site) -> None:
+    for host in site.members:
+        host.install(released("d60e420"))
+    deploy(site)
+    site.follow("docs/operate/upgrade.md", "Rolling upgrade")
+    for host in site.members:
+        expect_equal(os.readlink(f"/proc/{host.services['orlop'].process.pid}/exe"), os.path.realpath(f"{BUILD}/orlop"),
+                     f"the program on {host.name}")
+    put(site, "upgraded", "yes")
+    expect_everywhere(site, {"greeting": "hello", "upgraded": "yes"})
+
+
+@procedure((DEPLOY,), ("docs/deploy/systemd.md",), ("docs/operate/security.md",), (RESTORE, "Restore keys"))
+def deploy_and_secure_a_cluster(site: Site) -> None:
+    deploy(site)
+    put(site, "app/newer-than-revision-2", "1")
+    site.follow(RESTORE, "Restore keys")
+    expect_everywhere(site, {"greeting": "hello"})
+    site.follow("docs/operate/security.md", "Enable authentication")
+    serials = re.findall(r"^serial=(\w+)$", site.follow("docs/operate/security.md", "Renew certificates"), re.M)
+    expect(len(serials) == 2 and serials[0] == serials[1], f"the member presents another certificate: {serials}")
+    site.follow("docs/deploy/systemd.md", "Allow another directory")
+
+
+@procedure(("docs/operate/monitoring.md",), (ALERTS,))
+def monitor_and_follow_the_runbooks(site: Site) -> None:
+    for host in site.members:
+        host.settings = {"ETCD_QUOTA_BACKEND_BYTES": "2000000", "ETCD_USAGE_PREFIX_DEPTH": "2"}
+    deploy(site)
+    site.follow("docs/operate/monitoring.md", "Check health")
+    for section in ("OrlopNoLeader", "OrlopQuotaNearlyReached", "OrlopPrefixGrows"):
+        site.follow(ALERTS, section)
+    site.shell("head -c 200000 /dev/urandom > value; while orlopctl put large < value; do :; done")
+    until(lambda: "NOSPACE" in site.shell("orlopctl alarm list"), "the NOSPACE alarm")
+    site.follow(ALERTS, "NOSPACE")
+    expect_equal(site.shell("orlopctl alarm list"), "", "the alarms after the runbook")

@@ -1,0 +1,60 @@
+"""Checks of the manual's text: coverage of its commands, links, and the generated pages."""
+import os
+import re
+from pathlib import Path
+
+from hosts import CLAIMED
+from pages import all_pages, anchors, blocks, missing_lines, prose
+from testlib import ROOT, attempt, expect, expect_equal, test
+
+MANUAL = [page for page in all_pages() if not page.startswith("docs/etcd/")]  # those record etcd's behaviour
+
+
+def links(page: str) -> list[tuple[str, str]]:
+    """Each relative link as a path in the repository and a fragment."""
+    targets = (link.partition("#") for link in re.findall(r"\]\(([^)\s]+)\)", prose(page)) if "://" not in link)
+    return [(os.path.normpath(Path(page).parent / path) if path else page, fragment) for path, _, fragment in targets]
+
+
+@test
+def every_command_is_run_or_exempt():
+    found = [block for page in MANUAL for block in blocks(page)]
+    expect_equal([b.place for b in found if b.must_run and b.place not in CLAIMED], [], "sh blocks that no test runs")
+    expect_equal([b.place for b in found if b.language in ("", "bash", "shell", "console")], [], "blocks that must be sh or text")
+    indented = [page for page in MANUAL if re.search(r"\n\n {4,}(?!<!--)\S", prose(page))]
+    expect_equal(indented, [], "pages with indented code instead of fenced blocks")
+
+
+@test
+def expected_output_is_compared_by_line():
+    expect_equal(missing_lines(["a ... c", "b", "a.b.c"], "a b c\nbb\n"), ["b", "a.b.c"], "the missing lines")
+
+
+@test
+def links_resolve():
+    broken = [f"{page}: {path}#{fragment}" for page in all_pages() for path, fragment in links(page)
+              if not Path(ROOT, path).exists() or (fragment and fragment not in anchors(path))]
+    expect_equal(broken, [], "broken links")
+
+
+@test
+def the_index_lists_every_page():
+    listed = {path for path, _ in links("docs/README.md")} | {"docs/README.md"}
+    expect_equal([page for page in MANUAL if page.startswith("docs/") and page not in listed], [], "pages missing from docs/README.md")
+
+
+@test
+def every_alert_has_a_runbook():
+    alerts = re.findall(r"alert: (\w+)", Path(ROOT, "docs/monitoring/alerts.yml").read_text())
+    expect(alerts, "alerts.yml has no alerts")
+    expect_equal(sorted(re.findall(r"^## (\w+)$", prose("docs/operate/alerts.md"), re.M)), sorted(alerts), "the runbooks")
+
+
+@test
+def named_test_parts_exist():
+    named = {part for page in MANUAL for words in re.findall(r"`\./dev test ([a-z ]+)[` ]", prose(page).replace(" --long", "`"))
+             for part in words.split()}
+    expect("unit" in named, f"the manual names only {named}")
+    expect_equal([part for part in named if not os.access(f"{ROOT}/tests/{part}/run", os.X_OK)], [], "parts that do not exist")
+    done = attempt(f"{ROOT}/dev", "test", "nosuchpart")
+    expect(done.returncode != 0 and "nosuchpart" in done.stderr, f"./dev test accepts an unknown part: {done.stderr}")

@@ -1,0 +1,63 @@
+"""The pages that run in a clone of the repository: README, quick start, installation and embedding."""
+import json
+import os
+import re
+import shutil
+
+from hosts import Site, procedure
+from testlib import BUILD, ETCDCTL, ROOT, expect, run
+
+INSTALL, QUICK_START = "docs/start/install.md", "docs/start/quick-start.md"
+
+
+def install(site: Site) -> None:
+    """Follows the installation page. The files go under a temporary root, where compilers and programs then find them."""
+    options = {o["name"]: o["value"] for o in json.loads(run("meson", "introspect", "--buildoptions", BUILD))}
+    prefix = f"{site.dir}/root{options['prefix']}"
+    libraries = f"{prefix}/{options['libdir']}"
+    site.env |= {"DESTDIR": f"{site.dir}/root", "LD_LIBRARY_PATH": libraries, "LIBRARY_PATH": libraries,
+                 "PKG_CONFIG_PATH": f"{libraries}/pkgconfig", "ORLOP_SOURCE": ROOT, "CARGO_NET_OFFLINE": "true",
+                 "PYTHONPATH": f"{ROOT}/client/python", "PYTHONDONTWRITEBYTECODE": "1"}
+    site.add_script(site.dir / "bin/pkg-config", f'exec {shutil.which("pkg-config")} --define-variable=prefix={prefix} "$@"')
+    site.add_script(site.dir / "bin/go", f'exec {os.environ["GO"]} "$@"')
+    site.follow(INSTALL, "From source")
+
+
+@procedure(("README.md",))
+def readme(site: Site) -> None:
+    printed = site.follow("README.md", "Run and test it")
+    expect("hello" in site.shell(f"{ETCDCTL} get greeting"), "etcdctl does not find the key on the default port")
+    advice = re.findall(r"^  (\S*orlopctl (?:put|get) .*)$", printed, re.M)
+    expect(len(advice) == 2, f"./dev run does not print a put and a get: {printed}")
+    assert site.dev_run
+    site.dev_run.stop()
+    again = site.start_dev_run(["--watch-progress-notify-interval=5s"]).output()
+    expect(not re.search("building|installing", again), f"a second ./dev run does more than start the server: {again}")
+    expect("hello" in site.shell(advice[1]), "the key is gone after a restart")
+    site.shell(advice[0])
+
+
+@procedure((QUICK_START,), ("docs/reference/http.md",), ("docs/reference/orlopctl.md",))
+def quick_start(site: Site) -> None:
+    site.follow(QUICK_START, "Run one member")
+    expect("hello" in site.shell("orlopctl get app/greeting"), "the first value was not restored")
+    site.follow("docs/reference/http.md", "JSON gateway")
+    site.follow("docs/reference/orlopctl.md", "Output")
+    site.follow(QUICK_START, "Run three members on one machine")
+
+
+@procedure((INSTALL,), *((f"docs/embed/{page}.md",) for page in ("c", "server", "cpp", "python", "go")))
+def install_and_embed(site: Site) -> None:
+    install(site)
+    site.start_dev_run()
+    site.follow("docs/embed/c.md", "A first program")
+    site.follow("docs/embed/server.md", "A first program")
+    for page, language in (("cpp", "C++"), ("python", "Python"), ("go", "Go")):
+        site.follow(f"docs/embed/{page}.md", f"Use liborlop from {language}")
+
+
+@procedure(("docs/embed/rust.md",), needs="cargo")  # ./dev does not install Rust
+def embed_in_rust(site: Site) -> None:
+    install(site)
+    site.start_dev_run()
+    site.follow("docs/embed/rust.md", "Use liborlop from Rust")
