@@ -790,7 +790,7 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
     if (s->usage != NULL)
         s->counting = server_usage_start(
             &(struct server_usage_options){s->usage, s->runtime, s->node, s->store.booted.store, o->logger});
-    server_peers_start(s->peers, s->node, &s->store);
+    server_peers_start(s->peers, s->node, s->rpc, &s->store);
     s->check = server_check_new(
         &(struct server_check_options){s->config, s->runtime, server_peers_transport(s->peers), s->node, o->logger});
     server_backup_start(s->backup, s->node, &s->store);

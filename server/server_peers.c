@@ -7,12 +7,14 @@
 #include "base/min.h"
 #include "base/version.h"
 #include "server/apply/member_json.h"
+#include "server/rpc/rpc.h"
 #include "server/server_snapshot.h"
 
 struct server_peers {
     struct peers *transport;
     struct runtime *runtime;
-    struct node *node; /* NULL: not started, or stopped */
+    struct node *node;      /* NULL: not started, or stopped */
+    struct rpc_server *rpc; /* knows the tokens */
     const struct server_store *store;
     struct list questions;           /* struct question, waiting for the node */
     struct list readings;            /* struct reading, likewise */
@@ -395,6 +397,26 @@ static void handle_own(struct server_peers *p, struct peer_request *r)
         reply_text(r, 404, "404 page not found");
 }
 
+/* An orlop member has checked its client before it forwards a promotion. That client may have used a certificate, or a
+ * token that only that member knows. */
+static bool is_from_orlop_member(const struct server_peers *p, const struct peer_request *r)
+{
+    const struct member_info *sender = cluster_info_member(node_cluster(p->node), r->from);
+
+    return is_of_cluster(p, r) && sender != NULL && sender->incarnation != 0 && r->from != p->store->booted.member_id;
+}
+
+static void promote_page(struct server_peers *p, struct peer_request *r, struct bytes id)
+{
+    enum status status = rpc_check_root_token(p->rpc, r->authorization);
+    bool is_anonymous = status == STATUS_AUTH_USER_EMPTY || status == STATUS_AUTH_BAD_TOKEN;
+
+    if (status == STATUS_OK || (is_anonymous && is_from_orlop_member(p, r)))
+        question(p, r, ASK_PROMOTE, id);
+    else
+        reply_text(r, is_anonymous ? 401 : 403, status_text(status));
+}
+
 static bool upload(void *ctx, struct peer_request *r, struct bytes part)
 {
     struct server_peers *p = ctx;
@@ -457,7 +479,7 @@ static void handle(void *ctx, struct peer_request *r)
     else if (r->path.len > sizeof own - 1 && memcmp(r->path.data, own, sizeof own - 1) == 0)
         handle_own(p, r);
     else if (r->path.len > sizeof promote - 1 && memcmp(r->path.data, promote, sizeof promote - 1) == 0)
-        question(p, r, ASK_PROMOTE, bytes_of(r->path.data + sizeof promote - 1, r->path.len - (sizeof promote - 1)));
+        promote_page(p, r, bytes_of(r->path.data + sizeof promote - 1, r->path.len - (sizeof promote - 1)));
     else
         reply_text(r, 404, "404 page not found");
 }
@@ -672,9 +694,11 @@ static bool knows_nobody(const struct server_store *store)
     return store->booted.raft.hard_state.commit == 0 && !store->join.found;
 }
 
-void server_peers_start(struct server_peers *p, struct node *node, const struct server_store *store)
+void server_peers_start(struct server_peers *p, struct node *node, struct rpc_server *rpc,
+                        const struct server_store *store)
 {
     p->node = node;
+    p->rpc = rpc;
     p->store = store;
     p->snapshot_in = snapshot_in_new(p->runtime, data_dir_disk(store->dir), "member", p->snapshots);
     peers_start(p->transport, store->booted.member_id, store->booted.cluster_id, data_dir_incarnation(store->dir),

@@ -12,6 +12,7 @@
 #include "server/server_tls.h"
 #include "server/snapshot_stats.h"
 
+struct rpc_server;
 struct server_peers;
 
 struct server_peers_options { /* all borrowed */
@@ -32,8 +33,9 @@ MUST_CHECK err_t server_peers_open(const struct server_peers_options *o, char *r
 /* A transport that listens nowhere and is nobody, for questions by URL. */
 MUST_CHECK err_t server_peers_dial_only(const struct server_peers_options *o, char *report, size_t report_size,
                                         struct peers **out);
-/* Borrows both. */
-void server_peers_start(struct server_peers *p, struct node *node, const struct server_store *store);
+/* Borrows all three. */
+void server_peers_start(struct server_peers *p, struct node *node, struct rpc_server *rpc,
+                        const struct server_store *store);
 void server_peers_stop(struct server_peers *p);  /* everything is dropped; the node may go */
 void server_peers_close(struct server_peers *p); /* NULL is fine */
 
