@@ -25,7 +25,7 @@ struct why {
 static err_t wrong(const struct why *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static err_t wrong(const struct why *why, const char *format, ...)
 {
-    int len = snprintf(why->text, why->size, "\"%.60s\" is no time: ", why->input);
+    int len = snprintf(why->text, why->size, "invalid time \"%.60s\": ", why->input);
     va_list args;
 
     va_start(args, format);
@@ -37,7 +37,7 @@ static err_t wrong(const struct why *why, const char *format, ...)
 
 static err_t unknown(const struct why *why)
 {
-    return wrong(why, "14:30, \"2026-01-31 14:30\", 2026-01-31T12:00:00Z, 10m (ago), now or @SECONDS is wanted");
+    return wrong(why, "expected 14:30, \"2026-01-31 14:30\", 2026-01-31T12:00:00Z, 10m (ago), now or @SECONDS");
 }
 
 /* --- reading --------------------------------------------------------------------------------------------------- */
@@ -267,15 +267,15 @@ static err_t check_parts(struct parts *p, const struct why *why)
 {
     if (p->half != NO_HALF) {
         if (p->hour < 1 || p->hour > 12)
-            return wrong(why, "there is no %d o'clock %s", p->hour, p->half == AM ? "AM" : "PM");
+            return wrong(why, "hour %d is out of range for %s", p->hour, p->half == AM ? "AM" : "PM");
         p->hour = p->hour % 12 + (p->half == PM ? 12 : 0);
     }
     if (p->hour > 23 || p->minute > 59 || p->second > 59)
-        return wrong(why, "no clock shows %02d:%02d:%02d", p->hour, p->minute, p->second);
+        return wrong(why, "%02d:%02d:%02d is out of range", p->hour, p->minute, p->second);
     if (p->year < 0)
         return OK;
     if (p->month >= (int)ARRAY_LEN(months))
-        return wrong(why, "a year has months 01 to 12");
+        return wrong(why, "the month must be 01 to 12");
     if (p->day < 1 || p->day > days_in(p->year, p->month))
         return wrong(why, "%s %d has days 1 to %d", months[p->month], p->year, days_in(p->year, p->month));
     return OK;
@@ -342,16 +342,16 @@ static err_t find_date(const struct parts *p, const struct why *why, time_t *out
 
     timegm(&day);
     if (p->weekday >= 0 && p->weekday != day.tm_wday)
-        return wrong(why, "that day is a %s", weekdays[day.tm_wday]);
+        return wrong(why, "that date is a %s", weekdays[day.tm_wday]);
     local.zone = ZONE_LOCAL;
     if (found.count == 0 && p->zone == ZONE_NAME && local_instants(&local).count > 0)
-        return wrong(why, "the clocks here do not show %s then: write +01:00, or whatever it is", p->zone_name);
+        return wrong(why, "%s is not the local time zone on that date; use an offset such as +01:00", p->zone_name);
     if (found.count == 0)
-        return wrong(why, "the clocks were put forward and skipped it");
+        return wrong(why, "a daylight saving change skipped it; add an offset such as +01:00");
     if (found.count == 2) {
         offset_text(found.at[0], first);
         offset_text(found.at[1], second);
-        return wrong(why, "the clocks were put back and showed it twice: add %s or %s", first, second);
+        return wrong(why, "a daylight saving change made it occur twice: add %s or %s", first, second);
     }
     *out = found.at[0];
     return OK;
@@ -396,7 +396,7 @@ static err_t find_clock(struct parts *p, const struct why *why, time_t now, time
                 return OK;
             }
     }
-    return wrong(why, "the clocks here do not show %s: write +01:00, or whatever it is", p->zone_name);
+    return wrong(why, "%s is not the local time zone; use an offset such as +01:00", p->zone_name);
 }
 
 /* --- all forms --------------------------------------------------------------------------------------------------- */
@@ -491,7 +491,7 @@ static err_t read_calendar(const char *text, uint64_t now_ms, const struct why *
     if (err != OK)
         return err;
     if (at < 0)
-        return wrong(why, "it lies before 1970");
+        return wrong(why, "it is before 1970");
     *out =
         (struct moment){(uint64_t)at * 1000 + (uint64_t)p.ms, (uint64_t)at * 1000 + (uint64_t)(p.has_ms ? p.ms : 999)};
     return OK;
@@ -515,18 +515,18 @@ err_t moment_parse(const char *text, uint64_t now_ms, struct moment *out, char *
     tzset();
     if (text[0] == '@' || is_count(text)) {
         if (!read_count(text + (text[0] == '@'), &m))
-            return wrong(&reason, "@ and the seconds since 1970 are wanted");
+            return wrong(&reason, "@ must be followed by the seconds since 1970");
     } else if (strcmp(text, "now") != 0 && !read_ago(text, &ago_ms)) {
         err = read_calendar(text, now_ms, &reason, &m);
     } else if (ago_ms > now_ms) {
-        err = wrong(&reason, "it lies before 1970");
+        err = wrong(&reason, "it is before 1970");
     } else {
         m = (struct moment){now_ms - ago_ms, now_ms - ago_ms};
     }
     if (err != OK)
         return err;
     if (m.from_ms > now_ms || m.from_ms >= MS_MAX)
-        return wrong(&reason, "it lies in the future");
+        return wrong(&reason, "it is in the future");
     m.to_ms = m.to_ms < now_ms ? m.to_ms : now_ms;
     *out = m;
     return OK;

@@ -32,7 +32,7 @@ static void print_flags(const struct flag *flags)
         flag_names(f, names, sizeof names);
         printf("  %-*s  %s", width, names, f->help);
         if (f->preset != NULL)
-            printf(f->kind == FLAG_SWITCH ? " (unless =false)" : " (%s)", f->preset);
+            printf(" (default %s)", f->preset);
         puts("");
     }
 }
@@ -71,7 +71,7 @@ void help_command(const struct command *c)
     if (command_is_group(c))
         print_commands(c->name);
     print_flags(c->flags);
-    printf("\nThe flags that every command knows: %s options\n", program.name);
+    printf("\nGlobal flags: %s options\n", program.name);
 }
 
 err_t help_of(char **words, size_t count, char *why, size_t why_size)
@@ -88,17 +88,17 @@ err_t help_of(char **words, size_t count, char *why, size_t why_size)
     printf("%s: %s\n  %s [FLAGS] COMMAND [ARGUMENTS]\n\n%s\n", program.name, program.purpose, program.name,
            program.about);
     print_commands("");
-    puts(program.lists_all ? "" : "  version, options, completion, manual, help: about the program itself");
-    printf("More of a command: %s COMMAND --help. Flags of all: %s options\n", program.name, program.name);
+    puts(program.lists_all ? "" : "  version, options, completion, manual, help: about this program");
+    printf("Help for a command: %s COMMAND --help. Global flags: %s options\n", program.name, program.name);
     return OK;
 }
 
 void help_options(void)
 {
-    puts("Every command knows these flags.");
+    puts("Global flags, accepted by every command.");
     if (program.environment[0] != NULL)
-        printf("Each can be given in the environment, too: --write-out as %sWRITE_OUT or %sWRITE_OUT.\n"
-               "The flag counts when there are both.\n",
+        printf("Each can also be set by a variable, for example --write-out by %sWRITE_OUT or %sWRITE_OUT.\n"
+               "A flag overrides its variable.\n",
                program.environment[0], program.environment[1]);
     puts("");
     print_flags(program.flags);
@@ -172,7 +172,7 @@ void help_manual(void)
         if (!command_is_group(c))
             roff_command(c);
     }
-    puts(".SH FLAGS OF EVERY COMMAND");
+    puts(".SH GLOBAL FLAGS");
     roff_flags(program.flags);
     fputs(program.manual, stdout);
 }

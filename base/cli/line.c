@@ -104,15 +104,15 @@ static const char *wanted(const struct flag *f, const char *value)
 
     switch (f->kind) {
     case FLAG_SWITCH:
-        return value_parse_bool(value, &on) == NULL ? NULL : "true or false is wanted";
+        return value_parse_bool(value, &on) == NULL ? NULL : "expected true or false";
     case FLAG_INT:
-        return value_parse_int(value, &number) == NULL ? NULL : "a whole number is wanted";
+        return value_parse_int(value, &number) == NULL ? NULL : "expected an integer";
     case FLAG_DURATION:
-        return line_read_duration(value, &number) ? NULL : "a time such as 5s or 300ms is wanted";
+        return line_read_duration(value, &number) ? NULL : "expected a duration such as 5s or 300ms";
     case FLAG_REVISION:
         return value_parse_int(value, &number) == NULL || line_is_moment(value)
                    ? NULL
-                   : "a revision is wanted, or a time such as 10m or 14:30";
+                   : "expected a revision, or a time such as 10m or 14:30";
     case FLAG_TEXT:
     case FLAG_LIST:
         return NULL;

@@ -38,18 +38,18 @@ struct command {
 
 /* The end of a table of commands: those of program_run(). */
 #define PROGRAM_COMMANDS(program)                                                                                      \
-    {"version", "", "the version of this program", {NULL}, NULL, NULL},                                                \
-        {"options", "", "the flags that every command knows", {NULL}, NULL, NULL},                                     \
+    {"version", "", "print the version", {NULL}, NULL, NULL},                                                          \
+        {"options", "", "list the global flags", {NULL}, NULL, NULL},                                                  \
         {"completion",                                                                                                 \
          "bash|zsh|fish",                                                                                              \
-         "a completion script for a shell",                                                                            \
+         "print a shell completion script",                                                                            \
          {NULL},                                                                                                       \
          NULL,                                                                                                         \
          "  bash   source <(" program " completion bash)\n"                                                            \
          "  zsh    " program " completion zsh > \"${fpath[1]}/_" program "\"\n"                                        \
          "  fish   " program " completion fish > ~/.config/fish/completions/" program ".fish\n"},                      \
-        {"manual", "", "the manual page, as man reads it", {NULL}, NULL, NULL},                                        \
-        {"help", "[COMMAND]", "say how a command is used", {NULL}, NULL, NULL},                                        \
+        {"manual", "", "print the manual page in roff format", {NULL}, NULL, NULL},                                    \
+        {"help", "[COMMAND]", "show help for a command", {NULL}, NULL, NULL},                                          \
     {                                                                                                                  \
         NULL, NULL, NULL, {NULL}, NULL, NULL                                                                           \
     }

@@ -185,7 +185,7 @@ void ctl_user_get(struct ctl *c)
         return;
     printf("User: %s\nRoles:", request.name);
     for (size_t i = 0; i < m->n_roles; i++)
-        printf(" %s", m->roles[i]);
+        printf(" %s", print_name(c, m->roles[i]));
     puts("");
 }
 
@@ -199,7 +199,7 @@ void ctl_user_list(struct ctl *c)
     if (print_reply(c, &m->base, NULL))
         return;
     for (size_t i = 0; i < m->n_users; i++)
-        puts(m->users[i]);
+        puts(print_name(c, m->users[i]));
 }
 
 void ctl_user_passwd(struct ctl *c)
@@ -247,23 +247,17 @@ static bool is_open_end(struct bytes end)
     return end.len == 1 && end.data[0] == 0;
 }
 
-static void write_key(struct bytes key)
-{
-    if (key.len > 0)
-        fwrite(key.data, 1, key.len, stdout);
-}
-
 /* "foo", "[foo, zoo)", "[foo, <open ended>" */
-static void print_range(struct bytes key, struct bytes end)
+static void print_range(const struct ctl *c, struct bytes key, struct bytes end)
 {
     if (end.len > 0)
         putchar('[');
-    write_key(key);
+    print_stored(c, key);
     if (is_open_end(end)) {
         printf(", <open ended>");
     } else if (end.len > 0) {
         printf(", ");
-        write_key(end);
+        print_stored(c, end);
         putchar(')');
     }
 }
@@ -277,9 +271,12 @@ static void print_permissions(struct ctl *c, const Etcdserverpb__AuthRoleGetResp
         if (p->permtype != type && p->permtype != AUTHPB__PERMISSION__TYPE__READWRITE)
             continue;
         putchar('\t');
-        print_range(key, end);
-        if (end.len > 0 && bytes_eq(end, ctl_prefix_end(&c->arena, key)))
-            printf(" (prefix %.*s)", (int)key.len, (const char *)key.data);
+        print_range(c, key, end);
+        if (end.len > 0 && bytes_eq(end, ctl_prefix_end(&c->arena, key))) {
+            printf(" (prefix ");
+            print_stored(c, key);
+            putchar(')');
+        }
         puts("");
     }
 }
@@ -308,7 +305,7 @@ static void print_role(struct ctl *c, char *role)
     m = CALL(c, "RoleGet", request, role_get);
     if (print_reply(c, &m->base, fields_role))
         return;
-    printf("Role %s\nKV Read:\n", role);
+    printf("Role %s\nKV Read:\n", print_name(c, role));
     print_permissions(c, m, AUTHPB__PERMISSION__TYPE__READ);
     puts("KV Write:");
     print_permissions(c, m, AUTHPB__PERMISSION__TYPE__WRITE);
@@ -327,7 +324,7 @@ static void fields_roles(struct ctl *c, const void *message)
     field_header(c, m->header);
     printf("\"Roles\" :");
     for (size_t i = 0; i < m->n_roles; i++)
-        printf(" \"%s\"", m->roles[i]);
+        printf(" \"%s\"", print_name(c, m->roles[i]));
     puts("");
 }
 
@@ -341,7 +338,7 @@ void ctl_role_list(struct ctl *c)
     if (print_reply(c, &m->base, fields_roles))
         return;
     for (size_t i = 0; i < m->n_roles; i++)
-        puts(m->roles[i]);
+        puts(print_name(c, m->roles[i]));
 }
 
 /* The range of KEY [END], argument `at` and the next, with --prefix and --from-key. */
@@ -399,6 +396,6 @@ void ctl_role_revoke_permission(struct ctl *c)
     if (print_reply(c, m, fields_header))
         return;
     printf("Permission of %s", request.range_end.len == 0 ? "key " : "range ");
-    print_range(pb_bytes(request.key), pb_bytes(request.range_end));
+    print_range(c, pb_bytes(request.key), pb_bytes(request.range_end));
     printf(" is revoked from role %s\n", request.role);
 }

@@ -11,11 +11,28 @@ size_t batch_ops_max(const struct line *l)
     int64_t max = line_int(l, "max-txn-ops");
 
     if (max <= 0 || max > OPS_MAX)
-        ctl_fail(CTL_BAD_ARGUMENTS, "--max-txn-ops must be from 1 to %d", OPS_MAX);
+        ctl_fail(CTL_BAD_ARGUMENTS, "--max-txn-ops must be between 1 and %d", OPS_MAX);
     return (size_t)max;
 }
 
-/* The transaction of some changes. False: a guard did not hold. */
+static bool is_too_large(const struct orlop_reply *reply)
+{
+    return strstr(orlop_text(reply), "request is too large") != NULL ||
+           strstr(orlop_text(reply), "larger than max") != NULL;
+}
+
+static _Noreturn void fail(const struct batch *b, const struct batch_change *changes, size_t count, const char *why)
+{
+    const char *where = "";
+
+    if (changes[0].line != 0)
+        where = count == 1
+                    ? ctl_text(b->c, ", line %" PRIu64, changes[0].line)
+                    : ctl_text(b->c, ", lines %" PRIu64 " to %" PRIu64, changes[0].line, changes[count - 1].line);
+    ctl_fail(CTL_ERROR, "%s%s: %s (%" PRIu64 " keys were written before)", b->refused, where, why, b->done);
+}
+
+/* The transaction of some changes. False: a guard did not hold, or these lines are too large for one request. */
 static bool write_some(struct batch *b, const struct batch_change *changes, size_t count)
 {
     struct orlop_request *txn = orlop_txn(b->to);
@@ -31,11 +48,25 @@ static bool write_some(struct batch *b, const struct batch_change *changes, size
                                                : orlop_put(b->to, key, ctl_bytes(changes[i].value)));
     }
     reply = orlop_call(orlop_with(txn, ORLOP_TIMEOUT_MS, ctl_timeout_ms(b->c)));
-    if (orlop_code(reply) != ORLOP_OK)
-        ctl_fail(CTL_ERROR, "%s: %s (%" PRIu64 " keys were written before)", b->refused, orlop_text(reply), b->done);
-    held = orlop_succeeded(reply);
+    if (orlop_code(reply) != ORLOP_OK && !(count > 1 && changes[0].line != 0 && is_too_large(reply)))
+        fail(b, changes, count, orlop_text(reply));
+    held = orlop_code(reply) == ORLOP_OK && orlop_succeeded(reply);
     orlop_reply_free(reply);
     return held;
+}
+
+/* A transaction without conditions never runs its else branch, but the server checks its size all the same. */
+void batch_rehearse(const struct batch *b, const struct batch_change *put)
+{
+    struct orlop_request *txn =
+        orlop_txn_else(orlop_txn(b->to), orlop_put(b->to, ctl_bytes(put->key), ctl_bytes(put->value)));
+    struct orlop_reply *reply = orlop_call(orlop_with(txn, ORLOP_TIMEOUT_MS, ctl_timeout_ms(b->c)));
+
+    if (is_too_large(reply))
+        fail(b, put, 1, orlop_text(reply));
+    if (orlop_code(reply) != ORLOP_OK)
+        ctl_fail(CTL_ERROR, "%s: %s (no keys were written)", b->refused, orlop_text(reply));
+    orlop_reply_free(reply);
 }
 
 static void write_all(struct batch *b, const struct batch_change *changes, size_t count)

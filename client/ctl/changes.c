@@ -93,9 +93,9 @@ static void print_heats(const struct ctl *c, struct heats *h, double seconds)
     for (size_t i = 0; i < h->count && i < rows; i++)
         print_heat(c, sorted[i], seconds);
     if (h->others > 0 && c->format == CTL_SIMPLE)
-        printf("and %" PRIu64 " changes of more prefixes than are counted; try a smaller --depth\n", h->others);
+        printf("and %" PRIu64 " changes under other prefixes; try a smaller --depth\n", h->others);
     if (c->format == CTL_SIMPLE)
-        printf("reads, keys and sizes are known from members with --usage-prefix-depth\n");
+        printf("to see reads, key counts and sizes, start members with --usage-prefix-depth\n");
     fflush(stdout);
     mem_free(sorted);
     for (size_t i = 0; i < h->count; i++)

@@ -101,15 +101,16 @@ static void begin(struct ctl *c, struct run *run)
 
     *run = (struct run){.c = c, .prefix = line_text(&c->line, "prefix")};
     if (*run->prefix == '\0' || strlen(run->prefix) > KEY_BYTES / 2)
-        ctl_fail(CTL_BAD_ARGUMENTS, "--prefix must have 1 to %d bytes", KEY_BYTES / 2);
+        ctl_fail(CTL_BAD_ARGUMENTS, "--prefix must be 1 to %d bytes long", KEY_BYTES / 2);
     prng_init(&run->prng, (uint64_t)ctl_now_ms());
     reply = orlop_call(
         orlop_with(orlop_with(orlop_get(ctl_client(c), orlop_str(run->prefix)), ORLOP_PREFIX, 1), ORLOP_COUNT_ONLY, 1));
     if (orlop_code(reply) != ORLOP_OK)
         ctl_fail(CTL_ERROR, "%s", orlop_text(reply));
     if (orlop_count(reply) > 0)
-        ctl_fail(CTL_INTERRUPTED, "prefix %s has got keys: remove them first: orlopctl del --prefix %s", run->prefix,
-                 run->prefix);
+        ctl_fail(CTL_INTERRUPTED,
+                 "prefix %s already has keys; choose another --prefix, or delete them with: orlopctl del --prefix %s",
+                 run->prefix, run->prefix);
     orlop_reply_free(reply);
     ctl_catch_signals(c);
 }
@@ -195,7 +196,7 @@ static double server_memory(struct ctl *c)
         ctl_fail(CTL_BAD_CONNECTION, "cannot read /metrics of %s: %s", endpoint, why);
     value = strstr((const char *)page.data, name);
     if (value == NULL)
-        ctl_fail(CTL_ERROR, "the server does not say how much memory it has");
+        ctl_fail(CTL_ERROR, "cannot measure memory use: the server's /metrics does not report it");
     bytes = strtod(value + strlen(name), NULL);
     buf_deinit(&page);
     return bytes;

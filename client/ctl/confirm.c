@@ -2,9 +2,19 @@
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "client/ctl/commands.h"
+
+/* An interactive shell makes each command the leader of the foreground process group; a script does not. */
+bool ctl_is_typed(void)
+{
+    const char *prompt = getenv(CTL_PROMPT_PID);
+
+    return isatty(STDOUT_FILENO) &&
+           (tcgetpgrp(STDOUT_FILENO) == getpid() || (prompt != NULL && strtol(prompt, NULL, 10) == getppid()));
+}
 
 bool ctl_can_ask(void)
 {

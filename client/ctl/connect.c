@@ -277,7 +277,8 @@ void *ctl_decode(struct arena *arena, const struct orlop_reply *r, const Protobu
         ctl_fail(CTL_ERROR, "%s", orlop_text(r));
     m = pb_decode(kind, arena, ctl_from(orlop_message(r)));
     if (m == NULL)
-        ctl_fail(CTL_ERROR, "the server's answer cannot be read");
+        ctl_fail(CTL_ERROR,
+                 "cannot decode the server's response; check that --endpoints names an orlop or etcd member");
     return m;
 }
 

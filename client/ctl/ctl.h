@@ -36,11 +36,13 @@ struct ctl {
     struct line line;
     enum ctl_format format;
     bool hex;
+    bool at_terminal;            /* standard output is one */
     struct orlop_client *client; /* of all endpoints; NULL until ctl_client() */
     bool knows_user;             /* these are read from --user and --password, or asked for */
     const char *user, *password;
     const char *token;     /* for pages that only users see; NULL: nobody has logged in there */
     int signal, signal_fd; /* see ctl_catch_signals() */
+    bool quits_on_q;       /* the key q ends the waits below, as SIGINT does */
     bool seeks_the_dead;   /* who does not listen is not waited for: it is what the command wants to know */
     struct arena arena;
 };
@@ -71,6 +73,11 @@ bool ctl_uses_tls(const struct line *l); /* where an endpoint has no scheme */
 const char **ctl_endpoints(struct ctl *c);
 /* The same; with --cluster those of all members. */
 const char **ctl_members(struct ctl *c);
+/* The interactive prompt sets this variable to its process ID. */
+#define CTL_PROMPT_PID "ORLOPCTL_PROMPT_PID"
+/* Whether the command was typed at a shell or at the prompt and prints to the terminal. A script that was started from
+ * a terminal has the same descriptors, but must never stop at a question or in a pager that etcdctl does not have. */
+bool ctl_is_typed(void);
 /* Whether somebody is there to answer, and the question: true for yes. */
 bool ctl_can_ask(void);
 bool ctl_confirm(struct ctl *c, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -209,7 +209,7 @@ static struct orlop_request *state_at(struct ctl *c, const char *text)
     if (!line_read_int(text, 10, &revision))
         revision = line_is_moment(text) ? ctl_revision_of(c, text) : 0;
     if (revision <= 0)
-        ctl_fail(CTL_BAD_ARGUMENTS, "\"%s\" is not a revision, and no time such as 10m or 14:30", text);
+        ctl_fail(CTL_BAD_ARGUMENTS, "\"%s\" is neither a revision nor a time such as 10m or 14:30", text);
     return orlop_with(orlop_with(orlop_get(ctl_client(c), prefix), ORLOP_PREFIX, 1), ORLOP_REVISION, revision);
 }
 

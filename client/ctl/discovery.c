@@ -27,7 +27,8 @@ const char *discovery_endpoints(struct ctl *c, const char *domain, const char *s
     if (line_has(&c->line, "insecure-discovery"))
         look_up(c, &out, "http://", "etcd-client", domain, service);
     if (out.len == 0)
-        ctl_fail(CTL_ERROR, "%s has no SRV records of etcd clients", domain);
+        ctl_fail(CTL_ERROR, "no etcd client SRV records found for %s; check --discovery-srv and --discovery-srv-name",
+                 domain);
     buf_append_byte(&out, 0);
     copy = arena_copy(&c->arena, buf_bytes(&out));
     buf_deinit(&out);

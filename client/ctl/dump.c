@@ -21,6 +21,30 @@ static void write_out(const struct output *o, struct buf *out)
     buf_clear(out);
 }
 
+static bool looks_like_a_file(const char *word)
+{
+    static const char *const extensions[] = {".jsonl", ".json", ".ndjson", ".txt", ".dump", ".bak", ".db", ".out"};
+    const char *dot = strrchr(word, '.');
+
+    for (size_t i = 0; dot != NULL && i < ARRAY_LEN(extensions); i++) {
+        if (strcasecmp(dot, extensions[i]) == 0)
+            return true;
+    }
+    return strcmp(word, "-") == 0 || strncmp(word, "./", 2) == 0 || strncmp(word, "../", 3) == 0;
+}
+
+/* An empty dump is valid, but `dump backup.jsonl` must not pass for a backup. */
+static void tell_of_no_keys(const struct line *l)
+{
+    const char *prefix = l->arg_count > 0 ? l->args[0] : "";
+
+    if (l->arg_count == 1 && looks_like_a_file(prefix))
+        ctl_fail(CTL_BAD_ARGUMENTS,
+                 "no key has the prefix \"%s\"; to dump all keys to that file, run: orlopctl dump '' %s", prefix,
+                 prefix);
+    fprintf(stderr, "Warning: the dump is empty: no key has the prefix \"%s\".\n", prefix);
+}
+
 void ctl_dump(struct ctl *c)
 {
     const struct line *l = &c->line;
@@ -35,9 +59,9 @@ void ctl_dump(struct ctl *c)
     char text[32];
 
     if (l->arg_count > 2)
-        ctl_fail(CTL_BAD_ARGUMENTS, "dump takes a PREFIX and a FILE");
-    if (l->arg_count == 2)
-        output_open(c, l->args[1], &o);
+        ctl_fail(CTL_BAD_ARGUMENTS, "dump takes at most two arguments: PREFIX and FILE");
+    if (l->arg_count == 2 && strcmp(l->args[1], "-") != 0)
+        output_open(c, output_follow_links(c, l->args[1]), &o);
     revision = ctl_revision(c, l, "rev");
     r = orlop_with(orlop_get(ctl_client(c), orlop_str(l->arg_count > 0 ? l->args[0] : "")), ORLOP_PREFIX, 1);
     pieces_open(&p, orlop_with(r, ORLOP_REVISION, revision));
@@ -56,11 +80,13 @@ void ctl_dump(struct ctl *c)
     }
     progress_end(&progress);
     pieces_close(&p);
+    if (done == 0)
+        tell_of_no_keys(l);
     write_out(&o, &out);
     if (o.path != NULL) {
         output_commit(&o);
-        printf("%" PRIu64 " keys of revision %" PRId64 " are in %s\n", done, revision == 0 ? p.revision : revision,
-               o.path);
+        fprintf(output_messages(&o), "%" PRIu64 " keys at revision %" PRId64 " were written to %s\n", done,
+                revision == 0 ? p.revision : revision, l->args[1]);
     }
     buf_deinit(&line);
     buf_deinit(&out);

@@ -4,6 +4,7 @@
  * its file, so that no typing is lost. */
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -74,25 +75,31 @@ static struct bytes without_added_end(struct bytes before, struct bytes after)
     return after;
 }
 
-static void run_editor(struct ctl *c, char *path)
+/* Ctrl-C and Ctrl-\ belong to the editor: neither this process nor the shell in between may end with them. */
+static void run_editor(struct ctl *c, char *path, struct bytes before)
 {
     /* An editor may be several words, and quoted: "code --wait". */
     char *words[] = {(char *)(uintptr_t) "sh", (char *)(uintptr_t) "-c",
-                     (char *)(uintptr_t) "eval \"$ORLOPCTL_EDIT \\\"\\$0\\\"\"", path, NULL};
-    char *variables[] = {NULL, NULL};
-    struct buf variable = {0};
+                     (char *)(uintptr_t) "trap : INT QUIT; eval \"$ORLOPCTL_EDIT \\\"\\$0\\\"\"", path, NULL};
+    char *variables[] = {(char *)(uintptr_t)ctl_text(c, "ORLOPCTL_EDIT=%s", editor()), NULL};
+    sigset_t quit;
     int status;
 
-    buf_printf(&variable, "ORLOPCTL_EDIT=%s", editor());
-    buf_append_byte(&variable, 0);
-    variables[0] = (char *)variable.data;
+    ctl_catch_signals(c);
+    sigemptyset(&quit);
+    sigaddset(&quit, SIGQUIT);
+    sigprocmask(SIG_BLOCK, &quit, NULL);
     status = ctl_run(c, NULL, words, variables);
-    buf_deinit(&variable);
-    if (status != 0) {
-        unlink(path);
-        ctl_fail(CTL_ERROR, "nothing was changed: the editor `%s` ended with %d; $EDITOR names another one", editor(),
-                 status);
-    }
+    if (status == 0)
+        return;
+    /* After a signal to the shell the editor may still be running, and save later. */
+    if (status > 128 || !bytes_eq(read_file(c, path), before))
+        ctl_fail(CTL_ERROR, "the key was not changed: the editor `%s` exited with status %d; your text is in %s",
+                 editor(), status, path);
+    unlink(path);
+    ctl_fail(CTL_ERROR,
+             "the key was not changed: the editor `%s` exited with status %d; set $EDITOR to use another one", editor(),
+             status);
 }
 
 static void save(struct ctl *c, struct orlop_bytes key, struct bytes value, const struct orlop_kv *before,
@@ -108,9 +115,9 @@ static void save(struct ctl *c, struct orlop_bytes key, struct bytes value, cons
     orlop_txn_if(txn, key, none, ORLOP_MOD_REVISION_OF, ORLOP_EQUAL, before == NULL ? 0 : before->mod_revision);
     reply = orlop_call(orlop_with(orlop_txn_then(txn, put), ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
     if (orlop_code(reply) != ORLOP_OK)
-        ctl_fail(CTL_ERROR, "%s (what you wrote is in %s)", orlop_text(reply), path);
+        ctl_fail(CTL_ERROR, "%s; your text is in %s", orlop_text(reply), path);
     if (!orlop_succeeded(reply))
-        ctl_fail(CTL_ERROR, "somebody has changed the key meanwhile, and that was left; what you wrote is in %s", path);
+        ctl_fail(CTL_ERROR, "not saved: another client changed the key while you edited it; your text is in %s", path);
     orlop_reply_free(reply);
     unlink(path);
     puts("OK");
@@ -135,11 +142,10 @@ void ctl_edit(struct ctl *c)
     before = count == 0 ? NULL : before;
     value = before == NULL ? bytes_of(NULL, 0) : ctl_from(before->value);
     if (!print_is_text(value))
-        ctl_fail(CTL_ERROR, "the value is no text, and an editor would spoil it; `get %s --print-value-only` has it",
+        ctl_fail(CTL_ERROR, "cannot edit a binary value; save it with `orlopctl get %s --print-value-only > FILE`",
                  c->line.args[0]);
     path = write_file(c, value);
-    ctl_catch_signals(c); /* Ctrl-C is the editor's */
-    run_editor(c, path);
+    run_editor(c, path, value);
     orlop_client_free(c->client); /* nobody has looked after its connection meanwhile */
     c->client = NULL;
     edited = without_added_end(value, read_file(c, path));

@@ -303,7 +303,6 @@ static void print_status_fields(struct ctl *c, const struct answer *a)
     field_uint("Leader", s->leader);
     field_bool("IsLearner", s->islearner);
     field_uint("RaftIndex", s->raftindex);
-    field_uint("RaftTerm", s->raftterm);
     field_uint("RaftAppliedIndex", s->raftappliedindex);
     printf("\"Errors\" : [");
     for (size_t i = 0; i < s->n_errors; i++)

@@ -100,7 +100,7 @@ void ctl_history(struct ctl *c)
     compacted = print_changes(c, key, from > 0 ? from : 1, to);
     if (compacted == 0)
         return;
-    fprintf(stderr, "What was before revision %" PRId64 " is forgotten.\n", compacted);
+    fprintf(stderr, "The history before revision %" PRId64 " has been compacted.\n", compacted);
     print_state(c, key, compacted);
     if (print_changes(c, key, compacted + 1, to) != 0)
         ctl_fail(CTL_ERROR, "the history was compacted while it was read; try again");

@@ -246,7 +246,7 @@ static void ask_about_many(struct ctl *c)
     struct orlop_request *r;
     struct orlop_reply *reply;
 
-    if (!ctl_can_ask() || line_has(&c->line, "yes"))
+    if (!ctl_can_ask() || !ctl_is_typed() || line_has(&c->line, "yes"))
         return;
     r = orlop_with(ctl_with_range(orlop_get(ctl_client(c), arg(&c->line, 0)), &c->line), ORLOP_COUNT_ONLY, 1);
     reply = orlop_call(orlop_with(r, ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));

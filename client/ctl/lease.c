@@ -134,8 +134,10 @@ void ctl_lease_timetolive(struct ctl *c)
            m->grantedttl, m->ttl);
     if (line_has(&c->line, "keys")) {
         printf(", attached keys([");
-        for (size_t i = 0; i < m->n_keys; i++)
-            printf("%s%.*s", i == 0 ? "" : " ", (int)m->keys[i].len, (const char *)m->keys[i].data);
+        for (size_t i = 0; i < m->n_keys; i++) {
+            printf("%s", i == 0 ? "" : " ");
+            print_stored(c, pb_bytes(m->keys[i]));
+        }
         printf("])");
     }
     puts("");

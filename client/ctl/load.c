@@ -1,8 +1,8 @@
 /* load -- writes the keys of a file that `dump` made, or anybody else: one JSON object on a line,
  * with "key" and "value", or "key_base64" and "value_base64". Other fields are not looked at.
  *
- * A file is read to its end before anything is written, so that a wrong line changes nothing. What
- * comes through a pipe is written as it comes. */
+ * A file is read to its end before anything is written, so that an invalid or oversized line changes
+ * nothing. What comes through a pipe is written as it comes. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -53,7 +53,7 @@ static int on_name(void *ctx, const unsigned char *name, size_t len)
         if ((len != own && !p->base64) || memcmp(name, names[i], own) != 0)
             continue;
         p->at = (enum field)i;
-        return p->has[i] ? refuse(p, i == KEY ? "it has two keys" : "it has two values") : 1;
+        return p->has[i] ? refuse(p, i == KEY ? "more than one key field" : "more than one value field") : 1;
     }
     return 1;
 }
@@ -72,12 +72,12 @@ static int on_string(void *ctx, const unsigned char *text, size_t len)
         return 1;
     }
     buf_reserve(out, len + 1);
-    return base64_decode(bytes_of(text, len), out->data, &out->len) ? 1 : refuse(p, "there is no such base64");
+    return base64_decode(bytes_of(text, len), out->data, &out->len) ? 1 : refuse(p, "invalid base64");
 }
 
 static int on_other(struct pair *p)
 {
-    return p->depth == 1 && p->at != NONE ? refuse(p, "key and value must be texts") : 1;
+    return p->depth == 1 && p->at != NONE ? refuse(p, "key and value must be JSON strings") : 1;
 }
 static int on_null(void *ctx)
 {
@@ -109,7 +109,7 @@ static int on_end(void *ctx)
 }
 static int on_list(void *ctx)
 {
-    return ((struct pair *)ctx)->depth == 0 ? refuse(ctx, "it is no object") : on_begin(ctx);
+    return ((struct pair *)ctx)->depth == 0 ? refuse(ctx, "expected a JSON object") : on_begin(ctx);
 }
 
 /* "\ud83d" without its other half: yajl would make something else of it. */
@@ -157,10 +157,10 @@ static const char *read_pair(struct pair *p, const char *line, size_t len)
            yajl_complete_parse(yajl) == yajl_status_ok;
     yajl_free(yajl);
     if (!good)
-        return p->why != NULL ? p->why : "it is not JSON in UTF-8";
+        return p->why != NULL ? p->why : "invalid JSON or invalid UTF-8";
     if (!p->has[KEY] || p->fields[KEY].len == 0)
-        return "it has no key";
-    return p->has[VALUE] ? NULL : "it has no value";
+        return "the key is missing or empty";
+    return p->has[VALUE] ? NULL : "the value is missing";
 }
 
 /* --- all of them ------------------------------------------------------------------------------ */
@@ -172,7 +172,27 @@ struct load {
     off_t begin, size;   /* 0: nobody knows */
     struct batch *batch; /* NULL: the lines are only looked at */
     uint64_t leased;
+    struct batch_change largest; /* of the lines that were checked; in `arena` */
+    struct arena arena;
 };
+
+static void take_pair(struct load *load, const struct pair *pair, uint64_t line)
+{
+    struct batch_change put = {.key = buf_bytes(&pair->fields[KEY]),
+                               .value = buf_bytes(&pair->fields[VALUE]),
+                               .guard = BATCH_ANY,
+                               .line = line};
+
+    load->leased += pair->leased;
+    if (load->batch != NULL) {
+        batch_add(load->batch, &put);
+    } else if (put.key.len + put.value.len > load->largest.key.len + load->largest.value.len) {
+        arena_reset(&load->arena);
+        put.key = arena_copy(&load->arena, put.key);
+        put.value = arena_copy(&load->arena, put.value);
+        load->largest = put;
+    }
+}
 
 static void read_lines(struct load *load)
 {
@@ -195,11 +215,7 @@ static void read_lines(struct load *load)
         if (why != NULL)
             ctl_fail(CTL_BAD_INPUT, "%s, line %" PRIu64 ": %s; %" PRIu64 " keys were written", load->name, number, why,
                      load->batch == NULL ? 0 : load->batch->done);
-        load->leased += pair.leased;
-        if (load->batch != NULL)
-            batch_add(load->batch, &(struct batch_change){.key = buf_bytes(&pair.fields[KEY]),
-                                                          .value = buf_bytes(&pair.fields[VALUE]),
-                                                          .guard = BATCH_ANY});
+        take_pair(load, &pair, number);
         snprintf(text, sizeof text, "%" PRIu64 " keys", number);
         progress_show(&progress, text, load->size > 0 ? (double)ftello(load->in) / (double)load->size : -1);
     }
@@ -216,7 +232,7 @@ void ctl_load(struct ctl *c)
     const struct line *l = &c->line;
     bool is_input = l->arg_count == 0 || strcmp(l->args[0], "-") == 0;
     struct load load = {.c = c, .in = stdin, .name = is_input ? "standard input" : l->args[0]};
-    struct batch batch = {.c = c, .ops_max = batch_ops_max(l), .refused = "cannot load"};
+    struct batch batch = {.c = c, .ops_max = batch_ops_max(l), .refused = ctl_text(c, "cannot load %s", load.name)};
     struct stat info;
 
     if (l->arg_count > 1)
@@ -233,12 +249,16 @@ void ctl_load(struct ctl *c)
         fseeko(load.in, load.begin, SEEK_SET);
     }
     batch.to = ctl_client(c);
+    if (load.largest.line != 0)
+        batch_rehearse(&batch, &load.largest);
+    arena_deinit(&load.arena);
     load.batch = &batch;
     read_lines(&load);
     batch_flush(&batch);
     printf("%" PRIu64 " keys were written\n", batch.done);
     if (load.leased > 0)
-        fprintf(stderr, "%" PRIu64 " of them had a lease; here they have none and stay.\n", load.leased);
+        fprintf(stderr, "%" PRIu64 " of them had a lease. They were loaded without one and will not expire.\n",
+                load.leased);
     batch_deinit(&batch);
     if (!is_input)
         fclose(load.in);

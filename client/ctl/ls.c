@@ -165,7 +165,7 @@ void ctl_ls(struct ctl *c)
     ls.path = path_of(c, typed, ls.separator);
     list(&ls);
     if (ls.printed == 0 && typed.len > 0)
-        ctl_fail(CTL_ERROR, "there is nothing in %s; `orlopctl ls` shows where to begin", (const char *)typed.data);
+        ctl_fail(CTL_ERROR, "no keys under %s; `orlopctl ls` lists the top level", (const char *)typed.data);
 }
 
 void ctl_ls_names(struct ctl *c, const char *begun, void (*each)(const char *begun, const char *name))

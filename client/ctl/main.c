@@ -9,6 +9,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* What the server says about users is clear to who knows etcd; the others read on. */
 static const char *advice(const char *text)
@@ -16,24 +17,25 @@ static const char *advice(const char *text)
     static const struct {
         const char *text, *advice;
     } rows[] = {
-        {"unsupported output format", "there are simple, fields, json, jsonl, protobuf and table"},
-        {"required revision has been compacted", "what was then is forgotten; a backup may have it"},
-        {"Connection refused", "nobody listens there: --endpoints says where members are, or `orlopctl cluster add`"},
-        {"Couldn't connect to server", "nobody listens there: --endpoints says where members are"},
-        {"neither HOST:PORT", "such as 10.0.0.1:2379"},
-        {"member peer urls not provided",
-         "where the new one will listen for the others: --peer-urls http://10.0.0.4:2380"},
-        {"invalid permission type", "there are read, write and readwrite"},
-        {"etcdserver: member not found", "`orlopctl member list` shows the ids"},
-        {"etcdserver: bad leader transferee", "`orlopctl member list` shows the ids; it must be a voter"},
-        {"etcdserver: requested lease not found", "`orlopctl lease list` shows those that there are"},
-        {"etcdserver: user name is empty", "authentication is on: say who you are with --user NAME"},
+        {"unsupported output format", "use simple, fields, json, jsonl, protobuf or table"},
+        {"required revision has been compacted", "use a newer revision, or restore the old one from a backup"},
+        {"Connection refused",
+         "check that the member is running, and that --endpoints or the saved cluster has its address"},
+        {"Couldn't connect to server", "check that the member is running, and that --endpoints has its address"},
+        {"neither HOST:PORT", "for example 10.0.0.1:2379"},
+        {"member peer urls not provided", "give the member's peer URL, for example --peer-urls http://10.0.0.4:2380"},
+        {"invalid permission type", "use read, write or readwrite"},
+        {"etcdserver: member not found", "`orlopctl member list` shows the IDs"},
+        {"etcdserver: bad leader transferee", "choose a voting member; `orlopctl member list` shows the IDs"},
+        {"etcdserver: requested lease not found",
+         "it may have expired; `orlopctl lease list` shows the current leases"},
+        {"etcdserver: user name is empty", "authentication is enabled; log in with --user NAME"},
         {"etcdserver: authentication failed",
-         "the user's name or the password is wrong: --user, --password, ORLOPCTL_USER"},
-        {"etcdserver: permission denied", "`orlopctl user get NAME --detail` shows what a user may do"},
-        {"etcdserver: root user does not exist", "first: orlopctl user add root"},
-        {"etcdserver: authentication is not enabled", "`orlopctl auth enable` turns it on"},
-        {"etcdserver: invalid auth token", "the token is over, or not of this cluster: get a new one"},
+         "check the user name and password in --user, --password or ORLOPCTL_USER"},
+        {"etcdserver: permission denied", "`orlopctl user get NAME --detail` shows a user's permissions"},
+        {"etcdserver: root user does not exist", "create it with `orlopctl user add root`"},
+        {"etcdserver: authentication is not enabled", "enable it with `orlopctl auth enable`"},
+        {"etcdserver: invalid auth token", "the token has expired or belongs to another cluster; get a new one"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
@@ -96,7 +98,7 @@ void ctl_end(struct ctl *c, int code)
 
 int main(int argc, char **argv)
 {
-    struct ctl c = {.signal_fd = -1};
+    struct ctl c = {.signal_fd = -1, .at_terminal = isatty(STDOUT_FILENO)};
     char why[256];
     err_t err;
 

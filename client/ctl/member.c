@@ -70,7 +70,8 @@ static void print_settings(struct ctl *c, const Etcdserverpb__MemberAddResponse 
         const Etcdserverpb__Member *other = m->members[i];
 
         for (size_t n = 0; n < other->n_peerurls; n++) {
-            printf("%s%s=%s", separator, other->id == m->member->id ? name : other->name, other->peerurls[n]);
+            printf("%s%s=%s", separator, other->id == m->member->id ? name : print_name(c, other->name),
+                   print_name(c, other->peerurls[n]));
             separator = ",";
         }
     }
@@ -93,7 +94,7 @@ void ctl_member_add(struct ctl *c)
     if (print_reply(c, &m->base, NULL))
         return;
     if (m->member == NULL)
-        ctl_fail(CTL_ERROR, "the server's answer names no member");
+        ctl_fail(CTL_ERROR, "the server's response does not contain the new member");
     printf("Member %16" PRIx64 " added %sto cluster %16" PRIx64 "\n", m->member->id, learner ? "as learner " : "",
            cluster_id(m->header));
     print_settings(c, m);
@@ -181,9 +182,9 @@ void ctl_member_list(struct ctl *c)
         char *id = arena_alloc(&c->arena, 17);
         const char *row[COLUMNS] = {id,
                                     *member->name == '\0' ? "unstarted" : "started",
-                                    member->name,
-                                    joined(c, member->peerurls, member->n_peerurls),
-                                    joined(c, member->clienturls, member->n_clienturls),
+                                    print_name(c, member->name),
+                                    print_name(c, joined(c, member->peerurls, member->n_peerurls)),
+                                    print_name(c, joined(c, member->clienturls, member->n_clienturls)),
                                     member->islearner ? "true" : "false"};
 
         snprintf(id, 17, "%" PRIx64, member->id);

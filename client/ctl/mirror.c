@@ -119,7 +119,7 @@ void ctl_make_mirror(struct ctl *c)
     if (line_has(l, "dest-prefix") && line_has(l, "no-dest-prefix"))
         ctl_fail(CTL_BAD_ARGUMENTS,
                  "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
-    m.batch = (struct batch){.c = c, .ops_max = batch_ops_max(l), .refused = "the destination refuses"};
+    m.batch = (struct batch){.c = c, .ops_max = batch_ops_max(l), .refused = "cannot write to the destination"};
     m.batch.to = connect_destination(c, l->args[0]);
     m.prefix = bytes_str(line_text(l, "prefix"));
     m.instead = line_has(l, "no-dest-prefix") ? bytes_of(NULL, 0)

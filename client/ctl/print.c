@@ -37,13 +37,41 @@ bool print_reply(struct ctl *c, const ProtobufCMessage *m, print_fields_fn *fiel
 
 /* --- simple ----------------------------------------------------------------------------------- */
 
+bool print_is_plain(struct bytes b)
+{
+    for (size_t i = 0, len; i < b.len; i += len) {
+        len = b.data[i] == '\n' || b.data[i] == '\t' ? 1 : print_character(b.data + i, b.len - i);
+        if (len == 0 || (len == 2 && b.data[i] == 0xc2 && b.data[i + 1] < 0xa0))
+            return false;
+    }
+    return true;
+}
+
+void print_stored(const struct ctl *c, struct bytes b)
+{
+    struct buf quoted = {0};
+
+    if (c->at_terminal && !print_is_plain(b)) {
+        print_quote(&quoted, b);
+        b = buf_bytes(&quoted);
+    }
+    if (b.len > 0)
+        fwrite(b.data, 1, b.len, stdout);
+    buf_deinit(&quoted);
+}
+
+const char *print_name(struct ctl *c, const char *name)
+{
+    return c->at_terminal ? print_escaped(c, name) : name;
+}
+
 void print_bytes(const struct ctl *c, ProtobufCBinaryData b)
 {
     if (c->hex) {
         for (size_t i = 0; i < b.len; i++)
             printf("\\x%02x", b.data[i]);
-    } else if (b.len > 0) {
-        fwrite(b.data, 1, b.len, stdout);
+    } else {
+        print_stored(c, pb_bytes(b));
     }
     putchar('\n');
 }

@@ -25,6 +25,12 @@ const char *print_size(struct arena *arena, uint64_t bytes);
 
 /* Appends the bytes in quotes, with everything that is no text escaped. */
 void print_quote(struct buf *out, struct bytes b);
+/* Whether a terminal shows it as it is: UTF-8 with no control characters other than newline and tab. */
+bool print_is_plain(struct bytes b);
+/* Without a newline. On a terminal it is quoted unless it is plain; a file or a pipe gets the bytes themselves. */
+void print_stored(const struct ctl *c, struct bytes b);
+/* A name that came from the cluster: print_escaped() on a terminal, else unchanged. */
+const char *print_name(struct ctl *c, const char *name);
 /* The text with control characters and invalid UTF-8 escaped, so that it is safe to show on a terminal. */
 const char *print_escaped(struct ctl *c, const char *text);
 

@@ -13,14 +13,16 @@
 
 #include "base/cli/terminal.h"
 #include "base/folders.h"
+#include "client/ctl/clusters.h"
+#include "client/ctl/commands.h"
 
 static char self[] = "/proc/self/exe";
 
 struct prompt {
     char **flags; /* of the prompt's own command line */
     size_t flag_count;
-    const char *text; /* "prod> " */
-    History *history;
+    const char *text;         /* "prod> " */
+    History *history, *saved; /* all lines of this session; those for the file */
     const char *history_file; /* NULL: none */
 };
 
@@ -166,10 +168,21 @@ static unsigned char forget(EditLine *editor, int key)
     return CC_REDISPLAY;
 }
 
+static History *open_history(const char *file)
+{
+    History *h = history_init();
+    HistEvent event;
+
+    history(h, &event, H_SETSIZE, 1000);
+    history(h, &event, H_SETUNIQUE, 1);
+    if (file != NULL)
+        history(h, &event, H_LOAD, file);
+    return h;
+}
+
 static EditLine *open_editor(struct prompt *p)
 {
     EditLine *editor = el_init("orlopctl", stdin, stdout, stderr);
-    HistEvent event;
 
     if (editor == NULL)
         return NULL;
@@ -185,43 +198,91 @@ static EditLine *open_editor(struct prompt *p)
     el_set(editor, EL_BIND, "^R", "em-inc-search-prev", NULL);
     el_set(editor, EL_SETTY, "-d", "-isig", NULL); /* Ctrl-C is a key here */
     el_source(editor, NULL);
-    history(p->history, &event, H_SETSIZE, 1000);
-    history(p->history, &event, H_SETUNIQUE, 1);
-    if (p->history_file != NULL)
-        history(p->history, &event, H_LOAD, p->history_file);
     return editor;
 }
 
-static bool may_hold_secret(const char *line)
+/* The typed words as a command. False: they are not a valid one. */
+static bool parse(struct ctl *c, char **typed, size_t count, struct line *out)
 {
-    static const char *const signs[] = {"passw", "--user", "--dest-user", "user add", "--auth-jwt-token"};
+    char **words = arena_zalloc(&c->arena, (count + 1) * sizeof *words), why[256];
 
-    for (size_t i = 0; i < ARRAY_LEN(signs); i++) {
-        if (strstr(line, signs[i]) != NULL)
-            return true;
-    }
-    return false;
+    memcpy(words, typed, count * sizeof *words);
+    return line_read(out, words, count, &c->arena, why, sizeof why) == OK;
 }
 
-static void remember(const struct prompt *p, const char *line)
+/* The parsed command is tested, because its name may be abbreviated; the text too, for the arguments of programs. */
+static bool may_hold_secret(const struct line *l, const char *text)
+{
+    static const char *const signs[] = {"passw", "--user", "--dest-user", "--auth-jwt-token"};
+
+    for (size_t i = 0; i < ARRAY_LEN(signs); i++) {
+        if (strstr(text, signs[i]) != NULL)
+            return true;
+    }
+    return l != NULL && (l->command->run.ctl == ctl_user_add || l->command->run.ctl == ctl_user_passwd);
+}
+
+/* `l` NULL: the line is invalid. It can be recalled and corrected, but is not saved: it may be a mistyped `user add`. */
+static void remember(const struct prompt *p, const struct line *l, const char *text)
 {
     HistEvent event;
 
-    if (may_hold_secret(line))
+    if (may_hold_secret(l, text))
         return;
-    history(p->history, &event, H_ENTER, line);
-    if (p->history_file != NULL)
-        history(p->history, &event, H_SAVE, p->history_file);
+    history(p->history, &event, H_ENTER, text);
+    if (l == NULL || p->history_file == NULL)
+        return;
+    history(p->saved, &event, H_ENTER, text);
+    history(p->saved, &event, H_SAVE, p->history_file);
+}
+
+/* Whether a flag of the prompt's own command line applies to the command `l`. A command that names its own address or
+ * cluster must not reach the prompt's. */
+static bool applies(const char *flag, const struct line *l)
+{
+    static const char *const of_any_cluster[] = {"write-out", "hex", "debug"};
+
+    for (size_t i = 0; i < ARRAY_LEN(of_any_cluster); i++) {
+        if (strcmp(flag, of_any_cluster[i]) == 0)
+            return true;
+    }
+    if (line_typed(l, "cluster-name") || command_is_of(l->command, "cluster"))
+        return false;
+    return !clusters_has_address(l) || (strcmp(flag, "endpoints") != 0 && strcmp(flag, "discovery-srv") != 0);
+}
+
+static void run_command(struct ctl *c, const struct line *l, char **typed, size_t count)
+{
+    char **words = arena_zalloc(&c->arena, (LINE_FLAGS_MAX + count + 2) * sizeof *words);
+    size_t at = 0;
+
+    if (l != NULL && l->command->run.ctl == ctl_cluster_use &&
+        (clusters_has_address(&c->line) || line_typed(&c->line, "cluster-name"))) {
+        fputs("Error: this prompt is bound to the cluster that it was started with; use -c NAME on a command, or exit "
+              "first\n",
+              stderr);
+        return;
+    }
+    words[at++] = (char *)(uintptr_t)program.name;
+    for (const struct flag *f = program.flags; f->name != NULL; f++) {
+        if (line_typed(&c->line, f->name) && (l == NULL || applies(f->name, l)))
+            words[at++] = (char *)(uintptr_t)ctl_text(c, "--%s=%s", f->name, line_text(&c->line, f->name));
+    }
+    memcpy(words + at, typed, count * sizeof *words);
+    await(start(words, -1));
 }
 
 /* False: it was the last one. */
-static bool run(struct ctl *c, const struct prompt *p, const char *line)
+static bool run(struct ctl *c, const struct prompt *p, const char *text)
 {
     size_t count;
-    char **typed = line_split(&c->arena, line, &count), **words;
+    char **typed = line_split(&c->arena, text, &count);
+    struct line parsed;
+    const struct line *l;
 
     if (typed == NULL) {
-        fputs("Error: a quote has no end\n", stderr);
+        remember(p, NULL, text);
+        fputs("Error: unterminated quote or invalid escape sequence\n", stderr);
         return true;
     }
     if (count == 0)
@@ -232,11 +293,9 @@ static bool run(struct ctl *c, const struct prompt *p, const char *line)
         typed++;
         count--;
     }
-    words = arena_zalloc(&c->arena, (p->flag_count + count + 2) * sizeof *words);
-    words[0] = (char *)(uintptr_t)program.name;
-    memcpy(words + 1, p->flags, p->flag_count * sizeof *words);
-    memcpy(words + 1 + p->flag_count, typed, count * sizeof *words);
-    await(start(words, -1));
+    l = parse(c, typed, count, &parsed) ? &parsed : NULL;
+    remember(p, l, text);
+    run_command(c, l, typed, count);
     return true;
 }
 
@@ -261,21 +320,23 @@ static const char *history_file(struct ctl *c)
 void prompt(struct ctl *c, char **flags, size_t count)
 {
     const char *cluster = line_text(&c->line, "cluster-name"), *line;
-    struct prompt p = {.flags = flags, .flag_count = count, .history = history_init(), .history_file = history_file(c)};
+    struct prompt p = {.flags = flags, .flag_count = count, .history_file = history_file(c)};
     EditLine *editor;
     int len;
 
+    p.history = open_history(p.history_file);
+    p.saved = open_history(p.history_file);
+    setenv(CTL_PROMPT_PID, ctl_text(c, "%d", (int)getpid()), 1);
     p.text = ctl_text(c, "%s> ", *cluster == '\0' ? program.name : cluster);
     signal(SIGINT, SIG_IGN); /* of a command that runs */
     editor = open_editor(&p);
     if (editor == NULL)
-        ctl_fail(CTL_ERROR, "this terminal cannot be used; `%s --help` lists the commands", program.name);
-    puts("`help` lists the commands, Tab completes them and keys, Ctrl-D ends.");
+        ctl_fail(CTL_ERROR, "cannot open the interactive prompt on this terminal; `%s --help` lists the commands",
+                 program.name);
+    puts("Type `help` to list the commands. Tab completes commands and keys. Ctrl-D exits.");
     while ((line = el_gets(editor, &len)) != NULL && len > 0) {
         char *typed = (char *)(uintptr_t)ctl_text(c, "%.*s", (int)strcspn(line, "\r\n"), line);
 
-        if (*typed != '\0')
-            remember(&p, typed);
         if (!run(c, &p, typed))
             break;
     }
@@ -283,5 +344,6 @@ void prompt(struct ctl *c, char **flags, size_t count)
         puts("");
     el_end(editor);
     history_end(p.history);
+    history_end(p.saved);
     ctl_end(c, CTL_OK);
 }

@@ -56,11 +56,11 @@ void ctl_snapshot_save(struct ctl *c)
     /* Whole pages, and the SHA-256 of them. */
     if (bytes % 512 != 32) {
         output_abandon(&o);
-        ctl_fail(CTL_INTERRUPTED, "the snapshot is not complete: it has %llu bytes and no checksum",
+        ctl_fail(CTL_INTERRUPTED, "the snapshot is incomplete: received %llu bytes and no checksum; try again",
                  (unsigned long long)bytes);
     }
     output_commit(&o);
-    printf("Snapshot saved at %s\n", o.path);
+    fprintf(output_messages(&o), "Snapshot saved at %s\n", o.path);
     if (*version != '\0')
-        printf("Server version %s\n", version);
+        fprintf(output_messages(&o), "Server version %s\n", version);
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <termios.h>
 #include <unistd.h>
 
 #include "base/cli/terminal.h"
@@ -157,7 +158,8 @@ static void top_of_counters(struct ctl *c, struct bytes prefix, struct look *loo
         if (c->signal != 0)
             break;
         if (!look(c, &looks[i % 2]))
-            ctl_fail(CTL_BAD_CONNECTION, "a member does not tell its counters any more");
+            ctl_fail(CTL_BAD_CONNECTION,
+                     "cannot read the usage counters of a member any more; check it with `orlopctl doctor`");
         print_page(c, prefix, &looks[(i + 1) % 2], &looks[i % 2]);
         if (left > 0 && --left == 0)
             break;
@@ -166,18 +168,42 @@ static void top_of_counters(struct ctl *c, struct bytes prefix, struct look *loo
 
 /* --- the command ------------------------------------------------------------------------------ */
 
+static void restore_terminal(int status, void *before)
+{
+    (void)status;
+    tcsetattr(STDIN_FILENO, TCSANOW, before);
+}
+
+/* Keys are read one by one and not echoed until the program exits, which ctl_fail() may do anywhere. */
+static void listen_for_q(struct ctl *c)
+{
+    static struct termios before;
+    struct termios keys;
+
+    if (!c->at_terminal || tcgetpgrp(STDIN_FILENO) != getpgrp() || tcgetattr(STDIN_FILENO, &before) != 0)
+        return;
+    keys = before;
+    keys.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
+    keys.c_cc[VMIN] = 1;
+    on_exit(restore_terminal, &before);
+    c->quits_on_q = tcsetattr(STDIN_FILENO, TCSANOW, &keys) == 0;
+}
+
 void ctl_top(struct ctl *c)
 {
     struct bytes prefix = bytes_str(ctl_usage_prefix(c, "top"));
     int64_t interval_ms = line_ms(&c->line, "interval"), left = line_int(&c->line, "count");
     struct look looks[2] = {0};
+    bool has_counters;
 
     if (interval_ms <= 0)
-        ctl_fail(CTL_BAD_ARGUMENTS, "--interval must be longer than nothing");
+        ctl_fail(CTL_BAD_ARGUMENTS, "--interval must be greater than 0");
     if (!isatty(STDOUT_FILENO) && !line_given(&c->line, "count") && !line_given(&c->line, "interval"))
         left = 1;
     ctl_catch_signals(c);
-    if (look(c, &looks[0]) && counters_tell(&looks[0].all, prefix, 0, line_text(&c->line, "separator")))
+    has_counters = look(c, &looks[0]) && counters_tell(&looks[0].all, prefix, 0, line_text(&c->line, "separator"));
+    listen_for_q(c); /* only now: look() may have asked for a password */
+    if (has_counters)
         top_of_counters(c, prefix, looks, interval_ms, left);
     else
         top_of_changes(c, prefix, interval_ms, left);

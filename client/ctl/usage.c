@@ -118,9 +118,8 @@ static void add_every_key(struct sums *s, struct bytes prefix)
 void ctl_du(struct ctl *c)
 {
     struct bytes prefix = bytes_str(ctl_usage_prefix(c, "du"));
-    struct sums sums = {.c = c,
-                        .progress = {.what = "reading every key, as usage is not counted"},
-                        .all = {.group = BYTES_LIT("total")}};
+    struct sums sums = {
+        .c = c, .progress = {.what = "scanning all keys (no usage counters)"}, .all = {.group = BYTES_LIT("total")}};
 
     if (!add_counters(&sums, prefix))
         add_every_key(&sums, prefix);

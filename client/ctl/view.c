@@ -21,24 +21,14 @@ bool view_is_wanted(const struct ctl *c)
     return c->format == CTL_SIMPLE && !c->hex && terminal_draws(STDOUT_FILENO);
 }
 
-/* Lines and tabs, but nothing else that a terminal obeys: neither below a blank nor from U+0080 to U+009f. */
-static bool is_plain(struct bytes b)
-{
-    for (size_t i = 0, len; i < b.len; i += len) {
-        len = b.data[i] == '\n' || b.data[i] == '\t' ? 1 : print_character(b.data + i, b.len - i);
-        if (len == 0 || (len == 2 && b.data[i] == 0xc2 && b.data[i + 1] < 0xa0))
-            return false;
-    }
-    return true;
-}
-
 static void append_whole(struct buf *out, struct bytes value)
 {
     if (kubernetes_is_object(value)) {
         kubernetes_title(out, value);
         buf_append_byte(out, '\n');
         kubernetes_json(out, value);
-    } else if (is_plain(value)) {
+        buf_printf(out, "\n(metadata only, not the whole object; redirect the output to get all %zu bytes)", value.len);
+    } else if (print_is_plain(value)) {
         buf_append_bytes(out, value);
     } else {
         print_quote(out, value);
@@ -125,7 +115,7 @@ void view_keys(Mvccpb__KeyValue *const *kvs, size_t count, bool with_values)
             append_short(&out, value, columns);
         buf_append_byte(&out, '\n');
     }
-    if (lines_of(buf_bytes(&out), columns) < rows || !page(buf_bytes(&out)))
+    if (lines_of(buf_bytes(&out), columns) < rows || !ctl_is_typed() || !page(buf_bytes(&out)))
         fwrite(out.data, 1, out.len, stdout);
     buf_deinit(&out);
 }

@@ -31,17 +31,31 @@ void ctl_catch_signals(struct ctl *c)
     c->signal_fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
+static void read_key(struct ctl *c)
+{
+    char key;
+
+    if (read(STDIN_FILENO, &key, 1) != 1)
+        c->quits_on_q = false;
+    else if (key == 'q' || key == 'Q')
+        c->signal = SIGINT;
+}
+
 /* Sleeps until the client has something to do, a signal came, or the time is out. Returns the
  * signal, or 0. */
 static int wait_once(struct ctl *c, struct orlop_client *client, int64_t timeout_ms)
 {
     int client_ms = client == NULL ? -1 : orlop_client_timeout_ms(client);
-    struct pollfd fds[] = {{c->signal_fd, POLLIN, 0}, {client == NULL ? -1 : orlop_client_fd(client), POLLIN, 0}};
+    struct pollfd fds[] = {{c->signal_fd, POLLIN, 0},
+                           {client == NULL ? -1 : orlop_client_fd(client), POLLIN, 0},
+                           {c->quits_on_q ? STDIN_FILENO : -1, POLLIN, 0}};
     struct signalfd_siginfo info;
 
     if (client_ms >= 0 && (timeout_ms < 0 || client_ms < timeout_ms))
         timeout_ms = client_ms;
-    poll(fds, 2, timeout_ms > INT32_MAX ? INT32_MAX : (int)timeout_ms);
+    poll(fds, ARRAY_LEN(fds), timeout_ms > INT32_MAX ? INT32_MAX : (int)timeout_ms);
+    if (fds[2].revents != 0)
+        read_key(c);
     if (client != NULL)
         orlop_client_step(client);
     if (c->signal_fd < 0 || read(c->signal_fd, &info, sizeof info) != sizeof info)

@@ -1,10 +1,11 @@
 /* What can be restored from a continuous backup. */
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "server/utl/backup.h"
 
-static void print_range(const struct utl *u, const struct backup_range *r)
+static void print_range(const struct utl *u, const struct backup_range *r, bool is_first)
 {
     struct utl_field fields[] = {{.title = "CLUSTER", .field = "Cluster", .json = "cluster", .text = true},
                                  {.title = "FROM", .field = "From", .json = "from", .text = true},
@@ -22,6 +23,11 @@ static void print_range(const struct utl *u, const struct backup_range *r)
     for (size_t i = 0; i < ARRAY_LEN(fields); i++)
         if (fields[i].text)
             strcpy(fields[i].shown, fields[i].exact);
+    /* Not for a pipe: scripts take every line for a range. */
+    if (is_first && isatty(STDOUT_FILENO) && strcmp(line_text(&u->line, "write-out"), "simple") == 0) {
+        for (size_t i = 0; i < ARRAY_LEN(fields); i++)
+            printf("%s%s", fields[i].title, i + 1 < ARRAY_LEN(fields) ? ", " : "\n");
+    }
     utl_print(u, fields, ARRAY_LEN(fields));
 }
 
@@ -39,7 +45,7 @@ err_t utl_backup_list(struct utl *u)
     if (err == OK)
         backup_ranges_find(&c, 0, &all);
     for (size_t i = 0; i < all.count; i++)
-        print_range(u, &all.ranges[i]);
+        print_range(u, &all.ranges[i], i == 0);
     backup_ranges_deinit(&all);
     backup_catalog_deinit(&c);
     backup_target_close(t);

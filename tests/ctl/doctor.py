@@ -1,15 +1,6 @@
 """orlopctl doctor examines the members that it can reach, and its advice fits the finding."""
-from testlib import ORLOPCTL, Authority, Cluster, Member, attempt, expect, expect_equal, free_port, metrics, test, until
-
-
-def lacks(output, *texts):
-    for text in texts:
-        expect(text not in output, f"{text!r} is in {output}")
-
-
-def has(output, *texts):
-    for text in texts:
-        expect(text in output, f"{text!r} is not in {output}")
+from common import has, lacks
+from testlib import ORLOPCTL, Authority, Cluster, Member, attempt, expect_equal, free_port, metrics, test, until
 
 
 @test

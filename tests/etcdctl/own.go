@@ -79,8 +79,8 @@ var ownCommands = []struct{ line, want string }{
 	{"restore app/x --rev=1000 --yes", ""},
 	// What is dumped can be loaded; a wrong line changes nothing.
 	{"dump app/", `{"key":"app/a","value":"2",.*}\n{"key":"app/x","value":"1",.*}`},
-	{"dump app/ $FILE --rev=7", `2 keys of revision 7 are in .*`},
-	{"dump app/ $FILE", `2 keys of revision \d+ are in .*`},
+	{"dump app/ $FILE --rev=7", `2 keys at revision 7 were written to .*`},
+	{"dump app/ $FILE", `2 keys at revision \d+ were written to .*`},
 	{"del app/ --prefix", "2"},
 	{"load $FILE", "2 keys were written"},
 	{"get app/ --prefix", "app/a\n2\napp/x\n1"},

@@ -160,7 +160,7 @@ func meanwhile(s *setup) error {
 		return fmt.Errorf("after restore there is %q", got)
 	}
 	edited := run("edit app/a", "EDITOR="+s.orlopctl+" put app/a theirs; echo mine >")
-	_, file, found := strings.Cut(strings.TrimSpace(edited), "what you wrote is in ")
+	_, file, found := strings.Cut(strings.TrimSpace(edited), "your text is in ")
 	text, _ := os.ReadFile(file)
 	os.Remove(file)
 	if got := run("get app/a --print-value-only"); !found || got != "theirs\n" || string(text) != "mine\n" {
@@ -199,15 +199,15 @@ func terminals(s *setup) error {
 		{"restore many/ --prefix --rev=2", []exchange{{"and 51 more; --dry-run shows all\nWrite 101 keys and delete 0? [y/N] ", "n\n", nil}}, "nothing was changed\n", nil},
 		{"restore many/ --prefix --rev=2", []exchange{{"Write 101 keys and delete 0? [y/N] ", "yes\n", nil}}, "101 of 101 keys are as they were at revision 2.\n", nil},
 		// A cluster by name, which comes before the environment.
-		{here, nil, "`orlopctl cluster use here` for all commands\n", nil},
-		{here, nil, "`orlopctl cluster remove here` forgets it\n", nil},
+		{here, nil, "make it the default with `orlopctl cluster use here`\n", nil},
+		{here, nil, "remove it first with `orlopctl cluster remove here`\n", nil},
 		{"-c here get many/1", nil, "many/1\nx\n", elsewhere},
-		{"-c there get many/1", nil, "`orlopctl cluster list` shows those that there are\n", nil},
+		{"-c there get many/1", nil, "`orlopctl cluster list` shows the saved clusters\n", nil},
 		{"get many/1", nil, "many/1\nx\n", append(elsewhere, "ORLOPCTL_CLUSTER=here")},
-		{"cluster use here", nil, "commands talk to here, unless they say something else\n", nil},
+		{"cluster use here", nil, "The default cluster is now here\n", []string{"ORLOPCTL_ENDPOINTS="}},
 		{"get many/1", nil, "many/1\nx\n", []string{"ORLOPCTL_ENDPOINTS="}},
 		{"cluster list", nil, fmt.Sprintf("* here             127.0.0.1:%d\n", s.besides.clientPort), nil},
-		{"cluster remove here", nil, "here is forgotten\n", nil},
+		{"cluster remove here", nil, "Cluster here removed\n", nil},
 		{"cluster list", nil, "", nil},
 		// One command after the other: completed, interrupted, and from the history.
 		{"", []exchange{{"orlopctl> ", "ge\t", nil}, {"t", "many/1\n", nil}, {"many/1\nx\norlopctl> ", "watch many/1 --rev=2\n", nil}, {"PUT\nmany/1\nx\n", "\x03", nil},

@@ -137,7 +137,7 @@ Test(cli, a_mistake_in_the_environment_names_the_variable)
     cr_expect_eq(line_ms(&l, "timeout"), 5000);
     setenv("TOOL_TIMEOUT", "5", 1);
     cr_expect_eq(read_line("get a", &l, why, sizeof why), ERR_CONFIG);
-    cr_expect_str_eq(why, "TOOL_TIMEOUT is \"5\": a time such as 5s or 300ms is wanted");
+    cr_expect_str_eq(why, "TOOL_TIMEOUT is \"5\": expected a duration such as 5s or 300ms");
     cr_expect_eq(read_line("get a --timeout 1s", &l, why, sizeof why), OK, "%s", why);
 }
 

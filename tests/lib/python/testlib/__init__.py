@@ -15,4 +15,5 @@ from .releases import CACHE, RELEASES, old_etcd, released
 from .runner import LONG, Failed, add_test, at_end, expect, expect_equal, fixture, folder, main, test
 from .server import Server, ended, started
 from .standalone import client_url, etcdctl, port_of, urls
+from .terminal import Terminal
 from .wait import PATIENCE, outlast, until

@@ -1,0 +1,59 @@
+"""dump and load."""
+import json
+import os
+from pathlib import Path
+
+from common import has
+from testlib import Member, expect, expect_equal, folder, test
+
+
+def keys_of(dump):
+    return [json.loads(line)["key"] for line in dump.splitlines()]
+
+
+@test
+def dump_writes_through_links_and_into_pipes():
+    member, here = Member().start(), Path(folder())
+    member.put("a", "1")
+    (here / "link").symlink_to("target")
+    for _ in "dangling", "existing":
+        member.ctl("dump", "", here / "link")
+        expect((here / "link").is_symlink(), "the link was replaced")
+        expect_equal(keys_of((here / "target").read_text()), ["a"], "the link's target")
+    os.mkfifo(here / "fifo")
+    with open(os.open(here / "fifo", os.O_RDONLY | os.O_NONBLOCK)) as reader:
+        member.ctl("dump", "", here / "fifo")
+        expect_equal(keys_of(reader.read()), ["a"], "what the FIFO carried")
+    (here / "stdout").symlink_to("/proc/self/fd/1")
+    for name in "-", "stdout":
+        expect_equal(keys_of(member.ctl("dump", "", name, cwd=here)), ["a"], f"the output for {name}")
+    expect_equal(sorted(os.listdir(here)), ["fifo", "link", "stdout", "target"], "the files")
+
+
+@test
+def an_empty_dump_says_so():
+    member = Member().start()
+    member.put("a", "1")
+    done = member.attempt("dump", "backup.jsonl")
+    expect_equal(done.returncode, 128, "the exit status for a file name as the prefix")
+    has(done.stderr, "orlopctl dump '' backup.jsonl")
+    done = member.attempt("dump", "none/")
+    expect_equal((done.returncode, done.stdout), (0, ""), "an empty prefix")
+    has(done.stderr, "the dump is empty")
+
+
+@test
+def load_names_an_oversized_line_and_writes_nothing():
+    member, file = Member("--max-request-bytes=10000").start(), Path(folder(), "dump")
+
+    def lines(*sizes):
+        return "".join(json.dumps({"key": f"k{i}", "value": "x" * size}) + "\n" for i, size in enumerate(sizes))
+
+    for size in 20_000, 3_000_000:  # above the request limit; above the gRPC message limit too
+        file.write_text(lines(1, 1, size, 1))
+        done = member.attempt("load", file)
+        has(done.stderr, "line 3: ", "0 keys were written")
+        expect_equal((done.returncode, member.contents()), (1, {}), "the exit status and the keys")
+    has(member.attempt("load", stdin=lines(1, 1, 20_000, 1)).stderr, "line 3: ", "2 keys were written")
+    file.write_text(lines(9000, 9000, 9000))  # each line fits, all together do not
+    has(member.ctl("load", file), "3 keys were written")
