@@ -31,7 +31,11 @@ static bool is_issued_by(const X509 *x, const X509 *ca)
 /* Instead of OpenSSL's rule, which also wants the number and the key's name that the certificate
  * gives of its issuer: a CA that was renewed with its key has others. Its signature is looked at in
  * any case. */
+#if OPENSSL_VERSION_MAJOR >= 4
+static int check_issued(X509_STORE_CTX *ctx, const X509 *x, const X509 *issuer)
+#else
 static int check_issued(X509_STORE_CTX *ctx, X509 *x, X509 *issuer)
+#endif
 {
     (void)ctx;
     return is_issued_by(x, issuer);

@@ -1,4 +1,4 @@
-protoc_c = find_program('protoc-c')
+protoc_c = find_program('protoc-c', 'protoc') # newer protobuf-c is only a plugin of protoc
 pb_sources = []
 foreach name : ['auth', 'election', 'health', 'internal', 'kv', 'lock', 'raft', 'rpc', 'trace']
     pb_sources += custom_target(name + '_pb',

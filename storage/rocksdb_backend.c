@@ -503,7 +503,9 @@ static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const st
     rocksdb_options_set_arena_block_size(o, arena_block_bytes(b->buffers.bytes));
     rocksdb_options_set_allow_concurrent_memtable_write(o, 0); /* one writer; saves its atomics */
     rocksdb_options_set_skip_stats_update_on_db_open(o, 1);
+#ifdef HAVE_SKIP_CHECKING_SST_FILE_SIZES /* removed in RocksDB 11 */
     rocksdb_options_set_skip_checking_sst_file_sizes_on_db_open(o, 1);
+#endif
     rocksdb_options_set_stats_dump_period_sec(o, 0); /* no wake-ups while idle */
     rocksdb_options_set_stats_persist_period_sec(o, 0);
     rocksdb_options_set_info_log_level(o, LOG_LEVEL_HEADER);

@@ -68,18 +68,19 @@ static bool set_serial(X509 *cert)
 
 static bool fill(X509 *cert, EVP_PKEY *key, const char *const *hosts, size_t host_count, uint32_t years)
 {
-    X509_NAME *name = X509_get_subject_name(cert);
+    X509_NAME *name = X509_NAME_new();
     struct buf names = {0};
-    bool ok = X509_set_version(cert, X509_VERSION_3) == 1 && set_serial(cert) &&
+    bool ok = name != NULL && X509_set_version(cert, X509_VERSION_3) == 1 && set_serial(cert) &&
               X509_gmtime_adj(X509_getm_notBefore(cert), 0) != NULL &&
               X509_time_adj_ex(X509_getm_notAfter(cert), (int)years * 365, 0, NULL) != NULL &&
               X509_set_pubkey(cert, key) == 1 &&
               X509_NAME_add_entry_by_txt(name, "O", MBSTRING_UTF8, (const unsigned char *)"etcd", -1, -1, 0) == 1 &&
-              X509_set_issuer_name(cert, name) == 1 &&
+              X509_set_subject_name(cert, name) == 1 && X509_set_issuer_name(cert, name) == 1 &&
               add_extension(cert, NID_key_usage, "critical,digitalSignature,keyEncipherment") &&
               add_extension(cert, NID_ext_key_usage, "serverAuth,clientAuth") &&
               add_extension(cert, NID_basic_constraints, "critical,CA:FALSE");
 
+    X509_NAME_free(name);
     for (size_t i = 0; i < host_count; i++)
         append_host(&names, hosts[i]);
     if (names.len > 0) {
