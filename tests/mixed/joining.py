@@ -117,5 +117,5 @@ def gets_the_database_of_an_etcd_and_sends_its_own():
     expect_same_hash(cluster)
     expect_equal(ours.etcdctl("alarm", "list"), "", "the alarms")
     expect(any("receive_success{From}" in name for name in snapshot_metrics(ours)), snapshot_metrics(ours))
-    different = snapshot_metrics(ours) ^ snapshot_metrics(theirs, third)
-    expect(not different, f"snapshot metrics of only one kind of member: {sorted(different)}")
+    # A sender counts a snapshot only after the receiver has responded, which may be after it has applied it.
+    until(lambda: snapshot_metrics(ours) == snapshot_metrics(theirs, third), "the same snapshot metrics as etcd's")
