@@ -164,23 +164,24 @@ def median(results, key):
 class Member(Server):
     """One of several: they start together, and wait for each other."""
 
-    def __init__(self, kind, directory, name, prefix=()):
-        super().__init__(kind, directory, prefix, start=False)
+    def __init__(self, kind, directory, name, prefix=(), flags=()):
+        super().__init__(kind, directory, prefix, flags, start=False)
         self.name, self.peer_port = name, free_port()
         self.door = self.peer_port # where the others reach it
 
     def command(self):
         return [PROGRAMS[self.kind], "--name", self.name, "--data-dir", os.path.join(self.directory, self.name), "--listen-client-urls", self.url,
                 "--advertise-client-urls", self.url, "--listen-peer-urls", f"http://127.0.0.1:{self.peer_port}", "--initial-advertise-peer-urls",
-                f"http://127.0.0.1:{self.door}", "--initial-cluster", self.initial, "--quota-backend-bytes", "16000000000", "--log-level", "error"]
+                f"http://127.0.0.1:{self.door}", "--initial-cluster", self.initial, "--quota-backend-bytes", "16000000000", "--log-level", "error",
+                *self.flags]
 
 
 class Trio:
     """Three members; `slow` is put in front of the third. `apart_ms`: what a message and its answer take between two of them."""
 
-    def __init__(self, kind, slow=(), apart_ms=0):
+    def __init__(self, kind, slow=(), apart_ms=0, flags=()):
         self.directory = tempfile.mkdtemp(prefix="bench-", dir=os.environ.get("BENCH_DIR", BUILD))
-        self.members = [Member(kind, self.directory, f"m{i}", slow if i == 3 else ()) for i in (1, 2, 3)]
+        self.members = [Member(kind, self.directory, f"m{i}", slow if i == 3 else (), flags) for i in (1, 2, 3)]
         self.doors = self.open_doors(apart_ms) if apart_ms else None
         for m in self.members:
             m.initial = ",".join(f"{n.name}=http://127.0.0.1:{n.door}" for n in self.members)

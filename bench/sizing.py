@@ -3,7 +3,7 @@ from servers import Server, Trio, say
 from sizes import KUBE_LOAD, disk_bytes, metric
 
 NODES = (10, 100, 1000)
-WARM_UP_SECONDS, WARM_UP_SPEED = 59, 15  # almost 15 simulated minutes: ends just before a compaction, when the history is largest
+WARM_UP_SECONDS, WARM_UP_SPEED = 89, 10  # almost 15 simulated minutes: ends just before a compaction, when the history is largest
 MEASURE_SECONDS = 60
 FSYNCS, DB_SIZE = "etcd_disk_wal_fsync_duration_seconds_count", "etcd_mvcc_db_total_size_in_bytes"
 MIB = 1 << 20
@@ -14,7 +14,7 @@ def used(member: Server) -> tuple[float, float]:
 
 
 def measure(nodes: int) -> dict[str, str]:
-    with Trio("orlop") as trio:
+    with Trio("orlop", flags=["--election-timeout=10000"]) as trio:  # a busy machine must not cause elections
         def load(arguments: str, seconds: float) -> dict:
             return trio.leader.load(f"{arguments} --nodes {nodes}", seconds, KUBE_LOAD)
 

@@ -24,7 +24,7 @@ tests:
       - {eval_time: 3h, alertname: OrlopQuotaNearlyReached}
       - {eval_time: 3h, alertname: OrlopBackupOld}
       - {eval_time: 3h, alertname: OrlopPrefixGrows}
-  - name: what goes wrong is said, and of whom
+  - name: each fault fires its alert with the right labels
     interval: 1m
     input_series:
       - {series: 'etcd_server_has_leader{job="b", instance="1"}', values: 0x240}
@@ -46,40 +46,40 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: b}
             exp_annotations:
-              summary: "b has no leader: nothing can be written"
-              description: Most members must run and reach each other.
+              summary: "b has no leader: writes fail"
+              description: A quorum of members must be running and able to reach each other.
       - eval_time: 3h
         alertname: OrlopMemberAlone
         exp_alerts:
           - exp_labels: {severity: warning, job: c, instance: "2"}
             exp_annotations:
-              summary: 2 has lost the other members
-              description: Others have a leader. Look at its network, its log and its disk.
+              summary: 2 has no leader, but other members do
+              description: Check the member's network, log and disk.
       - eval_time: 3h
         alertname: OrlopAlarm
         exp_alerts:
           - exp_labels: {severity: critical, job: c, server_id: "7", alarm_type: NOSPACE}
             exp_annotations:
-              summary: "c has the alarm NOSPACE: writes are refused"
-              description: "NOSPACE: compact, then `orlopctl alarm disarm`. CORRUPT: remove the member and add it again first."
+              summary: "c has the alarm NOSPACE: writes are rejected"
+              description: "NOSPACE: compact, then `orlopctl alarm disarm`. CORRUPT: replace the member first."
       - eval_time: 3h
         alertname: OrlopBackupOld
         exp_alerts:
           - exp_labels: {severity: critical, job: c}
             exp_annotations:
               summary: The backup of c is 3h 0m 0s old
-              description: What was written since would be lost with the cluster. The leader's log says why.
+              description: Newer writes would be lost with the cluster. The leader's log gives the reason.
       - eval_time: 3h
         alertname: OrlopDiskSlow
         exp_alerts:
           - exp_labels: {severity: warning, job: c, instance: "1"}
             exp_annotations:
-              summary: One in 100 syncs of 1 takes longer than 243.2ms
-              description: Every write waits for one. The disk is slow, or others use it, too.
+              summary: p99 WAL fsync latency of 1 is 243.2ms
+              description: Every write waits for an fsync. The disk is slow, or shared with other processes.
       - eval_time: 3h
         alertname: OrlopPrefixGrows
         exp_alerts:
           - exp_labels: {severity: warning, job: c, prefix: /x/}
             exp_annotations:
               summary: /x/ of c has grown by 286.1MiB in an hour
-              description: That is a tenth of the quota. `orlopctl top` shows who writes there.
+              description: That is more than 10% of the quota. `orlopctl top` shows the busiest prefixes.

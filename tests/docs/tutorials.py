@@ -5,7 +5,7 @@ import re
 import shutil
 
 from hosts import Site, procedure
-from testlib import BUILD, ETCDCTL, ROOT, expect, run
+from testlib import BUILD, ETCD, ETCDCTL, ROOT, Member, expect, expect_equal, run
 
 INSTALL, QUICK_START = "docs/start/install.md", "docs/start/quick-start.md"
 
@@ -23,7 +23,17 @@ def install(site: Site) -> None:
     site.follow(INSTALL, "From source")
 
 
-@procedure(("README.md",))
+@procedure(("README.md", "Migrate a single etcd member"))
+def readme_import(site: Site) -> None:
+    etcd, orlop = Member(program=ETCD), Member()
+    etcd.data_dir, orlop.data_dir = f"{site.admin.dir}/var/lib/etcd/default", f"{site.admin.dir}/var/lib/orlop/data"
+    etcd.start().put("greeting", "hello")
+    etcd.stop()
+    site.follow("README.md", "Migrate a single etcd member")
+    expect_equal(orlop.start().contents(), {"greeting": "hello"}, "the imported keys")
+
+
+@procedure(("README.md", "Run and test it"))
 def readme(site: Site) -> None:
     printed = site.follow("README.md", "Run and test it")
     expect("hello" in site.shell(f"{ETCDCTL} get greeting"), "etcdctl does not find the key on the default port")
