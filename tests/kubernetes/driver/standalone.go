@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Tests that set up everything themselves: the README's quick start, and k3s's way to a datastore.
+// Tests that set up everything themselves: the manual's quick start, and k3s's way to a datastore.
 
 // build makes programs with the script beside us and gives their folder.
 func build(args ...string) (string, error) {
