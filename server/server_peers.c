@@ -229,19 +229,17 @@ static void question(struct server_peers *p, struct peer_request *r, enum node_q
     node_asked(p->node, &q->asked, kind, body);
 }
 
-/* --- whether a downgrade begins: who joins wants to know as of now -------------------------------- */
+/* --- requests that are judged by the newest state: a linearizable read comes first ------------------ */
+
+typedef void page_fn(struct server_peers *p, struct peer_request *r);
 
 struct reading {
     struct list link;
     struct server_peers *p;
     struct peer_request *request;
+    page_fn *page;
     struct node_read read;
 };
-
-static void tell_downgrade(const struct server_peers *p, struct peer_request *r)
-{
-    peer_request_reply(r, 200, "text/plain", "", bytes_str(node_awaits_downgrade(p->node) ? "true" : "false"));
-}
 
 static void read_done(struct node_read *read, enum status status)
 {
@@ -249,24 +247,29 @@ static void read_done(struct node_read *read, enum status status)
 
     list_remove(&r->link);
     if (status == STATUS_OK)
-        tell_downgrade(r->p, r->request);
+        r->page(r->p, r->request);
     else
         reply_text(r->request, 500, status_text(status));
     mem_free(r);
 }
 
-static void downgrade_page(struct server_peers *p, struct peer_request *request)
+static void after_read(struct server_peers *p, struct peer_request *request, page_fn *page)
 {
     struct reading *r;
 
     if (node_reads_now(p->node)) {
-        tell_downgrade(p, request);
+        page(p, request);
         return;
     }
     r = mem_zalloc(sizeof *r);
-    *r = (struct reading){.p = p, .request = request, .read = {.done = read_done}};
+    *r = (struct reading){.p = p, .request = request, .page = page, .read = {.done = read_done}};
     list_add_tail(&p->readings, &r->link);
     node_read(p->node, &r->read);
+}
+
+static void downgrade_page(struct server_peers *p, struct peer_request *r)
+{
+    peer_request_reply(r, 200, "text/plain", "", bytes_str(node_awaits_downgrade(p->node) ? "true" : "false"));
 }
 
 /* --- hashes: what members compare ------------------------------------------------------------------------------------ */
@@ -397,6 +400,8 @@ static void handle_own(struct server_peers *p, struct peer_request *r)
         reply_text(r, 404, "404 page not found");
 }
 
+static const char promote_path[] = "/members/promote/";
+
 /* An orlop member has checked its client before it forwards a promotion. That client may have used a certificate, or a
  * token that only that member knows. */
 static bool is_from_orlop_member(const struct server_peers *p, const struct peer_request *r)
@@ -406,8 +411,9 @@ static bool is_from_orlop_member(const struct server_peers *p, const struct peer
     return is_of_cluster(p, r) && sender != NULL && sender->incarnation != 0 && r->from != p->store->booted.member_id;
 }
 
-static void promote_page(struct server_peers *p, struct peer_request *r, struct bytes id)
+static void promote_if_root(struct server_peers *p, struct peer_request *r)
 {
+    const struct bytes id = bytes_of(r->path.data + sizeof promote_path - 1, r->path.len - (sizeof promote_path - 1));
     enum status status = rpc_check_root_token(p->rpc, r->authorization);
     bool is_anonymous = status == STATUS_AUTH_USER_EMPTY || status == STATUS_AUTH_BAD_TOKEN;
 
@@ -415,6 +421,15 @@ static void promote_page(struct server_peers *p, struct peer_request *r, struct 
         question(p, r, ASK_PROMOTE, id);
     else
         reply_text(r, is_anonymous ? 401 : 403, status_text(status));
+}
+
+/* The member that issued the token may have applied the login before this one has. */
+static void promote_page(struct server_peers *p, struct peer_request *r)
+{
+    if (rpc_check_root_token(p->rpc, r->authorization) == STATUS_AUTH_BAD_TOKEN)
+        after_read(p, r, promote_if_root);
+    else
+        promote_if_root(p, r);
 }
 
 static bool upload(void *ctx, struct peer_request *r, struct bytes part)
@@ -450,7 +465,7 @@ static const char *method_of(const struct peer_request *r)
 
 static void handle(void *ctx, struct peer_request *r)
 {
-    static const char promote[] = "/members/promote/", own[] = "/orlop/";
+    static const char own[] = "/orlop/";
     struct server_peers *p = ctx;
     const char *method = method_of(r);
     char allow[64];
@@ -469,7 +484,7 @@ static void handle(void *ctx, struct peer_request *r)
     else if (is(r->path, "/members/hashkv"))
         hash_kv_page(p, r);
     else if (is(r->path, "/downgrade/enabled"))
-        downgrade_page(p, r);
+        after_read(p, r, downgrade_page);
     else if (is(r->path, "/raft/snapshot"))
         snapshot_in_end(p->snapshot_in, r, snapshot_is_here, p);
     else if (is(r->path, "/leases"))
@@ -478,8 +493,8 @@ static void handle(void *ctx, struct peer_request *r)
         question(p, r, ASK_LEASE_TTL, r->body);
     else if (r->path.len > sizeof own - 1 && memcmp(r->path.data, own, sizeof own - 1) == 0)
         handle_own(p, r);
-    else if (r->path.len > sizeof promote - 1 && memcmp(r->path.data, promote, sizeof promote - 1) == 0)
-        promote_page(p, r, bytes_of(r->path.data + sizeof promote - 1, r->path.len - (sizeof promote - 1)));
+    else if (r->path.len > sizeof promote_path - 1 && bytes_start_with(r->path, bytes_str(promote_path)))
+        promote_page(p, r);
     else
         reply_text(r, 404, "404 page not found");
 }

@@ -105,6 +105,8 @@ static bool take_tag(struct xml *x)
         len -= (size_t)(colon + 1 - name);
         name = colon + 1;
     }
+    if (len == 0)
+        return false;
     if (ends)
         return take_end(x, name, len);
     snprintf(x->path + used, PATH_BYTES - used, "%s%.*s", used == 0 ? "" : "/", (int)len, name);

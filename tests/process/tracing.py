@@ -84,7 +84,8 @@ def a_client_decides_what_is_traced():
 def traces_keep_text_trace_state_and_resource_attributes():
     env = {"OTEL_RESOURCE_ATTRIBUTES": "zone = a%2Cb ,service.name=other,nonsense,rack=1,rack=2"}
     with Collector() as collector, started([*urls(), *tracing(collector.address, 0)], env=env) as server:
-        call(port_of(server), "/etcdserverpb.KV/Range", field(1, "ü€".encode() + b"\xff"), (b"traceparent", PARENT + b"1"), (b"tracestate", b"a=1"))
+        call(port_of(server), "/etcdserverpb.KV/Range", field(1, "ü€".encode() + b"\xff"), (b"traceparent", PARENT + b"1"),
+             (b"tracestate", b"a=1"))
         headers = {"Grpc-Metadata-Traceparent": PARENT + b"1", "Grpc-Metadata-Tracestate": "b=2"}
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port_of(server), timeout=PATIENCE)) as connection:
             connection.request("POST", "/v3/kv/range", json.dumps({"key": b64("€" * 400)}), headers)

@@ -1,5 +1,5 @@
 """Who may promote a learner."""
-from testlib import ORLOPCTL, PATIENCE, Authority, Cluster, attempt, expect_equal, free_port, served, test, until
+from testlib import ETCD, ORLOP, ORLOPCTL, PATIENCE, Authority, Cluster, attempt, expect_equal, free_port, post, served, test, until
 from users import FAST_HASH, enable_auth, log_in, status_of
 
 
@@ -45,3 +45,18 @@ def root_with_a_certificate_promotes_through_a_follower():
 
     done = until(promote, "the learner to be in sync")
     expect_equal((done.returncode, done.stderr, learners(leader, root)), (0, "", []), "the promotion")
+
+
+@test
+def root_promotes_through_a_follower_that_is_etcd():
+    cluster = Cluster(FAST_HASH, programs=[ORLOP, ETCD]).start()
+    cluster.transfer_leadership(cluster[0])
+    learner = add_learner(cluster)
+    root = enable_auth(cluster[1])
+
+    def promote():
+        response = post(cluster[1].url, "cluster/member/promote", {"ID": learner}, root)
+        return None if "in sync with leader" in response.get("message", "") else response
+
+    expect_equal(until(promote, "the learner to be in sync").get("message"), None, "the promotion")
+    expect_equal(learners(cluster[0], root), [], "the learners")
