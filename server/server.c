@@ -12,6 +12,7 @@
 #include "server/auth/jwt.h"
 #include "server/auth/password.h"
 #include "server/dashboard/slow_calls.h"
+#include "server/ignored_flags.h"
 #include "server/io_loops.h"
 #include "server/net/embedded_calls.h"
 #include "server/revision_times.h"
@@ -451,7 +452,10 @@ static void users_changed(void *const ctx)
 
 static void node_ready(void *ctx)
 {
-    server_check_first(((struct server *)ctx)->check, checked, ctx);
+    struct server *s = ctx;
+
+    ignored_flags_warn(s->config, node_cluster(s->node), s->store.booted.member_id, s->o.logger);
+    server_check_first(s->check, checked, s);
 }
 
 /* --- other members ------------------------------------------------------------------------------------------------------- */
