@@ -85,6 +85,14 @@ Etcdserverpb__RequestOp *inner_get(struct arena *arena, struct bytes key)
     return op;
 }
 
+Etcdserverpb__RequestOp *inner_txn(struct arena *arena, Etcdserverpb__TxnRequest *nested)
+{
+    Etcdserverpb__RequestOp *op = op_new(arena, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN);
+
+    op->request_txn = nested;
+    return op;
+}
+
 Etcdserverpb__RequestOp *inner_count(struct arena *arena, struct kv_range range)
 {
     Etcdserverpb__RequestOp *op = inner_get(arena, range.key);

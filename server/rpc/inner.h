@@ -19,6 +19,7 @@ void inner_else(Etcdserverpb__TxnRequest *q, Etcdserverpb__RequestOp *op);
 Etcdserverpb__RequestOp *inner_put(struct arena *arena, struct bytes key, struct bytes value, int64_t lease);
 Etcdserverpb__RequestOp *inner_delete(struct arena *arena, struct bytes key);
 Etcdserverpb__RequestOp *inner_get(struct arena *arena, struct bytes key);
+Etcdserverpb__RequestOp *inner_txn(struct arena *arena, Etcdserverpb__TxnRequest *nested);
 Etcdserverpb__RequestOp *inner_count(struct arena *arena, struct kv_range range);
 
 /* What is proposed next with `r`, in this turn, is judged by the caller's rights. */

@@ -20,6 +20,7 @@ struct place {
     enum phase phase;
     bool made;       /* the key is there because of this call, or of one that left it */
     bool waited;     /* somebody older was seen */
+    bool contested;  /* another call, here or on another member, may still delete the key */
     int64_t created; /* the revision of the key */
     Etcdserverpb__ResponseHeader entered;
     struct node_request request; /* GRANT, ENTER, NEWS, LEAVE */
@@ -73,7 +74,8 @@ static struct bytes prefix_of(const struct place *p)
 
 static void hand_over(const struct place *const from, struct place *const to)
 {
-    to->made = true;
+    to->made = to->made || from->made;
+    to->contested = to->contested || from->contested || !from->made;
     to->created = from->created;
 }
 
@@ -89,6 +91,33 @@ static struct place *heir_of(const struct place *const p)
     return NULL;
 }
 
+/* Deletes the key unless a caller may have been told that it holds the lock through it: see queue.h. */
+static Etcdserverpb__TxnRequest *deletion(const struct place *p, struct arena *arena)
+{
+    struct bytes key = buf_bytes(&p->key);
+    Etcdserverpb__TxnRequest *q = inner_if_created(arena, key, p->created), *guard;
+    Etcdserverpb__Compare *c;
+    struct buf range_end = {0};
+
+    if (p->made) {
+        guard = inner_if_created(arena, key, 0);
+        c = guard->compare[0];
+        c->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION;
+        c->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VERSION;
+        c->version = 1;
+        inner_then(guard, inner_delete(arena, key));
+    } else { /* if no key is older, nothing; else delete */
+        guard = inner_if_created(arena, prefix_of(p), p->created - 1);
+        c = guard->compare[0];
+        c->result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER;
+        c->range_end = pb_binary(arena_copy(arena, oldest_range(prefix_of(p), &range_end).end));
+        inner_else(guard, inner_delete(arena, key));
+        buf_deinit(&range_end);
+    }
+    inner_then(q, inner_txn(arena, guard));
+    return q;
+}
+
 static void leave(struct place *p)
 {
     struct place *const heir = heir_of(p);
@@ -101,8 +130,7 @@ static void leave(struct place *p)
         end(p);
         return;
     }
-    q = inner_if_created(&arena, buf_bytes(&p->key), p->created);
-    inner_then(q, inner_delete(&arena, buf_bytes(&p->key)));
+    q = deletion(p, &arena);
     p->phase = LEAVE;
     p->request.by = auth_member; /* also when the caller's token is over, or his right */
     status = inner_propose_txn(p->server, &p->request, q, true);
@@ -157,7 +185,7 @@ static void wait_for_late_entry(struct place *p, enum status status)
 /* Whoever had the turn before this call came keeps it. */
 static void abandon(struct place *p)
 {
-    if (p->made || p->waited)
+    if (p->made || p->waited || (p->contested && p->created != 0))
         leave(p);
     else
         end(p);
@@ -185,6 +213,7 @@ static void tell(struct place *p, Etcdserverpb__ResponseHeader *header)
         abandon(p);
         return;
     }
+    p->server->told[p->server->told_count++ % ARRAY_LEN(p->server->told)] = p->created;
     p->want.told(p->call, &turn);
     end(p);
 }
@@ -297,13 +326,16 @@ static void look(struct place *p)
 
 /* --- entering --------------------------------------------------------------------------------- */
 
+/* Writes the key again: with the new value, or unchanged as a fence. */
 static void say_news(struct place *p)
 {
     struct arena arena = {0};
     Etcdserverpb__TxnRequest *q = inner_if_created(&arena, buf_bytes(&p->key), p->created);
+    Etcdserverpb__RequestOp *put = inner_put(&arena, buf_bytes(&p->key), buf_bytes(&p->value), p->want.lease);
     enum status status;
 
-    inner_then(q, inner_put(&arena, buf_bytes(&p->key), buf_bytes(&p->value), p->want.lease));
+    put->request_put->ignore_value = !p->want.news;
+    inner_then(q, put);
     p->phase = NEWS;
     inner_act_for(p->call, p->server, &p->request);
     status = inner_propose_txn(p->server, &p->request, q, false);
@@ -312,16 +344,27 @@ static void say_news(struct place *p)
         give_up(p, status);
 }
 
+static void enter(struct place *p);
+
 static void said(struct place *p, const Etcdserverpb__TxnResponse *reply)
 {
+    p->made = false; /* its version is no longer 1 */
     if (is_abandoned(p)) {
         abandon(p);
     } else if (reply->succeeded) {
         look(p);
-    } else {
-        grpc_call_finish(p->call, GRPC_UNKNOWN, p->want.lost);
-        end(p);
+    } else { /* the deletion came before the fence */
+        enter(p);
     }
+}
+
+/* Then the call that created the key has ended, and will not delete it. */
+static bool was_told_here(const struct place *p)
+{
+    for (size_t i = 0; i < ARRAY_LEN(p->server->told); i++)
+        if (p->server->told[i] == p->created)
+            return true;
+    return false;
 }
 
 /* The own key as it was found; NULL: it was put. */
@@ -337,9 +380,11 @@ static void entered(struct place *p, const Etcdserverpb__TxnResponse *reply)
     p->entered = *reply->header;
     p->made = own == NULL || (p->made && own->create_revision == p->created);
     p->created = own == NULL ? reply->header->revision : own->create_revision;
+    p->contested = own != NULL && (p->contested || !p->made) && !was_told_here(p);
     if (is_abandoned(p))
         abandon(p);
-    else if (own != NULL && p->want.news && !bytes_eq(pb_bytes(own->value), buf_bytes(&p->value)))
+    else if (own != NULL && ((p->contested && own->version == 1) ||
+                             (p->want.news && !bytes_eq(pb_bytes(own->value), buf_bytes(&p->value)))))
         say_news(p);
     else
         look(p);
@@ -353,6 +398,7 @@ static void enter(struct place *p)
     struct buf range_end = {0};
     enum status status;
 
+    p->key.len = p->prefix_len;
     buf_printf(&p->key, "%llx", (unsigned long long)p->want.lease);
     all = oldest_range(prefix_of(p), &range_end);
     q = inner_if_created(&arena, buf_bytes(&p->key), 0);
@@ -452,6 +498,7 @@ static void take_over(struct place *p)
             continue;
         node_forget(p->server->node, &old->request);
         hand_over(old, p);
+        p->contested = true; /* that deletion may be applied late */
         place_free(old);
     }
 }

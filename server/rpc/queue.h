@@ -12,7 +12,12 @@
  * A caller that goes away before it was told takes its key with it: `leave` deletes the key, as
  * often as it takes. What is on its way into the log then is waited for first, also past the time
  * of a request; only the end of the lease makes that unnecessary. Who comes again with the same
- * lease takes over what the one before has left, and nothing is deleted under him. */
+ * lease takes over what the one before has left, and nothing is deleted under him.
+ *
+ * The second call may go to another member, while the first member hangs and deletes the key much
+ * later. So a call that finds its key with version 1 writes it once more, as a fence, unless this
+ * member is known to have answered the call that created it. `leave` deletes a key that the call
+ * created only at version 1, and any other key only while an older key holds the lock. */
 #ifndef ORLOP_SERVER_RPC_QUEUE_H
 #define ORLOP_SERVER_RPC_QUEUE_H
 

@@ -18,7 +18,9 @@ struct rpc_server {
     struct list leader_wishes; /* struct rpc_leader_wish */
     struct list entering;      /* queue.c: places whose key is on its way */
     struct list leaving;       /* queue.c: places of callers that went away */
-    struct {                   /* who makes the call that is at its handler; .call NULL: none is */
+    int64_t told[64];          /* queue.c: a ring of the create revisions of the last keys that got their turn */
+    size_t told_count;
+    struct { /* who makes the call that is at its handler; .call NULL: none is */
         const struct grpc_call *call;
         struct rpc_identity id;
     } admitted;

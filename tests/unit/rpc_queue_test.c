@@ -318,13 +318,27 @@ static void told(struct grpc_call *call, const struct queue_turn *turn)
     grpc_call_finish(call, GRPC_OK, "");
 }
 
-static struct grpc_call *lock(struct world *w, int64_t lease)
+static struct grpc_call *lock_at(struct rpc_server *member, int64_t lease)
 {
     struct grpc_call *c = mem_zalloc(sizeof *c);
 
-    queue_enter(c, &w->server,
+    queue_enter(c, member,
                 &(struct queue_want){.name = BYTES_LIT("l"), .lease = lease, .lost = "expired", .told = told});
     return c;
+}
+
+static struct grpc_call *lock(struct world *w, int64_t lease)
+{
+    return lock_at(&w->server, lease);
+}
+
+/* A second member on the same log. Its waiters are never woken, as if it hung. */
+static void init_hung_member(struct rpc_server *member, struct world *w)
+{
+    *member = (struct rpc_server){.node = &w->node, .o.txn_ops_max = 128};
+    list_init(&member->jobs);
+    list_init(&member->entering);
+    list_init(&member->leaving);
 }
 
 static void close_call(struct grpc_call *c)
@@ -496,6 +510,67 @@ Test(rpc_queue, who_comes_again_and_is_refused_leaves_no_key_behind)
     close_call(again);
     apply_all(w);
     cr_expect_eq(keys(w), 0);
+    world_free(w);
+}
+
+Test(rpc_queue, a_late_cleanup_on_another_member_leaves_a_held_lock_alone)
+{
+    /* How many calls the hung member has, and whether the lock is already free at the repeated call. */
+    static const struct {
+        size_t stale;
+        bool free;
+    } rows[] = {{1, false}, {1, true}, {2, false}, {2, true}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct world *w = world_new();
+        struct rpc_server hung;
+        struct grpc_call *holder, *stale[2], *again;
+
+        init_hung_member(&hung, w);
+        grant(w, 1);
+        grant(w, 2);
+        holder = lock(w, 1);
+        for (size_t n = 0; n < rows[i].stale; n++)
+            stale[n] = lock_at(&hung, 2);
+        apply_all(w);
+        if (rows[i].free)
+            revoke(w, 1);
+        again = lock(w, 2);
+        apply_all(w);
+        if (!rows[i].free)
+            revoke(w, 1);
+        cr_expect(again->finished && again->code == GRPC_OK, "row %zu", i);
+        for (size_t n = 0; n < rows[i].stale; n++)
+            close_call(stale[n]);
+        apply_all(w);
+        cr_expect_eq(keys(w), 1, "row %zu", i);
+        close_call(again);
+        close_call(holder);
+        world_free(w);
+    }
+}
+
+Test(rpc_queue, a_repeated_waiter_that_goes_away_leaves_no_key)
+{
+    struct world *w = world_new();
+    struct rpc_server hung;
+    struct grpc_call *holder, *stale, *again;
+
+    init_hung_member(&hung, w);
+    grant(w, 1);
+    grant(w, 2);
+    holder = lock(w, 1);
+    stale = lock_at(&hung, 2);
+    apply_all(w);
+    again = lock(w, 2);
+    apply_all(w);
+    close_call(stale);
+    apply_all(w);
+    cr_expect_eq(keys(w), 2, "the second call keeps its place");
+    close_call(again);
+    apply_all(w);
+    cr_expect_eq(keys(w), 1);
+    close_call(holder);
     world_free(w);
 }
 
