@@ -124,7 +124,13 @@ static void change(struct orlop_client *c, const char *user, const char *passwor
 {
     struct orlop_stream *login;
 
+    if (handle_is_inherited(c))
+        return;
     handle_lock(c);
+    if (c->closed != NULL) {
+        pthread_mutex_unlock(&c->lock);
+        return;
+    }
     login = c->login;
     c->login = NULL;
     if (login != NULL)
@@ -132,7 +138,7 @@ static void change(struct orlop_client *c, const char *user, const char *passwor
     replace(&c->user, user);
     replace(&c->password, password != NULL ? password : "");
     replace(&c->token, token);
-    atomic_store(&c->by_master, user == NULL && token == NULL);
+    atomic_store(&c->by_master, c->is_master && user == NULL && token == NULL);
     c->no_auth = false;
     c->token_number++;
     end_waiting(c, NULL);
@@ -152,7 +158,7 @@ bool orlop_client_set_token(struct orlop_client *c, const char *token)
 {
     MEMORY_OF(c);
 
-    if (!options_fit_header(token))
+    if (token != NULL && !options_fit_header(token))
         return false;
     change(c, NULL, NULL, token);
     return true;

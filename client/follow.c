@@ -2,12 +2,15 @@
  *
  *   read it, page by page ---> show it ---> watch from the revision behind it ---> change and show it...
  *     ^  ^                                      |
- *     |  +------------- compacted --------------+
+ *     |  +------ compacted, or reconnected -----+
  *     +-- compacted: the pages are of one revision, too
  *
  * What is shown is a view (view.h). An answer holds the one that was shown last and the newest, and
  * finds the differences when somebody wants them: so a slow reader costs no queue, and a range that
  * was read again tells what has gone meanwhile.
+ *
+ * The watch is not resumed: while the connection was lost the store may have been restored or
+ * replaced, and only a new read shows what it holds.
  *
  * Revisions that change nothing here move the view when the server says how far it is. Somebody who
  * waits for one has it asked. */
@@ -46,13 +49,9 @@ struct orlop_reply *follow_view(struct orlop_stream *s, int64_t revision)
 {
     struct follow *f = s->state;
 
-    if (s->ended && !list_empty(&s->answers)) {
-        const struct orlop_reply *last = LIST_ENTRY(s->answers.prev, struct orlop_reply, link);
-        return reply_error(last->code, bytes_str(last->text));
-    }
     if (s->ended)
-        return reply_error(ORLOP_CANCELLED, BYTES_LIT("it is not followed any more: the last answer said why"));
-    if (f->now == NULL)
+        return reply_error(s->error->code, bytes_str(s->error->text));
+    if (f->now == NULL || (revision > 0 && (f->part->runner != &run_watch || watch_was_interrupted(f->part))))
         return NULL;
     if (view_revision(f->now) >= revision)
         return reply_view(f->now, f->now);
@@ -144,6 +143,7 @@ static void watch(struct orlop_stream *s)
     struct orlop_request *r = in_range(s, orlop_watch(s->client, key_of(s)));
 
     orlop_with(orlop_with(r, ORLOP_REVISION, view_revision(f->now) + 1), ORLOP_PROGRESS, 1);
+    r->no_resume = true;
     f->part = run_part(s, r, &run_watch, changed);
 }
 
@@ -169,8 +169,9 @@ static void page(void *ctx, struct orlop_stream *part, struct orlop_reply *reply
     f->incoming = NULL;
     s->lasting = true; /* from now on members may come and go */
     s->deadline_ms = 0;
+    f->wanted = 0; /* the revision may have gone back; waiters ask again */
     watch(s);
-    show(s, true);
+    show(s, f->told == NULL || view_compare(f->told, f->now, NULL) > 0);
 }
 
 static void read_all(struct orlop_stream *s)

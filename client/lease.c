@@ -1,5 +1,7 @@
 /* lease -- renews a lease: three times in its life, by a short call each time, so that nothing is
  * kept open between them. A session is a lease that is granted first, and revoked in the end. */
+#include <time.h>
+
 #include "client/orlop_private.h"
 
 enum { FIRST_ATTEMPT_MS = 5000, ATTEMPT_MIN_MS = 1000 };
@@ -8,10 +10,31 @@ struct renewal {
     uint64_t asked_ms;
     uint64_t ends_ms; /* the lease may be gone after this; 0: not known yet */
     uint64_t ttl_ms;
+    /* The same two moments by boot_ms(): the loop's clock stands still while the machine is suspended. */
+    uint64_t asked_boot_ms, ends_boot_ms;
     bool answered;
     struct buf obstacle; /* why the last attempt failed */
     int64_t own;         /* the lease of a session, once it is there; 0: none, or it is somebody else's */
 };
+
+static uint64_t boot_ms(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_BOOTTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+static void note_request(struct renewal *r)
+{
+    r->asked_ms = client_now_ms();
+    r->asked_boot_ms = boot_ms();
+}
+
+static bool may_have_expired(const struct renewal *r)
+{
+    return r->ends_ms != 0 && (client_now_ms() >= r->ends_ms || boot_ms() >= r->ends_boot_ms);
+}
 
 /* How long one attempt may take: a third of the lease's life, and not beyond its end. */
 static uint64_t patience(const struct renewal *r, uint64_t now)
@@ -29,11 +52,22 @@ static void end_lost(struct orlop_stream *s)
     struct buf text = {0};
     struct orlop_reply *reply;
 
-    buf_append_str(&text, "the lease has ended: no member renewed it in time: ");
+    buf_append_str(&text, "the lease has ended: no member renewed it in time");
+    if (r->obstacle.len > 0)
+        buf_append_str(&text, ": ");
     buf_append_bytes(&text, buf_bytes(&r->obstacle));
     reply = reply_error(ORLOP_NOT_FOUND, buf_bytes(&text));
     buf_deinit(&text);
     run_end(s, reply);
+}
+
+/* After a pause of the process, a reader may look before the loop has run its timers. */
+static void expire(struct orlop_stream *s)
+{
+    if (!may_have_expired(s->state))
+        return;
+    run_drop_answers(s); /* they say that it lives */
+    end_lost(s);
 }
 
 static void end_unasked(struct client_timer *t)
@@ -41,24 +75,21 @@ static void end_unasked(struct client_timer *t)
     struct orlop_stream *s = LIST_ENTRY(t, struct orlop_stream, timer);
     struct renewal *r = s->state;
 
-    list_remove(&s->waits_for_token);
     buf_clear(&r->obstacle);
     buf_append_str(&r->obstacle, "nobody answered the user and password");
     end_lost(s);
 }
 
-/* True: it may ask. Else it waits for a token, but not for longer than the lease lives, or than one
- * attempt if that is over. */
-static bool authorise(struct orlop_stream *s, uint64_t now)
+/* True: it may ask. Else it waits for a token, but not for longer than the lease lives. */
+static bool authorise(struct orlop_stream *s)
 {
     const struct renewal *r = s->state;
-    uint64_t until = r->ends_ms > now ? r->ends_ms : now + FIRST_ATTEMPT_MS;
 
     if (run_authorise(s))
         return true;
-    if (r->ends_ms != 0 && (s->deadline_ms == 0 || until < s->deadline_ms)) {
+    if (r->ends_ms != 0 && (s->deadline_ms == 0 || r->ends_ms < s->deadline_ms)) {
         s->timer.due = end_unasked;
-        client_timer_set(s->client->loop, &s->timer, until);
+        client_timer_set(s->client->loop, &s->timer, r->ends_ms);
     }
     return false;
 }
@@ -69,15 +100,12 @@ static void renew(struct orlop_stream *s)
     struct renewal *r = s->state;
     uint64_t now = client_now_ms();
 
-    if (r->ends_ms != 0 && now >= r->ends_ms && s->failures > 0) { /* a program that stood still asks once */
-        end_lost(s);
-        return;
-    }
-    if (!authorise(s, now))
+    expire(s);
+    if (s->ended || !authorise(s))
         return;
     run_cancel_call(s); /* one that was answered and has not ended */
     r->answered = false;
-    r->asked_ms = now;
+    note_request(r);
     s->attempt_ms = patience(r, now);
     request_encode(s->request, &message);
     run_begin_call(s, s->request->kind->path, buf_bytes(&message), true);
@@ -89,24 +117,33 @@ static void renew_again(struct client_timer *t)
     renew(LIST_ENTRY(t, struct orlop_stream, timer));
 }
 
-/* A member has said so, when it was asked last. */
-static void lives(struct orlop_stream *s, int64_t ttl)
+/* A member has confirmed the lease. False: the first confirmation took so long that it proves nothing,
+ * and the member is asked again before the user is told. */
+static bool lives(struct orlop_stream *s, int64_t ttl)
 {
     struct renewal *r = s->state;
 
     r->answered = true;
     r->ttl_ms = (uint64_t)ttl * 1000;
-    r->ends_ms = r->asked_ms + r->ttl_ms; /* the member counts from a later moment */
-    s->lasting = true;
     s->failures = 0;
     s->timer.due = renew_again;
-    client_timer_set(s->client->loop, &s->timer, client_now_ms() + r->ttl_ms / 3);
+    client_timer_set(s->client->loop, &s->timer, r->asked_ms + r->ttl_ms / 3);
+    if (r->ends_ms == 0 && boot_ms() - r->asked_boot_ms > r->ttl_ms - r->ttl_ms / 3)
+        return false;
+    r->ends_ms = r->asked_ms + r->ttl_ms; /* the member counts from a later moment */
+    r->ends_boot_ms = r->asked_boot_ms + r->ttl_ms;
+    buf_clear(&r->obstacle);
+    s->lasting = true;
+    if (r->own != 0)
+        s->deadline_ms = 0; /* a session's deadline is for its first answer */
+    return true;
 }
 
 static void message(struct orlop_stream *s, struct bytes m)
 {
     struct renewal *r = s->state;
     struct orlop_reply *reply = reply_new(s->request->kind->answer, m);
+    bool first = r->ends_ms == 0;
 
     if (reply->code == ORLOP_OK && reply->numbers[ORLOP_TTL] <= 0) {
         orlop_reply_free(reply);
@@ -116,8 +153,7 @@ static void message(struct orlop_stream *s, struct bytes m)
         run_end(s, reply);
         return;
     }
-    lives(s, reply->numbers[ORLOP_TTL]);
-    if (r->own != 0) { /* only its end is news */
+    if (!lives(s, reply->numbers[ORLOP_TTL]) || (r->own != 0 && !first)) { /* of a session, only the end is news */
         orlop_reply_free(reply);
         return;
     }
@@ -160,6 +196,7 @@ const struct runner run_lease_keep = {.state_bytes = sizeof(struct renewal),
                                       .start = renew,
                                       .message = message,
                                       .closed = closed,
+                                      .expire = expire,
                                       .stop = stop};
 
 /* --- sessions --------------------------------------------------------------------------------- */
@@ -175,7 +212,7 @@ static void begin_session(struct orlop_stream *s)
     }
     if (!run_authorise(s))
         return;
-    r->asked_ms = client_now_ms();
+    note_request(r);
     request_encode(s->request, &m);
     run_begin_call(s, s->request->kind->path, buf_bytes(&m), true);
     buf_deinit(&m);
@@ -196,11 +233,12 @@ static void session_message(struct orlop_stream *s, struct bytes m)
         return;
     }
     r->own = reply->numbers[ORLOP_LEASE_ID];
-    s->deadline_ms = 0; /* it was for this answer */
     orlop_request_free(s->request);
     s->request = orlop_lease_keep(s->client, r->own);
-    lives(s, reply->numbers[ORLOP_TTL]);
-    run_answer(s, reply);
+    if (lives(s, reply->numbers[ORLOP_TTL]))
+        run_answer(s, reply);
+    else
+        orlop_reply_free(reply);
 }
 
 static void session_closed(struct orlop_stream *s, const struct client_status *status)
@@ -224,7 +262,10 @@ static void stop_session(struct orlop_stream *s)
 
 const struct runner run_session = {.state_bytes = sizeof(struct renewal),
                                    .needs_leader = true,
+                                   .timed = true,
+                                   .grants = true,
                                    .start = begin_session,
                                    .message = session_message,
                                    .closed = session_closed,
+                                   .expire = expire,
                                    .stop = stop_session};

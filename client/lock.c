@@ -5,11 +5,14 @@
  * below NAME/ holds it; every other one waits until all that are older have gone, by watching the
  * youngest of them. Nobody is woken in vain.
  *
- *   enter ---- the oldest ----------------------------> done
- *     |                                                  ^
- *     +--> look for an older one -- none --> still there? --> done, or the lease has ended
- *             ^        | watch it
- *             +- gone -+ */
+ *   enter ---- the oldest ------------------------------> held
+ *     |                                                    ^
+ *     +--> read our key and the next older one -- none ----+
+ *             ^                | watch both       our key is gone: the lease has ended
+ *             +- one is gone --+
+ *
+ * A request that finds its key with version 1 writes it once more. That fences off the request which
+ * created the key and may still withdraw it (lock_withdraw.c). */
 #include "base/mem.h"
 #include "client/orlop_private.h"
 
@@ -18,8 +21,10 @@ enum { LOOK_AGAIN_MS = 5 };
 struct turn {
     struct buf prefix, key; /* NAME/ and NAME/LEASE */
     int64_t revision;       /* the create revision of our key; 0: it may not be there */
-    bool held;
-    struct orlop_stream *part; /* the request under way */
+    int64_t held_before;    /* see struct lock_entry */
+    bool created, held;
+    struct orlop_stream *part;      /* the request under way */
+    struct orlop_stream *own_watch; /* while `part` watches the older key */
 };
 
 static struct orlop_bytes of(const struct buf *b)
@@ -35,17 +40,13 @@ static struct orlop_request *oldest(struct orlop_client *c, const struct buf *pr
     return orlop_with(orlop_with(r, ORLOP_SORT, ORLOP_BY_CREATE_REVISION), ORLOP_LIMIT, 1);
 }
 
-/* Ends with the error of a part, which is over. True: there was one. */
-static bool failed(struct orlop_stream *s, struct orlop_stream *part, struct orlop_reply *reply)
+static void stop_parts(struct turn *t)
 {
-    struct turn *t = s->state;
-
-    if (reply->code == ORLOP_OK)
-        return false;
-    t->part = NULL;
-    run_stop(part);
-    run_end(s, reply);
-    return true;
+    if (t->part != NULL)
+        run_stop(t->part);
+    if (t->own_watch != NULL)
+        run_stop(t->own_watch);
+    t->part = t->own_watch = NULL;
 }
 
 static void finish(struct orlop_stream *s, const struct orlop_reply *of_reply, const struct orlop_kv *own)
@@ -53,67 +54,74 @@ static void finish(struct orlop_stream *s, const struct orlop_reply *of_reply, c
     struct turn *t = s->state;
 
     t->held = true;
+    if (t->revision > s->client->held_revision)
+        s->client->held_revision = t->revision;
     run_end(s, reply_kv(of_reply, own));
 }
 
 static void look_for_older(struct orlop_stream *s);
 
-static void checked(void *ctx, struct orlop_stream *part, struct orlop_reply *reply)
+static void key_deleted(void *ctx, struct orlop_stream *part, struct orlop_reply *reply)
 {
     struct orlop_stream *s = ctx;
-    struct turn *t = s->state;
 
-    if (failed(s, part, reply))
+    (void)part;
+    stop_parts(s->state);
+    if (reply->code != ORLOP_OK && reply->code != ORLOP_OUT_OF_RANGE) { /* after a compaction, a new read decides */
+        run_end(s, reply);
         return;
-    t->part = NULL;
-    run_stop(part);
-    if (reply->kv_count == 1 && reply->kvs[0].create_revision == t->revision)
-        finish(s, reply, &reply->kvs[0]);
-    else
-        run_end(s, reply_error(ORLOP_NOT_FOUND, BYTES_LIT("mutex: session is expired")));
-    orlop_reply_free(reply);
-}
-
-static void older_changed(void *ctx, struct orlop_stream *part, struct orlop_reply *reply)
-{
-    struct orlop_stream *s = ctx;
-    struct turn *t = s->state;
-
-    /* Its past was compacted: a new look says how things are. */
-    if (reply->code != ORLOP_OUT_OF_RANGE && failed(s, part, reply))
-        return;
-    t->part = NULL;
-    run_stop(part);
+    }
     orlop_reply_free(reply);
     look_for_older(s);
+}
+
+static struct orlop_stream *await_deletion(struct orlop_stream *s, struct orlop_bytes key, int64_t seen)
+{
+    struct orlop_request *r = orlop_with(orlop_watch(s->client, key), ORLOP_NO_PUT, 1);
+
+    return run_part(s, orlop_with(r, ORLOP_REVISION, seen + 1), &run_watch, key_deleted);
+}
+
+static struct orlop_reply *incomplete(void)
+{
+    return reply_error(ORLOP_INTERNAL, BYTES_LIT("the answer to the transaction is not complete"));
 }
 
 static void looked(void *ctx, struct orlop_stream *part, struct orlop_reply *reply)
 {
     struct orlop_stream *s = ctx;
-    struct orlop_client *c = s->client;
     struct turn *t = s->state;
-    struct orlop_request *r;
+    const struct orlop_reply *own = orlop_answer(reply, 0), *older = orlop_answer(reply, 1);
 
-    if (failed(s, part, reply))
+    (void)part;
+    stop_parts(t);
+    if (reply->code != ORLOP_OK) {
+        run_end(s, reply);
         return;
-    run_stop(part);
-    if (reply->kv_count == 0) {
-        t->part = run_part(s, orlop_get(c, of(&t->key)), &run_call, checked);
+    }
+    if (own == NULL || older == NULL) {
+        run_end(s, incomplete());
+    } else if (own->kv_count != 1 || own->kvs[0].create_revision != t->revision) {
+        run_end(s, reply_error(ORLOP_NOT_FOUND, BYTES_LIT("mutex: session is expired")));
+    } else if (older->kv_count == 0) {
+        finish(s, reply, &own->kvs[0]);
     } else {
-        r = orlop_with(orlop_watch(c, reply->kvs[0].key), ORLOP_NO_PUT, 1);
-        orlop_with(r, ORLOP_REVISION, reply->numbers[ORLOP_HEADER_REVISION] + 1);
-        t->part = run_part(s, r, &run_watch, older_changed);
+        t->part = await_deletion(s, older->kvs[0].key, reply->numbers[ORLOP_HEADER_REVISION]);
+        t->own_watch = await_deletion(s, of(&t->key), reply->numbers[ORLOP_HEADER_REVISION]);
     }
     orlop_reply_free(reply);
 }
 
 static void look_for_older(struct orlop_stream *s)
 {
+    struct orlop_client *c = s->client;
     struct turn *t = s->state;
-    struct orlop_request *r = orlop_with(oldest(s->client, &t->prefix), ORLOP_DESCENDING, 1);
+    struct orlop_request *older = orlop_with(oldest(c, &t->prefix), ORLOP_DESCENDING, 1);
+    struct orlop_request *r = orlop_txn_then(orlop_txn(c), orlop_get(c, of(&t->key)));
 
-    t->part = run_part(s, orlop_with(r, ORLOP_MAX_CREATE_REVISION, t->revision - 1), &run_call, looked);
+    orlop_txn_then(r, orlop_with(older, ORLOP_MAX_CREATE_REVISION, t->revision - 1));
+    r->repeatable = true;
+    t->part = run_part(s, r, &run_call, looked);
 }
 
 /* The last two answers of the transaction are our pair and the oldest. */
@@ -123,16 +131,19 @@ static void entered(void *ctx, struct orlop_stream *part, struct orlop_reply *re
     struct turn *t = s->state;
     const struct orlop_reply *own, *first;
 
-    if (failed(s, part, reply))
+    (void)part;
+    stop_parts(t);
+    if (reply->code != ORLOP_OK) {
+        run_end(s, reply);
         return;
-    t->part = NULL;
-    run_stop(part);
+    }
     own = orlop_answer(reply, reply->answer_count - 2);
     first = orlop_answer(reply, reply->answer_count - 1);
     if (own == NULL || own->kv_count != 1 || first == NULL || first->kv_count != 1) {
-        run_end(s, reply_error(ORLOP_INTERNAL, BYTES_LIT("the answer to the transaction is not complete")));
+        run_end(s, incomplete());
     } else {
         t->revision = own->kvs[0].create_revision;
+        t->created = reply->succeeded;
         s->lasting = true;
         if (first->kvs[0].create_revision == t->revision)
             finish(s, reply, &own->kvs[0]);
@@ -140,6 +151,29 @@ static void entered(void *ctx, struct orlop_stream *part, struct orlop_reply *re
             look_for_older(s);
     }
     orlop_reply_free(reply);
+}
+
+static struct orlop_request *put_own(struct orlop_stream *s, struct bytes value, int64_t lease)
+{
+    const struct turn *t = s->state;
+
+    return orlop_with(orlop_put(s->client, of(&t->key), (struct orlop_bytes){value.data, value.len}), ORLOP_LEASE,
+                      lease);
+}
+
+/* For a key that exists: the fence, and for a candidate the new value. */
+static struct orlop_request *enter_again(struct orlop_stream *s, bool campaign, struct bytes value, int64_t lease)
+{
+    const struct turn *t = s->state;
+    struct orlop_request *fence = orlop_txn(s->client), *news;
+
+    orlop_txn_if(fence, of(&t->key), (struct orlop_bytes){0}, ORLOP_VERSION_OF, ORLOP_EQUAL, 1);
+    orlop_txn_then(fence, orlop_with(put_own(s, (struct bytes){0}, lease), ORLOP_IGNORE_VALUE, 1));
+    if (!campaign)
+        return fence;
+    news = orlop_txn_if_value(orlop_txn(s->client), of(&t->key), (struct orlop_bytes){0}, ORLOP_NOT_EQUAL,
+                              (struct orlop_bytes){value.data, value.len});
+    return orlop_txn_else(orlop_txn_then(news, put_own(s, value, lease)), fence);
 }
 
 static void enter(struct orlop_stream *s)
@@ -150,27 +184,21 @@ static void enter(struct orlop_stream *s)
     struct bytes name = pb_bytes(campaign ? s->request->m.campaign.name : s->request->m.lock.name);
     struct bytes value = campaign ? pb_bytes(s->request->m.campaign.value) : (struct bytes){0};
     int64_t lease = campaign ? s->request->m.campaign.lease : s->request->m.lock.lease;
-    struct orlop_request *r = orlop_txn(c), *put, *news;
+    struct orlop_request *r = orlop_txn(c);
 
     buf_append_bytes(&t->prefix, name);
     buf_append_byte(&t->prefix, '/');
     buf_append_bytes(&t->key, buf_bytes(&t->prefix));
     buf_printf(&t->key, "%llx", (unsigned long long)lease);
     orlop_txn_if(r, of(&t->key), (struct orlop_bytes){0}, ORLOP_CREATE_REVISION_OF, ORLOP_EQUAL, 0);
-    put = orlop_put(c, of(&t->key), (struct orlop_bytes){value.data, value.len});
-    orlop_txn_then(r, orlop_with(put, ORLOP_LEASE, lease));
+    orlop_txn_then(r, put_own(s, value, lease));
     orlop_txn_then(r, orlop_get(c, of(&t->key)));
     orlop_txn_then(r, oldest(c, &t->prefix));
-    if (campaign) { /* who campaigns again may have something new to say */
-        put = orlop_put(c, of(&t->key), (struct orlop_bytes){value.data, value.len});
-        news = orlop_txn_if_value(orlop_txn(c), of(&t->key), (struct orlop_bytes){0}, ORLOP_NOT_EQUAL,
-                                  (struct orlop_bytes){value.data, value.len});
-        orlop_txn_else(r, orlop_txn_then(news, orlop_with(put, ORLOP_LEASE, lease)));
-    }
+    orlop_txn_else(r, enter_again(s, campaign, value, lease));
     orlop_txn_else(r, orlop_get(c, of(&t->key)));
     orlop_txn_else(r, oldest(c, &t->prefix));
     r->repeatable = true; /* whoever is there already stays where it is */
-    t->revision = 0;
+    t->held_before = c->held_revision;
     t->part = run_part(s, r, &run_call, entered);
 }
 
@@ -180,10 +208,10 @@ static void stop_turn(struct orlop_stream *s)
 {
     struct turn *t = s->state;
 
-    if (t->part != NULL)
-        run_stop(t->part);
+    stop_parts(t);
     if (t->key.len > 0 && (!t->held || !list_empty(&s->answers)))
-        run_farewell(s->client, orlop_delete(s->client, of(&t->key)));
+        lock_withdraw(s->client,
+                      &(struct lock_entry){of(&t->prefix), of(&t->key), t->revision, t->created, t->held_before});
     buf_deinit(&t->key);
     buf_deinit(&t->prefix);
 }
@@ -207,7 +235,7 @@ static void begin(struct orlop_stream *s)
     client_timer_set(s->client->loop, &s->timer, client_now_ms() + LOOK_AGAIN_MS);
 }
 
-const struct runner run_lock = {.state_bytes = sizeof(struct turn), .start = begin, .stop = stop_turn};
+const struct runner run_lock = {.state_bytes = sizeof(struct turn), .grants = true, .start = begin, .stop = stop_turn};
 
 /* --- who leads -------------------------------------------------------------------------------- */
 
@@ -351,4 +379,5 @@ static void stop_observer(struct orlop_stream *s)
 }
 
 const struct runner run_observe = {.state_bytes = sizeof(struct observer), .start = observe, .stop = stop_observer};
-const struct runner run_leader = {.state_bytes = sizeof(struct observer), .start = ask_leader, .stop = stop_observer};
+const struct runner run_leader = {
+    .state_bytes = sizeof(struct observer), .timed = true, .start = ask_leader, .stop = stop_observer};

@@ -6,7 +6,6 @@
  * that waits, but for ever, and it alone calls functions of the user, without the lock. While
  * others call all the time it leaves the turn to them, and looks again after QUIET_MS. */
 #include <stdlib.h>
-#include <sys/random.h>
 #include <time.h>
 
 #include "base/mem.h"
@@ -19,7 +18,6 @@ enum {
     STALE_MS = 5, /* after so long without a step, a connection may have been lost unnoticed */
     QUIET_MS = 2,
     PAIR_BYTES_USUAL = 512, /* of a key and its value: both come with the reply's own memory */
-    FAREWELL_MS = 500,      /* so long it may take at the end to give locks and leases back */
 };
 #define FOR_EVER_MS ((uint64_t)1 << 40)
 
@@ -80,7 +78,12 @@ static void sleep_until(struct orlop_client *c, const struct orlop_stream *s, ui
     give_way(c);
 }
 
-static void step(struct orlop_client *c, int timeout_ms)
+void handle_sleep(struct orlop_client *c)
+{
+    sleep_until(c, NULL, UINT64_MAX, false);
+}
+
+void handle_step(struct orlop_client *c, int timeout_ms)
 {
     c->stepping = true;
     client_loop_step(c->loop, timeout_ms);
@@ -100,10 +103,10 @@ static void wait_turn(struct orlop_client *c, const struct orlop_stream *s, uint
         return;
     }
     now = until_ms == UINT64_MAX ? 0 : client_now_ms();
-    step(c, until_ms == UINT64_MAX       ? -1
-            : until_ms <= now            ? 0
-            : until_ms - now > INT32_MAX ? INT32_MAX
-                                         : (int)(until_ms - now));
+    handle_step(c, until_ms == UINT64_MAX       ? -1
+                   : until_ms <= now            ? 0
+                   : until_ms - now > INT32_MAX ? INT32_MAX
+                                                : (int)(until_ms - now));
     give_way(c);
 }
 
@@ -140,15 +143,24 @@ void handle_leave(struct orlop_client *c)
     pthread_mutex_unlock(&c->lock);
 }
 
+/* Sends what was started, and makes the thread that steps look at its stream and its timers again. */
+static void flush(struct orlop_client *c)
+{
+    if (c->closed != NULL)
+        return;
+    client_loop_flush(c->loop);
+    if (c->stepping)
+        client_loop_wake(c->loop);
+}
+
 /* --- functions of the user -------------------------------------------------------------------- */
 
-/* Calls `each` for everything owed, without the lock. orlop_close() may come from inside it or from
- * another thread. */
-static void pay(struct orlop_client *c)
+/* orlop_close() may come from inside `each` or from another thread. */
+void handle_pay(struct orlop_client *c)
 {
-    while (!list_empty(&c->owed)) {
+    while (!list_empty(&c->owed) && !c->paying) {
         struct orlop_stream *s = LIST_ENTRY(c->owed.next, struct orlop_stream, owed);
-        struct orlop_reply *reply = run_take_answer(s);
+        struct orlop_reply *reply = s->closing || s->paused ? NULL : run_take_answer(s);
         if (reply == NULL) {
             list_remove(&s->owed);
             continue;
@@ -159,12 +171,10 @@ static void pay(struct orlop_client *c)
         s->each(s->ctx, reply);
         handle_lock(c);
         s->calling = c->paying = false;
-        if (!s->closing)
-            continue;
-        if (s->gone != NULL)
-            *s->gone = true;
-        handle_wake_sleepers(c, s);
-        run_stop(s);
+        if (s->has_closer)
+            handle_wake_sleepers(c, s);
+        else if (s->closing)
+            run_stop(s);
     }
 }
 
@@ -175,13 +185,13 @@ static void *work(void *arg)
 
     mem_use(c->allocator);
     handle_lock(c);
-    while (!c->stopping) {
-        pay(c);
+    while (c->closed == NULL) {
+        handle_pay(c);
         now = client_now_ms();
-        if (c->stopping)
+        if (c->closed != NULL)
             break;
         if (c->wrong.len > 0) /* there is nothing to step for */
-            sleep_until(c, NULL, UINT64_MAX, false);
+            handle_sleep(c);
         else if (now < c->called_ms + QUIET_MS)
             sleep_until(c, NULL, now + QUIET_MS, false);
         else
@@ -193,7 +203,7 @@ static void *work(void *arg)
 
 static void need_thread(struct orlop_client *c)
 {
-    if (c->own_loop || c->has_thread)
+    if (c->own_loop || c->has_thread || c->closed != NULL)
         return;
     c->has_thread = thread_start(&c->thread, work, c) == OK;
     if (!c->has_thread)
@@ -205,41 +215,98 @@ static bool pays_now(const struct orlop_client *c)
     return c->paying && pthread_equal(c->payer, pthread_self());
 }
 
-/* --- running requests ------------------------------------------------------------------------- */
-
-static struct orlop_stream *begin(struct orlop_client *c, struct orlop_request *r, const struct runner *runner)
-{
-    struct orlop_stream *s = run_new(r, runner != NULL ? runner : &run_call);
-
-    /* A server that has closed the connection meanwhile must be noticed before anything is sent to
-     * it. */
-    if (!c->stepping && client_now_ms() - c->stepped_ms > STALE_MS)
-        step(c, 0);
-    return s;
-}
+/* --- waiting ---------------------------------------------------------------------------------- */
 
 /* UINT64_MAX is how some say "for ever", and must not be a moment of the past when the time of now
  * is added. */
-static uint64_t at_most(uint64_t ms)
+uint64_t handle_limit_ms(uint64_t ms)
 {
     return ms < FOR_EVER_MS ? ms : FOR_EVER_MS;
 }
 
 static uint64_t moment_in(int64_t timeout_ms)
 {
-    return timeout_ms < 0 ? UINT64_MAX : client_now_ms() + at_most((uint64_t)timeout_ms);
+    return timeout_ms < 0 ? UINT64_MAX : client_now_ms() + handle_limit_ms((uint64_t)timeout_ms);
+}
+
+static bool has_passed(uint64_t moment_ms)
+{
+    return moment_ms != UINT64_MAX && client_now_ms() >= moment_ms;
+}
+
+/* A waiter releases the lock. Whoever closes its stream or its client waits until it has left. */
+static void begin_wait(struct orlop_stream *s)
+{
+    s->waiters++;
+    s->client->waiters++;
+}
+
+static void end_wait(struct orlop_stream *s)
+{
+    struct orlop_client *c = s->client;
+
+    s->waiters--;
+    c->waiters--;
+    if (s->has_closer)
+        handle_wake_sleepers(c, s);
+    if (c->closed != NULL)
+        handle_wake_sleepers(c, NULL);
+}
+
+static struct orlop_reply *take_answer(struct orlop_stream *s)
+{
+    if (s->runner->expire != NULL && !s->ended)
+        s->runner->expire(s);
+    return run_take_answer(s);
 }
 
 static struct orlop_reply *next_answer(struct orlop_client *c, struct orlop_stream *s, uint64_t until_ms)
 {
     struct orlop_reply *reply;
 
-    for (bool last = false; (reply = run_take_answer(s)) == NULL && !s->ended && !last;) {
-        /* who only looks does a turn, too */
-        last = until_ms != UINT64_MAX && client_now_ms() >= until_ms;
+    begin_wait(s);
+    for (bool last = false; (reply = take_answer(s)) == NULL && !s->ended && !last;) {
+        last = has_passed(until_ms); /* who only looks does a turn, too */
         wait_turn(c, s, until_ms);
     }
+    end_wait(s);
     return reply;
+}
+
+/* --- running requests ------------------------------------------------------------------------- */
+
+static struct orlop_reply *inherited_error(void)
+{
+    return reply_error(ORLOP_FAILED_PRECONDITION, BYTES_LIT(FORKS_INHERITED));
+}
+
+static struct orlop_stream *begin(struct orlop_client *c, struct orlop_request *r, const struct runner *runner,
+                                  void (*each)(void *ctx, struct orlop_reply *reply), void *ctx)
+{
+    struct orlop_stream *s = run_new(r, runner != NULL ? runner : &run_call);
+
+    s->each = each;
+    s->ctx = ctx;
+    if (c->closed != NULL) {
+        s->halted = true;
+        run_abort(s, ORLOP_CANCELLED, c->closed);
+        return s;
+    }
+    /* A server that has closed the connection meanwhile must be noticed before anything is sent to
+     * it. */
+    if (!c->stepping && client_now_ms() - c->stepped_ms > STALE_MS)
+        handle_step(c, 0);
+    run_begin_in_order(s);
+    return s;
+}
+
+/* After a stream was stopped: what it gives back must be sent, also if the user calls nothing more. */
+static void send_farewells(struct orlop_client *c)
+{
+    if (c->farewells == 0)
+        return;
+    need_thread(c);
+    flush(c);
 }
 
 /* What a transport can answer without waiting for anybody, on this thread and without the lock.
@@ -249,7 +316,7 @@ static struct orlop_reply *get_at_once(struct orlop_client *c, struct orlop_requ
     struct transport_pair got;
     struct orlop_reply *reply;
 
-    if (c->transport->get == NULL || c->wrong.len > 0 || r->wrong != NULL ||
+    if (c->transport->get == NULL || c->wrong.len > 0 || c->closed != NULL || r->wrong != NULL ||
         r->kind->message != &etcdserverpb__range_request__descriptor)
         return NULL;
     reply = reply_empty(PAIR_BYTES_USUAL);
@@ -262,24 +329,54 @@ static struct orlop_reply *get_at_once(struct orlop_client *c, struct orlop_requ
     return reply;
 }
 
-struct orlop_reply *orlop_call(struct orlop_request *r)
+struct orlop_reply *orlop_try_call(struct orlop_request *r, int64_t wait_ms, struct orlop_stream **pending)
 {
     struct orlop_client *c = r->client;
     MEMORY_OF(c);
-    struct orlop_reply *reply = get_at_once(c, r);
+    struct orlop_reply *reply;
     struct orlop_stream *s;
 
+    if (handle_is_inherited(c)) {
+        orlop_request_free(r);
+        return inherited_error();
+    }
+    reply = get_at_once(c, r);
     if (reply != NULL)
         return reply;
     handle_lock(c);
     c->called_ms = client_now_ms();
-    s = begin(c, r, r->kind->call);
-    run_begin(s);
-    reply = next_answer(c, s, UINT64_MAX);
-    run_stop(s);
+    s = begin(c, r, r->kind->call, NULL, NULL);
+    reply = next_answer(c, s, moment_in(wait_ms));
+    if (reply == NULL && s->ended)
+        reply = reply_error(ORLOP_INTERNAL, BYTES_LIT("the call ended without an answer"));
+    if (reply == NULL)
+        *pending = s;
+    else
+        run_stop(s);
+    send_farewells(c);
     pass_turn(c);
     pthread_mutex_unlock(&c->lock);
-    return reply != NULL ? reply : reply_error(ORLOP_INTERNAL, BYTES_LIT("the call ended without an answer"));
+    return reply;
+}
+
+struct orlop_reply *orlop_call(struct orlop_request *r)
+{
+    struct orlop_stream *never;
+
+    return orlop_try_call(r, -1, &never);
+}
+
+/* A stream that is in no list. A child has no thread that could call `each` later. */
+static struct orlop_stream *open_inherited(struct orlop_request *r, void (*each)(void *ctx, struct orlop_reply *reply),
+                                           void *ctx)
+{
+    struct orlop_stream *s = mem_zalloc(sizeof *s);
+
+    s->client = r->client;
+    orlop_request_free(r);
+    if (each != NULL)
+        each(ctx, inherited_error());
+    return s;
 }
 
 struct orlop_stream *orlop_open(struct orlop_request *r, void (*each)(void *ctx, struct orlop_reply *reply), void *ctx)
@@ -288,31 +385,74 @@ struct orlop_stream *orlop_open(struct orlop_request *r, void (*each)(void *ctx,
     MEMORY_OF(c);
     struct orlop_stream *s;
 
+    if (handle_is_inherited(c))
+        return open_inherited(r, each, ctx);
     handle_lock(c);
-    s = begin(c, r, r->kind->stream);
-    s->each = each;
-    s->ctx = ctx;
-    run_begin(s);
+    s = begin(c, r, r->kind->stream, each, ctx);
     need_thread(c);
-    client_loop_flush(c->loop);
-    if (c->stepping)
-        client_loop_wake(c->loop); /* it may sleep for longer than the new deadline */
+    flush(c);
     pthread_mutex_unlock(&c->lock);
     return s;
 }
 
-struct orlop_reply *orlop_next(struct orlop_stream *s, int64_t timeout_ms)
+/* --- streams ---------------------------------------------------------------------------------- */
+
+static struct orlop_reply *read_stream(struct orlop_stream *s, int64_t timeout_ms, bool repeat_error)
 {
     struct orlop_client *c = s->client;
     MEMORY_OF(c);
     struct orlop_reply *reply;
 
+    if (handle_is_inherited(c)) {
+        reply = repeat_error || !s->told_fork ? inherited_error() : NULL;
+        s->told_fork = true;
+        return reply;
+    }
     handle_lock(c);
     reply = next_answer(c, s, moment_in(timeout_ms));
-    client_loop_flush(c->loop); /* taking it may have asked for more */
+    if (reply == NULL && repeat_error && s->error != NULL)
+        reply = reply_error(s->error->code, bytes_str(s->error->text));
+    if (c->closed == NULL)
+        client_loop_flush(c->loop); /* taking it may have asked for more */
     pass_turn(c);
     pthread_mutex_unlock(&c->lock);
     return reply;
+}
+
+struct orlop_reply *orlop_next(struct orlop_stream *s, int64_t timeout_ms)
+{
+    return read_stream(s, timeout_ms, false);
+}
+
+struct orlop_reply *orlop_read(struct orlop_stream *s, int64_t timeout_ms)
+{
+    return read_stream(s, timeout_ms, true);
+}
+
+bool orlop_wait_ready(struct orlop_stream *s, int64_t timeout_ms)
+{
+    struct orlop_client *c = s->client;
+    MEMORY_OF(c);
+    uint64_t until_ms = moment_in(timeout_ms);
+    bool ready;
+
+    if (handle_is_inherited(c) || s->runner != &run_watch)
+        return true;
+    handle_lock(c);
+    if (s->ready_by_ms == 0)
+        s->ready_by_ms = c->call_timeout_ms == 0 ? UINT64_MAX : client_now_ms() + c->call_timeout_ms;
+    begin_wait(s);
+    for (bool last = false; !list_empty(&s->starting) && !last;) {
+        last = has_passed(until_ms);
+        wait_turn(c, s, until_ms < s->ready_by_ms ? until_ms : s->ready_by_ms);
+        if (!list_empty(&s->starting) && has_passed(s->ready_by_ms))
+            run_abort(s, ORLOP_DEADLINE_EXCEEDED, "the server did not create the watch in time");
+    }
+    end_wait(s);
+    ready = list_empty(&s->starting);
+    pass_turn(c);
+    pthread_mutex_unlock(&c->lock);
+    return ready;
 }
 
 struct orlop_reply *orlop_view(struct orlop_stream *s, int64_t revision, int64_t timeout_ms)
@@ -322,15 +462,19 @@ struct orlop_reply *orlop_view(struct orlop_stream *s, int64_t revision, int64_t
     struct orlop_reply *reply;
     uint64_t until_ms = moment_in(timeout_ms);
 
+    if (handle_is_inherited(c))
+        return inherited_error();
     if (s->runner != &run_follow)
         return reply_error(ORLOP_INVALID_ARGUMENT, BYTES_LIT("only a stream of orlop_follow() has a view"));
     handle_lock(c);
     reply = follow_view(s, revision);
     if (reply == NULL) { /* else the turn was not taken, and whoever has it goes on */
+        begin_wait(s);
         for (bool last = false; reply == NULL && !last; reply = follow_view(s, revision)) {
-            last = until_ms != UINT64_MAX && client_now_ms() >= until_ms;
+            last = has_passed(until_ms);
             wait_turn(c, s, until_ms);
         }
+        end_wait(s);
         pass_turn(c);
     }
     pthread_mutex_unlock(&c->lock);
@@ -343,181 +487,123 @@ void orlop_progress(struct orlop_stream *s)
     struct orlop_client *c = s->client;
     MEMORY_OF(c);
 
+    if (handle_is_inherited(c))
+        return;
     handle_lock(c);
     if (s->runner == &run_watch && !s->ended)
         watch_ask_progress(s);
-    client_loop_flush(c->loop);
+    flush(c);
     pthread_mutex_unlock(&c->lock);
+}
+
+void orlop_pause(struct orlop_stream *s, bool paused)
+{
+    struct orlop_client *c = s->client;
+    MEMORY_OF(c);
+
+    if (handle_is_inherited(c))
+        return;
+    handle_lock(c);
+    s->paused = paused;
+    if (!paused && s->each != NULL && !list_empty(&s->answers) && list_empty(&s->owed)) {
+        list_add_tail(&c->owed, &s->owed);
+        handle_wake_sleepers(c, s);
+        flush(c);
+    }
+    pthread_mutex_unlock(&c->lock);
+}
+
+static void cancel(struct orlop_stream *s)
+{
+    struct orlop_client *c = s->client;
+
+    if (s->halted)
+        return;
+    if (!s->ended)
+        run_drop_answers(s);
+    run_abort(s, ORLOP_CANCELLED, "the stream was closed");
+    send_farewells(c);
+    if (s->waiters > 0 || s->each != NULL)
+        flush(c);
+    else
+        client_loop_flush(c->loop);
+}
+
+void orlop_cancel(struct orlop_stream *s)
+{
+    if (s == NULL || handle_is_inherited(s->client))
+        return;
+    MEMORY_OF(s->client);
+    handle_lock(s->client);
+    cancel(s);
+    pthread_mutex_unlock(&s->client->lock);
+}
+
+struct orlop_stream *orlop_retain(struct orlop_stream *s)
+{
+    struct orlop_client *c = s->client;
+
+    if (handle_is_inherited(c))
+        return s;
+    handle_lock(c);
+    if (!s->retained)
+        handle_ref(c);
+    s->retained = true;
+    pthread_mutex_unlock(&c->lock);
+    return s;
 }
 
 void orlop_close(struct orlop_stream *s)
 {
     struct orlop_client *c;
-    bool gone = false;
+    bool retained;
 
-    if (s == NULL)
+    if (s == NULL || handle_is_inherited(s->client))
         return;
     c = s->client;
     MEMORY_OF(c);
     handle_lock(c);
-    if (!s->calling) {
-        run_stop(s);
-        client_loop_flush(c->loop);
-    } else if (pays_now(c)) {
-        s->closing = true; /* from inside `each`: when it returns */
-    } else {
-        s->closing = true;
-        s->gone = &gone;
-        while (!gone)
+    retained = s->retained;
+    s->closing = true; /* from inside `each`, it is freed when that returns */
+    cancel(s);
+    if (!s->calling || !pays_now(c)) {
+        s->has_closer = true;
+        begin_wait(s);
+        while (s->calling || s->waiters > 1)
             sleep_until(c, s, UINT64_MAX, false);
+        end_wait(s);
+        run_stop(s);
     }
     pthread_mutex_unlock(&c->lock);
+    if (retained)
+        handle_unref(c);
 }
 
 /* --- a loop of the user's --------------------------------------------------------------------- */
 
 int orlop_client_fd(const struct orlop_client *c)
 {
-    return client_loop_fd(c->loop);
+    return handle_is_inherited(c) || c->loop == NULL ? -1 : client_loop_fd(c->loop);
 }
 
 int orlop_client_timeout_ms(const struct orlop_client *c)
 {
-    return list_empty(&c->owed) ? client_loop_timeout_ms(c->loop) : 0;
+    if (handle_is_inherited(c))
+        return -1;
+    return !list_empty(&c->owed) ? 0 : c->closed != NULL ? -1 : client_loop_timeout_ms(c->loop);
 }
 
 void orlop_client_step(struct orlop_client *c)
 {
     MEMORY_OF(c);
-    handle_lock(c);
-    if (!c->stepping)
-        step(c, 0);
-    pay(c);
-    client_loop_flush(c->loop);
-    pthread_mutex_unlock(&c->lock);
-}
 
-/* --- life ------------------------------------------------------------------------------------- */
-
-static char *copy(const char *s)
-{
-    return s == NULL ? NULL : mem_strdup(s);
-}
-
-/* Without a transport yet: the one over sockets needs the loop. */
-static struct orlop_client *handle_new(const struct orlop_options *o)
-{
-    struct orlop_allocator allocator = o->allocator != NULL ? *o->allocator : (struct orlop_allocator){0};
-    struct orlop_allocator before __attribute__((unused, cleanup(mem_use_back))) = mem_use(allocator);
-    struct orlop_client *c = mem_zalloc(sizeof *c);
-    uint64_t seed = client_now_ms();
-
-    (void)!getrandom(&seed, sizeof seed, GRND_NONBLOCK); /* without, the time is good enough */
-    prng_init(&c->prng, seed);
-    c->allocator = allocator;
-    pthread_mutex_init(&c->lock, NULL);
-    pthread_mutex_init(&c->door, NULL);
-    list_init(&c->sleepers);
-    list_init(&c->streams);
-    list_init(&c->owed);
-    list_init(&c->waits_for_token);
-    c->loop = client_loop_new();
-    client_loop_share(c->loop, &c->lock);
-    if (client_loop_is_deaf(c->loop)) {
-        buf_append_str(&c->wrong, "the program had no file descriptors left for the client");
-        c->wrong_code = ORLOP_RESOURCE_EXHAUSTED;
-    }
-    c->own_loop = o->own_loop;
-    c->call_timeout_ms = at_most(o->call_timeout_ms);
-    c->start_wait_ms = o->start_wait_ms;
-    c->token = copy(o->token);
-    c->user = o->token == NULL ? copy(o->user) : NULL;
-    c->password = copy(o->password != NULL ? o->password : "");
-    atomic_init(&c->by_master, c->user == NULL && c->token == NULL);
-    c->log = o->log;
-    c->log_ctx = o->log_ctx;
-    return c;
-}
-
-struct orlop_client *handle_over(struct transport *t, const struct orlop_options *o)
-{
-    struct orlop_client *c = handle_new(o);
-
-    c->transport = t;
-    return c;
-}
-
-struct orlop_client *orlop_connect(const struct orlop_options *options)
-{
-    struct orlop_options o = {0};
-    struct buf wrong = {0};
-    struct orlop_client *c;
-
-    options_read(&o, sizeof o, options, "ORLOP_OPTIONS", &wrong);
-    if (wrong.len == 0)
-        options_check(&o, &wrong);
-    o.connect_timeout_ms = at_most(o.connect_timeout_ms);
-    o.keepalive_ms = at_most(o.keepalive_ms);
-    o.keepalive_timeout_ms = at_most(o.keepalive_timeout_ms);
-    c = handle_new(&o);
-    MEMORY_OF(c);
-    options_refuse(c, &wrong);
-    c->transport = remote_new(c, &o);
-    return c;
-}
-
-/* Those that are part of another are stopped by it. */
-static void stop_streams(struct orlop_client *c)
-{
-    struct list *it = c->streams.next;
-
-    while (it != &c->streams) {
-        struct orlop_stream *s = LIST_ENTRY(it, struct orlop_stream, link);
-        it = it->next;
-        if (s->sink != NULL)
-            continue;
-        run_stop(s);
-        it = c->streams.next; /* it may have taken others with it */
-    }
-    client_loop_flush(c->loop);
-    for (uint64_t now = client_now_ms(), end = now + FAREWELL_MS; c->farewells > 0 && now < end; now = client_now_ms())
-        step(c, (int)(end - now));
-    while (!list_empty(&c->streams)) /* a login, what cannot be given back */
-        run_stop(LIST_ENTRY(c->streams.next, struct orlop_stream, link));
-}
-
-void orlop_client_free(struct orlop_client *c)
-{
-    struct orlop_allocator allocator;
-
-    if (c == NULL)
+    if (handle_is_inherited(c))
         return;
-    allocator = c->allocator;
-    struct orlop_allocator before __attribute__((unused, cleanup(mem_use_back))) = mem_use(allocator);
     handle_lock(c);
-    LIST_EACH(it, &c->streams) {
-        struct orlop_stream *s = LIST_ENTRY(it, struct orlop_stream, link);
-        if (s->sink == NULL && !s->ended)
-            run_end(s, reply_error(ORLOP_CANCELLED, BYTES_LIT("the client was closed")));
-    }
-    c->stopping = true;
-    handle_wake_sleepers(c, NULL);
-    client_loop_wake(c->loop);
-    if (c->has_thread) {
-        pthread_mutex_unlock(&c->lock);
-        pthread_join(c->thread, NULL);
-        handle_lock(c);
-    }
-    pay(c);
-    stop_streams(c);
-    c->transport->stop(c->transport);
-    client_loop_free(c->loop);
+    if (!c->stepping && c->loop != NULL)
+        handle_step(c, 0);
+    handle_pay(c);
+    if (c->loop != NULL)
+        client_loop_flush(c->loop);
     pthread_mutex_unlock(&c->lock);
-    pthread_mutex_destroy(&c->door);
-    pthread_mutex_destroy(&c->lock);
-    buf_deinit(&c->wrong);
-    mem_free(c->user);
-    mem_free(c->password);
-    mem_free(c->token);
-    mem_free(c);
 }

@@ -23,15 +23,25 @@
  * functions return lives as long as it does. NULL is fine for every function that frees, closes or
  * stops.
  *
+ * Closing. A handle has two steps: orlop_client_shutdown(), orlop_cancel() and
+ * orlop_server_shutdown() end its work, from any thread, in any order and any number of times.
+ * Later use gets ORLOP_CANCELLED. orlop_client_free(), orlop_close() and orlop_server_stop() do
+ * the same and then free the handle, so each is called once, as the last use. They too may come in
+ * any order, provided that streams which outlive their client were given to orlop_retain().
+ *
  * Threads. A client may be used by any thread, a request, a reply and a stream by one at a time.
  * Functions of yours are called on the client's own thread, never two at once, and may start and
  * close things but not wait (orlop_call, orlop_next). That thread starts with the first
  * orlop_open(). A client with `own_loop` has none: see orlop_client_step(). (The name of an
  * endpoint is looked up on a thread that ends by itself.)
  *
- * Nothing here is global, touches a signal handler or writes to stdout or stderr; no socket raises
- * SIGPIPE; no function may be used in a child after fork(). Revisions, lease ids and the texts of
- * errors are etcd's. */
+ * fork(). In the child, a request on an inherited handle fails with ORLOP_FAILED_PRECONDITION, and
+ * closing one does nothing: the parent keeps its connections, leases and locks. The child can
+ * connect again. If the parent has started a server, the child cannot start one, and its exit()
+ * skips the exit handlers that were registered before that server.
+ *
+ * Nothing here touches a signal handler or writes to stdout or stderr; no socket raises SIGPIPE.
+ * Revisions, lease ids and the texts of errors are etcd's. */
 #ifndef ORLOP_H
 #define ORLOP_H
 
@@ -123,7 +133,8 @@ struct orlop_options {
     /* For each address of an endpoint, once its name was looked up; 0: 2 s. The next one is tried
      * before that is over. */
     uint64_t connect_timeout_ms;
-    /* Of a call without ORLOP_TIMEOUT_MS; 0: none. Not of what may take any time: streams, locks,
+    /* Of a call without ORLOP_TIMEOUT_MS; 0: none. It also limits a whole orlop_put_all(), the start
+     * of a session and orlop_wait_ready(), but not what may take any time: streams, locks,
      * campaigns. */
     uint64_t call_timeout_ms;
     /* A member that hangs is found by pings, while answers are awaited and nothing comes for so
@@ -149,20 +160,23 @@ struct orlop_options {
  * the answer to the first request. Requests go to one endpoint until it fails, then to the next;
  * each address of a name counts as one. */
 ORLOP_API struct orlop_client *orlop_connect(const struct orlop_options *options);
-/* Ends its streams first (ORLOP_CANCELLED) and closes them; to give their locks and leases back may
- * take half a second. Waits for a function of yours that is running: not to be called from inside
- * one. Replies stay good. */
+/* Ends its calls and streams with ORLOP_CANCELLED and closes its connections. Releasing their locks
+ * and leases may take half a second. Waits for a function of yours that is running: not to be called
+ * from inside one. */
+ORLOP_API void orlop_client_shutdown(struct orlop_client *c);
+/* Shuts it down and frees it, with every stream that was not given to orlop_retain(). Replies stay
+ * valid. */
 ORLOP_API void orlop_client_free(struct orlop_client *c);
 
 /* Another user, a password that was changed, or a token that you renew: for every request from now
  * on, and for those that wait or are tried again. Watches, leases and locks go on. Without a user
- * nobody asks. False: a token that cannot be sent, and nothing has changed. */
+ * requests are anonymous; only a client of orlop_server_client() has root access then. False: a token that cannot be sent, and nothing has changed. */
 ORLOP_API void orlop_client_set_user(struct orlop_client *c, const char *user, const char *password);
 ORLOP_API bool orlop_client_set_token(struct orlop_client *c, const char *token);
 
 /* For a loop of your own (`own_loop`): wait until the descriptor is readable or the time is out,
  * then step; functions of yours are called inside. orlop_call() and orlop_next() step by
- * themselves. One thread at a time. */
+ * themselves. One thread at a time. The descriptor is -1 in a child after fork(). */
 ORLOP_API int orlop_client_fd(const struct orlop_client *c);
 /* as poll() takes it: -1 is for ever */
 ORLOP_API int orlop_client_timeout_ms(const struct orlop_client *c);
@@ -249,11 +263,15 @@ ORLOP_API struct orlop_request *orlop_txn_else(struct orlop_request *txn, struct
 /* Streams; see orlop_open(). A watch goes on by itself on another member, without losing or
  * doubling an event; all events of one revision come in one answer. When its next revision was
  * compacted it ends with ORLOP_OUT_OF_RANGE and ORLOP_COMPACT_REVISION says from where one can go
- * on. */
+ * on. It also ends with ORLOP_OUT_OF_RANGE when it finds, after reconnecting, that the store was
+ * restored or replaced.
+ *
+ * Without ORLOP_REVISION it starts when the server has created it. Later writes of the same client
+ * wait for that. To see the writes of other clients from a known moment, call orlop_wait_ready(). */
 ORLOP_API struct orlop_request *orlop_watch(struct orlop_client *c, struct orlop_bytes key);
 
 /* Keys that are kept in memory and always current: read, then watched, and read again when the watch
- * was overtaken by a compaction. Use ORLOP_PREFIX and the like. Answers say with orlop_events() what
+ * was overtaken by a compaction or lost its connection. Use ORLOP_PREFIX and the like. Answers say with orlop_events() what
  * has changed since the one before, the first time everything, also what went while nobody could
  * look; who reads slowly gets the changes of several revisions as one, each key once, with what was
  * there before. Every answer also is a view: see orlop_view(). ORLOP_TIMEOUT_MS is for the first
@@ -278,7 +296,10 @@ ORLOP_API struct orlop_request *orlop_session(struct orlop_client *c, int64_t tt
  * they exclude each other. The answer comes when the lock is held, or the election won; its first
  * pair is the key that stands for it. Delete that key, or let the lease end, to give it up. Closing
  * the stream, or running out of time, before the answer was taken gives it up, too. orlop_leader()
- * answers with the leader's pair, and as a stream with every next one. */
+ * answers with the leader's pair, and as a stream with every next one.
+ *
+ * The lease identifies the holder, so lease 0 is refused, and callers that share a lease share the
+ * lock. A waiter whose lease expires or is revoked gets ORLOP_NOT_FOUND. */
 ORLOP_API struct orlop_request *orlop_lock(struct orlop_client *c, struct orlop_bytes name, int64_t lease);
 ORLOP_API struct orlop_request *orlop_campaign(struct orlop_client *c, struct orlop_bytes name, int64_t lease,
                                                struct orlop_bytes value);
@@ -333,6 +354,9 @@ struct orlop_stream;
 
 /* The first answer; never NULL. */
 ORLOP_API struct orlop_reply *orlop_call(struct orlop_request *r);
+/* orlop_call() for a caller that must handle signals while it waits. NULL: there is no answer after
+ * `wait_ms`, and the request continues as `*pending`: read it with orlop_read(), then close it. */
+ORLOP_API struct orlop_reply *orlop_try_call(struct orlop_request *r, int64_t wait_ms, struct orlop_stream **pending);
 
 /* Runs it without waiting. With `each`, every answer is given to it (it owns the reply); without,
  * orlop_next() waits for them. The last one is the only one whose orlop_code() is not ORLOP_OK, or
@@ -344,15 +368,30 @@ ORLOP_API struct orlop_stream *orlop_open(struct orlop_request *r, void (*each)(
 /* NULL: nothing came within `timeout_ms` (-1: waits for ever), or the last answer was given
  * already. */
 ORLOP_API struct orlop_reply *orlop_next(struct orlop_stream *s, int64_t timeout_ms);
+/* Like orlop_next(), but a stream that ended with an error returns that error every time. */
+ORLOP_API struct orlop_reply *orlop_read(struct orlop_stream *s, int64_t timeout_ms);
+/* Waits until a watch is certain to report every later write, or has ended: its next answer is then
+ * the error. False: neither happened within `timeout_ms` (-1: waits for ever). True at once for
+ * other streams. */
+ORLOP_API bool orlop_wait_ready(struct orlop_stream *s, int64_t timeout_ms);
+/* Backpressure for a stream with `each`: the function is not called while the stream is paused. */
+ORLOP_API void orlop_pause(struct orlop_stream *s, bool paused);
 /* Asks the server of a watch how far it is: an answer without events says so, also without
  * ORLOP_PROGRESS. */
 ORLOP_API void orlop_progress(struct orlop_stream *watch);
 /* What a followed range holds, as of one revision, which is ORLOP_HEADER_REVISION: `revision` or a
  * later one, such as that of a write of yours; 0: whatever is there. Waits for it: then
- * ORLOP_DEADLINE_EXCEEDED. By any thread, and never NULL. A view does not change, and nothing is copied
- * for it: see orlop_find(), orlop_kvs() and orlop_count(). */
+ * ORLOP_DEADLINE_EXCEEDED. After a lost connection, any revision but 0 waits until the range was read
+ * again. By any thread, and never NULL. A view does not change, and nothing is copied for it: see
+ * orlop_find(), orlop_kvs() and orlop_count(). */
 ORLOP_API struct orlop_reply *orlop_view(struct orlop_stream *follow, int64_t revision, int64_t timeout_ms);
-/* Cancels it if it is still running. `each` is not called any more once this returns, except from
+/* Ends the stream, drops its unread answers and wakes the threads that wait for it: its last answer
+ * is ORLOP_CANCELLED. A session's lease is revoked. By any thread. */
+ORLOP_API void orlop_cancel(struct orlop_stream *s);
+/* Lets the stream outlive its client: orlop_client_free() ends it, but only orlop_close() frees it.
+ * Returns `s`. */
+ORLOP_API struct orlop_stream *orlop_retain(struct orlop_stream *s);
+/* Cancels it if it is still running, and frees it. `each` is not called any more once this returns, except from
  * inside `each` itself. */
 ORLOP_API void orlop_close(struct orlop_stream *s);
 
@@ -458,15 +497,17 @@ struct orlop_server_options {
  * run in one process. */
 ORLOP_API struct orlop_server *orlop_server_start(const struct orlop_server_options *options, char *why,
                                                   size_t why_size);
-/* A client of this member without a socket. Free it before the server stops. Whoever holds the
+/* A client of this member without a socket. It is shut down when the server is. Whoever holds the
  * member is its master: also with authentication on, such a client may do everything. */
 ORLOP_API struct orlop_client *orlop_server_client(struct orlop_server *s);
 /* The same for a part of your program that may do what its user may, and no more: `user` and
  * `password`, or `token`, stand in the options. Those that speak of endpoints and connections are
  * refused. */
 ORLOP_API struct orlop_client *orlop_server_client_as(struct orlop_server *s, const struct orlop_options *options);
-/* Hands the lead over, ends what runs, syncs, closes. Everything acknowledged is on disk with or
- * without it. */
+/* Shuts its clients down, transfers leadership, syncs and closes the data directory. Everything
+ * acknowledged is on disk with or without it. */
+ORLOP_API void orlop_server_shutdown(struct orlop_server *s);
+/* Shuts it down and frees it. Its clients remain to be freed. */
 ORLOP_API void orlop_server_stop(struct orlop_server *s);
 
 #ifdef __cplusplus

@@ -4,6 +4,7 @@
  *   users.c    those about users     auth.c    as whom calls are made
  *   reply.c    reads answers         orlop.c   the handle: threads, waiting, giving answers to functions
  *   remote.c   calls over sockets, below it (transport_private.h); endpoints.c finds the members
+ *   lifecycle.c  creates, shuts down and frees the handle; forks.c detects an inherited one
  *
  * A request knows how it runs (`struct runner`): most are one call, the others (watch.c, list.c,
  * lease.c, lock.c, follow.c, puts.c) are small state machines over calls. */
@@ -80,6 +81,14 @@ struct request_kind {
     const struct runner *call;   /* by orlop_call(); NULL: one call with one answer */
 };
 
+/* The key that one lock request has put, or may have put. */
+struct lock_entry {
+    struct orlop_bytes prefix, key; /* NAME/ and NAME/LEASE */
+    int64_t revision;               /* its create revision; 0: unknown */
+    bool created;                   /* by this request */
+    int64_t held_before;            /* the client's `held_revision` when the request started */
+};
+
 struct orlop_request {
     struct orlop_client *client;
     const struct request_kind *kind;
@@ -88,6 +97,7 @@ struct orlop_request {
     bool repeatable;
     int64_t timeout_ms;   /* -1: the client's, if it is answered at once */
     uint64_t progress_ms; /* watch: how often the server is asked how far it is; 0: seldom */
+    bool no_resume;       /* watch: ends with ORLOP_OUT_OF_RANGE when it has reconnected */
     struct bytes raw;     /* orlop_raw(): its message */
     union {
         ProtobufCMessage base;
@@ -121,6 +131,7 @@ struct orlop_request {
             struct put *all; /* puts.c */
             size_t count;
         } puts;
+        struct lock_entry withdraw;
     } m;
 };
 
@@ -186,10 +197,15 @@ struct runner {
     size_t state_bytes;
     /* a member without one is left for another */
     bool needs_leader;
+    /* the client's call timeout applies */
+    bool timed;
+    /* `stop` releases what an unread answer grants, so that answer must not be read afterwards */
+    bool grants;
     void (*start)(struct orlop_stream *s);                   /* also begins again after a failure */
     void (*message)(struct orlop_stream *s, struct bytes m); /* of stream->call */
     void (*closed)(struct orlop_stream *s, const struct client_status *status);
     void (*drained)(struct orlop_stream *s); /* the last answer was taken; may be NULL */
+    void (*expire)(struct orlop_stream *s);  /* before a reader looks: ends it if it is overdue; may be NULL */
     void (*stop)(struct orlop_stream *s);    /* gives back what `state` holds; may be NULL */
 };
 /* one answer; every message of a server stream */
@@ -197,7 +213,11 @@ extern const struct runner run_call, run_messages;
 extern const struct runner run_list, run_watch, run_lease_keep, run_session, run_lock, run_leader, run_observe,
     run_follow, run_puts;
 
-void watch_ask_progress(struct orlop_stream *s); /* of run_watch */
+/* Of run_watch. */
+void watch_ask_progress(struct orlop_stream *s);
+bool watch_was_interrupted(const struct orlop_stream *s);
+/* Deletes the key in the background, unless another request may hold the lock through it. */
+void lock_withdraw(struct orlop_client *c, const struct lock_entry *entry);
 /* What a stream of run_follow holds at `revision` or later, or why it ended; NULL: nothing yet. */
 struct orlop_reply *follow_view(struct orlop_stream *s, int64_t revision);
 
@@ -217,28 +237,42 @@ struct orlop_stream {
     bool lasting;                /* it was there once: without a deadline it is tried for ever */
     struct list waits_for_token; /* in the client's list */
     uint64_t token_number;       /* of the client's, when the call was sent */
+    struct list starting;        /* in the client's list */
+    uint64_t ready_by_ms;        /* of orlop_wait_ready(); 0: none */
     struct list answers;         /* struct orlop_reply, not taken yet */
     size_t answer_bytes;
-    bool ended; /* its last answer is in `answers`, or was taken */
+    bool ended;                /* its last answer is in `answers`, or was taken */
+    bool halted;               /* its runner is stopped: nothing of it touches the loop or the transport */
+    struct orlop_reply *error; /* a copy of the error that it ended with; NULL: none, or it has a sink */
     /* Who gets the answers: a function of the user's; or a part of the library, under the lock; or
      * orlop_next(). */
     void (*each)(void *ctx, struct orlop_reply *reply);
     void (*sink)(void *ctx, struct orlop_stream *s, struct orlop_reply *reply);
     void *ctx;
     struct list owed; /* in the client's `owed`: `each` is to be called */
+    bool paused;      /* by orlop_pause() */
     bool calling;     /* `each` runs */
-    bool closing;     /* orlop_close() came meanwhile */
-    bool *gone;       /* whoever called it waits for this to be true; NULL: it was `each` itself */
+    bool closing;     /* orlop_close() was called: from inside `each`, unless `has_closer` */
+    bool has_closer;  /* a thread waits in orlop_close() until nobody uses it */
+    unsigned waiters; /* threads that wait for it */
+    bool retained;    /* holds a reference to the client */
+    bool told_fork;   /* in a child: the error was returned */
 };
 
 /* takes the request */
 struct orlop_stream *run_new(struct orlop_request *r, const struct runner *runner);
 void run_begin(struct orlop_stream *s);
+/* run_begin() for a request of the user: a write waits until the client's earlier watches exist. */
+void run_begin_in_order(struct orlop_stream *s);
+void run_watch_started(struct orlop_stream *s);
 /* A request that is part of `s`, within its time. `sink` gets the answers, owns them, and stops
  * it. */
 struct orlop_stream *run_part(struct orlop_stream *s, struct orlop_request *r, const struct runner *runner,
                               void (*sink)(void *ctx, struct orlop_stream *part, struct orlop_reply *reply));
 struct orlop_reply *run_take_answer(struct orlop_stream *s); /* NULL: there is none */
+/* Stops its work and ends it with this error, unless it has ended. It is not freed. */
+void run_abort(struct orlop_stream *s, uint32_t code, const char *why);
+void run_drop_answers(struct orlop_stream *s);
 /* cancels and frees; also from its sink */
 void run_stop(struct orlop_stream *s);
 /* Gives something back that nobody will need: a lock, a lease. Nobody waits for the answer, but
@@ -274,8 +308,15 @@ struct orlop_client {
     /* what the thread between handle_enter() and handle_leave() had */
     struct orlop_allocator entered_from;
     struct transport *transport;
-    struct client_loop *loop;
-    bool own_loop, stopping;
+    struct client_loop *loop; /* NULL after the shutdown, unless `own_loop` */
+    bool own_loop;
+    unsigned forks; /* forks_count() when it was created */
+    /* Its owner, retained streams, and an embedded server while that shuts it down. */
+    atomic_uint refs;
+    pthread_mutex_t shutdown_lock; /* held through a shutdown; taken before `lock` */
+    /* Why it is shut down, or being shut down; NULL: it is open. Also read without the lock */
+    const char *_Atomic closed;
+    unsigned waiters;    /* threads that wait for one of its streams */
     bool stepping;       /* a thread is in client_loop_step() */
     uint64_t stepped_ms; /* when one was last */
     bool paying;         /* a function of the user's runs, on the thread `payer` */
@@ -287,10 +328,14 @@ struct orlop_client {
     struct list streams;
     struct list owed; /* streams whose `each` is to be called */
     size_t farewells; /* streams of run_farewell() */
+    /* In order: watches without a revision that are not created yet, and the writes behind them. */
+    struct list starting;
+    int64_t held_revision; /* the highest create revision of a lock that it has acquired */
     uint64_t call_timeout_ms, start_wait_ms;
     struct prng prng; /* so that clients do not all do the same at the same time */
     char *user, *password, *token;
-    /* neither user nor token: see transport_private.h. Also read without the lock */
+    bool is_master; /* it was created with neither user nor token */
+    /* `is_master`, and it has neither now: see transport_private.h. Also read without the lock */
     atomic_bool by_master;
     uint64_t token_number;       /* grows with each */
     bool no_auth;                /* the cluster does not want one */
@@ -304,8 +349,24 @@ struct orlop_client {
 void handle_lock(struct orlop_client *c);
 /* Something came for `s`: whoever waits for it goes on. */
 void handle_wake_sleepers(struct orlop_client *c, const struct orlop_stream *s);
+/* With the lock held. */
+void handle_sleep(struct orlop_client *c); /* until handle_wake_sleepers(c, NULL) */
+void handle_step(struct orlop_client *c, int timeout_ms);
+void handle_pay(struct orlop_client *c); /* calls `each` for everything owed, without the lock */
+uint64_t handle_limit_ms(uint64_t ms);
 struct transport *remote_new(struct orlop_client *c, const struct orlop_options *o);
 void handle_log(struct orlop_client *c, enum orlop_level level, const char *message, const char *key,
                 const char *value);
+
+/* --- fork() (forks.c) ------------------------------------------------------------------------- */
+
+/* Differs in a child from what it was in its parent. */
+unsigned forks_count(void);
+/* True in a child: the handle's locks, threads and sockets are the parent's, and must not be touched. */
+static inline bool handle_is_inherited(const struct orlop_client *c)
+{
+    return c->forks != forks_count();
+}
+#define FORKS_INHERITED "not sent: this handle belongs to the parent process; create a new client after fork()"
 
 #endif

@@ -33,6 +33,7 @@ struct puts {
 };
 
 static const char not_tried[] = "not sent: an earlier put of the same key has failed";
+static const char too_late[] = "not sent: context deadline exceeded";
 
 /* --- the request ------------------------------------------------------------------------------ */
 
@@ -93,13 +94,13 @@ struct orlop_request *orlop_put_all(struct orlop_client *c, const struct orlop_k
 
 /* --- what comes of it ------------------------------------------------------------------------- */
 
-static void fail(struct orlop_stream *s, size_t i, const struct orlop_reply *reply)
+static void fail(struct orlop_stream *s, size_t i, uint32_t code, const char *why)
 {
     struct puts *p = s->state;
     struct put *all = s->request->m.puts.all, *put = &all[i];
 
-    put->code = reply->code;
-    put->why = request_text(s->request, reply->text);
+    put->code = code;
+    put->why = why;
     for (p->failed++; put->next != 0; p->failed++) {
         put = &all[put->next];
         put->code = ORLOP_UNAVAILABLE;
@@ -148,7 +149,7 @@ static void go_on(struct orlop_stream *s);
 static void ended(void *ctx, struct orlop_stream *part, struct orlop_reply *reply);
 
 /* There is a free one. */
-static void begin(struct orlop_stream *s, size_t i)
+static void send_put(struct orlop_stream *s, size_t i)
 {
     struct puts *p = s->state;
     const struct orlop_kv *kv = &s->request->m.puts.all[i].kv;
@@ -159,13 +160,20 @@ static void begin(struct orlop_stream *s, size_t i)
     while (call->part != NULL)
         call++;
     *call = (struct call){s, part, i};
-    if (s->deadline_ms != 0 && (part->deadline_ms == 0 || part->deadline_ms > s->deadline_ms))
-        part->deadline_ms = s->deadline_ms;
+    part->deadline_ms = s->deadline_ms;
     part->sink = ended;
     part->ctx = call;
     p->running++;
     p->bytes += bytes_in(s, i);
     run_begin(part);
+}
+
+static void begin(struct orlop_stream *s, size_t i)
+{
+    if (run_left_ms(s) > 0)
+        send_put(s, i);
+    else
+        fail(s, i, ORLOP_DEADLINE_EXCEEDED, too_late);
 }
 
 static void ended(void *ctx, struct orlop_stream *part, struct orlop_reply *reply)
@@ -180,7 +188,7 @@ static void ended(void *ctx, struct orlop_stream *part, struct orlop_reply *repl
     p->running--;
     p->bytes -= bytes_in(s, i);
     if (reply->code != ORLOP_OK) {
-        fail(s, i, reply);
+        fail(s, i, reply->code, request_text(s->request, reply->text));
     } else {
         p->done++;
         if (reply->numbers[ORLOP_HEADER_REVISION] > p->revision)
@@ -214,4 +222,4 @@ static void stop(struct orlop_stream *s)
             run_stop(p->calls[i].part);
 }
 
-const struct runner run_puts = {.state_bytes = sizeof(struct puts), .start = go_on, .stop = stop};
+const struct runner run_puts = {.state_bytes = sizeof(struct puts), .timed = true, .start = go_on, .stop = stop};

@@ -175,6 +175,12 @@ static void stop(struct transport *transport)
     struct remote *r = LIST_ENTRY(transport, struct remote, transport);
 
     endpoints_free(r->endpoints);
+}
+
+static void free_remote(struct transport *transport)
+{
+    struct remote *r = LIST_ENTRY(transport, struct remote, transport);
+
     for (size_t i = 0; i < ARRAY_LEN(r->strings); i++)
         mem_free(r->strings[i]);
     options_free_urls(r->urls);
@@ -221,6 +227,7 @@ struct transport *remote_new(struct orlop_client *c, const struct orlop_options 
                                       .cancel = cancel,
                                       .pause = pause_call,
                                       .stop = stop,
+                                      .free = free_remote,
                                       .choices = options.count};
     return &r->transport;
 }

@@ -247,6 +247,9 @@ struct orlop_request *orlop_members(struct orlop_client *c)
     return r;
 }
 
+/* All callers without a lease would share the key NAME/0, and so the lock. */
+static const char no_lease[] = "a lock or a campaign needs a lease, and 0 is none: use the lease of a session";
+
 struct orlop_request *orlop_lock(struct orlop_client *c, struct orlop_bytes name, int64_t lease)
 {
     MEMORY_OF(c);
@@ -254,6 +257,7 @@ struct orlop_request *orlop_lock(struct orlop_client *c, struct orlop_bytes name
 
     r->m.lock.name = keep(r, name);
     r->m.lock.lease = lease;
+    r->wrong = lease == 0 ? no_lease : NULL;
     return r;
 }
 
@@ -265,6 +269,7 @@ struct orlop_request *orlop_campaign(struct orlop_client *c, struct orlop_bytes 
 
     r->m.campaign.name = keep(r, name);
     r->m.campaign.lease = lease;
+    r->wrong = lease == 0 ? no_lease : NULL;
     r->m.campaign.value = keep(r, value);
     return r;
 }

@@ -36,7 +36,7 @@ void run_answer(struct orlop_stream *s, struct orlop_reply *reply)
     s->answer_bytes += reply->message.len + ATTEMPT_BYTES;
     if (s->answer_bytes > PAUSE_BYTES && s->call != NULL)
         c->transport->pause(s->call, true);
-    if (s->each != NULL && list_empty(&s->owed))
+    if (s->each != NULL && !s->paused && list_empty(&s->owed))
         list_add_tail(&c->owed, &s->owed);
     handle_wake_sleepers(c, s);
 }
@@ -59,11 +59,31 @@ struct orlop_reply *run_take_answer(struct orlop_stream *s)
     return reply;
 }
 
+void run_drop_answers(struct orlop_stream *s)
+{
+    while (!list_empty(&s->answers)) {
+        struct orlop_reply *reply = LIST_ENTRY(s->answers.next, struct orlop_reply, link);
+        list_remove(&reply->link);
+        orlop_reply_free(reply);
+    }
+    s->answer_bytes = 0;
+}
+
+static void stop_waiting(struct orlop_stream *s)
+{
+    run_cancel_call(s);
+    client_timer_clear(s->client->loop, &s->timer);
+    list_remove(&s->waits_for_token);
+    run_watch_started(s);
+}
+
 void run_end(struct orlop_stream *s, struct orlop_reply *reply)
 {
     s->ended = true;
-    run_cancel_call(s); /* whatever the server still has to say */
-    client_timer_clear(s->client->loop, &s->timer);
+    if (!s->halted)
+        stop_waiting(s); /* whatever the server still has to say */
+    if (reply != NULL && reply->code != ORLOP_OK && s->sink == NULL && s->error == NULL)
+        s->error = reply_error(reply->code, bytes_str(reply->text));
     if (reply != NULL)
         run_answer(s, reply);
     else
@@ -270,6 +290,7 @@ static void one_stop(struct orlop_stream *s)
 }
 
 const struct runner run_call = {.state_bytes = sizeof(struct one_answer),
+                                .timed = true,
                                 .start = send_request,
                                 .message = keep_answer,
                                 .closed = one_closed,
@@ -316,9 +337,10 @@ struct orlop_stream *run_new(struct orlop_request *r, const struct runner *runne
     list_init(&s->answers);
     list_init(&s->owed);
     list_init(&s->waits_for_token);
+    list_init(&s->starting);
     list_add_tail(&c->streams, &s->link);
     if (r->timeout_ms < 0)
-        r->timeout_ms = runner == &run_call ? (int64_t)c->call_timeout_ms : 0;
+        r->timeout_ms = runner->timed ? (int64_t)c->call_timeout_ms : 0;
     if (r->timeout_ms > 0)
         s->deadline_ms = client_now_ms() + (uint64_t)r->timeout_ms;
     return s;
@@ -332,6 +354,62 @@ void run_begin(struct orlop_stream *s)
         run_end(s, reply_error(ORLOP_INVALID_ARGUMENT, bytes_str(s->request->wrong)));
     else
         s->runner->start(s);
+}
+
+static void begin_now(struct client_timer *t)
+{
+    run_begin(LIST_ENTRY(t, struct orlop_stream, timer));
+}
+
+static void give_up_on_watch(struct client_timer *t)
+{
+    run_end(
+        LIST_ENTRY(t, struct orlop_stream, timer),
+        reply_error(ORLOP_UNAVAILABLE, BYTES_LIT("not sent: an earlier watch of this client did not start in time")));
+}
+
+static bool changes_keys(const struct orlop_stream *s)
+{
+    const ProtobufCMessageDescriptor *m = s->request->kind->message;
+
+    return m == &etcdserverpb__put_request__descriptor || m == &etcdserverpb__delete_range_request__descriptor ||
+           m == &etcdserverpb__txn_request__descriptor || m == &etcdserverpb__lease_revoke_request__descriptor ||
+           s->runner == &run_puts || s->runner == &run_lock;
+}
+
+void run_begin_in_order(struct orlop_stream *s)
+{
+    struct orlop_client *c = s->client;
+
+    if (s->runner == &run_watch && s->request->m.watch.start_revision == 0)
+        list_add_tail(&c->starting, &s->starting);
+    if (list_empty(&c->starting) || !changes_keys(s)) {
+        run_begin(s);
+        return;
+    }
+    list_add_tail(&c->starting, &s->starting);
+    s->timer.due = give_up_on_watch;
+    if (s->deadline_ms != 0)
+        client_timer_set(c->loop, &s->timer, s->deadline_ms);
+}
+
+void run_watch_started(struct orlop_stream *s)
+{
+    struct orlop_client *c = s->client;
+
+    if (list_empty(&s->starting))
+        return;
+    list_remove(&s->starting);
+    handle_wake_sleepers(c, s);
+    while (!list_empty(&c->starting)) {
+        struct orlop_stream *write = LIST_ENTRY(c->starting.next, struct orlop_stream, starting);
+
+        if (write->runner == &run_watch)
+            break;
+        list_remove(&write->starting);
+        write->timer.due = begin_now;
+        client_timer_set(c->loop, &write->timer, client_now_ms());
+    }
 }
 
 struct orlop_stream *run_part(struct orlop_stream *s, struct orlop_request *r, const struct runner *runner,
@@ -349,18 +427,32 @@ struct orlop_stream *run_part(struct orlop_stream *s, struct orlop_request *r, c
     return part;
 }
 
-void run_stop(struct orlop_stream *s)
+static void halt(struct orlop_stream *s)
 {
-    run_cancel_call(s);
-    client_timer_clear(s->client->loop, &s->timer);
+    if (s->halted)
+        return;
+    s->halted = true;
+    stop_waiting(s);
     if (s->runner->stop != NULL)
         s->runner->stop(s);
-    while (!list_empty(&s->answers)) {
-        struct orlop_reply *reply = LIST_ENTRY(s->answers.next, struct orlop_reply, link);
-        list_remove(&reply->link);
-        orlop_reply_free(reply);
-    }
-    list_remove(&s->waits_for_token);
+}
+
+void run_abort(struct orlop_stream *s, uint32_t code, const char *why)
+{
+    bool void_answer = !s->halted && s->runner->grants && s->error == NULL && !list_empty(&s->answers);
+
+    halt(s);
+    if (void_answer)
+        run_drop_answers(s);
+    if (void_answer || !s->ended)
+        run_end(s, reply_error(code, bytes_str(why)));
+}
+
+void run_stop(struct orlop_stream *s)
+{
+    halt(s);
+    run_drop_answers(s);
+    orlop_reply_free(s->error);
     list_remove(&s->owed);
     list_remove(&s->link);
     orlop_request_free(s->request);
@@ -378,7 +470,8 @@ static void forget(void *ctx, struct orlop_stream *s, struct orlop_reply *reply)
 
 void run_farewell(struct orlop_client *c, struct orlop_request *r)
 {
-    struct orlop_stream *s = run_new(orlop_with(r, ORLOP_TIMEOUT_MS, FAREWELL_MS), &run_call);
+    struct orlop_stream *s =
+        run_new(orlop_with(r, ORLOP_TIMEOUT_MS, FAREWELL_MS), r->kind->call != NULL ? r->kind->call : &run_call);
 
     s->sink = forget;
     s->ctx = c;

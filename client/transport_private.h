@@ -12,9 +12,10 @@
  *   pause    the reader is slow: hold back what has not been given yet, with bounded memory, until it is taken back.
  *   get      optional; makes gets inside a process cheap: answers one at once, on the caller's thread, and nothing is
  *            encoded. False: not this one; it then comes by `start`.
- *   stop     no callback comes after it returns. Every call was cancelled before.
+ *   stop     no callback comes after it returns. Every call was cancelled before. Only `get` may still be called.
+ *   free     optional; after `stop`, when the handle is freed.
  *
- * Threads. All of them but `get` are called with the client's lock held, and callbacks must come
+ * Threads. All of them but `get` and `free` are called with the client's lock held, and callbacks must come
  * with it held, never from inside `start` and `send`. Callbacks of sockets come from
  * client_loop_step(), which has it. Another thread puts its callbacks between handle_enter() and
  * handle_leave(), and may put many there. The lock is never held for long: no user's code runs
@@ -37,8 +38,8 @@ struct transport_call_options {
     bool needs_leader;
     /* better asked elsewhere than waited for, when the member says nothing at all */
     bool repeatable;
-    const char *token; /* of authentication; NULL: none. Copied */
-    bool by_master;    /* the client knows no user: a member in the process does as it is told */
+    const char *token;                                /* of authentication; NULL: none. Copied */
+    bool by_master;                                   /* root access to an embedded server, without a user */
     void (*message)(void *ctx, struct bytes message); /* borrowed for the call */
     void (*closed)(void *ctx, const struct client_status *status);
     void *ctx;
@@ -59,7 +60,8 @@ struct transport {
     /* What `out` points to is in `arena`. `by_master`: as in the options of a call. */
     bool (*get)(struct transport *t, bool by_master, const Etcdserverpb__RangeRequest *q, struct arena *arena,
                 struct transport_pair *out);
-    void (*stop)(struct transport *t); /* and frees it */
+    void (*stop)(struct transport *t);
+    void (*free)(struct transport *t);
     /* members that can be asked: so often is a failed call tried at least */
     size_t choices;
 };
@@ -69,5 +71,10 @@ struct transport {
 struct orlop_client *handle_over(struct transport *t, const struct orlop_options *o);
 void handle_enter(struct orlop_client *c);
 void handle_leave(struct orlop_client *c);
+/* For an embedded server that shuts down before its client. A reference keeps the handle's memory;
+ * the caller of handle_ref() knows that the transport has not been stopped, or has a reference. */
+void handle_ref(struct orlop_client *c);
+void handle_unref(struct orlop_client *c);
+void handle_orphan(struct orlop_client *c); /* shuts it down */
 
 #endif

@@ -7,18 +7,21 @@
  * compacted after a lost connection. */
 #include "base/mem.h"
 #include "client/orlop_private.h"
+#include "client/watch_history.h"
 #include "proto/wire.h"
 
 enum { ASK_PROGRESS_MS = 60 * 1000 };
 
 struct watch {
-    int64_t next;    /* 0: from now on */
-    bool asked;      /* by the user, how far the server is; not answered yet */
-    struct buf held; /* events of a revision that has not come whole, as fields of the message */
+    int64_t next;     /* 0: from now on */
+    bool asked;       /* by the user, how far the server is; not answered yet */
+    struct buf held;  /* events of a revision that has not come whole, as fields of the message */
+    bool interrupted; /* an attempt has failed */
+    struct watch_history history;
 };
 
 struct notice { /* what a WatchResponse says beside its events */
-    int64_t revision, compact_revision, last_event;
+    int64_t cluster_id, revision, compact_revision, last_event;
     bool created, canceled, fragment;
     struct bytes reason;
 };
@@ -86,6 +89,13 @@ void watch_ask_progress(struct orlop_stream *s)
         ask_now(s);
 }
 
+bool watch_was_interrupted(const struct orlop_stream *s)
+{
+    const struct watch *w = s->state;
+
+    return w->interrupted;
+}
+
 /* --- reading ---------------------------------------------------------------------------------- */
 
 /* The number of one field of a message; 0 when it is not there. */
@@ -122,6 +132,7 @@ static bool read_notice(struct notice *n, struct bytes in)
             return false;
         switch (f.number) {
         case 1:
+            n->cluster_id = number_in(f.bytes, 1);
             n->revision = number_in(f.bytes, 3);
             break;
         case 3:
@@ -226,6 +237,25 @@ static void end_canceled(struct orlop_stream *s, const struct notice *n, struct 
         run_end(s, run_failure(&status));
 }
 
+static void created(struct orlop_stream *s, const struct notice *n)
+{
+    struct watch *w = s->state;
+
+    if (w->interrupted && s->request->no_resume) {
+        run_end(s, reply_error(ORLOP_OUT_OF_RANGE, BYTES_LIT("the watch was interrupted")));
+        return;
+    }
+    if (w->next == 0)
+        w->next = s->request->m.watch.start_revision != 0 ? s->request->m.watch.start_revision : n->revision + 1;
+    run_watch_started(s);
+    s->timer.due = ask_progress;
+    if (w->asked)
+        ask_now(s);
+    else
+        ask_later(s);
+    watch_history_check(&w->history, s, n->cluster_id, n->revision);
+}
+
 static void message(struct orlop_stream *s, struct bytes m)
 {
     struct watch *w = s->state;
@@ -245,15 +275,10 @@ static void message(struct orlop_stream *s, struct bytes m)
     s->failures = 0;
     s->lasting = true;
     if (n.created) {
-        if (w->next == 0)
-            w->next = s->request->m.watch.start_revision != 0 ? s->request->m.watch.start_revision : n.revision + 1;
-        s->timer.due = ask_progress;
-        if (w->asked)
-            ask_now(s);
-        else
-            ask_later(s);
+        created(s, &n);
         return;
     }
+    watch_history_note_revision(&w->history, n.revision);
     if (n.last_event == 0 && w->held.len == 0) {
         w->next = n.revision >= w->next ? n.revision + 1 : w->next;
         wanted = w->asked || s->request->m.watch.progress_notify;
@@ -273,6 +298,7 @@ static void message(struct orlop_stream *s, struct bytes m)
     w->next = n.last_event + 1;
     reply = reply_new(reply_watch, m);
     buf_deinit(&joined);
+    watch_history_note_events(&w->history, reply);
     run_answer(s, reply);
 }
 
@@ -282,6 +308,7 @@ static void closed(struct orlop_stream *s, const struct client_status *status)
     struct client_status again = *status;
 
     buf_deinit(&w->held);
+    w->interrupted = true;
     if (status->code == GRPC_OK)
         again = (struct client_status){.code = GRPC_UNAVAILABLE, .text = BYTES_LIT("the server ended the watch")};
     else if (status->code == GRPC_INTERNAL)
@@ -295,6 +322,7 @@ static void stop(struct orlop_stream *s)
     struct watch *w = s->state;
 
     buf_deinit(&w->held);
+    watch_history_deinit(&w->history);
 }
 
 const struct runner run_watch = {.state_bytes = sizeof(struct watch),

@@ -110,13 +110,19 @@ static void stop(struct transport *base)
 {
     struct embedded_transport *t = (struct embedded_transport *)(void *)base;
     MEMORY_OF(t);
-    struct embedded_client_options o = t->o;
 
     leave(t);
     embedded_caller_free(t->caller);
     enter(t);
+    t->o.stopped(t->o.ctx);
+}
+
+static void free_transport(struct transport *base)
+{
+    struct embedded_transport *t = (struct embedded_transport *)(void *)base;
+
+    t->o.freed(t->o.ctx);
     mem_free(t);
-    o.closed(o.ctx);
 }
 
 struct orlop_client *embedded_client(const struct embedded_client_options *o)
@@ -129,6 +135,7 @@ struct orlop_client *embedded_client(const struct embedded_client_options *o)
                                       .pause = pause_call,
                                       .get = get,
                                       .stop = stop,
+                                      .free = free_transport,
                                       .choices = 1};
     t->o = *o;
     t->allocator = *o->client.allocator;

@@ -12,7 +12,8 @@ struct embedded_client_options {
     struct embedded_calls *embedded; /* both outlive the client */
     struct shared_view *view;
     struct orlop_options client;
-    void (*closed)(void *ctx); /* the client is gone */
+    void (*stopped)(void *ctx); /* the client makes no more calls */
+    void (*freed)(void *ctx);   /* nor reads the view */
     void *ctx;
 };
 struct orlop_client *embedded_client(const struct embedded_client_options *o);

@@ -14,6 +14,9 @@ struct embedded_host {
     struct orlop_client *(*handle_over)(struct transport *t, const struct orlop_options *o);
     void (*handle_enter)(struct orlop_client *c);
     void (*handle_leave)(struct orlop_client *c);
+    void (*handle_ref)(struct orlop_client *c);
+    void (*handle_unref)(struct orlop_client *c);
+    void (*handle_orphan)(struct orlop_client *c);
     err_t (*thread_start)(pthread_t *thread, void *(*run)(void *), void *arg); /* without signals */
 };
 
@@ -25,7 +28,8 @@ struct embedded {
                                   size_t why_size);
     /* read, too */
     struct orlop_client *(*client)(struct orlop_server *s, const struct orlop_options *o);
-    void (*stop)(struct orlop_server *s);
+    void (*shut_down)(struct orlop_server *s);
+    void (*unref)(struct orlop_server *s); /* the reference of whoever started it */
 };
 
 #define EMBEDDED_LIBRARY "liborlop-server.so.0"

@@ -1,6 +1,8 @@
 /* load -- orlop_server_*, as the host sees them. */
 #include <dlfcn.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include "base/thread.h"
 #include "base/version.h"
@@ -8,7 +10,43 @@
 #include "client/grpc/client_private.h"
 #include "client/orlop_private.h"
 
-static const struct embedded_host host = {handle_over, handle_enter, handle_leave, thread_start};
+static const struct embedded_host host = {handle_over,  handle_enter,  handle_leave, handle_ref,
+                                          handle_unref, handle_orphan, thread_start};
+
+/* forks_count() + 1 of the process that has started the storage engine; 0: none has. The engine's
+ * thread pools are global, and a child inherits them without their threads. */
+static atomic_uint engine_owner;
+
+static bool engine_is_inherited(void)
+{
+    unsigned owner = atomic_load(&engine_owner);
+
+    return owner != 0 && owner != forks_count() + 1;
+}
+
+/* In a child, RocksDB's static destructors would wait for ever for the threads of the parent. They
+ * cannot be unregistered, so exit() ends here, before the handlers that are older than this one. */
+static void skip_engine_destructors(int status, void *unused)
+{
+    (void)unused;
+    if (!engine_is_inherited())
+        return;
+    fflush(NULL);
+    _exit(status);
+}
+
+static struct orlop_server *start(const struct embedded *embedded, const struct orlop_server_options *o, char *why,
+                                  size_t why_size)
+{
+    static atomic_bool guarded; /* the handler was registered after all of the engine's destructors */
+    struct orlop_server *s;
+
+    atomic_store(&engine_owner, forks_count() + 1);
+    s = embedded->start(&host, o, why, why_size);
+    if (!atomic_load(&guarded) && on_exit(skip_engine_destructors, NULL) == 0 && s != NULL)
+        atomic_store(&guarded, true);
+    return s;
+}
 
 /* First where this library is, so that it works before it is installed, then where the system
  * looks. It stays open: its storage engine keeps threads. */
@@ -34,6 +72,9 @@ struct orlop_server *orlop_server_start(const struct orlop_server_options *optio
     void *library;
 
     options_read(&o, sizeof o, options, "ORLOP_SERVER_OPTIONS", &wrong);
+    if (wrong.len == 0 && engine_is_inherited())
+        buf_append_str(&wrong, "cannot start a server after fork(): the parent process has already started one; "
+                               "fork before the first server starts, or exec a new program");
     if (wrong.len > 0) {
         if (why != NULL)
             snprintf(why, why_size, "%.*s", (int)wrong.len, (const char *)wrong.data);
@@ -53,7 +94,7 @@ struct orlop_server *orlop_server_start(const struct orlop_server_options *optio
                      embedded->version, ORLOP_VERSION);
         return NULL;
     }
-    return embedded->start(&host, &o, why, why_size);
+    return start(embedded, &o, why, why_size);
 }
 
 static const struct embedded *embedded_of(const struct orlop_server *s)
@@ -61,9 +102,22 @@ static const struct embedded *embedded_of(const struct orlop_server *s)
     return *(const struct embedded *const *)(const void *)s;
 }
 
+static struct orlop_client *client_of(struct orlop_server *s, const struct orlop_options *o)
+{
+    struct orlop_client *c;
+
+    if (!engine_is_inherited())
+        return embedded_of(s)->client(s, o);
+    c = orlop_connect(&(const struct orlop_options){ORLOP_OPTIONS}); /* never connects */
+    buf_clear(&c->wrong);
+    buf_append_str(&c->wrong, "not sent: this server belongs to the parent process; connect to its client URL");
+    c->wrong_code = ORLOP_FAILED_PRECONDITION;
+    return c;
+}
+
 struct orlop_client *orlop_server_client(struct orlop_server *s)
 {
-    return embedded_of(s)->client(s, &(const struct orlop_options){ORLOP_OPTIONS});
+    return client_of(s, &(const struct orlop_options){ORLOP_OPTIONS});
 }
 
 static void check_options(const struct orlop_options *o, struct buf *wrong)
@@ -87,13 +141,21 @@ struct orlop_client *orlop_server_client_as(struct orlop_server *s, const struct
     options_read(&o, sizeof o, options, "ORLOP_OPTIONS", &wrong);
     if (wrong.len == 0)
         check_options(&o, &wrong);
-    c = embedded_of(s)->client(s, &o);
+    c = client_of(s, &o);
     options_refuse(c, &wrong);
     return c;
 }
 
+void orlop_server_shutdown(struct orlop_server *s)
+{
+    if (s != NULL && !engine_is_inherited())
+        embedded_of(s)->shut_down(s);
+}
+
 void orlop_server_stop(struct orlop_server *s)
 {
-    if (s != NULL)
-        embedded_of(s)->stop(s);
+    if (s == NULL || engine_is_inherited())
+        return;
+    embedded_of(s)->shut_down(s);
+    embedded_of(s)->unref(s);
 }

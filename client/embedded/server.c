@@ -1,6 +1,6 @@
 /* server -- a member inside the host's process.
  *
- *   STARTING ──it serves, or waits for others──► UP ──orlop_server_stop()──► gone
+ *   STARTING ──it serves, or waits for others──► UP ──orlop_server_shutdown()──► stopped; freed with its last client
  *      └──► ENDED: the start failed              └──► ENDED: the host was told; calls are refused until it stops the server
  *
  * One thread runs the member's loop, and starts it again after a snapshot was received. Signals are
@@ -40,13 +40,22 @@ struct orlop_server {
     struct shared_view view;
     struct snapshot_stats snapshots;
     pthread_t thread;
-    pthread_mutex_t lock; /* of these: */
+    atomic_uint refs;              /* whoever started it, and each client */
+    pthread_mutex_t shutdown_lock; /* held through a shutdown */
+    pthread_mutex_t lock;          /* of these: */
     pthread_cond_t changed;
     enum { STARTING, UP, ENDED } state;
     struct server *member; /* that runs now */
+    bool closed;           /* to new clients */
     bool stopping;
-    size_t clients;
+    struct list clients; /* struct attachment, until the client is shut down */
     char why[WHY_BYTES];
+};
+
+struct attachment {
+    struct list link;
+    struct orlop_server *server;
+    struct orlop_client *client;
 };
 
 /* --- configuration ---------------------------------------------------------------------------- */
@@ -234,16 +243,25 @@ static void *run(void *arg)
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-static void free_server(struct orlop_server *s)
+static void close_files(struct orlop_server *s)
 {
-    embedded_calls_free(s->embedded);
-    shared_view_deinit(&s->view);
     remove_directory(s);
     log_close(s->log);
+}
+
+static void unref_server(struct orlop_server *s)
+{
+    MEMORY_OF(s);
+
+    if (atomic_fetch_sub(&s->refs, 1) != 1)
+        return;
+    embedded_calls_free(s->embedded);
+    shared_view_deinit(&s->view);
     config_free(s->config);
     mem_free(s->data_dir);
     pthread_cond_destroy(&s->changed);
     pthread_mutex_destroy(&s->lock);
+    pthread_mutex_destroy(&s->shutdown_lock);
     mem_free(s);
 }
 
@@ -278,6 +296,9 @@ static struct orlop_server *start_server(const struct embedded_host *host, const
     s->o.data_dir = NULL;
     s->o.flags = NULL;
     s->allocator = allocator;
+    atomic_init(&s->refs, 1);
+    list_init(&s->clients);
+    pthread_mutex_init(&s->shutdown_lock, NULL);
     pthread_mutex_init(&s->lock, NULL);
     pthread_cond_init(&s->changed, NULL);
     s->embedded = embedded_calls_new();
@@ -286,30 +307,42 @@ static struct orlop_server *start_server(const struct embedded_host *host, const
         return s;
     if (why != NULL)
         snprintf(why, why_size, "%s", s->why);
-    free_server(s);
+    close_files(s);
+    unref_server(s);
     return NULL;
 }
 
-static void client_closed(void *ctx)
+static void client_stopped(void *ctx)
 {
-    struct orlop_server *s = ctx;
+    struct attachment *a = ctx;
 
-    pthread_mutex_lock(&s->lock);
-    s->clients--;
-    pthread_mutex_unlock(&s->lock);
+    pthread_mutex_lock(&a->server->lock);
+    list_remove(&a->link);
+    pthread_mutex_unlock(&a->server->lock);
+}
+
+static void client_freed(void *ctx)
+{
+    struct attachment *a = ctx;
+
+    unref_server(a->server);
+    mem_free(a);
 }
 
 static struct orlop_client *new_client(struct orlop_server *s, const struct orlop_options *client)
 {
+    MEMORY_OF(s);
+    struct attachment *a = mem_zalloc(sizeof *a);
     struct embedded_client_options o = {
         .host = s->host,
         .embedded = s->embedded,
         .view = &s->view,
         .client = *client,
-        .closed = client_closed,
-        .ctx = s,
+        .stopped = client_stopped,
+        .freed = client_freed,
+        .ctx = a,
     };
-    MEMORY_OF(s);
+    bool closed;
 
     if (client->allocator == NULL)
         o.client.allocator = &s->allocator;
@@ -317,29 +350,57 @@ static struct orlop_client *new_client(struct orlop_server *s, const struct orlo
         o.client.log = s->o.log;
         o.client.log_ctx = s->o.ctx;
     }
+    atomic_fetch_add(&s->refs, 1);
+    a->server = s;
+    a->client = embedded_client(&o);
     pthread_mutex_lock(&s->lock);
-    s->clients++;
+    list_add_tail(&s->clients, &a->link);
+    closed = s->closed;
     pthread_mutex_unlock(&s->lock);
-    return embedded_client(&o);
+    if (closed)
+        s->host->handle_orphan(a->client);
+    return a->client;
 }
 
-static void stop_server(struct orlop_server *s)
+/* While the member still serves: the clients release their leases and locks. */
+static void shut_clients_down(struct orlop_server *s)
 {
-    MEMORY_OF(s);
-
     pthread_mutex_lock(&s->lock);
-    if (s->clients > 0) {
-        log_fatal(log_logger(s->log), "orlop_server_stop() before orlop_client_free() of the server's clients",
-                  F_UINT("clients", s->clients));
-        abort();
+    s->closed = true;
+    while (!list_empty(&s->clients)) {
+        struct orlop_client *c = LIST_ENTRY(s->clients.next, struct attachment, link)->client;
+
+        s->host->handle_ref(c);
+        pthread_mutex_unlock(&s->lock);
+        s->host->handle_orphan(c);
+        s->host->handle_unref(c);
+        pthread_mutex_lock(&s->lock);
     }
+    pthread_mutex_unlock(&s->lock);
+}
+
+static void stop_member(struct orlop_server *s)
+{
+    pthread_mutex_lock(&s->lock);
     s->stopping = true;
     if (s->member != NULL)
         server_stop(s->member);
     pthread_mutex_unlock(&s->lock);
     embedded_calls_release(s->embedded);
     pthread_join(s->thread, NULL);
-    free_server(s);
 }
 
-const struct embedded orlop_embedded = {ORLOP_VERSION, start_server, new_client, stop_server};
+static void shut_down(struct orlop_server *s)
+{
+    MEMORY_OF(s);
+
+    pthread_mutex_lock(&s->shutdown_lock);
+    if (!s->closed) {
+        shut_clients_down(s);
+        stop_member(s);
+        close_files(s);
+    }
+    pthread_mutex_unlock(&s->shutdown_lock);
+}
+
+const struct embedded orlop_embedded = {ORLOP_VERSION, start_server, new_client, shut_down, unref_server};

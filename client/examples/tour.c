@@ -94,6 +94,8 @@ static void streams(struct orlop_client *c)
     struct orlop_reply *r;
     size_t bytes = 0;
 
+    orlop_wait_ready(watch, -1); /* it has every write from here on */
+    orlop_pause(called, true);
     orlop_progress(watch);
     orlop_reply_free(orlop_next(watch, -1)); /* how far the server is */
     r = orlop_view(all, 0, -1);
@@ -104,6 +106,8 @@ static void streams(struct orlop_client *c)
         orlop_reply_free(r);
     }
     printf("%s\n", bytes > 0 ? "a backup" : "no backup");
+    orlop_cancel(watch);                     /* from any thread */
+    orlop_reply_free(orlop_read(watch, -1)); /* ORLOP_CANCELLED, every time */
     orlop_close(backup);
     orlop_close(all);
     orlop_close(watch);
@@ -195,6 +199,24 @@ static void own_loop(struct orlop_server *s)
     orlop_client_free(c);
 }
 
+/* What a package for another language needs: short waits, and closing in any order. */
+static void close_in_any_order(struct orlop_server *s, struct orlop_client *c)
+{
+    struct orlop_stream *watch = orlop_retain(orlop_open(orlop_watch(c, orlop_str("k")), NULL, NULL));
+    struct orlop_stream *pending = NULL;
+    struct orlop_reply *r = orlop_try_call(orlop_status(c), 100, &pending);
+
+    while (r == NULL)
+        r = orlop_read(pending, 100);
+    orlop_reply_free(r);
+    orlop_close(pending);
+    orlop_server_shutdown(s);
+    orlop_client_shutdown(c);
+    orlop_server_stop(s);
+    orlop_client_free(c);
+    orlop_close(watch);
+}
+
 int main(void)
 {
     const char *const flags[] = {"--log-level=error", NULL};
@@ -217,7 +239,6 @@ int main(void)
     cluster(c);
     users(c);
     own_loop(s);
-    orlop_client_free(c);
-    orlop_server_stop(s);
+    close_in_any_order(s, c);
     return 0;
 }

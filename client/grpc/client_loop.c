@@ -138,6 +138,9 @@ void client_set_events(struct client *c, uint32_t events)
 
 void client_close_fd(struct client *c)
 {
+    /* close() alone leaves it registered while a forked child has a copy of the descriptor. */
+    if (c->fd >= 0 && c->epoll_events != 0)
+        epoll_ctl(c->loop->epoll_fd, EPOLL_CTL_DEL, c->fd, NULL);
     if (c->fd >= 0)
         close(c->fd);
     c->fd = -1;

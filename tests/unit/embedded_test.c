@@ -241,6 +241,9 @@ Test(embedded, users_have_their_rights_and_the_program_has_all)
     refused(orlop_get(me, orlop_str("mine")), "etcdserver: authentication failed");
     orlop_client_set_user(me, "me", "new");
     expect_value(me, "mine", "2");
+    orlop_client_set_user(me, NULL, NULL); /* logging out gives no root access */
+    refused(orlop_get(me, orlop_str("other")), "etcdserver: user name is empty");
+    refused(orlop_delete(me, orlop_str("other")), "etcdserver: user name is empty");
     r = orlop_next(watch, 60000);
     cr_expect(r != NULL && orlop_code(r) == ORLOP_OK);
     orlop_reply_free(r);

@@ -196,6 +196,22 @@ Test(orlop, puts_of_one_key_wait_for_each_other_and_no_others)
 
 /* --- strings ---------------------------------------------------------------------------------- */
 
+Test(orlop, the_call_timeout_covers_all_puts_together)
+{
+    struct server f;
+    struct orlop_client *c = client_of(&f, 1, &(struct orlop_options){.call_timeout_ms = 60000});
+    struct orlop_stream *s =
+        orlop_open(orlop_put_all(c, (struct orlop_kv[]){pair("a", "1"), pair("a", "2")}, 2), NULL, NULL);
+
+    cr_assert_neq(s->deadline_ms, 0);
+    s->deadline_ms = 1; /* it has passed */
+    say(c, &f.calls[0], (struct bytes){0});
+    hang_up(c, &f.calls[0], 0, "", false);
+    cr_expect_eq(f.count, 1);
+    expect_end(s, ORLOP_DEADLINE_EXCEEDED, "not sent");
+    orlop_client_free(c);
+}
+
 Test(orlop, codes_have_names)
 {
     cr_expect_str_eq(orlop_code_name(ORLOP_OK), "OK");
@@ -417,12 +433,37 @@ static const char *revisions(struct orlop_stream *s)
     return text;
 }
 
+static Etcdserverpb__RangeRequest *asked_range(struct transport_call *call, struct arena *arena)
+{
+    ProtobufCMessage *m = pb_decode(&etcdserverpb__range_request__descriptor, arena, buf_bytes(&call->sent));
+
+    cr_assert_not_null(m);
+    return (Etcdserverpb__RangeRequest *)m;
+}
+
+Test(orlop, a_write_waits_for_the_watches_before_it)
+{
+    struct server f;
+    struct orlop_client *c = client_of(&f, 1, &(struct orlop_options){0});
+    struct orlop_stream *watch = orlop_open(orlop_watch(c, S("k")), NULL, NULL);
+
+    orlop_open(orlop_put(c, S("k"), S("v")), NULL, NULL);
+    orlop_open(orlop_watch(c, S("later")), NULL, NULL);
+    cr_expect_not(orlop_wait_ready(watch, 0));
+    cr_expect_eq(f.count, 2, "only the watches were sent");
+    say_watch(c, &f.calls[0], (struct watch_says){.revision = 10, .created = true});
+    cr_expect(orlop_wait_ready(watch, 0));
+    cr_expect_str_eq(await(c, &f, 2)->o.path, "/etcdserverpb.KV/Put");
+    orlop_client_free(c);
+}
+
 Test(orlop, a_watch_goes_on_where_it_was)
 {
     struct server f;
     struct orlop_client *c = client_of(&f, 3, &(struct orlop_options){0});
     struct orlop_stream *s = orlop_open(orlop_watch(c, S("k")), NULL, NULL);
     struct arena arena = {0};
+    struct buf read = {0};
 
     cr_expect_eq(asked(&f.calls[0], &arena)->start_revision, 0);
     cr_expect(f.calls[0].o.needs_leader);
@@ -439,11 +480,18 @@ Test(orlop, a_watch_goes_on_where_it_was)
     hang_up(c, &f.calls[1], ORLOP_UNAVAILABLE, "etcdserver: no leader", false);
     cr_expect_eq(asked(await(c, &f, 2), &arena)->start_revision, 13);
     say_watch(c, &f.calls[2], (struct watch_says){.revision = 12, .created = true});
+    /* This member is behind revision 99. It merely lags: a linearizable read has it, and the last put. */
+    cr_expect_eq(asked_range(&f.calls[3], &arena)->revision, 12);
+    wire_append_header(&read, WIRE_TAG(1), &(struct wire_header){.revision = 99});
+    wire_append_kv(&read, WIRE_TAG(2), &(struct wire_kv){.key = BYTES_LIT("k"), .mod_revision = 12});
+    say(c, &f.calls[3], buf_bytes(&read));
+    hang_up(c, &f.calls[3], 0, "", false);
+    buf_deinit(&read);
     say_watch(c, &f.calls[2], (struct watch_says){.revision = 40}); /* progress */
     cr_expect_str_eq(revisions(s), "nothing", "nobody asked to be told");
     hang_up(c, &f.calls[2], 0, "", false); /* a server that stops */
-    cr_expect_eq(asked(await(c, &f, 3), &arena)->start_revision, 41);
-    for (int i = 3; i < 12; i++) /* everybody is down for a while */
+    cr_expect_eq(asked(await(c, &f, 4), &arena)->start_revision, 41);
+    for (int i = 4; i < 12; i++) /* everybody is down for a while */
         hang_up(c, await(c, &f, i), ORLOP_UNAVAILABLE, "refused", true);
     cr_expect_eq(asked(await(c, &f, 12), &arena)->start_revision, 41);
     orlop_close(s);
@@ -472,7 +520,7 @@ Test(orlop, a_revision_in_fragments_comes_whole)
     say_watch(c, &f.calls[1], (struct watch_says){.revision = 9, .events = {6, 7}});
     cr_expect_str_eq(revisions(s), "6 6 6 7");
     hang_up(c, &f.calls[1], ORLOP_UNAVAILABLE, "gone", false);
-    cr_expect_eq(asked(await(c, &f, 2), &arena)->start_revision, 8);
+    cr_expect_eq(asked(await(c, &f, 3), &arena)->start_revision, 8); /* call 2 checks the history */
     orlop_close(s);
     arena_deinit(&arena);
     orlop_client_free(c);
@@ -563,14 +611,6 @@ static const char *piece(struct orlop_stream *s)
                  (const char *)kvs[n - 1].key.data, (int)orlop_count(r), orlop_more(r) ? " more" : "");
     orlop_reply_free(r);
     return text;
-}
-
-static Etcdserverpb__RangeRequest *asked_range(struct transport_call *call, struct arena *arena)
-{
-    ProtobufCMessage *m = pb_decode(&etcdserverpb__range_request__descriptor, arena, buf_bytes(&call->sent));
-
-    cr_assert_not_null(m);
-    return (Etcdserverpb__RangeRequest *)m;
 }
 
 Test(orlop, a_list_comes_in_pieces_of_one_revision)
@@ -949,22 +989,35 @@ Test(orlop, who_stops_waiting_for_a_lock_takes_its_key_away)
     struct orlop_client *c = client_of(&f, 1, &(struct orlop_options){0});
     struct orlop_stream *s = orlop_open(orlop_lock(c, S("l"), 0xab), NULL, NULL);
     struct arena arena = {0};
-    Etcdserverpb__DeleteRangeRequest *m;
+    struct buf found = {0}, op = {0}, answer = {0};
+    Etcdserverpb__TxnRequest *m, *guard;
 
     cr_expect_str_eq(f.calls[0].o.path, "/etcdserverpb.KV/Txn");
     orlop_close(s);
-    cr_assert_eq(f.count, 2);
-    cr_expect_str_eq(f.calls[1].o.path, "/etcdserverpb.KV/DeleteRange");
-    m = (Etcdserverpb__DeleteRangeRequest *)pb_decode(&etcdserverpb__delete_range_request__descriptor, &arena,
-                                                      buf_bytes(&f.calls[1].sent));
-    cr_expect(bytes_eq(pb_bytes(m->key), BYTES_LIT("l/ab")));
+    cr_assert_eq(f.count, 2, "the key is looked for");
+    wire_append_kv(&found, WIRE_TAG(2),
+                   &(struct wire_kv){.key = BYTES_LIT("l/ab"), .create_revision = 7, .version = 1});
+    wire_append_bytes(&op, WIRE_TAG(1), buf_bytes(&found));
+    wire_append_bytes(&answer, WIRE_TAG(3), buf_bytes(&op));
+    say(c, &f.calls[1], buf_bytes(&answer));
+    hang_up(c, &f.calls[1], 0, "", false);
+    cr_assert_eq(f.count, 3);
+    m = (Etcdserverpb__TxnRequest *)pb_decode(&etcdserverpb__txn_request__descriptor, &arena,
+                                              buf_bytes(&f.calls[2].sent));
+    guard = m->success[0]->request_txn;
+    cr_expect(m->compare[0]->create_revision == 7 && guard->compare[0]->version == 1,
+              "only that key, and unless fenced");
+    cr_expect(bytes_eq(pb_bytes(guard->success[0]->request_delete_range->key), BYTES_LIT("l/ab")));
     s = orlop_open(orlop_lock(c, S("l"), 0xab), NULL, NULL); /* comes back: the old key must not go then */
     orlop_client_step(c);
-    cr_expect_eq(f.count, 2);
-    hang_up(c, &f.calls[1], ORLOP_CANCELLED, "", false);
-    cr_expect_str_eq(await(c, &f, 2)->o.path, "/etcdserverpb.KV/Txn");
+    cr_expect_eq(f.count, 3);
+    hang_up(c, &f.calls[2], ORLOP_CANCELLED, "", false);
+    cr_expect_str_eq(await(c, &f, 3)->o.path, "/etcdserverpb.KV/Txn");
     orlop_close(s);
-    hang_up(c, &f.calls[3], ORLOP_CANCELLED, "", false);
+    hang_up(c, &f.calls[4], ORLOP_CANCELLED, "", false);
+    buf_deinit(&found);
+    buf_deinit(&op);
+    buf_deinit(&answer);
     arena_deinit(&arena);
     orlop_client_free(c);
 }
