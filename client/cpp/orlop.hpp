@@ -8,6 +8,9 @@
 // request that has no name here is made there:
 //
 //     orlop::reply members = orlop::call(orlop_members(etcd));
+//
+// Servers, clients, streams and sessions may be destroyed in any order, and close() may be called
+// from any thread. What depends on a closed object throws an error with ORLOP_CANCELLED.
 #ifndef ORLOP_HPP
 #define ORLOP_HPP
 
@@ -43,11 +46,11 @@ class error : public std::runtime_error
     enum orlop_code code_;
 };
 
-// An array of the library's: lives as long as the reply.
+// An array of the library's. It keeps its reply alive, so a loop may run over a temporary's.
 template <class T> class list
 {
   public:
-    list(const T *first, std::size_t count) noexcept : first_(first), count_(count) {}
+    list(const T *first, std::size_t count, std::shared_ptr<const orlop_reply> owner = nullptr) noexcept : first_(first), count_(count), owner_(std::move(owner)) {}
     const T *begin() const noexcept { return first_; }
     const T *end() const noexcept { return first_ + count_; }
     std::size_t size() const noexcept { return count_; }
@@ -57,21 +60,31 @@ template <class T> class list
   private:
     const T *first_;
     std::size_t count_;
+    std::shared_ptr<const orlop_reply> owner_;
 };
 
 template <auto Free> struct freed_by {
     template <class T> void operator()(T *p) const noexcept { Free(p); }
 };
 
+template <class T, class Free> T *not_moved(const std::unique_ptr<T, Free> &handle)
+{
+    if (handle == nullptr)
+        throw error(ORLOP_CANCELLED, "the object was moved from");
+    return handle.get();
+}
+
 class reply
 {
   public:
-    explicit reply(orlop_reply *r) noexcept : r_(r) {}
+    explicit reply(orlop_reply *r) : r_(r, orlop_reply_free) {}
+    reply(reply &&) noexcept = default;
+    reply &operator=(reply &&) noexcept = default;
     operator const orlop_reply *() const noexcept { return r_.get(); }
 
     enum orlop_code code() const noexcept { return orlop_code(r_.get()); }
     // Throws what went wrong, if something did.
-    reply &&checked() &&
+    reply checked() &&
     {
         if (code() != ORLOP_OK)
             throw error(code(), orlop_text(r_.get()));
@@ -90,9 +103,9 @@ class reply
     {
         std::size_t count = 0;
         const T *first = from(r_.get(), &count);
-        return {first, count};
+        return {first, count, r_};
     }
-    std::unique_ptr<orlop_reply, freed_by<orlop_reply_free>> r_;
+    std::shared_ptr<orlop_reply> r_;
 };
 
 // Runs a request; throws if it is refused.
@@ -115,20 +128,23 @@ inline orlop_request *with(orlop_request *r, std::initializer_list<option> optio
 class stream
 {
   public:
-    explicit stream(orlop_request *r) : s_(orlop_open(r, nullptr, nullptr)) {}
+    // Returns when the server has a watch: it reports every later write.
+    explicit stream(orlop_request *r) : s_(orlop_retain(orlop_open(r, nullptr, nullptr))) { orlop_wait_ready(s_.get(), -1); }
+    // Also wakes the threads that wait for it.
+    void close() noexcept { orlop_cancel(s_.get()); }
     operator orlop_stream *() const noexcept { return s_.get(); }
 
     // Nothing: none came in time (-1: waits for ever), or it has ended well. Throws how it ended badly.
     std::optional<reply> next(std::int64_t timeout_ms = -1)
     {
-        if (orlop_reply *r = orlop_next(s_.get(), timeout_ms))
+        if (orlop_reply *r = orlop_read(not_moved(s_), timeout_ms))
             return reply(r).checked();
         return std::nullopt;
     }
     // Of client::follow(): everything, as of this revision or a later one.
     reply view(std::int64_t revision = 0, std::int64_t timeout_ms = -1)
     {
-        return reply(orlop_view(s_.get(), revision, timeout_ms)).checked();
+        return reply(orlop_view(not_moved(s_), revision, timeout_ms)).checked();
     }
 
   private:
@@ -141,19 +157,15 @@ class session
   public:
     explicit session(orlop_request *r) : stream_(r), lease_(stream_.next()->number(ORLOP_LEASE_ID)) {}
     std::int64_t lease() const noexcept { return lease_; }
-    bool lost(std::int64_t wait_ms = 0)
-    {
-        lost_ = lost_ || reply(orlop_next(stream_, wait_ms)) != nullptr;
-        return lost_;
-    }
+    bool lost(std::int64_t wait_ms = 0) { return stream_ == nullptr || reply(orlop_read(stream_, wait_ms)) != nullptr; }
+    void close() noexcept { stream_.close(); }
 
   private:
     stream stream_;
     std::int64_t lease_;
-    bool lost_ = false;
 };
 
-// Free it after its streams and sessions.
+// Closing or destroying it ends its streams and sessions.
 class client
 {
   public:
@@ -161,16 +173,17 @@ class client
     explicit client(const char *endpoints = nullptr) : client(of(endpoints)) {}
     explicit client(orlop_client *c) noexcept : c_(c) {}
     operator orlop_client *() const noexcept { return c_.get(); }
+    void close() noexcept { orlop_client_shutdown(c_.get()); }
 
     std::optional<std::string> get(std::string_view key) const
     {
-        reply r = call(orlop_get(*this, bytes(key)));
+        reply r = call(orlop_get(not_moved(c_), bytes(key)));
         return r.pairs().empty() ? std::nullopt : std::optional<std::string>(orlop::view(r.pairs()[0].value));
     }
     // The revision of what was done; see stream::view().
     std::int64_t put(std::string_view key, std::string_view value, std::int64_t lease = 0) const
     {
-        return call(orlop_with(orlop_put(*this, bytes(key), bytes(value)), ORLOP_LEASE, lease)).revision();
+        return call(orlop_with(orlop_put(not_moved(c_), bytes(key), bytes(value)), ORLOP_LEASE, lease)).revision();
     }
     std::int64_t put_all(const std::vector<std::pair<std::string, std::string>> &pairs) const
     {
@@ -179,26 +192,26 @@ class client
             kvs[i].key = bytes(pairs[i].first);
             kvs[i].value = bytes(pairs[i].second);
         }
-        return call(orlop_put_all(*this, kvs.data(), kvs.size())).revision();
+        return call(orlop_put_all(not_moved(c_), kvs.data(), kvs.size())).revision();
     }
     // How many there were.
     std::int64_t remove(std::string_view key, std::initializer_list<option> options = {}) const
     {
-        return call(with(orlop_delete(*this, bytes(key)), options)).count();
+        return call(with(orlop_delete(not_moved(c_), bytes(key)), options)).count();
     }
     reply list(std::string_view prefix, std::initializer_list<option> options = {}) const
     {
-        return call(with(orlop_with(orlop_get(*this, bytes(prefix)), ORLOP_PREFIX, 1), options));
+        return call(with(orlop_with(orlop_get(not_moved(c_), bytes(prefix)), ORLOP_PREFIX, 1), options));
     }
     stream watch(std::string_view key, std::initializer_list<option> options = {}) const
     {
-        return stream(with(orlop_watch(*this, bytes(key)), options));
+        return stream(with(orlop_watch(not_moved(c_), bytes(key)), options));
     }
     stream follow(std::string_view prefix) const
     {
-        return stream(orlop_with(orlop_follow(*this, bytes(prefix)), ORLOP_PREFIX, 1));
+        return stream(orlop_with(orlop_follow(not_moved(c_), bytes(prefix)), ORLOP_PREFIX, 1));
     }
-    orlop::session session(std::int64_t ttl) const { return orlop::session(orlop_session(*this, ttl)); }
+    orlop::session session(std::int64_t ttl) const { return orlop::session(orlop_session(not_moved(c_), ttl)); }
 
   private:
     static orlop_options of(const char *endpoints)
@@ -211,7 +224,7 @@ class client
     std::unique_ptr<orlop_client, freed_by<orlop_client_free>> c_;
 };
 
-// A member inside the program. Free it after its clients.
+// A member inside the program. Closing or destroying it closes its clients.
 class server
 {
   public:
@@ -233,7 +246,8 @@ class server
             throw error(ORLOP_FAILED_PRECONDITION, why);
     }
     operator orlop_server *() const noexcept { return s_.get(); }
-    orlop::client client() const { return orlop::client(orlop_server_client(s_.get())); }
+    orlop::client client() const { return orlop::client(orlop_server_client(not_moved(s_))); }
+    void close() noexcept { orlop_server_shutdown(s_.get()); }
 
   private:
     std::unique_ptr<orlop_server, freed_by<orlop_server_stop>> s_;

@@ -6,6 +6,8 @@
 //	store, err := orlop.Start("--data-dir=store.data")
 //	_, err = store.Put("greeting", "hello")
 //
+// Anything may be closed from any goroutine, in any order and more than once. Later use returns an Error named CANCELLED.
+//
 // etcd's own client, go.etcd.io/etcd/client/v3, speaks to both as well, and needs no C:
 //
 //	client, err := clientv3.New(clientv3.Config{Endpoints: []string{store.Endpoint()}})
@@ -27,7 +29,7 @@ import (
 // Store is a member and a client of it. Any goroutine may use it.
 type Store struct {
 	Client
-	server *C.struct_orlop_server
+	server *serverHandle
 	folder string // of the socket
 }
 
@@ -49,16 +51,17 @@ func Start(flags ...string) (*Store, error) {
 	var why [512]C.char
 	options := C.struct_orlop_server_options{flags: (**C.char)(list)}
 	options.struct_size = C.size_t(unsafe.Sizeof(options))
-	s.server = C.orlop_server_start(&options, &why[0], C.size_t(len(why)))
+	server := C.orlop_server_start(&options, &why[0], C.size_t(len(why)))
 	for _, text := range texts {
 		C.free(unsafe.Pointer(text))
 	}
 	C.free(list)
-	if s.server == nil {
+	if server == nil {
 		os.RemoveAll(folder)
 		return nil, errors.New(C.GoString(&why[0]))
 	}
-	s.c = C.orlop_server_client(s.server)
+	s.server = ownServer(server)
+	s.h = ownClient(C.orlop_server_client(server))
 	return s, nil
 }
 
@@ -70,6 +73,7 @@ func (s *Store) Endpoint() string {
 // Close ends the member; everything that was put is on the disk already.
 func (s *Store) Close() error {
 	s.Client.Close()
-	C.orlop_server_stop(s.server)
+	C.orlop_server_shutdown(s.server.s)
+	pinned.Delete(s.server)
 	return os.RemoveAll(s.folder)
 }

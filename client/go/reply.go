@@ -5,7 +5,10 @@ package orlop
 */
 import "C"
 
-import "unsafe"
+import (
+	"runtime"
+	"unsafe"
+)
 
 // Error has gRPC's number, its name, such as "OUT_OF_RANGE", and etcd's text.
 type Error struct {
@@ -110,8 +113,9 @@ func with(request *C.struct_orlop_request, option C.enum_orlop_option, value int
 }
 
 // ask runs a request and reads its answer.
-func ask[T any](request *C.struct_orlop_request, read func(reply) T) (answer T, err error) {
+func ask[T any](client *clientHandle, request *C.struct_orlop_request, read func(reply) T) (answer T, err error) {
 	r, err := checked(C.orlop_call(request))
+	runtime.KeepAlive(client)
 	if err == nil {
 		answer = read(r)
 		r.free()

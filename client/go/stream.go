@@ -13,34 +13,44 @@ import "C"
 
 import (
 	"runtime"
+	"sync"
 	"time"
 )
 
-// stream is used by one goroutine at a time.
+// stream may be closed by any goroutine. After an error, every read returns that error.
 type stream struct {
-	s *C.struct_orlop_stream
+	h *streamHandle
 }
 
-func open(request *C.struct_orlop_request) stream {
-	return stream{C.orlop_open(request, nil, nil)}
+func open(client *clientHandle, request *C.struct_orlop_request) stream {
+	return stream{ownStream(client, C.orlop_open(request, nil, nil))}
 }
 
-// Close ends it, before its client ends.
+// Close ends it, and wakes the goroutines that wait for it.
 func (s *stream) Close() {
-	C.orlop_close(s.s)
-	s.s = nil
+	C.orlop_cancel(s.h.s)
+	pinned.Delete(s.h)
+}
+
+// timeout is in milliseconds, rounded up because 0 means none.
+func timeout(d time.Duration) int64 {
+	if d <= 0 {
+		return 0
+	}
+	return (d - 1).Milliseconds() + 1
 }
 
 func milliseconds(wait time.Duration) C.int64_t {
 	if wait < 0 {
 		return -1
 	}
-	return C.int64_t(wait.Milliseconds())
+	return C.int64_t(timeout(wait))
 }
 
 // next has no reply when nothing came in time.
 func (s *stream) next(wait time.Duration) (reply, error) {
-	r := C.orlop_next(s.s, milliseconds(wait))
+	r := C.orlop_read(s.h.s, milliseconds(wait))
+	runtime.KeepAlive(s.h)
 	if r == nil {
 		return reply{}, nil
 	}
@@ -78,24 +88,30 @@ func (f *Follow) Changes(wait time.Duration) ([]Event, error) {
 
 // View is everything, as of this revision, such as that of a put, or a later one; 0: whatever is there.
 func (f *Follow) View(revision int64, wait time.Duration) (*View, error) {
-	r, err := checked(C.orlop_view(f.s, C.int64_t(revision), milliseconds(wait)))
+	r, err := checked(C.orlop_view(f.h.s, C.int64_t(revision), milliseconds(wait)))
+	runtime.KeepAlive(f.h)
 	if err != nil {
 		return nil, err
 	}
-	v := &View{r}
-	runtime.SetFinalizer(v, func(v *View) { v.r.free() })
-	return v, nil
+	h := &viewHandle{r: r}
+	runtime.SetFinalizer(h, func(h *viewHandle) { h.r.free() })
+	return &View{h}, nil
 }
 
 // View is what a followed prefix holds, as of one revision. It does not change, and nothing is copied before somebody asks for it.
 type View struct {
-	r reply
+	h *viewHandle
+}
+
+type viewHandle struct {
+	r      reply
+	listed sync.Once // the library builds the list of pairs at the first request
 }
 
 // Get returns nil when there is no such key.
 func (v *View) Get(key string) *Pair {
-	defer runtime.KeepAlive(v)
-	found := C.find(v.r.r, key)
+	defer runtime.KeepAlive(v.h)
+	found := C.find(v.h.r.r, key)
 	if found == nil {
 		return nil
 	}
@@ -105,21 +121,21 @@ func (v *View) Get(key string) *Pair {
 
 // Pairs are sorted by their keys.
 func (v *View) Pairs() []Pair {
-	defer runtime.KeepAlive(v)
-	return v.r.pairs()
+	defer runtime.KeepAlive(v.h)
+	v.h.listed.Do(func() { v.h.r.kvs() })
+	return v.h.r.pairs()
 }
 
 // Len says how many there are.
 func (v *View) Len() int {
-	defer runtime.KeepAlive(v)
-	return len(v.r.kvs())
+	defer runtime.KeepAlive(v.h)
+	return int(v.h.r.count())
 }
 
 // Session is a lease, renewed until this is closed.
 type Session struct {
 	stream
 	lease int64
-	lost  bool
 }
 
 // Lease is for PutWith.
@@ -129,10 +145,7 @@ func (s *Session) Lease() int64 {
 
 // Lost is true as soon as the lease is lost, and with it what it stands for. It waits for that, at most so long.
 func (s *Session) Lost(wait time.Duration) bool {
-	if !s.lost {
-		r, err := s.next(wait)
-		s.lost = err != nil || r.r != nil
-		r.free()
-	}
-	return s.lost
+	r, err := s.next(wait)
+	r.free()
+	return err != nil || r.r != nil
 }

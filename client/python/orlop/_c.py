@@ -2,10 +2,15 @@
 import ctypes as c
 import os
 import re
+import sys
+from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 _NUMBERS = {"size_t": c.c_size_t, "int64_t": c.c_int64, "uint64_t": c.c_uint64, "bool": c.c_bool, "int": c.c_int}
+
+_ADVICE = ("Install the package liborlop0, or build orlop and run `meson install` and `ldconfig`, "
+           "or set ORLOP_LIBRARY to the path of liborlop.so.0")
 
 structs: dict[str, Any] = {}
 constants: dict[str, int] = {}
@@ -38,7 +43,11 @@ def _fields(body: str) -> list[tuple[str, Any]]:
 
 
 def _load() -> c.CDLL:
-    lib = c.CDLL(os.environ.get("ORLOP_LIBRARY", "liborlop.so.0"))
+    path = os.environ.get("ORLOP_LIBRARY") or "liborlop.so.0"
+    try:
+        lib = c.CDLL(path)
+    except OSError as error:
+        raise ImportError(f"cannot load liborlop: {error}. {_ADVICE}") from None
     header = re.sub(r"/\*.*?\*/", " ", Path(__file__).with_name("orlop.h").read_text(), flags=re.S)
     for name, body in re.findall(r"^struct (\w+) \{(.*?)^\};", header, re.S | re.M):
         structs[name] = type(name, (c.Structure,), {"_fields_": _fields(body)})
@@ -48,7 +57,9 @@ def _load() -> c.CDLL:
             value = int(given) if given else value + 1
             constants[name] = value
     for result, name, arguments in re.findall(r"^ORLOP_API ([^;]*?)(\w+)\(((?:[^()]|\([^()]*\))*)\);", header, re.S | re.M):
-        function = getattr(lib, name)
+        function = getattr(lib, name, None)
+        if function is None:
+            raise ImportError(f"{path} is older than this package: it lacks {name}(). {_ADVICE}")
         function.restype = _type(result)
         function.argtypes = [c.c_void_p if "(*" in a else _type(re.sub(r"\w+\s*$", "", a.strip()))
                              for a in re.split(r",(?![^(]*\))", arguments) if a != "void"]
@@ -58,6 +69,26 @@ def _load() -> c.CDLL:
 lib = _load()
 Bytes = structs["orlop_bytes"]
 Kv = structs["orlop_kv"]
+
+
+class Handle:
+    """Owns a pointer of the library, and is passed to functions in its place.
+
+    A call holds a reference to its arguments, so the pointer is never freed under a thread that uses it.
+    The library allows handles to be freed in any order.
+    """
+
+    def __init__(self, pointer: int, free: Callable[[int], None]) -> None:
+        self._free = free
+        self._as_parameter_ = c.c_void_p(pointer)
+
+    def __del__(self, exiting: Callable[[], bool] = sys.is_finalizing) -> None:
+        pointer = self.__dict__.pop("_as_parameter_", None)  # another finalizer may still reach this object
+        if pointer is not None and not exiting():
+            self._free(pointer)
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a handle of liborlop cannot be copied or pickled")
 
 
 def borrow(data: bytes) -> Any:

@@ -44,8 +44,9 @@ fn bytes(b: &[u8]) -> sys::bytes {
     sys::bytes { data: b.as_ptr().cast(), len: b.len() }
 }
 
+/// Rounded up.
 fn milliseconds(time: Option<Duration>) -> i64 {
-    time.map_or(-1, |t| i64::try_from(t.as_millis()).unwrap_or(i64::MAX))
+    time.map_or(-1, |t| i64::try_from((t.as_nanos() + 999_999) / 1_000_000).unwrap_or(i64::MAX))
 }
 
 /// A key and its value, as long as the answer they came with.
@@ -145,7 +146,7 @@ impl Stream<'_> {
         Stream(unsafe { sys::orlop_open(request, ptr::null(), ptr::null_mut()) }, PhantomData)
     }
     fn next(&mut self, wait: Option<Duration>) -> Result<Option<Reply>> {
-        let r = unsafe { sys::orlop_next(self.0, milliseconds(wait)) };
+        let r = unsafe { sys::orlop_read(self.0, milliseconds(wait)) };
         if r.is_null() { Ok(None) } else { Reply::checked(r).map(Some) }
     }
 }
@@ -154,7 +155,7 @@ impl Stream<'_> {
 pub struct Watch<'c>(Stream<'c>);
 
 impl Watch<'_> {
-    /// None: nothing came in time.
+    /// None: nothing came in time. After an error, every call returns that error.
     pub fn next(&mut self, wait: Option<Duration>) -> Result<Option<Reply>> {
         self.0.next(wait)
     }
@@ -178,7 +179,6 @@ impl Follow<'_> {
 pub struct Session<'c> {
     stream: Stream<'c>,
     lease: i64,
-    lost: bool,
 }
 
 impl Session<'_> {
@@ -187,8 +187,7 @@ impl Session<'_> {
     }
     /// True as soon as the lease is lost, and with it what it stands for.
     pub fn lost(&mut self, wait: Duration) -> bool {
-        self.lost = self.lost || !matches!(self.stream.next(Some(wait)), Ok(None));
-        self.lost
+        !matches!(self.stream.next(Some(wait)), Ok(None))
     }
 }
 
@@ -292,14 +291,17 @@ impl Client<'_> {
     /// Waits for the lock; it is given up with the session. Returns the key that stands for it.
     pub fn lock(&self, name: impl AsRef<[u8]>, session: &Session<'_>, wait: Option<Duration>) -> Result<Vec<u8>> {
         let r = unsafe { sys::orlop_lock(self.0, bytes(name.as_ref()), session.lease) };
-        let r = Reply::of(unsafe { sys::orlop_with(r, sys::TIMEOUT_MS, milliseconds(wait)) })?;
+        let timeout = wait.map_or(0, |_| milliseconds(wait).max(1)); // 0 is no timeout
+        let r = Reply::of(unsafe { sys::orlop_with(r, sys::TIMEOUT_MS, timeout) })?;
         let key = r.pairs().next().map(|p| p.key().to_vec());
         Ok(key.unwrap_or_default())
     }
-    /// Everything below a prefix from a revision on; 0: from now on.
+    /// Everything below a prefix from a revision on; 0: every write after this call has returned.
     pub fn watch(&self, prefix: impl AsRef<[u8]>, revision: i64) -> Watch<'_> {
         let r = unsafe { sys::orlop_with(sys::orlop_watch(self.0, bytes(prefix.as_ref())), sys::PREFIX, 1) };
-        Watch(Stream::of(unsafe { sys::orlop_with(r, sys::REVISION, revision) }))
+        let stream = Stream::of(unsafe { sys::orlop_with(r, sys::REVISION, revision) });
+        unsafe { sys::orlop_wait_ready(stream.0, -1) };
+        Watch(stream)
     }
     pub fn follow(&self, prefix: impl AsRef<[u8]>) -> Follow<'_> {
         let r = unsafe { sys::orlop_follow(self.0, bytes(prefix.as_ref())) };
@@ -309,7 +311,7 @@ impl Client<'_> {
         let mut stream = Stream::of(unsafe { sys::orlop_session(self.0, ttl) });
         let granted = stream.next(None)?;
         let lease = granted.map_or(0, |r| unsafe { sys::orlop_number(r.0, sys::LEASE_ID) });
-        Ok(Session { stream, lease, lost: false })
+        Ok(Session { stream, lease })
     }
 }
 

@@ -104,7 +104,8 @@ extern "C" {
     pub fn orlop_lock(c: *mut client, name: bytes, lease: i64) -> *mut request;
     pub fn orlop_call(r: *mut request) -> *mut reply;
     pub fn orlop_open(r: *mut request, each: *const c_void, ctx: *mut c_void) -> *mut stream;
-    pub fn orlop_next(s: *mut stream, timeout_ms: i64) -> *mut reply;
+    pub fn orlop_read(s: *mut stream, timeout_ms: i64) -> *mut reply;
+    pub fn orlop_wait_ready(s: *mut stream, timeout_ms: i64) -> bool;
     pub fn orlop_view(s: *mut stream, revision: i64, timeout_ms: i64) -> *mut reply;
     pub fn orlop_close(s: *mut stream);
     pub fn orlop_reply_free(r: *mut reply);

@@ -1,0 +1,59 @@
+package orlop
+
+/*
+#include <orlop.h>
+*/
+import "C"
+
+import (
+	"runtime"
+	"sync"
+)
+
+// Close shuts a handle down, which releases everything but its memory. A finalizer frees the memory, so it is never freed
+// under a goroutine that uses it. The library allows handles to be freed in any order.
+
+type clientHandle struct {
+	c *C.struct_orlop_client
+}
+
+type streamHandle struct {
+	s      *C.struct_orlop_stream
+	client *clientHandle
+}
+
+type serverHandle struct {
+	s *C.struct_orlop_server
+}
+
+// pinned holds the handles of open sessions and servers. Dropping the last reference to one must not release its locks or
+// stop it: only Close does.
+var pinned sync.Map
+
+func ownClient(c *C.struct_orlop_client) *clientHandle {
+	h := &clientHandle{c}
+	runtime.SetFinalizer(h, func(h *clientHandle) { C.orlop_client_free(h.c) })
+	return h
+}
+
+func ownStream(client *clientHandle, s *C.struct_orlop_stream) *streamHandle {
+	h := &streamHandle{C.orlop_retain(s), client}
+	runtime.SetFinalizer(h, func(h *streamHandle) { C.orlop_close(h.s) })
+	return h
+}
+
+func ownServer(s *C.struct_orlop_server) *serverHandle {
+	h := &serverHandle{s}
+	runtime.SetFinalizer(h, func(h *serverHandle) { C.orlop_server_stop(h.s) })
+	pinned.Store(h, nil)
+	return h
+}
+
+func unpinSessionsOf(client *clientHandle) {
+	pinned.Range(func(handle, _ any) bool {
+		if s, ok := handle.(*streamHandle); ok && s.client == client {
+			pinned.Delete(s)
+		}
+		return true
+	})
+}

@@ -1,0 +1,44 @@
+// Uses C++ objects after what they depend on was destroyed, closed or moved from.
+#include <cassert>
+#include <thread>
+
+#include <orlop.hpp>
+
+template <class F> static bool cancelled(F use)
+{
+    try {
+        use();
+    } catch (const orlop::error &e) {
+        return e.code() == ORLOP_CANCELLED;
+    }
+    return false;
+}
+
+int main()
+{
+    auto server = std::make_optional<orlop::server>(nullptr, std::vector<std::string>{"--log-level=error"});
+    auto client = std::make_optional(server->client());
+    orlop::client survivor = server->client();
+    orlop::stream watch = client->watch("k"), follow = client->follow("k"), quiet = client->watch("quiet");
+    orlop::session session = client->session(600);
+    std::string seen;
+
+    survivor.put("k", "v");
+    for (const orlop_kv &kv : client->list("k").pairs()) // the replies are temporaries
+        seen += orlop::view(kv.value);
+    for (const orlop_event &e : watch.next()->events())
+        seen += orlop::view(e.kv.value);
+    assert(seen == "vv");
+
+    std::thread waiter([&] { assert(cancelled([&] { quiet.next(); })); });
+    quiet.close();
+    waiter.join();
+
+    client.reset();
+    assert(cancelled([&] { watch.next(); }) && cancelled([&] { watch.next(); }));
+    assert(cancelled([&] { follow.view(); }) && session.lost());
+    server.reset();
+    assert(cancelled([&] { survivor.get("k"); }));
+    orlop::client moved = std::move(survivor);
+    assert(cancelled([&] { survivor.get("k"); }));
+}

@@ -1,0 +1,104 @@
+"""The Python package behaves like a Python library."""
+import sys
+
+from testlib import Authority, Member, attempt, expect, folder, test
+from user_programs import INSTALLED, python
+
+
+@test
+def a_signal_interrupts_everything_that_waits():
+    python('''
+        import socket
+        etcd = orlop.Client(sys.argv[1])
+        etcd.lock("l", etcd.session(600))
+        session, watch, follow = etcd.session(600), etcd.watch("k"), etcd.follow("k")
+        follow.changes()
+        silent = socket.create_server(("127.0.0.1", 0))
+        hung = orlop.Client(f"127.0.0.1:{silent.getsockname()[1]}", timeout=600)
+        signal.signal(signal.SIGALRM, signal.default_int_handler)
+        for wait in (lambda: list(watch), follow.changes, lambda: follow.view(10**9), lambda: session.lost(600),
+                     lambda: etcd.lock("l", session), lambda: hung.get("k"), lambda: hung.session(5), lambda: hung.put_all({"a": "b"})):
+            try:
+                signal.setitimer(signal.ITIMER_REAL, 0.05)
+                wait()
+                raise AssertionError("it has returned")
+            except KeyboardInterrupt:
+                pass
+        until(lambda: etcd.count("l/") == 1, "the interrupted waiter's key to go")
+        etcd.put("k", "v")
+        assert next(iter(watch)).value == b"v"
+    ''', Member().start().url)
+
+
+@test
+def timeouts_cover_whole_calls_however_small():
+    python('''
+        import socket
+        silent = socket.create_server(("127.0.0.1", 0))
+        url = f"127.0.0.1:{silent.getsockname()[1]}"
+        for timeout in 0.0001, 0.05:
+            hung = orlop.Client(url, timeout=timeout)
+            for call in lambda: hung.get("k"), lambda: hung.session(5), lambda: hung.put_all({"k": "v"}):
+                assert "deadline exceeded" in fails("UNAVAILABLE", call)
+        async def get():
+            async with orlop.AsyncClient(url, timeout=0.0001) as etcd:
+                await etcd.get("k")
+        assert "deadline exceeded" in fails("UNAVAILABLE", asyncio.run, get())
+    ''')
+
+
+@test
+def python_types_are_taken_or_refused():
+    python('''
+        import copy, pathlib, pickle
+        with orlop.Server(pathlib.Path("kept")) as server, server.client() as etcd:
+            assert os.path.isdir("kept")
+            etcd.put_all({"ab": "value"})
+            etcd.put(bytearray(b"c"), memoryview(b"d-e")[::2])
+            for wrong in (lambda: etcd.put_all(["xy"]), lambda: etcd.put("x", 5), lambda: etcd.put("x", None),
+                          lambda: copy.deepcopy(etcd), lambda: orlop.Server(flags="--name=a")):
+                try:
+                    wrong()
+                    raise AssertionError("it was accepted")
+                except TypeError:
+                    pass
+            assert [(pair.key, pair.value) for pair in etcd.pairs("")] == [(b"ab", b"value"), (b"c", b"de")]
+        error = pickle.loads(pickle.dumps(orlop.Error(5, "gone")))
+        assert (type(error), error.code, str(error)) == (orlop.Error, orlop.Code.NOT_FOUND, "gone")
+    ''')
+
+
+@test
+def tls_files_may_be_paths():
+    identity = Authority().issue()
+    member = Member(*identity.server_flags(), f"--trusted-ca-file={identity.ca}", "--client-cert-auth")
+    member.url = member.url.replace("http:", "https:")
+    python('''
+        import pathlib
+        cert, key, ca = map(pathlib.Path, sys.argv[2:])
+        assert orlop.Client(sys.argv[1], ca_file=ca, cert_file=cert, key_file=key, timeout=120).put("k", "v") == 2
+    ''', member.start().url, *identity)
+
+
+@test
+def a_slow_async_reader_gets_the_latest_change_only():
+    python('''
+        async def main():
+            async with orlop.AsyncClient(sys.argv[1]) as etcd:
+                await etcd.put("k", "start")
+                slow, quick = etcd.changes("k"), etcd.changes("k")
+                await slow.__anext__(), await quick.__anext__()
+                for i in range(50):
+                    await etcd.put("k", str(i))
+                    assert (await quick.__anext__()).value == str(i).encode()
+                assert int((await slow.__anext__()).value) > 0, "every change was queued"
+        asyncio.run(main())
+    ''', Member().start().url)
+
+
+@test
+def a_missing_or_old_library_is_an_import_error_with_advice():
+    for library in f"{folder()}/liborlop.so.0", "libc.so.6":
+        last = attempt(sys.executable, "-c", "try:\n import orlop\nexcept ImportError as e:\n print(e)",
+                       env={**INSTALLED, "ORLOP_LIBRARY": library}).stdout
+        expect("Install the package liborlop0" in last and "ORLOP_LIBRARY" in last, f"{library}: {last}")

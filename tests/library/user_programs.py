@@ -1,0 +1,44 @@
+"""Runs programs on the library that was built, as if it were installed."""
+import sys
+import textwrap
+from pathlib import Path
+
+from testlib import BUILD, ROOT, attempt, expect, folder, run
+
+HERE = Path(__file__).resolve().parent
+
+# MALLOC_PERTURB_ overwrites freed memory, so that a use of it crashes.
+INSTALLED = {"LD_LIBRARY_PATH": f"{BUILD}/client", "PYTHONPATH": f"{ROOT}/client/python", "PYTHONDONTWRITEBYTECODE": "1",
+             "MALLOC_PERTURB_": "165", "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
+
+PRELUDE = f'''
+import asyncio, gc, itertools, os, signal, sys, threading, time
+sys.path.insert(0, {ROOT + "/tests/lib/python"!r})
+import orlop
+from testlib import until
+
+def fails(code, function, *arguments, **options):
+    try:
+        result = function(*arguments, **options)
+    except orlop.Error as error:
+        assert error.code.name == code, (error.code, error)
+        return str(error)
+    raise AssertionError(f"expected {{code}}, got {{result!r}}")
+'''
+
+
+def python(source, *arguments):
+    """Runs a program that must succeed without a word on standard error, where finalizers and threads report."""
+    command = [sys.executable, "-c", PRELUDE + textwrap.dedent(source), *map(str, arguments)]
+    directory = folder()
+    done = attempt(*command, env={**INSTALLED, "TMPDIR": directory}, cwd=directory)
+    expect(done.returncode == 0 and not done.stderr, f"exit status {done.returncode}: {done.stderr[-1000:]}")
+
+
+def compiled(name):
+    """A C or C++ program of this directory."""
+    program = f"{folder()}/program"
+    compiler = ["c++", "-std=c++17"] if name.endswith(".cpp") else ["cc", "-D_GNU_SOURCE"]
+    run(*compiler, "-Wall", "-Wextra", "-Werror", "-g", "-pthread", "-fsanitize=address", f"-I{ROOT}/client", f"-I{ROOT}/client/cpp",
+        "-o", program, HERE / name, f"-L{BUILD}/client", "-lorlop")
+    return program

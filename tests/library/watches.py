@@ -1,0 +1,80 @@
+"""A watch or a followed prefix never misses changes silently."""
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+from testlib import ETCD, Member, folder, test, until
+from user_programs import python
+
+
+@test
+def a_watch_has_every_write_after_it_has_returned():
+    for member in Member(), Member(program=ETCD):
+        python('''
+            writer = orlop.Client(sys.argv[1])
+            for i in range(30):
+                with orlop.Client(sys.argv[1]) as etcd, etcd.watch("k") as watch:
+                    first = writer.put("k", "first")
+                    writer.put("k", "second")
+                    assert next(iter(watch)).revision == first
+        ''', member.start().url)
+
+
+@test
+def a_watch_that_cannot_start_in_time_ends_with_an_error():
+    python('''
+        import socket
+        silent = socket.create_server(("127.0.0.1", 0))
+        watch = orlop.Client(f"127.0.0.1:{silent.getsockname()[1]}", timeout=0.05).watch("k")
+        for _ in range(2):
+            fails("DEADLINE_EXCEEDED", list, watch)
+    ''')
+
+
+def across_a_restart(writes_before, replacement, checks):
+    """Opens `watch` and `follow`, restarts the member, and runs `checks`. With `replacement`, the member gets new data with these puts."""
+    member, signals = Member().start(), folder()
+    with ThreadPoolExecutor(1) as pool:
+        program = pool.submit(python, f'''
+            etcd = orlop.Client(sys.argv[1], timeout=120)
+            watch, follow = etcd.watch("app/", prefix=True), etcd.follow("app/")
+            for _ in range({writes_before}):
+                revision = etcd.put("app/key", "old")
+                next(iter(watch))
+            follow.view(revision)
+            open(sys.argv[2] + "/ready", "w").close()
+            until(lambda: os.path.exists(sys.argv[2] + "/restarted"), "the restart")
+            revision = etcd.put("app/last", "new")
+            held = {{pair.key: pair.value for pair in follow.view(revision)}}
+            assert held == {{pair.key: pair.value for pair in etcd.pairs("app/")}}, held
+            {checks}
+        ''', member.url, signals)
+        until(lambda: os.path.exists(f"{signals}/ready") or program.done(), "the program")
+        member.stop()
+        if replacement is not None:
+            url, member.url, member.data_dir = member.url, Member().url, f"{folder()}/new"
+            member.start()  # where the program does not reach it
+            for key, value in replacement:
+                member.put(key, value)
+            member.stop()
+            member.url = url
+        member.start()
+        os.mkdir(f"{signals}/restarted")
+        program.result()
+
+
+REPLACED = 'assert "restored or replaced" in fails("OUT_OF_RANGE", list, watch)'
+
+
+@test
+def a_store_that_went_back_is_noticed():
+    across_a_restart(10, [], REPLACED)
+
+
+@test
+def a_replaced_store_with_a_higher_revision_is_noticed():
+    across_a_restart(3, [("app/key", "new")] * 3 + [("other", "")] * 5, REPLACED)
+
+
+@test
+def a_restart_with_the_same_data_ends_nothing():
+    across_a_restart(3, None, 'etcd.put("app/end", ""); assert [e.key for e in itertools.islice(watch, 2)] == [b"app/last", b"app/end"]')
