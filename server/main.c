@@ -30,6 +30,7 @@
 #include "server/snapshot_stats.h"
 #include "server/subcommand.h"
 #include "server/utl/in_place.h"
+#include "server/utl/owner.h"
 
 enum { GIVE_BACK_S = 5 };
 
@@ -256,6 +257,10 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
     char report[2048] = "";
     int result;
 
+    if (!owner_assume(c->data_dir))
+        log_warn(logger,
+                 "the data directory belongs to another user, who will not be able to open the files that root creates",
+                 F_STR("data-dir", c->data_dir), F_STR("error", strerror(errno)));
     ending_hold(ending); /* what was begun is to be removed */
     if (import_in_place(c->data_dir, c->wal_dir, logger, report, sizeof report, ending_signal(ending)) != OK &&
         *ending_signal(ending) == 0) {

@@ -165,20 +165,23 @@ static err_t exists(struct data_dir *m, const char *path, bool *out)
 
 /* --- whose directory is it --- */
 
+/* In a directory of orlop, member/snap/db is left over from an attempt to start etcd there, and is ignored. */
 static err_t refuse_etcd(struct data_dir *m)
 {
-    bool db;
-    err_t err = exists(m, "member/snap/db", &db);
+    bool ours, db = false;
+    err_t err = exists(m, FORMAT_PATH, &ours);
 
-    if (err == ERR_DENIED) /* that file need not be there: say which directory it is */
+    if (err == OK && !ours)
+        err = exists(m, "member/snap/db", &db);
+    if (err == ERR_DENIED) /* those files need not be there: say which directory it is */
         (void)(check_usable(m, "member") != OK || check_usable(m, "member/snap") != OK);
     if (err != OK || !db)
         return err;
-    return refuse(
-        m, ERR_CONFIG,
-        "data directory %s holds an etcd database (member/snap/db): make one for orlop of it with `orloputl import %s "
-        "--data-dir NEW`, and start on that",
-        m->data_dir, m->data_dir);
+    return refuse(m, ERR_CONFIG,
+                  "data directory %s holds an etcd database (member/snap/db). Convert it with `orloputl import %s "
+                  "--data-dir NEW-DIR` (add --from-wal-dir if etcd had --wal-dir), and start orlop on NEW-DIR without "
+                  "etcd's --wal-dir",
+                  m->data_dir, m->data_dir);
 }
 
 static err_t write_format(struct data_dir *m)

@@ -5,12 +5,7 @@
 #include "proto/wire.h"
 #include "server/apply/member_json.h"
 
-struct v2_request {
-    uint64_t id;
-    struct bytes method, path, value;
-};
-
-static bool read_fields(struct bytes data, struct v2_request *out)
+bool v2_request_read(struct bytes data, struct v2_request *out)
 {
     struct wire_field f;
     const char *why;
@@ -70,7 +65,7 @@ Internalpb__InternalRaftRequest *v2_request_decode(struct arena *arena, struct b
     uint64_t member;
 
     internalpb__internal_raft_request__init(q);
-    if (!read_fields(data, &v2) || !bytes_eq(v2.method, BYTES_LIT("PUT")))
+    if (!v2_request_read(data, &v2) || !bytes_eq(v2.method, BYTES_LIT("PUT")))
         return NULL;
     q->id = v2.id;
     if (bytes_eq(v2.path, BYTES_LIT("/0/version")))

@@ -7,6 +7,13 @@
 
 #include "proto/pb.h"
 
+struct v2_request {
+    uint64_t id;
+    struct bytes method, path, value; /* borrowed */
+};
+
+/* Reads the fields of any protobuf message as those of a v2 request. false: it is malformed. */
+bool v2_request_read(struct bytes data, struct v2_request *out);
 /* NULL: it is something else. The result lives in `arena`. */
 Internalpb__InternalRaftRequest *v2_request_decode(struct arena *arena, struct bytes data);
 

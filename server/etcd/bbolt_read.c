@@ -147,7 +147,7 @@ static err_t read_page(struct bbolt_reader *r, uint64_t id, struct buf *head, st
     buf_advance(head, r->info.page_bytes);
     memcpy(out, head->data, sizeof *out);
     if (out->id != id)
-        return damaged_page(r, id, "it says that it is page %llu", (unsigned long long)out->id);
+        return damaged_page(r, id, "its header has page number %llu", (unsigned long long)out->id);
     return take_pages(r, id, (uint64_t)out->overflow + 1);
 }
 
@@ -208,7 +208,7 @@ static err_t push_page(struct bbolt_reader *r, struct tree *t, uint64_t id)
     err_t err;
 
     if (t->depth == BBOLT_LEVELS_MAX)
-        return damaged_page(r, id, "it lies deeper than any tree is");
+        return damaged_page(r, id, "the tree is too deep");
     err = read_page(r, id, &l->head, &h);
     if (err == OK)
         err = set_level(r, l, id, &h);
@@ -408,7 +408,7 @@ static err_t find_meta(struct bbolt_reader *r)
         return damaged(r, "the file cannot be read: %s", err_text(err)), err;
     if (!found && r->disk->ops->size(r->disk, r->file, &bytes) == OK && bytes == 0)
         return damaged(r, "the file is empty");
-    return found ? OK : damaged(r, "this is no bbolt file, or both of its first pages are damaged");
+    return found ? OK : damaged(r, "not a bbolt file, or both of its meta pages are corrupt");
 }
 
 static err_t check_meta(struct bbolt_reader *r)

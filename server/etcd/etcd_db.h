@@ -36,6 +36,9 @@ struct etcd_db_writer;
 /* Holds a reference to the view. Pages are appended to `out` (borrowed) as they are complete; the
  * caller takes them away between the calls below. */
 struct etcd_db_writer *etcd_db_writer_new(struct kv_view *view, struct buf *out);
+/* Before the first step: the file names this cluster version ("3.5.0"; borrowed) instead of the state's, and no
+ * downgrade in progress. */
+void etcd_db_writer_set_version(struct etcd_db_writer *w, const char *version);
 void etcd_db_writer_free(struct etcd_db_writer *w); /* NULL is fine */
 /* Goes over about `bytes_max` bytes of the state, first once to find out the size, when nothing
  * comes out, and then again. *more false: that was the end. (A snapshot file has the SHA-256 of all
@@ -47,6 +50,13 @@ uint64_t etcd_db_writer_bytes(const struct etcd_db_writer *w);
 /* --- reading ------------------------------------------------------------------------------------------- */
 
 struct etcd_db_loader;
+
+struct etcd_membership {
+    Etcdserverpb__Member *members;
+    size_t member_count;
+    uint64_t *removed;
+    size_t removed_count;
+};
 
 struct etcd_db_load_options {
     struct disk *disk; /* all borrowed */
@@ -64,6 +74,8 @@ struct etcd_db_load_options {
      * members: the old ones and the position in their raft log stay behind, and the tables stand at
      * bootstrap_restored(). */
     const struct bootstrap *new_cluster;
+    /* Not NULL: replaces the buckets `members` and `members_removed`, which may be stale (v2_store.h). */
+    const struct etcd_membership *membership;
     /* > 0: revisions go on this much further, and everything before is compacted (etcdutl's --bump-revision with
      * --mark-compacted): watchers and caches of the old cluster notice that they must begin anew. */
     int64_t bump_revision;

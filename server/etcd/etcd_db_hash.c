@@ -40,7 +40,8 @@ err_t etcd_db_hash_new(struct disk *d, const char *path, struct etcd_db_hash **o
         return unreadable(h, err);
     if (bytes % TRAILER_UNIT != SHA256_BYTES) {
         snprintf(h->report, sizeof h->report,
-                 "there is no hash at its end: it is cut off, or not from a snapshot but from a data directory");
+                 "it has no hash at its end: it is truncated, or was copied from a data directory (then use "
+                 "--skip-hash-check)");
         return ERR_CORRUPT;
     }
     h->digest = digest_sha256_new();
@@ -77,7 +78,7 @@ static err_t compare(struct etcd_db_hash *h)
     h->digest = NULL;
     if (err != OK || memcmp(want, found, sizeof want) == 0)
         return err;
-    snprintf(h->report, sizeof h->report, "its bytes do not have the SHA-256 that stands at its end: it is damaged");
+    snprintf(h->report, sizeof h->report, "the file is corrupt: its content does not match the SHA-256 at its end");
     return ERR_CORRUPT;
 }
 

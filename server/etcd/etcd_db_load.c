@@ -4,6 +4,7 @@
  *   HASH --> WALK --> INDEX (kv_load_finish) --> LOADED */
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/mem.h"
 #include "base/version.h"
@@ -17,13 +18,15 @@
 enum {
     INDEX_ROW_BYTES = 64, /* of the budget, for each version written in the end */
     REPORT_MAX = 512,
+    CONF_STATE_BYTES_MAX = 2048, /* twice what the largest supported cluster needs */
 };
 
 struct etcd_db_loader {
     struct etcd_db_load_options o;
     struct etcd_db_summary summary;
-    struct raft_log_snapshot stands_at;  /* the tables, in the raft log that they will have */
-    int64_t scheduled_rev, finished_rev; /* compactions; -1: none */
+    struct raft_log_snapshot stands_at;    /* the tables, in the raft log that they will have */
+    int64_t scheduled_rev, finished_rev;   /* compactions; -1: none */
+    char conf_state[CONF_STATE_BYTES_MAX]; /* meta/confState, as JSON */
     struct bbolt_reader *file;
     struct kv_load *load;
     struct kv_load_position position;
@@ -50,7 +53,7 @@ __attribute__((format(printf, 3, 4))) static err_t refuse(struct etcd_db_loader 
 
 static err_t bad_row(struct etcd_db_loader *l, const struct bbolt_item *i)
 {
-    return refuse(l, ERR_CORRUPT, "in the bucket %.*s: a key of %zu and a value of %zu bytes make no sense",
+    return refuse(l, ERR_CORRUPT, "bucket %.*s has an invalid record (key of %zu bytes, value of %zu bytes)",
                   (int)i->bucket.len, (const char *)i->bucket.data, i->key.len, i->value.len);
 }
 
@@ -58,7 +61,7 @@ static err_t put(struct etcd_db_loader *l, enum kv_meta table, struct bytes key,
 {
     err_t err = kv_load_meta(l->load, table, key, value);
 
-    return err == OK ? OK : refuse(l, err, "the tables cannot be written: %s", err_text(err));
+    return err == OK ? OK : refuse(l, err, "cannot write the new database: %s", err_text(err));
 }
 
 static err_t take_record(struct etcd_db_loader *l, const struct bbolt_item *i)
@@ -68,9 +71,9 @@ static err_t take_record(struct etcd_db_loader *l, const struct bbolt_item *i)
     const err_t err = superseded ? OK : kv_load_record(l->load, i->key, i->value);
 
     if (err == ERR_CORRUPT)
-        return refuse(l, err, "the record after revision %lld is damaged", (long long)kv_load_revision(l->load));
+        return refuse(l, err, "the record after revision %lld is corrupt", (long long)kv_load_revision(l->load));
     if (err != OK)
-        return refuse(l, err, "the tables cannot be written: %s", err_text(err));
+        return refuse(l, err, "cannot write the new database: %s", err_text(err));
     l->summary.records++;
     return OK;
 }
@@ -111,7 +114,7 @@ static err_t take_auth(struct etcd_db_loader *l, const struct bbolt_item *i)
 
     if (i->key.len > 0 && memchr(i->key.data, '\0', i->key.len) != NULL) /* C would take "root\0x" for root */
         return refuse(l, ERR_VERSION,
-                      "a name in %.*s has a zero byte behind \"%.60s\": delete that user or role with etcd first",
+                      "a name in %.*s has a zero byte after \"%.60s\": delete that user or role with etcd first",
                       (int)i->bucket.len, (const char *)i->bucket.data, (const char *)i->key.data);
     buf_append_bytes(&key, i->bucket);
     buf_append_byte(&key, '/');
@@ -159,20 +162,53 @@ static err_t put_member(struct etcd_db_loader *l, const Etcdserverpb__Member *m,
     return put(l, KV_META_MEMBER, bytes_of(id, sizeof id), pb_encode_arena(&m->base, arena));
 }
 
+static err_t put_removed(struct etcd_db_loader *l, uint64_t member_id)
+{
+    uint8_t id[8];
+
+    be64_encode(id, member_id);
+    return put(l, KV_META_REMOVED, bytes_of(id, sizeof id), (struct bytes){0});
+}
+
+static err_t keep_member(struct etcd_db_loader *l, const Etcdserverpb__Member *m, struct arena *arena)
+{
+    if (!add_to_conf(&l->summary.at.conf, m->id, m->islearner))
+        return refuse(l, ERR_TOO_LARGE,
+                      "the cluster has more members than orlop supports: remove some with etcd first");
+    return l->o.new_cluster != NULL ? OK : put_member(l, m, arena);
+}
+
+/* etcd 3.5.1 to 3.5.19 leave a promoted member a learner in the bucket `members`, and the row survives an upgrade.
+ * confState is Raft's own view. Its ids are read from the text: they do not fit into a JSON parser's doubles. */
+static bool votes_in_raft(const struct etcd_db_loader *l, uint64_t id)
+{
+    static const char field[] = "\"voters\":[";
+    char *at = strstr(l->conf_state, field);
+
+    if (at == NULL)
+        return false;
+    at += strlen(field) - 1;
+    do {
+        if (strtoull(at + 1, &at, 10) == id)
+            return true;
+    } while (*at == ',');
+    return false;
+}
+
 static err_t take_member(struct etcd_db_loader *l, const struct bbolt_item *i)
 {
     struct member_context member;
     struct arena arena = {0};
     uint8_t id[8];
-    err_t err;
+    err_t err = OK;
 
     if (!decode_hex_id(i->key, id) || !member_json_decode(&arena, i->value, &member) ||
-        member.member->id != be64_decode(id))
+        member.member->id != be64_decode(id)) {
         err = bad_row(l, i);
-    else if (!add_to_conf(&l->summary.at.conf, member.member->id, member.member->islearner))
-        err = refuse(l, ERR_TOO_LARGE, "a cluster of this many members is not supported");
-    else
-        err = l->o.new_cluster != NULL ? OK : put_member(l, member.member, &arena);
+    } else if (l->o.membership == NULL) {
+        member.member->islearner = member.member->islearner && !votes_in_raft(l, member.member->id);
+        err = keep_member(l, member.member, &arena);
+    }
     arena_deinit(&arena);
     return err;
 }
@@ -183,7 +219,20 @@ static err_t take_removed(struct etcd_db_loader *l, const struct bbolt_item *i)
 
     if (!decode_hex_id(i->key, id))
         return bad_row(l, i);
-    return l->o.new_cluster != NULL ? OK : put(l, KV_META_REMOVED, bytes_of(id, sizeof id), (struct bytes){0});
+    return l->o.new_cluster != NULL || l->o.membership != NULL ? OK : put_removed(l, be64_decode(id));
+}
+
+static err_t put_membership(struct etcd_db_loader *l, const struct etcd_membership *all)
+{
+    struct arena arena = {0};
+    err_t err = OK;
+
+    for (size_t i = 0; err == OK && i < all->member_count; i++)
+        err = keep_member(l, &all->members[i], &arena);
+    for (size_t i = 0; err == OK && i < all->removed_count; i++)
+        err = put_removed(l, all->removed[i]);
+    arena_deinit(&arena);
+    return err;
 }
 
 /* --- versions ------------------------------------------------------------------------------------------ */
@@ -199,8 +248,8 @@ static err_t check_version(struct etcd_db_loader *l, const struct bbolt_item *i)
     if (sscanf(text, "%u.%u.%u", &major, &minor, &patch) != 3)
         return bad_row(l, i);
     if (major != own_major || minor > own_minor)
-        return refuse(l, ERR_VERSION, "it was written by etcd %s; this program reads files up to %s", text,
-                      ETCD_VERSION_SHORT);
+        return refuse(l, ERR_VERSION, "it was written by etcd %s; this version of orlop reads files up to etcd %s",
+                      text, ETCD_VERSION_SHORT);
     return OK;
 }
 
@@ -211,8 +260,8 @@ static err_t take_cluster(struct etcd_db_loader *l, const struct bbolt_item *i)
     if (bytes_eq(i->key, BYTES_LIT("clusterVersion")))
         err = check_version(l, i);
     else if (!bytes_eq(i->key, BYTES_LIT("downgrade")))
-        err = refuse(l, ERR_VERSION, "the bucket cluster holds %.*s, which this program does not know", (int)i->key.len,
-                     (const char *)i->key.data);
+        err = refuse(l, ERR_VERSION, "the bucket cluster holds %.*s, which this version of orlop does not know",
+                     (int)i->key.len, (const char *)i->key.data);
     return err == OK ? put(l, KV_META_CLUSTER, i->key, i->value) : err;
 }
 
@@ -234,6 +283,13 @@ static err_t take_number(struct etcd_db_loader *l, const struct bbolt_item *i, u
     return OK;
 }
 
+static err_t take_conf_state(struct etcd_db_loader *l, const struct bbolt_item *i)
+{
+    if (!bytes_to_str(i->value, l->conf_state, sizeof l->conf_state))
+        l->conf_state[0] = '\0';
+    return OK;
+}
+
 static err_t take_meta(struct etcd_db_loader *l, const struct bbolt_item *i)
 {
     struct etcd_db_summary *s = &l->summary;
@@ -247,13 +303,13 @@ static err_t take_meta(struct etcd_db_loader *l, const struct bbolt_item *i)
     if (bytes_eq(i->key, BYTES_LIT("finishedCompactRev")))
         return take_revision(l, i, &l->finished_rev);
     if (bytes_eq(i->key, BYTES_LIT("confState")))
-        return OK; /* the members say the same, and theirs is the word that etcd itself goes by */
+        return take_conf_state(l, i);
     if (bytes_eq(i->key, BYTES_LIT("storageVersion"))) {
         snprintf(s->storage_version, sizeof s->storage_version, "%.*s", (int)i->value.len, (const char *)i->value.data);
         return check_version(l, i);
     }
-    return refuse(l, ERR_VERSION, "the bucket meta holds %.*s, which this program does not know", (int)i->key.len,
-                  (const char *)i->key.data);
+    return refuse(l, ERR_VERSION, "the bucket meta holds %.*s, which this version of orlop does not know",
+                  (int)i->key.len, (const char *)i->key.data);
 }
 
 static err_t file_error(struct etcd_db_loader *l, err_t err)
@@ -268,7 +324,7 @@ static err_t read_meta(struct etcd_db_loader *l)
     err_t err = bbolt_seek(l->file, BYTES_LIT("meta"));
 
     if (err == ERR_NOT_FOUND)
-        return refuse(l, ERR_CORRUPT, "there is no bucket meta: this is no file of etcd");
+        return refuse(l, ERR_CORRUPT, "not an etcd database: the bucket meta is missing");
     if (err == OK)
         err = bbolt_next(l->file, &i);
     while (err == OK && (err = bbolt_next(l->file, &i)) == OK && bytes_eq(i.bucket, BYTES_LIT("meta"))) {
@@ -314,7 +370,7 @@ static err_t take_item(struct etcd_db_loader *l, const struct bbolt_item *i)
     for (size_t b = 0; b < ARRAY_LEN(buckets); b++)
         if (bytes_eq(i->bucket, bytes_str(buckets[b].name)))
             return buckets[b].take(l, i);
-    return refuse(l, ERR_VERSION, "it has a bucket %.*s, which this program does not know", (int)i->bucket.len,
+    return refuse(l, ERR_VERSION, "it has a bucket %.*s, which this version of orlop does not know", (int)i->bucket.len,
                   (const char *)i->bucket.data);
 }
 
@@ -346,7 +402,7 @@ static err_t bump(struct etcd_db_loader *l)
         return refuse(l, ERR_CONFIG, "its revision cannot be raised by %lld", (long long)l->o.bump_revision);
     p->compact_rev = p->revision;
     err = kv_load_record(l->load, kv_revision_encode(p->revision, 0, false, key), (struct bytes){0});
-    return err == OK ? OK : refuse(l, err, "the tables cannot be written: %s", err_text(err));
+    return err == OK ? OK : refuse(l, err, "cannot write the new database: %s", err_text(err));
 }
 
 static err_t put_new_members(struct etcd_db_loader *l, const struct bootstrap *b)
@@ -379,11 +435,11 @@ static err_t put_conf(struct etcd_db_loader *l)
 
 static err_t end_walk(struct etcd_db_loader *l)
 {
-    err_t err = OK;
+    err_t err = l->o.membership != NULL ? put_membership(l, l->o.membership) : OK;
 
     l->stands_at = l->o.new_cluster != NULL ? bootstrap_restored(l->o.new_cluster) : l->summary.at;
     note_revisions(l);
-    if (l->o.bump_revision > 0)
+    if (err == OK && l->o.bump_revision > 0)
         err = bump(l);
     if (err == OK && l->o.new_cluster != NULL)
         err = put_new_members(l, l->o.new_cluster);
@@ -422,7 +478,7 @@ static err_t index_some(struct etcd_db_loader *l, size_t bytes_max)
     if (err == ERR_CORRUPT)
         return refuse(l, err, "its revisions contradict each other");
     if (err != OK)
-        return refuse(l, err, "the tables cannot be written: %s", err_text(err));
+        return refuse(l, err, "cannot write the new database: %s", err_text(err));
     if (!more)
         l->phase = LOADED;
     return OK;
@@ -459,7 +515,7 @@ err_t etcd_db_loader_new(const struct etcd_db_load_options *o, char *report, siz
     if (err == OK) {
         err = kv_load_new(o->tables, o->scratch_disk, o->scratch, &l->load);
         if (err != OK)
-            refuse(l, err, "the tables to be filled are not empty, or cannot be read: %s", err_text(err));
+            refuse(l, err, "the new database is not empty or cannot be read: %s", err_text(err));
     }
     if (err != OK) {
         snprintf(report, report_size, "%s", l->report);

@@ -17,7 +17,8 @@ struct pairs { /* of a small bucket */
     struct arena arena;
     struct pair *items;
     size_t count, cap, next;
-    bool damaged; /* a row that cannot be read */
+    bool damaged;        /* a row that cannot be read */
+    const char *version; /* of etcd_db_writer_set_version(), or NULL */
 };
 
 struct bucket {
@@ -32,6 +33,7 @@ struct etcd_db_writer {
     struct bbolt_writer *file;
     struct bbolt_shape shape;
     bool measured;
+    const char *version;
     const struct bucket *bucket; /* NULL: between two passes */
     struct kv_rows *rows;
     struct pairs pairs;
@@ -99,7 +101,10 @@ static bool each_cluster(void *ctx, struct bytes key, struct bytes value)
 {
     struct pairs *p = ctx;
 
-    if (bytes_eq(key, BYTES_LIT("clusterVersion")) || bytes_eq(key, BYTES_LIT("downgrade")))
+    if (p->version != NULL && bytes_eq(key, BYTES_LIT("clusterVersion")))
+        add(p, BYTES_LIT("clusterVersion"), bytes_str(p->version));
+    else if (p->version == NULL &&
+             (bytes_eq(key, BYTES_LIT("clusterVersion")) || bytes_eq(key, BYTES_LIT("downgrade"))))
         add(p, arena_copy(&p->arena, key), arena_copy(&p->arena, value));
     return true;
 }
@@ -203,7 +208,7 @@ static bool each_meta(void *ctx, struct bytes key, struct bytes value)
             add(p, BYTES_LIT("confState"), conf_json(p, conf));
     } else if (bytes_eq(key, BYTES_LIT("clusterVersion"))) {
         /* so every member can read the file */
-        add(p, BYTES_LIT("storageVersion"), arena_copy(&p->arena, value));
+        add(p, BYTES_LIT("storageVersion"), p->version != NULL ? bytes_str(p->version) : arena_copy(&p->arena, value));
     }
     return !p->damaged;
 }
@@ -277,6 +282,7 @@ static err_t begin_bucket(struct etcd_db_writer *w, const struct bucket *b)
         w->rows = b->rows(w->view);
         return OK;
     }
+    w->pairs.version = w->version;
     err = b->make(w->view, &w->pairs);
     if (err == OK && w->pairs.count > 0)
         qsort(w->pairs.items, w->pairs.count, sizeof *w->pairs.items, pair_cmp);
@@ -346,6 +352,11 @@ struct etcd_db_writer *etcd_db_writer_new(struct kv_view *view, struct buf *out)
     w->view = kv_view_ref(view);
     w->out = out;
     return w;
+}
+
+void etcd_db_writer_set_version(struct etcd_db_writer *w, const char *version)
+{
+    w->version = version;
 }
 
 void etcd_db_writer_free(struct etcd_db_writer *w)

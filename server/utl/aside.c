@@ -76,7 +76,7 @@ static err_t check_empty(struct utl *u, const char *path)
     closedir(dir);
     if (err != OK)
         return err;
-    return empty ? OK : utl_fail(u, ERR_EXISTS, "%s is there already, and not empty: name another directory", path);
+    return empty ? OK : utl_fail(u, ERR_EXISTS, "%s already exists and is not empty: choose another directory", path);
 }
 
 /* How much of `path` names something that is there. */
@@ -191,7 +191,7 @@ err_t aside_data_dir(struct utl *u, const char *path, const char *keep_as, struc
         return err;
     a = name_member(path, keep_as);
     if (a.old != NULL && access(a.old, F_OK) == 0)
-        err = utl_fail(u, ERR_EXISTS, "%s is there already: rename or remove it", a.old);
+        err = utl_fail(u, ERR_EXISTS, "%s already exists: rename or remove it", a.old);
     if (err == OK)
         err = make_dir(u, &a, plain(path));
     return begin(u, a, err, true, out);
@@ -217,7 +217,7 @@ err_t aside_file(struct utl *u, const char *path, struct aside *out)
     err_t err;
 
     if (access(path, F_OK) == 0)
-        return utl_fail(u, ERR_EXISTS, "%s is there already: name another file", path);
+        return utl_fail(u, ERR_EXISTS, "%s already exists: choose another file name", path);
     a.to = plain(path);
     a.part = text("%s.part", a.to);
     a.from = text("%s", a.part);
@@ -247,7 +247,7 @@ static err_t replace(struct utl *u, struct aside *a)
     a->committed = rename(a->from, a->to) == 0;
     if (a->committed)
         return OK;
-    err = failed(u, "give its name to", a->to);
+    err = failed(u, "move the result to", a->to);
     a->committed = rename(a->old, a->to) != 0; /* then aside_settle() will try, and needs a->part to know */
     return err;
 }
@@ -257,7 +257,7 @@ static err_t change_places(struct utl *u, struct aside *a)
     if (renameat2(AT_FDCWD, a->from, AT_FDCWD, a->to, RENAME_EXCHANGE) != 0)
         return replace(u, a);
     a->committed = true; /* what is in a->part is the old one from here on */
-    return rename(a->from, a->old) == 0 ? OK : failed(u, "give its name to", a->old);
+    return rename(a->from, a->old) == 0 ? OK : failed(u, "move the result to", a->old);
 }
 
 err_t aside_commit(struct utl *u, struct aside *a)
@@ -267,7 +267,7 @@ err_t aside_commit(struct utl *u, struct aside *a)
     if (a->old != NULL)
         err = change_places(u, a);
     else if (rename(a->from, a->to) != 0)
-        err = failed(u, "give its name to", a->to);
+        err = failed(u, "move the result to", a->to);
     else
         a->committed = true;
     return err == OK ? sync_parent(u, a->to) : err;
@@ -280,7 +280,7 @@ static err_t settle(struct utl *u, const struct aside *a, bool is_old)
 
     if (placed != is_old || access(from, F_OK) != 0)
         return OK; /* it was killed before it changed a name */
-    return rename(from, to) == 0 ? sync_parent(u, to) : failed(u, "give its name to", to);
+    return rename(from, to) == 0 ? sync_parent(u, to) : failed(u, "move the result to", to);
 }
 
 err_t aside_settle(struct utl *u, const char *path, const char *keep_as, const char *in_old)

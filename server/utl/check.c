@@ -105,9 +105,9 @@ static err_t check_log(struct check *c, const char *dir)
 
     if (err != OK)
         return utl_fail(c->u, err, "%s: %s", dir,
-                        err == ERR_NOT_FOUND ? "there is no raft log: name its directory with --wal-dir"
+                        err == ERR_NOT_FOUND ? "no WAL found; if it is in another directory, pass --wal-dir"
                                              : err_text(err));
-    utl_progress_begin(c->u, "reading the raft log");
+    utl_progress_begin(c->u, "reading the WAL");
     while (checked == OK && (err = raft_log_walk_next(w, &i)) == OK) {
         raft_log_walk_progress(w, &done, &total);
         checked = check_item(c, dir, &i);
@@ -127,7 +127,8 @@ static err_t check_position(struct check *c, const char *tables, uint64_t applie
 {
     if (applied <= c->last_index || c->unread != OK)
         return OK;
-    return utl_fail(c->u, ERR_CORRUPT, "%s: it holds entry %" PRIu64 ", but the raft log ends at %" PRIu64, tables,
+    return utl_fail(c->u, ERR_CORRUPT,
+                    "%s: the database has applied entry %" PRIu64 ", but the WAL ends at entry %" PRIu64, tables,
                     applied, c->last_index);
 }
 
@@ -200,12 +201,12 @@ static err_t check_dir(struct check *c, const char *dir)
     if (!ours)
         snprintf(path, sizeof path, "%s/member/snap/db", dir);
     if (!ours && access(path, F_OK) != 0 && errno == ENOENT)
-        return utl_fail(
-            c->u, ERR_NOT_FOUND,
-            "%s is no data directory: it has neither member/LOCK, as those of orlop, nor member/snap/db, as "
-            "those of etcd",
-            dir);
+        return utl_fail(c->u, ERR_NOT_FOUND,
+                        "%s is not a data directory: it has neither member/LOCK (orlop) nor member/snap/db (etcd)",
+                        dir);
     err = lock(c->u, path, &fd);
+    if (err == OK && ours)
+        err = stored_member_check_current(c->u, dir);
     if (err == OK && line_has(&c->u->line, "wal-dir"))
         snprintf(wal, sizeof wal, "%s", line_text(&c->u->line, "wal-dir"));
     else if (err == OK && (err = data_dir_find_log(dir, report, wal)) != OK)
@@ -238,11 +239,11 @@ err_t utl_check(struct utl *u)
     if (err != OK)
         return err;
     if (c.damages > 0)
-        return utl_fail(u, ERR_CORRUPT, "%s is damaged: %s", path,
+        return utl_fail(u, ERR_CORRUPT, "%s is corrupt: %s", path,
                         S_ISDIR(st.st_mode) ? "restore a backup, or in a cluster remove the member and add it again"
                                             : "use another backup");
     if (c.unread != OK)
-        return utl_fail(u, c.unread, "not all of %s could be read: nothing is known of the rest", path);
-    printf("%s is whole\n", path);
+        return utl_fail(u, c.unread, "%s could not be read completely, so it was not verified", path);
+    printf("%s is intact\n", path);
     return OK;
 }

@@ -40,13 +40,13 @@ err_t check_tables_agree(struct utl *u, const char *path, struct kv_view *view)
     err_t err = read_keys(view);
 
     if (err != OK)
-        return utl_fail(u, err, "%s: there are not as many keys as were counted: %s", path, err_text(err));
+        return utl_fail(u, err, "%s: the number of keys differs from the stored count: %s", path, err_text(err));
     err = read_history(view);
     if (err != OK)
         return utl_fail(u, err, "%s: changes up to revision %" PRId64 " are missing: %s", path, kv_view_revision(view),
                         err_text(err));
     err = kv_view_hash(view, &hash); /* compares the changes by revision with those by key */
     if (err != OK)
-        return utl_fail(u, err, "%s: the tables contradict each other: %s", path, err_text(err));
+        return utl_fail(u, err, "%s: the key index and the history differ: %s", path, err_text(err));
     return OK;
 }

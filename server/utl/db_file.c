@@ -10,6 +10,7 @@ struct output {
     struct disk_file *file;
     uint64_t at;
     struct digest *digest;
+    const char *version;
 };
 
 static err_t put(struct utl *u, struct output *o, struct bytes part)
@@ -17,7 +18,7 @@ static err_t put(struct utl *u, struct output *o, struct bytes part)
     err_t err = o->disk->ops->write(o->disk, o->file, o->at, &part, 1);
 
     o->at += part.len;
-    return err == OK ? OK : utl_fail(u, err, "the file cannot be written: %s", err_text(err));
+    return err == OK ? OK : utl_fail(u, err, "cannot write the output file: %s", err_text(err));
 }
 
 static err_t write_pages(struct utl *u, struct output *o, struct kv_view *view)
@@ -27,10 +28,11 @@ static err_t write_pages(struct utl *u, struct output *o, struct kv_view *view)
     bool more = true;
     err_t err = OK;
 
+    etcd_db_writer_set_version(w, o->version);
     while (err == OK && more) {
         err = etcd_db_write(w, STEP_BYTES, &more);
         if (err != OK)
-            utl_fail(u, err, "the data cannot be read: %s", err_text(err));
+            utl_fail(u, err, "cannot read the database: %s", err_text(err));
         digest_add(o->digest, buf_bytes(&pages));
         if (err == OK)
             err = put(u, o, buf_bytes(&pages));
@@ -45,7 +47,7 @@ static err_t write_pages(struct utl *u, struct output *o, struct kv_view *view)
 
 err_t db_file_write(struct utl *u, struct disk *d, const char *path, struct kv_view *view, bool with_hash)
 {
-    struct output o = {.disk = d, .digest = digest_sha256_new()};
+    struct output o = {.disk = d, .digest = digest_sha256_new(), .version = u->etcd_version};
     uint8_t sha256[SHA256_BYTES];
     err_t err = d->ops->open(d, path, DISK_CREATE, &o.file);
 

@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "server/etcd/etcd_db_peek.h"
+#include "server/utl/etcd_v2_state.h"
 #include "server/utl/new_member.h"
 #include "server/utl/stored_member.h"
 #include "storage/raft_log_walk.h"
@@ -25,23 +27,30 @@ struct source {
     struct raft_hard_state state;
     struct raft_log_snapshot snapshot; /* newest one that counts */
     uint64_t last_index, entry_bytes;
+    struct v2_store v2; /* empty unless the data is of etcd 3.5 */
 };
 
 /* --- locks ------------------------------------------------------------------------------------------------- */
 
-/* What people give in place of a data directory of etcd's. */
-static err_t refuse_source(struct utl *u, const struct source *s, int error)
+/* An etcd that failed to start in a directory of orlop leaves a database with nothing applied. */
+static err_t refuse_orlop(struct utl *u, const struct source *s)
 {
     char format[sizeof s->db];
 
     snprintf(format, sizeof format, "%s/member/orlop.format", s->dir);
+    if (access(format, F_OK) != 0 || etcd_db_applied_index(s->disk, s->db) > 0)
+        return OK;
+    return utl_fail(u, ERR_EXISTS, "%s is already an orlop data directory: start orlop on it", s->dir);
+}
+
+static err_t refuse_source(struct utl *u, const struct source *s, int error)
+{
     if (error == ENOTDIR)
-        return utl_fail(u, ERR_NOT_DIRECTORY, "%s is a file: for a snapshot there is `orloputl snapshot restore`",
+        return utl_fail(u, ERR_NOT_DIRECTORY,
+                        "%s is a file, not a data directory: use `orloputl snapshot restore` for a snapshot file",
                         s->dir);
-    if (error == ENOENT && access(format, F_OK) == 0)
-        return utl_fail(u, ERR_EXISTS, "%s is a data directory of orlop already: start orlop on it", s->dir);
     if (error == ENOENT)
-        return utl_fail(u, ERR_NOT_FOUND, "%s is no data directory of etcd: %s is not there", s->dir, s->db);
+        return utl_fail(u, ERR_NOT_FOUND, "%s is not an etcd data directory: %s does not exist", s->dir, s->db);
     return utl_fail(u, err_of_errno(error), "cannot open %s: %s", s->db, strerror(error));
 }
 
@@ -80,7 +89,7 @@ static void note_snapshot(struct snapshots *all, const struct raft_log_snapshot 
 
 static err_t walk_error(struct utl *u, const struct raft_log_walk *w, err_t err)
 {
-    return utl_fail(u, err, "the raft log %s: %s", err == ERR_CORRUPT ? "is damaged" : "cannot be read",
+    return utl_fail(u, err, "etcd's WAL %s: %s", err == ERR_CORRUPT ? "is corrupt" : "cannot be read",
                     raft_log_walk_report(w));
 }
 
@@ -93,9 +102,12 @@ static err_t survey(struct utl *u, struct source *s)
     err_t err = raft_log_walk_new(s->disk, s->wal, &w);
 
     if (err == ERR_NOT_FOUND)
-        return utl_fail(u, err, "there is no raft log in %s: name its directory with --from-wal-dir", s->wal);
+        return utl_fail(u, err,
+                        "there is no WAL in %s. If etcd ran with --wal-dir, pass that directory to `orloputl import` "
+                        "as --from-wal-dir",
+                        s->wal);
     if (err != OK)
-        return utl_fail(u, err, "the raft log in %s cannot be read: %s", s->wal, err_text(err));
+        return utl_fail(u, err, "cannot read the WAL in %s: %s", s->wal, err_text(err));
     while ((err = raft_log_walk_next(w, &i)) == OK)
         if (i.kind == LOG_ITEM_STATE)
             s->state = i.state;
@@ -143,7 +155,7 @@ static err_t write_batch(struct copy *c, struct raft_hard_state state, bool sync
     err = raft_log_append(c->log, &w);
     c->count = 0;
     buf_clear(&c->data);
-    return err == OK ? OK : utl_fail(c->u, err, "the raft log cannot be written: %s", err_text(err));
+    return err == OK ? OK : utl_fail(c->u, err, "cannot write the new WAL: %s", err_text(err));
 }
 
 static err_t copy_entry(struct copy *c, const struct raft_log_entry *e)
@@ -151,14 +163,17 @@ static err_t copy_entry(struct copy *c, const struct raft_log_entry *e)
     err_t err = OK;
 
     if (e->index > c->last_index + 1)
-        return utl_fail(c->u, ERR_CORRUPT, "the raft log is damaged: entry %" PRIu64 " follows entry %" PRIu64,
-                        e->index, c->last_index);
+        return utl_fail(c->u, ERR_CORRUPT, "etcd's WAL is corrupt: entry %" PRIu64 " follows entry %" PRIu64, e->index,
+                        c->last_index);
     if (c->count == BATCH_ENTRIES || c->data.len >= BATCH_BYTES || (c->count > 0 && e->index != c->last_index + 1))
         err = write_batch(c, c->state, false);
     c->last_index = e->index;
     c->entries[c->count] = *e;
     c->entries[c->count++].data.data = (const uint8_t *)(uintptr_t)c->data.len;
-    buf_append_bytes(&c->data, e->data);
+    if (v2_store_is_client_request(e))
+        c->entries[c->count - 1].data.len = 0;
+    else
+        buf_append_bytes(&c->data, e->data);
     return err;
 }
 
@@ -215,11 +230,12 @@ static err_t copy_log(struct utl *u, const struct source *s, const struct new_me
         last.commit = applied;
     err = raft_log_create(&o, &c->log);
     if (err != OK)
-        utl_fail(u, err, "the raft log cannot be written: %s", err_text(err));
+        utl_fail(u, err, "cannot write the new WAL: %s", err_text(err));
     if (err == OK)
         err = copy_entries(c, s);
     if (err == OK && c->last_index < last.commit)
-        err = utl_fail(u, ERR_CORRUPT, "the raft log ends at entry %" PRIu64 ", but entry %" PRIu64 " was committed",
+        err = utl_fail(u, ERR_CORRUPT,
+                       "etcd's WAL is incomplete: it ends at entry %" PRIu64 ", but entry %" PRIu64 " was committed",
                        c->last_index, last.commit);
     if (err == OK)
         err = write_batch(c, last, true);
@@ -231,30 +247,62 @@ static err_t copy_log(struct utl *u, const struct source *s, const struct new_me
 
 /* --- the backend file ------------------------------------------------------------------------------------------ */
 
-/* A snapshot from the leader may have come when etcd stopped: then its file is beside the old one,
- * which it was about to replace. */
-static err_t choose_file(struct utl *u, struct source *s, const struct new_member *m)
+/* Only what the bucket `meta` says. */
+static err_t read_summary(struct utl *u, const struct source *s, const struct new_member *m,
+                          struct etcd_db_summary *out)
 {
     struct etcd_db_load_options o = {.disk = s->disk, .path = s->db, .tables = m->tables, .hash = ETCD_DB_HASH_SKIPPED};
     struct etcd_db_loader *l;
-    uint64_t index;
     err_t err = etcd_db_loader_new(&o, u->report, sizeof u->report, &l);
 
     if (err != OK)
         return err;
-    index = etcd_db_loader_summary(l)->at.index;
+    *out = *etcd_db_loader_summary(l);
     etcd_db_loader_free(l);
-    if (s->snapshot.index <= index)
-        return OK;
+    return OK;
+}
+
+/* A snapshot from the leader may have come when etcd stopped: then its file is beside the old one,
+ * which it was about to replace. */
+static err_t choose_file(struct utl *u, struct source *s, const struct new_member *m, struct etcd_db_summary *out)
+{
+    err_t err = read_summary(u, s, m, out);
+
+    if (err != OK || s->snapshot.index <= out->at.index)
+        return err;
     snprintf(s->db, sizeof s->db, "%s/member/snap/%016" PRIx64 ".snap.db", s->dir, s->snapshot.index);
     if (access(s->db, F_OK) == 0)
-        return OK;
+        return read_summary(u, s, m, out);
     if (errno != ENOENT)
         return utl_fail(u, err_of_errno(errno), "cannot open %s: %s", s->db, strerror(errno));
-    return utl_fail(u, ERR_CORRUPT,
-                    "the raft log begins behind entry %" PRIu64 ", the database ends at %" PRIu64
-                    ", and the snapshot between them is gone: %s",
-                    s->snapshot.index, index, s->db);
+    return utl_fail(
+        u, ERR_CORRUPT,
+        "etcd's data is incomplete: the WAL starts after entry %" PRIu64 ", the database ends at entry %" PRIu64
+        ", and the snapshot between them (%s) is missing. Restore a backup, or remove the member and add it again",
+        s->snapshot.index, out->at.index, s->db);
+}
+
+/* --- the v2 store of etcd 3.5 --------------------------------------------------------------------------------- */
+
+/* etcd 3.5 writes no storage version, but keeps the one that an export gave it. */
+static bool is_of_3_5(const struct etcd_db_summary *file)
+{
+    return file->storage_version[0] == '\0' || strncmp(file->storage_version, "3.5.", strlen("3.5.")) == 0;
+}
+
+static err_t read_v2_store(struct utl *u, const struct etcd_member_options *o, struct source *s, uint64_t applied)
+{
+    const struct etcd_v2_source from = {
+        .disk = s->disk, .dir = s->dir, .wal = s->wal, .db = s->db, .snapshot = &s->snapshot, .applied_index = applied};
+    err_t err = etcd_v2_state_read(u, &from, &s->v2);
+
+    if (err != OK || s->v2.client_key[0] == '\0' || o->drop_v2_data)
+        return err;
+    return utl_fail(u, ERR_VERSION,
+                    "clients have written to etcd's v2 store (for example %s), and orlop has no v2 API. Copy what you "
+                    "need to the v3 API with etcd, then import without the v2 data: `orloputl import %s --data-dir "
+                    "NEW-DIR --drop-v2-data`",
+                    s->v2.client_key, s->dir);
 }
 
 /* --- all of it --------------------------------------------------------------------------------------------------- */
@@ -271,7 +319,9 @@ static err_t open_source(struct utl *u, const struct etcd_member_options *o, str
         snprintf(s->wal, sizeof s->wal, "%s", o->from_wal_dir);
     else
         snprintf(s->wal, sizeof s->wal, "%s/member/wal", s->dir);
-    err = take_lock(u, s, o->keep_as != NULL);
+    err = refuse_orlop(u, s);
+    if (err == OK)
+        err = take_lock(u, s, o->keep_as != NULL);
     return err == OK ? survey(u, s) : err;
 }
 
@@ -280,6 +330,7 @@ static void close_source(struct source *s)
     if (s->lock >= 0)
         close(s->lock);
     disk_destroy(s->disk);
+    v2_store_deinit(&s->v2);
 }
 
 /* Values are in two tables, compressed if they can be: no more than this is needed, and mostly
@@ -291,27 +342,34 @@ static err_t check_space(struct utl *u, const struct source *s, const char *data
     uint64_t needed, there;
 
     if (stat(s->db, &db) != 0 || statvfs(data_dir, &disk) != 0)
-        return utl_fail(u, err_of_errno(errno), "cannot see how much space is free: %s", strerror(errno));
+        return utl_fail(u, err_of_errno(errno), "cannot determine the free disk space: %s", strerror(errno));
     needed = 2 * (uint64_t)db.st_size + s->entry_bytes;
     there = (uint64_t)disk.f_bavail * disk.f_frsize;
     if (there >= needed)
         return OK;
-    return utl_fail(u, ERR_NO_SPACE,
-                    "no space left on its disk: up to %" PRIu64 " MiB are needed, %" PRIu64 " MiB are free",
-                    (needed >> 20) + 1, there >> 20);
+    return utl_fail(
+        u, ERR_NO_SPACE,
+        "no space left on its disk: the import needs up to %" PRIu64 " MiB and %" PRIu64
+        " MiB are free. Free some space, or import to another disk with `orloputl import %s --data-dir NEW-DIR`",
+        (needed >> 20) + 1, there >> 20, s->dir);
 }
 
-static err_t fill(struct utl *u, struct source *s, struct new_member *m)
+static err_t fill(struct utl *u, const struct etcd_member_options *o, struct source *s, struct new_member *m)
 {
     struct etcd_db_load_options load = {.disk = s->disk, .path = s->db, .hash = ETCD_DB_HASH_SKIPPED};
     struct etcd_db_summary summary;
-    err_t err = choose_file(u, s, m);
+    err_t err = choose_file(u, s, m, &summary);
 
+    if (err == OK && summary.at.term == 0)
+        err = utl_fail(u, ERR_VERSION,
+                       "%s was written by etcd 3.4 or older: upgrade the member to etcd 3.5, stop it, and try again",
+                       s->db);
+    if (err == OK && is_of_3_5(&summary)) {
+        err = read_v2_store(u, o, s, summary.at.index);
+        load.membership = &s->v2.membership;
+    }
     if (err == OK)
         err = new_member_load(u, m, load, &summary);
-    if (err == OK && summary.at.term == 0)
-        err = utl_fail(u, ERR_VERSION, "%s was written by etcd 3.4 or older: start etcd 3.5 on it once, and stop it",
-                       s->db);
     return err == OK ? copy_log(u, s, m, summary.at.index) : err;
 }
 
@@ -344,14 +402,14 @@ err_t etcd_member_import(struct utl *u, const struct etcd_member_options *o, str
     if (err == OK)
         err = new_member_begin(u, o->data_dir, o->wal_dir, o->keep_as, &m);
     if (err == OK)
-        err = fill(u, &s, &m);
+        err = fill(u, o, &s, &m);
     if (err == OK)
         err = try_out(u, &m, &status);
     utl_progress_end(u);
     if (err == OK)
         err = new_member_commit(u, &m);
     if (err == OK)
-        *out = (struct etcd_member_result){s.member_id, s.cluster_id, status.revision};
+        *out = (struct etcd_member_result){s.member_id, s.cluster_id, status.revision, s.v2.client_key[0] != '\0'};
     new_member_deinit(&m);
     close_source(&s);
     return err;

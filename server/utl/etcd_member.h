@@ -4,6 +4,9 @@
  * applied by the code that applies everything else, already here, so that a log that cannot be is
  * refused before the new directory has its name.
  *
+ * Data of etcd 3.5 takes its membership from the .snap file and the WAL, as that version does
+ * (server/etcd/v2_store.h). Requests of the v2 API become empty entries in the new log.
+ *
  * The old directory is only read. But the member must not run from both. */
 #ifndef ORLOP_SERVER_UTL_ETCD_MEMBER_H
 #define ORLOP_SERVER_UTL_ETCD_MEMBER_H
@@ -14,11 +17,13 @@ struct etcd_member_options {
     const char *from, *from_wal_dir; /* "": inside, as with the next */
     const char *data_dir, *wal_dir;
     const char *keep_as; /* see new_member_begin() */
+    bool drop_v2_data;   /* otherwise a source with data of the v2 API is refused */
 };
 
 struct etcd_member_result {
     uint64_t member_id, cluster_id;
     int64_t revision;
+    bool dropped_v2_data;
 };
 
 MUST_CHECK err_t etcd_member_import(struct utl *u, const struct etcd_member_options *o, struct etcd_member_result *out);

@@ -10,9 +10,11 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/version.h"
 #include "server/etcd/v2_members.h"
 #include "server/utl/aside.h"
 #include "server/utl/db_file.h"
+#include "server/utl/owner.h"
 #include "server/utl/stored_member.h"
 
 /* --- a data directory --------------------------------------------------------------------------------------------- */
@@ -60,11 +62,21 @@ static err_t write_log(struct disk *d, const struct booted *b, const struct raft
     return err;
 }
 
+/* "3.7.0", or "" for a cluster that has not decided on a version yet. */
+static const char *version_written(const struct utl *u, const struct booted *b)
+{
+    return u->etcd_version != NULL ? u->etcd_version : b->first->cluster->cluster_version;
+}
+
 static err_t write_dir(struct utl *u, const char *path, const struct booted *b)
 {
     static const char *const dirs[] = {"member", "member/snap", "member/wal"};
     struct raft_log_snapshot at = position_of(b->first);
     struct disk *d = disk_posix_new(path);
+    struct cluster_info cluster = {.members = b->first->cluster->members,
+                                   .member_count = b->first->cluster->member_count,
+                                   .removed = b->first->cluster->removed,
+                                   .removed_count = b->first->cluster->removed_count};
     struct buf json = {0};
     err_t err = OK;
 
@@ -72,12 +84,13 @@ static err_t write_dir(struct utl *u, const char *path, const struct booted *b)
         err = d->ops->mkdir(d, dirs[i]);
     if (err == OK)
         err = write_log(d, b, &at);
-    v2_members_encode(b->first->cluster, &json);
+    snprintf(cluster.cluster_version, sizeof cluster.cluster_version, "%s", version_written(u, b));
+    v2_members_encode(&cluster, &json);
     if (err == OK)
         err = snap_file_write(d, "member/snap", &at, buf_bytes(&json));
     buf_deinit(&json);
     if (err != OK)
-        utl_fail(u, err, "the raft log cannot be written: %s", err_text(err));
+        utl_fail(u, err, "cannot write the new WAL: %s", err_text(err));
     if (err == OK)
         err = db_file_write(u, d, "member/snap/db", b->first->view, false);
     for (size_t i = ARRAY_LEN(dirs); err == OK && i > 0; i--)
@@ -104,25 +117,73 @@ static err_t write_aside(struct utl *u, const char *target, const struct booted 
     return err;
 }
 
+static void print_version(const struct utl *u, const struct booted *b)
+{
+    unsigned major, minor;
+
+    if (!version_parse(version_written(u, b), &major, &minor))
+        return;
+    printf("The export is for etcd %u.%u.%s\n", major, minor,
+           u->etcd_version == NULL && minor > UTL_OLDEST_MINOR ? " For an older etcd, export again with --etcd-version."
+                                                               : "");
+}
+
+/* An orlop member refuses a peer that it knew as orlop and that returns with another data directory. */
+static void print_next_steps(const struct booted *b)
+{
+    if (b->first->cluster->member_count > 1)
+        printf(
+            "The cluster has %zu members. etcd can take this member's place only if no other member runs orlop:\n"
+            "  - To roll back the whole cluster, stop all members, export each one, then start etcd on all of them.\n"
+            "  - To roll back one member at a time, delete this export, start orlop again, and run\n"
+            "    `orlopctl adopt --back NAME`.\n",
+            b->first->cluster->member_count);
+    puts("Start etcd with orlop's flags, but with --data-dir set to the export, and without --wal-dir and the flags\n"
+         "that only orlop has. The files must belong to the user that runs etcd.\n"
+         "Once etcd has run, do not start orlop on the old directory: two members would have the same ID.");
+}
+
+/* The output belongs to the user who asked for it; whatever recovery writes in `dir` belongs to that directory's owner. */
+static err_t export_member(struct utl *u, const char *dir, const char *target)
+{
+    struct stored_member m;
+    err_t err = utl_assume_owner(u, dir), closing;
+
+    utl_progress_begin(u, "exporting");
+    if (err == OK)
+        err = stored_member_open(u, dir, line_text(&u->line, "wal-dir"), &m);
+    if (err != OK)
+        return err;
+    owner_drop();
+    err = write_aside(u, target, &m.booted);
+    utl_progress_end(u);
+    if (err == OK) {
+        printf("Exported %s to %s: revision %" PRId64 "\n", dir, target, kv_view_revision(m.booted.first->view));
+        print_version(u, &m.booted);
+        if (line_has(&u->line, "directory"))
+            print_next_steps(&m.booted);
+    }
+    closing = utl_assume_owner(u, dir);
+    stored_member_close(&m);
+    return err != OK ? err : closing;
+}
+
 err_t utl_export(struct utl *u)
 {
-    const char *target = u->line.args[0], *dir = line_text(&u->line, "data-dir");
-    struct stored_member m;
+    char version[16];
+    unsigned minor;
     err_t err;
 
     if (!line_has(&u->line, "data-dir"))
-        return utl_misused(u, "export needs --data-dir: the directory to read");
-    utl_progress_begin(u, "exporting");
-    err = stored_member_open(u, dir, line_text(&u->line, "wal-dir"), &m);
-    if (err != OK)
-        return err;
-    err = write_aside(u, target, &m.booted);
-    utl_progress_end(u);
-    if (err == OK)
-        printf("Exported %s to %s: revision %" PRId64 "\n", dir, target, kv_view_revision(m.booted.first->view));
-    if (err == OK && line_has(&u->line, "directory"))
-        puts("Start etcd on it with the flags that orlop had. Do not start orlop on the old directory again:\n"
-             "it would be a second member under the same id.");
-    stored_member_close(&m);
+        return utl_misused(u, "export requires --data-dir, the directory to read");
+    if (line_given(&u->line, "etcd-version")) {
+        err = utl_version_flag(u, "etcd-version", &minor);
+        if (err != OK)
+            return err;
+        snprintf(version, sizeof version, "3.%u.0", minor);
+        u->etcd_version = version;
+    }
+    err = export_member(u, line_text(&u->line, "data-dir"), u->line.args[0]);
+    u->etcd_version = NULL;
     return err;
 }

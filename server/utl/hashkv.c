@@ -31,8 +31,10 @@ static err_t hash_view(struct utl *u, struct kv_view *view)
 static err_t hash_member(struct utl *u, const char *path)
 {
     struct stored_member m;
-    err_t err = stored_member_open(u, path, line_text(&u->line, "wal-dir"), &m);
+    err_t err = utl_assume_owner(u, path);
 
+    if (err == OK)
+        err = stored_member_open(u, path, line_text(&u->line, "wal-dir"), &m);
     if (err != OK)
         return err;
     err = hash_view(u, m.booted.first->view);

@@ -4,6 +4,7 @@
 
 #include "server/utl/aside.h"
 #include "server/utl/etcd_member.h"
+#include "server/utl/stored_member.h"
 
 #define KEPT_AS "member.etcd"
 enum { LOCK_TIMEOUT_MS = 1 }; /* a start does not wait for another orlop either */
@@ -15,27 +16,32 @@ static bool look_at(const char *data_dir, const char *name, struct stat *out)
     return (size_t)snprintf(path, sizeof path, "%s/%s", data_dir, name) < sizeof path && lstat(path, out) == 0;
 }
 
+static bool is_orlops(const char *data_dir)
+{
+    struct stat format;
+
+    return look_at(data_dir, "member/orlop.format", &format);
+}
+
 static bool is_for_us(const char *data_dir, const char *wal_dir)
 {
-    struct stat db, ours, member, dir;
+    struct stat db, member, dir;
 
-    return look_at(data_dir, "member/snap/db", &db) && !look_at(data_dir, "member/orlop.format", &ours) &&
-           wal_dir[0] == '\0' && look_at(data_dir, "member", &member) && S_ISDIR(member.st_mode) &&
-           stat(data_dir, &dir) == 0 && dir.st_dev == member.st_dev;
+    return look_at(data_dir, "member/snap/db", &db) && !is_orlops(data_dir) && wal_dir[0] == '\0' &&
+           look_at(data_dir, "member", &member) && S_ISDIR(member.st_mode) && stat(data_dir, &dir) == 0 &&
+           dir.st_dev == member.st_dev;
 }
 
 static void tell(const struct utl *u, const char *data_dir, const struct etcd_member_result *r)
 {
-    char kept[4096], back[4096];
+    char kept[4096];
 
     snprintf(kept, sizeof kept, "%s/" KEPT_AS, data_dir);
-    snprintf(back, sizeof back, "stop orlop, `orloputl export NEW --directory --data-dir %s`, start etcd on NEW",
-             data_dir);
-    log_warn(u->logger,
-             "imported etcd's data; what etcd left is kept until you delete it: etcd must not run on it as this member "
-             "while orlop does",
-             F_STR("kept", kept), F_STR("to-go-back", back), F_ID("local-member-id", r->member_id),
-             F_ID("cluster-id", r->cluster_id), F_INT("revision", r->revision));
+    log_warn(
+        u->logger,
+        "imported etcd's data; etcd's old files are kept until you delete them, and etcd must not be started on them",
+        F_STR("kept", kept), F_STR("to-go-back", "orlopctl adopt --back MEMBER-NAME"),
+        F_ID("local-member-id", r->member_id), F_ID("cluster-id", r->cluster_id), F_INT("revision", r->revision));
 }
 
 static err_t import(struct utl *u, const char *data_dir)
@@ -45,7 +51,7 @@ static err_t import(struct utl *u, const char *data_dir)
     struct etcd_member_result r;
     err_t err;
 
-    log_info(u->logger, "the data directory is etcd's: importing it", F_STR("data-dir", data_dir));
+    log_info(u->logger, "the data directory belongs to etcd: importing it", F_STR("data-dir", data_dir));
     err = etcd_member_import(u, &o, &r);
     if (err == OK)
         tell(u, data_dir, &r);
@@ -58,15 +64,15 @@ err_t import_in_place(const char *data_dir, const char *wal_dir, struct logger *
     struct utl u = {.logger = logger, .lock_timeout_ms = LOCK_TIMEOUT_MS, .told = signal};
     err_t err = aside_settle(&u, data_dir, KEPT_AS, "snap/db");
 
+    if (err == OK && is_orlops(data_dir))
+        err = stored_member_check_current(&u, data_dir);
     if (err != OK)
         snprintf(report, report_size, "%s", u.report);
     if (err != OK || !is_for_us(data_dir, wal_dir))
         return err;
     err = import(&u, data_dir);
     if (err != OK)
-        snprintf(report, report_size,
-                 "data directory %s is etcd's, and cannot be imported: %s (`orloputl import %s --data-dir NEW` makes "
-                 "one for orlop elsewhere)",
-                 data_dir, u.report[0] != '\0' ? u.report : err_text(err), data_dir);
+        snprintf(report, report_size, "cannot import etcd's data directory %s: %s", data_dir,
+                 u.report[0] != '\0' ? u.report : err_text(err));
     return err;
 }

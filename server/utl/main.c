@@ -11,56 +11,58 @@ enum { EXIT_BAD_ARGUMENTS = 128 }; /* as etcdutl */
 /* --- what it can do ------------------------------------------------------------------------------------------------- */
 
 static const struct flag common_flags[] = {
-    {"write-out", 'w', FLAG_TEXT, "simple", "how results are printed: simple, json, fields, table"},
-    {"timeout", 0, FLAG_DURATION, "10s", "how long to wait for a data directory in use; 0s: for ever"},
-    {"help", 'h', FLAG_SWITCH, NULL, "say how a command is used"},
+    {"write-out", 'w', FLAG_TEXT, "simple", "output format: simple, json, fields, table"},
+    {"timeout", 0, FLAG_DURATION, "10s", "how long to wait for a locked data directory; 0s: no limit"},
+    {"help", 'h', FLAG_SWITCH, NULL, "show help for a command"},
     {0},
 };
 static const struct flag restore_flags[] = {
-    {"data-dir", 0, FLAG_TEXT, NULL, "the directory to make; without it NAME.etcd"},
-    {"wal-dir", 0, FLAG_TEXT, NULL, "a directory of its own for the raft log"},
+    {"data-dir", 0, FLAG_TEXT, NULL, "the data directory to create; default: NAME.etcd"},
+    {"wal-dir", 0, FLAG_TEXT, NULL, "a separate directory for the new WAL"},
     {"name", 0, FLAG_TEXT, "default", "the member's name"},
     {"initial-cluster", 0, FLAG_TEXT, "default=http://localhost:2380",
      "all members of the new cluster, as NAME=URL,NAME=URL"},
-    {"initial-cluster-token", 0, FLAG_TEXT, "etcd-cluster", "what tells the new cluster from others"},
-    {"initial-advertise-peer-urls", 0, FLAG_TEXT, "http://localhost:2380", "where the other members reach this one"},
-    {"bump-revision", 0, FLAG_INT, "1000000000", "how far revisions jump; 0: they go on as in the file"},
-    {"mark-compacted", 0, FLAG_SWITCH, "true", "compact all before the jump: watchers and caches begin anew"},
-    {"skip-hash-check", 0, FLAG_SWITCH, NULL, "take a file without a right hash at its end"},
-    {"initial-memory-map-size", 0, FLAG_INT, NULL, "for etcdutl's sake; without effect"},
+    {"initial-cluster-token", 0, FLAG_TEXT, "etcd-cluster", "a token that distinguishes the new cluster from others"},
+    {"initial-advertise-peer-urls", 0, FLAG_TEXT, "http://localhost:2380", "this member's peer URLs"},
+    {"bump-revision", 0, FLAG_INT, "1000000000", "how much to add to the revision; 0: keep it"},
+    {"mark-compacted", 0, FLAG_SWITCH, "true", "compact at the new revision, so that watchers and caches resync"},
+    {"skip-hash-check", 0, FLAG_SWITCH, NULL, "accept a file whose checksum is missing or wrong"},
+    {"initial-memory-map-size", 0, FLAG_INT, NULL, "ignored; accepted for compatibility with etcdutl"},
     {0},
 };
 static const struct flag backup_list_flags[] = {
-    {"target", 0, FLAG_TEXT, NULL, "where the backup is, as the server's --backup-target; needed"},
+    {"target", 0, FLAG_TEXT, NULL, "the backup location, as in the server's --backup-target (required)"},
     {0},
 };
 static const struct flag backup_restore_flags[] = {
-    {"target", 0, FLAG_TEXT, NULL, "where the backup is, as the server's --backup-target; needed"},
-    {"revision", 0, FLAG_INT, NULL, "the state to restore, by its revision; without it the newest"},
-    {"time", 0, FLAG_TEXT, NULL, "the state to restore, by its time"},
-    {"cluster", 0, FLAG_TEXT, NULL, "the cluster's id, where several have their backups"},
+    {"target", 0, FLAG_TEXT, NULL, "the backup location, as in the server's --backup-target (required)"},
+    {"revision", 0, FLAG_INT, NULL, "the revision to restore; default: the newest"},
+    {"time", 0, FLAG_TEXT, NULL, "the point in time to restore"},
+    {"cluster", 0, FLAG_TEXT, NULL, "the cluster ID, if the target holds backups of several clusters"},
     {0},
 };
 static const struct flag import_flags[] = {
-    {"data-dir", 0, FLAG_TEXT, NULL, "the directory to make; needed"},
-    {"wal-dir", 0, FLAG_TEXT, NULL, "a directory of its own for the raft log"},
-    {"from-wal-dir", 0, FLAG_TEXT, NULL, "the raft log's own directory in etcd, if it has one"},
+    {"data-dir", 0, FLAG_TEXT, NULL, "the data directory to create (required)"},
+    {"wal-dir", 0, FLAG_TEXT, NULL, "a separate directory for the new WAL"},
+    {"from-wal-dir", 0, FLAG_TEXT, NULL, "etcd's --wal-dir, if it had one"},
+    {"drop-v2-data", 0, FLAG_SWITCH, NULL, "import even if etcd holds v2 keys, and leave those out"},
     {0},
 };
 static const struct flag export_flags[] = {
-    {"data-dir", 0, FLAG_TEXT, NULL, "the directory to read; needed"},
-    {"wal-dir", 0, FLAG_TEXT, NULL, "its raft log's own directory, if it has one"},
-    {"directory", 0, FLAG_SWITCH, NULL, "make a data directory for etcd, not a snapshot file"},
+    {"data-dir", 0, FLAG_TEXT, NULL, "the data directory to read (required)"},
+    {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
+    {"directory", 0, FLAG_SWITCH, NULL, "write an etcd data directory instead of a snapshot file"},
+    {"etcd-version", 0, FLAG_TEXT, NULL, "write for this etcd, such as 3.5; default: the cluster version"},
     {0},
 };
 static const struct flag check_flags[] = {
-    {"wal-dir", 0, FLAG_TEXT, NULL, "the raft log's own directory, if it has one"},
-    {"skip-hash-check", 0, FLAG_SWITCH, NULL, "take a file without a right hash at its end"},
+    {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
+    {"skip-hash-check", 0, FLAG_SWITCH, NULL, "accept a file whose checksum is missing or wrong"},
     {0},
 };
 static const struct flag hashkv_flags[] = {
-    {"wal-dir", 0, FLAG_TEXT, NULL, "the raft log's own directory, if it has one"},
-    {"rev", 0, FLAG_INT, NULL, "up to this revision; without it the newest"},
+    {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
+    {"rev", 0, FLAG_INT, NULL, "hash up to this revision; default: the newest"},
     {0},
 };
 static const struct flag defrag_flags[] = {
@@ -69,8 +71,8 @@ static const struct flag defrag_flags[] = {
 };
 static const struct flag migrate_flags[] = {
     {"data-dir", 0, FLAG_TEXT, NULL, "the member's data directory"},
-    {"target-version", 0, FLAG_TEXT, NULL, "the version of etcd that is to read the data, such as 3.6"},
-    {"force", 0, FLAG_SWITCH, NULL, "for etcdutl's sake; without effect"},
+    {"target-version", 0, FLAG_TEXT, NULL, "the etcd version that will read the data, such as 3.6"},
+    {"force", 0, FLAG_SWITCH, NULL, "ignored; accepted for compatibility with etcdutl"},
     {0},
 };
 
@@ -78,59 +80,61 @@ static const struct command commands[] = {
     {"snapshot", "COMMAND", "snapshot files", {NULL}, NULL, NULL},
     {"snapshot status",
      "FILE",
-     "say what is in a snapshot file",
+     "show a snapshot file's hash, revision and size",
      {.utl = utl_status},
-     .more = "Hash, revision, number of keys, size and version. `orloputl check` also looks at the hash at its end.\n"},
+     .more = "Prints the hash, revision, key count, size and storage version. To verify the checksum, use `orloputl "
+             "check`.\n"},
     {"snapshot restore",
      "FILE",
-     "make a data directory of a snapshot file",
+     "create a data directory from a snapshot file",
      {.utl = utl_restore},
      restore_flags,
-     "The member begins a new cluster. For a cluster of several run it once for each of them, with the same FILE,\n"
-     "--initial-cluster and --initial-cluster-token. Revisions jump, so that no client takes one of the new cluster "
-     "for\n"
-     "one of the old. member/snap/db of a data directory of etcd's is such a FILE, too, with --skip-hash-check.\n"},
+     "The member starts a new cluster. For several members, run it once for each, with the same FILE,\n"
+     "--initial-cluster and --initial-cluster-token. The revision is raised so that clients cannot mistake new\n"
+     "revisions for old ones. With --skip-hash-check, FILE may be member/snap/db from an etcd data directory.\n"},
     {"backup", "COMMAND", "continuous backups", {NULL}, NULL, NULL},
     {"backup list",
      "",
-     "say what can be restored from a continuous backup",
+     "list the time ranges that a backup can restore",
      {.utl = utl_backup_list},
      backup_list_flags,
-     "A line for each stretch of time without a gap.\n"},
+     "Prints one line for each time range without a gap.\n"},
     {"backup restore",
      "FILE",
-     "make a snapshot file of any moment in a continuous backup",
+     "write a snapshot file for a point in time",
      {.utl = utl_backup_restore},
      backup_restore_flags,
-     "A time is 14:30, 2026-01-31T12:00:00Z, 10m (ago), now, or what `date` prints. A revision that was there twice "
-     "needs\n"
-     "a time, too. Beside FILE there must be room for the data twice.\n"},
+     "--time accepts 14:30, 2026-01-31T12:00:00Z, 10m (ago), now, or the output of `date`. If a revision occurs\n"
+     "more than once in the backup, give --time as well. FILE's disk needs free space of twice the data size.\n"},
     {"import",
      "ETCD-DIR",
-     "make a data directory of a stopped etcd's",
+     "convert a stopped etcd's data directory",
      {.utl = utl_import},
      import_flags,
-     "For the same member of the same cluster. Never start etcd on the old directory again.\n"},
+     "The result is the same member of the same cluster. ETCD-DIR is not changed; never start etcd on it again.\n"
+     "Reads data of etcd 3.5 and newer. orlop has no v2 API, so data with v2 keys requires --drop-v2-data.\n"},
     {"export",
      "TARGET",
-     "write a stopped member's state for etcd",
+     "convert a stopped member's data for etcd",
      {.utl = utl_export},
      export_flags,
-     "TARGET becomes a snapshot file of etcd's or, with --directory, a data directory that etcd starts from.\n"},
+     "TARGET becomes an etcd snapshot file or, with --directory, an etcd data directory for the same member.\n"
+     "To roll back a cluster, stop and export all members before you start etcd, with the same --etcd-version.\n"
+     "To roll back one member at a time, use `orlopctl adopt --back`.\n"},
     {"check",
      "DIR|FILE",
-     "say what is wrong with a data directory or a snapshot file",
+     "check a data directory or snapshot file for corruption",
      {.utl = utl_check},
      check_flags,
-     "Reads all of it, orlop's or etcd's, and changes nothing.\n"},
+     "Reads all data, of orlop or of etcd, and changes nothing. Exit status 0 means that the data is intact.\n"},
     {"hashkv",
      "DIR|FILE",
-     "hash the history of all keys, as the HashKV call does",
+     "hash the key history, as the HashKV RPC does",
      {.utl = utl_hashkv},
      hashkv_flags,
-     "A FILE is loaded into tables below $TMPDIR, or /var/tmp, for that.\n"},
-    {"defrag", "", "nothing: space comes back by itself", {.utl = utl_defrag}, defrag_flags, NULL},
-    {"migrate", "", "nothing: the data fits every version of etcd", {.utl = utl_migrate}, migrate_flags, NULL},
+     "A FILE is first loaded into a temporary database in $TMPDIR (default: /var/tmp).\n"},
+    {"defrag", "", "no effect: disk space is reclaimed automatically", {.utl = utl_defrag}, defrag_flags, NULL},
+    {"migrate", "", "no effect: use export --etcd-version", {.utl = utl_migrate}, migrate_flags, NULL},
     PROGRAM_COMMANDS("orloputl"),
 };
 
@@ -142,19 +146,18 @@ static const char *const of_servers[] = {"orlopctl snapshot save", "orlopctl ado
 const struct program program = {
     .name = "orloputl",
     .purpose = "work on backup files and on the data directories of stopped members",
-    .about = "It needs no server. What it makes appears whole or not at all.\n",
+    .about = "It needs no running server. A command that fails or is interrupted leaves no partial output.\n",
     .commands = commands,
     .flags = common_flags,
     .etcds = etcdutls,
     .elsewhere = of_servers,
     .lists_all = true,
-    .manual = ".SH EXIT STATUS\n0: done. 1: refused or failed, with a line that says why. 128: wrong arguments. An "
-              "interrupted "
-              "run ends by its\nsignal.\n"
+    .manual = ".SH EXIT STATUS\n0: success. 1: failure, with a message that gives the reason. 128: invalid arguments.\n"
+              "An interrupted run is terminated by its signal.\n"
               ".SH EXAMPLES\n.EX\n"
-              "orloputl import /var/lib/etcd \\-\\-data\\-dir /var/lib/orlop\n"
-              "orloputl snapshot restore backup.db \\-\\-data\\-dir /var/lib/orlop\n"
-              "orloputl check /var/lib/orlop\n.EE\n"
+              "orloputl import /var/lib/etcd \\-\\-data\\-dir /var/lib/orlop/data\n"
+              "orloputl snapshot restore backup.db \\-\\-data\\-dir /var/lib/orlop/data\n"
+              "orloputl check /var/lib/orlop/data\n.EE\n"
               ".SH SEE ALSO\n.BR orlop (8),\n.BR orlopctl (1)\n",
 };
 
@@ -167,7 +170,7 @@ static err_t nothing_to_do(struct utl *u, const char *what)
     err_t err;
 
     if (*dir == '\0')
-        return utl_misused(u, "--data-dir is needed");
+        return utl_misused(u, "--data-dir is required");
     err = stored_member_check(u, dir);
     if (err == OK)
         printf("Nothing to do: %s\n", what);
@@ -176,23 +179,33 @@ static err_t nothing_to_do(struct utl *u, const char *what)
 
 err_t utl_defrag(struct utl *u)
 {
-    return nothing_to_do(u, "orlop gives space back by itself");
+    return nothing_to_do(u, "orlop reclaims disk space automatically");
+}
+
+err_t utl_version_flag(struct utl *u, const char *flag, unsigned *minor)
+{
+    const char *text = line_text(&u->line, flag);
+    unsigned major, own_major, own_minor;
+    int end = 0;
+
+    if (sscanf(text, "%u.%u%n", &major, minor, &end) != 2 || text[end] != '\0')
+        return utl_misused(u, "--%s requires a version as MAJOR.MINOR, such as 3.6", flag);
+    if (!version_parse(ETCD_VERSION, &own_major, &own_minor) || major != own_major || *minor < UTL_OLDEST_MINOR ||
+        *minor > own_minor)
+        return utl_misused(u, "--%s %s is not supported: use 3.%d to %s", flag, text, UTL_OLDEST_MINOR,
+                           ETCD_VERSION_SHORT);
+    return OK;
 }
 
 err_t utl_migrate(struct utl *u)
 {
-    const char *target = line_text(&u->line, "target-version");
-    unsigned major, minor, own_major, own_minor;
-    int end = 0;
+    unsigned minor;
+    err_t err = utl_version_flag(u, "target-version", &minor);
 
-    if (sscanf(target, "%u.%u%n", &major, &minor, &end) != 2 || target[end] != '\0')
-        return utl_misused(u, "--target-version is needed, as MAJOR.MINOR: 3.6");
-    if (sscanf(ETCD_VERSION, "%u.%u", &own_major, &own_minor) != 2 || major != own_major || minor < 5 ||
-        minor > own_minor)
-        return utl_misused(u, "--target-version %s: 3.5 to %s are possible", target, ETCD_VERSION_SHORT);
-    return nothing_to_do(
-        u, "orlop's data does not depend on the version of etcd, and `orloputl export` writes for the one that the "
-           "cluster speaks");
+    if (err != OK)
+        return err;
+    return nothing_to_do(u, "orlop's data does not depend on an etcd version. To write data for an older etcd, use "
+                            "`orloputl export --etcd-version`");
 }
 
 /* --- a run ---------------------------------------------------------------------------------------------------------- */
@@ -228,7 +241,7 @@ static err_t run(struct utl *u)
     bool wanted = *c->arguments != '\0'; /* all have one or none */
 
     if (u->line.arg_count != wanted)
-        return utl_misused(u, wanted ? "%s needs %s" : "%s takes no arguments", c->name, c->arguments);
+        return utl_misused(u, wanted ? "%s requires %s" : "%s takes no arguments", c->name, c->arguments);
     u->lock_timeout_ms = line_ms(&u->line, "timeout");
     sigprocmask(SIG_BLOCK, &u->signals, NULL);
     return c->run.utl(u);

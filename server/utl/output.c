@@ -21,7 +21,7 @@ err_t utl_check_format(struct utl *u)
 {
     if (is(u, "simple") || is(u, "json") || is(u, "fields") || is(u, "table"))
         return OK;
-    return utl_misused(u, "--write-out %s is not possible here: simple, json, fields, table",
+    return utl_misused(u, "--write-out %s is not supported: use simple, json, fields or table",
                        line_text(&u->line, "write-out"));
 }
 

@@ -6,6 +6,7 @@
 
 #include "server/server_boot.h"
 #include "server/utl/new_member.h"
+#include "server/utl/stored_member.h"
 
 /* The settings as the server reads them, so that they mean the same. */
 static err_t read_settings(struct utl *u, struct config **out)
@@ -58,7 +59,7 @@ static err_t write_log(struct utl *u, const struct new_member *m, const struct b
     err_t err = raft_log_create(&o, &log);
 
     if (err != OK)
-        return utl_fail(u, err, "the raft log cannot be written: %s", err_text(err));
+        return utl_fail(u, err, "cannot write the new WAL: %s", err_text(err));
     raft_log_close(log);
     return OK;
 }
@@ -105,7 +106,9 @@ err_t utl_restore(struct utl *u)
         snprintf(data_dir, sizeof data_dir, "%s", line_text(&u->line, "data-dir"));
     else
         snprintf(data_dir, sizeof data_dir, "%s.etcd", line_text(&u->line, "name"));
-    err = read_settings(u, &config);
+    err = utl_assume_owner(u, data_dir);
+    if (err == OK)
+        err = read_settings(u, &config);
     if (err == OK) {
         struct initial_cluster initial = member_initial_cluster(&arena, config);
         err = bootstrap_new(&arena, &initial, config->name, u->report, sizeof u->report, &b);

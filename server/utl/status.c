@@ -59,9 +59,9 @@ static err_t take_record(struct walk *w, struct bytes revision, struct bytes rec
     bool tombstone;
 
     if (kv_revision_decode(revision, &main, &sub, &tombstone) != OK)
-        return damaged(w, "a key that is no revision");
+        return damaged(w, "invalid revision key");
     if (record.len > 0 && kv_record_decode(record, &key, &v, &value) != OK) /* none: left by --bump-revision */
-        return damaged(w, "a record that cannot be read");
+        return damaged(w, "unreadable record");
     w->out->revision = main;
     if (main <= w->scheduled_rev && w->scheduled_rev != w->finished_rev)
         count_unfinished(w, key, tombstone);
@@ -107,7 +107,7 @@ static err_t read_meta(struct walk *w)
     err_t err = bbolt_seek(w->file, BYTES_LIT("meta"));
 
     if (err == ERR_NOT_FOUND)
-        return utl_fail(w->u, ERR_CORRUPT, "%s: there is no bucket meta: this is no file of etcd", w->out->path);
+        return utl_fail(w->u, ERR_CORRUPT, "%s: not an etcd database: the bucket meta is missing", w->out->path);
     while (err == OK && (err = bbolt_next(w->file, &i)) == OK && bytes_eq(i.bucket, BYTES_LIT("meta")))
         take_meta(w, &i);
     if (err == OK || err == ERR_NOT_FOUND)

@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "server/etcd/etcd_db_peek.h"
+#include "server/utl/owner.h"
 
 enum {
     CACHE_BYTES = 32 << 20,
@@ -47,7 +49,32 @@ err_t stored_member_check(struct utl *u, const char *data_dir)
         return OK;
     if (errno != ENOENT)
         return utl_fail(u, err_of_errno(errno), "cannot open %s: %s", path, strerror(errno));
-    return utl_fail(u, ERR_NOT_FOUND, "%s is no data directory of orlop: %s is not there", data_dir, path);
+    return utl_fail(u, ERR_NOT_FOUND, "%s is not an orlop data directory: %s does not exist", data_dir, path);
+}
+
+err_t stored_member_check_current(struct utl *u, const char *data_dir)
+{
+    struct disk *d = disk_posix_new(data_dir);
+    const bool etcd_ran = d != NULL && etcd_db_applied_index(d, "member/snap/db") > 0;
+
+    disk_destroy(d);
+    if (!etcd_ran)
+        return OK;
+    return utl_fail(u, ERR_CONFIG,
+                    "etcd has run in orlop's data directory %s, so orlop's database there is out of date. Convert "
+                    "etcd's data with `orloputl import %s --data-dir NEW-DIR` and start orlop on NEW-DIR. If other "
+                    "members run orlop, remove this member and add it again instead",
+                    data_dir, data_dir);
+}
+
+err_t utl_assume_owner(struct utl *u, const char *data_dir)
+{
+    if (owner_assume(data_dir))
+        return OK;
+    return utl_fail(u, ERR_DENIED,
+                    "%s belongs to another user, and root cannot create files as that user (%s): run this command as "
+                    "the directory's owner",
+                    data_dir, strerror(errno));
 }
 
 static err_t open_dir(struct utl *u, const struct data_dir_options *o, struct data_dir **out)
@@ -87,12 +114,13 @@ static err_t boot(struct utl *u, struct stored_member *s)
     err_t err = boot_is_fresh(&o, &fresh);
 
     if (err == OK && fresh)
-        return utl_fail(u, ERR_NOT_FOUND, "there is no raft log in %s", o.wal_dir);
+        return utl_fail(u, ERR_NOT_FOUND, "there is no WAL in %s: if it is in another directory, pass --wal-dir",
+                        o.wal_dir);
     u->report[0] = '\0';
     if (err == OK)
         err = boot_open(&o, u->report, sizeof u->report, &s->booted);
     if (err != OK && u->report[0] == '\0' && disk_why(o.disk, u->report, sizeof u->report) != err)
-        utl_fail(u, err, "opening the data directory: %s", err_text(err));
+        utl_fail(u, err, "cannot open the data directory: %s", err_text(err));
     return err;
 }
 
@@ -103,6 +131,8 @@ err_t stored_member_open(struct utl *u, const char *data_dir, const char *wal_di
     err_t err = stored_member_check(u, data_dir); /* opening would make one */
 
     *s = (struct stored_member){0};
+    if (err == OK)
+        err = stored_member_check_current(u, data_dir);
     if (err == OK)
         err = open_dir(u, &o, &s->dir);
     if (err == OK) {

@@ -18,6 +18,11 @@ struct stored_member { /* zeroed: none */
 
 /* Is there a member of ours? */
 MUST_CHECK err_t stored_member_check(struct utl *u, const char *data_dir);
+/* Refuses a directory of orlop in which etcd has applied entries since. etcd can start there as long as the WAL goes
+ * back to the first entry. */
+MUST_CHECK err_t stored_member_check_current(struct utl *u, const char *data_dir);
+/* owner_assume(), for a command that is about to write in `data_dir`. */
+MUST_CHECK err_t utl_assume_owner(struct utl *u, const char *data_dir);
 /* Waits for the lock as --timeout says. `wal_dir` "" : inside. */
 MUST_CHECK err_t stored_member_open(struct utl *u, const char *data_dir, const char *wal_dir,
                                     struct stored_member *out);

@@ -31,13 +31,14 @@
 
 struct utl {
     struct line line;
-    struct arena arena;      /* of the line */
-    char report[1024];       /* of utl_fail() */
-    bool misused;            /* it was the command line that was wrong */
-    sigset_t signals;        /* held back while a command runs; asked for by utl_progress() */
-    atomic_int signal;       /* the one that came, or 0 */
-    const atomic_int *told;  /* who else takes signals notes them here; NULL: nobody */
-    int64_t lock_timeout_ms; /* for a directory in use; 0: for ever */
+    struct arena arena;       /* of the line */
+    char report[1024];        /* of utl_fail() */
+    bool misused;             /* it was the command line that was wrong */
+    sigset_t signals;         /* held back while a command runs; asked for by utl_progress() */
+    atomic_int signal;        /* the one that came, or 0 */
+    const atomic_int *told;   /* who else takes signals notes them here; NULL: nobody */
+    int64_t lock_timeout_ms;  /* for a directory in use; 0: for ever */
+    const char *etcd_version; /* the cluster version that files for etcd name, as "3.5.0"; NULL: that of the data */
     struct progress progress;
     struct logger *logger; /* of a server, which hears of the progress in place of the terminal, or NULL */
     int64_t told_s;        /* when it last did */
@@ -70,6 +71,11 @@ void utl_progress_end(struct utl *u);
 MUST_CHECK err_t utl_wait_for_lock(struct utl *u, int64_t *waited_ms);
 
 /* --- commands --- */
+
+enum { UTL_OLDEST_MINOR = 5 }; /* etcd 3.5 */
+
+/* Reads a flag such as "3.6": an etcd version that orloputl can write for. */
+MUST_CHECK err_t utl_version_flag(struct utl *u, const char *flag, unsigned *minor);
 
 err_t utl_status(struct utl *u);
 err_t utl_restore(struct utl *u);

@@ -396,7 +396,7 @@ Test(bbolt, trees_that_are_none_are_refused)
     expect(f, -1, "page 0 is referred to");
     children[1] = 7; /* zeroes */
     put_branch(f, 3, "bdf", children);
-    expect(f, -1, "it says that it is page 0");
+    expect(f, -1, "its header has page number 0");
     put_header(f, 7, PAGE_META, 0);
     expect(f, -1, "a page of kind 0x4 is part of a tree");
 
