@@ -46,7 +46,7 @@ static void print_members(const struct adopt *a)
 
     for (const struct patient *p = a->members; p < a->members + a->count; p++) {
         printf("  %-10s %-5s %-8s %s%s%s\n", p->name, kinds[p->kind], p->status == NULL ? "" : p->status->version,
-               adopt_word(a->c, p->endpoint), adopt_leads(p) ? ", leads" : "", p->is_learner ? ", a learner" : "");
+               adopt_word(a->c, p->endpoint), adopt_leads(p) ? ", leader" : "", p->is_learner ? ", learner" : "");
     }
     puts("");
 }
@@ -56,17 +56,19 @@ static void print_plan(struct adopt *a)
     size_t step = orlops(a);
 
     if (step == a->count) {
-        puts("There is nothing to move.");
+        puts("There is nothing to migrate.");
         return;
     }
     for (const struct patient *p = next_etcd(a, NULL); p != NULL; p = next_etcd(a, p)) {
         printf("Step %zu of %zu: %s%s\n", ++step, a->count, p->name,
-               adopt_leads(p) && a->count > 1 ? ", which hands on the lead before" : "");
+               adopt_leads(p) && a->count > 1 ? " (leadership is transferred first)" : "");
+        adopt_warn_of_flags(a, p);
         adopt_explain(a, p, ADOPT_IMPORT, NULL);
     }
     adopt_explain_more(a, next_etcd(a, NULL), "NAME");
-    puts("Nothing was changed. Without --dry-run each step is waited for, and checked,\n"
-         "before the next one.");
+    adopt_warn_of_package(a);
+    puts("Nothing was changed. Without --dry-run, adopt waits for each step and verifies\n"
+         "the member's data before the next one.");
 }
 
 /* --- the copy before all ---------------------------------------------------------------------- */
@@ -105,14 +107,14 @@ static void offer_copy(struct adopt *a)
     if (*path == '\0' && orlops(a) > 0)
         return;
     if (*path == '\0' && !ctl_can_ask()) {
-        puts("No snapshot is saved: --snapshot FILE does.");
+        puts("No snapshot will be saved. To save one first, pass --snapshot FILE.");
         return;
     }
     if (*path == '\0') {
         if (localtime_r(&now, &day) == NULL || strftime(name, sizeof name, "etcd-%Y%m%d-%H%M%S.db", &day) == 0)
             return;
         path = name;
-        if (ctl_confirm(a->c, "First a snapshot is saved here as %s. Leave it out?", path))
+        if (ctl_confirm(a->c, "A snapshot will be saved as %s first. Skip the snapshot?", path))
             return;
     }
     save(a, path);
@@ -127,7 +129,7 @@ static struct patient *by_id(const struct adopt *a, uint64_t id)
     while (p < a->members + a->count && p->member->id != id)
         p++;
     if (p == a->members + a->count)
-        ctl_fail(CTL_ERROR, "member %" PRIx64 " was removed meanwhile", id);
+        ctl_fail(CTL_ERROR, "member %" PRIx64 " is no longer in the cluster; check `orlopctl member list`", id);
     return p;
 }
 
@@ -141,6 +143,29 @@ static void move(struct adopt *a, struct patient *p)
     a->moved++;
 }
 
+static void expect_agreement(struct adopt *a)
+{
+    const char *why = "";
+    const enum adopt_verdict verdict = adopt_note_hash(a, &why);
+
+    adopt_expect_agreement(a, verdict, why);
+}
+
+static void print_result(struct adopt *a)
+{
+    const char *who = a->count == 1 ? "The member is" : ctl_text(a->c, "All %zu members are", a->count);
+
+    if (a->moved == 0) {
+        printf("%s orlop: there is nothing to migrate.\n", who);
+        return;
+    }
+    printf("\n%s orlop. Check the cluster with `orlopctl doctor`.\n"
+           "etcd's old files are kept as member.etcd in each data directory; delete them when\n"
+           "you no longer need them.\n\n",
+           who);
+    adopt_warn_of_package(a);
+}
+
 static void move_all(struct adopt *a)
 {
     for (struct patient *p = next_etcd(a, NULL); p != NULL; p = next_etcd(a, NULL)) {
@@ -149,15 +174,13 @@ static void move_all(struct adopt *a)
             adopt_settle(a);
             continue; /* whoever leads now may be another etcd */
         }
-        adopt_note_hash(a);
+        expect_agreement(a);
         printf("\nStep %zu of %zu: %s\n", orlops(a) + 1, a->count, p->name);
         move(a, p);
     }
-    printf("%s%s orlop%s\n", a->moved == 0 ? "" : "\n",
-           a->count == 1 ? "The member is" : ctl_text(a->c, "All %zu members are", a->count),
-           a->moved == 0 ? ": there is nothing to move."
-                         : ". What etcd left is kept as member.etcd in the data directory:\n"
-                           "delete it when you are sure. orlopctl doctor looks at all of the cluster.");
+    if (a->moved == 0 && a->count > 1)
+        expect_agreement(a); /* an earlier run may have ended because the last member differed */
+    print_result(a);
 }
 
 /* A step may have been under way when this program was ended. */
@@ -175,8 +198,8 @@ static void go_on_or_end(struct adopt *a)
     }
     if (count != 1 || *away->endpoint == '\0' || !adopt_is_well(a, away) || !ctl_can_ask() ||
         line_has(&a->c->line, "run") || line_has(&a->c->line, "dry-run") ||
-        !ctl_confirm(a->c, "Is %s being moved just now?", away->name))
-        ctl_fail(CTL_ERROR, "nothing was begun: that is only done while all members are well");
+        !ctl_confirm(a->c, "Is %s down because it is being migrated?", away->name))
+        ctl_fail(CTL_ERROR, "no step was started: all members must be healthy first");
     move(a, away);
 }
 
@@ -187,9 +210,9 @@ static void confirm_run(struct ctl *c)
     if (*command == '\0' || line_has(&c->line, "yes"))
         return;
     if (!ctl_can_ask())
-        ctl_fail(CTL_ERROR, "nothing was begun: --yes says that --run is meant");
-    if (!ctl_confirm(c, "For each member that is etcd this is run here:\n    %s\nBegin?", command))
-        ctl_fail(CTL_INTERRUPTED, "nothing was begun");
+        ctl_fail(CTL_ERROR, "--run requires --yes when there is no terminal to confirm on");
+    if (!ctl_confirm(c, "This command will run on this machine once for each etcd member:\n    %s\nContinue?", command))
+        ctl_fail(CTL_INTERRUPTED, "cancelled; nothing was changed");
 }
 
 void ctl_adopt(struct ctl *c)

@@ -15,6 +15,7 @@
  *   adopt_lead.c    another one leads
  *   adopt_hash.c    whether members have the same data
  *   adopt_work.c    while somebody works on a host
+ *   adopt_flags.c   the flags that a member was started with
  *   adopt_words.c   what is to be typed there */
 #ifndef ORLOP_CLIENT_CTL_ADOPT_H
 #define ORLOP_CLIENT_CTL_ADOPT_H
@@ -31,7 +32,8 @@ struct adopt {
     struct patient *members;
     size_t count;
     bool goes_back;
-    struct adopt_hash before; /* of a member that is alone, before its step */
+    struct adopt_hash before; /* of the cluster, before the current step */
+    int64_t refresh_at_ms;    /* see adopt_refresh_hash() */
     size_t moved;             /* members, by this run */
 };
 
@@ -54,9 +56,24 @@ uint64_t adopt_behind(const struct adopt *a, const struct patient *p); /* in ent
 void adopt_move_lead(struct adopt *a, const struct patient *from); /* adopt_lead.c */
 
 /* --- adopt_hash.c */
-void adopt_note_hash(struct adopt *a); /* before a step, for the comparison after it */
-/* Ends the program when `p` has other data than the others, or, alone, than before. */
+enum adopt_verdict { ADOPT_SAME, ADOPT_DIFFERENT, ADOPT_UNKNOWN };
+/* Before a step: compares the voters, and keeps their hash for afterwards. `why` explains ADOPT_UNKNOWN. */
+enum adopt_verdict adopt_note_hash(struct adopt *a, const char **why);
+/* Ends the program unless that verdict is ADOPT_SAME. */
+void adopt_expect_agreement(struct adopt *a, enum adopt_verdict verdict, const char *why);
+bool adopt_others_agree(struct adopt *a, const struct patient *but);
+/* While the only voter still runs its old server: keeps the hash recent, because a compaction makes it useless. */
+void adopt_refresh_hash(struct adopt *a, const struct patient *p);
+/* Ends the program unless `p` is verified to have the data of the others or, as the only voter, the data that it
+ * had before. A learner cannot be verified; that is printed. */
 void adopt_compare(struct adopt *a, const struct patient *p);
+_Noreturn void adopt_fail_lost(struct adopt *a, const struct patient *p, const char *evidence);
+
+/* --- adopt_flags.c */
+/* The last value of the flag ("data-dir") on the member's command line; NULL: it is not there. */
+const char *adopt_flag(struct ctl *c, const struct patient *p, const char *name);
+/* Those of its flags that etcd 3.5 has and orlop refuses, as a list for people; "": none. */
+const char *adopt_refused_flags(struct ctl *c, const struct patient *p);
 
 /* --- adopt_work.c: `cluster` is for ADOPT_EMPTY, the list of members that it joins */
 /* Says what is to be done on the member's host, or lets --run do it, and returns when that is done
@@ -68,6 +85,10 @@ const char *adopt_word(struct ctl *c, const char *text); /* can be shown, and ty
 const char *adopt_host(struct ctl *c, const struct patient *p);
 void adopt_explain(struct adopt *a, const struct patient *p, enum adopt_step step, const char *cluster);
 void adopt_explain_more(struct adopt *a, const struct patient *p, const char *name); /* of ADOPT_IMPORT */
+void adopt_warn_of_flags(struct adopt *a, const struct patient *p);                  /* likewise */
+void adopt_warn_of_package(const struct adopt *a);
+/* Which etcd can start after a step back. */
+void adopt_explain_version(struct adopt *a, enum adopt_step step);
 
 void adopt_back(struct adopt *a, const char *name); /* adopt_back.c */
 

@@ -53,8 +53,6 @@ static void go_back(struct adopt *a, struct patient *p)
         adopt_settle(a);
         p = find(a, name);
     }
-    if (p->status != NULL)
-        adopt_note_hash(a);
     adopt_work(a, p, ADOPT_EXPORT, NULL);
     adopt_settle(a);
     adopt_compare(a, find(a, name));
@@ -73,7 +71,7 @@ static void insist(struct adopt *a, struct orlop_request *(*request)(struct adop
 
     while (ctl_try(a->c, request(a, what), kind, &why) == NULL && strcmp(why, status_text(done)) != 0) {
         if (ctl_now_ms() > until_ms)
-            ctl_fail(CTL_ERROR, "%s -- go on with: %s", why, otherwise);
+            ctl_fail(CTL_ERROR, "%s. To continue, run: %s", why, otherwise);
         (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
     }
 }
@@ -116,10 +114,10 @@ static void leave_and_join(struct adopt *a, const struct patient *p)
            ctl_text(a->c, "orlopctl adopt --back %s", p->name));
     await_end(a, p);
     insist(a, addition, urls, &etcdserverpb__member_add_response__descriptor, STATUS_PEER_URL_EXISTS,
-           ctl_text(a->c, "orlopctl member add %s --learner --peer-urls %s, and orlopctl adopt --back %s", p->name,
-                    urls, p->name));
+           ctl_text(a->c, "orlopctl member add %s --learner --peer-urls %s && orlopctl adopt --back %s", p->name, urls,
+                    p->name));
     sigprocmask(SIG_SETMASK, &before, NULL);
-    printf("%s has left the cluster, and may join it anew.\n", p->name);
+    printf("%s has left the cluster and was added again as a learner.\n", p->name);
 }
 
 static struct patient *newcomer(const struct adopt *a)
@@ -156,11 +154,11 @@ static void replace(struct adopt *a, struct patient *p)
 
     if (!line_has(&a->c->line, "yes")) {
         if (!ctl_can_ask())
-            ctl_fail(CTL_ERROR, "nothing was changed: --yes says that %s may leave the cluster and join it anew",
+            ctl_fail(CTL_ERROR,
+                     "%s must be removed from the cluster and added again, which requires --yes; nothing was changed",
                      p->name);
-        if (!ctl_confirm(a->c, "Other members are orlop, too, so %s has to leave the cluster and join it anew.\nNow?",
-                         p->name))
-            ctl_fail(CTL_INTERRUPTED, "nothing was changed");
+        if (!ctl_confirm(a->c, "Remove %s from the cluster and add it again?", p->name))
+            ctl_fail(CTL_INTERRUPTED, "cancelled; nothing was changed");
     }
     if (adopt_leads(p))
         adopt_move_lead(a, p);
@@ -168,20 +166,49 @@ static void replace(struct adopt *a, struct patient *p)
     adopt_look(a);
     p = newcomer(a);
     if (p == NULL)
-        ctl_fail(CTL_ERROR, "somebody else changes the members, too; look at orlopctl member list");
+        ctl_fail(CTL_ERROR, "the membership was changed by another client meanwhile; check `orlopctl member list`");
     p->settings = settings;
     take_in(a, p, name, votes);
 }
 
-/* What would be typed. */
-static void show(struct adopt *a, const struct patient *p, const char *name)
-{
-    bool joins = *p->member->name == '\0' || has_other_orlop(a, p);
+/* --- which of the two ------------------------------------------------------------------------- */
 
-    if (*p->member->name != '\0' && joins)
-        printf("%s leaves the cluster, because others are orlop, too, and may join it anew.\n", p->name);
-    adopt_explain(a, p, joins ? ADOPT_EMPTY : ADOPT_EXPORT, cluster_of(a, name));
-    puts("Nothing was changed.");
+/* Why the member cannot go back with its own data; NULL: it can, and its hash is noted. */
+static const char *reason_to_replace(struct adopt *a, const struct patient *p)
+{
+    const char *why = "";
+    enum adopt_verdict verdict;
+
+    if (has_other_orlop(a, p))
+        return "other members run orlop too";
+    if (p->status == NULL)
+        return NULL;
+    verdict = adopt_note_hash(a, &why);
+    if (verdict == ADOPT_DIFFERENT && !p->is_learner && adopt_others_agree(a, p))
+        return "its data differs from that of the other members";
+    adopt_expect_agreement(a, verdict, why);
+    return NULL;
+}
+
+static void roll_back(struct adopt *a, struct patient *p, const char *name)
+{
+    const bool has_left = *p->member->name == '\0';
+    const char *reason = has_left ? NULL : reason_to_replace(a, p);
+    const enum adopt_step step = has_left || reason != NULL ? ADOPT_EMPTY : ADOPT_EXPORT;
+
+    if (reason != NULL)
+        printf("%s must be removed and added again as a new member, because %s.\n", p->name, reason);
+    adopt_explain_version(a, step);
+    if (line_has(&a->c->line, "dry-run")) {
+        adopt_explain(a, p, step, cluster_of(a, name));
+        puts("Nothing was changed.");
+    } else if (has_left) {
+        take_in(a, p, name, true);
+    } else if (reason != NULL) {
+        replace(a, p);
+    } else {
+        go_back(a, p);
+    }
 }
 
 /* --- the command ------------------------------------------------------------------------------ */
@@ -196,21 +223,16 @@ void adopt_back(struct adopt *a, const char *name)
     if (p == NULL)
         p = newcomer(a);
     if (p == NULL)
-        ctl_fail(CTL_BAD_ARGUMENTS, "no member is called %s; orlopctl member list names them", adopt_word(a->c, name));
+        ctl_fail(CTL_BAD_ARGUMENTS, "no member is named %s; see `orlopctl member list`", adopt_word(a->c, name));
     if (!adopt_is_well(a, p)) {
         adopt_tell_trouble(a, p);
-        ctl_fail(CTL_ERROR, "nothing was begun: first all others must be well");
+        ctl_fail(CTL_ERROR, "no step was started: all other members must be healthy first");
     }
     if (p->kind == PATIENT_ETCD)
-        printf("%s is etcd%s.\n", p->name,
-               p->is_learner ? ctl_text(a->c, ", and has no vote: orlopctl member promote %" PRIx64, p->member->id)
+        printf("%s already runs etcd%s.\n", p->name,
+               p->is_learner ? ctl_text(a->c, ", as a learner. To promote it, run: orlopctl member promote %" PRIx64,
+                                        p->member->id)
                              : "");
-    else if (line_has(&a->c->line, "dry-run"))
-        show(a, p, name);
-    else if (*p->member->name == '\0')
-        take_in(a, p, name, true);
-    else if (has_other_orlop(a, p))
-        replace(a, p);
     else
-        go_back(a, p);
+        roll_back(a, p, name);
 }

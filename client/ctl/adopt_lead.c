@@ -31,15 +31,15 @@ void adopt_move_lead(struct adopt *a, const struct patient *from)
     client = ctl_client_of(a->c, from->endpoint); /* only the leader takes the order */
     if (ctl_try(a->c, orlop_move_leader(client, to->member->id), &etcdserverpb__move_leader_response__descriptor,
                 &why) == NULL)
-        ctl_fail(CTL_ERROR, "%s does not give the lead to %s: %s", from->name, to->name, why);
+        ctl_fail(CTL_ERROR, "cannot transfer leadership from %s to %s: %s", from->name, to->name, why);
     orlop_client_free(client);
     do {
         doctor_ask(a->c, a->members, a->count);
         if (to->status != NULL && to->status->leader != 0 && to->status->leader != from->member->id) {
-            printf("%s leads in place of %s.\n", to->name, from->name);
+            printf("Leadership was transferred from %s to %s.\n", from->name, to->name);
             return;
         }
         (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
     } while (ctl_now_ms() < until_ms);
-    ctl_fail(CTL_ERROR, "%s still leads; nothing was begun there", from->name);
+    ctl_fail(CTL_ERROR, "%s is still the leader, so its step was not started; run this command again", from->name);
 }

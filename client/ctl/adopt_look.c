@@ -44,7 +44,7 @@ void adopt_look(struct adopt *a)
     doctor_ask(c, a->members, a->count);
     for (size_t i = 0; i < a->count; i++) {
         a->members[i].kind = doctor_kind(c, &a->members[i]);
-        a->members[i].settings = line_has(&c->line, "run") ? "" : doctor_settings(c, &a->members[i]);
+        a->members[i].settings = doctor_settings(c, &a->members[i]);
     }
 }
 
@@ -81,21 +81,25 @@ static const char *trouble_of(struct adopt *a, const struct patient *p)
     int oldest = a->count == 1 ? OLDEST_MINOR_ALONE : OLDEST_MINOR;
 
     if (*p->endpoint == '\0')
-        return ctl_text(a->c, "has not been started yet; or: orlopctl member remove %" PRIx64, p->member->id);
+        return ctl_text(a->c, "has not been started yet. Start it, or run: orlopctl member remove %" PRIx64,
+                        p->member->id);
     if (s == NULL)
-        return ctl_text(a->c, "does not answer: %s", p->why);
+        return ctl_text(a->c, "does not respond: %s", p->why);
+    if (s->header->member_id != p->member->id)
+        return ctl_text(a->c, "is not the member that responds at %s", p->endpoint);
     if (s->leader == 0)
-        return "knows no leader";
+        return "has no leader";
     if (s->n_errors > 0)
         return ctl_text(a->c, "has an alarm: %s", s->errors[0]);
     if (adopt_behind(a, p) > BEHIND_MAX)
         return ctl_text(a->c, "is %" PRIu64 " entries behind", adopt_behind(a, p));
     if (s->downgradeinfo != NULL && s->downgradeinfo->enabled && !a->goes_back)
-        return "takes part in a downgrade; orlopctl downgrade cancel ends it";
+        return "is in a downgrade; end it with `orlopctl downgrade cancel`";
     if (p->kind == PATIENT_UNKNOWN)
-        return ctl_text(a->c, "shows no pages at %s, so it cannot be told from orlop", p->endpoint);
+        return ctl_text(a->c, "does not serve HTTP at %s, so adopt cannot tell whether it runs etcd or orlop",
+                        p->endpoint);
     if (is_older(s->version, oldest))
-        return ctl_text(a->c, "is version %s; bring the cluster to 3.%d first", s->version, oldest);
+        return ctl_text(a->c, "runs version %s; upgrade the cluster to etcd 3.%d first", s->version, oldest);
     return NULL;
 }
 
@@ -131,5 +135,5 @@ void adopt_settle(struct adopt *a)
         (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
     }
     adopt_tell_trouble(a, NULL);
-    ctl_fail(CTL_ERROR, "nothing more is begun until the whole cluster is well; then run this again");
+    ctl_fail(CTL_ERROR, "stopped because the cluster is not healthy; run this command again when it is");
 }

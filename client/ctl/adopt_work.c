@@ -17,13 +17,15 @@ static const char *state_of(const struct adopt *a, const struct patient *p, enum
     const char *wish = wanted == PATIENT_ORLOP ? "orlop" : "etcd", *other = wanted == PATIENT_ORLOP ? "etcd" : "orlop";
 
     if (p->status == NULL)
-        return doctor_has_majority(a->members, a->count) ? "is away; the others serve"
-                                                         : "is away, and nobody is served until it is back";
+        return doctor_has_majority(a->members, a->count) ? "is down; the other members are serving"
+                                                         : "is down; the cluster is unavailable until it is back";
+    if (p->kind == PATIENT_UNKNOWN)
+        return "responds, but not to HTTP requests";
     if (p->kind != wanted)
         return ctl_text(a->c, "still runs %s", other);
     if (p->status->leader == 0)
-        return ctl_text(a->c, "runs %s, and looks for the others", wish);
-    return ctl_text(a->c, adopt_behind(a, p) > CLOSE ? "runs %s, and catches up" : "runs %s", wish);
+        return ctl_text(a->c, "runs %s and is waiting for a leader", wish);
+    return ctl_text(a->c, adopt_behind(a, p) > CLOSE ? "runs %s and is catching up" : "runs %s", wish);
 }
 
 static bool is_ready(const struct adopt *a, const struct patient *p, enum patient_kind wanted)
@@ -44,6 +46,15 @@ static void find_endpoint(struct ctl *c, struct patient *p)
     }
 }
 
+/* On an empty directory, the same flags may start a cluster of its own. */
+static void expect_same_member(struct adopt *a, const struct patient *p)
+{
+    if (p->status != NULL && p->status->header->member_id != p->member->id)
+        adopt_fail_lost(a, p,
+                        ctl_text(a->c, "it has the member ID %" PRIx64 " instead of %" PRIx64,
+                                 p->status->header->member_id, p->member->id));
+}
+
 /* Tells each change as a line, and in between how long it has been so. */
 static void await(struct adopt *a, struct patient *p, enum patient_kind wanted)
 {
@@ -56,11 +67,15 @@ static void await(struct adopt *a, struct patient *p, enum patient_kind wanted)
         char text[64];
 
         if (ctl_now_ms() > until_ms)
-            ctl_fail(CTL_ERROR, "%s %s, and --wait is over; run this again when that is settled", p->name, state);
+            ctl_fail(CTL_ERROR, "timed out (--wait): %s %s. Finish the step on its host, then run this command again",
+                     p->name, state);
         if (*p->endpoint == '\0')
             find_endpoint(a->c, p);
         doctor_ask(a->c, a->members, a->count);
         p->kind = doctor_kind(a->c, p);
+        expect_same_member(a, p);
+        if (p->kind != wanted && p->kind != PATIENT_UNKNOWN)
+            adopt_refresh_hash(a, p);
         now = state_of(a, p, wanted);
         if (strcmp(now, state) != 0) {
             progress_end(&progress);
@@ -100,12 +115,15 @@ static void run(struct adopt *a, const struct patient *p, enum adopt_step step, 
     fflush(stdout);
     status = ctl_run(c, NULL, (char *const *)(uintptr_t)words, (char *const *)(uintptr_t)variables);
     if (status != 0)
-        ctl_fail(CTL_ERROR, "%s for %s: %s", command, p->name,
-                 status < 0 ? strerror(errno) : ctl_text(c, "it ended with status %d", status));
+        ctl_fail(CTL_ERROR,
+                 "the --run command failed for %s: %s. Check that member's host, then run this command again", p->name,
+                 status < 0 ? strerror(errno) : ctl_text(c, "exit status %d", status));
 }
 
 void adopt_work(struct adopt *a, struct patient *p, enum adopt_step step, const char *cluster)
 {
+    if (step == ADOPT_IMPORT)
+        adopt_warn_of_flags(a, p);
     if (line_has(&a->c->line, "run"))
         run(a, p, step, cluster);
     else

@@ -219,11 +219,11 @@ static const struct flag top_flags[] = {
 };
 
 static const struct flag adopt_flags[] = {
-    SWITCH("dry-run", "only say what would be done, and typed where"),
-    TEXT("snapshot", NULL, "save a snapshot in this file before the first step"),
-    TEXT("run", NULL, "a command that does each step, instead of a person"),
-    {"wait", 0, FLAG_DURATION, "1h", "how long a member may take"},
-    TEXT("back", NULL, "put etcd back in the place of this member"),
+    SWITCH("dry-run", "print the steps and change nothing"),
+    TEXT("snapshot", NULL, "save a snapshot to this file before the first step"),
+    TEXT("run", NULL, "a shell command that performs each step"),
+    {"wait", 0, FLAG_DURATION, "1h", "how long to wait for each member"},
+    TEXT("back", NULL, "roll this member back to etcd"),
     SWITCH("yes", "do not ask"),
     END,
 };
@@ -310,11 +310,12 @@ static const struct command commands[] = {
     WITH("doctor", "", "what is wrong with a cluster, and what to do", ctl_doctor, NULL,
          "It asks every member: whether they answer and keep up, versions, alarms, room, how fast their disks are,\n"
          "clocks, certificates, settings that hurt, backups. The exit status is 1 when there is a problem.\n"),
-    WITH("adopt", "[ENDPOINTS]", "move a cluster from etcd to orlop while it serves", ctl_adopt, adopt_flags,
-         "One member after the other: it says what to type on which host, waits, and checks that the member has the\n"
-         "same data as the others. It may be stopped at any time and goes on from what the cluster is then.\n"
-         "--run finds in its environment ADOPT_MEMBER, ADOPT_HOST, and ADOPT_STEP: import (stop etcd, start orlop on\n"
-         "its data); with --back also export, or empty with ADOPT_CLUSTER, as `adopt --back` explains them.\n"),
+    WITH("adopt", "[ENDPOINTS]", "migrate a running cluster from etcd to orlop", ctl_adopt, adopt_flags,
+         "Migrates one member at a time. For each, adopt prints the commands to run on its host, waits for the member,\n"
+         "and verifies its data; it fails if the data differs or cannot be verified. You can stop it and run it again.\n"
+         "The --run command gets ADOPT_MEMBER, ADOPT_HOST and ADOPT_STEP in its environment. The step is `import` (stop\n"
+         "etcd, start orlop on its data). With --back it is `export`, or `empty` with ADOPT_CLUSTER set; --dry-run shows\n"
+         "the commands for these steps.\n"),
     GROUP("cluster", "clusters by name, in place of endpoints and certificates"),
     WITH("cluster add", "NAME", "remember where a cluster is", ctl_cluster_add, NULL,
          "  orlopctl cluster add prod --endpoints https://10.0.0.1:2379 --cacert ca.crt --cert me.crt --key me.key\n"

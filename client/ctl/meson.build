@@ -1,6 +1,6 @@
 curl_dep = dependency('libcurl', include_type: 'system')
-ctl_sources = files('adopt.c', 'adopt_back.c', 'adopt_hash.c', 'adopt_lead.c', 'adopt_look.c', 'adopt_words.c',
-    'adopt_work.c', 'auth.c', 'batch.c', 'changes.c', 'check.c', 'clusters.c', 'commands.c', 'confirm.c',
+ctl_sources = files('adopt.c', 'adopt_back.c', 'adopt_flags.c', 'adopt_hash.c', 'adopt_lead.c', 'adopt_look.c',
+    'adopt_words.c', 'adopt_work.c', 'auth.c', 'batch.c', 'changes.c', 'check.c', 'clusters.c', 'commands.c', 'confirm.c',
     'connect.c', 'counters.c', 'difference.c', 'discovery.c', 'doctor.c', 'dump.c', 'edit.c', 'endpoint.c', 'history.c',
     'http.c', 'json.c', 'jsonl.c', 'kubernetes.c', 'kv.c', 'lease.c', 'load.c', 'ls.c', 'main.c', 'maintenance.c',
     'member.c', 'mirror.c', 'offer.c', 'output.c', 'pieces.c', 'print.c', 'restore.c', 'session.c', 'since.c',
