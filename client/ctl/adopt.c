@@ -160,8 +160,8 @@ static void print_result(struct adopt *a)
         return;
     }
     printf("\n%s orlop. Check the cluster with `orlopctl doctor`.\n"
-           "etcd's old files are kept as member.etcd in each data directory; delete them when\n"
-           "you no longer need them.\n\n",
+           "etcd's old files are still on each host, as member.etcd if orlop converted them in\n"
+           "place. Never start etcd on them; delete them when you no longer need them.\n\n",
            who);
     adopt_warn_of_package(a);
 }

@@ -238,7 +238,7 @@ static void compare_only_voter(struct adopt *a, const struct patient *p)
         adopt_fail_lost(a, p, ctl_text(a->c, "its hash at revision %" PRId64 " has changed", a->before.revision));
     if (verdict == ADOPT_UNKNOWN)
         ctl_fail(CTL_ERROR, "%s is serving, but its data was not verified: %s. Check your keys before you delete %s",
-                 p->name, why, a->goes_back ? "old/" : "member.etcd");
+                 p->name, why, a->goes_back ? "old/" : "etcd's old files");
     printf("%s has the same data as before: hash %" PRIu32 " at revision %" PRId64 ".\n", p->name, a->before.hash,
            a->before.revision);
 }

@@ -207,7 +207,7 @@ void adopt_explain_more(struct adopt *a, const struct patient *p, const char *na
 
     printf("orlop first imports the data. It needs free disk space of twice the database size%s.\n"
            "If the import takes more than a minute, %s.\n"
-           "To roll back: while there is no member.etcd in the data directory, start etcd again.\n"
+           "To roll back before orlop has converted the data, start etcd again.\n"
            "After that, run: orlopctl adopt --back %s\n\n",
            size, keeper_of(p)->patience, name);
 }

@@ -20,7 +20,7 @@ static const char *state_of(const struct adopt *a, const struct patient *p, enum
         return doctor_has_majority(a->members, a->count) ? "is down; the other members are serving"
                                                          : "is down; the cluster is unavailable until it is back";
     if (p->kind == PATIENT_UNKNOWN)
-        return "responds, but not to HTTP requests";
+        return "does not respond to HTTP requests";
     if (p->kind != wanted)
         return ctl_text(a->c, "still runs %s", other);
     if (p->status->leader == 0)
