@@ -1,0 +1,215 @@
+"""`orlopctl adopt` reports only what it verified, and the procedures that it and `orloputl export` print work."""
+import json
+import os
+import re
+import shutil
+from pathlib import Path
+
+import etcd_files
+from testlib import (BUILD, ETCD, LONG, ORLOP, ORLOPCTL, ORLOPUTL, PATIENCE, Cluster, Member, Server, attempt, expect, expect_equal,
+                     folder, get_text, old_etcd, run, served, test, until)
+
+
+def adopt(member, *words):
+    return Server(["adopt", member.url, f"--dial-timeout={PATIENCE}s", f"--command-timeout={PATIENCE}s", *words], program=ORLOPCTL)
+
+
+def commands_of(process):
+    """Waits until adopt has printed a step."""
+    step = until(lambda: re.search(r"as root:\n\n((?:    .*\n)+)\n", process.output()) or not process.running, "a step")
+    expect(step is not True, f"adopt printed no step: {process.output()} {process.text()}")
+    return step[1]
+
+
+def paste(commands):
+    """Runs them as a shell would. Returns the exit status, and the calls of systemctl."""
+    stubs = Path(folder())
+    (stubs / "systemctl").write_text(f'#!/bin/sh\necho "$1" >>{stubs}/calls\n')
+    (stubs / "systemctl").chmod(0o700)
+    (stubs / "calls").touch()
+    done = attempt("bash", stdin=commands, cwd=folder(), env={"PATH": f"{stubs}:{BUILD}:{os.environ['PATH']}"})
+    return done.returncode, (stubs / "calls").read_text().split()
+
+
+def expect_end(process, status, *texts):
+    got = process.wait_exit()
+    said = process.output() + process.text()
+    expect(got == status and all(text in said for text in texts), f"expected status {status} and {texts}, got {got}: {said}")
+    expect(status == 0 or "member is orlop" not in said, f"a failure is reported as done: {said}")
+
+
+def wait_for_cluster_version(*members):
+    until(lambda: all(json.loads(get_text(f"{m.url}/version"))["etcdcluster"] == "3.7.0" for m in members), "the cluster version")
+
+
+def etcd_alone(*flags):
+    member = Member(*flags, program=ETCD).start()
+    for key in "abc":
+        member.put(key, "old")
+    return member
+
+
+def start_elsewhere(member, program):
+    """On another port, where adopt does not see it."""
+    other = Member(name=member.name, program=program)
+    other.data_dir, other.peer_url = member.data_dir, member.peer_url
+    return other.start()
+
+
+def adopt_after(change):
+    """Migrates a single member; `change` is called between the stop of etcd and the start of orlop."""
+    member = etcd_alone()
+    process = adopt(member)
+    commands_of(process)
+    member.stop()
+    change(member)
+    member.program = ORLOP
+    member.start()
+    return process
+
+
+@test
+def adopt_fails_when_orlop_starts_empty():
+    expect_end(adopt_after(lambda member: shutil.rmtree(member.data_dir)), 1, "does not have the data", "revision 1,")
+
+
+@test
+def adopt_fails_when_orlop_starts_on_other_data():
+    def fill_again(member):
+        shutil.rmtree(member.data_dir)
+        other = start_elsewhere(member, ORLOP)
+        for key in "abcdef":
+            other.put(key, "new")
+        other.stop()
+
+    expect_end(adopt_after(fill_again), 1, "does not have the data", "hash at revision 4")
+
+
+@test
+def adopt_fails_when_orlop_starts_another_cluster():
+    def start_another(member):
+        shutil.rmtree(member.data_dir)
+        member.flags.append("--initial-cluster-token=another")
+
+    expect_end(adopt_after(start_another), 1, "does not have the data", "member ID")
+
+
+@test
+def adopt_fails_when_it_cannot_verify():
+    def compact(member):
+        other = start_elsewhere(member, ORLOP)
+        served(other.url, "kv/compaction", {"revision": other.put("d", "new"), "physical": True})
+        other.stop()
+
+    expect_end(adopt_after(compact), 1, "was not verified", "compacted")
+
+
+@test
+def adopt_verifies_a_member_that_was_compacted_at_its_newest_revision():
+    member = etcd_alone()
+    served(member.url, "kv/compaction", {"revision": member.put("a", "new"), "physical": True})
+    process = adopt(member)
+    commands_of(process)
+    member.stop()
+    member.program = ORLOP
+    member.start()
+    expect_end(process, 0, "same data as before", "The member is orlop", "apt purge etcd-server")
+
+
+@test
+def adopt_does_not_start_when_the_etcd_members_differ():
+    cluster = Cluster(programs=[ETCD] * 3).start()
+    cluster[0].put("key", "the right value")
+    odd = cluster.followers()[0]
+    odd.contents()
+    odd.stop()
+    etcd_files.replace_in_database(odd, b"the right value", b"the wrong value")
+    odd.start()
+    ran = f"{folder()}/ran"
+    expect_end(adopt(cluster[0], "--yes", "--run", f"touch {ran}"), 1, "already have different data")
+    expect(not os.path.exists(ran), "a step was started")
+
+
+@test
+def the_printed_steps_migrate_and_roll_back():
+    """With directory names that a shell or JSON treats specially, and a separate WAL directory."""
+    member = Member(f"--wal-dir={folder()}/<wal> $HOME", program=ETCD)
+    member.data_dir = f"{folder()}/R&D's \"data\""
+    member.start().put("by", "etcd")
+    for words, program, texts in ([], ORLOP, ["remove --wal-dir"]), (["--back", member.name], ETCD, ["needs etcd 3.7"]):
+        wait_for_cluster_version(member)
+        process = adopt(member, *words)
+        commands = commands_of(process)
+        member.stop()
+        expect_equal(paste(commands), (0, ["stop", "edit", "start"]), commands)
+        member.program, member.flags = program, []
+        member.start().put("after", program)
+        expect_end(process, 0, "same data as before", *texts)
+    expect_equal(member.contents(), {"by": "etcd", "after": ETCD}, "the keys")
+
+
+@test
+def the_printed_steps_stop_at_the_first_failure():
+    member = Member().start()
+    member.put("key", "value")
+    wait_for_cluster_version(member)
+    commands = commands_of(adopt(member, "--back", member.name))
+    member.stop()
+    os.makedirs(f"{member.data_dir}/etcd/in-the-way")
+    expect_equal(paste(commands), (1, ["stop"]), "after an export that fails")
+    expect_equal(member.start().contents(), {"key": "value"}, "the keys")
+
+
+@test
+def adopt_names_the_flags_that_orlop_refuses():
+    member = Member("--initial-cluster-token", "--enable-v2", program=ETCD)  # etcd 3.7 accepts the word only as a value
+    plan = member.start().ctl("adopt", "--dry-run")
+    expect("remove --enable-v2" in plan and "same flags" not in plan and "no v2 API" in plan, plan)
+
+
+@test
+def an_export_names_the_version_and_the_rollback_that_works():
+    cluster = Cluster(size=2).start()
+    cluster[0].put("key", "value")
+    wait_for_cluster_version(*cluster)
+    cluster.stop()
+    for member in cluster:
+        exported = folder()
+        said = run(ORLOPUTL, "export", exported, "--directory", "--data-dir", member.data_dir)
+        expect(all(text in said for text in ("for etcd 3.7", "stop all members", "adopt --back")), said)
+        older = f"{folder()}/older.db"
+        expect("for etcd 3.5" in run(ORLOPUTL, "export", older, "--etcd-version=3.5", "--data-dir", member.data_dir), "--etcd-version")
+        content = Path(older).read_bytes()
+        expect(b"clusterVersion3.5.0" in content and b"3.7.0" not in content, "the export is not for etcd 3.5")
+        member.data_dir, member.program = exported, ETCD
+    expect_equal(cluster.start()[1].contents(), {"key": "value"}, "the keys")
+
+
+def a_cluster_rolls_back_to_etcd_3_5():
+    cluster = Cluster().start()
+    cluster[0].put("key", "value")
+    wait_for_cluster_version(*cluster)
+    cluster.stop()
+    for member in cluster:
+        run(ORLOPUTL, "export", exported := folder(), "--directory", "--etcd-version=3.5", "--data-dir", member.data_dir)
+        member.data_dir, member.program = exported, old_etcd("3.5")
+    cluster.start()[0].put("after", "value")
+    expect_equal(cluster[1].contents(), {"key": "value", "after": "value"}, "the keys")
+
+
+def orlop_starts_again_when_etcd_is_too_old_for_the_export():
+    member = Member().start()
+    member.put("key", "value")
+    wait_for_cluster_version(member)
+    commands = commands_of(adopt(member, "--back", member.name))
+    member.stop()
+    expect_equal(paste(commands)[0], 0, commands)
+    member.program = old_etcd("3.5")
+    expect(not member.launch().becomes_ready(), "etcd 3.5 started")
+    member.program = ORLOP
+    expect_equal(member.start().contents(), {"key": "value"}, "the keys")
+
+
+if LONG:  # etcd 3.5 has to be built first
+    test(a_cluster_rolls_back_to_etcd_3_5)
+    test(orlop_starts_again_when_etcd_is_too_old_for_the_export)

@@ -1,0 +1,123 @@
+"""An import keeps the real membership and all data, or refuses and says why."""
+import http.client
+import json
+import os
+import re
+import shlex
+import shutil
+
+import etcd_files
+from testlib import (ETCD, ORLOP, ORLOPUTL, Member, attempt, expect, expect_equal, folder, free_port, get_text, post, run, served, test,
+                     until)
+
+
+def members_of(member):
+    """From the peer port, which answers without a quorum."""
+    def listed():
+        try:
+            return json.loads(get_text(f"{member.peer_url}/members"))
+        except (OSError, http.client.HTTPException, ValueError):
+            expect(member.running, member.server.text()[-600:])
+            return None
+
+    return sorted((m["id"], m.get("name"), m["peerURLs"], m.get("clientURLs"), m.get("isLearner", False))
+                  for m in until(listed, "the member list"))
+
+
+def add_learner(member, peer_url):
+    request = {"peerURLs": [peer_url], "isLearner": True}
+    return served(member.url, "cluster/member/add", request)["member"]["ID"]
+
+
+def etcd_with_a_promoted_member(*flags):
+    """Returns both members, stopped, the ID of the promoted one, and the membership. The WAL also has a removed
+    member, a learner and two rejected changes."""
+    first = Member("--strict-reconfig-check=false", *flags, program=ETCD).start()
+    second = Member("--initial-cluster-state=existing", name="m1", program=ETCD)
+    second.initial_cluster = f"m0={first.peer_url},m1={second.peer_url}"
+    served(first.url, "cluster/member/remove", {"ID": add_learner(first, f"http://127.0.0.1:{free_port()}")})
+    promoted = add_learner(first, second.peer_url)
+    second.start()
+    until(lambda: "code" not in post(first.url, "cluster/member/promote", {"ID": promoted}), "the promotion")
+    add_learner(first, f"http://127.0.0.1:{free_port()}")
+    for rejected in {"peerURLs": [f"http://127.0.0.1:{free_port()}"], "isLearner": True}, {"peerURLs": [second.peer_url]}:
+        expect("code" in post(first.url, "cluster/member/add", rejected), f"etcd accepted {rejected}")
+    etcd_files.wait_for_storage_version(first)
+    real = members_of(first)
+    first.stop()
+    second.kill()
+    return first, second, int(promoted), real
+
+
+def leave_as_learner_in_bucket(first, second):
+    """As etcd 3.5.1 to 3.5.19 do."""
+    etcd_files.replace_in_database(first, f'"name":"m1","clientURLs":["{second.url}"]'.encode(), b'"isLearner":true')
+
+
+def members_after_import(member):
+    member.program = ORLOP
+    member.launch().wait_log("imported etcd's data")
+    return members_of(member)
+
+
+def membership_of_3_5_is_kept(*flags):
+    first, second, promoted, real = etcd_with_a_promoted_member(*flags)
+    leave_as_learner_in_bucket(first, second)
+    for form in "{:x}", '"id":{}':  # and the bucket lists a member that does not exist, in place of one that does
+        etcd_files.replace_in_database(first, form.format(promoted).encode(), form.format(promoted ^ 1).encode())
+    etcd_files.label_as_3_5(first)
+    expect_equal(members_after_import(first), real, "the members")
+    return first
+
+
+@test
+def the_membership_of_etcd_3_5_comes_from_its_wal():
+    membership_of_3_5_is_kept()
+
+
+@test
+def the_membership_of_etcd_3_5_comes_from_its_snap_file():
+    member = membership_of_3_5_is_kept("--snapshot-count=1")
+    member.kill()
+    shutil.rmtree(f"{member.data_dir}/member")
+    os.rename(f"{member.data_dir}/member.etcd", f"{member.data_dir}/member")
+    snap = etcd_files.snap_file(member)
+    snap.write_bytes(snap.read_bytes().replace(b"peerURLs", b"peerURLz"))
+    done = attempt(ORLOPUTL, "import", member.data_dir, "--data-dir", folder())
+    expect(done.returncode == 1 and snap.name in done.stderr and "corrupt" in done.stderr, f"a corrupt .snap file: {done}")
+
+
+@test
+def a_promoted_member_keeps_its_vote_after_etcd_was_upgraded():
+    first, second, _, real = etcd_with_a_promoted_member()
+    leave_as_learner_in_bucket(first, second)
+    expect_equal([(m[0], m[-1]) for m in members_after_import(first)], [(m[0], m[-1]) for m in real], "the learners")
+
+
+def v2_data_is_refused_until_it_is_dropped(add_v2_key, *flags):
+    member = Member(*flags, program=ETCD).start()
+    member.put("v3", "kept")
+    etcd_files.wait_for_storage_version(member)
+    member.stop()
+    etcd_files.label_as_3_5(member)
+    add_v2_key(member)
+    member.program = ORLOP
+    expect_equal(member.launch().wait_exit(), 1, "the exit status of a start on v2 data")
+    expect_equal(os.listdir(member.data_dir), ["member"], "etcd's directory")
+    refusal = member.server.lines()[-1]["error"]
+    expect("v2" in refusal and "/service" in refusal, refusal)
+    member.data_dir = folder()
+    advice = shlex.split(re.search("`orloputl (.*)`", refusal)[1].replace("NEW-DIR", member.data_dir))
+    expect("v2 API was not imported" in run(ORLOPUTL, *advice), "the import does not say what it left out")
+    member.start().put("after", "")
+    expect_equal(member.contents(), {"v3": "kept", "after": ""}, "the keys")
+
+
+@test
+def v2_keys_in_the_wal_are_not_dropped_silently():
+    v2_data_is_refused_until_it_is_dropped(lambda m: etcd_files.append_v2_put(m, "/1/service/leader"))
+
+
+@test
+def v2_keys_in_the_snap_file_are_not_dropped_silently():
+    v2_data_is_refused_until_it_is_dropped(lambda m: etcd_files.add_v2_key_to_snap_file(m, "service"), "--snapshot-count=1")

@@ -1,0 +1,77 @@
+"""Intact data stays usable, whatever another program or user left in the directory."""
+import os
+import re
+import shlex
+from pathlib import Path
+
+from testlib import ETCD, ORLOP, ORLOPUTL, Member, attempt, expect, expect_equal, folder, run, test
+
+SERVICE_USER = 65534
+
+
+def snapshot_of_one_key():
+    member, path = Member().start(), f"{folder()}/snapshot.db"
+    member.put("key", "value")
+    member.ctl("snapshot", "save", path)
+    member.stop()
+    return path
+
+
+@test
+def a_failed_start_of_etcd_does_not_lock_orlop_out():
+    member = Member(program=ETCD)
+    run(ORLOPUTL, "snapshot", "restore", snapshot_of_one_key(), *member.identity_flags())  # etcd cannot replay this WAL
+    expect(not member.launch().becomes_ready(), "etcd started")
+    expect(os.path.exists(f"{member.data_dir}/member/snap/db"), "etcd left no database")
+    run(ORLOPUTL, "check", member.data_dir)
+    run(ORLOPUTL, "export", f"{folder()}/export.db", "--data-dir", member.data_dir)
+    refusal = attempt(ORLOPUTL, "import", member.data_dir, "--data-dir", folder()).stderr
+    expect("start orlop on it" in refusal, refusal)
+    member.program = ORLOP
+    expect_equal(member.start().contents(), {"key": "value"}, "the keys")
+
+
+@test
+def writes_that_etcd_took_in_orlops_directory_are_not_lost():
+    member = Member().start()
+    member.put("by", "orlop")
+    member.stop()
+    member.program = ETCD
+    member.start().put("and by", "etcd")
+    member.stop()
+    member.program = ORLOP
+    expect_equal(member.launch().wait_exit(), 1, "the exit status of orlop")
+    advice = re.search("`orloputl (import .*)`", member.server.lines()[-1]["error"])
+    expect(advice, member.server.text()[-600:])
+    member.data_dir = folder()
+    run(ORLOPUTL, *shlex.split(advice[1].replace("NEW-DIR", member.data_dir)))
+    expect_equal(member.start().contents(), {"by": "orlop", "and by": "etcd"}, "the keys")
+
+
+def expect_owner(directory, after):
+    owners = {str(path): (path.stat().st_uid, path.stat().st_gid) for path in Path(directory).rglob("*")}
+    expect(owners, f"{directory} is empty")
+    expect_equal([path for path, ids in owners.items() if ids != (SERVICE_USER, SERVICE_USER)], [], f"files of root after {after}")
+
+
+@test
+def root_leaves_a_users_directory_to_that_user():
+    if os.geteuid() != 0:
+        print("  not running as root: not tested")
+        return
+    member, snapshot, output, imported = Member(), snapshot_of_one_key(), folder(), folder()
+    os.mkdir(member.data_dir, 0o700)
+    for directory in member.data_dir, imported:
+        os.chown(directory, SERVICE_USER, SERVICE_USER)
+    run(ORLOPUTL, "snapshot", "restore", snapshot, *member.identity_flags())
+    expect_owner(member.data_dir, "a restore")
+    for command in (["export", f"{output}/file", "--data-dir"], ["export", f"{output}/etcd", "--directory", "--data-dir"],
+                    ["hashkv"], ["check"]):
+        member.start().put("key", "unflushed")
+        member.kill()  # so that the tool has entries to apply
+        expect_owner(member.data_dir, "a run of the server")
+        run(ORLOPUTL, *command, member.data_dir)
+        expect_owner(member.data_dir, command[0])
+    expect_equal(os.stat(f"{output}/file").st_uid, 0, "the owner of the export")
+    run(ORLOPUTL, "import", f"{output}/etcd", "--data-dir", imported)
+    expect_owner(imported, "an import")
