@@ -24,6 +24,7 @@
 #endif
 
 #include "server/config/config.h"
+#include "server/config/redact.h"
 #include "server/ending.h"
 #include "server/failpoint_http.h"
 #include "server/server.h"
@@ -280,7 +281,11 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
 
 static void log_arguments(struct logger *logger, int argc, char **argv)
 {
-    log_info(logger, "Running: ", F_STRS("args", (const char *const *)argv, (size_t)argc));
+    struct arena arena = {0};
+
+    log_info(logger, "Running: ",
+             F_STRS("args", redact_arguments(&arena, (const char *const *)argv, (size_t)argc), (size_t)argc));
+    arena_deinit(&arena);
 }
 
 /* Its log is what a member's is by default. */

@@ -600,9 +600,13 @@ func addAuthJWT() {
 			s.with(calls, "token", t)
 		}
 		s.with(func() { s.userDelete("gone") }, "token", tokens[2])
-		for _, t := range tokens {
-			s.with(calls, "token", t)
-		}
+		s.with(calls, "token", tokens[0])
+		s.with(calls, "token", tokens[2])
+		// etcd still serves a deleted user's requests that touch no keys. orlop refuses them: see tests/security.
+		s.with(func() {
+			s.get("k")
+			s.put("k", "")
+		}, "token", tokens[1])
 	}, "--auth-token=jwt,sign-method=HS256,priv-key="+hmacKey, cheapHash)
 	addFresh("auth-without-tokens", func(s *side) {
 		s.quiet(func() { s.userAdd("u", "u") })

@@ -2,8 +2,21 @@
 import json
 from pathlib import Path
 
-from testlib import ORLOPCTL, Authority, Member, attempt, ended, expect, expect_equal, folder, free_port, test
+from testlib import ORLOPCTL, Authority, Member, attempt, ended, expect, expect_equal, folder, free_port, get_text, test
 from users import status_of
+
+
+@test
+def passwords_are_not_in_the_log_or_in_debug_vars():
+    for flags, env in ((["--discovery-password=hush", "-discovery-user", "root:hush"], {"ETCD_ROOT_PASSWORD": "hush"}),
+                       (["--discovery-password", "-hush=hush", "--discovery-user=root:hush"], {"ETCD_PROXY_URL": "http://u:hush@a"}),
+                       ([], {"ETCD_DISCOVERY_PASSWORD": "hush", "ETCD_DISCOVERY_USER": "root:hush"})):
+        member = Member(*flags, "--log-level=debug", env=env).start()
+        variables = get_text(f"{member.url}/debug/vars")
+        expect("--log-level=debug" in json.loads(variables)["cmdline"], "/debug/vars lost other arguments")
+        expect("root:******" in member.server.text(), "the user is not in the log")
+        shown = [line for line in (variables + member.server.text()).splitlines() if "hush" in line]
+        expect_equal(shown, [], "lines with the password")
 
 
 def relaxed_prefixes(member):
