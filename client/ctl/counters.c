@@ -1,8 +1,6 @@
 #include "client/ctl/counters.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
+#include <cjson/cJSON.h>
 
 #include "base/base64.h"
 #include "base/key_prefix.h"
@@ -33,60 +31,54 @@ static void log_in(struct ctl *c)
         c->token = reply->token;
 }
 
-/* The server writes the numbers in this order. Returns what follows, or NULL. */
-static const char *read_numbers(const char *text, struct counter *out)
+/* Exact up to 2^53, which no counter reaches. */
+static bool read_number(const cJSON *object, const char *name, uint64_t *out)
 {
-    int end = 0;
+    const cJSON *number = cJSON_GetObjectItemCaseSensitive(object, name);
 
-    if (sscanf(text, "\"keys\":%" SCNu64 ",\"bytes\":%" SCNu64 ",\"writes\":%" SCNu64 ",\"reads\":%" SCNu64 "}%n",
-               &out->keys, &out->bytes, &out->writes, &out->reads, &end) != 4 ||
-        end == 0)
-        return NULL;
-    return text + end;
+    if (!cJSON_IsNumber(number) || !(number->valuedouble >= 0 && number->valuedouble < 0x1p64))
+        return false;
+    *out = (uint64_t)number->valuedouble;
+    return true;
 }
 
-static const char *read_prefix(struct arena *arena, const char *text, struct counter *out)
+static bool read_numbers(const cJSON *object, struct counter *out)
 {
-    static const char begin[] = "{\"prefix\":\"", after[] = "\",";
-    const char *end;
+    return read_number(object, "keys", &out->keys) && read_number(object, "bytes", &out->bytes) &&
+           read_number(object, "writes", &out->writes) && read_number(object, "reads", &out->reads);
+}
+
+static bool read_prefix(struct arena *arena, const cJSON *object, struct counter *out)
+{
+    const char *encoded = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, "prefix"));
     uint8_t *name;
     size_t len;
 
-    text += *text == ',';
-    if (strncmp(text, begin, sizeof begin - 1) != 0)
-        return NULL;
-    text += sizeof begin - 1;
-    end = strstr(text, after);
-    if (end == NULL)
-        return NULL;
-    name = arena_alloc(arena, (size_t)(end - text) + 1);
-    if (!base64_decode(bytes_of(text, (size_t)(end - text)), name, &len))
-        return NULL;
+    if (encoded == NULL)
+        return false;
+    name = arena_alloc(arena, strlen(encoded) + 1);
+    if (!base64_decode(bytes_str(encoded), name, &len))
+        return false;
     out->prefix = bytes_of(name, len);
-    return read_numbers(end + sizeof after - 1, out);
+    return read_numbers(object, out);
 }
 
 static bool read_page(struct arena *arena, const char *text, struct counters *out)
 {
-    static const char others[] = "],\"others\":{";
-    size_t room = 16;
-    int begin = 0;
+    cJSON *page = cJSON_ParseWithOpts(text, NULL, true);
+    const cJSON *prefixes = cJSON_GetObjectItemCaseSensitive(page, "prefixes"), *item;
+    uint64_t depth = 0;
+    bool good = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(page, "counted")) && cJSON_IsArray(prefixes) &&
+                read_number(page, "depth", &depth);
 
-    *out = (struct counters){.items = arena_alloc(arena, room * sizeof *out->items)};
-    if (sscanf(text, "{\"depth\":%u,\"counted\":true,\"prefixes\":[%n", &out->depth, &begin) != 1 || begin == 0)
-        return false;
-    for (text += begin; text != NULL && *text != ']'; out->count++) {
-        if (out->count == room) {
-            struct counter *more = arena_alloc(arena, 2 * room * sizeof *more);
-
-            memcpy(more, out->items, room * sizeof *more);
-            out->items = more;
-            room *= 2;
-        }
-        text = read_prefix(arena, text, &out->items[out->count]);
-    }
-    return text != NULL && strncmp(text, others, sizeof others - 1) == 0 &&
-           read_numbers(text + sizeof others - 1, &out->others) != NULL;
+    *out =
+        (struct counters){.depth = (unsigned)depth,
+                          .items = arena_alloc(arena, ((size_t)cJSON_GetArraySize(prefixes) + 1) * sizeof *out->items)};
+    for (item = good ? prefixes->child : NULL; good && item != NULL; item = item->next)
+        good = read_prefix(arena, item, &out->items[out->count++]);
+    good = good && read_numbers(cJSON_GetObjectItemCaseSensitive(page, "others"), &out->others);
+    cJSON_Delete(page);
+    return good;
 }
 
 static void add_reads(struct counters *all, const struct counters *more)
