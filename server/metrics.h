@@ -125,6 +125,7 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
     X(BACKUP_PUT_BYTES, "orlop_backup_put_bytes_total", COUNTER, 0, 0, "Bytes put into the backup.")                   \
     X(BACKUP_VERIFIED, "orlop_backup_verified_timestamp_seconds", GAUGE, 0, 0,                                         \
       "Unix time when the backup was last restored aside and found good.")                                             \
+    X(CONSISTENCY, "orlop_consistency_members", GAUGE, 0, 0, "Other members, by the result of the consistency check.") \
     X(DB_PHYSICAL_SIZE, "orlop_db_physical_size_bytes", GAUGE, 0, 0, "Bytes of the key space's files.")                \
     X(DISK_FETCHES, "orlop_disk_fetches_total", COUNTER, 0, 0, "Keys that were in no cache, not even the kernel's.")   \
     X(DISK_FREE, "orlop_disk_free_bytes", GAUGE, 0, 0, "Free space on the disk of the data directory.")                \

@@ -4,12 +4,22 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/min.h"
+#include "server/node/node_compare.h"
 
 enum { MEMBERS_MAX = RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX };
 
-enum occasion { FIRST, PERIODIC, COMPACTION };
+enum occasion { FIRST, PERIODIC, COMPACTION, SCAN };
 
-enum { COMPACTION_TRIES = 3 };
+enum {
+    COMPACTION_TRIES = 3,
+    SCAN_POLL_MS = 1000,
+    SCAN_RETRY_MS = 250, /* plus the duration of a scan; doubled up to the regular interval */
+    SCAN_RETRIES_MAX = 10,
+    SCAN_EVERY_MS = 10000,           /* plus the time that SCAN_AVERAGE_BYTES_PER_MS allows */
+    SCAN_BYTES_PER_MS = 10000,       /* on a slow disk */
+    SCAN_AVERAGE_BYTES_PER_MS = 100, /* a store of 100 MB is scanned every 17 minutes */
+};
 
 struct data_hash {
     bool known;
@@ -30,6 +40,12 @@ struct server_check {
     bool stopped;
     uint64_t compactions; /* finished ones that were compared */
     unsigned tries;       /* of the last one */
+    struct {
+        uint64_t poll_at_ms, ended_ms;
+        int64_t revision; /* at the last poll: the others have reached it by now */
+        unsigned tries;   /* in a row that were needed soon */
+        bool differed;    /* the last one */
+    } scan;
     void (*first_done)(void *ctx, bool differs);
     void *first_ctx;
     /* the round under way */
@@ -57,6 +73,7 @@ static void log_difference(const struct server_check *c, const struct answer *a)
         [FIRST] = "found different hash values from remote peer",
         [PERIODIC] = "same compact revision then hashes must match",
         [COMPACTION] = "Detected compaction hash mismatch",
+        [SCAN] = "consistency check: another member has different keys or history",
     };
     const struct data_hash *own = &c->answers[0].is;
 
@@ -97,9 +114,7 @@ static void raise_alarms(struct server_check *c)
 
 static void plan(struct server_check *c)
 {
-    uint64_t at = c->period_at_ms < c->compaction_at_ms ? c->period_at_ms : c->compaction_at_ms;
-
-    runtime_timer_set(c->timer, at);
+    runtime_timer_set(c->timer, min_u64(min_u64(c->period_at_ms, c->compaction_at_ms), c->scan.poll_at_ms));
 }
 
 /* Who is still compacting cannot be compared, and without him it may not be known who differs. */
@@ -111,6 +126,30 @@ static bool tries_again(struct server_check *const c, const size_t compared)
     if (c->tries > 0)
         c->compactions = 0;
     return c->tries > 0;
+}
+
+/* A difference counts when two scans in a row find one: while etcd compacts a store without live keys, its hash is not final. */
+static void finish_scan(struct server_check *c)
+{
+    const struct data_hash *own = &c->answers[0].is;
+    const bool confirms = c->scan.differed;
+
+    c->scan.differed = false;
+    c->scan.ended_ms = runtime_now_ms(c->o.runtime);
+    for (size_t i = 1; i < c->answer_count; i++) {
+        const struct answer *a = &c->answers[i];
+        const bool differs = may_compare(own, &a->is) && !agree(own, &a->is);
+        if (differs)
+            log_difference(c, a);
+        c->scan.differed = c->scan.differed || differs;
+        node_scanned(c->o.node, a->member,
+                     agree(own, &a->is)    ? SCAN_EQUAL
+                     : differs && confirms ? SCAN_DIFFERENT
+                                           : SCAN_NO_RESULT);
+    }
+    if (c->scan.differed && confirms)
+        raise_alarms(c);
+    plan(c);
 }
 
 static void finish(struct server_check *c)
@@ -143,7 +182,11 @@ static void finish(struct server_check *c)
 
 static void came(struct server_check *c)
 {
-    if (--c->waiting == 0 && !c->stopped)
+    if (--c->waiting > 0 || c->stopped)
+        return;
+    if (c->occasion == SCAN)
+        finish_scan(c);
+    else
         finish(c);
 }
 
@@ -173,6 +216,11 @@ static void answered(void *ctx, const struct peers_response *r)
     came(a->check);
 }
 
+static uint64_t store_bytes(const struct server_check *c)
+{
+    return (uint64_t)kv_view_db_bytes(node_view(c->o.node));
+}
+
 static void ask(struct server_check *c, uint64_t member)
 {
     struct answer *a = &c->answers[c->answer_count++];
@@ -182,7 +230,7 @@ static void ask(struct server_check *c, uint64_t member)
         .method = "GET",
         .path = "/members/hashkv",
         .content_type = "application/json",
-        .timeout_ms = (uint32_t)(5000 + 2 * c->o.config->election_timeout_ms),
+        .timeout_ms = (uint32_t)(5000 + 2 * c->o.config->election_timeout_ms + store_bytes(c) / SCAN_BYTES_PER_MS),
         .done = answered,
         .ctx = a,
     };
@@ -237,6 +285,37 @@ static bool leads(const struct server_check *c)
     return status.role == RAFT_LEADER && !node_is_alone(c->o.node) && node_is_ready(c->o.node);
 }
 
+static bool scan_is_due(struct server_check *c, uint64_t now_ms)
+{
+    const enum scan_need need = node_scan_need(c->o.node);
+    uint64_t pause_ms = SCAN_EVERY_MS + store_bytes(c) / SCAN_AVERAGE_BYTES_PER_MS;
+
+    if (need == SCAN_NOT_NEEDED || (need == SCAN_PERIODICALLY && !c->scan.differed)) {
+        c->scan.tries = 0;
+        return need != SCAN_NOT_NEEDED && now_ms >= c->scan.ended_ms + pause_ms;
+    }
+    pause_ms = min_u64(pause_ms, (SCAN_RETRY_MS + store_bytes(c) / SCAN_BYTES_PER_MS) << c->scan.tries);
+    if (c->scan.tries > 0 && now_ms < c->scan.ended_ms + pause_ms)
+        return false;
+    c->scan.tries += c->scan.tries < SCAN_RETRIES_MAX;
+    return true;
+}
+
+/* At the compact revision a member may answer with a hash that it kept from before the compaction, so there the scan
+ * asks for revision 0, the current one. */
+static bool begins_scan(struct server_check *c, uint64_t now_ms)
+{
+    const struct kv_view *view = node_view(c->o.node);
+    const int64_t revision = c->scan.revision > kv_view_compact_rev(view) ? c->scan.revision : 0;
+
+    c->scan.poll_at_ms = now_ms + SCAN_POLL_MS;
+    c->scan.revision = kv_view_revision(view);
+    if (!node_is_ready(c->o.node) || !scan_is_due(c, now_ms))
+        return false;
+    begin(c, SCAN, revision);
+    return true;
+}
+
 static void fired(void *ctx)
 {
     struct server_check *c = ctx;
@@ -262,12 +341,13 @@ static void fired(void *ctx)
             return;
         }
     }
-    plan(c);
+    if (now_ms < c->scan.poll_at_ms || !begins_scan(c, now_ms))
+        plan(c);
 }
 
 void server_check_first(struct server_check *c, void (*done)(void *ctx, bool differs), void *ctx)
 {
-    if (c == NULL || !c->o.config->gates[GATE_INITIAL_CORRUPT_CHECK] || node_is_alone(c->o.node) || c->waiting > 0) {
+    if (!c->o.config->gates[GATE_INITIAL_CORRUPT_CHECK] || node_is_alone(c->o.node) || c->waiting > 0) {
         done(ctx, false);
         return;
     }
@@ -289,12 +369,8 @@ struct server_check *server_check_new(const struct server_check_options *o)
 {
     const struct config *config = o->config;
     uint64_t now_ms = runtime_now_ms(o->runtime);
-    struct server_check *c;
+    struct server_check *c = mem_zalloc(sizeof *c);
 
-    if (config->corrupt_check_time == 0 && !config->gates[GATE_COMPACT_HASH_CHECK] &&
-        !config->gates[GATE_INITIAL_CORRUPT_CHECK])
-        return NULL;
-    c = mem_zalloc(sizeof *c);
     c->o = *o;
     c->period_at_ms = c->compaction_at_ms = UINT64_MAX;
     if (config->corrupt_check_time > 0) {
@@ -306,6 +382,7 @@ struct server_check *server_check_new(const struct server_check_options *o)
         c->compaction_ms = ms_of(config->compact_hash_check_time);
         c->compaction_at_ms = now_ms + c->compaction_ms;
     }
+    c->scan.poll_at_ms = now_ms + SCAN_POLL_MS;
     c->timer = runtime_timer_new(o->runtime, fired, c);
     plan(c);
     return c;

@@ -7,7 +7,8 @@
  * differs from most gets the alarm CORRUPT. With the gate InitialCorruptCheck a member compares
  * itself with the others before it serves anybody.
  *
- * Members of ours compare each other all the time without any of this (node_compare.c). */
+ * Without any flag, every member also runs the scans that its consistency check asks for
+ * (node_compare.h). Their interval grows with the size of the store. */
 #ifndef ORLOP_SERVER_SERVER_CHECK_H
 #define ORLOP_SERVER_SERVER_CHECK_H
 
@@ -25,10 +26,9 @@ struct server_check_options { /* all borrowed */
     struct logger *logger;
 };
 
-/* NULL: nothing of it was asked for. */
 struct server_check *server_check_new(const struct server_check_options *o);
 /* Compares this member with those that answer; `done` from the loop, or at once when there is
- * nothing to compare. `c` may be NULL. */
+ * nothing to compare. */
 void server_check_first(struct server_check *c, void (*done)(void *ctx, bool differs), void *ctx);
 /* No round begins any more, and nothing is done with what is under way; behind it the node may go.
  * NULL is fine. */

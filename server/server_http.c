@@ -9,6 +9,7 @@
 #include "server/gateway/gateway.h"
 #include "server/io_loops.h"
 #include "server/metrics_peers.h"
+#include "server/node/node_compare.h"
 #include "server/revision_times.h"
 #include "server/server_backup.h"
 #include "server/server_dashboard.h"
@@ -206,6 +207,24 @@ static void set_cluster_version(struct server_http *h)
     snprintf(h->version_shown, sizeof h->version_shown, "%s", version);
 }
 
+static void set_consistency(struct server_http *h)
+{
+    static const char *const labels[CONSISTENCY_COUNT] = {
+        [CONSISTENCY_UNKNOWN] = "result=\"unknown\"",
+        [CONSISTENCY_PARTIAL] = "result=\"partial\"",
+        [CONSISTENCY_VERIFIED] = "result=\"verified\"",
+        [CONSISTENCY_DIFFERENT] = "result=\"different\"",
+    };
+    const struct cluster_info *cluster = node_cluster(h->node);
+    int64_t counts[CONSISTENCY_COUNT] = {0};
+
+    for (size_t i = 0; i < cluster->member_count; i++)
+        if (cluster->members[i].id != node_header(h->node).member_id)
+            counts[node_consistency(h->node, cluster->members[i].id)]++;
+    for (size_t i = 0; i < CONSISTENCY_COUNT; i++)
+        metrics_set(h->metrics, METRIC_CONSISTENCY, labels[i], counts[i]);
+}
+
 static void set_node(struct server_http *h)
 {
     struct kv_view *view = node_view(h->node);
@@ -219,6 +238,7 @@ static void set_node(struct server_http *h)
     node_raft_status(h->node, &raft);
     watch_hub_stats(node_watch_hub(h->node), &hub);
     set_cluster_version(h);
+    set_consistency(h);
     set(h, METRIC_HAS_LEADER, raft.leader != 0);
     set(h, METRIC_IS_LEADER, raft.role == RAFT_LEADER);
     set(h, METRIC_IS_LEARNER, node_is_learner(h->node));

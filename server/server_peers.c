@@ -99,9 +99,10 @@ void server_peers_ask(struct server_peers *p, uint64_t to, uint64_t ask_id, enum
         snprintf(path, sizeof path, "/orlop/snapshot/chunk");
         break;
     case ASK_SNAPSHOT_DB: /* send_db() */
+    case ASK_CHAIN:
         break;
     case ASK_MARKS:
-        snprintf(path, sizeof path, "/orlop/marks");
+        snprintf(path, sizeof path, "/orlop/state-marks");
         break;
     case ASK_MEMBER_VERSION:
         request.method = "GET";
@@ -394,8 +395,10 @@ static void handle_own(struct server_peers *p, struct peer_request *r)
         question(p, r, ASK_SNAPSHOT_OFFER, r->body);
     else if (is(r->path, "/orlop/snapshot/chunk"))
         question(p, r, ASK_SNAPSHOT_CHUNK, r->body);
-    else if (is(r->path, "/orlop/marks"))
+    else if (is(r->path, "/orlop/state-marks"))
         question(p, r, ASK_MARKS, r->body);
+    else if (is(r->path, "/orlop/marks"))
+        question(p, r, ASK_CHAIN, r->body);
     else
         reply_text(r, 404, "404 page not found");
 }

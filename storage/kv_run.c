@@ -222,6 +222,11 @@ size_t kv_run_bytes(const struct kv_store *const s)
     return s->overlay.arena.bytes + ROWS * (size_t)(s->run.db_bytes - s->committed.db_bytes);
 }
 
+uint64_t kv_run_chain(const struct kv_store *s)
+{
+    return s->run.chain;
+}
+
 int64_t kv_run_compact_rev(const struct kv_store *s)
 {
     assert(s->run_open);

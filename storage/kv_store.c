@@ -423,6 +423,11 @@ int64_t kv_view_mark(const struct kv_view *v, uint64_t *chain)
     return v->n.mark_rev;
 }
 
+uint64_t kv_view_chain(const struct kv_view *v)
+{
+    return v->n.chain;
+}
+
 int64_t kv_view_chain_from(const struct kv_view *v)
 {
     return v->store->chain_from;

@@ -157,6 +157,7 @@ void kv_run_meta_delete(struct kv_store *s, enum kv_meta table, struct bytes key
 /* Current state as the run sees it. */
 int64_t kv_run_revision(const struct kv_store *s);
 int64_t kv_run_compact_rev(const struct kv_store *s);
+uint64_t kv_run_chain(const struct kv_store *s); /* as kv_view_chain() */
 /* About so much memory its changes take until the commit. */
 size_t kv_run_bytes(const struct kv_store *s);
 /* ERR_COMPACTED: rev <= compact rev. ERR_FUTURE_REV: rev > current. Else rev is the compact
@@ -203,6 +204,7 @@ int64_t kv_view_revision(const struct kv_view *v);
  * have the same chain at the same revision. */
 enum { KV_MARK_EVERY = 256 };
 int64_t kv_view_mark(const struct kv_view *v, uint64_t *chain);
+uint64_t kv_view_chain(const struct kv_view *v); /* at the view's own revision */
 /* A store that was loaded (kv_load.h) has a chain of its own from that revision on; 0: it covers
  * everything. Only equal ones can be compared. */
 int64_t kv_view_chain_from(const struct kv_view *v);

@@ -183,6 +183,45 @@ static void look_at_versions(struct doctor *d)
 
 /* --- room ------------------------------------------------------------------------------------- */
 
+/* How many other members the consistency check of `p` puts into this class; -1: it has no such metric. */
+static double compared(const struct doctor *d, const struct patient *p, const char *result)
+{
+    return metric(p, ctl_text(d->c, "orlop_consistency_members{result=\"%s\"}", result));
+}
+
+static void look_at_consistency(struct doctor *d)
+{
+    size_t verified = 0;
+    bool partial = false;
+
+    EACH_PATIENT(p, d) {
+        const double different = compared(d, p, "different"), unknown = compared(d, p, "unknown");
+
+        if (p->status == NULL)
+            continue;
+        if (different > 0)
+            doctor_tell(
+                d, true, p->name,
+                ctl_text(d->c, "consistency check: its data differs from that of %.0f other member(s)", different),
+                "Replace the member that orlopctl alarm list names. The members' logs say which data differs.");
+        else if (unknown > 0)
+            doctor_tell(
+                d, false, p->name,
+                ctl_text(d->c, "consistency check: its data could not be compared with %.0f other member(s)", unknown),
+                "This is normal just after a start. Otherwise check that it reaches every peer URL.");
+        else if (unknown < 0 || compared(d, p, "partial") > 0)
+            partial = true;
+        else
+            verified++;
+    }
+    if (partial && d->count > 1)
+        doctor_tell(d, false, NULL, "consistency check: not all data could be compared between the members",
+                    "Leases and users are compared only between orlop members of this version. If all are, look for "
+                    "\"consistency check\" in their logs, and make sure that /metrics can be read.");
+    else if (verified == d->count && d->count > 1)
+        doctor_praise(d, "all members have the same data");
+}
+
 static void look_at_alarms(struct doctor *d)
 {
     if (d->alarms == NULL && doctor_has_majority(d->patients, d->count))
@@ -411,6 +450,7 @@ void symptoms_look(struct doctor *d)
         look_at_progress(d);
         look_at_versions(d);
         look_at_alarms(d);
+        look_at_consistency(d);
         look_at_room(d);
         look_at_disks(d);
         look_at_clocks(d);

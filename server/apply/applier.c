@@ -161,6 +161,14 @@ static struct txn_outcome apply_compaction(struct applier *a, const Etcdserverpb
 static void remember_lease(struct applier *a, int64_t id, int64_t ttl)
 {
     u64_map_set(&a->leases, (uint64_t)id, (void *)(uintptr_t)(ttl + 1));
+    a->mark.digests[STATE_LEASES] += state_mark_lease(id, ttl);
+}
+
+static void forget_lease(struct applier *a, int64_t id)
+{
+    const int64_t ttl = (int64_t)(uintptr_t)u64_map_remove(&a->leases, (uint64_t)id) - 1;
+
+    a->mark.digests[STATE_LEASES] -= state_mark_lease(id, ttl);
 }
 
 static void add_lease_change(struct applier *a, struct lease_change change)
@@ -241,7 +249,7 @@ static struct txn_outcome apply_lease_revoke(struct applier *a, const Etcdserver
         return (struct txn_outcome){err, STATUS_OK};
     be64_encode(key, (uint64_t)q->id);
     kv_run_meta_delete(a->o.store, KV_META_LEASE, bytes_of(key, 8));
-    u64_map_remove(&a->leases, (uint64_t)q->id);
+    forget_lease(a, q->id);
     add_lease_change(a, (struct lease_change){LEASE_REVOKED, q->id, 0, 0});
     applier_reply_header(a, kv_run_revision(a->o.store));
     return (struct txn_outcome){OK, STATUS_OK};
@@ -548,6 +556,9 @@ const struct applied_run *applier_prepare(struct applier *a, const struct raft_e
         a->applied_index = entries[i].index;
         a->applied_term = entries[i].term;
         a->run->entry_count++;
+        if (a->applied_index % STATE_MARK_EVERY == 0)
+            a->run->multiple_mark =
+                applier_mark(a, kv_run_revision(a->o.store), kv_run_compact_rev(a->o.store), kv_run_chain(a->o.store));
     }
     a->run->applied_index = a->applied_index;
     return a->run;
@@ -574,6 +585,7 @@ struct applied_run *applier_commit(struct applier *a)
     }
     kv_store_status(a->o.store, &status);
     run->term = a->applied_term;
+    run->end_mark = applier_mark_of_view(a, run->view);
     run->events = event_recorder_take(&a->events, a->revision + 1, status.revision);
     a->revision = status.revision;
     a->db_bytes = status.db_bytes;

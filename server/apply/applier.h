@@ -17,6 +17,7 @@
 #include "base/status.h"
 #include "raft/raft.h"
 #include "server/apply/request_times.h"
+#include "server/apply/state_mark.h"
 #include "server/auth/auth_store.h"
 #include "storage/kv_store.h"
 #include "watch/watch_hub.h"
@@ -112,6 +113,8 @@ struct applied_run {
     bool raise_nospace;   /* a request was applied over the quota: propose the alarm */
     int64_t compacted_to; /* a compaction was scheduled by this run (0 is possible once); else -1 */
     uint64_t entry_count, put_count, put_bytes, delete_count, txn_count, range_count;
+    /* After the last entry, and after the last one whose index is a multiple of STATE_MARK_EVERY. */
+    struct state_mark end_mark, multiple_mark;
     /* large, rarely of use, and last: a run of one write leaves their memory alone */
     struct raft_conf conf; /* when it has changed; always in the first one and in applier_state()'s */
     char report[256];

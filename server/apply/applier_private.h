@@ -33,6 +33,9 @@ struct applier {
     bool cluster_changed;
     struct auth_state *auth; /* after the last entry; a reference */
     bool auth_changed;
+    struct state_mark mark; /* its leases are current, its users those of the next two */
+    uint64_t marked_auth_revision;
+    bool marked_auth_enabled;
     /* the open run */
     struct applied_run *run;
     size_t result_cap;
@@ -66,6 +69,10 @@ struct txn_outcome applier_auth(struct applier *a, const Internalpb__InternalRaf
 void applier_auth_log(const struct applier *a, const Internalpb__InternalRaftRequest *q);
 
 extern const struct bytes incarnation_key_prefix; /* + member id BE8, in KV_META_CLUSTER */
+
+/* The mark at the applied index, given the key space as of that index. */
+struct state_mark applier_mark(struct applier *a, int64_t revision, int64_t compact_rev, uint64_t chain);
+struct state_mark applier_mark_of_view(struct applier *a, const struct kv_view *v);
 
 struct cluster_info *applier_cluster_info(struct applier *a); /* a new one, one reference */
 

@@ -93,6 +93,7 @@ static bool load_lease(void *ctx, struct bytes key, struct bytes value)
             (struct lease_change){LEASE_GRANTED, row->id, row->ttl,
                                   row->remainingttl > 0 && row->remainingttl < row->ttl ? row->remainingttl : 0};
         u64_map_set(&l->a->leases, (uint64_t)row->id, (void *)(uintptr_t)(row->ttl + 1));
+        l->a->mark.digests[STATE_LEASES] += state_mark_lease(row->id, row->ttl);
     }
     arena_deinit(&arena);
     return !l->damaged;
@@ -230,6 +231,23 @@ static err_t load_all(struct load *l, struct kv_view *v)
     return OK;
 }
 
+struct state_mark applier_mark(struct applier *a, int64_t revision, int64_t compact_rev, uint64_t chain)
+{
+    if (a->marked_auth_revision != a->auth->revision || a->marked_auth_enabled != a->auth->enabled) {
+        state_mark_set_users(&a->mark, a->auth);
+        a->marked_auth_revision = a->auth->revision;
+        a->marked_auth_enabled = a->auth->enabled;
+    }
+    a->mark.index = a->applied_index;
+    state_mark_set_keys(&a->mark, revision, compact_rev, chain);
+    return a->mark;
+}
+
+struct state_mark applier_mark_of_view(struct applier *a, const struct kv_view *v)
+{
+    return applier_mark(a, kv_view_revision(v), kv_view_compact_rev(v), kv_view_chain(v));
+}
+
 err_t applier_open(const struct applier_options *o, struct applier **out, struct applied_run **first)
 {
     struct applier *a = mem_zalloc(sizeof *a);
@@ -253,6 +271,7 @@ err_t applier_open(const struct applier_options *o, struct applier **out, struct
     a->db_bytes = kv_view_db_bytes(run->view);
     run->cluster = applier_cluster_info(a);
     run->auth = auth_state_ref(a->auth);
+    run->end_mark = applier_mark_of_view(a, run->view);
     run->conf = a->conf;
     run->removed_self = applier_was_removed(a, o->member_id);
     *out = a;

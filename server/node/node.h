@@ -40,9 +40,11 @@ enum node_question {
      * nothing */
     ASK_SNAPSHOT_DB,
     ASK_SNAPSHOT_CHUNK, /* POST /orlop/snapshot/chunk: SnapshotChunk -> the bytes */
-    /* POST /orlop/marks: nothing -> pairs {revision, chain}, 16 bytes big-endian each
-     * (node_compare.c) */
+    /* POST /orlop/state-marks: the asking member -> kv_view_chain_from(), then index and digests of
+     * each state_mark; all 8 bytes big-endian (node_compare.c) */
     ASK_MARKS,
+    /* POST /orlop/marks, only received, from older versions: nothing -> pairs {revision, chain} */
+    ASK_CHAIN,
     /* POST /members/promote/<id>; the body is the id in decimal, and on the way out perhaps a space and a token -> JSON array of members */
     ASK_PROMOTE,
     ASK_MEMBER_VERSION, /* GET /version: nothing -> {"etcdserver":"3.7.1",...} */
@@ -294,8 +296,6 @@ bool node_is_learner(const struct node *n);
 bool node_is_alone(const struct node *n); /* the only voter */
 bool node_peer_status(const struct node *n, uint64_t peer, struct raft_peer_status *out);
 uint64_t node_connected_ms(const struct node *n, uint64_t peer); /* itself: for ever */
-/* `member` holds other data than most at this revision; 0: nobody knows which. */
-void node_raise_corrupt(struct node *n, uint64_t member, int64_t rev);
 /* asked for, and the cluster's version is still the old one */
 bool node_awaits_downgrade(const struct node *n);
 bool node_is_ready(const struct node *n);

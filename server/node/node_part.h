@@ -158,6 +158,7 @@ void node_snapshot_offered(struct node *n, struct node_asked *a, struct bytes bo
 void node_snapshot_db_received(struct node *n, struct node_asked *a, struct bytes body);
 void node_snapshot_chunk_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_compare_asked(struct node *n, struct node_asked *a, struct bytes body);
+void node_compare_chain_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_version_asked(struct node *n, struct node_asked *a, struct bytes body);
 
 #endif

@@ -1,26 +1,33 @@
 /* node_compare: members that hold different data are found, and the one that differs is named. */
 #include <criterion/criterion.h>
 
+#include "server/node/node_compare.h"
 #include "tests/unit/leak_check.h"
 #include "tests/unit/node_rig.h"
 
 TestSuite(node_compare, .fini = leak_check);
 
-enum { MEMBERS_MAX = 5, LEADER = 0 };
+enum { MEMBERS_MAX = 5, LEADER = 0, HEAD_BYTES = 8, MARK_BYTES = 8 * (1 + STATE_DIGEST_COUNT) };
 
 struct leader { /* has written one mark, and asks the others for theirs */
     struct rig *rig;
-    struct node_request writes[KV_MARK_EVERY];
+    struct node_request writes[STATE_MARK_EVERY];
     struct cluster_info cluster, *real;
     struct member_info members[MEMBERS_MAX];
-    int64_t chain_from, rev;
-    uint64_t chain;
+    struct node_asked asked;
+    struct buf marks; /* its own answer */
 };
 
 static void put_done(struct node_request *r, enum status status, struct bytes reply)
 {
     (void)r, (void)reply;
     cr_assert_eq(status, STATUS_OK);
+}
+
+static void take_own_marks(struct node_asked *a, int http_status, struct bytes body)
+{
+    cr_assert_eq(http_status, 200);
+    buf_append_bytes(&LIST_ENTRY(a, struct leader, asked)->marks, body);
 }
 
 static void write_a_mark(struct leader *l)
@@ -37,9 +44,9 @@ static void write_a_mark(struct leader *l)
     }
     buf_deinit(&body);
     rig_settle(l->rig);
-    l->rev = kv_view_mark(n->view, &l->chain);
-    l->chain_from = kv_view_chain_from(n->view);
-    cr_assert_eq(l->rev, KV_MARK_EVERY);
+    l->asked.done = take_own_marks;
+    node_asked(n, &l->asked, ASK_MARKS, (struct bytes){0});
+    cr_assert_eq(be64_decode(l->marks.data + l->marks.len - MARK_BYTES), STATE_MARK_EVERY);
 }
 
 /* In a cluster of `members`, whose others the test plays. */
@@ -70,6 +77,7 @@ static void leader_free(struct leader *l)
 {
     l->rig->n->cluster = l->real;
     rig_free(l->rig);
+    buf_deinit(&l->marks);
     mem_free(l);
 }
 
@@ -78,20 +86,28 @@ static bool answer_bytes(struct leader *l, size_t i, int http_status, struct byt
     return node_compare_part.answered(l->rig->n, l->rig->asked[i], http_status, body);
 }
 
-static void answer_from(struct leader *l, size_t i, int64_t chain_from, int64_t rev, uint64_t chain)
+/* The leader's own marks, with `other` added to the number at `offset` of each. */
+static void answer_from(struct leader *l, size_t i, uint64_t chain_from, size_t offset, uint64_t other)
 {
-    uint8_t body[32] = {0};
+    struct buf body = {0};
 
-    be64_encode(body + 8, (uint64_t)chain_from);
-    be64_encode(body + 16, (uint64_t)rev);
-    be64_encode(body + 24, chain);
-    cr_expect(answer_bytes(l, i, 200, bytes_of(body, sizeof body)));
+    buf_append_bytes(&body, buf_bytes(&l->marks));
+    be64_encode(body.data, chain_from);
+    for (size_t at = HEAD_BYTES + offset; at < body.len; at += MARK_BYTES)
+        be64_encode(body.data + at, be64_decode(body.data + at) + other);
+    cr_expect(answer_bytes(l, i, 200, buf_bytes(&body)));
+    buf_deinit(&body);
 }
 
-/* `other`: how far from what the leader has. */
+static size_t offset_of(enum state_digest d)
+{
+    return 8 * (1 + (size_t)d);
+}
+
+/* `other`: how far its records are from the leader's. */
 static void answer(struct leader *l, size_t i, uint64_t other)
 {
-    answer_from(l, i, l->chain_from, l->rev, l->chain + other);
+    answer_from(l, i, 0, offset_of(STATE_RECORDS), other);
 }
 
 /* The member an alarm was proposed for; UINT64_MAX: none was. */
@@ -123,6 +139,8 @@ Test(node_compare, members_that_agree_are_left_alone)
     answer(l, 0, 0);
     answer(l, 1, 0);
     cr_expect_eq(accused(l), UINT64_MAX);
+    cr_expect_eq(node_consistency(l->rig->n, 1), CONSISTENCY_VERIFIED);
+    cr_expect_eq(node_scan_need(l->rig->n), SCAN_NOT_NEEDED);
     leader_free(l);
 }
 
@@ -156,24 +174,61 @@ Test(node_compare, of_two_that_differ_nobody_knows_which)
     leader_free(l);
 }
 
-Test(node_compare, a_store_that_was_loaded_is_compared_with_its_like_only)
+Test(node_compare, a_store_that_was_loaded_is_verified_only_by_scans)
 {
     struct leader *l = leader_new(3);
+    struct node *n = l->rig->n;
 
-    answer_from(l, 0, l->chain_from + 300, l->rev, l->chain + 1);
+    answer_from(l, 0, 300, offset_of(STATE_RECORDS), 1);
     answer(l, 1, 0);
     cr_expect_eq(accused(l), UINT64_MAX);
+    cr_expect_eq(node_consistency(n, 1), CONSISTENCY_UNKNOWN);
+    cr_expect_eq(node_scan_need(n), SCAN_SOON);
+    node_scanned(n, 1, SCAN_EQUAL);
+    cr_expect_eq(node_consistency(n, 1), CONSISTENCY_VERIFIED);
+    cr_expect_eq(node_scan_need(n), SCAN_PERIODICALLY);
+    for (int i = 0; i < 3; i++)
+        node_scanned(n, 1, SCAN_NO_RESULT);
+    cr_expect_eq(node_consistency(n, 1), CONSISTENCY_UNKNOWN, "an old result is dropped");
     leader_free(l);
 }
 
-Test(node_compare, other_revisions_and_no_answers_say_nothing)
+Test(node_compare, revisions_leases_and_users_of_a_loaded_store_are_compared)
+{
+    static const enum state_digest digests[] = {STATE_REVISIONS, STATE_LEASES, STATE_USERS};
+
+    for (size_t i = 0; i < ARRAY_LEN(digests); i++) {
+        struct leader *l = leader_new(3);
+        answer_from(l, 0, 300, offset_of(digests[i]), 1);
+        answer(l, 1, 0);
+        cr_expect_eq(accused(l), 1, "digest %d", digests[i]);
+        cr_expect_eq(node_consistency(l->rig->n, 1), CONSISTENCY_DIFFERENT);
+        leader_free(l);
+    }
+}
+
+Test(node_compare, other_password_hashes_raise_no_alarm_and_are_not_verified)
+{
+    struct leader *l = leader_new(2);
+
+    answer_from(l, 0, 0, offset_of(STATE_PASSWORDS), 1);
+    cr_expect_eq(accused(l), UINT64_MAX);
+    cr_expect_eq(node_consistency(l->rig->n, 1), CONSISTENCY_PARTIAL);
+    leader_free(l);
+}
+
+Test(node_compare, other_indexes_and_no_answers_say_nothing)
 {
     struct leader *l = leader_new(4);
 
-    answer_from(l, 0, l->chain_from, l->rev + KV_MARK_EVERY, l->chain + 1); /* further, or behind */
-    cr_expect(answer_bytes(l, 1, 404, BYTES_LIT("404 page not found")));    /* an etcd */
+    answer_from(l, 0, 0, 0, 100000);                                     /* further */
+    cr_expect(answer_bytes(l, 1, 404, BYTES_LIT("404 page not found"))); /* an etcd */
     cr_expect(answer_bytes(l, 2, 200, BYTES_LIT("fifteen bytes!!")), "no marks at all");
     cr_expect_eq(accused(l), UINT64_MAX);
+    for (uint64_t id = 1; id <= 3; id++)
+        cr_expect_eq(node_consistency(l->rig->n, id), CONSISTENCY_UNKNOWN);
+    node_scanned(l->rig->n, 2, SCAN_EQUAL);
+    cr_expect_eq(node_consistency(l->rig->n, 2), CONSISTENCY_PARTIAL);
     cr_expect_not(node_compare_part.answered(l->rig->n, 999, 200, BYTES_LIT("")), "not one of its questions");
     leader_free(l);
 }

@@ -1,0 +1,112 @@
+"""The consistency check finds members whose data differs, however the data got there, and raises no false alarm."""
+from collections.abc import Callable
+
+from testlib import ETCD, ORLOP, ORLOPUTL, Cluster, Member, expect, expect_equal, folder, metric, released, run, served, test, until
+
+
+def compared(member: Member, result: str) -> float:
+    return metric(member.url, f'orlop_consistency_members{{result="{result}"}}')
+
+
+def alarms(member: Member) -> list[tuple[str, int]]:
+    found = served(member.url, "maintenance/alarm", {"action": "GET"}).get("alarms", [])
+    return [(alarm["alarm"], int(alarm.get("memberID", 0))) for alarm in found]
+
+
+def snapshot_after(change: Callable[[Member], object]) -> str:
+    member = Member().start()
+    member.put("common", "v")
+    change(member)
+    path = f"{folder()}/snapshot.db"
+    member.ctl("snapshot", "save", path)
+    member.kill()
+    return path
+
+
+def restored(snapshots: list[str], programs: tuple[str, ...] = ()) -> Cluster:
+    cluster = Cluster(programs=programs)
+    for member, snapshot in zip(cluster, snapshots, strict=True):
+        run(ORLOPUTL, "snapshot", "restore", snapshot, *member.identity_flags())
+    return cluster.start()
+
+
+def expect_found(usual: Callable[[Member], object], odd: Callable[[Member], object], programs: tuple[str, ...] = ()) -> Cluster:
+    """Nothing is written after the restore."""
+    cluster = restored([snapshot_after(usual)] * 2 + [snapshot_after(odd)], programs)
+    until(lambda: ("CORRUPT", cluster[2].id()) in alarms(cluster[0]), "an alarm for the member that differs")
+    expect(not {cluster[0].id(), cluster[1].id()} & {member for _, member in alarms(cluster[0])}, "a good member has an alarm")
+    return cluster
+
+
+@test
+def a_member_restored_from_an_older_snapshot_is_found() -> None:
+    cluster = expect_found(lambda m: m.put("k", "tuesday"), lambda _: None)
+    until(lambda: [compared(m, "different") for m in cluster] == [1, 1, 2], "every member to report the difference")
+    expect("m2: consistency check: its data differs" in cluster[0].attempt("doctor").stdout, "doctor does not report it")
+
+
+@test
+def another_value_at_the_same_revision_is_found() -> None:
+    expect_found(lambda m: m.put("k", "a"), lambda m: m.put("k", "b"))
+
+
+@test
+def another_value_is_found_in_a_member_of_the_last_release() -> None:
+    expect_found(lambda m: m.put("k", "a"), lambda m: m.put("k", "b"), (ORLOP, ORLOP, f"{released('d60e420')}/orlop"))
+
+
+@test
+def another_lease_is_found() -> None:
+    def grant(ttl: int) -> Callable[[Member], object]:
+        return lambda m: served(m.url, "lease/grant", {"ID": 7, "TTL": ttl})
+
+    expect_found(grant(5000), grant(6000))
+
+
+@test
+def another_permission_is_found() -> None:
+    def grant(kind: str) -> Callable[[Member], object]:
+        return lambda m: (m.ctl("role", "add", "app"), m.ctl("role", "grant-permission", "app", kind, "k"))
+
+    expect_found(grant("read"), grant("readwrite"))
+
+
+def write_every_kind(member: Member, name: str) -> None:
+    kept, revoked = (served(member.url, "lease/grant", {"TTL": 5000})["ID"] for _ in range(2))
+    member.ctl("put", name, "v", f"--lease={int(kept):x}")
+    served(member.url, "lease/revoke", {"ID": revoked})
+    member.ctl("role", "add", name)
+    member.ctl("role", "grant-permission", name, "read", name)
+    member.ctl("user", "add", f"{name}:secret")
+    member.ctl("user", "grant-role", name, name)
+    served(member.url, "kv/compaction", {"revision": member.put("k", name)})
+
+
+@test
+def members_imported_at_different_moments_agree() -> None:
+    """While the cluster has an etcd member, every orlop member says that the check is incomplete."""
+    cluster = Cluster("--bcrypt-cost=4", programs=[ETCD] * 3).start()
+    for count, member in enumerate(cluster, 1):
+        write_every_kind(cluster[2], member.name)
+        member.stop()
+        member.program = ORLOP
+        member.start()
+        cluster.leader()
+        for m in cluster.members[:count]:
+            until(lambda m=m, count=count: (compared(m, "verified"), compared(m, "partial")) == (count - 1, 3 - count),
+                  f"{m.name} to compare itself with {count - 1} orlop members")
+        report = cluster[0].attempt("doctor").stdout
+        expect_equal("not all data could be compared" in report, count < 3, f"the note in {report}")
+        expect_equal("all members have the same data" in report, count == 3, f"the result in {report}")
+    expect_equal(alarms(cluster[0]), [], "the alarms")
+
+
+@test
+def a_member_that_is_down_is_not_verified() -> None:
+    cluster = Cluster().start()
+    until(lambda: all(compared(m, "verified") == 2 for m in cluster), "every member to verify the others")
+    cluster[2].stop()
+    cluster[0].restart()
+    until(lambda: (compared(cluster[0], "verified"), compared(cluster[0], "unknown")) == (1, 1), "one unknown member")
+    report = cluster[0].attempt("doctor", "--dial-timeout=5s", "--command-timeout=5s").stdout
+    expect("m0: consistency check: its data could not be compared with 1" in report, report)
