@@ -34,9 +34,14 @@ def members_with_other_data_are_found():
     changed.stop()
     change_a_value(f"{changed.data_dir}/member/snap/db")
     changed.start()
-    ours.etcdctl("compaction", "3")
+
+    def compacts():  # the built-in consistency check may have raised its alarm first
+        ours.etcdctl("alarm", "disarm")
+        return ours.attempt("compaction", "3").returncode == 0
+
+    until(compacts, "a compaction")
     until(lambda: victim in ours.etcdctl("alarm", "list"), "the alarm of the compaction's check")
-    expect("Detected compaction hash mismatch" in ours.server.messages(), "found otherwise")
+    ours.server.wait_log("Detected compaction hash mismatch")
 
     ours.etcdctl("alarm", "disarm")
     ours.restart("--corrupt-check-time=500ms")
