@@ -850,7 +850,7 @@ func addAuthEndingWatches() {
 			return fmt.Sprintf("a watch before there were rights: %v, %v", r, err)
 		}
 		s.rooted()
-		if r, err := nobody.next(watchWait); r == nil || !r.Canceled || !strings.Contains(r.CancelReason, "user name is empty") {
+		if r, err := nobody.next(watchWait); r != nil || err == nil || !strings.Contains(err.Error(), "code = Unavailable") {
 			return fmt.Sprintf("nobody's watch goes on when authentication is on: %v, %v", r, err)
 		}
 		w := s.watch("token", s.jwt("u"))
