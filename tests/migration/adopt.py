@@ -128,6 +128,10 @@ def adopt_does_not_start_when_the_etcd_members_differ():
     ran = f"{folder()}/ran"
     expect_end(adopt(cluster[0], "--yes", "--run", f"touch {ran}"), 1, "already have different data")
     expect(not os.path.exists(ran), "a step was started")
+    odd.stop()
+    odd.program = ORLOP
+    plan = odd.start().ctl("adopt", "--back", odd.name, "--dry-run")  # an export would keep the wrong data
+    expect("its data differs" in plan and "--initial-cluster-state=existing" in plan and "orloputl export etcd" not in plan, plan)
 
 
 @test
