@@ -57,7 +57,7 @@ static err_t make_data_dir(struct data_dir *m, struct logger *logger)
         return refuse(m, err_of_errno(errno), "cannot create data directory %s: %s", m->data_dir, strerror(errno));
     if ((st.st_mode & 0077) != 0) {
         snprintf(mode, sizeof mode, "%04o", st.st_mode & 07777u);
-        log_warn(logger, "the data directory can be entered by others than its owner; 0700 is recommended",
+        log_warn(logger, "the data directory is accessible to other users; 0700 is recommended",
                  F_STR("data-dir", m->data_dir), F_STR("mode", mode));
     }
     m->disk = disk_posix_new(m->data_dir);
@@ -276,8 +276,7 @@ static err_t find_log(struct data_dir *m, struct logger *logger)
         err = read_incarnation(m, in_log, &there);
     if (err != OK || there == 0)
         return err;
-    log_warn(logger, "the raft log is used where it was the last time; name its directory with --wal-dir",
-             F_STR("wal-dir", path));
+    log_warn(logger, "--wal-dir is not set; using the WAL directory of the last start", F_STR("wal-dir", path));
     mem_free(m->wal);
     m->wal = mem_strdup(path);
     return OK;
@@ -298,7 +297,7 @@ static err_t lock_log(struct data_dir *m)
         return OK;
     if (errno != EWOULDBLOCK)
         return refuse(m, err_of_errno(errno), "cannot lock %s: %s", path, strerror(errno));
-    return refuse(m, ERR_LOCKED, "the raft log in %s is in use by another process, with another data directory than %s",
+    return refuse(m, ERR_LOCKED, "the WAL in %s is in use by another process, with another data directory than %s",
                   m->wal, m->data_dir);
 }
 
@@ -352,13 +351,13 @@ static err_t check_incarnation(struct data_dir *m)
     if (data == 0 || log == 0)
         return refuse(
             m, ERR_CONFIG,
-            "the raft log in %s and the data directory %s do not belong together: only %s has an incarnation id; name "
+            "the WAL in %s and the data directory %s do not belong together: only %s has an incarnation id; pass "
             "the directories this member had, or remove the member and add it again",
             m->wal, m->data_dir, data == 0 ? "the log" : "the data directory");
     return refuse(m, ERR_CONFIG,
-                  "the raft log in %s and the data directory %s do not belong together: incarnation %016" PRIx64
+                  "the WAL in %s and the data directory %s do not belong together: incarnation %016" PRIx64
                   " against %016" PRIx64
-                  "; name the directories this member had, or remove the member and add it again",
+                  "; pass the directories this member had, or remove the member and add it again",
                   m->wal, m->data_dir, log, data);
 }
 
