@@ -43,4 +43,5 @@ def sizing() -> list[str]:
     rows += [f"| {name} | {' | '.join(column[name] for column in found)} |" for name in found[0]]
     return [*rows, "", "`bench/kube_load.c` sends its load to the leader of three members, without TLS."
             f" It first runs for {WARM_UP_SECONDS} s at {WARM_UP_SPEED} times the real rate, to build up history."
-            f" Rates are then measured for {MEASURE_SECONDS} s at the real rate."]
+            f" Rates are then measured for {MEASURE_SECONDS} s at the real rate."
+            " This is a single run: `--rounds` and `--seconds` do not apply."]
