@@ -497,6 +497,15 @@ static err_t read_calendar(const char *text, uint64_t now_ms, const struct why *
     return OK;
 }
 
+void moment_text(uint64_t unix_ms, char out[MOMENT_TEXT_BYTES])
+{
+    const time_t seconds = (time_t)(unix_ms / 1000);
+    struct tm local;
+
+    if (localtime_r(&seconds, &local) == NULL || strftime(out, MOMENT_TEXT_BYTES, "%Y-%m-%d %H:%M:%S %z", &local) == 0)
+        snprintf(out, MOMENT_TEXT_BYTES, "@%lld", (long long)seconds);
+}
+
 uint64_t moment_now_ms(void)
 {
     struct timespec now;

@@ -31,5 +31,8 @@ struct moment {
 uint64_t moment_now_ms(void);
 /* ERR_MALFORMED: `why` says in one line what is wrong with `text`. */
 MUST_CHECK err_t moment_parse(const char *text, uint64_t now_ms, struct moment *out, char *why, size_t why_size);
+/* In local time: "2026-01-31 14:30:00 +0100". moment_parse() reads it. */
+enum { MOMENT_TEXT_BYTES = 40 };
+void moment_text(uint64_t unix_ms, char out[MOMENT_TEXT_BYTES]);
 
 #endif

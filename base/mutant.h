@@ -98,6 +98,8 @@
     X(REPAIR_FORGETS_LOG, "a member without its tables forgets what its log has behind the snapshot record")           \
     X(ANSWER_BEFORE_VIEW, "a write is answered before its view is published")                                          \
     X(CHARGED_FOR_EVER, "requests that were answered count as under way")                                              \
+    X(FORWARDED_NOT_STAMPED, "the leader does not stamp the proposals of followers")                                   \
+    X(TIMES_HEAD_LOST, "the state of the revision times is not in the batch")                                          \
     X(CACHE_OUTLIVED, "readers go on with what they knew of a key that has changed")                                   \
     X(USER_ROW_LOST, "a user is not in the batch")                                                                     \
     X(RIGHTS_IGNORED, "an entry is applied whatever its author may do")                                                \

@@ -379,31 +379,6 @@ static void handle_metrics(void *ctx, struct http_request *r)
         reply_not_found(r);
 }
 
-/* ?time=SECONDS since 1970: the revision that the store had by then, {"revision":0} when that is
- * not known. */
-static void revision_page(struct endpoints *e, struct http_request *r)
-{
-    char body[64];
-    bool found;
-    struct bytes text = http_query_value(r, "time", &found);
-    int64_t unix_s = 0;
-
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9' || i >= 12) {
-            found = false;
-            break;
-        }
-        unix_s = unix_s * 10 + (text.data[i] - '0');
-    }
-    if (!found || text.len == 0) {
-        http_reply(r, 400, "text/plain; charset=utf-8", "", BYTES_LIT("time is missing: ?time=SECONDS since 1970\n"));
-        return;
-    }
-    snprintf(body, sizeof body, "{\"revision\":%lld}",
-             (long long)e->options.facts.revision_at(e->options.facts.ctx, unix_s));
-    http_reply(r, 200, "application/json", "", bytes_str(body));
-}
-
 static void handle_client(void *ctx, struct http_request *r)
 {
     struct endpoints *e = ctx;
@@ -417,7 +392,7 @@ static void handle_client(void *ctx, struct http_request *r)
         vars_page(e, r);
     } else if (path_is(r, "/orlop/revision")) {
         if (require_get(r))
-            revision_page(e, r);
+            e->options.facts.revision(e->options.facts.ctx, r);
     } else if (e->options.gateway != NULL &&
                (bytes_start_with(r->path, BYTES_LIT("/v3/")) || bytes_start_with(r->path, BYTES_LIT("/v3beta/")))) {
         e->options.gateway(e->options.gateway_ctx, r);

@@ -26,8 +26,8 @@ struct endpoint_facts {
     /* Reads one key like a Range; ends in endpoint_read_done(), at once or later, exactly once,
      * within the server's request timeout. */
     void (*read)(void *ctx, bool serializable, struct endpoint_read *r);
-    void (*raft_status)(void *ctx, struct buf *out);   /* a JSON object */
-    int64_t (*revision_at)(void *ctx, int64_t unix_s); /* see revision_times_at() */
+    void (*raft_status)(void *ctx, struct buf *out);     /* a JSON object */
+    void (*revision)(void *ctx, struct http_request *r); /* responds to GET /orlop/revision, now or later */
     /* `client`: for a client listener, which everybody may reach who has keys here */
     void (*metrics)(void *ctx, bool client, struct buf *out);
     /* Pages that etcd does not have. False: this is none. NULL: there are none. */

@@ -15,7 +15,6 @@
 #include "server/ignored_flags.h"
 #include "server/io_loops.h"
 #include "server/net/embedded_calls.h"
-#include "server/revision_times.h"
 #include "server/rpc/rpc.h"
 #include "server/server_backup.h"
 #include "server/server_boot.h"
@@ -228,12 +227,12 @@ static void timer_fired(void *ctx)
     runtime_wake(s->runtime);
 }
 
-static void note_revision(void *ctx)
+static void sample_dashboard(void *ctx)
 {
     struct server *s = ctx;
 
-    server_http_note_revision(s->http);
-    runtime_timer_set(s->note_timer, runtime_now_ms(s->runtime) + REVISION_TIMES_EVERY_MS);
+    server_http_sample(s->http);
+    runtime_timer_set(s->note_timer, runtime_now_ms(s->runtime) + SERVER_HTTP_SAMPLE_MS);
 }
 
 /* Where the disk is to blame, it knows the file. */
@@ -497,6 +496,12 @@ static void members_changed(void *ctx, const struct cluster_info *c)
     server_peers_members(s->peers, c);
 }
 
+static uint64_t wall_ms(void *ctx)
+{
+    (void)ctx;
+    return moment_now_ms();
+}
+
 static uint64_t fresh_ms(void *ctx)
 {
     (void)ctx;
@@ -653,6 +658,7 @@ static err_t start_node(struct server *s)
         .members = members_changed,
         .knows = member_knows,
         .fresh_ms = fresh_ms,
+        .wall_ms = wall_ms,
         .removed = removed_from_cluster,
         .repairing = s->store.booted.repairing,
         .restored = restored_from_snapshot,
@@ -789,8 +795,8 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
     s->timer = runtime_timer_new(s->runtime, timer_fired, s);
     s->prepare_timer = runtime_timer_new(s->runtime, prepare_next, s);
     s->stop_timer = runtime_timer_new(s->runtime, stop_timer_fired, s);
-    s->note_timer = runtime_timer_new(s->runtime, note_revision, s);
-    note_revision(s);
+    s->note_timer = runtime_timer_new(s->runtime, sample_dashboard, s);
+    sample_dashboard(s);
     if (s->usage != NULL)
         s->counting = server_usage_start(
             &(struct server_usage_options){s->usage, s->runtime, s->node, s->store.booted.store, o->logger});

@@ -4,13 +4,12 @@
 #include <time.h>
 
 #include "base/mem.h"
-#include "base/moment.h"
 #include "base/version.h"
 #include "server/gateway/gateway.h"
 #include "server/io_loops.h"
 #include "server/metrics_peers.h"
 #include "server/node/node_compare.h"
-#include "server/revision_times.h"
+#include "server/revision_page.h"
 #include "server/server_backup.h"
 #include "server/server_dashboard.h"
 #include "server/shared_view.h"
@@ -33,7 +32,7 @@ struct server_http {
     int64_t compaction_unix_s; /* of the last one seen; 0: none since the start */
     uint64_t known_gets;       /* of shared_view.h, noted already */
     char version_shown[16];    /* of the cluster */
-    struct revision_times revisions;
+    struct revision_page revision_page;
 };
 
 /* --- facts ----------------------------------------------------------------------------------------------------- */
@@ -79,10 +78,11 @@ static const char *storage_version(void *ctx)
     return cluster_version(ctx); /* the tables hold what every member can read */
 }
 
-static int64_t revision_at(void *ctx, int64_t unix_s)
+static void revision(void *ctx, struct http_request *r)
 {
     struct server_http *h = ctx;
-    return revision_times_at(&h->revisions, unix_s);
+
+    revision_page_serve(&h->revision_page, r);
 }
 
 struct health_read {
@@ -516,11 +516,10 @@ static void set_constants(struct server_http *h)
     metrics_set(h->metrics, METRIC_FEATURE_ENABLED, "name=\"AllBeta\",stage=\"BETA\"", h->o.config->all_beta);
 }
 
-void server_http_note_revision(struct server_http *h)
+void server_http_sample(struct server_http *h)
 {
     const struct dashboard_facts f = facts(h);
 
-    revision_times_note(&h->revisions, moment_now_ms(), kv_view_revision(node_view(h->node)));
     if (h->dashboard != NULL)
         server_dashboard_sample(h->dashboard, &f);
 }
@@ -538,13 +537,14 @@ struct server_http *server_http_new(const struct server_http_options *o)
                   .storage_version = storage_version,
                   .read = read_key,
                   .raft_status = raft_status_json,
-                  .revision_at = revision_at,
+                  .revision = revision,
                   .metrics = render,
                   .own = own_page,
                   .ctx = h},
     };
 
     h->o = *o;
+    h->revision_page.runtime = o->runtime;
     if (o->config->enable_grpc_gateway) {
         h->gateway = gateway_new(
             &(struct gateway_options){.runtime = o->runtime, .grpc = o->grpc, .auth_enabled = auth_enabled, .ctx = h});
@@ -577,7 +577,7 @@ void server_http_attach(struct server_http *h, struct node *node, struct rpc_ser
     struct node_times *times;
     struct rpc_times *maintenance;
 
-    h->node = node;
+    h->node = h->revision_page.node = node;
     h->rpc = rpc;
     h->store = store;
     set_constants(h);
@@ -608,7 +608,6 @@ void server_http_free(struct server_http *h)
     endpoints_free(h->endpoints);
     gateway_free(h->gateway);
     server_dashboard_free(h->dashboard);
-    revision_times_deinit(&h->revisions);
     metrics_free(h->metrics);
     mem_free(h);
 }

@@ -36,8 +36,9 @@ void server_http_attach(struct server_http *h, struct node *node, struct rpc_ser
 void server_http_attach_peers(struct server_http *h, const struct peers *peers);
 void server_http_attach_loops(struct server_http *h, struct io_loops *loops); /* likewise */
 void server_http_attach_backup(struct server_http *h, const struct server_backup *backup);
-/* Notes what revision the store has now, and how busy it is; every REVISION_TIMES_EVERY_MS. */
-void server_http_note_revision(struct server_http *h);
+/* Takes a sample for the dashboard's charts; call it every SERVER_HTTP_SAMPLE_MS. */
+enum { SERVER_HTTP_SAMPLE_MS = 5000 };
+void server_http_sample(struct server_http *h);
 void server_http_free(struct server_http *h); /* NULL is fine */
 struct http_options server_http_client(struct server_http *h);
 struct http_options server_http_metrics(struct server_http *h);

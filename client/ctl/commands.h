@@ -38,7 +38,13 @@ void ctl_ls_names(struct ctl *c, const char *begun, void (*each)(const char *beg
 int64_t ctl_revision(struct ctl *c, const struct line *l, const char *flag);
 int64_t ctl_revision_of(struct ctl *c, const char *text);
 int64_t ctl_revision_now(struct ctl *c);
-int64_t ctl_revision_since(struct ctl *c, const char *moment); /* the first one after it */
+struct ctl_time {
+    uint64_t unix_ms;    /* as it was understood */
+    int64_t revision;    /* that the cluster had then */
+    bool before_cluster; /* the cluster was created later; the revision is 1 */
+};
+struct ctl_time ctl_time_of(struct ctl *c, const char *moment); /* ends the program if the revision is not known */
+int64_t ctl_revision_since(struct ctl *c, const char *moment);  /* the first one after it */
 
 /* usage.c */
 void ctl_du(struct ctl *c);

@@ -7,14 +7,16 @@
 #include <stdio.h>
 
 #include "base/cli/progress.h"
+#include "base/moment.h"
+#include "base/value.h"
 #include "client/ctl/batch.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/difference.h"
 #include "client/ctl/print.h"
 
 enum {
-    SHOWN_MAX = 50, /* changes that are shown before the question */
-    EARLY_S_MAX = 6 /* a member notes its revision every five seconds, and is asked by whole ones */
+    SHOWN_MAX = 50,          /* changes that are shown before the question */
+    UNIX_S_MIN = 1000000000, /* 2001 */
 };
 
 struct restore {
@@ -109,14 +111,37 @@ static void change(struct restore *r, uint64_t count)
     batch_deinit(&batch);
 }
 
+/* Says which moment was understood: "14:30" typed at 14:29 is yesterday. */
+static int64_t revision_at(struct ctl *c, const char *text)
+{
+    const struct ctl_time then = ctl_time_of(c, text);
+    const uint64_t now_ms = moment_now_ms(), ago_s = now_ms > then.unix_ms ? (now_ms - then.unix_ms) / 1000 : 0;
+    char when[MOMENT_TEXT_BYTES];
+
+    moment_text(then.unix_ms, when);
+    if (then.before_cluster)
+        ctl_fail(CTL_ERROR,
+                 "nothing was changed: the cluster did not exist at %s, so every key would be deleted; give a later "
+                 "time, or restore from a backup",
+                 when);
+    fprintf(stderr, "At %s (%" PRIu64 "h%02" PRIu64 "m%02" PRIu64 "s ago) the cluster had revision %" PRId64 ".\n",
+            when, ago_s / 3600, ago_s / 60 % 60, ago_s % 60, then.revision);
+    return then.revision;
+}
+
 /* --rev or --time. */
 static int64_t wanted_revision(struct ctl *c)
 {
     const char *rev = line_text(&c->line, "rev"), *time = line_text(&c->line, "time");
+    const char *text = *rev == '\0' ? time : rev;
+    int64_t revision;
 
     if ((*rev == '\0') == (*time == '\0'))
         ctl_fail(CTL_BAD_ARGUMENTS, "say one of --rev and --time: the revision, or the time, that keys go back to");
-    return ctl_revision_of(c, *rev == '\0' ? time : rev);
+    /* A number after --time is Unix time if it can be one; smaller numbers have always meant a revision. */
+    if (value_parse_int(text, &revision) == NULL && (text == rev || revision < UNIX_S_MIN))
+        return revision;
+    return revision_at(c, text);
 }
 
 void ctl_restore(struct ctl *c)
@@ -141,8 +166,6 @@ void ctl_restore(struct ctl *c)
                     : " That was one key; --prefix means all that begin so.");
         return;
     }
-    if (line_given(l, "time") || line_is_moment(line_text(l, "rev")))
-        fprintf(stderr, "Revision %" PRId64 " is from then, or up to %d seconds before.\n", r.then, EARLY_S_MAX);
     if (r.leases > 0)
         fprintf(stderr, "%" PRIu64 " of them had a lease then; what is restored has none and stays.\n", r.leases);
     if (line_has(l, "dry-run"))

@@ -1,5 +1,6 @@
-/* since -- revisions by the time of day. etcd keeps no times; a member of orlop notes them
- * (server/revision_times.h). */
+/* since -- revisions by time. etcd records no times; an orlop member answers at /orlop/revision
+ * (server/revision_page.h). */
+#include <cjson/cJSON.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -8,23 +9,76 @@
 #include "client/ctl/commands.h"
 #include "client/ctl/http.h"
 
-/* What this member says of it. 0: nothing, -1: there is no answer; `why` says the reason. */
-static int64_t ask(struct ctl *c, const char *endpoint, const char *path, char *why, size_t why_size)
+enum { CLOCKS_DIFFER_MS_MAX = 5000 };
+#define EXACT_DOUBLE_MAX 9007199254740992.0
+
+struct lookup {
+    struct ctl_time time;
+    uint64_t sent_ms, received_ms;
+    bool reached; /* a member has responded; its reason is worth more than a connection error */
+    char why[400];
+};
+
+/* 0: there is no such field, or it is not a positive integer. */
+static int64_t positive_field(const cJSON *object, const char *name)
+{
+    const double value = cJSON_GetNumberValue(cJSON_GetObjectItemCaseSensitive(object, name));
+
+    return value >= 1 && value < EXACT_DOUBLE_MAX ? (int64_t)value : 0;
+}
+
+/* The time was read on this machine's clock, and the member looked it up on the cluster's. */
+static int64_t clock_difference_ms(const struct lookup *l, int64_t member_ms)
+{
+    return member_ms < (int64_t)l->sent_ms       ? (int64_t)l->sent_ms - member_ms
+           : member_ms > (int64_t)l->received_ms ? member_ms - (int64_t)l->received_ms
+                                                 : 0;
+}
+
+static void take_response(struct lookup *l, const cJSON *response)
+{
+    const char *error = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(response, "error"));
+    const int64_t revision = positive_field(response, "revision"), member_ms = positive_field(response, "now_ms");
+
+    if (!cJSON_HasObjectItem(response, "revision")) {
+        if (!l->reached)
+            snprintf(l->why, sizeof l->why, "this server keeps no times (only orlop does)");
+    } else if (member_ms == 0) {
+        if (!l->reached)
+            snprintf(l->why, sizeof l->why, "this member runs an older release of orlop, whose times can be wrong");
+    } else if (clock_difference_ms(l, member_ms) > CLOCKS_DIFFER_MS_MAX) {
+        snprintf(l->why, sizeof l->why, "the member's clock and this machine's clock differ by %" PRId64 " s",
+                 clock_difference_ms(l, member_ms) / 1000);
+    } else if (revision == 0) {
+        snprintf(l->why, sizeof l->why, "%s", error != NULL ? error : "the member gave no reason");
+    } else {
+        l->time.revision = revision;
+        l->time.before_cluster = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(response, "before_cluster"));
+    }
+    l->reached = true;
+}
+
+static void ask(struct ctl *c, const char *endpoint, struct lookup *l)
 {
     struct buf page = {0};
-    const char *trouble = http_get(c, endpoint, path, &page);
-    int64_t revision = 0;
+    const char *trouble;
+    char path[96];
 
-    if (trouble != NULL)
-        snprintf(why, why_size, "cannot read %s of %s: %s", path, endpoint, trouble);
-    else if (sscanf((const char *)page.data, "{\"revision\":%" SCNd64 "}", &revision) != 1)
-        snprintf(why, why_size, "this server keeps no times (only orlop does); use a revision");
-    else if (revision == 0)
-        snprintf(why, why_size,
-                 "this member does not know its revision then: it was started later, or it is too long "
-                 "ago; use a revision");
+    /* Older releases know only `time`. */
+    snprintf(path, sizeof path, "/orlop/revision?time=%" PRIu64 "&time_ms=%" PRIu64, l->time.unix_ms / 1000,
+             l->time.unix_ms);
+    l->sent_ms = moment_now_ms();
+    trouble = http_get(c, endpoint, path, &page);
+    l->received_ms = moment_now_ms();
+    if (trouble == NULL) {
+        cJSON *response = cJSON_Parse((const char *)page.data);
+
+        take_response(l, response);
+        cJSON_Delete(response);
+    } else if (!l->reached) {
+        snprintf(l->why, sizeof l->why, "cannot read /orlop/revision of %s: %s", endpoint, trouble);
+    }
     buf_deinit(&page);
-    return trouble != NULL ? -1 : revision;
 }
 
 int64_t ctl_revision_now(struct ctl *c)
@@ -44,37 +98,38 @@ int64_t ctl_revision_now(struct ctl *c)
     return revision;
 }
 
-/* The newest revision that the store had when that moment began, or a few seconds before; never one of later. */
-static int64_t revision_then(struct ctl *c, const char *text)
+struct ctl_time ctl_time_of(struct ctl *c, const char *text)
 {
-    const char **endpoint = ctl_endpoints(c);
     const uint64_t now_ms = moment_now_ms();
-    struct moment since;
-    char path[64], why[256];
-    int64_t revision = 0;
+    struct lookup l = {0};
+    struct moment moment;
+    char when[MOMENT_TEXT_BYTES];
 
-    if (moment_parse(text, now_ms, &since, why, sizeof why) != OK)
-        ctl_fail(CTL_BAD_ARGUMENTS, "%s", why);
-    if (since.from_ms == now_ms)
-        return ctl_revision_now(c);
-    snprintf(path, sizeof path, "/orlop/revision?time=%" PRIu64, since.from_ms / 1000);
-    for (; *endpoint != NULL && revision <= 0; endpoint++)
-        revision = ask(c, *endpoint, path, why, sizeof why);
-    if (revision <= 0)
-        ctl_fail(revision < 0 ? CTL_BAD_CONNECTION : CTL_ERROR, "%s", why);
-    return revision;
+    if (moment_parse(text, now_ms, &moment, l.why, sizeof l.why) != OK)
+        ctl_fail(CTL_BAD_ARGUMENTS, "%s", l.why);
+    l.time.unix_ms = moment.from_ms;
+    if (moment.from_ms == now_ms)
+        l.time.revision = ctl_revision_now(c);
+    for (const char **endpoint = ctl_endpoints(c); *endpoint != NULL && l.time.revision == 0; endpoint++)
+        ask(c, *endpoint, &l);
+    if (l.time.revision != 0)
+        return l.time;
+    if (!l.reached)
+        ctl_fail(CTL_BAD_CONNECTION, "%s", l.why);
+    moment_text(moment.from_ms, when);
+    ctl_fail(CTL_ERROR, "the revision at %s is not known: %s; use a revision", when, l.why);
 }
 
 int64_t ctl_revision_since(struct ctl *c, const char *text)
 {
-    return revision_then(c, text) + 1;
+    return ctl_time_of(c, text).revision + 1;
 }
 
 int64_t ctl_revision_of(struct ctl *c, const char *text)
 {
     int64_t revision;
 
-    return *text == '\0' ? 0 : value_parse_int(text, &revision) == NULL ? revision : revision_then(c, text);
+    return *text == '\0' ? 0 : value_parse_int(text, &revision) == NULL ? revision : ctl_time_of(c, text).revision;
 }
 
 int64_t ctl_revision(struct ctl *c, const struct line *l, const char *flag)

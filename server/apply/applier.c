@@ -148,6 +148,8 @@ static struct txn_outcome apply_compaction(struct applier *a, const Etcdserverpb
 
     if (err == ERR_COMPACTED || err == ERR_FUTURE_REV)
         return (struct txn_outcome){OK, status_of_err(err)};
+    if (err == OK)
+        err = revision_times_prune(&a->revision_times);
     if (err != OK)
         return (struct txn_outcome){err, STATUS_OK};
     a->run->compacted_to = q->revision;
@@ -445,6 +447,21 @@ static uint64_t now_ns(const struct applier *a)
     return a->o.now_ns == NULL ? 0 : a->o.now_ns();
 }
 
+static err_t apply_stamp(struct applier *a, struct bytes field)
+{
+    struct time_stamp stamp;
+    err_t err;
+
+    if (field.len == 0 || !time_stamp_decode(field, &stamp) || stamp.term != a->entry->term)
+        return OK;
+    err = revision_times_stamp(&a->revision_times, a->entry->index, &stamp);
+    if (a->entry->index > a->o.replay_index) {
+        a->run->stamp_unix_ms = stamp.unix_ms;
+        a->run->stamp_clock_index = a->revision_times.clock_index;
+    }
+    return err;
+}
+
 static err_t apply_request(struct applier *a, const struct raft_entry *e)
 {
     Internalpb__InternalRaftRequest *q = (Internalpb__InternalRaftRequest *)pb_decode_in_place(
@@ -458,7 +475,9 @@ static err_t apply_request(struct applier *a, const struct raft_entry *e)
     if (q == NULL)
         return ERR_VERSION; /* no damage: what is stored and sent has checksums */
     request_id = q->id != 0 ? q->id : q->header != NULL ? q->header->id : 0;
-    o = filter_and_dispatch(a, q);
+    o.err = apply_stamp(a, pb_bytes(q->time_stamp));
+    if (o.err == OK)
+        o = filter_and_dispatch(a, q);
     if (o.err != OK)
         return o.err;
     request_times_note(&a->times, request_op_of(request_kind_of(q)), o.status == STATUS_OK, now_ns(a) - start);
@@ -472,6 +491,7 @@ static err_t apply_request(struct applier *a, const struct raft_entry *e)
 
 static err_t apply_entry(struct applier *a, const struct raft_entry *e)
 {
+    const int64_t revision = kv_run_revision(a->o.store);
     err_t err = OK;
 
     a->entry = e;
@@ -485,6 +505,7 @@ static err_t apply_entry(struct applier *a, const struct raft_entry *e)
         err = ERR_VERSION;
     else if (e->data.len > 0)
         err = apply_request(a, e);
+    revision_times_applied(&a->revision_times, e->term, revision);
     arena_reset(&a->arena);
     return err;
 }
@@ -560,6 +581,7 @@ const struct applied_run *applier_prepare(struct applier *a, const struct raft_e
             a->run->multiple_mark =
                 applier_mark(a, kv_run_revision(a->o.store), kv_run_compact_rev(a->o.store), kv_run_chain(a->o.store));
     }
+    revision_times_seal(&a->revision_times);
     a->run->applied_index = a->applied_index;
     return a->run;
 }

@@ -36,6 +36,7 @@ struct applier {
     struct state_mark mark; /* its leases are current, its users those of the next two */
     uint64_t marked_auth_revision;
     bool marked_auth_enabled;
+    struct revision_times revision_times;
     /* the open run */
     struct applied_run *run;
     size_t result_cap;

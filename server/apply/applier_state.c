@@ -260,6 +260,8 @@ err_t applier_open(const struct applier_options *o, struct applier **out, struct
     request_times_init(&a->times, 100000, 20);
     run->view = kv_store_view(o->store);
     err = load_all(&load, run->view);
+    if (err == OK)
+        err = revision_times_open(&a->revision_times, o->store, run->view);
     if (err != OK) {
         applied_run_free(run);
         applier_close(a);

@@ -121,13 +121,23 @@ void node_done(struct node *n, uint64_t now_ms, struct stage_work *w)
 
 /* --- other members ---------------------------------------------------------------------------- */
 
+static void stamp_forwarded(struct node *n, struct raft_entries *entries)
+{
+    for (size_t i = 0; i < entries->count && !MUTANT(FORWARDED_NOT_STAMPED); i++)
+        if (node_stamp(n, entries->items[i].type, &entries->items[i].data, &entries->items[i].block))
+            return;
+}
+
 void node_receive(struct node *n, uint64_t now_ms, struct raft_message *m)
 {
     n->now_ms = now_ms;
-    if (m->type == RAFT_MSG_PROP)
+    if (m->type == RAFT_MSG_PROP) {
         node_take_proposals(n, m);
+        stamp_forwarded(n, &m->entries);
+    }
     if (n->life != LIFE_UNTRUSTED)
         node_step(n, &(struct raft_event){.type = RAFT_RECEIVE, .now_ms = now_ms, .message = m});
+    node_stamp_settle(n);
     raft_message_deinit(m);
 }
 

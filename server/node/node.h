@@ -106,6 +106,7 @@ struct node_options {
      * they all can. */
     bool (*knows)(void *ctx, uint64_t peer, const char *capability);
     uint64_t (*fresh_ms)(void *ctx); /* the same clock as now_ms, read anew */
+    uint64_t (*wall_ms)(void *ctx);  /* Unix time, which may jump. NULL: entries get no stamps */
     /* A received snapshot waits in the log and beside the tables: close this node and its store and
      * boot again. Nothing is posted, sent or answered from here on. */
     void (*restored)(void *ctx);
@@ -249,11 +250,12 @@ void node_answered(struct node *n, uint64_t ask_id, int http_status, struct byte
 
 /* --- state ------------------------------------------------------------------------------------------------------------- */
 
-struct kv_view *node_view(const struct node *n);      /* the newest, borrowed for this turn */
-uint64_t node_now_ms(const struct node *n);           /* of the last event */
-uint64_t node_fresh_ms(const struct node *n);         /* read anew */
-uint64_t node_term(const struct node *n);             /* of the last applied entry */
-struct wire_header node_header(const struct node *n); /* ids, current revision, term */
+struct kv_view *node_view(const struct node *n);        /* the newest, borrowed for this turn */
+uint64_t node_now_ms(const struct node *n);             /* of the last event */
+uint64_t node_fresh_ms(const struct node *n);           /* read anew */
+uint64_t node_term(const struct node *n);               /* of the last applied entry */
+struct wire_header node_header(const struct node *n);   /* ids, current revision, term */
+struct time_stamp node_stamp_now(const struct node *n); /* for revision_times_find(); needs wall_ms */
 struct lessor *node_lessor(struct node *n);
 struct watch_hub *node_watch_hub(struct node *n);
 int64_t node_next_lease_id(struct node *n);

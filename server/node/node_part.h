@@ -19,6 +19,7 @@
     X(WATCH, watch)             /* events before answers: a client that has its answer finds the event in its watch */ \
     X(PROMOTIONS, promotions)   /* before requests: what it proposes leaves in the same turn */                        \
     X(CHECKPOINTS, checkpoints) /* likewise */                                                                         \
+    X(STAMPS, stamps)           /* likewise */                                                                         \
     X(REQUESTS, requests)       /* before reads: raft hears of a write before a read that came after it */             \
     X(READS, reads)                                                                                                    \
     X(LEASE_CALLS, lease_calls)                                                                                        \
@@ -113,6 +114,11 @@ void node_propose_own(struct node *n, struct own_request *r, enum request_kind k
 enum status node_propose_conf(struct node *n, struct node_request *r, Raftpb__ConfChange *change);
 size_t node_request_count(const struct node *n);
 void node_take_proposals(struct node *n, struct raft_message *m);
+
+/* stamps */
+/* For the entries of a proposal, in order, until it returns true: replaces the entry by a stamped copy if a stamp is due. */
+bool node_stamp(struct node *n, enum raft_entry_type type, struct bytes *data, struct raft_block **block);
+void node_stamp_settle(struct node *n); /* after raft took or refused that proposal */
 
 /* members */
 void node_member_change_init(struct node *n, struct member_change *c);

@@ -378,6 +378,20 @@ static bool leader_can_be_reached(const struct node *n)
     return n->status.role == RAFT_LEADER || (n->status.leader != 0 && node_connected_ms(n, n->status.leader) > 0);
 }
 
+static void stamp_proposals(struct node *n)
+{
+    struct requests *q = requests_of(n);
+    bool done = false;
+
+    for (size_t i = 0; i < q->proposal_count && !done; i++) {
+        struct raft_proposal *p = &q->proposals[i];
+
+        q->proposal_bytes -= p->data.len;
+        done = node_stamp(n, p->type, &p->data, &p->block);
+        q->proposal_bytes += p->data.len;
+    }
+}
+
 /* Without a leader, or while the lead is handed over, they stay for the next turn. */
 static void submit_proposals(struct node *n)
 {
@@ -389,11 +403,13 @@ static void submit_proposals(struct node *n)
         sieve_proposals(n, n->life == LIFE_FAILED ? NULL : may_be_forwarded);
     if (q->proposal_count == 0 || !leader_can_be_reached(n))
         return;
+    stamp_proposals(n);
     event.propose.items = q->proposals;
     event.propose.count = q->proposal_count;
     for (size_t i = 0; MUTANT(PROPOSED_TWICE) && i < q->proposal_count; i++)
         raft_block_ref(q->proposals[i].block);
     err = node_try_step(n, &event);
+    node_stamp_settle(n);
     if (err == OK && (!MUTANT(PROPOSED_TWICE) || n->now_ms % 64 != 0))
         q->proposal_count = q->proposal_bytes = 0;
     else if (err != OK && err != ERR_STOPPED)

@@ -83,6 +83,7 @@ enum {
     X(WATCH_FRAGMENTS, "responses that came in fragments")                                                             \
     X(WATCH_FUTURE, "watches created ahead of their member")                                                           \
     X(REVISIONS_COMPARED, "revisions compared, member against model")                                                  \
+    X(TIMES_FOUND, "timestamps mapped to a revision and checked")                                                      \
     X(CRASHES, "members killed")                                                                                       \
     X(POWER_LOSSES, "of them, with their unsynced writes")                                                             \
     X(CRASHES_IN_SYNC, "power losses inside a sync")                                                                   \
@@ -178,7 +179,8 @@ struct cs_member {
     char name[8], url[32];
     const char *urls[1];
     uint64_t id, incarnation;
-    bool up, gone, wiped; /* gone: removed, and stopped for good; wiped: its promises are lost */
+    int64_t wall_offset_ms; /* its wall clock minus virtual time, in this life */
+    bool up, gone, wiped;   /* gone: removed, and stopped for good; wiped: its promises are lost */
     bool fatal, sync_failed, closing, ready, trusted;
     bool known;            /* somebody has met it, in whatever life */
     bool promised, forgot; /* a vote or an acknowledgement has left; that was before its directory went */
@@ -474,5 +476,9 @@ void cs_loss_of_tables(struct cs *s, struct cs_member *m);
 void cs_loss_found(struct cs_member *m, const char *report); /* it does not start any more */
 void cs_loss_replace(struct cs *s);
 bool cs_loss_of_all_but_one(struct cs *s); /* false: not in this run */
+
+/* cluster_sim_times.c */
+void cs_times_posted(struct cs *s, const struct raft_entries *append);
+void cs_times_check(struct cs_member *m);
 
 #endif

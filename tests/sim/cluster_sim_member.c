@@ -62,6 +62,7 @@ static void post(void *ctx, struct stage_work *w)
 {
     struct cs_member *m = ctx;
 
+    cs_times_posted(m->sim, &w->append);
     list_add_tail(&m->posted, &w->link);
     schedule_run(m);
 }
@@ -294,6 +295,13 @@ static uint64_t wall_ms(struct cs_member *m)
     return UNIX_START_MS * 1000ull + s->now_us / 1000 + (uint64_t)(jump * 1000);
 }
 
+static uint64_t running_wall_ms(void *ctx)
+{
+    const struct cs_member *m = ctx;
+
+    return (uint64_t)(m->wall_offset_ms + (int64_t)(m->sim->now_us / 1000));
+}
+
 static void open_node(struct cs_member *m)
 {
     struct cs *s = m->sim;
@@ -329,6 +337,7 @@ static void open_node(struct cs_member *m)
         .connected_ms = cs_net_connected_ms,
         .members = cs_net_members,
         .fresh_ms = fresh_ms,
+        .wall_ms = running_wall_ms,
         .restored = restored,
         .damaged = damaged,
         .removed = removed,
@@ -340,6 +349,7 @@ static void open_node(struct cs_member *m)
 
     if (s->options.auto_compact_ms > 0 || s->options.auto_compact_revisions > 0)
         n.auto_compact = s->options.auto_compact_ms > 0 ? AUTO_COMPACT_PERIODIC : AUTO_COMPACT_REVISION;
+    m->wall_offset_ms = (int64_t)n.unix_ms - (int64_t)(s->now_us / 1000);
     n.raft.tracer = s->tracing ? &m->tracer : NULL;
     m->trusted = !m->booted.untrusted;
     err = node_new(&n, m->booted.first, &m->node);
@@ -652,6 +662,7 @@ void cs_member_look_through(struct cs_member *m)
     m->seen_rev = 0;
     cs_member_observe(m);
     compare_compacted(m);
+    cs_times_check(m);
 }
 
 static void check_alone(struct cs_member *m)

@@ -54,6 +54,7 @@ void cs_model_deinit(struct cs_model *m)
     mem_free(m->made_us);
     for (size_t i = 0; i < CS_KEYS; i++)
         mem_free(m->keys[i].items);
+    u64_map_deinit(&m->appended);
     u64_map_deinit(&m->requests);
     u64_map_deinit(&m->leases);
     u64_map_deinit(&m->alarms);

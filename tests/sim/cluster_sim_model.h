@@ -63,6 +63,7 @@ struct cs_model {
     uint64_t *made_us;    /* [rev], in virtual time */
     size_t rev_cap;
     int64_t rev, compact_rev;
+    struct u64_map appended; /* term and index -> virtual milliseconds + 1 when its leader appended it */
     struct u64_map requests; /* id -> index */
     struct u64_map leases;   /* id -> model itself: it is granted */
     struct u64_map alarms;   /* id of the member without space -> model itself */

@@ -80,10 +80,10 @@ static bool get_learner(void *ctx)
     return state.learner;
 }
 
-static int64_t get_revision(void *ctx, int64_t unix_s)
+static void get_revision(void *ctx, struct http_request *r)
 {
     (void)ctx;
-    return unix_s == 1700000000 ? 42 : 0;
+    http_reply(r, 200, "application/json", "", BYTES_LIT("{}"));
 }
 
 static const char *get_cluster(void *ctx)
@@ -330,24 +330,11 @@ Test(endpoints, results_are_counted, .init = set_up)
     tear_down();
 }
 
-Test(endpoints, a_time_has_a_revision, .init = set_up)
+Test(endpoints, the_revision_page_takes_only_get, .init = set_up)
 {
-    static const struct {
-        const char *query, *body;
-        int status;
-    } pages[] = {
-        {"time=1700000000", "{\"revision\":42}", 200},
-        {"time=5", "{\"revision\":0}", 200},
-        {"time=", "time is missing: ?time=SECONDS since 1970\n", 400},
-        {"time=soon", "time is missing: ?time=SECONDS since 1970\n", 400},
-        {"time=99999999999999999999999", "time is missing: ?time=SECONDS since 1970\n", 400},
-        {"", "time is missing: ?time=SECONDS since 1970\n", 400},
-    };
-
-    for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++) {
-        ask(endpoints_client(endpoints), "GET", "/orlop/revision", pages[i].query);
-        cr_expect_eq(answer.status, pages[i].status, "%s", pages[i].query);
-        cr_expect_str_eq(answer.body, pages[i].body, "%s", pages[i].query);
-    }
+    ask(endpoints_client(endpoints), "GET", "/orlop/revision", "time=5");
+    cr_expect_eq(answer.status, 200);
+    ask(endpoints_client(endpoints), "POST", "/orlop/revision", "time=5");
+    cr_expect_eq(answer.status, 405);
     tear_down();
 }

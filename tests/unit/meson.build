@@ -75,7 +75,7 @@ unit_tests = [
     ['log_test.c', [server_base_dep]],
     ['metrics_test.c', [server_base_dep]],
     ['endpoints_test.c', [server_base_dep]],
-    ['revision_times_test.c', [server_base_dep]],
+    ['revision_times_test.c', [apply_dep, fake_dep]],
     ['ending_test.c', [server_base_dep]],
     ['kv_damage_test.c', [fake_dep]],
     ['disk_error_test.c', [etcd_dep]],

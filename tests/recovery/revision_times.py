@@ -1,0 +1,149 @@
+"""A timestamp maps to the revision that the cluster had then, or to an error."""
+import json
+
+from moments import moment, moment_ms
+from testlib import (ETCD, ORLOP, ORLOPUTL, Clock, Cluster, Member, expect, expect_equal, folder, get_text, metric, released,
+                     run, served, test, until)
+
+
+def lookup(member, unix_ms):
+    return json.loads(get_text(f"{member.url}/orlop/revision?time_ms={unix_ms}"))
+
+
+def expect_revisions(member, history):
+    expect_equal({at: lookup(member, at)["revision"] for at in history}, history, f"the revisions at {member.name}")
+
+
+def write_history(members):
+    """One write through each member. Returns the revision by time."""
+    history = {}
+    for member in members:
+        revision = member.put("k", member.name)
+        history[moment_ms()] = revision
+    return history
+
+
+def expect_refused(member, when, reason):
+    before = member.contents()
+    done = member.attempt("restore", "", "--prefix", f"--time={when}", "--yes")
+    expect(done.returncode != 0 and reason in done.stderr, f"a refusal because of {reason!r}: {done}")
+    expect_equal(member.contents(), before, "the keys")
+
+
+@test
+def a_restore_by_time_is_right_after_a_crash():
+    before_start = moment_ms()
+    member = Member().start()
+    member.put("app/a", "good")
+    then = moment()
+    member.put("app/a", "mistake")
+    member.put("app/b", "mistake")
+    member.kill()
+    member.start()
+    expect_refused(member, before_start, "did not exist")
+    expect("good" in member.ctl("get", "app/a", "--history", f"--rev=@{before_start // 1000}"), "the history since before the start")
+    done = member.attempt("restore", "app/", "--prefix", f"--time={then}", "--yes", env={"TZ": "UTC"})
+    expect(done.returncode == 0 and " +0000 (0h0" in done.stderr and "had revision 2." in done.stderr, f"the moment: {done}")
+    expect_equal(member.contents(), {"app/a": "good"}, "the keys")
+
+
+@test
+def every_member_has_the_same_times():
+    cluster = Cluster("--snapshot-count=5", "--snapshot-catchup-entries=2").start()
+    history = write_history(cluster)
+    lagging, next_leader = cluster.followers()
+    lagging.stop()
+    cluster.transfer_leadership(next_leader)
+    history |= write_history(cluster.running())
+    for i in range(40):
+        next_leader.put("filler", str(i))
+    lagging.start()
+    for member in cluster:
+        expect_revisions(member, history)
+    expect(any("snapshot" in message for message in lagging.server.messages()), "the lagging member to get a snapshot")
+
+
+@test
+def times_go_with_compacted_history_and_cost_no_entries():
+    member = Member().start()
+    index = int(member.status()["raftIndex"])
+    history = write_history([member] * 3)
+    moment()
+    expect_equal(int(member.status()["raftIndex"]), index + 3, "the index after three writes and a pause")
+    served(member.url, "kv/compaction", {"revision": 3})
+    first, *kept = history
+    expect("compacted" in lookup(member, first)["error"], "the compacted time to be refused")
+    expect_revisions(member, {at: history[at] for at in kept})
+
+
+@test
+def a_clock_step_is_an_error_only_while_it_lasts():
+    clock = Clock()
+    member = Member(env=clock.env).start()
+    history = write_history([member])
+    clock.set_offset(7200)
+    member.put("k", "meanwhile")
+    during = moment_ms()
+    expect_refused(member, during, "differ by")
+    index = metric(member.url, "etcd_server_proposals_applied_total")
+    clock.set_offset(0)
+    until(lambda: metric(member.url, "etcd_server_proposals_applied_total") > index, "the idle leader to record the step")
+    moment_ms()
+    history |= write_history([member])
+    member.put("k", "later")
+    member.restart()
+    expect_revisions(member, history)
+    expect_refused(member, during, "stepped")
+
+
+@test
+def a_time_before_a_restore_is_an_error():
+    old, new, snapshot = Member().start(), Member(), f"{folder()}/snapshot.db"
+    [before] = write_history([old])
+    old.ctl("snapshot", "save", snapshot)
+    run(ORLOPUTL, "snapshot", "restore", snapshot, *new.identity_flags())
+    expect_revisions(new.start(), write_history([new]))
+    expect_refused(new, before, "no times were recorded")
+
+
+@test
+def etcd_and_the_last_release_skip_the_stamps():
+    cluster = Cluster(programs=[ORLOP, ETCD, f"{released('d60e420')}/orlop"]).start()
+    ours, etcd, old = cluster
+    history = {}
+    for leader in etcd, old:
+        cluster.transfer_leadership(ours)
+        history |= write_history(cluster)
+        ours.put("k", "the last write with a stamp")
+        cluster.transfer_leadership(leader)
+        [unstamped] = write_history([ours])
+        expect_refused(ours, unstamped, "no times were recorded")
+    expect_revisions(ours, history)
+    expect_refused(old, max(history), "older release")
+    expect_refused(etcd, max(history), "keeps no times")
+    expect_equal(len({json.dumps(member.contents()) for member in cluster}), 1, "different contents")
+    expect_equal(len({served(member.url, "maintenance/hashkv", {})["hash"] for member in cluster}), 1, "different hashes")
+
+
+@test
+def the_last_release_opens_the_directory_and_its_writes_have_no_times():
+    member = Member().start()
+    history = write_history([member] * 2)
+    member.put("k", "new")
+    member.restart()  # the next stop flushes the database: entries that the old release replays from the WAL lose their times
+    member.program = f"{released('d60e420')}/orlop"
+    member.restart()
+    expect_equal(member.contents(), {"k": "new"}, "the keys")
+    [unstamped] = write_history([member])
+    member.program = ORLOP
+    member.restart()
+    expect_revisions(member, history | write_history([member]))
+    expect_refused(member, unstamped, "no times were recorded")
+
+
+@test
+def the_page_refuses_what_is_no_time():
+    member = Member().start()
+    for query in "", "time=", "time=soon", "time=-1", "time=99999999999999999999999", "time_ms=1.5":
+        expect_equal(get_text(f"{member.url}/orlop/revision?{query}"), "time is missing: ?time=SECONDS since 1970\n", query)
+    expect("future" in lookup(member, 999999999999999)["error"], "the future to be refused")
