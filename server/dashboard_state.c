@@ -136,7 +136,7 @@ static void add_watching(struct buf *out, const struct dashboard_facts *f)
     number(out, "leases", (int64_t)lessor_count(node_lessor(f->node)));
 }
 
-static void add_backup(struct buf *out, const struct dashboard_facts *f, bool leads)
+static void add_backup(struct buf *out, const struct dashboard_facts *f)
 {
     struct server_backup_stats s;
 
@@ -144,8 +144,9 @@ static void add_backup(struct buf *out, const struct dashboard_facts *f, bool le
         return;
     server_backup_stats(f->backup, &s);
     buf_append_str(out, "\"backup\":{");
-    if (leads)
+    if (s.age == BACKUP_AGE_KNOWN)
         number(out, "age_s", (int64_t)s.age_seconds);
+    number(out, "failing", s.failing);
     number(out, "failures", (int64_t)s.failures);
     number(out, "verified", (int64_t)s.verified_unix_s);
     end(out, '}');
@@ -180,7 +181,7 @@ void dashboard_state(const struct dashboard_facts *f, bool names, struct buf *ou
     add_alarms(out, f);
     add_data(out, f);
     add_watching(out, f);
-    add_backup(out, f, raft.role == RAFT_LEADER);
+    add_backup(out, f);
     add_process(out);
     if (f->usage != NULL && names) {
         buf_append_str(out, "\"usage\":");

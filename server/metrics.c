@@ -166,6 +166,11 @@ static void render_histogram(struct buf *out, const struct family *f, const stru
     buf_printf(out, "%s_count%s%s%s %s\n", f->name, open, s->labels, close, metrics_integer((int64_t)total, number));
 }
 
+static const char *value_text(int64_t value, char *text)
+{
+    return value == METRIC_NAN ? "NaN" : value == METRIC_INFINITE ? "+Inf" : metrics_integer(value, text);
+}
+
 static void render_family(struct buf *out, const struct family *f, const struct metric_series *s)
 {
     static const char *const types[] = {"counter", "gauge", "histogram"};
@@ -179,7 +184,7 @@ static void render_family(struct buf *out, const struct family *f, const struct 
             render_histogram(out, f, s);
         else
             metrics_sample(out, f->name, s->labels,
-                           metrics_integer(atomic_load_explicit(&s->value, memory_order_relaxed), text));
+                           value_text(atomic_load_explicit(&s->value, memory_order_relaxed), text));
     }
 }
 

@@ -119,7 +119,10 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
     X(SERVER_VERSION, "etcd_server_version", GAUGE, 0, 0, "Version of this server, as a label.")                       \
     X(FD_LIMIT, "os_fd_limit", GAUGE, 0, 0, "Files that may be open.")                                                 \
     X(FD_USED, "os_fd_used", GAUGE, 0, 0, "Files that are open.")                                                      \
-    X(BACKUP_AGE, "orlop_backup_age_seconds", GAUGE, 0, 0, "Age of the newest moment the backup can restore; leader.") \
+    X(BACKUP_AGE, "orlop_backup_age_seconds", GAUGE, 0, 0,                                                             \
+      "Age of the newest restorable point. NaN while it is unknown; +Inf after a minute of that.")                     \
+    X(BACKUP_FAILING, "orlop_backup_failing", GAUGE, 0, 0,                                                             \
+      "1 while the backup target cannot be used or the backup in it cannot be restored.")                              \
     X(BACKUP_COPIES, "orlop_backup_copies_total", COUNTER, 0, 0, "Full copies put into the backup.")                   \
     X(BACKUP_FAILURES, "orlop_backup_failures_total", COUNTER, 0, 0, "Operations of the backup that failed.")          \
     X(BACKUP_PUT_BYTES, "orlop_backup_put_bytes_total", COUNTER, 0, 0, "Bytes put into the backup.")                   \
@@ -183,6 +186,9 @@ void metrics_free(struct metrics *m);
  * use; lives as long as `m`. Any thread. */
 struct metric_series *metrics_series(struct metrics *m, enum metric_id id, const char *labels);
 
+/* Values of a gauge that are shown as NaN and +Inf. */
+#define METRIC_NAN      INT64_MIN
+#define METRIC_INFINITE (INT64_MIN + 1)
 void metric_set(struct metric_series *s, int64_t value); /* gauge, or a counter kept elsewhere */
 void metric_add(struct metric_series *s, uint64_t n);
 

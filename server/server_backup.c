@@ -17,6 +17,10 @@ enum {
     LOOK_AGAIN_MS = 500,
     LOG_WAIT_MS = 30000,
     SILENCE_MS = 30000,
+    ASK_TIMEOUT_MS = 5000,
+    AGE_PENDING_MS = 60000,
+    COPY_POLL_MS = 1000, /* a copy starts up to this long after it is due */
+    HEALTH_BYTES = 17,   /* age in milliseconds BE8, verified_unix_s BE8, failing */
 };
 #define COPY_NUMBER ((uint64_t)1 << 32) /* apart from those of snapshots for followers */
 
@@ -38,6 +42,8 @@ struct copy_line {
     struct backup_target *target;
     bool busy;
     uint64_t number;
+    uint64_t frozen_ms;
+    bool failed; /* the last one */
     struct backup_copy copy;
     struct backup_garbage garbage;
     err_t err, retain_err;
@@ -61,6 +67,10 @@ struct server_backup {
     struct copy_line copy;
     struct server_backup_stats stats;
     bool failing, unlisted; /* the last operation, the last check */
+    bool behind;            /* parts have vanished, or the last leader was failing, and this one has not caught up */
+    struct peers *peers;
+    uint64_t asked_ms; /* the leader, for the health; 0: no request is under way */
+    uint64_t started_ms;
 };
 
 /* One line when it begins to fail and one when it works again. */
@@ -73,6 +83,68 @@ static void note_result(struct server_backup *b, const struct backup_target *t, 
     else if (err == OK && *failing)
         log_info(b->logger, "the backup target can be used again", F_STR("target", b->config->backup_target));
     *failing = err != OK;
+}
+
+/* --- health ------------------------------------------------------------------------------------------------------ */
+
+static bool leads(const struct server_backup *b)
+{
+    struct raft_status raft;
+
+    node_raft_status(b->node, &raft);
+    return raft.role == RAFT_LEADER && node_term(b->node) == raft.term;
+}
+
+static bool is_failing(const struct server_backup *b)
+{
+    const bool hangs = b->log.busy && runtime_now_ms(b->runtime) >= b->log.silent_ms;
+
+    return b->behind || (leads(b) && (b->failing || b->unlisted || b->copy.failed || b->copy.doubted || hangs));
+}
+
+bool server_backup_health(const struct server_backup *b, struct buf *out)
+{
+    uint8_t health[HEALTH_BYTES];
+
+    if (b == NULL || b->log.writer == NULL || !leads(b))
+        return false;
+    be64_encode(health, backup_writer_age_ms(b->log.writer, runtime_now_ms(b->runtime)));
+    be64_encode(health + 8, b->stats.verified_unix_s);
+    health[16] = is_failing(b);
+    buf_append(out, health, sizeof health);
+    return true;
+}
+
+static void leader_responded(void *ctx, const struct peers_response *r)
+{
+    struct server_backup *b = ctx;
+
+    if (r->status == 200 && r->body.len >= HEALTH_BYTES && !atomic_load(&b->stop) && !leads(b)) {
+        const uint64_t verified_unix_s = be64_decode(r->body.data + 8);
+
+        backup_writer_heard(b->log.writer, b->asked_ms, be64_decode(r->body.data));
+        b->stats.verified_unix_s = verified_unix_s != 0 ? verified_unix_s : b->stats.verified_unix_s;
+        b->behind = r->body.data[16] != 0;
+        b->failing = b->unlisted = b->copy.failed = false; /* of this member's own time as the leader */
+    }
+    b->asked_ms = 0;
+}
+
+static void ask_leader(struct server_backup *b)
+{
+    struct raft_status raft;
+
+    node_raft_status(b->node, &raft);
+    if (b->asked_ms != 0 || raft.leader == 0 || raft.role == RAFT_LEADER)
+        return;
+    b->asked_ms = runtime_now_ms(b->runtime);
+    peers_request(b->peers, &(struct peers_request){.peer = raft.leader,
+                                                    .method = "POST",
+                                                    .path = "/orlop/backup",
+                                                    .content_type = "application/octet-stream",
+                                                    .timeout_ms = ASK_TIMEOUT_MS,
+                                                    .done = leader_responded,
+                                                    .ctx = b});
 }
 
 /* --- the log --------------------------------------------------------------------------------------------------- */
@@ -117,6 +189,7 @@ static void checked(void *ctx)
         note_result(b, b->log.target, b->log.err, &b->unlisted);
         if (backup_writer_checked(b->log.writer, runtime_now_ms(b->runtime), b->log.err, &b->log.catalog)) {
             b->stats.failures++;
+            b->behind = true;
             log_warn(b->logger, "parts of the backup have vanished from its target: a new full copy begins it again",
                      F_STR("target", b->config->backup_target));
         }
@@ -185,13 +258,11 @@ static void was_read(void *ctx)
 static struct backup_facts facts(const struct server_backup *b)
 {
     struct kv_view *view = node_view(b->node);
-    struct raft_status raft;
 
-    node_raft_status(b->node, &raft);
     return (struct backup_facts){
         .now_ms = runtime_now_ms(b->runtime),
         .unix_ms = moment_now_ms(),
-        .leads = raft.role == RAFT_LEADER && node_term(b->node) == raft.term,
+        .leads = leads(b),
         .applied = kv_view_applied_index(view),
         .revision = kv_view_revision(view),
     };
@@ -211,6 +282,8 @@ static void next_step(void *ctx)
         return;
     now = facts(b);
     backup_writer_next(l->writer, &now, &l->step);
+    b->behind = b->behind && !backup_writer_is_current(l->writer);
+    ask_leader(b);
     stage_hold_log(b->store->booted.stage, backup_writer_hold(l->writer));
     l->busy = l->step.kind != BACKUP_REST;
     l->silent_ms = now.now_ms + SILENCE_MS;
@@ -384,7 +457,8 @@ static void put_copy(void *ctx)
     struct backup_retention r = {.target = l->target,
                                  .cluster = l->copy.cluster,
                                  .writer = l->copy.writer,
-                                 .keep_from_unix_ms = l->copy.unix_ms - (uint64_t)b->config->backup_retention / 1000000,
+                                 .now_unix_ms = l->copy.unix_ms,
+                                 .keep_ms = (uint64_t)b->config->backup_retention / 1000000,
                                  .garbage = &l->garbage};
 
     l->err = backup_copy_put(&l->copy);
@@ -392,6 +466,8 @@ static void put_copy(void *ctx)
     l->copy.send = NULL;
     if (l->err == OK && l->try_it)
         try_backup(b);
+    r.copy_every_ms = (uint64_t)b->config->backup_copy_interval / 1000000 + COPY_POLL_MS +
+                      (runtime_fresh_ns() / 1000000 - l->frozen_ms);
     if (l->err == OK && l->trial != TRIAL_BAD) /* nothing old goes while what is new is in doubt */
         l->retain_err = backup_retain(&r);
     if (l->err != OK || l->retain_err != OK)
@@ -407,7 +483,8 @@ static void copy_ended(void *ctx)
     l->busy = false;
     if (!atomic_load(&b->stop)) {
         if (l->copy.writer == backup_writer_id(b->log.writer))
-            backup_writer_copied(b->log.writer, runtime_now_ms(b->runtime), l->err);
+            backup_writer_copied(b->log.writer, l->frozen_ms, runtime_now_ms(b->runtime), l->err);
+        l->failed = l->err != OK;
         b->stats.copies += l->err == OK;
         b->stats.failures += l->err != OK || l->retain_err != OK;
         b->stats.put_bytes += l->copy.put_bytes;
@@ -449,6 +526,7 @@ static void copy_if_due(struct server_backup *b)
     if (l->busy || !backup_writer_copy_due(b->log.writer, now_ms))
         return;
     l->busy = true;
+    l->frozen_ms = now_ms;
     l->trial = TRIAL_NONE;
     l->retain_err = OK;
     l->report[0] = '\0';
@@ -485,14 +563,16 @@ err_t server_backup_open(const struct config *config, struct runtime *runtime, s
     return err;
 }
 
-void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store)
+void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store, struct peers *peers)
 {
     if (b == NULL)
         return;
     b->node = node;
     b->store = store;
+    b->peers = peers;
+    b->started_ms = runtime_now_ms(b->runtime);
     b->log.writer = backup_writer_new(store->booted.cluster_id, (uint64_t)b->config->backup_copy_interval / 1000000,
-                                      data_dir_incarnation(store->dir) ^ moment_now_ms());
+                                      store->booted.lease_min_ttl, data_dir_incarnation(store->dir) ^ moment_now_ms());
     b->log.timer = runtime_timer_new(b->runtime, next_step, b);
     runtime_timer_set(b->log.timer, runtime_now_ms(b->runtime));
 }
@@ -523,8 +603,12 @@ void server_backup_free(struct server_backup *b)
 
 void server_backup_stats(const struct server_backup *b, struct server_backup_stats *out)
 {
-    uint64_t safe = backup_writer_safe_unix_ms(b->log.writer), now = moment_now_ms();
+    const uint64_t now_ms = runtime_now_ms(b->runtime), age_ms = backup_writer_age_ms(b->log.writer, now_ms);
 
     *out = b->stats;
-    out->age_seconds = safe == 0 || safe > now ? 0 : (now - safe) / 1000;
+    out->failing = is_failing(b);
+    if (age_ms != BACKUP_AGE_UNKNOWN)
+        out->age_seconds = age_ms / 1000;
+    else
+        out->age = now_ms - b->started_ms < AGE_PENDING_MS ? BACKUP_AGE_PENDING : BACKUP_AGE_MISSING;
 }

@@ -311,7 +311,11 @@ static void set_backup(struct server_http *h)
     struct server_backup_stats s;
 
     server_backup_stats(h->backup, &s);
-    set(h, METRIC_BACKUP_AGE, s.age_seconds);
+    if (s.age == BACKUP_AGE_KNOWN)
+        set(h, METRIC_BACKUP_AGE, s.age_seconds);
+    else
+        metrics_set(h->metrics, METRIC_BACKUP_AGE, "", s.age == BACKUP_AGE_PENDING ? METRIC_NAN : METRIC_INFINITE);
+    set(h, METRIC_BACKUP_FAILING, s.failing);
     set(h, METRIC_BACKUP_COPIES, s.copies);
     set(h, METRIC_BACKUP_FAILURES, s.failures);
     set(h, METRIC_BACKUP_PUT_BYTES, s.put_bytes);

@@ -8,6 +8,7 @@
 #include "base/version.h"
 #include "server/apply/member_json.h"
 #include "server/rpc/rpc.h"
+#include "server/server_backup.h"
 #include "server/server_snapshot.h"
 
 struct server_peers {
@@ -16,11 +17,12 @@ struct server_peers {
     struct node *node;      /* NULL: not started, or stopped */
     struct rpc_server *rpc; /* knows the tokens */
     const struct server_store *store;
-    struct list questions;           /* struct question, waiting for the node */
-    struct list readings;            /* struct reading, likewise */
-    struct list hashes;              /* struct hash, on the pool */
-    struct list databases;           /* struct database, on their way to etcd members */
-    struct snapshot_in *snapshot_in; /* NULL: not started, or stopped */
+    const struct server_backup *backup; /* NULL: there is none */
+    struct list questions;              /* struct question, waiting for the node */
+    struct list readings;               /* struct reading, likewise */
+    struct list hashes;                 /* struct hash, on the pool */
+    struct list databases;              /* struct database, on their way to etcd members */
+    struct snapshot_in *snapshot_in;    /* NULL: not started, or stopped */
     struct snapshot_stats *snapshots;
     uint64_t election_ms;
     bool accepted; /* a request of another member has shown that it accepts our incarnation */
@@ -383,6 +385,22 @@ static const char *refuses_stranger(const struct server_peers *p, const struct p
     return "unknown member";
 }
 
+void server_peers_attach_backup(struct server_peers *p, const struct server_backup *backup)
+{
+    p->backup = backup;
+}
+
+static void backup_page(const struct server_peers *p, struct peer_request *r)
+{
+    struct buf health = {0};
+
+    if (server_backup_health(p->backup, &health))
+        peer_request_reply(r, 200, "application/octet-stream", "", buf_bytes(&health));
+    else
+        reply_text(r, 404, "this member makes no backup");
+    buf_deinit(&health);
+}
+
 static void handle_own(struct server_peers *p, struct peer_request *r)
 {
     const char *refusal = refuses_stranger(p, r);
@@ -395,6 +413,8 @@ static void handle_own(struct server_peers *p, struct peer_request *r)
         question(p, r, ASK_SNAPSHOT_OFFER, r->body);
     else if (is(r->path, "/orlop/snapshot/chunk"))
         question(p, r, ASK_SNAPSHOT_CHUNK, r->body);
+    else if (is(r->path, "/orlop/backup"))
+        backup_page(p, r);
     else if (is(r->path, "/orlop/state-marks"))
         question(p, r, ASK_MARKS, r->body);
     else if (is(r->path, "/orlop/marks"))

@@ -13,6 +13,7 @@
 #include "server/snapshot_stats.h"
 
 struct rpc_server;
+struct server_backup;
 struct server_peers;
 
 struct server_peers_options { /* all borrowed */
@@ -36,6 +37,7 @@ MUST_CHECK err_t server_peers_dial_only(const struct server_peers_options *o, ch
 /* Borrows all three. */
 void server_peers_start(struct server_peers *p, struct node *node, struct rpc_server *rpc,
                         const struct server_store *store);
+void server_peers_attach_backup(struct server_peers *p, const struct server_backup *backup); /* borrowed, or NULL */
 void server_peers_stop(struct server_peers *p);  /* everything is dropped; the node may go */
 void server_peers_close(struct server_peers *p); /* NULL is fine */
 

@@ -1,4 +1,5 @@
 #include <inttypes.h>
+#include <math.h>
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 #include <stdio.h>
@@ -416,23 +417,46 @@ static void look_at_settings(struct doctor *d)
     }
 }
 
-static void look_at_backups(struct doctor *d)
+struct backup_health {
+    double age_s; /* the highest that is known; -1: none */
+    bool configured, failing, missing;
+    bool all_read;
+};
+
+static struct backup_health backup_health_of(const struct doctor *d)
 {
-    double age = -1;
-    bool all_read = d->knows_members;
+    struct backup_health h = {.age_s = -1, .all_read = d->knows_members};
 
     EACH_PATIENT(p, d) {
-        double own = metric(p, "orlop_backup_age_seconds");
+        const double age_s = metric(p, "orlop_backup_age_seconds"), failing = metric(p, "orlop_backup_failing");
+        /* Older releases lack the second metric. They count from their election, so only a high age is a fact. */
+        const bool known = isfinite(age_s) && (failing >= 0 || age_s > BACKUP_S);
 
-        all_read &= *p->metrics != '\0';
-        age = own > age ? own : age;
+        h.all_read &= *p->metrics != '\0';
+        h.configured |= !(age_s < 0);
+        h.failing |= failing > 0;
+        h.missing |= isinf(age_s) != 0;
+        h.age_s = known && age_s > h.age_s ? age_s : h.age_s;
     }
-    if (age > BACKUP_S)
-        doctor_tell(d, true, NULL, ctl_text(d->c, "the newest backup is %.0f minutes old", age / 60),
-                    "Read the leader's log to find out why writes to --backup-target fail.");
-    else if (age >= 0)
-        doctor_praise(d, ctl_text(d->c, "the backup is %.0f s old", age));
-    else if (all_read)
+    return h;
+}
+
+static void look_at_backups(struct doctor *d)
+{
+    static const char read_log[] = "Read the leader's log to find out why writes to --backup-target fail.";
+    const struct backup_health h = backup_health_of(d);
+
+    if (h.age_s > BACKUP_S)
+        doctor_tell(d, true, NULL, ctl_text(d->c, "the newest backup is %.0f minutes old", h.age_s / 60), read_log);
+    else if (h.failing)
+        doctor_tell(d, true, NULL, "the continuous backup is failing", read_log);
+    else if (h.age_s >= 0)
+        doctor_praise(d, ctl_text(d->c, "the backup is %.0f s old", h.age_s));
+    else if (h.configured)
+        doctor_tell(d, h.missing, NULL, "no restorable backup is known",
+                    "The first base backup may still be running, or the leader is etcd, an older release or a member "
+                    "without --backup-target. orloputl backup list shows what the target holds.");
+    else if (h.all_read)
         doctor_tell(d, false, NULL, "continuous backup is not configured",
                     "Start the members with --backup-target, or run orlopctl snapshot save on a schedule.");
 }

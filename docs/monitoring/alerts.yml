@@ -57,6 +57,21 @@ groups:
         annotations:
           summary: "The backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
           description: Newer writes would be lost with the cluster. The leader's log gives the reason.
+      - alert: OrlopBackupFailing
+        expr: max by (job) (orlop_backup_failing) == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup of {{ $labels.job }} is failing"
+          description: The target cannot be used, or the backup in it cannot be restored. The leader's log says why.
+      - alert: OrlopBackupUnknown
+        # NaN is the only value that differs from itself.
+        expr: count by (job) (orlop_backup_age_seconds != orlop_backup_age_seconds or orlop_backup_age_seconds == Inf) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "No restorable backup of {{ $labels.job }} is known"
+          description: No base backup has completed, or the leader makes no backup.
       - alert: OrlopBackupNotTried
         expr: time() - max by (job) (max_over_time(orlop_backup_verified_timestamp_seconds[3d])) > 3 * 86400
         for: 1h

@@ -23,6 +23,8 @@ tests:
       - {eval_time: 3h, alertname: OrlopDiskFillsUp}
       - {eval_time: 3h, alertname: OrlopQuotaNearlyReached}
       - {eval_time: 3h, alertname: OrlopBackupOld}
+      - {eval_time: 3h, alertname: OrlopBackupFailing}
+      - {eval_time: 3h, alertname: OrlopBackupUnknown}
       - {eval_time: 3h, alertname: OrlopPrefixGrows}
   - name: each fault fires its alert with the right labels
     interval: 1m
@@ -33,7 +35,8 @@ tests:
       - {series: 'etcd_debugging_server_alarms{job="c", instance="1", server_id="7", alarm_type="NOSPACE"}', values: 1x240}
       - {series: 'etcd_debugging_server_alarms{job="c", instance="2", server_id="7", alarm_type="NOSPACE"}', values: 1x240}
       - {series: 'orlop_backup_age_seconds{job="c", instance="1"}', values: 0+60x240}
-      - {series: 'orlop_backup_age_seconds{job="c", instance="2"}', values: 0x240}
+      - {series: 'orlop_backup_age_seconds{job="c", instance="2"}', values: NaN+0x240}
+      - {series: 'orlop_backup_failing{job="c", instance="1"}', values: 1x240}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="c", instance="1", le="0.128"}', values: 0+90x240}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="c", instance="1", le="0.256"}', values: 0+100x240}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="c", instance="1", le="+Inf"}', values: 0+100x240}
@@ -69,6 +72,20 @@ tests:
             exp_annotations:
               summary: The backup of c is 3h 0m 0s old
               description: Newer writes would be lost with the cluster. The leader's log gives the reason.
+      - eval_time: 3h
+        alertname: OrlopBackupFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, job: c}
+            exp_annotations:
+              summary: The backup of c is failing
+              description: The target cannot be used, or the backup in it cannot be restored. The leader's log says why.
+      - eval_time: 3h
+        alertname: OrlopBackupUnknown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: c}
+            exp_annotations:
+              summary: No restorable backup of c is known
+              description: No base backup has completed, or the leader makes no backup.
       - eval_time: 3h
         alertname: OrlopDiskSlow
         exp_alerts:

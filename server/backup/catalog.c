@@ -142,7 +142,8 @@ static int by_place(const void *left, const void *right)
     c = c != 0 ? c : order(a->writer, b->writer);
     c = c != 0 ? c : order(a->kind, b->kind);
     c = c != 0 ? c : order(a->last, b->last);
-    return c != 0 ? c : order(a->first, b->first);
+    c = c != 0 ? c : order(a->first, b->first);
+    return c != 0 ? c : order(a->unix_ms, b->unix_ms);
 }
 
 static int by_hash(const void *left, const void *right)

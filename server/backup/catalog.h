@@ -41,7 +41,7 @@ struct backup_file {
 };
 
 struct backup_catalog {
-    struct backup_object *objects; /* by cluster, writer, kind, last, first */
+    struct backup_object *objects; /* by cluster, writer, kind, last, first, time */
     size_t count, cap;
     struct backup_file *files; /* by cluster, hash */
     size_t file_count, file_cap;

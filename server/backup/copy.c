@@ -4,6 +4,9 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "base/min.h"
+
+enum { COPY_LATE_MS = 10000 }; /* how late a copy may be, beyond one more interval, before the clock is doubted */
 
 /* --- putting one ------------------------------------------------------------------------------------------- */
 
@@ -169,20 +172,32 @@ static err_t remove_object(struct backup_retention *r, const struct backup_objec
     return r->target->ops->remove(r->target, name);
 }
 
+/* The time between two copies that is believed to have passed. */
+static uint64_t credited_ms(const struct backup_retention *r, uint64_t older_ms, uint64_t newer_ms)
+{
+    const uint64_t ms = newer_ms > older_ms ? newer_ms - older_ms : 0;
+
+    return ms > 2 * r->copy_every_ms + COPY_LATE_MS ? 0 : min_u64(ms, r->copy_every_ms);
+}
+
 /* The copy that the oldest moment to keep is restored from. NULL: there is nothing older than that
  * moment. */
 static const struct backup_object *base_of(const struct backup_retention *r, const struct backup_catalog *c,
                                            const struct backup_history *h)
 {
-    const struct backup_object *base = NULL;
+    uint64_t age_ms = 0, newer_ms = r->now_unix_ms;
 
-    for (size_t i = 0; i < c->count; i++) {
+    for (size_t i = c->count; i-- > 0;) {
         const struct backup_object *o = &c->objects[i];
-        if (o->kind == BACKUP_COPY && o->last <= backup_history_reach(h, o) && o->unix_ms <= r->keep_from_unix_ms &&
-            (base == NULL || o->last > base->last))
-            base = o;
+
+        if (o->kind != BACKUP_COPY || o->last > backup_history_reach(h, o))
+            continue;
+        age_ms += credited_ms(r, o->unix_ms, newer_ms);
+        if (age_ms >= r->keep_ms && o->unix_ms <= r->now_unix_ms && r->now_unix_ms - o->unix_ms >= r->keep_ms)
+            return o;
+        newer_ms = o->unix_ms;
     }
-    return base;
+    return NULL;
 }
 
 /* One that was replaced by a longer one, when the replaced one could not be removed. */

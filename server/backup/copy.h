@@ -32,12 +32,14 @@ struct backup_garbage {
 struct backup_retention {
     struct backup_target *target;
     uint64_t cluster, writer; /* only the history of this writer is shortened */
-    uint64_t keep_from_unix_ms;
+    uint64_t now_unix_ms, keep_ms;
+    uint64_t copy_every_ms;         /* the usual time from one copy to the next, with the time that a copy takes */
     struct backup_garbage *garbage; /* kept from one call to the next */
     uint64_t removed;               /* out: objects */
 };
-/* Every moment from keep_from_unix_ms on can still be restored afterwards: the newest copy before
- * it stays, and all behind it. */
+/* Every moment of the last keep_ms can still be restored afterwards. A copy counts as old only if the wall clock says so
+ * and the copies after it span that much time in steps of about copy_every_ms. A longer step counts as zero, because a
+ * clock that jumped cannot be told from an outage. */
 MUST_CHECK err_t backup_retain(struct backup_retention *r);
 
 #endif

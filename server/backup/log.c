@@ -34,6 +34,11 @@ void backup_log_add_mark(struct buf *b, const struct backup_mark *m)
     buf_append(b, &r, sizeof r);
 }
 
+void backup_log_add_lease_min_ttl(struct buf *b, int64_t seconds)
+{
+    backup_log_add_mark(b, &(struct backup_mark){UINT64_MAX, UINT64_MAX, seconds});
+}
+
 void backup_log_end(struct buf *b)
 {
     uint8_t sha256[BACKUP_LOG_END_BYTES];
@@ -74,8 +79,11 @@ err_t backup_log_next(struct bytes *rest, struct backup_log_item *out)
     memcpy(&r, rest->data, sizeof r);
     if (r.len > rest->len - sizeof r)
         return ERR_CORRUPT;
-    *out = (struct backup_log_item){.is_mark = r.type == BACKUP_LOG_MARK};
-    if (out->is_mark)
+    *out = (struct backup_log_item){.is_setting = r.type == BACKUP_LOG_MARK && r.index == UINT64_MAX};
+    out->is_mark = r.type == BACKUP_LOG_MARK && !out->is_setting;
+    if (out->is_setting)
+        out->lease_min_ttl = (int64_t)r.revision;
+    else if (out->is_mark)
         out->mark = (struct backup_mark){r.term_or_ms, r.index, (int64_t)r.revision};
     else
         out->entry = (struct raft_log_entry){r.term_or_ms, r.index, r.type, bytes_of(rest->data + sizeof r, r.len)};

@@ -6,7 +6,9 @@
  *   SHA-256 of all above  32 bytes
  *
  * Little-endian. A mark is a record that says: at this time (unix, milliseconds) the entry `index`
- * was the newest applied one, and `revision` the newest revision. */
+ * was the newest applied one, and `revision` the newest revision. A mark whose index and time are
+ * UINT64_MAX, which older releases pass over, holds the leader's minimum lease TTL instead of a
+ * revision: it decides what the following lease grants store. */
 #ifndef ORLOP_SERVER_BACKUP_LOG_H
 #define ORLOP_SERVER_BACKUP_LOG_H
 
@@ -24,6 +26,7 @@ struct backup_mark {
 void backup_log_begin(struct buf *b);
 void backup_log_add(struct buf *b, const struct raft_log_entry *e);
 void backup_log_add_mark(struct buf *b, const struct backup_mark *m);
+void backup_log_add_lease_min_ttl(struct buf *b, int64_t seconds);
 void backup_log_end(struct buf *b); /* 32 more bytes: cut them off to go on adding */
 enum { BACKUP_LOG_END_BYTES = 32 };
 /* Of one with the entries [first, last]; none when first > last. */
@@ -33,6 +36,8 @@ struct backup_log_item {
     bool is_mark;
     struct raft_log_entry entry; /* borrows from the object */
     struct backup_mark mark;
+    bool is_setting; /* neither entry nor mark */
+    int64_t lease_min_ttl;
 };
 /* Checks the whole object; *rest is then what backup_log_next() takes from. ERR_CORRUPT. */
 MUST_CHECK err_t backup_log_open(struct bytes object, struct bytes *rest);

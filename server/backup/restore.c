@@ -6,14 +6,13 @@
 
 #include "base/mem.h"
 #include "server/apply/applier.h"
+#include "server/backup/fetch.h"
 #include "server/backup/log.h"
 
 enum {
-    LOG_BYTES_MAX = 1 << 30, /* a few MiB, and one entry of any size that a member takes */
     HASH_BYTES = 4 << 20,
     BATCH_ENTRIES = 1000,
-    FETCH_TRIES = 5,
-    LEASE_MIN_TTL = 2, /* of a member with the default times */
+    LEASE_MIN_TTL = 2, /* for logs of older releases, which do not say: that of the default election timeout */
 };
 
 /* --- the full copy -------------------------------------------------------------------------------------------- */
@@ -144,76 +143,10 @@ static err_t fetch_copy(struct backup_restore *r)
 
 /* --- the log -------------------------------------------------------------------------------------------------- */
 
-/* The leader replaces its newest log by a longer one all the time: the name of that. ERR_NOT_FOUND:
- * there is none. */
-static err_t find_longer(struct backup_restore *r, const struct backup_object *log, char name[BACKUP_NAME_MAX + 1])
-{
-    struct backup_catalog c;
-    err_t err = backup_catalog_read(r->target, log->cluster, &c);
-
-    if (err != OK)
-        return err;
-    err = ERR_NOT_FOUND;
-    for (size_t i = 0; i < c.count; i++) {
-        const struct backup_object *o = &c.objects[i];
-        if (o->kind != BACKUP_LOG || o->writer != log->writer || o->first != log->first || o->last < log->last)
-            continue;
-        backup_object_name(o, name);
-        err = OK;
-    }
-    backup_catalog_deinit(&c);
-    return err;
-}
-
-/* Never ERR_NOT_FOUND. */
-static err_t fetch_log(struct backup_restore *r, const struct backup_stretch *s, struct buf *object, struct bytes *rest)
-{
-    char name[BACKUP_NAME_MAX + 1];
-    err_t err;
-
-    backup_object_name(&s->log, name);
-    err = backup_target_get_bytes(r->target, name, LOG_BYTES_MAX, object);
-    for (int i = 1; i < FETCH_TRIES && err == ERR_NOT_FOUND; i++) {
-        err = find_longer(r, &s->log, name);
-        if (err == OK)
-            err = backup_target_get_bytes(r->target, name, LOG_BYTES_MAX, object);
-    }
-    if (err == ERR_NOT_FOUND)
-        return fail(r, ERR_CORRUPT, "a part of the log is missing: %s", name);
-    if (err != OK)
-        return fail(r, err, "%s", backup_target_why(r->target, err));
-    err = backup_log_open(buf_bytes(object), rest);
-    return err == OK ? OK : fail(r, err, "a part of the log is damaged: %s", name);
-}
-
-/* The last entry that was applied at the goal's time: what the last mark before it says. */
-static err_t find_last(struct backup_restore *r, uint64_t *last)
-{
-    struct backup_log_item item;
-    struct buf object = {0};
-    struct bytes rest;
-    bool found = false;
-    err_t err = OK;
-
-    *last = r->route->copy.last;
-    r->unix_ms = r->route->copy.unix_ms;
-    for (size_t i = r->route->count; err == OK && !found && i-- > 0;) {
-        err = fetch_log(r, &r->route->logs[i], &object, &rest);
-        while (err == OK && (err = backup_log_next(&rest, &item)) == OK)
-            if (item.is_mark && item.mark.unix_ms <= r->goal.unix_ms && item.mark.index <= r->route->logs[i].last) {
-                found = true;
-                *last = item.mark.index;
-                r->unix_ms = item.mark.unix_ms;
-            }
-        err = err == ERR_NOT_FOUND ? OK : err;
-    }
-    buf_deinit(&object);
-    return err;
-}
-
 struct replay {
     struct backup_restore *restore;
     struct applier *applier;
+    int64_t lease_min_ttl; /* of the applier */
     uint64_t applied, last;
     int64_t revision;
     struct raft_entry batch[BATCH_ENTRIES];
@@ -254,22 +187,49 @@ static err_t replay_entry(struct replay *p, const struct raft_log_entry *e)
     return p->count >= batch_max(p) ? apply_batch(p) : OK;
 }
 
+static err_t open_applier(struct replay *p, int64_t lease_min_ttl)
+{
+    const struct applier_options o = {.store = p->restore->store,
+                                      .cluster_id = p->restore->route->copy.cluster,
+                                      .quota_bytes = INT64_MAX,
+                                      .lease_min_ttl = lease_min_ttl,
+                                      .max_learners = 1,
+                                      .replay_index = UINT64_MAX};
+    struct applied_run *first = NULL;
+    err_t err;
+
+    applier_close(p->applier);
+    p->applier = NULL;
+    p->lease_min_ttl = lease_min_ttl;
+    err = applier_open(&o, &p->applier, &first);
+    applied_run_free(first);
+    return err;
+}
+
+static err_t replay_item(struct replay *p, const struct backup_stretch *s, const struct backup_log_item *item)
+{
+    if (item->is_setting) /* the first record of a log: no entry waits in the batch */
+        return item->lease_min_ttl == p->lease_min_ttl || item->lease_min_ttl < 0 || item->lease_min_ttl > INT32_MAX
+                   ? OK
+                   : open_applier(p, item->lease_min_ttl);
+    if (!item->is_mark)
+        return item->entry.index <= s->last ? replay_entry(p, &item->entry) : OK;
+    if (item->mark.index <= p->applied && !backup_goal_is_time(&p->restore->goal) && batch_max(p) > 0)
+        p->restore->unix_ms = item->mark.unix_ms;
+    return OK;
+}
+
 static err_t replay_log(struct replay *p, const struct backup_stretch *s)
 {
     struct backup_log_item item;
     struct buf object = {0};
     struct bytes rest;
-    err_t err = fetch_log(p->restore, s, &object, &rest);
+    err_t err = backup_fetch_log(p->restore->target, &s->log, &object, &rest);
 
-    while (err == OK && (err = backup_log_next(&rest, &item)) == OK) {
-        if (item.is_mark && item.mark.index <= p->applied && !backup_goal_is_time(&p->restore->goal) &&
-            batch_max(p) > 0)
-            p->restore->unix_ms = item.mark.unix_ms;
-        if (!item.is_mark && item.entry.index <= s->last)
-            err = replay_entry(p, &item.entry);
-        if (err != OK)
-            break;
-    }
+    if (err != OK)
+        fail(p->restore, err, "%s", backup_target_why(p->restore->target, err));
+    while (err == OK && (err = backup_log_next(&rest, &item)) == OK)
+        err = replay_item(p, s, &item);
     if (err == ERR_NOT_FOUND)
         err = apply_batch(p); /* the entries are borrowed from the object */
     buf_deinit(&object);
@@ -292,27 +252,20 @@ static err_t replay_logs(struct backup_restore *r, struct replay *p)
 
 static err_t replay(struct backup_restore *r)
 {
-    struct applier_options o = {.store = r->store,
-                                .cluster_id = r->route->copy.cluster,
-                                .quota_bytes = INT64_MAX,
-                                .lease_min_ttl = LEASE_MIN_TTL,
-                                .max_learners = 1,
-                                .replay_index = UINT64_MAX};
     struct replay *p = mem_zalloc(sizeof *p);
-    struct applied_run *first = NULL;
     struct kv_store_status status;
-    err_t err = OK;
+    err_t err;
 
     kv_store_status(r->store, &status);
     *p =
         (struct replay){.restore = r, .applied = status.applied_index, .last = UINT64_MAX, .revision = status.revision};
     r->unix_ms = r->route->copy.unix_ms;
-    if (backup_goal_is_time(&r->goal))
-        err = find_last(r, &p->last);
-    if (err == OK) {
-        err = applier_open(&o, &p->applier, &first);
-        applied_run_free(first);
+    if (backup_goal_is_time(&r->goal)) {
+        p->last = r->goal.point.index;
+        if (p->last > p->applied || (p->last == p->applied && r->goal.point.unix_ms != 0))
+            r->unix_ms = r->goal.point.unix_ms;
     }
+    err = open_applier(p, LEASE_MIN_TTL);
     if (err == OK)
         err = replay_logs(r, p);
     applier_close(p->applier);

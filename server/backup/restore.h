@@ -14,7 +14,7 @@
 struct backup_restore {
     struct backup_target *target;
     const struct backup_route *route;
-    struct backup_goal goal;
+    struct backup_goal goal;      /* a time needs its `point` */
     const struct kv_place *place; /* an empty one: the tables come to be in its `kv` */
     uint64_t reserve_bytes;       /* of its disk, to be left free */
     /* Often; not OK: stop with that. May be NULL. */

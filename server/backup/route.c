@@ -22,9 +22,16 @@ void backup_time_text(uint64_t unix_ms, char out[32])
 
 /* --- in one history -------------------------------------------------------------------------------------------- */
 
-static bool reaches(const struct backup_goal *g, uint64_t revision, uint64_t unix_ms)
+static bool has_point(const struct backup_goal *g)
 {
-    return g->revision != 0 ? revision >= (uint64_t)g->revision : g->unix_ms != 0 && unix_ms >= g->unix_ms;
+    return g->point.next_index != 0;
+}
+
+static bool reaches(const struct backup_goal *g, const struct backup_route *r)
+{
+    if (g->revision != 0)
+        return r->revision >= (uint64_t)g->revision;
+    return has_point(g) ? r->last >= g->point.index : g->unix_ms != 0 && r->unix_ms >= g->unix_ms;
 }
 
 /* The catalog is in order of writers, and so is a history: ids begin with the time. */
@@ -34,19 +41,20 @@ void backup_route_from(const struct backup_catalog *c, const struct backup_histo
     *out =
         (struct backup_route){.copy = *copy, .last = copy->last, .revision = copy->revision, .unix_ms = copy->unix_ms};
     out->logs = mem_alloc((c->count + 1) * sizeof *out->logs);
-    for (size_t i = 0; i < c->count && !reaches(g, out->revision, out->unix_ms); i++) {
+    for (size_t i = 0; i < c->count && !reaches(g, out); i++) {
         const struct backup_object *o = &c->objects[i];
         uint64_t reach = o->cluster == copy->cluster && o->kind == BACKUP_LOG ? backup_history_reach(h, o) : 0;
         uint64_t last = o->last < reach ? o->last : reach;
 
-        if (reach == 0 || last < out->last || (last == out->last && o->unix_ms < out->unix_ms))
+        if (reach == 0 || last < out->last || (last == out->last && o->unix_ms < out->unix_ms && out->count == 0))
             continue;
         if (o->first > out->last + 1)
             break; /* a gap: the log did not reach back to where the backup had ended */
         out->logs[out->count++] = (struct backup_stretch){*o, last};
         out->last = last;
         out->revision = o->revision;
-        if (o->unix_ms > out->unix_ms) /* the clocks of two leaders may differ */
+        /* A time is looked for wherever a clock showed it; else the end is dated by the newest clock. */
+        if (o->unix_ms > out->unix_ms || g->unix_ms == 0)
             out->unix_ms = o->unix_ms;
     }
 }
@@ -62,6 +70,15 @@ static bool is_copy_of(const struct backup_history *h, uint64_t cluster, const s
     return o->kind == BACKUP_COPY && o->cluster == cluster && o->last <= backup_history_reach(h, o);
 }
 
+/* A copy that lies between the two marks of a point counts only if its time does, too. */
+static bool is_before_time(const struct backup_goal *g, const struct backup_object *copy)
+{
+    if (!has_point(g))
+        return copy->unix_ms <= g->unix_ms;
+    return copy->last <= g->point.index ||
+           (copy->last <= g->point.next_index && copy->unix_ms >= g->point.unix_ms && copy->unix_ms <= g->unix_ms);
+}
+
 static const struct backup_object *copy_before(const struct backup_catalog *c, const struct backup_history *h,
                                                const struct backup_goal *g)
 {
@@ -70,7 +87,7 @@ static const struct backup_object *copy_before(const struct backup_catalog *c, c
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];
         if (is_copy_of(h, g->cluster, o) && (g->revision == 0 || o->revision <= (uint64_t)g->revision) &&
-            (!backup_goal_is_time(g) || o->unix_ms <= g->unix_ms) &&
+            (!backup_goal_is_time(g) || is_before_time(g, o)) &&
             (g->copies_before == 0 || o->last < g->copies_before) && (found == NULL || o->last >= found->last))
             found = o;
     }
@@ -94,17 +111,21 @@ static uint64_t known_until(const struct backup_catalog *c, const struct backup_
 static bool find_in(const struct backup_catalog *c, const struct backup_history *h, const struct backup_goal *g,
                     struct backup_route *out)
 {
-    const struct backup_object *copy = copy_before(c, h, g);
-    uint64_t from_ms = g->unix_from_ms != 0 ? g->unix_from_ms : g->unix_ms;
-    bool found;
+    const uint64_t from_ms = g->unix_from_ms != 0 ? g->unix_from_ms : g->unix_ms;
+    const bool by_names = backup_goal_is_time(g) && !has_point(g);
+    struct backup_goal older = *g;
+    const struct backup_object *copy;
 
-    if (copy == NULL)
-        return false;
-    backup_route_from(c, h, copy, g, out);
-    found = g->revision != 0 ? out->revision >= (uint64_t)g->revision : from_ms <= known_until(c, h, out);
-    if (!found)
+    while ((copy = copy_before(c, h, &older)) != NULL) {
+        backup_route_from(c, h, copy, g, out);
+        if (g->revision != 0 || has_point(g) ? reaches(g, out) : from_ms <= known_until(c, h, out))
+            return true;
         backup_route_deinit(out);
-    return found;
+        if (!by_names || copy->last == 0)
+            break;
+        older.copies_before = copy->last; /* this one may be dated by a clock that was behind */
+    }
+    return false;
 }
 
 /* Also whether it is the history of the goal's time, where a revision alone could be of several. */

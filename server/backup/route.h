@@ -10,6 +10,11 @@
 
 #include "server/backup/catalog.h"
 
+struct backup_point {        /* where in the log a time lies (point.h); all zero: not known */
+    uint64_t index, unix_ms; /* of the last mark at or before it */
+    uint64_t next_index;     /* of the mark after it; UINT64_MAX: there is none */
+};
+
 struct backup_goal { /* nothing of revision, unix_ms and newest: the newest state, if there is no doubt about it */
     uint64_t cluster;
     uint64_t writer;  /* only the history that ends with it; 0: any */
@@ -20,6 +25,7 @@ struct backup_goal { /* nothing of revision, unix_ms and newest: the newest stat
     bool newest;           /* of the history that was written last, whatever there was before */
     /* only full copies before this entry, because later ones are damaged; 0: any */
     uint64_t copies_before;
+    struct backup_point point; /* of unix_ms; without it the route to a time only tells the history */
 };
 static inline bool backup_goal_is_time(const struct backup_goal *g)
 {

@@ -12,6 +12,7 @@
 #include "base/digest.h"
 #include "base/folders.h"
 #include "base/mem.h"
+#include "base/moment.h"
 #include "server/backup/target.h"
 
 #define PART_MARK ".part-"
@@ -20,6 +21,7 @@ enum { PATH_BYTES = 4096, PART_KEEP_SECONDS = 24 * 3600 };
 struct target_file {
     struct backup_target base;
     char *dir;
+    int64_t boot_ms; /* moment_boot_ms() at the open */
 };
 
 static err_t failed(struct backup_target *t, const char *what, const char *path)
@@ -153,11 +155,12 @@ struct listing {
     void *ctx;
 };
 
-static void remove_if_old(const char *path)
+static void remove_if_old(const struct backup_target *t, const char *path)
 {
+    const struct target_file *f = (const struct target_file *)t;
     struct stat st;
 
-    if (stat(path, &st) == 0 && st.st_mtime + PART_KEEP_SECONDS < time(NULL))
+    if (stat(path, &st) == 0 && st.st_mtime + PART_KEEP_SECONDS < moment_earliest_now_s(f->boot_ms))
         unlink(path);
 }
 
@@ -224,7 +227,7 @@ static err_t list_dir(const struct listing *l, const char *name)
         } else if (holds_objects && e->d_name[0] != '.' && strstr(e->d_name, PART_MARK) != NULL) {
             err = path_of(l->target, child, path);
             if (err == OK)
-                remove_if_old(path);
+                remove_if_old(l->target, path);
         } /* what else there is, like lost+found, may not even be readable */
     }
     closedir(d);
@@ -270,6 +273,7 @@ err_t target_file_open(const char *dir, const atomic_bool *stop, struct backup_t
 
     f->base = (struct backup_target){.ops = &ops, .stop = stop};
     f->dir = mem_strdup(dir);
+    f->boot_ms = moment_boot_ms();
     while (len > 1 && f->dir[len - 1] == '/')
         f->dir[--len] = '\0';
     *out = &f->base;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/prng.h"
 #include "server/backup/stored.h"
 
@@ -23,9 +24,17 @@ enum {
     ID_RANDOM_BITS = 20,
 };
 
+#define NEVER INT64_MIN /* among monotonic times, which are negative before the machine's boot */
+
+struct pending_mark {
+    struct backup_mark mark;
+    uint64_t at_ms;
+};
+
 struct backup_writer {
     enum { FOLLOWS, LOOKS, MATCHES, BEGINS, NAMES, WRITES } phase;
     uint64_t copy_every_ms;
+    int64_t lease_min_ttl;
     struct prng random;
     /* being written; `last` is how far the entries have been read */
     struct backup_object object;
@@ -33,7 +42,7 @@ struct backup_writer {
     char stored[BACKUP_NAME_MAX + 1]; /* its name in the target; "": it is not there */
     bool changed;
     uint64_t begun_ms, due_ms, retry_ms;
-    struct backup_mark marks[MARKS_MAX]; /* whose entries have not been read yet */
+    struct pending_mark marks[MARKS_MAX]; /* whose entries have not been read yet */
     size_t mark_count;
     uint64_t marked_ms, marked_index;
     /* how earlier writers ended, newest first */
@@ -48,16 +57,20 @@ struct backup_writer {
     uint64_t check_ms, check_began_ms;
     bool unchecked; /* something was put since the last check */
     enum { WHOLE, DOUBTED, LOST } found;
-    uint64_t whole_unix_ms; /* the newest moment that could be restored when that was last seen */
-    uint64_t safe_unix_ms;  /* 0: does not lead */
+    int64_t object_ms; /* the newest moment in `object` */
+    int64_t stored_ms; /* the newest moment that was put */
+    int64_t whole_ms;  /* the newest moment that could be restored when that was last seen */
+    int64_t safe_ms;   /* the newest moment that can be restored */
     struct backup_stored put;
 };
 
-struct backup_writer *backup_writer_new(uint64_t cluster, uint64_t copy_every_ms, uint64_t seed)
+struct backup_writer *backup_writer_new(uint64_t cluster, uint64_t copy_every_ms, int64_t lease_min_ttl, uint64_t seed)
 {
     struct backup_writer *w = mem_zalloc(sizeof *w);
 
     w->copy_every_ms = copy_every_ms;
+    w->lease_min_ttl = lease_min_ttl;
+    w->safe_ms = NEVER;
     w->object.cluster = cluster;
     prng_init(&w->random, seed);
     return w;
@@ -101,8 +114,7 @@ static void begin(struct backup_writer *w, const struct backup_facts *f)
 {
     forget(w);
     w->phase = LOOKS;
-    if (w->safe_unix_ms == 0)
-        w->safe_unix_ms = f->unix_ms;
+    w->object_ms = NEVER;
     w->due_ms = f->now_ms;
     w->retry_ms = w->copy_retry_ms = 0;
     w->object = (struct backup_object){
@@ -119,6 +131,7 @@ static void begin_object(struct backup_writer *w, uint64_t now_ms)
     w->changed = false;
     w->begun_ms = now_ms;
     backup_log_begin(&w->data);
+    backup_log_add_lease_min_ttl(&w->data, w->lease_min_ttl);
 }
 
 /* Where the backup goes on, or begins. */
@@ -127,10 +140,12 @@ static void write_from(struct backup_writer *w, uint64_t now_ms, uint64_t last)
     w->phase = WRITES;
     w->mine = w->object.writer;
     w->object.last = last;
-    w->put.newest = (struct backup_object){.last = last, .unix_ms = w->safe_unix_ms};
-    w->whole_unix_ms = w->safe_unix_ms;
+    w->put.newest = (struct backup_object){.last = last};
+    w->stored_ms = w->object_ms;
+    w->whole_ms = w->safe_ms;
     w->due_ms = now_ms;
-    w->check_ms = now_ms + BACKUP_CHECK_EVERY_MS;
+    w->found = w->has_copy ? DOUBTED : WHOLE; /* what another leader left counts after a check */
+    w->check_ms = w->has_copy ? now_ms : now_ms + BACKUP_CHECK_EVERY_MS;
     begin_object(w, now_ms);
     forget_tips(w);
 }
@@ -145,20 +160,15 @@ static int newest_first(const void *a, const void *b)
 static uint64_t newest_copy(struct backup_writer *w, const struct backup_catalog *c, const struct backup_object *tip)
 {
     const struct backup_object mine = {.writer = w->mine};
+    const struct backup_object *newest;
     struct backup_history h;
-    uint64_t newest = 0;
 
     backup_history_find(c, tip->cluster, tip->writer, &h);
     if (w->known.writer == 0 && w->mine != 0 && backup_history_reach(&h, &mine) != 0)
         w->known = *tip;
-    for (size_t i = 0; i < c->count; i++) {
-        const struct backup_object *o = &c->objects[i];
-        if (o->cluster == tip->cluster && o->kind == BACKUP_COPY && o->last <= backup_history_reach(&h, o) &&
-            o->unix_ms > newest)
-            newest = o->unix_ms;
-    }
+    newest = backup_history_copy(&h, c, tip->cluster);
     backup_history_deinit(&h);
-    return newest;
+    return newest == NULL ? 0 : newest->unix_ms;
 }
 
 static void find_tips(struct backup_writer *w, const struct backup_catalog *c)
@@ -206,11 +216,26 @@ void backup_writer_looked(struct backup_writer *w, uint64_t now_ms, err_t err, c
     w->phase = MATCHES;
 }
 
+/* The monotonic time of a wall clock reading; NEVER if it lies in the future, and so is of another clock. */
+static int64_t monotonic_of(const struct backup_writer *w, uint64_t now_ms, uint64_t unix_ms)
+{
+    const int64_t ms = (int64_t)(unix_ms - w->unix_offset_ms);
+
+    return unix_ms == 0 || unix_ms > INT64_MAX / 2 || ms > (int64_t)now_ms ? NEVER : ms;
+}
+
+static int64_t later_of(int64_t a_ms, int64_t b_ms)
+{
+    return a_ms > b_ms ? a_ms : b_ms;
+}
+
 /* The entry at the tip's anchor, or none. */
 static void match(struct backup_writer *w, uint64_t now_ms, const struct raft_log_entry *e)
 {
     const struct backup_object *tip = &w->tips[w->tip];
-    uint64_t copied = w->tip_copy_unix_ms[w->tip];
+    const uint64_t copied = w->tip_copy_unix_ms[w->tip];
+    /* The last leader's clock may be ahead of ours, but that must not delay the next copy by more than an interval. */
+    const int64_t copied_ms = monotonic_of(w, now_ms, min_u64(copied, now_ms + w->unix_offset_ms));
 
     if (e == NULL || backup_entry_hash(e) != tip->anchor_hash) {
         w->tip++;
@@ -223,11 +248,8 @@ static void match(struct backup_writer *w, uint64_t now_ms, const struct raft_lo
     w->object.anchor_hash = tip->anchor_hash;
     w->object.unix_ms = tip->unix_ms;
     w->has_copy = copied != 0;
-    if (w->has_copy)
-        w->safe_unix_ms = tip->unix_ms;
-    w->copy_ms = now_ms;
-    if (copied != 0 && copied + w->copy_every_ms > now_ms + w->unix_offset_ms)
-        w->copy_ms = copied + w->copy_every_ms - w->unix_offset_ms;
+    w->object_ms = w->safe_ms != NEVER ? w->safe_ms : monotonic_of(w, now_ms, tip->unix_ms);
+    w->copy_ms = (uint64_t)later_of((int64_t)now_ms, copied_ms + (int64_t)w->copy_every_ms);
 }
 
 /* --- entries and marks --------------------------------------------------------------------------------------- */
@@ -243,7 +265,7 @@ static void note_mark(struct backup_writer *w, const struct backup_facts *f)
             w->marks[i] = w->marks[2 * i + 1];
         w->mark_count = MARKS_MAX / 2;
     }
-    w->marks[w->mark_count++] = (struct backup_mark){f->unix_ms, f->applied, f->revision};
+    w->marks[w->mark_count++] = (struct pending_mark){{f->unix_ms, f->applied, f->revision}, f->now_ms};
     w->marked_ms = f->now_ms;
     w->marked_index = f->applied;
 }
@@ -252,10 +274,11 @@ static void add_marks(struct backup_writer *w)
 {
     size_t n = 0;
 
-    while (n < w->mark_count && w->marks[n].index <= w->object.last) {
-        backup_log_add_mark(&w->data, &w->marks[n]);
-        w->object.unix_ms = w->marks[n].unix_ms;
-        w->object.revision = (uint64_t)w->marks[n].revision;
+    while (n < w->mark_count && w->marks[n].mark.index <= w->object.last) {
+        backup_log_add_mark(&w->data, &w->marks[n].mark);
+        w->object_ms = (int64_t)w->marks[n].at_ms;
+        w->object.unix_ms = w->marks[n].mark.unix_ms;
+        w->object.revision = (uint64_t)w->marks[n].mark.revision;
         w->changed = true;
         n++;
     }
@@ -318,8 +341,9 @@ static void note_stored(struct backup_writer *w)
     backup_stored_add(&w->put, &w->object, w->stored[0] != '\0');
     backup_object_name(&w->object, w->stored);
     w->unchecked = true;
+    w->stored_ms = later_of(w->stored_ms, w->object_ms);
     if (w->has_copy && w->found == WHOLE)
-        w->safe_unix_ms = w->object.unix_ms;
+        w->safe_ms = later_of(w->safe_ms, w->stored_ms);
 }
 
 /* One bad look may have met a copy and retention at work: the second one counts. */
@@ -328,6 +352,7 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
     uint64_t took_ms = (now_ms - w->check_began_ms) * CHECK_SHARE;
     struct backup_end end = {0};
     bool was_lost = w->found == LOST;
+    int64_t end_ms;
 
     if (w->phase != WRITES)
         return false;
@@ -341,7 +366,7 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
         w->begun_ms = 0; /* the first put of a new object has room to remove it */
     if (err == OK && end.unix_ms != 0 && end.last >= w->put.newest.last) {
         w->found = WHOLE;
-        w->safe_unix_ms = w->whole_unix_ms = w->put.newest.unix_ms;
+        w->safe_ms = w->whole_ms = w->stored_ms;
         return false;
     }
     if (w->found == WHOLE) {
@@ -349,7 +374,8 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
         w->check_ms = now_ms + CHECK_AGAIN_MS;
         return false;
     }
-    w->safe_unix_ms = end.unix_ms != 0 && end.unix_ms < w->whole_unix_ms ? end.unix_ms : w->whole_unix_ms;
+    end_ms = monotonic_of(w, now_ms, end.unix_ms);
+    w->safe_ms = end_ms != NEVER && (end_ms < w->whole_ms || w->whole_ms == NEVER) ? end_ms : w->whole_ms;
     if (err != OK || was_lost)
         return false;
     w->found = LOST;
@@ -366,7 +392,7 @@ static bool check_due(const struct backup_writer *w, uint64_t now_ms)
 
 static bool has_more(const struct backup_writer *w)
 {
-    return w->mark_count > 0 && w->marks[w->mark_count - 1].index > w->object.last;
+    return w->mark_count > 0 && w->marks[w->mark_count - 1].mark.index > w->object.last;
 }
 
 void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err)
@@ -424,7 +450,7 @@ static void write_on(struct backup_writer *w, struct backup_step *out)
     if (has_more(w) && w->data.len < DATA_BYTES_MAX) {
         out->kind = BACKUP_READ;
         out->from = w->object.last + 1;
-        out->to = w->marks[w->mark_count - 1].index + 1;
+        out->to = w->marks[w->mark_count - 1].mark.index + 1;
     } else if (w->changed) {
         backup_log_end(&w->data);
         backup_object_name(&w->object, out->name);
@@ -440,7 +466,6 @@ void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, s
     w->unix_offset_ms = f->unix_ms - f->now_ms;
     if (!f->leads) {
         forget(w);
-        w->safe_unix_ms = 0;
         return;
     }
     if (w->phase == FOLLOWS)
@@ -473,12 +498,15 @@ bool backup_writer_copy_due(const struct backup_writer *w, uint64_t now_ms)
     return w->phase == WRITES && now_ms >= w->copy_ms;
 }
 
-void backup_writer_copied(struct backup_writer *w, uint64_t now_ms, err_t err)
+void backup_writer_copied(struct backup_writer *w, uint64_t frozen_ms, uint64_t now_ms, err_t err)
 {
     if (err == OK) {
         w->copy_retry_ms = 0;
         w->copy_ms = now_ms + w->copy_every_ms;
         w->has_copy = true;
+        w->stored_ms = later_of(w->stored_ms, (int64_t)frozen_ms);
+        w->whole_ms = later_of(w->whole_ms, (int64_t)frozen_ms);
+        w->safe_ms = later_of(w->safe_ms, (int64_t)frozen_ms);
         w->found = WHOLE;
         w->marked_ms = 0; /* the log says soon that it goes on behind the copy */
     } else {
@@ -499,7 +527,18 @@ uint64_t backup_writer_hold(const struct backup_writer *w)
     return w->phase == FOLLOWS ? UINT64_MAX : w->phase == WRITES || w->phase == NAMES ? w->object.last : 0;
 }
 
-uint64_t backup_writer_safe_unix_ms(const struct backup_writer *w)
+uint64_t backup_writer_age_ms(const struct backup_writer *w, uint64_t now_ms)
 {
-    return w->safe_unix_ms;
+    return w->safe_ms == NEVER ? BACKUP_AGE_UNKNOWN : (uint64_t)later_of((int64_t)now_ms - w->safe_ms, 0);
+}
+
+void backup_writer_heard(struct backup_writer *w, uint64_t at_ms, uint64_t age_ms)
+{
+    if (w->phase == FOLLOWS && age_ms < INT64_MAX / 2)
+        w->safe_ms = (int64_t)at_ms - (int64_t)age_ms;
+}
+
+bool backup_writer_is_current(const struct backup_writer *w)
+{
+    return w->phase == WRITES && w->has_copy && w->found == WHOLE && w->put.count > 0;
 }

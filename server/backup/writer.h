@@ -55,7 +55,7 @@ struct backup_step {
 };
 
 /* `copy_every_ms`: between two full copies. */
-struct backup_writer *backup_writer_new(uint64_t cluster, uint64_t copy_every_ms, uint64_t seed);
+struct backup_writer *backup_writer_new(uint64_t cluster, uint64_t copy_every_ms, int64_t lease_min_ttl, uint64_t seed);
 void backup_writer_free(struct backup_writer *w); /* NULL is fine */
 
 void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out);
@@ -67,14 +67,19 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
 void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err);
 
 bool backup_writer_copy_due(const struct backup_writer *w, uint64_t now_ms);
-/* A copy for backup_writer_id() ended. */
-void backup_writer_copied(struct backup_writer *w, uint64_t now_ms, err_t err);
+/* A copy for backup_writer_id() ended; it holds the state of `frozen_ms`. */
+void backup_writer_copied(struct backup_writer *w, uint64_t frozen_ms, uint64_t now_ms, err_t err);
 uint64_t backup_writer_id(const struct backup_writer *w);
 
 /* Entries behind this one are still needed; UINT64_MAX: none. */
 uint64_t backup_writer_hold(const struct backup_writer *w);
-/* The newest moment that can be restored; before there is one, when this member became the leader.
- * 0: it is none. */
-uint64_t backup_writer_safe_unix_ms(const struct backup_writer *w);
+/* The age of the newest point that is known to be restorable, on the monotonic clock. It is kept when leadership
+ * changes. */
+#define BACKUP_AGE_UNKNOWN UINT64_MAX
+uint64_t backup_writer_age_ms(const struct backup_writer *w, uint64_t now_ms);
+/* Another member leads, and reported this age at `at_ms` or later. */
+void backup_writer_heard(struct backup_writer *w, uint64_t at_ms, uint64_t age_ms);
+/* It leads, and has seen that what it puts can be restored. */
+bool backup_writer_is_current(const struct backup_writer *w);
 
 #endif

@@ -15,6 +15,7 @@
 
 #include "base/folders.h"
 #include "base/mem.h"
+#include "base/moment.h"
 #include "base/thread.h"
 
 struct log_file {
@@ -22,8 +23,9 @@ struct log_file {
     struct log_rotation rotation;
     mode_t mode; /* of the first file; 0: not known yet */
     uint64_t bytes;
-    int fd;        /* -1 when it could not be opened again; lines are lost then */
-    time_t looked; /* when the name was last seen to lead to `fd` */
+    int fd;          /* -1 when it could not be opened again; lines are lost then */
+    time_t looked;   /* when the name was last seen to lead to `fd` */
+    int64_t boot_ms; /* moment_boot_ms() at the open */
     bool cleaning;
     pthread_t cleaner;
 };
@@ -89,6 +91,7 @@ err_t log_rotation_parse(const char *text, struct log_rotation *out, char *repor
 
 /* What the cleaning thread works on: a copy, so that it shares nothing with the file. */
 struct cleanup {
+    int64_t now_s;
     char *path;
     struct log_rotation rotation;
 };
@@ -152,7 +155,7 @@ static void clean_one(const struct cleanup *c, const char *path, size_t position
 {
     struct stat st;
     bool old = c->rotation.age_days_max > 0 && stat(path, &st) == 0 &&
-               st.st_mtime < time(NULL) - (time_t)c->rotation.age_days_max * 86400;
+               st.st_mtime < c->now_s - (time_t)c->rotation.age_days_max * 86400;
 
     if (old || (c->rotation.backups_max > 0 && position >= c->rotation.backups_max))
         unlink(path);
@@ -215,6 +218,7 @@ static void start_cleaner(struct log_file *f)
     join_cleaner(f);
     c->path = mem_strdup(f->path);
     c->rotation = f->rotation;
+    c->now_s = moment_earliest_now_s(f->boot_ms);
     f->cleaning = thread_start(&f->cleaner, clean, c) == OK;
     if (!f->cleaning)
         clean(c);
@@ -300,6 +304,7 @@ err_t log_file_open(const char *path, const struct log_rotation *rotation, char 
 {
     struct log_file *f = mem_zalloc(sizeof *f);
 
+    f->boot_ms = moment_boot_ms();
     f->path = mem_strdup(path);
     if (rotation != NULL)
         f->rotation = *rotation;

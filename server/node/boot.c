@@ -232,6 +232,8 @@ static err_t open_applier(const struct boot_options *o, struct booted *b, const 
                                       .run_bytes_max = o->run_bytes_max,
                                       .now_ns = o->now_ns,
                                       .logger = o->logger};
+
+    b->lease_min_ttl = applier.lease_min_ttl;
     return applier_open(&applier, out, &b->first);
 }
 

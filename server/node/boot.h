@@ -71,6 +71,7 @@ struct booted {
     struct raft_options raft;          /* likewise; entries taken there */
     struct incarnations *incarnations; /* of the other members; NULL without peers_path */
     uint64_t member_id, cluster_id;
+    int64_t lease_min_ttl; /* seconds */
     bool fresh;
     /* Others vote too, and this directory may stand for a member whose promises are lost. Neither
      * vote nor acknowledge before one of them has accepted our incarnation. In every life anew:

@@ -2,6 +2,8 @@
 #include <inttypes.h>
 #include <pthread.h>
 
+#include "base/moment.h"
+#include "server/backup/point.h"
 #include "server/backup/restore.h"
 #include "server/utl/aside.h"
 #include "server/utl/backup.h"
@@ -62,6 +64,23 @@ static err_t find_cluster(struct utl *u, const struct backup_catalog *c, uint64_
     return err;
 }
 
+/* Replaces a route that was found by the times in the names by one to the exact place in that history. */
+static err_t refine_route(struct utl *u, struct backup_target *t, const struct backup_catalog *c,
+                          struct backup_goal *goal, struct backup_route *route)
+{
+    err_t err;
+
+    goal->writer = route->writer;
+    backup_route_deinit(route);
+    err = backup_point_find(t, c, moment_now_ms(), goal, u->report, sizeof u->report);
+    if (err != OK)
+        return err;
+    if (u->report[0] != '\0')
+        fprintf(stderr, "Warning: %s\n", u->report);
+    u->report[0] = '\0';
+    return backup_route_find(c, goal, u->report, sizeof u->report, route);
+}
+
 static err_t find_route(struct utl *u, struct backup_target *t, struct backup_goal *goal, struct backup_route *out)
 {
     struct backup_catalog c = {0};
@@ -71,6 +90,8 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
         err = find_cluster(u, &c, &goal->cluster);
     if (err == OK)
         err = backup_route_find(&c, goal, u->report, sizeof u->report, out);
+    if (err == OK && backup_goal_is_time(goal) && goal->writer == 0)
+        err = refine_route(u, t, &c, goal, out);
     backup_catalog_deinit(&c);
     return err;
 }

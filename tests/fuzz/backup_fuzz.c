@@ -27,7 +27,7 @@ static void read_log(struct bytes in)
     backup_log_end(&log);
     expect(backup_log_open(buf_bytes(&log), &rest) == OK && bytes_eq(rest, in));
     while ((err = backup_log_next(&rest, &item)) == OK)
-        if (!item.is_mark)
+        if (!item.is_mark && !item.is_setting)
             (void)!backup_entry_hash(&item.entry);
     expect(err == (rest.len == 0 ? ERR_NOT_FOUND : ERR_CORRUPT));
     buf_deinit(&log);

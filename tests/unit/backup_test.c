@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "server/backup/copy.h"
+#include "server/backup/point.h"
 #include "server/backup/restore.h"
 #include "server/backup/writer.h"
 #include "tests/unit/backup_target_memory.h"
@@ -28,6 +29,7 @@ struct leader {
     uint64_t entries_per_second, entry_bytes;
     uint64_t put_ms;         /* how long the target takes */
     uint64_t revision_ahead; /* of the entries */
+    int64_t clock_error_ms;
     size_t copies, losses;
     bool copies_fail;
 };
@@ -44,7 +46,7 @@ static struct leader *leader_new(struct memory_target *t, uint64_t history)
                          .entries_per_second = 10,
                          .entry_bytes = 100,
                          .put_ms = 5};
-    l->writer = backup_writer_new(CLUSTER, HOUR_MS, history);
+    l->writer = backup_writer_new(CLUSTER, HOUR_MS, 2, history);
     return l;
 }
 
@@ -59,6 +61,11 @@ static struct raft_log_entry entry_of(const struct leader *l, uint64_t index, ui
     memset(data, (int)(index * 31 + l->history), l->entry_bytes);
     memcpy(data, &index, sizeof index);
     return (struct raft_log_entry){.term = 2, .index = index, .data = bytes_of(data, l->entry_bytes)};
+}
+
+static uint64_t wall_ms(const struct leader *l)
+{
+    return UNIX_MS + l->now_ms + (uint64_t)l->clock_error_ms;
 }
 
 static void pass(struct leader *l, uint64_t ms)
@@ -105,7 +112,7 @@ static void put_copy(struct leader *l, const uint8_t *file, size_t count)
                               .kind = BACKUP_COPY,
                               .last = l->applied,
                               .revision = l->applied + l->revision_ahead,
-                              .unix_ms = UNIX_MS + l->now_ms};
+                              .unix_ms = wall_ms(l)};
     struct kv_manifest m = {.at = {.index = l->applied, .term = 2, .conf = {.voters = {1}, .voter_count = 1}},
                             .revision = (int64_t)(l->applied + l->revision_ahead)};
     struct kv_manifest_file files[4] = {0};
@@ -127,13 +134,12 @@ static void put_copy(struct leader *l, const uint8_t *file, size_t count)
     err = err == OK ? backup_target_put_bytes(&l->target->base, name, buf_bytes(&b)) : err;
     buf_deinit(&b);
     l->copies += err == OK;
-    backup_writer_copied(l->writer, l->now_ms, err);
+    backup_writer_copied(l->writer, l->now_ms, l->now_ms, err);
 }
 
 static void step(struct leader *l, uint64_t end_ms, bool leads)
 {
-    struct backup_facts f = {l->now_ms, UNIX_MS + l->now_ms, leads, l->applied,
-                             (int64_t)(l->applied + l->revision_ahead)};
+    struct backup_facts f = {l->now_ms, wall_ms(l), leads, l->applied, (int64_t)(l->applied + l->revision_ahead)};
     struct backup_step s;
     struct backup_catalog c = {0};
     err_t err;
@@ -165,7 +171,7 @@ static void step(struct leader *l, uint64_t end_ms, bool leads)
         break;
     }
     if (backup_writer_copy_due(l->writer, l->now_ms) && l->copies_fail)
-        backup_writer_copied(l->writer, l->now_ms, ERR_NO_SPACE);
+        backup_writer_copied(l->writer, l->now_ms, l->now_ms, ERR_NO_SPACE);
     else if (backup_writer_copy_due(l->writer, l->now_ms))
         put_copy(l, (const uint8_t[]){1}, 1);
 }
@@ -198,7 +204,7 @@ static uint64_t follow_entries(struct leader *l, uint64_t *from)
         cr_assert_eq(backup_target_get_bytes(&l->target->base, name, 64 << 20, &object), OK);
         cr_assert_eq(backup_log_open(buf_bytes(&object), &rest), OK);
         while (backup_log_next(&rest, &item) == OK) {
-            if (item.is_mark || item.entry.index <= last || item.entry.index > r.logs[i].last)
+            if (item.is_mark || item.is_setting || item.entry.index <= last || item.entry.index > r.logs[i].last)
                 continue;
             cr_assert_eq(item.entry.index, last + 1);
             cr_assert(bytes_eq(item.entry.data, entry_of(l, last + 1, data).data), "entry %lu", last + 1);
@@ -217,7 +223,7 @@ static void expect_whole(struct leader *l, uint64_t lag_ms)
     uint64_t from, last = follow_entries(l, &from);
 
     cr_expect_geq(last + lag_ms * l->entries_per_second / 1000 + 1, l->applied, "%lu of %lu", last, l->applied);
-    cr_expect_leq(UNIX_MS + l->now_ms, backup_writer_safe_unix_ms(l->writer) + lag_ms + 1000);
+    cr_expect_leq(backup_writer_age_ms(l->writer, l->now_ms), lag_ms + 1000);
 }
 
 Test(backup, follows_the_log_within_seconds)
@@ -230,7 +236,7 @@ Test(backup, follows_the_log_within_seconds)
     cr_expect_leq(t->count, 4, "an object grows by being replaced");
     l->entries_per_second = 0;
     lead_for(l, 10 * 60000);
-    cr_expect_leq(UNIX_MS + l->now_ms - backup_writer_safe_unix_ms(l->writer), 65000, "a quiet cluster says so");
+    cr_expect_leq(backup_writer_age_ms(l->writer, l->now_ms), 65000, "a quiet cluster says so");
     lead_for(l, 2 * HOUR_MS);
     cr_expect_eq(l->copies, 3);
     leader_free(l);
@@ -344,7 +350,7 @@ Test(backup, a_follower_does_nothing)
         step(l, 60000, false);
     cr_expect_eq(t->puts, 0);
     cr_expect_eq(backup_writer_hold(l->writer), UINT64_MAX);
-    cr_expect_eq(backup_writer_safe_unix_ms(l->writer), 0);
+    cr_expect_eq(backup_writer_age_ms(l->writer, l->now_ms), BACKUP_AGE_UNKNOWN);
     leader_free(l);
     memory_close(&t->base);
 }
@@ -362,7 +368,7 @@ static void forget_objects(struct memory_target *t, const char *part)
 
 static uint64_t age_ms(const struct leader *l)
 {
-    return UNIX_MS + l->now_ms - backup_writer_safe_unix_ms(l->writer);
+    return backup_writer_age_ms(l->writer, l->now_ms);
 }
 
 Test(backup, what_vanishes_is_put_anew_within_seconds)
@@ -572,14 +578,16 @@ Test(backup, retention_keeps_every_moment_it_promises)
     }
     cr_expect_eq(files_in(t), 7);
     r.writer = backup_writer_id(l->writer);
-    r.keep_from_unix_ms = UNIX_MS + l->now_ms - HOUR_MS / 2;
+    r.now_unix_ms = UNIX_MS + l->now_ms;
+    r.keep_ms = HOUR_MS / 2;
+    r.copy_every_ms = HOUR_MS / 4;
     cr_assert_eq(backup_retain(&r), OK);
     cr_expect_eq(files_in(t), 7, "one more look before a file goes");
     cr_assert_eq(backup_retain(&r), OK);
     cr_expect_lt(files_in(t), 7);
     expect_whole(l, 3000);
 
-    goal.unix_ms = r.keep_from_unix_ms;
+    goal.unix_ms = r.now_unix_ms - r.keep_ms;
     too_old.unix_ms = UNIX_MS + HOUR_MS / 8;
     cr_assert_eq(backup_catalog_read(&t->base, 0, &c), OK);
     cr_expect_eq(backup_route_find(&c, &goal, report, sizeof report, &route), OK, "%s", report);
@@ -599,6 +607,91 @@ Test(backup, retention_keeps_every_moment_it_promises)
     leader_free(l);
     leader_free(other);
     memory_close(&t->base);
+}
+
+/* --- wrong clocks ---------------------------------------------------------------------------------------------------- */
+
+static const int64_t clock_errors_ms[] = {(int64_t)30 * 24 * HOUR_MS, -(int64_t)15 * 24 * HOUR_MS, 5 * HOUR_MS};
+
+Test(backup, a_wrong_clock_removes_nothing_and_hides_no_age)
+{
+    for (size_t i = 0; i < ARRAY_LEN(clock_errors_ms); i++) {
+        struct memory_target *t = memory_target_new();
+        struct leader *l = leader_new(t, 1);
+        struct backup_garbage garbage = {0};
+        struct backup_retention r = {
+            .target = &t->base, .cluster = CLUSTER, .keep_ms = HOUR_MS, .copy_every_ms = 60000, .garbage = &garbage};
+
+        for (int copy = 0; copy < 9; copy++) {
+            l->clock_error_ms = copy / 3 == 1 ? clock_errors_ms[i] : 0;
+            lead_for(l, 60000);
+            put_copy(l, (const uint8_t[]){1}, 1);
+            r.writer = backup_writer_id(l->writer);
+            r.now_unix_ms = wall_ms(l);
+            cr_assert_eq(backup_retain(&r), OK);
+        }
+        cr_expect_eq(r.removed, 0);
+        t->list_trouble = ERR_IO;
+        lead_for(l, 30000);
+        l->clock_error_ms = clock_errors_ms[i];
+        lead_for(l, 30000);
+        cr_expect(age_ms(l) >= 55000 && age_ms(l) <= 70000, "%lu", age_ms(l));
+        mem_free(garbage.files);
+        leader_free(l);
+        memory_close(&t->base);
+    }
+}
+
+/* The entry that a restore to that time ends with; 0: it is refused. */
+static uint64_t entry_at(struct leader *l, uint64_t unix_ms)
+{
+    struct backup_goal g = {.cluster = CLUSTER, .unix_ms = unix_ms};
+    struct backup_route r = {0};
+    struct backup_catalog c;
+    char report[512];
+    uint64_t index = 0;
+    err_t err;
+
+    cr_assert_eq(backup_catalog_read(&l->target->base, 0, &c), OK);
+    err = backup_route_find(&c, &g, report, sizeof report, &r);
+    g.writer = r.writer;
+    backup_route_deinit(&r);
+    if (err == OK)
+        err = backup_point_find(&l->target->base, &c, UNIX_MS + l->now_ms, &g, report, sizeof report);
+    if (err == OK && backup_route_find(&c, &g, report, sizeof report, &r) == OK)
+        index = r.copy.last > g.point.index ? r.copy.last : g.point.index;
+    backup_route_deinit(&r);
+    backup_catalog_deinit(&c);
+    return index;
+}
+
+Test(backup, a_time_has_its_own_entry_or_none_whatever_the_clock_did)
+{
+    for (size_t i = 0; i < 2 * ARRAY_LEN(clock_errors_ms); i++) {
+        struct memory_target *t = memory_target_new();
+        struct leader *l = leader_new(t, 1);
+        uint64_t times[3], entries[3];
+
+        l->entry_bytes = i % 2 == 0 ? 100 : 20000; /* all in one log, or in many */
+        for (size_t phase = 0; phase < 3; phase++) {
+            l->clock_error_ms = phase == 1 ? clock_errors_ms[i / 2] : 0;
+            lead_for(l, 15000);
+            times[phase] = UNIX_MS + l->now_ms;
+            entries[phase] = l->applied;
+            lead_for(l, 7000);
+            put_copy(l, (const uint8_t[]){1}, 1);
+            lead_for(l, 8000);
+            for (size_t k = 0; k <= phase; k++) {
+                const uint64_t got = entry_at(l, times[k]);
+
+                /* the clock skipped times[1]; and while it is behind, the newest name hides that it was ever later */
+                cr_expect((got <= entries[k] && got + 11 >= entries[k]) || (got == 0 && (k == 1 || phase == 1)),
+                          "example %zu, phase %zu, time %zu: %lu, not %lu", i, phase, k, got, entries[k]);
+            }
+        }
+        leader_free(l);
+        memory_close(&t->base);
+    }
 }
 
 /* --- bytes and files ---------------------------------------------------------------------------------------------- */
@@ -764,7 +857,7 @@ Test(backup, nothing_is_removed_while_the_list_fails)
     struct leader *l = leader_new(t, 1);
     struct backup_garbage garbage = {0};
     struct backup_retention r = {
-        .target = &t->base, .cluster = CLUSTER, .keep_from_unix_ms = UINT64_MAX, .garbage = &garbage};
+        .target = &t->base, .cluster = CLUSTER, .now_unix_ms = UINT64_MAX, .garbage = &garbage};
     size_t count;
 
     lead_for(l, 10000);

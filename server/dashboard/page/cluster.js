@@ -24,7 +24,9 @@ export function findings(s) {
   }
   if (!s.disk_full && s.quota_bytes > 0 && s.db_bytes > QUOTA_FULL * s.quota_bytes && !s.alarms.some((a) => a.type === "NOSPACE"))
     say(false, `The data takes ${Math.round((100 * s.db_bytes) / s.quota_bytes)} % of what the quota allows.`, "Compact, or raise --quota-backend-bytes.");
-  if (s.backup?.age_s > BACKUP_OLD) say(true, `The backup is ${duration(s.backup.age_s)} old.`, "The log says why.");
+  if (s.backup?.failing) say(true, "The backup is failing.", "The leader's log says why.");
+  else if (s.backup?.age_s > BACKUP_OLD) say(true, `The backup is ${duration(s.backup.age_s)} old.`, "The leader's log says why.");
+  else if (s.backup !== undefined && s.backup.age_s === undefined) say(false, "No restorable backup is known.", "If this stays, read the leader's log.");
   if (s.slow_watchers > 0) say(false, `${count(s.slow_watchers)} of ${count(s.watchers)} watches are behind.`, "Their clients read slowly.");
   return found;
 }
@@ -41,8 +43,8 @@ function tiles(s) {
     tile("Data", size(s.db_bytes), s.quota_bytes > 0 ? `of ${size(s.quota_bytes)}` : "no quota", meter(full, QUOTA_FULL)),
     tile("Watches", count(s.watchers), `${count(s.leases)} lease${s.leases === 1 ? "" : "s"}`),
     s.backup === undefined ? tile("Backup", "off", "--backup-target")
-      : tile("Backup", s.backup.age_s === undefined ? "on" : `${duration(s.backup.age_s)} old`, s.backup.age_s === undefined ? `its age: see ${leader?.name || "the leader"}`
-        : s.backup.verified > 0 ? `tried ${duration(s.now - s.backup.verified)} ago` : "not tried yet"));
+      : tile("Backup", s.backup.age_s === undefined ? "unknown" : `${duration(s.backup.age_s)} old`, s.backup.failing ? "failing"
+        : s.backup.verified > 0 ? `verified ${duration(s.now - s.backup.verified)} ago` : "not verified yet"));
 }
 
 const problems = (found) => found.length > 0 && el("section", { class: "card findings", "aria-labelledby": "findings" },

@@ -1,0 +1,49 @@
+#include "server/backup/fetch.h"
+
+#include <stdio.h>
+
+#include "server/backup/log.h"
+
+enum {
+    LOG_BYTES_MAX = 1 << 30, /* a few MiB, and one entry of any size that a member takes */
+    FETCH_TRIES = 5,
+};
+
+/* The leader replaces its newest log by a longer one all the time: the name of that. ERR_NOT_FOUND:
+ * there is none. */
+static err_t find_longer(struct backup_target *t, const struct backup_object *log, char name[BACKUP_NAME_MAX + 1])
+{
+    struct backup_catalog c;
+    err_t err = backup_catalog_read(t, log->cluster, &c);
+
+    if (err != OK)
+        return err;
+    err = ERR_NOT_FOUND;
+    for (size_t i = 0; i < c.count; i++) {
+        const struct backup_object *o = &c.objects[i];
+        if (o->kind != BACKUP_LOG || o->writer != log->writer || o->first != log->first || o->last < log->last)
+            continue;
+        backup_object_name(o, name);
+        err = OK;
+    }
+    backup_catalog_deinit(&c);
+    return err;
+}
+
+err_t backup_fetch_log(struct backup_target *t, const struct backup_object *log, struct buf *object, struct bytes *rest)
+{
+    char name[BACKUP_NAME_MAX + 1];
+    err_t err;
+
+    backup_object_name(log, name);
+    err = backup_target_get_bytes(t, name, LOG_BYTES_MAX, object);
+    for (int i = 1; i < FETCH_TRIES && err == ERR_NOT_FOUND; i++) {
+        err = find_longer(t, log, name);
+        if (err == OK)
+            err = backup_target_get_bytes(t, name, LOG_BYTES_MAX, object);
+    }
+    if (err != ERR_NOT_FOUND && (err != OK || backup_log_open(buf_bytes(object), rest) == OK))
+        return err;
+    snprintf(t->report, sizeof t->report, "a part of the log is %s: %s", err == OK ? "damaged" : "missing", name);
+    return ERR_CORRUPT;
+}

@@ -1,0 +1,122 @@
+"""The continuous backup under leader changes, missing targets and wrong clocks."""
+import json
+import math
+import os
+
+from moments import moment
+from testlib import (ORLOPUTL, Clock, Cluster, Member, attempt, expect, expect_equal, folder, free_port, get_text, metric, released, run,
+                     served, test, until)
+
+
+def age(member):
+    return metric(member.url, "orlop_backup_age_seconds")
+
+
+def copies(member):
+    return metric(member.url, "orlop_backup_copies_total")
+
+
+def wait_backed_up(target, revision):
+    def listed():
+        lines = run(ORLOPUTL, "backup", "list", f"--target={target}", "-w", "json").splitlines()
+        return any(json.loads(line)["toRevision"] >= revision for line in lines)
+    until(listed, f"revision {revision} in the backup")
+
+
+def restored_revision(target, *goal, program=ORLOPUTL):
+    """None: the restore was refused."""
+    path = f"{folder()}/restored.db"
+    if attempt(program, "backup", "restore", path, f"--target={target}", *goal).returncode != 0:
+        return None
+    return json.loads(run(ORLOPUTL, "snapshot", "status", path, "-w", "json"))["revision"]
+
+
+@test
+def every_member_reports_the_age_across_a_leader_change():
+    place = folder()
+    cluster = Cluster(f"--backup-target=file://{place}").start()
+    until(lambda: all(math.isfinite(age(member)) for member in cluster), "an age on every member")
+    os.rename(place, f"{place}.away")
+    try:
+        until(lambda: cluster[0].put("k", "v") and all(age(member) >= 5 for member in cluster), "the age to grow")
+        old_leader, new_leader = cluster.leader(), cluster.followers()[0]
+        cluster.transfer_leadership(new_leader)
+        until(lambda: metric(new_leader.url, "orlop_backup_failures_total") > 0, "the new leader to try the target")
+        old_leader.restart()
+        until(lambda: math.isfinite(age(old_leader)), "the restarted member to learn the age")
+        for member in cluster:
+            expect(age(member) >= 5 and metric(member.url, "orlop_backup_failing") == 1, f"{member.name}: age {age(member)}")
+        report = new_leader.attempt("doctor")
+        expect(report.returncode == 1 and "backup is failing" in report.stdout, f"doctor: {report}")
+    finally:
+        os.rename(f"{place}.away", place)
+    until(lambda: cluster[0].put("k", "v") and all(age(m) < 5 and metric(m.url, "orlop_backup_failing") == 0 for m in cluster),
+          "the backup to recover")
+
+
+@test
+def a_backup_that_never_was_has_no_age():
+    blocker = f"{folder()}/file"
+    open(blocker, "w").close()
+    status_url = f"http://127.0.0.1:{free_port()}"
+    member = Member(f"--backup-target=file://{blocker}/backup", f"--listen-metrics-urls={status_url}", "--enable-dashboard").start()
+    until(lambda: metric(member.url, "orlop_backup_failing") == 1, "the failure")
+    expect(not math.isfinite(age(member)), f"an age of {age(member)}")
+    report = member.attempt("doctor")
+    expect(report.returncode == 1 and " s old" not in report.stdout, f"doctor: {report}")
+    shown = json.loads(get_text(f"{status_url}/dashboard.json"))["backup"]
+    expect("age_s" not in shown and shown["failing"], f"the dashboard shows {shown}")
+
+
+@test
+def a_clock_that_is_ahead_removes_nothing():
+    clock, target = Clock(), f"file://{folder()}"
+    member = Member(f"--backup-target={target}", "--backup-copy-interval=1s", "--backup-verify-interval=0", env=clock.env).start()
+
+    def write_until_two_more_copies():
+        count = copies(member)
+        until(lambda: member.put("k", "v") and copies(member) >= count + 2, "two base backups")
+
+    until(lambda: copies(member) > 0, "the first base backup")
+    first = member.put("k", "first")
+    write_until_two_more_copies()
+    clock.set_offset(30 * 86400)
+    member.restart()  # so that the process has never seen the right time
+    write_until_two_more_copies()
+    expect_equal(restored_revision(target, f"--revision={first}"), first, "the oldest revision")
+
+
+@test
+def a_time_is_right_after_a_start_with_the_clock_behind():
+    clock, target = Clock(), f"file://{folder()}"
+    member = Member(f"--backup-target={target}", "--backup-copy-interval=1s", env=clock.env).start()
+    until(lambda: copies(member) > 0, "the first base backup")
+    good = member.put("k", "good")
+    wait_backed_up(target, good)
+    then = moment()
+    wait_backed_up(target, member.put("k", "later"))
+    clock.set_offset(-400 * 86400)
+    member.restart()
+    member.put("k", "under the wrong clock")
+    during = moment()
+    wait_backed_up(target, member.put("k", "after that"))
+    clock.set_offset(0)
+    member.restart()
+    last = member.put("k", "last")
+    wait_backed_up(target, last)
+    expect_equal(restored_revision(target, f"--time=@{then}"), good, "the revision before the wrong clock")
+    expect_equal(restored_revision(target, f"--time=@{during}"), None, "the revision under the wrong clock")
+    expect_equal(restored_revision(target, program=f"{released('d60e420')}/orloputl"), last, "what the last release restores")
+
+
+@test
+def a_restore_keeps_the_granted_ttl():
+    target, path = f"file://{folder()}", f"{folder()}/restored.db"
+    member = Member("--heartbeat-interval=100", "--election-timeout=40000", f"--backup-target={target}").start()
+    until(lambda: copies(member) > 0, "the first base backup")
+    expect_equal(served(member.url, "lease/grant", {"ID": 7, "TTL": 1})["TTL"], "60", "the granted TTL")
+    wait_backed_up(target, member.put("k", "after the grant"))
+    restored = Member()
+    run(ORLOPUTL, "backup", "restore", path, f"--target={target}")
+    run(ORLOPUTL, "snapshot", "restore", path, *restored.identity_flags())
+    expect_equal(served(restored.start().url, "lease/timetolive", {"ID": 7}).get("grantedTTL"), "60", "the restored TTL")
