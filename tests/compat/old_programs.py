@@ -1,0 +1,45 @@
+"""Programs of a release work with the current library and server."""
+from content import content
+from stored_data import stored, unpacked
+from testlib import BUILD, RELEASES, Member, expect, expect_equal, folder, metrics, released, run, test
+
+
+@test
+def a_released_program_runs_with_the_current_library() -> None:
+    """The release's own tests of orlop.h, as they were compiled for it."""
+    env = {"LD_LIBRARY_PATH": f"{BUILD}/client"}
+    for release in RELEASES:
+        program = f"{released(release)}/tests/unit/embedded_test"
+        used = run("ldd", program, env=env)
+        expect(f"{BUILD}/client/liborlop.so" in used, f"it does not use the current library: {used}")
+        run(program, "--jobs", "1", env=env, cwd=folder())
+
+
+def symbols(build: str) -> set[str]:
+    return {line.split()[-1] for line in run("nm", "-D", "--defined-only", f"{build}/client/liborlop.so").splitlines()}
+
+
+@test
+def no_function_of_the_library_is_gone() -> None:
+    for release in RELEASES:
+        expect_equal(symbols(released(release)) - symbols(BUILD), set(), f"the missing symbols of {release}")
+
+
+def metric_names(member: Member) -> set[str]:
+    member.start().put("k", "v")
+    return {sample.partition("{")[0] for sample in metrics(member.url)}
+
+
+@test
+def no_metric_is_gone() -> None:
+    current = metric_names(Member())
+    for release in RELEASES:
+        expect_equal(metric_names(Member(program=f"{released(release)}/orlop")) - current, set(), f"the missing metrics of {release}")
+
+
+@test
+def a_released_orlopctl_works_with_the_current_server() -> None:
+    for release in RELEASES:
+        member = Member()
+        member.data_dir = f"{unpacked(release, 'stopped')}/data"
+        expect_equal(content(member.start(), release, f"{released(release)}/orlopctl"), stored(release), f"what {release} reads")
