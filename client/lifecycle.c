@@ -135,7 +135,8 @@ static void finish_farewells(struct orlop_client *c)
     c->login = NULL;
 }
 
-static void shut_down(struct orlop_client *c, const char *why)
+/* With `calls_back`, every `each` has had its last answer when this returns. */
+static void shut_down(struct orlop_client *c, const char *why, bool calls_back)
 {
     pthread_mutex_lock(&c->shutdown_lock);
     handle_lock(c);
@@ -152,15 +153,10 @@ static void shut_down(struct orlop_client *c, const char *why)
             c->loop = NULL;
         }
     }
+    if (calls_back)
+        handle_pay(c);
     pthread_mutex_unlock(&c->lock);
     pthread_mutex_unlock(&c->shutdown_lock);
-}
-
-static void give_last_answers(struct orlop_client *c)
-{
-    handle_lock(c);
-    handle_pay(c);
-    pthread_mutex_unlock(&c->lock);
 }
 
 void orlop_client_shutdown(struct orlop_client *c)
@@ -168,17 +164,14 @@ void orlop_client_shutdown(struct orlop_client *c)
     if (c == NULL || handle_is_inherited(c))
         return;
     MEMORY_OF(c);
-    shut_down(c, "the client was closed");
-    give_last_answers(c);
+    shut_down(c, "the client was closed", true);
 }
 
 void handle_orphan(struct orlop_client *c)
 {
     MEMORY_OF(c);
 
-    shut_down(c, "the embedded server was stopped");
-    if (!c->own_loop) /* else its next step does */
-        give_last_answers(c);
+    shut_down(c, "the embedded server was stopped", !c->own_loop); /* else its next step calls back */
 }
 
 /* --- references ------------------------------------------------------------------------------- */

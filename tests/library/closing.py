@@ -126,3 +126,27 @@ def a_forked_child_gets_errors_and_leaves_its_parent_alone():
         server.close()
     ''', member.url)
     expect_equal(member.contents()["child"], "connected again", "the child's own client")
+
+
+@test
+def a_living_child_keeps_nothing_of_what_its_parent_closes():
+    member = Member().start()
+    python('''
+        import pathlib
+        def polled():
+            return sum(info.read_text().count("tfd:") for info in pathlib.Path("/proc/self/fdinfo").iterdir() if info.exists())
+        etcd = orlop.Client(sys.argv[1])
+        unconnected = polled()
+        etcd.get("k")
+        server = orlop.Server("data")
+        parent_gone, parent = os.pipe()
+        if os.fork() == 0:
+            os.close(parent)
+            os._exit(len(os.read(parent_gone, 1)))
+        server.close()
+        orlop.Server("data").close()
+        os.kill(int(sys.argv[2]), signal.SIGKILL)
+        until(lambda: "State:\\tZ" in pathlib.Path(f"/proc/{sys.argv[2]}/status").read_text(), "the member to die")
+        until(lambda: "not sent" in fails("UNAVAILABLE", etcd.get, "k"), "the lost connection to be noticed")
+        assert polled() == unconnected, "a closed connection is still polled"
+    ''', member.url, member.server.process.pid)

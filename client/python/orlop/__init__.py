@@ -143,7 +143,7 @@ class View(_Reply):
 
     def __init__(self, reply: int) -> None:
         super().__init__(reply)
-        self._listing = threading.Lock()  # the library builds the list at the first request
+        self._listing = threading.RLock()  # the library builds the list at the first request
 
     def pairs(self) -> list[Pair]:
         with self._listing:
