@@ -169,8 +169,10 @@ ORLOP_API void orlop_client_shutdown(struct orlop_client *c);
 ORLOP_API void orlop_client_free(struct orlop_client *c);
 
 /* Another user, a password that was changed, or a token that you renew: for every request from now
- * on, and for those that wait or are tried again. Watches, leases and locks go on. Without a user
- * requests are anonymous; only a client of orlop_server_client() has root access then. False: a token that cannot be sent, and nothing has changed. */
+ * on, and for those that wait or are tried again. Watches, leases and locks go on; a watch waits 30
+ * seconds for a password that was changed, then ends with the error. Without a user requests are
+ * anonymous; only a client of orlop_server_client() has root access then. False: a token that
+ * cannot be sent, and nothing has changed. */
 ORLOP_API void orlop_client_set_user(struct orlop_client *c, const char *user, const char *password);
 ORLOP_API bool orlop_client_set_token(struct orlop_client *c, const char *token);
 

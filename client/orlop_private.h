@@ -234,6 +234,7 @@ struct orlop_stream {
     uint64_t attempt_ms;         /* for one attempt; 0: as long as the deadline allows */
     unsigned failures;           /* in a row */
     uint64_t absent_ms;          /* since when nobody listens anywhere; 0: somebody did */
+    uint64_t denied_ms;          /* since when its logins fail; 0: they do not */
     bool lasting;                /* it was there once: without a deadline it is tried for ever */
     struct list waits_for_token; /* in the client's list */
     uint64_t token_number;       /* of the client's, when the call was sent */

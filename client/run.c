@@ -20,6 +20,7 @@ enum {
     REFUSALS_MAX = 8,
     LEARNER_TRIES = 2, /* beyond one for each member */
     FAREWELL_MS = 5000,
+    NEW_PASSWORD_MS = 30000, /* for the program to call orlop_client_set_user() after a password change */
 };
 
 /* --- answers ---------------------------------------------------------------------------------- */
@@ -159,6 +160,18 @@ static uint64_t start_wait_left_ms(struct orlop_stream *s, const struct client_s
     return now - s->absent_ms < wait ? wait - (now - s->absent_ms) : 0;
 }
 
+/* A member ends a user's watches when the password changes. The program may soon supply the new one. */
+static bool awaits_new_password(struct orlop_stream *s, const struct client_status *status)
+{
+    if (!s->lasting || !says(status, "etcdserver: authentication failed, invalid user ID or password")) {
+        s->denied_ms = 0;
+        return false;
+    }
+    if (s->denied_ms == 0 || s->failures == 0)
+        s->denied_ms = client_now_ms();
+    return client_now_ms() - s->denied_ms < NEW_PASSWORD_MS;
+}
+
 bool run_again(struct orlop_stream *s, const struct client_status *status, bool repeatable)
 {
     struct orlop_client *c = s->client;
@@ -168,7 +181,7 @@ bool run_again(struct orlop_stream *s, const struct client_status *status, bool 
     uint64_t left = run_left_ms(s), start_left = start_wait_left_ms(s, status), wait = 0;
     size_t round = c->transport->choices;
 
-    if (!refused && !learner && !unsent(status) &&
+    if (!awaits_new_password(s, status) && !refused && !learner && !unsent(status) &&
         !(repeatable && (status->code == GRPC_UNAVAILABLE || status->foreign)))
         return false;
     s->failures++;

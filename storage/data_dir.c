@@ -467,14 +467,21 @@ err_t data_dir_find_log(const char *data_dir, char report[DATA_DIR_REPORT_MAX], 
     return err;
 }
 
+/* close() alone keeps the lock while a forked child of an embedding program has the descriptor. */
+static void release_lock(int fd)
+{
+    if (fd < 0)
+        return;
+    flock(fd, LOCK_UN);
+    close(fd);
+}
+
 void data_dir_close(struct data_dir *m)
 {
     if (m == NULL)
         return;
-    if (m->log_lock >= 0)
-        close(m->log_lock);
-    if (m->lock >= 0)
-        close(m->lock);
+    release_lock(m->log_lock);
+    release_lock(m->lock);
     disk_destroy(m->disk);
     mem_free(m->data_dir);
     mem_free(m->wal);

@@ -57,22 +57,29 @@ def a_request_that_gives_up_removes_a_waiting_key_but_never_a_held_one():
 def a_session_that_was_paused_past_its_ttl_is_lost_at_once():
     member = Member("--heartbeat-interval=10", "--election-timeout=100").start()
     python('''
+        import socket
         etcd, server = orlop.Client(sys.argv[1]), int(sys.argv[2])
-        ready, paused = os.pipe()
+        parent_end, child_end = socket.socketpair()
         if (child := os.fork()) == 0:
+            parent_end.close()
             own = orlop.Client(sys.argv[1])
             session = own.session(3)
-            own.lock("l", session)
-            os.write(paused, b".")
-            os.kill(os.getpid(), signal.SIGSTOP)
+            child_end.send(str(session.lease).encode())
+            child_end.recv(1)
             os._exit(0 if session.lost() else 1)
-        os.close(paused)
-        assert os.read(ready, 1)
-        until(lambda: etcd.count("l/") == 0, "the lease to expire")
-        os.kill(server, signal.SIGSTOP)
-        def exit_of_child():
+        child_end.close()
+        lease = int(parent_end.recv(100))
+        def expired():
+            os.kill(child, signal.SIGSTOP)
+            try:
+                etcd.put("k", "v", lease)
+            except orlop.Error as error:
+                return error.code.name == "NOT_FOUND"
+        try:
+            until(expired, "the lease to expire")
+            os.kill(server, signal.SIGSTOP)
+            parent_end.send(b".")
+        finally:
             os.kill(child, signal.SIGCONT)
-            pid, status = os.waitpid(child, os.WNOHANG)
-            return pid and [status]
-        assert until(exit_of_child, "the child") == [0], "the session was reported as alive"
+        assert os.waitpid(child, 0)[1] == 0, "the session was reported as alive"
     ''', member.url, member.server.process.pid)

@@ -884,6 +884,24 @@ Test(orlop, a_write_that_waits_for_a_login_was_not_sent)
 
 /* An administrator changes the password while a lease is renewed and a login with the old one is
  * under way. */
+Test(orlop, a_watch_waits_for_a_new_password_but_not_for_ever)
+{
+    static const char failed[] = "etcdserver: authentication failed, invalid user ID or password";
+    struct server f;
+    struct orlop_client *c = client_of(&f, 1, &(struct orlop_options){.user = "me", .password = "old"});
+    struct orlop_stream *s = orlop_open(orlop_watch(c, S("k")), NULL, NULL);
+
+    say_token(c, &f.calls[0], "first");
+    say_watch(c, &f.calls[1], (struct watch_says){.revision = 10, .created = true});
+    hang_up(c, &f.calls[1], ORLOP_UNAUTHENTICATED, "etcdserver: invalid auth token", false);
+    hang_up(c, await(c, &f, 2), ORLOP_INVALID_ARGUMENT, failed, false);
+    cr_expect_null(now(s));
+    s->denied_ms -= 30000;
+    hang_up(c, await(c, &f, 3), ORLOP_INVALID_ARGUMENT, failed, false);
+    expect_end(s, ORLOP_INVALID_ARGUMENT, failed);
+    orlop_client_free(c);
+}
+
 Test(orlop, a_new_password_comes_in_time_for_a_lease)
 {
     static const char wrong[] = "etcdserver: authentication failed, invalid user ID or password";
