@@ -1,4 +1,4 @@
-foreach folder : ['fake', 'unit', 'sim', 'threads', 'fuzz', 'client']
+foreach folder : ['lib/c', 'fake', 'unit', 'sim', 'threads', 'fuzz', 'client']
     if fs.exists(folder / 'meson.build')
         subdir(folder)
     endif

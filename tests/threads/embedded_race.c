@@ -10,8 +10,9 @@
 #include <time.h>
 
 #include "client/orlop.h"
+#include "tests/lib/c/until.h"
 
-enum { WRITERS = 4, READERS = 2, LOOKERS = 2, WATCHERS = 2, SECONDS = 3 };
+enum { WRITERS = 4, READERS = 2, LOOKERS = 2, WATCHERS = 2, ROUNDS = 60 };
 enum { WORKERS = WRITERS + READERS + LOOKERS + WATCHERS };
 
 static atomic_bool stop;
@@ -23,13 +24,9 @@ struct worker {
     struct orlop_client *client;
     struct orlop_server *server;
     int number;
+    atomic_int rounds;
     pthread_t thread;
 };
-
-static void sleep_ms(long ms)
-{
-    nanosleep(&(struct timespec){ms / 1000, ms % 1000 * 1000000}, NULL);
-}
 
 /* Says why, if the answer is an error. */
 static struct orlop_reply *answer_to(struct orlop_request *request)
@@ -49,7 +46,7 @@ static void *write_and_read(void *arg)
     char key[16];
 
     snprintf(key, sizeof key, "k%d", w->number);
-    for (int i = 0; !atomic_load(&stop); i++) {
+    for (int i = 0; !atomic_load(&stop); i++, w->rounds++) {
         struct orlop_reply *r = answer_to(orlop_put(w->client, orlop_str(key), (struct orlop_bytes){&i, sizeof i}));
         const struct orlop_kv *kv;
         size_t count;
@@ -69,7 +66,7 @@ static void *read_others(void *arg)
 {
     struct worker *w = arg;
 
-    for (int i = 0; !atomic_load(&stop); i++) {
+    for (int i = 0; !atomic_load(&stop); i++, w->rounds++) {
         int least = atomic_load(&acknowledged[i % WRITERS]), found = -1;
         char key[16];
         const struct orlop_kv *kv;
@@ -91,7 +88,9 @@ static void *read_others(void *arg)
 /* By many threads at once, each of which has its own view. */
 static void *look_up(void *arg)
 {
-    for (int i = 0; !atomic_load(&stop); i++) {
+    struct worker *w = arg;
+
+    for (int i = 0; !atomic_load(&stop); i++, w->rounds++) {
         int64_t least = atomic_load(&revision);
         struct orlop_reply *r = orlop_view(followed, least, -1);
         const struct orlop_kv *kvs;
@@ -107,13 +106,13 @@ static void *look_up(void *arg)
         assert(newest >= least && newest <= orlop_number(r, ORLOP_HEADER_REVISION));
         orlop_reply_free(r);
     }
-    return arg;
+    return NULL;
 }
 
 static void slow(void *ctx, struct orlop_reply *r)
 {
     (void)ctx;
-    sleep_ms(1);
+    let_pass_ms(1);
     orlop_reply_free(r);
 }
 
@@ -122,12 +121,12 @@ static void *watch(void *arg)
 {
     struct worker *w = arg;
 
-    for (int i = 0; !atomic_load(&stop); i++) {
+    for (int i = 0; !atomic_load(&stop); i++, w->rounds++) {
         struct orlop_client *c = orlop_server_client(w->server);
         struct orlop_request *r = orlop_with(orlop_watch(c, orlop_str("k")), ORLOP_PREFIX, 1);
         struct orlop_stream *s = orlop_open(orlop_with(r, ORLOP_REVISION, 1 + w->number), slow, NULL);
 
-        sleep_ms(50);
+        let_pass_ms(50);
         if (i % 2 == 0)
             orlop_close(s);
         orlop_client_free(c);
@@ -142,7 +141,7 @@ static void *change_users(void *arg)
 
     for (int i = 0; !atomic_load(&stop); i++) {
         orlop_client_set_user(clients[i % 2], i % 4 < 2 ? "somebody" : NULL, "password");
-        sleep_ms(5);
+        let_pass_ms(5);
     }
     return NULL;
 }
@@ -177,7 +176,8 @@ int main(void)
     }
     if (pthread_create(&users, NULL, change_users, clients) != 0)
         abort();
-    sleep_ms(SECONDS * 1000);
+    for (int i = 0; i < WORKERS; i++)
+        UNTIL(atomic_load(&workers[i].rounds) >= ROUNDS);
     atomic_store(&stop, true);
     for (int i = 0; i < WORKERS; i++)
         pthread_join(workers[i].thread, NULL);

@@ -12,6 +12,7 @@
 #include "base/prng.h"
 #include "storage/kv_store.h"
 #include "tests/fake/memory_backend.h"
+#include "tests/lib/c/temp_dir.h"
 
 enum { KEYS = 700, RUNS = 300, RUN = 15, READERS = 3, KEPT_REVISIONS = 300, DELETE_EVERY = 7 };
 
@@ -225,15 +226,15 @@ static void race(struct kv_backend *backend, size_t known_bytes)
 
 int main(void)
 {
-    char directory[] = "/tmp/orlop-kv-view-race-XXXXXX", command[64], report[200];
+    char directory[] = "/tmp/orlop-kv-view-race-XXXXXX", report[200];
     struct rocksdb_backend_options o = {
         .path = directory, .cache_bytes = 1 << 20, .write_buffer_bytes = 64 << 10, .create = true};
     struct kv_backend *backend;
 
     race(memory_backend_new(1), 8 << 10);
-    require(mkdtemp(directory) != NULL, "mkdtemp");
+    temp_dir_make(directory);
     require(rocksdb_backend_open(&o, report, sizeof report, &backend) == OK, report);
     race(backend, 1 << 20);
-    snprintf(command, sizeof command, "rm -rf %s", directory);
-    return system(command) == 0 ? 0 : 1;
+    temp_dir_remove(directory);
+    return 0;
 }

@@ -12,6 +12,8 @@
 #include "base/mem.h"
 #include "client/grpc/client.h"
 #include "server/net/runtime.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/until.h"
 
 enum { CONNECTIONS = 4, CALLS_UNDER_WAY = 64, CALLS = 20000, OFFLOADS = 50 };
 
@@ -105,7 +107,7 @@ static void on_turn(void *ctx)
 
 static void offloaded_work(void *ctx)
 {
-    usleep(100);
+    let_pass_us(100);
     (void)ctx;
 }
 
@@ -192,8 +194,7 @@ int main(void)
     pthread_t thread;
     err_t err;
 
-    if (mkdtemp(dir) == NULL)
-        abort();
+    temp_dir_make(dir);
     snprintf(s.url, sizeof s.url, "unix://%s/s", dir);
     err = runtime_new(&ro, &s.r);
     assert(err == OK);
@@ -220,7 +221,7 @@ int main(void)
     pthread_join(thread, NULL);
     runtime_timer_free(s.watch);
     runtime_free(s.r);
-    rmdir(dir);
+    temp_dir_remove(dir);
     printf("%llu calls ok of %d, %llu on the stage, %llu turns, %llu steps without items\n",
            (unsigned long long)load.ok, CALLS, (unsigned long long)s.ran, (unsigned long long)s.turns,
            (unsigned long long)s.steps);

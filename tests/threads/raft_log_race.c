@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "storage/raft_log.h"
+#include "tests/lib/c/temp_dir.h"
 
 enum { SEGMENT = 256 * 1024, APPENDS = 6000, ENTRY = 300, KEPT = 99 };
 
@@ -49,15 +50,14 @@ static void append_all(struct raft_log *l)
 
 int main(void)
 {
-    char root[] = "/tmp/orlop-race-XXXXXX", command[64];
+    char root[] = "/tmp/orlop-race-XXXXXX";
     struct raft_log_options o = {.dir = "wal", .segment_bytes = SEGMENT, .member_id = 1, .cluster_id = 2};
     struct raft_log_recovered rec = {0};
     struct raft_log_stats stats;
     struct preparer p = {0};
     pthread_t thread;
 
-    if (mkdtemp(root) == NULL)
-        abort();
+    temp_dir_make(root);
     o.disk = disk_posix_new(root);
     assert(o.disk != NULL);
     if (raft_log_create(&o, &p.log) != OK || pthread_create(&thread, NULL, prepare_all, &p) != 0)
@@ -80,6 +80,6 @@ int main(void)
     raft_log_recovered_deinit(&rec);
     raft_log_close(p.log);
     disk_destroy(o.disk);
-    snprintf(command, sizeof command, "rm -rf %s", root);
-    return system(command) == 0 ? 0 : 1;
+    temp_dir_remove(root);
+    return 0;
 }

@@ -6,7 +6,8 @@
 #include <unistd.h>
 
 #include "server/net/tls_peer.h"
-#include "tests/unit/test_certs.h"
+#include "tests/lib/c/test_certs.h"
+#include "tests/lib/c/until.h"
 
 enum { LOOPS = 3, CONNECTIONS = 60, RENEWALS = 10, POOL_MAX = LOOPS * CONNECTIONS };
 
@@ -127,7 +128,7 @@ int main(void)
     }
     for (int i = 0; i < RENEWALS; i++) {
         test_cert_write(&files.ca, "server", 100 + i, files.cert_pem, files.key_pem);
-        usleep(10000);
+        let_pass_ms(10);
     }
     for (int i = 0; i < LOOPS; i++)
         pthread_join(threads[i], NULL);

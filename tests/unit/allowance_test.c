@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/err.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(allowance, .fini = leak_check);
@@ -41,15 +42,14 @@ struct row {
 static void expect_limits(const struct row *rows, size_t count, uint64_t (*limit)(const char *root))
 {
     for (size_t i = 0; i < count; i++) {
-        char root[] = "/tmp/orlop-groups-XXXXXX", command[64];
+        char root[] = "/tmp/orlop-groups-XXXXXX";
 
-        cr_assert_not_null(mkdtemp(root));
+        temp_dir_make(root);
         write_file(root, "proc/self/cgroup", rows[i].groups);
         for (size_t f = 0; f < 3 && rows[i].files[f][0] != NULL; f++)
             write_file(root, rows[i].files[f][0], rows[i].files[f][1]);
         cr_expect_eq(limit(root), rows[i].limit, "row %zu", i);
-        snprintf(command, sizeof command, "rm -r %s", root);
-        cr_expect_eq(system(command), 0);
+        temp_dir_remove(root);
     }
     cr_expect_eq(limit("/nonexistent"), UINT64_MAX);
 }

@@ -17,6 +17,8 @@
 #include "server/rpc/rpc_private.h"
 #include "server/rpc/rpc_table.h"
 #include "server/server.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(auth_calls, .fini = leak_check, .timeout = 120);
@@ -123,7 +125,7 @@ static void start(struct member *m, const char *tokens, const char *threads)
 
     signal(SIGPIPE, SIG_IGN);
     strcpy(m->dir, "/tmp/orlop-auth-XXXXXX");
-    cr_assert_not_null(mkdtemp(m->dir));
+    temp_dir_make(m->dir);
     snprintf(m->url, sizeof m->url, "unix://%s/socket", m->dir);
     snprintf(data, sizeof data, "--data-dir=%s/data", m->dir);
     snprintf(urls, sizeof urls, "--listen-client-urls=%s", m->url);
@@ -143,15 +145,12 @@ static void start(struct member *m, const char *tokens, const char *threads)
 
 static void stop(struct member *m)
 {
-    char command[64];
-
     client_loop_free(m->loop);
     server_stop(m->server);
     pthread_join(m->thread, NULL);
     server_close(m->server);
     config_free(m->config);
-    snprintf(command, sizeof command, "rm -rf %s", m->dir);
-    cr_expect_eq(system(command), 0);
+    temp_dir_remove(m->dir);
 }
 
 struct answer {
@@ -374,19 +373,11 @@ Test(auth_calls, a_known_token_ends_with_what_it_stands_for)
     stop(&m);
 }
 
-static uint64_t now_ms(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 /* Uses it for a moment, and says whether that was shorter than its life. */
 static bool use_in_time(struct member *m, const char *token, uint64_t since_ms)
 {
     bool good = get_refusal(m, token) == NULL && get_refusal(m, token) == NULL;
-    bool in_time = now_ms() - since_ms < 1000;
+    bool in_time = monotonic_ms() - since_ms < 1000;
 
     cr_expect(good || !in_time);
     return good && in_time;
@@ -402,10 +393,10 @@ Test(auth_calls, a_known_token_ends_a_while_after_its_last_use)
     make_users(&m);
     do { /* on a machine that stands still for a second: again */
         mem_free(token);
-        since_ms = now_ms();
+        since_ms = monotonic_ms();
         token = login(&m, BYTES_LIT("\x0a\4with\x12\1p"));
     } while (!use_in_time(&m, token, since_ms));
-    usleep(1001000);
+    let_pass_ms(1001); /* the TTL */
     cr_expect_eq(get_refusal(&m, token), bad);
     mem_free(token);
     stop(&m);
@@ -453,7 +444,7 @@ static void expect_end_of_life(struct member *m, const char *flag)
         if (before_s >= ends_s)
             cr_expect_eq(got, bad);
         ended += before_s >= ends_s;
-        usleep(ended > 0 ? 0 : 10000);
+        let_pass_ms(ended > 0 ? 0 : 10);
     }
     mem_free(token);
 }
@@ -462,15 +453,12 @@ static void expect_end_of_life(struct member *m, const char *flag)
 static void expect_end_of_key(struct member *m, const char *flag, const char *file)
 {
     char *token = sign(flag, time(NULL) + 1000);
-    uint64_t since_ms;
 
     expect_gets(m, token, NULL, "by the first key");
     write_secret(file, "another one");
-    since_ms = now_ms();
     for (size_t i = 0; i < CONNECTIONS; i++) {
         m->client = m->clients[i];
-        while (get_refusal(m, token) == NULL && now_ms() - since_ms < 30000)
-            usleep(10000);
+        UNTIL(get_refusal(m, token) != NULL);
     }
     expect_gets(m, token, bad, "by the next key");
     mem_free(token);

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "server/auth/jwt.h"
 #include "server/auth/password.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(password, .fini = leak_check);
@@ -87,7 +88,7 @@ static EVP_PKEY *key_for(const char *method)
 static void keys_init(struct keys *k, const char *method)
 {
     strcpy(k->dir, "/tmp/orlop-jwt-XXXXXX");
-    cr_assert_not_null(mkdtemp(k->dir));
+    temp_dir_make(k->dir);
     snprintf(k->private_file, sizeof k->private_file, "%s/private", k->dir);
     snprintf(k->public_file, sizeof k->public_file, "%s/public", k->dir);
     write_keys(k, key_for(method));
@@ -95,9 +96,7 @@ static void keys_init(struct keys *k, const char *method)
 
 static void keys_deinit(struct keys *k)
 {
-    unlink(k->private_file);
-    unlink(k->public_file);
-    rmdir(k->dir);
+    temp_dir_remove(k->dir);
 }
 
 static struct jwt *open_jwt(const struct keys *k, const char *method, bool with_private, bool with_public)

@@ -14,6 +14,8 @@
 #include "server/backup/point.h"
 #include "server/backup/restore.h"
 #include "server/backup/writer.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/backup_target_memory.h"
 #include "tests/unit/leak_check.h"
 
@@ -735,7 +737,7 @@ Test(backup, a_folder_is_a_target)
     size_t names = 0;
     const char *name = "0000000000000007/files/x";
 
-    cr_assert_not_null(mkdtemp(dir));
+    temp_dir_make(dir);
     snprintf(url, sizeof url, "file://%s", dir);
     cr_assert_eq(backup_target_open(url, &memory_never_stops, report, sizeof report, &t), OK);
     cr_expect_eq(backup_target_get_bytes(t, name, 100, &got), ERR_NOT_FOUND);
@@ -763,7 +765,7 @@ Test(backup, a_folder_is_a_target)
 
 static void *stop_in_a_moment(void *stop)
 {
-    usleep(100000);
+    let_pass_ms(100);
     atomic_store((atomic_bool *)stop, true);
     return NULL;
 }
@@ -778,7 +780,7 @@ Test(backup, a_target_that_hangs_holds_nobody_up)
     struct buf got = {0};
     pthread_t thread;
 
-    cr_assert_not_null(mkdtemp(dir));
+    temp_dir_make(dir);
     snprintf(text, sizeof text, "file://%s", dir);
     cr_assert_eq(backup_target_open(text, &stop, report, sizeof report, &t), OK);
     cr_assert_eq(backup_target_put_bytes(t, name, BYTES_LIT("one")), OK);
@@ -794,8 +796,7 @@ Test(backup, a_target_that_hangs_holds_nobody_up)
     backup_target_close(t);
     buf_deinit(&got);
     close(open(text, O_WRONLY | O_CLOEXEC)); /* the thread goes on, and cleans up */
-    snprintf(text, sizeof text, "rm -r %s", dir);
-    cr_assert_eq(system(text), 0);
+    temp_dir_remove(dir);
 }
 
 /* Stands before the one of the C library. */
@@ -825,7 +826,7 @@ Test(backup, a_list_that_is_not_whole_is_an_error)
     char dir[] = "/tmp/orlop-backup-XXXXXX", path[128], report[256];
     struct backup_target *t;
 
-    cr_assert_not_null(mkdtemp(dir));
+    temp_dir_make(dir);
     snprintf(path, sizeof path, "file://%s", dir);
     cr_assert_eq(backup_target_open(path, &memory_never_stops, report, sizeof report, &t), OK);
     for (char i = 'a'; i < 'e'; i++) {
@@ -846,8 +847,7 @@ Test(backup, a_list_that_is_not_whole_is_an_error)
     cr_assert_eq(backup_target_open(path, &memory_never_stops, report, sizeof report, &t), OK);
     cr_expect_neq(t->ops->list(t, "", ignore_name, NULL), OK, "a file is no folder without backups");
     backup_target_close(t);
-    snprintf(path, sizeof path, "rm -r %s", dir);
-    cr_assert_eq(system(path), 0);
+    temp_dir_remove(dir);
 }
 
 /* Retention, too, believes in nothing that it has not seen whole. */

@@ -17,6 +17,7 @@
 #include "base/u64_map.h"
 #include "base/url.h"
 #include "base/utf8.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(base, .fini = leak_check);
@@ -224,7 +225,7 @@ Test(base, folders_are_made_with_all_above_them)
     char top[] = "/tmp/folders-XXXXXX", path[64], none[64];
     static const char *const made[] = {"/a/b/c", "/a/b", "/a", "/d", ""};
 
-    cr_assert(mkdtemp(top) != NULL);
+    temp_dir_make(top);
     snprintf(path, sizeof path, "%s/a//b/", top);
     cr_expect_eq(folders_make(path, 0700), OK);
     cr_expect_eq(folders_make(path, 0700), OK);

@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "client/grpc/client.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 #include "tests/unit/net_fixture.h"
 
@@ -101,12 +102,9 @@ static struct client_call *start(struct world *w, struct record *r, const char *
                                                                  .ctx = r});
 }
 
-enum { PATIENCE = 3000 }; /* steps of 10 ms */
-
 static void step_until(struct world *w, const int *n, int want)
 {
-    for (int i = 0; i < PATIENCE && *n < want; i++)
-        client_loop_step(w->loop, 10);
+    UNTIL_BY(client_loop_step(w->loop, 10), *n >= want);
     cr_expect_geq(*n, want);
 }
 
@@ -346,12 +344,10 @@ static struct silent open_silent(struct world *w, struct client_options o)
     o.ctx = w;
     *w = (struct world){.loop = client_loop_new()};
     w->c = client_open(w->loop, &o);
-    for (int i = 0; i < PATIENCE && poll(&(struct pollfd){s.listener, POLLIN, 0}, 1, 0) == 0; i++)
-        client_loop_step(w->loop, 10);
+    UNTIL_BY(client_loop_step(w->loop, 10), poll(&(struct pollfd){s.listener, POLLIN, 0}, 1, 0) != 0);
     s.connection = accept(s.listener, NULL, NULL);
     cr_assert_eq(write_settings(s.connection), OK);
-    for (int i = 0; i < PATIENCE && !client_is_up(w->c); i++)
-        client_loop_step(w->loop, 10);
+    UNTIL_BY(client_loop_step(w->loop, 10), client_is_up(w->c));
     cr_assert(client_is_up(w->c));
     return s;
 }
@@ -385,7 +381,7 @@ Test(client, a_ping_has_its_whole_time_also_after_a_long_quiet)
         open_silent(&w, (struct client_options){.keepalive_ms = 50, .keepalive_timeout_ms = TIMEOUT_MS});
     uint64_t began_ms;
 
-    usleep(2 * TIMEOUT_MS * 1000);
+    let_pass_ms((uint64_t)2 * TIMEOUT_MS);
     began_ms = client_now_ms();
     client_call_send(start(&w, &r, UNARY, 0), BYTES_LIT("x"), true);
     step_until(&w, &r.closed, 1);
@@ -462,8 +458,7 @@ Test(client, a_server_that_stops_gets_no_new_calls_and_ends_the_old_ones)
     client_call_send(call, BYTES_LIT("x"), false);
     step_until(&w, &old.messages, 1);
     net_fixture_close(w.f, 30000);
-    for (int i = 0; i < PATIENCE && !client_is_retired(w.c); i++)
-        client_loop_step(w.loop, 10);
+    UNTIL_BY(client_loop_step(w.loop, 10), client_is_retired(w.c));
     cr_expect(client_is_retired(w.c) && !client_is_lost(w.c));
     start(&w, &late, UNARY, 0);
     step_until(&w, &late.closed, 1);

@@ -10,6 +10,7 @@
 #include "server/etcd/bbolt.h"
 #include "storage/dir_files.h"
 #include "storage/raft_log.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(disk_error, .fini = leak_check);
@@ -33,7 +34,7 @@ static struct place place_new(void)
 {
     struct place p = {.root = "/tmp/orlop-disk-XXXXXX"};
 
-    cr_assert_not_null(mkdtemp(p.root));
+    temp_dir_make(p.root);
     p.disk = disk_posix_new(p.root);
     cr_assert_not_null(p.disk);
     return p;
@@ -41,11 +42,8 @@ static struct place place_new(void)
 
 static void place_remove(struct place *p)
 {
-    char command[64];
-
     disk_destroy(p->disk);
-    snprintf(command, sizeof command, "rm -rf %s", p->root);
-    cr_assert_eq(system(command), 0);
+    temp_dir_remove(p->root);
 }
 
 static void expect_why(struct place *p, err_t want, const char *file, const char *words)

@@ -8,17 +8,10 @@
 #include "base/mem.h"
 #include "storage/disk.h"
 #include "tests/fake/disk_memory.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(disk, .fini = leak_check);
-
-static void remove_dir(const char *path)
-{
-    char command[128];
-
-    snprintf(command, sizeof command, "rm -rf %s", path);
-    cr_assert_eq(system(command), 0);
-}
 
 static struct disk_file *open_it(struct disk *d, const char *path, int flags)
 {
@@ -154,7 +147,7 @@ Test(disk, the_real_one_keeps_the_contract)
     struct disk *d;
     struct stat st;
 
-    cr_assert_not_null(mkdtemp(root));
+    temp_dir_make(root);
     cr_expect_null(disk_posix_new("/nowhere/at/all"));
     d = disk_posix_new(root);
     check_contract(d);
@@ -162,7 +155,7 @@ Test(disk, the_real_one_keeps_the_contract)
     cr_assert_eq(stat(path, &st), 0);
     cr_expect_eq(st.st_mode & 0777u, 0700u);
     disk_destroy(d);
-    remove_dir(root);
+    temp_dir_remove(root);
 }
 
 Test(disk, the_one_in_memory_keeps_the_contract)

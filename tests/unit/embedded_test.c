@@ -15,6 +15,8 @@
 #include <unistd.h>
 
 #include "client/orlop.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 
 /* It loses its way in the thread-local memory of libraries that were opened late, as the server's
@@ -35,16 +37,13 @@ static char folder[] = "/tmp/orlop-embedded-XXXXXX";
 static void make_folder(void)
 {
     signal(SIGPIPE, SIG_DFL); /* it would end the test */
-    cr_assert_not_null(mkdtemp(folder));
+    temp_dir_make(folder);
     setenv("TMPDIR", folder, 1);
 }
 
 static void remove_folder(void)
 {
-    char command[64];
-
-    snprintf(command, sizeof command, "rm -rf %s", folder);
-    cr_expect_eq(system(command), 0);
+    temp_dir_remove(folder);
     leak_check();
 }
 
@@ -499,20 +498,19 @@ static struct orlop_server *start_member(const int ports[3], int i, struct failu
     return s;
 }
 
+static bool try_remove_member(struct orlop_client *c, uint64_t id)
+{
+    struct orlop_reply *r = orlop_call(orlop_member_remove(c, id));
+    const bool removed = orlop_code(r) == ORLOP_OK;
+
+    orlop_reply_free(r);
+    return removed;
+}
+
 /* Refused until the members have known each other for a while. */
 static void remove_member(struct orlop_client *c, uint64_t id)
 {
-    enum orlop_code code = ORLOP_UNAVAILABLE;
-
-    for (int i = 0; i < 300 && code != ORLOP_OK; i++) {
-        struct orlop_reply *r = orlop_call(orlop_member_remove(c, id));
-
-        code = orlop_code(r);
-        if (code != ORLOP_OK)
-            usleep(100000);
-        orlop_reply_free(r);
-    }
-    cr_assert_eq(code, ORLOP_OK);
+    UNTIL_BY(let_pass_ms(100), try_remove_member(c, id));
 }
 
 /* The value of one series of /metrics. */
@@ -601,9 +599,7 @@ Test(embedded, three_members_in_one_process_and_one_is_removed)
     cr_assert_eq(orlop_code(r), ORLOP_OK, "%s", orlop_text(r));
     remove_member(c[0], (uint64_t)orlop_number(r, ORLOP_MEMBER_ID));
     orlop_reply_free(r);
-    for (int i = 0; i < 6000 && !atomic_load(&failures[2].happened); i++)
-        usleep(10000);
-    cr_expect(atomic_load(&failures[2].happened), "nobody heard of the removal");
+    cr_expect(EVENTUALLY(atomic_load(&failures[2].happened)), "nobody heard of the removal");
     cr_expect_str_eq(failures[2].why, "the member was removed from its cluster");
     r = orlop_call(orlop_put(c[2], orlop_str("k"), orlop_str("x")));
     cr_expect_eq(orlop_code(r), ORLOP_UNAVAILABLE, "%s", orlop_text(r));
@@ -624,7 +620,7 @@ struct load {
     atomic_bool *stop;
     int64_t acknowledged; /* number of the last put */
     int wrong;            /* reads that did not find it */
-    atomic_bool begun;    /* one was acknowledged */
+    atomic_int writes;    /* acknowledged so far */
     int number;
     pthread_t thread;
 };
@@ -655,7 +651,7 @@ static void *write_and_read(void *arg)
         r = orlop_call(orlop_put(l->client, orlop_str(key), orlop_str(value)));
         if (orlop_code(r) == ORLOP_OK) {
             l->acknowledged = i;
-            atomic_store(&l->begun, true);
+            atomic_fetch_add(&l->writes, 1);
             l->wrong += !reads(l->client, key, value);
         }
         orlop_reply_free(r);
@@ -665,7 +661,7 @@ static void *write_and_read(void *arg)
 
 Test(embedded, stopped_under_load_it_keeps_what_it_acknowledged)
 {
-    enum { THREADS = 4 };
+    enum { THREADS = 4, WRITES = 20 };
     char dir[64], url[96];
     const char *const flags[] = {url, "--advertise-client-urls=http://127.0.0.1:1", NULL};
     struct load loads[THREADS] = {0};
@@ -685,9 +681,7 @@ Test(embedded, stopped_under_load_it_keeps_what_it_acknowledged)
         cr_assert_eq(pthread_create(&loads[i].thread, NULL, write_and_read, &loads[i]), 0);
     }
     for (int i = 0; i < THREADS; i++)
-        while (!atomic_load(&loads[i].begun)) /* the suite's limit ends it */
-            usleep(10000);
-    usleep(300000);
+        UNTIL(atomic_load(&loads[i].writes) >= WRITES);
     atomic_store(&stop_inside, true); /* they must go first; the others find out */
     for (int i = 1; i < THREADS; i += 2)
         pthread_join(loads[i].thread, NULL);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "server/ending.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 
 enum { DONE = 42, WRONG = 43, NOT_ALLOWED = 44, IDLE_S = 3600, PATIENCE_S = 60 };
@@ -30,8 +31,7 @@ static struct ending *begin(void)
 
 static void wait_for_signal(const struct ending *e)
 {
-    while (*ending_signal(e) == 0)
-        usleep(1000);
+    UNTIL(*ending_signal(e) != 0);
 }
 
 static void before_anybody_waits(void)

@@ -12,6 +12,7 @@
 #include "server/etcd/etcd_db.h"
 #include "tests/fake/disk_memory.h"
 #include "tests/fake/memory_backend.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(etcd_db, .fini = leak_check);
@@ -347,7 +348,7 @@ Test(etcd_db, a_store_comes_back_as_it_was)
  * nothing waits for it. */
 Test(etcd_db, writing_and_compacting_go_on_meanwhile)
 {
-    char directory[] = "/tmp/orlop-etcd-db-XXXXXX", report[512] = "", command[64];
+    char directory[] = "/tmp/orlop-etcd-db-XXXXXX", report[512] = "";
     struct rocksdb_backend_options options = {
         .path = directory, .cache_bytes = 1 << 20, .write_buffer_bytes = 128 << 10, .create = true};
     struct place a = {0}, b = {.backend = memory_backend_new(2)};
@@ -361,7 +362,7 @@ Test(etcd_db, writing_and_compacting_go_on_meanwhile)
     bool more = true;
 
     prng_init(&random, 7);
-    cr_assert_not_null(mkdtemp(directory));
+    temp_dir_make(directory);
     cr_assert_eq(rocksdb_backend_open(&options, report, sizeof report, &a.backend), OK, "%s", report);
     open_store(&a);
     write_some(&a, &random, 500, 2000);
@@ -385,8 +386,7 @@ Test(etcd_db, writing_and_compacting_go_on_meanwhile)
     disk_destroy(o.disk);
     b.backend->ops->close(b.backend);
     close_place(&a);
-    snprintf(command, sizeof command, "rm -rf %s", directory);
-    cr_assert_eq(system(command), 0);
+    temp_dir_remove(directory);
 }
 
 /* --- files that make no sense --------------------------------------------------------------------------- */

@@ -1,6 +1,7 @@
 /* liborlop's followed ranges: the views they are made of, and what they show while a server that the
  * test plays compacts, ends and comes back. */
 #include "base/prng.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 #include "tests/unit/transport_rig.h"
 
@@ -281,10 +282,7 @@ Test(follow, a_revision_can_be_waited_for)
     orlop_reply_free(r);
     cr_expect_eq(f.calls[1].messages, 2);
     say_changes(c, &f.calls[1], 8, CHANGES()); /* a member that is behind */
-    for (int i = 0; i < 30000 && f.calls[1].messages < 3; i++) {
-        orlop_client_step(c);
-        usleep(1000);
-    }
+    UNTIL((orlop_client_step(c), f.calls[1].messages >= 3));
     cr_expect_eq(f.calls[1].messages, 3, "it is asked again");
     say_changes(c, &f.calls[1], 12, CHANGES());
     cr_expect_str_eq(told(orlop_view(s, 9, 0)), "12:");

@@ -485,7 +485,7 @@ static void end_calls(bool relayed)
     cr_expect_eq(net_fixture_counters(f).closed, 3);
     peer_close(&p);
     cr_expect(net_fixture_wait(f, offsetof(struct net_counters, closed), 4));
-    usleep(20000);
+    net_fixture_let_loop_turn(f);
     cr_expect_eq(net_fixture_counters(f).closed, 4);
     {
         struct grpc_method_stats s = net_fixture_method_stats(f, "Unary");

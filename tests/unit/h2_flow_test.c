@@ -7,9 +7,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "tests/lib/c/test_certs.h"
 #include "tests/unit/leak_check.h"
 #include "tests/unit/net_fixture.h"
-#include "tests/unit/test_certs.h"
 
 TestSuite(h2_flow, .fini = leak_check, .timeout = 120);
 
@@ -101,7 +101,7 @@ static void ask_and_wait(struct net_fixture *f, struct peer *p, size_t i)
     open_windows(p);
     call(p, 1, large_answers[i].path, large_answers[i].message);
     cr_assert(WAIT(f, messages, 1));
-    usleep(20000);
+    net_fixture_let_loop_turn(f);
 }
 
 /* Clients take CANCEL for their deadline, and INTERNAL_ERROR for a fault of the server. */

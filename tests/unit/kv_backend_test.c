@@ -14,6 +14,8 @@
 #include "storage/kv_backend.h"
 #include "tests/fake/disk_memory.h"
 #include "tests/fake/memory_backend.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(kv_backend, .fini = leak_check);
@@ -229,15 +231,12 @@ static char directory[64];
 static void make_directory(void)
 {
     snprintf(directory, sizeof directory, "/tmp/orlop-kv-backend-XXXXXX");
-    cr_assert_not_null(mkdtemp(directory));
+    temp_dir_make(directory);
 }
 
 static void remove_directory(void)
 {
-    char command[128];
-
-    snprintf(command, sizeof command, "rm -rf %s", directory);
-    cr_assert_eq(system(command), 0);
+    temp_dir_remove(directory);
     leak_check();
 }
 
@@ -722,7 +721,7 @@ Test(kv_backend, rocksdb_flushes_beside_the_writer, .init = make_directory, .fin
 /* Nothing is written after the deletions that would move files. */
 Test(kv_backend, rocksdb_gives_the_space_of_deleted_rows_back, .init = make_directory, .fini = remove_directory)
 {
-    enum { ROWS = 90, ROW_BYTES = 1 << 20, LEFT = 10, TRIES = 3000 };
+    enum { ROWS = 90, ROW_BYTES = 1 << 20, LEFT = 10 };
     struct kv_backend *b = open_or_die();
     struct kv_batch *w = b->ops->batch_new(b);
     uint64_t *value = malloc(ROW_BYTES);
@@ -744,10 +743,7 @@ Test(kv_backend, rocksdb_gives_the_space_of_deleted_rows_back, .init = make_dire
         b->ops->batch_delete(w, KV_HISTORY, bytes_of(&row, 1));
     cr_assert_eq(b->ops->write(b, w), OK);
     cr_assert_eq(b->ops->flush_soon(b), OK);
-    for (int tries = 0; b->ops->disk_bytes(b) > (uint64_t)2 * LEFT * ROW_BYTES; tries++) {
-        cr_assert_lt(tries, TRIES);
-        usleep(20000);
-    }
+    UNTIL(b->ops->disk_bytes(b) <= (uint64_t)2 * LEFT * ROW_BYTES);
     free(value);
     b->ops->batch_free(w);
     b->ops->close(b);
@@ -785,9 +781,16 @@ static void list_twice(struct kv_backend *b)
         b->ops->iter_free(both[i]);
 }
 
+static void list_and_tidy(struct kv_backend *b)
+{
+    list_twice(b);
+    cr_assert_eq(b->ops->tidy(b, 0), OK);
+    let_pass_ms(10);
+}
+
 Test(kv_backend, rocksdb_merges_for_lists_that_step_over_much, .init = make_directory, .fini = remove_directory)
 {
-    enum { LISTS = 120, TRIES = 3000 };
+    enum { LISTS = 120 };
     struct kv_backend *const b = open_or_die();
     uint64_t once;
 
@@ -795,7 +798,7 @@ Test(kv_backend, rocksdb_merges_for_lists_that_step_over_much, .init = make_dire
     for (int i = 0; i < LISTS; i++)
         list_twice(b);
     cr_assert_eq(b->ops->tidy(b, 0), OK);
-    usleep(200000);
+    let_pass_ms(200); /* for a flush that must not come */
     cr_expect_eq(b->ops->disk_bytes(b), 0, "there is nothing to step over");
     cr_assert_eq(b->ops->flush(b), OK);
     once = b->ops->disk_bytes(b);
@@ -806,12 +809,7 @@ Test(kv_backend, rocksdb_merges_for_lists_that_step_over_much, .init = make_dire
         }
         write_listed(b, 2);
         cr_assert_gt(b->ops->disk_bytes(b), 2 * once);
-        for (int tries = 0; b->ops->disk_bytes(b) > 2 * once; tries++) {
-            cr_assert_lt(tries, TRIES);
-            list_twice(b);
-            cr_assert_eq(b->ops->tidy(b, 0), OK);
-            usleep(10000);
-        }
+        UNTIL_BY(list_and_tidy(b), b->ops->disk_bytes(b) <= 2 * once);
     }
     b->ops->close(b);
 }

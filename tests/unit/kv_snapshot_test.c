@@ -11,6 +11,7 @@
 #include "storage/kv_store.h"
 #include "tests/fake/disk_memory.h"
 #include "tests/fake/memory_backend.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(kv_snapshot, .fini = leak_check);
@@ -161,7 +162,7 @@ static struct member *member_new(bool rocksdb, uint64_t seed)
     m->rocksdb = rocksdb;
     if (rocksdb) {
         snprintf(m->root, sizeof m->root, "/tmp/orlop-kv-snapshot-XXXXXX");
-        cr_assert_not_null(mkdtemp(m->root));
+        temp_dir_make(m->root);
         m->disk = disk_posix_new(m->root);
     } else {
         m->disk = disk_memory_new(seed);
@@ -186,13 +187,10 @@ static void member_stop(struct member *m)
 
 static void member_free(struct member *m)
 {
-    char command[128];
-
     member_stop(m);
     disk_destroy(m->disk);
     if (m->rocksdb) {
-        snprintf(command, sizeof command, "rm -rf %s", m->root);
-        cr_assert_eq(system(command), 0);
+        temp_dir_remove(m->root);
     }
     mem_free(m);
 }

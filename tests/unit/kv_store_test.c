@@ -13,6 +13,7 @@
 #include "storage/kv_load.h"
 #include "storage/kv_store.h"
 #include "tests/fake/memory_backend.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(kv_store, .fini = leak_check);
@@ -219,7 +220,7 @@ static struct bench *bench_new(uint64_t seed, int keys, bool on_disk)
     b->twin = twin_new(keys);
     if (on_disk) {
         snprintf(b->directory, sizeof b->directory, "/tmp/orlop-kv-store-XXXXXX");
-        cr_assert_not_null(mkdtemp(b->directory));
+        temp_dir_make(b->directory);
         bench_open_backend(b);
     } else {
         b->backend = memory_backend_new(seed);
@@ -230,13 +231,10 @@ static struct bench *bench_new(uint64_t seed, int keys, bool on_disk)
 
 static void bench_free(struct bench *b)
 {
-    char command[128];
-
     bench_close_store(b);
     b->backend->ops->close(b->backend);
     if (b->directory[0] != '\0') {
-        snprintf(command, sizeof command, "rm -rf %s", b->directory);
-        cr_assert_eq(system(command), 0);
+        temp_dir_remove(b->directory);
     }
     arena_deinit(&b->arena);
     twin_free(b->twin);

@@ -8,6 +8,7 @@
 #include "storage/kv_backend.h"
 #include "storage/kv_table_blocks.h"
 #include "storage/kv_table_file.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(kv_table_blocks, .fini = leak_check);
@@ -95,13 +96,13 @@ static void check_file(struct disk *d, const char *name, struct prng *p)
 
 Test(kv_table_blocks, all_are_found_and_checked)
 {
-    char dir[] = "/tmp/kv_table_blocks-XXXXXX", command[64];
+    char dir[] = "/tmp/kv_table_blocks-XXXXXX";
     struct buf names = {0};
     struct disk *d;
     struct prng p;
     int tables = 0;
 
-    cr_assert_not_null(mkdtemp(dir));
+    temp_dir_make(dir);
     fill(dir);
     d = disk_posix_new(dir);
     prng_init(&p, 2);
@@ -116,6 +117,5 @@ Test(kv_table_blocks, all_are_found_and_checked)
     cr_expect_geq(tables, 2);
     buf_deinit(&names);
     disk_destroy(d);
-    snprintf(command, sizeof command, "rm -r %s", dir);
-    cr_expect_eq(system(command), 0);
+    temp_dir_remove(dir);
 }

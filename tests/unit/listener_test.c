@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include "server/net/runtime.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(listener, .fini = leak_check, .timeout = 60);
@@ -123,8 +125,7 @@ static bool is_answered(int fd)
 
 static void wait_for(const atomic_bool *b)
 {
-    while (!*b) /* the suite's limit ends it */
-        usleep(1000);
+    UNTIL(*b);
 }
 
 /* The number of its socket is free for the next connection, which libuv must not take out of epoll with the listener's handle. */
@@ -135,7 +136,7 @@ Test(listener, a_closed_one_leaves_the_connections_of_others_alone)
     int held = new_socket(), other = new_socket(); /* before there is a number to be had */
     pthread_t thread;
 
-    cr_assert_not_null(mkdtemp(d.dir));
+    temp_dir_make(d.dir);
     cr_assert_eq(runtime_new(&(struct runtime_options){0}, &d.r), OK);
     d.first = open_door(&d, "first", hold);
     d.second = open_door(&d, "second", reply);
@@ -158,5 +159,5 @@ Test(listener, a_closed_one_leaves_the_connections_of_others_alone)
     pthread_join(thread, NULL);
     runtime_free(d.r);
     close(other);
-    rmdir(d.dir);
+    temp_dir_remove(d.dir);
 }

@@ -11,6 +11,8 @@
 #include "base/mem.h"
 #include "server/log/log.h"
 #include "server/log/log_format.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(log, .fini = leak_check);
@@ -109,7 +111,7 @@ static struct place new_place(void)
 {
     struct place p = {.dir = "/tmp/orlop-log-XXXXXX"};
 
-    cr_assert_not_null(mkdtemp(p.dir));
+    temp_dir_make(p.dir);
     snprintf(p.path, sizeof p.path, "%s/x.log", p.dir);
     return p;
 }
@@ -129,10 +131,7 @@ static size_t count_files(const struct place *p, const char *end)
 
 static void remove_place(const struct place *p)
 {
-    char command[128];
-
-    snprintf(command, sizeof command, "rm -rf '%s'", p->dir);
-    cr_assert_eq(system(command), 0);
+    temp_dir_remove(p->dir);
 }
 
 static struct log *open_at(const struct place *p, enum log_level level, const char *rotation)
@@ -275,7 +274,7 @@ Test(log, a_file_that_somebody_renamed_is_made_anew)
     l = open_at(&p, LOG_INFO, NULL);
     log_info0(log_logger(l), "before");
     cr_assert_eq(rename(p.path, old), 0);
-    sleep(1); /* it looks once a second */
+    let_pass_ms(1000); /* it looks once a second */
     log_info0(log_logger(l), "after");
     log_close(l);
     cr_expect_eq(count_lines(old, "before"), 1u);

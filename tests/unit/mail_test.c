@@ -9,6 +9,7 @@
 #include "server/net/mail.h"
 #include "server/net/relay_private.h"
 #include "server/net/spread.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(mail, .fini = leak_check, .timeout = 60);
@@ -33,7 +34,7 @@ struct side { /* one loop beside the first one */
 static void be_late(struct prng *p)
 {
     if (prng_below(p, 50) == 0)
-        usleep((useconds_t)prng_below(p, LATE_US_MAX));
+        let_pass_us(prng_below(p, LATE_US_MAX));
 }
 
 static void write_letter(struct mail *m, int number)

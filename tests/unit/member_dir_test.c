@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "storage/data_dir.h"
 #include "storage/raft_log.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(member_dir, .fini = leak_check);
@@ -30,7 +31,7 @@ static struct place place_new(void)
 {
     struct place p = {.root = "/tmp/orlop-dir-XXXXXX"};
 
-    cr_assert_not_null(mkdtemp(p.root));
+    temp_dir_make(p.root);
     snprintf(p.data, sizeof p.data, "%s/data", p.root);
     snprintf(p.wal, sizeof p.wal, "%s/log", p.root);
     return p;
@@ -39,7 +40,7 @@ static struct place place_new(void)
 static void place_remove(struct place *p)
 {
     data_dir_close(p->m);
-    run(p, "rm -rf $ROOT");
+    temp_dir_remove(p->root);
 }
 
 static err_t open_place(struct place *p, bool own_wal)

@@ -1,8 +1,8 @@
 if criterion_dep.found()
-    net_fixture_lib = static_library('net_fixture', 'net_fixture.c', 'test_certs.c',
-        dependencies: [net_dep, nghttp2_dep, ssl_dep, crypto_dep, thread_dep],
+    net_fixture_lib = static_library('net_fixture', 'net_fixture.c',
+        dependencies: [net_dep, nghttp2_dep, test_certs_dep, thread_dep],
         c_args: ['-Wno-conversion'])
-    net_fixture_dep = declare_dependency(link_with: net_fixture_lib, dependencies: [net_dep, client_dep, nghttp2_dep, ssl_dep, crypto_dep])
+    net_fixture_dep = declare_dependency(link_with: net_fixture_lib, dependencies: [net_dep, client_dep, nghttp2_dep, test_certs_dep])
 else
     net_fixture_dep = []
 endif
@@ -96,7 +96,7 @@ unit_tests = [
 if criterion_dep.found()
     foreach t : unit_tests
         name = fs.stem(t[0])
-        test(name, executable(name, t[0], 'leak_check.c', dependencies: t[1] + [criterion_dep],
+        test(name, executable(name, t[0], 'leak_check.c', dependencies: t[1] + [criterion_dep, test_lib_dep],
             c_args: ['-Wno-missing-prototypes', '-Wno-shadow', '-Wno-conversion']),
             suite: 'unit', timeout: 300, args: ['--jobs', '1'])
     endforeach

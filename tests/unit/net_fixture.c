@@ -14,8 +14,10 @@
 
 #include "base/mem.h"
 #include "server/net/relay.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/until.h"
 
-enum { WAIT_MS = 30000, PORT_TRIES = 50 };
+enum { PORT_TRIES = 50 };
 
 struct net_fixture {
     struct runtime *r;    /* of the handlers, and */
@@ -101,7 +103,7 @@ static void on_unary(struct grpc_call *c, struct bytes m)
     } else if (is(m, "hold")) {
         return;
     } else if (m.len == 8 && memcmp(m.data, "nap", 3) == 0) { /* "napNNNNN": the loop stands still, in ms */
-        usleep((useconds_t)number_of(m) * 1000);
+        let_pass_ms(number_of(m));
         grpc_call_finish(c, GRPC_OK, "");
     } else if (is(m, "token")) {
         meta = grpc_call_metadata(c, "token");
@@ -453,8 +455,7 @@ struct net_fixture *net_fixture_start(const struct net_fixture_options *o)
     pthread_mutex_init(&f->mutex, NULL);
     f->logger = (struct logger){.level = LOG_DEBUG, .write = write_log};
     snprintf(f->dir, sizeof f->dir, "/tmp/orlop-net-XXXXXX");
-    if (mkdtemp(f->dir) == NULL)
-        abort();
+    temp_dir_make(f->dir);
     f->is_unix = strncmp(scheme, "unix", 4) == 0;
     lo.url = f->url;
     lo.reuse_address = true;
@@ -491,23 +492,23 @@ void net_fixture_close(struct net_fixture *f, uint64_t grace_ms)
     pthread_mutex_unlock(&f->mutex);
 }
 
+static bool is_closed_now(struct net_fixture *f)
+{
+    bool closed;
+
+    pthread_mutex_lock(&f->mutex);
+    closed = f->closed;
+    pthread_mutex_unlock(&f->mutex);
+    return closed;
+}
+
 bool net_fixture_is_closed(struct net_fixture *f)
 {
-    bool closed = false;
-
-    for (int i = 0; i < WAIT_MS && !closed; i++) {
-        usleep(1000);
-        pthread_mutex_lock(&f->mutex);
-        closed = f->closed;
-        pthread_mutex_unlock(&f->mutex);
-    }
-    return closed;
+    return EVENTUALLY(is_closed_now(f));
 }
 
 void net_fixture_stop(struct net_fixture *f)
 {
-    char path[128];
-
     pthread_mutex_lock(&f->mutex);
     f->want_stop = true;
     pthread_mutex_unlock(&f->mutex);
@@ -522,9 +523,7 @@ void net_fixture_stop(struct net_fixture *f)
     if (f->relay != NULL)
         runtime_free(f->near);
     relay_free(f->relay);
-    snprintf(path, sizeof path, "%s/s", f->dir);
-    unlink(path);
-    rmdir(f->dir);
+    temp_dir_remove(f->dir);
     pthread_mutex_destroy(&f->mutex);
     buf_deinit(&f->log);
     mem_free(f->log_copy);
@@ -546,17 +545,18 @@ struct net_counters net_fixture_counters(struct net_fixture *f)
     return n;
 }
 
+static int counter_at(struct net_fixture *f, size_t offset)
+{
+    const struct net_counters now = net_fixture_counters(f);
+    int value;
+
+    memcpy(&value, (const char *)&now + offset, sizeof value);
+    return value;
+}
+
 bool net_fixture_wait(struct net_fixture *f, size_t offset, int n)
 {
-    for (int i = 0; i < WAIT_MS; i++) {
-        struct net_counters now = net_fixture_counters(f);
-        int value;
-        memcpy(&value, (const char *)&now + offset, sizeof value);
-        if (value >= n)
-            return true;
-        usleep(1000);
-    }
-    return false;
+    return EVENTUALLY(counter_at(f, offset) >= n);
 }
 
 const char *net_fixture_log(struct net_fixture *f)
@@ -581,19 +581,18 @@ static int polls_of(struct net_fixture *f)
 }
 
 /* The loop's thread copies numbers every 5 ms, when it has a processor. */
-static void let_loop_turn(struct net_fixture *f)
+void net_fixture_let_loop_turn(struct net_fixture *f)
 {
     int enough = polls_of(f) + 4;
 
-    for (int i = 0; i < WAIT_MS && polls_of(f) < enough; i++)
-        usleep(1000);
+    (void)EVENTUALLY(polls_of(f) >= enough);
 }
 
 struct net_stats net_fixture_stats(struct net_fixture *f)
 {
     struct net_stats s;
 
-    let_loop_turn(f);
+    net_fixture_let_loop_turn(f);
     pthread_mutex_lock(&f->mutex);
     s = f->stats;
     pthread_mutex_unlock(&f->mutex);
@@ -604,7 +603,7 @@ struct grpc_method_stats net_fixture_method_stats(struct net_fixture *f, const c
 {
     struct grpc_method_stats s = {0};
 
-    let_loop_turn(f);
+    net_fixture_let_loop_turn(f);
     pthread_mutex_lock(&f->mutex);
     for (size_t i = 0; i < ARRAY_LEN(methods); i++) {
         if (strcmp(methods[i].name, name) == 0)
@@ -659,7 +658,7 @@ void peer_send_slowly(struct peer *p, struct bytes b, size_t chunk)
         size_t n = b.len < chunk ? b.len : chunk;
         peer_send(p, bytes_of(b.data, n));
         b = bytes_of(b.data + n, b.len - n);
-        usleep(200); /* so that the server reads the pieces one by one, mostly */
+        let_pass_us(200); /* so that the server reads the pieces one by one, mostly */
     }
 }
 
@@ -889,13 +888,13 @@ const char *peer_read(struct peer *p, const char *until, int ms)
         p->in.len += (size_t)n;
         note_frames(p);
         if (p->pause_us > 0)
-            usleep(p->pause_us);
+            let_pass_us(p->pause_us);
     }
 }
 
 const char *peer_await(struct peer *p, const char *until)
 {
-    return peer_read(p, until, WAIT_MS);
+    return peer_read(p, until, UNTIL_MS);
 }
 
 void peer_forget(struct peer *p)

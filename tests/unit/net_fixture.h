@@ -42,6 +42,8 @@ const char *net_fixture_url(const struct net_fixture *f);
 struct net_counters net_fixture_counters(struct net_fixture *f);
 /* Waits patiently until a counter, at `offset` of net_counters, is at least `n`. */
 bool net_fixture_wait(struct net_fixture *f, size_t offset, int n);
+/* Returns after the loop has made a few more turns. */
+void net_fixture_let_loop_turn(struct net_fixture *f);
 /* what was logged so far, copied; valid until the next call */
 const char *net_fixture_log(struct net_fixture *f);
 struct net_stats net_fixture_stats(struct net_fixture *f);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 #include "tests/unit/net_fixture.h"
 
@@ -106,7 +107,7 @@ Test(net_limits, pings_beside_answers_are_forgiven_and_slow_ones_allowed)
     }
     p.show_all = true;
     for (int i = 0; i < 8; i++) { /* slower than the minimum */
-        usleep(30000);
+        let_pass_ms(30);
         ping_and_wait(&p);
         cr_expect(strstr((char *)p.text.data, "GOAWAY") == NULL);
     }

@@ -16,12 +16,14 @@
 #include "raft/raft_codec.h"
 #include "server/net/tls_peer.h"
 #include "server/peers/peers_private.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/test_certs.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
-#include "tests/unit/test_certs.h"
 
 TestSuite(peers, .fini = leak_check, .timeout = 120);
 
-enum { CLUSTER = 0xc1, MEMBERS_MAX = 3, WAIT_MS = 40000, ASK_MS = 30000 };
+enum { CLUSTER = 0xc1, MEMBERS_MAX = 3, ASK_MS = 30000 };
 
 struct server {
     struct world *w;
@@ -148,10 +150,10 @@ static struct world *world_new(const char *scheme)
     struct runtime_options o = {.logger = &w->logger, .worker = {.run = stage_run, .done = stage_done}};
 
     w->scheme = scheme;
-    w->timeout_ms = WAIT_MS; /* all members stand still together, and would take that for the others' silence */
+    w->timeout_ms = UNTIL_MS; /* all members stand still together, and would take that for the others' silence */
     w->logger = (struct logger){.level = LOG_DEBUG, .write = write_log};
     snprintf(w->dir, sizeof w->dir, "/tmp/orlop-peers-XXXXXX");
-    cr_assert_not_null(mkdtemp(w->dir));
+    temp_dir_make(w->dir);
     cr_assert_eq(runtime_new(&o, &w->r), OK);
     return w;
 }
@@ -239,25 +241,18 @@ static void turn(struct world *w)
     runtime_timer_free(t);
 }
 
-static uint64_t clock_ms(void)
-{
-    return runtime_fresh_ns() / 1000000;
-}
-
-#define UNTIL(w, condition)                                                                                            \
+#define TURN_UNTIL(w, condition)                                                                                       \
     do {                                                                                                               \
-        uint64_t end_ = clock_ms() + WAIT_MS;                                                                          \
-        while (!(condition) && clock_ms() < end_)                                                                      \
-            turn(w);                                                                                                   \
+        const bool held_ = EVENTUALLY_BY(turn(w), condition);                                                          \
         *buf_reserve(&(w)->log, 1) = '\0';                                                                             \
-        cr_assert(condition, "%s: %s", #condition, (const char *)(w)->log.data);                                       \
+        cr_assert(held_, "%s: %s", #condition, (const char *)(w)->log.data);                                           \
     } while (0)
 
 static void turn_for(struct world *w, uint64_t ms)
 {
-    uint64_t end = clock_ms() + ms;
+    uint64_t end = monotonic_ms() + ms;
 
-    while (clock_ms() < end)
+    while (monotonic_ms() < end)
         turn(w);
 }
 
@@ -278,15 +273,12 @@ static void close_member(struct world *w, uint64_t id)
 
 static void world_end(struct world *w)
 {
-    char command[128];
-
     for (size_t id = 1; id <= MEMBERS_MAX; id++) {
         if (w->members[id].p != NULL)
             close_member(w, id);
     }
     runtime_free(w->r);
-    snprintf(command, sizeof command, "rm -rf %s", w->dir);
-    cr_assert_eq(system(command), 0);
+    temp_dir_remove(w->dir);
     buf_deinit(&w->log);
     mem_free(w);
 }
@@ -346,7 +338,7 @@ Test(peers, streams_are_opened_both_ways_and_carry_messages)
     struct server *b = &w->members[2];
     uint64_t index = 0;
 
-    UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
     cr_expect_eq(stats(w, 1, 2).incarnation, 102u);
     cr_expect_str_eq(stats(w, 1, 2).capabilities, "snapshot-pull");
     for (size_t i = 0; i < 50; i++) {
@@ -355,7 +347,7 @@ Test(peers, streams_are_opened_both_ways_and_carry_messages)
         index += count;
         send_one(w, heartbeat(1, 2, i));
     }
-    UNTIL(w, b->got.count == 100);
+    TURN_UNTIL(w, b->got.count == 100);
     index = 0;
     for (size_t i = 0, n = 0; i < 100; i++) {
         const struct raft_message *m = &b->got.items[i];
@@ -410,15 +402,15 @@ static void random_traffic(struct world *w, size_t rounds)
         if (prng_below(&r, 20) == 0)
             turn(w);
     }
-    UNTIL(w, got_by_all(w) == rounds);
+    TURN_UNTIL(w, got_by_all(w) == rounds);
 }
 
 Test(peers, three_members_exchange_everything_in_order)
 {
     struct world *w = cluster_of(3, NULL);
 
-    UNTIL(w, connected(w, 1, 2) && connected(w, 2, 3) && connected(w, 3, 1) && connected(w, 1, 3) &&
-                 connected(w, 2, 1) && connected(w, 3, 2));
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 3) && connected(w, 3, 1) && connected(w, 1, 3) &&
+                      connected(w, 2, 1) && connected(w, 3, 2));
     cr_expect_eq(peers_active(w->members[1].p), 2u);
     random_traffic(w, 5000);
     world_end(w);
@@ -435,9 +427,9 @@ Test(peers, members_of_one_machine_may_meet_at_paths)
     }
     introduce(w, 1, 2);
     introduce(w, 2, 1);
-    UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
     send_one(w, append(1, 2, 0, 3, 100000));
-    UNTIL(w, w->members[2].got.count == 1);
+    TURN_UNTIL(w, w->members[2].got.count == 1);
     world_end(w);
 }
 
@@ -454,9 +446,9 @@ Test(peers, who_has_no_stream_to_us_hears_by_post_and_can_be_answered)
     introduce(w, 1, 2); /* 2 does not know 1 */
     send_one(w, heartbeat(1, 2, 7));
     send_one(w, append(1, 2, 5, 2, 100000));
-    UNTIL(w, b->got.count == 2);
+    TURN_UNTIL(w, b->got.count == 2);
     send_one(w, heartbeat(2, 1, 8));
-    UNTIL(w, a->got.count == 1);
+    TURN_UNTIL(w, a->got.count == 1);
     cr_expect_eq(a->got.items[0].commit, 8u);
     cr_expect(log_has(w, "the peer refuses with 404"));
     cr_expect_eq(peers_stats(b->p, NULL, 0), 0u, "a sender that nobody added is not a member");
@@ -468,22 +460,22 @@ Test(peers, a_member_that_dies_is_unreachable_and_found_again)
     struct world *w = cluster_of(2, NULL);
     uint64_t since;
 
-    UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
     since = stats(w, 1, 2).active_since_ms;
     close_member(w, 2);
-    UNTIL(w, !stats(w, 1, 2).active);
+    TURN_UNTIL(w, !stats(w, 1, 2).active);
     cr_expect_eq(stats(w, 1, 2).active_since_ms, 0u);
     send_one(w, heartbeat(1, 2, 1));
-    UNTIL(w, w->members[1].unreachable > 0);
+    TURN_UNTIL(w, w->members[1].unreachable > 0);
     turn_for(w, 50);
     open_member(w, 2, NULL);
     start_member(w, 2);
     introduce(w, 2, 1);
-    UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
     cr_expect_gt(stats(w, 1, 2).active_since_ms, since);
     cr_expect_eq(stats(w, 1, 2).disconnects, 1u);
     send_one(w, heartbeat(1, 2, 9));
-    UNTIL(w, w->members[2].got.count == 1);
+    TURN_UNTIL(w, w->members[2].got.count == 1);
     world_end(w);
 }
 
@@ -491,17 +483,17 @@ Test(peers, a_cut_cable_drops_everything_until_it_is_mended)
 {
     struct world *w = cluster_of(2, NULL);
 
-    UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
     peers_cut(w->members[1].p, 2);
     send_one(w, heartbeat(1, 2, 1));
     send_one(w, heartbeat(2, 1, 1));
-    UNTIL(w, w->members[1].unreachable > 0 && !stats(w, 2, 1).active);
+    TURN_UNTIL(w, w->members[1].unreachable > 0 && !stats(w, 2, 1).active);
     turn_for(w, 300);
     cr_expect(w->members[1].got.count == 0 && w->members[2].got.count == 0);
     peers_connect(w->members[1].p, 2);
-    UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
     send_one(w, heartbeat(1, 2, 2));
-    UNTIL(w, w->members[2].got.count == 1);
+    TURN_UNTIL(w, w->members[2].got.count == 1);
     world_end(w);
 }
 
@@ -510,7 +502,7 @@ Test(peers, probes_measure_the_round_trip_and_the_clocks)
     struct world *w = cluster_of(2, NULL);
     struct peer_stats s;
 
-    UNTIL(w, stats(w, 1, 2).round_trip_ns > 0);
+    TURN_UNTIL(w, stats(w, 1, 2).round_trip_ns > 0);
     s = stats(w, 1, 2);
     cr_expect_lt(s.round_trip_ns, 10000000000u);
     cr_expect(s.clock_difference_ns > -5000000000 && s.clock_difference_ns < 5000000000, "%lld",
@@ -568,7 +560,7 @@ Test(peers, requests_reach_the_handler_and_its_answer_comes_back)
     open_member(w, 2, NULL);
     start_member(w, 2);
     ask(w, &h, 0, w->members[2].url, "/members?x=1", 0); /* before we are anybody */
-    UNTIL(w, h.count == 1);
+    TURN_UNTIL(w, h.count == 1);
     cr_expect_eq(h.status, 200);
     cr_expect_str_eq(h.text, "POST /members?x=1 from=0 auth=token body=the body");
     cr_expect_eq(h.cluster, (uint64_t)CLUSTER);
@@ -577,14 +569,14 @@ Test(peers, requests_reach_the_handler_and_its_answer_comes_back)
     for (size_t i = 0; i < ARRAY_LEN(many); i++)
         ask(w, &many[i], 2, NULL, "/again", 0);
     for (size_t i = 0; i < ARRAY_LEN(many); i++) {
-        UNTIL(w, many[i].count == 1);
+        TURN_UNTIL(w, many[i].count == 1);
         cr_expect_str_eq(many[i].text, "POST /again? from=1 auth=token body=the body");
     }
     ask(w, &h, 2, NULL, "/big", 0);
-    UNTIL(w, h.count == 1);
+    TURN_UNTIL(w, h.count == 1);
     cr_expect_eq(h.len, 1u << 20);
     ask(w, &h, 2, NULL, "/big", 1000);
-    UNTIL(w, h.count == 1);
+    TURN_UNTIL(w, h.count == 1);
     cr_expect(h.status == 0 && strstr(h.text, "larger") != NULL, "%s", h.text);
     world_end(w);
 }
@@ -615,10 +607,10 @@ Test(peers, names_are_resolved_and_a_slow_resolver_is_not_asked_too_often)
         ask(w, &many[i], 0, name, "/x", 0);
         cr_expect_leq(w->members[1].p->links.lookup_count, 2u);
     }
-    UNTIL(w, h.count == 1);
+    TURN_UNTIL(w, h.count == 1);
     cr_expect_eq(h.status, 200, "%s", h.text);
     for (size_t i = 0; i < ARRAY_LEN(many); i++) {
-        UNTIL(w, many[i].count == 1);
+        TURN_UNTIL(w, many[i].count == 1);
         cr_expect_eq(many[i].status, 0);
     }
     ask(w, &many[0], 0, "http://somewhere.invalid:1", "/x", 0);
@@ -636,26 +628,26 @@ Test(peers, a_request_that_cannot_be_answered_says_why)
     open_member(w, 2, NULL);
     start_member(w, 2);
     ask(w, &h, 77, NULL, "/x", 0);
-    UNTIL(w, h.count == 1);
+    TURN_UNTIL(w, h.count == 1);
     cr_expect_str_eq(h.text, "no such peer");
     ask(w, &h, 0, "http://127.0.0.1:1", "/x", 0);
-    UNTIL(w, h.count == 1);
+    TURN_UNTIL(w, h.count == 1);
     cr_expect_str_eq(h.text, "Connection refused");
     ask(w, &h, 0, "ftp://127.0.0.1:1", "/x", 0);
-    UNTIL(w, h.count == 1);
+    TURN_UNTIL(w, h.count == 1);
     ask(w, &h, 0, "https://127.0.0.1:1", "/x", 0);
-    UNTIL(w, h.count == 1);
+    TURN_UNTIL(w, h.count == 1);
     cr_expect(strstr(h.text, "without TLS") != NULL, "%s", h.text);
     w->ask_ms = 1000;
     ask(w, &h, 0, w->members[2].url, "/hold", 0);
-    UNTIL(w, w->members[2].held != NULL);
-    UNTIL(w, h.count == 1);
+    TURN_UNTIL(w, w->members[2].held != NULL);
+    TURN_UNTIL(w, h.count == 1);
     cr_expect_str_eq(h.text, "no answer in time");
     peer_request_reply(w->members[2].held, 200, NULL, "", (struct bytes){0}); /* into the void */
     w->members[2].held = NULL;
     w->ask_ms = 0;
     ask(w, &h, 0, w->members[2].url, "/hold", 0);
-    UNTIL(w, w->members[2].held != NULL);
+    TURN_UNTIL(w, w->members[2].held != NULL);
     close_member(w, 1); /* with a request under way */
     cr_expect_eq(h.count, 1);
     cr_expect_eq(h.status, 0);
@@ -674,9 +666,9 @@ Test(peers, a_connection_that_the_other_side_closed_meanwhile_is_no_failure)
     start_member(w, 2);
     for (int i = 0; i < 3; i++) {
         ask(w, &h, 0, w->members[2].url, "/x", 0);
-        UNTIL(w, h.count == 1);
+        TURN_UNTIL(w, h.count == 1);
         cr_expect_eq(h.status, 200, "%s", h.text);
-        usleep(i == 0 ? 0 : 1500000); /* nothing runs: both ends wake with the close pending */
+        let_pass_ms(i == 0 ? 0 : 1500); /* nothing runs: both ends wake with the close pending */
     }
     world_end(w);
 }
@@ -697,9 +689,9 @@ static int dial_raw(struct world *w, uint64_t id)
 /* Reads while the loop turns, until `until` is there or the other side closes. */
 static void read_raw(struct world *w, int fd, const char *until, struct buf *in)
 {
-    uint64_t end = clock_ms() + WAIT_MS;
+    uint64_t end = monotonic_ms() + UNTIL_MS;
 
-    while (clock_ms() < end) {
+    while (monotonic_ms() < end) {
         ssize_t n = recv(fd, buf_reserve(in, 65537), 65536, 0);
         if (n > 0)
             in->len += (size_t)n;
@@ -902,13 +894,13 @@ Test(peers, a_reader_that_does_not_read_costs_a_bounded_queue)
     cr_assert_eq(peers_set(a->p, 7, urls, 1), OK);
     fd = dial_raw(w, 1);
     cr_assert_eq(send(fd, get, sizeof get - 1, 0), (ssize_t)(sizeof get - 1));
-    UNTIL(w, stats(w, 1, 7).writable_append);
+    TURN_UNTIL(w, stats(w, 1, 7).writable_append);
     for (uint64_t i = 0; i < 200; i++)
         send_one(w, append(1, 7, i, 1, 1 << 20));
-    UNTIL(w, a->unreachable > 0);
+    TURN_UNTIL(w, a->unreachable > 0);
     cr_expect_leq(peers_find(a->p, 7)->out[PEER_STREAM_APPEND]->l->out.bytes, (size_t)PEER_QUEUE_BYTES_MAX + (2 << 20));
     /* five seconds without a read: the connection is given up */
-    UNTIL(w, !stats(w, 1, 7).writable_append);
+    TURN_UNTIL(w, !stats(w, 1, 7).writable_append);
     close(fd);
     for (size_t i = 0; i < 3; i++)
         turn(w);
@@ -919,10 +911,10 @@ Test(peers, many_small_messages_are_bounded_too)
 {
     struct world *w = cluster_of(2, NULL);
 
-    UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
     for (uint64_t i = 0; i < PEER_MESSAGES_MAX + 100; i++)
         send_one(w, heartbeat(1, 2, i));
-    UNTIL(w, w->members[2].got.count >= PEER_MESSAGES_MAX - 10 && w->members[1].unreachable == 1);
+    TURN_UNTIL(w, w->members[2].got.count >= PEER_MESSAGES_MAX - 10 && w->members[1].unreachable == 1);
     cr_expect_leq(w->members[2].got.count, (size_t)PEER_MESSAGES_MAX);
     world_end(w);
 }
@@ -949,11 +941,11 @@ static struct false_peer false_peer_new(void)
 /* Waits for a GET of the given stream; others are closed. */
 static void false_peer_accept(struct world *w, struct false_peer *f, const char *stream, struct buf *request)
 {
-    uint64_t end = clock_ms() + WAIT_MS;
+    uint64_t end = monotonic_ms() + UNTIL_MS;
 
     if (f->fd >= 0)
         close(f->fd);
-    while (clock_ms() < end) {
+    while (monotonic_ms() < end) {
         int fd = accept(f->listener, NULL, NULL);
         turn(w);
         if (fd < 0)
@@ -1013,15 +1005,14 @@ Test(peers, a_stream_that_breaks_the_rules_is_dropped_and_dialled_again)
         cr_expect_not_null(strstr((char *)request.data, "X-Raft-To: 7\r\n"));
         cr_expect_not_null(strstr((char *)request.data, "X-Orlop-Incarnation: 65\r\n"));
         cr_assert_eq(send(f.fd, wrongs[i].bytes, wrongs[i].len, MSG_NOSIGNAL), (ssize_t)wrongs[i].len);
-        for (uint64_t end = clock_ms() + WAIT_MS; !log_has(w, wrongs[i].log) && clock_ms() < end;)
-            turn(w);
-        cr_assert(log_has(w, wrongs[i].log), "%s: %s", wrongs[i].name, (const char *)w->log.data);
+        cr_assert(EVENTUALLY_BY(turn(w), log_has(w, wrongs[i].log)), "%s: %s", wrongs[i].name,
+                  (const char *)w->log.data);
         buf_clear(&w->log);
     }
     cr_expect_eq(w->members[1].got.count, 0u);
     false_peer_accept(w, &f, "/raft/stream/message/", &request);
     cr_assert_gt(send(f.fd, ACCEPTED "e\r\n\0\0\0\0\0\0\0\6\x08\x08\x10\x01\x18\x07\r\n", sizeof ACCEPTED + 18, 0), 0);
-    UNTIL(w, w->members[1].got.count == 1);
+    TURN_UNTIL(w, w->members[1].got.count == 1);
     buf_deinit(&request);
     close(f.fd);
     close(f.listener);
@@ -1041,8 +1032,8 @@ Test(peers, a_silent_stream_is_given_up)
     cr_assert_eq(peers_set(w->members[1].p, 7, urls, 1), OK);
     false_peer_accept(w, &f, "/raft/stream/message/", &request);
     cr_assert_gt(send(f.fd, ACCEPTED, sizeof ACCEPTED - 1, 0), 0);
-    UNTIL(w, stats(w, 1, 7).active);
-    UNTIL(w, !stats(w, 1, 7).active);
+    TURN_UNTIL(w, stats(w, 1, 7).active);
+    TURN_UNTIL(w, !stats(w, 1, 7).active);
     cr_expect(log_has(w, "nothing was received for too long"));
     buf_deinit(&request);
     close(f.fd);
@@ -1061,7 +1052,7 @@ Test(peers, keep_alives_keep_an_idle_pair_together)
         start_member(w, id);
         introduce(w, id, 3 - id);
     }
-    UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
     turn_for(w, 7000);
     cr_expect(connected(w, 1, 2) && stats(w, 1, 2).disconnects == 0);
     cr_expect_eq(w->members[1].got.count, 0u);
@@ -1072,9 +1063,9 @@ Test(peers, a_removed_member_hears_so_by_its_stream_and_by_its_messages)
 {
     struct world *w = cluster_of(3, NULL);
 
-    UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
     peers_remove(w->members[1].p, 2);
-    UNTIL(w, w->members[2].removed == 1);
+    TURN_UNTIL(w, w->members[2].removed == 1);
     turn_for(w, 300);
     cr_expect_eq(w->members[2].removed, 1u, "once");
     cr_expect_eq(w->members[1].removed, 0u);
@@ -1082,7 +1073,7 @@ Test(peers, a_removed_member_hears_so_by_its_stream_and_by_its_messages)
      * removed. */
     peers_remove(w->members[1].p, 3);
     send_one(w, heartbeat(3, 1, 1));
-    UNTIL(w, w->members[3].removed == 1);
+    TURN_UNTIL(w, w->members[3].removed == 1);
     world_end(w);
 }
 
@@ -1097,13 +1088,10 @@ Test(peers, an_incarnation_that_is_refused_gets_no_stream)
     start_member(w, 2);
     introduce(w, 1, 2);
     introduce(w, 2, 1);
-    UNTIL(w, log_has(w, "the peer refuses with 412: incarnation mismatch"));
-    UNTIL(w, log_has(w, "error=incarnation mismatch"));
-    for (uint64_t end = clock_ms() + WAIT_MS; w->members[2].unreachable == 0 && clock_ms() < end;) {
-        send_one(w, heartbeat(2, 1, 1)); /* now and then into a stream that is just being refused */
-        turn(w);
-    }
-    cr_expect_gt(w->members[2].unreachable, 0u);
+    TURN_UNTIL(w, log_has(w, "the peer refuses with 412: incarnation mismatch"));
+    TURN_UNTIL(w, log_has(w, "error=incarnation mismatch"));
+    /* now and then into a stream that is just being refused */
+    UNTIL_BY((send_one(w, heartbeat(2, 1, 1)), turn(w)), w->members[2].unreachable > 0);
     cr_expect(!stats(w, 1, 2).active && !stats(w, 2, 1).active);
     cr_expect_eq(w->members[1].got.count, 0u);
     world_end(w);
@@ -1178,14 +1166,14 @@ Test(peers, members_with_certificates_of_one_ca_talk)
     one.allowed_cns = names;
     one.allowed_cn_count = 2;
     pair(w, &one, &two);
-    UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
     for (uint64_t i = 0; i < 40; i++)
         send_one(w, append(1, 2, i, 1, 300000));
-    UNTIL(w, w->members[2].got.count == 40);
+    TURN_UNTIL(w, w->members[2].got.count == 40);
     for (uint64_t i = 0; i < 40; i++)
         cr_assert_eq(w->members[2].got.items[i].entries.items[0].data.data[299999], (uint8_t)i);
     ask(w, &h, 0, w->members[2].url, "/big", 0);
-    UNTIL(w, h.count == 1);
+    TURN_UNTIL(w, h.count == 1);
     cr_expect_eq(h.len, 1u << 20);
     world_end(w);
     test_ca_free(&ca);
@@ -1201,8 +1189,8 @@ Test(peers, certificates_that_do_not_fit_are_refused_on_both_sides)
     bad.allowed_cns = names;
     bad.allowed_cn_count = 1;
     pair(w, &bad, &good);
-    UNTIL(w, log_has(w, "rejected connection on peer endpoint"));
-    UNTIL(w, log_has(w, "client certificate authentication failed"));
+    TURN_UNTIL(w, log_has(w, "rejected connection on peer endpoint"));
+    TURN_UNTIL(w, log_has(w, "client certificate authentication failed"));
     cr_expect(!stats(w, 1, 2).active && !stats(w, 2, 1).active);
     world_end(w);
 
@@ -1212,7 +1200,7 @@ Test(peers, certificates_that_do_not_fit_are_refused_on_both_sides)
     bad = good;
     bad.trusted_ca_file = path_in(w, "other.crt");
     pair(w, &good, &bad);
-    UNTIL(w, log_has(w, "failed to verify certificate"));
+    TURN_UNTIL(w, log_has(w, "failed to verify certificate"));
     turn_for(w, 300);
     cr_expect(!stats(w, 1, 2).active && !stats(w, 2, 1).active);
     world_end(w);
@@ -1265,9 +1253,9 @@ Test(peers, a_certificate_must_belong_to_the_address_it_comes_from)
                                  .skip_address_check = addresses[i].skip};
         pair(w, &o, &o);
         if (addresses[i].fits)
-            UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+            TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
         else
-            UNTIL(w, log_has(w, "the certificate of the peer does not belong to its address"));
+            TURN_UNTIL(w, log_has(w, "the certificate of the peer does not belong to its address"));
         cr_expect_eq(stats(w, 1, 2).active, addresses[i].fits, "%s", addresses[i].host);
         world_end(w);
         mem_free(cert);
@@ -1287,11 +1275,11 @@ Test(peers, long_requests_leave_a_connection_for_raft)
     introduce(w, 1, 2); /* 2 opens no streams to 1: messages go by POST */
     for (size_t i = 0; i < ARRAY_LEN(h); i++)
         ask(w, &h[i], 2, NULL, "/wait", 0);
-    UNTIL(w, w->members[2].held_count >= (size_t)PEER_PARALLEL_MAX - 1);
+    TURN_UNTIL(w, w->members[2].held_count >= (size_t)PEER_PARALLEL_MAX - 1);
     turn_for(w, 100);
     cr_expect_eq(w->members[2].held_count, (size_t)PEER_PARALLEL_MAX - 1);
     send_one(w, heartbeat(1, 2, 1));
-    UNTIL(w, w->members[2].got.count == 1);
+    TURN_UNTIL(w, w->members[2].got.count == 1);
     world_end(w);
 }
 
@@ -1317,9 +1305,9 @@ Test(peers, members_can_make_their_own_certificates)
     cr_expect_eq(before.st_ino, after.st_ino, "what is there is used");
     cr_expect_eq(tls_self_signed("/proc/no", hosts, 3, 1, report, sizeof report, &again_cert, &again_key), ERR_IO);
     pair(w, &o[0], &o[1]);
-    UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+    TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
     send_one(w, heartbeat(1, 2, 4));
-    UNTIL(w, w->members[2].got.count == 1);
+    TURN_UNTIL(w, w->members[2].got.count == 1);
     world_end(w);
     for (size_t i = 0; i < 2; i++) {
         mem_free(cert[i]);

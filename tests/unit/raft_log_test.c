@@ -10,6 +10,7 @@
 #include "storage/raft_log.h"
 #include "storage/raft_log_walk.h"
 #include "tests/fake/disk_memory.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 TestSuite(raft_log, .fini = leak_check);
@@ -131,7 +132,8 @@ Test(raft_log, a_large_append_leaves_no_large_buffers)
 {
     enum { ENTRIES = 20000, DATA = 100, MEMORY_MAX = 1024 * 1024 };
     char dir[] = "/tmp/orlop-log-XXXXXX";
-    struct raft_log_options o = {.disk = disk_posix_new(mkdtemp(dir)), .dir = "wal", .member_id = 7, .cluster_id = 9};
+    struct raft_log_options o = {
+        .disk = disk_posix_new(temp_dir_make(dir)), .dir = "wal", .member_id = 7, .cluster_id = 9};
     struct raft_log_entry *entries = mem_zalloc(ENTRIES * sizeof *entries);
     struct raft_log_write w = {.entries = entries, .entry_count = ENTRIES, .state = {1, 7, 0}, .number = 1};
     static const uint8_t data[DATA];
@@ -148,7 +150,7 @@ Test(raft_log, a_large_append_leaves_no_large_buffers)
     mem_free(entries);
     cr_expect_eq(dir_remove_all(o.disk, ".", "wal"), OK);
     disk_destroy(o.disk);
-    rmdir(dir);
+    temp_dir_remove(dir);
 }
 
 /* --- files by name --- */

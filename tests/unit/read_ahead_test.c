@@ -10,6 +10,8 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "storage/kv_backend.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 
 enum { MIB = 1 << 20, TABLE_MIB = 24, VALUE_BYTES = 4096, SLACK_MIB = 8, STARTS_MAX = 100 };
@@ -87,7 +89,7 @@ static void make_tables(void)
 {
     struct kv_backend *b;
 
-    cr_assert_not_null(mkdtemp(directory));
+    temp_dir_make(directory);
     b = open_tables(0);
     fill(b, KV_HISTORY);
     fill(b, KV_LATEST);
@@ -96,10 +98,7 @@ static void make_tables(void)
 
 static void remove_tables(void)
 {
-    char command[64];
-
-    snprintf(command, sizeof command, "rm -rf %s", directory);
-    cr_assert_eq(system(command), 0);
+    temp_dir_remove(directory);
     leak_check();
 }
 
@@ -114,7 +113,7 @@ static void expect_read(uint64_t allowed_mib, uint64_t wanted_mib)
     for (int start = 0; start < STARTS_MAX && mib < wanted_mib; start++) {
         struct kv_backend *const b = open_tables(allowed_mib);
 
-        usleep(500000);
+        let_pass_ms(500);
         b->ops->close(b);
         mib = cached_mib(POSIX_FADV_NORMAL);
     }

@@ -17,9 +17,11 @@
 #include "client/endpoints.h"
 #include "client/grpc/client_private.h"
 #include "client/orlop_private.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/test_certs.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 #include "tests/unit/net_fixture.h"
-#include "tests/unit/test_certs.h"
 
 TestSuite(remote, .fini = leak_check, .timeout = 60);
 
@@ -50,7 +52,7 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
     for (size_t i = 0; i < ARRAY_LEN(names) && !(hints->ai_flags & AI_NUMERICHOST); i++) {
         if (strcmp(names[i].name, host) != 0)
             continue;
-        usleep((useconds_t)names[i].after_ms * 1000);
+        let_pass_ms(names[i].after_ms);
         for (int a = 0; names[i].addresses[a] != NULL; a++) {
             if (real(names[i].addresses[a], port, &numeric, out) != 0)
                 return EAI_FAIL;
@@ -70,7 +72,7 @@ struct says { /* to every call */
     int reset;    /* with this HTTP/2 error code, +1; 0: not */
 };
 
-enum { CONNECTIONS_MAX = 16, PATIENCE = 3000 /* times 10 ms */ };
+enum { CONNECTIONS_MAX = 16 };
 
 struct server {
     struct says says;
@@ -197,8 +199,7 @@ static void *serve(void *arg)
     struct pollfd fds[CONNECTIONS_MAX + 1] = {{.fd = s->listener, .events = POLLIN}};
     int count = 0;
 
-    while (s->after != NULL && s->after->calls == 0 && !s->stopping)
-        usleep(1000);
+    UNTIL(s->after == NULL || s->after->calls != 0 || s->stopping);
     while (!s->stopping) {
         poll(fds, (nfds_t)count + 1, 10);
         for (int i = 0; i < count; i++) {
@@ -396,8 +397,7 @@ Test(remote, a_stream_that_the_server_ended_is_over)
         snprintf(both, sizeof both, "%s,%s", s.url, member.url);
         c = client_to(both, 0);
         watch = orlop_open(orlop_watch(c, S("k")), NULL, NULL);
-        for (int n = 0; n < PATIENCE && member.calls == 0; n++)
-            usleep(10000);
+        UNTIL(member.calls != 0);
         cr_expect(s.calls == 1 && member.calls == 1, "row %zu: %d, then %d", i, s.calls, member.calls);
         orlop_close(watch);
         orlop_client_free(c);
@@ -556,8 +556,7 @@ Test(remote, a_full_connection_gets_a_second_one)
     c = client_to(s.url, 0);
     for (int i = 0; i < 7; i++)
         orlop_open(orlop_watch(c, S("k")), NULL, NULL);
-    for (int n = 0; n < PATIENCE && s.calls < 7; n++)
-        usleep(10000);
+    UNTIL(s.calls >= 7);
     cr_expect_eq(s.calls, 7);
     cr_expect_eq(s.used, 4);
     s.says = (struct says)GRPC(.grpc_status = "5");
@@ -644,7 +643,7 @@ Test(remote, errors_that_others_left_with_openssl_are_theirs)
     const char *data;
     int flags;
 
-    cr_assert(mkdtemp(dir) != NULL);
+    temp_dir_make(dir);
     snprintf(ca_pem, sizeof ca_pem, "%s/ca", dir);
     snprintf(cert, sizeof cert, "%s/cert", dir);
     snprintf(key, sizeof key, "%s/key", dir);
@@ -663,5 +662,5 @@ Test(remote, errors_that_others_left_with_openssl_are_theirs)
     cr_expect_eq(ERR_get_error(), 0, "and nothing else");
     net_fixture_stop(f);
     test_ca_free(&ca);
-    unlink(ca_pem), unlink(cert), unlink(key), rmdir(dir);
+    temp_dir_remove(dir);
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "storage/rocksdb_memory.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 enum { MIB = 1 << 20, ROWS = 12000 };
@@ -131,15 +132,12 @@ static char directory[64];
 static void make_directory(void)
 {
     snprintf(directory, sizeof directory, "/tmp/orlop-rocksdb-memory-XXXXXX");
-    cr_assert_not_null(mkdtemp(directory));
+    temp_dir_make(directory);
 }
 
 static void remove_directory(void)
 {
-    char command[128];
-
-    snprintf(command, sizeof command, "rm -rf %s", directory);
-    cr_assert_eq(system(command), 0);
+    temp_dir_remove(directory);
     leak_check();
 }
 

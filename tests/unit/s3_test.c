@@ -13,6 +13,7 @@
 #include "base/digest.h"
 #include "base/mem.h"
 #include "server/backup/s3_private.h"
+#include "tests/lib/c/temp_dir.h"
 #include "tests/unit/leak_check.h"
 
 /* --- a store ----------------------------------------------------------------------------------------------------- */
@@ -149,7 +150,7 @@ static void set_up(void)
     char path[64];
 
     clearenv();
-    cr_assert_not_null(mkdtemp(home));
+    temp_dir_make(home);
     snprintf(path, sizeof path, "%s/.aws", home);
     cr_assert_eq(mkdir(path, 0700), 0);
     setenv("HOME", home, 1);
@@ -163,11 +164,8 @@ static void set_up(void)
 
 static void tear_down(void)
 {
-    char command[64];
-
     store_close();
-    snprintf(command, sizeof command, "rm -r %s", home);
-    cr_assert_eq(system(command), 0);
+    temp_dir_remove(home);
     leak_check();
 }
 

@@ -7,9 +7,10 @@
 
 #include "client/grpc/client_private.h"
 #include "server/net/tls.h"
+#include "tests/lib/c/test_certs.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 #include "tests/unit/net_fixture.h"
-#include "tests/unit/test_certs.h"
 
 TestSuite(tls, .fini = leak_check, .timeout = 60);
 
@@ -94,7 +95,7 @@ Test(tls, a_revoked_certificate_is_refused_from_the_moment_the_list_changes)
     test_crl_write(&made.ca, 99, made.crl_pem);
     f = start(&o);
     cr_expect_str_eq(ask(f, made.client_pem, made.client_key, "hello"), "hello");
-    usleep(20000); /* a new time of modification */
+    until_next_file_time();
     test_crl_write(&made.ca, 20, made.crl_pem);
     cr_expect_eq(ask(f, made.client_pem, made.client_key, "hello")[0], '!');
     cr_expect(strstr(net_fixture_log(f), "revoked") != NULL);
@@ -133,13 +134,13 @@ Test(tls, changed_files_are_picked_up_and_broken_ones_are_not)
     test_files_make(&made);
     f = start(&o);
     cr_expect_str_eq(ask(f, NULL, NULL, "hello"), "hello");
-    usleep(20000);
+    until_next_file_time();
     broken = fopen(made.cert_pem, "w");
     fputs("not a certificate", broken);
     fclose(broken);
     cr_expect_str_eq(ask(f, NULL, NULL, "hello"), "hello", "the old certificate goes on");
     cr_expect(strstr(net_fixture_log(f), "staying with the ones before") != NULL);
-    usleep(20000);
+    until_next_file_time();
     test_cert_write(&next, "server", 11, made.cert_pem, made.key_pem);
     cr_expect_eq(ask(f, NULL, NULL, "hello")[0], '!', "the client does not know the next CA");
     test_ca_write(&next, made.ca_pem);
@@ -187,11 +188,11 @@ Test(tls, a_second_connection_shows_the_ticket_of_the_first)
     cr_expect_str_eq(connect_as(loop, f, "localhost"), "again alice");
     cr_expect_str_eq(connect_as(loop, f, "127.0.0.1"), "new alice", "the certificate was judged for another name");
     cr_expect_str_eq(connect_as(loop, f, "elsewhere"), "out");
-    usleep(20000);
+    until_next_file_time();
     test_cert_write(&made.ca, "bob", 21, made.client_pem, made.client_key);
     cr_expect_str_eq(connect_as(loop, f, "localhost"), "new bob", "he has a new certificate");
     cr_expect_str_eq(connect_as(loop, f, "localhost"), "again bob");
-    usleep(20000);
+    until_next_file_time();
     test_ca_write(&other, made.ca_pem);
     cr_expect_str_eq(connect_as(loop, f, "localhost"), "out", "the client does not trust that CA any more");
     client_loop_free(loop);

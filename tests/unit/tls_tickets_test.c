@@ -9,8 +9,9 @@
 
 #include "server/net/tls_peer.h"
 #include "server/net/tls_private.h"
+#include "tests/lib/c/test_certs.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
-#include "tests/unit/test_certs.h"
 
 TestSuite(tls_tickets, .fini = leak_check, .timeout = 120);
 
@@ -156,15 +157,15 @@ Test(tls_tickets, none_outlives_the_trust_it_stands_for)
     t = open_server();
     c = new_client(0);
     cr_expect_str_eq(come(&c, t), "in");
-    usleep(20000); /* a new time of change */
+    until_next_file_time();
     test_crl_write(&made.ca, 20, made.crl_pem);
     cr_expect_str_eq(come(&c, t), "out", "revoked");
     cr_expect_str_eq(come(&c, t), "out", "whatever ticket he was given then");
-    usleep(20000);
+    until_next_file_time();
     test_crl_write(&made.ca, 99, made.crl_pem);
     cr_expect_str_eq(come(&c, t), "in", "and back, but not by a ticket");
     cr_expect_str_eq(come(&c, t), "in again");
-    usleep(20000);
+    until_next_file_time();
     test_ca_write(&other, made.ca_pem);
     cr_expect_str_eq(come(&c, t), "out", "his CA is gone");
     free_client(&c);
@@ -186,7 +187,7 @@ Test(tls_tickets, a_revoked_CA_on_the_way_gives_none_that_is_good)
     t = open_server();
     c = new_client(0);
     cr_expect_str_eq(come(&c, t), "in");
-    usleep(20000);
+    until_next_file_time();
     test_crl_write(&made.ca, 21, made.crl_pem);
     for (int i = 0; i < 3; i++) /* the ticket itself does not show that CA any more */
         cr_expect_str_eq(come(&c, t), "out");
@@ -204,7 +205,7 @@ static void renew_server(EVP_PKEY *key)
     fclose(f);
     X509_set_pubkey(x, key);
     X509_sign(x, made.ca.key, EVP_sha256());
-    usleep(20000);
+    until_next_file_time();
     f = fopen(made.cert_pem, "w");
     PEM_write_X509(f, x);
     fclose(f);
@@ -263,13 +264,13 @@ Test(tls_tickets, a_known_certificate_is_forgotten_with_the_trust_in_it)
     c = new_client(0);
     cr_expect_str_eq(come_anew(&c, t), "in");
     cr_expect_str_eq(come_anew(&c, t), "in");
-    usleep(20000);
+    until_next_file_time();
     test_crl_write(&made.ca, 20, made.crl_pem);
     cr_expect_str_eq(come_anew(&c, t), "out", "revoked");
-    usleep(20000);
+    until_next_file_time();
     test_crl_write(&made.ca, 99, made.crl_pem);
     cr_expect_str_eq(come_anew(&c, t), "in");
-    usleep(20000);
+    until_next_file_time();
     test_ca_write(&other, made.ca_pem);
     cr_expect_str_eq(come_anew(&c, t), "out", "its CA is gone");
     free_client(&c);
@@ -332,7 +333,8 @@ Test(tls_tickets, end_with_the_certificate)
 
     test_files_make(&made);
     t = open_server();
-    for (int seconds = 2; strcmp(first, "in") != 0 && seconds < 100; seconds *= 2) { /* a slow machine needs more */
+    for (int seconds = 2; strcmp(first, "in") != 0 && seconds < UNTIL_MS / 1000;
+         seconds *= 2) { /* a slow machine needs more */
         free_client(&c);
         end = time(NULL) + seconds;
         test_cert_write_until(&made.ca, "alice", 20, end, made.client_pem, made.client_key);
@@ -340,8 +342,7 @@ Test(tls_tickets, end_with_the_certificate)
         first = come(&c, t);
     }
     cr_expect_str_eq(first, "in");
-    while (time(NULL) <= end)
-        usleep(100000);
+    UNTIL(time(NULL) > end);
     cr_expect_str_eq(come(&c, t), "out");
     free_client(&c);
     tls_context_free(t);

@@ -10,8 +10,10 @@
 
 #include "base/trust.h"
 #include "server/net/tls_private.h"
+#include "tests/lib/c/temp_dir.h"
+#include "tests/lib/c/test_certs.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
-#include "tests/unit/test_certs.h"
 
 TestSuite(tls_trust, .fini = leak_check, .timeout = 60);
 
@@ -23,7 +25,7 @@ static void make_files(void)
     struct test_ca ca = test_ca_new("test CA");
 
     snprintf(dir, sizeof dir, "/tmp/orlop-trust-XXXXXX");
-    cr_assert_not_null(mkdtemp(dir));
+    temp_dir_make(dir);
     snprintf(ca_file, sizeof ca_file, "%s/ca.pem", dir);
     snprintf(cert_file, sizeof cert_file, "%s/cert.pem", dir);
     snprintf(key_file, sizeof key_file, "%s/live.key", dir);
@@ -35,11 +37,7 @@ static void make_files(void)
 
 static void remove_files(void)
 {
-    const char *const files[] = {ca_file, cert_file, key_file, other_file};
-
-    for (size_t i = 0; i < ARRAY_LEN(files); i++)
-        unlink(files[i]);
-    rmdir(dir);
+    temp_dir_remove(dir);
 }
 
 /* A new file takes the place of `file`: so it has another number, however soon it comes. */
@@ -172,7 +170,7 @@ Test(tls_trust, what_cannot_be_used_later_changes_nothing_and_is_named)
     cr_expect_neq(shown(t), first, "it is whole again");
 
     first = shown(t);
-    usleep(20000);
+    until_next_file_time();
     cr_assert_eq(chmod(key_file, 0640), 0);
     tls_reload_if_changed(t);
     cr_expect_neq(shown(t), first, "perhaps it may be read from now on");

@@ -9,6 +9,7 @@
 
 #include "client/orlop_private.h"
 #include "proto/wire.h"
+#include "tests/lib/c/until.h"
 
 #define S orlop_str
 
@@ -88,11 +89,7 @@ static inline struct orlop_client *client_of(struct server *f, size_t members, c
 /* Steps until call number `n` (from 0) has been started. */
 static inline struct transport_call *await(struct orlop_client *c, struct server *f, int n)
 {
-    for (int i = 0; i < 30000 && f->count <= n; i++) {
-        orlop_client_step(c);
-        usleep(1000);
-    }
-    cr_assert_gt(f->count, n, "there is no call number %d", n);
+    cr_assert(f->count > n || EVENTUALLY((orlop_client_step(c), f->count > n)), "there is no call number %d", n);
     return &f->calls[n];
 }
 

@@ -1,13 +1,12 @@
-#include "tests/unit/test_certs.h"
+#include "tests/lib/c/test_certs.h"
 
 #include <assert.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
-#include "base/err.h"
+#include "tests/lib/c/temp_dir.h"
 
 static void set_name(X509_NAME *name, const char *cn)
 {
@@ -140,8 +139,7 @@ void test_crl_write(const struct test_ca *ca, long revoked_serial, const char *f
 void test_files_make(struct test_files *f)
 {
     snprintf(f->dir, sizeof f->dir, "/tmp/orlop-certs-XXXXXX");
-    if (mkdtemp(f->dir) == NULL)
-        abort();
+    temp_dir_make(f->dir);
     snprintf(f->ca_pem, sizeof f->ca_pem, "%s/ca", f->dir);
     snprintf(f->cert_pem, sizeof f->cert_pem, "%s/cert", f->dir);
     snprintf(f->key_pem, sizeof f->key_pem, "%s/key", f->dir);
@@ -157,10 +155,6 @@ void test_files_make(struct test_files *f)
 
 void test_files_remove(struct test_files *f)
 {
-    const char *const files[] = {f->ca_pem, f->cert_pem, f->key_pem, f->crl_pem, f->client_pem, f->client_key};
-
-    for (size_t i = 0; i < ARRAY_LEN(files); i++)
-        unlink(files[i]);
-    rmdir(f->dir);
+    temp_dir_remove(f->dir);
     test_ca_free(&f->ca);
 }
