@@ -1,10 +1,14 @@
 #include "base/allowance.h"
 
+#include <ctype.h>
 #include <sched.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "base/min.h"
 
 enum { PATH_BYTES = 4096, LINE_BYTES = 4096 };
 
@@ -26,12 +30,36 @@ static int numbers_in(const char *folder, const char *name, long long *first, lo
     return count;
 }
 
-static uint64_t memory_of(const char *folder, bool is_version_1)
+static uint64_t bytes_in(const char *folder, const char *name)
 {
     long long bytes, unused;
-    int count = numbers_in(folder, is_version_1 ? "memory.limit_in_bytes" : "memory.max", &bytes, &unused);
 
-    return count < 1 || bytes < 0 ? UINT64_MAX : (uint64_t)bytes;
+    return numbers_in(folder, name, &bytes, &unused) < 1 || bytes < 0 ? UINT64_MAX : (uint64_t)bytes;
+}
+
+/* cgroup v1: the smallest limit of all ancestors, including those that a container cannot see. */
+static uint64_t hierarchical_limit(const char *folder)
+{
+    static const char name[] = "hierarchical_memory_limit ";
+    char path[PATH_BYTES], line[LINE_BYTES];
+    FILE *f = (size_t)snprintf(path, sizeof path, "%s/memory.stat", folder) < sizeof path ? fopen(path, "re") : NULL;
+    uint64_t limit = UINT64_MAX;
+
+    if (f == NULL)
+        return limit;
+    while (fgets(line, sizeof line, f) != NULL)
+        if (strncmp(line, name, sizeof name - 1) == 0 && isdigit((unsigned char)line[sizeof name - 1]))
+            limit = strtoull(line + sizeof name - 1, NULL, 10);
+    fclose(f);
+    return limit;
+}
+
+/* Above memory.high the kernel throttles the process, so that is a limit too. */
+static uint64_t memory_of(const char *folder, bool is_version_1)
+{
+    if (is_version_1)
+        return min_u64(bytes_in(folder, "memory.limit_in_bytes"), hierarchical_limit(folder));
+    return min_u64(bytes_in(folder, "memory.max"), bytes_in(folder, "memory.high"));
 }
 
 static uint64_t cores_of(const char *folder, bool is_version_1)

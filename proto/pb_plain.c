@@ -86,6 +86,30 @@ bool pb_has_zero_byte(const ProtobufCMessageDescriptor *const kind, struct bytes
     return false;
 }
 
+static size_t decoded_bytes(const ProtobufCMessageDescriptor *const kind, struct bytes in, const int levels)
+{
+    enum { ELEMENT_BYTES = 80, PACKED_BYTES = 8 }; /* a slot in its list, and the parser's own record of it */
+    size_t bytes = kind->sizeof_message;
+    struct wire_field w;
+
+    while (levels > 0 && in.len > 0 && take_field(&in, &w, 0)) {
+        const ProtobufCFieldDescriptor *const f = known_field(kind, &w);
+
+        if (f != NULL && f->type == PROTOBUF_C_TYPE_MESSAGE)
+            bytes += ELEMENT_BYTES + decoded_bytes(f->descriptor, w.bytes, levels - 1);
+        else if (f != NULL && f->label == PROTOBUF_C_LABEL_REPEATED)
+            bytes += ELEMENT_BYTES + (w.kind == WIRE_BYTES ? PACKED_BYTES * w.bytes.len : 0);
+    }
+    return bytes;
+}
+
+bool pb_decodes_within(const ProtobufCMessageDescriptor *const kind, const struct bytes message, const size_t bytes_max)
+{
+    enum { EXPANSION_MAX = 128 }; /* two bytes on the wire are an empty message */
+
+    return message.len <= bytes_max / EXPANSION_MAX || decoded_bytes(kind, message, GROUPS_DEEP_MAX) <= bytes_max;
+}
+
 /* --- writing it again ----------------------------------------------------------------------------------------------- */
 
 struct pieces { /* of one message, which was judged */
@@ -98,6 +122,29 @@ static bool exclude_each_other(const ProtobufCFieldDescriptor *const a, const Pr
     return (a->flags & b->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 && a->quantifier_offset == b->quantifier_offset;
 }
 
+static bool only_last_counts(const ProtobufCFieldDescriptor *const f)
+{
+    return f->label != PROTOBUF_C_LABEL_REPEATED && f->type != PROTOBUF_C_TYPE_MESSAGE;
+}
+
+/* A bit for each field that occurs, by its index modulo 64: the others need no pass over the message. */
+static uint64_t present_fields(const ProtobufCMessageDescriptor *const kind, const struct pieces message)
+{
+    uint64_t present = 0;
+
+    for (size_t i = 0; i < message.count; i++) {
+        struct wire_field w;
+
+        for (struct bytes in = message.items[i].bytes; in.len > 0 && take_field(&in, &w, 0);) {
+            const ProtobufCFieldDescriptor *const met = known_field(kind, &w);
+
+            if (met != NULL)
+                present |= (uint64_t)1 << (met - kind->fields) % 64;
+        }
+    }
+    return present;
+}
+
 /* Appends to `found` every struct wire_field that counts for `f`. */
 static void collect(const ProtobufCMessageDescriptor *const kind, const ProtobufCFieldDescriptor *const f,
                     const struct pieces message, struct buf *const found)
@@ -108,10 +155,10 @@ static void collect(const ProtobufCMessageDescriptor *const kind, const Protobuf
         for (struct bytes in = message.items[i].bytes; in.len > 0 && take_field(&in, &w, 0);) {
             const ProtobufCFieldDescriptor *const met = known_field(kind, &w);
 
+            if (met == f ? only_last_counts(f) : met != NULL && exclude_each_other(met, f))
+                buf_clear(found);
             if (met == f)
                 buf_append(found, &w, sizeof w);
-            else if (met != NULL && exclude_each_other(met, f))
-                buf_clear(found);
         }
     }
 }
@@ -151,10 +198,14 @@ static void write_field(const ProtobufCFieldDescriptor *const f, const struct pi
 static void write_message(const ProtobufCMessageDescriptor *const kind, const struct pieces message,
                           struct buf *const out)
 {
+    const uint64_t present = present_fields(kind, message);
+
     for (const ProtobufCFieldDescriptor *f = kind->fields; f < kind->fields + kind->n_fields; f++) {
         struct buf found = {0};
         struct pieces all;
 
+        if ((present >> (f - kind->fields) % 64 & 1) == 0)
+            continue;
         collect(kind, f, message, &found);
         all = (struct pieces){(const void *)found.data, found.len / sizeof *all.items};
         if (f->label != PROTOBUF_C_LABEL_REPEATED && all.count > 0)

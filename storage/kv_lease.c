@@ -43,14 +43,14 @@ static struct bytes prefix_of(int64_t lease, uint8_t prefix[PREFIX_BYTES])
 }
 
 /* Over the rows of the leases from `first` to `last`, in the order of their rows. */
-static struct kv_iter *rows_iter(struct kv_store *s, int64_t first, int64_t last)
+static struct kv_iter *rows_iter(struct kv_store *s, const struct kv_snapshot *snapshot, int64_t first, int64_t last)
 {
     uint8_t from[PREFIX_BYTES], to[PREFIX_BYTES];
     struct buf end = {0};
     struct kv_iter *i;
 
     kv_prefix_end(prefix_of(last, to), &end);
-    i = kv_ops(s)->iter_new(s->backend, NULL, KV_META, prefix_of(first, from), buf_bytes(&end));
+    i = kv_ops(s)->iter_new(s->backend, snapshot, KV_META, prefix_of(first, from), buf_bytes(&end));
     buf_deinit(&end);
     return i;
 }
@@ -84,7 +84,7 @@ static void read_keys(struct kv_store *s, struct kv_iter *i, int64_t lease, stru
 static bool read_together(struct kv_store *s, struct kv_ending *all, size_t count)
 {
     const struct kv_backend_ops *ops = kv_ops(s);
-    struct kv_iter *i = rows_iter(s, all[0].lease, all[count - 1].lease);
+    struct kv_iter *i = rows_iter(s, NULL, all[0].lease, all[count - 1].lease);
     struct key_list keys = {0};
     size_t before = 0, read = 0;
     bool sure;
@@ -157,7 +157,7 @@ void kv_run_end_leases(struct kv_store *s, const int64_t *leases, size_t count)
 static err_t read_alone(struct kv_store *s, int64_t lease, struct arena *arena, struct key_list *keys)
 {
     const struct kv_backend_ops *ops = kv_ops(s);
-    struct kv_iter *i = rows_iter(s, lease, lease);
+    struct kv_iter *i = rows_iter(s, NULL, lease, lease);
     struct kv_walked walked = {0};
     err_t err;
 
@@ -223,4 +223,112 @@ err_t kv_run_lease_keys(struct kv_store *s, int64_t lease, struct arena *arena, 
     *count = kept;
     mem_free(all.items);
     return OK;
+}
+
+/* --- whether a set holds all keys of a lease ---------------------------------------------------------------- */
+
+struct lease_check {
+    struct kv_store *store;
+    const struct kv_snapshot *snapshot; /* NULL: the open run */
+    int64_t lease;
+    const struct kv_key_set *keys;
+};
+
+/* *end: as contains() sets it, or the key itself if the run has detached it. */
+static bool is_acceptable(const struct lease_check *c, struct bytes key, struct bytes *end)
+{
+    if (c->keys->contains(c->keys->set, key, end))
+        return true;
+    *end = key;
+    return c->snapshot == NULL && detached_in_run(c->store, key, c->lease);
+}
+
+static struct bytes user_key(const struct kv_backend_ops *ops, const struct kv_iter *i)
+{
+    const struct bytes row = ops->iter_key(i);
+
+    return bytes_of(row.data + PREFIX_BYTES, row.len - PREFIX_BYTES);
+}
+
+/* Skip scan: from a key in the set to the end of its range. */
+static bool skip_through(const struct lease_check *c, struct kv_iter *i)
+{
+    const struct kv_backend_ops *ops = kv_ops(c->store);
+    uint8_t prefix[PREFIX_BYTES];
+    struct buf next = {0};
+    bool within = true;
+
+    for (ops->iter_seek(i, (struct bytes){0}); ops->iter_valid(i);) {
+        const struct bytes key = user_key(ops, i);
+        struct bytes end;
+
+        within = is_acceptable(c, key, &end);
+        if (!within || end.len == 0)
+            break;
+        if (bytes_eq(end, key)) {
+            ops->iter_next(i);
+            continue;
+        }
+        buf_clear(&next);
+        buf_append_bytes(&next, prefix_of(c->lease, prefix));
+        buf_append_bytes(&next, end);
+        ops->iter_seek(i, buf_bytes(&next));
+    }
+    buf_deinit(&next);
+    return within;
+}
+
+static err_t walk_through(const struct lease_check *c, struct kv_iter *i, bool *within)
+{
+    const struct kv_backend_ops *ops = kv_ops(c->store);
+    struct kv_walked walked = {0};
+    struct bytes end;
+    err_t err;
+
+    for (ops->iter_seek(i, (struct bytes){0}); ops->iter_valid(i); ops->iter_next(i)) {
+        kv_walked_add(&walked, ops->iter_key(i));
+        *within = *within && is_acceptable(c, user_key(ops, i), &end);
+    }
+    err = ops->iter_error(i);
+    return err == OK ? kv_expect_same(c->store, i, walked) : err;
+}
+
+/* A corrupt file can hide rows without an error, and only a full walk notices. The next check finds the blocks cached. */
+static err_t check_rows(const struct lease_check *c, bool *within)
+{
+    const struct kv_backend_ops *ops = kv_ops(c->store);
+    struct kv_iter *i = rows_iter(c->store, c->snapshot, c->lease, c->lease);
+    err_t err;
+
+    *within = skip_through(c, i);
+    err = ops->iter_error(i);
+    if (err == OK && *within && ops->iter_read_files(i))
+        err = walk_through(c, i, within);
+    ops->iter_free(i);
+    return err;
+}
+
+err_t kv_run_lease_within(struct kv_store *s, int64_t lease, const struct kv_key_set *keys, bool *within)
+{
+    const struct lease_check c = {s, NULL, lease, keys};
+    struct overlay_attachment *const newest = kv_overlay_attachments(&s->overlay, lease), *a = newest;
+    struct bytes end;
+    err_t err = OK;
+
+    assert(s->run_open && lease != 0);
+    *within = true;
+    for (; *within && a != NULL && (a->within_set != keys->set || a->within_version != keys->version); a = a->older)
+        *within = is_acceptable(&c, a->key, &end);
+    if (*within && a == NULL)
+        err = check_rows(&c, within);
+    if (err == OK && *within && newest != NULL) {
+        newest->within_set = keys->set;
+        newest->within_version = keys->version;
+    }
+    return err;
+}
+
+err_t kv_view_lease_within(struct kv_view *v, int64_t lease, const struct kv_key_set *keys, bool *within)
+{
+    return check_rows(&(struct lease_check){v->store, v->snapshot, lease, keys}, within);
 }

@@ -165,7 +165,7 @@ void kv_overlay_attach(struct kv_overlay *o, int64_t lease, struct bytes key)
     u64_map_set(&o->attachments, (uint64_t)lease, a);
 }
 
-const struct overlay_attachment *kv_overlay_attachments(const struct kv_overlay *o, int64_t lease)
+struct overlay_attachment *kv_overlay_attachments(const struct kv_overlay *o, int64_t lease)
 {
     return u64_map_get(&o->attachments, (uint64_t)lease);
 }

@@ -30,6 +30,9 @@ struct overlay_entry {
 struct overlay_attachment {           /* what became of it since, the key's newest version says */
     struct overlay_attachment *older; /* of the same lease */
     struct bytes key;
+    /* This key and all older keys of the lease were found to be in that kv_key_set; NULL: not checked. */
+    const void *within_set;
+    uint64_t within_version;
 };
 
 struct kv_overlay { /* zeroed = empty */
@@ -62,6 +65,6 @@ size_t kv_overlay_first(const struct kv_overlay *o, struct bytes key);
 /* `key` stays good until the clear. */
 void kv_overlay_attach(struct kv_overlay *o, int64_t lease, struct bytes key);
 /* newest first */
-const struct overlay_attachment *kv_overlay_attachments(const struct kv_overlay *o, int64_t lease);
+struct overlay_attachment *kv_overlay_attachments(const struct kv_overlay *o, int64_t lease);
 
 #endif

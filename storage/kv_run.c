@@ -541,57 +541,26 @@ static struct kv_source run_source(struct kv_store *s)
     return (struct kv_source){.store = s, .overlay = &s->overlay};
 }
 
-/* A growing array in an arena. */
-struct pair_list {
-    struct kv_pairs pairs;
-    size_t cap;
-};
-
-static void list_push(struct pair_list *l, const struct kv_pair *pair, bool values, struct arena *arena)
-{
-    struct kv_pair *to;
-
-    if (l->pairs.count == l->cap) {
-        size_t cap = l->cap == 0 ? 8 : 2 * l->cap;
-        struct kv_pair *items = arena_alloc(arena, cap * sizeof *items);
-        if (l->cap > 0)
-            memcpy(items, l->pairs.items, l->cap * sizeof *items);
-        l->pairs.items = items;
-        l->cap = cap;
-    }
-    to = &l->pairs.items[l->pairs.count++];
-    *to = *pair;
-    to->key = arena_copy(arena, pair->key);
-    to->value = values ? arena_copy(arena, pair->value) : (struct bytes){0};
-}
-
 /* One key as the transaction sees it now: what a failed compare of an API server is answered
  * with. */
-static err_t one_key(struct kv_txn *t, struct bytes key, bool value, struct arena *arena, struct kv_pairs *out,
-                     int64_t *count)
+static err_t visit_key(struct kv_txn *t, struct bytes key, const struct kv_visit *v, int64_t *count)
 {
     struct kv_pair pair;
-    err_t err = kv_txn_get(t, key, value, arena, &pair);
+    err_t err = kv_txn_get(t, key, v->values, NULL, &pair);
 
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
-    *out = (struct kv_pairs){.count = err == OK};
-    *count = (int64_t)out->count;
-    if (err == ERR_NOT_FOUND)
-        return OK;
-    out->items = arena_alloc(arena, sizeof pair);
-    out->items[0] = pair;
-    return OK;
+    *count = err == OK;
+    return err == OK ? v->each(v->ctx, &pair) : OK;
 }
 
-err_t kv_txn_range(struct kv_txn *t, struct kv_range range, int64_t rev, size_t limit, bool values, struct arena *arena,
-                   struct kv_pairs *out, int64_t *count)
+err_t kv_txn_visit(struct kv_txn *t, struct kv_range range, int64_t rev, const struct kv_visit *v, int64_t *count)
 {
     struct kv_source from = run_source(t->store);
     struct kv_numbers n = t->store->run;
-    struct pair_list list = {0};
     struct kv_scan scan;
     struct kv_pair pair;
+    size_t visited = 0;
     err_t err;
 
     n.revision = kv_txn_rev(t);
@@ -599,20 +568,54 @@ err_t kv_txn_range(struct kv_txn *t, struct kv_range range, int64_t rev, size_t 
     if (err != OK)
         return err;
     if (range.end.len == 0 && rev == n.revision)
-        return one_key(t, range.key, values, arena, out, count);
-    kv_scan_init(&scan, from, range, rev, values);
+        return visit_key(t, range.key, v, count);
+    kv_scan_init(&scan, from, range, rev, v->values);
     scan.checked = true;
-    while ((limit == 0 || list.pairs.count < limit) && (err = kv_scan_next(&scan, &pair)) == OK)
-        list_push(&list, &pair, values, arena);
-    if (err == OK && list.pairs.count > 0)
-        err = kv_scan_check(&scan, list.pairs.items[list.pairs.count - 1].key);
+    while ((err = kv_scan_next(&scan, &pair)) == OK && (err = v->each(v->ctx, &pair)) == OK && ++visited != v->limit)
+        ;
+    if (err == OK)
+        err = kv_scan_check(&scan, pair.key);
     kv_scan_deinit(&scan);
-    if (err == ERR_NOT_FOUND) { /* the end came before the limit */
-        *count = (int64_t)list.pairs.count;
-        err = OK;
-    } else if (err == OK) {
-        err = kv_count_keys(&from, range, rev, count);
+    if (err != ERR_NOT_FOUND)
+        return err == OK ? kv_count_keys(&from, range, rev, count) : err;
+    *count = (int64_t)visited; /* the end came before the limit */
+    return OK;
+}
+
+/* A growing array in an arena. */
+struct pair_list {
+    struct kv_pairs pairs;
+    size_t cap;
+    bool values;
+    struct arena *arena;
+};
+
+static err_t list_push(void *ctx, const struct kv_pair *pair)
+{
+    struct pair_list *l = ctx;
+    struct kv_pair *to;
+
+    if (l->pairs.count == l->cap) {
+        size_t cap = l->cap == 0 ? 1 : 2 * l->cap;
+        struct kv_pair *items = arena_alloc(l->arena, cap * sizeof *items);
+        if (l->cap > 0)
+            memcpy(items, l->pairs.items, l->cap * sizeof *items);
+        l->pairs.items = items;
+        l->cap = cap;
     }
+    to = &l->pairs.items[l->pairs.count++];
+    *to = *pair;
+    to->key = arena_copy(l->arena, pair->key);
+    to->value = l->values ? arena_copy(l->arena, pair->value) : (struct bytes){0};
+    return OK;
+}
+
+err_t kv_txn_range(struct kv_txn *t, struct kv_range range, int64_t rev, size_t limit, bool values, struct arena *arena,
+                   struct kv_pairs *out, int64_t *count)
+{
+    struct pair_list list = {.values = values, .arena = arena};
+    err_t err = kv_txn_visit(t, range, rev, &(struct kv_visit){limit, values, list_push, &list}, count);
+
     if (err == OK)
         *out = list.pairs;
     return err;

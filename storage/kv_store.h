@@ -139,6 +139,15 @@ struct kv_pairs {
 };
 MUST_CHECK err_t kv_txn_range(struct kv_txn *t, struct kv_range range, int64_t rev, size_t limit, bool values,
                               struct arena *arena, struct kv_pairs *out, int64_t *count);
+/* The same without keeping the pairs. */
+struct kv_visit {
+    size_t limit; /* of pairs; 0: all */
+    bool values;
+    err_t (*each)(void *ctx, const struct kv_pair *p); /* `p` is borrowed for the call; an error ends the visit */
+    void *ctx;
+};
+MUST_CHECK err_t kv_txn_visit(struct kv_txn *t, struct kv_range range, int64_t rev, const struct kv_visit *v,
+                              int64_t *count);
 /* The revision a read inside the txn sees: main if something changed, else main - 1. */
 static inline int64_t kv_txn_rev(const struct kv_txn *t)
 {
@@ -147,6 +156,15 @@ static inline int64_t kv_txn_rev(const struct kv_txn *t)
 /* Keys attached to a lease, ascending, as the run sees them. */
 MUST_CHECK err_t kv_run_lease_keys(struct kv_store *s, int64_t lease, struct arena *arena, struct bytes **keys,
                                    size_t *count);
+/* Whether all keys of a lease lie in a set of key ranges. Costs one seek per range, however many keys the lease has. */
+struct kv_key_set {
+    /* If so, *end is the end of the range that holds the key; empty: it has none. */
+    bool (*contains)(const void *set, struct bytes key, struct bytes *end);
+    const void *set;
+    uint64_t version; /* within a run, the same `set` and `version` mean the same keys */
+};
+MUST_CHECK err_t kv_run_lease_within(struct kv_store *s, int64_t lease, const struct kv_key_set *keys, bool *within);
+MUST_CHECK err_t kv_view_lease_within(struct kv_view *v, int64_t lease, const struct kv_key_set *keys, bool *within);
 /* At the beginning of a run: these leases will be asked for, and cost less together. No promise. */
 void kv_run_end_leases(struct kv_store *s, const int64_t *leases, size_t count);
 

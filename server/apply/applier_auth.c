@@ -23,16 +23,10 @@ static struct auth_caller author_of(const Internalpb__InternalRaftRequest *q)
 
 /* --- who may ------------------------------------------------------------------------------------------------------ */
 
-static err_t lease_keys(void *ctx, int64_t lease, struct arena *arena, struct bytes **keys, size_t *count)
-{
-    struct applier *a = ctx;
-    return kv_run_lease_keys(a->o.store, lease, arena, keys, count);
-}
-
 /* What touches keys, by the rights of its author. */
 static struct txn_outcome check_keys(struct applier *a, const Internalpb__InternalRaftRequest *q)
 {
-    struct rights r = {.arena = &a->arena, .lease_keys = lease_keys, .ctx = a};
+    struct rights r = {.auth_revision = a->auth->revision, .store = a->o.store};
     struct auth_caller author = author_of(q);
     enum status status;
 

@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/mem.h"
+
 enum status range_validate(const Etcdserverpb__RangeRequest *q)
 {
     if (q->key.len == 0)
@@ -45,16 +47,6 @@ static bool passes(const Etcdserverpb__RangeRequest *q, const struct kv_pair *p)
            (q->min_create_revision == 0 || p->create_rev >= q->min_create_revision);
 }
 
-static void filter(const Etcdserverpb__RangeRequest *q, struct kv_pairs *pairs)
-{
-    size_t kept = 0;
-
-    for (size_t i = 0; i < pairs->count; i++)
-        if (passes(q, &pairs->items[i]))
-            pairs->items[kept++] = pairs->items[i];
-    pairs->count = kept;
-}
-
 static int cmp_int(int64_t a, int64_t b)
 {
     return (a > b) - (a < b);
@@ -80,17 +72,21 @@ BY(by_create, cmp_int(a->create_rev, b->create_rev))
 BY(by_mod, cmp_int(a->mod_rev, b->mod_rev))
 BY(by_value, bytes_cmp(a->value, b->value))
 
-void range_sort(const Etcdserverpb__RangeRequest *q, struct kv_pairs *pairs)
+static int (*order_of(const Etcdserverpb__RangeRequest *q))(const void *, const void *)
 {
     static int (*const orders[][2])(const void *, const void *) = {{by_key, by_key_down},
                                                                    {by_version, by_version_down},
                                                                    {by_create, by_create_down},
                                                                    {by_mod, by_mod_down},
                                                                    {by_value, by_value_down}};
-    bool down = q->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
 
+    return orders[q->sort_target][q->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND];
+}
+
+void range_sort(const Etcdserverpb__RangeRequest *q, struct kv_pairs *pairs)
+{
     if (pairs->count >= 2)
-        qsort(pairs->items, pairs->count, sizeof *pairs->items, orders[q->sort_target][down]);
+        qsort(pairs->items, pairs->count, sizeof *pairs->items, order_of(q));
 }
 
 static void strip_values(const Etcdserverpb__RangeRequest *q, struct kv_pairs *pairs)
@@ -103,42 +99,152 @@ static void strip_values(const Etcdserverpb__RangeRequest *q, struct kv_pairs *p
     }
 }
 
-static err_t count_only(const struct reader *r, const Etcdserverpb__RangeRequest *q, struct arena *arena,
-                        struct range_result *out)
+/* --- selection -------------------------------------------------------------------------------------------------------- */
+
+/* The pairs of the response so far. Once `limit` is reached they are a heap with the last one of the response on top
+ * (top-k), so memory follows the size of the response and not that of the range. */
+struct selection {
+    const Etcdserverpb__RangeRequest *q;
+    struct kv_pairs kept; /* each pair owns one allocation: its key, then its value */
+    size_t cap;
+    size_t limit; /* 0: none */
+    size_t bytes, bytes_max;
+    bool more;
+};
+
+static size_t pair_bytes(const struct kv_pair *p)
+{
+    return sizeof *p + p->key.len + p->value.len;
+}
+
+static void store_pair(struct selection *s, struct kv_pair *to, const struct kv_pair *p)
+{
+    const size_t value_len = range_reads_values(s->q) ? p->value.len : 0;
+    uint8_t *copy = mem_alloc(p->key.len + value_len);
+
+    memcpy(copy, p->key.data, p->key.len);
+    if (value_len > 0)
+        memcpy(copy + p->key.len, p->value.data, value_len);
+    *to = *p;
+    to->key = bytes_of(copy, p->key.len);
+    to->value = bytes_of(copy + p->key.len, value_len);
+    s->bytes += pair_bytes(to);
+}
+
+static void drop_pair(struct selection *s, const struct kv_pair *p)
+{
+    s->bytes -= pair_bytes(p);
+    mem_free((void *)(uintptr_t)p->key.data);
+}
+
+static void sift_down(struct selection *s, size_t at)
+{
+    int (*const order)(const void *, const void *) = order_of(s->q);
+    struct kv_pair *const items = s->kept.items;
+    const struct kv_pair moved = items[at];
+
+    for (size_t child; (child = 2 * at + 1) < s->kept.count; at = child) {
+        if (child + 1 < s->kept.count && order(&items[child + 1], &items[child]) > 0)
+            child++;
+        if (order(&items[child], &moved) <= 0)
+            break;
+        items[at] = items[child];
+    }
+    items[at] = moved;
+}
+
+static void replace_last(struct selection *s, const struct kv_pair *p)
+{
+    for (size_t i = s->more ? 0 : s->kept.count / 2; i > 0; i--) /* the first time: heapify */
+        sift_down(s, i - 1);
+    s->more = true;
+    if (order_of(s->q)(p, &s->kept.items[0]) > 0)
+        return;
+    drop_pair(s, &s->kept.items[0]);
+    store_pair(s, &s->kept.items[0], p);
+    sift_down(s, 0);
+}
+
+static void append_pair(struct selection *s, const struct kv_pair *p)
+{
+    if (s->kept.count == s->cap) {
+        s->cap = s->cap == 0 ? 4 : 2 * s->cap;
+        s->kept.items = mem_realloc_array(s->kept.items, s->cap, sizeof *s->kept.items);
+    }
+    store_pair(s, &s->kept.items[s->kept.count++], p);
+}
+
+static err_t select_pair(void *ctx, const struct kv_pair *p)
+{
+    struct selection *s = ctx;
+
+    if (!passes(s->q, p))
+        return OK;
+    if (s->limit > 0 && s->kept.count == s->limit)
+        replace_last(s, p);
+    else
+        append_pair(s, p);
+    return s->bytes > s->bytes_max ? ERR_TOO_LARGE : OK;
+}
+
+/* Frees the selection. With an arena, its pairs move there. */
+static struct kv_pairs end_selection(struct selection *s, struct arena *arena)
+{
+    struct kv_pairs moved = {0};
+
+    if (arena != NULL && s->kept.count > 0)
+        moved = (struct kv_pairs){arena_alloc(arena, s->kept.count * sizeof *moved.items), s->kept.count};
+    for (size_t i = 0; i < s->kept.count; i++) {
+        const struct kv_pair *p = &s->kept.items[i];
+
+        if (arena != NULL) {
+            moved.items[i] = *p;
+            moved.items[i].key = arena_copy(arena, p->key);
+            moved.items[i].value = arena_copy(arena, p->value);
+        }
+        drop_pair(s, p);
+    }
+    mem_free(s->kept.items);
+    return moved;
+}
+
+static err_t ignore_pair(void *ctx, const struct kv_pair *p)
+{
+    (void)ctx, (void)p;
+    return OK;
+}
+
+static err_t count_only(const struct reader *r, const Etcdserverpb__RangeRequest *q, struct range_result *out)
 {
     struct kv_range range = range_of(q->key, q->range_end);
-    struct kv_pairs none;
 
     *out = (struct range_result){0};
     if (r->view != NULL)
         return kv_view_count(r->view, range, q->revision < 0 ? 0 : q->revision, &out->count);
-    return reader_range(r, range, q->revision, 1, false, 0, arena, &none, &out->count);
+    return reader_visit(r, range, q->revision, &(struct kv_visit){.limit = 1, .each = ignore_pair}, &out->count);
 }
 
 err_t range_select(const struct reader *r, const Etcdserverpb__RangeRequest *q, size_t bytes_max, struct arena *arena,
                    struct range_result *out)
 {
-    bool values = range_reads_values(q);
-    bool cut_early = !range_has_filter(q) && range_is_default_order(q);
-    size_t limit = q->limit > 0 ? (size_t)q->limit : 0;
+    struct selection s = {.q = q,
+                          .limit = q->limit > 0 ? (size_t)q->limit : 0,
+                          .bytes = arena->bytes, /* the earlier ranges of a transaction count too */
+                          .bytes_max = bytes_max == 0 ? SIZE_MAX : bytes_max};
+    const bool cut_early = s.limit > 0 && !range_has_filter(q) && range_is_default_order(q);
+    const struct kv_visit visit = {cut_early ? s.limit + 1 : 0, range_reads_values(q), select_pair, &s};
     struct range_result result = {0};
     err_t err;
 
     if (q->count_only)
-        return count_only(r, q, arena, out);
-    err = reader_range(r, range_of(q->key, q->range_end), q->revision, cut_early && limit > 0 ? limit + 1 : 0, values,
-                       bytes_max, arena, &result.pairs, &result.count);
+        return count_only(r, q, out);
+    err = reader_visit(r, range_of(q->key, q->range_end), q->revision, &visit, &result.count);
+    result.pairs = end_selection(&s, err == OK ? arena : NULL);
     if (err != OK)
         return err;
-    if (range_has_filter(q))
-        filter(q, &result.pairs);
-    if (q->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE ||
-        q->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY)
+    result.more = s.more;
+    if (s.more || !range_is_plain(q))
         range_sort(q, &result.pairs);
-    if (limit > 0 && result.pairs.count > limit) {
-        result.pairs.count = limit;
-        result.more = true;
-    }
     if (q->keys_only)
         strip_values(q, &result.pairs);
     *out = result;

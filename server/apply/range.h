@@ -19,7 +19,7 @@ struct range_result {
     int64_t count;
     bool more;
 };
-/* bytes_max caps what is held in memory at once (ERR_TOO_LARGE, as a status); 0 = no cap. */
+/* bytes_max caps the selected pairs plus what `arena` holds already (ERR_TOO_LARGE, as a status); 0 = no cap. */
 MUST_CHECK err_t range_select(const struct reader *r, const Etcdserverpb__RangeRequest *q, size_t bytes_max,
                               struct arena *arena, struct range_result *out);
 

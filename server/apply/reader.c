@@ -1,8 +1,6 @@
 #include "server/apply/reader.h"
 
-#include <assert.h>
-
-#include "base/mem.h"
+enum { ROW_COST_BYTES = 512 }; /* stepping to a row takes about as long as reading this much */
 
 int64_t reader_revision(const struct reader *r)
 {
@@ -21,61 +19,39 @@ err_t reader_get(const struct reader *r, struct bytes key, bool value, struct ar
     return kv_txn_get(r->txn, key, value, arena, out);
 }
 
-static struct kv_pair copy_pair(struct arena *arena, const struct kv_pair *p)
+static err_t visit_scan(const struct reader *r, struct kv_scan *scan, const struct kv_visit *v)
 {
-    struct kv_pair copy = *p;
-
-    copy.key = arena_copy(arena, p->key);
-    copy.value = arena_copy(arena, p->value);
-    return copy;
-}
-
-static err_t collect(struct kv_scan *scan, size_t limit, size_t bytes_max, struct arena *arena, struct kv_pairs *out)
-{
-    struct kv_pair *items = NULL, *moved;
-    size_t count = 0, cap = 0, bytes = 0;
     struct kv_pair p;
     err_t err;
 
-    while (limit == 0 || count < limit) {
-        err = kv_scan_next(scan, &p);
-        if (err == ERR_NOT_FOUND)
-            break;
+    for (size_t visited = 1; (err = kv_scan_next(scan, &p)) == OK; visited++) {
+        if (r->scan_budget != NULL && (*r->scan_budget -= (int64_t)(ROW_COST_BYTES + p.key.len + p.value.len)) < 0)
+            return ERR_BUSY;
+        err = v->each(v->ctx, &p);
         if (err != OK)
             return err;
-        bytes += p.key.len + p.value.len + sizeof p;
-        if (bytes_max != 0 && bytes > bytes_max)
-            return ERR_TOO_LARGE;
-        if (count == cap) {
-            cap = cap == 0 ? 16 : 2 * cap;
-            moved = arena_alloc(arena, cap * sizeof *items);
-            if (count > 0)
-                memcpy(moved, items, count * sizeof *items);
-            items = moved;
-        }
-        items[count++] = copy_pair(arena, &p);
+        if (visited == v->limit)
+            return kv_scan_check(scan, p.key);
     }
-    *out = (struct kv_pairs){items, count};
-    return limit > 0 && count == limit ? kv_scan_check(scan, items[count - 1].key) : OK;
+    return err == ERR_NOT_FOUND ? OK : err;
 }
 
-err_t reader_range(const struct reader *r, struct kv_range range, int64_t rev, size_t limit, bool values,
-                   size_t bytes_max, struct arena *arena, struct kv_pairs *out, int64_t *count)
+err_t reader_visit(const struct reader *r, struct kv_range range, int64_t rev, const struct kv_visit *v, int64_t *count)
 {
     struct kv_scan *scan;
     err_t err;
 
-    if (r->txn != NULL)
-        return kv_txn_range(r->txn, range, rev < 0 ? 0 : rev, limit, values, arena, out, count);
     if (rev < 0)
         rev = 0;
+    if (r->txn != NULL)
+        return kv_txn_visit(r->txn, range, rev, v, count);
     err = kv_view_count(r->view, range, rev, count);
     if (err != OK)
         return err;
-    err = kv_scan_open(r->view, range, rev, values, &scan);
+    err = kv_scan_open(r->view, range, rev, v->values, &scan);
     if (err != OK)
         return err;
-    err = collect(scan, limit, bytes_max, arena, out);
+    err = visit_scan(r, scan, v);
     kv_scan_close(scan);
     return err;
 }

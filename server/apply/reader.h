@@ -7,9 +7,12 @@
 #include "proto/wire.h"
 #include "storage/kv_store.h"
 
-struct reader { /* exactly one is set; borrowed */
+struct reader {
+    /* Exactly one of these is set; borrowed. */
     struct kv_view *view;
     struct kv_txn *txn;
+    /* Bytes that scans of the view may still read, on a thread that must not block. ERR_BUSY when it is used up. NULL: no limit. */
+    int64_t *scan_budget;
 };
 
 int64_t reader_revision(const struct reader *r);
@@ -17,10 +20,9 @@ int64_t reader_compact_rev(const struct reader *r);
 /* `value` false: it may be left empty. */
 MUST_CHECK err_t reader_get(const struct reader *r, struct bytes key, bool value, struct arena *arena,
                             struct kv_pair *out);
-/* As kv_txn_range(): pairs in key order, at most `limit` (0 = all), and the count of the whole range. ERR_TOO_LARGE when
- * keys and values exceed bytes_max (0 = no cap). */
-MUST_CHECK err_t reader_range(const struct reader *r, struct kv_range range, int64_t rev, size_t limit, bool values,
-                              size_t bytes_max, struct arena *arena, struct kv_pairs *out, int64_t *count);
+/* As kv_txn_visit(). */
+MUST_CHECK err_t reader_visit(const struct reader *r, struct kv_range range, int64_t rev, const struct kv_visit *v,
+                              int64_t *count);
 
 struct kv_range range_of(ProtobufCBinaryData key, ProtobufCBinaryData end);
 struct wire_kv wire_of_pair(const struct kv_pair *p);

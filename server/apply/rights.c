@@ -42,22 +42,40 @@ bool rights_read_txn(const struct auth_user *user, const Etcdserverpb__TxnReques
            may_read_all(user, q->failure, q->n_failure);
 }
 
+static bool spans_contain(const void *set, struct bytes key, struct bytes *end)
+{
+    const struct key_spans *spans = set;
+    size_t low = 0, high = spans->count;
+
+    while (low < high) { /* behind the last span that starts at or before the key */
+        size_t mid = (low + high) / 2;
+        if (bytes_cmp(spans->items[mid].from, key) <= 0)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    if (low == 0)
+        return false;
+    *end = spans->items[low - 1].to;
+    return end->len == 0 || bytes_cmp(key, *end) < 0;
+}
+
+struct kv_key_set rights_key_set(const struct auth_user *user, enum auth_right right, uint64_t auth_revision)
+{
+    return (struct kv_key_set){spans_contain, &user->keys[right], auth_revision};
+}
+
 /* Its keys go with the lease, or live on with it. */
 struct txn_outcome rights_lease(const struct rights *r, int64_t lease)
 {
-    struct bytes *keys;
-    size_t count;
+    const struct kv_key_set writable = rights_key_set(r->user, AUTH_WRITE, r->auth_revision);
+    bool within;
     err_t err;
 
     if (lease == 0 || r->user->is_root)
         return decided(true);
-    err = r->lease_keys(r->ctx, lease, r->arena, &keys, &count);
-    if (err != OK)
-        return (struct txn_outcome){err, STATUS_OK};
-    for (size_t i = 0; i < count; i++)
-        if (!auth_user_may(r->user, AUTH_WRITE, keys[i], (struct bytes){0}))
-            return decided(false);
-    return decided(true);
+    err = kv_run_lease_within(r->store, lease, &writable, &within);
+    return err == OK ? decided(within) : (struct txn_outcome){err, STATUS_OK};
 }
 
 struct txn_outcome rights_put(const struct rights *r, const Etcdserverpb__PutRequest *q)

@@ -11,11 +11,12 @@
 
 struct rights {
     const struct auth_user *user; /* borrowed */
-    struct arena *arena;
-    /* The keys of a lease, in the arena. NULL for reads, which ask for none. */
-    err_t (*lease_keys)(void *ctx, int64_t lease, struct arena *arena, struct bytes **keys, size_t *count);
-    void *ctx;
+    uint64_t auth_revision;       /* of the state that holds the user */
+    struct kv_store *store;       /* with an open run */
 };
+
+/* The keys that the user's roles grant; root needs none. Borrows the user. */
+struct kv_key_set rights_key_set(const struct auth_user *user, enum auth_right right, uint64_t auth_revision);
 
 bool rights_range(const struct auth_user *user, const Etcdserverpb__RangeRequest *q);
 /* Transactions of reads alone. */

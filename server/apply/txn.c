@@ -96,41 +96,51 @@ static bool compare_pair(const Etcdserverpb__Compare *c, const struct kv_pair *p
     }
 }
 
-static err_t compare_key(const struct reader *r, const Etcdserverpb__Compare *c, struct arena *arena, bool *result)
+/* A view copies the pair, and a transaction may compare many large values. */
+static err_t compare_key(const struct reader *r, const Etcdserverpb__Compare *c, bool *result)
 {
+    struct arena scratch = {0};
     struct kv_pair p;
     bool value = c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
-    err_t err = reader_get(r, pb_bytes(c->key), value, arena, &p);
+    err_t err = reader_get(r, pb_bytes(c->key), value, &scratch, &p);
 
-    if (err != OK && err != ERR_NOT_FOUND)
-        return err;
-    *result = compare_pair(c, err == OK ? &p : NULL);
-    return OK;
+    if (err == OK || err == ERR_NOT_FOUND)
+        *result = compare_pair(c, err == OK ? &p : NULL);
+    arena_deinit(&scratch);
+    return err == ERR_NOT_FOUND ? OK : err;
 }
 
-static err_t compare_range(const struct reader *r, const Etcdserverpb__Compare *c, size_t bytes_max,
-                           struct arena *arena, bool *result)
+struct range_compare {
+    const Etcdserverpb__Compare *compare;
+    bool holds;
+};
+
+static err_t compare_next(void *ctx, const struct kv_pair *p)
 {
-    struct kv_pairs pairs;
-    int64_t count;
-    err_t err = reader_range(r, range_of(c->key, c->range_end), 0, 0, true, bytes_max, arena, &pairs, &count);
+    struct range_compare *all = ctx;
 
-    if (err != OK)
-        return err;
-    *result = pairs.count > 0 || compare_pair(c, NULL);
-    for (size_t i = 0; i < pairs.count && *result; i++)
-        *result = compare_pair(c, &pairs.items[i]);
+    all->holds = all->holds && compare_pair(all->compare, p);
     return OK;
 }
 
-static err_t compare_all(const struct reader *r, const Etcdserverpb__TxnRequest *q, size_t bytes_max,
-                         struct arena *arena, bool *result)
+static err_t compare_range(const struct reader *r, const Etcdserverpb__Compare *c, bool *result)
+{
+    struct range_compare all = {c, true};
+    const struct kv_visit visit = {.values = true, .each = compare_next, .ctx = &all};
+    int64_t count;
+    err_t err = reader_visit(r, range_of(c->key, c->range_end), 0, &visit, &count);
+
+    if (err == OK)
+        *result = count > 0 ? all.holds : compare_pair(c, NULL);
+    return err;
+}
+
+static err_t compare_all(const struct reader *r, const Etcdserverpb__TxnRequest *q, bool *result)
 {
     *result = true;
     for (size_t i = 0; i < q->n_compare && *result; i++) {
         const Etcdserverpb__Compare *c = q->compare[i];
-        err_t err =
-            c->range_end.len > 0 ? compare_range(r, c, bytes_max, arena, result) : compare_key(r, c, arena, result);
+        err_t err = c->range_end.len > 0 ? compare_range(r, c, result) : compare_key(r, c, result);
         if (err != OK)
             return err;
     }
@@ -149,11 +159,10 @@ struct path {
     struct path **nested; /* per op; NULL for ops that are no txn */
 };
 
-static err_t choose(const struct reader *r, const Etcdserverpb__TxnRequest *q, size_t bytes_max, struct arena *arena,
-                    struct path **out)
+static err_t choose(const struct reader *r, const Etcdserverpb__TxnRequest *q, struct arena *arena, struct path **out)
 {
     struct path *p = arena_zalloc(arena, sizeof *p);
-    err_t err = compare_all(r, q, bytes_max, arena, &p->succeeded);
+    err_t err = compare_all(r, q, &p->succeeded);
 
     if (err != OK)
         return err;
@@ -163,7 +172,7 @@ static err_t choose(const struct reader *r, const Etcdserverpb__TxnRequest *q, s
     for (size_t i = 0; i < p->count; i++) {
         if (p->ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
             continue;
-        err = choose(r, p->ops[i]->request_txn, bytes_max, arena, &p->nested[i]);
+        err = choose(r, p->ops[i]->request_txn, arena, &p->nested[i]);
         if (err != OK)
             return err;
     }
@@ -440,7 +449,7 @@ struct txn_outcome txn_run(struct txn_env *env, const Etcdserverpb__TxnRequest *
     struct reader r = {.txn = env->txn};
     struct txn_outcome o;
     struct path *p;
-    err_t err = choose(&r, q, 0, env->arena, &p);
+    err_t err = choose(&r, q, env->arena, &p);
 
     if (err != OK)
         return of_err(err);
@@ -455,7 +464,7 @@ struct txn_outcome txn_read(const struct reader *r, const Etcdserverpb__TxnReque
 {
     struct txn_outcome o;
     struct path *p;
-    err_t err = choose(r, q, bytes_max, arena, &p);
+    err_t err = choose(r, q, arena, &p);
 
     if (err != OK)
         return of_err(err);

@@ -65,9 +65,9 @@ static enum status check_shape(const Etcdserverpb__TxnRequest *q, size_t ops_max
 
 /* --- overlapping keys ------------------------------------------------------------------------------------
  *
- * For one list of ops: `puts` is the sorted set of keys put by it and by nested txns, `deletes` the sorted, disjoint
- * ranges deleted. Sets are merged level by level and own their arrays (an arena would keep every step of the
- * merging, hundreds of MiB for a hostile request). */
+ * For one list of ops: the keys put by it and by nested txns, and the ranges deleted. They are kept in sorted runs, each
+ * more than twice as large as the next (the logarithmic method), so n ops cost O(n log^2 n) in any order. Runs own their
+ * arrays: an arena would keep every step of the merging. */
 
 struct key_set {
     struct bytes *items;
@@ -83,9 +83,16 @@ struct span_set {
     size_t count;
 };
 
-struct touched {
+struct run {
     struct key_set puts;
-    struct span_set deletes;
+    struct span_set deletes; /* disjoint */
+};
+
+enum { RUNS_MAX = 32 }; /* a request has fewer than 2^31 ops */
+
+struct touched {
+    struct run runs[RUNS_MAX];
+    size_t count;
 };
 
 static bool key_in(const struct key_set *s, struct bytes key)
@@ -172,18 +179,63 @@ static struct span span_of(const Etcdserverpb__DeleteRangeRequest *q, struct are
     return (struct span){key, bytes_of(next, key.len + 1)};
 }
 
-static bool disjoint(const struct key_set *keys, const struct touched *t)
+static bool is_touched(const struct touched *t, struct bytes key)
 {
-    for (size_t i = 0; i < keys->count; i++)
-        if (key_in(&t->puts, keys->items[i]) || key_in_spans(&t->deletes, keys->items[i]))
-            return false;
+    for (size_t i = 0; i < t->count; i++)
+        if (key_in(&t->runs[i].puts, key) || key_in_spans(&t->runs[i].deletes, key))
+            return true;
+    return false;
+}
+
+static bool puts_are_new(const struct touched *nested, const struct touched *t)
+{
+    for (size_t i = 0; i < nested->count; i++)
+        for (size_t k = 0; k < nested->runs[i].puts.count; k++)
+            if (is_touched(t, nested->runs[i].puts.items[k]))
+                return false;
     return true;
+}
+
+static size_t run_size(const struct run *r)
+{
+    return r->puts.count + r->deletes.count;
+}
+
+static void run_merge(struct run *into, const struct run *other)
+{
+    merge_keys(&into->puts, &other->puts);
+    merge_spans(&into->deletes, &other->deletes);
+}
+
+static void run_deinit(struct run *r)
+{
+    mem_free(r->puts.items);
+    mem_free(r->deletes.items);
+}
+
+/* Copies `added`, which is not empty. */
+static void add_run(struct touched *t, const struct run *added)
+{
+    struct run merged = {0};
+
+    run_merge(&merged, added);
+    while (t->count > 0 && run_size(&t->runs[t->count - 1]) <= 2 * run_size(&merged)) {
+        run_merge(&merged, &t->runs[--t->count]);
+        run_deinit(&t->runs[t->count]);
+    }
+    t->runs[t->count++] = merged;
+}
+
+static void add_all(struct touched *t, const struct touched *nested)
+{
+    for (size_t i = 0; i < nested->count; i++)
+        add_run(t, &nested->runs[i]);
 }
 
 static void touched_deinit(struct touched *t)
 {
-    mem_free(t->puts.items);
-    mem_free(t->deletes.items);
+    for (size_t i = 0; i < t->count; i++)
+        run_deinit(&t->runs[i]);
 }
 
 /* Adds to *t; false: a key is touched twice. */
@@ -195,13 +247,11 @@ static bool collect_nested(const Etcdserverpb__TxnRequest *q, struct arena *aren
     bool ok = collect_touched(q->success, q->n_success, arena, &then) &&
               collect_touched(q->failure, q->n_failure, arena, &otherwise) &&
               /* Only one of the two runs: they may repeat each other. */
-              disjoint(&then.puts, t) && disjoint(&otherwise.puts, t);
+              puts_are_new(&then, t) && puts_are_new(&otherwise, t);
 
     if (ok) {
-        merge_keys(&t->puts, &then.puts);
-        merge_keys(&t->puts, &otherwise.puts);
-        merge_spans(&t->deletes, &then.deletes);
-        merge_spans(&t->deletes, &otherwise.deletes);
+        add_all(t, &then);
+        add_all(t, &otherwise);
     }
     touched_deinit(&then);
     touched_deinit(&otherwise);
@@ -216,7 +266,7 @@ static bool collect_touched(Etcdserverpb__RequestOp *const *ops, size_t count, s
             continue;
         s = span_of(ops[i]->request_delete_range, arena);
         if (bytes_cmp(s.from, s.to) < 0)
-            merge_spans(&t->deletes, &(struct span_set){&s, 1});
+            add_run(t, &(struct run){.deletes = {&s, 1}});
     }
     for (size_t i = 0; i < count; i++)
         if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN &&
@@ -227,20 +277,21 @@ static bool collect_touched(Etcdserverpb__RequestOp *const *ops, size_t count, s
         if (ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
             continue;
         key = pb_bytes(ops[i]->request_put->key);
-        if (!disjoint(&(struct key_set){&key, 1}, t))
+        if (is_touched(t, key))
             return false;
-        merge_keys(&t->puts, &(struct key_set){&key, 1});
+        add_run(t, &(struct run){.puts = {&key, 1}});
     }
     return true;
 }
 
 static bool list_is_disjoint(Etcdserverpb__RequestOp *const *ops, size_t count, struct arena *arena)
 {
-    struct touched t = {0};
+    struct touched t;
     bool ok;
 
     if (count == 0 || (count == 1 && ops[0]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN))
         return true; /* one op cannot overlap */
+    t.count = 0;
     ok = collect_touched(ops, count, arena, &t);
     touched_deinit(&t);
     return ok;

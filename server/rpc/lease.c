@@ -1,4 +1,5 @@
 #include "base/mem.h"
+#include "server/apply/rights.h"
 #include "server/apply/txn_check.h"
 #include "server/rpc/caller.h"
 
@@ -27,7 +28,6 @@ void lease_revoke(struct grpc_call *call, struct rpc_server *s, struct bytes mes
 struct key_check {
     struct grpc_call *call;
     struct rpc_server *server;
-    enum auth_right right;
     const struct auth_user *user; /* NULL: not asked for yet, or authentication is off */
     enum status status;
 };
@@ -41,24 +41,45 @@ static bool check_row(void *ctx, struct bytes row, struct bytes value)
     (void)value;
     if (c->user == NULL) {
         c->status = rpc_user(c->call, c->server, &c->user);
-        if (c->user == NULL || auth_user_may(c->user, c->right, BYTES_LIT("\0"), BYTES_LIT("\0")))
+        if (c->user == NULL || auth_user_may(c->user, AUTH_READ, BYTES_LIT("\0"), BYTES_LIT("\0")))
             return false;
     }
-    if (!auth_user_may(c->user, c->right, key, (struct bytes){0}))
+    if (!auth_user_may(c->user, AUTH_READ, key, (struct bytes){0}))
         c->status = STATUS_AUTH_DENIED;
     return c->status == STATUS_OK;
 }
 
-/* Whether the caller has this right to every key of the leases whose ids begin so. */
-static enum status may_touch_keys(struct grpc_call *call, struct rpc_server *s, struct bytes leases,
-                                  enum auth_right right)
+/* Whether the caller may read every key of every lease. */
+static enum status may_read_all_keys(struct grpc_call *call, struct rpc_server *s)
 {
-    struct key_check c = {.call = call, .server = s, .right = right};
+    struct key_check c = {.call = call, .server = s};
     err_t err = OK;
 
     if (node_auth(s->node)->enabled)
-        err = kv_view_meta_scan(node_view(s->node), KV_META_LEASE_KEY, leases, check_row, &c);
+        err = kv_view_meta_scan(node_view(s->node), KV_META_LEASE_KEY, (struct bytes){0}, check_row, &c);
     return err != OK ? status_of_err(err) : c.status;
+}
+
+/* A lease without keys needs no permission, and so no valid user. */
+static enum status may_write_keys(struct grpc_call *call, struct rpc_server *s, int64_t lease)
+{
+    static const struct auth_user nobody;
+    const struct auth_user *user = NULL;
+    struct kv_key_set writable;
+    enum status status;
+    bool within;
+    err_t err;
+
+    if (!node_auth(s->node)->enabled)
+        return STATUS_OK;
+    status = rpc_user(call, s, &user);
+    if (status == STATUS_OK && (user == NULL || user->is_root))
+        return STATUS_OK;
+    writable = rights_key_set(status == STATUS_OK ? user : &nobody, AUTH_WRITE, node_auth(s->node)->revision);
+    err = kv_view_lease_within(node_view(s->node), lease, &writable, &within);
+    if (err != OK)
+        return status_of_err(err);
+    return within ? STATUS_OK : status == STATUS_OK ? STATUS_AUTH_DENIED : status;
 }
 
 /* --- LeaseTimeToLive: the leader's word ---------------------------------------------------------------------------- */
@@ -139,7 +160,7 @@ void lease_leases(struct grpc_call *call, struct rpc_server *s, struct bytes mes
     const struct lessor *lessor = node_lessor(s->node);
     struct arena *arena = grpc_call_arena(call);
     size_t count = lessor_count(lessor);
-    enum status status = may_touch_keys(call, s, (struct bytes){0}, AUTH_READ);
+    enum status status = may_read_all_keys(call, s);
     int64_t *ids;
 
     if (rpc_decode(call, &etcdserverpb__lease_leases_request__descriptor, message) == NULL)
@@ -239,13 +260,10 @@ static void caught_up(struct node_read *read, enum status status)
 /* To keep a lease is to keep its keys. False: not now, or the stream is ended. */
 static bool may_renew(struct keep_alive *k, int64_t id)
 {
-    uint8_t lease[8];
-    enum status status;
+    enum status status = rpc_judge(k->call, k->server, (struct bytes){0});
 
-    be64_encode(lease, (uint64_t)id);
-    status = rpc_judge(k->call, k->server, (struct bytes){0});
     if (status == STATUS_OK)
-        status = may_touch_keys(k->call, k->server, bytes_of(lease, sizeof lease), AUTH_WRITE);
+        status = may_write_keys(k->call, k->server, id);
     if (status != STATUS_OK && !k->caught_up && rpc_users_may_lag(k->server)) {
         k->waiting = true;
         k->read.done = caught_up;

@@ -66,6 +66,13 @@ Test(allowance, the_smallest_memory_of_all_groups_counts)
         /* seen from inside a container */
         {"4:memory:/docker/1\n", {{ONE "memory.limit_in_bytes", "500\n"}}, 500},
         {"4:memory_other:/a\n", {{ONE "a/memory.limit_in_bytes", "400\n"}}, UINT64_MAX},
+        {"0::/a/b\n", {{TWO "a/b/memory.max", "900\n"}, {TWO "a/memory.high", "300\n"}}, 300},
+        {"0::/a\n", {{TWO "a/memory.max", "200\n"}, {TWO "a/memory.high", "max\n"}}, 200},
+        /* the limit of a pod, seen from one of its containers */
+        {"4:memory:/pod/1\n",
+         {{ONE "memory.limit_in_bytes", "9223372036854771712\n"},
+          {ONE "memory.stat", "rss 5\nhierarchical_memory_limit 100\nhierarchical_memsw_limit 50\n"}},
+         100},
         {"nonsense\n", {{NULL}}, UINT64_MAX},
     };
 
