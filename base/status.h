@@ -89,6 +89,10 @@
       "orlop: a sorted, filtered or compressed answer this large is refused; use limit and pages")                     \
     X(STATUS_WRITE_TOO_LARGE, 8,                                                                                       \
       "orlop: this write needs more memory than this member has for one; delete or read fewer keys at a time")         \
+    X(STATUS_LEASE_TOO_LARGE, 8,                                                                                       \
+      "orlop: this lease has too many keys to expire within --memory-budget; use another lease or raise the budget")   \
+    X(STATUS_KEY_TOO_LONG, 8,                                                                                          \
+      "orlop: this key is too long for the member's --memory-budget; use a shorter key or raise the budget")           \
     X(STATUS_STORAGE, 13, "orlop: the storage of this member failed; its log says why")                                \
     X(STATUS_NO_DISK_SPACE, 8, "orlop: no space left on the disk of this member; writes wait until some is free")
 

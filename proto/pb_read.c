@@ -3,7 +3,7 @@
 #include "proto/varint.h"
 
 enum {
-    READ_BYTES_MAX = 64 << 10, /* what fails late has cost its memory twice */
+    READ_BYTES_MAX = 64 << 10, /* if values are copied: what fails late has cost its memory twice */
     SHORT_BYTES_MAX = 5,       /* a tag, a length */
 };
 
@@ -189,5 +189,5 @@ static ProtobufCMessage *read_message(const ProtobufCMessageDescriptor *kind, co
 ProtobufCMessage *pb_read(const ProtobufCMessageDescriptor *kind, const struct pb_place *place, struct bytes in,
                           int levels)
 {
-    return in.len > READ_BYTES_MAX ? NULL : read_message(kind, place, in, levels);
+    return in.len > READ_BYTES_MAX && !place->borrows ? NULL : read_message(kind, place, in, levels);
 }

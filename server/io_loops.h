@@ -19,8 +19,7 @@ struct io_loops_options {
     struct rpc_options rpc; /* as home's, but for what is a loop's own */
     const char *jwt;        /* options of jwt_open(): each loop judges tokens by itself; NULL: there are none */
     struct logger *logger;
-    size_t partial_bytes_max, queued_bytes_max; /* as home's runtime has them */
-    struct held_memory *held;                   /* likewise */
+    struct net_memory memory; /* as home's runtime has it */
     /* Calls io_loops_publish() on home's loop, where the others need not wait for the end of its work. */
     void (*publish)(void *ctx);
     void *publish_ctx;

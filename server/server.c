@@ -46,7 +46,7 @@ struct server {
     struct server_options o;
     const struct config *config;
     struct runtime *runtime;
-    struct held_memory held;
+    struct memory_account clients;
     struct server_tls tls;
     struct server_store store;
     struct node *node;
@@ -691,9 +691,15 @@ static unsigned bcrypt_cost_of(const struct config *c)
     return possible ? (unsigned)c->bcrypt_cost : PASSWORD_COST;
 }
 
+static struct net_memory net_memory_of(struct server *s, const struct config *c)
+{
+    const struct memory_shares memory = config_memory(c);
+
+    return (struct net_memory){memory.requests, memory.responses, &s->clients};
+}
+
 static err_t open_loops(struct server *s, const struct rpc_options *rpc)
 {
-    const struct memory_shares memory = config_memory(s->config);
     const struct io_loops_options o = {
         .count = s->config->io_threads - 1,
         .home = s->runtime,
@@ -702,9 +708,7 @@ static err_t open_loops(struct server *s, const struct rpc_options *rpc)
         .rpc = *rpc,
         .jwt = s->jwt == NULL ? NULL : s->config->auth_token + 3,
         .logger = s->o.logger,
-        .partial_bytes_max = memory.requests,
-        .queued_bytes_max = memory.answers,
-        .held = &s->held,
+        .memory = net_memory_of(s, s->config),
         .publish = publish,
         .publish_ctx = s,
     };
@@ -722,15 +726,15 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
                                       .worker = {stage_batch, stage_brief, works_done, s},
                                       .turn = turn,
                                       .turn_ctx = s,
-                                      .partial_bytes_max = memory.requests,
-                                      .queued_bytes_max = memory.answers,
-                                      .loops = o->config->io_threads,
-                                      .connections_max = o->config->connections_max,
-                                      .held = &s->held};
+                                      .memory = net_memory_of(s, o->config),
+                                      .loops = o->config->io_threads};
     struct rpc_options rpc = {.txn_ops_max = o->config->max_txn_ops,
                               .held_answer_bytes_max = memory.held_answer,
-                              .write_bytes_max = o->config->half_memory_bytes,
-                              .weighing_bytes_max = memory.proposals,
+                              /* A large write is its apply batch, so it has that share too. */
+                              .write_bytes_max = memory.large_write + memory.run,
+                              /* The rest is for writes that do not wait, such as those of locks. */
+                              .writes_bytes_max = memory.proposals / 8 * 7,
+                              .key_bytes_max = memory.key_bytes,
                               .request_bytes_max = o->config->max_request_bytes,
                               .quota_shown = o->config->quota_backend_bytes,
                               .leaderless_ms = 3 * o->config->election_timeout_ms,
@@ -745,7 +749,7 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
     report[0] = '\0';
     s->o = *o;
     s->config = o->config;
-    s->held.bytes_max = (int64_t)o->config->half_memory_bytes;
+    s->clients.limit = (int64_t)memory.clients;
     s->stop.run = stop_asked;
     if (strncmp(s->config->auth_token, "jwt", 3) == 0)
         err = jwt_open(s->config->auth_token + 3, o->logger, report, report_size, &s->jwt);

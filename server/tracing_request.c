@@ -1,5 +1,9 @@
 #include "server/tracing_private.h"
 
+#include "proto/pb_plain.h"
+
+enum { DECODED_BYTES_MAX = 1 << 20 }; /* a request with more elements is traced without its attributes */
+
 #include "base/utf8.h"
 
 static Otlp__Value *add(struct tracing_attributes *a, const char *key)
@@ -221,6 +225,8 @@ const char *tracing_request(const struct grpc_method *m, struct arena *arena, st
 
         if (strcmp(m->name, requests[i].method) != 0 || strncmp(m->service, "etcdserverpb.", 13) != 0)
             continue;
+        if (!pb_decodes_within(requests[i].kind, message, DECODED_BYTES_MAX))
+            return NULL;
         decoded = pb_decode(requests[i].kind, arena, message);
         if (decoded == NULL)
             return NULL;

@@ -512,12 +512,14 @@ static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const st
     rocksdb_options_set_keep_log_file_num(o, 2);
     rocksdb_options_set_max_manifest_file_size(o, 4 << 20);
     rocksdb_options_set_manifest_preallocation_size(o, 64 << 10);
-    rocksdb_env_lower_thread_pool_cpu_priority(env);
-    rocksdb_env_lower_thread_pool_io_priority(env);
+    if (kv_rocksdb_compaction_may_lag(b->buffers.bytes_max)) {
+        rocksdb_env_lower_thread_pool_cpu_priority(env);
+        rocksdb_env_lower_thread_pool_io_priority(env);
+    }
     rocksdb_options_set_env(o, env);
     rocksdb_env_destroy(env);
     kv_rocksdb_set_compression(o);
-    kv_rocksdb_set_merging(o, family);
+    kv_rocksdb_set_merging(o, family, b->buffers.bytes_max);
     kv_rocksdb_set_table_options(o, family, b->blocks.cache, b->large);
     return o;
 }

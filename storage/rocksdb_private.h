@@ -138,7 +138,9 @@ MUST_CHECK err_t kv_rocksdb_tidy(struct kv_backend *base, uint64_t history_bytes
 /* `large`: see kv_blocks_hold_indexes(). */
 void kv_rocksdb_set_table_options(rocksdb_options_t *o, int family, rocksdb_cache_t *cache, bool large);
 void kv_rocksdb_set_compression(rocksdb_options_t *o);
-void kv_rocksdb_set_merging(rocksdb_options_t *o, int family);
+/* False: so few level-0 files are allowed that compactions at idle priority would stall writes on a busy machine. */
+bool kv_rocksdb_compaction_may_lag(size_t write_buffer_bytes);
+void kv_rocksdb_set_merging(rocksdb_options_t *o, int family, size_t write_buffer_bytes);
 struct kv_bulk *kv_rocksdb_bulk_new(struct kv_backend *base, enum kv_table t);
 MUST_CHECK err_t kv_rocksdb_bulk_put(struct kv_bulk *f, struct bytes key, struct bytes value);
 MUST_CHECK err_t kv_rocksdb_bulk_finish(struct kv_bulk *f);

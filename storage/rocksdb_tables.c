@@ -18,8 +18,9 @@ enum {
     /* What a flush writes, before it is merged with the rest of the table */
     YOUNG_FILES = 8,
     YOUNG_FILES_OF_HISTORY = 16,
-    YOUNG_FILES_SLOW = 40, /* writes wait a little, */
-    YOUNG_FILES_STOP = 60, /* or until there are fewer */
+    /* Writes stop at so many, and slow down at two thirds of that. */
+    YOUNG_FILES_STOP_MIN = 15,
+    YOUNG_FILES_STOP_MAX = 60,
     CHECKSUM_XXH3 = 4,
     /* A table that is filled: LZ4 costs as much as the rest of it, and is left out where it saves
      * nothing, but for a small file now and then that asks again. */
@@ -70,15 +71,34 @@ void kv_rocksdb_set_compression(rocksdb_options_t *o)
     rocksdb_options_set_compression(o, rocksdb_lz4_compression);
 }
 
+/* A compaction or a scan holds one block of each overlapping level-0 file, and a block is as large as its largest value. So
+ * a small memory budget, which the write buffer stands for, allows fewer such files. */
+static int young_files_max(int family, size_t write_buffer_bytes)
+{
+    enum { BUFFER_BYTES_PER_FILE = 128 << 10 };
+    const size_t files = write_buffer_bytes / BUFFER_BYTES_PER_FILE;
+
+    if (family == KV_HISTORY || files > YOUNG_FILES_STOP_MAX)
+        return YOUNG_FILES_STOP_MAX;
+    return files < YOUNG_FILES_STOP_MIN ? YOUNG_FILES_STOP_MIN : (int)files;
+}
+
+bool kv_rocksdb_compaction_may_lag(size_t write_buffer_bytes)
+{
+    return young_files_max(KV_LATEST, write_buffer_bytes) == YOUNG_FILES_STOP_MAX;
+}
+
 /* Merging writes all of a small table anew: twice the usual number of young files halves that. A get
  * looks into one of them, thanks to their filters. In history they follow one another, and reading
  * many is like reading one. */
-void kv_rocksdb_set_merging(rocksdb_options_t *o, int family)
+void kv_rocksdb_set_merging(rocksdb_options_t *o, int family, size_t write_buffer_bytes)
 {
+    const int stop = young_files_max(family, write_buffer_bytes);
+
     rocksdb_options_set_level0_file_num_compaction_trigger(o,
                                                            family == KV_HISTORY ? YOUNG_FILES_OF_HISTORY : YOUNG_FILES);
-    rocksdb_options_set_level0_slowdown_writes_trigger(o, YOUNG_FILES_SLOW);
-    rocksdb_options_set_level0_stop_writes_trigger(o, YOUNG_FILES_STOP);
+    rocksdb_options_set_level0_slowdown_writes_trigger(o, stop / 3 * 2);
+    rocksdb_options_set_level0_stop_writes_trigger(o, stop);
 }
 
 /* --- filling a table ------------------------------------------------------------------------------------- */

@@ -350,3 +350,21 @@ int64_t txn_cost(const Etcdserverpb__TxnRequest *q)
     int64_t success = ops_cost(q->success, q->n_success), failure = ops_cost(q->failure, q->n_failure);
     return success > failure ? success : failure;
 }
+
+static size_t longest_put_key(Etcdserverpb__RequestOp *const *ops, size_t count)
+{
+    size_t longest = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
+            longest = max3(longest, ops[i]->request_put->key.len, 0);
+        else if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
+            longest = max3(longest, txn_longest_put_key(ops[i]->request_txn), 0);
+    }
+    return longest;
+}
+
+size_t txn_longest_put_key(const Etcdserverpb__TxnRequest *q)
+{
+    return max3(longest_put_key(q->success, q->n_success), longest_put_key(q->failure, q->n_failure), 0);
+}

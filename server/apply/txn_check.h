@@ -17,5 +17,6 @@ bool txn_is_serializable(const Etcdserverpb__TxnRequest *q);
 int64_t put_cost(const Etcdserverpb__PutRequest *q);
 int64_t txn_cost(const Etcdserverpb__TxnRequest *q);
 enum { LEASE_GRANT_COST = 64 };
+size_t txn_longest_put_key(const Etcdserverpb__TxnRequest *q); /* in both branches, at any depth */
 
 #endif

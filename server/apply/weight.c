@@ -27,48 +27,69 @@ static uint32_t prev_copies(const struct weight_walk *w, const bool prev_kv)
     return sent == 0 ? 0 : 1 + sent * SENT_COPIES;
 }
 
-void weight_walk_delete(const struct weight_walk *w, const Etcdserverpb__DeleteRangeRequest *q)
+static struct weight_part deletion(const struct weight_walk *w, const struct kv_range range, const bool prev_kv)
 {
-    const uint32_t copies = prev_copies(w, q->prev_kv);
+    const uint32_t copies = prev_copies(w, prev_kv);
 
-    tell(w, AUTH_WRITE,
-         &(struct weight_part){.range = range_of(q->key, q->range_end),
-                               .each_bytes = DELETED_BYTES,
-                               .key_copies = DELETED_KEY_COPIES + copies,
-                               .value_copies = copies});
+    return (struct weight_part){
+        .range = range, .each_bytes = DELETED_BYTES, .key_copies = DELETED_KEY_COPIES + copies, .value_copies = copies};
 }
 
+static uint64_t pair_weight(const struct weight_part *p, const size_t key_len, const size_t value_len)
+{
+    return p->each_bytes + p->key_copies * key_len + p->value_copies * value_len;
+}
+
+void weight_walk_delete(const struct weight_walk *w, const Etcdserverpb__DeleteRangeRequest *q)
+{
+    const struct weight_part p = deletion(w, range_of(q->key, q->range_end), q->prev_kv);
+
+    tell(w, AUTH_WRITE, &p);
+}
+
+void weight_walk_put(const struct weight_walk *w, const Etcdserverpb__PutRequest *q)
+{
+    struct weight_part p;
+
+    if (q->lease == 0)
+        return;
+    p = deletion(w, (struct kv_range){.key = pb_bytes(q->key)}, false);
+    p.lease = q->lease;
+    p.added_bytes = pair_weight(&p, q->key.len, q->value.len);
+    tell(w, AUTH_WRITE, &p);
+}
+
+/* One previous value always fits, but a transaction may have many. */
 static void walk_put(const struct weight_walk *w, const Etcdserverpb__PutRequest *q)
 {
     const uint32_t copies = prev_copies(w, q->prev_kv || q->ignore_value);
 
     if (copies > 0)
         tell(w, AUTH_WRITE, &(struct weight_part){.range.key = pb_bytes(q->key), .value_copies = copies});
+    weight_walk_put(w, q);
 }
 
 static void walk_range(const struct weight_walk *w, const Etcdserverpb__RangeRequest *q)
 {
-    const bool plain = range_is_plain(q);
-    const bool sent_whole = plain || q->limit <= 0; /* else all are read, and a few sent */
-    const uint32_t copies = sent_whole ? 1 + SENT_COPIES : 1;
-
     if (q->count_only)
         return;
     tell(w, AUTH_READ,
          &(struct weight_part){.range = range_of(q->key, q->range_end),
                                .rev = q->revision,
-                               .limit = plain && q->limit > 0 ? (uint64_t)q->limit : 0,
+                               .limit = q->limit > 0 ? (uint64_t)q->limit : 0,
+                               .picks = !range_is_plain(q),
                                .each_bytes = READ_BYTES,
-                               .key_copies = copies,
-                               .value_copies = range_reads_values(q) ? copies : 0});
+                               .key_copies = 1 + SENT_COPIES,
+                               .value_copies = range_reads_values(q) ? 1 + SENT_COPIES : 0});
 }
 
+/* The value of a single key stays in the run; a range is compared as it is scanned. */
 static void walk_compare(const struct weight_walk *w, const Etcdserverpb__Compare *c)
 {
     const struct weight_part p = {
-        .range = range_of(c->key, c->range_end), .each_bytes = READ_BYTES, .key_copies = 1, .value_copies = 1};
+        .range.key = pb_bytes(c->key), .each_bytes = READ_BYTES, .key_copies = 1, .value_copies = 1};
 
-    if (c->range_end.len > 0 || c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE)
+    if (c->range_end.len == 0 && c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE)
         tell(w, AUTH_READ, &p);
 }
 
@@ -119,22 +140,65 @@ uint64_t weight_bound(struct kv_view *view, const struct weight_part *p, const u
     return keys * p->each_bytes + bytes * (p->key_copies > p->value_copies ? p->key_copies : p->value_copies);
 }
 
+struct lease_walk {
+    struct kv_view *view;
+    const struct weight_part *part;
+    uint64_t sum, sum_max;
+    err_t err;
+};
+
+static bool add_lease_key(void *ctx, struct bytes row, struct bytes unused)
+{
+    struct lease_walk *const w = ctx;
+    struct kv_pair pair = {.key = bytes_of(row.data + sizeof(int64_t), row.len - sizeof(int64_t))};
+    struct arena arena = {0};
+
+    (void)unused;
+    if (w->part->value_copies > 0)
+        w->err = kv_view_get(w->view, pair.key, 0, &arena, &pair);
+    w->sum += pair_weight(w->part, pair.key.len, pair.value.len);
+    arena_deinit(&arena);
+    return w->err == OK && w->sum <= w->sum_max;
+}
+
+static err_t add_lease(struct kv_view *view, const struct weight_part *p, const uint64_t sum_max, uint64_t *sum)
+{
+    struct lease_walk w = {.view = view, .part = p, .sum = *sum, .sum_max = sum_max};
+    uint8_t id[sizeof(int64_t)];
+    err_t err;
+
+    be64_encode(id, (uint64_t)p->lease);
+    err = kv_view_meta_scan(view, KV_META_LEASE_KEY, bytes_of(id, sizeof id), add_lease_key, &w);
+    *sum = w.sum;
+    return err != OK ? err : w.err;
+}
+
 err_t weight_add(struct kv_view *view, const struct weight_part *p, const uint64_t sum_max, uint64_t *sum)
 {
     /* Of any other revision the write will be refused; or that is the newest by then. */
     const bool is_there = p->rev >= kv_view_compact_rev(view) && p->rev > 0 && p->rev <= kv_view_revision(view);
+    uint64_t all = 0, largest = 0, weight = 0;
     struct kv_scan *scan;
     struct kv_pair pair;
-    err_t err = kv_scan_open(view, p->range, is_there ? p->rev : 0, p->value_copies > 0, &scan);
+    err_t err;
 
+    if (p->lease != 0)
+        return add_lease(view, p, sum_max, sum);
+    err = kv_scan_open(view, p->range, is_there ? p->rev : 0, p->value_copies > 0, &scan);
     if (err != OK)
         return err;
-    for (uint64_t count = 0; *sum <= sum_max && (p->limit == 0 || count < p->limit); count++) {
+    for (uint64_t count = 0; *sum + weight <= sum_max && (p->limit == 0 || p->picks || count < p->limit); count++) {
+        uint64_t one;
+
         err = kv_scan_next(scan, &pair);
         if (err != OK)
             break;
-        *sum += p->each_bytes + p->key_copies * pair.key.len + p->value_copies * pair.value.len;
+        one = pair_weight(p, pair.key.len, pair.value.len);
+        all += one;
+        largest = one > largest ? one : largest;
+        weight = p->limit == 0 || count < p->limit ? all : min_u64(all, p->limit * largest);
     }
+    *sum += weight;
     kv_scan_close(scan);
     return err == ERR_NOT_FOUND ? OK : err;
 }

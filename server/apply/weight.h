@@ -9,11 +9,14 @@
 #include "server/apply/reader.h"
 #include "server/auth/auth_store.h"
 
-/* One key or range of a write. */
+/* One key or range of a write, or the keys of a lease. */
 struct weight_part {
     struct kv_range range; /* borrowed from the request */
     int64_t rev;           /* 0: the newest */
     uint64_t limit;        /* of keys; 0: none */
+    bool picks;            /* the `limit` keys may be any of the range, not just the first ones */
+    int64_t lease;         /* not 0: the part is the expiry of this lease, which the write puts a key on */
+    uint64_t added_bytes;  /* what that key adds to it */
     uint32_t each_bytes;   /* for a key, whatever its size */
     uint32_t key_copies, value_copies;
 };
@@ -25,6 +28,7 @@ struct weight_walk {
     void (*each)(void *ctx, const struct weight_part *p);
     void *ctx;
 };
+void weight_walk_put(const struct weight_walk *w, const Etcdserverpb__PutRequest *q);
 void weight_walk_delete(const struct weight_walk *w, const Etcdserverpb__DeleteRangeRequest *q);
 void weight_walk_txn(const struct weight_walk *w, const Etcdserverpb__TxnRequest *q);
 

@@ -93,7 +93,8 @@ bool config_given(const struct config *c, const char *flag)
 
 struct memory_shares config_memory(const struct config *c)
 {
-    return memory_budget_shares((uint64_t)c->memory_budget_bytes, c->max_request_bytes);
+    return memory_budget_shares((struct memory_budget){(uint64_t)c->memory_budget_bytes, c->cache_basis_bytes},
+                                c->max_request_bytes);
 }
 
 err_t config_close_listeners(struct config *c, char *report, size_t report_size)

@@ -67,10 +67,9 @@ struct config {
     int64_t raft_read_timeout, raft_write_timeout;
     /* our own: caches, memtables, log tail and streams together; > 0 */
     int64_t memory_budget_bytes;
-    uint64_t half_memory_bytes, page_cache_bytes,
-        connections_max;               /* no flags: from that, and from what the machine has */
-    uint64_t io_threads;               /* our own; 1 to 64 once loaded */
-    struct config_list relaxed_prefix; /* our own: of keys whose writes a sole voter need not sync at once */
+    uint64_t cache_basis_bytes, page_cache_bytes; /* no flags: server/config/memory_budget.h */
+    uint64_t io_threads;                          /* our own; 1 to 64 once loaded */
+    struct config_list relaxed_prefix;            /* our own: of keys whose writes a sole voter need not sync at once */
     bool memory_mlock;
     const char *backend_bbolt_freelist_type;
     int64_t backend_batch_interval, backend_batch_limit;

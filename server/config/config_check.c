@@ -83,25 +83,16 @@ static uint64_t io_threads_for(unsigned cores)
     return cores - 1 < IO_THREADS_ENOUGH ? cores - 1 : IO_THREADS_ENOUGH;
 }
 
-static bool has_tls(const struct config_list *const urls)
-{
-    for (size_t i = 0; i < urls->count; i++)
-        if (url_is_secure(urls->items[i]))
-            return true;
-    return false;
-}
-
 static void derive_numbers(struct config *c)
 {
     const struct memory_limit memory = memory_limit_of_process();
+    const struct memory_budget budget = memory_budget_of(&memory, (uint64_t)c->memory_budget_bytes);
 
     if (c->quota_backend_bytes == 0)
         c->quota_backend_bytes = quota_default;
-    c->half_memory_bytes = memory_budget_half(&memory, (uint64_t)c->memory_budget_bytes);
-    c->connections_max = memory_budget_connections(&memory, has_tls(&c->listen_client_urls));
-    if (c->memory_budget_bytes == 0)
-        c->memory_budget_bytes = (int64_t)memory_budget_default(&memory);
-    c->page_cache_bytes = memory_budget_page_cache(&memory, (uint64_t)c->memory_budget_bytes);
+    c->memory_budget_bytes = (int64_t)budget.bytes;
+    c->cache_basis_bytes = budget.cache_basis;
+    c->page_cache_bytes = memory_budget_page_cache(&memory, budget);
     if (c->io_threads == 0)
         c->io_threads = io_threads_for(cores_of_process());
     if (c->max_concurrent_streams == 0)

@@ -60,10 +60,9 @@ const struct config_flag config_table[] = {
     MEMBER("max-request-bytes", TYPE_UINT, max_request_bytes, "1572864", true, "Size allowed for one write request."),
     MEMBER("max-concurrent-streams", TYPE_UINT32, max_concurrent_streams, "4294967295", true,
            "Streams a client may have open on one connection."),
-    MEMBER(
-        "memory-budget", TYPE_SIZE, memory_budget_bytes, "0", true,
-        "orlop: memory for everything together, as 512MiB; 0 = three quarters of the control group's, or a quarter of "
-        "the machine's, 1GiB at most."),
+    MEMBER("memory-budget", TYPE_SIZE, memory_budget_bytes, "0", true,
+           "orlop: limit for the memory of the whole process, such as 512MiB; 0 = three quarters of the cgroup's "
+           "limit, or half of the machine's memory."),
     MEMBER("memory-budget-bytes", TYPE_INT, memory_budget_bytes, "0", false, "orlop: the same as a number."),
     MEMBER("io-threads", TYPE_UINT, io_threads, "0", false,
            "orlop: threads that serve clients; the first one also runs the member. 0 = one less than there are cores, "

@@ -3,62 +3,77 @@
 #include "base/min.h"
 
 enum {
+    MIB = 1 << 20,
+    PROGRAM_BYTES = 7 * MIB, /* code, stacks, and the buffers of an idle member */
     /* More would write fewer and larger files, and be read again by a start after a crash. */
-    WRITE_BUFFER_MAX = 16 << 20,
-    BLOCK_CACHE_MIN = 4 << 20,
-    LOG_TAIL_MAX = 32 << 20,
-    REQUESTS_AT_ONCE = 4,        /* a connection may have a quarter of what all may */
-    CONNECTION_BYTES = 20 << 10, /* with its socket in the kernel */
-    TLS_CONNECTION_BYTES = 48 << 10,
+    WRITE_BUFFER_MAX = 16 * MIB,
+    WRITE_BUFFERS = 8, /* four column families, each with one that is being flushed */
+    PROPOSAL_COPIES = 4,
+    BLOCK_CACHE_MIN = 4 * MIB,
+    LOG_TAIL_MAX = 32 * MIB,
+    KEY_BYTES_MIN = 4 << 10,
+    CACHE_BASIS_DEFAULT_MAX = 1024 * MIB,
 };
 
-static const uint64_t budget_default_max = 1 << 30;
-
-uint64_t memory_budget_default(const struct memory_limit *limit)
+static uint64_t within(uint64_t value, uint64_t min, uint64_t max)
 {
-    uint64_t budget = min_u64(limit->machine_bytes / 4, budget_default_max);
-
-    if (limit->group_bytes < limit->machine_bytes)
-        budget = min_u64(limit->group_bytes / 4 * 3, budget_default_max);
-    return budget < MEMORY_BUDGET_MIN ? MEMORY_BUDGET_MIN : budget;
+    return value < min ? min : min_u64(value, max);
 }
 
-uint64_t memory_budget_page_cache(const struct memory_limit *limit, uint64_t budget)
+struct memory_budget memory_budget_of(const struct memory_limit *limit, uint64_t given)
+{
+    const bool in_cgroup = limit->group_bytes < limit->machine_bytes;
+    const uint64_t bytes = in_cgroup ? limit->group_bytes / 4 * 3 : limit->machine_bytes / 2;
+
+    if (given != 0)
+        return (struct memory_budget){given, given};
+    return (struct memory_budget){within(bytes, MEMORY_BUDGET_MIN, UINT64_MAX),
+                                  within(in_cgroup ? bytes : bytes / 2, MEMORY_BUDGET_MIN, CACHE_BASIS_DEFAULT_MAX)};
+}
+
+uint64_t memory_budget_page_cache(const struct memory_limit *limit, struct memory_budget budget)
 {
     const uint64_t all = min_u64(limit->machine_bytes, limit->group_bytes);
 
-    return all > budget ? (all - budget) / 2 : 0;
+    return all > budget.cache_basis ? (all - budget.cache_basis) / 2 : 0;
 }
 
-uint64_t memory_budget_half(const struct memory_limit *limit, const uint64_t given)
+uint64_t memory_shares_total(const struct memory_shares *s)
 {
-    return min_u64(given == 0 ? UINT64_MAX : given, min_u64(limit->machine_bytes, limit->group_bytes)) / 2;
+    return PROGRAM_BYTES + s->block_cache + WRITE_BUFFERS * s->write_buffer + s->heads + s->heads / 2 + s->log_tail +
+           PROPOSAL_COPIES * s->proposals + s->requests + s->responses + s->held_answer + 2 * s->catch_up +
+           s->peer_bodies + s->clients + s->large_write;
 }
 
-uint64_t memory_budget_connections(const struct memory_limit *const limit, const bool tls)
+/* RocksDB keeps the first and the last key of every SST file in memory, several times. A smaller budget has both less room
+ * for them and smaller files, so the limit is quadratic: 16 KiB at 64 MiB, 256 KiB at 256 MiB, 4 MiB at 1 GiB. */
+static size_t key_bytes_max(uint64_t budget)
 {
-    return memory_budget_half(limit, 0) / (tls ? TLS_CONNECTION_BYTES : CONNECTION_BYTES);
+    const uint64_t mib = min_u64(budget / MIB, 1 << 14);
+
+    return within(4 * mib * mib, KEY_BYTES_MIN, SIZE_MAX);
 }
 
-static size_t within(uint64_t share, size_t min, size_t max)
+struct memory_shares memory_budget_shares(struct memory_budget budget, size_t request_bytes_max)
 {
-    return share < min ? min : (size_t)min_u64(share, max);
-}
-
-struct memory_shares memory_budget_shares(uint64_t budget, size_t request_bytes_max)
-{
-    return (struct memory_shares){
-        .block_cache = within(budget / 16, BLOCK_CACHE_MIN, SIZE_MAX),
-        .write_buffer = within(budget / 48, 0, WRITE_BUFFER_MAX),
-        .heads = budget / 64,
-        .log_tail = within(budget / 32, 0, LOG_TAIL_MAX),
-        .proposals = within(budget / 16, min_u64(budget / 8, request_bytes_max), SIZE_MAX),
-        .run = budget / 16,
-        .requests = within(budget / 16, REQUESTS_AT_ONCE * request_bytes_max, SIZE_MAX),
-        .answers = budget / 4,
-        .held_answer = budget / 16,
-        .catch_up = budget / 64,
-        .peer_bodies = budget / 64,
-        .peer_queue = budget / 4,
+    const uint64_t basis = budget.cache_basis;
+    struct memory_shares s = {
+        .block_cache = within(basis / 16, BLOCK_CACHE_MIN, SIZE_MAX),
+        .write_buffer = min_u64(basis / 64, WRITE_BUFFER_MAX),
+        .heads = basis / 64,
+        .log_tail = min_u64(basis / 32, LOG_TAIL_MAX),
+        .proposals = within(basis / 32, min_u64(basis / 8, request_bytes_max), SIZE_MAX),
+        .run = basis / 16,
+        .requests = basis / 32,
+        .responses = basis / 8,
+        .held_answer = basis / 16,
+        .catch_up = basis / 64,
+        .peer_bodies = basis / 64,
+        .peer_queue = basis / 4,
+        .key_bytes = key_bytes_max(budget.bytes),
     };
+    const uint64_t taken = min_u64(memory_shares_total(&s), budget.bytes);
+
+    s.clients = s.large_write = within(budget.bytes - taken, budget.bytes / 4, UINT64_MAX) / 2;
+    return s;
 }

@@ -18,6 +18,12 @@
 enum {
     SUSPECT_READ_BYTES = 4096, /* per turn, from a client that mostly makes us throw work away */
     FLUSH_ROUNDS = 4,          /* rounds over the dirty list per turn */
+    CONNECTION_BYTES = 16 * 1024,
+    TLS_CONNECTION_BYTES = 44 * 1024,
+    /* One connection's part of each account, as a divisor. */
+    REQUESTS_SHARE = 2,
+    RESPONSES_SHARE = 4,
+    CALLS_SHARE = 2,
 };
 
 static const char h2_preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -36,7 +42,7 @@ static bool is_blocked(const struct conn *c)
  * there the next request can wait, too. */
 static bool may_read(const struct conn *c)
 {
-    if (c->read_closed || c->read_paused)
+    if (c->read_closed || c->read_paused || (c->h2 != NULL && c->h2->paused && !c->draining))
         return false;
     return !is_blocked(c) || (c->state == CONN_H2 && !h2_has_backlog(c));
 }
@@ -48,7 +54,7 @@ static bool wants_end(const struct conn *c)
     return c->state == CONN_HTTP1 && !c->read_closed && !c->end_known && !may_read(c);
 }
 
-static void update_poll(struct conn *c)
+void conn_update_poll(struct conn *c)
 {
     int events =
         (may_read(c) ? UV_READABLE : 0) | (is_blocked(c) ? UV_WRITABLE : 0) | (wants_end(c) ? UV_DISCONNECT : 0);
@@ -65,7 +71,7 @@ static void update_poll(struct conn *c)
 void conn_pause_read(struct conn *c, bool pause)
 {
     c->read_paused = pause;
-    update_poll(c);
+    conn_update_poll(c);
 }
 
 void conn_mark_dirty(struct conn *c)
@@ -87,7 +93,7 @@ void conn_finish(struct conn *c)
         net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + LINGER_TIMEOUT_MS);
     c->finishing = true;
     c->read_paused = c->state == CONN_HTTP1;
-    update_poll(c);
+    conn_update_poll(c);
     conn_mark_dirty(c);
 }
 
@@ -193,7 +199,7 @@ static void input_ended(struct conn *c)
         http1_input_ended(c);
     else
         conn_fail(c);
-    update_poll(c);
+    conn_update_poll(c);
 }
 
 void conn_receive(struct conn *c, struct bytes in)
@@ -231,7 +237,7 @@ static void end_seen(struct conn *c)
         conn_fail(c);
     else
         http1_hung_up(c);
-    update_poll(c);
+    conn_update_poll(c);
 }
 
 static void on_poll(uv_poll_t *handle, int status, int events)
@@ -283,6 +289,14 @@ struct conn_progress conn_progress(const struct conn *c)
     return (struct conn_progress){c->written - in_kernel, (size_t)in_kernel + c->kept.len - c->kept_at};
 }
 
+static void release_kept(struct conn *c)
+{
+    memory_charge(&c->r->responses, -(int64_t)c->kept.len);
+    runtime_memory_released(c->r);
+    runtime_give_spare(c->r, &c->kept);
+    c->kept_at = 0;
+}
+
 /* True when nothing is kept any more. */
 static bool write_kept(struct conn *c)
 {
@@ -291,7 +305,7 @@ static bool write_kept(struct conn *c)
     if (!is_blocked(c))
         return true;
     if (c->full) { /* more has come to be sent meanwhile: perhaps too much to go on reading */
-        update_poll(c);
+        conn_update_poll(c);
         return false;
     }
     n = write_socket(c, bytes_of(c->kept.data + c->kept_at, c->kept.len - c->kept_at));
@@ -301,12 +315,11 @@ static bool write_kept(struct conn *c)
     }
     c->kept_at += (size_t)n;
     if (is_blocked(c)) {
-        update_poll(c);
+        conn_update_poll(c);
         return false;
     }
-    runtime_give_spare(c->r, &c->kept);
-    c->kept_at = 0;
-    update_poll(c);
+    release_kept(c);
+    conn_update_poll(c);
     return true;
 }
 
@@ -324,7 +337,8 @@ static bool write_out(struct conn *c, struct bytes out)
     if (c->kept.cap == 0)
         c->kept = runtime_take_spare(c->r);
     buf_append(&c->kept, out.data + n, out.len - (size_t)n);
-    update_poll(c);
+    memory_charge(&c->r->responses, (int64_t)out.len - n);
+    conn_update_poll(c);
     return false;
 }
 
@@ -436,6 +450,21 @@ static void on_timer(struct net_timer *t)
         conn_fail(c); /* handshake or request head took too long */
 }
 
+int64_t conn_memory_bytes(const struct listener *l)
+{
+    return l->tls == NULL ? CONNECTION_BYTES : TLS_CONNECTION_BYTES;
+}
+
+static void open_accounts(struct conn *c)
+{
+    const struct memory_account *clients = c->r->options.memory.clients;
+
+    c->requests.limit = c->r->requests.limit / REQUESTS_SHARE;
+    c->responses.limit = c->unary_responses.limit = c->r->responses.limit / RESPONSES_SHARE;
+    c->calls.limit = clients == NULL ? INT64_MAX : clients->limit / CALLS_SHARE;
+    runtime_charge_clients(c->r, conn_memory_bytes(c->l));
+}
+
 struct conn *conn_open(struct listener *l, int fd)
 {
     struct runtime *r = l->r;
@@ -452,12 +481,13 @@ struct conn *conn_open(struct listener *l, int fd)
     c->r = r;
     c->l = l;
     c->fd = fd;
+    open_accounts(c);
     list_init(&c->dirty);
     list_add_tail(&l->conns, &c->link);
     r->connections++;
     net_timer_init(r, &c->timer, on_timer);
     c->native = true;
-    update_poll(c);
+    conn_update_poll(c);
     if (l->sniff)
         return c;
     c->secure = true;
@@ -491,7 +521,8 @@ void conn_close(struct conn *c)
     net_timer_off(c->r, &c->timer);
     tls_session_free(c->tls);
     buf_deinit(&c->early);
-    buf_deinit(&c->kept);
+    release_kept(c);
+    runtime_charge_clients(c->r, -conn_memory_bytes(l));
     c->r->connections -= !c->moved;
     uv_close((uv_handle_t *)&c->poll, free_conn);
     close(c->fd);

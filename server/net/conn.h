@@ -9,7 +9,7 @@
  * the runtime's list and conn_flush_dirty() asks the protocol for bytes when the turn settles, writes them in one call and keeps
  * what the kernel does not take. While something is kept nothing more is produced, so a slow reader costs FLUSH_BYTES here
  * and what its calls may queue, and what is urgent waits behind FLUSH_BYTES and UNSENT_BYTES at most. Reading goes on until
- * h2_has_backlog().
+ * h2_has_backlog(), or until HTTP/2 pauses its input (h2.h).
  *
  * A connection is closed only from conn_flush_dirty(), a timer or its listener, never inside a protocol's callback: those call
  * conn_fail() (now, unwritten output is lost) or conn_finish() (once everything is written). */
@@ -68,10 +68,15 @@ struct conn {
     int64_t written;        /* bytes that the kernel took */
     int64_t taken_at_timer; /* by the client, when the time was last over */
     struct net_timer timer; /* handshake, request head, keepalive, linger: one at a time */
-    size_t queued_bytes;    /* answers of calls waiting for the client */
-    int64_t held_bytes;     /* by its open calls: grpc_held.c */
+    /* This connection's part of the loop's memory: */
+    struct memory_account requests;        /* reservations */
+    struct memory_account responses;       /* waiting for the client */
+    struct memory_account unary_responses; /* of them, those of unary calls */
+    struct memory_account calls;           /* held by open calls: grpc_held.c */
 };
 
+/* What an idle connection of this listener takes. */
+int64_t conn_memory_bytes(const struct listener *l);
 /* Takes `fd`. NULL: it cannot be served, and is closed. */
 struct conn *conn_open(struct listener *l, int fd);
 void conn_receive(struct conn *c, struct bytes in); /* from the socket */
@@ -80,6 +85,7 @@ void conn_mark_dirty(struct conn *c);
 void conn_fail(struct conn *c);
 void conn_finish(struct conn *c);
 void conn_pause_read(struct conn *c, bool pause);
+void conn_update_poll(struct conn *c); /* after h2's `paused` has changed */
 struct conn_progress conn_progress(const struct conn *c);
 /* Decrypted input. */
 void conn_input(struct conn *c, struct bytes in);

@@ -16,6 +16,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/grpc_code.h"
+#include "base/memory_account.h"
 
 enum { GRPC_NOTE_BYTES = 64 };
 enum grpc_kind { GRPC_UNARY, GRPC_SERVER_STREAM, GRPC_BIDI };
@@ -26,6 +27,9 @@ struct grpc_method {
     const char *service; /* "etcdserverpb.KV" */
     const char *name;    /* "Range" */
     enum grpc_kind kind;
+    /* Unary, and answered within a timeout whatever any client does. When memory is short, a connection is not read until its
+     * calls of this kind are answered. */
+    bool is_prompt;
     void (*start)(struct grpc_call *call);                         /* bidi; may be NULL */
     void (*message)(struct grpc_call *call, struct bytes message); /* borrowed for the call */
     void (*half_close)(struct grpc_call *call);                    /* bidi; NULL: ignored */
@@ -53,7 +57,7 @@ int grpc_call_fd(const struct grpc_call *c);
 struct bytes grpc_call_tls_common_name(const struct grpc_call *c);
 
 /* What a handler may do. None of them calls back before returning. */
-/* One message; copies. In place of a large answer to a unary call comes an error where grpc_call_admit() would refuse. */
+/* One message; copies. A large unary response becomes an error if its client is behind and response memory is used up. */
 void grpc_call_send(struct grpc_call *c, struct bytes message);
 /* For a large one, without a copy: append it to a buffer from take, leaving what is in it alone, then send it. Send takes the
  * buffer; give returns it unsent. */
@@ -62,6 +66,8 @@ void grpc_call_give_buf(struct grpc_call *c, struct buf *b);
 void grpc_call_send_buf(struct grpc_call *c, struct buf *b);
 /* One message in pieces, its exact length known: begin, then parts that add up to it. For answers of any size with bounded
  * memory: send parts while grpc_call_queued() is low, go on in method->writable. */
+bool grpc_call_may_begin(struct grpc_call *c,
+                         uint64_t message_bytes); /* false: ask again in a later turn of the loop */
 void grpc_call_send_begin(struct grpc_call *c, uint64_t message_bytes);
 void grpc_call_send_part(struct grpc_call *c, struct bytes part);
 size_t grpc_call_queued(const struct grpc_call *c); /* bytes handed over and not yet written to the socket's buffer */
@@ -71,9 +77,18 @@ void grpc_call_finish(struct grpc_call *c, enum grpc_code code, const char *text
 size_t grpc_call_room(const struct grpc_call *c);
 /* So much of all clients is unread that this one must have read all of its own before it gets more. For messages that come as a whole. */
 bool grpc_call_crowded(const struct grpc_call *c);
-/* False: too much is unread for one more answer, and the call is ended. Asked when it begins, and again by a read that has waited: many
- * may have begun before the first of them is answered. */
-bool grpc_call_admit(struct grpc_call *c);
+/* Backpressure. A call waits for one thing at a time; `resume` is not called if the call ends first, which it does when its
+ * queue stalls. */
+bool grpc_call_has_response_room(const struct grpc_call *c);
+bool grpc_call_is_caught_up(const struct grpc_call *c); /* its connection has no unread unary response */
+void grpc_call_wait_for_response_room(struct grpc_call *c, void (*resume)(struct grpc_call *, void *), void *arg);
+/* Charges an account of this loop until the call is finished. A call uses one account. try: false if that does not fit or other
+ * calls wait. wait: in order of arrival; `resume` finds the charge made. */
+void grpc_call_charge(struct grpc_call *c, struct memory_account *account, size_t bytes);
+bool grpc_call_try_charge(struct grpc_call *c, struct memory_account *account, size_t bytes);
+void grpc_call_wait_for_charge(struct grpc_call *c, struct memory_account *account, size_t bytes,
+                               void (*resume)(struct grpc_call *, void *), void *arg);
+
 enum { GRPC_CALL_BYTES = 5 * 1024 }; /* what any call holds: itself, a block of its arena, and its stream in nghttp2 */
 /* So much its handler keeps for it, outside its arena. Streams say it themselves; of others the request counts. */
 void grpc_call_keeps(struct grpc_call *c, size_t bytes);

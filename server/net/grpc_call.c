@@ -13,10 +13,10 @@ enum {
     KEEP_BUFFER_BYTES = 4096,  /* a larger buffer is given back when it is empty */
     COMPACT_BYTES = 64 * 1024, /* of sent bytes at the front of the queue, before the rest moves down */
     /* From that part of the limit for unread answers on, each call has one small piece in the queue. */
-    CROWDED_SHARE = 16,
-    CROWDED_SHARE_WHOLE = 4,         /* likewise, of messages that are not cut */
+    CROWDED_EIGHTHS = 1,
+    CROWDED_EIGHTHS_WHOLE = 2,       /* likewise, of messages that are not cut */
     CROWDED_PIECE_BYTES = 12 * 1024, /* with the row that ends it, mostly in a buffer of 16 KiB */
-    SPARES_SHARE = 16,               /* of it, too */
+    SPARES_SHARE = 8,                /* of it, too */
     SMALL_ANSWER_BYTES = 1024,       /* no more than its call costs anyway */
     REQUEST_END_MS = 10,             /* for the end of a request that was refused by its headers */
     CLOSE_LIMIT_NS = 10 * 1000 * 1000,
@@ -82,7 +82,7 @@ struct buf runtime_take_spare(struct runtime *r)
 void runtime_give_spare(struct runtime *r, struct buf *b)
 {
     if (b->cap <= KEEP_BUFFER_BYTES || b->cap > SPARE_BYTES_MAX || r->spare_count == SPARE_BUFFERS ||
-        r->spare_bytes + b->cap > min_u64(SPARES_BYTES_MAX, r->queued_bytes_max / SPARES_SHARE)) {
+        r->spare_bytes + b->cap > min_u64(SPARES_BYTES_MAX, (uint64_t)r->responses.limit / SPARES_SHARE)) {
         buf_deinit(b);
         return;
     }
@@ -142,10 +142,23 @@ void grpc_calls_free(struct runtime *r)
         buf_deinit(&r->spare[--r->spare_count]);
 }
 
-static void uncharge_output(struct grpc_call *call, size_t bytes)
+static void charge_output(struct grpc_call *call, int64_t bytes)
 {
-    call->c->queued_bytes -= bytes;
-    call->c->r->queued_bytes -= bytes;
+    memory_charge(&call->c->responses, bytes);
+    memory_charge(&call->r->responses, bytes);
+    if (call->method != NULL && call->method->kind == GRPC_UNARY)
+        memory_charge(&call->c->unary_responses, bytes);
+    if (bytes < 0)
+        runtime_memory_released(call->r);
+}
+
+/* The response begins, or the call is over: its request needs no memory any more. */
+static void end_work(struct grpc_call *call)
+{
+    grpc_call_set_working(call, false);
+    grpc_call_end_waiting(call);
+    if (call->reservation.state == RESERVATION_COMPLETE && call->http == NULL)
+        reservation_release(&call->reservation);
 }
 
 /* The loop's time costs nothing, but goes in steps of its turns and of milliseconds. */
@@ -212,7 +225,7 @@ static void leave_connection(struct grpc_call *call)
     if (h->head_call == call)
         h->head_call = NULL;
     grpc_call_drop_input(call);
-    uncharge_output(call, call->out.len - call->out_at);
+    charge_output(call, -(int64_t)(call->out.len - call->out_at + call->status_bytes));
     if (call->http != NULL)
         http_exchange_gone(call->http);
 }
@@ -227,6 +240,7 @@ void grpc_call_closed(struct grpc_call *call)
     list_remove(&call->link);
     list_remove(&call->writable);
     r->call_count--;
+    end_work(call);
     grpc_call_release(call);
     if (call->c != NULL)
         leave_connection(call);
@@ -261,13 +275,15 @@ void grpc_call_hand_over(struct grpc_call *const call, const struct bytes messag
 {
     const bool is_request = call->method->kind != GRPC_BIDI;
 
-    if (is_request && !grpc_call_fits(call))
+    if (is_request && !reservation_is_granted(&call->reservation) && !grpc_call_fits(call))
         return;
+    grpc_call_set_working(call, call->c != NULL && call->method->is_prompt);
     if (call->span != NULL)
         call->options->tracer->message(call->span, call, message);
     call->method->message(call, message);
     if (is_request)
-        grpc_call_keeps(call, call->finished ? 0 : message.len);
+        grpc_call_keeps(
+            call, call->finished || call->prepaid || reservation_is_granted(&call->reservation) ? 0 : message.len);
 }
 
 void grpc_call_receive(struct grpc_call *call, struct bytes message)
@@ -365,6 +381,7 @@ static void start_answer(struct grpc_call *call)
     if (call->gzip_out)
         headers[n++] = header("grpc-encoding", BYTES_LIT("gzip"));
     call->headers_sent = true;
+    end_work(call);
     output.source.ptr = call;
     nghttp2_submit_response(call->c->h2->session, call->stream_id, headers, n, &output);
 }
@@ -396,6 +413,7 @@ static void set_status(struct grpc_call *call, enum grpc_code code, const char *
 
     call->finished = true;
     call->code = code;
+    end_work(call);
     count_handled(call, code, text);
     if (plain.len == 0)
         return;
@@ -415,6 +433,11 @@ static void send_trailers_only(struct grpc_call *call, const char *http_status)
 
     n += status_headers(call, headers + n);
     call->headers_sent = call->trailers_submitted = true;
+    if (call->arena.bytes >
+        KEEP_BUFFER_BYTES) { /* it stays until the client reads, with the headers that the status quotes */
+        call->status_bytes = call->arena.bytes;
+        charge_output(call, (int64_t)call->status_bytes);
+    }
     nghttp2_submit_response(call->c->h2->session, call->stream_id, headers, n, NULL);
     conn_mark_dirty(call->c);
 }
@@ -461,14 +484,14 @@ void grpc_call_reset(struct grpc_call *call, uint32_t error_code)
     if (call->reset)
         return;
     call->reset = true;
+    end_work(call);
     nghttp2_submit_rst_stream(call->c->h2->session, NGHTTP2_FLAG_NONE, call->stream_id, error_code);
     conn_mark_dirty(call->c);
 }
 
 static void count_queued(struct grpc_call *call, size_t len)
 {
-    call->c->queued_bytes += len;
-    call->c->r->queued_bytes += len;
+    charge_output(call, (int64_t)len);
     if (call->out.len - call->out_at >= GRPC_QUEUE_LOW)
         call->above_low = true;
 }
@@ -513,10 +536,7 @@ static bool begin_message(struct grpc_call *call, uint64_t bytes)
 
 static bool is_too_much_unread(const struct grpc_call *const call)
 {
-    const struct runtime *const r = call->r;
-
-    return r->queued_bytes > r->queued_bytes_max ||
-           (call->c != NULL && call->c->queued_bytes > r->options.queued_bytes_max / H2_QUEUED_SHARE);
+    return memory_is_over(&call->r->responses) && !grpc_call_is_caught_up(call);
 }
 
 /* Likewise, of one that is queued at once. Thousands of writes may be under way before the first is answered, and their answers
@@ -715,7 +735,7 @@ void grpc_call_write_output(struct grpc_call *call, struct buf *out, const uint8
     memcpy(to + FRAME_HEADER_BYTES, call->out.data + call->out_at, length);
     buf_advance(out, FRAME_HEADER_BYTES + length);
     call->out_at += length;
-    uncharge_output(call, length);
+    charge_output(call, -(int64_t)length);
     if (call->out_at == call->out.len) {
         empty_output(call->c->r, &call->out);
         call->out_at = 0;
@@ -806,7 +826,7 @@ size_t grpc_call_queued(const struct grpc_call *call)
 
 size_t grpc_call_room(const struct grpc_call *call)
 {
-    bool crowded = call->r->queued_bytes > call->r->queued_bytes_max / CROWDED_SHARE;
+    bool crowded = memory_is_above(&call->r->responses, CROWDED_EIGHTHS);
 
     if (crowded)
         return grpc_call_queued(call) > 0 ? 0 : CROWDED_PIECE_BYTES;
@@ -815,17 +835,8 @@ size_t grpc_call_room(const struct grpc_call *call)
 
 bool grpc_call_crowded(const struct grpc_call *call)
 {
-    return call->c != NULL && call->c->queued_bytes > 0 &&
-           call->r->queued_bytes > call->r->queued_bytes_max / CROWDED_SHARE_WHOLE;
-}
-
-bool grpc_call_admit(struct grpc_call *call)
-{
-    if (!is_too_much_unread(call))
-        return true;
-    grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED,
-                     call->c != NULL ? "too many unread answers on this connection" : "too many unread answers");
-    return false;
+    return call->c != NULL && memory_used(&call->c->responses) > 0 &&
+           memory_is_above(&call->r->responses, CROWDED_EIGHTHS_WHOLE);
 }
 
 bool grpc_call_gzip(const struct grpc_call *call)

@@ -1,46 +1,65 @@
 /* grpc_message -- from DATA frames to whole messages.
  *
  * A message is 1 byte flag, 4 bytes big-endian length, payload; it may span or share DATA frames. One that is whole in the
- * input is handed over where it lies; only a split one is collected. What is collected is charged to the connection and the
- * runtime, so that a client that begins many large messages is refused, not believed. */
+ * input is handed over where it lies; only a split one is collected. One that is larger than the stream's window needs a
+ * reservation (reservation.h) before the window opens further. */
 #include <assert.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "server/net/grpc_private.h"
 #include "server/net/grpc_text.h"
 #include "server/net/gzip.h"
 #include "server/net/h2.h"
 #include "server/net/listener.h"
 
-bool grpc_call_charge_input(struct grpc_call *call, size_t bytes)
+/* A stream keeps its small window: each of its messages needs a reservation of its own. */
+static void open_window(struct reservation *v)
 {
-    struct h2 *h = call->c->h2;
-    struct runtime *r = call->c->r;
-    size_t all = r->options.partial_bytes_max;
+    struct grpc_call *call = LIST_ENTRY(v, struct grpc_call, reservation);
+    nghttp2_session *session = call->c->h2->session;
 
-    if (h->partial_bytes + bytes > all / H2_PARTIAL_SHARE || r->partial_bytes + bytes > r->partial_bytes_max)
-        return false;
-    call->charged_bytes += bytes;
-    h->partial_bytes += bytes;
-    r->partial_bytes += bytes;
-    return true;
+    if (call->http != NULL || call->method->kind != GRPC_BIDI)
+        nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, call->stream_id,
+                                              (int32_t)min_u64(v->bytes + h2_stream_window(call->r), INT32_MAX / 2));
+    nghttp2_session_consume_stream(session, call->stream_id, call->withheld_bytes);
+    call->withheld_bytes = 0;
+    grpc_call_recharge(call);
+    conn_mark_dirty(call->c);
 }
 
-static void refuse_incomplete(struct grpc_call *call)
+static void end_stalled(struct reservation *v)
 {
-    grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, "grpc: too many incomplete requests");
+    struct grpc_call *call = LIST_ENTRY(v, struct grpc_call, reservation);
+
+    if (call->http != NULL)
+        grpc_call_reset(call, NGHTTP2_CANCEL);
+    else
+        grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED,
+                         "orlop: the client stopped sending this request while other requests waited for its memory");
+    grpc_call_drop_input(call);
 }
 
-static void uncharge(struct grpc_call *call)
+void grpc_call_reserve_input(struct grpc_call *call, size_t bytes)
 {
-    call->c->h2->partial_bytes -= call->charged_bytes;
-    call->c->r->partial_bytes -= call->charged_bytes;
-    call->charged_bytes = 0;
+    static const struct reservation_ops ops = {open_window, end_stalled};
+
+    if (call->reservation.state == RESERVATION_NONE && reservation_request(&call->reservation, call->c, bytes, &ops))
+        open_window(&call->reservation);
+}
+
+bool grpc_call_input_grew(struct grpc_call *call, size_t bytes)
+{
+    call->reservation.received += bytes;
+    if (call->reservation.state == RESERVATION_RECEIVING)
+        return true;
+    grpc_call_recharge(call);
+    return grpc_call_may_keep_more(call);
 }
 
 void grpc_call_drop_input(struct grpc_call *call)
 {
-    uncharge(call);
+    reservation_release(&call->reservation);
     buf_deinit(&call->in);
     buf_deinit(&call->body);
 }
@@ -64,10 +83,7 @@ static void deliver(struct grpc_call *call, struct bytes message)
     }
     call->has_message = true;
     if (m->kind == GRPC_SERVER_STREAM) { /* waits for the half-close */
-        if (grpc_call_charge_input(call, message.len))
-            call->first = arena_copy(&call->arena, message);
-        else
-            refuse_incomplete(call);
+        call->first = arena_copy(&call->arena, message);
         return;
     }
     call->engaged = true;
@@ -81,6 +97,7 @@ static void deliver_compressed(struct grpc_call *call, struct bytes payload)
     const char *why = "";
     err_t err = gzip_decode(payload, max, &plain, &why);
 
+    call->c->h2->inflated_bytes += plain.len;
     if (err == OK)
         deliver(call, buf_bytes(&plain));
     else if (err == ERR_TOO_LARGE)
@@ -119,10 +136,14 @@ static bool check_prefix(struct grpc_call *call)
 static void deliver_payload(struct grpc_call *call, struct bytes payload)
 {
     call->prefix_len = 0;
+    reservation_complete(&call->reservation, payload.len);
     if (call->prefix[0] == 1)
         deliver_compressed(call, payload);
     else
         deliver(call, payload);
+    if (!call->method->is_prompt) /* it may stay open for ever */
+        reservation_release(&call->reservation);
+    grpc_call_recharge(call);
 }
 
 /* Takes from `in` what belongs to the message begun. False: the call is over. */
@@ -137,17 +158,18 @@ static bool collect(struct grpc_call *call, struct bytes *in)
         deliver_payload(call, payload);
         return !call->finished;
     }
-    if (!grpc_call_charge_input(call, n)) {
-        refuse_incomplete(call);
-        return false;
-    }
+    if (call->message_len > h2_stream_window(call->r) - GRPC_PREFIX_BYTES)
+        grpc_call_reserve_input(call, call->message_len);
+    if (call->reservation.state == RESERVATION_RECEIVING)
+        buf_reserve(&call->in, missing);
     buf_append(&call->in, in->data, n);
     *in = bytes_of(in->data + n, in->len - n);
     if (n == missing) {
         struct buf whole = buf_take(&call->in);
-        uncharge(call);
         deliver_payload(call, buf_bytes(&whole));
         mem_free(whole.data);
+    } else if (!grpc_call_input_grew(call, n)) {
+        grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, "grpc: too many incomplete requests");
     }
     return !call->finished;
 }
@@ -193,7 +215,6 @@ void grpc_call_input_ended(struct grpc_call *call)
         grpc_call_finish(call, GRPC_INTERNAL,
                          "cardinality violation: received no request message from non-client-streaming RPC");
     else if (m->kind == GRPC_SERVER_STREAM) {
-        uncharge(call);
         call->engaged = true;
         grpc_call_hand_over(call, call->first);
     } else if (m->kind == GRPC_BIDI && m->half_close != NULL)

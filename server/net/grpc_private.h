@@ -7,6 +7,7 @@
 
 #include "server/net/conn.h"
 #include "server/net/http_private.h"
+#include "server/net/reservation.h"
 
 enum {
     GRPC_PREFIX_BYTES = 5,
@@ -60,13 +61,18 @@ struct grpc_call {
     void *state;
     void *span; /* the tracer's; NULL: none */
     struct arena arena;
-    size_t held_bytes, collected_bytes; /* grpc_held.c: all, and of that for its answer */
+    size_t held_bytes, kept_bytes, collected_bytes; /* grpc_held.c: all; of that, for its handler and for its answer */
+    struct grpc_wait *wait;                         /* grpc_wait.c; NULL: it does not wait */
+    struct memory_account *account;                 /* grpc_call_charge(); NULL: none */
+    size_t account_bytes;
     struct net_timer deadline;
     uint64_t deadline_ms, started_ns;
     struct http_exchange *http; /* until it is answered */
     struct buf body;            /* of an HTTP request */
 
     bool by_master;     /* see embedded_call_is_by_master() */
+    bool prepaid;       /* another loop has admitted its request, and accounts for it */
+    bool working;       /* counted in h2's working_count */
     bool is_http;       /* the answer is plain HTTP: no gRPC trailers */
     bool engaged;       /* the handler has seen it: closed() is owed */
     bool counted;       /* in stats->handled */
@@ -84,15 +90,16 @@ struct grpc_call {
     uint8_t prefix[GRPC_PREFIX_BYTES];
     uint8_t prefix_len;
     uint32_t message_len; /* valid when prefix_len is 5 */
-    size_t charged_bytes; /* of partial_bytes */
+    struct reservation reservation;
+    size_t withheld_bytes; /* received, and not given back to the stream's window while the reservation waits */
     struct buf in;
     struct bytes first; /* server stream: the message, until the half-close */
 
     /* What is to be sent. */
     struct buf out;
     size_t out_at;
-    uint64_t part_left;    /* bytes owed by grpc_call_send_part() */
-    size_t queued_charged; /* of queued_bytes */
+    uint64_t part_left;  /* bytes owed by grpc_call_send_part() */
+    size_t status_bytes; /* charged to the responses for a long status */
     enum grpc_code code;
     struct bytes status;       /* percent-encoded */
     struct bytes content_type; /* of the answer, when it is not plain application/grpc */
@@ -139,13 +146,21 @@ void grpc_call_hand_over(struct grpc_call *call, struct bytes message); /* to th
 bool grpc_call_fits(struct grpc_call *call); /* as grpc_call_may_keep_more(); if not, it is ended */
 /* Room for an answer that is collected. False: there is none, and it is ended. */
 bool grpc_call_collects(struct grpc_call *call, uint64_t bytes);
+void grpc_call_recharge(struct grpc_call *call); /* after its input, arena or reservation has changed */
 void grpc_call_release(struct grpc_call *call);
+/* A prompt call is working from its request until its response begins. */
+void grpc_call_set_working(struct grpc_call *call, bool working);
+
+/* grpc_wait.c */
+void grpc_call_end_waiting(struct grpc_call *call); /* and releases what grpc_call_charge() took */
 
 /* grpc_message.c */
 void grpc_call_input(struct grpc_call *call, struct bytes in);
 void grpc_call_input_ended(struct grpc_call *call);
 void grpc_call_drop_input(struct grpc_call *call);
-/* Counts bytes that are kept until the request is complete. False: too many already. */
-bool grpc_call_charge_input(struct grpc_call *call, size_t bytes);
+/* The request being received is large, and takes at most `bytes`. */
+void grpc_call_reserve_input(struct grpc_call *call, size_t bytes);
+/* Accounts for `bytes` that were added to its input. False: the client holds too much memory. */
+bool grpc_call_input_grew(struct grpc_call *call, size_t bytes);
 
 #endif

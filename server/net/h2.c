@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "server/net/grpc_private.h"
 #include "server/net/listener.h"
 
@@ -18,6 +19,8 @@ enum {
     IDLE_FRAME_BURST = 10000,
     IDLE_FRAME_PER_SECOND = 330,
     SETTINGS_WEIGHT = 50,
+    INFLATED_BYTES_PER_TURN = 256 * 1024,
+    WINDOWS_PER_SHARE = 256, /* so many requests that wait for a reservation take as much again as the reservations */
 };
 
 static const uint8_t shutdown_ping[8] = {1, 6, 1, 8, 0, 3, 3, 9};
@@ -99,10 +102,74 @@ static void police_ping(struct h2 *h)
 
 bool h2_has_backlog(const struct conn *c)
 {
-    size_t all = c->r->options.queued_bytes_max;
-
-    return c->queued_bytes > all / H2_QUEUED_SHARE / 4 * 3 || c->r->queued_bytes > c->r->queued_bytes_max / 2 ||
+    return memory_is_above(&c->responses, 6) || memory_is_above(&c->r->responses, 4) ||
            nghttp2_session_get_outbound_queue_size(c->h2->session) > H2_BACKLOG_FRAMES;
+}
+
+/* --- backpressure -------------------------------------------------------------------------------------------- */
+
+size_t h2_stream_window(const struct runtime *r)
+{
+    const size_t window = min_u64(r->options.memory.request_bytes / WINDOWS_PER_SHARE, H2_STREAM_WINDOW_MAX);
+
+    return window < H2_STREAM_WINDOW_MIN ? H2_STREAM_WINDOW_MIN : window;
+}
+
+static bool waits_for_its_calls(const struct h2 *h)
+{
+    const struct memory_account *all = h->c->r->options.memory.clients;
+
+    return h->working_count > 0 && all != NULL && (memory_is_above(&h->c->calls, 6) || memory_is_above(all, 6));
+}
+
+static void resume_when_possible(struct h2 *h, uint64_t delay_ms)
+{
+    if (h->paused && !waits_for_its_calls(h))
+        net_timer_set(h->c->r, &h->resume, uv_now(&h->c->r->loop) + delay_ms);
+}
+
+void h2_call_stopped_working(struct h2 *h)
+{
+    h->working_count--;
+    resume_when_possible(h, 0);
+}
+
+static void parse(struct h2 *h, struct bytes in)
+{
+    ssize_t n;
+
+    h->last_input_ms = uv_now(&h->c->r->loop);
+    h->ping_out = false;
+    h->inflated_bytes = 0;
+    n = nghttp2_session_mem_recv(h->session, in.data, in.len);
+    if (n < 0) {
+        conn_fail(h->c); /* no preface, or a callback gave up: there is nothing to say */
+    } else if (h->paused) {
+        buf_append(&h->unparsed, in.data + n, in.len - (size_t)n);
+        resume_when_possible(h, 1); /* not 0: the other sockets are polled first */
+        conn_update_poll(h->c);
+    }
+    conn_mark_dirty(h->c);
+}
+
+/* Also without input: nghttp2 has yet to end the frame that it paused in. */
+static void resume_input(struct net_timer *t)
+{
+    struct h2 *h = LIST_ENTRY(t, struct h2, resume);
+    struct buf input = buf_take(&h->unparsed);
+
+    h->paused = false;
+    if (!h->c->failed && !h->c->draining)
+        parse(h, input.len == 0 ? BYTES_LIT("") : buf_bytes(&input));
+    buf_deinit(&input);
+    conn_update_poll(h->c);
+}
+
+/* nghttp2 sends no WINDOW_UPDATE when a smaller initial window takes effect, and a client may have used up more than that. */
+static void refresh_windows(struct h2 *h)
+{
+    LIST_EACH(it, &h->calls)
+        nghttp2_session_consume_stream(h->session, LIST_ENTRY(it, struct grpc_call, link)->stream_id, 0);
 }
 
 /* --- nghttp2's callbacks ------------------------------------------------------------------------------------- */
@@ -188,6 +255,7 @@ static void http_body_ended(struct grpc_call *call)
     call->half_closed = true;
     if (call->finished)
         return;
+    reservation_complete(&call->reservation, call->body.len);
     call->http->request.body = buf_bytes(&call->body);
     http_exchange_dispatch(call->http);
 }
@@ -233,6 +301,10 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         if (end_stream && (call = find_call(h, frame->hd.stream_id)) != NULL)
             input_ended(call);
         break;
+    case NGHTTP2_SETTINGS:
+        if ((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0)
+            refresh_windows(h);
+        break;
     case NGHTTP2_PING:
         on_ping(h, frame);
         break;
@@ -253,12 +325,21 @@ static void http_body(struct grpc_call *call, struct bytes in)
         http_reply(&call->http->request, 413, "text/plain; charset=utf-8", "", BYTES_LIT("request body too large\n"));
         return;
     }
-    if (!grpc_call_charge_input(call, in.len)) {
+    if (call->body.len + in.len > h2_stream_window(call->r))
+        grpc_call_reserve_input(call, call->c->l->options.http.body_bytes_max);
+    buf_append_bytes(&call->body, in);
+    if (!grpc_call_input_grew(call, in.len))
         http_reply(&call->http->request, 503, "text/plain; charset=utf-8", "",
                    BYTES_LIT("too many incomplete requests\n"));
+}
+
+static void return_window(struct grpc_call *call, size_t len)
+{
+    call->withheld_bytes += len;
+    if (call->reservation.state == RESERVATION_WAITING)
         return;
-    }
-    buf_append_bytes(&call->body, in);
+    nghttp2_session_consume_stream(call->c->h2->session, call->stream_id, call->withheld_bytes);
+    call->withheld_bytes = 0;
 }
 
 static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t stream_id, const uint8_t *data, size_t len,
@@ -267,14 +348,17 @@ static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t stream
     struct h2 *h = ((struct conn *)user_data)->h2;
     struct grpc_call *call = find_call(h, stream_id);
 
-    (void)session, (void)flags;
+    nghttp2_session_consume_connection(session, len);
     if (call == NULL)
         return 0;
     if (call->http != NULL)
         http_body(call, bytes_of(data, len));
     else if (call->method != NULL)
         grpc_call_input(call, bytes_of(data, len));
-    return 0;
+    if ((flags & NGHTTP2_FLAG_END_STREAM) == 0)
+        return_window(call, len);
+    h->paused = h->inflated_bytes > INFLATED_BYTES_PER_TURN || waits_for_its_calls(h);
+    return h->paused ? NGHTTP2_ERR_PAUSE : 0;
 }
 
 static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
@@ -361,6 +445,7 @@ void h2_runtime_init(struct runtime *r)
     nghttp2_session_callbacks_set_on_stream_close_callback(cb, on_stream_close);
     nghttp2_option_set_no_closed_streams(r->h2_option, 1);
     nghttp2_option_set_no_http_messaging(r->h2_option, 1);
+    nghttp2_option_set_no_auto_window_update(r->h2_option, 1);
 #ifdef HAVE_NGHTTP2_RESET_LIMIT
     /* Ours counts both sides, says why, and comes first; nghttp2's default of 33 per second would cut off a client that
      * cancels many requests. */
@@ -376,13 +461,14 @@ void h2_runtime_deinit(struct runtime *r)
 
 /* --- the session --------------------------------------------------------------------------------------------- */
 
-/* What the reference announces, plus a stream window that spares a large request its round trips. */
+/* What the reference announces, plus our stream window. */
 static void submit_settings(struct h2 *h)
 {
+    uint32_t window = (uint32_t)h2_stream_window(h->c->r);
     uint32_t limit = h->c->l->options.grpc.concurrent_streams_max;
     nghttp2_settings_entry native[] = {
         {NGHTTP2_SETTINGS_MAX_FRAME_SIZE, 16384},
-        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, H2_STREAM_WINDOW},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window},
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, UINT32_MAX},
     };
     nghttp2_settings_entry shared[] = {
@@ -390,7 +476,7 @@ static void submit_settings(struct h2 *h)
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, UINT32_MAX},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, H2_HEADER_LIST_BYTES_MAX},
         {NGHTTP2_SETTINGS_HEADER_TABLE_SIZE, 4096},
-        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, H2_STREAM_WINDOW},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window},
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
     };
 
@@ -434,6 +520,7 @@ void h2_start(struct conn *c)
     h->c = c;
     list_init(&h->calls);
     list_init(&h->writable);
+    net_timer_init(c->r, &h->resume, resume_input);
     h->last_input_ms = h->resets.refilled_ms = h->idle_frames.refilled_ms = now;
     h->resets.tokens = RESET_BURST;
     h->idle_frames.tokens = IDLE_FRAME_BURST;
@@ -453,6 +540,8 @@ void h2_close(struct conn *c)
 
     while (!list_empty(&h->calls))
         grpc_call_closed(LIST_ENTRY(h->calls.next, struct grpc_call, link));
+    net_timer_off(c->r, &h->resume);
+    buf_deinit(&h->unparsed);
     nghttp2_session_del(h->session);
     kept_token_unref(h->token);
     buf_deinit(&h->inject);
@@ -462,15 +551,10 @@ void h2_close(struct conn *c)
 
 void h2_input(struct conn *c, struct bytes in)
 {
-    struct h2 *h = c->h2;
-    ssize_t n;
-
-    h->last_input_ms = uv_now(&c->r->loop);
-    h->ping_out = false;
-    n = nghttp2_session_mem_recv(h->session, in.data, in.len);
-    if (n < 0)
-        conn_fail(c); /* no preface, or a callback gave up: there is nothing to say */
-    conn_mark_dirty(c);
+    if (c->h2->paused) /* further TLS records of the same read */
+        buf_append_bytes(&c->h2->unparsed, in);
+    else
+        parse(c->h2, in);
 }
 
 bool h2_output(struct conn *c, struct buf *out, size_t limit)
@@ -544,7 +628,7 @@ void h2_timer(struct conn *c)
     }
     if (h->phase == H2_GOING)
         return;
-    if (h->ping_out && takes_output(h)) {
+    if (h->ping_out && (takes_output(h) || h->paused)) {
         net_timer_set(c->r, &c->timer, now + o->keepalive_timeout_ms);
         return;
     }

@@ -9,6 +9,10 @@
  *     bucket each; an empty bucket ends the connection with ENHANCE_YOUR_CALM;
  *   - CONTINUATION floods and unread acknowledgements are nghttp2's own limits (8 frames, 1000 acks).
  *
+ * Backpressure. A stream's window is small, and opens for a large request once that has a reservation (reservation.h). Input is
+ * paused while open calls hold much memory and some of this connection's are about to be answered, and for one turn of the loop
+ * after much was decompressed. Neither pause waits for the client, so neither can deadlock.
+ *
  * Shutdown: OPEN ─h2_shutdown()─► NOTICED (GOAWAY 2^31-1 and a PING) ─ACK or 5 s─► GOING (GOAWAY last stream) ─no streams─► closed */
 #ifndef ORLOP_SERVER_NET_H2_H
 #define ORLOP_SERVER_NET_H2_H
@@ -17,16 +21,13 @@
 #include "server/net/h2_request.h"
 
 enum {
-    H2_STREAM_WINDOW = 1024 * 1024,
+    H2_STREAM_WINDOW_MIN = 16 * 1024,
+    H2_STREAM_WINDOW_MAX = 1024 * 1024,
     H2_CONNECTION_WINDOW = 16 * 1024 * 1024,
     H2_HEADER_LIST_BYTES_MAX = 1048896, /* decoded, 32 bytes per field on top; larger ends the connection */
     H2_STREAMS_MAX = 65536,             /* per connection, also when --max-concurrent-streams says unlimited: memory */
     /* Frames that may wait for a client before we stop reading what else it wants, each with a call of 2 to 6 KiB that it ends. */
     H2_BACKLOG_FRAMES = 4096,
-    /* One connection's part of what the runtime may hold: requests begun and not complete, and answers that its client lets pile up
-     * before new calls are refused. From three quarters of those on we stop reading, so that none is refused for it. */
-    H2_PARTIAL_SHARE = 4,
-    H2_QUEUED_SHARE = 4,
 };
 
 struct bucket {
@@ -41,7 +42,12 @@ struct h2 {
     struct conn *c;
     struct list calls;    /* struct grpc_call, open streams */
     struct list writable; /* struct grpc_call whose queue fell below the low mark */
-    size_t call_count, partial_bytes;
+    size_t call_count;
+    size_t working_count;  /* grpc_call_set_working() */
+    size_t inflated_bytes; /* since the last read or pause */
+    bool paused;           /* the socket is not read */
+    struct buf unparsed;   /* input that came before the pause took effect */
+    struct net_timer resume;
     struct grpc_call *head_call; /* whose header block is being read; blocks never interleave */
     struct request_head head;
     struct kept_token *token; /* that came last; NULL: none did */
@@ -60,6 +66,8 @@ struct h2 {
 void h2_runtime_init(struct runtime *r);
 void h2_runtime_deinit(struct runtime *r);
 
+size_t h2_stream_window(const struct runtime *r); /* what a client may send of a request without a reservation */
+
 void h2_start(struct conn *c);
 void h2_close(struct conn *c); /* ends every call */
 void h2_input(struct conn *c, struct bytes in);
@@ -68,6 +76,7 @@ bool h2_output(struct conn *c, struct buf *out, size_t limit);
 void h2_after_output(struct conn *c); /* calls back who may send again */
 bool h2_finished(const struct conn *c);
 bool h2_has_backlog(const struct conn *c); /* more waits for the client than it may ask for without reading */
+void h2_call_stopped_working(struct h2 *h);
 void h2_timer(struct conn *c);
 bool h2_suspect(const struct conn *c); /* a quarter of an abuse budget is gone */
 void h2_shutdown(struct conn *c);

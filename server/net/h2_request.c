@@ -539,8 +539,6 @@ void h2_request_complete(struct h2 *h, struct grpc_call *call, bool end_stream)
         return;
     }
     echo_content_type(call, head->plain_grpc ? (struct bytes){0} : head->content_type);
-    if (!grpc_call_admit(call))
-        return;
     if (head->has_timeout)
         grpc_call_set_deadline(call, head->timeout_ms);
     if (method == NULL) {

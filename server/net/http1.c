@@ -3,9 +3,12 @@
 #include <http_parser.h>
 
 #include "base/mem.h"
+#include "base/min.h"
+#include "server/net/h2.h"
 #include "server/net/http_head.h"
 #include "server/net/http_private.h"
 #include "server/net/listener.h"
+#include "server/net/reservation.h"
 #include "server/net/websocket.h"
 
 enum {
@@ -26,7 +29,8 @@ struct http1 {
     struct buf url, body;
     struct buf values[HEADER_COUNT]; /* of headers, */
     bool seen[HEADER_COUNT];         /* which may be there and empty */
-    size_t charged_bytes;            /* of the runtime's partial_bytes, for the body */
+    struct reservation reservation;  /* for a large body */
+    size_t charged_bytes;            /* to the clients' memory, for a body that has none */
     struct buf rest;                 /* read from the socket, not parsed yet */
     struct buf out;
     size_t out_at;
@@ -63,17 +67,27 @@ static void queue(struct http1 *h, struct bytes b)
         h->out_at = 0;
     }
     buf_append_bytes(&h->out, b);
-    h->c->r->queued_bytes += b.len;
+    memory_charge(&h->c->r->responses, (int64_t)b.len);
     h->above_low = h->above_low || h->out.len - h->out_at >= GRPC_QUEUE_LOW;
     conn_mark_dirty(h->c);
 }
 
 /* --- parsing ------------------------------------------------------------------------------------------------- */
 
+/* False: clients hold too much memory. */
+static bool charge_input(struct http1 *h, size_t bytes)
+{
+    const struct memory_account *clients = h->c->r->options.memory.clients;
+
+    runtime_charge_clients(h->c->r, (int64_t)bytes - (int64_t)h->charged_bytes);
+    h->charged_bytes = bytes;
+    return bytes <= KEEP_BYTES || clients == NULL || !memory_is_over(clients);
+}
+
 static void drop_body(struct http1 *h)
 {
-    h->c->r->partial_bytes -= h->charged_bytes;
-    h->charged_bytes = 0;
+    reservation_release(&h->reservation);
+    (void)charge_input(h, 0);
     buf_clear(&h->body);
     if (h->body.cap > KEEP_BYTES)
         buf_deinit(&h->body);
@@ -177,24 +191,57 @@ static int on_headers_complete(http_parser *p)
     return h->unexpected ? -1 : 0;
 }
 
+static void body_granted(struct reservation *v)
+{
+    struct http1 *h = LIST_ENTRY(v, struct http1, reservation);
+
+    if (h->c->finishing)
+        return;
+    (void)charge_input(h, 0);
+    net_timer_set(h->c->r, &h->c->timer, uv_now(&h->c->r->loop) + HTTP1_HEAD_TIMEOUT_MS);
+    conn_pause_read(h->c, false);
+}
+
+static void body_stalled(struct reservation *v)
+{
+    conn_fail(v->c);
+}
+
+/* The parser counts content_length down; a chunked body has none. */
+static void reserve_body(struct http1 *h)
+{
+    static const struct reservation_ops ops = {body_granted, body_stalled};
+    const uint64_t max = h->c->l->options.http.body_bytes_max;
+    const uint64_t left = (h->parser.flags & F_CHUNKED) != 0 ? max : min_u64(h->parser.content_length, max);
+
+    if (reservation_request(&h->reservation, h->c, min_u64(h->body.len + left, max), &ops))
+        return;
+    net_timer_off(h->c->r, &h->c->timer); /* the delay is ours */
+    conn_pause_read(h->c, true);
+}
+
 static int on_body(http_parser *p, const char *at, size_t len)
 {
     struct http1 *h = p->data;
 
     h->too_large = h->body.len + len > h->c->l->options.http.body_bytes_max;
-    h->too_many = h->c->r->partial_bytes + len > h->c->r->partial_bytes_max;
-    if (h->too_large || h->too_many)
+    if (h->too_large)
         return 1;
-    h->c->r->partial_bytes += len;
-    h->charged_bytes += len;
     buf_append(&h->body, at, len);
-    return 0;
+    h->reservation.received += len;
+    if (h->reservation.state == RESERVATION_NONE && h->body.len > h2_stream_window(h->c->r))
+        reserve_body(h);
+    h->too_many = !charge_input(h, reservation_is_granted(&h->reservation) ? 0 : h->body.len);
+    return h->too_many;
 }
 
 static int on_message_complete(http_parser *p)
 {
     struct http1 *h = p->data;
 
+    if (h->reservation.state == RESERVATION_WAITING) /* the rest had been read already */
+        conn_pause_read(h->c, false);
+    reservation_complete(&h->reservation, h->body.len);
     h->complete = true;
     h->keep_alive = http_should_keep_alive(p) != 0;
     http_parser_pause(p, 1);
@@ -462,15 +509,6 @@ static int status_of_bad(const struct http1 *h, enum http_errno error)
                                                                                   : 400;
 }
 
-/* What a WebSocket keeps counts as any other body does. */
-static void charge_socket(struct http1 *h)
-{
-    size_t kept = h->socket->in.len + h->socket->message.len;
-
-    h->c->r->partial_bytes += kept - h->charged_bytes;
-    h->charged_bytes = kept;
-}
-
 static void socket_input(struct http1 *h, struct bytes in)
 {
     struct buf out = {0};
@@ -479,10 +517,9 @@ static void socket_input(struct http1 *h, struct bytes in)
     websocket_input(h->socket, in);
     while ((event = websocket_next(h->socket, &out)) == WEBSOCKET_MESSAGE)
         h->x->request.message(&h->x->request, buf_bytes(&h->socket->message));
-    charge_socket(h);
     queue(h, buf_bytes(&out));
     buf_deinit(&out);
-    if (event == WEBSOCKET_ENDS || h->c->r->partial_bytes > h->c->r->partial_bytes_max)
+    if (!charge_input(h, h->socket->in.len + h->socket->message.len) || event == WEBSOCKET_ENDS)
         conn_finish(h->c);
 }
 
@@ -574,7 +611,8 @@ bool http1_output(struct conn *c, struct buf *out, size_t limit)
     if (n > 0)
         buf_append(out, h->out.data + h->out_at, n);
     h->out_at += n;
-    c->r->queued_bytes -= n;
+    memory_charge(&c->r->responses, -(int64_t)n);
+    runtime_memory_released(c->r);
     if (n < left)
         return true;
     h->out_at = 0;
@@ -632,7 +670,7 @@ void http1_close(struct conn *c)
 
     if (h->waiting)
         http_exchange_gone(h->x);
-    c->r->queued_bytes -= http1_queued(c);
+    memory_charge(&c->r->responses, -(int64_t)http1_queued(c));
     drop_body(h);
     if (h->socket != NULL)
         websocket_deinit(h->socket);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/resolve.h"
 #include "base/url.h"
 #include "server/net/conn.h"
@@ -180,6 +181,16 @@ static int listen_tcp(const struct runtime *r, const struct listener_options *o,
 
 static void on_acceptable(uv_poll_t *handle, int status, int events);
 
+/* Connections may take three quarters of the clients' share of memory; the rest is for their calls. */
+static size_t connections_max(const struct listener *l)
+{
+    const struct memory_account *clients = l->r->options.memory.clients;
+
+    if (clients == NULL)
+        return l->r->connections_max;
+    return min_u64(l->r->connections_max, (uint64_t)(clients->limit / 4 * 3 / conn_memory_bytes(l)));
+}
+
 /* Of all loops together. Members, whose connections are handed on, have a reserve and do not wait for clients. */
 static bool is_full(const struct listener *l)
 {
@@ -189,7 +200,7 @@ static bool is_full(const struct listener *l)
         return false;
     for (size_t i = 0; i < l->branch_count; i++)
         count += l->branches[i]->r->connections;
-    return count >= l->r->connections_max;
+    return count >= connections_max(l);
 }
 
 static void update_poll(struct listener *l)
@@ -218,14 +229,16 @@ static void set_tcp_options(const struct listener *l, int fd)
         setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &user_timeout, sizeof user_timeout);
 }
 
-static void warn_of_waiting(struct runtime *const r)
+static void warn_of_waiting(const struct listener *const l)
 {
+    struct runtime *const r = l->r;
+
     if (uv_now(&r->loop) < r->full_quiet_until_ms)
         return;
     r->full_quiet_until_ms = uv_now(&r->loop) + FULL_QUIET_MS;
-    log_warn(r->options.logger, "net: new connections wait until others end", F_UINT("connections", r->connections_max),
-             F_STR("remedy", r->connections_max == r->options.connections_max ? "give the member more memory"
-                                                                              : "raise the limit of open files"));
+    log_warn(r->options.logger, "net: new connections wait until others end", F_UINT("connections", connections_max(l)),
+             F_STR("remedy", connections_max(l) < r->connections_max ? "give the member more memory"
+                                                                     : "raise the limit of open files"));
 }
 
 static void on_acceptable(uv_poll_t *handle, int status, int events)
@@ -254,7 +267,7 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
             break;
     }
     if (is_full(l))
-        warn_of_waiting(r);
+        warn_of_waiting(l);
     if (l->branch_count > 0 && is_full(l)) /* other loops do not say when there is room again */
         net_timer_set(r, &l->retry, uv_now(&r->loop) + ACCEPT_RETRY_MS);
     update_poll(l); /* the cap may be reached */

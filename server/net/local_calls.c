@@ -123,8 +123,7 @@ struct local_call *local_call_start(struct local_calls *p, const struct local_ca
     if (o->timeout_ms != UINT64_MAX)
         grpc_call_set_deadline(call, o->timeout_ms);
     p->started = true;
-    if (grpc_call_admit(call))
-        grpc_call_begin(call, o->method);
+    grpc_call_begin(call, o->method);
     return c;
 }
 

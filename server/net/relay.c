@@ -73,17 +73,17 @@ static size_t cost(const struct relay_letter *l)
     return sizeof *l + l->len;
 }
 
-/* What home did not come to yet may be as much as what is not complete. */
+/* Open calls are charged on the near loop until they are answered, so only cancelled calls and streams reach this limit. */
 bool relay_may_ask(const struct relay *r)
 {
-    return atomic_load_explicit(&r->asked_bytes, memory_order_relaxed) < r->o.home->options.partial_bytes_max;
+    return !memory_is_over(&r->asked_memory);
 }
 
 void relay_ask(struct relay *r, struct relay_letter *l)
 {
     if (l->of != NULL)
         atomic_fetch_add_explicit(&l->of->refs, 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&r->asked_bytes, cost(l), memory_order_relaxed);
+    memory_charge_shared(&r->asked_memory, (int64_t)cost(l));
     mail_write(&r->to_home, &l->letter);
 }
 
@@ -106,7 +106,7 @@ static void read_at_home(void *ctx, struct letter *letter)
     struct relay *r = ctx;
     struct relay_letter *l = LIST_ENTRY(letter, struct relay_letter, letter);
 
-    atomic_fetch_sub_explicit(&r->asked_bytes, cost(l), memory_order_relaxed);
+    memory_charge_shared(&r->asked_memory, -(int64_t)cost(l));
     l->read(l);
     free_asked(l);
 }
@@ -275,6 +275,7 @@ static void begin(struct relay_call *c)
     memcpy(call->meta, c->meta, sizeof call->meta); /* they live as long */
     call->common_name = c->common_name;
     call->gzip_out = c->gzip;
+    call->prepaid = c->method->is_prompt;
     call->stats = &c->relay->uncounted;
     grpc_call_begin(call, c->method);
 }
@@ -556,6 +557,9 @@ struct relay *relay_new(const struct relay_options *o)
     struct relay *r = mem_zalloc(sizeof *r);
 
     r->o = *o;
+    r->asked_memory.limit = (int64_t)(o->near->options.memory.request_bytes + o->grpc.receive_bytes_max);
+    if (o->near->options.memory.clients != NULL)
+        r->asked_memory.limit += o->near->options.memory.clients->limit / 2;
     r->asked = o->grpc;
     r->asked.slow_unary_ns = 0;
     r->asked.histograms = false;

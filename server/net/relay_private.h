@@ -38,9 +38,9 @@ struct relay {
     struct grpc_method *methods;
     struct grpc_method_stats uncounted; /* near counts */
     struct mail to_home, to_near;
-    atomic_size_t asked_bytes;         /* on their way home */
-    struct list calls, pages, errands; /* near's: struct relay_call, struct relay_page, struct relay_errand */
-    struct list ended;                 /* home's: struct relay_call whose end is not told yet */
+    struct memory_account asked_memory; /* on their way home */
+    struct list calls, pages, errands;  /* near's: struct relay_call, struct relay_page, struct relay_errand */
+    struct list ended;                  /* home's: struct relay_call whose end is not told yet */
     struct net_flusher flusher;
     bool stopped;
 };

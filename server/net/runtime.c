@@ -8,13 +8,12 @@
 
 #include "base/mem.h"
 #include "server/net/h2.h"
+#include "server/net/reservation.h"
 
 enum {
     SETTLE_ROUNDS = 4,   /* done() and turn() per turn of the loop; more would starve the sockets */
     STOOD_STILL_MS = 20, /* an alarm that is later than this */
-    /* what an owner without a wish gets */
-    PARTIAL_BYTES_MAX = 128 * 1024 * 1024,
-    QUEUED_BYTES_MAX = 256 * 1024 * 1024,
+    SHARE_BYTES_DEFAULT = 256 * 1024 * 1024,
 };
 
 /* --- being woken --------------------------------------------------------------------------------------------- */
@@ -96,6 +95,11 @@ static bool take_turn(struct runtime *r)
 {
     r->woken = false;
     run_tasks(r);
+    if (r->memory_released) {
+        r->memory_released = false;
+        grpc_waits_step(r);
+        reservations_step(r);
+    }
     if (r->options.turn != NULL)
         r->options.turn(r->options.turn_ctx);
     return r->worker != NULL && worker_thread_submit(r->worker, &r->posted);
@@ -310,14 +314,18 @@ static void init_handles(struct runtime *r)
     uv_check_start(&r->check, on_check);
 }
 
-/* Evenly, but a loop has at least what a connection may. */
 static void share_limits(struct runtime *r)
 {
+    struct net_memory *all = &r->options.memory;
     size_t loops = r->options.loops == 0 ? 1 : r->options.loops;
 
+    if (all->request_bytes == 0)
+        all->request_bytes = SHARE_BYTES_DEFAULT;
+    if (all->response_bytes == 0)
+        all->response_bytes = SHARE_BYTES_DEFAULT;
     r->calls_max = CALLS_MAX / loops;
-    r->partial_bytes_max = r->options.partial_bytes_max / (loops < H2_PARTIAL_SHARE ? loops : H2_PARTIAL_SHARE);
-    r->queued_bytes_max = r->options.queued_bytes_max / (loops < H2_QUEUED_SHARE ? loops : H2_QUEUED_SHARE);
+    r->requests.limit = (int64_t)(all->request_bytes / loops);
+    r->responses.limit = (int64_t)(all->response_bytes / loops);
 }
 
 err_t runtime_new(const struct runtime_options *o, struct runtime **out)
@@ -326,10 +334,6 @@ err_t runtime_new(const struct runtime_options *o, struct runtime **out)
     err_t err;
 
     r->options = *o;
-    if (o->partial_bytes_max == 0)
-        r->options.partial_bytes_max = PARTIAL_BYTES_MAX;
-    if (o->queued_bytes_max == 0)
-        r->options.queued_bytes_max = QUEUED_BYTES_MAX;
     list_init(&r->posted);
     list_init(&r->tasks);
     pthread_mutex_init(&r->tasks_lock, NULL);
@@ -339,9 +343,9 @@ err_t runtime_new(const struct runtime_options *o, struct runtime **out)
     r->alarm_at_ms = UINT64_MAX;
     r->signal_fd = -1;
     r->connections_max = descriptors_of_process().connections;
-    if (o->connections_max != 0 && o->connections_max < r->connections_max)
-        r->connections_max = o->connections_max;
     share_limits(r);
+    reservations_init(r);
+    grpc_waits_init(r);
     if (uv_loop_init(&r->loop) != 0) {
         pthread_mutex_destroy(&r->tasks_lock);
         mem_free(r);
@@ -454,6 +458,16 @@ void runtime_wake(struct runtime *r)
     r->unsettled = true;
     r->woken = true;
     uv_idle_start(&r->busy, stay_awake); /* settle() decides again */
+}
+
+void runtime_memory_released(struct runtime *r)
+{
+    if (r->memory_released || (list_empty(&r->reservations_waiting) && list_empty(&r->waiting_for_responses) &&
+                               list_empty(&r->waiting_for_account)))
+        return;
+    r->memory_released = true;
+    if (!r->stopping)
+        runtime_wake(r);
 }
 
 void runtime_flush(struct runtime *r)

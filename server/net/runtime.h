@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "base/list.h"
 #include "base/logger.h"
+#include "base/memory_account.h"
 #include "server/net/grpc.h"
 #include "server/net/http.h"
 
@@ -37,10 +38,12 @@ MUST_CHECK bool runtime_worker_post(struct runtime *r, struct worker_item *item)
 
 /* --- the loop ------------------------------------------------------------------------------------------------ */
 
-/* By open calls, on all loops together. Beyond the limit calls and watchers are refused. */
-struct held_memory {
-    _Atomic int64_t bytes;
-    int64_t bytes_max;
+/* The shares of the memory budget that clients use, for all loops together. A share of 0 is 256 MiB. */
+struct net_memory {
+    size_t request_bytes;  /* large requests: server/net/reservation.h */
+    size_t response_bytes; /* responses that clients have not read */
+    /* Connections, open calls and watchers. Beyond the limit new ones are refused. Borrowed; NULL: there is no limit. */
+    struct memory_account *clients;
 };
 
 struct runtime_options {
@@ -50,13 +53,8 @@ struct runtime_options {
      * member steps raft for all proposals of the turn together. */
     void (*turn)(void *ctx);
     void *turn_ctx;
-    /* Ceilings for what clients may make us hold, over all connections. Beyond them new requests are refused; what is there goes
-     * on. One connection gets a part, see h2.h. 0: 128 MiB and 256 MiB. */
-    size_t partial_bytes_max; /* request messages not complete yet */
-    size_t queued_bytes_max;  /* answers that clients do not read */
-    size_t loops;             /* that serve the same listeners, and so share these; 0: this one alone */
-    size_t connections_max;   /* that memory allows, on all loops together; 0: as many as descriptors do */
-    struct held_memory *held; /* borrowed; NULL: there is no limit */
+    struct net_memory memory;
+    size_t loops; /* that serve the same listeners, and so share that memory; 0: this one alone */
 };
 
 /* Starts the worker thread. */
@@ -68,6 +66,8 @@ uint64_t runtime_now_ms(const struct runtime *r);    /* the loop's cached monoto
 uint64_t runtime_fresh_ns(void);                     /* a fresh monotonic reading */
 void runtime_wake(struct runtime *r);                /* from the loop: make sure turn() runs again soon */
 void runtime_flush(struct runtime *r);               /* from the loop: what connections have to send leaves now */
+/* From the loop: an account that calls may be waiting for has more room now. */
+void runtime_memory_released(struct runtime *r);
 
 /* Something that another thread wants done on the loop. Embed it; it is the runtime's until `run` is called, and is run also when
  * the loop has stopped, at the latest by runtime_free(). */

@@ -35,6 +35,7 @@ enum {
     SPARE_BUFFERS = 16,
     SPARE_BYTES_MAX = 1024 * 1024,
     SPARES_BYTES_MAX = 6 * 1024 * 1024,
+    STALL_MS = 10 * 1000, /* without progress for this long, waiting for memory ends */
 };
 
 /* A timer in the runtime's heap: one libuv timer serves them all, so that a deadline per call costs a heap insertion.
@@ -96,10 +97,17 @@ struct runtime {
     struct buf spare[SPARE_BUFFERS];
     size_t spare_count, spare_bytes;
     size_t calls_free_count, call_count;
-    size_t partial_bytes, queued_bytes;
-    int64_t held_untold;                                   /* what options.held does not know yet */
-    size_t calls_max, partial_bytes_max, queued_bytes_max; /* of this loop */
-    struct relay *relay;                                   /* NULL: what comes here is answered here */
+    size_t calls_max;    /* of this loop */
+    struct relay *relay; /* NULL: what comes here is answered here */
+
+    struct memory_account requests, responses;                /* this loop's part of options.memory */
+    int64_t clients_untold;                                   /* not charged to options.memory.clients yet */
+    size_t collecting_count;                                  /* calls that hold a whole JSON response: grpc_held.c */
+    bool memory_released;                                     /* the queues below may move */
+    struct list reservations_waiting, reservations_receiving; /* reservation.c */
+    struct list waiting_for_responses, waiting_for_account;   /* grpc_wait.c */
+    uint64_t responses_moved_ms, account_moved_ms;
+    struct net_timer reservations_timer, waits_timer;
 
     const struct grpc_method *methods; /* of all that serve gRPC */
     struct grpc_method_stats *method_stats;
@@ -125,6 +133,11 @@ void runtime_give_spare(struct runtime *r, struct buf *b);
 bool conn_flush_dirty(struct runtime *r);
 /* Closes whatever listeners and connections are left (listener.c). */
 void listener_close_all(struct runtime *r);
+/* Charges options.memory.clients (grpc_held.c). */
+void runtime_charge_clients(struct runtime *r, int64_t bytes);
+/* Resumes the calls that wait for memory and fit now (grpc_wait.c). */
+void grpc_waits_init(struct runtime *r);
+void grpc_waits_step(struct runtime *r);
 /* Frees the calls kept for reuse (grpc_call.c). */
 void grpc_calls_free(struct runtime *r);
 

@@ -91,8 +91,10 @@ static void answer_fetched(struct rpc_offload *o)
 {
     const struct fetch *const f = o->ctx;
 
-    if (grpc_call_admit(o->call))
+    if (grpc_call_has_response_room(o->call))
         f->get.answer(o->call, o->server, &f->get);
+    else
+        rpc_read(o->call, o->server, true, f->get.again, f->get.q);
 }
 
 static void answer_here(struct grpc_call *call, struct rpc_server *s, const struct fetched_get *g)

@@ -26,11 +26,13 @@ struct fetches {     /* of one loop; zeroed at first */
 
 /* A get whose caller was judged, and the state that answers it. */
 struct fetched_get {
-    const Etcdserverpb__RangeRequest *q; /* in the call's arena */
+    Etcdserverpb__RangeRequest *q; /* in the call's arena */
     struct kv_view *view;
     struct wire_header header;
     uint64_t started_ns;
     void (*answer)(struct grpc_call *call, struct rpc_server *s, const struct fetched_get *g);
+    /* Starts it again, if its response had to wait for memory. */
+    void (*again)(struct grpc_call *call, struct rpc_server *s, void *q);
 };
 
 /* Calls answer(): at once, or when the key was fetched and the call is still there. */

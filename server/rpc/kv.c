@@ -7,7 +7,7 @@
 /* `key`: the first one that it will read; empty: none is known. Nothing is fetched for who is refused. */
 static void propose_write(struct grpc_call *call, struct rpc_server *s, const struct key_write *w, struct bytes key)
 {
-    if (w->kind != REQUEST_PUT && !weigh_is_light(s, w)) {
+    if (!weigh_is_light(call, s, w)) {
         weigh_and_propose(call, s, w);
         return;
     }
@@ -16,7 +16,7 @@ static void propose_write(struct grpc_call *call, struct rpc_server *s, const st
         fetch_for_write(call, s, key);
 }
 
-void kv_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+static void start_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__PutRequest *q =
         (Etcdserverpb__PutRequest *)rpc_decode_write(call, &etcdserverpb__put_request__descriptor, &message);
@@ -25,13 +25,15 @@ void kv_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
     if (q == NULL)
         return;
     status = put_validate(q);
+    if (status == STATUS_OK && q->key.len > s->o.key_bytes_max)
+        status = STATUS_KEY_TOO_LONG;
     if (status != STATUS_OK)
         rpc_finish(call, status);
     else
         propose_write(call, s, &(struct key_write){REQUEST_PUT, message, &q->base, put_cost(q)}, pb_bytes(q->key));
 }
 
-void kv_delete_range(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+static void start_delete_range(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__DeleteRangeRequest *q = (Etcdserverpb__DeleteRangeRequest *)rpc_decode_write(
         call, &etcdserverpb__delete_range_request__descriptor, &message);
@@ -54,22 +56,14 @@ static enum status may_read(struct grpc_call *call, struct rpc_server *s, const 
 
 static void read_txn(struct grpc_call *call, struct rpc_server *s, void *request)
 {
-    const Etcdserverpb__TxnRequest *q = request;
-    struct reader reader = {.view = node_view(s->node)};
-    uint64_t start = node_clock_ns(s->node);
-    Etcdserverpb__TxnResponse *reply;
-    struct txn_outcome o = {OK, may_read(call, s, q)};
+    const enum status status = may_read(call, s, request);
 
-    if (o.status == STATUS_OK)
-        o = txn_read(&reader, q, s->o.held_answer_bytes_max, grpc_call_arena(call), &reply);
-    node_note_read_txn(s->node, start, o.err == OK && o.status == STATUS_OK);
-    if (o.err != OK || o.status != STATUS_OK) {
-        rpc_finish(call, o.err != OK ? status_of_err(o.err) : o.status);
+    if (status == STATUS_OK) {
+        held_read_answer(call, s, (struct held_request){request, read_txn});
         return;
     }
-    node_count_range(s->node);
-    reply->header = rpc_header(call, s);
-    rpc_reply_pb(call, &reply->base);
+    node_note_read_txn(s->node, node_clock_ns(s->node), false);
+    rpc_finish(call, status);
 }
 
 static struct bytes first_compared(const Etcdserverpb__TxnRequest *q)
@@ -77,7 +71,7 @@ static struct bytes first_compared(const Etcdserverpb__TxnRequest *q)
     return q->n_compare == 0 ? (struct bytes){0} : pb_bytes(q->compare[0]->key);
 }
 
-void kv_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+static void start_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__TxnRequest *q =
         (Etcdserverpb__TxnRequest *)rpc_decode_write(call, &etcdserverpb__txn_request__descriptor, &message);
@@ -86,6 +80,8 @@ void kv_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
     if (q == NULL)
         return;
     status = txn_validate(q, s->o.txn_ops_max, grpc_call_arena(call));
+    if (status == STATUS_OK && message.len > s->o.key_bytes_max && txn_longest_put_key(q) > s->o.key_bytes_max)
+        status = STATUS_KEY_TOO_LONG;
     if (status != STATUS_OK)
         rpc_finish(call, status);
     else if (!txn_is_read_only(q))
@@ -93,6 +89,21 @@ void kv_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
     else /* which may have to wait, and then needs all of it */
         rpc_read(call, s, txn_is_serializable(q), read_txn,
                  rpc_decode(call, &etcdserverpb__txn_request__descriptor, message));
+}
+
+void kv_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+{
+    rpc_admit_write(call, s, message, start_put);
+}
+
+void kv_delete_range(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+{
+    rpc_admit_write(call, s, message, start_delete_range);
+}
+
+void kv_txn(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+{
+    rpc_admit_write(call, s, message, start_txn);
 }
 
 void kv_compact(struct grpc_call *call, struct rpc_server *s, struct bytes message)

@@ -3,7 +3,7 @@
 #include "server/apply/txn_check.h"
 #include "server/rpc/caller.h"
 
-void lease_grant(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+static void start_grant(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__LeaseGrantRequest *q = (Etcdserverpb__LeaseGrantRequest *)rpc_decode_write(
         call, &etcdserverpb__lease_grant_request__descriptor, &message);
@@ -15,6 +15,11 @@ void lease_grant(struct grpc_call *call, struct rpc_server *s, struct bytes mess
         message = pb_encode_arena(&q->base, grpc_call_arena(call));
     }
     rpc_propose(call, s, REQUEST_LEASE_GRANT, message, LEASE_GRANT_COST, false);
+}
+
+void lease_grant(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+{
+    rpc_admit_write(call, s, message, start_grant);
 }
 
 void lease_revoke(struct grpc_call *call, struct rpc_server *s, struct bytes message)

@@ -3,9 +3,11 @@
  * A plain list (key order, no filter) is encoded straight from a scan of one view. Small ones, nearly all, are done at
  * once: one scan, whose end is also the count, when it comes before the limit. One that outgrows SMALL_BYTES becomes a job: a
  * first pass adds up the sizes, because gRPC wants a message's length first, a second one sends as fast as the client reads.
- * So a list of any size costs a bounded buffer. Sorted and filtered lists are held in memory up to a cap. */
+ * So a list of any size costs a bounded buffer. Sorted and filtered lists, and large compressed ones, are for held_read.c. */
 #include "server/apply/range.h"
 
+#include "base/mem.h"
+#include "base/min.h"
 #include "server/apply/rights.h"
 #include "server/rpc/caller.h"
 #include "server/usage/usage.h"
@@ -21,31 +23,7 @@ enum {
     SCANS_OPEN_MS_MAX = 5 * 60 * 1000, /* a slower client gives its view back */
 };
 
-/* --- lists that are held --------------------------------------------------------------------------------------- */
-
-static void answer_held(struct grpc_call *call, struct rpc_server *s, const Etcdserverpb__RangeRequest *q)
-{
-    uint64_t start = node_clock_ns(s->node);
-    struct reader reader = {.view = rpc_view(s)};
-    struct wire_header header = rpc_view_header(s);
-    struct range_result result;
-    struct buf out = {0};
-    err_t err = range_select(&reader, q, s->o.held_answer_bytes_max, grpc_call_arena(call), &result);
-
-    node_note_range(s->node, start, true, err == OK);
-    if (err != OK) {
-        rpc_finish(call, status_of_err(err));
-        return;
-    }
-    wire_append_header(&out, WIRE_TAG(1), &header);
-    for (size_t i = 0; i < result.pairs.count; i++) {
-        struct wire_kv kv = wire_of_pair(&result.pairs.items[i]);
-        wire_append_kv(&out, RANGE_TAG_KVS, &kv);
-    }
-    range_append_end(&out, result.more, result.count);
-    rpc_reply(call, buf_bytes(&out));
-    buf_deinit(&out);
-}
+static void answer_range(struct grpc_call *call, struct rpc_server *s, void *request);
 
 /* --- plain lists -------------------------------------------------------------------------------------------------- */
 
@@ -61,7 +39,7 @@ struct list_job {
     uint64_t keys_max; /* UINT64_MAX: no limit */
     uint64_t keys;     /* given out by the running pass */
     uint64_t size;     /* of all kvs, encoded */
-    enum { LIST_SIZING, LIST_SENDING, LIST_DONE } phase;
+    enum { LIST_SIZING, LIST_SIZED, LIST_SENDING, LIST_DONE } phase;
     struct buf chunk;
     struct buf last; /* key where the last slice ended; empty: at the start */
     uint64_t started_ms, started_ns;
@@ -256,7 +234,6 @@ static bool list_may_go_on(struct list_job *l)
 static bool slice_sizing(struct list_job *l)
 {
     uint64_t end = l->size + SIZING_BYTES;
-    struct buf ends = {0};
     err_t err = have_scan(l);
 
     if (err != OK)
@@ -280,9 +257,21 @@ static bool slice_sizing(struct list_job *l)
         return list_finish(l, err);
     rewind_scan(l);
     wire_append_header(&l->chunk, WIRE_TAG(1), &l->header);
+    l->phase = LIST_SIZED;
+    return true;
+}
+
+static bool slice_beginning(struct list_job *l)
+{
+    struct buf ends = {0};
+    uint64_t bytes;
+
     range_append_end(&ends, list_more(l), l->count);
-    grpc_call_send_begin(l->job.call, l->chunk.len + l->size + ends.len);
+    bytes = l->chunk.len + l->size + ends.len;
     buf_deinit(&ends);
+    if (!grpc_call_may_begin(l->job.call, bytes))
+        return false;
+    grpc_call_send_begin(l->job.call, bytes);
     l->phase = LIST_SENDING;
     return true;
 }
@@ -319,7 +308,9 @@ static bool list_slice(struct rpc_job *job)
 
     if (!list_may_go_on(l))
         return false;
-    return l->phase == LIST_SIZING ? slice_sizing(l) : slice_sending(l);
+    if (l->phase == LIST_SIZING)
+        return slice_sizing(l);
+    return l->phase == LIST_SIZED ? slice_beginning(l) : slice_sending(l);
 }
 
 static void start_large(struct grpc_call *call, const struct list_job *small)
@@ -334,12 +325,6 @@ static void start_large(struct grpc_call *call, const struct list_job *small)
     l->scan = NULL;
     l->keys = 0;
     kv_view_ref(l->view);
-    if (grpc_call_gzip(call)) {
-        list_note(l, false);
-        list_deinit(&l->job);
-        rpc_finish(call, status_of_err(ERR_TOO_LARGE));
-        return;
-    }
     rpc_job_start(l->server, call, &l->job);
 }
 
@@ -385,7 +370,7 @@ static err_t list_scan_counted(struct list_job *l)
     return err != OK || l->keys_max == 0 ? err : list_scan_once(l, 0);
 }
 
-static void answer_list(struct grpc_call *call, struct rpc_server *s, const Etcdserverpb__RangeRequest *q)
+static void answer_list(struct grpc_call *call, struct rpc_server *s, Etcdserverpb__RangeRequest *q)
 {
     struct list_job l;
     err_t err;
@@ -409,6 +394,8 @@ static void answer_list(struct grpc_call *call, struct rpc_server *s, const Etcd
         range_append_end(&l.chunk, !q->count_only && list_more(&l), l.count);
         grpc_call_send_buf(call, &l.chunk);
         grpc_call_finish(call, GRPC_OK, "");
+    } else if (grpc_call_gzip(call)) {
+        held_read_answer(call, s, (struct held_request){q, answer_range});
     } else {
         start_large(call, &l);
     }
@@ -467,15 +454,16 @@ static bool may_read(struct grpc_call *call, struct rpc_server *s, const Etcdser
 
 static void answer_range(struct grpc_call *call, struct rpc_server *s, void *request)
 {
-    const Etcdserverpb__RangeRequest *q = request;
+    Etcdserverpb__RangeRequest *q = request;
 
     if (!may_read(call, s, q))
         return;
     if (!range_is_plain(q))
-        answer_held(call, s, q);
+        held_read_answer(call, s, (struct held_request){q, answer_range});
     else if (q->range_end.len == 0)
         fetch_get(call, s,
-                  &(struct fetched_get){q, rpc_view(s), rpc_view_header(s), node_clock_ns(s->node), answer_get});
+                  &(struct fetched_get){q, rpc_view(s), rpc_view_header(s), node_clock_ns(s->node), answer_get,
+                                        answer_range});
     else
         answer_list(call, s, q);
 }
@@ -518,21 +506,32 @@ static void adapt_chunk(struct list_job *l)
         l->chunk_keys *= 2;
     else if (l->chunk.len > target * 2 && l->chunk_keys > 1)
         l->chunk_keys /= 2;
-    buf_clear(&l->chunk);
+    buf_deinit(&l->chunk); /* the stream may wait long for its client */
+}
+
+/* A chunk is in memory three times while it is sent. When many responses are unread, chunks are small. */
+static size_t chunk_bytes_max(const struct list_job *l)
+{
+    const size_t room = grpc_call_room(l->job.call);
+
+    if (room < GRPC_QUEUE_HIGH)
+        return room + 1;
+    return min_u64(CHUNK_BYTES_MAX, l->server->o.held_answer_bytes_max / 3);
 }
 
 /* The next keys into the chunk, in the order of the request's target: NONE with another target than the key sorts, chunk by
  * chunk, as in etcd. */
 static err_t fill_sorted(struct list_job *l, uint64_t until)
 {
+    const size_t bytes_max = chunk_bytes_max(l);
     struct arena arena = {0};
     struct kv_pairs pairs = {0};
     err_t err = OK;
 
     if (until - l->keys > SORTED_CHUNK_KEYS_MAX)
         until = l->keys + SORTED_CHUNK_KEYS_MAX;
-    pairs.items = arena_alloc(&arena, (size_t)(until - l->keys) * sizeof *pairs.items);
-    for (; l->keys < until && arena.bytes < CHUNK_BYTES_MAX; l->keys++) {
+    pairs.items = mem_alloc((size_t)(until - l->keys) * sizeof *pairs.items);
+    for (; l->keys < until && arena.bytes < bytes_max; l->keys++) {
         struct kv_pair *p = &pairs.items[pairs.count];
         err = kv_scan_next(l->scan, p);
         if (err != OK)
@@ -552,13 +551,16 @@ static err_t fill_sorted(struct list_job *l, uint64_t until)
         }
         wire_append_kv(&l->chunk, RANGE_TAG_KVS, &kv);
     }
+    mem_free(pairs.items);
     arena_deinit(&arena);
     return err;
 }
 
 static err_t fill_in_order(struct list_job *l, uint64_t until)
 {
-    while (l->keys < until && l->chunk.len < CHUNK_BYTES_MAX) {
+    const size_t bytes_max = chunk_bytes_max(l);
+
+    while (l->keys < until && l->chunk.len < bytes_max) {
         struct kv_pair p;
         struct wire_kv kv;
         err_t err = kv_scan_next(l->scan, &p);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "proto/pb_plain.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/rpc_table.h"
 #include "server/rpc/watch.h"
@@ -70,6 +71,7 @@ struct rpc_server *rpc_server_new(const struct rpc_options *o)
     struct rpc_server *s = mem_zalloc(sizeof *s);
 
     s->o = *o;
+    s->writes.limit = (int64_t)o->writes_bytes_max;
     list_init(&s->jobs);
     list_init(&s->leader_wishes);
     list_init(&s->crowded);
@@ -110,6 +112,7 @@ void rpc_server_free(struct rpc_server *s)
     assert(list_empty(&s->jobs) && list_empty(&s->watches));
     rpc_beside_close(s);
     known_callers_forget(&s->callers);
+    u64_map_deinit(&s->leases.full);
     mem_free(s);
 }
 
@@ -165,13 +168,24 @@ static void refuse_message(struct grpc_call *call, bool bad_utf8)
     grpc_call_finish(call, GRPC_INTERNAL, text);
 }
 
+/* A write is decoded again when it is applied, beside a response of the same shape. */
+bool rpc_may_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes message)
+{
+    if (pb_decodes_within(kind, message, server_of(call)->o.write_bytes_max / 2))
+        return true;
+    rpc_finish(call, kind == &etcdserverpb__txn_request__descriptor ? STATUS_TOO_MANY_OPS : STATUS_REQUEST_TOO_LARGE);
+    return false;
+}
+
 static ProtobufCMessage *decode(struct grpc_call *const call, const ProtobufCMessageDescriptor *const kind,
                                 const bool in_place, struct bytes *const message)
 {
     bool bad_utf8;
-    ProtobufCMessage *const m =
-        pb_decode_request(kind, &(struct pb_place){grpc_call_arena(call), in_place}, message, &bad_utf8);
+    ProtobufCMessage *m;
 
+    if (!rpc_may_decode(call, kind, *message))
+        return NULL;
+    m = pb_decode_request(kind, &(struct pb_place){grpc_call_arena(call), in_place}, message, &bad_utf8);
     if (m == NULL)
         refuse_message(call, bad_utf8);
     return m;
@@ -189,6 +203,55 @@ ProtobufCMessage *rpc_decode_write(struct grpc_call *const call, const ProtobufC
 }
 
 /* --- writes ------------------------------------------------------------------------------------------------------ */
+
+struct waiting_write {
+    struct bytes message;
+    void (*handle)(struct grpc_call *call, struct rpc_server *s, struct bytes message);
+};
+
+static size_t write_charge(struct bytes message)
+{
+    enum { ENVELOPE_BYTES = 512 }; /* the entry's header and the node's record of the request */
+
+    return message.len + ENVELOPE_BYTES;
+}
+
+static void start_waiting_write(struct grpc_call *call, void *arg)
+{
+    const struct waiting_write *w = arg;
+
+    w->handle(call, server_of(call), w->message);
+}
+
+static void charge_waiting_write(struct grpc_call *call, void *arg)
+{
+    const struct waiting_write *w = arg;
+    struct memory_account *writes = &server_of(call)->writes;
+
+    if (grpc_call_try_charge(call, writes, write_charge(w->message)))
+        start_waiting_write(call, arg);
+    else
+        grpc_call_wait_for_charge(call, writes, write_charge(w->message), start_waiting_write, arg);
+}
+
+/* Other clients' unread responses do not hold up the writes of a client that reads its own. */
+void rpc_admit_write(struct grpc_call *call, struct rpc_server *s, struct bytes message,
+                     void (*handle)(struct grpc_call *call, struct rpc_server *s, struct bytes message))
+{
+    const bool may_respond = grpc_call_is_caught_up(call) || grpc_call_has_response_room(call);
+    struct waiting_write *w;
+
+    if (may_respond && grpc_call_try_charge(call, &s->writes, write_charge(message))) {
+        handle(call, s, message);
+        return;
+    }
+    w = arena_alloc(grpc_call_arena(call), sizeof *w);
+    *w = (struct waiting_write){arena_copy(grpc_call_arena(call), message), handle};
+    if (may_respond)
+        charge_waiting_write(call, w);
+    else
+        grpc_call_wait_for_response_room(call, charge_waiting_write, w);
+}
 
 struct write {
     struct rpc_state state;
@@ -274,6 +337,18 @@ struct read {
     void *q;
 };
 
+static void resume_read(struct grpc_call *call, void *arg)
+{
+    const struct read *r = arg;
+    struct rpc_server *s = server_of(call);
+    const enum status status = rpc_look(s) ? rpc_judge(call, s, (struct bytes){0}) : STATUS_STOPPED;
+
+    if (status != STATUS_OK)
+        rpc_finish(call, status);
+    else
+        r->go(call, s, r->q);
+}
+
 static void read_done(struct node_read *done, enum status status)
 {
     struct read *r = LIST_ENTRY(done, struct read, read);
@@ -286,21 +361,28 @@ static void read_done(struct node_read *done, enum status status)
         status = rpc_judge(r->call, s, (struct bytes){0});
     if (status != STATUS_OK)
         rpc_finish(r->call, status);
-    else if (grpc_call_admit(r->call))
+    else if (grpc_call_has_response_room(r->call))
         r->go(r->call, s, r->q);
+    else
+        grpc_call_wait_for_response_room(r->call, resume_read, r);
 }
 
 void rpc_read(struct grpc_call *call, struct rpc_server *s, bool serializable,
               void (*go)(struct grpc_call *call, struct rpc_server *s, void *q), void *q)
 {
+    const bool view_serves = serializable || rpc_reads_now(s);
     struct read *r;
 
-    if (serializable || rpc_reads_now(s)) {
+    if (view_serves && grpc_call_has_response_room(call)) {
         go(call, s, q);
         return;
     }
     r = arena_alloc(grpc_call_arena(call), sizeof *r);
     *r = (struct read){.state = {RPC_STATE_READ}, .read = {.done = read_done}, .call = call, .go = go, .q = q};
+    if (view_serves) {
+        grpc_call_wait_for_response_room(call, resume_read, r);
+        return;
+    }
     grpc_call_set_state(call, &r->state);
     if (rpc_is_beside(s))
         rpc_beside_read(s, &r->read);
@@ -585,11 +667,15 @@ static void keep_alive_start(struct grpc_call *call)
 
 /* --- the table ------------------------------------------------------------------------------------------------------------ */
 
+#define IS_KV_OR_LEASE(service)                                                                                        \
+    (__builtin_strcmp(service, "etcdserverpb.KV") == 0 || __builtin_strcmp(service, "etcdserverpb.Lease") == 0)
+
 static const struct grpc_method methods[] = {
 #define RPC_METHOD(service_, name_, kind_, auth_, learner_, handler)                                                   \
     {.service = service_,                                                                                              \
      .name = name_,                                                                                                    \
      .kind = GRPC_##kind_,                                                                                             \
+     .is_prompt = GRPC_##kind_ == GRPC_UNARY && IS_KV_OR_LEASE(service_) && AUTH_##auth_ != AUTH_ROOT,                 \
      .message = on_message,                                                                                            \
      .writable = on_writable,                                                                                          \
      .closed = on_closed,                                                                                              \

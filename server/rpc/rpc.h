@@ -24,7 +24,8 @@ struct rpc_options {
     /* of an answer that is held in memory as a whole: a sorted or filtered list, a transaction of reads */
     size_t held_answer_bytes_max;
     uint64_t write_bytes_max;   /* of memory, for what writes find in the store: server/apply/weight.h */
-    size_t weighing_bytes_max;  /* of the writes that wait to be weighed; one always may */
+    size_t writes_bytes_max;    /* of the writes in flight; further ones wait */
+    size_t key_bytes_max;       /* of a put */
     uint64_t request_bytes_max; /* --max-request-bytes */
     int64_t quota_shown;        /* Status.dbSizeQuota */
     uint64_t leaderless_ms;     /* without a leader for so long, streams that want one are ended */

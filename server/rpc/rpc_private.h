@@ -4,12 +4,20 @@
 
 #include "base/list.h"
 #include "base/status.h"
+#include "base/u64_map.h"
 #include "proto/pb.h"
 #include "proto/wire.h"
 #include "server/rpc/beside.h"
 #include "server/rpc/fetch.h"
 #include "server/rpc/known_caller.h"
 #include "server/rpc/rpc.h"
+
+/* weigh.c: when the keys of a lease are counted again. */
+enum { LEASE_BUCKETS = 256 };
+struct lease_weights {
+    uint64_t added[LEASE_BUCKETS]; /* weight put on the leases of a hash bucket since one of them was weighed */
+    struct u64_map full;           /* ids of the leases that were too heavy when they were last weighed */
+};
 
 struct rpc_server {
     struct rpc_options o;
@@ -32,7 +40,8 @@ struct rpc_server {
     struct list turns;        /* struct rpc_offload that wait for theirs */
     size_t turns_waiting, turns_taken;
     struct fetches fetches;
-    size_t weighing_bytes;   /* of writes that are being weighed, or wait for it: weigh.c */
+    struct memory_account writes; /* in flight, or being weighed */
+    struct lease_weights leases;
     uint32_t snapshot_count; /* being sent */
     struct rpc_stats stats;
     struct rpc_times times;
@@ -79,9 +88,24 @@ void rpc_reply(struct grpc_call *call, struct bytes message); /* unary: sends an
 void rpc_reply_pb(struct grpc_call *call, const ProtobufCMessage *message);
 Etcdserverpb__ResponseHeader *rpc_header(struct grpc_call *call, struct rpc_server *s);
 
+/* False: decoding would take too much memory, and the call is ended. */
+bool rpc_may_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes message);
+
 /* Proposes and answers the call with whatever comes of it. */
 void rpc_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind kind, struct bytes body, int64_t cost,
                  bool reserve);
+
+/* Calls `handle` once there is memory for one more write and its response. */
+void rpc_admit_write(struct grpc_call *call, struct rpc_server *s, struct bytes message,
+                     void (*handle)(struct grpc_call *call, struct rpc_server *s, struct bytes message));
+
+/* held_read.c: answers a Range or a read-only Txn from the newest view. */
+struct held_request {
+    void *q;
+    /* Starts it again, if its response had to wait for memory. */
+    void (*again)(struct grpc_call *call, struct rpc_server *s, void *q);
+};
+void held_read_answer(struct grpc_call *call, struct rpc_server *s, struct held_request request);
 
 /* A put, a delete or a transaction that was found valid. */
 struct key_write {
@@ -90,8 +114,9 @@ struct key_write {
     const ProtobufCMessage *decoded;
     int64_t cost;
 };
-/* weigh.c, not for puts. False: it may need more memory than a write has, and is for weigh_and_propose(), which refuses it if so. */
-bool weigh_is_light(struct rpc_server *s, const struct key_write *w);
+/* weigh.c. Charges the call for the keys that the write puts on leases. False: the write, or the later expiry of such a lease,
+ * may need more memory than a write has. It is then for weigh_and_propose(), which refuses it if so. */
+bool weigh_is_light(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
 void weigh_and_propose(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
 
 /* On behalf of somebody else than the caller. */
@@ -99,7 +124,7 @@ void rpc_propose_as(struct grpc_call *call, struct rpc_server *s, struct auth_ca
                     struct bytes body);
 
 /* Calls `go` once the newest view may serve a read that is linearizable (or at once, when
- * `serializable`). */
+ * `serializable`), and there is memory for a response. */
 void rpc_read(struct grpc_call *call, struct rpc_server *s, bool serializable,
               void (*go)(struct grpc_call *call, struct rpc_server *s, void *q), void *q);
 

@@ -170,10 +170,13 @@ static void note_kept(struct rpc_watch *const w)
 /* False: it has to wait. */
 static bool handle(struct rpc_watch *w, struct bytes message)
 {
-    ProtobufCMessage *request = pb_decode_request(&etcdserverpb__watch_request__descriptor,
-                                                  &(struct pb_place){&w->arena, false}, &message, NULL);
+    const ProtobufCMessageDescriptor *const kind = &etcdserverpb__watch_request__descriptor;
+    ProtobufCMessage *request;
     bool done = true;
 
+    if (!rpc_may_decode(w->call, kind, message))
+        return true;
+    request = pb_decode_request(kind, &(struct pb_place){&w->arena, false}, &message, NULL);
     if (request == NULL)
         grpc_call_finish(
             w->call, GRPC_INTERNAL,

@@ -1,14 +1,26 @@
 /* Writes that could need more memory than there is (server/apply/weight.h). Of nearly all the size of the store alone says that they do
- * not; the keys of the others are read by a thread of the pool first. */
+ * not; the keys of the others are read by a thread of the pool first.
+ *
+ * The expiry of a lease is such a write too, and cannot be refused. So the puts on a lease are: a lease is weighed each time a
+ * step of weight has been put on its hash bucket, and for every put once it was found full. */
 #include "base/mem.h"
 #include "server/apply/weight.h"
 #include "server/rpc/caller.h"
+
+enum { LEASE_STEPS = 16 }; /* in write_bytes_max */
+
+struct weighed_lease {
+    struct weight_part part; /* .added_bytes: by all puts of the write */
+    bool is_full;
+};
 
 struct weighing {
     struct rpc_server *server;
     struct arena arena;
     struct key_write write; /* without what is decoded */
     struct buf parts;       /* struct weight_part */
+    struct u64_map by_lease;
+    struct buf leases; /* pointers to struct weighed_lease, which are in the arena */
     uint64_t bytes, bytes_max;
 };
 
@@ -16,8 +28,21 @@ static void walk(const struct key_write *w, const struct weight_walk *by)
 {
     if (w->kind == REQUEST_TXN)
         weight_walk_txn(by, (const Etcdserverpb__TxnRequest *)w->decoded);
+    else if (w->kind == REQUEST_PUT)
+        weight_walk_put(by, (const Etcdserverpb__PutRequest *)w->decoded);
     else
         weight_walk_delete(by, (const Etcdserverpb__DeleteRangeRequest *)w->decoded);
+}
+
+static uint64_t *bucket_of(struct rpc_server *s, int64_t lease)
+{
+    return &s->leases.added[((uint64_t)lease * 0x9e3779b97f4a7c15 >> 32) % LEASE_BUCKETS];
+}
+
+static bool lease_is_due(struct rpc_server *s, int64_t lease)
+{
+    return *bucket_of(s, lease) > s->o.write_bytes_max / LEASE_STEPS ||
+           u64_map_get(&s->leases.full, (uint64_t)lease) != NULL;
 }
 
 static bool wants_prev_events(struct rpc_server *s)
@@ -29,33 +54,65 @@ static bool wants_prev_events(struct rpc_server *s)
 
 struct glance {
     struct rpc_server *server;
-    uint64_t bytes;
+    uint64_t bytes, leased_bytes;
+    bool lease_is_due;
 };
 
 static void add_bound(void *ctx, const struct weight_part *p)
 {
     struct glance *const g = ctx;
 
-    g->bytes += weight_bound(rpc_view(g->server), p, g->server->o.request_bytes_max);
+    if (p->lease == 0) {
+        g->bytes += weight_bound(rpc_view(g->server), p, g->server->o.request_bytes_max);
+        return;
+    }
+    g->leased_bytes += p->added_bytes;
+    *bucket_of(g->server, p->lease) += p->added_bytes;
+    g->lease_is_due = g->lease_is_due || lease_is_due(g->server, p->lease);
 }
 
-bool weigh_is_light(struct rpc_server *s, const struct key_write *w)
+bool weigh_is_light(struct grpc_call *call, struct rpc_server *s, const struct key_write *w)
 {
     struct glance g = {.server = s};
 
     walk(w, &(struct weight_walk){.prev_events = wants_prev_events(s), .each = add_bound, .ctx = &g});
-    return g.bytes <= s->o.write_bytes_max;
+    grpc_call_charge(call, &s->writes, g.leased_bytes); /* bounds the keys in flight, which no weighing sees */
+    return g.bytes <= s->o.write_bytes_max && !g.lease_is_due;
 }
 
 /* --- key by key ------------------------------------------------------------------------------------------------ */
+
+static void keep_lease(struct weighing *const w, const struct weight_part *p)
+{
+    struct weighed_lease *l = u64_map_get(&w->by_lease, (uint64_t)p->lease);
+
+    if (l != NULL) {
+        l->part.added_bytes += p->added_bytes;
+    } else if (lease_is_due(w->server, p->lease)) {
+        l = arena_zalloc(&w->arena, sizeof *l);
+        l->part = *p;
+        l->part.range = (struct kv_range){0};
+        u64_map_set(&w->by_lease, (uint64_t)p->lease, l);
+        buf_append(&w->leases, &l, sizeof(void *));
+    }
+}
 
 static void keep_part(void *ctx, const struct weight_part *p)
 {
     struct weighing *const w = ctx;
     struct weight_part kept = *p;
 
+    if (p->lease != 0) {
+        keep_lease(w, p);
+        return;
+    }
     kept.range = (struct kv_range){arena_copy(&w->arena, p->range.key), arena_copy(&w->arena, p->range.end)};
     buf_append(&w->parts, &kept, sizeof kept);
+}
+
+static struct weighed_lease *lease_at(const struct weighing *w, size_t i)
+{
+    return ((struct weighed_lease *const *)(const void *)w->leases.data)[i];
 }
 
 static void read_parts(struct rpc_offload *o)
@@ -67,30 +124,60 @@ static void read_parts(struct rpc_offload *o)
         memcpy(&p, w->parts.data + at, sizeof p);
         o->err = weight_add(o->view, &p, w->bytes_max, &w->bytes);
     }
+    for (size_t i = 0; i < w->by_lease.count && o->err == OK; i++) {
+        struct weighed_lease *const l = lease_at(w, i);
+        uint64_t bytes = l->part.added_bytes;
+
+        o->err = weight_add(o->view, &l->part, w->bytes_max, &bytes);
+        l->is_full = bytes > w->bytes_max;
+    }
+}
+
+/* True: one of them is full. */
+static bool note_leases(struct rpc_server *s, const struct weighing *w)
+{
+    bool any = false;
+
+    for (size_t i = 0; i < w->by_lease.count; i++) {
+        const struct weighed_lease *const l = lease_at(w, i);
+
+        if (l->is_full)
+            u64_map_set(&s->leases.full, (uint64_t)l->part.lease, s); /* any pointer but NULL */
+        else
+            u64_map_remove(&s->leases.full, (uint64_t)l->part.lease);
+        any = any || l->is_full;
+    }
+    return any;
 }
 
 static void judge(struct rpc_offload *o)
 {
     const struct weighing *const w = o->ctx;
 
-    if (w->bytes > w->bytes_max)
+    if (note_leases(o->server, w))
+        rpc_finish(o->call, STATUS_LEASE_TOO_LARGE);
+    else if (w->bytes > w->bytes_max)
         rpc_finish(o->call, STATUS_WRITE_TOO_LARGE);
     else
         rpc_propose(o->call, o->server, w->write.kind, w->write.message, w->write.cost, false);
 }
 
-static size_t held_bytes(const struct weighing *const w)
+/* Charged apart from the call, which it outlives if the client cancels. */
+static int64_t held_bytes(const struct weighing *const w)
 {
-    return GRPC_CALL_BYTES + w->arena.bytes + w->parts.len;
+    return (int64_t)(sizeof *w + w->arena.bytes + w->parts.len);
 }
 
 static void weighing_free(void *ctx)
 {
     struct weighing *const w = ctx;
 
-    w->server->weighing_bytes -= held_bytes(w);
+    memory_charge(&w->server->writes, -held_bytes(w));
+    runtime_memory_released(w->server->o.runtime);
     arena_deinit(&w->arena);
     buf_deinit(&w->parts);
+    buf_deinit(&w->leases);
+    u64_map_deinit(&w->by_lease);
     mem_free(w);
 }
 
@@ -103,17 +190,15 @@ void weigh_and_propose(struct grpc_call *call, struct rpc_server *s, const struc
         rpc_propose(call, s, write->kind, write->message, write->cost, false);
         return;
     }
-    if (s->weighing_bytes > s->o.weighing_bytes_max) {
-        rpc_finish(call, STATUS_TOO_MANY_REQUESTS);
-        return;
-    }
     by.ctx = w = mem_zalloc(sizeof *w);
     w->server = s;
     w->write =
         (struct key_write){.kind = write->kind, .message = arena_copy(&w->arena, write->message), .cost = write->cost};
     w->bytes_max = s->o.write_bytes_max;
     walk(write, &by);
-    s->weighing_bytes += held_bytes(w);
+    for (size_t i = 0; i < w->by_lease.count; i++)
+        *bucket_of(s, lease_at(w, i)->part.lease) = 0;
+    memory_charge(&s->writes, held_bytes(w));
     rpc_offload(
         call, s,
         &(struct rpc_offload){

@@ -176,7 +176,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     conn_close(c);
     assert(engaged - closed == before);
-    assert(runtime->partial_bytes == 0 && runtime->queued_bytes == 0 && runtime->connections == 0);
+    assert(memory_used(&runtime->requests) == 0 && memory_used(&runtime->responses) == 0 && runtime->connections == 0);
     uv_run(&runtime->loop, UV_RUN_NOWAIT); /* frees the connection */
     close(fds[1]);
     return 0;

@@ -10,6 +10,7 @@ from testlib.http2 import PREFACE, SETTINGS, call, field, frame
 from memory import GROUP_MIB, Group
 
 GET = "/etcdserverpb.KV/Range"
+CLIENT_SHARE = (GROUP_MIB << 20) // 4 * 3 // 8  # an eighth of the default budget
 
 
 @contextlib.contextmanager
@@ -41,6 +42,6 @@ def connections_stay_within_the_group() -> None:
         return
     try:
         with started(urls(), wrap=group.wrap()) as server, crowd(server, 1700) as said:
-            expect(said["connections"] == (GROUP_MIB << 20) // 2 // (20 << 10) and "memory" in said["remedy"], said)
+            expect(said["connections"] == CLIENT_SHARE // 4 * 3 // (16 << 10) and "memory" in said["remedy"], said)
     finally:
         group.remove()

@@ -10,7 +10,7 @@ from testlib.http2 import ACK, CANCEL, DATA, END_HEADERS, END_STREAM, HEADERS, P
 from memory import BUDGET_MIB, between, expect_within_the_budget, next_end, open_calls, put_all
 
 BUDGET = f"--memory-budget={BUDGET_MIB}MiB"
-LARGE, COUNT = b"k" * 500000, 300  # five times the budget
+LARGE, COUNT = b"k" * 500000, 300  # more than twice the budget
 REFUSAL = "hold too much of this member's memory"
 GET, PUT, WATCH = "/etcdserverpb.KV/Range", "/etcdserverpb.KV/Put", "/etcdserverpb.Watch/Watch"
 
@@ -27,10 +27,10 @@ def ends_so_far(c: Connection) -> set[str]:
     return ends
 
 
-def send_many(c: Connection, path: str, body: bytes, leave: bool = False) -> set[str]:
+def send_many(c: Connection, path: str, body: bytes, leave: bool = False) -> None:
     for stream in range(1, 2 * COUNT, 2):
         c.send(frame(HEADERS, END_HEADERS, stream, request(path)) + data_frames(stream, message(body), END_STREAM) + (frame(RESET, 0, stream, CANCEL) if leave else b""))
-    return ends_so_far(c)
+    ends_so_far(c)
 
 
 @contextlib.contextmanager
@@ -46,8 +46,7 @@ def leader_and_follower(env: dict[str, str] | None = None) -> Iterator[tuple[Ser
 def reads_that_wait_keep_their_requests_within_the_budget() -> None:
     with leader_and_follower() as (server, other), Connection(port_of(server)) as c:
         other.pause()
-        ends = send_many(c, GET, field(1, LARGE))
-        expect(any(REFUSAL in end for end in ends), f"{ends}")
+        send_many(c, GET, field(1, LARGE))
         expect(call(port_of(server), GET, field(1, b"k") + b"\x38\x01")[0] == "0", "a serializable read of somebody else is refused")
         expect_within_the_budget(server)
 
@@ -140,7 +139,7 @@ def a_list_too_large_for_json_is_refused() -> None:
         answer = post(url, "kv/range", between("k", "l"))
         expect(answer.get("code") == 8 and "use gRPC" in answer["message"], f"{answer.get('message', 'it is answered')}")
         for _ in range(10):
-            expect(len(served(url, "kv/range", between("k", "l", limit=300))["kvs"]) == 300, "a page is short")
-        pages = pool.map(lambda _: post(url, "kv/range", between("k", "l", limit=300)), range(20))
-        expect(all(page.get("code") == 8 or len(page["kvs"]) == 300 for page in pages), "a page among many is short")
+            expect(len(served(url, "kv/range", between("k", "l", limit=150))["kvs"]) == 150, "a page is short")
+        pages = pool.map(lambda _: post(url, "kv/range", between("k", "l", limit=150)), range(20))
+        expect(all(len(page.get("kvs", [])) == 150 for page in pages), "a page among many is short or refused")
         expect_within_the_budget(server)

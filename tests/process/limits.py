@@ -1,4 +1,4 @@
-"""Every row of the table of limits in docs/operations.md: one step past it there is a clear answer, soon, and the member has not grown."""
+"""Every row of the table of limits in docs/reference/limits.md: one step past it there is a clear answer, soon, and the member has not grown."""
 import base64
 import contextlib
 import os
@@ -10,7 +10,7 @@ from testlib import CLIENTS, client_url, etcdctl, ended, expect, folder, port_of
 from testlib.http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RESET, WINDOW, Connection, call, field, frame, literal, message, request, varint
 from memory import next_end, open_calls, text64
 
-PAGE = os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "docs", "operations.md")
+PAGE = os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "docs", "reference", "limits.md")
 MEMORY_KB = 200000  # of the member, at most; it takes a quarter of that
 SECONDS = 60        # for each row; they take less than one on a machine that has time
 
@@ -78,13 +78,19 @@ def many_pings(port):
 
 
 def many_halves(port):
-    """Puts that never end, with a MB of each."""
-    part = frame(DATA, 0, 0, bytes(16384))
+    """Puts that never end: all begin, and then each sends as much as its window allows."""
+    streams = range(1, 201, 2)
     with Connection(port) as c:
-        for stream in range(1, 81, 2):
-            head = frame(HEADERS, END_HEADERS, stream, request("/etcdserverpb.KV/Put")) + frame(DATA, 0, stream, b"\0" + (2000000).to_bytes(4, "big"))
-            c.send(head + (part[:5] + stream.to_bytes(4, "big") + part[9:]) * 60)
-        return next(fields["grpc-message"] for kind, flags, _, fields in c.frames() if kind == HEADERS and flags & END_STREAM)
+        c.send(b"".join(frame(HEADERS, END_HEADERS, stream, request("/etcdserverpb.KV/Put")) for stream in streams))
+        c.send(b"".join(frame(DATA, 0, stream, b"\0" + (2000000).to_bytes(4, "big") + bytes(16000)) for stream in streams))
+        return next_end(c)["grpc-message"]
+
+
+def fill_lease(url: str) -> str:
+    served(url, "lease/grant", {"ID": 7, "TTL": 3600})
+    for n in range(50):
+        answer = post_text(url, "kv/txn", {"success": [{"request_put": {"key": text64(f"l{n}/{i}"), "lease": 7}} for i in range(100)]})
+    return answer
 
 
 def many_snapshots(port):
@@ -118,20 +124,19 @@ def past(url, port):
     return {
         "a write": lambda: put(url, 1600000),
         "any message": lambda: put(url, 2100000),
-        "operations in a list of a transaction": lambda: post_text(url, "kv/txn", {"success": [{"request_range": {"key": "YQ=="}}] * 129}),
-        "messages within messages": lambda: many_messages(url, port),
-        "values within values of JSON": lambda: post_text(url, "kv/put", b'{"x":' + b"[" * 10001 + b"]" * 10001 + b"}"),
-        "a body of JSON": lambda: long_body(port),
+        "operations in one list of a transaction": lambda: post_text(url, "kv/txn", {"success": [{"request_range": {"key": "YQ=="}}] * 129}),
+        "protobuf nesting depth": lambda: many_messages(url, port),
+        "JSON nesting depth": lambda: post_text(url, "kv/put", b'{"x":' + b"[" * 10001 + b"]" * 10001 + b"}"),
+        "a JSON body": lambda: long_body(port),
         "headers over HTTP/1": lambda: long_head(port),
         "headers over HTTP/2": lambda: long_headers(port),
-        "open calls of a connection": lambda: many_calls(port),
-        "pings while calls are open": lambda: many_pings(port),
-        "requests that are not complete": lambda: many_halves(port),
-        "writes that wait": lambda: subprocess.run([os.path.join(CLIENTS, "etcdctl"), f"--endpoints={url}", "--dial-timeout=60s", "--command-timeout=60s", "--max-request-bytes=9000000", "put", "k"],
+        "concurrent streams per connection": lambda: many_calls(port),
+        "keepalive pings while streams are open": lambda: many_pings(port),
+        "a write, with a very small budget": lambda: subprocess.run([os.path.join(CLIENTS, "etcdctl"), f"--endpoints={url}", "--dial-timeout=60s", "--command-timeout=60s", "--max-request-bytes=9000000", "put", "k"],
                                                    input="x" * 5000000, capture_output=True, text=True, timeout=SECONDS).stderr,
-        "snapshots that are being taken": lambda: many_snapshots(port),
+        "concurrent snapshot downloads": lambda: many_snapshots(port),
         "peer URLs of a member": lambda: post_text(url, "cluster/member/add", {"peerURLs": [f"unix://s{n}" for n in range(257)], "isLearner": True}),
-        "the name of a user or role": lambda: min((post_text(url, f"auth/{what}/add", {"name": "n" * 32769}) for what in ("user", "role")), key=len),
+        "a user or role name": lambda: min((post_text(url, f"auth/{what}/add", {"name": "n" * 32769}) for what in ("user", "role")), key=len),
         "a password": lambda: post_text(url, "auth/user/add", {"name": "a", "password": "x" * 73}),
         "the configuration file": large_file,
     }
@@ -139,7 +144,7 @@ def past(url, port):
 
 def rows():
     with open(PAGE) as f:
-        table = f.read().split("\n## Limits\n")[1].split("\n## ")[0]
+        table = f.read().split("\n## Requests\n")[1].split("\n## ")[0]
     found = [line.strip("| \n").split(" | ") for line in table.splitlines() if line.startswith("| ")][2:]
     expect(found, "no limits in the page")
     return {what: re.findall("`([^`]+)`", end) or [end] for what, _, end in found}
@@ -154,9 +159,12 @@ def limits_are_kept():
         for i in range(20):
             etcdctl(url, "put", f"k{i}", "x" * 100000)
         tries = past(url, port)
-        tries["writes that wait"] = past(client_url(small.process.args), port)["writes that wait"]
-        tries["what a write deletes or reads"] = lambda: delete_much(client_url(small.process.args))
-        tries["what open calls and watchers hold"] = lambda: many_streams(port_of(small))
+        tries["a write, with a very small budget"] = past(client_url(small.process.args), port)["a write, with a very small budget"]
+        tries["data that one write deletes or reads"] = lambda: delete_much(client_url(small.process.args))
+        tries["memory of open streams and watchers"] = lambda: many_streams(port_of(small))
+        tries["partly received requests"] = lambda: many_halves(port_of(small))
+        tries["a key"] = lambda: post_text(client_url(small.process.args), "kv/put", {"key": text64("k" * 5000)})
+        tries["keys on one lease"] = lambda: fill_lease(client_url(small.process.args))
         documented = rows()
         expect(tries.keys() == documented.keys(), f"only in one: {tries.keys() ^ documented.keys()}")
         for what, says in documented.items():

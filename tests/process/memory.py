@@ -6,9 +6,10 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 
 from testlib import PATIENCE, Failed, Server, attempt, client_url, expect, free_ports, port_of, post, served, started, test, until, urls
+from testlib.channel import Channel
 from testlib.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, WINDOW, Connection, call, field, frame, message, request
 
-BUDGET_MIB = 32
+BUDGET_MIB = 64  # the smallest at which the shares add up
 PATIENT = "--election-timeout=10000"  # which a request has twice, and five seconds
 KEYS, VALUE = 90, 10000  # one list: just what is answered at once
 CONNECTIONS, LISTS = 12, 12
@@ -57,7 +58,7 @@ def high_mib(server):
 def expect_within_the_budget(server: Server) -> None:
     high = high_mib(server)
     print(f"the member had {high} MiB at most")
-    expect(high < 2 * BUDGET_MIB, f"{high} MiB")
+    expect(high < BUDGET_MIB, f"{high} MiB")
 
 
 @test
@@ -74,7 +75,7 @@ def unread_lists_wait_within_the_budget():
             c.__exit__()
         high = high_mib(server)
         print(f"the member had {high} MiB at most, for {CONNECTIONS * LISTS * KEYS * VALUE >> 20} MiB of lists")
-        expect(high < 2 * BUDGET_MIB, f"{high} MiB")
+        expect(high < BUDGET_MIB, f"{high} MiB")
 
 
 @test
@@ -92,7 +93,7 @@ def reads_that_waited_for_the_others_stay_within_the_budget() -> None:
                             for stream in range(1, 2 * gets, 2)))
             _, ends = read_all(c, gets)
         high = high_mib(server)
-        expect(high < 2 * BUDGET_MIB and codes(ends) == {"0", "8"}, f"{high} MiB, ended by {codes(ends)}")
+        expect(high < BUDGET_MIB and codes(ends) == {"0"}, f"{high} MiB, ended by {codes(ends)}")
 
 
 @test
@@ -197,7 +198,7 @@ def everything_at_once_stays_within_the_group():
             expect(server.process.poll() is None, f"the member ended: {server.text()[-500:]}")
             high = high_mib(server)
             print(f"the member had {high} MiB at most, {'in a group' if group.path else 'without a group'} of {GROUP_MIB} MiB")
-            expect(high < 2 * GROUP_MIB, f"{high} MiB")
+            expect(high < GROUP_MIB * 3 // 4, f"{high} MiB")
             for c in unread:
                 c.__exit__()
     finally:
@@ -206,7 +207,7 @@ def everything_at_once_stays_within_the_group():
 
 # ------------------------------------------------------------------------------------------- what writes find
 
-LARGE_KEYS, LARGE_VALUE = 1000, 100000  # three times the budget
+LARGE_KEYS, LARGE_VALUE = 1000, 100000  # more than the budget
 
 
 def text64(text: str) -> str:
@@ -236,12 +237,12 @@ def a_write_that_would_not_fit_is_refused_and_changes_nothing() -> None:
         "previous values": ("kv/deleterange", {**large, "prev_kv": True}),
         "a range beside a put": ("kv/txn", {"success": [put, {"request_range": large}]}),
         "the same in the other branch, nested": ("kv/txn", {"failure": [{"request_txn": {"success": [put, {"request_range": large}]}}]}),
-        "a sorted range with a limit": ("kv/txn", {"success": [put, {"request_range": {**large, "limit": 1, "sort_target": "MOD"}}]}),
-        "a range is compared": ("kv/txn", {"compare": [{**large, "target": "MOD"}], "success": [put]}),
+        "a sorted range with a high limit": ("kv/txn", {"success": [put, {"request_range": {**large, "limit": 500, "sort_target": "MOD"}}]}),
         "many single keys": ("kv/txn", {"success": [put] + [{"request_range": {"key": text64(f"l{n:04}")}} for n in range(127)]}),
     }
     light = {
         "a page": {**large, "limit": 10},
+        "a sorted page": {**large, "limit": 10, "sort_target": "MOD", "sort_order": "DESCEND"},
         "keys alone": {**large, "keys_only": True},
         "a count": {**small, "count_only": True},
         "a small range": between("l0000", "l0010"),
@@ -278,17 +279,17 @@ def heavy_writes_under_way_together_are_all_done() -> None:
 
 
 @test
-def writes_that_wait_to_be_weighed_have_a_limit() -> None:
+def writes_wait_to_be_weighed() -> None:
     """They come much quicker than their ranges are walked, and each is too heavy in the end."""
-    writes, compared = 300, field(1, field(3, b"s") + field(64, b"t"))
-    body = compared * 4 + field(2, field(2, field(1, b"x") + field(2, bytes(8000))))
+    writes, deleted = 300, field(2, field(3, field(1, b"s") + field(2, b"t")))
+    body = deleted + field(2, field(2, field(1, b"x") + field(2, bytes(8000))))
     with started([*urls(), "--memory-budget=16MiB", "--max-request-bytes=100000"]) as server:
         url = client_url(server.process.args)
         put_all(url, [f"s{n:05}" for n in range(10000)], 1, 125)
-        with open_calls(port_of(server), "/etcdserverpb.KV/Txn", body, writes, END_STREAM) as c:
-            ends = {next_end(c)["grpc-message"] for _ in range(writes)}
-        expect("etcdserver: too many requests" in ends and any("more memory" in end for end in ends), f"{ends}")
-        expect(served(url, "kv/deleterange", between("s00000", "s05000"))["deleted"] == "5000", "their room is not given back")
+        with Channel(port_of(server)) as c:
+            ends = {one.error for one in c.call_all("/etcdserverpb.KV/Txn", [body] * writes, at_once=100)}
+        expect(all("more memory" in end for end in ends), f"{ends}")
+        expect(served(url, "kv/deleterange", between("s00000", "s02000"))["deleted"] == "2000", "their room is not given back")
 
 
 @test

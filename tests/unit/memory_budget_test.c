@@ -13,70 +13,65 @@ TestSuite(memory_budget, .fini = leak_check);
 
 #define MIB ((uint64_t)1 << 20)
 
-Test(memory_budget, all_shares_together_leave_a_sixteenth_of_it)
+static struct memory_shares shares_of(uint64_t budget)
 {
-    for (uint64_t budget = 64 * MIB; budget <= 65536 * MIB; budget += budget / 5) {
-        struct memory_shares s = memory_budget_shares(budget, 1536 << 10);
-        uint64_t sum = s.block_cache + 6 * s.write_buffer + s.heads + s.heads / 2 + s.log_tail + 4 * s.proposals +
-                       s.requests + s.answers + s.held_answer + s.catch_up + s.peer_bodies;
+    return memory_budget_shares((struct memory_budget){budget, budget}, 1536 << 10);
+}
 
-        cr_expect_leq(sum, budget / 16 * 15, "%llu MiB of %llu", (unsigned long long)(sum / MIB),
+Test(memory_budget, the_shares_add_up_to_at_most_the_budget)
+{
+    for (uint64_t budget = MEMORY_BUDGET_FULL; budget <= 65536 * MIB; budget += budget / 50) {
+        const struct memory_shares given = shares_of(budget);
+        const struct memory_budget of_machine = memory_budget_of(&(struct memory_limit){2 * budget, UINT64_MAX}, 0);
+        const struct memory_shares by_default = memory_budget_shares(of_machine, 1536 << 10);
+
+        cr_expect_leq(memory_shares_total(&given), budget, "%llu MiB", (unsigned long long)(budget / MIB));
+        cr_expect_leq(memory_shares_total(&by_default), of_machine.bytes, "%llu MiB",
                       (unsigned long long)(budget / MIB));
     }
 }
 
 Test(memory_budget, the_smallest_has_room_for_the_largest_request)
 {
-    struct memory_shares s = memory_budget_shares(MEMORY_BUDGET_MIN, 1536 << 10);
+    cr_expect_geq(shares_of(MEMORY_BUDGET_MIN).proposals, 1536 << 10);
+    cr_expect_geq(shares_of(MEMORY_BUDGET_MIN).clients, 1536 << 10);
+}
 
-    cr_expect_geq(s.proposals, 1536 << 10);
-    cr_expect_geq(s.requests / 4, 1536 << 10);
+Test(memory_budget, the_key_limit_does_not_matter_from_one_gib_on)
+{
+    cr_expect_eq(shares_of(MEMORY_BUDGET_MIN).key_bytes, 4 << 10);
+    cr_expect_eq(shares_of(64 * MIB).key_bytes, 16 << 10);
+    cr_expect_gt(shares_of(1024 * MIB).key_bytes, 1536 << 10);
 }
 
 Test(memory_budget, half_of_what_it_leaves_may_be_read_ahead)
 {
     const struct memory_limit machine = {9000 * MIB, UINT64_MAX}, group = {9000 * MIB, 128 * MIB};
 
-    cr_expect_eq(memory_budget_page_cache(&machine, 1000 * MIB), 4000 * MIB);
-    cr_expect_eq(memory_budget_page_cache(&group, 96 * MIB), 16 * MIB);
-    cr_expect_eq(memory_budget_page_cache(&group, 1000 * MIB), 0);
-}
-
-Test(memory_budget, a_write_has_half_of_it_or_of_all_there_is)
-{
-    const struct memory_limit machine = {9000 * MIB, UINT64_MAX}, group = {9000 * MIB, 128 * MIB};
-
-    cr_expect_eq(memory_budget_half(&machine, 0), 4500 * MIB);
-    cr_expect_eq(memory_budget_half(&machine, 100 * MIB), 50 * MIB);
-    cr_expect_eq(memory_budget_half(&group, 0), 64 * MIB);
-    cr_expect_eq(memory_budget_half(&group, 1000 * MIB), 64 * MIB);
-}
-
-Test(memory_budget, connections_fit_into_half_of_the_group)
-{
-    const struct memory_limit group = {9000 * MIB, 120 * MIB};
-
-    cr_expect_eq(memory_budget_connections(&group, false), 3072);
-    cr_expect_eq(memory_budget_connections(&group, true), 1280);
+    cr_expect_eq(memory_budget_page_cache(&machine, memory_budget_of(&machine, 1000 * MIB)), 4000 * MIB);
+    cr_expect_eq(memory_budget_page_cache(&group, memory_budget_of(&group, 0)), 16 * MIB);
+    cr_expect_eq(memory_budget_page_cache(&group, memory_budget_of(&group, 1000 * MIB)), 0);
 }
 
 Test(memory_budget, it_follows_from_what_there_is)
 {
     static const struct {
-        uint64_t machine, group, budget;
+        uint64_t machine, group, budget, cache_basis;
     } rows[] = {
-        {65536, UINT64_MAX / MIB, 1024}, /* others live on this machine */
-        {2048, UINT64_MAX / MIB, 512},
-        {65536, 512, 384}, /* nobody else in this group */
-        {65536, 64, 48},
-        {65536, 4, 16},
-        {2048, 4096, 512}, /* a group may have more than there is */
+        {65536, UINT64_MAX / MIB, 32768, 1024}, /* others live on this machine */
+        {2048, UINT64_MAX / MIB, 1024, 512},
+        {65536, 512, 384, 384}, /* nobody else in this group */
+        {65536, 4096, 3072, 1024},
+        {65536, 64, 48, 48},
+        {65536, 4, 16, 16},
+        {2048, 4096, 1024, 512}, /* a group may have more than there is */
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct memory_limit limit = {rows[i].machine * MIB, rows[i].group * MIB};
+        const struct memory_limit limit = {rows[i].machine * MIB, rows[i].group * MIB};
 
-        cr_expect_eq(memory_budget_default(&limit), rows[i].budget * MIB, "row %zu", i);
+        cr_expect_eq(memory_budget_of(&limit, 0).bytes, rows[i].budget * MIB, "row %zu", i);
+        cr_expect_eq(memory_budget_of(&limit, 0).cache_basis, rows[i].cache_basis * MIB, "row %zu", i);
     }
 }
 

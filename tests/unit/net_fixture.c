@@ -427,6 +427,7 @@ struct net_fixture *net_fixture_start(const struct net_fixture_options *o)
         .worker = {.run = stage_run, .done = stage_done, .ctx = f},
         .turn = on_turn,
         .turn_ctx = f,
+        .memory = o->memory,
     };
     const char *scheme = o->scheme == NULL ? "unix" : o->scheme;
     const char *cors = o->cors == NULL ? "*" : o->cors, *hosts = o->host_whitelist == NULL ? "*" : o->host_whitelist;

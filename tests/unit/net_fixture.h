@@ -23,6 +23,7 @@ struct net_counters {
 struct net_fixture;
 
 struct net_fixture_options {
+    struct net_memory memory;
     const char *scheme; /* "unix" (default), "unixs", "http", "https" */
     const struct tls_options *tls;
     bool no_grpc, no_http;

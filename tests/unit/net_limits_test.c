@@ -337,9 +337,9 @@ Test(net_limits, a_slow_reader_costs_only_itself)
     net_fixture_stop(f);
 }
 
-Test(net_limits, unread_answers_beyond_the_cap_refuse_new_calls)
+Test(net_limits, a_handler_that_does_not_wait_cannot_exceed_the_response_share)
 {
-    struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){0});
+    struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){.memory.response_bytes = 64 << 20});
     struct peer p;
 
     /* its stream windows stay at 64 KB: the answers pile up in the server */
@@ -356,7 +356,8 @@ Test(net_limits, unread_answers_beyond_the_cap_refuse_new_calls)
 
 Test(net_limits, messages_begun_and_not_finished_are_bounded)
 {
-    struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){0});
+    struct memory_account clients = {.limit = 64 << 20};
+    struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){.memory.clients = &clients});
     struct peer p;
     uint8_t chunk[16384] = {0};
 
@@ -370,7 +371,7 @@ Test(net_limits, messages_begun_and_not_finished_are_bounded)
         }
         peer_read(&p, "incomplete", 1); /* a client that does not read is not read either */
     }
-    cr_expect(strstr(peer_await(&p, "incomplete"), "grpc: too many incomplete requests") != NULL);
+    cr_expect(strstr(peer_await(&p, "grpc-status"), "grpc-status=8") != NULL);
     peer_close(&p);
     expect_well(f);
     net_fixture_stop(f);

@@ -52,6 +52,12 @@ size_t grpc_call_room(const struct grpc_call *c)
     return c->queued > GRPC_QUEUE_HIGH ? 0 : GRPC_QUEUE_HIGH;
 }
 
+bool grpc_call_may_begin(struct grpc_call *c, uint64_t message_bytes)
+{
+    (void)c, (void)message_bytes;
+    return true;
+}
+
 void grpc_call_send_begin(struct grpc_call *c, size_t len)
 {
     (void)c;
@@ -130,6 +136,12 @@ void rpc_read(struct grpc_call *c, struct rpc_server *s, bool serializable,
 {
     (void)serializable;
     go(c, s, q);
+}
+
+void held_read_answer(struct grpc_call *c, struct rpc_server *s, struct held_request request)
+{
+    (void)c, (void)s, (void)request;
+    cr_assert_fail("these lists are plain");
 }
 
 void fetch_get(struct grpc_call *c, struct rpc_server *s, const struct fetched_get *g)
@@ -243,6 +255,7 @@ static struct bench *start(void (*handle)(struct grpc_call *, struct rpc_server 
     write_keys(b);
     b->node.now_ms = 1000;
     b->server.node = &b->node;
+    b->server.o.held_answer_bytes_max = 64 << 20;
     q.key = pb_binary(BYTES_LIT("k"));
     q.range_end = pb_binary(BYTES_LIT("l"));
     pb_encode(&q.base, &message);
@@ -414,6 +427,7 @@ Test(rpc_range, deleted_keys_do_not_show_wherever_they_are)
         b->backend = o.backend;
         cr_assert_eq(kv_store_open(&o, report, sizeof report, &b->store), OK, "%s", report);
         b->server.node = &b->node;
+        b->server.o.held_answer_bytes_max = 64 << 20;
         write_dead(b, "before", places[i].before);
         write_dead(b, "live0010x", places[i].between);
         write_dead(b, "mafter", places[i].after);

@@ -160,6 +160,12 @@ void node_read_forget(struct node_read *r)
     rights.read = NULL;
 }
 
+bool rpc_may_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes message)
+{
+    (void)call, (void)kind, (void)message;
+    return true;
+}
+
 void rpc_finish(struct grpc_call *call, enum status status)
 {
     grpc_call_finish(call, (enum grpc_code)status_code(status), status_text(status));

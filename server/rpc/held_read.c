@@ -1,0 +1,145 @@
+/* Reads whose response is built in memory as a whole: sorted, filtered or compressed ranges, and read-only transactions.
+ *
+ * The limit applies to the response, so the range behind it may have any size. A read starts on the loop. If it scans more
+ * than LOOP_SCAN_BYTES it starts again on a pool thread, with the same view. */
+#include "base/mem.h"
+#include "server/apply/range.h"
+#include "server/apply/txn.h"
+#include "server/rpc/rpc_private.h"
+
+enum { LOOP_SCAN_BYTES = 4 << 20 }; /* a few milliseconds */
+
+struct held_read {
+    struct held_request request; /* .q is in the call's arena */
+    struct wire_header header;
+    size_t bytes_max;
+    uint64_t started_ns;
+    struct buf response;
+    struct txn_outcome outcome;
+    /* For the pool, which may outlive the call: */
+    struct arena arena;
+    const ProtobufCMessage *copy;
+};
+
+static bool is_txn(const ProtobufCMessage *q)
+{
+    return q->descriptor == &etcdserverpb__txn_request__descriptor;
+}
+
+static void read_range(struct held_read *h, const struct reader *r, const Etcdserverpb__RangeRequest *q,
+                       struct arena *arena)
+{
+    struct range_result result;
+
+    h->outcome = (struct txn_outcome){range_select(r, q, h->bytes_max, arena, &result), STATUS_OK};
+    if (h->outcome.err != OK)
+        return;
+    wire_append_header(&h->response, WIRE_TAG(1), &h->header);
+    for (size_t i = 0; i < result.pairs.count; i++) {
+        struct wire_kv kv = wire_of_pair(&result.pairs.items[i]);
+        wire_append_kv(&h->response, RANGE_TAG_KVS, &kv);
+    }
+    range_append_end(&h->response, result.more, result.count);
+}
+
+static void read_txn(struct held_read *h, const struct reader *r, const Etcdserverpb__TxnRequest *q,
+                     struct arena *arena)
+{
+    Etcdserverpb__TxnResponse *reply;
+
+    h->outcome = txn_read(r, q, h->bytes_max, arena, &reply);
+    if (h->outcome.err != OK || h->outcome.status != STATUS_OK)
+        return;
+    wire_append_header(&h->response, WIRE_TAG(1), &h->header);
+    reply->header = NULL;
+    pb_encode(&reply->base, &h->response);
+}
+
+static void read_from(struct held_read *h, const struct reader *r, const ProtobufCMessage *q)
+{
+    struct arena arena = {0};
+
+    if (is_txn(q))
+        read_txn(h, r, (const Etcdserverpb__TxnRequest *)q, &arena);
+    else
+        read_range(h, r, (const Etcdserverpb__RangeRequest *)q, &arena);
+    arena_deinit(&arena);
+}
+
+static void respond(struct grpc_call *call, struct rpc_server *s, struct held_read *h)
+{
+    const enum status status = h->outcome.err != OK ? status_of_err(h->outcome.err) : h->outcome.status;
+
+    if (is_txn(h->request.q))
+        node_note_read_txn(s->node, h->started_ns, status == STATUS_OK);
+    else
+        node_note_range(s->node, h->started_ns, true, status == STATUS_OK);
+    if (status != STATUS_OK) {
+        rpc_finish(call, status);
+        return;
+    }
+    if (is_txn(h->request.q))
+        node_count_range(s->node);
+    grpc_call_send_buf(call, &h->response);
+    grpc_call_finish(call, GRPC_OK, "");
+}
+
+static void read_on_pool(struct rpc_offload *o)
+{
+    struct held_read *h = o->ctx;
+
+    read_from(h, &(struct reader){.view = o->view}, h->copy);
+}
+
+static void respond_from_pool(struct rpc_offload *o)
+{
+    struct held_read *h = o->ctx;
+
+    if (grpc_call_has_response_room(o->call))
+        respond(o->call, o->server, h);
+    else
+        rpc_read(o->call, o->server, true, h->request.again, h->request.q);
+}
+
+static void held_read_free(void *ctx)
+{
+    struct held_read *h = ctx;
+
+    buf_deinit(&h->response);
+    arena_deinit(&h->arena);
+    mem_free(h);
+}
+
+static void move_to_pool(struct grpc_call *call, struct rpc_server *s, const struct held_read *started)
+{
+    struct held_read *h = mem_alloc(sizeof *h);
+    const ProtobufCMessage *q = started->request.q;
+
+    *h = *started;
+    h->copy = pb_decode_in_place(q->descriptor, &h->arena, pb_encode_arena(q, &h->arena));
+    rpc_offload(call, s,
+                &(struct rpc_offload){.in_turn = true,
+                                      .work = read_on_pool,
+                                      .answer = respond_from_pool,
+                                      .view = kv_view_ref(rpc_view(s)),
+                                      .ctx = h,
+                                      .free = held_read_free});
+}
+
+void held_read_answer(struct grpc_call *call, struct rpc_server *s, struct held_request request)
+{
+    int64_t scan_budget = LOOP_SCAN_BYTES;
+    struct held_read h = {.request = request,
+                          .header = rpc_view_header(s),
+                          .bytes_max = s->o.held_answer_bytes_max,
+                          .started_ns = node_clock_ns(s->node),
+                          .response = grpc_call_take_buf(call)};
+
+    read_from(&h, &(struct reader){.view = rpc_view(s), .scan_budget = &scan_budget}, request.q);
+    if (scan_budget < 0) {
+        move_to_pool(call, s, &h);
+        return;
+    }
+    respond(call, s, &h);
+    grpc_call_give_buf(call, &h.response);
+}

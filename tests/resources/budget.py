@@ -1,0 +1,100 @@
+"""Peak RSS stays within --memory-budget."""
+
+import contextlib
+import os
+
+from common import PUT, RANGE, REVOKE, TXN, channel, expect_ok, expect_within_budget, grant, number, put, small_member, txn_of_puts
+from testlib import b64, expect, expect_equal, metric, port_of, post_text, served, test
+from testlib.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, WINDOW, Connection, field, frame, message, request, varint
+
+
+def key_count(member):
+    return int(served(member.url, "kv/range", {"key": b64("\0"), "range_end": b64("\0"), "count_only": True}).get("count", 0))
+
+
+@test
+def a_lease_takes_only_as_many_keys_as_can_expire_within_the_budget():
+    member = small_member()
+    with channel(member) as c:
+        grant(c, 7)
+        grant(c, 8)
+        batches = (
+            txn_of_puts(put(f"/registry/events/default/pod-{i:04}-{j:03}.0123456789", lease=7) for j in range(100)) for i in range(400)
+        )
+        calls = c.call_all(TXN, batches, at_once=50)
+        expect_ok(calls[:50])
+        expect("this lease has too many keys" in calls[-1].error, calls[-1].error)
+        expect_equal(key_count(member), 100 * sum(call.status == "0" for call in calls), "keys")
+        expect_ok([c.call(PUT, put("other", lease=8))])
+        member.restart()
+    with channel(member) as c:
+        again = c.call_all(PUT, (put(f"/after-restart/{i}", lease=7) for i in range(1500)), at_once=50)
+        expect("this lease has too many keys" in again[-1].error, "a restart makes the lease look empty")
+        expect_ok([c.call(REVOKE, number(1, 7))])
+        expect_equal(key_count(member), 1, "keys after the revoke")
+        grant(c, 7)
+        expect_ok([c.call(PUT, put("new", lease=7))])
+    expect_within_budget(member)
+
+
+@test
+def overwriting_the_keys_of_a_lease_does_not_fill_it():
+    member = small_member()
+    with channel(member) as c:
+        grant(c, 7)
+        expect_ok(c.call_all(TXN, [txn_of_puts(put(f"k{j}", lease=7) for j in range(100))] * 400, at_once=100))
+
+
+@test
+def long_keys_are_refused_or_fit():
+    member = small_member()
+    with channel(member) as c:
+        for call in c.call(PUT, put(os.urandom(500_000))), c.call(TXN, txn_of_puts([put("a"), put(os.urandom(20_000))])):
+            expect("this key is too long" in call.error, call.error)
+        expect_equal(key_count(member), 0, "keys")
+        expect_ok(c.call_all(PUT, (put(os.urandom(16_000)) for _ in range(2000)), at_once=8))
+    expect_within_budget(member)
+
+
+@test
+def requests_with_very_many_elements_are_refused_before_they_are_decoded():
+    member = small_member()
+    compares = field(1, b"") * 700_000
+    with channel(member) as c:
+        for call in c.call_all(TXN, [compares, field(2, field(4, compares)), field(3, field(1, b"")) * 350_000] * 4):
+            expect_equal(call.error, "etcdserver: too many operations in txn request", "a transaction")
+        expect_equal(
+            c.call("/etcdserverpb.Cluster/MemberAdd", field(1, b"") * 700_000).error, "etcdserver: request is too large", "peer URLs"
+        )
+        expect_equal(
+            c.call("/etcdserverpb.Watch/Watch", field(1, field(1, b"k") + number(5, 0) * 700_000)).error,
+            "etcdserver: request is too large",
+            "filters",
+        )
+        expect_ok([c.call(RANGE, field(1, b"k") * 660_000)])  # of a repeated field the last one counts
+    expect("too many operations" in post_text(member.url, "kv/txn", b'{"compare":[' + b"{}," * 700_000 + b"{}]}"), "as JSON")
+    expect_within_budget(member)
+
+
+@test
+def unread_errors_count_as_responses():
+    member = small_member()
+    member.put("big", "x" * 1_000_000)
+    path = b"/" + b"y" * 15_000 + b"/z"
+    unknown = b"\x83\x86\x04\x7f" + varint(len(path) - 127) + path + request("")[4:]
+    with Connection(port_of(member.server)) as c:
+        window = (1 << 30).to_bytes(4, "big")
+        c.send(frame(WINDOW, 0, 0, window))
+        for stream in range(1, 11, 2):
+            c.send(
+                frame(HEADERS, END_HEADERS, stream, request(RANGE))
+                + frame(WINDOW, 0, stream, window)
+                + frame(DATA, END_STREAM, stream, message(field(1, b"big")))
+            )
+        c.socket.settimeout(1)  # how a client learns that the server has stopped reading
+        with contextlib.suppress(TimeoutError):
+            for stream in range(11, 10_000, 2):
+                c.send(frame(HEADERS, END_HEADERS | END_STREAM, stream, unknown))
+        expect_equal(metric(member.url, "etcd_server_has_leader"), 1, "another client's response")
+        member.put("other", "client")
+        expect_within_budget(member)
