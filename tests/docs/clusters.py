@@ -29,7 +29,7 @@ def deploy_etcd(site: Site) -> None:
 
 
 def put(site: Site, key: str, value: str) -> None:
-    site.shell(f"until orlopctl put {key} {value}; do sleep 0.2; done")  # a member may have restarted a moment ago
+    site.shell(f"until orlopctl put {key} {value}; do sleep 0.2; done")  # there may be an election
 
 
 def expect_everywhere(site: Site, contents: dict[str, str]) -> None:
@@ -118,8 +118,9 @@ def recover_from_lost_quorum(site: Site) -> None:
 def replace_a_member(site: Site) -> None:
     deploy(site)
     destroy(site, "m3")
+    put(site, "written-without", "m3")
     site.follow("docs/operate/replace-member.md", "Replace a member")
-    expect_everywhere(site, {"greeting": "hello"})
+    expect_everywhere(site, {"greeting": "hello", "written-without": "m3"})
 
 
 @procedure(("docs/operate/upgrade.md",))
@@ -150,7 +151,7 @@ def deploy_and_secure_a_cluster(site: Site) -> None:
 @procedure(("docs/operate/monitoring.md",), (ALERTS,))
 def monitor_and_follow_the_runbooks(site: Site) -> None:
     for host in site.members:
-        host.settings = {"ETCD_QUOTA_BACKEND_BYTES": "2000000", "ETCD_USAGE_PREFIX_DEPTH": "2"}
+        host.settings |= {"ETCD_QUOTA_BACKEND_BYTES": "2000000", "ETCD_USAGE_PREFIX_DEPTH": "2"}
     deploy(site)
     site.follow("docs/operate/monitoring.md", "Check health")
     for section in ("OrlopNoLeader", "OrlopQuotaNearlyReached", "OrlopPrefixGrows"):

@@ -21,11 +21,13 @@ from pathlib import Path
 
 from pages import Block, blocks, missing_lines
 from testlib import BUILD, ETCD, PATIENCE, ROOT, Server, add_test, at_end, expect, folder
+from testlib.cluster import STEADY_LEADER
 from testlib.programs import environment
 
 STAND_INS = ("ssh", "scp", "sudo", "chown", "ldconfig", "systemctl", "apt-get")
 SYSTEM_PATH = re.compile(r"(?<![\w.])(/etc/(?:orlop|default|systemd)|/var/lib/(?:orlop|etcd))")
 DATA_DIRS = {"orlop": "var/lib/orlop/data", "etcd": "var/lib/etcd/default"}  # as the Debian services set them
+STEADY_SETTINGS = {"ETCD_" + flag[2:].partition("=")[0].upper().replace("-", "_"): flag.partition("=")[2] for flag in STEADY_LEADER}
 CLAIMED: set[str] = set()  # the places of all blocks that some test runs
 
 
@@ -33,7 +35,7 @@ class Host:
     def __init__(self, site: Path, name: str, address: str) -> None:
         self.name, self.address, self.dir = name, address, site / address
         self.services: dict[str, Server] = {}
-        self.settings: dict[str, str] = {}  # added to the environment of its services
+        self.settings = dict(STEADY_SETTINGS)  # added to the environment of its services
         for directory in ("bin", "etc/default", "var/lib/orlop", "var/lib/etcd"):
             (self.dir / directory).mkdir(parents=True)
         self.install(BUILD)
