@@ -2,6 +2,7 @@
 import json
 import math
 import os
+from pathlib import Path
 
 from moments import moment
 from testlib import (ORLOPUTL, Clock, Cluster, Member, attempt, expect, expect_equal, folder, free_port, get_text, metric, released, run,
@@ -120,3 +121,30 @@ def a_restore_keeps_the_granted_ttl():
     run(ORLOPUTL, "backup", "restore", path, f"--target={target}")
     run(ORLOPUTL, "snapshot", "restore", path, *restored.identity_flags())
     expect_equal(served(restored.start().url, "lease/timetolive", {"ID": 7}).get("grantedTTL"), "60", "the restored TTL")
+
+
+@test
+def a_clock_step_expires_no_log_file_and_no_upload():
+    clock, logs, place = Clock(), Path(folder()), Path(folder())
+    rotated, expired = logs / "orlop-2020-01-02T00-00-00.000.log", logs / "orlop-2020-01-01T00-00-00.000.log"
+    rotated.touch()
+    (logs / "orlop.log").write_text("\n" * ((1 << 20) - 40000))  # a few hundred lines before the rotation
+    member = Member(f"--backup-target=file://{place}", "--backup-copy-interval=1s", f"--log-outputs={logs}/orlop.log",
+                    "--enable-log-rotation", '--log-rotation-config-json={"maxsize": 1, "maxage": 7}', env=clock.env).start()
+    until(lambda: copies(member) > 0, "the first base backup")
+    upload = next(place.glob("*/files")) / "0.part-0"
+    upload.touch()
+    expired.touch()
+    os.utime(expired, (0, 0))
+    clock.set_offset(30 * 86400)
+    count = copies(member)
+
+    def log_some_lines():
+        for _ in range(20):
+            served(member.url, "auth/role/add", {"name": "logged"})
+            served(member.url, "auth/role/delete", {"role": "logged"})
+        return not expired.exists()
+
+    until(log_some_lines, "a rotation to delete the expired file")
+    until(lambda: copies(member) >= count + 2, "two base backups")
+    expect(rotated.exists() and upload.exists(), f"the log file exists: {rotated.exists()}, the upload: {upload.exists()}")
