@@ -38,7 +38,7 @@ ELSEWHERE = {
     "conformance/cases_kv.go": "max-request-bytes compaction-batch-limit compaction-sleep-interval",
     "conformance/cases_wire.go": "max-concurrent-streams grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout",
     "conformance/cases_http.go": "cors metrics",
-    "continuous/run": "backup-target backup-retention backup-copy-interval backup-verify-interval",
+    "continuous/restores.py": "backup-target backup-retention backup-copy-interval backup-verify-interval",
     "etcdctl/cases.go": "auth-token",
     "process/limits.py": "memory-budget-bytes",
 }

@@ -1,0 +1,194 @@
+"""What a restore gives for any revision and time is compared with the history that the server itself still has."""
+import contextlib
+import json
+import os
+import socket
+import subprocess
+import time
+from pathlib import Path
+
+from testlib import (CLIENTS, ORLOPUTL, Cluster, Member, Server, attempt, expect, expect_equal, folder, free_port, metric, run, served,
+                     test, until)
+
+ENDLESS = 1000000
+
+
+def member_of(target, *flags, env=None):
+    return Member(f"--backup-target={target}", *flags, env=env).start()
+
+
+def load_arguments(member, total):
+    return [f"--endpoints={member.url}", "--conns=2", "--clients=20", "put", f"--total={total}", "--key-space-size=500", "--val-size=200"]
+
+
+def load(member, total):
+    run(f"{CLIENTS}/benchmark", *load_arguments(member, total))
+
+
+def revision(member):
+    return int(until(member.status, "a status")["header"]["revision"])
+
+
+def kill_under_load(member):
+    start = revision(member)
+    with Server(load_arguments(member, ENDLESS), program=f"{CLIENTS}/benchmark"):
+        until(lambda: revision(member) > start + 2000, "2000 writes")
+        member.kill()
+
+
+def utl(command, target, *words, env=None) -> subprocess.CompletedProcess[str]:
+    return attempt(ORLOPUTL, "backup", command, f"--target={target}", *words, env=env)
+
+
+def expect_refused(done, reason):
+    expect(done.returncode != 0 and reason in done.stderr, f"a refusal with {reason!r}: {done}")
+
+
+def restore(target, *goal, env=None):
+    """A snapshot file, and its revision."""
+    path = Path(folder(), "restored.db")
+    run(ORLOPUTL, "backup", "restore", path, f"--target={target}", *goal, env=env)
+    expect_equal(os.listdir(path.parent), ["restored.db"], "the files that a restore leaves")
+    return path, json.loads(run(ORLOPUTL, "snapshot", "status", path, "-w", "json"))["revision"]
+
+
+def expect_same_history(member, target, wanted, env=None):
+    path, restored = restore(target, f"--revision={wanted}", env=env)
+    expect_equal(restored, wanted, "the restored revision")
+    expect_equal(json.loads(run(ORLOPUTL, "hashkv", path, "-w", "json"))["hash"],
+                 served(member.url, "maintenance/hashkv", {"revision": wanted})["hash"], f"the hash up to revision {wanted}")
+
+
+def ranges(target, env=None):
+    return [json.loads(line) for line in run(ORLOPUTL, "backup", "list", f"--target={target}", "-w", "json", env=env).splitlines()]
+
+
+def wait_backed_up(target, wanted, env=None):
+    until(lambda: any(r["toRevision"] >= wanted for r in ranges(target, env)), f"revision {wanted} in the backup")
+
+
+def wait_copies(member, count):
+    until(lambda: metric(member.url, "orlop_backup_copies_total") >= count, f"{count} base backups")
+
+
+def data_files(place):
+    return set(Path(place).glob("*/files/*"))
+
+
+def corrupt(paths):
+    """Returns how many were hit: retention may remove some meanwhile."""
+    hit = 0
+    for path in paths:
+        with contextlib.suppress(FileNotFoundError), open(path, "r+b") as file:
+            first = file.read(1)
+            file.seek(0)
+            hit += file.write(b"!" if first == b"?" else b"?")
+    return hit
+
+
+@test
+def any_moment_after_kills_and_without_a_target():
+    place = folder()
+    target = f"file://{place}"
+    member = member_of(target, "--backup-copy-interval=4s")
+    first = member.put("phase", "one")
+    wait_backed_up(target, first)
+    kill_under_load(member)
+    killed = revision(member.start())
+    wait_backed_up(target, killed)
+    then = int(time.time()) + 1
+    until(lambda: time.time() >= then + 1, "that second to pass")
+    second = member.put("phase", "two")
+    os.rename(place, place + ".away")
+    load(member, 1500)
+    until(lambda: metric(member.url, "orlop_backup_failures_total") > 0, "the missing target to be noticed")
+    os.rename(place + ".away", place)
+    last = member.put("phase", "three")
+    wait_backed_up(target, last)
+    until(lambda: metric(member.url, "orlop_backup_age_seconds") < 20, "a low age")
+    until(lambda: len(ranges(target)) == 1, "a backup without gaps")
+    for wanted in killed, second, (first + killed) // 2, (second + last) // 2:
+        expect_same_history(member, target, wanted)
+    expect_equal(restore(target, f"--time=@{then}")[1], killed, "the revision of that time")
+    expect_refused(utl("restore", target, place + "/x", "--time=2001-01-01T00:00:00Z"), "begins at")
+    expect_refused(utl("restore", target, place + "/x", f"--revision={last + 1000}"), "ends at")
+
+
+@test
+def the_next_leader_goes_on():
+    target = f"file://{folder()}"
+    cluster = Cluster(f"--backup-target={target}").start()
+    first = cluster[0].put("leader", "first")
+    wait_backed_up(target, first)
+    kill_under_load(cluster.leader())
+    leader = cluster.leader()
+    last = leader.put("leader", "second")
+    wait_backed_up(target, last)
+    until(lambda: len(ranges(target)) == 1, "a backup without gaps")
+    for wanted in last, (first + last) // 2:
+        expect_same_history(leader, target, wanted)
+
+
+@test
+def retention_and_trials():
+    place = folder()
+    target = f"file://{place}"
+    member = member_of(target, "--backup-copy-interval=1s", "--backup-retention=2s", "--backup-verify-interval=1s")
+    first = member.put("old", "1")
+    until(lambda: metric(member.url, "orlop_backup_verified_timestamp_seconds") > 0, "a test restore")
+    until(lambda: member.put("new", "1") and ranges(target)[0]["fromRevision"] > first, "old base backups to be removed")
+    expect(metric(member.url, "orlop_backup_failures_total") == 0, member.server.text()[-1000:])
+    expect(corrupt(data_files(place)) > 0, "a file to corrupt")
+    member.server.wait_log("could not be restored aside")
+    until(lambda: "is good" in member.server.text().split("could not be restored aside")[-1], "a repair")
+    last = member.put("new", "2")
+    wait_backed_up(target, last)
+    expect_same_history(member, target, last)
+
+
+@test
+def an_older_copy_replaces_a_damaged_one():
+    place = folder()
+    target = f"file://{place}"
+    member = member_of(target, "--backup-copy-interval=2s")
+    member.put("a", "1")
+    wait_copies(member, 1)
+    old = data_files(place)
+    last = member.put("b", "2")
+    wait_copies(member, metric(member.url, "orlop_backup_copies_total") + 2)
+    wait_backed_up(target, last)
+    member.kill()
+    expect(corrupt(data_files(place) - old) > 0, "a later base backup to bring a file")
+    expect_equal(restore(target)[1], last, "the restored revision")
+
+
+def listens(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+@test
+def a_bucket():
+    port, place = free_port(), folder()
+    env = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret/+", "AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}"}
+    Path(place, "bucket").mkdir()
+    Server(["--port", f"127.0.0.1:{port}", "posix", place], program=f"{CLIENTS}/versitygw",
+           env={"ROOT_ACCESS_KEY": "key", "ROOT_SECRET_KEY": "secret/+"})
+    until(lambda: listens(port), "the S3 gateway")
+    target = "s3://bucket/some/prefix of ~100% +é&=;"  # a signature must survive it
+    member = member_of(target, env=env)
+    wait_copies(member, 1)
+    load(member, 5000)
+    junk = Path(place, target.removeprefix("s3://"), ranges(target, env)[0]["cluster"].zfill(16), "0")
+    junk.mkdir()
+    for i in range(1100):  # more than one page of names, which a signature must survive
+        (junk / f"{i:04} a+b").touch()
+    member.kill()
+    last = member.start().put("in a bucket", "1")
+    wait_backed_up(target, last, env)
+    expect_same_history(member, target, last - 1000, env)
+    keys = Path(folder(), "credentials")
+    keys.write_text("[default]\naws_access_key_id = other\naws_secret_access_key = other\n"
+                    "[backup]\naws_access_key_id = key\naws_secret_access_key = secret/+\n")
+    wait_backed_up(target, last, {**env, "AWS_ACCESS_KEY_ID": "", "AWS_SHARED_CREDENTIALS_FILE": str(keys), "AWS_PROFILE": "backup"})
+    expect_refused(utl("list", target, env={**env, "AWS_SECRET_ACCESS_KEY": "other"}), "SignatureDoesNotMatch")
