@@ -55,7 +55,9 @@ def expect_same_data(members: Sequence[Member], keys: Sequence[str], user: Seque
 @test
 def a_rolling_upgrade_from_eacd8c9() -> None:
     """That release stops at an entry of the Auth service, so none is written until its last member is gone."""
-    cluster = Cluster(programs=[f"{released('eacd8c9')}/orlop"] * 3).start()
+    cluster = Cluster(programs=[f"{released('eacd8c9')}/orlop"] * 3)
+    for server in [member.launch() for member in cluster]:  # Cluster.start() needs the JSON gateway, which that release lacks
+        server.wait_ready()
     writer = Writer(cluster, ())
     writer.wait_for_more()
     for member in cluster:
@@ -86,9 +88,9 @@ def a_rolling_upgrade_from_d60e420_and_its_rollback() -> None:
 def a_snapshot_goes_to(joining: str, leading: str) -> None:
     first = Member("--snapshot-count=20", "--snapshot-catchup-entries=10", program=leading).start()
     second = Member("--initial-cluster-state=existing", name="m1", program=joining)
-    keys = [f"k{i}" for i in range(100)]
+    keys = [f"k{i}" for i in range(60)]
     for key in keys:
-        first.put(key, "x" * 100)
+        first.ctl("put", key, "x" * 100)
     first.ctl("member", "add", "m1", f"--peer-urls={second.peer_url}")
     second.initial_cluster = f"m0={first.peer_url},m1={second.peer_url}"
     expect("received database snapshot" in second.start().server.text(), "it joined without a snapshot")

@@ -26,7 +26,7 @@ def no_function_of_the_library_is_gone() -> None:
 
 
 def metric_names(member: Member) -> set[str]:
-    member.start().put("k", "v")
+    member.start().ctl("put", "k", "v")
     return {sample.partition("{")[0] for sample in metrics(member.url)}
 
 
