@@ -5,6 +5,7 @@ from pathlib import Path
 
 from hosts import CLAIMED
 from pages import all_pages, anchors, blocks, missing_lines, prose
+from reference import generated_pages
 from testlib import ROOT, attempt, expect, expect_equal, test
 
 MANUAL = [page for page in all_pages() if not page.startswith("docs/etcd/")]  # those record etcd's behaviour
@@ -58,3 +59,9 @@ def named_test_parts_exist():
     expect_equal([part for part in named if not os.access(f"{ROOT}/tests/{part}/run", os.X_OK)], [], "parts that do not exist")
     done = attempt(f"{ROOT}/dev", "test", "nosuchpart")
     expect(done.returncode != 0 and "nosuchpart" in done.stderr, f"./dev test accepts an unknown part: {done.stderr}")
+
+
+@test
+def the_generated_reference_is_current():
+    stale = [page for page, text in generated_pages().items() if Path(ROOT, page).read_text() != text]
+    expect(not stale, f"{stale} differ from the server: run ./dev docs")
