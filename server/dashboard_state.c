@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/version.h"
+#include "server/auth/auth_store.h"
 #include "server/gateway/json_encode.h"
 #include "server/process_stats.h"
 #include "server/server_backup.h"
@@ -51,28 +52,63 @@ static void add_urls(struct buf *out, const char *name, char *const *urls, size_
     buf_append_byte(out, ',');
 }
 
-/* How far another member is, the leader knows; whether it can be reached, everybody. */
+/* Unknown numbers are left out. */
+static void known(struct buf *out, const char *name, int64_t value)
+{
+    if (value != REPORT_UNKNOWN)
+        number(out, name, value);
+}
+
+/* This member's own view of another one. */
 static void add_peer(struct buf *out, const struct dashboard_facts *f, uint64_t peer, const struct raft_status *raft)
 {
     struct raft_peer_status progress;
     struct peer_stats stats;
 
-    if (f->peers != NULL && peers_stats_of(f->peers, peer, &stats)) {
+    if (peers_stats_of(f->peers, peer, &stats)) {
         flag(out, "connected", stats.active);
-        if (stats.round_trip_ns > 0)
+        if (stats.active && stats.round_trip_ns > 0)
             number(out, "round_trip_us", (int64_t)(stats.round_trip_ns / 1000));
     }
     if (raft->role == RAFT_LEADER && node_peer_status(f->node, peer, &progress))
         number(out, "behind", (int64_t)(raft->last_index - progress.match));
 }
 
-static void add_members(struct buf *out, const struct dashboard_facts *f, const struct raft_status *raft)
+static void add_report(struct buf *out, const struct report *r)
 {
-    const struct cluster_info *c = node_cluster(f->node);
+    text(out, "version", r->version);
+    known(out, "uptime_s", r->uptime_s);
+    known(out, "memory_bytes", r->memory_bytes);
+    known(out, "db_bytes", r->db_bytes);
+    known(out, "quota_bytes", r->quota_bytes);
+    known(out, "disk_free_bytes", r->disk_free_bytes);
+    known(out, "watchers", r->watchers);
+}
 
+static void add_status(struct buf *out, const struct dashboard_view *view, size_t index)
+{
+    const struct verdict_member *judged = &view->input.members[index];
+    const struct dashboard_member *m = &view->members[index];
+
+    flag(out, "up", judged->is_up);
+    flag(out, "reports", judged->report != NULL);
+    if (!judged->is_up) {
+        number(out, m->down_is_exact ? "down_since" : "down_before", (int64_t)time(NULL) - m->down_s);
+        return;
+    }
+    known(out, "lag", verdict_lag(&view->input, judged->id));
+    if (judged->report != NULL)
+        add_report(out, judged->report);
+    else if (m->etcd_version[0] != '\0')
+        text(out, "etcd_version", m->etcd_version);
+}
+
+static void add_members(struct buf *out, const struct dashboard_facts *f, const struct dashboard_view *view,
+                        const struct raft_status *raft)
+{
     buf_append_str(out, "\"members\":[");
-    for (size_t i = 0; i < c->member_count; i++) {
-        const struct member_info *m = &c->members[i];
+    for (size_t i = 0; i < view->input.member_count; i++) {
+        const struct member_info *m = view->members[i].info;
         bool self = m->id == f->store->booted.member_id;
 
         buf_append_byte(out, '{');
@@ -86,10 +122,63 @@ static void add_members(struct buf *out, const struct dashboard_facts *f, const 
             number(out, "behind", (int64_t)(raft->commit - raft->applied));
         else
             add_peer(out, f, m->id, raft);
+        add_status(out, view, i);
         end(out, '}');
         buf_append_byte(out, ',');
     }
     end(out, ']');
+    buf_append_byte(out, ',');
+}
+
+static const char *const levels[] = {
+    [VERDICT_GOOD] = "good", [VERDICT_UNKNOWN] = "unknown", [VERDICT_WARN] = "warn", [VERDICT_BAD] = "bad"};
+
+static void add_findings(struct buf *out, const struct verdict *v)
+{
+    buf_append_str(out, "\"findings\":[");
+    for (size_t i = 0; i < v->finding_count; i++) {
+        const struct verdict_finding *finding = &v->findings[i];
+
+        buf_append_byte(out, '{');
+        text(out, "level", levels[finding->level]);
+        text(out, "code", finding->code);
+        if (finding->member != 0)
+            id(out, "member", finding->member);
+        text(out, "text", finding->text);
+        text(out, "help", finding->help);
+        end(out, '}');
+        buf_append_byte(out, ',');
+    }
+    end(out, ']');
+    buf_append_byte(out, ',');
+}
+
+static void add_health(struct buf *out, const struct dashboard_view *view)
+{
+    static const char *const results[] = {[REPORT_DATA_VERIFIED] = "verified",
+                                          [REPORT_DATA_PARTIAL] = "partial",
+                                          [REPORT_DATA_UNKNOWN] = "unknown",
+                                          [REPORT_DATA_DIFFERENT] = "different"};
+    struct verdict v;
+
+    verdict_make(&view->input, &v);
+    buf_append_str(out, "\"health\":{");
+    text(out, "level", levels[v.level]);
+    number(out, "voters", (int64_t)v.voters);
+    number(out, "voters_up", (int64_t)v.voters_up);
+    number(out, "quorum", (int64_t)v.quorum);
+    number(out, "may_fail", (int64_t)v.may_fail);
+    if (view->input.member_count > 1)
+        text(out, "consistency", results[v.data]);
+    add_findings(out, &v);
+    if (v.backup != NULL) {
+        buf_append_str(out, "\"backup\":{");
+        known(out, "age_s", v.backup->backup_age_s);
+        known(out, "verified", v.backup->backup_verified_unix_s);
+        flag(out, "failing", v.backup->backup_failing == 1);
+        end(out, '}');
+    }
+    end(out, '}');
     buf_append_byte(out, ',');
 }
 
@@ -162,8 +251,25 @@ static void add_process(struct buf *out)
     number(out, "memory_bytes", (int64_t)p.resident_bytes);
 }
 
-void dashboard_state(const struct dashboard_facts *f, bool names, struct buf *out)
+static bool may_read(const void *user, struct bytes key)
 {
+    return auth_user_may(user, AUTH_READ, key, (struct bytes){0});
+}
+
+static void add_slow(struct buf *out, const struct dashboard_facts *f, const struct auth_user *user, bool reads_all)
+{
+    const struct slow_calls_viewer viewer = {.sees_all = reads_all, .may_read = may_read, .ctx = user};
+
+    buf_append_str(out, "\"slow\":");
+    slow_calls_json(f->slow, f->shows_keys ? &viewer : &(struct slow_calls_viewer){0}, out);
+    buf_append_byte(out, ',');
+}
+
+void dashboard_state(const struct dashboard_facts *f, const struct auth_user *user, struct buf *out)
+{
+    const bool reads_all = user == NULL || auth_user_may(user, AUTH_READ, BYTES_LIT("\0"), BYTES_LIT("\0"));
+    struct arena arena = {0};
+    const struct dashboard_view view = dashboard_cluster_view(f->cluster, f, &arena);
     struct raft_status raft;
 
     node_raft_status(f->node, &raft);
@@ -177,23 +283,25 @@ void dashboard_state(const struct dashboard_facts *f, bool names, struct buf *ou
     flag(out, "has_leader", raft.leader != 0);
     flag(out, "shows_keys", f->shows_keys);
     flag(out, "auth", node_auth(f->node)->enabled);
-    add_members(out, f, &raft);
+    add_members(out, f, &view, &raft);
+    add_health(out, &view);
     add_alarms(out, f);
     add_data(out, f);
     add_watching(out, f);
     add_backup(out, f);
     add_process(out);
-    if (f->usage != NULL && names) {
+    if (f->usage != NULL && reads_all) {
         buf_append_str(out, "\"usage\":");
         usage_json(f->usage, out);
         buf_append_byte(out, ',');
     }
     flag(out, "counts_usage", f->usage != NULL);
-    buf_append_str(out, "\"slow\":");
-    slow_calls_json(f->slow, out);
-    buf_append_byte(out, ',');
+    add_slow(out, f, user, reads_all);
     number(out, "hour_every_s", HOUR_EVERY_MS / 1000);
     buf_append_str(out, "\"hour\":");
     hour_json(f->hour, out);
+    buf_append_str(out, ",\"cluster_hour\":");
+    hour_json(f->cluster_hour, out);
     end(out, '}');
+    arena_deinit(&arena);
 }

@@ -6,9 +6,11 @@
 #include "server/config/config.h"
 #include "server/dashboard/hour.h"
 #include "server/dashboard/slow_calls.h"
+#include "server/dashboard_cluster.h"
 #include "server/peers/peers.h"
 #include "server/server_boot.h"
 
+struct auth_user;
 struct server_backup;
 struct usage;
 
@@ -17,15 +19,18 @@ struct dashboard_facts { /* all borrowed */
     const struct runtime *runtime;
     struct node *node;
     const struct server_store *store;
-    const struct peers *peers;          /* NULL: there are none */
+    struct peers *peers;
     const struct server_backup *backup; /* NULL: there is none */
     struct usage *usage;                /* NULL: nobody counts it */
-    const struct hour *hour;
+    /* Filled in by server_dashboard.c: */
+    uint64_t started_ms;
+    const struct hour *hour, *cluster_hour;
+    const struct dashboard_cluster *cluster;
     struct slow_calls *slow;
-    bool shows_keys; /* who looks may also ask for keys */
+    bool shows_keys; /* this listener may show keys at all */
 };
 
-/* `names`: also those of prefixes, which are parts of keys. */
-void dashboard_state(const struct dashboard_facts *f, bool names, struct buf *out);
+/* `user` is the viewer; NULL: authentication is off. */
+void dashboard_state(const struct dashboard_facts *f, const struct auth_user *user, struct buf *out);
 
 #endif

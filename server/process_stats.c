@@ -93,6 +93,14 @@ static uint64_t count_files(void)
     return count < 3 ? 0 : count - 3; /* ".", "..", and the one that reads */
 }
 
+uint64_t process_stats_resident_bytes(void)
+{
+    struct process_stats stats = {0};
+
+    read_stat(&stats);
+    return stats.resident_bytes;
+}
+
 void process_stats_read(struct process_stats *out)
 {
     struct rlimit limit;

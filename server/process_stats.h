@@ -12,5 +12,6 @@ struct process_stats {
 };
 
 void process_stats_read(struct process_stats *out);
+uint64_t process_stats_resident_bytes(void); /* cheaper: it does not count file descriptors */
 
 #endif

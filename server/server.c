@@ -809,6 +809,7 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
         &(struct server_check_options){s->config, s->runtime, server_peers_transport(s->peers), s->node, o->logger});
     server_backup_start(s->backup, s->node, &s->store, server_peers_transport(s->peers));
     server_peers_attach_backup(s->peers, s->backup);
+    server_peers_attach_report(s->peers, server_http_report, s->http);
     server_http_attach_backup(s->http, s->backup);
     if (o->embedded != NULL) {
         struct grpc_options grpc = grpc_of(s);

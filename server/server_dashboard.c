@@ -7,8 +7,10 @@
 
 struct server_dashboard {
     struct server_dashboard_options o;
-    struct gateway *gateway;
-    struct hour hour;
+    struct gateway *gateway; /* NULL: the pages are off */
+    uint64_t started_ms;
+    struct hour hour, cluster_hour;
+    struct dashboard_cluster cluster;
 };
 
 struct server_dashboard *server_dashboard_new(const struct server_dashboard_options *o)
@@ -16,6 +18,10 @@ struct server_dashboard *server_dashboard_new(const struct server_dashboard_opti
     struct server_dashboard *d = mem_zalloc(sizeof *d);
 
     d->o = *o;
+    d->started_ms = runtime_now_ms(o->runtime);
+    dashboard_cluster_init(&d->cluster);
+    if (!o->config->enable_dashboard)
+        return d;
     /* a certificate stands for nobody here, and its name is in nobody's way */
     d->gateway = gateway_new(&(struct gateway_options){.runtime = o->runtime, .grpc = o->grpc});
     return d;
@@ -26,12 +32,13 @@ void server_dashboard_free(struct server_dashboard *d)
     if (d == NULL)
         return;
     gateway_free(d->gateway);
+    dashboard_cluster_deinit(&d->cluster);
     mem_free(d);
 }
 
 /* --- the last hour ---------------------------------------------------------------------------- */
 
-void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_facts *f)
+static void sample_load(struct server_dashboard *d, const struct dashboard_facts *f)
 {
     static const enum request_op writes[] = {REQUEST_OP_PUT, REQUEST_OP_DELETE_RANGE, REQUEST_OP_TXN};
     uint64_t now_ms = runtime_now_ms(d->o.runtime);
@@ -40,8 +47,6 @@ void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_
     struct watch_hub_stats hub;
     struct node_stats s;
 
-    if (!hour_is_due(&d->hour, now_ms))
-        return;
     node_stats(f->node, &s);
     watch_hub_stats(node_watch_hub(f->node), &hub);
     now.counters[HOUR_WRITES] = s.puts + s.deletes;
@@ -52,6 +57,51 @@ void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_
     hour_add(&now.times[HOUR_READ], &times->range_seconds[true]);
     hour_add(&now.times[HOUR_SYNC], &stage_stats(f->store->booted.stage)->fsync_seconds);
     hour_note(&d->hour, now_ms, &now);
+}
+
+static struct dashboard_facts complete(const struct server_dashboard *d, const struct dashboard_facts *facts)
+{
+    struct dashboard_facts f = *facts;
+
+    f.started_ms = d->started_ms;
+    f.hour = &d->hour;
+    f.cluster_hour = &d->cluster_hour;
+    f.cluster = &d->cluster;
+    f.slow = d->o.slow;
+    return f;
+}
+
+static void sample_cluster_load(struct server_dashboard *d, const struct dashboard_facts *f)
+{
+    struct arena arena = {0};
+    const struct dashboard_view view = dashboard_cluster_view(&d->cluster, f, &arena);
+    const struct hour_sample load = verdict_load(&view.input);
+
+    hour_push(&d->cluster_hour, &load);
+    arena_deinit(&arena);
+}
+
+void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_facts *facts)
+{
+    const struct dashboard_facts f = complete(d, facts);
+    const bool is_due = hour_is_due(&d->hour, runtime_now_ms(d->o.runtime));
+
+    if (is_due)
+        sample_load(d, &f);
+    if (!d->o.config->enable_dashboard)
+        return;
+    if (is_due && d->hour.count > 0)
+        sample_cluster_load(d, &f);
+    dashboard_cluster_poll(&d->cluster, &f);
+}
+
+void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, struct buf *out)
+{
+    const struct dashboard_facts f = complete(d, facts);
+    struct report report;
+
+    dashboard_cluster_report(&f, &report);
+    report_encode(&report, out);
 }
 
 /* --- who may see it --------------------------------------------------------------------------- */
@@ -103,24 +153,22 @@ bool server_dashboard_host_is_safe(const struct config *c, struct bytes host)
 static void state_page(const struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,
                        struct http_request *r)
 {
-    struct dashboard_facts f = *facts;
+    struct dashboard_facts f = complete(d, facts);
+    const struct auth_user *user;
     struct buf body = {0};
     enum status status;
-    bool reads_all;
 
     if (f.node == NULL) {
         refuse(r, 503, "this member is starting");
         return;
     }
-    status = rpc_check_token(rpc, r->headers[HTTP_AUTHORIZATION], &reads_all);
+    status = rpc_token_user(rpc, r->headers[HTTP_AUTHORIZATION], &user);
     if (status != STATUS_OK) {
         refuse(r, 401, status_text(status));
         return;
     }
-    f.hour = &d->hour;
-    f.slow = d->o.slow;
     f.shows_keys = shows_keys(d->o.config);
-    dashboard_state(&f, reads_all, &body);
+    dashboard_state(&f, user, &body);
     http_reply(r, 200, "application/json", "Cache-Control: no-store\r\n", buf_bytes(&body));
     buf_deinit(&body);
 }
@@ -130,7 +178,7 @@ static void key_page(const struct server_dashboard *d, struct http_request *r)
     if (shows_keys(d->o.config))
         gateway_handle(d->gateway, r);
     else
-        refuse(r, 403, "clients need a certificate, so keys are shown only where every --listen-metrics-urls is https");
+        refuse(r, 403, "keys are hidden because clients need a certificate: use https in every --listen-metrics-urls");
 }
 
 static bool is_call(struct bytes path, bool *of_keys)
@@ -144,10 +192,12 @@ bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_fa
 {
     bool is_state = bytes_eq(r->path, BYTES_LIT("/dashboard.json")), of_keys, calls = is_call(r->path, &of_keys);
 
+    if (!d->o.config->enable_dashboard)
+        return false;
     if (!is_state && !calls)
         return dashboard_page(r);
     if (!server_dashboard_host_is_safe(d->o.config, r->host))
-        refuse(r, 421, "reach the dashboard by an address, by https, or by a name of --host-whitelist");
+        refuse(r, 421, "this host name is not allowed: use an IP address or https, or add it to --host-whitelist");
     else if (is_state)
         state_page(d, facts, rpc, r);
     else if (facts->node == NULL)

@@ -22,10 +22,13 @@ struct server_dashboard_options { /* borrowed */
     struct slow_calls *slow;
 };
 
+/* Every member has one, because it reports to the dashboards of the others. Only --enable-dashboard adds the pages. */
 struct server_dashboard *server_dashboard_new(const struct server_dashboard_options *o);
 void server_dashboard_free(struct server_dashboard *d); /* after the runtime; NULL is fine */
-/* Every few seconds. `facts` need no hour, slow and shows_keys. */
+/* Samples the load and polls the other members; call it every few seconds. */
 void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_facts *facts);
+/* Appends the response to POST /orlop/status. */
+void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, struct buf *out);
 /* facts->node NULL: the member has not started yet. False: not one of its pages. */
 bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,
                            struct http_request *r);

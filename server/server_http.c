@@ -21,13 +21,13 @@ struct server_http {
     struct node *node; /* NULL until attached */
     struct rpc_server *rpc;
     const struct server_store *store;
-    const struct peers *peers;          /* NULL until attached */
+    struct peers *peers;                /* NULL until attached */
     const struct server_backup *backup; /* NULL: there is none */
     struct io_loops *loops;             /* likewise */
     struct metrics *metrics;
     struct endpoints *endpoints;
-    struct gateway *gateway;            /* NULL: there is none */
-    struct server_dashboard *dashboard; /* likewise */
+    struct gateway *gateway; /* NULL: there is none */
+    struct server_dashboard *dashboard;
     uint64_t compactions_seen;
     int64_t compaction_unix_s; /* of the last one seen; 0: none since the start */
     uint64_t known_gets;       /* of shared_view.h, noted already */
@@ -492,7 +492,7 @@ static bool own_page(void *ctx, bool client, struct http_request *r)
     const struct dashboard_facts f = facts(h);
     struct buf body = {0};
 
-    if (!client && h->dashboard != NULL && server_dashboard_page(h->dashboard, &f, h->rpc, r))
+    if (!client && server_dashboard_page(h->dashboard, &f, h->rpc, r))
         return true;
     if (h->o.usage == NULL || !bytes_eq(r->path, BYTES_LIT("/orlop/usage")))
         return false;
@@ -524,8 +524,15 @@ void server_http_sample(struct server_http *h)
 {
     const struct dashboard_facts f = facts(h);
 
-    if (h->dashboard != NULL)
-        server_dashboard_sample(h->dashboard, &f);
+    server_dashboard_sample(h->dashboard, &f);
+}
+
+void server_http_report(void *ctx, struct buf *out)
+{
+    const struct server_http *h = ctx;
+    const struct dashboard_facts f = facts(h);
+
+    server_dashboard_report(h->dashboard, &f, out);
 }
 
 /* --- life ------------------------------------------------------------------------------------------------------------ */
@@ -555,16 +562,14 @@ struct server_http *server_http_new(const struct server_http_options *o)
         endpoints.gateway = gateway_handle;
         endpoints.gateway_ctx = h->gateway;
     }
-    if (o->config->enable_dashboard)
-        h->dashboard =
-            server_dashboard_new(&(struct server_dashboard_options){o->config, o->runtime, o->grpc, o->slow});
+    h->dashboard = server_dashboard_new(&(struct server_dashboard_options){o->config, o->runtime, o->grpc, o->slow});
     h->metrics = metrics_new();
     endpoints.metrics = h->metrics;
     h->endpoints = endpoints_new(&endpoints);
     return h;
 }
 
-void server_http_attach_peers(struct server_http *h, const struct peers *peers)
+void server_http_attach_peers(struct server_http *h, struct peers *peers)
 {
     h->peers = peers;
 }

@@ -33,12 +33,14 @@ struct server_http *server_http_new(const struct server_http_options *o);
 void server_http_attach(struct server_http *h, struct node *node, struct rpc_server *rpc,
                         const struct server_store *store);
 /* Borrowed as long as pages are asked for. */
-void server_http_attach_peers(struct server_http *h, const struct peers *peers);
+void server_http_attach_peers(struct server_http *h, struct peers *peers);
 void server_http_attach_loops(struct server_http *h, struct io_loops *loops); /* likewise */
 void server_http_attach_backup(struct server_http *h, const struct server_backup *backup);
-/* Takes a sample for the dashboard's charts; call it every SERVER_HTTP_SAMPLE_MS. */
-enum { SERVER_HTTP_SAMPLE_MS = 5000 };
+/* Samples the load and polls the other members for the dashboard; call it every SERVER_HTTP_SAMPLE_MS. */
+enum { SERVER_HTTP_SAMPLE_MS = 2000 };
 void server_http_sample(struct server_http *h);
+/* For server_peers_attach_report(); `ctx` is the server_http. */
+void server_http_report(void *ctx, struct buf *out);
 void server_http_free(struct server_http *h); /* NULL is fine */
 struct http_options server_http_client(struct server_http *h);
 struct http_options server_http_metrics(struct server_http *h);

@@ -28,6 +28,8 @@ struct server_peers {
     bool accepted; /* a request of another member has shown that it accepts our incarnation */
     void (*removed)(void *ctx);
     void *ctx;
+    void (*report)(void *report_ctx, struct buf *out);
+    void *report_ctx;
 };
 
 /* --- questions of ours -------------------------------------------------------------------------------------------- */
@@ -401,6 +403,20 @@ static void backup_page(const struct server_peers *p, struct peer_request *r)
     buf_deinit(&health);
 }
 
+void server_peers_attach_report(struct server_peers *p, void (*report)(void *ctx, struct buf *out), void *ctx)
+{
+    p->report = report;
+    p->report_ctx = ctx;
+}
+
+static void status_page(const struct server_peers *p, struct peer_request *r)
+{
+    struct buf json = {0};
+
+    p->report(p->report_ctx, &json);
+    reply_json(r, &json);
+}
+
 static void handle_own(struct server_peers *p, struct peer_request *r)
 {
     const char *refusal = refuses_stranger(p, r);
@@ -415,6 +431,8 @@ static void handle_own(struct server_peers *p, struct peer_request *r)
         question(p, r, ASK_SNAPSHOT_CHUNK, r->body);
     else if (is(r->path, "/orlop/backup"))
         backup_page(p, r);
+    else if (is(r->path, "/orlop/status"))
+        status_page(p, r);
     else if (is(r->path, "/orlop/state-marks"))
         question(p, r, ASK_MARKS, r->body);
     else if (is(r->path, "/orlop/marks"))

@@ -38,6 +38,8 @@ MUST_CHECK err_t server_peers_dial_only(const struct server_peers_options *o, ch
 void server_peers_start(struct server_peers *p, struct node *node, struct rpc_server *rpc,
                         const struct server_store *store);
 void server_peers_attach_backup(struct server_peers *p, const struct server_backup *backup); /* borrowed, or NULL */
+/* `report` appends the response to POST /orlop/status. Attach it before the loop runs. */
+void server_peers_attach_report(struct server_peers *p, void (*report)(void *ctx, struct buf *out), void *ctx);
 void server_peers_stop(struct server_peers *p);  /* everything is dropped; the node may go */
 void server_peers_close(struct server_peers *p); /* NULL is fine */
 

@@ -39,20 +39,33 @@ bool hour_is_due(const struct hour *h, uint64_t now_ms)
     return h->at_ms == 0 || now_ms >= h->at_ms + HOUR_EVERY_MS;
 }
 
+void hour_push(struct hour *h, const struct hour_sample *s)
+{
+    h->samples[h->next] = *s;
+    h->next = (h->next + 1) % HOUR_SAMPLES;
+    h->count += h->count < HOUR_SAMPLES;
+}
+
+bool hour_newest(const struct hour *h, struct hour_sample *out)
+{
+    if (h->count > 0)
+        *out = h->samples[(h->next + HOUR_SAMPLES - 1) % HOUR_SAMPLES];
+    return h->count > 0;
+}
+
 void hour_note(struct hour *h, uint64_t now_ms, const struct hour_counts *now)
 {
-    struct hour_sample *s = &h->samples[h->next];
+    struct hour_sample s;
     double seconds = (double)(now_ms - h->at_ms) / 1000;
 
     if (h->at_ms != 0) {
         for (size_t i = 0; i < HOUR_COUNTERS; i++)
-            s->per_second[i] = (float)((double)(now->counters[i] - h->before.counters[i]) / seconds);
+            s.per_second[i] = (float)((double)(now->counters[i] - h->before.counters[i]) / seconds);
         for (size_t i = 0; i < HOUR_TIMES; i++) {
-            s->median_ms[i] = quantile_ms(&now->times[i], &h->before.times[i], 0.5);
-            s->slowest_ms[i] = quantile_ms(&now->times[i], &h->before.times[i], 0.99);
+            s.median_ms[i] = quantile_ms(&now->times[i], &h->before.times[i], 0.5);
+            s.slowest_ms[i] = quantile_ms(&now->times[i], &h->before.times[i], 0.99);
         }
-        h->next = (h->next + 1) % HOUR_SAMPLES;
-        h->count += h->count < HOUR_SAMPLES;
+        hour_push(h, &s);
     }
     h->before = *now;
     h->at_ms = now_ms;

@@ -51,6 +51,9 @@ struct hour { /* zeroed: no sample yet */
 void hour_add(struct hour_buckets *b, const struct histogram *h);
 bool hour_is_due(const struct hour *h, uint64_t now_ms);
 void hour_note(struct hour *h, uint64_t now_ms, const struct hour_counts *now);
+/* Adds a finished sample, in a ring that does not use hour_note(). Values below 0 are unknown. */
+void hour_push(struct hour *h, const struct hour_sample *s);
+bool hour_newest(const struct hour *h, struct hour_sample *out); /* false: there is none yet */
 /* An object of lists, oldest sample first: "writes": [1.5, ...], "write_p50": [2.1, null, ...],
  * "write_p99", ... */
 void hour_json(const struct hour *h, struct buf *out);

@@ -1,21 +1,33 @@
 #include "server/dashboard/slow_calls.h"
 
 #include <inttypes.h>
+#include <netdb.h>
 #include <pthread.h>
+#include <stdio.h>
+#include <sys/socket.h>
 #include <time.h>
 
+#include "base/base64.h"
 #include "base/mem.h"
+#include "base/min.h"
+#include "proto/wire.h"
 
-enum { KEPT = 50 };
+enum { KEPT = 50, ADDRESS_BYTES = 80, COMMON_NAME_BYTES = 64 };
+
+struct slow_call {
+    const struct grpc_method *method;
+    int64_t unix_s;
+    uint64_t took_ms;
+    size_t request_bytes;
+    uint8_t key[GRPC_HEAD_BYTES], common_name[COMMON_NAME_BYTES];
+    size_t key_len, common_name_len;
+    bool key_is_cut;
+    char address[ADDRESS_BYTES]; /* "": unknown */
+};
 
 struct slow_calls {
     pthread_mutex_t lock;
-    struct slow_call {
-        const struct grpc_method *method;
-        int64_t unix_s;
-        uint64_t took_ms;
-        size_t request_bytes;
-    } calls[KEPT];
+    struct slow_call calls[KEPT];
     size_t noted; /* ever */
 };
 
@@ -35,24 +47,144 @@ void slow_calls_free(struct slow_calls *s)
     mem_free(s);
 }
 
-void slow_calls_note(void *ctx, const struct grpc_method *method, uint64_t took_ms, size_t request_bytes)
+/* --- the key and the client ------------------------------------------------------------------- */
+
+struct part { /* of a message whose end may be missing */
+    struct bytes bytes;
+    bool is_cut;
+};
+
+/* The first length-delimited field with this number; empty: there is none. */
+static struct part field_of(struct part message, uint64_t number)
+{
+    struct bytes in = message.bytes;
+    const char *why;
+    uint64_t tag, value;
+
+    while (wire_read_varint(&in, &tag, &why) == OK && wire_read_varint(&in, &value, &why) == OK) {
+        const size_t len = (size_t)min_u64(value, in.len);
+
+        if (tag == WIRE_TAG(number))
+            return (struct part){bytes_of(in.data, len), value > in.len};
+        if ((tag & 7) == WIRE_BYTES)
+            in = bytes_of(in.data + len, in.len - len);
+        else if ((tag & 7) != WIRE_VARINT)
+            break;
+    }
+    return (struct part){0};
+}
+
+/* The key of the first comparison, or else of the first operation. */
+static struct part key_of_txn(struct part txn)
+{
+    enum { TXN_COMPARE = 1, TXN_SUCCESS = 2, COMPARE_KEY = 3, OP_RANGE = 1, OP_DELETE_RANGE = 3 };
+    struct part key = field_of(field_of(txn, TXN_COMPARE), COMPARE_KEY);
+
+    for (uint64_t op = OP_RANGE; op <= OP_DELETE_RANGE && key.bytes.len == 0; op++)
+        key = field_of(field_of(field_of(txn, TXN_SUCCESS), op), 1);
+    return key;
+}
+
+/* Only the KV service has keys. Other requests begin with user names and passwords. */
+static struct part key_of(const struct grpc_slow_call *call)
+{
+    const struct part request = {.bytes = call->head};
+    const char *name = call->method->name;
+
+    if (strcmp(call->method->service, "etcdserverpb.KV") != 0 || strcmp(name, "Compact") == 0)
+        return (struct part){0};
+    return strcmp(name, "Txn") == 0 ? key_of_txn(request) : field_of(request, 1);
+}
+
+static void address_of(int fd, char out[ADDRESS_BYTES])
+{
+    struct sockaddr_storage address = {0};
+    socklen_t len = sizeof address;
+    char host[64], port[8];
+
+    if (fd < 0 || getpeername(fd, (struct sockaddr *)&address, &len) != 0)
+        return;
+    if (address.ss_family == AF_UNIX)
+        snprintf(out, ADDRESS_BYTES, "Unix socket");
+    else if (getnameinfo((struct sockaddr *)&address, len, host, sizeof host, port, sizeof port,
+                         NI_NUMERICHOST | NI_NUMERICSERV) == 0)
+        snprintf(out, ADDRESS_BYTES, address.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
+}
+
+static size_t copy_some(uint8_t *to, size_t size, struct bytes from)
+{
+    const size_t len = (size_t)min_u64(from.len, size);
+
+    if (len > 0)
+        memcpy(to, from.data, len);
+    return len;
+}
+
+void slow_calls_note(void *ctx, const struct grpc_slow_call *call)
 {
     struct slow_calls *s = ctx;
+    const struct part key = key_of(call);
+    struct slow_call c = {.method = call->method,
+                          .unix_s = (int64_t)time(NULL),
+                          .took_ms = call->took_ms,
+                          .request_bytes = call->request_bytes,
+                          .key_is_cut = key.is_cut};
 
+    c.key_len = copy_some(c.key, sizeof c.key, key.bytes);
+    c.common_name_len = copy_some(c.common_name, sizeof c.common_name, call->common_name);
+    address_of(call->client_fd, c.address);
     pthread_mutex_lock(&s->lock);
-    s->calls[s->noted++ % KEPT] = (struct slow_call){method, (int64_t)time(NULL), took_ms, request_bytes};
+    s->calls[s->noted++ % KEPT] = c;
     pthread_mutex_unlock(&s->lock);
 }
 
-void slow_calls_json(struct slow_calls *s, struct buf *out)
+/* --- JSON ------------------------------------------------------------------------------------- */
+
+static void append_base64(struct buf *out, const char *name, struct bytes value)
+{
+    buf_printf(out, ",\"%s\":\"", name);
+    base64_encode(value, buf_reserve(out, base64_text_bytes(value.len)));
+    buf_advance(out, base64_text_bytes(value.len));
+    buf_append_byte(out, '"');
+}
+
+/* The permission for a cut key says nothing about the real one. */
+static void append_key(const struct slow_call *c, const struct slow_calls_viewer *v, struct buf *out)
+{
+    const struct bytes key = bytes_of(c->key, c->key_len);
+
+    if (!v->sees_all && (c->key_is_cut || v->may_read == NULL || !v->may_read(v->ctx, key))) {
+        buf_append_str(out, ",\"key_hidden\":true");
+        return;
+    }
+    append_base64(out, "key", key);
+    if (c->key_is_cut)
+        buf_append_str(out, ",\"key_cut\":true");
+}
+
+static void append_call(const struct slow_call *c, const struct slow_calls_viewer *v, struct buf *out)
+{
+    buf_printf(out, "{\"at\":%" PRId64 ",\"service\":\"%s\",\"method\":\"%s\",\"ms\":%" PRIu64 ",\"bytes\":%zu",
+               c->unix_s, c->method->service, c->method->name, c->took_ms, c->request_bytes);
+    if (c->key_len > 0)
+        append_key(c, v, out);
+    if (!v->sees_all)
+        buf_append_str(out, ",\"client_hidden\":true");
+    if (v->sees_all && c->address[0] != '\0')
+        buf_printf(out, ",\"client\":\"%s\"", c->address);
+    if (v->sees_all && c->common_name_len > 0)
+        append_base64(out, "certificate", bytes_of(c->common_name, c->common_name_len));
+    buf_append_byte(out, '}');
+}
+
+void slow_calls_json(struct slow_calls *s, const struct slow_calls_viewer *viewer, struct buf *out)
 {
     buf_append_byte(out, '[');
     pthread_mutex_lock(&s->lock);
     for (size_t i = 0; i < s->noted && i < KEPT; i++) {
-        const struct slow_call *c = &s->calls[(s->noted - 1 - i) % KEPT];
-
-        buf_printf(out, "%s{\"at\":%" PRId64 ",\"service\":\"%s\",\"method\":\"%s\",\"ms\":%" PRIu64 ",\"bytes\":%zu}",
-                   i == 0 ? "" : ",", c->unix_s, c->method->service, c->method->name, c->took_ms, c->request_bytes);
+        if (i > 0)
+            buf_append_byte(out, ',');
+        append_call(&s->calls[(s->noted - 1 - i) % KEPT], viewer, out);
     }
     pthread_mutex_unlock(&s->lock);
     buf_append_byte(out, ']');

@@ -1,5 +1,5 @@
-/* slow_calls -- the last calls that took long enough for a line in the log, without what they
- * carried. Any thread. */
+/* slow_calls -- the last requests that were slow enough for a warning in the log, with their first key and their client,
+ * but without values. Any thread. */
 #ifndef ORLOP_SERVER_DASHBOARD_SLOW_CALLS_H
 #define ORLOP_SERVER_DASHBOARD_SLOW_CALLS_H
 
@@ -7,11 +7,17 @@
 
 struct slow_calls;
 
+struct slow_calls_viewer {
+    bool sees_all;                                       /* every key, and the clients */
+    bool (*may_read)(const void *ctx, struct bytes key); /* otherwise; NULL: no key */
+    const void *ctx;
+};
+
 struct slow_calls *slow_calls_new(void);
 void slow_calls_free(struct slow_calls *s); /* NULL is fine */
 /* For grpc_options.slow; `ctx` is the slow_calls. */
-void slow_calls_note(void *ctx, const struct grpc_method *method, uint64_t took_ms, size_t request_bytes);
-/* A list, newest first. */
-void slow_calls_json(struct slow_calls *s, struct buf *out);
+void slow_calls_note(void *ctx, const struct grpc_slow_call *call);
+/* A list, newest first. "key" and "certificate" are in base64. */
+void slow_calls_json(struct slow_calls *s, const struct slow_calls_viewer *viewer, struct buf *out);
 
 #endif

@@ -227,6 +227,7 @@ static void start_call(struct exchange *x, const struct grpc_method *method, uin
         .gateway_accept = BYTES_LIT(json_type),
         .traceparent = headers[HTTP_METADATA_TRACEPARENT],
         .tracestate = headers[HTTP_METADATA_TRACESTATE],
+        .client_fd = http_client_fd(r),
         .message = on_message,
         .closed = on_closed,
         .unread = on_unread,

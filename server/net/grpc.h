@@ -111,6 +111,16 @@ struct grpc_tracer {
     void (*end)(void *span, enum grpc_code code, const char *text);            /* once; before the call is gone */
 };
 
+enum { GRPC_HEAD_BYTES = 256 };
+struct grpc_slow_call { /* all borrowed */
+    const struct grpc_method *method;
+    uint64_t took_ms;
+    size_t request_bytes;
+    struct bytes head;        /* the first GRPC_HEAD_BYTES of the request; may hold secrets */
+    int client_fd;            /* -1: unknown */
+    struct bytes common_name; /* of the client's certificate */
+};
+
 struct grpc_options {
     const struct grpc_method *methods; /* sorted or not; borrowed */
     size_t method_count;
@@ -120,7 +130,7 @@ struct grpc_options {
     uint64_t keepalive_min_ms, keepalive_interval_ms, keepalive_timeout_ms;
     uint64_t slow_unary_ns; /* unary calls that take longer are logged; 0: none */
     /* Hears of them, too, on the thread of the call; NULL: nobody. */
-    void (*slow)(void *slow_ctx, const struct grpc_method *method, uint64_t took_ms, size_t request_bytes);
+    void (*slow)(void *slow_ctx, const struct grpc_slow_call *call);
     void *slow_ctx;
     bool histograms;                  /* keep the seconds of grpc_method_stats; two clock readings per call */
     const struct grpc_tracer *tracer; /* NULL: nobody */

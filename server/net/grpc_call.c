@@ -44,6 +44,7 @@ static struct grpc_call *new_call(struct runtime *r, const struct grpc_options *
     call->r = r;
     call->options = options;
     call->deadline_ms = UINT64_MAX;
+    call->gateway_fd = -1;
     net_timer_init(r, &call->deadline, on_deadline);
     list_init(&call->link);
     list_init(&call->writable);
@@ -187,7 +188,13 @@ static void log_if_slow(const struct grpc_call *call, const uint64_t took_ns)
     log_warn(r->options.logger, "request stats", F_NS("time spent", (int64_t)took_ns), F_STR("response type", name),
              F_UINT("request size", call->message_len));
     if (call->options->slow != NULL)
-        call->options->slow(call->options->slow_ctx, call->method, took_ns / 1000000, call->message_len);
+        call->options->slow(call->options->slow_ctx,
+                            &(struct grpc_slow_call){.method = call->method,
+                                                     .took_ms = took_ns / 1000000,
+                                                     .request_bytes = call->message_len,
+                                                     .head = call->head,
+                                                     .client_fd = call->c != NULL ? call->c->fd : call->gateway_fd,
+                                                     .common_name = grpc_call_tls_common_name(call)});
 }
 
 static void count_handled(struct grpc_call *call, enum grpc_code code, const char *text)
@@ -278,6 +285,8 @@ void grpc_call_hand_over(struct grpc_call *const call, const struct bytes messag
     if (is_request && !reservation_is_granted(&call->reservation) && !grpc_call_fits(call))
         return;
     grpc_call_set_working(call, call->c != NULL && call->method->is_prompt);
+    if (call->options->slow != NULL && call->method->kind == GRPC_UNARY)
+        call->head = arena_copy(&call->arena, bytes_of(message.data, min_u64(message.len, GRPC_HEAD_BYTES)));
     if (call->span != NULL)
         call->options->tracer->message(call->span, call, message);
     call->method->message(call, message);
@@ -292,6 +301,7 @@ void grpc_call_receive(struct grpc_call *call, struct bytes message)
         return;
     stat_add(&call->stats->received, 1);
     stat_add(&call->stats->received_bytes, message.len);
+    call->message_len = (uint32_t)message.len;
     call->engaged = true;
     grpc_call_hand_over(call, message);
 }

@@ -58,6 +58,8 @@ struct grpc_call {
     struct grpc_method_stats *stats; /* set before it begins: those of another loop's call count there */
     struct relay_call *relayed;      /* relay.c: NULL: it is answered on this loop */
     struct bytes common_name;        /* of another loop's call: of the client's verified certificate */
+    struct bytes head;               /* of a unary request, if options->slow is set */
+    int gateway_fd;                  /* of a gateway call: the socket of its HTTP client; else -1 */
     void *state;
     void *span; /* the tracer's; NULL: none */
     struct arena arena;

@@ -61,6 +61,7 @@ bool http_websocket_accept(struct http_request *r);
 struct bytes http_websocket_token(const struct http_request *r);
 /* The CN of the client's certificate, which was verified, or {NULL, 0}. */
 struct bytes http_tls_common_name(const struct http_request *r);
+int http_client_fd(const struct http_request *r); /* -1: the connection is closed, or on another loop */
 
 /* False: a page of another origin asks, which --cors does not name. */
 bool http_origin_allowed(const struct http_request *r);

@@ -153,6 +153,13 @@ size_t http_stream_queued(const struct http_request *r)
     return x->call != NULL ? grpc_call_queued(x->call) : http1_queued(x->c);
 }
 
+int http_client_fd(const struct http_request *r)
+{
+    const struct http_exchange *x = LIST_ENTRY(r, const struct http_exchange, request);
+
+    return x->c == NULL ? -1 : x->c->fd;
+}
+
 struct bytes http_tls_common_name(const struct http_request *r)
 {
     const struct http_exchange *x = LIST_ENTRY(r, const struct http_exchange, request);

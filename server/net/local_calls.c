@@ -112,6 +112,7 @@ struct local_call *local_call_start(struct local_calls *p, const struct local_ca
         .o = *o,
         .call = call};
     call->taker = &c->taker;
+    call->gateway_fd = o->client_fd;
     list_init(&c->ended);
     set_metadata(call, META_TOKEN, o->token);
     set_metadata(call, META_AUTHORIZATION, o->authorization);

@@ -562,6 +562,7 @@ struct relay *relay_new(const struct relay_options *o)
         r->asked_memory.limit += o->near->options.memory.clients->limit / 2;
     r->asked = o->grpc;
     r->asked.slow_unary_ns = 0;
+    r->asked.slow = NULL;
     r->asked.histograms = false;
     r->asked.tracer = NULL;
     r->methods = mem_alloc(o->grpc.method_count * sizeof *r->methods);

@@ -188,18 +188,21 @@ enum status rpc_user(struct grpc_call *call, struct rpc_server *s, const struct 
     return STATUS_OK;
 }
 
-enum status rpc_check_token(struct rpc_server *s, struct bytes token, bool *reads_all)
+enum status rpc_token_user(struct rpc_server *s, struct bytes token, const struct auth_user **out)
 {
     const struct auth_state *auth = rpc_auth(s);
-    const struct auth_user *user;
-    enum status status;
 
-    *reads_all = !auth->enabled;
-    if (!auth->enabled)
-        return STATUS_OK;
-    status = auth_check_user(auth, caller_of_token(NULL, s, without_scheme(token)), &user);
-    if (status == STATUS_OK)
-        *reads_all = auth_user_may(user, AUTH_READ, BYTES_LIT("\0"), BYTES_LIT("\0"));
+    *out = NULL;
+    return auth->enabled ? auth_check_user(auth, caller_of_token(NULL, s, without_scheme(token)), out) : STATUS_OK;
+}
+
+enum status rpc_check_token(struct rpc_server *s, struct bytes token, bool *reads_all)
+{
+    const struct auth_user *user;
+    const enum status status = rpc_token_user(s, token, &user);
+
+    *reads_all =
+        status == STATUS_OK && (user == NULL || auth_user_may(user, AUTH_READ, BYTES_LIT("\0"), BYTES_LIT("\0")));
     return status;
 }
 

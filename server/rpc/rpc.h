@@ -99,6 +99,9 @@ void rpc_wish_leader(struct grpc_call *call,
 /* For pages that are no calls: whose token this is, with "Bearer " before it or without. While
  * authentication is off everybody's is good. `reads_all`: he may read every key. */
 enum status rpc_check_token(struct rpc_server *s, struct bytes token, bool *reads_all);
+/* Likewise, but gives the user, borrowed until the loop continues. NULL with STATUS_OK: authentication is off. */
+struct auth_user;
+enum status rpc_token_user(struct rpc_server *s, struct bytes token, const struct auth_user **out);
 /* Likewise, for a request that needs the role root. */
 enum status rpc_check_root_token(struct rpc_server *s, struct bytes token);
 

@@ -18,8 +18,10 @@ class Browser:
             os.dup2(a, 3)
             os.dup2(b, 4)
 
-        self.process = subprocess.Popen([program, "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-pipe",
-                                         f"--user-data-dir={self.profile.name}", "--no-first-run", "--disable-background-networking"],
+        self.process = subprocess.Popen([program, "--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-pipe",
+                                         f"--user-data-dir={self.profile.name}", "--no-first-run", "--disable-background-networking",
+                                         "--disable-quic", "--disable-component-update", "--disable-sync",
+                                         *(["--no-sandbox"] if os.geteuid() == 0 else [])],
                                         preexec_fn=place, close_fds=False, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         os.close(read)
         os.close(write)

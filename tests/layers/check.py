@@ -25,7 +25,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/log": ["base"],
     "server/config": ["base", "base/cli", "server/log"],
     "server/usage": ["base", "storage"],
-    "server/dashboard": ["base", "server/net"],
+    "server/dashboard": ["base", "proto", "server/net"],
     "server/rpc": [*CORE, "server/auth", "server/apply", "server/etcd", "server/node", "server/net", "server/usage"],
     "server/gateway": ["base", "proto", "server/net"],
     "server": [*CORE, "server/auth", "server/apply", "server/etcd", "server/node", "server/backup", "server/net", "server/peers", "server/log", "server/config",

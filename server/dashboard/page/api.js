@@ -13,13 +13,13 @@ export class Refused extends Error {
 
 async function ask(path, options) {
   const headers = token === null ? {} : { Authorization: token };
-  let answer;
+  let answer, text;
   try {
     answer = await fetch(path, { ...options, headers, cache: "no-store", signal: AbortSignal.timeout(10000) });
+    text = await answer.text();
   } catch {
-    throw new Refused(0, "The member does not answer.");
+    throw new Refused(0, "This member is not responding.");
   }
-  const text = await answer.text();
   if (answer.ok) return JSON.parse(text);
   let message = text;
   try {

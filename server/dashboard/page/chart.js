@@ -1,18 +1,17 @@
-// Lines over the last hour. What they say stands beside them as numbers, too: of now, or of the moment under the pointer.
+// A line chart. Its legend shows the newest values, or those under the pointer.
 
-import { clock, el, svg } from "/dashboard/dom.js";
+import { clock, el, minute, svg } from "/dashboard/dom.js";
 
-const WIDTH = 600, HEIGHT = 160;
-/** As much of the hour as there is: samples, and what that is. */
-const SPANS = [[30, "5 minutes ago"], [90, "15 minutes ago"], [180, "half an hour ago"], [360, "an hour ago"]];
+const WIDTH = 600, HEIGHT = 160, TICKS = 5;
+const tickNumber = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
 
-/** The next 1, 2 or 5 with zeros. */
+/** Rounds up to 1, 2 or 5 times a power of ten. */
 function above(value) {
   const ten = 10 ** Math.floor(Math.log10(value));
   return [1, 2, 5, 10].map((n) => n * ten).find((n) => n >= value);
 }
 
-/** A gap where nothing was measured; a point alone is a short line. */
+/** An unknown value leaves a gap, and an isolated one is a short line. */
 function path(values, x, y) {
   const known = (i) => (values[i] ?? null) !== null;
   return values.map((value, i) => {
@@ -22,30 +21,32 @@ function path(values, x, y) {
   }).join("");
 }
 
-export function chart({ id, title, note, every, now, lines, show }) {
-  const length = lines[0].values.length, [samples, since] = SPANS.find(([n]) => n >= length) ?? SPANS.at(-1);
-  const measured = lines.flatMap((l) => l.values).filter((v) => v !== null);
-  const top = above(Math.max(...measured, 0.001)), x = (i) => WIDTH - ((length - 1 - i) * WIDTH) / (samples - 1), y = (v) => HEIGHT - (v / top) * (HEIGHT - 8);
-  const numbers = lines.map(() => el("strong")), moment = el("span");
-  const cursor = svg("path", { class: "cursor" });
-  const tell = (i) => {
-    lines.forEach((l, n) => (numbers[n].textContent = show(l.values[i] ?? null)));
-    moment.textContent = i === length - 1 ? "now" : clock(now - (length - 1 - i) * every);
-    cursor.setAttribute("d", i === length - 1 ? "" : `M${x(i)} 0V${HEIGHT}`);
-  };
-  const heading = [el("h2", { id }, title), note && el("p", { class: "note" }, note)];
-  if (length === 0) return el("section", { class: "card", "aria-labelledby": id }, heading, el("p", { class: "empty" }, "The first line is drawn after some seconds."));
+/** `every` and `range` are in seconds. */
+export function chart({ id, title, note, unit, every, range, now, lines, show }) {
+  const steps = range / every, series = lines.map((l) => l.values.slice(-steps - 1)), last = series[0].length - 1;
+  const heading = el("div", { class: "title" }, el("h2", { id }, title), el("p", { class: "note" }, note));
+  if (last < 0) return el("section", { class: "card", "aria-labelledby": id }, heading, el("p", { class: "empty" }, `The first sample takes ${every} seconds.`));
 
-  const point = (event) => {
-    const box = event.currentTarget.getBoundingClientRect(), at = ((event.clientX - box.left) / box.width) * WIDTH;
-    tell(Math.min(length - 1, Math.max(0, Math.round(length - 1 - ((WIDTH - at) * (samples - 1)) / WIDTH))));
+  const top = above(Math.max(...series.flat(), 1)), x = (i) => WIDTH - ((last - i) * WIDTH) / steps, y = (v) => HEIGHT - (v / top) * HEIGHT;
+  const numbers = lines.map(() => el("strong")), moment = el("li", { class: "moment" }), cursor = svg("path", { class: "cursor" });
+  const tell = (i) => {
+    series.forEach((values, n) => (numbers[n].textContent = values[i] === null ? "–" : show(values[i])));
+    moment.textContent = i === last ? "" : clock(now - (last - i) * every);
+    cursor.setAttribute("d", i === last ? "" : `M${x(i)} 0V${HEIGHT}`);
   };
-  const drawing = svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": `${title} during the last hour`, onpointermove: point, onpointerleave: () => tell(length - 1) },
+  const point = (event) => {
+    const box = event.currentTarget.getBoundingClientRect();
+    tell(Math.min(last, Math.max(0, Math.round(last - ((box.right - event.clientX) / box.width) * steps))));
+  };
+  const drawing = svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": `${title}, ${unit}, last ${range / 60} minutes`, onpointermove: point, onpointerleave: () => tell(last) },
     [0, 0.5, 1].map((part) => svg("path", { class: "grid", d: `M0 ${y(part * top)}H${WIDTH}` })),
-    lines.map((l, n) => svg("path", { class: `line line-${n}`, d: path(l.values, x, y) })), cursor);
-  tell(length - 1);
+    series.map((values, n) => svg("path", { class: `line line-${n}`, d: path(values, x, y) })), cursor);
+  tell(last);
   return el("section", { class: "card chart", "aria-labelledby": id }, heading,
-    el("ul", { class: "legend" }, lines.map((l, n) => el("li", { class: `line-${n}` }, l.label, " ", numbers[n]))),
-    el("div", { class: "plot" }, drawing, el("span", { class: "top", "aria-hidden": "true" }, show(top))),
-    el("p", { class: "axis", "aria-hidden": "true" }, el("span", {}, since), moment));
+    el("ul", { class: "legend" }, lines.map((l, n) => el("li", { class: `line-${n}` }, l.label, " ", numbers[n])), moment),
+    el("div", { class: "plot" },
+      el("p", { class: "unit", "aria-hidden": "true" }, unit),
+      el("p", { class: "y axis", "aria-hidden": "true" }, [1, 0.5, 0].map((part) => el("span", {}, tickNumber.format(part * top)))),
+      drawing,
+      el("p", { class: "x axis", "aria-hidden": "true" }, Array.from({ length: TICKS + 1 }, (_, i) => el("span", {}, minute(now - range + (i * range) / TICKS))))));
 }

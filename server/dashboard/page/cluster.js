@@ -1,79 +1,40 @@
-// The cluster at a glance: what is wrong, how much there is, how busy and quick it is.
+// The cluster view: health, totals, members, requests and prefixes.
 
-import { chart } from "/dashboard/chart.js";
 import { fromBase64, show, toPath } from "/dashboard/bytes.js";
-import { clock, count, duration, el, meter, millis, rate, size } from "/dashboard/dom.js";
+import { choice, count, duration, el, meter, rate, size, table } from "/dashboard/dom.js";
+import { headline, quorumIsLost } from "/dashboard/health.js";
+import { members } from "/dashboard/members.js";
+import { charts, slowRequests } from "/dashboard/requests.js";
 
-const MINUTE = 60, FAR_BEHIND = 5000, QUOTA_FULL = 0.8, BACKUP_OLD = 5 * MINUTE, DISK_LOW = 1e9;
-
-/** What somebody should look at, and what helps; `bad`: at once. */
-export function findings(s) {
-  const found = [], say = (bad, what, help) => found.push({ bad, what, help });
-  const nameOf = (id) => s.members.find((m) => m.id === id)?.name || id;
-
-  if (!s.has_leader) say(true, "There is no leader.", "Nothing can be written until most members reach each other.");
-  for (const alarm of s.alarms)
-    if (alarm.type === "NOSPACE") say(true, `${nameOf(alarm.member)} has no space: writes are refused.`, "Compact, then orlopctl alarm disarm.");
-    else if (alarm.type === "CORRUPT") say(true, `${nameOf(alarm.member)} has other data than the rest.`, "Remove it, add it again, then orlopctl alarm disarm.");
-    else say(true, `${nameOf(alarm.member)} has raised an alarm.`, "orlopctl alarm list");
-  if (s.disk_full) say(true, "The disk of this member is full.", "Writes wait until there is room.");
-  else if (s.disk_free_bytes < DISK_LOW) say(false, `Only ${size(s.disk_free_bytes)} are free on this member's disk.`, "");
-  for (const m of s.members) {
-    if (m.connected === false) say(true, `${m.name || m.id} cannot be reached from here.`, "Is it running? Is the network fine?");
-    else if (m.behind > FAR_BEHIND) say(false, `${m.name || m.id} is ${count(m.behind)} entries behind.`, "It catches up by itself if its disk is quick enough.");
-  }
-  if (!s.disk_full && s.quota_bytes > 0 && s.db_bytes > QUOTA_FULL * s.quota_bytes && !s.alarms.some((a) => a.type === "NOSPACE"))
-    say(false, `The data takes ${Math.round((100 * s.db_bytes) / s.quota_bytes)} % of what the quota allows.`, "Compact, or raise --quota-backend-bytes.");
-  if (s.backup?.failing) say(true, "The backup is failing.", "The leader's log says why.");
-  else if (s.backup?.age_s > BACKUP_OLD) say(true, `The backup is ${duration(s.backup.age_s)} old.`, "The leader's log says why.");
-  else if (s.backup !== undefined && s.backup.age_s === undefined) say(false, "No restorable backup is known.", "If this stays, read the leader's log.");
-  if (s.slow_watchers > 0) say(false, `${count(s.slow_watchers)} of ${count(s.watchers)} watches are behind.`, "Their clients read slowly.");
-  return found;
-}
+const QUOTA_FULL = 0.8;
+const CONSISTENCY = { verified: ["verified", "equal on running members"], partial: ["partial", "only keys are compared"], unknown: ["unknown", "no recent result"],
+  different: ["different", "members disagree"] };
 
 const tile = (name, value, more, extra) => el("div", { class: "tile" }, el("dt", {}, name), el("dd", {}, el("strong", {}, value), more && el("span", {}, more), extra));
 
+/** `complete`: every running member has reported. */
+function backupTile({ health: { backup }, now }, complete) {
+  if (backup === undefined) return complete ? tile("Backup", "off", "set --backup-target") : tile("Backup", "unknown", "off on reporting members");
+  return tile("Backup", backup.age_s === undefined ? "unknown" : `${duration(backup.age_s)} old`,
+    backup.failing ? "failing" : backup.verified > 0 ? `verified ${duration(now - backup.verified)} ago` : "not verified yet");
+}
+
 function tiles(s) {
-  const leader = s.members.find((m) => m.leader), full = s.quota_bytes > 0 ? s.db_bytes / s.quota_bytes : 0;
+  const leader = s.members.find((m) => m.leader), running = s.members.filter((m) => m.up), complete = running.every((m) => m.reports);
+  const watchers = running.reduce((sum, m) => sum + (m.watchers ?? 0), 0), full = s.quota_bytes > 0 ? s.db_bytes / s.quota_bytes : 0;
 
   return el("dl", { class: "tiles" },
-    tile("Leader", leader?.name || "none", `term ${count(s.term)}`),
-    tile("Revision", count(s.revision), s.compact_revision > 0 ? `history from ${count(s.compact_revision)}` : "with all of its history"),
-    tile("Keys", count(s.keys), `${size(s.db_bytes_in_use)} in use`),
-    tile("Data", size(s.db_bytes), s.quota_bytes > 0 ? `of ${size(s.quota_bytes)}` : "no quota", meter(full, QUOTA_FULL)),
-    tile("Watches", count(s.watchers), `${count(s.leases)} lease${s.leases === 1 ? "" : "s"}`),
-    s.backup === undefined ? tile("Backup", "off", "--backup-target")
-      : tile("Backup", s.backup.age_s === undefined ? "unknown" : `${duration(s.backup.age_s)} old`, s.backup.failing ? "failing"
-        : s.backup.verified > 0 ? `verified ${duration(s.now - s.backup.verified)} ago` : "not verified yet"));
+    tile("Leader", (!quorumIsLost(s) && leader?.name) || "none", `term ${count(s.term)}`),
+    tile("Keys", s.keys === undefined ? "unknown" : count(s.keys), `${size(s.db_bytes_in_use)} in use`),
+    tile("Revision", count(s.revision), s.compact_revision > 0 ? `compacted at ${count(s.compact_revision)}` : "never compacted"),
+    tile("Database", size(s.db_bytes), s.quota_bytes > 0 ? `of ${size(s.quota_bytes)} quota` : "no quota", meter(full, QUOTA_FULL)),
+    tile("Watchers", `${complete ? "" : "≥ "}${count(watchers)}`, complete ? "on all running members" : "on reporting members"),
+    tile("Leases", count(s.leases), "active"),
+    backupTile(s, complete),
+    tile("Consistency check", ...(CONSISTENCY[s.health.consistency] ?? ["not needed", "single member"])));
 }
 
-const problems = (found) => found.length > 0 && el("section", { class: "card findings", "aria-labelledby": "findings" },
-  el("h2", { id: "findings" }, "To look at"),
-  el("ul", {}, found.map((f) => el("li", { class: f.bad ? "bad" : "warn" }, el("strong", {}, f.what), " ", f.help))));
-
-/** Wide tables move inside of their card; a phone has room for the first columns. */
-function table(id, title, note, columns, rows, empty) {
-  return el("section", { class: "card", "aria-labelledby": id },
-    el("h2", { id }, title), note && el("p", { class: "note" }, note),
-    rows.length === 0 ? el("p", { class: "empty" }, empty) : el("div", { class: "scroll", tabindex: 0, role: "region", "aria-labelledby": id },
-      el("table", {}, el("thead", {}, el("tr", {}, columns.map(([name, kind]) => el("th", { scope: "col", class: kind }, name)))),
-        el("tbody", {}, rows.map((cells) => el("tr", {}, cells.map((cell, i) => (i === 0 ? el("th", { scope: "row" }, cell) : el("td", { class: columns[i][1] }, cell)))))))));
-}
-
-function members(s) {
-  const rows = s.members.toSorted((a, b) => a.name.localeCompare(b.name)).map((m) => [
-    el("span", { class: "name" }, el("span", { class: `dot ${m.connected === false ? "bad" : "good"}`, role: "img", "aria-label": m.connected === false ? "not connected" : "connected" }), m.name || "(not started)",
-      m.self && el("small", {}, "you are here")),
-    m.leader ? "leader" : m.learner ? "learner" : "follower",
-    m.behind === undefined ? "–" : count(m.behind),
-    m.self ? "–" : m.round_trip_us === undefined ? "–" : millis(m.round_trip_us / 1000),
-    m.client_urls.join(" "),
-  ]);
-  const leader = s.members.find((m) => m.leader), unknown = leader !== undefined && !leader.self && s.members.length > 1;
-  return table("members", "Members", unknown && `How far the others are is known to ${leader.name || "the leader"}, which leads.`, [["Name"], ["Role"], ["Entries behind", "number"], ["Round trip", "number"], ["Clients", "wide"]], rows, "");
-}
-
-/** Writes and reads a second, from what the counters said before. */
+/** Writes and reads per second, since the previous refresh. */
 let before = { at: 0, rows: new Map() }, rates = new Map();
 
 function prefixRates(s) {
@@ -93,10 +54,10 @@ let order = "bytes";
 const ORDERS = [["bytes", "Largest"], ["busy", "Busiest"]];
 
 function prefixes(s, again) {
-  const title = "Prefixes";
-  if (!s.counts_usage) return table("prefixes", title, null, [], [], "Start the members with --usage-prefix-depth 2 to see what fills the store and what keeps it busy.");
-  if (s.usage === undefined) return table("prefixes", title, null, [], [], "These are shown to users who may read every key.");
-  if (!s.usage.counted) return table("prefixes", title, null, [], [], "The member is counting its keys. This takes a moment after a start.");
+  const about = { id: "prefixes", title: "Prefixes" };
+  if (!s.counts_usage) return table({ ...about, empty: "Start the members with --usage-prefix-depth 2 to see size and load by prefix." });
+  if (s.usage === undefined) return table({ ...about, empty: "Prefixes are shown only to users who may read every key." });
+  if (!s.usage.counted) return table({ ...about, empty: "The member is counting its keys. This takes a moment after a start." });
   const speed = prefixRates(s), all = s.usage.prefixes.filter((p) => p.keys > 0 || p.writes + p.reads > 0);
   const busy = (p) => speed.get(p.prefix).writes + speed.get(p.prefix).reads;
   const largest = Math.max(1, ...all.map((p) => p.bytes));
@@ -111,28 +72,16 @@ function prefixes(s, again) {
     const rest = all.slice(15), sum = (name) => rest.reduce((total, p) => total + p[name], others[name]);
     rows.push([others.keys > 0 ? "all others" : `${count(rest.length)} more`, size(sum("bytes")), count(sum("keys")), "", ""]);
   }
-  const section = table("prefixes", title, null, [["Below"], ["Size", "number scale"], ["Keys", "number"], ["Writes/s", "number"], ["Reads/s", "number"]], rows, "There are no keys yet.");
-  section.querySelector("h2").after(el("div", { class: "choice", role: "group", "aria-label": "Order" }, ORDERS.map(([name, label]) =>
-    el("button", { type: "button", id: `order-${name}`, "aria-pressed": String(order === name), onclick: () => { order = name; again(); } }, label))));
-  return section;
+  return table({ ...about, rows, empty: "There are no keys yet.", control: choice("order", "Order", ORDERS, order, (value) => { order = value; again(); }),
+    note: s.members.length > 1 && `Reads are those served by ${s.name}.`,
+    columns: [["Prefix"], ["Size", "number scale"], ["Keys", "number"], ["Writes/s", "number"], ["Reads/s", "number"]] });
 }
 
-const slow = (s) => table("slow", "Slow requests", "The last ones that the log has warned of.", [["Call"], ["Took", "number"], ["Request", "number"], ["At", "number"]],
-  s.slow.slice(0, 10).map((c) => [c.method, millis(c.ms), size(c.bytes), clock(c.at)]), "None since the start. Good.");
-
-function charts(s) {
-  const line = (name, label) => ({ label, values: s.hour[name] });
-  const about = { every: s.hour_every_s, now: s.now };
-  return el("div", { class: "pair" },
-    chart({ ...about, id: "busy", title: "Requests a second", show: rate, lines: [line("writes", "Writes"), line("reads", "Reads"), line("events", "Watch events")] }),
-    chart({ ...about, id: "quick", title: "Time to answer", note: "99 of 100 were quicker", show: millis, lines: [line("write_p99", "Writes"), line("read_p99", "Reads"), line("sync_p99", "Disk sync")] }));
-}
-
-/** Who reads with a keyboard stays where he is. */
+/** Keeps the keyboard focus and the scroll positions. */
 export function showCluster(view, s) {
   const focused = document.activeElement?.id, moved = new Map([...view.querySelectorAll(".scroll")].map((node) => [node.getAttribute("aria-labelledby"), node.scrollLeft]));
   const again = () => showCluster(view, s);
-  view.replaceChildren(el("h1", { class: "hidden" }, "Cluster"), ...[problems(findings(s)), tiles(s), charts(s), members(s), el("div", { class: "pair uneven" }, prefixes(s, again), slow(s))].filter(Boolean));
+  view.replaceChildren(headline(s), tiles(s), members(s), charts(s, again), prefixes(s, again), slowRequests(s));
   for (const node of view.querySelectorAll(".scroll")) node.scrollLeft = moved.get(node.getAttribute("aria-labelledby")) ?? 0;
   if (focused) document.getElementById(focused)?.focus({ preventScroll: true });
 }

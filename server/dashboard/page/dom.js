@@ -51,3 +51,25 @@ export function duration(seconds) {
 }
 
 export const clock = (unix) => new Date(unix * 1000).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
+
+/** "14:02", with the date if that differs from the date of `now`. */
+export function minute(unix, now = unix) {
+  const date = new Date(unix * 1000), today = date.toDateString() === new Date(now * 1000).toDateString();
+  return date.toLocaleString([], { ...(today ? {} : { month: "short", day: "numeric" }), hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
+}
+
+export const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
+
+/** Buttons of which one is pressed; `options` are [value, label]. */
+export const choice = (id, label, options, current, choose) => el("div", { class: "choice", role: "group", "aria-label": label }, options.map(([value, text]) =>
+  el("button", { type: "button", id: `${id}-${value}`, "aria-pressed": String(value === current), onclick: () => choose(value) }, text)));
+
+/** A table in a card; `columns` are [name, class]. A narrow screen scrolls it, or with `stacks` shows each row as a block. */
+export function table({ id, title, note, control, columns = [], rows = [], empty, stacks }) {
+  const cell = (content, i) => (i === 0 ? el("th", { scope: "row" }, content) : el("td", { class: columns[i][1], "data-label": columns[i][0] }, content));
+  return el("section", { class: "card", "aria-labelledby": id },
+    el("div", { class: "title" }, el("h2", { id }, title), note && el("p", { class: "note" }, note), control),
+    rows.length === 0 ? el("p", { class: "empty" }, empty) : el("div", { class: "scroll", tabindex: 0, role: "region", "aria-labelledby": id },
+      el("table", { class: stacks && "stacks" }, el("thead", {}, el("tr", {}, columns.map(([name, kind]) => el("th", { scope: "col", class: kind }, name)))),
+        el("tbody", {}, rows.map((cells) => el("tr", {}, cells.map(cell)))))));
+}

@@ -3,9 +3,10 @@
 import { Refused, range } from "/dashboard/api.js";
 import { decode, encode, endOf, fromBase64, fromPath, join, readable, show, startsWith, toPath } from "/dashboard/bytes.js";
 import { compare, unfold } from "/dashboard/diff.js";
-import { count, el, size } from "/dashboard/dom.js";
+import { count, el, plural, size } from "/dashboard/dom.js";
+import { kubernetesObject, kubernetesTitle } from "/dashboard/kubernetes.js";
 
-const SLASH = 47, PAGE = 200, VERSIONS = 20, SHOWN_BYTES_MAX = 200000, CONTEXT = 3;
+const SLASH = 47, PAGE = 200, VERSIONS = 20, SHOWN_BYTES_MAX = 200000, CONTEXT = 3, PARALLEL = 3;
 const ZERO = Uint8Array.of(0);
 
 /** Kubernetes keeps its Secrets there, whatever its own prefix is. */
@@ -24,11 +25,11 @@ function crumbs(bytes, isKey) {
       from = i + 1;
     }
   if (from < bytes.length) parts.push(el("li", { "aria-current": "page" }, show(bytes.slice(from)) + (isKey ? "" : "…")));
-  return el("nav", { "aria-label": "Where you are" }, el("ol", { class: "crumbs" }, parts));
+  return el("nav", { "aria-label": "Breadcrumbs" }, el("ol", { class: "crumbs" }, parts));
 }
 
 function finder(current) {
-  const input = el("input", { type: "search", name: "key", value: show(current), placeholder: "/registry/pods/", autocapitalize: "none", autocomplete: "off", spellcheck: "false", "aria-label": "Key or beginning of keys" });
+  const input = el("input", { type: "search", name: "key", value: show(current), placeholder: "/registry/pods/", autocapitalize: "none", autocomplete: "off", spellcheck: "false", "aria-label": "Key or prefix" });
   const go = async (event) => {
     event.preventDefault();
     const bytes = encode(input.value);
@@ -40,7 +41,7 @@ function finder(current) {
 
 function why(error) {
   if (!(error instanceof Refused)) throw error;
-  return el("p", { class: "empty" }, error.status === 403 ? `You may not see this. ${error.message}` : error.message);
+  return el("p", { class: "empty" }, error.status === 403 ? `You have no permission to read this. Enter a key or prefix that your roles allow.` : error.message);
 }
 
 /* --- folders */
@@ -56,7 +57,7 @@ async function level(prefix, from) {
       if (folder !== null && startsWith(key, folder)) continue;
       const slash = key.indexOf(SLASH, prefix.length + (key[prefix.length] === SLASH ? 1 : 0));
       folder = slash < 0 ? null : key.slice(0, slash + 1);
-      entries.push({ bytes: folder ?? key, folder: folder !== null, version: kv.version });
+      entries.push({ bytes: folder ?? key, folder: folder !== null, kv });
       from = folder === null ? join(key, ZERO) : endOf(folder);
     }
     if (!more) return { entries, from: null };
@@ -64,22 +65,60 @@ async function level(prefix, from) {
   return { entries, from };
 }
 
-/** How many keys are in a folder, a few questions at a time. */
-async function countFolders(rows, mine) {
-  const next = async () => {
-    for (let row = rows.shift(); row !== undefined && mine === turn; row = rows.shift())
-      row.cell.textContent = await range(row.bytes, endOf(row.bytes), { count_only: true }).then((a) => count(a.count), () => "");
+const leaseOf = (kv) => (kv.lease === undefined ? "none" : BigInt.asUintN(64, BigInt(kv.lease)).toString(16));
+
+/** A list of keys has no sizes, so the value is read. That of a Secret is not. */
+async function fillRow({ bytes, folder }, { kind, amount, revision, lease }) {
+  if (folder) {
+    amount.textContent = plural((await range(bytes, endOf(bytes), { count_only: true })).count, "key");
+    return;
+  }
+  const secret = isSecret(bytes), { kvs: [kv] } = await range(bytes, [], { keys_only: secret });
+  if (kv === undefined) {
+    amount.textContent = "deleted";
+    return;
+  }
+  const value = fromBase64(kv.value);
+  amount.textContent = secret ? "not loaded" : size(value.length);
+  revision.textContent = count(Number(kv.mod_revision));
+  lease.textContent = leaseOf(kv);
+  kind.textContent = kubernetesObject(value)?.kind ?? "";
+}
+
+/** Returns a function that registers a row. Rows are filled when they scroll into view, a few at a time. */
+function rowFiller(mine) {
+  const rows = new Map(), queue = [];
+  let workers = 0;
+  const work = async () => {
+    for (workers++; queue.length > 0 && mine === turn;) {
+      const [entry, cells] = queue.shift();
+      await fillRow(entry, cells).catch(() => (cells.amount.textContent = "unknown"));
+    }
+    workers--;
   };
-  await Promise.all([next(), next(), next()]);
+  const observer = new IntersectionObserver((changes) => {
+    for (const { target } of changes.filter((change) => change.isIntersecting)) {
+      observer.unobserve(target);
+      queue.push(rows.get(target));
+      if (workers < PARALLEL) work();
+    }
+  }, { rootMargin: "200px" });
+  return (row, entry, cells) => {
+    rows.set(row, [entry, cells]);
+    observer.observe(row);
+  };
 }
 
 async function addEntries(body, more, prefix, from, mine) {
-  const found = await level(prefix, from), folders = [];
+  const found = await level(prefix, from), register = rowFiller(mine);
   if (mine !== turn) return 0;
   for (const entry of found.entries) {
-    const cell = el("td", { class: "number" }, entry.folder ? "…" : "");
-    if (entry.folder) folders.push({ bytes: entry.bytes, cell });
-    body.append(el("tr", {}, el("th", { scope: "row" }, link(entry.folder ? "keys" : "key", entry.bytes, show(entry.bytes.slice(prefix.length)))), cell));
+    const cell = (label, text) => el("td", { class: "number", "data-label": label }, text);
+    const cells = { kind: el("small"), amount: cell("Size", "…"), revision: cell("Revision", !entry.folder && count(Number(entry.kv.mod_revision))), lease: cell("Lease") };
+    const row = el("tr", {}, el("th", { scope: "row" }, link(entry.folder ? "keys" : "key", entry.bytes, show(entry.bytes.slice(prefix.length)) || show(entry.bytes)), cells.kind),
+      cells.amount, cells.revision, cells.lease);
+    body.append(row);
+    register(row, entry, cells);
   }
   more.hidden = found.from === null;
   more.onclick = async () => {
@@ -87,7 +126,6 @@ async function addEntries(body, more, prefix, from, mine) {
     await addEntries(body, more, prefix, found.from, mine);
     more.disabled = false;
   };
-  countFolders(folders, mine);
   return found.entries.length;
 }
 
@@ -96,8 +134,9 @@ async function showFolder(place, prefix, mine) {
   try {
     const entries = await addEntries(body, more, prefix, prefix.length === 0 ? ZERO : prefix, mine);
     if (mine !== turn) return;
-    place.replaceChildren(entries === 0 ? el("p", { class: "empty" }, prefix.length === 0 ? "There are no keys yet." : "No key begins like this.")
-      : el("table", { class: "folder" }, el("thead", {}, el("tr", {}, el("th", { scope: "col" }, "Name"), el("th", { scope: "col", class: "number" }, "Keys"))), body), more);
+    place.replaceChildren(entries === 0 ? el("p", { class: "empty" }, prefix.length === 0 ? "There are no keys yet." : "No key has this prefix.")
+      : el("table", { class: "folder stacks" }, el("thead", {}, el("tr", {}, el("th", { scope: "col" }, "Name"), 
+        ["Size", "Revision", "Lease"].map((name) => el("th", { scope: "col", class: "number" }, name)))), body), more);
   } catch (error) {
     if (mine === turn) place.replaceChildren(why(error));
   }
@@ -106,23 +145,26 @@ async function showFolder(place, prefix, mine) {
 /* --- a key */
 
 function valueText(bytes) {
-  const text = decode(bytes);
+  const object = kubernetesObject(bytes), text = decode(bytes);
+  if (object !== null) return JSON.stringify(object, null, 2);
   return text === null ? readable(bytes) : unfold(text);
 }
 
 function valueOf(bytes) {
-  const binary = decode(bytes) === null, text = valueText(bytes), cut = text.length > SHOWN_BYTES_MAX;
+  const object = kubernetesObject(bytes), binary = object === null && decode(bytes) === null, text = valueText(bytes), cut = text.length > SHOWN_BYTES_MAX;
   return [
-    (binary || cut) && el("p", { class: "note" }, binary && "This is no text; here is what can be read of it. ", cut && `The first ${size(SHOWN_BYTES_MAX)} of ${size(bytes.length)}.`),
+    object !== null && el("p", {}, el("strong", { id: "object" }, kubernetesTitle(object)), el("small", {}, "type and metadata only")),
+    (binary || cut) && el("p", { class: "note" }, binary && "The value is binary. Only its printable parts are shown. ", cut && `Showing the first ${size(SHOWN_BYTES_MAX)} of ${size(bytes.length)}.`),
     text === "" ? el("p", { class: "empty" }, "The value is empty.") : el("pre", { tabindex: 0, "aria-label": "Value" }, cut ? text.slice(0, SHOWN_BYTES_MAX) : text),
   ];
 }
 
 /** Of long values only what surrounds a change. */
 function changes(before, after) {
+  if (before.length === after.length && startsWith(before, after)) return el("p", { class: "empty" }, "The value did not change.");
   const lines = compare(valueText(before), valueText(after));
-  if (lines === null) return el("p", { class: "empty" }, "These values are too long to compare here. orlopctl diff can.");
-  if (lines.every((l) => l.kind === "same")) return el("p", { class: "empty" }, "The value is the same.");
+  if (lines === null) return el("p", { class: "empty" }, "These values are too long to compare here. Use orlopctl diff.");
+  if (lines.every((l) => l.kind === "same")) return el("p", { class: "empty" }, "The value changed only in parts that are not shown here.");
   const near = lines.map((_, i) => lines.slice(Math.max(0, i - CONTEXT), i + CONTEXT + 1).some((l) => l.kind !== "same"));
   const words = { same: " ", old: "−", new: "+" }, spoken = { old: "removed: ", new: "added: " };
   return el("pre", { class: "diff", tabindex: 0, "aria-label": "What changed" }, lines.map((l, i) => {
@@ -136,7 +178,7 @@ async function versionsOf(key, newest, options) {
   const found = [newest];
   while (found.length < VERSIONS) {
     const last = found.at(-1);
-    if (last.create_revision === last.mod_revision) return { found, end: "The last one created it." };
+    if (last.create_revision === last.mod_revision) return { found, end: "The oldest version shown created the key." };
     try {
       const { kvs } = await range(key, [], { ...options, revision: String(Number(last.mod_revision) - 1) });
       if (kvs.length === 0) return { found, end: "" };
@@ -146,7 +188,7 @@ async function versionsOf(key, newest, options) {
       throw error;
     }
   }
-  return { found, end: "There are older versions; orlopctl get --history shows all." };
+  return { found, end: "For older versions, run orlopctl get --history." };
 }
 
 function history({ found, end }, secret) {
@@ -167,15 +209,15 @@ async function showKey(place, key, mine, asked) {
     const { kvs: [kv] } = await range(key, [], options);
     if (mine !== turn) return;
     if (kv === undefined) {
-      place.replaceChildren(el("p", { class: "empty" }, "There is no such key now."), link("keys", key, "Keys that begin like this"));
+      place.replaceChildren(el("p", { class: "empty" }, "This key does not exist."), link("keys", key, "List keys with this prefix"));
       return;
     }
-    const facts = [["Version", count(Number(kv.version))], ["Changed at revision", count(Number(kv.mod_revision))], ["Created at revision", count(Number(kv.create_revision))],
-      !secret && ["Size", size(fromBase64(kv.value).length)], kv.lease && ["Lease", BigInt(kv.lease).toString(16)]].filter(Boolean);
+    const facts = [["Version", count(Number(kv.version))], ["Modified at revision", count(Number(kv.mod_revision))], ["Created at revision", count(Number(kv.create_revision))],
+      !secret && ["Size", size(fromBase64(kv.value).length)], ["Lease", leaseOf(kv)]].filter(Boolean);
     const ask = el("button", { type: "button", onclick: () => showKey(place, key, mine, true) }, "Show the value");
     place.replaceChildren(
       el("dl", { class: "facts" }, facts.map(([name, value]) => el("div", {}, el("dt", {}, name), el("dd", {}, value)))),
-      ...(secret ? [el("p", {}, "This is a Secret of Kubernetes. Its value has not been loaded."), ask] : valueOf(fromBase64(kv.value)).filter(Boolean)));
+      ...(secret ? [el("p", {}, "This is a Kubernetes Secret. Its value has not been loaded."), ask] : valueOf(fromBase64(kv.value)).filter(Boolean)));
     const versions = await versionsOf(key, kv, options);
     if (mine !== turn) return;
     place.parentNode.nextElementSibling?.remove(); // of the same key, before somebody asked for its value
@@ -187,11 +229,11 @@ async function showKey(place, key, mine, asked) {
 
 export function showKeys(view, s, hash) {
   const mine = ++turn, isKey = hash.startsWith("/key/"), bytes = fromPath(hash.replace(/^\/keys?\/?/, ""));
-  const place = el("div", {}, el("p", { class: "loading" }, "Reading…"));
+  const place = el("div", {}, el("p", { class: "loading" }, "Loading…"));
 
   if (!s.shows_keys) {
     view.replaceChildren(el("section", { class: "card" }, el("h1", {}, "Keys"),
-      el("p", { class: "empty" }, "Clients of this cluster need a certificate. Keys are shown here when every --listen-metrics-urls is https, so that a browser needs one, too.")));
+      el("p", { class: "empty" }, "Keys are hidden, because clients need a certificate and this page does not. To show them, use https in every --listen-metrics-urls.")));
     return;
   }
   view.replaceChildren(el("h1", { class: "hidden" }, "Keys"), finder(bytes), el("section", { class: "card", "aria-label": isKey ? "Key" : "Folder" }, crumbs(bytes, isKey), place));

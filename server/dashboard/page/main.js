@@ -1,16 +1,28 @@
 // What is shown: a view by the address, the log-in when the member asks for one, and whatever goes wrong.
 
 import { Refused, logIn, logOut, loggedIn, state } from "/dashboard/api.js";
-import { $, el } from "/dashboard/dom.js";
-import { findings, showCluster } from "/dashboard/cluster.js";
+import { $, clock, el } from "/dashboard/dom.js";
+import { showCluster } from "/dashboard/cluster.js";
+import { status } from "/dashboard/health.js";
 import { showKeys } from "/dashboard/keys.js";
 
 const EVERY_MS = 5000;
 let timer, latest, shown;
 
+function showHealth(level, words) {
+  $("health").hidden = false;
+  $("health").className = `pill ${level}`;
+  if ($("health").textContent !== words) $("health").textContent = words; // a screen reader announces every change
+}
+
+/** Old data stays visible, but must not look current. */
 function complain(error) {
   $("notice").hidden = error === null;
-  $("notice").replaceChildren(...(error === null ? [] : [el("strong", {}, error.message), " ", el("span", {}, "Trying again every few seconds.")]));
+  $("view").classList.toggle("stale", error !== null);
+  if (error === null) return;
+  $("notice").replaceChildren(el("strong", {}, error.message), " Retrying every few seconds.", latest === undefined ? "" : ` The data below is from ${clock(latest.now)}.`);
+  showHealth("unknown", "Unknown");
+  $("headline")?.replaceChildren("Status unknown");
 }
 
 function askWho(why) {
@@ -22,15 +34,6 @@ function askWho(why) {
   error.hidden = why === "";
   error.textContent = why;
   $("login").elements.name.focus();
-}
-
-function showHealth() {
-  const found = findings(latest);
-  const worst = found.some((f) => f.bad) ? "bad" : found.length > 0 ? "warn" : "good";
-  $("health").hidden = false;
-  $("health").className = `pill ${worst}`;
-  const words = found.length === 0 ? "Healthy" : found.length === 1 ? "1 thing to look at" : `${found.length} things to look at`;
-  if ($("health").textContent !== words) $("health").textContent = words; // else it would be read out each time
 }
 
 /** The address says which view; `fresh`: it has just changed. */
@@ -57,13 +60,13 @@ async function refresh() {
     $("login").hidden = true;
     $("views").hidden = false;
     $("logout").hidden = !loggedIn();
-    $("footer").textContent = `${latest.name}, orlop ${latest.version}, speaks etcd ${latest.cluster_version}. Read-only.`;
-    showHealth();
+    $("footer").textContent = `Served by ${latest.name}, orlop ${latest.version}. Cluster ID ${latest.cluster}, cluster version ${latest.cluster_version || "unknown"}. This page is read-only.`;
+    showHealth(latest.health.level, status(latest));
     draw(shown === undefined);
   } catch (error) {
     if (!(error instanceof Refused)) throw error;
     if (error.status === 401) {
-      askWho(loggedIn() ? "Your log-in has ended." : "");
+      askWho(loggedIn() ? "Your session has expired. Log in again." : "");
       logOut();
       return;
     }
@@ -83,7 +86,7 @@ $("login").addEventListener("submit", async (event) => {
     await refresh();
     $("main").focus();
   } catch (error) {
-    askWho(error.status === 400 ? "User or password is wrong." : error.message);
+    askWho(error.status === 400 ? "The user name or password is wrong." : error.message);
   }
   button.disabled = false;
 });
