@@ -1,6 +1,7 @@
 /* What the dashboard remembers: the last hour and slow calls; and its reports and verdicts. */
 #include <criterion/criterion.h>
 
+#include "base/err.h"
 #include "base/mem.h"
 #include "server/dashboard/hour.h"
 #include "server/dashboard/slow_calls.h"
