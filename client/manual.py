@@ -56,7 +56,7 @@ def chapter(title: str, body: str) -> str:
 essay, rest = re.match(r"(/\*.*?\*/)\n(.*)", header, re.S).groups()  # type: ignore[union-attr]
 rest = rest[rest.index("#define ORLOP_API"):rest.rindex("#ifdef __cplusplus")].split("\n", 1)[1]
 chapters = re.split(r"^/\* --- (.*?) -+ \*/$", "/* --- names " + "- */\n" + rest, flags=re.M)
-print('.TH LIBORLOP 3 "" orlop "C library"\n.nr HY 0\n.ad l\n.SH NAME\nliborlop \\- talk to an etcd v3 cluster, or run a member of one inside a program')
+print('.TH LIBORLOP 3 "" orlop "C library"\n.nr HY 0\n.ad l\n.SH NAME\nliborlop \\- client library and embedded server for etcd v3 clusters')
 print(".SH SYNOPSIS\n.nf\n#include <orlop.h>\ncc ... $(pkg\\-config \\-\\-cflags \\-\\-libs orlop)\n.fi\n.SH DESCRIPTION")
 print(prose(essay))
 for title, body in zip(chapters[1::2], chapters[2::2]):

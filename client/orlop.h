@@ -1,6 +1,6 @@
-/* orlop.h -- liborlop: talk to an etcd v3 cluster, or run a member of one inside your program.
+/* orlop.h -- liborlop: a client for etcd v3 clusters, and an embedded server.
  *
- * There is one way to do anything: make a request, then run it.
+ * Every operation has two steps: build a request, then run it.
  *
  *     struct orlop_client *c = orlop_connect(&(struct orlop_options){ORLOP_OPTIONS, .endpoints = "127.0.0.1:2379"});
  *     struct orlop_reply *r = orlop_call(orlop_put(c, orlop_str("greeting"), orlop_str("hello")));
@@ -8,40 +8,41 @@
  *         fprintf(stderr, "%s\n", orlop_text(r));
  *     orlop_reply_free(r);
  *
- * orlop_call() waits for the one answer. orlop_open() runs the same request without waiting, and is
- * how everything with more than one answer is read: a watch, a list of any size, a lease that is
- * kept alive, a backup. Answers then come by orlop_next(), or to a function of yours.
+ * orlop_call() blocks until the response arrives. orlop_open() runs the same request without
+ * blocking. Use it for requests with more than one response: a watch, a list of any size, a lease
+ * keep-alive, a snapshot. Read the responses with orlop_next(), or receive them in a callback.
  *
- * The client that orlop_server_client() gives has no socket below it and is otherwise the same.
+ * The client from orlop_server_client() uses no socket and otherwise behaves the same.
  *
- * What is sent twice. A request that no member can have begun, and one that only reads, goes to the
- * next member by itself: until its time is out, or, without a time, once to each. A write that may
- * have happened does not: read what is there, or make it a transaction that cannot happen twice.
+ * Retries. A read, or a request that no member can have started, is retried on the next member:
+ * until its timeout, or once per member if it has no timeout. A write that may have been applied is
+ * not retried: read the key to find out, or use a transaction that cannot succeed twice.
  *
- * Ownership. What a request needs is copied when it is made. orlop_call(), orlop_open() and the
- * orlop_txn_*() functions take the request. A reply is yours until orlop_reply_free(); what its
- * functions return lives as long as it does. NULL is fine for every function that frees, closes or
- * stops.
+ * Ownership. A request copies its arguments. orlop_call(), orlop_open() and the orlop_txn_*()
+ * functions take ownership of the request. The caller owns a reply until orlop_reply_free();
+ * pointers obtained from a reply are valid until then. Every function that frees, closes or stops
+ * accepts NULL.
  *
- * Closing. A handle has two steps: orlop_client_shutdown(), orlop_cancel() and
- * orlop_server_shutdown() end its work, from any thread, in any order and any number of times.
- * Later use gets ORLOP_CANCELLED. orlop_client_free(), orlop_close() and orlop_server_stop() do
- * the same and then free the handle, so each is called once, as the last use. They too may come in
- * any order, provided that streams which outlive their client were given to orlop_retain().
+ * Closing. A handle is closed in two steps. orlop_client_shutdown(), orlop_cancel() and
+ * orlop_server_shutdown() end its work; they may be called from any thread, in any order and any
+ * number of times. Later use returns ORLOP_CANCELLED. orlop_client_free(), orlop_close() and
+ * orlop_server_stop() do the same and then free the handle, so call each once, as the last use.
+ * They too may be called in any order, provided that streams which outlive their client were passed
+ * to orlop_retain().
  *
- * Threads. A client may be used by any thread, a request, a reply and a stream by one at a time.
- * Functions of yours are called on the client's own thread, never two at once, and may start and
- * close things but not wait (orlop_call, orlop_next). That thread starts with the first
- * orlop_open(). A client with `own_loop` has none: see orlop_client_step(). (The name of an
- * endpoint is looked up on a thread that ends by itself.)
+ * Threads. A client is thread-safe. A request, a reply or a stream may be used by one thread at a
+ * time. Callbacks run on the client's own thread, never concurrently. They may start and close
+ * requests but must not block (orlop_call, orlop_next). That thread starts with the first
+ * orlop_open(). A client with `own_loop` has no thread: see orlop_client_step(). (Host names are
+ * resolved on a short-lived thread.)
  *
  * fork(). In the child, a request on an inherited handle fails with ORLOP_FAILED_PRECONDITION, and
  * closing one does nothing: the parent keeps its connections, leases and locks. The child can
  * connect again. If the parent has started a server, the child cannot start one, and its exit()
  * skips the exit handlers that were registered before that server.
  *
- * Nothing here touches a signal handler or writes to stdout or stderr; no socket raises SIGPIPE.
- * Revisions, lease ids and the texts of errors are etcd's. */
+ * The library installs no signal handler and does not write to stdout or stderr; its sockets do not
+ * raise SIGPIPE. Revisions, lease IDs and server error texts are the same as etcd's. */
 #ifndef ORLOP_H
 #define ORLOP_H
 
@@ -56,10 +57,10 @@ extern "C" {
 
 #define ORLOP_API __attribute__((visibility("default")))
 
-/* Of the library that is loaded, such as "0.2.0". */
+/* The version of the loaded library, such as "0.2.0". */
 ORLOP_API const char *orlop_version(void);
 
-/* Any bytes, borrowed. */
+/* A borrowed byte string. */
 struct orlop_bytes {
     const void *data;
     size_t len;
@@ -71,122 +72,123 @@ static inline struct orlop_bytes orlop_str(const char *text)
     return b;
 }
 
-/* gRPC's numbers. */
+/* gRPC status codes. */
 enum orlop_code {
     ORLOP_OK = 0,
     ORLOP_CANCELLED = 1,
     ORLOP_UNKNOWN = 2,
     ORLOP_INVALID_ARGUMENT = 3,
-    ORLOP_DEADLINE_EXCEEDED = 4, /* a write may have happened, or may still */
+    ORLOP_DEADLINE_EXCEEDED = 4, /* a write may have been applied, or may still be */
     ORLOP_NOT_FOUND = 5,
     ORLOP_ALREADY_EXISTS = 6,
     ORLOP_PERMISSION_DENIED = 7,
-    ORLOP_RESOURCE_EXHAUSTED = 8, /* a write has happened if orlop_text() says that it was carried out */
+    ORLOP_RESOURCE_EXHAUSTED = 8, /* a write was applied if orlop_text() says "was carried out" */
     ORLOP_FAILED_PRECONDITION = 9,
     ORLOP_ABORTED = 10,
     ORLOP_OUT_OF_RANGE = 11, /* the revision was compacted, or is in the future */
     ORLOP_UNIMPLEMENTED = 12,
     ORLOP_INTERNAL = 13,
-    /* a write may have happened, unless orlop_text() says that it was not sent */
+    /* a write may have been applied, unless orlop_text() begins with "not sent" */
     ORLOP_UNAVAILABLE = 14,
     ORLOP_DATA_LOSS = 15,
     ORLOP_UNAUTHENTICATED = 16,
 };
-/* "UNAVAILABLE", without the prefix; "UNKNOWN" for a number that is none of them. */
+/* The name without its prefix, such as "UNAVAILABLE"; "UNKNOWN" for an invalid code. */
 ORLOP_API const char *orlop_code_name(enum orlop_code code);
 
-/* --- memory and messages ---------------------------------------------------------------------- */
+/* --- memory and logging ----------------------------------------------------------------------- */
 
-/* Like realloc(), and like free() when `size` is 0. Called from every thread that uses the client
- * or the server. It serves the library's own memory and that of nghttp2 and protobuf-c; OpenSSL,
- * libuv and RocksDB know no allocator per object. When it returns NULL the library calls
- * abort(). */
+/* Behaves like realloc(), and like free() when `size` is 0. Called from every thread that uses the
+ * client or the server. It allocates for the library itself, nghttp2 and protobuf-c; OpenSSL, libuv
+ * and RocksDB do not support per-object allocators. If it returns NULL, the library calls abort(). */
 struct orlop_allocator {
     void *(*resize)(void *ctx, void *old, size_t size); /* NULL: malloc */
     void *ctx;
 };
 
 enum orlop_level { ORLOP_DEBUG, ORLOP_INFO, ORLOP_WARN, ORLOP_ERROR, ORLOP_FATAL };
-/* `line` is one JSON object without a newline, as etcd logs it. From any thread; may not call the
- * library. */
+/* `line` is one JSON object without a newline, in etcd's log format. Called from any thread; must
+ * not call the library. */
 typedef void orlop_log_fn(void *ctx, enum orlop_level level, const char *line);
 
-/* --- a client --------------------------------------------------------------------------------- */
+/* --- clients ---------------------------------------------------------------------------------- */
 
 struct orlop_client;
 
-/* Everything not set has etcd's default. Strings are copied. Start with ORLOP_OPTIONS, so that a
- * program built today works with a library that knows more options; without it, and with options
- * that cannot be obeyed, every request is answered with ORLOP_INVALID_ARGUMENT. */
+/* Unset fields have etcd's defaults. Strings are copied. Begin the initializer with ORLOP_OPTIONS,
+ * so that the program keeps working with a newer library that has more options. Without it, or with
+ * invalid options, every request fails with ORLOP_INVALID_ARGUMENT. */
 struct orlop_options {
     size_t struct_size;
-    /* Separated by commas: http://host:port, https://, unix://path, unixs://. Without a scheme:
-     * https if there is a certificate of yours or a CA, else http. NULL: http://127.0.0.1:2379 */
+    /* Comma-separated: http://host:port, https://, unix://path, unixs://. Without a scheme: https
+     * if a client certificate or a CA is set, otherwise http. NULL: http://127.0.0.1:2379 */
     const char *endpoints;
-    const char *ca_file; /* NULL: the system's */
-    /* no key_file: it is in cert_file; without a cert_file none is used */
+    const char *ca_file; /* NULL: the system's CAs */
+    /* Without key_file, the key is read from cert_file. Without cert_file, key_file is ignored. */
     const char *cert_file, *key_file;
-    /* what the certificates must be for; NULL or empty: each endpoint's host */
+    /* The name that server certificates must be valid for; NULL or empty: each endpoint's host. */
     const char *server_name;
     bool insecure_skip_verify;
-    const char *user, *password; /* a token is fetched with them, and another when it is over */
-    /* For each address of an endpoint, once its name was looked up; 0: 2 s. The next one is tried
-     * before that is over. */
+    const char *user, *password; /* used to get a token, and a new one when it expires */
+    /* Connect timeout for each resolved address of an endpoint; 0: 2 s. The next address is tried
+     * in parallel before the timeout expires. */
     uint64_t connect_timeout_ms;
-    /* Of a call without ORLOP_TIMEOUT_MS; 0: none. It also limits a whole orlop_put_all(), the start
-     * of a session and orlop_wait_ready(), but not what may take any time: streams, locks,
+    /* Timeout of a request without ORLOP_TIMEOUT_MS; 0: none. It also limits a whole
+     * orlop_put_all(), the start of a session and orlop_wait_ready(), but not streams, locks or
      * campaigns. */
     uint64_t call_timeout_ms;
-    /* A member that hangs is found by pings, while answers are awaited and nothing comes for so
-     * long (0: 30 s; at least 10 s: servers take more for abuse, and twice as long where one says
-     * so), and given up when it is silent for so much longer (0: 20 s). What only reads goes to
-     * another endpoint earlier, when one says nothing at all for two seconds. */
+    /* Keepalive pings detect a hung member. A ping is sent when responses are pending and nothing
+     * has arrived for keepalive_ms (0: 30 s; at least 10 s; doubled if a server reports too many
+     * pings). The connection is closed after a further keepalive_timeout_ms of silence (0: 20 s).
+     * Reads fail over earlier, when an endpoint sends nothing for two seconds. */
     uint64_t keepalive_ms, keepalive_timeout_ms;
-    bool own_loop;                           /* no thread: you call orlop_client_step() */
+    bool own_loop;                           /* no thread: the caller runs orlop_client_step() */
     const struct orlop_allocator *allocator; /* copied; NULL: malloc */
     orlop_log_fn *log;                       /* NULL: silent */
     void *log_ctx;
-    /* Of a cluster that takes tokens made elsewhere; then user and password are not used. See
+    /* An externally issued token; if set, user and password are not used. See
      * orlop_client_set_token(). */
     const char *token;
-    /* While nobody listens at any endpoint, and no member was reached yet: for so long a request is
-     * tried again, for a server that is starting. 0: until its own time is out, or, without one,
-     * once at each. */
+    /* How long to retry a request while no endpoint accepts connections and no member has been
+     * reached yet, for a server that is starting. 0: until the request's timeout, or once per
+     * endpoint if it has none. */
     uint64_t start_wait_ms;
 };
 #define ORLOP_OPTIONS .struct_size = sizeof(struct orlop_options)
 
-/* Never waits and never fails: options that cannot work, and endpoints that cannot be reached, are
- * the answer to the first request. Requests go to one endpoint until it fails, then to the next;
- * each address of a name counts as one. */
+/* Never blocks and never fails: invalid options and unreachable endpoints are reported by the first
+ * request. Requests go to one endpoint until it fails, then to the next; each address of a host
+ * name counts as an endpoint. */
 ORLOP_API struct orlop_client *orlop_connect(const struct orlop_options *options);
-/* Ends its calls and streams with ORLOP_CANCELLED and closes its connections. Releasing their locks
- * and leases may take half a second. Waits for a function of yours that is running: not to be called
- * from inside one. */
+/* Ends the client's requests and streams with ORLOP_CANCELLED and closes its connections. Releasing
+ * their locks and leases may take half a second. Waits for a running callback, so it must not be
+ * called from one. */
 ORLOP_API void orlop_client_shutdown(struct orlop_client *c);
-/* Shuts it down and frees it, with every stream that was not given to orlop_retain(). Replies stay
- * valid. */
+/* Shuts the client down and frees it, with every stream that was not passed to orlop_retain().
+ * Replies stay valid. */
 ORLOP_API void orlop_client_free(struct orlop_client *c);
 
-/* Another user, a password that was changed, or a token that you renew: for every request from now
- * on, and for those that wait or are tried again. Watches, leases and locks go on; a watch waits 30
- * seconds for a password that was changed, then ends with the error. Without a user requests are
- * anonymous; only a client of orlop_server_client() has root access then. False: a token that
- * cannot be sent, and nothing has changed. */
+/* Change the user, password or token for all later requests, and for those that are queued or
+ * retried. Watches, leases and locks continue; after a password change on the server, a watch waits
+ * 30 seconds for the new password and then ends with the error. Without a user, requests are
+ * anonymous; only a client from orlop_server_client() then has root access.
+ * orlop_client_set_token() returns false, and changes nothing, if the token cannot be sent in a
+ * header. */
 ORLOP_API void orlop_client_set_user(struct orlop_client *c, const char *user, const char *password);
 ORLOP_API bool orlop_client_set_token(struct orlop_client *c, const char *token);
 
-/* For a loop of your own (`own_loop`): wait until the descriptor is readable or the time is out,
- * then step; functions of yours are called inside. orlop_call() and orlop_next() step by
- * themselves. One thread at a time. The descriptor is -1 in a child after fork(). */
+/* For an external event loop (`own_loop`): wait until the descriptor is readable or the timeout
+ * expires, then call orlop_client_step(), which runs the callbacks. orlop_call() and orlop_next()
+ * step the client themselves. Use from one thread at a time. The descriptor is -1 in a child after
+ * fork(). */
 ORLOP_API int orlop_client_fd(const struct orlop_client *c);
-/* as poll() takes it: -1 is for ever */
+/* in poll()'s form: -1 means no timeout */
 ORLOP_API int orlop_client_timeout_ms(const struct orlop_client *c);
-ORLOP_API void orlop_client_step(struct orlop_client *c); /* does not wait */
+ORLOP_API void orlop_client_step(struct orlop_client *c); /* does not block */
 
-/* Strings in, strings out, in one line each. ORLOP_NOT_FOUND: there is no such key, and *value is
- * NULL, as with every error. A value that holds a zero byte is no string: ORLOP_FAILED_PRECONDITION.
- * Who wants more, also the text of an error, makes a request. */
+/* Convenience functions for C strings. ORLOP_NOT_FOUND: the key does not exist. On any error *value
+ * is NULL. A value that contains a zero byte gives ORLOP_FAILED_PRECONDITION. For options or the
+ * error text, build a request instead. */
 ORLOP_API enum orlop_code orlop_put_str(struct orlop_client *c, const char *key, const char *value);
 ORLOP_API enum orlop_code orlop_get_str(struct orlop_client *c, const char *key, char **value);
 ORLOP_API void orlop_str_free(char *value);
@@ -194,42 +196,43 @@ ORLOP_API void orlop_str_free(char *value);
 /* --- requests --------------------------------------------------------------------------------- */
 
 struct orlop_request;
-ORLOP_API void orlop_request_free(struct orlop_request *r); /* of one that was not run */
+ORLOP_API void orlop_request_free(struct orlop_request *r); /* for a request that was not run */
 
 enum orlop_option {
-    ORLOP_TIMEOUT_MS,   /* any: the deadline, from the moment it is run */
+    ORLOP_TIMEOUT_MS,   /* any: timeout, counted from when it is run */
     ORLOP_PREFIX,       /* get, delete, watch, compare: every key that begins with the key */
     ORLOP_FROM_KEY,     /* the same: every key from the key on */
-    ORLOP_REVISION,     /* get: as of; watch: from, that one included */
-    ORLOP_LIMIT,        /* get: pairs at most */
+    ORLOP_REVISION,     /* get: read at this revision; watch: start at it, inclusive */
+    ORLOP_LIMIT,        /* get: maximum number of pairs */
     ORLOP_SORT,         /* get: enum orlop_sort */
     ORLOP_DESCENDING,   /* get */
-    ORLOP_SERIALIZABLE, /* get: what the asked member has, without asking the others */
+    ORLOP_SERIALIZABLE, /* get: read the member's local data, which may be stale */
     ORLOP_KEYS_ONLY,    /* get */
     ORLOP_COUNT_ONLY,   /* get */
     ORLOP_MIN_MOD_REVISION,
     ORLOP_MAX_MOD_REVISION,
     ORLOP_MIN_CREATE_REVISION,
     ORLOP_MAX_CREATE_REVISION, /* get */
-    ORLOP_LEASE,               /* put: the pair goes when the lease ends */
-    ORLOP_PREV_KV,             /* put, delete, watch: the pairs as they were before */
+    ORLOP_LEASE,               /* put: the key is deleted when this lease expires */
+    ORLOP_PREV_KV,             /* put, delete, watch: return the previous pairs */
     ORLOP_IGNORE_VALUE,
-    ORLOP_IGNORE_LEASE, /* put: keeps the one that is there */
+    ORLOP_IGNORE_LEASE, /* put: keep the current value, or lease */
     ORLOP_NO_PUT,
-    ORLOP_NO_DELETE, /* watch: without these events */
-    /* watch: now and then an answer without events: how far it is; above 1: every so many ms */
+    ORLOP_NO_DELETE, /* watch: filter out these events */
+    /* watch: periodic progress notifications (responses without events); above 1: their interval in
+     * ms */
     ORLOP_PROGRESS,
-    ORLOP_KEYS,     /* lease_ttl: with the keys of the lease */
-    ORLOP_PHYSICAL, /* compact: answers when the space is free */
+    ORLOP_KEYS,     /* lease_ttl: also return the attached keys */
+    ORLOP_PHYSICAL, /* compact: respond only when the space is free */
     ORLOP_LEARNER,  /* member_add */
 };
 enum orlop_sort { ORLOP_BY_KEY = 1, ORLOP_BY_VERSION, ORLOP_BY_CREATE_REVISION, ORLOP_BY_MOD_REVISION, ORLOP_BY_VALUE };
 
 /* Sets an option and returns the request: orlop_call(orlop_with(orlop_get(c, key), ORLOP_PREFIX,
- * 1)). One that the request does not know makes its answer ORLOP_INVALID_ARGUMENT. */
+ * 1)). An option that the request does not support makes it fail with ORLOP_INVALID_ARGUMENT. */
 ORLOP_API struct orlop_request *orlop_with(struct orlop_request *r, enum orlop_option option, int64_t value);
-/* get, delete, watch, compare: the keys from its key up to `end`, without that one. In a
- * transaction, this, ORLOP_PREFIX and ORLOP_FROM_KEY speak of its last comparison. */
+/* get, delete, watch, compare: the range from the request's key up to `end`, exclusive. On a
+ * transaction, this function, ORLOP_PREFIX and ORLOP_FROM_KEY apply to its last comparison. */
 ORLOP_API struct orlop_request *orlop_until(struct orlop_request *r, struct orlop_bytes end);
 
 ORLOP_API struct orlop_request *orlop_get(struct orlop_client *c, struct orlop_bytes key);
@@ -241,19 +244,20 @@ struct orlop_kv {
     struct orlop_bytes key, value;
     int64_t create_revision, mod_revision, version, lease;
 };
-/* Puts all of them, many at a time, and those of one key one after the other; key, value and lease
- * are read. A put that fails stops the later ones of its key only. orlop_count() says how many are
- * done, orlop_kvs() holds those that are not, or may not be, as they were given, and orlop_names()
- * why not, one text for each. The code and the text are the first one's. */
+/* Puts all pairs, many concurrently; puts of the same key are sent in order. Only key, value and
+ * lease are read. A failed put stops only the later puts of the same key. In the reply,
+ * orlop_count() is the number of successful puts, orlop_kvs() lists the pairs that failed or may
+ * have failed, and orlop_names() has one error text for each of them. The reply's code and text are
+ * those of the first failure. */
 ORLOP_API struct orlop_request *orlop_put_all(struct orlop_client *c, const struct orlop_kv *pairs, size_t count);
 
-/* A transaction: when every comparison holds, the `then` requests are done, else the `else` ones,
- * all or none of them. They are get, put, delete and txn. */
+/* A transaction: if every comparison is true, the `then` requests are executed, otherwise the
+ * `else` requests, atomically. They may be get, put, delete and txn requests. */
 ORLOP_API struct orlop_request *orlop_txn(struct orlop_client *c);
 enum orlop_target { ORLOP_VERSION_OF, ORLOP_CREATE_REVISION_OF, ORLOP_MOD_REVISION_OF, ORLOP_VALUE_OF, ORLOP_LEASE_OF };
 enum orlop_relation { ORLOP_EQUAL, ORLOP_GREATER, ORLOP_LESS, ORLOP_NOT_EQUAL };
-/* Version 0 means that there is no such key. `end`: empty for one key, or as of orlop_until(). All
- * return `txn`. */
+/* Version 0 means that the key does not exist. `end`: empty for one key, or a range end as in
+ * orlop_until(). All four functions return `txn`. */
 ORLOP_API struct orlop_request *orlop_txn_if(struct orlop_request *txn, struct orlop_bytes key, struct orlop_bytes end,
                                              enum orlop_target target, enum orlop_relation relation, int64_t number);
 ORLOP_API struct orlop_request *orlop_txn_if_value(struct orlop_request *txn, struct orlop_bytes key,
@@ -262,52 +266,53 @@ ORLOP_API struct orlop_request *orlop_txn_if_value(struct orlop_request *txn, st
 ORLOP_API struct orlop_request *orlop_txn_then(struct orlop_request *txn, struct orlop_request *r);
 ORLOP_API struct orlop_request *orlop_txn_else(struct orlop_request *txn, struct orlop_request *r);
 
-/* Streams; see orlop_open(). A watch goes on by itself on another member, without losing or
- * doubling an event; all events of one revision come in one answer. When its next revision was
- * compacted it ends with ORLOP_OUT_OF_RANGE and ORLOP_COMPACT_REVISION says from where one can go
- * on. It also ends with ORLOP_OUT_OF_RANGE when it finds, after reconnecting, that the store was
- * restored or replaced.
+/* A watch is a stream; see orlop_open(). It resumes automatically on another member without losing
+ * or repeating events. All events of one revision arrive in one response. If its next revision has
+ * been compacted, it ends with ORLOP_OUT_OF_RANGE, and ORLOP_COMPACT_REVISION is the oldest
+ * revision from which a new watch can start. It also ends with ORLOP_OUT_OF_RANGE if it finds,
+ * after reconnecting, that the store was restored or replaced.
  *
  * Without ORLOP_REVISION it starts when the server has created it. Later writes of the same client
  * wait for that. To see the writes of other clients from a known moment, call orlop_wait_ready(). */
 ORLOP_API struct orlop_request *orlop_watch(struct orlop_client *c, struct orlop_bytes key);
 
-/* Keys that are kept in memory and always current: read, then watched, and read again when the watch
- * was overtaken by a compaction or lost its connection. Use ORLOP_PREFIX and the like. Answers say with orlop_events() what
- * has changed since the one before, the first time everything, also what went while nobody could
- * look; who reads slowly gets the changes of several revisions as one, each key once, with what was
- * there before. Every answer also is a view: see orlop_view(). ORLOP_TIMEOUT_MS is for the first
- * one. */
+/* A watch cache: the keys are read into memory, then watched, and read again if the watch falls
+ * behind a compaction or loses its connection. Select the range with ORLOP_PREFIX or a similar
+ * option. In each response, orlop_events() lists the changes since the previous response, including
+ * deletions missed while disconnected; the first response lists all keys. A slow reader gets the
+ * changes of several revisions merged, each key once, with its previous pair. Every response is
+ * also a view: see orlop_view(). ORLOP_TIMEOUT_MS applies to the first response. */
 ORLOP_API struct orlop_request *orlop_follow(struct orlop_client *c, struct orlop_bytes key);
 
-/* Leases. `ttl` in seconds; id 0: the server chooses. orlop_lease_keep() is a stream that renews it
- * as long as it is open, answers each time, and ends with ORLOP_NOT_FOUND when the lease is
- * gone. */
+/* Leases. `ttl` is in seconds; with id 0 the server chooses the ID. orlop_lease_keep() is a stream
+ * that renews the lease while it is open. It yields a response for each renewal, and ends with
+ * ORLOP_NOT_FOUND when the lease has expired or been revoked. */
 ORLOP_API struct orlop_request *orlop_lease_grant(struct orlop_client *c, int64_t ttl, int64_t id);
 ORLOP_API struct orlop_request *orlop_lease_revoke(struct orlop_client *c, int64_t id);
 ORLOP_API struct orlop_request *orlop_lease_keep(struct orlop_client *c, int64_t id);
 ORLOP_API struct orlop_request *orlop_lease_ttl(struct orlop_client *c, int64_t id);
-/* One pair for each, of which only `lease` is set. */
+/* Lists the leases: one pair per lease, in which only `lease` is set. */
 ORLOP_API struct orlop_request *orlop_leases(struct orlop_client *c);
 
-/* A lease that lives as long as this stream. The first answer has its ORLOP_LEASE_ID. The next one is
- * the last: the lease is lost, or may be, and with it what it stood for. orlop_close() revokes it. */
+/* A session: a lease that is kept alive while this stream is open. The first response has its
+ * ORLOP_LEASE_ID. The next response is the last: the lease is lost, or may be, and with it any lock
+ * or leadership that depends on it. orlop_close() revokes the lease. */
 ORLOP_API struct orlop_request *orlop_session(struct orlop_client *c, int64_t ttl);
 
-/* Locks and elections, made of a lease and a transaction as etcd's own clients make them, so that
- * they exclude each other. The answer comes when the lock is held, or the election won; its first
- * pair is the key that stands for it. Delete that key, or let the lease end, to give it up. Closing
- * the stream, or running out of time, before the answer was taken gives it up, too. orlop_leader()
- * answers with the leader's pair, and as a stream with every next one.
+/* Locks and elections use a lease and a transaction in the same way as etcd's own clients, and are
+ * compatible with them. The response arrives when the lock is acquired or the election is won; its
+ * first pair is the ownership key. To release, delete that key or let the lease expire. Closing the
+ * stream, or a timeout, before the response was read also releases it. orlop_leader() returns the
+ * leader's pair and, as a stream, each later one.
  *
- * The lease identifies the holder, so lease 0 is refused, and callers that share a lease share the
+ * The lease identifies the holder, so lease 0 is rejected, and callers that share a lease share the
  * lock. A waiter whose lease expires or is revoked gets ORLOP_NOT_FOUND. */
 ORLOP_API struct orlop_request *orlop_lock(struct orlop_client *c, struct orlop_bytes name, int64_t lease);
 ORLOP_API struct orlop_request *orlop_campaign(struct orlop_client *c, struct orlop_bytes name, int64_t lease,
                                                struct orlop_bytes value);
 ORLOP_API struct orlop_request *orlop_leader(struct orlop_client *c, struct orlop_bytes name);
 
-/* The cluster. `urls` separated by commas. */
+/* Cluster membership. `peer_urls` is comma-separated. */
 ORLOP_API struct orlop_request *orlop_members(struct orlop_client *c);
 ORLOP_API struct orlop_request *orlop_member_add(struct orlop_client *c, const char *peer_urls);
 ORLOP_API struct orlop_request *orlop_member_remove(struct orlop_client *c, uint64_t id);
@@ -315,12 +320,12 @@ ORLOP_API struct orlop_request *orlop_member_update(struct orlop_client *c, uint
 ORLOP_API struct orlop_request *orlop_member_promote(struct orlop_client *c, uint64_t id);
 ORLOP_API struct orlop_request *orlop_move_leader(struct orlop_client *c, uint64_t id);
 
-/* Users, and roles: what they may do. Once authentication is on, for which there must be a user
- * root with the role root, only he may change any of it. orlop_auth_status() answers with two
- * numbers, lists and orlop_user_get() (the roles of a user) with orlop_names(), orlop_role_get()
- * with orlop_permissions(). `password` NULL: who has none can log in by a certificate only. A
- * permission is for a key, or for more with ORLOP_PREFIX, ORLOP_FROM_KEY or orlop_until(), and is
- * revoked as it was granted. */
+/* Users and roles. Enabling authentication requires a user root with the role root; after that,
+ * changes require the root role. Read the reply of orlop_auth_status() with orlop_number(), those
+ * of the lists and of orlop_user_get() (the user's roles) with orlop_names(), and that of
+ * orlop_role_get() with orlop_permissions(). A user added with a NULL `password` can log in only
+ * with a certificate. A permission covers one key, or a range with ORLOP_PREFIX, ORLOP_FROM_KEY or
+ * orlop_until(); revoke it with the same key and range. */
 enum orlop_right { ORLOP_READ, ORLOP_WRITE, ORLOP_READ_WRITE };
 ORLOP_API struct orlop_request *orlop_auth_enable(struct orlop_client *c);
 ORLOP_API struct orlop_request *orlop_auth_disable(struct orlop_client *c);
@@ -340,96 +345,98 @@ ORLOP_API struct orlop_request *orlop_role_grant(struct orlop_client *c, const c
                                                  struct orlop_bytes key);
 ORLOP_API struct orlop_request *orlop_role_revoke(struct orlop_client *c, const char *role, struct orlop_bytes key);
 
-/* The member that the client is connected to. A snapshot is a stream of the pieces of an etcd
- * backup file, see orlop_chunk(). */
+/* These go to the member that the client is connected to. A snapshot is a stream of the chunks of
+ * an etcd snapshot file; see orlop_chunk(). */
 ORLOP_API struct orlop_request *orlop_status(struct orlop_client *c);
 ORLOP_API struct orlop_request *orlop_snapshot(struct orlop_client *c);
 
-/* Any other call of etcd's API: its path ("/etcdserverpb.Maintenance/HashKV") and the encoded
- * message. */
+/* Any other RPC of etcd's API, given its path ("/etcdserverpb.Maintenance/HashKV") and the encoded
+ * protobuf message. */
 ORLOP_API struct orlop_request *orlop_raw(struct orlop_client *c, const char *path, struct orlop_bytes message);
 
-/* --- running them ----------------------------------------------------------------------------- */
+/* --- running requests ------------------------------------------------------------------------- */
 
 struct orlop_reply;
 struct orlop_stream;
 
-/* The first answer; never NULL. */
+/* Runs the request and blocks until its first response. Never returns NULL. */
 ORLOP_API struct orlop_reply *orlop_call(struct orlop_request *r);
-/* orlop_call() for a caller that must handle signals while it waits. NULL: there is no answer after
- * `wait_ms`, and the request continues as `*pending`: read it with orlop_read(), then close it. */
+/* Like orlop_call(), for a caller that must handle signals while it waits. Returns NULL if there is
+ * no response after `wait_ms`. The request then continues as `*pending`: read it with orlop_read(),
+ * then close it. */
 ORLOP_API struct orlop_reply *orlop_try_call(struct orlop_request *r, int64_t wait_ms, struct orlop_stream **pending);
 
-/* Runs it without waiting. With `each`, every answer is given to it (it owns the reply); without,
- * orlop_next() waits for them. The last one is the only one whose orlop_code() is not ORLOP_OK, or
- * the only one of a request with one answer; a list that is complete ends with orlop_more() false.
- * A get as a stream comes in pages, all of one revision, and holds few at a time. Who reads slowly
- * makes the server wait. */
+/* Runs the request without blocking. With a callback `each`, every response is passed to it, and it
+ * owns the reply; without one, read the responses with orlop_next(). A response whose orlop_code()
+ * is not ORLOP_OK is the last, as is the only response of a unary request; a complete list ends
+ * with orlop_more() false. A streamed get arrives in pages, all at the same revision, and buffers
+ * only a few. A slow reader applies backpressure to the server. */
 ORLOP_API struct orlop_stream *orlop_open(struct orlop_request *r, void (*each)(void *ctx, struct orlop_reply *reply),
                                           void *ctx);
-/* NULL: nothing came within `timeout_ms` (-1: waits for ever), or the last answer was given
- * already. */
+/* Returns the next response, or NULL if none arrived within `timeout_ms` (-1: no timeout) or the
+ * last response has already been returned. */
 ORLOP_API struct orlop_reply *orlop_next(struct orlop_stream *s, int64_t timeout_ms);
 /* Like orlop_next(), but a stream that ended with an error returns that error every time. */
 ORLOP_API struct orlop_reply *orlop_read(struct orlop_stream *s, int64_t timeout_ms);
-/* Waits until a watch is certain to report every later write, or has ended: its next answer is then
- * the error. False: neither happened within `timeout_ms` (-1: waits for ever). True at once for
- * other streams. */
+/* Blocks until a watch is certain to report every later write, or has ended; its next response is
+ * then the error. Returns false if neither happened within `timeout_ms` (-1: no timeout). Returns
+ * true immediately for other streams. */
 ORLOP_API bool orlop_wait_ready(struct orlop_stream *s, int64_t timeout_ms);
-/* Backpressure for a stream with `each`: the function is not called while the stream is paused. */
+/* Backpressure for a stream with `each`: the callback is not called while the stream is paused. */
 ORLOP_API void orlop_pause(struct orlop_stream *s, bool paused);
-/* Asks the server of a watch how far it is: an answer without events says so, also without
- * ORLOP_PROGRESS. */
+/* Requests a progress notification for a watch: a response without events. ORLOP_PROGRESS is not
+ * required. */
 ORLOP_API void orlop_progress(struct orlop_stream *watch);
-/* What a followed range holds, as of one revision, which is ORLOP_HEADER_REVISION: `revision` or a
- * later one, such as that of a write of yours; 0: whatever is there. Waits for it: then
- * ORLOP_DEADLINE_EXCEEDED. After a lost connection, any revision but 0 waits until the range was read
- * again. By any thread, and never NULL. A view does not change, and nothing is copied for it: see
- * orlop_find(), orlop_kvs() and orlop_count(). */
+/* Returns the contents of a watch cache at one revision (ORLOP_HEADER_REVISION). That revision is
+ * at least `revision`, for example the revision of the caller's last write; 0 accepts any, even
+ * stale data. Blocks until the cache has caught up, or fails with ORLOP_DEADLINE_EXCEEDED. After a
+ * lost connection, any revision but 0 waits until the range has been read again. Thread-safe; never
+ * returns NULL. A view is immutable and copies no data: read it with orlop_find(), orlop_kvs() and
+ * orlop_count(). */
 ORLOP_API struct orlop_reply *orlop_view(struct orlop_stream *follow, int64_t revision, int64_t timeout_ms);
-/* Ends the stream, drops its unread answers and wakes the threads that wait for it: its last answer
- * is ORLOP_CANCELLED. A session's lease is revoked. By any thread. */
+/* Ends the stream, drops its unread responses and wakes the threads that wait for it: its last
+ * response is ORLOP_CANCELLED. A session's lease is revoked. Thread-safe. */
 ORLOP_API void orlop_cancel(struct orlop_stream *s);
 /* Lets the stream outlive its client: orlop_client_free() ends it, but only orlop_close() frees it.
  * Returns `s`. */
 ORLOP_API struct orlop_stream *orlop_retain(struct orlop_stream *s);
-/* Cancels it if it is still running, and frees it. `each` is not called any more once this returns, except from
- * inside `each` itself. */
+/* Cancels the stream if it is still running, and frees it. `each` is not called after this returns.
+ * May be called from inside `each`. */
 ORLOP_API void orlop_close(struct orlop_stream *s);
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- responses -------------------------------------------------------------------------------- */
 
 ORLOP_API void orlop_reply_free(struct orlop_reply *r);
 ORLOP_API enum orlop_code orlop_code(const struct orlop_reply *r);
 ORLOP_API const char *
-/* of an error, for people and for comparison with etcd's; "" */
+/* the error message, identical to etcd's for etcd's errors; "" on success */
 orlop_text(const struct orlop_reply *r);
 
-/* get, leader: what was found. put, delete with ORLOP_PREV_KV: what was there. lock, campaign: the
- * key that stands for it. */
+/* get, leader: the pairs found. put, delete with ORLOP_PREV_KV: the previous pairs. lock, campaign:
+ * the ownership key. */
 ORLOP_API const struct orlop_kv *orlop_kvs(const struct orlop_reply *r, size_t *count);
-/* The pair of one key among them; NULL: it is not there. */
+/* Finds one key among those pairs; NULL if it is absent. */
 ORLOP_API const struct orlop_kv *orlop_find(const struct orlop_reply *r, struct orlop_bytes key);
-/* get: keys in the whole range; delete: deleted ones */
+/* get: the number of keys in the whole range; delete: the number of deleted keys */
 ORLOP_API int64_t orlop_count(const struct orlop_reply *r);
-/* get: there are keys behind the last pair; as a stream: more answers come. */
+/* get: more keys follow the last pair; on a stream: more responses follow. */
 ORLOP_API bool orlop_more(const struct orlop_reply *r);
 
 enum orlop_event_type { ORLOP_PUT, ORLOP_DELETE };
 struct orlop_event {
     enum orlop_event_type type;
-    struct orlop_kv kv;   /* of a deletion: key and mod_revision */
-    struct orlop_kv prev; /* with ORLOP_PREV_KV; its version is 0 when there was none */
+    struct orlop_kv kv;   /* for a deletion, only key and mod_revision */
+    struct orlop_kv prev; /* with ORLOP_PREV_KV; version 0 if the key did not exist */
 };
-/* watch; in order */
+/* watch: the events, in order */
 ORLOP_API const struct orlop_event *orlop_events(const struct orlop_reply *r, size_t *count);
 
-ORLOP_API bool orlop_succeeded(const struct orlop_reply *r); /* txn: the comparisons held */
-/* txn: the answer to its request number `i`, borrowed; NULL: there is none. */
+ORLOP_API bool orlop_succeeded(const struct orlop_reply *r); /* txn: all comparisons were true */
+/* txn: the response to its request number `i`, borrowed; NULL if there is none. */
 ORLOP_API const struct orlop_reply *orlop_answer(const struct orlop_reply *r, size_t i);
 
 enum orlop_number {
-    /* the store's revision when it was answered; what a watch may go on from is one more */
+    /* the store's revision at the time of the response; a watch can resume from this plus one */
     ORLOP_HEADER_REVISION,
     ORLOP_CLUSTER_ID,
     ORLOP_MEMBER_ID,
@@ -446,7 +453,7 @@ enum orlop_number {
     ORLOP_AUTH_ENABLED,
     ORLOP_AUTH_REVISION, /* auth_status */
 };
-/* 0 where the answer has no such number. Ids are unsigned: cast them. */
+/* Returns 0 if the response has no such number. IDs are unsigned: cast them. */
 ORLOP_API int64_t orlop_number(const struct orlop_reply *r, enum orlop_number which);
 ORLOP_API struct orlop_bytes orlop_chunk(const struct orlop_reply *r); /* snapshot */
 
@@ -459,57 +466,55 @@ struct orlop_member {
 };
 ORLOP_API const struct orlop_member *orlop_member_list(const struct orlop_reply *r, size_t *count);
 
-/* users, roles: all of them; user_get: his roles. */
+/* users, roles: all names; user_get: the user's roles. */
 ORLOP_API const char *const *orlop_names(const struct orlop_reply *r, size_t *count);
 struct orlop_permission {
     enum orlop_right right;
-    struct orlop_bytes key, end; /* `end` empty: the key alone; one byte 0: all from the key on */
+    struct orlop_bytes key, end; /* `end` empty: one key; a single zero byte: all keys from `key` on */
 };
 /* role_get */
 ORLOP_API const struct orlop_permission *orlop_permissions(const struct orlop_reply *r, size_t *count);
 
-/* The whole answer as it came, for fields that have no function here. */
+/* The raw protobuf response, for fields that have no accessor. */
 ORLOP_API struct orlop_bytes orlop_message(const struct orlop_reply *r);
 
-/* --- a member inside your program ------------------------------------------------------------- */
+/* --- embedded server -------------------------------------------------------------------------- */
 
 struct orlop_server;
 
 struct orlop_server_options {
     size_t struct_size;
-    /* Where it keeps its data, whatever --data-dir says; made if missing. What a stopped etcd left
-     * there is taken over, and kept as `member.etcd` in it. NULL: there, or without that flag in a
-     * temporary one, removed when it stops. */
+    /* The data directory, created if missing; overrides --data-dir. A stopped etcd's data in it is
+     * imported, and etcd's files are kept there as `member.etcd`. NULL: --data-dir, or without that
+     * flag a temporary directory that is removed when the server stops. */
     const char *data_dir;
-    /* etcd's flags, "--name=a", ending with NULL; they say everything else. Without
-     * --listen-client-urls nobody outside the process can connect, without --listen-peer-urls it is
-     * a cluster of one. */
+    /* etcd's flags, such as "--name=a", in a NULL-terminated array. Without --listen-client-urls no
+     * other process can connect; without --listen-peer-urls it is a single-member cluster. */
     const char *const *flags;
     const struct orlop_allocator *allocator; /* copied; NULL: malloc */
-    orlop_log_fn *log;                       /* NULL: as the flags say, stderr by default */
-    /* The member cannot go on (a failed sync, damaged data): it has stopped acknowledging anything.
-     * On its own thread; stop it from another one. */
+    orlop_log_fn *log;                       /* NULL: as set by the flags, stderr by default */
+    /* Called on a fatal error (a failed fsync, corrupt data); the member then acknowledges nothing
+     * more. Runs on the member's own thread: stop the server from another thread. */
     void (*failed)(void *ctx, const char *why);
-    void *ctx; /* of log and failed */
+    void *ctx; /* passed to log and failed */
 };
 #define ORLOP_SERVER_OPTIONS .struct_size = sizeof(struct orlop_server_options)
 
-/* Starts a member on threads of its own and waits until it serves, or, when it needs others to do
- * so, until it is up. On error returns NULL and `why` (if not NULL) says what to do. Several may
- * run in one process. */
+/* Starts a member on its own threads. Blocks until it serves requests or, if it needs other members
+ * for a quorum, until it is running. On error returns NULL and writes the reason to `why` (if not
+ * NULL). Several servers may run in one process. */
 ORLOP_API struct orlop_server *orlop_server_start(const struct orlop_server_options *options, char *why,
                                                   size_t why_size);
-/* A client of this member without a socket. It is shut down when the server is. Whoever holds the
- * member is its master: also with authentication on, such a client may do everything. */
+/* Returns an in-process client, which uses no socket. It is shut down with the server. It has root
+ * access, even with authentication enabled. */
 ORLOP_API struct orlop_client *orlop_server_client(struct orlop_server *s);
-/* The same for a part of your program that may do what its user may, and no more: `user` and
- * `password`, or `token`, stand in the options. Those that speak of endpoints and connections are
- * refused. */
+/* Returns an in-process client that has only one user's permissions. Set `user` and `password`, or
+ * `token`, in the options. Endpoint and connection options are rejected. */
 ORLOP_API struct orlop_client *orlop_server_client_as(struct orlop_server *s, const struct orlop_options *options);
-/* Shuts its clients down, transfers leadership, syncs and closes the data directory. Everything
- * acknowledged is on disk with or without it. */
+/* Shuts the server's clients down, transfers leadership, syncs and closes the data directory.
+ * Acknowledged writes are durable whether or not this is called. */
 ORLOP_API void orlop_server_shutdown(struct orlop_server *s);
-/* Shuts it down and frees it. Its clients remain to be freed. */
+/* Shuts the server down and frees it. Its clients must still be freed. */
 ORLOP_API void orlop_server_stop(struct orlop_server *s);
 
 #ifdef __cplusplus

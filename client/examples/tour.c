@@ -94,15 +94,15 @@ static void streams(struct orlop_client *c)
     struct orlop_reply *r;
     size_t bytes = 0;
 
-    orlop_wait_ready(watch, -1); /* it has every write from here on */
+    orlop_wait_ready(watch, -1); /* it reports every later write */
     orlop_pause(called, true);
     orlop_progress(watch);
-    orlop_reply_free(orlop_next(watch, -1)); /* how far the server is */
+    orlop_reply_free(orlop_next(watch, -1)); /* the progress notification */
     r = orlop_view(all, 0, -1);
     printf("%d keys in memory\n", (int)orlop_count(r));
     orlop_reply_free(r);
     while ((r = orlop_next(backup, -1)) != NULL) {
-        bytes += orlop_chunk(r).len; /* to a file */
+        bytes += orlop_chunk(r).len; /* write it to a file */
         orlop_reply_free(r);
     }
     printf("%s\n", bytes > 0 ? "a backup" : "no backup");
