@@ -23,7 +23,7 @@ liborlop_static = custom_target('liborlop.a', output: 'liborlop.a', build_by_def
     input: [liborlop_parts, client_lib, proto_lib, pb_lib, base_lib], command: [files('bundle'), '@OUTPUT@', '@INPUT@'])
 
 install_headers('orlop.h', 'cpp/orlop.hpp')
-import('pkgconfig').generate(liborlop, name: 'orlop', description: 'Client of etcd v3 clusters',
+import('pkgconfig').generate(liborlop, name: 'orlop', description: 'etcd v3 client and embedded server',
     requires_private: ['libnghttp2', 'libssl', 'libcrypto', 'libprotobuf-c'], libraries_private: ['-lpthread'])
 
 # For CMake's find_package(orlop).
