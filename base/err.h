@@ -12,26 +12,26 @@
     X(OK, "ok")                                                                                                        \
     X(ERR_IO, "input/output error")                                                                                    \
     X(ERR_NO_SPACE, "no space left on device")                                                                         \
-    X(ERR_NO_SPACE_LATE, "no space left on device, or a quota is reached, for what was written already")               \
+    X(ERR_NO_SPACE_LATE, "no space left on device (or disk quota exceeded) while syncing written data")                \
     X(ERR_DENIED, "permission denied")                                                                                 \
     X(ERR_READ_ONLY, "read-only file system")                                                                          \
     X(ERR_IS_DIRECTORY, "is a directory")                                                                              \
     X(ERR_NOT_DIRECTORY, "not a directory")                                                                            \
     X(ERR_NOT_REGULAR, "not a regular file")                                                                           \
     X(ERR_TOO_MANY_FILES, "too many open files")                                                                       \
-    X(ERR_CORRUPT, "stored data is damaged")                                                                           \
-    X(ERR_VERSION, "stored data is from an unknown format version")                                                    \
+    X(ERR_CORRUPT, "stored data is corrupt")                                                                           \
+    X(ERR_VERSION, "stored data has an unknown format version")                                                        \
     X(ERR_LOCKED, "in use by another process")                                                                         \
     X(ERR_NOT_FOUND, "not found")                                                                                      \
-    X(ERR_EXISTS, "exists already")                                                                                    \
-    X(ERR_MALFORMED, "malformed bytes")                                                                                \
+    X(ERR_EXISTS, "already exists")                                                                                    \
+    X(ERR_MALFORMED, "malformed data")                                                                                 \
     X(ERR_TOO_LARGE, "too large")                                                                                      \
     X(ERR_COMPACTED, "required revision has been compacted")                                                           \
     X(ERR_FUTURE_REV, "required revision is a future revision")                                                        \
     X(ERR_LEASE_NOT_FOUND, "lease not found")                                                                          \
-    X(ERR_BUSY, "over the limit")                                                                                      \
+    X(ERR_BUSY, "limit exceeded")                                                                                      \
     X(ERR_STOPPED, "stopped")                                                                                          \
-    X(ERR_CONFIG, "bad configuration")
+    X(ERR_CONFIG, "invalid configuration")
 
 typedef enum {
 #define ERR_ENUM(name, text) name,

@@ -210,7 +210,7 @@ err_t failpoint_set_list(const char *list, char *report, size_t report_size)
         }
         if (err != OK) {
             snprintf(report, report_size, "%.*s: %s", (int)len, list,
-                     err == ERR_NOT_FOUND ? "there is no such point" : "not of the form name=term");
+                     err == ERR_NOT_FOUND ? "no such failpoint" : "expected name=term");
             return err;
         }
         list += len + (list[len] == ';');

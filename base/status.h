@@ -79,7 +79,7 @@
     X(STATUS_AUTH_PASSWORD_TOO_LONG, 2, "bcrypt: password length exceeds 72 bytes")                                    \
     X(STATUS_AUTH_ZERO_BYTE, 3, "orlop: a name or a password holds a zero byte")                                       \
     X(STATUS_AUTH_OLD_MEMBER, 9,                                                                                       \
-      "orlop: a member of the cluster runs a version without users and roles; update it first")                        \
+      "orlop: a member of the cluster runs a version without users and roles; upgrade it first")                       \
     X(STATUS_DOWNGRADE_BAD_FORMAT, 3, "etcdserver: wrong downgrade target version format")                             \
     X(STATUS_DOWNGRADE_BAD_TARGET, 3, "etcdserver: invalid downgrade target version")                                  \
     X(STATUS_DOWNGRADE_NO_VERSION, 9, "etcdserver: cluster version not found during downgrade")                        \
@@ -93,7 +93,7 @@
       "orlop: this lease has too many keys to expire within --memory-budget; use another lease or raise the budget")   \
     X(STATUS_KEY_TOO_LONG, 8,                                                                                          \
       "orlop: this key is too long for the member's --memory-budget; use a shorter key or raise the budget")           \
-    X(STATUS_STORAGE, 13, "orlop: the storage of this member failed; its log says why")                                \
+    X(STATUS_STORAGE, 13, "orlop: the storage of this member failed; see its log for the cause")                       \
     X(STATUS_NO_DISK_SPACE, 8, "orlop: no space left on the disk of this member; writes wait until some is free")
 
 enum status {

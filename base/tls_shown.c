@@ -38,7 +38,7 @@ err_t tls_show(SSL_CTX *ssl, const char *cert_file, const char *key_file, char *
     }
     err = trust_read_key(key_file, report, report_size, &key);
     if (err == OK && (SSL_CTX_use_PrivateKey(ssl, key) != 1 || SSL_CTX_check_private_key(ssl) != 1)) {
-        snprintf(report, report_size, "the key %s does not belong to the certificate %s", key_file, cert_file);
+        snprintf(report, report_size, "the key %s does not match the certificate %s", key_file, cert_file);
         err = ERR_CONFIG;
     }
     EVP_PKEY_free(key);

@@ -60,7 +60,7 @@ static err_t add_block(X509_STORE *store, const char *file, const char *kind, co
     ERR_clear_error();
     if (added)
         return OK;
-    snprintf(why, sizeof why, "its block \"%.60s\" is no certificate", kind);
+    snprintf(why, sizeof why, "its PEM block \"%.60s\" is not a certificate", kind);
     return complain(report, size, file, why);
 }
 
@@ -87,10 +87,10 @@ static err_t add_blocks(X509_STORE *store, const char *file, BIO *in, char *repo
         e = ERR_peek_last_error();
         if (ERR_GET_LIB(e) != ERR_LIB_PEM || ERR_GET_REASON(e) == PEM_R_NO_START_LINE)
             break;
-        snprintf(why, sizeof why, "a block in it is damaged: %s", trust_take_reason());
+        snprintf(why, sizeof why, "a PEM block is corrupt: %s", trust_take_reason());
     }
     if (err == OK && count == 0)
-        return complain(report, size, file, why[0] != '\0' ? why : "there is no certificate in it");
+        return complain(report, size, file, why[0] != '\0' ? why : "the file contains no certificate");
     ERR_clear_error();
     if (err == OK && why[0] != '\0')
         (void)complain(report, size, file, why);
@@ -464,7 +464,7 @@ err_t trust_read_key(const char *file, char *report, size_t report_size, EVP_PKE
     BIO *in;
     EVP_PKEY *key = NULL;
     bool asked = false;
-    const char *why = "there is no private key in it, or it is damaged";
+    const char *why = "the file contains no private key, or the key is corrupt";
 
     ERR_clear_error();
     in = BIO_new_file(file, "r");
@@ -475,7 +475,7 @@ err_t trust_read_key(const char *file, char *report, size_t report_size, EVP_PKE
     BIO_free(in);
     ERR_clear_error();
     if (asked)
-        why = "it has a passphrase, and nobody is asked for it: store the key without one";
+        why = "the key is protected by a passphrase, which is not supported: store the key without one";
     if (key == NULL) {
         snprintf(report, report_size, "cannot load key %s: %s", file, why);
         return ERR_CONFIG;
@@ -492,14 +492,13 @@ const char *trust_take_reason(void)
     const char *text = ERR_SYSTEM_ERROR(e) ? strerror(ERR_GET_REASON(e)) : ERR_reason_error_string(e);
 
     if (ERR_GET_LIB(e) == ERR_LIB_PEM && ERR_GET_REASON(e) == PEM_R_NO_START_LINE)
-        text = "there is nothing of the kind in it";
+        text = "the file contains no PEM block of the expected type";
     ERR_clear_error();
-    return text == NULL ? "no reason given" : text;
+    return text == NULL ? "unknown reason" : text;
 }
 
 const char *trust_refusal_text(long verify_result)
 {
-    return verify_result == X509_V_ERR_APPLICATION_VERIFICATION
-               ? "its key or its serial number is of a kind that is not taken"
-               : X509_verify_cert_error_string(verify_result);
+    return verify_result == X509_V_ERR_APPLICATION_VERIFICATION ? "its key type or serial number is not supported"
+                                                                : X509_verify_cert_error_string(verify_result);
 }

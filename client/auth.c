@@ -17,7 +17,7 @@ static void give_up_waiting(struct client_timer *t)
     struct orlop_stream *s = LIST_ENTRY(t, struct orlop_stream, timer);
 
     list_remove(&s->waits_for_token);
-    run_end(s, reply_error(ORLOP_UNAVAILABLE, BYTES_LIT("not sent: nobody answered the user and password in time")));
+    run_end(s, reply_error(ORLOP_UNAVAILABLE, BYTES_LIT("not sent: authentication timed out")));
 }
 
 /* They go on, or end as the login did: nothing of theirs was sent. */

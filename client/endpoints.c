@@ -167,7 +167,7 @@ static void waited_long(struct client_timer *t)
     char text[300];
 
     e->absent = false;
-    snprintf(text, sizeof text, "%s: no connection in time", n->endpoint->url);
+    snprintf(text, sizeof text, "%s: connection timed out", n->endpoint->url);
     note(e, GRPC_UNAVAILABLE, text);
     n->endpoint->bad = n->address;
     list_remove(&n->link);
@@ -308,7 +308,7 @@ static void next_due(struct client_timer *t)
         if (e->list[i].lookup == NULL)
             continue;
         client_lookup_cancel(e->list[i].lookup);
-        found(&e->list[i], NULL, 0, "no name server answers");
+        found(&e->list[i], NULL, 0, "no DNS server responded");
         return;
     }
     go_on(e);

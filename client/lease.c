@@ -52,7 +52,7 @@ static void end_lost(struct orlop_stream *s)
     struct buf text = {0};
     struct orlop_reply *reply;
 
-    buf_append_str(&text, "the lease has ended: no member renewed it in time");
+    buf_append_str(&text, "the lease has expired: no member renewed it in time");
     if (r->obstacle.len > 0)
         buf_append_str(&text, ": ");
     buf_append_bytes(&text, buf_bytes(&r->obstacle));
@@ -76,7 +76,7 @@ static void end_unasked(struct client_timer *t)
     struct renewal *r = s->state;
 
     buf_clear(&r->obstacle);
-    buf_append_str(&r->obstacle, "nobody answered the user and password");
+    buf_append_str(&r->obstacle, "no response to the authentication request");
     end_lost(s);
 }
 

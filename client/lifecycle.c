@@ -48,7 +48,7 @@ static struct orlop_client *handle_new(const struct orlop_options *o)
     c->loop = client_loop_new();
     client_loop_share(c->loop, &c->lock);
     if (client_loop_is_deaf(c->loop)) {
-        buf_append_str(&c->wrong, "the program had no file descriptors left for the client");
+        buf_append_str(&c->wrong, "cannot create the client: the process is out of file descriptors");
         c->wrong_code = ORLOP_RESOURCE_EXHAUSTED;
     }
     c->own_loop = o->own_loop;

@@ -84,7 +84,7 @@ static struct orlop_stream *await_deletion(struct orlop_stream *s, struct orlop_
 
 static struct orlop_reply *incomplete(void)
 {
-    return reply_error(ORLOP_INTERNAL, BYTES_LIT("the answer to the transaction is not complete"));
+    return reply_error(ORLOP_INTERNAL, BYTES_LIT("the transaction response is incomplete"));
 }
 
 static void looked(void *ctx, struct orlop_stream *part, struct orlop_reply *reply)

@@ -21,14 +21,14 @@ void options_read(void *own, size_t own_size, const void *given, const char *mac
     if (given != NULL)
         memcpy(&size, given, sizeof size);
     if (size <= sizeof size || size > STRUCT_BYTES_MAX) {
-        buf_printf(wrong, "the options do not begin with %s, which says their size: {%s, ...}", macro, macro);
+        buf_printf(wrong, "the options must begin with %s, which gives their size: {%s, ...}", macro, macro);
         return;
     }
     memcpy(own, given, size < own_size ? size : own_size);
     for (size_t i = own_size; i < size && wrong->len == 0; i++) {
         if (bytes[i] != 0)
             buf_append_str(wrong, "the program sets an option that liborlop " ORLOP_VERSION
-                                  " does not know: it needs the version that it was built with");
+                                  " does not support: install the version that the program was built with");
     }
 }
 
@@ -84,7 +84,7 @@ static void check_endpoints(const struct orlop_options *o, struct buf *wrong)
     while (urls[i] != NULL && !client_is_url(urls[i]))
         i++;
     if (urls[0] == NULL)
-        buf_printf(wrong, "endpoints: there is none in \"%s\"", o->endpoints);
+        buf_printf(wrong, "endpoints: no endpoint found in \"%s\"", o->endpoints);
     else if (urls[i] == NULL)
         buf_printf(wrong, "%s: " CLIENT_NO_URL, urls[0]);
     options_free_urls(urls);

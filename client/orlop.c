@@ -348,7 +348,7 @@ struct orlop_reply *orlop_try_call(struct orlop_request *r, int64_t wait_ms, str
     s = begin(c, r, r->kind->call, NULL, NULL);
     reply = next_answer(c, s, moment_in(wait_ms));
     if (reply == NULL && s->ended)
-        reply = reply_error(ORLOP_INTERNAL, BYTES_LIT("the call ended without an answer"));
+        reply = reply_error(ORLOP_INTERNAL, BYTES_LIT("the request ended without a response"));
     if (reply == NULL)
         *pending = s;
     else
@@ -465,7 +465,7 @@ struct orlop_reply *orlop_view(struct orlop_stream *s, int64_t revision, int64_t
     if (handle_is_inherited(c))
         return inherited_error();
     if (s->runner != &run_follow)
-        return reply_error(ORLOP_INVALID_ARGUMENT, BYTES_LIT("only a stream of orlop_follow() has a view"));
+        return reply_error(ORLOP_INVALID_ARGUMENT, BYTES_LIT("only a stream created by orlop_follow() has a view"));
     handle_lock(c);
     reply = follow_view(s, revision);
     if (reply == NULL) { /* else the turn was not taken, and whoever has it goes on */
@@ -478,8 +478,10 @@ struct orlop_reply *orlop_view(struct orlop_stream *s, int64_t revision, int64_t
         pass_turn(c);
     }
     pthread_mutex_unlock(&c->lock);
-    return reply != NULL ? reply
-                         : reply_error(ORLOP_DEADLINE_EXCEEDED, BYTES_LIT("the view has not come so far in time"));
+    return reply != NULL
+               ? reply
+               : reply_error(ORLOP_DEADLINE_EXCEEDED,
+                             BYTES_LIT("the view has not come up to the requested revision before the timeout"));
 }
 
 void orlop_progress(struct orlop_stream *s)

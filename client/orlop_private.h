@@ -41,7 +41,7 @@ static inline void mem_use_back(struct orlop_allocator *before)
 void options_read(void *own, size_t own_size, const void *given, const char *macro, struct buf *wrong);
 void options_check(const struct orlop_options *o, struct buf *wrong);
 bool options_fit_header(const char *text);
-#define OPTIONS_NO_TOKEN "token: it holds a line break, or another byte that cannot be sent"
+#define OPTIONS_NO_TOKEN "token: contains a line break or another byte that is invalid in a header"
 /* Takes `wrong`: if there is something in it, every request is answered with it. */
 void options_refuse(struct orlop_client *c, struct buf *wrong);
 char **options_urls(const struct orlop_options *o); /* ends with NULL */

@@ -32,7 +32,7 @@ struct puts {
     struct call calls[CALLS_MAX];
 };
 
-static const char not_tried[] = "not sent: an earlier put of the same key has failed";
+static const char not_tried[] = "not sent: an earlier put of the same key failed";
 static const char too_late[] = "not sent: context deadline exceeded";
 
 /* --- the request ------------------------------------------------------------------------------ */

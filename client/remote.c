@@ -119,7 +119,7 @@ static void trouble(void *ctx, const char *why)
 {
     struct remote *r = ctx;
 
-    handle_log(r->owner, ORLOP_WARN, "connection to the endpoint is lost", "error", why);
+    handle_log(r->owner, ORLOP_WARN, "the connection to the endpoint was lost", "error", why);
 }
 
 static struct transport_call *start(struct transport *transport, const struct transport_call_options *o)

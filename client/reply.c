@@ -311,7 +311,7 @@ struct orlop_reply *reply_new(const struct reply_field *fields, struct bytes mes
 
     if (!read_into(r, fields, arena_copy(r->arena, message))) {
         orlop_reply_free(r);
-        return reply_error(ORLOP_INTERNAL, BYTES_LIT("the answer is not a valid message"));
+        return reply_error(ORLOP_INTERNAL, BYTES_LIT("the response is not a valid protobuf message"));
     }
     return r;
 }

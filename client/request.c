@@ -248,7 +248,7 @@ struct orlop_request *orlop_members(struct orlop_client *c)
 }
 
 /* All callers without a lease would share the key NAME/0, and so the lock. */
-static const char no_lease[] = "a lock or a campaign needs a lease, and 0 is none: use the lease of a session";
+static const char no_lease[] = "a lock or a campaign requires a non-zero lease ID: use the lease of a session";
 
 struct orlop_request *orlop_lock(struct orlop_client *c, struct orlop_bytes name, int64_t lease)
 {
@@ -552,7 +552,7 @@ struct orlop_request *orlop_with(struct orlop_request *r, enum orlop_option opti
         known = set_field(r, option, value);
     }
     if (!known)
-        r->wrong = "this request does not know one of the options it was given";
+        r->wrong = "this request does not support one of the given options";
     return r;
 }
 
@@ -564,7 +564,7 @@ struct orlop_request *orlop_until(struct orlop_request *r, struct orlop_bytes un
     if (key_range(r, &key, &end))
         *end = keep(r, until);
     else
-        r->wrong = "this request has no range of keys";
+        r->wrong = "this request does not take a key range";
     return r;
 }
 
@@ -596,7 +596,7 @@ static Etcdserverpb__Compare *add_compare(struct orlop_request *txn, struct orlo
 
     etcdserverpb__compare__init(compare);
     if (txn->kind != &kind_txn) {
-        txn->wrong = "comparisons belong to a transaction";
+        txn->wrong = "only a transaction can have comparisons";
         return compare;
     }
     compare->key = keep(txn, key);
@@ -620,7 +620,7 @@ struct orlop_request *orlop_txn_if(struct orlop_request *txn, struct orlop_bytes
     Etcdserverpb__Compare *compare = add_compare(txn, key, end, relation);
 
     if ((size_t)target >= ARRAY_LEN(cases) || target == ORLOP_VALUE_OF) {
-        txn->wrong = "values are compared by orlop_txn_if_value()";
+        txn->wrong = "use orlop_txn_if_value() to compare values";
         return txn;
     }
     compare->target = (Etcdserverpb__Compare__CompareTarget)target;
@@ -660,10 +660,10 @@ static Etcdserverpb__RequestOp *operation(struct orlop_request *txn, struct orlo
         op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
         op->request_txn = &r->m.txn;
     } else {
-        txn->wrong = "a transaction does get, put, delete and txn only";
+        txn->wrong = "a transaction can contain only get, put, delete and txn requests";
     }
     if (txn->kind != &kind_txn)
-        txn->wrong = "only a transaction has requests of its own";
+        txn->wrong = "only a transaction can contain other requests";
     if (r->wrong != NULL)
         txn->wrong = r->wrong;
     arena_join(&txn->arena, &r->arena);

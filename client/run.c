@@ -212,7 +212,7 @@ static void call_message(void *ctx, struct bytes message)
 static void call_closed(void *ctx, const struct client_status *status)
 {
     static const struct client_status no_answer = {
-        .code = GRPC_INTERNAL, .text = BYTES_LIT("the call ended without an answer"), .foreign = true};
+        .code = GRPC_INTERNAL, .text = BYTES_LIT("the request ended without a response"), .foreign = true};
     struct orlop_stream *s = ctx;
     bool must_answer = s->request->kind->message != NULL; /* what orlop_raw() asks may have none */
 
@@ -287,7 +287,8 @@ static void one_closed(struct orlop_stream *s, const struct client_status *statu
 
     one->reply = NULL;
     if (status->code == GRPC_OK) {
-        run_end(s, reply != NULL ? reply : reply_error(ORLOP_INTERNAL, BYTES_LIT("the call ended without an answer")));
+        run_end(s,
+                reply != NULL ? reply : reply_error(ORLOP_INTERNAL, BYTES_LIT("the request ended without a response")));
         return;
     }
     orlop_reply_free(reply);

@@ -140,7 +140,7 @@ struct orlop_request *orlop_role_grant(struct orlop_client *c, const char *role,
     p->key = pb_binary(arena_copy(&r->arena, bytes_of(key.data, key.len)));
     r->m.role_grant.perm = p;
     if (right > ORLOP_READ_WRITE)
-        r->wrong = "there is no such right";
+        r->wrong = "invalid permission type";
     return r;
 }
 

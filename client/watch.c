@@ -265,7 +265,7 @@ static void message(struct orlop_stream *s, struct bytes m)
     bool wanted;
 
     if (!read_notice(&n, m)) {
-        run_end(s, reply_error(ORLOP_INTERNAL, BYTES_LIT("the answer is not a valid message")));
+        run_end(s, reply_error(ORLOP_INTERNAL, BYTES_LIT("the response is not a valid protobuf message")));
         return;
     }
     if (n.canceled) {

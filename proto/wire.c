@@ -111,8 +111,8 @@ void wire_append_uint(struct buf *out, unsigned field, uint64_t v)
 
 /* --- reading -------------------------------------------------------------------------------------------------- */
 
-static const char truncated[] = "the message ends within a field", bad_kind[] = "a field has the wrong wire type",
-                  bad_varint[] = "a number has more than 64 bits";
+static const char truncated[] = "the message is truncated inside a field",
+                  bad_kind[] = "a field has the wrong wire type", bad_varint[] = "a varint is longer than 64 bits";
 
 static err_t malformed(const char **why, const char *text)
 {
@@ -145,7 +145,7 @@ err_t wire_read_field(struct bytes *in, struct wire_field *f, const char **why)
         return err;
     *f = (struct wire_field){.number = tag >> 3, .kind = tag & 7};
     if (f->number == 0)
-        return malformed(why, "a field has the number 0");
+        return malformed(why, "invalid field number 0");
     switch (f->kind) {
     case WIRE_VARINT:
         return wire_read_varint(in, &f->value, why);

@@ -36,17 +36,17 @@ static err_t add_id(struct id_list *l, uint64_t id, const char **why)
     uint32_t at = l->count;
 
     if (l->count == l->max) {
-        *why = "a configuration has more members than we can have";
+        *why = "a configuration has more members than orlop supports";
         return ERR_TOO_LARGE;
     }
     if (id == 0 || id >= UINT64_MAX - 1)
-        return malformed(why, "a configuration holds an id that no member has");
+        return malformed(why, "a configuration contains an invalid member ID");
     while (at > 0 && l->items[at - 1] > id) {
         l->items[at] = l->items[at - 1];
         at--;
     }
     if (at > 0 && l->items[at - 1] == id)
-        return malformed(why, "a configuration names a member twice");
+        return malformed(why, "a configuration lists a member twice");
     l->items[at] = id;
     l->count++;
     return OK;
@@ -86,9 +86,9 @@ static err_t decode_conf(struct bytes in, struct raft_conf *out, const char **wh
         else if (f.number == 2)
             err = add_ids(&learners, &f, why);
         else if ((f.number == 3 || f.number == 4) && !(f.kind == WIRE_BYTES && f.bytes.len == 0))
-            err = malformed(why, "a joint configuration, which we do not support");
+            err = malformed(why, "joint consensus is not supported");
         else if (f.number == 5 && (f.kind != WIRE_VARINT || f.value != 0))
-            err = malformed(why, "a joint configuration, which we do not support");
+            err = malformed(why, "joint consensus is not supported");
     }
     out->voter_count = voters.count;
     out->learner_count = learners.count;
@@ -161,7 +161,7 @@ err_t raft_entry_decode(struct bytes in, struct raft_entry *out, const char **wh
         }
     }
     if (err == OK && type > RAFT_ENTRY_CONF_CHANGE_V2)
-        err = malformed(why, "an entry of an unknown type");
+        err = malformed(why, "unknown entry type");
     if (err != OK)
         return err;
     if (e.data.len == 0)
@@ -183,7 +183,7 @@ static err_t add_entry(struct entry_list *l, struct bytes in, const char **why)
     err_t err;
 
     if (l->entries.count == RAFT_CODEC_ENTRIES_MAX) {
-        *why = "a message with too many entries";
+        *why = "a message has too many entries";
         return ERR_TOO_LARGE;
     }
     err = raft_entry_decode(in, &e, why);
@@ -233,7 +233,7 @@ static bool is_network_type(uint64_t type)
 static err_t set_context(struct raft_message *m, struct bytes context, const char **why)
 {
     if (context.len > RAFT_CONTEXT_MAX) {
-        *why = "a context longer than 32 bytes";
+        *why = "a context is longer than 32 bytes";
         return ERR_TOO_LARGE;
     }
     m->context_len = (uint8_t)context.len;
@@ -285,7 +285,7 @@ static err_t decode_field(struct decoding *d, const struct wire_field *f, const 
                : f->number == 9 ? decode_snapshot(f->bytes, &m->snapshot, why)
                                 : set_context(m, f->bytes, why);
     case 14:
-        return malformed(why, "a message with responses, which are local to a member");
+        return malformed(why, "a message contains responses, which are only valid locally");
     default:
         return OK;
     }
@@ -294,12 +294,12 @@ static err_t decode_field(struct decoding *d, const struct wire_field *f, const 
 static err_t check_message(struct decoding *d, const char **why)
 {
     if (!is_network_type(d->type))
-        return malformed(why, "a message of a type that must not come over the network");
+        return malformed(why, "a local-only message type was received from the network");
     d->m.type = (enum raft_message_type)d->type;
     if (d->m.type != RAFT_MSG_SNAP)
         d->m.snapshot = (struct raft_snapshot){0}; /* 3.6 puts an empty one into every message */
     else if (d->m.snapshot.index == 0)
-        return malformed(why, "a snapshot message without a snapshot");
+        return malformed(why, "a snapshot message has no snapshot");
     return OK;
 }
 

@@ -26,8 +26,7 @@ err_t discovery_run(const struct config *c, struct logger *logger, char *report,
         err = config_use_cluster(c, (const char *)found.cluster.data,
                                  by_token ? c->discovery_token : c->initial_cluster_token, report, report_size, out);
     if (err == OK && out->initial_member_count != found.member_count) {
-        snprintf(report, report_size, "two of the members that were discovered have one name: %s",
-                 out->initial_cluster);
+        snprintf(report, report_size, "two discovered members have the same name: %s", out->initial_cluster);
         err = ERR_CONFIG;
     }
     if (err == OK)

@@ -54,7 +54,7 @@ static err_t add_member(struct search *s, const char *scheme, const struct srv_r
 
     snprintf(url, sizeof url, "%s://%s:%u", scheme, r->host, r->port);
     if (!config_url_resolve(url, place, sizeof place)) {
-        snprintf(s->report, s->report_size, "%s, from the SRV records of %s, has no address", r->host,
+        snprintf(s->report, s->report_size, "cannot resolve %s, listed in the SRV records of %s", r->host,
                  s->config->discovery_srv);
         return ERR_CONFIG;
     }
@@ -93,12 +93,12 @@ err_t discovery_srv(const struct config *c, struct logger *logger, char *report,
     struct search s = {c, &arena, out, 0, false, report, report_size};
     err_t err;
 
-    log_info(logger, "looking for members in the SRV records of a domain", F_STR("discovery-srv", c->discovery_srv));
+    log_info(logger, "looking up members in DNS SRV records", F_STR("discovery-srv", c->discovery_srv));
     err = add_service(&s, "https", "etcd-server-ssl");
     if (err == OK)
         err = add_service(&s, "http", "etcd-server");
     if (err == OK && out->cluster.len == 0) {
-        snprintf(report, report_size, "%s has no SRV records of etcd members", c->discovery_srv);
+        snprintf(report, report_size, "%s has no SRV records for etcd members", c->discovery_srv);
         err = ERR_CONFIG;
     }
     out->member_count = s.strangers + s.own_found;

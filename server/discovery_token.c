@@ -163,7 +163,7 @@ static err_t take_reply(struct registry *r, struct answer *a, const ProtobufCMes
     buf_deinit(&a->message);
     if (reply == NULL) {
         snprintf(r->report, r->report_size, "discovery service %s: %s", r->endpoint,
-                 a->code == GRPC_OK ? "its answer is not etcd's" : a->why);
+                 a->code == GRPC_OK ? "not a valid etcd response" : a->why);
         return ERR_CONFIG;
     }
     *(ProtobufCMessage **)out = reply;
@@ -263,7 +263,7 @@ static err_t read_size(struct registry *r)
     if (!bytes_to_str(pb_bytes(reply->kvs[0]->value), text, sizeof text) ||
         value_parse_uint(text, UINT32_MAX, &r->size) != NULL || r->size == 0)
         return refuse(r, "size key is bad");
-    return r->size <= RAFT_VOTERS_MAX ? OK : refuse(r, "size key is bad: more members than a cluster can have");
+    return r->size <= RAFT_VOTERS_MAX ? OK : refuse(r, "size key is bad: it exceeds the maximum cluster size");
 }
 
 static err_t read_members(struct registry *r, Etcdserverpb__RangeResponse **out)
@@ -320,7 +320,7 @@ static err_t join_values(struct registry *r, const Etcdserverpb__RangeResponse *
         struct bytes value = pb_bytes(members->kvs[i]->value);
 
         if (value.len == 0 || value.len > VALUE_BYTES_MAX || memchr(value.data, 0, value.len) != NULL)
-            return refuse(r, "a member's value is bad");
+            return refuse(r, "a member's registration is invalid");
         if (i > 0)
             buf_append_byte(&out->cluster, ',');
         buf_append_bytes(&out->cluster, value);

@@ -75,9 +75,9 @@ static int answer(const struct request *q, struct buf *out)
     else
         status = 405;
     if (status == 404)
-        append_text(out, "there is no such failpoint\n");
+        append_text(out, "no such failpoint\n");
     else if (status == 400)
-        append_text(out, q->method[0] == 'P' ? "there is no such term\n" : "the failpoint has no term\n");
+        append_text(out, q->method[0] == 'P' ? "invalid failpoint term\n" : "the failpoint is disabled\n");
     else if (status == 405)
         append_text(out, "DELETE, GET and PUT are allowed\n");
     return status;

@@ -19,7 +19,7 @@ struct family {
     const char *help;
 };
 
-#define IDLE "Always 0: etcd measures here what orlop does not do, or not apart."
+#define IDLE "Always 0: orlop does not have this operation, or does not measure it separately."
 
 static const struct family families[] = {
 #define METRIC_ROW(id, n, t, f, c, h) [METRIC_##id] = {n, METRIC_##t, f, c, h},

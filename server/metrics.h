@@ -19,122 +19,126 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
 /* id, name, type, histogram: bound of the first bucket, number of buckets (each twice the one
  * before); help */
 #define METRIC_LIST(X)                                                                                                 \
-    X(CLUSTER_VERSION, "etcd_cluster_version", GAUGE, 0, 0, "Version the cluster runs at, as a label.")                \
-    X(AUTH_REVISION, "etcd_debugging_auth_revision", GAUGE, 0, 0, "Revision of users and roles.")                      \
+    X(CLUSTER_VERSION, "etcd_cluster_version", GAUGE, 0, 0, "Cluster version, as a label.")                            \
+    X(AUTH_REVISION, "etcd_debugging_auth_revision", GAUGE, 0, 0, "Current auth revision.")                            \
     X(COMPACT_REVISION, "etcd_debugging_mvcc_compact_revision", GAUGE, 0, 0, "Revision of the last compaction.")       \
     X(CURRENT_REVISION, "etcd_debugging_mvcc_current_revision", GAUGE, 0, 0, "Current revision.")                      \
     X(LEASE_GRANTED, "etcd_debugging_lease_granted_total", COUNTER, 0, 0, "Leases granted.")                           \
     X(LEASE_RENEWED, "etcd_debugging_lease_renewed_total", COUNTER, 0, 0, "Lease renewals by the leader.")             \
     X(LEASE_REVOKED, "etcd_debugging_lease_revoked_total", COUNTER, 0, 0, "Leases revoked.")                           \
-    X(LEASE_TTL, "etcd_debugging_lease_ttl_total", HISTOGRAM, 1, 24, "Seconds that leases are granted for.")           \
+    X(LEASE_TTL, "etcd_debugging_lease_ttl_total", HISTOGRAM, 1, 24, "TTLs of granted leases, in seconds.")            \
     X(COMPACTION_KEYS, "etcd_debugging_mvcc_db_compaction_keys_total", COUNTER, 0, 0,                                  \
       "Records removed by compaction.")                                                                                \
     X(COMPACTION_LAST, "etcd_debugging_mvcc_db_compaction_last", GAUGE, 0, 0, "Unix time of the last compaction.")     \
     X(COMPACTION_PAUSE, "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds", HISTOGRAM, 1, 13,             \
-      "Milliseconds that one step of a compaction took.")                                                              \
+      "Duration of a compaction batch, in milliseconds.")                                                              \
     X(COMPACTION_TOTAL, "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds", HISTOGRAM, 100, 14,           \
-      "Milliseconds that a compaction took.")                                                                          \
+      "Total duration of a compaction, in milliseconds.")                                                              \
     X(EVENTS, "etcd_debugging_mvcc_events_total", COUNTER, 0, 0, "Events sent by watches.")                            \
-    X(KEYS, "etcd_debugging_mvcc_keys_total", GAUGE, 0, 0, "Live keys.")                                               \
-    X(PENDING_EVENTS, "etcd_debugging_mvcc_pending_events_total", GAUGE, 0, 0, "Events that wait to be sent.")         \
-    X(SLOW_WATCHERS, "etcd_debugging_mvcc_slow_watcher_total", GAUGE, 0, 0, "Watches that are behind.")                \
-    X(PUT_SIZE, "etcd_debugging_mvcc_total_put_size_in_bytes", GAUGE, 0, 0, "Bytes put since the start.")              \
+    X(KEYS, "etcd_debugging_mvcc_keys_total", GAUGE, 0, 0, "Number of keys.")                                          \
+    X(PENDING_EVENTS, "etcd_debugging_mvcc_pending_events_total", GAUGE, 0, 0, "Watch events waiting to be sent.")     \
+    X(SLOW_WATCHERS, "etcd_debugging_mvcc_slow_watcher_total", GAUGE, 0, 0, "Slow (unsynced) watchers.")               \
+    X(PUT_SIZE, "etcd_debugging_mvcc_total_put_size_in_bytes", GAUGE, 0, 0, "Bytes put since startup.")                \
     X(WATCH_STREAMS, "etcd_debugging_mvcc_watch_stream_total", GAUGE, 0, 0, "Watch streams.")                          \
     X(WATCHERS, "etcd_debugging_mvcc_watcher_total", GAUGE, 0, 0, "Watches.")                                          \
     X(ALARMS, "etcd_debugging_server_alarms", GAUGE, 0, 0, "Alarms by member and type.")                               \
     X(LEASE_EXPIRED, "etcd_debugging_server_lease_expired_total", COUNTER, 0, 0, "Leases that expired.")               \
     X(BACKEND_COMMIT, "etcd_disk_backend_commit_duration_seconds", HISTOGRAM, 0.001, 14,                               \
-      "Seconds that writing a batch to the key space took.")                                                           \
-    X(BACKEND_DEFRAG, "etcd_disk_backend_defrag_duration_seconds", HISTOGRAM, .1, 13, "Seconds that Defragment took.") \
+      "Latency of database commits, in seconds.")                                                                      \
+    X(BACKEND_DEFRAG, "etcd_disk_backend_defrag_duration_seconds", HISTOGRAM, .1, 13,                                  \
+      "Duration of Defragment, in seconds.")                                                                           \
     X(BACKEND_SNAPSHOT, "etcd_disk_backend_snapshot_duration_seconds", HISTOGRAM, .01, 17,                             \
-      "Seconds that streaming a snapshot took.")                                                                       \
+      "Duration of snapshot streaming, in seconds.")                                                                   \
     X(DEFRAG_INFLIGHT, "etcd_disk_defrag_inflight", GAUGE, 0, 0, "1 while Defragment runs.")                           \
-    X(WAL_FSYNC, "etcd_disk_wal_fsync_duration_seconds", HISTOGRAM, 0.001, 14, "Seconds that syncing the log took.")   \
-    X(WAL_WRITE_BYTES, "etcd_disk_wal_write_bytes_total", GAUGE, 0, 0, "Bytes written to the log.")                    \
-    X(WAL_WRITE, "etcd_disk_wal_write_duration_seconds", HISTOGRAM, 0.001, 14, "Seconds that writing the log took.")   \
-    X(DB_SIZE, "etcd_mvcc_db_total_size_in_bytes", GAUGE, 0, 0, "Bytes the quota counts.")                             \
+    X(WAL_FSYNC, "etcd_disk_wal_fsync_duration_seconds", HISTOGRAM, 0.001, 14, "WAL fsync latency, in seconds.")       \
+    X(WAL_WRITE_BYTES, "etcd_disk_wal_write_bytes_total", GAUGE, 0, 0, "Bytes written to the WAL.")                    \
+    X(WAL_WRITE, "etcd_disk_wal_write_duration_seconds", HISTOGRAM, 0.001, 14, "WAL write latency, in seconds.")       \
+    X(DB_SIZE, "etcd_mvcc_db_total_size_in_bytes", GAUGE, 0, 0, "Database size counted against the quota, in bytes.")  \
     X(DB_SIZE_IN_USE, "etcd_mvcc_db_total_size_in_use_in_bytes", GAUGE, 0, 0, "Bytes of live data.")                   \
     X(DELETES, "etcd_mvcc_delete_total", COUNTER, 0, 0, "Delete operations applied.")                                  \
-    X(HASH, "etcd_mvcc_hash_duration_seconds", HISTOGRAM, .01, 15, "Seconds that Hash took.")                          \
-    X(HASH_REV, "etcd_mvcc_hash_rev_duration_seconds", HISTOGRAM, .01, 15, "Seconds that HashKV took.")                \
+    X(HASH, "etcd_mvcc_hash_duration_seconds", HISTOGRAM, .01, 15, "Duration of Hash, in seconds.")                    \
+    X(HASH_REV, "etcd_mvcc_hash_rev_duration_seconds", HISTOGRAM, .01, 15, "Duration of HashKV, in seconds.")          \
     X(PUTS, "etcd_mvcc_put_total", COUNTER, 0, 0, "Put operations applied.")                                           \
     X(RANGES, "etcd_mvcc_range_total", COUNTER, 0, 0, "Range operations.")                                             \
     X(TXNS, "etcd_mvcc_txn_total", COUNTER, 0, 0, "Transactions applied.")                                             \
-    X(ACTIVE_PEERS, "etcd_network_active_peers", GAUGE, 0, 0, "1 while a stream from the peer is up.")                 \
+    X(ACTIVE_PEERS, "etcd_network_active_peers", GAUGE, 0, 0, "1 while the peer is connected.")                        \
     X(CLIENT_RECEIVED, "etcd_network_client_grpc_received_bytes_total", COUNTER, 0, 0, "Bytes received from clients.") \
     X(CLIENT_SENT, "etcd_network_client_grpc_sent_bytes_total", COUNTER, 0, 0, "Bytes sent to clients.")               \
-    X(DISCONNECTED_PEERS, "etcd_network_disconnected_peers_total", COUNTER, 0, 0, "Times the peer was lost.")          \
+    X(DISCONNECTED_PEERS, "etcd_network_disconnected_peers_total", COUNTER, 0, 0, "Disconnections from the peer.")     \
     X(KNOWN_PEERS, "etcd_network_known_peers", GAUGE, 0, 0, "1 for each peer of the cluster.")                         \
     X(PEER_RECEIVED, "etcd_network_peer_received_bytes_total", COUNTER, 0, 0, "Bytes received from the peer.")         \
     X(PEER_RECEIVED_FAILURES, "etcd_network_peer_received_failures_total", COUNTER, 0, 0,                              \
-      "Broken messages of the peer.")                                                                                  \
+      "Invalid messages received from the peer.")                                                                      \
     X(PEER_ROUND_TRIP, "etcd_network_peer_round_trip_time_seconds", HISTOGRAM, 0.0001, 16,                             \
-      "Seconds to the peer and back.")                                                                                 \
+      "Round-trip time to the peer, in seconds.")                                                                      \
     X(PEER_SENT, "etcd_network_peer_sent_bytes_total", COUNTER, 0, 0, "Bytes sent to the peer.")                       \
     X(PEER_SENT_FAILURES, "etcd_network_peer_sent_failures_total", COUNTER, 0, 0,                                      \
-      "Messages to the peer that were lost.")                                                                          \
+      "Messages that could not be sent to the peer.")                                                                  \
     X(SNAPSHOT_RECEIVE_FAILURES, "etcd_network_snapshot_receive_failures", COUNTER, 0, 0,                              \
-      "Snapshots from the peer that failed.")                                                                          \
+      "Failed snapshot transfers from the peer.")                                                                      \
     X(SNAPSHOT_RECEIVE_INFLIGHTS, "etcd_network_snapshot_receive_inflights_total", GAUGE, 0, 0,                        \
-      "Snapshots that are coming in from the peer.")                                                                   \
+      "Snapshots being received from the peer.")                                                                       \
     X(SNAPSHOT_RECEIVE_SUCCESS, "etcd_network_snapshot_receive_success", COUNTER, 0, 0,                                \
       "Snapshots received from the peer.")                                                                             \
     X(SNAPSHOT_RECEIVE_DURATION, "etcd_network_snapshot_receive_total_duration_seconds", HISTOGRAM, 0.1, 10,           \
-      "Seconds that receiving a snapshot took.")                                                                       \
+      "Time to receive a snapshot, in seconds.")                                                                       \
     X(SNAPSHOT_SEND_FAILURES, "etcd_network_snapshot_send_failures", COUNTER, 0, 0,                                    \
-      "Snapshots to the peer that failed.")                                                                            \
+      "Failed snapshot transfers to the peer.")                                                                        \
     X(SNAPSHOT_SEND_INFLIGHTS, "etcd_network_snapshot_send_inflights_total", GAUGE, 0, 0,                              \
-      "Snapshots that are on their way to the peer.")                                                                  \
-    X(SNAPSHOT_SEND_SUCCESS, "etcd_network_snapshot_send_success", COUNTER, 0, 0, "Snapshots the peer has received.")  \
+      "Snapshots being sent to the peer.")                                                                             \
+    X(SNAPSHOT_SEND_SUCCESS, "etcd_network_snapshot_send_success", COUNTER, 0, 0,                                      \
+      "Snapshots sent to the peer successfully.")                                                                      \
     X(SNAPSHOT_SEND_DURATION, "etcd_network_snapshot_send_total_duration_seconds", HISTOGRAM, 0.1, 10,                 \
-      "Seconds that sending a snapshot took.")                                                                         \
+      "Time to send a snapshot, in seconds.")                                                                          \
     X(STREAM_FAILURES, "etcd_network_server_stream_failures_total", COUNTER, 0, 0, "Streams that failed.")             \
-    X(APPLY_DURATION, "etcd_server_apply_duration_seconds", HISTOGRAM, 0.0001, 20, "Seconds that applying took.")      \
-    X(CLIENT_REQUESTS, "etcd_server_client_requests_total", COUNTER, 0, 0, "Requests by kind and client version.")     \
-    X(FEATURE_ENABLED, "etcd_server_feature_enabled", GAUGE, 0, 0, "1 for a feature gate that is on.")                 \
-    X(GO_VERSION, "etcd_server_go_version", GAUGE, 0, 0, "etcd shows the version of Go here, as a label.")             \
-    X(HAS_LEADER, "etcd_server_has_leader", GAUGE, 0, 0, "1 when a leader is known.")                                  \
+    X(APPLY_DURATION, "etcd_server_apply_duration_seconds", HISTOGRAM, 0.0001, 20, "Apply latency, in seconds.")       \
+    X(CLIENT_REQUESTS, "etcd_server_client_requests_total", COUNTER, 0, 0,                                             \
+      "Client requests by type and client API version.")                                                               \
+    X(FEATURE_ENABLED, "etcd_server_feature_enabled", GAUGE, 0, 0, "1 if the feature gate is enabled.")                \
+    X(GO_VERSION, "etcd_server_go_version", GAUGE, 0, 0,                                                               \
+      "For compatibility: etcd reports its Go version here, as a label.")                                              \
+    X(HAS_LEADER, "etcd_server_has_leader", GAUGE, 0, 0, "1 if this member has a leader.")                             \
     X(HEALTH_FAILURES, "etcd_server_health_failures", COUNTER, 0, 0, "Failed /health requests.")                       \
-    X(HEALTH_SUCCESS, "etcd_server_health_success", COUNTER, 0, 0, "Good /health requests.")                           \
+    X(HEALTH_SUCCESS, "etcd_server_health_success", COUNTER, 0, 0, "Successful /health requests.")                     \
     X(HEALTHCHECK, "etcd_server_healthcheck", GAUGE, 0, 0, "Result of the last check of /livez and /readyz.")          \
     X(HEALTHCHECKS, "etcd_server_healthchecks_total", COUNTER, 0, 0, "Checks of /livez and /readyz by result.")        \
-    X(SERVER_ID, "etcd_server_id", GAUGE, 0, 0, "Id of this member, as a label.")                                      \
-    X(IS_LEADER, "etcd_server_is_leader", GAUGE, 0, 0, "1 when this member leads.")                                    \
-    X(IS_LEARNER, "etcd_server_is_learner", GAUGE, 0, 0, "1 when this member is a learner.")                           \
-    X(LEADER_CHANGES, "etcd_server_leader_changes_seen_total", COUNTER, 0, 0, "Changes of the leader.")                \
+    X(SERVER_ID, "etcd_server_id", GAUGE, 0, 0, "ID of this member, as a label.")                                      \
+    X(IS_LEADER, "etcd_server_is_leader", GAUGE, 0, 0, "1 if this member is the leader.")                              \
+    X(IS_LEARNER, "etcd_server_is_learner", GAUGE, 0, 0, "1 if this member is a learner.")                             \
+    X(LEADER_CHANGES, "etcd_server_leader_changes_seen_total", COUNTER, 0, 0, "Leader changes seen.")                  \
     X(LEARNER_PROMOTIONS, "etcd_server_learner_promote_successes", COUNTER, 0, 0,                                      \
       "Learners that this leader promoted.")                                                                           \
     X(PROPOSALS_APPLIED, "etcd_server_proposals_applied_total", GAUGE, 0, 0, "Last applied index.")                    \
     X(PROPOSALS_COMMITTED, "etcd_server_proposals_committed_total", GAUGE, 0, 0, "Last committed index.")              \
-    X(PROPOSALS_FAILED, "etcd_server_proposals_failed_total", COUNTER, 0, 0, "Proposals that failed.")                 \
-    X(PROPOSALS_PENDING, "etcd_server_proposals_pending", GAUGE, 0, 0, "Proposals that wait.")                         \
-    X(QUOTA, "etcd_server_quota_backend_bytes", GAUGE, 0, 0, "Bytes above which writes are refused.")                  \
-    X(RANGE_DURATION, "etcd_server_range_duration_seconds", HISTOGRAM, 0.0001, 20, "Seconds that a range took.")       \
-    X(READ_INDEXES_FAILED, "etcd_server_read_indexes_failed_total", COUNTER, 0, 0,                                     \
-      "Failed rounds of linearizable reads.")                                                                          \
-    X(REQUEST_DURATION, "etcd_server_request_duration_seconds", HISTOGRAM, 0.001, 14,                                  \
-      "Seconds until a request was done.")                                                                             \
-    X(SLOW_APPLY, "etcd_server_slow_apply_total", COUNTER, 0, 0, "Applies that took too long.")                        \
-    X(SLOW_READ_INDEXES, "etcd_server_slow_read_indexes_total", COUNTER, 0, 0, "Slow rounds of linearizable reads.")   \
+    X(PROPOSALS_FAILED, "etcd_server_proposals_failed_total", COUNTER, 0, 0, "Failed proposals.")                      \
+    X(PROPOSALS_PENDING, "etcd_server_proposals_pending", GAUGE, 0, 0, "Pending proposals.")                           \
+    X(QUOTA, "etcd_server_quota_backend_bytes", GAUGE, 0, 0, "Storage quota, in bytes.")                               \
+    X(RANGE_DURATION, "etcd_server_range_duration_seconds", HISTOGRAM, 0.0001, 20, "Range latency, in seconds.")       \
+    X(READ_INDEXES_FAILED, "etcd_server_read_indexes_failed_total", COUNTER, 0, 0, "Failed ReadIndex requests.")       \
+    X(REQUEST_DURATION, "etcd_server_request_duration_seconds", HISTOGRAM, 0.001, 14, "Request latency, in seconds.")  \
+    X(SLOW_APPLY, "etcd_server_slow_apply_total", COUNTER, 0, 0, "Slow applies.")                                      \
+    X(SLOW_READ_INDEXES, "etcd_server_slow_read_indexes_total", COUNTER, 0, 0, "Slow ReadIndex requests.")             \
     X(SERVER_VERSION, "etcd_server_version", GAUGE, 0, 0, "Version of this server, as a label.")                       \
-    X(FD_LIMIT, "os_fd_limit", GAUGE, 0, 0, "Files that may be open.")                                                 \
-    X(FD_USED, "os_fd_used", GAUGE, 0, 0, "Files that are open.")                                                      \
+    X(FD_LIMIT, "os_fd_limit", GAUGE, 0, 0, "Limit on open file descriptors.")                                         \
+    X(FD_USED, "os_fd_used", GAUGE, 0, 0, "Open file descriptors.")                                                    \
     X(BACKUP_AGE, "orlop_backup_age_seconds", GAUGE, 0, 0,                                                             \
-      "Age of the newest restorable point. NaN while it is unknown; +Inf after a minute of that.")                     \
+      "Age of the newest restorable point, in seconds. NaN while unknown; +Inf once unknown for a minute.")            \
     X(BACKUP_FAILING, "orlop_backup_failing", GAUGE, 0, 0,                                                             \
-      "1 while the backup target cannot be used or the backup in it cannot be restored.")                              \
-    X(BACKUP_COPIES, "orlop_backup_copies_total", COUNTER, 0, 0, "Full copies put into the backup.")                   \
-    X(BACKUP_FAILURES, "orlop_backup_failures_total", COUNTER, 0, 0, "Operations of the backup that failed.")          \
-    X(BACKUP_PUT_BYTES, "orlop_backup_put_bytes_total", COUNTER, 0, 0, "Bytes put into the backup.")                   \
+      "1 while the backup target is unavailable or the backup cannot be restored.")                                    \
+    X(BACKUP_COPIES, "orlop_backup_copies_total", COUNTER, 0, 0, "Base backups completed.")                            \
+    X(BACKUP_FAILURES, "orlop_backup_failures_total", COUNTER, 0, 0, "Failed backup operations.")                      \
+    X(BACKUP_PUT_BYTES, "orlop_backup_put_bytes_total", COUNTER, 0, 0, "Bytes written to the backup target.")          \
     X(BACKUP_VERIFIED, "orlop_backup_verified_timestamp_seconds", GAUGE, 0, 0,                                         \
-      "Unix time when the backup was last restored aside and found good.")                                             \
+      "Unix time of the last successful backup verification (test restore).")                                          \
     X(CONSISTENCY, "orlop_consistency_members", GAUGE, 0, 0, "Other members, by the result of the consistency check.") \
-    X(DB_PHYSICAL_SIZE, "orlop_db_physical_size_bytes", GAUGE, 0, 0, "Bytes of the key space's files.")                \
-    X(DISK_FETCHES, "orlop_disk_fetches_total", COUNTER, 0, 0, "Keys that were in no cache, not even the kernel's.")   \
-    X(DISK_FREE, "orlop_disk_free_bytes", GAUGE, 0, 0, "Free space on the disk of the data directory.")                \
-    X(DISK_FULL, "orlop_disk_full", GAUGE, 0, 0, "1: this member refuses writes, because its disk is full.")           \
-    X(TRACE_SPANS_SENT, "orlop_trace_spans_sent_total", COUNTER, 0, 0, "Spans the collector of traces has taken.")     \
-    X(TRACE_SPANS_DROPPED, "orlop_trace_spans_dropped_total", COUNTER, 0, 0, "Spans it was too slow for, or away.")
+    X(DB_PHYSICAL_SIZE, "orlop_db_physical_size_bytes", GAUGE, 0, 0, "Size of the database files on disk, in bytes.")  \
+    X(DISK_FETCHES, "orlop_disk_fetches_total", COUNTER, 0, 0,                                                         \
+      "Key reads that missed every cache, including the page cache.")                                                  \
+    X(DISK_FREE, "orlop_disk_free_bytes", GAUGE, 0, 0, "Free space on the data directory's disk, in bytes.")           \
+    X(DISK_FULL, "orlop_disk_full", GAUGE, 0, 0, "1 while this member rejects writes because its disk is full.")       \
+    X(TRACE_SPANS_SENT, "orlop_trace_spans_sent_total", COUNTER, 0, 0, "Trace spans accepted by the collector.")       \
+    X(TRACE_SPANS_DROPPED, "orlop_trace_spans_dropped_total", COUNTER, 0, 0,                                           \
+      "Trace spans dropped because the collector was slow or unreachable.")
 
 /* Families of what etcd does and orlop does not, or not apart: steps of bbolt, the proxy, the store before v3,
  * heartbeats that wait for a disk. They stand at zero, because checks and dashboards ask for the names. */

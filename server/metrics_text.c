@@ -103,7 +103,7 @@ static void render_grpc_handled(const struct metrics_grpc *g, struct buf *out)
 {
     char text[METRICS_NUMBER_BYTES];
 
-    metrics_heading(out, "grpc_server_handled_total", "counter", "RPCs finished, by code.");
+    metrics_heading(out, "grpc_server_handled_total", "counter", "RPCs completed, by status code.");
     for (size_t i = 0; i < g->count; i++) {
         for (size_t code = 0; code < GRPC_CODE_COUNT; code++) {
             buf_printf(out, "grpc_server_handled_total{grpc_code=\"%s\",", code_names[code]);
@@ -118,7 +118,7 @@ static void render_grpc_seconds(const struct metrics_grpc *g, struct buf *out)
     static const char name[] = "grpc_server_handling_seconds";
     char text[METRICS_NUMBER_BYTES], number[METRICS_NUMBER_BYTES];
 
-    metrics_heading(out, name, "histogram", "Seconds until an RPC was finished.");
+    metrics_heading(out, name, "histogram", "RPC latency, in seconds.");
     for (size_t i = 0; i < g->count; i++) {
         const uint64_t *buckets = g->stats[i].seconds_buckets; /* cumulative already */
 
@@ -167,7 +167,7 @@ static void render_go(struct buf *out, const char *names, const char *type, doub
     for (size_t len; *names != '\0'; names += len + (names[len] == ' ')) {
         len = strcspn(names, " ");
         snprintf(name, sizeof name, "%.*s", (int)len, names);
-        render_process(out, name, type, value, "For dashboards of etcd: there is no Go runtime.");
+        render_process(out, name, type, value, "For compatibility with etcd dashboards: orlop has no Go runtime.");
     }
 }
 
@@ -185,9 +185,10 @@ void metrics_render_go(const struct process_stats *p, struct buf *out)
                       never[] = "go_memstats_alloc_bytes_total go_memstats_frees_total go_memstats_mallocs_total "
                                 "promhttp_metric_handler_requests_total";
 
-    metrics_heading(out, "go_gc_duration_seconds", "summary", "For dashboards of etcd: nothing pauses.");
+    metrics_heading(out, "go_gc_duration_seconds", "summary",
+                    "For compatibility with etcd dashboards: orlop has no garbage collector.");
     buf_printf(out, "go_gc_duration_seconds_sum 0\ngo_gc_duration_seconds_count 0\n");
-    metrics_heading(out, "go_info", "gauge", "For dashboards of etcd: there is no Go runtime.");
+    metrics_heading(out, "go_info", "gauge", "For compatibility with etcd dashboards: orlop has no Go runtime.");
     metrics_sample(out, "go_info", "version=\"none\"", "1");
     render_go(out, "go_goroutines go_sched_gomaxprocs_threads go_threads", "gauge", (double)p->thread_count);
     render_go(out, memory, "gauge", (double)p->resident_bytes);
@@ -198,14 +199,14 @@ void metrics_render_go(const struct process_stats *p, struct buf *out)
 void metrics_render_process(const struct process_stats *p, struct buf *out)
 {
     render_process(out, "process_cpu_seconds_total", "counter", p->cpu_seconds, "CPU seconds used, user and system.");
-    render_process(out, "process_max_fds", "gauge", (double)p->fd_limit, "Files that may be open.");
+    render_process(out, "process_max_fds", "gauge", (double)p->fd_limit, "Limit on open file descriptors.");
     render_process(out, "process_network_receive_bytes_total", "counter", (double)p->received_bytes,
-                   "Bytes that came over IP, as the kernel counts them for the network namespace.");
+                   "IP bytes received in the process's network namespace.");
     render_process(out, "process_network_transmit_bytes_total", "counter", (double)p->sent_bytes,
-                   "Bytes that went over IP, as the kernel counts them for the network namespace.");
-    render_process(out, "process_open_fds", "gauge", (double)p->fd_count, "Files that are open.");
+                   "IP bytes sent in the process's network namespace.");
+    render_process(out, "process_open_fds", "gauge", (double)p->fd_count, "Open file descriptors.");
     render_process(out, "process_resident_memory_bytes", "gauge", (double)p->resident_bytes, "Resident memory.");
-    render_process(out, "process_start_time_seconds", "gauge", p->start_seconds, "Unix time of the start.");
+    render_process(out, "process_start_time_seconds", "gauge", p->start_seconds, "Process start time, as Unix time.");
     render_process(out, "process_virtual_memory_bytes", "gauge", (double)p->virtual_bytes, "Virtual memory.");
-    render_process(out, "process_virtual_memory_max_bytes", "gauge", p->virtual_max, "Virtual memory allowed.");
+    render_process(out, "process_virtual_memory_max_bytes", "gauge", p->virtual_max, "Virtual memory limit.");
 }

@@ -147,9 +147,10 @@ void revision_page_serve(struct revision_page *page, struct http_request *r)
     uint64_t unix_ms;
 
     if (!parse_time(r, &unix_ms))
-        http_reply(r, 400, "text/plain; charset=utf-8", "", BYTES_LIT("time is missing: ?time=SECONDS since 1970\n"));
+        http_reply(r, 400, "text/plain; charset=utf-8", "",
+                   BYTES_LIT("missing parameter: ?time=SECONDS (Unix time)\n"));
     else if (unix_ms == 0) /* orlopctl doctor recognizes orlop by this request, which must not need a quorum */
-        reply_error(r, "there was no cluster in 1970");
+        reply_error(r, "the time must be after 1970-01-01T00:00:00Z");
     else if (page->node == NULL)
         reply_error(r, "this member is starting");
     else if (page->lookups >= LOOKUPS_MAX)

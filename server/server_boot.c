@@ -116,7 +116,7 @@ static err_t look_at_disk(const struct config *c, struct server_store *s, char *
         err = disk->ops->free_bytes(disk, &bytes);
     if (err != OK || bytes >= START_BYTES_MIN)
         return err;
-    snprintf(report, size, "no space left on the disk of %s: a start needs %d KiB, %llu KiB are free", c->data_dir,
+    snprintf(report, size, "no space left on the disk of %s: startup needs %d KiB, %llu KiB are free", c->data_dir,
              START_BYTES_MIN >> 10, (unsigned long long)bytes >> 10);
     return ERR_NO_SPACE;
 }
@@ -209,11 +209,10 @@ static void tell_of_relaxed(const struct config *c, const struct booted *b, stru
     size_t voters = b->first->conf.voter_count > 0 ? b->first->conf.voter_count : c->initial_member_count;
 
     if (c->relaxed_prefix.count > 0 && voters > 1)
-        log_warn(
-            logger,
-            "--relaxed-prefix changes nothing while several members vote: after a power cut of some of them they could "
-            "come to different states",
-            F_UINT("voters", voters));
+        log_warn(logger,
+                 "--relaxed-prefix has no effect with more than one voting member, because their data could diverge "
+                 "after a power failure",
+                 F_UINT("voters", voters));
 }
 
 err_t server_store_open(const struct config *config, const struct server_tls *tls, struct logger *logger,
@@ -234,7 +233,7 @@ err_t server_store_open(const struct config *config, const struct server_tls *tl
     if (err == OK)
         err = boot(config, tls, logger, now_ns, &s, report, report_size);
     if (err == OK && config->bootstrap_defrag_threshold_megabytes > 0)
-        log_info(logger, "Skipping defragmentation", F_STR("reason", "space comes back without it"));
+        log_info(logger, "Skipping defragmentation", F_STR("reason", "disk space is reclaimed automatically"));
     if (err == OK) {
         tell_of_relaxed(config, &s.booted, logger);
         s.space->data_bytes = unflushed_bytes;

@@ -291,7 +291,7 @@ bool snapshot_in_part(struct snapshot_in *in, struct peer_request *r, struct byt
         snapshot_trip_begin(&in->trip, in->stats, SNAPSHOT_RECEIVE, r->from, runtime_fresh_ns());
     }
     if (in->request != r) {
-        refuse(r, 503, "a snapshot is being received");
+        refuse(r, 503, "another snapshot is being received");
         return true;
     }
     if (!take_head(in, &part)) {

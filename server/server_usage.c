@@ -33,7 +33,7 @@ static void counted(void *ctx)
     uint64_t pause_ms = PAUSE_MS_MIN + PAUSE_FACTOR * u->took_ms;
 
     if (u->err != OK)
-        log_warn(u->o.logger, "cannot count usage by prefix; trying again", F_STR("error", err_text(u->err)));
+        log_warn(u->o.logger, "cannot count usage by prefix; retrying", F_STR("error", err_text(u->err)));
     if (u->err != OK || u->done)
         pause_ms = LOOK_AGAIN_MS;
     runtime_timer_set(u->timer, runtime_now_ms(u->o.runtime) + pause_ms);

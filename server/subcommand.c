@@ -12,35 +12,35 @@
 enum { ENDPOINTS_MAX = 1024 };
 
 static const struct flag common_flags[] = {
-    {"help", 'h', FLAG_SWITCH, NULL, "say how a command is used"},
+    {"help", 'h', FLAG_SWITCH, NULL, "show help for a command"},
     {0},
 };
 static const struct flag gateway_flags[] = {
-    {"listen-addr", 0, FLAG_TEXT, "127.0.0.1:23790", "where clients connect"},
-    {"endpoints", 0, FLAG_LIST, "127.0.0.1:2379", "the members, as HOST:PORT,HOST:PORT"},
-    {"retry-delay", 0, FLAG_DURATION, "1m", "how long a member that takes no connections is left out"},
-    {"discovery-srv", 0, FLAG_TEXT, NULL, "domain whose SRV records name the members"},
-    {"discovery-srv-name", 0, FLAG_TEXT, NULL, "service name in those records"},
-    {"insecure-discovery", 0, FLAG_SWITCH, NULL, "take SRV records of members without TLS, too"},
-    {"trusted-ca-file", 0, FLAG_TEXT, NULL, "leave out members from SRV records that this CA does not know"},
+    {"listen-addr", 0, FLAG_TEXT, "127.0.0.1:23790", "the address to listen on for clients"},
+    {"endpoints", 0, FLAG_LIST, "127.0.0.1:2379", "the members' client addresses, as HOST:PORT,HOST:PORT"},
+    {"retry-delay", 0, FLAG_DURATION, "1m", "how long to wait before retrying an unreachable member"},
+    {"discovery-srv", 0, FLAG_TEXT, NULL, "the DNS domain whose SRV records list the members"},
+    {"discovery-srv-name", 0, FLAG_TEXT, NULL, "the service name in the SRV records"},
+    {"insecure-discovery", 0, FLAG_SWITCH, NULL, "also accept SRV records of members without TLS"},
+    {"trusted-ca-file", 0, FLAG_TEXT, NULL, "the CA file for verifying members found in SRV records"},
     {0},
 };
 static const struct command commands[] = {
-    {"gateway", "COMMAND", "hand connections on to the members of a cluster", {NULL}, NULL, NULL},
+    {"gateway", "COMMAND", "a TCP proxy to the members of a cluster", {NULL}, NULL, NULL},
     {"gateway start",
      "",
-     "take connections and hand them on",
+     "accept connections and forward them to members",
      {NULL},
      gateway_flags,
-     "Bytes are not looked at: TLS is between the client and the member.\n"},
-    {"grpc-proxy", "", "etcd's proxy for many watchers, which orlop does not need", {NULL}, NULL, NULL},
+     "The gateway does not inspect traffic: TLS is terminated by the member.\n"},
+    {"grpc-proxy", "", "not provided: orlop does not need etcd's gRPC proxy", {NULL}, NULL, NULL},
     {NULL, NULL, NULL, {NULL}, NULL, NULL},
 };
 
 const struct program program = {
     .name = "orlop",
-    .purpose = "run a member, or a gateway to members",
-    .about = "Without a command it is a member: orlop --help.\n",
+    .purpose = "run a cluster member, or a gateway to a cluster",
+    .about = "Without a command, orlop runs a member: see orlop --help.\n",
     .commands = commands,
     .flags = common_flags,
     .lists_all = true,
@@ -83,7 +83,7 @@ static bool is_trusted(const char *url, const char *ca_file, struct logger *logg
     bool good = client_connect(loop, &o, report, sizeof report, &c) == OK;
 
     if (!good)
-        log_warn(logger, "endpoint left out", F_STR("endpoint", url), F_STR("error", report));
+        log_warn(logger, "skipping endpoint", F_STR("endpoint", url), F_STR("error", report));
     client_close(c);
     client_loop_free(loop);
     return good;
@@ -180,14 +180,14 @@ int subcommand_run(int argc, char **argv, struct logger *logger, void (*ready)(v
     if (err == OK) {
         status = 0;
     } else if (line.command == program_command("grpc-proxy")) { /* whatever its flags are */
-        fprintf(stderr, "Error: there is no grpc-proxy: a member serves many watchers for little, and `orlop gateway` "
-                        "spreads connections.\n");
+        fprintf(stderr, "Error: there is no grpc-proxy: an orlop member serves many watchers efficiently by itself. To "
+                        "balance connections, use `orlop gateway`.\n");
     } else if (err != ERR_NOT_FOUND || line.command == NULL) {
         line_refuse(&line, why);
     } else if (strcmp(line.command->name, "gateway start") == 0 && line.arg_count == 0) {
         status = run_gateway(&line, logger, ready);
     } else {
-        line_refuse(&line, "it takes no arguments");
+        line_refuse(&line, "this command takes no arguments");
     }
     arena_deinit(&arena);
     return status;

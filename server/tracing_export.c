@@ -192,10 +192,10 @@ static void send_batch(struct exporter *e, struct bytes request, size_t count)
         return;
     e->failing = o.code != 0;
     if (e->failing)
-        log_warn(e->logger, "traces do not reach the collector: they are dropped", F_STR("address", e->url),
+        log_warn(e->logger, "cannot reach the trace collector; dropping spans", F_STR("address", e->url),
                  F_STR("error", o.why));
     else
-        log_info(e->logger, "traces reach the collector again", F_STR("address", e->url));
+        log_info(e->logger, "the trace collector is reachable again", F_STR("address", e->url));
 }
 
 static void *run(void *ctx)

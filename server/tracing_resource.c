@@ -57,7 +57,7 @@ static void set_attributes(Otlp__Resource *r, struct arena *arena, const char *l
         if (equals < end && trimmed(list, equals).len > 0)
             set_attribute(r, arena, trimmed(list, equals), percent_decoded(arena, trimmed(equals + 1, end)));
         else if (trimmed(list, end).len > 0)
-            log_warn(logger, "an entry of OTEL_RESOURCE_ATTRIBUTES is not key=value and is ignored",
+            log_warn(logger, "ignoring an entry of OTEL_RESOURCE_ATTRIBUTES that is not key=value",
                      F_STR("entry", (const char *)tracing_utf8(arena, trimmed(list, end)).data));
         list = end + (*end == ',');
     }

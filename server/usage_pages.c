@@ -15,10 +15,11 @@ static const struct {
     const char *name, *type, *help;
     size_t at; /* of the number in a line */
 } families[] = {
-    {"orlop_usage_bytes", "gauge", "Bytes of living keys and their values, by prefix.",
+    {"orlop_usage_bytes", "gauge", "Bytes of current keys and their values, by prefix.",
      offsetof(struct usage_line, bytes)},
-    {"orlop_usage_keys", "gauge", "Living keys, by prefix.", offsetof(struct usage_line, keys)},
-    {"orlop_usage_reads_total", "counter", "Range requests below a prefix; other: of several.",
+    {"orlop_usage_keys", "gauge", "Number of keys, by prefix.", offsetof(struct usage_line, keys)},
+    {"orlop_usage_reads_total", "counter",
+     "Range requests, by prefix; ranges that span several prefixes count as other.",
      offsetof(struct usage_line, reads)},
     {"orlop_usage_writes_total", "counter", "Puts and deletes, by prefix.", offsetof(struct usage_line, writes)},
 };

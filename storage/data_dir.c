@@ -90,7 +90,8 @@ static err_t make_dir(struct data_dir *m, const char *path)
 static err_t make_wal_dir(struct data_dir *m)
 {
     if (m->wal[0] == '/' && folders_make_above(m->wal, 0700) != OK)
-        return refuse(m, err_of_errno(errno), "cannot create the directories above %s: %s", m->wal, strerror(errno));
+        return refuse(m, err_of_errno(errno), "cannot create the parent directories of %s: %s", m->wal,
+                      strerror(errno));
     return make_dir(m, m->wal);
 }
 
@@ -204,23 +205,22 @@ static err_t check_format(struct data_dir *m, bool *found)
         return err == ERR_NOT_FOUND ? OK : err;
     /* The version line alone decides about the lines that follow it. */
     if (sscanf(text, "version %" SCNu64 "\n", &version) != 1)
-        return refuse(m, ERR_CORRUPT, "%s/" FORMAT_PATH " cannot be read: it does not begin with a version",
-                      m->data_dir);
+        return refuse(m, ERR_CORRUPT, "cannot parse %s/" FORMAT_PATH ": it does not begin with a version", m->data_dir);
     if (version > FORMAT_VERSION)
         return refuse(m, ERR_VERSION,
                       "data directory %s has format version %" PRIu64
-                      ", this program knows up to %d: use the newer program that wrote it",
+                      ", but this orlop supports up to %d: use the newer orlop that wrote it",
                       m->data_dir, version, FORMAT_VERSION);
     if (sscanf(text, "version %" SCNu64 "\ncompatible %" SCNx64 "\nread-only %" SCNx64 "\nincompatible %" SCNx64 "\n%n",
                &version, &compatible, &read_only, &incompatible, &end) != 4 ||
         end < 0 || text[end] != 0)
         return refuse(m, ERR_CORRUPT,
-                      "%s/" FORMAT_PATH " cannot be read: restore it, or the data directory from a backup",
+                      "cannot read %s/" FORMAT_PATH ": restore that file, or restore the data directory from a backup",
                       m->data_dir);
     if ((incompatible & ~(uint64_t)INCOMPATIBLE_BITS) != 0 || (read_only & ~(uint64_t)READ_ONLY_BITS) != 0)
         return refuse(m, ERR_VERSION,
-                      "data directory %s uses features that this program does not know (incompatible 0x%" PRIx64
-                      ", read-only 0x%" PRIx64 "): use the newer program that wrote it",
+                      "data directory %s uses features that this orlop does not support (incompatible 0x%" PRIx64
+                      ", read-only 0x%" PRIx64 "): use the newer orlop that wrote it",
                       m->data_dir, incompatible & ~(uint64_t)INCOMPATIBLE_BITS, read_only & ~(uint64_t)READ_ONLY_BITS);
     return OK;
 }
@@ -236,7 +236,7 @@ static err_t read_incarnation(struct data_dir *m, const char *path, uint64_t *ou
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     if (sscanf(text, "%16" SCNx64 "\n%n", out, &end) != 1 || end != 17 || text[end] != 0 || *out == 0)
-        return refuse(m, ERR_CORRUPT, "%s (under data directory %s) does not hold an incarnation id", path,
+        return refuse(m, ERR_CORRUPT, "%s (under data directory %s) does not contain a valid incarnation id", path,
                       m->data_dir);
     return OK;
 }
@@ -297,8 +297,8 @@ static err_t lock_log(struct data_dir *m)
         return OK;
     if (errno != EWOULDBLOCK)
         return refuse(m, err_of_errno(errno), "cannot lock %s: %s", path, strerror(errno));
-    return refuse(m, ERR_LOCKED, "the WAL in %s is in use by another process, with another data directory than %s",
-                  m->wal, m->data_dir);
+    return refuse(m, ERR_LOCKED, "the WAL in %s is in use by another process, whose data directory is not %s", m->wal,
+                  m->data_dir);
 }
 
 static err_t note_log(struct data_dir *m)
@@ -318,7 +318,7 @@ static err_t new_incarnation(struct data_dir *m, const char *in_log)
 
     do
         if (getrandom(&m->incarnation, sizeof m->incarnation, 0) != sizeof m->incarnation)
-            return refuse(m, ERR_IO, "no random numbers: %s", strerror(errno));
+            return refuse(m, ERR_IO, "cannot get random numbers: %s", strerror(errno));
     while (m->incarnation == 0);
     err = write_incarnation(m, in_log);
     if (err == OK)
@@ -353,12 +353,12 @@ static err_t check_incarnation(struct data_dir *m)
             m, ERR_CONFIG,
             "the WAL in %s and the data directory %s do not belong together: only %s has an incarnation id; pass "
             "the directories this member had, or remove the member and add it again",
-            m->wal, m->data_dir, data == 0 ? "the log" : "the data directory");
-    return refuse(m, ERR_CONFIG,
-                  "the WAL in %s and the data directory %s do not belong together: incarnation %016" PRIx64
-                  " against %016" PRIx64
-                  "; pass the directories this member had, or remove the member and add it again",
-                  m->wal, m->data_dir, log, data);
+            m->wal, m->data_dir, data == 0 ? "the WAL" : "the data directory");
+    return refuse(
+        m, ERR_CONFIG,
+        "the WAL in %s and the data directory %s do not belong together: their incarnation ids are %016" PRIx64
+        " and %016" PRIx64 "; pass the directories this member had, or remove the member and add it again",
+        m->wal, m->data_dir, log, data);
 }
 
 /* --- open, close --- */

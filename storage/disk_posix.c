@@ -138,7 +138,7 @@ static err_t file_size(struct disk *d, struct disk_file *f, uint64_t *bytes)
     struct stat st;
 
     if (fstat(f->fd, &st) != 0)
-        return file_failed(d, "look at", f);
+        return file_failed(d, "stat", f);
     *bytes = (uint64_t)st.st_size;
     return OK;
 }
@@ -229,7 +229,7 @@ static err_t truncate_file(struct disk *d, struct disk_file *f, uint64_t bytes)
     do
         rc = ftruncate(f->fd, (off_t)bytes);
     while (rc != 0 && errno == EINTR);
-    return rc == 0 ? OK : file_failed(d, "change the size of", f);
+    return rc == 0 ? OK : file_failed(d, "resize", f);
 }
 
 /* Where the file system has no such call the blocks are written. */
@@ -278,7 +278,7 @@ static err_t make_dir(struct disk *d, const char *path)
     if (errno != EEXIST)
         return failed(d, "create", path);
     if (fstatat(root_of(d), path, &st, 0) != 0)
-        return failed(d, "look at", path);
+        return failed(d, "stat", path);
     return S_ISDIR(st.st_mode) ? OK : ERR_EXISTS;
 }
 
@@ -349,7 +349,7 @@ static err_t free_bytes(struct disk *d, uint64_t *bytes)
     struct statvfs st;
 
     if (fstatvfs(root_of(d), &st) != 0)
-        return failed(d, "look at the free space of", ".");
+        return failed(d, "get the free space of", ".");
     *bytes = (uint64_t)st.f_bavail * st.f_frsize;
     return OK;
 }

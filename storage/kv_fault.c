@@ -167,10 +167,10 @@ err_t kv_faults_look(struct kv_faults *f)
     pthread_mutex_lock(&f->lock);
     if (f->doubtful && read_place(&f->doubt) == OK) {
         f->doubtful = false;
-        log_info(f->logger, "a place that could not be read can be read again", F_STR("file", f->doubt.path),
+        log_info(f->logger, "a block that failed to read is readable again", F_STR("file", f->doubt.path),
                  F_UINT("offset", f->doubt.offset));
     } else if (f->doubtful && coarse_clock_ms() - f->doubt_ms >= BAD_AFTER_MS) {
-        log_error(f->logger, "a place cannot be read: what stood there is lost", F_STR("file", f->doubt.path),
+        log_error(f->logger, "a block is unreadable: its data is lost", F_STR("file", f->doubt.path),
                   F_UINT("offset", f->doubt.offset));
         f->damaged = true;
     }

@@ -442,7 +442,7 @@ err_t kv_incoming_finish(struct kv_incoming *s, char *report, size_t report_size
     err_t err = kv_place_path(s->place, KV_INCOMING_NAME, path), gone;
 
     assert(kv_incoming_complete(s));
-    snprintf(report, report_size, "the incoming files cannot be made durable");
+    snprintf(report, report_size, "cannot sync the received files");
     if (err == OK)
         err = disk_of(s)->ops->sync_dir(disk_of(s), path);
     if (err != OK)

@@ -213,10 +213,10 @@ static err_t read_store(struct kv_store *s, struct raft_log_snapshot *at, int64_
     err_t err = kv_view_meta_scan(v, KV_META_CLUSTER, BYTES_LIT("confState"), each_conf, &c);
 
     if (err == OK && c.damaged) {
-        snprintf(report, report_size, "the row of the configuration cannot be read");
+        snprintf(report, report_size, "cannot decode the stored Raft configuration");
         err = ERR_CORRUPT;
     } else if (err != OK) {
-        snprintf(report, report_size, "the configuration cannot be read: %s", err_text(err));
+        snprintf(report, report_size, "cannot read the Raft configuration: %s", err_text(err));
     }
     if (err == OK) {
         *at = found;
@@ -261,13 +261,12 @@ err_t kv_tables_compare(const struct kv_place *p, const char *name, const struct
         return err;
     if (at.index == m->at.index && at.term == m->at.term && revision == m->revision && conf_eq(&at.conf, &m->at.conf))
         return OK;
-    snprintf(
-        report, report_size,
-        "the tables are of index %llu, term %llu, revision %lld, %u voters and %u learners, their manifest says index "
-        "%llu, term %llu, revision %lld, %u voters and %u learners",
-        (unsigned long long)at.index, (unsigned long long)at.term, (long long)revision, at.conf.voter_count,
-        at.conf.learner_count, (unsigned long long)m->at.index, (unsigned long long)m->at.term, (long long)m->revision,
-        m->at.conf.voter_count, m->at.conf.learner_count);
+    snprintf(report, report_size,
+             "the database has index %llu, term %llu, revision %lld, %u voters and %u learners, but its manifest has "
+             "index %llu, term %llu, revision %lld, %u voters and %u learners",
+             (unsigned long long)at.index, (unsigned long long)at.term, (long long)revision, at.conf.voter_count,
+             at.conf.learner_count, (unsigned long long)m->at.index, (unsigned long long)m->at.term,
+             (long long)m->revision, m->at.conf.voter_count, m->at.conf.learner_count);
     return ERR_CORRUPT;
 }
 

@@ -105,18 +105,18 @@ static err_t copy_tables(struct kv_send *s, struct kv_backend *tables, char *rep
     const struct kv_place *p = s->place;
     err_t err;
 
-    snprintf(report, report_size, "the tables cannot be copied");
+    snprintf(report, report_size, "cannot copy the database");
     err = tables->ops->checkpoint(tables, s->name, false);
     if (err == OK)
         err = kv_tables_read(p, s->name, &s->manifest.at, &s->manifest.revision, report, report_size);
     if (MUTANT(SNAPSHOT_INDEX))
         s->manifest.at.index++;
     if (err == OK && s->manifest.at.index == 0) {
-        snprintf(report, report_size, "nothing was applied yet");
+        snprintf(report, report_size, "no entry has been applied yet");
         err = ERR_NOT_FOUND;
     }
     if (err == OK) {
-        snprintf(report, report_size, "the copied tables cannot be listed");
+        snprintf(report, report_size, "cannot list the copied database files");
         err = list_files(s);
     }
     if (err == OK && !s->stays)
@@ -146,7 +146,7 @@ err_t kv_send_to_stage(const struct kv_place *p, struct kv_backend *tables, char
     struct kv_send *s;
 
     if (err != OK) {
-        snprintf(report, report_size, "an earlier incoming set cannot be removed");
+        snprintf(report, report_size, "cannot remove the files of an earlier incoming snapshot");
         return err;
     }
     s = mem_zalloc(sizeof *s);

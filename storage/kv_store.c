@@ -26,7 +26,7 @@ static err_t marker_read(struct kv_store *s, enum kv_table t, size_t want_len, s
     err_t err = kv_ops(s)->get(s->backend, NULL, t, (struct bytes){0}, out);
 
     if (err == OK && out->len != want_len) {
-        snprintf(report, report_size, "the marker of table %d has %zu bytes instead of %zu", (int)t, out->len,
+        snprintf(report, report_size, "the marker of column family %d has %zu bytes instead of %zu", (int)t, out->len,
                  want_len);
         return ERR_CORRUPT;
     }
@@ -55,7 +55,7 @@ static err_t check_fresh(struct kv_store *s, char *report, size_t report_size)
         if (err != OK)
             return err;
         if (!empty) {
-            snprintf(report, report_size, "table %d holds rows, but meta has no marker", t);
+            snprintf(report, report_size, "column family %d has rows, but meta has no marker", t);
             return ERR_CORRUPT;
         }
     }
@@ -69,14 +69,14 @@ static err_t check_marker(struct kv_store *s, enum kv_table t, char *report, siz
     err_t err = marker_read(s, t, MARKER_BYTES, &marker, report, report_size);
 
     if (err == ERR_NOT_FOUND) {
-        snprintf(report, report_size, "table %d has no marker, meta stands at index %llu", (int)t,
+        snprintf(report, report_size, "column family %d has no marker, but meta is at index %llu", (int)t,
                  (unsigned long long)s->committed.applied_index);
         err = ERR_CORRUPT;
     } else if (err == OK && memcmp(marker.data, &s->committed, MARKER_BYTES) != 0) {
         uint64_t index;
         memcpy(&index, marker.data, 8);
-        snprintf(report, report_size, "table %d stands at index %llu, meta at %llu", (int)t, (unsigned long long)index,
-                 (unsigned long long)s->committed.applied_index);
+        snprintf(report, report_size, "column family %d is at index %llu, but meta is at %llu", (int)t,
+                 (unsigned long long)index, (unsigned long long)s->committed.applied_index);
         err = ERR_CORRUPT;
     }
     buf_deinit(&marker);
@@ -106,7 +106,7 @@ static err_t check_history(struct kv_store *s, char *report, size_t report_size)
     err_t err = last_history_main(s, &main);
 
     if (err == OK && main != s->committed.last_history_main) {
-        snprintf(report, report_size, "history ends at revision %lld, meta says %lld", (long long)main,
+        snprintf(report, report_size, "history ends at revision %lld, but meta records %lld", (long long)main,
                  (long long)s->committed.last_history_main);
         err = ERR_CORRUPT;
     }
@@ -133,7 +133,7 @@ static err_t load_numbers(struct kv_store *s, char *report, size_t report_size)
     if (err != OK)
         return err;
     if (!kv_numbers_make_sense(&s->committed)) {
-        snprintf(report, report_size, "the numbers in meta's marker contradict each other");
+        snprintf(report, report_size, "meta's marker is inconsistent");
         return ERR_CORRUPT;
     }
     err = check_marker(s, KV_LATEST, report, report_size);
@@ -172,14 +172,14 @@ static err_t load_fences(struct kv_store *s, char *report, size_t report_size)
         kv_walked_add(&walked, key);
         err = kv_count_load_row(s->counts, bytes_of(key.data + 1, key.len - 1), kv_ops(s)->iter_value(i));
         if (err != OK)
-            snprintf(report, report_size, "the rows of key counts are damaged");
+            snprintf(report, report_size, "the stored key counts are corrupt");
     }
     if (err == OK)
         err = kv_ops(s)->iter_error(i);
     if (err == OK)
         err = kv_expect_same(s, i, walked);
     if (err == OK && walked.rows == 0 && s->committed.live_bytes > 0) {
-        snprintf(report, report_size, "there are keys, but no rows that count them");
+        snprintf(report, report_size, "the database has keys but no stored key counts");
         err = ERR_CORRUPT;
     }
     if (err == OK)

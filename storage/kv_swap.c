@@ -134,7 +134,7 @@ static err_t read_manifest(const struct kv_place *p, struct kv_manifest *m, char
     if (err == ERR_NOT_FOUND)
         snprintf(what, size, "%s is missing", path);
     else if (err != OK)
-        snprintf(what, size, "%s is damaged", path);
+        snprintf(what, size, "%s is corrupt", path);
     return err;
 }
 
@@ -157,7 +157,7 @@ static err_t check_file(const struct kv_place *p, const struct kv_manifest_file 
     if (err == ERR_NOT_FOUND)
         snprintf(what, size, "%s is missing", path);
     else if (err == ERR_CORRUPT)
-        snprintf(what, size, "%s is damaged", path);
+        snprintf(what, size, "%s is corrupt", path);
     else if (err != OK)
         snprintf(what, size, "%s cannot be read", path);
     return err;
@@ -170,7 +170,7 @@ static err_t check_set(const struct kv_place *p, const struct raft_log_snapshot 
     err_t err = read_manifest(p, &m, what, size);
 
     if (err == OK && (m.at.index != want->index || m.at.term != want->term)) {
-        snprintf(what, size, "the incoming set is of index %llu and term %llu", (unsigned long long)m.at.index,
+        snprintf(what, size, "the incoming snapshot has index %llu and term %llu", (unsigned long long)m.at.index,
                  (unsigned long long)m.at.term);
         err = ERR_CORRUPT;
     }
@@ -190,15 +190,14 @@ err_t kv_swap_recover(const struct kv_place *p, const struct raft_log_snapshot *
     if (err == OK)
         err = kv_swap(p);
     if (err != OK && what[0] == 0)
-        snprintf(what, DIR_PATH_MAX, "the tables cannot be swapped in: %s", err_text(err));
+        snprintf(what, DIR_PATH_MAX, "cannot install the received database: %s", err_text(err));
     if (err != OK)
-        snprintf(
-            report, report_size,
-            "the raft log goes on from index %llu of term %llu, which the tables do not reach, and no received ones in "
-            "%s/" KV_INCOMING_NAME
-            " can take their place: %s; this member must not start: restore a backup, or in a cluster remove the "
-            "member and add it again with empty directories",
-            (unsigned long long)want->index, (unsigned long long)want->term, p->dir, what);
+        snprintf(report, report_size,
+                 "the WAL continues from index %llu of term %llu, but the database ends earlier, and no received "
+                 "snapshot in %s/" KV_INCOMING_NAME
+                 " can replace it: %s; this member cannot start: restore a backup, or in a cluster remove the member "
+                 "and add it again with empty directories",
+                 (unsigned long long)want->index, (unsigned long long)want->term, p->dir, what);
     mem_free(what);
     return err == OK || err == ERR_IO || err == ERR_NO_SPACE ? err : ERR_CORRUPT;
 }

@@ -37,7 +37,7 @@ struct table_file {
 
 static err_t bad(struct table_file *f, uint64_t at, const char *what)
 {
-    snprintf(f->report, f->report_size, "%s: damaged at byte %llu: %s", f->path, (unsigned long long)at, what);
+    snprintf(f->report, f->report_size, "%s: corrupt at byte %llu: %s", f->path, (unsigned long long)at, what);
     return ERR_CORRUPT;
 }
 
@@ -56,7 +56,7 @@ static err_t read_at(struct table_file *f, uint64_t offset, uint8_t *out, size_t
         if (n < 0)
             return unreadable(f, errno);
         if (n == 0)
-            return bad(f, offset, "the file ends too early");
+            return bad(f, offset, "the file is truncated");
         out += n;
         offset += (uint64_t)n;
         len -= (size_t)n;
@@ -111,12 +111,12 @@ static err_t check_block(struct table_file *f, struct kv_table_handle h, struct 
     err_t err;
 
     if (h.size > f->bytes || h.offset > f->bytes - h.size || f->bytes - h.size - h.offset < TRAILER_BYTES)
-        return bad(f, h.offset, "a block reaches beyond the end");
+        return bad(f, h.offset, "a block extends past the end of the file");
     block = mem_alloc(len);
     err = read_at(f, h.offset, block, len);
     if (err == OK && checksum_of(f, bytes_of(block, len - TRAILER_BYTES), block[h.size], &found) &&
         found != number_at(block + h.size + 1))
-        err = bad(f, h.offset, "the checksum is not that of the bytes");
+        err = bad(f, h.offset, "checksum mismatch");
     if (err == OK && out != NULL)
         buf_append(out, block, len - TRAILER_BYTES);
     mem_free(block);
@@ -133,24 +133,24 @@ static err_t read_footer(struct table_file *f, struct kv_table_handle *metaindex
     err_t err;
 
     if (f->bytes < FOOTER_BYTES)
-        return bad(f, f->bytes, "it is too short for a table");
+        return bad(f, f->bytes, "the file is too short to be an SST file");
     err = read_at(f, at, footer, sizeof footer);
     if (err != OK)
         return err;
     if (memcmp(footer + FOOTER_BYTES - sizeof magic, magic, sizeof magic) != 0 ||
         number_at(footer + 1 + HANDLES_BYTES) != KV_TABLE_FORMAT || !kv_table_take_handle(&handles, metaindex) ||
         !kv_table_take_handle(&handles, index))
-        return bad(f, at, "this is not the end of a table");
+        return bad(f, at, "invalid SST footer");
     for (size_t i = 0; i < handles.len; i++)
         if (handles.data[i] != 0)
-            return bad(f, at, "there is something in the end of the table that does not belong there");
+            return bad(f, at, "unexpected bytes in the SST footer");
     f->checksum = footer[0];
     return OK;
 }
 
 static err_t bad_list(struct table_file *f, uint64_t at)
 {
-    return bad(f, at, "the list of blocks makes no sense");
+    return bad(f, at, "invalid block index");
 }
 
 static err_t check_pieces(struct table_file *f, struct kv_table_handle list)

@@ -84,9 +84,9 @@ __attribute__((format(printf, 3, 4))) static err_t damaged(struct scan *s, uint6
     va_end(args);
     segment_name_format(s->reader.segment, name);
     snprintf(s->rec->report, sizeof s->rec->report,
-             "raft log damaged: %.120s/%s, offset %" PRIu64
-             ": %s; this member must not start with it: restore a backup, "
-             "or in a cluster remove the member and add it again with empty directories",
+             "WAL is corrupt: %.120s/%s, offset %" PRIu64
+             ": %s; this member cannot start: restore a backup, or in a cluster remove the member and add it again "
+             "with empty directories",
              s->log->dir, name, at, what);
     return ERR_CORRUPT;
 }
@@ -100,7 +100,7 @@ static err_t on_entry(struct scan *s, const struct record *r, uint64_t at)
     size_t data_at = storage->len;
 
     if (entry_decode(r->data, &e) != OK)
-        return damaged(s, at, "an entry that cannot be read");
+        return damaged(s, at, "cannot decode an entry");
     if (s->pending_count == s->pending_cap) {
         s->pending_cap = s->pending_cap == 0 ? 64 : s->pending_cap * 2;
         s->pending = mem_realloc_array(s->pending, s->pending_cap, sizeof *s->pending);
@@ -121,7 +121,7 @@ static err_t take_entry(struct scan *s, const struct pending_entry *p)
     if (e->index > l->last_index + 1)
         return damaged(s, p->at, "entry %" PRIu64 " follows entry %" PRIu64, e->index, l->last_index);
     if (e->index <= l->state.commit)
-        return damaged(s, p->at, "entry %" PRIu64 " replaces a committed one", e->index);
+        return damaged(s, p->at, "entry %" PRIu64 " overwrites a committed entry", e->index);
     if (e->index < s->first_index)
         s->first_index = e->index; /* it replaces what a trimmed segment held */
     raft_log_note_entry(l, e->index, s->reader.segment.sequence, p->at);
@@ -226,12 +226,12 @@ static err_t on_state(struct scan *s, const struct record *r, uint64_t at, uint6
     err_t err;
 
     if (state_decode(r->data, place, &state, &mark) != OK)
-        return damaged(s, at, "a state record that cannot be read");
+        return damaged(s, at, "cannot decode a state record");
     /* The head of a segment repeats the last one. */
     if (s->any_state && mark.number != l->mark.number && mark.number != l->mark.number + 1)
         return damaged(s, at, "write %" PRIu64 " follows write %" PRIu64, mark.number, l->mark.number);
     if (state.term < l->state.term || state.commit < l->state.commit)
-        return damaged(s, at, "term or commit went back");
+        return damaged(s, at, "the term or commit index decreased");
     err = take_write(s);
     if (err != OK)
         return err;
@@ -252,7 +252,7 @@ static err_t on_snapshot(struct scan *s, const struct record *r, uint64_t at)
     struct raft_log_snapshot snapshot;
 
     if (snapshot_decode(r->data, &snapshot) != OK)
-        return damaged(s, at, "a snapshot record that cannot be read");
+        return damaged(s, at, "cannot decode a snapshot record");
     if (s->any_pending_snapshot)
         return damaged(s, at, "two snapshot records in one write");
     if (s->reader.segment.sequence == 0 && s->write_end == 0) { /* in the head of the first segment */
@@ -271,12 +271,12 @@ static err_t on_metadata(struct scan *s, const struct record *r, uint64_t at)
     uint64_t member, cluster;
 
     if (metadata_decode(r->data, &member, &cluster) != OK)
-        return damaged(s, at, "a metadata record that cannot be read");
+        return damaged(s, at, "cannot decode a metadata record");
     if (s->rec->member_id != 0 && (member != s->rec->member_id || cluster != s->rec->cluster_id))
-        return damaged(s, at, "it belongs to another member than the segment before");
+        return damaged(s, at, "this segment and the previous one belong to different members");
     if ((l->member_id != 0 && member != l->member_id) || (l->cluster_id != 0 && cluster != l->cluster_id)) {
         snprintf(s->rec->report, sizeof s->rec->report,
-                 "raft log %.180s belongs to member %" PRIx64 " of cluster %" PRIx64 ", not to member %" PRIx64
+                 "WAL %.180s belongs to member %" PRIx64 " of cluster %" PRIx64 ", not to member %" PRIx64
                  " of cluster %" PRIx64,
                  l->dir, member, cluster, l->member_id, l->cluster_id);
         return ERR_CONFIG;
@@ -295,9 +295,9 @@ static err_t on_record(struct scan *s, const struct record *r, uint64_t at, uint
     bool in_head = s->head_records < ARRAY_LEN(head);
 
     if (in_head && r->type != head[s->head_records])
-        return damaged(s, at, "a segment that does not begin with its checksum and metadata");
+        return damaged(s, at, "the segment does not begin with its checksum and metadata");
     if (!in_head && (r->type == RECORD_CRC || r->type == RECORD_METADATA))
-        return damaged(s, at, "a head record in the middle");
+        return damaged(s, at, "a header record in the middle of a segment");
     if (in_head)
         s->head_records++;
     switch (r->type) {
@@ -312,7 +312,7 @@ static err_t on_record(struct scan *s, const struct record *r, uint64_t at, uint
     case RECORD_SNAPSHOT:
         return on_snapshot(s, r, at);
     }
-    return damaged(s, at, "a record of unknown kind");
+    return damaged(s, at, "unknown record type");
 }
 
 /* --- frames --- */
@@ -356,7 +356,7 @@ static err_t check_length(struct scan *s, uint64_t at, uint64_t len)
         return err;
     want = record_bytes_peek(bytes_of(p, head));
     if (want != 0 && want != len)
-        return damaged(s, at, "a frame of %" PRIu64 " bytes around a record of %" PRIu64, len, want);
+        return damaged(s, at, "a frame of %" PRIu64 " bytes contains a record of %" PRIu64 " bytes", len, want);
     return OK;
 }
 
@@ -370,7 +370,7 @@ static err_t judge_bad_frame(struct scan *s, uint64_t at, uint64_t len)
         err = raft_log_sector_missing(&s->reader, at, FRAME_LENGTH_BYTES + len, &torn);
     if (err != OK || torn)
         return err;
-    return damaged(s, at, "a frame with a wrong checksum");
+    return damaged(s, at, "frame checksum mismatch");
 }
 
 /* Reads the frame at *at. Good: takes it in and moves on. Damage is an error. */
@@ -390,20 +390,20 @@ static err_t read_frame(struct scan *s, uint64_t *at, enum verdict *verdict)
         return OK;
     }
     if (r->bytes - *at < FRAME_LENGTH_BYTES)
-        return never_zeroed(s) ? OK : damaged(s, *at, "a frame past the end of the file");
+        return never_zeroed(s) ? OK : damaged(s, *at, "a frame extends past the end of the file");
     err = raft_log_reader_view(r, *at, FRAME_LENGTH_BYTES, &p);
     if (err != OK)
         return err;
     if (raft_log_all_zero(p, FRAME_LENGTH_BYTES))
         return judge_zero_length(s, *at, verdict);
     if (!frame_length_decode(p, &len, &padding) || len == 0)
-        return damaged(s, *at, "a frame length that was never written");
+        return damaged(s, *at, "invalid frame length");
     end = *at + FRAME_LENGTH_BYTES + len + padding;
     if (end > r->bytes) {
         err = check_length(s, *at, len);
         if (err != OK)
             return err;
-        return never_zeroed(s) ? OK : damaged(s, *at, "a frame past the end of the file");
+        return never_zeroed(s) ? OK : damaged(s, *at, "a frame extends past the end of the file");
     }
 
     err = raft_log_reader_view(r, *at, (size_t)(end - *at), &p);
@@ -418,7 +418,7 @@ static err_t read_frame(struct scan *s, uint64_t *at, enum verdict *verdict)
     if (err != OK || crc != rec.crc)
         return judge_bad_frame(s, *at, len);
     if (!raft_log_all_zero(p + FRAME_LENGTH_BYTES + len, (size_t)padding))
-        return damaged(s, *at, "a frame with altered padding");
+        return damaged(s, *at, "invalid frame padding");
     s->complete = false;
     err = on_record(s, &rec, *at, end);
     if (err != OK)
@@ -505,15 +505,15 @@ static err_t check_whole(struct scan *s, uint64_t at)
         from = s->newest.index;
     if (s->first_index > from + 1 || (s->detached && from == 0))
         return damaged(s, at,
-                       "the log begins at index %" PRIu64
+                       "the WAL begins at index %" PRIu64
                        ", and no snapshot record leads up to it (applied index: %" PRIu64 ", newest record: %" PRIu64
                        ")",
                        s->first_index, s->applied_index, s->newest.index);
     if (l->last_index < s->sure_index)
-        return damaged(s, at, "the log ends at index %" PRIu64 ", below the applied index %" PRIu64, l->last_index,
+        return damaged(s, at, "the WAL ends at index %" PRIu64 ", below the applied index %" PRIu64, l->last_index,
                        s->sure_index);
     if (l->last_index < l->state.commit)
-        return damaged(s, at, "the log ends at index %" PRIu64 ", below the commit index %" PRIu64, l->last_index,
+        return damaged(s, at, "the WAL ends at index %" PRIu64 ", below the commit index %" PRIu64, l->last_index,
                        l->state.commit);
     return OK;
 }
@@ -594,10 +594,10 @@ static err_t check_inner_end(struct scan *s, uint64_t at, enum verdict verdict)
     err_t err;
 
     if (verdict != FRAME_END || s->write_end != at || at == 0)
-        return damaged(s, at, "a torn frame in a segment that has a successor");
+        return damaged(s, at, "a torn frame in a segment that is not the last");
     err = look_behind(s, at, &dirty);
     if (err == OK && dirty)
-        return damaged(s, at, "bytes behind the end of a segment that has a successor");
+        return damaged(s, at, "trailing bytes in a segment that is not the last");
     return err;
 }
 

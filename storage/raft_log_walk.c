@@ -58,7 +58,7 @@ static err_t open_segment(struct raft_log_walk *w)
 
     w->at = 0;
     if (err != OK)
-        snprintf(w->report, sizeof w->report, "%.240s: a segment cannot be read: %s", w->log->dir, err_text(err));
+        snprintf(w->report, sizeof w->report, "%.240s: cannot read a WAL segment: %s", w->log->dir, err_text(err));
     return err;
 }
 
@@ -85,7 +85,7 @@ static err_t view(struct raft_log_walk *w, uint64_t at, uint64_t len, const uint
 static err_t end_torn(struct raft_log_walk *w, const char *what)
 {
     return w->segment + 1 == w->log->segment_count ? ERR_NOT_FOUND
-                                                   : damaged(w, "%s in a segment that has a successor", what);
+                                                   : damaged(w, "%s in a segment that is not the last", what);
 }
 
 /* ERR_NOT_FOUND: this segment has no more. */
@@ -104,9 +104,9 @@ static err_t read_frame(struct raft_log_walk *w, struct record *out)
     if (raft_log_all_zero(p, FRAME_LENGTH_BYTES))
         return ERR_NOT_FOUND;
     if (!frame_length_decode(p, &len, &padding) || len == 0)
-        return damaged(w, "a frame length that was never written");
+        return damaged(w, "invalid frame length");
     if (len + padding > left - FRAME_LENGTH_BYTES)
-        return end_torn(w, "a frame that is cut off");
+        return end_torn(w, "a truncated frame");
     err = view(w, w->at, FRAME_LENGTH_BYTES + len + padding, &p);
     if (err != OK)
         return err;
@@ -124,7 +124,7 @@ static err_t read_frame(struct raft_log_walk *w, struct record *out)
         return (damaged(w, "it cannot be read: %s", err_text(err)), err);
     if (torn)
         return end_torn(w, "a torn frame");
-    return damaged(w, "a frame with a wrong checksum");
+    return damaged(w, "frame checksum mismatch");
 }
 
 /* --- records -------------------------------------------------------------------------------------------------- */
@@ -134,9 +134,9 @@ static err_t take_ids(struct raft_log_walk *w, struct bytes data)
     uint64_t member, cluster;
 
     if (metadata_decode(data, &member, &cluster) != OK)
-        return damaged(w, "a metadata record that cannot be read");
+        return damaged(w, "cannot decode a metadata record");
     if (w->member_id != 0 && (member != w->member_id || cluster != w->cluster_id))
-        return damaged(w, "it belongs to another member than the segment before");
+        return damaged(w, "this segment and the previous one belong to different members");
     w->member_id = member;
     w->cluster_id = cluster;
     return OK;
@@ -153,16 +153,15 @@ static err_t take_record(struct raft_log_walk *w, const struct record *r, struct
         return take_ids(w, r->data);
     case RECORD_ENTRY:
         out->kind = LOG_ITEM_ENTRY;
-        return entry_decode(r->data, &out->entry) == OK ? OK : damaged(w, "an entry that cannot be read");
+        return entry_decode(r->data, &out->entry) == OK ? OK : damaged(w, "cannot decode an entry");
     case RECORD_STATE:
         out->kind = LOG_ITEM_STATE;
-        return hard_state_decode(r->data, &out->state) ? OK : damaged(w, "a state record that cannot be read");
+        return hard_state_decode(r->data, &out->state) ? OK : damaged(w, "cannot decode a state record");
     case RECORD_SNAPSHOT:
         out->kind = LOG_ITEM_SNAPSHOT;
-        return snapshot_decode(r->data, &out->snapshot) == OK ? OK
-                                                              : damaged(w, "a snapshot record that cannot be read");
+        return snapshot_decode(r->data, &out->snapshot) == OK ? OK : damaged(w, "cannot decode a snapshot record");
     }
-    return damaged(w, "a record of unknown kind");
+    return damaged(w, "unknown record type");
 }
 
 err_t raft_log_walk_next(struct raft_log_walk *w, struct raft_log_item *out)

@@ -656,7 +656,7 @@ err_t rocksdb_backend_open(const struct rocksdb_backend_options *from, char *rep
     }
     err = kv_rocksdb_load_flush_count(b);
     if (err != OK) {
-        snprintf(report, report_size, "the flush counter cannot be read: %s", err_text(err));
+        snprintf(report, report_size, "cannot read the flush counter: %s", err_text(err));
         goto fail;
     }
     if (from->page_cache_bytes > 0)

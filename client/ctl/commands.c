@@ -407,5 +407,5 @@ const struct program program = {
               ".SH FILES\n.I ~/.config/orlopctl/clusters\nholds the saved clusters.\n"
               ".SH EXIT STATUS\n0: success. 1: error. 2: connection failed. 3: invalid input to txn, watch or load.\n"
               "4: unsupported output format. 5: interrupted. 6: I/O error. 128: invalid arguments.\n"
-              ".SH SEE ALSO\n.BR orlop (8),\n.BR orloputl (1)\n",
+              ".SH SEE ALSO\n.BR orlop (1),\n.BR orloputl (1)\n",
 };

@@ -85,13 +85,13 @@ struct orlop_server *orlop_server_start(const struct orlop_server_options *optio
     embedded = library == NULL ? NULL : dlsym(library, EMBEDDED_SYMBOL);
     if (embedded == NULL) {
         if (why != NULL)
-            snprintf(why, why_size, "the server's part of liborlop cannot be opened: %s", dlerror());
+            snprintf(why, why_size, "cannot load the embedded server library: %s", dlerror());
         return NULL;
     }
     if (strcmp(embedded->version, ORLOP_VERSION) != 0) {
         if (why != NULL)
-            snprintf(why, why_size, "%s is of version %s, liborlop of %s: install them together", EMBEDDED_LIBRARY,
-                     embedded->version, ORLOP_VERSION);
+            snprintf(why, why_size, "%s is version %s, but liborlop is version %s: install the same version of both",
+                     EMBEDDED_LIBRARY, embedded->version, ORLOP_VERSION);
         return NULL;
     }
     return start(embedded, &o, why, why_size);
@@ -125,9 +125,9 @@ static void check_options(const struct orlop_options *o, struct buf *wrong)
     if (o->endpoints != NULL || o->ca_file != NULL || o->cert_file != NULL || o->key_file != NULL ||
         o->server_name != NULL || o->insecure_skip_verify || o->connect_timeout_ms != 0 || o->keepalive_ms != 0 ||
         o->keepalive_timeout_ms != 0)
-        buf_append_str(wrong, "a client of the member in this process has no endpoints and no connections");
+        buf_append_str(wrong, "a client of an embedded server takes no endpoint or connection options");
     else if (o->user == NULL && o->token == NULL)
-        buf_append_str(wrong, "neither `user` nor `token` says as whom orlop_server_client_as() is meant");
+        buf_append_str(wrong, "orlop_server_client_as() requires the `user` or `token` option");
     else if (o->token != NULL && !options_fit_header(o->token))
         buf_append_str(wrong, OPTIONS_NO_TOKEN);
 }

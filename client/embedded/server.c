@@ -86,9 +86,11 @@ static bool load_config(struct orlop_server *s, const char *const *flags)
         return refuse(s, "",
                       exit.err != NULL         ? exit.err
                       : exit.log_value != NULL ? exit.log_value
-                                               : "a flag that prints something and ends has no use here");
+                                               : "flags that only print and exit, such as --help and --version, cannot "
+                                                 "be used with an embedded server");
     if (s->config->memory_mlock)
-        return refuse(s, "--memory-mlock", "the memory is the program's, which may call mlockall() itself");
+        return refuse(s, "--memory-mlock",
+                      "an embedded server cannot lock the memory of its host program; call mlockall() in the program");
     return config_close_listeners(s->config, s->why, sizeof s->why) == OK;
 }
 

@@ -123,7 +123,7 @@ void client_up(struct client *c)
 
 static void connect_timed_out(struct client_timer *t)
 {
-    client_lose(LIST_ENTRY(t, struct client, connect_timer), "no connection in time");
+    client_lose(LIST_ENTRY(t, struct client, connect_timer), "connection timed out");
 }
 
 static void keepalive_due(struct client_timer *t)
@@ -132,7 +132,7 @@ static void keepalive_due(struct client_timer *t)
     uint64_t now = client_now_ms(), next = c->heard_ms + c->keepalive_ms;
 
     if (c->pinged) {
-        client_lose(c, "the server does not answer pings");
+        client_lose(c, "the server did not respond to a keepalive ping");
         return;
     }
     if (now >= next && c->call_count > 0) {
@@ -311,5 +311,5 @@ void client_retire(struct client *c)
 {
     c->retired = true;
     if (c->call_count == 0)
-        client_lose(c, "not used any more");
+        client_lose(c, "the connection is no longer in use");
 }

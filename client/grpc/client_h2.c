@@ -53,7 +53,7 @@ void client_end_call(struct client_call *call, uint32_t code, const char *text)
     client_timer_clear(call->loop, &call->deadline);
     list_remove(&call->link);
     if (c != NULL && --c->call_count == 0 && c->retired)
-        client_lose(c, "not used any more");
+        client_lose(c, "the connection is no longer in use");
     if (c != NULL && call->stream_id > 0 && c->session != NULL)
         nghttp2_session_set_stream_user_data(c->session, call->stream_id, NULL);
     call->ended = true;
@@ -87,7 +87,8 @@ void client_end_repeatable(struct client *c)
         }
     }
     while (!list_empty(&ends))
-        reset_and_end(LIST_ENTRY(ends.next, struct client_call, link), GRPC_UNAVAILABLE, "the server does not answer");
+        reset_and_end(LIST_ENTRY(ends.next, struct client_call, link), GRPC_UNAVAILABLE,
+                      "the server is not responding");
 }
 
 static void expire(struct client_timer *t)
@@ -231,12 +232,12 @@ static void orphan(struct client_call *call, const struct client *c, const char 
 bool client_call_join(struct client_call *call, struct client *c)
 {
     if (c->lost || c->retired) {
-        orphan(call, c, c->lost ? c->lost_why : "the server takes no new calls");
+        orphan(call, c, c->lost ? c->lost_why : "the server is not accepting new requests");
         return false;
     }
     submit(call, c);
     if (call->stream_id < 0) { /* the connection is used up */
-        client_lose(c, "out of stream ids");
+        client_lose(c, "HTTP/2 stream IDs exhausted");
         orphan(call, c, c->lost_why);
         return false;
     }
@@ -386,7 +387,7 @@ static bool deliver(struct client_call *call, struct bytes payload)
 
     call->prefix_len = 0;
     if (call->prefix[0] != 0) {
-        reset_and_end(call, GRPC_INTERNAL, "a compressed message, which was not asked for");
+        reset_and_end(call, GRPC_INTERNAL, "the server sent a compressed message, but compression was not requested");
         return false;
     }
     if (call->o.message != NULL)
@@ -407,7 +408,7 @@ static void input(struct client_call *call, struct bytes in)
                 continue;
             call->message_len = be32_decode(call->prefix + 1);
             if (call->message_len > CLIENT_MESSAGE_BYTES_MAX) {
-                reset_and_end(call, GRPC_INTERNAL, "an answer above the limit");
+                reset_and_end(call, GRPC_INTERNAL, "the response exceeds the size limit");
                 return;
             }
             continue;
@@ -506,14 +507,14 @@ static void end_answer(struct client_call *call)
     call->foreign = !call->has_status;
     if (call->has_status && call->code == GRPC_OK && call->prefix_len > 0) {
         call->foreign = true;
-        client_end_call(call, GRPC_INTERNAL, "the answer ends in the middle of a message");
+        client_end_call(call, GRPC_INTERNAL, "the response ended in the middle of a message");
     } else if (call->has_status) {
         client_end_call(call, call->code, NULL);
     } else if (speaks_grpc(call)) {
-        client_end_call(call, GRPC_UNKNOWN, "the answer ended without a gRPC status");
+        client_end_call(call, GRPC_UNKNOWN, "the response ended without a gRPC status");
     } else {
         snprintf(text, sizeof text, "unexpected HTTP status %u%s", call->http_status,
-                 call->http_status == 200 ? " of something that is not gRPC" : "");
+                 call->http_status == 200 ? " (not a gRPC response)" : "");
         client_end_call(call, code_of_http(call->http_status), text);
     }
 }
@@ -600,7 +601,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 void client_h2_input(struct client *c, struct bytes in)
 {
     if (nghttp2_session_mem_recv(c->session, in.data, in.len) < 0 || !nghttp2_session_want_read(c->session))
-        client_lose(c, "the server ended the connection");
+        client_lose(c, "the server terminated the connection");
     else
         client_mark_dirty(c);
 }

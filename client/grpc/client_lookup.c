@@ -110,7 +110,7 @@ static bool known_at_once(struct client_lookup *l, const struct client_target *t
     if (strlen(t->url.rest) < sizeof path->sun_path)
         memcpy(path->sun_path, t->url.rest, strlen(t->url.rest));
     else
-        l->why = "the path is too long for a socket";
+        l->why = "the Unix socket path is too long";
     return true;
 }
 
@@ -136,7 +136,7 @@ struct client_lookup *client_look_up(struct client_loop *loop, const char *url, 
             pthread_detach(thread);
             return l;
         }
-        l->why = "no thread or descriptor to look the name up with";
+        l->why = "cannot resolve the host name: out of threads or file descriptors";
     }
     atomic_store(&l->owners, 1);
     atomic_store(&l->done, true);

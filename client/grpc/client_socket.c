@@ -26,7 +26,7 @@ static void decrypt(struct client *c)
             continue;
         }
         if (SSL_get_error(c->ssl, n) != SSL_ERROR_WANT_READ)
-            client_lose_tls(c, "the server ended the session");
+            client_lose_tls(c, "the server closed the TLS session");
         return;
     }
 }
@@ -34,9 +34,9 @@ static void decrypt(struct client *c)
 /* Servers of another protocol do that, without a word that we understand. */
 static const char *why_closed(const struct client *c)
 {
-    return c->state == CLIENT_UP
-               ? "the server closed the connection"
-               : "the server closed the connection at once: is it a member, and http or https as it wants it?";
+    return c->state == CLIENT_UP ? "the server closed the connection"
+                                 : "the server closed the connection immediately: check the address, and whether it "
+                                   "expects http or https";
 }
 
 void client_read(struct client *c)

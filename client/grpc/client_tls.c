@@ -141,7 +141,7 @@ void client_tls_setup(struct client *c, const struct client_options *o, const ch
     bio = tls_wire_open(&c->wire);
     if (c->ssl == NULL || bio == NULL) {
         BIO_free(bio);
-        client_lose_tls(c, "cannot start a session");
+        client_lose_tls(c, "cannot create a TLS session");
         return;
     }
     SSL_set_bio(c->ssl, bio, bio);

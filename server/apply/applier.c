@@ -516,7 +516,8 @@ static void fail_run(struct applier *a, err_t err, uint64_t index)
 {
     a->run->err = err;
     snprintf(a->run->report, sizeof a->run->report, "applying log entry %llu failed: %s", (unsigned long long)index,
-             err == ERR_VERSION ? "it is a request that this version of orlop does not know" : err_text(err));
+             err == ERR_VERSION ? "this version of orlop does not support the request; upgrade this member"
+                                : err_text(err));
 }
 
 static struct applied_run *take_run(struct applier *a)

@@ -87,15 +87,14 @@ err_t initial_cluster_check(const struct initial_cluster *c, const char *own_nam
         return ERR_CONFIG;
     }
     if (c->count > RAFT_VOTERS_MAX) {
-        snprintf(report, size, "--initial-cluster names %zu members, at most %d are possible", c->count,
-                 RAFT_VOTERS_MAX);
+        snprintf(report, size, "--initial-cluster lists %zu members; the maximum is %d", c->count, RAFT_VOTERS_MAX);
         return ERR_CONFIG;
     }
     append_cluster(&text, c);
     if (has_duplicate(c))
         snprintf(report, size, "initial cluster %.*s has duplicate url", (int)text.len, (const char *)text.data);
     else if (!utf8_is_valid(buf_bytes(&text)))
-        snprintf(report, size, "the names and URLs of the initial cluster must be written in UTF-8");
+        snprintf(report, size, "the names and URLs in --initial-cluster must be valid UTF-8");
     else
         err = OK;
     buf_deinit(&text);
@@ -248,13 +247,14 @@ err_t bootstrap_check_versions(const char *const *cluster_versions, size_t count
         if (downgrading ? major == own_major && minor == own_minor + 1
                         : major == 3 && (major < own_major || minor <= own_minor))
             continue;
-        snprintf(report, size, "incompatible with current running cluster: its version is %s, this program speaks %s",
+        snprintf(report, size,
+                 "incompatible with current running cluster: the cluster version is %s, this member supports %s",
                  cluster_versions[i], ETCD_VERSION);
         return ERR_CONFIG;
     }
     if (answered)
         return OK;
-    snprintf(report, size, "incompatible with current running cluster: no member told its version");
+    snprintf(report, size, "incompatible with current running cluster: no member reported its version");
     return ERR_CONFIG;
 }
 

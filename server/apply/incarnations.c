@@ -213,8 +213,8 @@ err_t incarnations_open(struct disk *d, const char *path, char *report, size_t s
         err = OK;
     if (err != OK) {
         snprintf(report, size,
-                 "cannot read %s, which says who the other members are: %s; restore it from a backup, or remove the "
-                 "member and add it again",
+                 "cannot read %s, which records the other members' incarnation IDs: %s; restore it from a backup, or "
+                 "remove the member and add it again",
                  path, err_text(err));
         incarnations_close(t);
         return err;

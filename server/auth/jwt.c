@@ -44,7 +44,7 @@ static err_t refuse(char *report, size_t size, const char *why, const char *opti
 static err_t set_text(char **field, const char *value, const char *name, char *report, size_t size)
 {
     if (*field != NULL)
-        return refuse(report, size, "given twice:", name);
+        return refuse(report, size, "duplicate option:", name);
     *field = mem_strdup(value);
     return OK;
 }
@@ -54,9 +54,9 @@ static err_t set_ttl(struct jwt *j, const char *value, char *report, size_t size
     int64_t ns;
 
     if (j->ttl_s != 0)
-        return refuse(report, size, "given twice:", "ttl");
+        return refuse(report, size, "duplicate option:", "ttl");
     if (value_parse_duration(value, &ns) != NULL || ns < 1000000000)
-        return refuse(report, size, "a token must live for a second at least: ttl", value);
+        return refuse(report, size, "the token lifetime must be at least 1s: ttl", value);
     j->ttl_s = ns / 1000000000;
     return OK;
 }
@@ -84,7 +84,7 @@ static err_t set_options(struct jwt *j, const char *options, char *report, size_
     for (char *o = strtok_r(copy, ",", &rest); o != NULL && err == OK; o = strtok_r(NULL, ",", &rest)) {
         char *value = strchr(o, '=');
         if (value == NULL) {
-            err = refuse(report, size, "an option has no value:", o);
+            err = refuse(report, size, "missing value for option:", o);
         } else {
             *value = '\0';
             err = set_option(j, o, value + 1, report, size);
@@ -132,14 +132,13 @@ void jwt_refresh(struct jwt *j, uint64_t now_ms)
     if (file_stamps_eq(now, j->stamps, KEY_FILES))
         return;
     if (read_keys(j, report, sizeof report, &key) != OK) {
-        log_warn(j->logger, "the changed keys of JSON web tokens cannot be used: the old ones stay",
-                 F_STR("error", report));
+        log_warn(j->logger, "cannot load the changed JWT keys; keeping the previous keys", F_STR("error", report));
         return;
     }
     jwt_key_unref(j->key);
     j->key = key;
     forget_known(j);
-    log_info(j->logger, "read the keys of JSON web tokens again", F_STR("sign-method", j->method));
+    log_info(j->logger, "reloaded the JWT keys", F_STR("sign-method", j->method));
 }
 
 uint64_t jwt_generation(const struct jwt *j)

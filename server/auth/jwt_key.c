@@ -63,7 +63,7 @@ static err_t read_file(const char *path, struct buf *out, char *report, size_t s
     }
     buf_advance(out, fread(buf_reserve(out, KEY_FILE_BYTES_MAX), 1, KEY_FILE_BYTES_MAX, f));
     if (ferror(f) != 0 || out->len == 0 || out->len == KEY_FILE_BYTES_MAX) {
-        snprintf(report, size, "%s: %s", path, ferror(f) != 0 ? strerror(errno) : "holds no key");
+        snprintf(report, size, "%s: %s", path, ferror(f) != 0 ? strerror(errno) : "the file contains no key");
         err = ERR_CONFIG;
     }
     fclose(f);
@@ -134,7 +134,7 @@ static err_t read_key(const char *path, const struct method *m, EVP_PKEY *(*pars
         *out = parse(buf_bytes(&pem));
         ERR_clear_error();
         if (*out == NULL || !fits(*out, m)) {
-            snprintf(report, size, "%s: holds no key for %s", path, m->name);
+            snprintf(report, size, "%s: the file contains no key for %s", path, m->name);
             err = ERR_CONFIG;
         }
         OPENSSL_cleanse(pem.data, pem.len);
@@ -150,7 +150,7 @@ static err_t read_keys(struct jwt_key *k, const struct jwt_key_options *o, char 
 
     if (o->private_file[0] == '\0' && (hmac || o->public_file[0] == '\0')) {
         snprintf(report, size, "missing key data: %s",
-                 hmac ? "priv-key names the secret" : "priv-key or pub-key is needed");
+                 hmac ? "priv-key must name the file with the secret" : "priv-key or pub-key is required");
         return ERR_CONFIG;
     }
     if (hmac)

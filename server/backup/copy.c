@@ -81,7 +81,8 @@ static err_t check_files(struct backup_copy *c)
     if (err != OK)
         return err;
     if (!has_files(&there, c->cluster, kv_send_manifest(c->send))) {
-        snprintf(c->target->report, sizeof c->target->report, "files of the copy have vanished");
+        snprintf(c->target->report, sizeof c->target->report,
+                 "files of the base backup have disappeared from the target");
         err = ERR_NOT_FOUND;
     }
     backup_catalog_deinit(&there);

@@ -44,6 +44,7 @@ err_t backup_fetch_log(struct backup_target *t, const struct backup_object *log,
     }
     if (err != ERR_NOT_FOUND && (err != OK || backup_log_open(buf_bytes(object), rest) == OK))
         return err;
-    snprintf(t->report, sizeof t->report, "a part of the log is %s: %s", err == OK ? "damaged" : "missing", name);
+    snprintf(t->report, sizeof t->report, "a log segment of the backup is %s: %s", err == OK ? "corrupt" : "missing",
+             name);
     return ERR_CORRUPT;
 }

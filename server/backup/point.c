@@ -204,7 +204,7 @@ err_t backup_point_find(struct backup_target *t, const struct backup_catalog *c,
     backup_history_find(c, g->cluster, g->writer, &h);
     count = list_logs(c, &h, g->cluster, logs);
     choose_logs(logs, count, g->unix_ms);
-    snprintf(report, report_size, "a log of the backup does not hold the time that its name says");
+    snprintf(report, report_size, "a log segment of the backup does not contain the time range in its name");
     err = scan_logs(&s, t, logs, count, report, report_size);
     backup_history_deinit(&h);
     mem_free(logs);

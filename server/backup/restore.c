@@ -78,8 +78,8 @@ static err_t fetch_file(struct fetch *f)
     if (err == OK && in_file(f))
         err = ERR_CORRUPT; /* shorter */
     if (err == ERR_CORRUPT || err == ERR_NOT_FOUND)
-        return fail(f->restore, ERR_CORRUPT, "a file of the full copy is %s: %s",
-                    err == ERR_CORRUPT ? "damaged" : "missing", name);
+        return fail(f->restore, ERR_CORRUPT, "a file of the base backup is %s: %s",
+                    err == ERR_CORRUPT ? "corrupt" : "missing", name);
     return err == OK || err == ERR_STOPPED || f->restore->report[0] != '\0'
                ? err
                : fail(f->restore, err, "%s", backup_target_why(f->restore->target, err));
@@ -93,7 +93,7 @@ static err_t check_stage(struct fetch *f)
     while (err == OK && more) {
         err = kv_incoming_step(f->incoming, HASH_BYTES, &more);
         if (err == ERR_CORRUPT)
-            fail(f->restore, err, "a file of the full copy is damaged");
+            fail(f->restore, err, "a file of the base backup is corrupt");
         if (err == OK)
             err = advance(f->restore, f->fetched, f->total);
     }
@@ -106,7 +106,7 @@ static err_t fetch_files(struct backup_restore *r, const struct kv_manifest *m)
     err_t err = kv_incoming_open(r->place, m, r->reserve_bytes, &f.incoming);
 
     if (err != OK)
-        return fail(r, err, "the full copy of %" PRIu64 " bytes cannot be stored: %s", f.total, err_text(err));
+        return fail(r, err, "cannot store the base backup (%" PRIu64 " bytes): %s", f.total, err_text(err));
     f.more = kv_incoming_next(f.incoming, &f.chunk);
     while (err == OK && f.more)
         err = fetch_file(&f);
@@ -133,7 +133,7 @@ static err_t fetch_copy(struct backup_restore *r)
     if (err != OK)
         fail(r, err, "%s", backup_target_why(r->target, err));
     if (err == OK && (kv_manifest_decode(buf_bytes(&bytes), &m) != OK || m.at.index != r->route->copy.last))
-        err = fail(r, ERR_CORRUPT, "the list of a full copy is damaged: %s", name);
+        err = fail(r, ERR_CORRUPT, "the manifest of a base backup is corrupt: %s", name);
     buf_deinit(&bytes);
     if (err == OK)
         err = fetch_files(r, &m);
@@ -180,7 +180,7 @@ static err_t replay_entry(struct replay *p, const struct raft_log_entry *e)
     if (e->index <= p->applied || e->index > p->last || batch_max(p) == 0)
         return OK;
     if (e->index != p->applied + 1)
-        return fail(p->restore, ERR_CORRUPT, "entry %" PRIu64 " of the log is missing", p->applied + 1);
+        return fail(p->restore, ERR_CORRUPT, "log entry %" PRIu64 " is missing from the backup", p->applied + 1);
     p->batch[p->count++] =
         (struct raft_entry){.term = e->term, .index = e->index, .type = (enum raft_entry_type)e->type, .data = e->data};
     p->applied = e->index;

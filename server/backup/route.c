@@ -245,15 +245,15 @@ static err_t tell_missing(struct report *r, const struct backup_goal *g, const s
     if (all->count == 0) {
         tell(r, "there is no complete backup of cluster %" PRIx64, g->cluster);
     } else if (g->copies_before != 0) {
-        tell(r, "there is no older full copy from which that could be restored");
+        tell(r, "there is no older base backup from which that point can be restored");
     } else if (all->count == 1) {
         early = g->revision != 0 ? (uint64_t)g->revision < only->from_revision : g->unix_ms < only->from_unix_ms;
         backup_time_text(early ? only->from_unix_ms : only->unix_ms, when);
         tell(r, "the backup %s at revision %" PRIu64 ", %s%s", early ? "begins" : "ends",
              early ? only->from_revision : only->revision, when,
-             early ? "" : ": ask for that, or for the newest state");
+             early ? "" : ": request that revision, or omit --revision and --time for the newest state");
     } else {
-        tell(r, "that is not in the backup. There is");
+        tell(r, "the requested point is not in the backup. Available:");
         tell_ranges(r, all);
     }
     return ERR_NOT_FOUND;
@@ -262,13 +262,13 @@ static err_t tell_missing(struct report *r, const struct backup_goal *g, const s
 static err_t tell_choice(struct report *r, const struct backup_goal *g, const struct backup_ranges *all)
 {
     if (g->revision != 0)
-        tell(r, "revision %" PRId64 " was there more than once: give a time of the right one, too. There is",
-             g->revision);
+        tell(r,
+             "revision %" PRId64 " occurs more than once in the backup: pass --time as well. Available:", g->revision);
     else if (g->unix_ms != 0)
-        tell(r, "two clusters with the same id were backed up at that time: give a revision, too. There is");
+        tell(r, "two clusters with the same ID were backed up at that time: pass --revision as well. Available:");
     else
-        tell(r, "the cluster began anew, and its newest backup may lack what there was before: say which, by a time "
-                "(\"now\" for the newest). There is");
+        tell(r, "the cluster was re-created, so its newest backup may lack earlier data: choose a point with --time "
+                "(\"now\" for the newest). Available:");
     tell_ranges(r, all);
     return ERR_EXISTS;
 }

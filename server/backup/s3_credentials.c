@@ -38,12 +38,12 @@ static err_t take_keys(struct s3_credentials *c, const char *id, const char *sec
                        const char *where, struct s3_report report)
 {
     if (id == NULL || id[0] == '\0' || secret == NULL || secret[0] == '\0')
-        return s3_fail(report, ERR_CONFIG, "%s has an access key without its secret key, or the other way round",
+        return s3_fail(report, ERR_CONFIG, "%s has only one of the access key and the secret key; both are required",
                        where);
     for (const char *all[] = {id, secret, token != NULL ? token : "", NULL}, **text = all; *text != NULL; text++)
         for (const char *at = *text; *at != '\0'; at++)
             if (*at < ' ' || *at == 0x7f)
-                return s3_fail(report, ERR_CONFIG, "%s has a key with a control character in it", where);
+                return s3_fail(report, ERR_CONFIG, "%s has a key that contains a control character", where);
     c->id = mem_strdup(id);
     c->secret = mem_strdup(secret);
     c->token = mem_strdup(token != NULL ? token : "");
@@ -79,7 +79,7 @@ static err_t take_json(struct s3_credentials *c, const char *json, const char *t
     err_t err;
 
     if (id == NULL || secret == NULL)
-        err = s3_fail(report, ERR_CONFIG, "%s gives no JSON with AccessKeyId and SecretAccessKey", where);
+        err = s3_fail(report, ERR_CONFIG, "%s did not return JSON with AccessKeyId and SecretAccessKey", where);
     else
         err = take_keys(c, id, secret, json_string(object, token_name), where, report);
     c->fetched = true;
@@ -153,7 +153,7 @@ static err_t run_program(struct s3_credentials *c, const char *command, const at
     err_t err;
 
     if (pipe2(ends, O_CLOEXEC) != 0)
-        return s3_fail(report, ERR_IO, "credential_process cannot be started: %s", strerror(errno));
+        return s3_fail(report, ERR_IO, "cannot start credential_process: %s", strerror(errno));
     failed = start_program(command, ends[1], &pid);
     close(ends[1]);
     if (failed == 0) {
@@ -166,10 +166,10 @@ static err_t run_program(struct s3_credentials *c, const char *command, const at
     close(ends[0]);
     buf_append_byte(&out, 0);
     if (failed != 0 || !whole || status != 0)
-        err = s3_fail(report, ERR_CONFIG, "credential_process fails (%s): %.200s",
+        err = s3_fail(report, ERR_CONFIG, "credential_process failed (%s): %.200s",
                       failed != 0 ? strerror(failed)
-                      : whole     ? "its status is not 0"
-                                  : "it does not end",
+                      : whole     ? "non-zero exit status"
+                                  : "timed out",
                       command);
     else
         err = take_json(c, (const char *)out.data, "SessionToken", "credential_process", report);
@@ -224,7 +224,7 @@ static err_t no_answer(const struct s3_exchange *x, struct s3_report report)
     err_t is_xml = s3_xml_read(buf_bytes(&x->answer), take_message, message);
 
     (void)is_xml; /* the status says it, too */
-    return s3_fail(report, passes ? ERR_IO : ERR_CONFIG, "the keys cannot be had from %.200s: %ld %s%s", x->url,
+    return s3_fail(report, passes ? ERR_IO : ERR_CONFIG, "cannot get credentials from %.200s: %ld %s%s", x->url,
                    x->status, message, x->trouble);
 }
 
@@ -236,14 +236,15 @@ static err_t ask_container(struct s3_credentials *c, const char *url, struct s3_
     err_t err;
 
     if (!may_give_keys(url))
-        return s3_fail(report, ERR_CONFIG, "AWS_CONTAINER_CREDENTIALS_FULL_URI is to be https://, not %.200s", url);
+        return s3_fail(report, ERR_CONFIG, "AWS_CONTAINER_CREDENTIALS_FULL_URI must be an https:// URL, not %.200s",
+                       url);
     token = mem_alloc(TOKEN_BYTES);
     read_line(s3_env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"), token, TOKEN_BYTES);
     if (token[0] != '\0' || text != NULL)
         s3_exchange_header(&x, "authorization", token[0] != '\0' ? token : text);
     s3_exchange_run(http, &x);
     if (x.status == 200 && x.trouble[0] == '\0')
-        err = take_json(c, (const char *)x.answer.data, "Token", "the server of the container's keys", report);
+        err = take_json(c, (const char *)x.answer.data, "Token", "the container credentials endpoint", report);
     else
         err = no_answer(&x, report);
     s3_exchange_deinit(&x);
@@ -282,7 +283,8 @@ static err_t write_form(const struct role *r, struct buf *form, struct s3_report
 
     read_line(r->token_path, token, TOKEN_BYTES);
     if (r->arn == NULL || token[0] == '\0')
-        err = s3_fail(report, ERR_CONFIG, "keys for a role need AWS_ROLE_ARN and a token in %.200s", r->token_path);
+        err = s3_fail(report, ERR_CONFIG, "web identity credentials require AWS_ROLE_ARN and a token in %.200s",
+                      r->token_path);
     buf_append_str(form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=");
     s3_encode(form, r->arn != NULL ? r->arn : "", false);
     buf_append_str(form, "&RoleSessionName=");
@@ -318,9 +320,9 @@ static err_t take_role_keys(struct s3_credentials *c, struct bytes answer, struc
     err_t err = s3_xml_read(answer, take_role_key, &k);
 
     if (err == OK)
-        err = take_keys(c, k.id, k.secret, k.token, "the answer of Amazon's STS", report);
+        err = take_keys(c, k.id, k.secret, k.token, "the AWS STS response", report);
     else
-        err = s3_fail(report, ERR_IO, "the answer is not that of Amazon's STS");
+        err = s3_fail(report, ERR_IO, "not a valid AWS STS response");
     c->fetched = true;
     c->expire_s = k.expiration != NULL ? parse_time(k.expiration) : 0;
     mem_free(k.id);
@@ -379,11 +381,11 @@ static err_t find_no_keys(const struct s3_profile *p, struct s3_report report)
 
     if (s3_env(relative) != NULL)
         return s3_fail(report, ERR_CONFIG,
-                       "a backup to s3:// cannot get its keys by %s: let a credential_process in %s get them", relative,
-                       p->config_path);
+                       "a backup to s3:// does not support credentials from %s: configure a credential_process in %s",
+                       relative, p->config_path);
     return s3_fail(report, ERR_CONFIG,
-                   "a backup to s3:// needs keys: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment, or "
-                   "[%s] in %s%s",
+                   "a backup to s3:// needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the "
+                   "environment, or [%s] in %s%s",
                    p->name, p->credentials_path, p->unread);
 }
 
@@ -401,7 +403,7 @@ static err_t find_in_profile(struct s3_credentials *c, const struct s3_profile *
         return http == NULL ? OK : take_on_role(c, p, &role, http, report);
     if (other != NULL)
         return s3_fail(report, ERR_CONFIG,
-                       "the profile \"%s\" gets its keys by %s, which a backup cannot do: give it a profile with "
+                       "the profile \"%s\" gets its credentials from %s, which is not supported: use a profile with "
                        "credential_process = aws configure export-credentials --profile %s",
                        p->name, other, p->name);
     if (s3_profile_credential(p, names[0]) != NULL || s3_profile_credential(p, names[1]) != NULL)

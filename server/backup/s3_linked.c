@@ -36,6 +36,6 @@ int dlclose(void *library)
 
 char *dlerror(void)
 {
-    static char text[] = "a static program loads no libraries";
+    static char text[] = "a statically linked program cannot load libraries";
     return text;
 }

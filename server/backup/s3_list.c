@@ -201,16 +201,15 @@ static err_t read_page(void *ctx, struct bytes answer, struct s3_report report)
     clear_page(p);
     err = s3_xml_read(answer, take_element, p);
     if (p->root[0] != '\0' && strcmp(p->root, "ListBucketResult") != 0)
-        return s3_fail(report, ERR_IO, "the answer is no list of a bucket but <%s>: is the endpoint right?", p->root);
+        return s3_fail(report, ERR_IO, "expected a bucket listing, got <%s>: check the S3 endpoint", p->root);
     if (err != OK && answer.len > 0 && strstr((const char *)answer.data, "<ListBucketResult") == NULL)
-        return s3_fail(report, ERR_IO,
-                       "the answer is no list of a bucket: is the endpoint right, or does a proxy answer?");
+        return s3_fail(report, ERR_IO, "the response is not a bucket listing: check the S3 endpoint and any proxy");
     if (err != OK)
-        return s3_fail(report, ERR_MALFORMED, "only a part of the list of the bucket has come");
+        return s3_fail(report, ERR_MALFORMED, "the bucket listing is incomplete");
     if (strcmp(p->truncated, "true") != 0 && strcmp(p->truncated, "false") != 0)
-        return s3_fail(report, ERR_IO, "the list of the bucket does not say whether it is whole");
+        return s3_fail(report, ERR_IO, "the bucket listing has no valid IsTruncated element");
     if (strcmp(p->truncated, "true") == 0 && p->token.len <= 1)
-        return s3_fail(report, ERR_IO, "the list of the bucket is a part, and does not say how to get the rest");
+        return s3_fail(report, ERR_IO, "the bucket listing is truncated and has no continuation token");
     return OK;
 }
 
@@ -278,7 +277,7 @@ err_t s3_list(struct target_s3 *s, const char *prefix, void (*each)(void *ctx, c
         if (strcmp(page.truncated, "true") != 0)
             break;
         if (holds(&tokens, (const char *)page.token.data))
-            err = s3_fail(report, ERR_IO, "s3://%s: the list of the bucket comes to the same place again", s->bucket);
+            err = s3_fail(report, ERR_IO, "s3://%s: the bucket listing repeats the same page", s->bucket);
         buf_append_bytes(&tokens, buf_bytes(&page.token));
     } while (err == OK);
     clear_page(&page);

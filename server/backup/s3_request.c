@@ -59,16 +59,17 @@ static const struct {
     const char *code, *advice;
     bool keys; /* they are what is wrong */
 } errors[] = {
-    {"SignatureDoesNotMatch", "the secret key does not belong to the access key", true},
-    {"InvalidAccessKeyId", "the store does not know the access key", true},
-    {"ExpiredToken", "the keys have expired: renew them", true},
-    {"TokenRefreshRequired", "the keys have expired: renew them", true},
-    {"InvalidToken", "the session token does not belong to the keys", true},
-    {"AccessDenied", "the keys must allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject here", false},
-    {"NoSuchBucket", "make the bucket, or mend its name", false},
+    {"SignatureDoesNotMatch", "the secret key does not match the access key", true},
+    {"InvalidAccessKeyId", "the S3 server does not know the access key", true},
+    {"ExpiredToken", "the credentials have expired: renew them", true},
+    {"TokenRefreshRequired", "the credentials have expired: renew them", true},
+    {"InvalidToken", "the session token does not match the credentials", true},
+    {"AccessDenied",
+     "the credentials must allow s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject on this bucket", false},
+    {"NoSuchBucket", "create the bucket, or correct its name", false},
     {"AuthorizationHeaderMalformed", "set AWS_REGION to the region of the bucket", false},
     {"PermanentRedirect", "set AWS_REGION to the region of the bucket", false},
-    {"RequestTimeTooSkewed", "the clock of this machine is not that of the store: set it", false},
+    {"RequestTimeTooSkewed", "this machine's clock differs from the S3 server's: synchronize it", false},
 };
 
 static size_t find_error(const char *code)
@@ -105,9 +106,9 @@ static err_t tell(const struct work *w, const struct answer_error *e)
     err_t err;
 
     if (e->code[0] == '\0' && w->x->status / 100 == 4)
-        advice = "that is not how S3 answers: is the endpoint right, or does a proxy answer?";
+        advice = "not an S3 response: check the endpoint and any proxy";
     if (w->x->location[0] != '\0')
-        advice = "the store is elsewhere: set AWS_ENDPOINT_URL";
+        advice = "the bucket is at another endpoint: set AWS_ENDPOINT_URL";
     buf_printf(&text, "s3://%s/%s: %ld%s%s%s%s", w->s->bucket, w->q->key, w->x->status, e->code[0] != '\0' ? " " : "",
                e->code, advice[0] != '\0' ? ": " : "", advice);
     if (w->x->location[0] != '\0')
@@ -186,8 +187,7 @@ static enum verdict judge_error(struct work *w, const struct answer_error *e, er
 static enum verdict judge_object(struct work *w, err_t *err)
 {
     if (!w->x->has_end)
-        *err =
-            s3_fail(w->report, ERR_IO, "s3://%s/%s: the answer does not say how long it is", w->s->bucket, w->q->key);
+        *err = s3_fail(w->report, ERR_IO, "s3://%s/%s: the response has no Content-Length", w->s->bucket, w->q->key);
     return *err == OK ? DONE : FAILED;
 }
 
@@ -202,8 +202,7 @@ static enum verdict judge_answer(struct work *w, err_t *err)
             return AGAIN;
         }
     } else if (strspn((const char *)answer.data, " \t\r\n") != answer.len) {
-        *err = s3_fail(w->report, ERR_IO,
-                       "s3://%s/%s: the answer is not S3's: is the endpoint right, or does a proxy answer?",
+        *err = s3_fail(w->report, ERR_IO, "s3://%s/%s: not an S3 response: check the endpoint and any proxy",
                        w->s->bucket, w->q->key);
     }
     return *err == OK ? DONE : FAILED;
@@ -241,11 +240,12 @@ static err_t begin_taking(struct work *w)
 
     snprintf(range, sizeof range, "bytes %" PRIu64 "-", w->taken - (w->taken > 0));
     if (strncasecmp(x->type, "text/html", 9) == 0)
-        return s3_fail(w->report, ERR_IO, "s3://%s/%s: a web page has come instead: does a proxy answer?", w->s->bucket,
-                       w->q->key);
+        return s3_fail(w->report, ERR_IO,
+                       "s3://%s/%s: received a web page instead of the object: check the endpoint and any proxy",
+                       w->s->bucket, w->q->key);
     if (x->status == 206 && strncmp(x->range, range, strlen(range)) != 0)
-        return s3_fail(w->report, ERR_IO, "s3://%s/%s: another part has come than was asked for", w->s->bucket,
-                       w->q->key);
+        return s3_fail(w->report, ERR_IO, "s3://%s/%s: the response has a different byte range than requested",
+                       w->s->bucket, w->q->key);
     w->skip = x->status == 206 && w->taken > 0 ? 1 : w->taken;
     if (w->taken == 0 && x->etag[0] == '"')
         memcpy(w->etag, x->etag, sizeof w->etag);

@@ -167,8 +167,7 @@ static err_t take_lines(char *text, const char *path, bool credentials, struct b
         else if (*start != '\0' && *start != '#' && *start != ';')
             good = r.section[0] != '\0' && take_setting(&r, start, (int)(start - line));
         if (!good)
-            return s3_fail(report, ERR_CONFIG, "%s, line %d: \"[section]\" or \"name = value\" is expected", path,
-                           number);
+            return s3_fail(report, ERR_CONFIG, "%s, line %d: expected \"[section]\" or \"name = value\"", path, number);
     }
     return OK;
 }
@@ -193,7 +192,7 @@ static err_t read_file(const char *path, bool credentials, struct buf *out, char
         fclose(f);
     to_utf8(&text);
     if (text.len > FILE_BYTES_MAX || strlen((char *)text.data) + 1 != text.len)
-        err = s3_fail(report, ERR_CONFIG, "%s is no text of Amazon's settings", path);
+        err = s3_fail(report, ERR_CONFIG, "%s is not an AWS configuration file", path);
     else
         err = take_lines((char *)text.data, path, credentials, out, report);
     buf_deinit(&text);
@@ -351,7 +350,8 @@ static err_t take_endpoint(struct s3_settings *s, const char *url, struct s3_rep
     size_t len = strlen(url), host = scheme + strcspn(url + scheme, "/");
 
     if (scheme == 0 || host == scheme || url[strcspn(url, "?#@ \t\"<>")] != '\0')
-        return s3_fail(report, ERR_CONFIG, "the endpoint of S3 is a URL like https://HOST:PORT, not \"%.100s\"", url);
+        return s3_fail(report, ERR_CONFIG, "the S3 endpoint must be a URL such as https://HOST:PORT, not \"%.100s\"",
+                       url);
     s->endpoint = mem_strdup(url);
     while (len > host && url[len - 1] == '/')
         s->endpoint[--len] = '\0';
@@ -370,7 +370,7 @@ static err_t take_style(struct s3_settings *s, const char *style, struct s3_repo
             s->style = (enum s3_style)i;
             return OK;
         }
-    return s3_fail(report, ERR_CONFIG, "addressing_style of S3 is auto, path or virtual, not \"%.100s\"", style);
+    return s3_fail(report, ERR_CONFIG, "the S3 addressing_style must be auto, path or virtual, not \"%.100s\"", style);
 }
 
 static err_t take_attempts(struct s3_settings *s, const char *text, struct s3_report report)
@@ -378,8 +378,8 @@ static err_t take_attempts(struct s3_settings *s, const char *text, struct s3_re
     uint64_t n = ATTEMPTS;
 
     if (text != NULL && (value_parse_uint(text, ATTEMPTS_MAX, &n) != NULL || n == 0))
-        return s3_fail(report, ERR_CONFIG, "AWS_MAX_ATTEMPTS is a number from 1 to %d, not \"%.100s\"", ATTEMPTS_MAX,
-                       text);
+        return s3_fail(report, ERR_CONFIG, "AWS_MAX_ATTEMPTS must be a number from 1 to %d, not \"%.100s\"",
+                       ATTEMPTS_MAX, text);
     s->attempts = (uint32_t)n;
     return OK;
 }
@@ -387,7 +387,7 @@ static err_t take_attempts(struct s3_settings *s, const char *text, struct s3_re
 static err_t take_region(struct s3_settings *s, const char *region, struct s3_report report)
 {
     if (!s3_is_region(region)) /* it becomes a part of a host's name */
-        return s3_fail(report, ERR_CONFIG, "the region of S3 is a name like eu-west-1, not \"%.100s\"", region);
+        return s3_fail(report, ERR_CONFIG, "the S3 region must be a name such as eu-west-1, not \"%.100s\"", region);
     s->region = mem_strdup(region);
     return OK;
 }
@@ -400,7 +400,7 @@ static err_t take_ca_file(struct s3_settings *s, const char *path, struct s3_rep
         return OK;
     why = access(path, R_OK) != 0 ? strerror(errno) : unreadable_why(path);
     if (why != NULL)
-        return s3_fail(report, ERR_CONFIG, "the file of AWS_CA_BUNDLE cannot be read: %.200s: %s", path, why);
+        return s3_fail(report, ERR_CONFIG, "cannot read the AWS_CA_BUNDLE file %.200s: %s", path, why);
     s->ca_file = mem_strdup(path);
     return OK;
 }

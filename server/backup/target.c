@@ -20,7 +20,7 @@ static err_t open_place(const char *url, const atomic_bool *stop, char *report, 
         return target_file_open(dir, stop, out);
     if (bucket != NULL && bucket[0] != '\0' && bucket[0] != '/')
         return target_s3_open(bucket, stop, report, report_size, out);
-    snprintf(report, report_size, "a backup target is file:///DIR or s3://BUCKET/PREFIX, not \"%s\"", url);
+    snprintf(report, report_size, "a backup target must be file:///DIR or s3://BUCKET/PREFIX, not \"%s\"", url);
     return ERR_CONFIG;
 }
 

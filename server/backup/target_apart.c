@@ -200,7 +200,7 @@ static err_t call(struct backup_target *t, err_t (*what)(struct errand *e), cons
     snprintf(e->name, sizeof e->name, "%s", name);
     err = thread_start(&thread, run, e);
     if (err != OK) {
-        snprintf(t->report, sizeof t->report, "no thread for the backup target: %s", err_text(err));
+        snprintf(t->report, sizeof t->report, "cannot start a thread for the backup target: %s", err_text(err));
         return err;
     }
     if (!wait_for(e, t->stop)) {

@@ -87,7 +87,7 @@ static err_t copy_in(struct backup_target *t, int fd, const char *path, const st
     digest_finish(d, sha256);
     buf_deinit(&part);
     if (err == OK && memcmp(sha256, s->sha256, sizeof sha256) != 0) {
-        snprintf(t->report, sizeof t->report, "what was read for %.200s is damaged", path);
+        snprintf(t->report, sizeof t->report, "the data read for %.200s is corrupt", path);
         err = ERR_CORRUPT;
     }
     return err == OK && fsync(fd) != 0 ? failed(t, "sync", path) : err;

@@ -294,7 +294,7 @@ static err_t find_place(struct target_s3 *s, const char *place, struct s3_report
     struct buf text = {0};
 
     if (strspn(place, plain) != bucket)
-        return s3_fail(report, ERR_CONFIG, "s3://%.100s: the name of a bucket holds letters, digits and ._- only",
+        return s3_fail(report, ERR_CONFIG, "s3://%.100s: a bucket name may contain only letters, digits and ._-",
                        place);
     buf_append(&text, place, bucket);
     buf_append_byte(&text, 0);

@@ -45,11 +45,12 @@ static bool check_timing(struct config *c, struct config_exit *exit)
     if (c->max_learners < 0)
         return config_refuse(c, exit, "--max-learners must not be negative");
     if (config_given(c, "memory-budget") && config_given(c, "memory-budget-bytes"))
-        return config_refuse(c, exit, "--memory-budget and --memory-budget-bytes are the same; set one of them");
+        return config_refuse(c, exit, "--memory-budget and --memory-budget-bytes are the same setting; set only one");
     if (c->memory_budget_bytes != 0 && c->memory_budget_bytes < MEMORY_BUDGET_MIN)
         return config_refuse(c, exit, "--memory-budget must be at least 16MiB");
     if (c->enable_dashboard && c->listen_metrics_urls.count == 0)
-        return config_refuse(c, exit, "--enable-dashboard needs --listen-metrics-urls, where it is served");
+        return config_refuse(c, exit,
+                             "--enable-dashboard requires --listen-metrics-urls, where the dashboard is served");
     if (c->usage_prefix_depth > USAGE_PREFIX_DEPTH_MAX)
         return config_refuse(c, exit, "--usage-prefix-depth must be at most %d", USAGE_PREFIX_DEPTH_MAX);
     if (c->io_threads > 64)
@@ -301,10 +302,10 @@ static bool check_urls(struct config *c, struct config_exit *exit)
 static bool check_published(struct config *const c, struct config_exit *const exit)
 {
     if (!utf8_is_valid(bytes_str(c->name)))
-        return config_refuse(c, exit, "--name must be written in UTF-8");
+        return config_refuse(c, exit, "--name must be valid UTF-8");
     for (size_t i = 0; i < c->advertise_client_urls.count; i++)
         if (!utf8_is_valid(bytes_str(c->advertise_client_urls.items[i])))
-            return config_refuse(c, exit, "--advertise-client-urls must be written in UTF-8");
+            return config_refuse(c, exit, "--advertise-client-urls must be valid UTF-8");
     return true;
 }
 
@@ -449,8 +450,7 @@ static bool check_tls(struct config *c, struct config_exit *exit)
             return config_refuse(c, exit, "unexpected TLS cipher suite \"%s\"", c->cipher_suites.items[i]);
     }
     if (c->client_cert_allowed_cn.count > 0 && c->client_cert_allowed_hostname.count > 0)
-        return config_refuse(c, exit,
-                             "allowed common names and allowed host names of clients cannot be given together");
+        return config_refuse(c, exit, "allowed common names and allowed host names for clients are mutually exclusive");
     return true;
 }
 
@@ -603,7 +603,7 @@ static void drop_empty_prefixes(struct config *c)
         if (given.items[i][strspn(given.items[i], " \t")] != '\0')
             kept[count++] = given.items[i];
     if (count < given.count)
-        config_note(c, LOG_WARN, "an empty prefix is ignored", "flag", "--relaxed-prefix", NULL, NULL);
+        config_note(c, LOG_WARN, "ignoring an empty prefix", "flag", "--relaxed-prefix", NULL, NULL);
     c->relaxed_prefix = (struct config_list){kept, count};
 }
 

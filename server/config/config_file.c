@@ -160,7 +160,7 @@ static bool use_number(struct file *f, const struct config_flag *flag, const cha
 {
     bool truth, negative;
     uint64_t magnitude, max;
-    const char *wanted = flag->type == TYPE_DURATION ? "a whole number of nanoseconds" : "a whole number";
+    const char *wanted = flag->type == TYPE_DURATION ? "an integer number of nanoseconds" : "an integer";
     void *field = (char *)f->config + flag->offset;
     bool is_signed = flag->type == TYPE_INT || flag->type == TYPE_SIZE || flag->type == TYPE_DURATION;
 
@@ -168,7 +168,7 @@ static bool use_number(struct file *f, const struct config_flag *flag, const cha
         return wrong_type(f, key, wanted, node);
     max = is_signed ? (uint64_t)INT64_MAX + negative : flag->type == TYPE_UINT32 ? UINT32_MAX : UINT64_MAX;
     if (magnitude > max || (negative && !is_signed && magnitude != 0))
-        return wrong_type(f, key, "a number in the range of the flag", node);
+        return wrong_type(f, key, "a number within the flag's range", node);
     if (is_signed)
         *(int64_t *)field = negative ? (int64_t)(0 - magnitude) : (int64_t)magnitude;
     else if (flag->type == TYPE_UINT32)
@@ -344,12 +344,12 @@ static void look_for_mistakes(struct file *f, const yaml_node_t *map, const char
             continue;
         name = (const char *)key->data.scalar.value;
         if (!is_known(within, name)) {
-            warn(f, "unknown key in the configuration file: it has no effect", name, key->start_mark.line);
+            warn(f, "ignoring an unknown key in the configuration file", name, key->start_mark.line);
             continue;
         }
         last = find(f, map, bytes_of(name, key->data.scalar.length));
         if (last != NULL && last != value)
-            warn(f, "key given twice in the configuration file: the last one counts", name, key->start_mark.line);
+            warn(f, "duplicate key in the configuration file; using the last value", name, key->start_mark.line);
         else if (value->type == YAML_MAPPING_NODE)
             look_for_mistakes(f, value, *within == '\0' ? name : config_printf(f->config, "%s.%s", within, name));
     }
@@ -402,17 +402,17 @@ static size_t line_at(struct bytes text, size_t offset)
 
 static bool refuse_text(struct config *c, const yaml_parser_t *p, struct bytes text, struct config_exit *exit)
 {
-    const char *problem = p->problem == NULL ? "not YAML" : p->problem;
+    const char *problem = p->problem == NULL ? "invalid YAML" : p->problem;
 
     if (p->error == YAML_READER_ERROR && p->problem_value >= 0)
-        return config_refuse(c, exit, "%s: line %zu: %s (0x%02x): the file must be text in UTF-8", c->config_file,
+        return config_refuse(c, exit, "%s: line %zu: %s (0x%02x): the file must be UTF-8 text", c->config_file,
                              line_at(text, p->problem_offset), problem, (unsigned)p->problem_value);
     if (p->error == YAML_READER_ERROR)
-        return config_refuse(c, exit, "%s: line %zu: %s: the file must be text in UTF-8", c->config_file,
+        return config_refuse(c, exit, "%s: line %zu: %s: the file must be UTF-8 text", c->config_file,
                              line_at(text, p->problem_offset), problem);
     if (p->context != NULL && p->context_mark.line < p->problem_mark.line)
-        return config_refuse(c, exit, "%s: line %zu: %s, %s from line %zu on", c->config_file, p->problem_mark.line + 1,
-                             problem, p->context, p->context_mark.line + 1);
+        return config_refuse(c, exit, "%s: line %zu: %s, %s starting at line %zu", c->config_file,
+                             p->problem_mark.line + 1, problem, p->context, p->context_mark.line + 1);
     return config_refuse(c, exit, "%s: line %zu: %s", c->config_file, p->problem_mark.line + 1, problem);
 }
 

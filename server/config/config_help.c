@@ -6,15 +6,15 @@
 const char *config_usage(void)
 {
     return "Usage: orlop [flags]            start a server\n"
-           "       orlop --config-file FILE start it with the settings of a YAML or JSON file\n"
-           "       orlop gateway --help     hand connections on to members\n"
-           "       orlop --help             the flags that matter most; --help-all: all flags\n"
+           "       orlop --config-file FILE start a server with settings from a YAML or JSON file\n"
+           "       orlop gateway --help     run a TCP proxy in front of a cluster\n"
+           "       orlop --help             list the common flags; --help-all lists all flags\n"
            "       orlop --version\n";
 }
 
 static const char *const headings[] = {
     [SECTION_MEMBER] = "Member",       [SECTION_CLUSTER] = "Cluster", [SECTION_SECURITY] = "Security",
-    [SECTION_OPERATION] = "Operation", [SECTION_UNSAFE] = "Unsafe",   [SECTION_OLD] = "Accepted for old scripts",
+    [SECTION_OPERATION] = "Operation", [SECTION_UNSAFE] = "Unsafe",   [SECTION_OLD] = "Accepted for compatibility",
 };
 
 static void describe_briefly(struct buf *b, const struct config_flag *f)

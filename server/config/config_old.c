@@ -72,6 +72,6 @@ void config_old_warn(struct config *c, const struct config_old *old, const char 
 {
     bool gate = old->gate < GATE_COUNT;
 
-    config_note(c, LOG_WARN, "etcd 3.7 has another name for this setting", "old", config_printf(c, "%s", as), "new",
+    config_note(c, LOG_WARN, "this setting was renamed in etcd 3.7", "old", config_printf(c, "%s", as), "new",
                 config_printf(c, "%s%s%s", old->flag->name, gate ? "=" : "", gate ? config_gate_name(old->gate) : ""));
 }

@@ -113,7 +113,7 @@ const char *config_url_parse(struct config *c, struct bytes t, const char **out)
     if (scheme[0] == 'h')
         return parse_inet(c, t, scheme, out);
     if (t.len <= scheme_len + 3 || memcmp(t.data + scheme_len, "://", 3) != 0)
-        return config_printf(c, "URL has no path of a socket: %.*s", (int)t.len, t.data);
+        return config_printf(c, "URL has no socket path: %.*s", (int)t.len, t.data);
     *out = config_printf(c, "%s%.*s", scheme, (int)(t.len - scheme_len), t.data + scheme_len);
     return NULL;
 }

@@ -72,14 +72,15 @@ static const struct {
     const char *why; /* nothing changes with it; NULL: something does */
 } gates[GATE_COUNT] = {
     [GATE_COMPACT_HASH_CHECK] = {"CompactHashCheck", ALPHA, false, NULL},
-    [GATE_FAST_LEASE_KEEP_ALIVE] = {"FastLeaseKeepAlive", BETA, true, "a lease is always renewed without waiting"},
+    [GATE_FAST_LEASE_KEEP_ALIVE] = {"FastLeaseKeepAlive", BETA, true, "lease renewals never wait"},
     [GATE_INITIAL_CORRUPT_CHECK] = {"InitialCorruptCheck", ALPHA, false, NULL},
     [GATE_LEASE_CHECKPOINT] = {"LeaseCheckpoint", ALPHA, false, NULL},
     [GATE_LEASE_CHECKPOINT_PERSIST] = {"LeaseCheckpointPersist", ALPHA, false,
-                                       "checkpoints of leases are always kept on the disk"},
-    [GATE_PRIORITY_REQUEST] = {"PriorityRequest", ALPHA, false, "a backlog never keeps a lease from being revoked"},
+                                       "lease checkpoints are always persisted"},
+    [GATE_PRIORITY_REQUEST] = {"PriorityRequest", ALPHA, false, "a backlog never delays lease revocation"},
     [GATE_SET_MEMBER_LOCAL_ADDR] = {"SetMemberLocalAddr", ALPHA, false, NULL},
-    [GATE_STOP_GRPC_SERVICE_ON_DEFRAG] = {"StopGRPCServiceOnDefrag", ALPHA, false, "a defragmentation stops nobody"},
+    [GATE_STOP_GRPC_SERVICE_ON_DEFRAG] = {"StopGRPCServiceOnDefrag", ALPHA, false,
+                                          "defragmentation does not block requests"},
     [GATE_TXN_MODE_WRITE_WITH_SHARED_BUFFER] = {"TxnModeWriteWithSharedBuffer", BETA, true,
                                                 "the storage engine is not bbolt"},
 };
@@ -304,11 +305,11 @@ static const char *what_is_wanted(const struct config_flag *f)
     case TYPE_UINT:
     case TYPE_UINT32:
     case TYPE_INT:
-        return "a whole number is wanted";
+        return "expected an integer";
     case TYPE_SIZE:
-        return "bytes are wanted, or a size such as 512MiB";
+        return "expected a number of bytes, or a size such as 512MiB";
     case TYPE_DURATION:
-        return "a time such as 5s or 300ms is wanted";
+        return "expected a duration such as 5s or 300ms";
     case TYPE_CHOICE:
         return f->choices;
     default:

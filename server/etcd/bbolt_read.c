@@ -122,10 +122,10 @@ static err_t read_at(struct bbolt_reader *r, uint64_t at, void *out, size_t len)
 static err_t take_pages(struct bbolt_reader *r, uint64_t id, uint64_t count)
 {
     if (count > r->info.pages - id)
-        return damaged_page(r, id, "it reaches beyond the end");
+        return damaged_page(r, id, "it extends past the end of the file");
     for (uint64_t i = id; i < id + count; i++) {
         if (r->seen[i / 8] & 1 << i % 8)
-            return damaged_page(r, i, "it is used twice, or free and used");
+            return damaged_page(r, i, "it is referenced twice, or is both free and in use");
         r->seen[i / 8] |= (uint8_t)(1 << i % 8);
     }
     r->seen_count += count;
@@ -158,7 +158,7 @@ static err_t read_elements(struct bbolt_reader *r, struct level *l)
     err_t err;
 
     if (len > l->bytes)
-        return damaged_page(r, l->id, "its %u elements do not fit into it", l->count);
+        return damaged_page(r, l->id, "its %u elements do not fit in the page", l->count);
     if (len <= have)
         return OK;
     err = read_at(r, l->id * r->info.page_bytes + have, buf_reserve(&l->head, len - have), len - have);
@@ -176,7 +176,7 @@ static err_t element_bytes(struct bbolt_reader *r, struct tree *t, const struct 
 
     *out = (struct bytes){0};
     if (at > l->bytes || len > l->bytes - at)
-        return damaged_page(r, l->id, "element %u lies outside of it", element);
+        return damaged_page(r, l->id, "element %u is outside the page", element);
     if (at + len <= l->head.len) {
         *out = bytes_of(l->head.data + at, len);
         return OK;
@@ -193,7 +193,7 @@ static err_t element_bytes(struct bbolt_reader *r, struct tree *t, const struct 
 static err_t set_level(struct bbolt_reader *r, struct level *l, uint64_t id, const struct page_header *h)
 {
     if (h->flags != PAGE_LEAF && h->flags != PAGE_BRANCH)
-        return damaged_page(r, id, "a page of kind 0x%x is part of a tree", h->flags);
+        return damaged_page(r, id, "a page of type 0x%x is part of a tree", h->flags);
     l->id = id;
     l->leaf = h->flags == PAGE_LEAF;
     l->count = h->count;
@@ -234,10 +234,10 @@ static err_t push_inline(struct bbolt_reader *r, struct tree *t, uint64_t id, st
     err_t err;
 
     if (image.len < sizeof h || image.len > r->info.page_bytes)
-        return damaged_page(r, id, "the bucket inside of it has %zu bytes", image.len);
+        return damaged_page(r, id, "its inline bucket has %zu bytes", image.len);
     memcpy(&h, image.data, sizeof h);
     if (h.flags != PAGE_LEAF || h.overflow != 0)
-        return damaged_page(r, id, "the bucket inside of it is not a leaf");
+        return damaged_page(r, id, "its inline bucket is not a leaf");
     err = set_level(r, l, id, &h);
     if (err != OK)
         return err;
@@ -254,7 +254,7 @@ static err_t check_key(struct bbolt_reader *r, struct tree *t, const struct leve
     int c = bytes_cmp(key, buf_bytes(&t->bound));
 
     if (c < 0 || (c == 0 && !t->bound_allowed))
-        return damaged_page(r, l->id, "the key of element %u is not greater than those before it", l->next);
+        return damaged_page(r, l->id, "the key of element %u is out of order", l->next);
     buf_clear(&t->bound);
     buf_append_bytes(&t->bound, key);
     t->bound_allowed = !in_leaf;
@@ -291,7 +291,7 @@ static err_t take_record(struct bbolt_reader *r, struct tree *t, struct level *l
 
     memcpy(&e, l->head.data + sizeof(struct page_header) + l->next * sizeof e, sizeof e);
     if (e.key_len == 0 || e.key_len > BBOLT_KEY_BYTES_MAX || e.value_len > BBOLT_VALUE_BYTES_MAX || e.is_bucket > 1)
-        return damaged_page(r, l->id, "element %u is of kind %u and has a key of %u and a value of %u bytes", l->next,
+        return damaged_page(r, l->id, "element %u has type %u, a key of %u bytes and a value of %u bytes", l->next,
                             e.is_bucket, e.key_len, e.value_len);
     err = element_bytes(r, t, l, l->next, e.pos, (uint64_t)e.key_len + e.value_len, &both);
     if (err != OK)
@@ -332,7 +332,7 @@ static err_t take_free(struct bbolt_reader *r, const uint64_t *ids, size_t count
 
     for (size_t i = 0; err == OK && i < count; i++)
         err = ids[i] < 2 || ids[i] >= r->info.pages
-                  ? damaged(r, "the list of free pages names page %llu", (unsigned long long)ids[i])
+                  ? damaged(r, "the freelist contains page %llu", (unsigned long long)ids[i])
                   : take_pages(r, ids[i], 1);
     return err;
 }
@@ -348,7 +348,7 @@ static err_t read_freelist(struct bbolt_reader *r)
     if (err != OK)
         return err;
     if (h.flags != PAGE_FREELIST)
-        return damaged_page(r, h.id, "a page of kind 0x%x is the list of free pages", h.flags);
+        return damaged_page(r, h.id, "the freelist page has type 0x%x", h.flags);
     at = h.id * r->info.page_bytes + sizeof h;
     end = (h.id + h.overflow + 1) * r->info.page_bytes;
     count = h.count;
@@ -357,7 +357,7 @@ static err_t read_freelist(struct bbolt_reader *r)
         at += sizeof count;
     }
     if (count > (end - at) / sizeof *ids)
-        return damaged_page(r, h.id, "%llu free pages do not fit into it", (unsigned long long)count);
+        return damaged_page(r, h.id, "%llu freelist entries do not fit in the page", (unsigned long long)count);
     while (err == OK && count > 0) {
         size_t n = count < ARRAY_LEN(ids) ? (size_t)count : ARRAY_LEN(ids);
         err = read_at(r, at, ids, n * sizeof *ids);
@@ -425,7 +425,7 @@ static err_t check_meta(struct bbolt_reader *r)
         return damaged(r, "the file ends at byte %llu, but should have %llu pages of %u bytes",
                        (unsigned long long)file_bytes, (unsigned long long)m->pages, m->page_bytes);
     if (m->pages < 3)
-        return damaged(r, "the file says that it has %llu pages", (unsigned long long)m->pages);
+        return damaged(r, "the meta page gives an invalid page count of %llu", (unsigned long long)m->pages);
     r->info = (struct bbolt_info){.page_bytes = m->page_bytes, .pages = m->pages, .txid = m->txid};
     r->seen = mem_alloc(m->pages / 8 + 1);
     return OK;
@@ -515,7 +515,7 @@ static err_t next_bucket(struct bbolt_reader *r)
     if (err != OK)
         return err;
     if (!name.is_bucket || name.value.len < sizeof value)
-        return damaged_page(r, name.page, "it holds a record among the buckets");
+        return damaged_page(r, name.page, "the root bucket contains a value instead of a bucket");
     memcpy(&value, name.value.data, sizeof value);
     reset_tree(&r->records);
     r->at = BEFORE_BUCKET;
@@ -533,7 +533,7 @@ static err_t next_item(struct bbolt_reader *r, struct bbolt_item *out)
     if (r->at == IN_BUCKET) {
         err = next_record(r, &r->records, &record);
         if (err == OK && record.is_bucket)
-            err = damaged_page(r, record.page, "it holds a bucket inside of a bucket");
+            err = damaged_page(r, record.page, "nested buckets are not supported");
         if (err == ERR_NOT_FOUND)
             r->at = BETWEEN_BUCKETS;
         else if (err != OK)

@@ -63,7 +63,7 @@ static err_t begin(struct etcd_db_import *s, char *report, size_t size)
                                      .hash = ETCD_DB_HASH_SKIPPED};
     err_t err = kv_load_discard(s->place, false);
 
-    snprintf(report, size, "what an earlier snapshot left cannot be removed");
+    snprintf(report, size, "cannot remove the files of an earlier snapshot");
     if (err == OK)
         err = s->place->open(s->place->ctx, KV_LOAD_NAME, false, report, size, &s->tables);
     o.tables = s->tables;
@@ -96,7 +96,7 @@ static err_t hash(struct etcd_db_import *s, size_t bytes_max, char *report, size
     bool more;
     err_t err = kv_send_step(s->copy, bytes_max, &more);
 
-    snprintf(report, size, "the new tables cannot be read back");
+    snprintf(report, size, "cannot read back the new database");
     if (err != OK || more)
         return err;
     m = kv_send_manifest(s->copy);

@@ -80,8 +80,8 @@ err_t log_rotation_parse(const char *text, struct log_rotation *out, char *repor
     cJSON_Delete(json);
     if (!good)
         return bad_json(report, report_size,
-                        "invalid log rotation config: maxsize, maxage and maxbackups are whole "
-                        "numbers, localtime and compress are true or false");
+                        "invalid log rotation config: maxsize, maxage and maxbackups must be integers, localtime and "
+                        "compress must be true or false");
     r.bytes_max = (megabytes == 0 ? 100 : (uint64_t)megabytes) * 1024 * 1024;
     *out = r;
     return OK;

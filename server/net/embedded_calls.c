@@ -76,7 +76,7 @@ struct embedded_call {
     char token[];
 };
 
-static const char stopped_text[] = "the member in this process has stopped";
+static const char stopped_text[] = "the embedded server has stopped";
 
 static void caller_unref(struct embedded_caller *c)
 {

@@ -189,9 +189,10 @@ static void mark(struct pair *p, const char *why)
 
     e->down_until_ms = why == NULL ? 0 : uv_now(&p->f->loop) + p->f->o->retry_ms;
     if (why != NULL && was_up)
-        log_warn(p->f->o->logger, "endpoint takes no connections", F_STR("endpoint", e->text), F_STR("error", why));
+        log_warn(p->f->o->logger, "endpoint is not accepting connections", F_STR("endpoint", e->text),
+                 F_STR("error", why));
     else if (why == NULL && !was_up)
-        log_info(p->f->o->logger, "endpoint takes connections again", F_STR("endpoint", e->text));
+        log_info(p->f->o->logger, "endpoint is accepting connections again", F_STR("endpoint", e->text));
 }
 
 static void on_failed_closed(uv_handle_t *handle)
@@ -212,7 +213,7 @@ static void on_connected(uv_connect_t *request, int status)
     if (p->closing)
         return;
     uv_timer_stop(&p->timer);
-    mark(p, status == 0 ? NULL : status == UV_ECANCELED ? "no answer" : uv_strerror(status));
+    mark(p, status == 0 ? NULL : status == UV_ECANCELED ? "no response" : uv_strerror(status));
     if (status == 0) {
         uv_tcp_nodelay(&p->server.tcp, 1);
         go_on_reading(&p->client);

@@ -156,7 +156,7 @@ static int listen_tcp(const struct runtime *r, const struct listener_options *o,
     int fd, rc;
 
     if (!url_split(bytes_str(host_port), &name, &port) || port.len == 0 || !bytes_to_str(name, host, sizeof host)) {
-        snprintf(report, report_size, "listen %s: not of the form host:port", o->url);
+        snprintf(report, report_size, "listen %s: expected host:port", o->url);
         return -1;
     }
     rc = resolve(name.len == 0 ? NULL : host, (const char *)port.data, &hints, &list);
@@ -236,9 +236,11 @@ static void warn_of_waiting(const struct listener *const l)
     if (uv_now(&r->loop) < r->full_quiet_until_ms)
         return;
     r->full_quiet_until_ms = uv_now(&r->loop) + FULL_QUIET_MS;
-    log_warn(r->options.logger, "net: new connections wait until others end", F_UINT("connections", connections_max(l)),
-             F_STR("remedy", connections_max(l) < r->connections_max ? "give the member more memory"
-                                                                     : "raise the limit of open files"));
+    log_warn(r->options.logger, "net: connection limit reached; new connections wait until others close",
+             F_UINT("connections", connections_max(l)),
+             F_STR("remedy", connections_max(l) < r->connections_max
+                                 ? "raise --memory-budget"
+                                 : "raise the open file limit (ulimit -n, LimitNOFILE)"));
 }
 
 static void on_acceptable(uv_poll_t *handle, int status, int events)
@@ -259,7 +261,7 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
             continue;
         }
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-            log_warn(r->options.logger, "net: cannot accept a connection, trying again in 100 ms",
+            log_warn(r->options.logger, "net: cannot accept a connection; retrying in 100 ms",
                      F_STR("error", strerror(errno)));
             net_timer_set(r, &l->retry, uv_now(&r->loop) + ACCEPT_RETRY_MS);
         }
@@ -344,7 +346,7 @@ static err_t open_socket(struct listener *l, const struct url *url, bool is_bran
     if (url->is_unix && !is_branch)
         l->unix_path = mem_strdup(url->rest);
     if (uv_poll_init(&l->r->loop, &l->poll, l->fd) != 0) {
-        snprintf(report, report_size, "listen %s: cannot be polled", l->options.url);
+        snprintf(report, report_size, "listen %s: cannot poll the socket", l->options.url);
         close(l->fd);
         return ERR_IO;
     }
@@ -364,11 +366,11 @@ static err_t open_listener(struct runtime *r, const struct listener_options *o, 
         return ERR_CONFIG;
     }
     if (url.secure && o->tls == NULL) {
-        snprintf(report, report_size, "listen %s: TLS needs a certificate and a key", o->url);
+        snprintf(report, report_size, "listen %s: TLS requires a certificate and a key", o->url);
         return ERR_CONFIG;
     }
     if (r->connections_max == 0) {
-        snprintf(report, report_size, "listen %s: the limit of open files must be above %d", o->url,
+        snprintf(report, report_size, "listen %s: the open file limit (ulimit -n) must be above %d", o->url,
                  DESCRIPTORS_RESERVED);
         return ERR_CONFIG;
     }

@@ -105,7 +105,7 @@ err_t tls_ciphers_set(SSL_CTX *ssl, const struct tls_options *o, char *report, s
     buf_deinit(&new);
     ERR_clear_error();
     if (!have_12 && !have_13) {
-        snprintf(report, report_size, "tls: none of the cipher suites of the list can be used");
+        snprintf(report, report_size, "tls: none of the configured cipher suites can be used");
         return ERR_CONFIG;
     }
     if (!have_12)
@@ -117,7 +117,7 @@ void tls_ciphers_log_missing(const SSL_CTX *ssl, const struct tls_options *o, st
 {
     for (size_t i = 0; i < o->cipher_suite_count; i++) {
         if (!is_there(ssl, find(o->cipher_suites[i])))
-            log_warn(logger, "net: a cipher suite of the list is not available and left out",
+            log_warn(logger, "net: ignoring a configured cipher suite that is not available",
                      F_STR("cipher-suite", o->cipher_suites[i]));
     }
 }

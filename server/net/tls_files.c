@@ -52,7 +52,8 @@ static err_t set_versions(SSL_CTX *ssl, const struct tls_options *o, char *repor
     int min = version_number(o->min_version, TLS1_2_VERSION), max = version_number(o->max_version, 0);
 
     if (min < 0 || max < 0 || (max != 0 && max < min)) {
-        snprintf(report, size, "tls: versions must be TLS1.2 or TLS1.3, the minimum not above the maximum (%s, %s)",
+        snprintf(report, size,
+                 "tls: versions must be TLS1.2 or TLS1.3, and the minimum must not exceed the maximum (%s, %s)",
                  o->min_version == NULL ? "" : o->min_version, o->max_version == NULL ? "" : o->max_version);
         return ERR_CONFIG;
     }
@@ -215,7 +216,7 @@ err_t tls_context_new(const struct tls_options *o, struct logger *logger, char *
     err_t err;
 
     if (o->cert_file == NULL || o->key_file == NULL || o->cert_file[0] == '\0' || o->key_file[0] == '\0') {
-        snprintf(report, report_size, "tls: a certificate and a key are needed");
+        snprintf(report, report_size, "tls: a certificate and a key are required");
         return ERR_CONFIG;
     }
     t = mem_zalloc(sizeof *t);
@@ -230,15 +231,14 @@ err_t tls_context_new(const struct tls_options *o, struct logger *logger, char *
         return err;
     }
     if (report[0] != '\0') {
-        log_warn(logger, "net: a part of a TLS file is left out", F_STR("error", report));
+        log_warn(logger, "net: ignoring part of a TLS file", F_STR("error", report));
         report[0] = '\0';
     }
     tls_ciphers_log_missing(t->loaded->ssl, o, logger);
     if (o->allowed_cn_count + o->allowed_hostname_count > 0 &&
         SSL_CTX_get_verify_mode(t->loaded->ssl) == SSL_VERIFY_NONE)
-        log_warn(logger,
-                 "net: no certificates are asked for, so the allowed names are not looked at: a trusted CA file is "
-                 "missing");
+        log_warn(logger, "net: the allowed names are not enforced because client certificates are not requested; set a "
+                         "trusted CA file");
     *out = t;
     return OK;
 }
@@ -286,7 +286,7 @@ void tls_reload_if_changed(struct tls_context *t)
         !t->options.peer && file_stamps_eq(now + TLS_OWN_FILES, t->stamps + TLS_OWN_FILES, TLS_FILES - TLS_OWN_FILES);
     memcpy(t->stamps, now, sizeof now); /* a set that does not load is tried again when it changes again */
     if (load(&t->options, report, sizeof report, &fresh) != OK || report[0] != '\0') {
-        log_warn(t->logger, "net: changed TLS files cannot be used, staying with the ones before",
+        log_warn(t->logger, "net: cannot load the changed TLS files; keeping the previous ones",
                  F_STR("error", report));
         tls_loaded_free(fresh);
         return;

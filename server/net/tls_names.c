@@ -103,7 +103,7 @@ void tls_peer_address_error(const struct tls_session *s, int fd, char *out, size
     struct buf text = {0};
 
     (void)remote_address(fd, &from);
-    buf_append_str(&text, "tls: the certificate of the peer does not belong to its address");
+    buf_append_str(&text, "tls: the peer's certificate is not valid for its address");
     append_address(from.raw, from.len, &text);
     buf_append_str(&text, "; add that address to the certificate, which is valid for");
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {

@@ -135,10 +135,10 @@ static err_t make_pair(const char *dir, const char *const *hosts, size_t host_co
     err_t err = OK;
 
     if (key == NULL || cert == NULL || !fill(cert, key, hosts, host_count, years)) {
-        snprintf(report, report_size, "tls: cannot make a certificate");
+        snprintf(report, report_size, "tls: cannot generate a certificate");
         err = ERR_CONFIG;
     } else if (folders_make(dir, 0700) != OK || !write_files(cert, key, cert_file, key_file)) {
-        snprintf(report, report_size, "tls: cannot write a certificate into %s: %s", dir, strerror(errno));
+        snprintf(report, report_size, "tls: cannot write a certificate to %s: %s", dir, strerror(errno));
         err = ERR_IO;
     }
     X509_free(cert);
@@ -153,7 +153,7 @@ err_t tls_self_signed(const char *dir, const char *const *hosts, size_t host_cou
     err_t err = OK;
 
     if (years == 0 || years > 100) {
-        snprintf(report, report_size, "tls: a certificate is valid for 1 to 100 years, not %u", years);
+        snprintf(report, report_size, "tls: certificate validity must be 1 to 100 years, not %u", years);
         err = ERR_CONFIG;
     } else if (access(cert, F_OK) != 0 || access(key, F_OK) != 0) {
         err = make_pair(dir, hosts, host_count, years, cert, key, report, report_size);

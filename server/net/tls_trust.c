@@ -156,7 +156,7 @@ static bool is_revoked(const struct tls_session *s)
 const char *tls_refused(struct tls_session *const s)
 {
     if (is_revoked(s))
-        return "tls: a certificate of the other side is revoked";
+        return "tls: the remote certificate has been revoked";
     /* A dial that verifies nothing else looks at this name all the same. */
     return !s->dialled || is_common_name_allowed(tls_common_name(s), s->options) ? NULL : tls_name_refused_text;
 }

@@ -99,8 +99,8 @@ static err_t create_log(const struct boot_options *o, const struct raft_log_opti
 {
     if (applied != 0) {
         snprintf(report, size,
-                 "the raft log in %s is gone but the key space has applied entry %llu; restore the log, or "
-                 "remove the whole data directory to start empty",
+                 "the WAL in %s is missing, but the database has applied entry %llu; restore the WAL, or remove the "
+                 "whole data directory to start empty",
                  o->wal_dir, (unsigned long long)applied);
         return ERR_CORRUPT;
     }
@@ -269,7 +269,7 @@ static err_t open_caught_up(const struct boot_options *o, struct booted *b, stru
     err_t err = o->force_new_cluster ? catch_up_alone(&c, report, size) : catch_up(&c, report, size);
 
     if (err == OK && o->force_new_cluster)
-        log_warn(o->logger, "a new cluster was forced: this member goes on alone, all others are removed",
+        log_warn(o->logger, "forced a new cluster: this is now the only member, and all others were removed",
                  F_ID("local-member-id", b->member_id), F_UINT("applied-index", rec->state.commit));
     applied_run_free(b->first);
     b->first = NULL;
@@ -454,7 +454,7 @@ static err_t set_tables_aside(const struct boot_options *o, uint64_t applied, ch
 
     if (!others_can_help(o) && !log_has_all(o))
         return ERR_CORRUPT;
-    log_error(o->logger, "the tables of the key space are damaged", F_STR("error", report));
+    log_error(o->logger, "the database is corrupt", F_STR("error", report));
     err = check_log(o, applied, report, size);
     if (err == OK)
         err = kv_set_aside(o->place);
@@ -500,8 +500,8 @@ static err_t clean_up(const struct boot_options *o, uint64_t applied)
         err = kv_swap_clean(o->place);
     if (err == OK && replaced)
         log_info(o->logger,
-                 applied == 0 ? "the raft log is complete: the damaged tables are made again from it"
-                              : "the damaged tables have been replaced: the member goes on as before",
+                 applied == 0 ? "the WAL is complete: rebuilding the corrupt database from it"
+                              : "replaced the corrupt database: the member is serving again",
                  F_UINT("applied-index", applied));
     return err;
 }

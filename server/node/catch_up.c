@@ -117,9 +117,10 @@ static err_t exclusion(struct arena *arena, const struct cluster_info *cluster, 
     size_t n = 0;
 
     if (own == NULL) {
-        snprintf(report, size, "--force-new-cluster: this member (%llx) is not in the cluster of its own data: %s",
+        snprintf(report, size,
+                 "--force-new-cluster: this member (%llx) is not in the membership stored in its data directory: %s",
                  (unsigned long long)own_id,
-                 cluster_info_was_removed(cluster, own_id) ? "it was removed" : "it never received the members");
+                 cluster_info_was_removed(cluster, own_id) ? "it was removed" : "it never received the member list");
         return ERR_CONFIG;
     }
     if (own->is_learner)

@@ -69,7 +69,7 @@ static void take_members(struct member_change *c, struct bytes body)
         reply.header = &header;
         finish(c, STATUS_OK, "", pb_encode_arena(&reply.base, &arena));
     } else {
-        finish(c, STATUS_PROMOTE_FAILED, "member promote: unknown error(the leader's answer cannot be read)",
+        finish(c, STATUS_PROMOTE_FAILED, "member promote: unknown error(invalid response from the leader)",
                (struct bytes){0});
     }
     arena_deinit(&arena);
@@ -292,7 +292,7 @@ void node_member_asked(struct node *n, struct node_asked *a, struct bytes body)
              body.len == 0 ? "" : (const char *)body.data);
     id = strtoull(text, &end, 10);
     if (text[0] < '0' || text[0] > '9' || *end != '\0') {
-        a->done(a, 404, BYTES_LIT("the id of a member in decimal is expected"));
+        a->done(a, 404, BYTES_LIT("expected a decimal member ID"));
         return;
     }
     if (n->status.role != RAFT_LEADER) {

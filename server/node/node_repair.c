@@ -35,7 +35,7 @@ bool node_tables_failed(struct node *n, const struct stage_work *w)
     if (n->life == LIFE_DAMAGED)
         return true;
     if (w->err == ERR_STOPPED) {
-        log_warn(n->o.logger, "the tables take no more writes after a fault that is over: the member opens them again",
+        log_warn(n->o.logger, "the database is read-only after a transient error: reopening it",
                  F_STR("error", w->report));
         node_set_life(n, LIFE_DAMAGED);
         n->o.restored(n->o.ctx);
@@ -44,13 +44,11 @@ bool node_tables_failed(struct node *n, const struct stage_work *w)
     if (w->err != ERR_CORRUPT || !tables->ops->is_damaged(tables))
         return false;
     if (n->alone && w->first_log_index != 1) {
-        log_error(n->o.logger,
-                  "the tables of the key space are damaged, and no other member has them: restore a backup",
+        log_error(n->o.logger, "the database is corrupt, and no other member has a copy: restore a backup",
                   F_STR("error", w->report));
         return false;
     }
-    log_error(n->o.logger, "the tables of the key space are damaged: the member starts again without them",
-              F_STR("error", w->report));
+    log_error(n->o.logger, "the database is corrupt: the member is restarting without it", F_STR("error", w->report));
     node_set_life(n, LIFE_DAMAGED);
     n->o.damaged(n->o.ctx);
     return true;
@@ -70,8 +68,8 @@ uint64_t node_repair_skip(struct raft_entries *apply)
 static void begin(struct node *n)
 {
     log_warn(n->o.logger,
-             "the tables are damaged, the raft log is whole: this member votes, and serves nobody until the leader "
-             "has sent it a snapshot",
+             "the database is corrupt but the WAL is intact: this member votes, but serves no clients until the leader "
+             "sends a snapshot",
              F_UINT("log-from", n->o.raft.snapshot_index));
     repair_of(n)->say_ms = n->now_ms + SAY_FIRST_MS;
 }
@@ -85,8 +83,8 @@ static void say_what_it_waits_for(struct node *n, struct bytes why)
     repair_of(n)->say_ms = n->now_ms + SAY_EVERY_MS;
     snprintf(text, sizeof text, "%.*s", (int)why.len, (const char *)why.data);
     log_warn(n->o.logger,
-             "this member still waits for a snapshot in the place of its damaged tables; if none can come, remove it "
-             "from the cluster and add it again with empty directories",
+             "still waiting for a snapshot to replace the corrupt database; if the leader cannot send one, remove this "
+             "member from the cluster and add it again with empty directories",
              F_STR("waits-because", text));
 }
 
@@ -123,7 +121,7 @@ static bool answered(struct node *n, uint64_t ask_id, int http_status, struct by
         return false;
     repair_of(n)->ask_id = 0;
     if (http_status == 0)
-        say_what_it_waits_for(n, BYTES_LIT("the leader does not answer"));
+        say_what_it_waits_for(n, BYTES_LIT("the leader is not responding"));
     else if (http_status != 200)
         say_what_it_waits_for(n, body);
     return true;
@@ -136,9 +134,9 @@ void node_repair_asked(struct node *n, struct node_asked *a, struct bytes body)
     if (body.len != QUESTION_BYTES)
         a->done(a, 400, BYTES_LIT("error unmarshalling request"));
     else if (n->status.role != RAFT_LEADER || !life_takes_requests(n->life))
-        a->done(a, 503, BYTES_LIT("the member that was asked does not lead"));
+        a->done(a, 503, BYTES_LIT("the contacted member is not the leader"));
     else if (!node_snapshot_send(n, be64_decode(body.data), be64_decode(body.data + 8)))
-        a->done(a, 503, BYTES_LIT("the leader cannot make a snapshot now"));
+        a->done(a, 503, BYTES_LIT("the leader cannot create a snapshot now"));
     else
         a->done(a, 200, (struct bytes){0});
 }

@@ -190,7 +190,7 @@ static void recorded(void *ctx)
     if (r->err == ERR_NO_SPACE) {
         fail_receive(r, err_text(r->err));
     } else if (r->err != OK) {
-        node_fail(n, "the raft log cannot record a received snapshot");
+        node_fail(n, "cannot record the received snapshot in the WAL");
     } else {
         node_set_life(n, LIFE_RESTORING);
         node_snapshot_restored(n);
@@ -205,7 +205,7 @@ static void repair_from(struct incoming *r)
     struct node *n = r->node;
 
     if (r->manifest.at.index > n->status.commit)
-        fail_receive(r, "the leader has changed, and nobody has said yet that this snapshot is committed");
+        fail_receive(r, "the leader has changed, and this snapshot is not yet known to be committed");
     else
         node_call(n, record, recorded, r);
 }
@@ -234,7 +234,7 @@ static void give_to_raft(struct incoming *r)
 static void receive_next(struct incoming *r)
 {
     if (r->refused) {
-        fail_receive(r, "the leader did not send a chunk that was asked for");
+        fail_receive(r, "the leader did not send a requested chunk");
         return;
     }
     take_chunk(r);
@@ -271,7 +271,7 @@ static void converted(void *ctx)
     }
     at = etcd_db_import_at(r->database, &r->manifest.revision);
     if (at->index != r->manifest.at.index || at->term != r->manifest.at.term) {
-        fail_receive(r, "the database is of another index than its message says");
+        fail_receive(r, "the database's index does not match the snapshot message");
         return;
     }
     r->manifest.at = *at;
@@ -289,16 +289,16 @@ void node_snapshot_db_received(struct node *n, struct node_asked *a, struct byte
         return;
     }
     if (m.type != RAFT_MSG_SNAP || m.to != n->o.member_id) {
-        a->done(a, 400, BYTES_LIT("not a snapshot for this member"));
+        a->done(a, 400, BYTES_LIT("the snapshot is addressed to another member"));
     } else if (receive_of(n)->now != NULL || n->life > LIFE_READY) {
-        a->done(a, 503, BYTES_LIT("a snapshot is being received"));
+        a->done(a, 503, BYTES_LIT("another snapshot is being received"));
     } else {
         r = receive_of(n)->now = mem_zalloc(sizeof *r);
         *r = (struct incoming){.node = n, .leader = m.from, .term = m.term, .offer = a, .working = true};
         r->manifest.at.index = m.snapshot.index;
         r->manifest.at.term = m.snapshot.term;
         r->database = etcd_db_import_new(stage_place(n->o.stage));
-        log_info(n->o.logger, "received the database of an etcd", F_ID("remote-peer-id", m.from),
+        log_info(n->o.logger, "received a database snapshot from an etcd member", F_ID("remote-peer-id", m.from),
                  F_UINT("snapshot-index", m.snapshot.index));
         node_call(n, convert, converted, r);
     }
@@ -328,10 +328,10 @@ void node_snapshot_offered(struct node *n, struct node_asked *a, struct bytes bo
         a->done(a, 400, BYTES_LIT("error unmarshalling request"));
     } else if (n->o.repairing && manifest.at.index < n->o.raft.snapshot_index) {
         kv_manifest_deinit(&manifest);
-        a->done(a, 503, BYTES_LIT("the snapshot ends before the raft log of this member begins"));
+        a->done(a, 503, BYTES_LIT("the snapshot ends before this member's WAL begins"));
     } else if (r != NULL || n->life > LIFE_READY) {
         kv_manifest_deinit(&manifest);
-        a->done(a, 503, BYTES_LIT("a snapshot is being received"));
+        a->done(a, 503, BYTES_LIT("another snapshot is being received"));
     } else {
         r = receive_of(n)->now = mem_zalloc(sizeof *r);
         *r = (struct incoming){.node = n,
@@ -353,7 +353,7 @@ void node_snapshot_restored(struct node *n)
 {
     struct incoming *r = receive_of(n)->now;
 
-    log_info(n->o.logger, "received database snapshot: the member goes on from it",
+    log_info(n->o.logger, "received database snapshot: the member resumes from it",
              F_UINT("snapshot-index", r->manifest.at.index), F_INT("revision", r->manifest.revision));
     end_receive(r, 200, "");
     n->o.restored(n->o.ctx);

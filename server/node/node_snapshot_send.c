@@ -199,7 +199,7 @@ static void hashed(void *ctx)
     struct snapshot_send *s = ctx;
 
     if (s->err != OK) {
-        log_warn(s->node->o.logger, "failed to make a snapshot",
+        log_warn(s->node->o.logger, "failed to create a snapshot",
                  F_STR("error", s->report[0] != '\0' ? s->report : err_text(s->err)));
         abandon(s);
         return;

@@ -93,7 +93,7 @@ static void yield_slow_disk(struct node *n)
         return;
     o->offered_ms = n->now_ms;
     if (node_hand_over(n))
-        log_warn(n->o.logger, "the log of this leader waits for its disk: handing the lead over",
+        log_warn(n->o.logger, "the leader's WAL writes are stalled on its disk: transferring leadership",
                  F_UINT("election-timeout-ms", n->o.raft.election_ms));
 }
 

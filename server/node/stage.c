@@ -84,9 +84,10 @@ static void set_disk_full(struct stage *s, bool full)
         return;
     atomic_store_explicit(&s->disk_full, full, memory_order_relaxed);
     if (full)
-        log_warn0(s->o.logger, "no space left on the disk of the data directory: writes are refused, reads go on");
+        log_warn0(s->o.logger,
+                  "no space left on the disk of the data directory: rejecting writes, still serving reads");
     else
-        log_info0(s->o.logger, "there is space on the disk again: writes are taken");
+        log_info0(s->o.logger, "disk space is available again: accepting writes");
 }
 
 struct stage *stage_new(const struct stage_options *o)
@@ -558,7 +559,7 @@ static void maintain(struct stage *s, struct stage_work *w)
     }
     w->persisted_index = persisted;
     if (err != OK)
-        fail(s, w, err, "upkeep of the log");
+        fail(s, w, err, "WAL maintenance");
 }
 
 /* Files that are free of what was removed are written from files: the deletions must be in one. */
@@ -597,7 +598,7 @@ static void run_upkeep(struct stage *s, struct stage_work *w)
     err_t err = w->kind == STAGE_RAFT ? OK : sync_log(s);
 
     if (err != OK) {
-        fail(s, w, err, "syncing the raft log");
+        fail(s, w, err, "syncing the WAL");
         return;
     }
     switch (w->kind) {
@@ -711,7 +712,7 @@ static bool run_held_works(struct stage *s, struct list *done)
         return false;
     }
     if (err != OK)
-        fail(s, stage_work_of(s->held.next), err, "writing the raft log");
+        fail(s, stage_work_of(s->held.next), err, "writing the WAL");
     note_failure(s);
     LIST_EACH(it, &s->held) {
         struct stage_work *w = stage_work_of(it);

@@ -498,7 +498,7 @@ static void begin_handshake(struct peer_link *l)
     }
     l->tls = tls_peer_dial(l->links->tls, l->url.host);
     if (l->tls == NULL) {
-        fail(l, "TLS cannot be set up");
+        fail(l, "cannot set up TLS");
         return;
     }
     l->state = LINK_HANDSHAKE;
@@ -516,7 +516,7 @@ static const char *open_socket(struct peer_link *l, int family)
         return strerror(errno);
     if (l->fd < 0) {
         l->fd = fd;
-        return start_polling(l) ? NULL : "the socket cannot be polled";
+        return start_polling(l) ? NULL : "cannot poll the socket";
     }
     uv_poll_stop(&l->poll);
     l->poll_events = 0;
@@ -534,7 +534,7 @@ static const char *bind_local(struct peer_link *l, int family)
     if (local == NULL)
         return NULL;
     if (local->ai_family != family)
-        return "the own address that connections are made from is of the other kind";
+        return "the local address and the peer's address are of different IP versions";
     setsockopt(l->fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
     return bind(l->fd, local->ai_addr, local->ai_addrlen) == 0 ? NULL : strerror(errno);
 }
@@ -697,16 +697,18 @@ struct peer_link *peer_link_dial(struct peer_links *links, const struct peer_url
 
 static const char *overdue(struct peer_link *l, uint64_t now)
 {
-    static const char *const what[] = {[LINK_RESOLVING] = "resolving the host took too long",
-                                       [LINK_CONNECTING] = "connecting took too long",
-                                       [LINK_HANDSHAKE] = "the TLS handshake took too long",
-                                       [LINK_ADDRESS] = "resolving the names of the certificate took too long"};
+    static const char *const what[] = {[LINK_RESOLVING] = "DNS lookup timed out",
+                                       [LINK_CONNECTING] = "connection timed out",
+                                       [LINK_HANDSHAKE] = "TLS handshake timed out",
+                                       [LINK_ADDRESS] = "DNS lookup of the certificate's names timed out"};
 
     if (l->state < LINK_OPEN)
         return now >= l->deadline_ms ? what[l->state] : NULL;
     if (l->drained)
         return now >= l->deadline_ms ? "done" : NULL;
-    return has_output(l) && now - l->last_written_ms >= l->links->write_timeout_ms ? "the peer does not read" : NULL;
+    return has_output(l) && now - l->last_written_ms >= l->links->write_timeout_ms
+               ? "write timed out: the peer is not reading"
+               : NULL;
 }
 
 void peer_links_tick(struct peer_links *links)

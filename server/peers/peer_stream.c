@@ -20,7 +20,7 @@ static err_t check_length(uint64_t len, const char **why)
 {
     if (len <= PEER_MESSAGE_BYTES_MAX)
         return OK;
-    *why = "a frame longer than 64 MiB";
+    *why = "a frame is longer than 64 MiB";
     return ERR_TOO_LARGE;
 }
 
@@ -48,7 +48,7 @@ static err_t scan_entries(struct peer_stream_decoder *d, struct bytes frame, con
             return OK;
         d->entries_left = be64_decode(frame.data + 1);
         if (d->entries_left > RAFT_CODEC_ENTRIES_MAX) {
-            *why = "a frame with too many entries";
+            *why = "a frame has too many entries";
             return ERR_TOO_LARGE;
         }
         d->in_entries = true;
@@ -85,7 +85,7 @@ static err_t scan(struct peer_stream_decoder *d, struct bytes frame, const char 
     case FRAME_MESSAGE:
         return scan_sized(d, frame, 1, why);
     default:
-        *why = "a frame of an unknown kind";
+        *why = "unknown frame type";
         return ERR_MALFORMED;
     }
 }
@@ -114,7 +114,7 @@ static err_t decode_message(struct peer_stream_decoder *d, struct bytes in, stru
     if (d->kind == PEER_STREAM_APPEND) {
         if (m.type != RAFT_MSG_APP) {
             raft_message_deinit(&m);
-            *why = "the append stream carries something else";
+            *why = "unexpected message type on the append stream";
             return ERR_MALFORMED;
         }
         d->at.term = m.term;

@@ -138,8 +138,7 @@ static size_t parse_urls(const struct peers *const p, const uint64_t id, const c
         if (parse_dialable(p, urls[i], &out[good]))
             good++;
         else if (id != p->id)
-            log_warn(p->logger,
-                     "peers: a URL of a member cannot be dialled; https needs --peer-cert-file or --peer-auto-tls",
+            log_warn(p->logger, "peers: cannot dial a member's URL; https requires --peer-cert-file or --peer-auto-tls",
                      F_ID("remote-peer-id", id), F_STR("url", urls[i]));
     }
     return good;
@@ -203,7 +202,7 @@ void peers_remove(struct peers *p, uint64_t id)
 void peers_reset(struct peers *p)
 {
     while (!list_empty(&p->peers))
-        drop_peer(LIST_ENTRY(p->peers.next, struct peer, link), "the members are set anew");
+        drop_peer(LIST_ENTRY(p->peers.next, struct peer, link), "the membership was replaced");
     u64_map_deinit(&p->removed_ids);
     p->removed_ids = (struct u64_map){0};
 }
@@ -567,7 +566,8 @@ static err_t open_listener(struct peers *p, const struct peers_options *o, const
     err_t err;
 
     if (!peer_url_parse(url, &parsed)) {
-        snprintf(report, report_size, "listen %s: neither an http or https URL with host and port nor a path", url);
+        snprintf(report, report_size, "listen %s: expected an http or https URL with host and port, or a socket path",
+                 url);
         return ERR_CONFIG;
     }
     *pl = (struct peer_listener){.p = p, .secure = parsed.secure};
@@ -597,7 +597,7 @@ err_t peers_open(const struct peers_options *o, char *report, size_t report_size
     list_add_tail(&p->r->flushers, &p->flusher.link);
     net_timer_init(p->r, &p->timer, on_tick);
     if (!peer_parse_version(bytes_str(p->o.version), &p->own_major, &p->own_minor)) {
-        snprintf(report, report_size, "peers: %s is not a version", p->o.version);
+        snprintf(report, report_size, "peers: invalid version %s", p->o.version);
         err = ERR_CONFIG;
     }
     if (err == OK && o->tls != NULL) {

@@ -22,8 +22,8 @@ static void say(struct stream_in *s, const char *why)
     if (strncmp(s->said, why, sizeof s->said - 1) == 0)
         return;
     snprintf(s->said, sizeof s->said, "%s", why);
-    log_warn(s->peer->p->logger, "peers: no stream from a peer, dialling again", F_ID("remote-peer-id", s->peer->id),
-             F_STR("stream", stream_name(s)), F_STR("error", why));
+    log_warn(s->peer->p->logger, "peers: cannot open a stream from a peer; retrying",
+             F_ID("remote-peer-id", s->peer->id), F_STR("stream", stream_name(s)), F_STR("error", why));
 }
 
 static void went_down(struct stream_in *s, const char *why)
@@ -83,7 +83,8 @@ static bool on_message(void *ctx, struct raft_message *m)
 
     if (m->to != p->id || m->from == 0 || (m->from != peer->id && !may_be_from_others(m->type))) {
         peer->stats.received_failures++;
-        stream_in_drop(s, m->to != p->id ? "a message for another member" : "a message in another member's name");
+        stream_in_drop(s, m->to != p->id ? "received a message addressed to another member"
+                                         : "received a message with another member's ID as its sender");
         return false;
     }
     (void)p->o.on.receive(p->o.ctx, m);
@@ -115,7 +116,7 @@ static bool on_head(struct peer_http *h)
     if (peer_http_status(h) != 200)
         return true; /* its body says why */
     if (!version_known(p, h))
-        why = "the peer has a version that we do not know";
+        why = "the peer's version is not supported";
     else if (!peer_parse_hex(peer_http_header(h, "x-etcd-cluster-id"), &cluster) || cluster != p->cluster_id)
         why = "cluster ID mismatch";
     else if (!peers_note_identity(p, peer->id, h))
@@ -163,7 +164,8 @@ static void refused(struct stream_in *s)
 
     while (text.len > 0 && (text.data[text.len - 1] == '\n' || text.data[text.len - 1] == '\r'))
         text.len--;
-    snprintf(why, sizeof why, "the peer refuses with %d: %.*s", status, (int)text.len, (const char *)text.data);
+    snprintf(why, sizeof why, "the peer rejected the request with status %d: %.*s", status, (int)text.len,
+             (const char *)text.data);
     stream_in_drop(s, why);
     if (status == 410)
         peers_we_are_removed(s->peer->p);
@@ -174,7 +176,7 @@ static void on_complete(struct peer_http *h)
     struct stream_in *s = h->owner;
 
     if (s->up)
-        stream_in_drop(s, "the peer ended the stream");
+        stream_in_drop(s, "the peer closed the stream");
     else if (s->l != NULL)
         refused(s);
 }
@@ -187,7 +189,7 @@ static void on_input(struct peer_link *l, struct bytes bytes)
     size_t used;
 
     if (peer_http_feed(&s->http, bytes, &used) != OK && s->l == l)
-        stream_in_drop(s, "the answer is not HTTP");
+        stream_in_drop(s, "the response is not HTTP");
 }
 
 /* --- dialling ------------------------------------------------------------------------------------------------------------------ */
@@ -236,6 +238,6 @@ void stream_in_tick(struct stream_in *s)
         if (now >= s->redial_at_ms && s->peer->endpoint.url_count > 0)
             dial(s);
     } else if (s->l->state == LINK_OPEN && now - s->l->last_read_ms >= p->o.read_timeout_ms) {
-        stream_in_drop(s, "nothing was received for too long");
+        stream_in_drop(s, "read timed out");
     }
 }

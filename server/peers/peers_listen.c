@@ -48,7 +48,7 @@ static void forget(struct inbound *in, const char *why)
         peer->out[in->kind] = NULL;
         if (in->l->out.messages > 0)
             peers_lost(peer);
-        log_debug(p->logger, "peers: a peer's stream is closed", F_ID("peer-id", peer->id),
+        log_debug(p->logger, "peers: closed a stream to a peer", F_ID("peer-id", peer->id),
                   F_STR("stream", in->kind == PEER_STREAM_MESSAGE ? "message" : "msgapp"), F_STR("reason", why));
     }
     if (in->request != NULL) {
@@ -314,9 +314,9 @@ static bool check_http(struct inbound *in)
     enum http_expectation expects = http_expectation(&h->parser, peer_http_header(h, "expect"));
 
     if (hosts > 1 || (hosts == 0 && !speaks_http_1_0(in)) || !http_is_host(peer_http_header(h, "host")))
-        refuse(in, 400, "a request has one Host header, with a host\n");
+        refuse(in, 400, "exactly one valid Host header is required\n");
     else if (expects == HTTP_EXPECTS_TOO_MUCH)
-        refuse(in, 417, "only 100-continue can be expected\n");
+        refuse(in, 417, "only Expect: 100-continue is supported\n");
     if (in->refused != 0) {
         answer_refused(in);
         return false;
@@ -459,7 +459,7 @@ static void start_stream(struct inbound *in)
         return;
     }
     if (peer->out[in->kind] != NULL)
-        inbound_close(peer->out[in->kind], "the peer has opened another one");
+        inbound_close(peer->out[in->kind], "the peer opened a new stream");
     append_status(in, &head, 200, true);
     buf_append_bytes(&head, buf_bytes(&p->stream_headers));
     buf_append_str(&head, "Content-Type: application/octet-stream\r\nTransfer-Encoding: chunked\r\n\r\n");
@@ -470,7 +470,7 @@ static void start_stream(struct inbound *in)
     in->at = (struct peer_stream_position){0};
     peer->out[in->kind] = in;
     inbound_keep_alive(in); /* so that the other side sees at once that this works */
-    log_debug(p->logger, "peers: a peer reads our stream", F_ID("peer-id", peer->id),
+    log_debug(p->logger, "peers: opened a stream to a peer", F_ID("peer-id", peer->id),
               F_STR("stream", in->kind == PEER_STREAM_MESSAGE ? "message" : "msgapp"));
 }
 
@@ -500,7 +500,7 @@ static void receive_post(struct inbound *in)
     }
     if (m.from == 0) {
         raft_message_deinit(&m);
-        answer(in, 400, text_plain, "", BYTES_LIT("error unmarshalling raft message: it is from nobody\n"), true);
+        answer(in, 400, text_plain, "", BYTES_LIT("error unmarshalling raft message: missing sender ID\n"), true);
         return;
     }
     if (peer != NULL)
@@ -615,7 +615,7 @@ static void feed(struct inbound *in, struct bytes bytes)
     if (in->state != INBOUND_HANDLED || bytes.len == 0)
         return; /* what comes behind the head of a stream means nothing */
     if (in->rest.len + bytes.len > REST_BYTES_MAX)
-        inbound_close(in, "too many requests at once");
+        inbound_close(in, "too many concurrent requests");
     else
         buf_append_bytes(&in->rest, bytes);
 }

@@ -251,7 +251,7 @@ static bool on_body(struct peer_http *h, struct bytes part)
 
     if (c->body.len + part.len > c->call->request.response_bytes_max) {
         struct peer_endpoint *e = c->e;
-        close_conn(c, "the answer is larger than allowed");
+        close_conn(c, "the response exceeds the size limit");
         pump(e);
         return false;
     }
@@ -301,7 +301,7 @@ static void on_input(struct peer_link *l, struct bytes bytes)
     if (c->call != NULL && peer_http_feed(&c->http, bytes, &used) == OK)
         return;
     if (c->l == l) { /* an answer nobody asked for, or no HTTP */
-        close_conn(c, "the answer is not HTTP");
+        close_conn(c, "the response is not HTTP");
         pump(e);
     }
 }
@@ -367,7 +367,7 @@ static void submit(struct peer_endpoint *e, struct peer_call *call)
 {
     call->e = e;
     if (e->waiting_count >= PEER_REQUESTS_MAX) {
-        fail_later(e->p, call, "too many requests wait for this peer");
+        fail_later(e->p, call, "too many pending requests for this peer");
         return;
     }
     e->posts += call->is_post;
@@ -420,7 +420,7 @@ static bool overdue(const struct peer_call *call, uint64_t now)
 
 void endpoint_tick(struct peer_endpoint *e)
 {
-    static const char late[] = "no answer in time";
+    static const char late[] = "request timed out";
     uint64_t now = peers_now(e->p);
 
     LIST_EACH_SAFE(it, next, &e->waiting) {
@@ -504,7 +504,7 @@ void peers_request(struct peers *p, const struct peers_request *request)
     }
     call->e = peer != NULL ? &peer->endpoint : endpoint_of_url(p, request->url);
     if (call->e == NULL)
-        fail_later(p, call, "not a URL of a member, or https without TLS being set up");
+        fail_later(p, call, "invalid member URL, or https without peer TLS configured");
     else
         submit(call->e, call);
 }

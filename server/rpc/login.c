@@ -204,7 +204,7 @@ static void login_checked(struct rpc_offload *o)
     char name[AUTH_LOG_NAME_BYTES];
 
     if (!p->fits) {
-        log_warn(o->server->o.logger, "refused a log-in: invalid user name or password",
+        log_warn(o->server->o.logger, "login rejected: invalid user name or password",
                  F_STR("user-name", auth_log_name(bytes_str(p->user), name)));
         rpc_finish(o->call, STATUS_AUTH_FAILED);
     } else if (p->signer.key != NULL) {

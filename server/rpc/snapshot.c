@@ -73,7 +73,7 @@ static bool slice(struct rpc_job *job)
     if (err == ERR_NOT_FOUND) {
         finish(s);
     } else if (err != ERR_BUSY) {
-        log_warn(s->server->o.logger, "failed to make a database snapshot", F_STR("error", err_text(err)));
+        log_warn(s->server->o.logger, "failed to create a database snapshot", F_STR("error", err_text(err)));
         rpc_finish(job->call, status_of_err(err));
     } else if (grpc_call_queued(job->call) > GRPC_QUEUE_HIGH &&
                node_now_ms(s->server->node) - s->progress_ms > STALL_MS) {

@@ -29,7 +29,7 @@ err_t utl_backup_open(struct utl *u, struct backup_target **out)
     pthread_t thread;
 
     if (!line_has(&u->line, "target"))
-        return utl_misused(u, "--target is needed: what the server was given as --backup-target");
+        return utl_misused(u, "--target is required: use the value of the server's --backup-target");
     if (pthread_create(&thread, NULL, wait_for_signal, u) == 0)
         pthread_detach(thread);
     return backup_target_open(line_text(&u->line, "target"), &stop, u->report, sizeof u->report, out);
@@ -50,13 +50,14 @@ static err_t find_cluster(struct utl *u, const struct backup_catalog *c, uint64_
     if (line_given(&u->line, "cluster"))
         return line_read_id(line_text(&u->line, "cluster"), out) && *out != 0
                    ? OK
-                   : utl_misused(u, "--cluster cannot be \"%s\": an id as in `backup list`",
+                   : utl_misused(u,
+                                 "invalid --cluster \"%s\": expected a cluster ID as shown by `orloputl backup list`",
                                  line_text(&u->line, "cluster"));
     backup_ranges_find(c, 0, &all);
     if (all.count == 0)
         err = utl_fail(u, ERR_NOT_FOUND, "there is no complete backup in %s", line_text(&u->line, "target"));
     else if (all.ranges[0].cluster != all.ranges[all.count - 1].cluster)
-        err = utl_misused(u, "%s holds backups of several clusters: name one with --cluster",
+        err = utl_misused(u, "%s contains backups of several clusters: choose one with --cluster",
                           line_text(&u->line, "target"));
     else
         *out = all.ranges[0].cluster;
@@ -149,7 +150,7 @@ static err_t restore_file(struct utl *u, struct backup_target *t, const struct b
     if (err == OK) {
         backup_time_text(r.unix_ms, when);
         printf("Restored %s: revision %" PRId64 ", as of %s\n"
-               "Make a data directory of it for each member with `orloputl snapshot restore %s`\n",
+               "Next, create each member's data directory with `orloputl snapshot restore %s`\n",
                file, kv_view_revision(r.view), when, file);
     }
     *copy_damaged = r.copy_damaged;
@@ -177,7 +178,7 @@ err_t utl_backup_restore(struct utl *u)
             err = restore_file(u, t, &goal, &route, u->line.args[0], &damaged);
         if (err != ERR_CORRUPT || !damaged)
             break;
-        fprintf(stderr, "Warning: %s; trying an older full copy\n", u->report);
+        fprintf(stderr, "Warning: %s; trying an older base backup\n", u->report);
         goal.copies_before = route.copy.last;
         goal.writer = route.writer;
         backup_route_deinit(&route);

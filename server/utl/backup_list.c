@@ -12,7 +12,7 @@ static void print_range(const struct utl *u, const struct backup_range *r, bool 
                                  {.title = "REVISION", .field = "FromRevision", .json = "fromRevision"},
                                  {.title = "TO", .field = "To", .json = "to", .text = true},
                                  {.title = "REVISION", .field = "ToRevision", .json = "toRevision"},
-                                 {.title = "FULL COPIES", .field = "Copies", .json = "copies"}};
+                                 {.title = "BASE BACKUPS", .field = "Copies", .json = "copies"}};
 
     snprintf(fields[0].exact, sizeof fields[0].exact, "%" PRIx64, r->cluster);
     backup_time_text(r->from_unix_ms, fields[1].exact);

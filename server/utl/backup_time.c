@@ -13,7 +13,7 @@ static err_t read_time(struct utl *u, struct backup_goal *out)
     if (moment_parse(line_text(&u->line, "time"), now_ms, &at, why, sizeof why) != OK)
         return utl_misused(u, "--time: %s", why);
     if (at.from_ms == 0)
-        return utl_misused(u, "--time: there was no cluster in 1970");
+        return utl_misused(u, "--time must be after 1970-01-01T00:00:00Z");
     out->newest = at.to_ms == now_ms;
     out->unix_ms = out->newest ? 0 : at.to_ms;
     out->unix_from_ms = out->newest ? 0 : at.from_ms;

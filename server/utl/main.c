@@ -158,7 +158,7 @@ const struct program program = {
               "orloputl import /var/lib/etcd \\-\\-data\\-dir /var/lib/orlop/data\n"
               "orloputl snapshot restore backup.db \\-\\-data\\-dir /var/lib/orlop/data\n"
               "orloputl check /var/lib/orlop/data\n.EE\n"
-              ".SH SEE ALSO\n.BR orlop (8),\n.BR orlopctl (1)\n",
+              ".SH SEE ALSO\n.BR orlop (1),\n.BR orlopctl (1)\n",
 };
 
 /* --- commands that have nothing to do ------------------------------------------------------------------------------- */

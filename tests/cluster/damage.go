@@ -18,8 +18,8 @@ const (
 	ballastValues = 140 // more than the block cache holds, and more than a segment of the log, so that the log is trimmed
 	ballastBytes  = 500 << 10
 	repairLimit   = 3 * time.Minute
-	foundLine     = "the tables of the key space are damaged"
-	repairedLine  = "the damaged tables have been replaced"
+	foundLine     = "the database is corrupt"
+	repairedLine  = "replaced the corrupt database"
 )
 
 // damagedTables flips bits in the tables of a follower that is down, then of the leader while it runs; clients go on. Each must find

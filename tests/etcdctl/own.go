@@ -226,7 +226,7 @@ func doctorFinds(s *setup) error {
 func doctorLeavesTheDead(s *setup) error {
 	const enough = 100
 	out, _ := exec.Command(s.orlopctl, "doctor", "--endpoints=127.0.0.1:1,unix:///no/such/socket", "--command-timeout=1m", "--debug").CombinedOutput()
-	if tries := strings.Count(string(out), "connection to the endpoint is lost"); tries == 0 || tries > enough {
+	if tries := strings.Count(string(out), "the connection to the endpoint was lost"); tries == 0 || tries > enough {
 		return fmt.Errorf("it tries %d times: %s", tries, out)
 	}
 	if strings.Count(string(out), ": unreachable: ") != 2 {

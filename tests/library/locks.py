@@ -8,7 +8,7 @@ def a_lock_without_a_lease_is_refused():
     python('''
         import types
         etcd = orlop.Client(sys.argv[1])
-        assert "needs a lease" in fails("INVALID_ARGUMENT", etcd.lock, "l", types.SimpleNamespace(lease=0))
+        assert "requires a non-zero lease ID" in fails("INVALID_ARGUMENT", etcd.lock, "l", types.SimpleNamespace(lease=0))
         assert etcd.count("l/") == 0
     ''', Member().start().url)
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from testlib import Server, etcdctl, expect, folder, free_ports, started, test
 
-BEGINS_AGAIN = "received database snapshot: the member goes on from it"
+BEGINS_AGAIN = "received database snapshot: the member resumes from it"
 ROUNDS_MS = (0, 0, 1, 30)  # from that line to the signal: before the end of the first life, between the two, in the second
 
 

@@ -29,7 +29,7 @@ def crowd(server: Server, count: int) -> Iterator[dict]:
 def members_do_not_wait_for_connections_of_clients() -> None:
     peer = f"http://127.0.0.1:{free_ports(1)[0]}"
     with started(urls(peer=peer), wrap=["sh", "-c", 'ulimit -n 200 && exec "$@"', "sh"]) as server, crowd(server, 100) as said:
-        expect("open files" in said["remedy"], said)
+        expect("open file limit" in said["remedy"], said)
         expect(b"etcdserver" in urllib.request.urlopen(f"{peer}/version", timeout=PATIENCE).read(), "no version")
 
 

@@ -34,7 +34,7 @@ def members(more):
 
 @shows("enable-dashboard")
 def the_dashboard_shows_and_changes_nothing():
-    expect("needs --listen-metrics-urls" in ended(["--enable-dashboard"])[2], "it runs without a place for it")
+    expect("requires --listen-metrics-urls" in ended(["--enable-dashboard"])[2], "it runs without a place for it")
     arguments, url, page = members(["--usage-prefix-depth=1", "--warning-unary-request-duration=1ms"])
     with started(arguments):
         put(url, b'</script>"\xff/a', b"<b>")

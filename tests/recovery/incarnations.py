@@ -3,7 +3,7 @@ import shutil
 
 from testlib import ORLOPUTL, Authority, Cluster, Member, expect, expect_equal, folder, run, test
 
-REFUSED = "the peer refuses with 412: incarnation mismatch"
+REFUSED = "the peer rejected the request with status 412: incarnation mismatch"
 
 
 def replace_data(member: Member, snapshot: str) -> None:

@@ -145,5 +145,5 @@ def the_last_release_opens_the_directory_and_its_writes_have_no_times():
 def the_page_refuses_what_is_no_time():
     member = Member().start()
     for query in "", "time=", "time=soon", "time=-1", "time=99999999999999999999999", "time_ms=1.5":
-        expect_equal(get_text(f"{member.url}/orlop/revision?{query}"), "time is missing: ?time=SECONDS since 1970\n", query)
+        expect_equal(get_text(f"{member.url}/orlop/revision?{query}"), "missing parameter: ?time=SECONDS (Unix time)\n", query)
     expect("future" in lookup(member, 999999999999999)["error"], "the future to be refused")

@@ -71,6 +71,6 @@ def long_names_are_cut_in_the_log():
     member = Member(FAST_HASH).start()
     served(member.url, "auth/user/add", {"name": "ü" * 10000, "password": "secret"}, enable_auth(member))
     expect_equal(post(member.url, "auth/authenticate", {"name": "ü" * 100000, "password": "wrong"}).get("code"), 3, "the login")
-    member.server.wait_log("refused a log-in")
+    member.server.wait_log("login rejected")
     names = [line["user-name"] for line in member.server.lines() if "ü" in line.get("user-name", "")]
     expect_equal(names, ["ü" * 125 + "..."] * 2, "the names in the log")

@@ -597,7 +597,7 @@ Test(backup, retention_keeps_every_moment_it_promises)
     cr_expect_eq(backup_route_find(&c, &too_old, report, sizeof report, &route), ERR_NOT_FOUND);
     too_old = (struct backup_goal){.cluster = CLUSTER, .copies_before = 1};
     cr_expect_eq(backup_route_find(&c, &too_old, report, sizeof report, &route), ERR_NOT_FOUND);
-    cr_expect_str_eq(report, "there is no older full copy from which that could be restored");
+    cr_expect_str_eq(report, "there is no older base backup from which that point can be restored");
     backup_catalog_deinit(&c);
 
     other->now_ms = l->now_ms + 1000;

@@ -324,18 +324,18 @@ Test(bbolt, free_pages_are_used_by_nobody)
     put_meta(f, 3, 2);
     expect(f, 2, "");
     ids[2] = 4;
-    expect(f, -1, "page 4 at byte 16384: it is used twice, or free and used");
+    expect(f, -1, "page 4 at byte 16384: it is referenced twice, or is both free and in use");
     ids[2] = 6;
-    expect(f, -1, "page 6 at byte 24576: it is used twice");
+    expect(f, -1, "page 6 at byte 24576: it is referenced twice");
     ids[2] = 8;
-    expect(f, -1, "the list of free pages names page 8");
+    expect(f, -1, "the freelist contains page 8");
     put_header(f, 2, PAGE_FREELIST, 2);
     expect(f, -1, "1 pages are neither used nor free");
     put_header(f, 2, PAGE_FREELIST, 0xffff); /* the first one is the number */
     ids[0] = 3, ids[1] = 5, ids[2] = 6, ids[3] = 7;
     expect(f, 2, "");
     ids[0] = 1 << 20;
-    expect(f, -1, "1048576 free pages do not fit into it");
+    expect(f, -1, "1048576 freelist entries do not fit in the page");
     mem_free(f);
 }
 
@@ -354,10 +354,10 @@ Test(bbolt, a_bucket_may_lie_inside_of_its_value)
     expect(f, 2, "");
     image.element.value_len = 6;
     put_leaf(f, 2, 1, "bucket", bytes_of(&image, sizeof image));
-    expect(f, -1, "lies outside of it");
+    expect(f, -1, "is outside the page");
     image.header.flags = PAGE_BRANCH;
     put_leaf(f, 2, 1, "bucket", bytes_of(&image, sizeof image));
-    expect(f, -1, "the bucket inside of it is not a leaf");
+    expect(f, -1, "its inline bucket is not a leaf");
     mem_free(f);
 }
 
@@ -379,15 +379,15 @@ Test(bbolt, trees_that_are_none_are_refused)
     put_leaf(f, 4, 0, "e", BYTES_LIT("1")); /* above the next one */
     expect(f, -1, "page 3 at byte 12288: the key of element 1 is not greater");
     put_leaf(f, 4, 0, "d", BYTES_LIT("1")); /* twice */
-    expect(f, -1, "is not greater");
+    expect(f, -1, "is out of order");
     put_leaf(f, 4, 0, "c", BYTES_LIT("1"));
 
     children[1] = 4;
     put_branch(f, 3, "bdf", children);
-    expect(f, -1, "page 4 at byte 16384: it is used twice");
+    expect(f, -1, "page 4 at byte 16384: it is referenced twice");
     children[1] = 3;
     put_branch(f, 3, "bdf", children);
-    expect(f, -1, "page 3 at byte 12288: it is used twice");
+    expect(f, -1, "page 3 at byte 12288: it is referenced twice");
     children[1] = 9;
     put_branch(f, 3, "bdf", children);
     expect(f, -1, "page 9 is referred to, but the file has only 8");
@@ -398,13 +398,13 @@ Test(bbolt, trees_that_are_none_are_refused)
     put_branch(f, 3, "bdf", children);
     expect(f, -1, "its header has page number 0");
     put_header(f, 7, PAGE_META, 0);
-    expect(f, -1, "a page of kind 0x4 is part of a tree");
+    expect(f, -1, "a page of type 0x4 is part of a tree");
 
     children[1] = 5;
     put_branch(f, 3, "bdf", children);
     put_leaf(f, 5, 1, "d", BYTES_LIT("2"));
-    expect(f, -1, "a bucket inside of a bucket");
+    expect(f, -1, "nested buckets");
     put_leaf(f, 2, 0, "bucket", BYTES_LIT("0123456789abcdef"));
-    expect(f, -1, "a record among the buckets");
+    expect(f, -1, "a value instead of a bucket");
     mem_free(f);
 }

@@ -84,8 +84,8 @@ Test(bootstrap, a_list_that_cannot_be_is_refused)
         "couldn't find local name \"a\" in the initial cluster configuration",
         "initial cluster a=http://127.0.0.1:23801,b=http://127.0.0.1:23801 has duplicate url",
         "initial cluster a=http://a:1,a=http://a:1 has duplicate url",
-        "--initial-cluster names 17 members, at most 16 are possible",
-        "the names and URLs of the initial cluster must be written in UTF-8"};
+        "--initial-cluster lists 17 members; the maximum is 16",
+        "the names and URLs in --initial-cluster must be valid UTF-8"};
     struct arena arena = {0};
     struct bootstrap b;
     char report[256];

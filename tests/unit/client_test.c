@@ -367,7 +367,7 @@ Test(client, a_server_that_does_not_answer_pings_is_lost)
 
     client_call_send(start(&w, &r, UNARY, 0), BYTES_LIT("x"), true);
     step_until(&w, &r.closed, 1);
-    cr_expect(strstr(r.text, "does not answer pings") != NULL, "%s", r.text);
+    cr_expect(strstr(r.text, "did not respond to a keepalive ping") != NULL, "%s", r.text);
     cr_expect_not(r.unprocessed, "it may have read the request");
     close_silent(&w, s);
 }

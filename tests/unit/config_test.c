@@ -114,7 +114,7 @@ static const struct {
     {{"--=x"}, 2, "bad flag syntax: --=x"},
     {{"--heartbeat-interval=abc"},
      2,
-     "invalid value \"abc\" for flag -heartbeat-interval: parse error: a whole number is wanted"},
+     "invalid value \"abc\" for flag -heartbeat-interval: parse error: expected an integer"},
     {{"--heartbeat-interval=18446744073709551616"}, 2, "value out of range"},
     {{"--quota-backend-bytes=9223372036854775808"}, 2, "-quota-backend-bytes: value out of range"},
     {{"--max-concurrent-streams=4294967296"}, 2, "-max-concurrent-streams: value out of range"},
@@ -159,13 +159,13 @@ static const struct {
     {{"--log-format=xml"}, 1, "unknown log format: xml"},
     {{"--log-outputs=default,stderr"}, 1, "multi logoutput"},
     {{"--initial-cluster=default"}, 1, "error setting up initial cluster"},
-    {{"--name=m\xfc"}, 1, "--name must be written in UTF-8"},
-    {{"--advertise-client-urls=http://a:1,http://h\xfc:1"}, 1, "--advertise-client-urls must be written in UTF-8"},
+    {{"--name=m\xfc"}, 1, "--name must be valid UTF-8"},
+    {{"--advertise-client-urls=http://a:1,http://h\xfc:1"}, 1, "--advertise-client-urls must be valid UTF-8"},
     {{"--discovery-token=x"}, 1, "both --discovery-token and --discovery-endpoints must be set"},
     {{"--config-file=/nonexistent/file"}, 1, "open /nonexistent/file: No such file or directory"},
     {{"--memory-budget=1MiB"}, 1, "--memory-budget must be at least 16MiB"},
     {{"--memory-budget-bytes=1"}, 1, "--memory-budget must be at least 16MiB"},
-    {{"--memory-budget=1GiB", "--memory-budget-bytes=1073741824"}, 1, "are the same; set one of them"},
+    {{"--memory-budget=1GiB", "--memory-budget-bytes=1073741824"}, 1, "are the same setting; set only one"},
     {{"--listen-peer-urls=https://127.0.0.1:1"},
      1,
      "cannot listen on TLS for 127.0.0.1:1: KeyFile and CertFile are not presented"},
@@ -473,7 +473,7 @@ Test(config, flags_of_older_etcds_are_taken_under_their_old_names)
     cr_expect(l.c->gates[GATE_LEASE_CHECKPOINT]);
     cr_expect_eq(l.c->watch_progress_notify_interval, 5000000000);
     cr_expect_eq(l.c->max_learners, 2);
-    cr_expect(has_note(l.c, "etcd 3.7 has another name for this setting", "experimental-initial-corrupt-check"));
+    cr_expect(has_note(l.c, "this setting was renamed in etcd 3.7", "experimental-initial-corrupt-check"));
     config_free(l.c);
 }
 
@@ -626,11 +626,11 @@ static const struct {
     {"name: 5\n", "line 1: name must be a string"},
     {"\npre-vote: 1\n", "line 2: pre-vote must be true or false"},
     {"pre-vote: \"true\"\n", "pre-vote must be true or false"},
-    {"heartbeat-interval: \"100\"\n", "heartbeat-interval must be a whole number"},
-    {"heartbeat-interval: 1.5\n", "heartbeat-interval must be a whole number"},
-    {"heartbeat-interval: -1\n", "heartbeat-interval must be a number in the range of the flag"},
-    {"max-concurrent-streams: 4294967296\n", "range of the flag"},
-    {"grpc-keepalive-min-time: 5s\n", "grpc-keepalive-min-time must be a whole number of nanoseconds"},
+    {"heartbeat-interval: \"100\"\n", "heartbeat-interval must be an integer"},
+    {"heartbeat-interval: 1.5\n", "heartbeat-interval must be an integer"},
+    {"heartbeat-interval: -1\n", "heartbeat-interval must be a number within the flag's range"},
+    {"max-concurrent-streams: 4294967296\n", "flag's range"},
+    {"grpc-keepalive-min-time: 5s\n", "grpc-keepalive-min-time must be an integer number of nanoseconds"},
     {"log-outputs: stderr\n", "log-outputs must be a list of strings"},
     {"log-outputs: [1]\n", "log-outputs must be a list of strings"},
     {"client-transport-security: 5\n", "client-transport-security must be a map"},

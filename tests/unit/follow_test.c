@@ -299,7 +299,7 @@ Test(follow, options_that_make_no_sense_are_refused)
                         *other = orlop_open(orlop_watch(c, S("k")), NULL, NULL);
     struct orlop_reply *r = orlop_view(other, 0, 0);
 
-    expect_end(s, ORLOP_INVALID_ARGUMENT, "does not know");
+    expect_end(s, ORLOP_INVALID_ARGUMENT, "does not support");
     cr_expect_eq(orlop_code(r), ORLOP_INVALID_ARGUMENT);
     orlop_reply_free(r);
     orlop_close(s);

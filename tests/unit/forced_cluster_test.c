@@ -236,6 +236,6 @@ Test(forced_cluster, is_refused_for_a_member_that_is_none)
     place_init(&p);
     join(&p);
     cr_expect_eq(boot(&p, (struct how){2, "m2", NULL, true}), ERR_CONFIG);
-    cr_expect_not_null(strstr(p.report, "never received the members"), "%s", p.report);
+    cr_expect_not_null(strstr(p.report, "never received the member list"), "%s", p.report);
     place_deinit(&p);
 }

@@ -929,7 +929,7 @@ Test(kv_snapshot, a_start_finishes_the_swap_or_stops)
                 cr_assert_eq(m->disk->ops->unlink(m->disk, path), OK);
             else
                 disk_memory_flip(m->disk, path, prng_below(&p, 8 * size_of(m, path)));
-            expect_stopped(m, path, round == 0 ? "is missing" : "is damaged");
+            expect_stopped(m, path, round == 0 ? "is missing" : "is corrupt");
             member_free(m);
         }
     kv_send_free(s);
@@ -1126,7 +1126,7 @@ Test(kv_snapshot, a_manifest_that_contradicts_its_tables_is_refused)
         cr_assert_eq(kv_incoming_open(&follower->place, &m, 0, &g), OK);
         cr_assert_eq(fetch(g, s, SIZE_MAX, &fetched), OK);
         cr_expect_eq(kv_incoming_finish(g, report, sizeof report), ERR_CORRUPT);
-        cr_expect_not_null(strstr(report, "manifest says"), "%s", report);
+        cr_expect_not_null(strstr(report, "its manifest has"), "%s", report);
         expect_tidy(follower);
         kv_incoming_free(g);
         kv_manifest_deinit(&m);

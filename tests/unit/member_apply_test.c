@@ -453,8 +453,9 @@ Test(member_apply, a_request_of_another_kind_is_not_called_damaged)
         machine_init(&m);
         run = apply(&m, RAFT_ENTRY_NORMAL, v2_request(&m.arena, rows[i].method, rows[i].path, rows[i].value));
         cr_expect_eq(run->err, ERR_VERSION, "%s", rows[i].path);
-        cr_expect_str_eq(run->report,
-                         "applying log entry 1 failed: it is a request that this version of orlop does not know");
+        cr_expect_str_eq(
+            run->report,
+            "applying log entry 1 failed: this version of orlop does not support the request; upgrade this member");
         applied_run_free(run);
         machine_deinit(&m);
     }

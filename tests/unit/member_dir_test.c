@@ -175,11 +175,11 @@ static const struct {
     {"version 1\ncompatible 0x8\nread-only 0x0\nincompatible 0x0\n", OK, ""},
     {"version 1\ncompatible 0x0\nread-only 0x2\nincompatible 0x0\n", ERR_VERSION, "read-only 0x2"},
     {"version 1\ncompatible 0x0\nread-only 0x0\nincompatible 0x10\n", ERR_VERSION, "incompatible 0x10"},
-    {"version 2\nsomething else\n", ERR_VERSION, "format version 2, this program knows up to 1"},
-    {"version 1\n", ERR_CORRUPT, "orlop.format cannot be read"},
+    {"version 2\nsomething else\n", ERR_VERSION, "format version 2, but this orlop supports up to 1"},
+    {"version 1\n", ERR_CORRUPT, "orlop.format: restore that file"},
     {"version 1\ncompatible 0x0\nread-only 0x0\nincompatible 0x0\nmore 1\n", ERR_CORRUPT,
-     "orlop.format cannot be read"},
-    {"", ERR_CORRUPT, "orlop.format cannot be read"},
+     "orlop.format: restore that file"},
+    {"", ERR_CORRUPT, "orlop.format: it does not begin with a version"},
 };
 
 Test(member_dir, of_an_unknown_format_is_refused)
@@ -222,7 +222,7 @@ Test(member_dir, and_its_log_must_belong_together)
     run(&p, "echo 0123456789abcdef > $LOG/orlop.incarnation");
     expect_refused(&p, true, ERR_CONFIG, "incarnation 0123456789abcdef against");
     run(&p, "echo nonsense > $LOG/orlop.incarnation");
-    expect_refused(&p, true, ERR_CORRUPT, "does not hold an incarnation id");
+    expect_refused(&p, true, ERR_CORRUPT, "does not contain a valid incarnation id");
     run(&p, "mv $ROOT/kept $LOG/orlop.incarnation");
     cr_expect_eq(open_place(&p, true), OK, "%s", p.report);
     cr_expect_eq(data_dir_incarnation(p.m), second);

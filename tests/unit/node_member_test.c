@@ -488,7 +488,7 @@ Test(node_member, a_promotion_is_asked_of_the_leader_and_its_words_come_back)
         const char *text;
     } rows[] = {
         {200, "[{\"id\":5,\"peerURLs\":[\"http://a:1\"]},{\"id\":6,\"peerURLs\":[]}]\n", STATUS_OK, ""},
-        {200, "no list", STATUS_PROMOTE_FAILED, "member promote: unknown error(the leader's answer cannot be read)"},
+        {200, "no list", STATUS_PROMOTE_FAILED, "member promote: unknown error(invalid response from the leader)"},
         {404, "membership: ID not found\n", STATUS_MEMBER_NOT_FOUND, "etcdserver: member not found"},
         {412, "membership: can only promote a learner member\n", STATUS_MEMBER_NOT_LEARNER,
          "etcdserver: can only promote a learner member"},

@@ -724,7 +724,7 @@ Test(orlop, the_end_of_a_lease_is_told_in_time)
     hang_up(c, &f.calls[1], ORLOP_DEADLINE_EXCEEDED, "context deadline exceeded", false);
     orlop_client_step(c);
     orlop_client_step(c);
-    expect_end(s, ORLOP_NOT_FOUND, "the lease has ended");
+    expect_end(s, ORLOP_NOT_FOUND, "the lease has expired");
     cr_expect_eq(f.count, 2);
     orlop_close(s);
     orlop_client_free(c);
@@ -775,7 +775,7 @@ Test(orlop, a_session_that_nobody_renews_ends_in_time)
     hang_up(c, &f.calls[1], ORLOP_DEADLINE_EXCEEDED, "context deadline exceeded", false);
     orlop_client_step(c);
     orlop_client_step(c);
-    expect_end(s, ORLOP_NOT_FOUND, "the lease has ended");
+    expect_end(s, ORLOP_NOT_FOUND, "the lease has expired");
     orlop_close(s);
     orlop_client_free(c);
 }
@@ -940,7 +940,7 @@ Test(orlop, a_lease_does_not_outlive_a_login_that_hangs)
     await(c, &f, 3);
     usleep(2000 * 1000);
     orlop_client_step(c);
-    expect_end(s, ORLOP_NOT_FOUND, "nobody answered the user and password");
+    expect_end(s, ORLOP_NOT_FOUND, "no response to the authentication request");
     orlop_close(s);
     orlop_client_free(c);
 }
@@ -1158,8 +1158,8 @@ static const struct {
     {NULL, {.struct_size = offsetof(struct orlop_options, ca_file), .endpoints = "127.0.0.1:1"}},
     {NULL, WITH(.endpoints = " 127.0.0.1:1 ,\n, http://localhost:1/ ")},
     {NULL, WITH(.endpoints = ":1")},
-    {"there is none in", WITH(.endpoints = "")},
-    {"there is none in", WITH(.endpoints = " , ")},
+    {"no endpoint found in", WITH(.endpoints = "")},
+    {"no endpoint found in", WITH(.endpoints = " , ")},
     {NULL, WITH(.endpoints = "127.0.0.1:1,ftp://b:2")},
     {"ftp://b:2: neither", WITH(.endpoints = "ftp://b:2,c")},
     {"http://127.0.0.1: neither", WITH(.endpoints = "127.0.0.1")},

@@ -450,7 +450,7 @@ Test(peers, who_has_no_stream_to_us_hears_by_post_and_can_be_answered)
     send_one(w, heartbeat(2, 1, 8));
     TURN_UNTIL(w, a->got.count == 1);
     cr_expect_eq(a->got.items[0].commit, 8u);
-    cr_expect(log_has(w, "the peer refuses with 404"));
+    cr_expect(log_has(w, "the peer rejected the request with status 404"));
     cr_expect_eq(peers_stats(b->p, NULL, 0), 0u, "a sender that nobody added is not a member");
     world_end(w);
 }
@@ -577,7 +577,7 @@ Test(peers, requests_reach_the_handler_and_its_answer_comes_back)
     cr_expect_eq(h.len, 1u << 20);
     ask(w, &h, 2, NULL, "/big", 1000);
     TURN_UNTIL(w, h.count == 1);
-    cr_expect(h.status == 0 && strstr(h.text, "larger") != NULL, "%s", h.text);
+    cr_expect(h.status == 0 && strstr(h.text, "exceeds the size limit") != NULL, "%s", h.text);
     world_end(w);
 }
 
@@ -637,12 +637,12 @@ Test(peers, a_request_that_cannot_be_answered_says_why)
     TURN_UNTIL(w, h.count == 1);
     ask(w, &h, 0, "https://127.0.0.1:1", "/x", 0);
     TURN_UNTIL(w, h.count == 1);
-    cr_expect(strstr(h.text, "without TLS") != NULL, "%s", h.text);
+    cr_expect(strstr(h.text, "without peer TLS") != NULL, "%s", h.text);
     w->ask_ms = 1000;
     ask(w, &h, 0, w->members[2].url, "/hold", 0);
     TURN_UNTIL(w, w->members[2].held != NULL);
     TURN_UNTIL(w, h.count == 1);
-    cr_expect_str_eq(h.text, "no answer in time");
+    cr_expect_str_eq(h.text, "request timed out");
     peer_request_reply(w->members[2].held, 200, NULL, "", (struct bytes){0}); /* into the void */
     w->members[2].held = NULL;
     w->ask_ms = 0;
@@ -744,7 +744,7 @@ static const struct {
     {"a message for another", "POST /raft", OWN IN_C1, "\x08\x08\x10\x03\x18\x01", 500,
      "error processing raft message\n"},
     {"a message that is none", "POST /raft", OWN IN_C1, "\xff\xff", 400, "unmarshalling"},
-    {"a message from nobody", "POST /raft", OWN IN_C1, "\x08\x08\x10\x02", 400, "from nobody"},
+    {"a message from nobody", "POST /raft", OWN IN_C1, "\x08\x08\x10\x02", 400, "missing sender ID"},
     {"a local message", "POST /raft", OWN IN_C1, "\x08\x0a\x10\x02\x18\x01", 400, "unmarshalling"},
     {"a message", "POST /raft", OWN IN_C1, "\x08\x08\x10\x02\x18\x01", 204, "X-Etcd-Cluster-ID: c1\r\n"},
     {"a message of a stranger", "POST /raft", STRANGER IN_C1, "\x08\x08\x10\x02\x18\x09", 204, ""},
@@ -798,8 +798,8 @@ static const struct {
      "\r\n\r\n"},
     {"and who expects something else is refused at once",
      "POST /members HTTP/1.1\r\nHost: x\r\nExpect: tea\r\nContent-Length: 1\r\n\r\n", "417 Expectation Failed",
-     "only 100-continue can be expected\n"},
-    {"no Host", "GET /version HTTP/1.1\r\n\r\n", "400 Bad Request", "a request has one Host header, with a host\n"},
+     "only Expect: 100-continue is supported\n"},
+    {"no Host", "GET /version HTTP/1.1\r\n\r\n", "400 Bad Request", "exactly one valid Host header is required\n"},
     {"a blank before the colon", "GET /version HTTP/1.1\r\nHost : x\r\n\r\n", "400 Bad Request", ""},
     {"more headers than most send",
      "GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n" MANY(MANY("a: b\r\n")) "\r\n", "200 OK", ""},
@@ -974,22 +974,22 @@ static const struct {
     {                                                                                                                  \
         name, stream, bytes, sizeof(bytes) - 1, log                                                                    \
     }
-    WRONG("not HTTP", "/raft/stream/message/", "garbage\r\n\r\n", "the answer is not HTTP"),
+    WRONG("not HTTP", "/raft/stream/message/", "garbage\r\n\r\n", "the response is not HTTP"),
     WRONG("no version", "/raft/stream/message/", "HTTP/1.1 200 OK\r\nX-Etcd-Cluster-ID: c1\r\n\r\n",
-          "a version that we do not know"),
+          "version is not supported"),
     WRONG("another cluster", "/raft/stream/message/",
           "HTTP/1.1 200 OK\r\nX-Server-Version: 3.7.1\r\nX-Etcd-Cluster-ID: c2\r\n\r\n", "cluster ID mismatch"),
     WRONG("a broken version", "/raft/stream/message/", "HTTP/1.1 200 OK\r\nX-Server-Version: 3.7\r\n\r\n",
-          "a version that we do not know"),
+          "version is not supported"),
     WRONG("a refusal", "/raft/stream/message/", "HTTP/1.1 412 x\r\nContent-Length: 21\r\n\r\nincompatible version\n",
-          "the peer refuses with 412: incompatible version\n"),
+          "the peer rejected the request with status 412: incompatible version\n"),
     WRONG("too long", "/raft/stream/message/", ACCEPTED "8\r\n\1\0\0\0\0\0\0\0\r\n", "longer than 64 MiB"),
     WRONG("a message for another", "/raft/stream/message/",
-          ACCEPTED "e\r\n\0\0\0\0\0\0\0\6\x08\x08\x10\x03\x18\x07\r\n", "a message for another member"),
+          ACCEPTED "e\r\n\0\0\0\0\0\0\0\6\x08\x08\x10\x03\x18\x07\r\n", "addressed to another member"),
     WRONG("in another's name", "/raft/stream/message/", ACCEPTED "e\r\n\0\0\0\0\0\0\0\6\x08\x08\x10\x01\x18\x05\r\n",
-          "in another member's name"),
-    WRONG("an unknown frame", "/raft/stream/msgapp/", ACCEPTED "1\r\n\x09\r\n", "unknown kind"),
-    WRONG("its end", "/raft/stream/msgapp/", ACCEPTED "0\r\n\r\n", "the peer ended the stream"),
+          "another member's ID as its sender"),
+    WRONG("an unknown frame", "/raft/stream/msgapp/", ACCEPTED "1\r\n\x09\r\n", "unknown frame type"),
+    WRONG("its end", "/raft/stream/msgapp/", ACCEPTED "0\r\n\r\n", "the peer closed the stream"),
 };
 
 Test(peers, a_stream_that_breaks_the_rules_is_dropped_and_dialled_again)
@@ -1034,7 +1034,7 @@ Test(peers, a_silent_stream_is_given_up)
     cr_assert_gt(send(f.fd, ACCEPTED, sizeof ACCEPTED - 1, 0), 0);
     TURN_UNTIL(w, stats(w, 1, 7).active);
     TURN_UNTIL(w, !stats(w, 1, 7).active);
-    cr_expect(log_has(w, "nothing was received for too long"));
+    cr_expect(log_has(w, "read timed out"));
     buf_deinit(&request);
     close(f.fd);
     close(f.listener);
@@ -1088,7 +1088,7 @@ Test(peers, an_incarnation_that_is_refused_gets_no_stream)
     start_member(w, 2);
     introduce(w, 1, 2);
     introduce(w, 2, 1);
-    TURN_UNTIL(w, log_has(w, "the peer refuses with 412: incarnation mismatch"));
+    TURN_UNTIL(w, log_has(w, "the peer rejected the request with status 412: incarnation mismatch"));
     TURN_UNTIL(w, log_has(w, "error=incarnation mismatch"));
     /* now and then into a stream that is just being refused */
     UNTIL_BY((send_one(w, heartbeat(2, 1, 1)), turn(w)), w->members[2].unreachable > 0);
@@ -1255,7 +1255,7 @@ Test(peers, a_certificate_must_belong_to_the_address_it_comes_from)
         if (addresses[i].fits)
             TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
         else
-            TURN_UNTIL(w, log_has(w, "the certificate of the peer does not belong to its address"));
+            TURN_UNTIL(w, log_has(w, "the peer's certificate is not valid for its address"));
         cr_expect_eq(stats(w, 1, 2).active, addresses[i].fits, "%s", addresses[i].host);
         world_end(w);
         mem_free(cert);

@@ -762,7 +762,7 @@ Test(raft_log, a_frame_past_the_end_is_torn_only_in_a_file_that_grows)
     to = used_bytes(g, path);
     /* A length field that nobody wrote so: in a zeroed segment there is room for every frame. */
     overwrite(g, path, to, (uint8_t[8]){0, 0, 1}, 8);
-    expect_damage(g, 0, "a frame past the end of the file");
+    expect_damage(g, 0, "a frame extends past the end of the file");
     mem_free(path);
     rig_free(g);
 }
@@ -846,7 +846,7 @@ Test(raft_log, no_flipped_bit_before_zeros_goes_unnoticed)
         raft_log_close(g->log);
         g->log = NULL;
         disk_memory_flip(g->disk, path, (at + 11) * 8); /* in the checksum */
-        expect_damage(g, 0, "a frame with a wrong checksum");
+        expect_damage(g, 0, "frame checksum mismatch");
         mem_free(path);
         rig_free(g);
     }
@@ -895,7 +895,7 @@ Test(raft_log, a_torn_inner_segment_is_damage)
     zero_a_segment(g);
     append(g, 3, 100);
     cut_file(g, first, bytes - 8);
-    expect_damage(g, 0, "a torn frame in a segment that has a successor");
+    expect_damage(g, 0, "a torn frame in a segment that is not the last");
     mem_free(first);
     rig_free(g);
 }

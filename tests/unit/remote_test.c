@@ -466,7 +466,7 @@ Test(remote, a_server_that_greets_late_is_waited_for)
 
     server_start(&s);
     c = orlop_connect(&(struct orlop_options){ORLOP_OPTIONS, .endpoints = s.url, .connect_timeout_ms = 20});
-    expect(echo(c), ORLOP_UNAVAILABLE, "no connection in time", "without a deadline");
+    expect(echo(c), ORLOP_UNAVAILABLE, "connection timed out", "without a deadline");
     expect(orlop_with(echo(c), ORLOP_TIMEOUT_MS, 20000), ORLOP_NOT_FOUND, "", "within the time of the call");
     cr_expect_eq(s.connections, 1);
     orlop_client_free(c);

@@ -346,8 +346,7 @@ static const struct {
     {"a login page", HTML, 1, "proxy"},
     {"another key", ERROR("403", "SignatureDoesNotMatch"), 1, "403 SignatureDoesNotMatch: the secret key"},
     {"no rights", ERROR("403", "AccessDenied"), 1, "s3:PutObject"},
-    {"no S3", "HTTP/1.1 404 x\r\nConnection: close\r\n\r\n", 1,
-     "404: that is not how S3 answers: is the endpoint right"},
+    {"no S3", "HTTP/1.1 404 x\r\nConnection: close\r\n\r\n", 1, "404: not an S3 response: check the endpoint"},
     {"no bucket", ERROR("404", "NoSuchBucket"), 1, "s3://bucket/pre/a: 404 NoSuchBucket: make the bucket"},
     {"a wrong clock",
      "HTTP/1.1 403 x\r\nDate: Thu, 01 Jan 2026 10:00:00 GMT\r\nConnection: close\r\n\r\n"
@@ -470,25 +469,26 @@ static const struct {
            "--><s:Name/><s:IsTruncated>false</s:IsTruncated></s:ListBucketResult>\n"),
      NULL},
     {"a login page", PLAIN("<html><body>Please log in</body></html>"), "<html>"},
-    {"a real web page", PLAIN("<!DOCTYPE html><html><head><meta charset=utf-8></head><br>it's</html>"), "no list"},
-    {"JSON", PLAIN("{\"error\": 1}"), "no list"},
+    {"a real web page", PLAIN("<!DOCTYPE html><html><head><meta charset=utf-8></head><br>it's</html>"),
+     "bucket listing"},
+    {"JSON", PLAIN("{\"error\": 1}"), "bucket listing"},
     {"the list of buckets", PLAIN("<ListAllMyBucketsResult><Buckets></Buckets></ListAllMyBucketsResult>"),
      "<ListAllMyBucketsResult>"},
     {"an error", PLAIN("<Error><Code>InternalError</Code></Error>"), "InternalError"},
-    {"nothing", PLAIN(""), "only a part"},
-    {"a part", PLAIN("<ListBucketResult>" WHOLE KEY("pre/a") "<Contents><Key>pr"), "only a part"},
-    {"two documents", LIST(WHOLE) "<a/>", "only a part"},
-    {"silent about the rest", LIST(KEY("pre/a")), "whether it is whole"},
-    {"without a way to the rest", LIST("<IsTruncated>true</IsTruncated>" KEY("pre/a")), "how to get the rest"},
+    {"nothing", PLAIN(""), "listing is incomplete"},
+    {"a part", PLAIN("<ListBucketResult>" WHOLE KEY("pre/a") "<Contents><Key>pr"), "listing is incomplete"},
+    {"two documents", LIST(WHOLE) "<a/>", "listing is incomplete"},
+    {"silent about the rest", LIST(KEY("pre/a")), "no valid IsTruncated"},
+    {"without a way to the rest", LIST("<IsTruncated>true</IsTruncated>" KEY("pre/a")), "no continuation token"},
     {"the same part for ever", LIST("<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>"),
-     "same place"},
+     "repeats the same page"},
     {"shorter than it says",
      "HTTP/1.1 200 OK\r\nContent-Length: 9999\r\nConnection: close\r\n\r\n<ListBucketResult>" WHOLE
      "</ListBucketResult>",
      "s3://bucket/: "},
     {"cut by a wrong length",
      "HTTP/1.1 200 OK\r\nContent-Length: 30\r\nConnection: close\r\n\r\n<ListBucketResult>" WHOLE "</ListBucketResult>",
-     "only a part"},
+     "listing is incomplete"},
 };
 
 Test(s3, only_a_whole_list_of_a_bucket_is_one)
@@ -602,8 +602,8 @@ static const struct {
     {"with quotes, comments and capitals",
      "# mine\n[ default ] ; it\n  AWS_Access_Key_ID : \"D\" # id\n  aws_secret_access_key\t=\t's#;'\t; secret\n", "",
      NULL, "D", "s#;"},
-    {"half of it", "[default]\naws_access_key_id = D\n", "", NULL, NULL, "without its secret key"},
-    {"nothing", "[default]\n", "", NULL, NULL, "needs keys"},
+    {"half of it", "[default]\naws_access_key_id = D\n", "", NULL, NULL, "both are required"},
+    {"nothing", "[default]\n", "", NULL, NULL, "needs credentials"},
     {"no setting", "[default]\n" KEYS("D") "what\n", "", NULL, NULL, "credentials, line 4"},
     {"before any section", KEYS("D"), "", NULL, NULL, "credentials, line 1"},
     {"a role", "[default]\n" KEYS("D"), "[profile r]\nrole_arn = a\nsource_profile = default\n", "r", NULL, "role_arn"},
@@ -617,7 +617,7 @@ static const struct {
      NULL, "P", "a+b"},
     {"a program whose JSON is cut off", "",
      "[default]\ncredential_process = echo '{\"AccessKeyId\": \"P\", \"SecretAccessKey\": \"s\", \"SessionTo'\n", NULL,
-     NULL, "no JSON"},
+     NULL, "did not return JSON"},
     {"a program with quotes, as Amazon documents it", "",
      "[default]\ncredential_process = \"printf\" '{\"AccessKeyId\": \"%s\", \"SecretAccessKey\": \"%s\"}' \"a b\" \"c "
      "; d\"\n",
@@ -628,9 +628,10 @@ static const struct {
      NULL, "P", "s"},
     {"a program that a signal ends, which a member ignores", "",
      "[default]\ncredential_process = kill -USR1 $$; echo '{\"AccessKeyId\": \"P\", \"SecretAccessKey\": \"s\"}'\n",
-     NULL, NULL, "credential_process fails"},
-    {"a program that fails", "", "[default]\ncredential_process = exit 3\n", NULL, NULL, "credential_process fails"},
-    {"a program that says something else", "", "[default]\ncredential_process = echo hello\n", NULL, NULL, "no JSON"},
+     NULL, NULL, "credential_process failed"},
+    {"a program that fails", "", "[default]\ncredential_process = exit 3\n", NULL, NULL, "credential_process failed"},
+    {"a program that says something else", "", "[default]\ncredential_process = echo hello\n", NULL, NULL,
+     "did not return JSON"},
 };
 
 /* What opening says, or the first request. */
@@ -833,7 +834,7 @@ Test(s3, gets_keys_from_the_containers_server)
     cr_expect_eq(store.count, 1);
     setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://192.0.2.1/", 1);
     cr_expect_eq(backup_target_put_bytes(t, "a", BYTES_LIT("")), ERR_IO);
-    cr_expect_not_null(strstr(t->report, "is to be https://"), "%s", t->report);
+    cr_expect_not_null(strstr(t->report, "must be an https://"), "%s", t->report);
     backup_target_close(t);
 }
 

@@ -139,7 +139,7 @@ Test(tls, changed_files_are_picked_up_and_broken_ones_are_not)
     fputs("not a certificate", broken);
     fclose(broken);
     cr_expect_str_eq(ask(f, NULL, NULL, "hello"), "hello", "the old certificate goes on");
-    cr_expect(strstr(net_fixture_log(f), "staying with the ones before") != NULL);
+    cr_expect(strstr(net_fixture_log(f), "keeping the previous ones") != NULL);
     until_next_file_time();
     test_cert_write(&next, "server", 11, made.cert_pem, made.key_pem);
     cr_expect_eq(ask(f, NULL, NULL, "hello")[0], '!', "the client does not know the next CA");
