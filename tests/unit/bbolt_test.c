@@ -375,9 +375,9 @@ Test(bbolt, trees_that_are_none_are_refused)
     expect(f, 4, "");
 
     put_leaf(f, 4, 0, "a", BYTES_LIT("1")); /* below the branch's key */
-    expect(f, -1, "page 4 at byte 16384: the key of element 0 is not greater");
+    expect(f, -1, "page 4 at byte 16384: the key of element 0 is out of order");
     put_leaf(f, 4, 0, "e", BYTES_LIT("1")); /* above the next one */
-    expect(f, -1, "page 3 at byte 12288: the key of element 1 is not greater");
+    expect(f, -1, "page 3 at byte 12288: the key of element 1 is out of order");
     put_leaf(f, 4, 0, "d", BYTES_LIT("1")); /* twice */
     expect(f, -1, "is out of order");
     put_leaf(f, 4, 0, "c", BYTES_LIT("1"));

@@ -635,7 +635,7 @@ static const struct {
     {"log-outputs: [1]\n", "log-outputs must be a list of strings"},
     {"client-transport-security: 5\n", "client-transport-security must be a map"},
     {"client-transport-security: {allowed-cn: a}\n", "allowed-cn must be a list of strings"},
-    {"client-transport-security: {allowed-cn: [a], allowed-hostname: [b]}\n", "cannot be given together"},
+    {"client-transport-security: {allowed-cn: [a], allowed-hostname: [b]}\n", "are mutually exclusive"},
     {"listen-client-urls: nonsense\n", "invalid value \"nonsense\" for listen-client-urls"},
     {"- a\n", "the file must be a map"},
     {"name: [\n", "line 2: "},
@@ -645,7 +645,7 @@ static const struct {
     {"# one\n# two\nsnapshot-count: 5\nname: n1\ninitial-cluster-token: 'b\xfcro'\n", "line 5: "},
     {"\xef\xbb\xbfname: a\r\n# \xe4\r\n", "line 2: "},
     {"name: a\n\n# \x01\n", "line 3: "},
-    {"name: a\nwal-dir: \"x\nheartbeat-interval: 100\n", "from line 2 on"},
+    {"name: a\nwal-dir: \"x\nheartbeat-interval: 100\n", "starting at line 2"},
     {"listen-client-urls: http://127.0.0.1:2379/\n", "line 1: invalid value"},
 };
 

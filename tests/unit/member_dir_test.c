@@ -220,7 +220,7 @@ Test(member_dir, and_its_log_must_belong_together)
     run(&p, "mv $LOG/orlop.incarnation $ROOT/kept");
     expect_refused(&p, true, ERR_CONFIG, "only the data directory has an incarnation id");
     run(&p, "echo 0123456789abcdef > $LOG/orlop.incarnation");
-    expect_refused(&p, true, ERR_CONFIG, "incarnation 0123456789abcdef against");
+    expect_refused(&p, true, ERR_CONFIG, "ids are 0123456789abcdef and");
     run(&p, "echo nonsense > $LOG/orlop.incarnation");
     expect_refused(&p, true, ERR_CORRUPT, "does not contain a valid incarnation id");
     run(&p, "mv $ROOT/kept $LOG/orlop.incarnation");
@@ -231,7 +231,7 @@ Test(member_dir, and_its_log_must_belong_together)
     p.m = NULL;
     /* the log alone: this member forgot what it applied, and must not vote again */
     run(&p, "rm -r $DATA");
-    expect_refused(&p, true, ERR_CONFIG, "only the log has an incarnation id");
+    expect_refused(&p, true, ERR_CONFIG, "only the WAL has an incarnation id");
     place_remove(&p);
 }
 

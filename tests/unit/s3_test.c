@@ -347,7 +347,7 @@ static const struct {
     {"another key", ERROR("403", "SignatureDoesNotMatch"), 1, "403 SignatureDoesNotMatch: the secret key"},
     {"no rights", ERROR("403", "AccessDenied"), 1, "s3:PutObject"},
     {"no S3", "HTTP/1.1 404 x\r\nConnection: close\r\n\r\n", 1, "404: not an S3 response: check the endpoint"},
-    {"no bucket", ERROR("404", "NoSuchBucket"), 1, "s3://bucket/pre/a: 404 NoSuchBucket: make the bucket"},
+    {"no bucket", ERROR("404", "NoSuchBucket"), 1, "s3://bucket/pre/a: 404 NoSuchBucket: create the bucket"},
     {"a wrong clock",
      "HTTP/1.1 403 x\r\nDate: Thu, 01 Jan 2026 10:00:00 GMT\r\nConnection: close\r\n\r\n"
      "<Error><Code>RequestTimeTooSkewed</Code></Error>",
