@@ -244,7 +244,8 @@ static void node_fatal(void *ctx, const char *report)
     bool blamed = err != OK && strstr(report, err_text(err)) != NULL;
 
     snprintf(s->why, sizeof s->why, "%s%s%s", report, blamed ? ": " : "", blamed ? file : "");
-    log_fatal(s->o.logger, "the member must stop: nothing is acknowledged from here on", F_STR("error", s->why));
+    log_fatal(s->o.logger, "fatal error: the member is stopping and acknowledges no more requests",
+              F_STR("error", s->why));
     s->result = SERVER_FATAL;
     s->stopping = true;
     runtime_stop(s->runtime, SERVER_FATAL);
@@ -271,7 +272,7 @@ static void prepare_after(void *ctx)
         /* Also a failed sync of a spare file: a disk that lies once is not asked twice. */
         char report[128];
 
-        snprintf(report, sizeof report, "zeroing the raft log ahead: %s", err_text(s->prepare_err));
+        snprintf(report, sizeof report, "preallocating the WAL: %s", err_text(s->prepare_err));
         node_fatal(s, report);
         return;
     }
@@ -365,7 +366,8 @@ static err_t open_one(struct server *s, const struct listen_plan *plan, const ch
     if (err != OK)
         return err;
     if (s->o.socket_mode != 0 && url_is_unix(url) && chmod(strstr(url, "://") + 3, s->o.socket_mode) != 0)
-        log_warn(s->o.logger, "cannot set the mode of a socket", F_STR("url", url), F_STR("error", strerror(errno)));
+        log_warn(s->o.logger, "cannot set the permissions of a Unix socket", F_STR("url", url),
+                 F_STR("error", strerror(errno)));
     served->url = url;
     served->traffic = plan->traffic;
     served->client = plan->client;

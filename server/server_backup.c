@@ -78,10 +78,10 @@ static void note_result(struct server_backup *b, const struct backup_target *t, 
 {
     b->stats.failures += err != OK;
     if (err != OK && !*failing)
-        log_warn(b->logger, "the backup target cannot be used: the log is kept and tried again",
+        log_warn(b->logger, "the backup target is unavailable; keeping the log entries and retrying",
                  F_STR("target", b->config->backup_target), F_STR("error", backup_target_why(t, err)));
     else if (err == OK && *failing)
-        log_info(b->logger, "the backup target can be used again", F_STR("target", b->config->backup_target));
+        log_info(b->logger, "the backup target is available again", F_STR("target", b->config->backup_target));
     *failing = err != OK;
 }
 
@@ -190,7 +190,7 @@ static void checked(void *ctx)
         if (backup_writer_checked(b->log.writer, runtime_now_ms(b->runtime), b->log.err, &b->log.catalog)) {
             b->stats.failures++;
             b->behind = true;
-            log_warn(b->logger, "parts of the backup have vanished from its target: a new full copy begins it again",
+            log_warn(b->logger, "parts of the backup have disappeared from the target; starting a new base backup",
                      F_STR("target", b->config->backup_target));
         }
         next_step(b);
@@ -275,7 +275,7 @@ static void next_step(void *ctx)
     struct backup_facts now;
 
     if (l->busy && !atomic_load(&b->stop) && runtime_now_ms(b->runtime) >= l->silent_ms) {
-        log_warn(b->logger, "the backup target does not answer", F_STR("target", b->config->backup_target));
+        log_warn(b->logger, "the backup target is not responding", F_STR("target", b->config->backup_target));
         return;
     }
     if (l->busy || atomic_load(&b->stop))
@@ -366,7 +366,7 @@ static err_t restore_aside(struct server_backup *b, const struct backup_route *r
     if (err == OK)
         err = backup_restore(&r);
     if (err == OK && !is_equal(&r, l->view)) {
-        snprintf(r.report, sizeof r.report, "what it restores is not what this member has");
+        snprintf(r.report, sizeof r.report, "the restored data differs from this member's data");
         err = ERR_CORRUPT;
     }
     if (err != OK)
@@ -430,12 +430,12 @@ static void note_trial(struct server_backup *b)
         l->doubted = l->trial == TRIAL_BAD;
     if (l->trial == TRIAL_GOOD) {
         b->stats.verified_unix_s = moment_now_ms() / 1000;
-        log_info(b->logger, "the backup was restored aside and is good", F_INT("revision", kv_view_revision(l->view)));
+        log_info(b->logger, "backup verification succeeded", F_INT("revision", kv_view_revision(l->view)));
     } else if (l->trial == TRIAL_BAD) {
         b->stats.failures++;
-        log_error(b->logger, "the backup could not be restored aside", F_STR("error", l->report));
+        log_error(b->logger, "backup verification failed", F_STR("error", l->report));
     } else if (l->try_it && l->err == OK) {
-        log_warn(b->logger, "the backup was not restored aside this time", F_STR("error", l->report));
+        log_warn(b->logger, "backup verification skipped", F_STR("error", l->report));
     }
 }
 
@@ -489,12 +489,12 @@ static void copy_ended(void *ctx)
         b->stats.failures += l->err != OK || l->retain_err != OK;
         b->stats.put_bytes += l->copy.put_bytes;
         if (l->err == OK)
-            log_info(b->logger, "put a full copy into the backup", F_UINT("new-bytes", l->copy.put_bytes));
+            log_info(b->logger, "base backup complete: put a full copy into the backup",
+                     F_UINT("new-bytes", l->copy.put_bytes));
         else
-            log_warn(b->logger, "a full copy could not be put into the backup: it is tried again",
-                     F_STR("error", l->report));
+            log_warn(b->logger, "base backup failed; retrying", F_STR("error", l->report));
         if (l->retain_err != OK)
-            log_warn(b->logger, "what is too old cannot be removed from the backup", F_STR("error", l->report));
+            log_warn(b->logger, "cannot delete expired backup files", F_STR("error", l->report));
         note_trial(b);
     }
     kv_view_unref(l->view);

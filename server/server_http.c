@@ -461,7 +461,7 @@ static bool refuses(struct server_http *h, bool client, struct http_request *r)
 
     if (!client && !server_dashboard_host_is_safe(h->o.config, r->host)) {
         http_reply(r, 421, "text/plain; charset=utf-8", "X-Content-Type-Options: nosniff\r\n",
-                   BYTES_LIT("reach this page by an address, by https, or by a name of --host-whitelist\n"));
+                   BYTES_LIT("open this page by IP address, over https, or by a host name in --host-whitelist\n"));
         return true;
     }
     if (client && auth_enabled(h))

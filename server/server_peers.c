@@ -399,7 +399,7 @@ static void backup_page(const struct server_peers *p, struct peer_request *r)
     if (server_backup_health(p->backup, &health))
         peer_request_reply(r, 200, "application/octet-stream", "", buf_bytes(&health));
     else
-        reply_text(r, 404, "this member makes no backup");
+        reply_text(r, 404, "this member has no backup configured");
     buf_deinit(&health);
 }
 

@@ -340,7 +340,7 @@ void gateway_handle(void *ctx, struct http_request *r)
                    BYTES_LIT("CommonName of client sending a request against gateway will be ignored and not used as "
                              "expected\n"));
     else if (!http_origin_allowed(r)) /* a form can send what it may not read the answer to: CVE-2018-1098 */
-        reply_error(r, GRPC_PERMISSION_DENIED, BYTES_LIT("requests of this origin are not allowed (see --cors)"));
+        reply_error(r, GRPC_PERMISSION_DENIED, BYTES_LIT("requests from this origin are not allowed (see --cors)"));
     else if (route == g->route_count)
         reply_error(r, GRPC_NOT_FOUND, BYTES_LIT("Not Found"));
     else if (bytes_eq(r->method, BYTES_LIT("POST")))

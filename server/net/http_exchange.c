@@ -337,8 +337,8 @@ bool http_origin_allowed(const struct http_request *r)
 void http_exchange_dispatch(struct http_exchange *x)
 {
     const struct listener_options *o = &x->c->l->options;
-    static const char not_allowed[] = "the Host of this request is not one that this server answers for\n"
-                                      "(see --host-whitelist; it protects against DNS rebinding)\n";
+    static const char not_allowed[] = "the Host header of this request is not allowed\n"
+                                      "(see --host-whitelist, which protects against DNS rebinding)\n";
 
     bool is_options = bytes_eq(x->request.method, BYTES_LIT("OPTIONS"));
     bool is_server = bytes_eq(x->request.path, BYTES_LIT("*"));
