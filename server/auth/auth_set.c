@@ -8,6 +8,8 @@ void auth_item_unref(struct auth_item *i)
 {
     if (atomic_fetch_sub_explicit(&i->refs, 1, memory_order_acq_rel) != 1)
         return;
+    for (size_t k = 0; k < i->borrowed_count; k++)
+        auth_item_unref(i->borrowed[k]);
     arena_deinit(&i->arena);
     mem_free(i);
 }

@@ -10,8 +10,10 @@
 
 struct auth_item { /* first in struct auth_user and struct auth_role */
     atomic_uint refs;
-    struct arena arena;     /* holds all there is of it */
-    struct bytes name, row; /* row: as it is stored */
+    struct arena arena;          /* holds all there is of it */
+    struct bytes name, row;      /* row: as it is stored */
+    struct auth_item **borrowed; /* references to the items that it points into; the array is in its arena */
+    size_t borrowed_count;
 };
 void auth_item_unref(struct auth_item *i);
 

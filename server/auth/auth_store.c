@@ -26,6 +26,25 @@ static ProtobufCMessage *decode_row(const ProtobufCMessageDescriptor *kind, stru
     return m;
 }
 
+static bool gives(const Authpb__Permission *p, enum auth_right right)
+{
+    return p->permtype == AUTHPB__PERMISSION__TYPE__READWRITE ||
+           p->permtype == (right == AUTH_READ ? AUTHPB__PERMISSION__TYPE__READ : AUTHPB__PERMISSION__TYPE__WRITE);
+}
+
+static struct key_spans keys_of_role(struct arena *arena, enum auth_right right, const Authpb__Role *role)
+{
+    struct key_spans keys = {.items = arena_alloc(arena, role->n_keypermission * sizeof *keys.items)};
+
+    for (size_t k = 0; k < role->n_keypermission; k++) {
+        const Authpb__Permission *p = role->keypermission[k];
+        if (gives(p, right))
+            key_spans_add(&keys, pb_bytes(p->key), pb_bytes(p->range_end), arena);
+    }
+    key_spans_join(&keys);
+    return keys;
+}
+
 struct auth_role *auth_role_new(struct bytes row)
 {
     struct auth_role *r = mem_zalloc(sizeof *r);
@@ -35,29 +54,33 @@ struct auth_role *auth_role_new(struct bytes row)
         return NULL;
     r->m = m;
     r->item.name = pb_bytes(m->name);
+    r->keys[AUTH_READ] = keys_of_role(&r->item.arena, AUTH_READ, m);
+    r->keys[AUTH_WRITE] = keys_of_role(&r->item.arena, AUTH_WRITE, m);
     return r;
 }
 
-static bool gives(const Authpb__Permission *p, enum auth_right right)
+static struct key_spans role_keys(const struct auth_item *user, size_t i, enum auth_right right)
 {
-    return p->permtype == AUTHPB__PERMISSION__TYPE__READWRITE ||
-           p->permtype == (right == AUTH_READ ? AUTHPB__PERMISSION__TYPE__READ : AUTHPB__PERMISSION__TYPE__WRITE);
+    return ((const struct auth_role *)user->borrowed[i])->keys[right];
 }
 
-static struct key_spans keys_of(struct arena *arena, enum auth_right right, Authpb__Role *const *roles, size_t count)
+/* Many users may share a large role. So keys are never copied, and a user with one role has its very list. */
+static struct key_spans keys_of_user(struct auth_item *user, enum auth_right right)
 {
     struct key_spans keys = {0};
     size_t max = 0;
 
-    for (size_t i = 0; i < count; i++)
-        max += roles[i]->n_keypermission;
-    keys.items = arena_alloc(arena, max * sizeof *keys.items);
-    for (size_t i = 0; i < count; i++)
-        for (size_t k = 0; k < roles[i]->n_keypermission; k++) {
-            const Authpb__Permission *p = roles[i]->keypermission[k];
-            if (gives(p, right))
-                key_spans_add(&keys, pb_bytes(p->key), pb_bytes(p->range_end), arena);
-        }
+    if (user->borrowed_count == 1)
+        return role_keys(user, 0, right);
+    for (size_t i = 0; i < user->borrowed_count; i++)
+        max += role_keys(user, i, right).count;
+    keys.items = arena_alloc(&user->arena, max * sizeof *keys.items);
+    for (size_t i = 0; i < user->borrowed_count; i++) {
+        const struct key_spans of_role = role_keys(user, i, right);
+
+        for (size_t k = 0; k < of_role.count; k++)
+            keys.items[keys.count++] = of_role.items[k];
+    }
     key_spans_join(&keys);
     return keys;
 }
@@ -65,18 +88,20 @@ static struct key_spans keys_of(struct arena *arena, enum auth_right right, Auth
 /* A role that is named but not there gives nothing; root alone need not be there. */
 static void resolve_roles(struct auth_user *u, const struct auth_set *all)
 {
-    struct arena *arena = &u->item.arena;
-    Authpb__Role **roles = arena_alloc(arena, (u->m->n_roles + 1) * sizeof *roles);
-    size_t count = 0;
+    struct auth_item *user = &u->item;
 
+    user->borrowed = arena_alloc(&user->arena, (u->m->n_roles + 1) * sizeof(void *));
     for (size_t i = 0; i < u->m->n_roles; i++) {
-        const struct auth_role *r = (const struct auth_role *)auth_set_get(all, pb_bytes(u->m->roles[i]));
+        struct auth_item *role = auth_set_get(all, pb_bytes(u->m->roles[i]));
+
         u->is_root = u->is_root || bytes_eq(pb_bytes(u->m->roles[i]), BYTES_LIT(AUTH_ROOT));
-        if (r != NULL)
-            roles[count++] = r->m;
+        if (role == NULL)
+            continue;
+        atomic_fetch_add_explicit(&role->refs, 1, memory_order_relaxed);
+        user->borrowed[user->borrowed_count++] = role;
     }
-    u->keys[AUTH_READ] = keys_of(arena, AUTH_READ, roles, count);
-    u->keys[AUTH_WRITE] = keys_of(arena, AUTH_WRITE, roles, count);
+    u->keys[AUTH_READ] = keys_of_user(user, AUTH_READ);
+    u->keys[AUTH_WRITE] = keys_of_user(user, AUTH_WRITE);
 }
 
 struct auth_user *auth_user_new(struct bytes row, uint64_t password_since, const struct auth_set *roles)

@@ -18,6 +18,7 @@
 struct auth_role {
     struct auth_item item;
     Authpb__Role *m;
+    struct key_spans keys[2]; /* [enum auth_right]; its users point into them */
 };
 
 enum auth_right { AUTH_READ, AUTH_WRITE };

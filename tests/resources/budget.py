@@ -98,3 +98,17 @@ def unread_errors_count_as_responses():
         expect_equal(metric(member.url, "etcd_server_has_leader"), 1, "another client's response")
         member.put("other", "client")
         expect_within_budget(member)
+
+
+@test
+def users_share_the_permissions_of_their_role():
+    member = small_member()
+    auth = "/etcdserverpb.Auth/"
+    with channel(member) as c:
+        expect_ok([c.call(f"{auth}RoleAdd", field(1, b"shared"))])
+        permissions = (number(1, 2) + field(2, b"%04d" % i + bytes(1000)) for i in range(100))
+        expect_ok(c.call_all(f"{auth}RoleGrantPermission", (field(1, b"shared") + field(2, p) for p in permissions), at_once=1))
+        users = [field(1, b"user%d" % i) for i in range(500)]
+        expect_ok(c.call_all(f"{auth}UserAdd", (user + field(3, number(1, 1)) for user in users), at_once=50))  # no password
+        expect_ok(c.call_all(f"{auth}UserGrantRole", (user + field(2, b"shared") for user in users), at_once=50))
+    expect_within_budget(member)
