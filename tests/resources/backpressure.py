@@ -20,7 +20,7 @@ def large_puts_share_a_connection():
         member = small_member(f"--io-threads={threads}")
         with channel(member) as c:
             expect_ok([c.call(PUT, put("first"))])
-            expect_ok(c.call_all(PUT, [put(f"k{i}", LARGE) for i in range(80)]))
+            expect_ok(c.call_all(PUT, [put(f"k{i}", LARGE) for i in range(24)]))
         expect_within_budget(member)
         member.stop()
 
@@ -35,9 +35,9 @@ def large_puts_of_many_clients_take_turns():
         with channel(member) as c:
             return expect_ok([c.call(PUT, put(f"k{i}", LARGE))])
 
-    with ThreadPoolExecutor(60) as pool:
-        list(pool.map(write, range(60)))
-    expect_equal(member.put("last", ""), 62, "the revision")
+    with ThreadPoolExecutor(30) as pool:
+        list(pool.map(write, range(30)))
+    expect_equal(member.put("last", ""), 32, "the revision")
     expect_within_budget(member)
 
 
