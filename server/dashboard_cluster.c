@@ -69,6 +69,7 @@ void dashboard_cluster_report(const struct dashboard_facts *f, struct report *ou
         .uptime_s = (int64_t)((runtime_now_ms(f->runtime) - f->started_ms) / 1000),
         .memory_bytes = resident_bytes > 0 ? (int64_t)resident_bytes : REPORT_UNKNOWN,
         .has_leader = raft.leader != 0,
+        .is_leader = raft.role == RAFT_LEADER,
         .db_bytes = kv_view_db_bytes(node_view(f->node)),
         .quota_bytes = f->config->quota_backend_bytes > 0 ? f->config->quota_backend_bytes : 0,
         .disk_free_bytes = disk->ops->free_bytes(disk, &free_bytes) == OK ? (int64_t)free_bytes : REPORT_UNKNOWN,
@@ -276,6 +277,14 @@ static bool mark_alarms(const struct cluster_info *c, struct verdict_member *mem
     return other;
 }
 
+/* A member that knows no leader believes the reports of the others. */
+static bool leads(const struct verdict_member *m, uint64_t known_leader)
+{
+    if (known_leader != 0)
+        return m->id == known_leader && m->is_up;
+    return m->report != NULL && m->report->is_leader == 1;
+}
+
 struct dashboard_view dashboard_cluster_view(const struct dashboard_cluster *c, const struct dashboard_facts *f,
                                              struct arena *arena)
 {
@@ -297,15 +306,15 @@ struct dashboard_view dashboard_cluster_view(const struct dashboard_cluster *c, 
             .id = m->id,
             .name = name_of(m, arena),
             .is_learner = m->is_learner,
-            .is_leader = m->id == raft.leader,
             .is_up = is_self || node_connected_ms(f->node, m->id) > 0 || others_reach(c, f, p),
             .report = has_report(p, f) ? &p->report : NULL,
         };
         if (is_self)
             judged[i].report = own;
+        judged[i].is_leader = leads(&judged[i], raft.leader);
         shown[i] = (struct dashboard_member){.info = m, .etcd_version = p == NULL ? "" : p->etcd_version};
         if (!judged[i].is_up)
             find_downtime(c, f, own, &shown[i]);
     }
-    return (struct dashboard_view){{judged, count, raft.leader != 0, mark_alarms(cluster, judged)}, shown};
+    return (struct dashboard_view){{judged, count, mark_alarms(cluster, judged)}, shown};
 }

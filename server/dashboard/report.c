@@ -18,19 +18,13 @@ struct field {
     }
 
 static const struct field report_fields[] = {
-    FIELD(report, uptime_s),
-    FIELD(report, memory_bytes),
-    FIELD(report, has_leader),
-    FIELD(report, db_bytes),
-    FIELD(report, quota_bytes),
-    FIELD(report, disk_free_bytes),
-    FIELD(report, disk_full),
-    FIELD(report, watchers),
-    FIELD(report, slow_watchers),
-    FIELD(report, has_backup),
-    FIELD(report, backup_age_s),
-    FIELD(report, backup_failing),
-    FIELD(report, backup_verified_unix_s),
+    FIELD(report, uptime_s),        FIELD(report, memory_bytes),
+    FIELD(report, has_leader),      FIELD(report, is_leader),
+    FIELD(report, db_bytes),        FIELD(report, quota_bytes),
+    FIELD(report, disk_free_bytes), FIELD(report, disk_full),
+    FIELD(report, watchers),        FIELD(report, slow_watchers),
+    FIELD(report, has_backup),      FIELD(report, backup_age_s),
+    FIELD(report, backup_failing),  FIELD(report, backup_verified_unix_s),
 };
 static const struct field link_fields[] = {
     FIELD(report_link, connected),

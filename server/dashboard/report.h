@@ -26,7 +26,7 @@ struct report_link { /* the sender's view of another member */
 
 struct report {
     char version[REPORT_VERSION_BYTES];
-    int64_t uptime_s, memory_bytes, has_leader;
+    int64_t uptime_s, memory_bytes, has_leader, is_leader;
     int64_t db_bytes, quota_bytes, disk_free_bytes, disk_full;
     int64_t watchers, slow_watchers;
     int64_t has_backup, backup_age_s, backup_failing, backup_verified_unix_s;

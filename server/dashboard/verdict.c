@@ -59,12 +59,19 @@ __attribute__((format(printf, 4, 5))) static void add(struct verdict *v, const s
     va_end(arguments);
 }
 
-static const struct report *leader_report(const struct verdict_input *in)
+static const struct verdict_member *leader_of(const struct verdict_input *in)
 {
     for (size_t i = 0; i < in->member_count; i++)
         if (in->members[i].is_leader)
-            return in->members[i].report;
+            return &in->members[i];
     return NULL;
+}
+
+static const struct report *leader_report(const struct verdict_input *in)
+{
+    const struct verdict_member *leader = leader_of(in);
+
+    return leader == NULL ? NULL : leader->report;
 }
 
 int64_t verdict_lag(const struct verdict_input *in, uint64_t id)
@@ -94,7 +101,7 @@ static void check_quorum(const struct verdict_input *in, struct verdict *v)
     if (v->voters_up < v->quorum)
         add(v, &quorum_lost_kind, 0, "Quorum is lost: %zu of %zu voting members reachable, %zu needed.", v->voters_up,
             v->voters, v->quorum);
-    else if (!in->has_leader)
+    else if (leader_of(in) == NULL)
         add(v, &no_leader_kind, 0, "There is no leader.");
 }
 
@@ -178,7 +185,7 @@ static void check_member(const struct verdict_input *in, const struct verdict_me
         add(v, &no_report_kind, m->id, "%s is running, but has not reported its status.", m->name);
         return;
     }
-    if (in->has_leader && v->voters_up >= v->quorum && m->report->has_leader == 0)
+    if (leader_of(in) != NULL && v->voters_up >= v->quorum && m->report->has_leader == 0)
         add(v, &member_leaderless_kind, m->id, "%s knows no leader.", m->name);
     check_resources(m, v);
     check_links(in, m, v);

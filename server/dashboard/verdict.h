@@ -19,7 +19,6 @@ struct verdict_member {
 struct verdict_input {
     const struct verdict_member *members;
     size_t member_count;
-    bool has_leader;
     bool has_other_alarm; /* of another type, or of no current member */
 };
 

@@ -148,7 +148,7 @@ Test(dashboard, the_verdict_counts_the_failures_that_quorum_allows)
         }
         full = good;
         full.disk_full = 1;
-        verdict_make(&(struct verdict_input){members, good.link_count, .has_leader = true}, &v);
+        verdict_make(&(struct verdict_input){.members = members, .member_count = good.link_count}, &v);
         cr_expect(v.may_fail == rows[i].may_fail && v.level == rows[i].level, "%s: %zu, level %d", rows[i].members,
                   v.may_fail, v.level);
     }
@@ -160,7 +160,7 @@ Test(dashboard, the_load_counts_writes_once_and_adds_reads)
     const struct report b = {.has_sample = true, .sample = {.per_second = {11, 3, 4}, .slowest_ms = {2, -1, 9}}};
     struct verdict_member members[] = {
         {.is_up = true, .is_leader = true, .report = &a}, {.is_up = true, .report = &b}, {0}};
-    const struct verdict_input in = {members, ARRAY_LEN(members), .has_leader = true};
+    const struct verdict_input in = {.members = members, .member_count = ARRAY_LEN(members)};
     struct hour_sample load = verdict_load(&in);
 
     cr_expect(load.per_second[HOUR_WRITES] == 10 && load.per_second[HOUR_READS] == 4 &&

@@ -20,7 +20,7 @@ function backupTile({ health: { backup }, now }, complete) {
 }
 
 function tiles(s) {
-  const leader = s.members.find((m) => m.leader), running = s.members.filter((m) => m.up), complete = running.every((m) => m.reports);
+  const leader = s.members.find((m) => m.leader && m.up), running = s.members.filter((m) => m.up), complete = running.every((m) => m.reports);
   const watchers = running.reduce((sum, m) => sum + (m.watchers ?? 0), 0), full = s.quota_bytes > 0 ? s.db_bytes / s.quota_bytes : 0;
 
   return el("dl", { class: "tiles" },
@@ -28,7 +28,7 @@ function tiles(s) {
     tile("Keys", s.keys === undefined ? "unknown" : count(s.keys), `${size(s.db_bytes_in_use)} in use`),
     tile("Revision", count(s.revision), s.compact_revision > 0 ? `compacted at ${count(s.compact_revision)}` : "never compacted"),
     tile("Database", size(s.db_bytes), s.quota_bytes > 0 ? `of ${size(s.quota_bytes)} quota` : "no quota", meter(full, QUOTA_FULL)),
-    tile("Watchers", `${complete ? "" : "≥ "}${count(watchers)}`, complete ? "on all running members" : "on reporting members"),
+    tile("Watchers", `${complete ? "" : "≥ "}${count(watchers)}`, complete ? "on all members" : "on reporting members"),
     tile("Leases", count(s.leases), "active"),
     backupTile(s, complete),
     tile("Consistency check", ...(CONSISTENCY[s.health.consistency] ?? ["not needed", "single member"])));

@@ -10,7 +10,7 @@ export const quorumIsLost = (s) => s.health.voters_up < s.health.quorum;
 /** A word or two, for the header. */
 export function status(s) {
   if (quorumIsLost(s)) return "Quorum lost";
-  if (!s.has_leader) return "No leader";
+  if (s.health.findings.some((f) => f.code === "no_leader")) return "No leader";
   if (s.health.level === "warn") return s.members.every((m) => m.up) ? "Warning" : "Degraded";
   return { good: "Healthy", unknown: "Partly unknown", bad: "Needs attention" }[s.health.level];
 }
@@ -18,12 +18,12 @@ export function status(s) {
 function tolerance({ voters, voters_up, may_fail }) {
   if (voters === 1) return "one voting member, so no failure is tolerated";
   const more = voters_up < voters ? "more " : "";
-  return may_fail === 0 ? `no ${more}member may fail` : `${plural(may_fail, `${more}member`)} may fail`;
+  return may_fail === 0 ? `no ${more}members may fail` : `${plural(may_fail, `${more}member`)} may fail`;
 }
 
 function finding(s, f) {
   const member = s.members.find((m) => m.id === f.member);
-  const text = f.code === "member_down" ? `${member.name || member.id} is ${downtime(member, s.now)}.` : f.text;
+  const text = f.code === "member_down" ? `${member.name || member.id} ${member.name === "" ? "has" : "has been"} ${downtime(member, s.now)}.` : f.text;
   return el("li", { class: f.level }, el("strong", {}, text), " ", f.help);
 }
 

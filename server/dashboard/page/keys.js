@@ -7,6 +7,8 @@ import { count, el, plural, size } from "/dashboard/dom.js";
 import { kubernetesObject, kubernetesTitle } from "/dashboard/kubernetes.js";
 
 const SLASH = 47, PAGE = 200, VERSIONS = 20, SHOWN_BYTES_MAX = 200000, CONTEXT = 3, PARALLEL = 3;
+/** With keys_only the lease is left out, unless the result is sorted by value. */
+const WITHOUT_VALUE = { keys_only: true, sort_order: "ASCEND", sort_target: "VALUE" };
 const ZERO = Uint8Array.of(0);
 
 /** Kubernetes keeps its Secrets there, whatever its own prefix is. */
@@ -73,7 +75,7 @@ async function fillRow({ bytes, folder }, { kind, amount, revision, lease }) {
     amount.textContent = plural((await range(bytes, endOf(bytes), { count_only: true })).count, "key");
     return;
   }
-  const secret = isSecret(bytes), { kvs: [kv] } = await range(bytes, [], { keys_only: secret });
+  const secret = isSecret(bytes), { kvs: [kv] } = await range(bytes, [], secret ? WITHOUT_VALUE : {});
   if (kv === undefined) {
     amount.textContent = "deleted";
     return;
@@ -204,7 +206,7 @@ function history({ found, end }, secret) {
 }
 
 async function showKey(place, key, mine, asked) {
-  const secret = isSecret(key) && !asked, options = secret ? { keys_only: true } : {};
+  const secret = isSecret(key) && !asked, options = secret ? WITHOUT_VALUE : {};
   try {
     const { kvs: [kv] } = await range(key, [], options);
     if (mine !== turn) return;
