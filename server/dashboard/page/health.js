@@ -29,7 +29,7 @@ function finding(s, f) {
 
 export function headline(s) {
   const h = s.health, lost = quorumIsLost(s);
-  const findings = h.findings.filter((f) => f.code !== "quorum_lost").toSorted((a, b) => ORDER.indexOf(a.level) - ORDER.indexOf(b.level));
+  const findings = h.findings.filter((f) => f.code !== "quorum_lost").toSorted((a, b) => ORDER.indexOf(a.level) - ORDER.indexOf(b.level) || a.text.localeCompare(b.text));
   return el("section", { class: `card headline ${h.level}${lost ? " lost" : ""}`, "aria-labelledby": "headline" },
     el("h1", { id: "headline" }, lost ? "Quorum lost" : `${status(s)}: ${tolerance(h)}`),
     el("p", {}, `${h.voters_up} of ${plural(h.voters, "voting member")} ${lost ? `reachable from ${s.name}` : "up"}; quorum is ${h.quorum}. `,

@@ -155,7 +155,7 @@ function valueText(bytes) {
 function valueOf(bytes) {
   const object = kubernetesObject(bytes), binary = object === null && decode(bytes) === null, text = valueText(bytes), cut = text.length > SHOWN_BYTES_MAX;
   return [
-    object !== null && el("p", {}, el("strong", { id: "object" }, kubernetesTitle(object)), el("small", {}, "type and metadata only")),
+    object !== null && el("p", {}, el("strong", { id: "object" }, kubernetesTitle(object)), " ", el("small", {}, "type and metadata only")),
     (binary || cut) && el("p", { class: "note" }, binary && "The value is binary. Only its printable parts are shown. ", cut && `Showing the first ${size(SHOWN_BYTES_MAX)} of ${size(bytes.length)}.`),
     text === "" ? el("p", { class: "empty" }, "The value is empty.") : el("pre", { tabindex: 0, "aria-label": "Value" }, cut ? text.slice(0, SHOWN_BYTES_MAX) : text),
   ];

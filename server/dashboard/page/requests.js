@@ -9,7 +9,7 @@ let range = 900, chosenScope;
 
 /** Cluster totals need a report from every running member, so a mixed cluster starts with this member's charts. */
 export function charts(s, again) {
-  const silent = s.members.filter((m) => m.up && !m.reports).map((m) => m.name || m.id), alone = s.members.length === 1;
+  const silent = s.members.filter((m) => m.up && !m.reports).map((m) => m.name || m.id).sort(), alone = s.members.length === 1;
   const scope = alone ? "member" : chosenScope ?? (silent.length > 0 ? "member" : "cluster"), whole = scope === "cluster";
   const line = (name, label) => ({ label, values: (whole ? s.cluster_hour : s.hour)[name] });
   const about = { every: s.hour_every_s, now: s.now, range };
