@@ -3,6 +3,7 @@ import base64
 import json
 import os
 import re
+import ssl
 import time
 import urllib.error
 import urllib.request
@@ -225,3 +226,22 @@ def the_dashboard_names_slow_keys_only_to_their_readers():
         report = response.read().decode()
     texts = [text for text, following in re.findall(r'"([^"]*)"(.)', report) if following != ":"]
     expect_equal(texts, [state["version"]], "the text values in a report")
+
+
+@test
+def the_dashboard_names_the_certificate_of_a_slow_client():
+    cert, key = certificate()
+    url, page = (f"https://127.0.0.1:{port}" for port in free_ports(2))
+    context = ssl.create_default_context(cafile=cert)
+    context.load_cert_chain(cert, key)
+    with started([*urls(url), f"--cert-file={cert}", f"--key-file={key}", f"--trusted-ca-file={cert}", "--client-cert-auth",
+                  "--enable-dashboard", f"--listen-metrics-urls={page}", "--io-threads=2", EVERYTHING_IS_SLOW]):
+        for _ in range(2):  # connections are spread over the threads
+            etcdctl(url, "put", "k", "v", extra=[f"--cacert={cert}", f"--cert={cert}", f"--key={key}"])
+
+        def puts():
+            with urllib.request.urlopen(f"{page}/dashboard.json", timeout=PATIENCE, context=context) as response:
+                found = [c for c in json.load(response)["slow"] if c["method"] == "Put"]
+            return len(found) == 2 and found
+        for c in until(puts, "both slow requests"):
+            expect(c["key"] == b64("k") and c["client"].startswith("127.0.0.1:") and c["certificate"], c)
