@@ -5,8 +5,8 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -15,7 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"orlop/tests/member"
+	"orlop/testlib"
 )
 
 // slot is one member's share of the machine. Tests run one after the other and use the same slots.
@@ -28,7 +28,7 @@ type node struct {
 	dir     string
 	program string
 	slot    slot
-	process *member.Member
+	process *testlib.Server
 	cluster *cluster
 }
 
@@ -120,7 +120,7 @@ func (n *node) clientURL() string {
 }
 
 func (n *node) configure(state, initial string) {
-	n.process = member.NewWithFlags(n.program, append([]string{
+	n.process = testlib.NewServer(n.program, append([]string{
 		"--name=" + n.name, "--data-dir=" + n.dir,
 		"--listen-client-urls=" + n.clientURL(), "--advertise-client-urls=" + n.clientURL(),
 		"--listen-peer-urls=" + fmt.Sprintf("%s://127.0.0.1:%d", n.cluster.peerScheme, n.slot.peer),
@@ -157,9 +157,7 @@ func (n *node) stop() error {
 	return nil
 }
 
-func (n *node) isRunning() bool {
-	return n.process != nil && n.process.Started() && n.process.IsRunning()
-}
+func (n *node) isRunning() bool { return n.process.IsRunning() }
 
 func (n *node) pause(d time.Duration) {
 	n.process.Signal(syscall.SIGSTOP)
@@ -236,9 +234,8 @@ func (c *cluster) status(n *node, limit time.Duration) (*clientv3.StatusResponse
 
 // leader finds the member that leads by its own word, in the newest term.
 func (c *cluster) leader() (*node, error) {
-	deadline := time.Now().Add(recovery)
-	for time.Now().Before(deadline) {
-		var found *node
+	var found *node
+	err := testlib.Until("a leader", func() error {
 		var term uint64
 		for _, n := range c.nodes {
 			if !n.isRunning() {
@@ -249,12 +246,9 @@ func (c *cluster) leader() (*node, error) {
 				found, term = n, status.RaftTerm
 			}
 		}
-		if found != nil {
-			return found, nil
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	return nil, fmt.Errorf("no leader for %v", recovery)
+		return testlib.Holds(found != nil, "no member says that it leads")
+	})
+	return found, err
 }
 
 func (c *cluster) followers(leader *node) []*node {
@@ -267,22 +261,16 @@ func (c *cluster) followers(leader *node) []*node {
 	return all
 }
 
-// writable waits for a write to succeed.
-func (c *cluster) writable(limit time.Duration) error {
+// writable waits for a write to succeed through the given members, or through any.
+func (c *cluster) writable(nodes ...*node) error {
 	return c.with(func(client *clientv3.Client) error {
-		deadline := time.Now().Add(limit)
-		for {
+		return testlib.Until("a write to succeed", func() error {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			defer cancel()
 			_, err := client.Put(ctx, "writable", "")
-			cancel()
-			if err == nil {
-				return nil
-			}
-			if time.Now().After(deadline) {
-				return fmt.Errorf("no write succeeded for %v: %w", limit, err)
-			}
-		}
-	})
+			return err
+		})
+	}, nodes...)
 }
 
 // equalHashes wants one hash of the key space, at one revision, from every member; a member may have to catch up first.
@@ -299,15 +287,12 @@ func (c *cluster) equalHashes() error {
 		sums := map[sum][]string{}
 		for _, n := range c.nodes {
 			var hash *clientv3.HashKVResponse
-			for {
+			err := testlib.Until(fmt.Sprintf("the hash of %s at revision %d", n.name, revision), func() (err error) {
 				hash, err = client.HashKV(ctx, n.clientURL(), revision)
-				if err == nil {
-					break
-				}
-				if ctx.Err() != nil {
-					return fmt.Errorf("%s: hash at revision %d: %w; its log ends:\n%s", n.name, revision, err, n.process.LogText())
-				}
-				time.Sleep(50 * time.Millisecond)
+				return err
+			})
+			if err != nil {
+				return fmt.Errorf("%w; its log ends:\n%s", err, n.process.LogText())
 			}
 			key := sum{int64(hash.Hash), hash.CompactRevision}
 			sums[key] = append(sums[key], n.name)
@@ -390,27 +375,23 @@ func (c *cluster) remove(n *node) error {
 	return os.RemoveAll(n.dir)
 }
 
+var unsettled = regexp.MustCompile("unhealthy|not enough started|in sync with leader")
+
 // patiently repeats what is refused because the cluster is not settled yet.
 func patiently(ask func(ctx context.Context) error) error {
-	deadline := time.Now().Add(recovery)
-	for {
+	var last error
+	testlib.Eventually(func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), recovery)
-		err := ask(ctx)
-		cancel()
-		if err == nil || time.Now().After(deadline) {
-			return err
-		}
-		if !strings.Contains(err.Error(), "unhealthy") && !strings.Contains(err.Error(), "not enough started") &&
-			!strings.Contains(err.Error(), "in sync with leader") {
-			return err
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
+		defer cancel()
+		last = ask(ctx)
+		return last == nil || !unsettled.MatchString(last.Error())
+	})
+	return last
 }
 
 // etcdctl gives the command to the members and returns what it printed.
 func (c *cluster) etcdctl(arguments ...string) (string, error) {
-	command := exec.Command(c.s.etcdctl, append([]string{"--endpoints=" + strings.Join(c.endpoints(), ","), "--dial-timeout=60s", "--command-timeout=60s"}, arguments...)...)
+	command := testlib.Command(c.s.etcdctl, append([]string{"--endpoints=" + strings.Join(c.endpoints(), ","), "--dial-timeout=60s", "--command-timeout=60s"}, arguments...)...)
 	out, err := command.CombinedOutput()
 	return string(out), err
 }

@@ -1,22 +1,26 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"orlop/tests/member"
+	"orlop/testlib"
 )
 
 const (
 	ballastValues = 140 // more than the block cache holds, and more than a segment of the log, so that the log is trimmed
 	ballastBytes  = 500 << 10
+	ballastMark   = "<INTACT-VALUE>" // the beginning of each value
 	repairLimit   = 3 * time.Minute
 	foundLine     = "the database is corrupt"
 	repairedLine  = "replaced the corrupt database"
@@ -59,8 +63,9 @@ func (c *cluster) writeBallast() error {
 		value := make([]byte, ballastBytes)
 		for i := range ballastValues {
 			c.s.random.Read(value)
+			copy(value, ballastMark)
 			_, err := client.Put(ctx, fmt.Sprintf("ballast/%04d", i), string(value))
-			for err != nil && ctx.Err() == nil { // a busy disk
+			for isBusy(err) && ctx.Err() == nil {
 				_, err = client.Put(ctx, fmt.Sprintf("ballast/%04d", i), string(value))
 			}
 			if err != nil {
@@ -71,62 +76,85 @@ func (c *cluster) writeBallast() error {
 	})
 }
 
-func (n *node) damage() error {
-	file, err := member.LargestFile(filepath.Join(n.dir, "member", "kv"), ".sst")
+// isBusy recognises the errors of a cluster whose disk is slower than its timeouts.
+func isBusy(err error) bool {
+	return err != nil && (strings.Contains(err.Error(), "request timed out") || errors.Is(err, rpctypes.ErrLeaderChanged) ||
+		errors.Is(err, rpctypes.ErrNoLeader))
+}
+
+// damage corrupts a ballast value in every table that holds one.
+func (n *node) damage() (places []testlib.Place, err error) {
+	found, err := testlib.Locate(filepath.Join(n.dir, "member", "kv"), ".sst", []byte(ballastMark))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	info, err := os.Stat(file)
-	if err == nil {
-		err = member.FlipBit(file, info.Size()/2)
+	for _, p := range found {
+		if err := p.Corrupt(); err == nil {
+			places = append(places, p)
+		} else if !errors.Is(err, os.ErrNotExist) { // compacted away in this moment
+			return nil, err
+		}
 	}
-	if errors.Is(err, os.ErrNotExist) { // compacted away in this moment
-		return n.damage()
-	}
-	return err
+	return places, nil
+}
+
+func anyExists(places []testlib.Place) bool {
+	return slices.ContainsFunc(places, func(p testlib.Place) bool {
+		_, err := os.Stat(p.File)
+		return err == nil
+	})
 }
 
 func (c *cluster) damageStopped(n *node) error {
 	if err := n.stop(); err != nil {
 		return err
 	}
-	if err := n.damage(); err != nil {
+	places, err := n.damage()
+	if err != nil {
 		return err
 	}
 	if err := n.start(); err != nil {
 		return err
 	}
-	return c.readUntilRepaired(n)
+	return c.readUntilRepaired(n, places)
 }
 
 func (c *cluster) damageRunning(n *node) error {
-	if err := n.damage(); err != nil {
+	places, err := n.damage()
+	if err != nil {
 		return err
 	}
-	return c.readUntilRepaired(n)
+	return c.readUntilRepaired(n, places)
 }
 
-// readUntilRepaired reads all that a member has: nobody else looks at old blocks. What it finds may be gone with the next compaction;
-// then there is new damage.
-func (c *cluster) readUntilRepaired(n *node) error {
-	deadline := time.Now().Add(repairLimit)
-	for !strings.Contains(n.process.LogText(), repairedLine) {
-		if !n.isRunning() || time.Now().After(deadline) {
-			return fmt.Errorf("%s (running: %v) has not replaced its damaged tables within %v; its log ends:\n%s", n.name, n.isRunning(),
-				repairLimit, n.process.LogText())
+// readUntilRepaired reads all that a member has: nobody else looks at old blocks. A compaction that had already read the
+// corrupted blocks may remove their files; only then are other files corrupted.
+func (c *cluster) readUntilRepaired(n *node, places []testlib.Place) error {
+	err := testlib.UntilWithin(repairLimit, n.name+" to replace its damaged tables", func() error {
+		if n.process.Logged(repairedLine) {
+			return testlib.Permanent(testlib.Holds(n.process.Logged(foundLine), "%s does not say why it replaced its tables", n.name))
+		}
+		if !n.isRunning() {
+			return testlib.Permanent(fmt.Errorf("%s ended with %v", n.name, n.process.State()))
 		}
 		err := c.with(func(client *clientv3.Client) error { return readAll(client, n) }, n)
-		if err == nil && !strings.Contains(n.process.LogText(), foundLine) {
-			err = n.damage()
-		} else if !errors.Is(err, errLost) {
-			err = nil // as it should be
+		if errors.Is(err, errLost) {
+			return testlib.Permanent(err)
 		}
-		if err != nil {
-			return err
+		if err == nil && !anyExists(places) && !n.process.Logged(foundLine) {
+			if places, err = n.damage(); err != nil {
+				return testlib.Permanent(err)
+			}
 		}
-		time.Sleep(200 * time.Millisecond)
+		return fmt.Errorf("corrupted are %v; reading gives: %v", places, err)
+	})
+	if err == nil {
+		err = c.writable(n)
 	}
-	return c.with(func(client *clientv3.Client) error { return patientlyWrite(client, recovery) }, n)
+	if err != nil {
+		return fmt.Errorf("%w; its log ends:\n%s", err, n.process.LogText())
+	}
+	return nil
 }
 
 var errLost = errors.New("a value is missing or changed")
@@ -139,7 +167,7 @@ func readAll(client *clientv3.Client, n *node) error {
 		if err != nil {
 			return err
 		}
-		if len(answer.Kvs) != 1 || len(answer.Kvs[0].Value) != ballastBytes {
+		if len(answer.Kvs) != 1 || len(answer.Kvs[0].Value) != ballastBytes || !bytes.HasPrefix(answer.Kvs[0].Value, []byte(ballastMark)) {
 			return fmt.Errorf("%w: %s, number %d", errLost, n.name, i)
 		}
 	}

@@ -9,12 +9,15 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"orlop/testlib"
 )
 
 // Every so often one more write is asked for, at the members that stay in turn: none waits for the fate of an earlier one.
 const (
-	probeEvery = 10 * time.Millisecond
-	gapMax     = 30 * time.Second // the gross bound; what it should be is a figure
+	probeEvery   = 10 * time.Millisecond
+	probesAround = 25               // successful writes before and after the end of a leader
+	gapMax       = 30 * time.Second // the gross bound; what it should be is a figure
 )
 
 // Each program gets a few failovers on a cluster of its own, then the other one: both meet the same moods of the machine.
@@ -112,13 +115,11 @@ func (c *cluster) gapAround(end func(n *node) error) (time.Duration, error) {
 		p.clients = append(p.clients, client)
 	}
 	go p.run()
-	time.Sleep(200 * time.Millisecond)
-	ended := end(leader)
-	deadline := time.Now().Add(gapMax + 5*time.Second)
-	for after := time.Now(); !p.succeededAfter(after) && time.Now().Before(deadline); {
-		time.Sleep(10 * time.Millisecond)
+	if err := p.awaitWrites(); err != nil {
+		close(p.stopped)
+		return 0, err
 	}
-	time.Sleep(300 * time.Millisecond)
+	ended := errors.Join(end(leader), p.awaitWrites())
 	close(p.stopped)
 	gap := p.longest()
 	if err := errors.Join(ended, leader.start()); err != nil {
@@ -133,7 +134,7 @@ type prober struct {
 	stopped chan struct{}
 	mu      sync.Mutex
 	times   []time.Time // when writes succeeded
-	newest  time.Time   // when the newest of them was asked for
+	asked   []time.Time // when each of them was requested
 }
 
 func (p *prober) run() {
@@ -152,20 +153,27 @@ func (p *prober) run() {
 			if _, err := p.clients[i%len(p.clients)].Put(ctx, "probe", ""); err == nil {
 				p.mu.Lock()
 				p.times = append(p.times, time.Now())
-				if asked.After(p.newest) {
-					p.newest = asked
-				}
+				p.asked = append(p.asked, asked)
 				p.mu.Unlock()
 			}
 		}()
 	}
 }
 
-// succeededAfter: a write that was asked for after `t` has succeeded.
-func (p *prober) succeededAfter(t time.Time) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.newest.After(t)
+// awaitWrites waits until writes that are requested from now on have succeeded.
+func (p *prober) awaitWrites() error {
+	now := time.Now()
+	return testlib.Until("writes to succeed", func() error {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		count := 0
+		for _, asked := range p.asked {
+			if asked.After(now) {
+				count++
+			}
+		}
+		return testlib.Holds(count >= probesAround, "%d of %d did", count, probesAround)
+	})
 }
 
 func (p *prober) longest() time.Duration {

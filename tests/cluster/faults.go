@@ -14,11 +14,12 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"orlop/tests/member/suite"
+	"orlop/testlib"
+	"orlop/testlib/suite"
 )
 
 const (
-	recovery  = 60 * time.Second // until a write succeeds again after a fault has ended: a second or two, unless the machine is busy
+	recovery  = testlib.Patience // until a write succeeds again after a fault has ended: a second or two, unless the machine is busy
 	pauseMax  = 3 * time.Second
 	smallDisk = 400 << 20
 )
@@ -171,7 +172,7 @@ func (f *storm) once(name string, fault func(bool) error, leads bool) error {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	ended := time.Now()
-	if err := f.c.writable(recovery); err != nil {
+	if err := f.c.writable(); err != nil {
 		return fmt.Errorf("after %s: %w", name, err)
 	}
 	fmt.Printf("  %s: %.1f s, written %.2f s after its end\n", name, ended.Sub(began).Seconds(), time.Since(ended).Seconds())
@@ -321,15 +322,12 @@ func (c *cluster) fillAndFree(small *node, l *load) error {
 		ballast := filepath.Join(small.dir, "ballast")
 		// Again and again: the member gives its reserve away when it sees a full disk, and that goes, too.
 		for range 10 {
-			if err := fillFile(ballast); err != nil {
+			if err := testlib.FillDisk(ballast); err != nil {
 				return err
 			}
 			time.Sleep(300 * time.Millisecond)
 		}
-		refused := c.with(func(client *clientv3.Client) error {
-			return patientlyWrite(client, recovery)
-		}, others...)
-		if refused != nil {
+		if refused := c.writable(others...); refused != nil {
 			return fmt.Errorf("with a full disk on one member (leader: %v) no write succeeds on the others: %w", leads, refused)
 		}
 		if err := os.Remove(ballast); err != nil {
@@ -340,36 +338,19 @@ func (c *cluster) fillAndFree(small *node, l *load) error {
 				return err
 			}
 		}
-		err := c.with(func(client *clientv3.Client) error { return patientlyWrite(client, recovery) }, small)
-		if err != nil {
+		if err := c.writable(small); err != nil {
 			return fmt.Errorf("after the disk had space again (leader: %v): %w", leads, err)
 		}
 	}
 	return nil
 }
 
-func patientlyWrite(client *clientv3.Client, limit time.Duration) error {
-	deadline := time.Now().Add(limit)
-	for {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		_, err := client.Put(ctx, "written-patiently", "")
-		cancel()
-		if err == nil || time.Now().After(deadline) {
-			return err
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
-
 // leadBy makes a member the leader, or another than it.
 func (c *cluster) leadBy(n *node, leads bool) error {
-	for range 50 {
+	return testlib.Until(fmt.Sprintf("the leadership to move (to %s: %v)", n.name, leads), func() error {
 		leader, err := c.leader()
-		if err != nil {
-			return err
-		}
-		if (leader == n) == leads {
-			return nil
+		if err != nil || (leader == n) == leads {
+			return testlib.Permanent(err)
 		}
 		target := n
 		if !leads {
@@ -377,32 +358,14 @@ func (c *cluster) leadBy(n *node, leads bool) error {
 		}
 		id, err := c.memberID(target)
 		if err != nil {
-			return err
+			return testlib.Permanent(err)
 		}
-		c.with(func(client *clientv3.Client) error {
+		err = c.with(func(client *clientv3.Client) error {
 			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 			defer cancel()
 			_, err := client.MoveLeader(ctx, id)
 			return err
 		}, leader)
-	}
-	return fmt.Errorf("%s: the lead cannot be moved as wanted (lead: %v)", n.name, leads)
-}
-
-// fillFile writes until there is no space left.
-func fillFile(path string) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	block := make([]byte, 1<<20)
-	for size := len(block); size > 0; {
-		if _, err := f.Write(block[:size]); errors.Is(err, syscall.ENOSPC) {
-			size /= 2
-		} else if err != nil {
-			return err
-		}
-	}
-	return nil
+		return errors.Join(fmt.Errorf("%s leads", leader.name), err)
+	})
 }

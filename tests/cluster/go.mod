@@ -24,6 +24,6 @@ require (
 	google.golang.org/protobuf v1.36.11 // indirect
 )
 
-require orlop/tests/member v0.0.0
+require orlop/testlib v0.0.0
 
-replace orlop/tests/member => ../member
+replace orlop/testlib => ../lib/go

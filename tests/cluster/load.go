@@ -11,6 +11,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"orlop/testlib"
 )
 
 const (
@@ -133,6 +135,15 @@ func (l *load) finish() error {
 		return l.err
 	}
 	return check(l.history.operations, log)
+}
+
+// awaitWrites waits until count more writes are acknowledged.
+func (l *load) awaitWrites(count int) error {
+	want := l.history.count(write) + count
+	return testlib.Until("the load to write", func() error {
+		missing := want - l.history.count(write)
+		return testlib.Holds(missing <= 0, "%d of %d writes are missing", missing, count)
+	})
 }
 
 func (l *load) summary() string {
@@ -331,13 +342,9 @@ func (w *watcher) events() []event {
 
 // waitFor gives a watcher time to arrive; whether it did is for the caller to see.
 func (w *watcher) waitFor(revision int64) {
-	for range 1000 {
+	testlib.Eventually(func() bool {
 		w.mu.Lock()
-		arrived := w.next > revision
-		w.mu.Unlock()
-		if arrived {
-			return
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+		defer w.mu.Unlock()
+		return w.next > revision
+	})
 }

@@ -26,14 +26,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"orlop/tests/member"
-	"orlop/tests/member/suite"
+	"orlop/testlib"
+	"orlop/testlib/suite"
 )
 
-const (
-	portFirst, portLast = 27000, 27500
-	slotCount           = 16
-)
+const slotCount = 16
 
 type setup struct {
 	orlop, etcd, etcdctl string
@@ -90,15 +87,7 @@ func newSetup() (*setup, error) {
 	}
 	s.random = rand.NewChaCha8(bytes)
 	for range slotCount {
-		client, peer, err := member.FreePorts(portFirst, portLast)
-		if err != nil {
-			return nil, err
-		}
-		door, _, err := member.FreePorts(portFirst, portLast)
-		if err != nil {
-			return nil, err
-		}
-		s.slots = append(s.slots, slot{client, peer, door})
+		s.slots = append(s.slots, slot{testlib.FreePort(), testlib.FreePort(), testlib.FreePort()})
 	}
 	var err error
 	s.workDir, err = os.MkdirTemp(os.Getenv("CLUSTER_DIR"), "cluster-test-")

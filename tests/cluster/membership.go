@@ -9,6 +9,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"orlop/testlib"
 )
 
 // growAndShrink takes a cluster from one member to five and back while clients work on it; the first member goes last but one, so that the
@@ -32,7 +34,7 @@ func (c *cluster) growTo(size int, l *load) error {
 			return err
 		}
 		l.setEndpoints()
-		if err := c.writable(recovery); err != nil {
+		if err := c.writable(); err != nil {
 			return fmt.Errorf("with %d members: %w", len(c.nodes), err)
 		}
 	}
@@ -50,7 +52,7 @@ func (c *cluster) shrinkTo(size int, l *load) error {
 		if err := c.remove(gone); err != nil {
 			return err
 		}
-		if err := c.writable(recovery); err != nil {
+		if err := c.writable(); err != nil {
 			return fmt.Errorf("with %d members left: %w", len(c.nodes), err)
 		}
 	}
@@ -106,7 +108,7 @@ func (c *cluster) loseAndReplace() error {
 			return fmt.Errorf("an emptied directory, started with --initial-cluster-state=%s: %w", state, err)
 		}
 	}
-	if err := c.writable(recovery); err != nil {
+	if err := c.writable(); err != nil {
 		return fmt.Errorf("while one member has lost its data: %w", err)
 	}
 	return c.replaceLost(lost, id)
@@ -120,12 +122,10 @@ func (c *cluster) refusesEmptied(lost, leader *node, state string) error {
 	// One that claims to found the cluster finds itself among the members already; the other is known to the members.
 	why := map[string]string{"new": "has already been bootstrapped", "existing": "this data directory is empty: remove the member and add it again"}[state]
 	said := func() bool {
-		return strings.Contains(lost.process.LogText(), why) || strings.Contains(leader.process.LogText(), why)
+		return lost.process.Logged(why) || leader.process.Logged(why)
 	}
-	for end := time.Now().Add(recovery); !said() && !lost.process.IsReady() && time.Now().Before(end); {
-		time.Sleep(50 * time.Millisecond)
-	}
-	lost.process.EndsWithin(2 * time.Second)
+	testlib.Eventually(func() bool { return said() || lost.process.IsReady() })
+	lost.process.EndsWithin(2 * time.Second) // time to serve, which it must not
 	if lost.process.IsReady() {
 		return fmt.Errorf("it serves under its old id:\n%s", lost.process.LogText())
 	}
@@ -291,7 +291,7 @@ func (c *cluster) stopLeader() error {
 	if _, err := c.leader(); err != nil {
 		return err
 	}
-	if err := c.writable(recovery); err != nil {
+	if err := c.writable(); err != nil {
 		return fmt.Errorf("after the leader's graceful stop: %w", err)
 	}
 	return leader.start()

@@ -46,16 +46,20 @@ func mixed(s *setup) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(c.restartOurs(ours), l.finish())
+	return errors.Join(c.restartOurs(ours, l), l.finish())
 }
 
-func (c *cluster) restartOurs(ours *node) error {
+func (c *cluster) restartOurs(ours *node, l *load) error {
 	if err := c.leadBy(ours, false); err != nil {
 		return err
 	}
-	time.Sleep(time.Second)
+	if err := l.awaitWrites(200); err != nil {
+		return err
+	}
 	ours.kill()
-	time.Sleep(500 * time.Millisecond)
+	if err := l.awaitWrites(100); err != nil {
+		return err
+	}
 	if err := ours.start(); err != nil {
 		return err
 	}

@@ -2,24 +2,18 @@ package main
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
-	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+
+	"orlop/testlib"
 )
 
 // tlsClusters: the same cluster with certificates of one authority on all sides, and with certificates that each member makes itself.
@@ -37,11 +31,15 @@ func tlsClusters(s *setup) error {
 }
 
 func withCertificates(s *setup) error {
-	a, err := newAuthority(s.workDir, "ca")
+	a, err := testlib.NewAuthority("ca")
 	if err != nil {
 		return err
 	}
-	certificate, key, err := a.issue("member")
+	caFile := filepath.Join(s.workDir, "ca.crt")
+	if err := a.Write(caFile); err != nil {
+		return err
+	}
+	certificate, key, err := a.Issue(s.workDir, "member")
 	if err != nil {
 		return err
 	}
@@ -49,11 +47,10 @@ func withCertificates(s *setup) error {
 	if err != nil {
 		return err
 	}
-	roots := x509.NewCertPool()
-	roots.AddCert(a.certificate)
+	roots := a.Pool()
 	flags := []string{
-		"--peer-cert-file=" + certificate, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + a.file, "--peer-client-cert-auth",
-		"--cert-file=" + certificate, "--key-file=" + key, "--trusted-ca-file=" + a.file, "--client-cert-auth",
+		"--peer-cert-file=" + certificate, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + caFile, "--peer-client-cert-auth",
+		"--cert-file=" + certificate, "--key-file=" + key, "--trusted-ca-file=" + caFile, "--client-cert-auth",
 	}
 	c, err := s.newCluster(options{size: 3, peerScheme: "https", flags: flags,
 		tls: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}})
@@ -79,11 +76,11 @@ func (c *cluster) killUnderLoad() error {
 
 // refusesStranger: neither port takes somebody without a certificate, or with one of another authority.
 func (c *cluster) refusesStranger(roots *x509.CertPool) error {
-	other, err := newAuthority(c.dir, "other")
+	other, err := testlib.NewAuthority("other")
 	if err != nil {
 		return err
 	}
-	certificate, key, err := other.issue("stranger")
+	certificate, key, err := other.Issue(c.dir, "stranger")
 	if err != nil {
 		return err
 	}
@@ -132,55 +129,4 @@ func askPeerPort(port int, config *tls.Config) string {
 		return err.Error()
 	}
 	return string(answer[:got])
-}
-
-// authority signs certificates for 127.0.0.1 that serve both ends of a connection.
-type authority struct {
-	dir, file   string
-	certificate *x509.Certificate
-	key         *ecdsa.PrivateKey
-	serial      int64
-}
-
-func newAuthority(dir, name string) (*authority, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour),
-		NotAfter: time.Now().Add(24 * time.Hour), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		return nil, err
-	}
-	a := &authority{dir: dir, file: filepath.Join(dir, name+".crt"), key: key, serial: 1}
-	if a.certificate, err = x509.ParseCertificate(der); err != nil {
-		return nil, err
-	}
-	return a, writePEM(a.file, "CERTIFICATE", der)
-}
-
-func (a *authority) issue(name string) (certificate, keyFile string, err error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return "", "", err
-	}
-	a.serial++
-	template := &x509.Certificate{SerialNumber: big.NewInt(a.serial), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour),
-		NotAfter: time.Now().Add(24 * time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, KeyUsage: x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.certificate, &key.PublicKey, a.key)
-	if err != nil {
-		return "", "", err
-	}
-	keyBytes, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return "", "", err
-	}
-	certificate, keyFile = filepath.Join(a.dir, name+".crt"), filepath.Join(a.dir, name+".key")
-	return certificate, keyFile, errors.Join(writePEM(certificate, "CERTIFICATE", der), writePEM(keyFile, "PRIVATE KEY", keyBytes))
-}
-
-func writePEM(path, kind string, der []byte) error {
-	return os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600)
 }

@@ -10,6 +10,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
+
+	"orlop/testlib"
 )
 
 const clusterPrefix = "cluster/"
@@ -144,9 +146,7 @@ var clusterOnly = []testCase{
 			s.on(i, func() { s.Put(&pb.PutRequest{Key: kb(fmt.Sprint("e", i)), Lease: 1}) })
 		}
 		s.quiet(func() {
-			for end := time.Now().Add(callWait); time.Now().Before(end) && s.all().Count > 0; {
-				time.Sleep(50 * time.Millisecond)
-			}
+			testlib.Eventually(func() bool { return s.all().Count == 0 })
 		})
 		s.everywhere(func() {
 			s.all()
@@ -301,12 +301,10 @@ func (s *side) movesLeader() (why string) {
 		}
 		for i := range s.over.ids {
 			var st *pb.StatusResponse
-			for end := time.Now().Add(callWait); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+			testlib.Eventually(func() bool {
 				s.on(i, func() { st = s.status() })
-				if st.Leader == id {
-					break
-				}
-			}
+				return st.Leader == id
+			})
 			if st.Leader != id {
 				return fmt.Sprintf("member %d names leader %x, want %x", i, st.Leader, id)
 			}

@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"orlop/testlib"
 )
 
 func (s *side) downgrade(action pb.DowngradeRequest_DowngradeAction, version string) {
@@ -28,8 +29,7 @@ func (s *side) versions() string {
 
 // untilVersion waits for the storage version, and records everything that is said then.
 func (s *side) untilVersion(storage string) {
-	for end := time.Now().Add(callWait); time.Now().Before(end) && s.status().StorageVersion != storage; time.Sleep(20 * time.Millisecond) {
-	}
+	testlib.Eventually(func() bool { return s.status().StorageVersion == storage })
 	s.notef("versions", "%s", s.versions())
 }
 

@@ -18,6 +18,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"orlop/testlib"
 )
 
 type falsification struct {
@@ -167,7 +169,7 @@ func startProxy(backend string) (*proxy, error) {
 		return nil, err
 	}
 	x.to = s.conn.(*grpc.ClientConn)
-	x.addr = fmt.Sprintf("127.0.0.1:%d", freePorts.take())
+	x.addr = fmt.Sprintf("127.0.0.1:%d", testlib.FreePort())
 	l, err := net.Listen("tcp", x.addr)
 	if err != nil {
 		return nil, err

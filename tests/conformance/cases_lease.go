@@ -8,6 +8,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"orlop/testlib"
 )
 
 // keepAlive sends the ids on one stream, half-closes and records every answer and the end.
@@ -186,9 +188,7 @@ func init() {
 					s.Put(&pb.PutRequest{Key: kb(fmt.Sprintf("x%02d", i)), Lease: i})
 				}
 			}
-			for end := time.Now().Add(callWait); time.Now().Before(end) && len(s.Leases().Leases) > 0; {
-				time.Sleep(50 * time.Millisecond)
-			}
+			testlib.Eventually(func() bool { return len(s.Leases().Leases) == 0 })
 		})
 		s.Leases()
 		s.all() // ten leases held a key each: ten revisions

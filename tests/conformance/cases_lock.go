@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/authpb"
@@ -18,6 +19,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"orlop/testlib"
 )
 
 const (
@@ -72,13 +75,9 @@ func (w *waiting) ends() proto.Message {
 // waits records that no answer has come yet, and waits for the key that the call puts meanwhile, so that the order of several
 // callers is the same everywhere.
 func (w *waiting) waits(key string) {
-	for end := time.Now().Add(callWait); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		var found bool
-		w.s.quiet(func() { found = w.s.get(key).Count == 1 })
-		if found {
-			break
-		}
-	}
+	w.s.quiet(func() {
+		testlib.Eventually(func() bool { return w.s.get(key).Count == 1 })
+	})
 	select {
 	case err := <-w.done:
 		w.done <- err
@@ -561,7 +560,7 @@ func (s *side) etcdctl(words ...string) *holder {
 	if words[0] == "lock" {
 		words = words[:2] // no command: it has it until the signal comes
 	}
-	c := exec.Command(filepath.Join(filepath.Dir(sideBins[0]), "etcdctl"), append([]string{"--endpoints", s.srv.members()[0].addr}, words...)...)
+	c := testlib.Command(filepath.Join(filepath.Dir(sideBins[0]), "etcdctl"), append([]string{"--endpoints", s.srv.members()[0].addr}, words...)...)
 	out, err := c.StdoutPipe()
 	if err == nil {
 		err = c.Start()
@@ -576,7 +575,7 @@ func (s *side) etcdctl(words ...string) *holder {
 func (h *holder) untilItsTurn() { h.out.ReadString('\n') }
 
 func (h *holder) end() {
-	h.cmd.Process.Signal(sigTerm)
+	h.cmd.Process.Signal(syscall.SIGTERM)
 	h.cmd.Wait()
 }
 
@@ -590,12 +589,10 @@ func (s *side) countLeases(when string) {
 func (s *side) untilCount(prefix string, n int64) {
 	var count int64
 	s.quiet(func() {
-		for end := time.Now().Add(callWait); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+		testlib.Eventually(func() bool {
 			count = s.Range(&pb.RangeRequest{Key: kb(prefix), RangeEnd: kb(prefix + "\xff"), CountOnly: true}).Count
-			if count == n {
-				return
-			}
-		}
+			return count == n
+		})
 	})
 	s.notef("keys below "+prefix, "%d", count)
 }

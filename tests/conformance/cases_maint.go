@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
+
+	"orlop/testlib"
 )
 
 func (s *side) members(linear bool) {
@@ -21,9 +23,7 @@ func (s *side) members(linear bool) {
 // its start.
 func (s *side) storageVersion() {
 	s.quiet(func() {
-		for end := time.Now().Add(callWait); s.Status().StorageVersion != "3.7.0" && time.Now().Before(end); {
-			time.Sleep(50 * time.Millisecond)
-		}
+		testlib.Eventually(func() bool { return s.Status().StorageVersion == "3.7.0" })
 	})
 }
 
@@ -332,13 +332,9 @@ func init() {
 			}
 		})
 		rev := s.rev()
-		for end := time.Now().Add(callWait); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-			var r *pb.HashKVResponse
-			s.quiet(func() { r = s.HashKV(0) })
-			if r.CompactRevision == rev {
-				break
-			}
-		}
+		s.quiet(func() {
+			testlib.Eventually(func() bool { return s.HashKV(0).CompactRevision == rev })
+		})
 		s.HashKV(0)
 		s.Range(&pb.RangeRequest{Key: kb("k"), Revision: rev - 1})
 		s.Range(&pb.RangeRequest{Key: kb("k"), Revision: rev})

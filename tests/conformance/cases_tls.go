@@ -108,10 +108,7 @@ func init() {
 		}
 		before := serial()
 		again := serial()
-		certMu.Lock()
-		theAuthority().issue(s.certs(), "server")
-		certMu.Unlock()
-		time.Sleep(100 * time.Millisecond)
+		issue(theAuthority(), s.certs(), "server")
 		after := serial()
 		s.notef("serial numbers", "same at first %v, new after the exchange %v", before == again, before != after && len(after) < 10)
 		s.put("k", "the old connection lives on")

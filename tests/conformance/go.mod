@@ -17,3 +17,7 @@ require (
 	google.golang.org/genproto/googleapis/api v0.0.0-20260414002931-afd174a4e478 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260414002931-afd174a4e478 // indirect
 )
+
+require orlop/testlib v0.0.0
+
+replace orlop/testlib => ../lib/go

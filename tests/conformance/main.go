@@ -5,6 +5,7 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -15,11 +16,9 @@ import (
 	"sync"
 	"syscall"
 	"time"
-)
 
-const (
-	sigTerm = syscall.SIGTERM
-	sigKill = syscall.SIGKILL
+	"orlop/testlib"
+	"orlop/testlib/suite"
 )
 
 var (
@@ -104,15 +103,12 @@ func main() {
 		fatal("%v", err)
 	}
 	cleanOnSignal()
-	r := &runner{verbose: *verbose, filters: flag.Args(), shared: map[bool]*pair{}}
+	r := &runner{verbose: *verbose, filters: flag.Args(), shared: map[bool]*pair{}, report: suite.Report{Part: "conformance"}}
 	r.all()
 	if !keepDirs {
 		os.RemoveAll(workDir)
 	}
-	fmt.Printf("%d passed, %d failed\n", r.passed, r.failed)
-	if r.failed > 0 || r.passed == 0 {
-		os.Exit(1)
-	}
+	os.Exit(r.report.Finish())
 }
 
 // memoryWanted is what the data of a few pairs may grow to; a container's /dev/shm is often smaller.
@@ -138,10 +134,10 @@ func cleanOnSignal() {
 
 // runner goes through the cases; those without flags share one pair of servers.
 type runner struct {
-	verbose        bool
-	filters        []string
-	shared         map[bool]*pair // true: with a cluster
-	passed, failed int
+	verbose bool
+	filters []string
+	shared  map[bool]*pair // true: with a cluster
+	report  suite.Report
 }
 
 func (r *runner) wants(name string) bool {
@@ -171,65 +167,35 @@ func (r *runner) all() {
 	}
 	for _, c := range cases {
 		if startFailures >= 3 {
-			fmt.Println("# the servers do not start any more: the remaining cases are not run")
-			r.failed++
+			r.report.Result(c.name, time.Now(), errors.New("the servers do not start any more: this case and the remaining ones are not run"))
 			break
 		}
 		if !r.wants(c.name) || selfTest && c.only != nil { // what etcd does not do
 			continue
 		}
 		began := time.Now()
-		why := r.oneAgain(c)
+		why := r.one(c)
+		r.report.Result(c.name, began, testlib.Holds(why == "", "%s", why))
 		if why == "" {
-			r.passed++
-			fmt.Printf("ok %s%s\n", c.name, slow(time.Since(began)))
 			continue
-		}
-		r.failed++
-		first, rest, _ := strings.Cut(why, "\n")
-		fmt.Printf("FAIL %s: %s -- run alone: ./dev test conformance %s\n", c.name, first, c.name)
-		if rest != "" {
-			fmt.Println("    " + strings.ReplaceAll(strings.TrimRight(rest, "\n"), "\n", "\n    "))
 		}
 		r.dropShared() // the two stores may have parted; the next case begins with equal ones
 	}
 	r.dropShared()
 }
 
-func slow(d time.Duration) string {
-	if d < 2*time.Second {
-		return ""
-	}
-	return fmt.Sprintf(" (%.1f s)", d.Seconds())
-}
-
 func (r *runner) dropShared() {
 	for _, p := range r.shared {
 		if why := p.finish(); why != "" {
-			r.failed++
-			fmt.Printf("FAIL server-stops-cleanly: after the cases before this line: %s\n", strings.ReplaceAll(why, "\n", "\n    "))
+			r.report.Result("server-stops-cleanly", time.Now(), errors.New("after the cases before this line: "+why))
 		}
 	}
 	clear(r.shared)
 }
 
-// oneAgain repeats a case of a cluster that an election fell into: what was on its way then has no certain end. It also does when the
-// shared stores have parted before it: a write of another case's set-up ran out of time on one of them.
-func (r *runner) oneAgain(c testCase) string {
-	for tries := 1; ; tries++ {
-		why, elected := r.one(c)
-		parted := strings.HasPrefix(why, "step 0 differs: start")
-		if why == "" || !elected && !parted || tries == electionTries {
-			return why
-		}
-		fmt.Printf("# %s: an election fell into it (%v), or the stores had parted before (%v): it is run again\n", c.name, elected, parted)
-		r.dropShared()
-	}
-}
-
-func (r *runner) one(c testCase) (why string, elected bool) {
+func (r *runner) one(c testCase) (why string) {
 	if c.single != nil {
-		return c.single(), false
+		return c.single()
 	}
 	start := startPair
 	if c.spread {
@@ -239,7 +205,7 @@ func (r *runner) one(c testCase) (why string, elected bool) {
 	var err error
 	if c.fresh || len(c.flags) > 0 || c.only != nil { // what one side alone does would part the shared stores
 		if p, err = start(c.flags); err != nil {
-			return err.Error(), false
+			return err.Error()
 		}
 		defer func() {
 			if bad := p.finish(); bad != "" && why == "" {
@@ -249,7 +215,7 @@ func (r *runner) one(c testCase) (why string, elected bool) {
 	} else {
 		if p = r.shared[c.spread]; p == nil {
 			if p, err = start(nil); err != nil {
-				return err.Error(), false
+				return err.Error()
 			}
 			r.shared[c.spread] = p
 		}
@@ -258,7 +224,10 @@ func (r *runner) one(c testCase) (why string, elected bool) {
 	if d := p.death(); d != "" {
 		why = d + why
 	}
-	return why, p.elected()
+	if why != "" {
+		why += p.termNote()
+	}
+	return why
 }
 
 // runOn runs one case on both servers at once and compares.

@@ -94,27 +94,19 @@ func randomPieces(k kind, n int, seed uint64) string {
 }
 
 func (k kind) piece(n int, seed uint64) string {
-	for tries := 1; ; tries++ {
-		p, err := k.start(k.flags)
-		if err != nil {
-			return err.Error()
-		}
-		g := newGenerator(seed)
-		g.noRestart = !k.restart
-		all, d := playGenerated(p, g, n)
-		death := p.death()
-		elected := p.elected()
-		bad := p.finish()
-		if d == nil {
-			return bad
-		}
-		if elected && death == "" && tries < electionTries {
-			fmt.Printf("# %s: an election fell into seed %d, which is run again\n", k.name, seed)
-			continue
-		}
-		prefix := all[:min(d.at+1, len(all))]
-		return k.report(seed, prefix, d, death)
+	p, err := k.start(k.flags)
+	if err != nil {
+		return err.Error()
 	}
+	g := newGenerator(seed)
+	g.noRestart = !k.restart
+	all, d := playGenerated(p, g, n)
+	death, note := p.death(), p.termNote()
+	bad := p.finish()
+	if d == nil {
+		return bad
+	}
+	return k.report(seed, all[:min(d.at+1, len(all))], d, death) + note
 }
 
 // playGenerated runs n operations on a pair and returns them with the first difference.

@@ -9,52 +9,24 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"orlop/testlib"
 )
 
+// These are only advertised: nobody listens there.
 const (
 	advertisedPeer   = "http://127.0.0.1:21199"
 	advertisedClient = "http://127.0.0.1:21198"
-	readyWait        = callWait
-	logTailBytes     = 4000 // holds a sanitizer's report
 )
-
-// ports hands out loopback ports nobody listens on. The range lies below the kernel's ephemeral
-// ports, so that an outgoing connection cannot take a port between the probe and its use.
-type ports struct {
-	mu   sync.Mutex
-	next int
-}
-
-const portFirst, portLast = 21100, 21197
-
-func (p *ports) take() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for tries := 0; tries <= portLast-portFirst; tries++ {
-		port := portFirst + p.next
-		p.next = (p.next + 1) % (portLast - portFirst + 1)
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err == nil {
-			l.Close()
-			return port
-		}
-	}
-	fatal("no free port between %d and %d", portFirst, portLast)
-	return 0
-}
-
-// Runs at the same time begin at different places of the range.
-var freePorts = ports{next: os.Getpid() * 17 % (portLast - portFirst + 1)}
 
 // In a flag these stand for the server's own folder and client address.
 const (
@@ -73,36 +45,26 @@ type server struct {
 	args    []string
 	cluster bool      // calls are spread over it and the others
 	others  []*server // the further members of its cluster
-	cmd     *exec.Cmd
-	exited  chan struct{}
+	process *testlib.Server
 }
 
-// startServer tries again with other ports when somebody else took one after it was probed. More than one member
-// make a cluster.
+// startServer starts one member, or a cluster.
 func startServer(name, bin string, flags []string, members int) (*server, error) {
-	for tries := 0; ; tries++ {
-		var s *server
-		var err error
-		if members > 1 {
-			s, err = startCluster(name, bin, flags, members)
-		} else {
-			s, err = startOnce(name, bin, flags)
-		}
-		if err == nil || tries == 3 || !contains(err.Error(), "address already in use") {
-			return s, err
-		}
+	if members > 1 {
+		return startCluster(name, bin, flags, members)
 	}
+	return startSingle(name, bin, flags)
 }
 
-func startOnce(name, bin string, flags []string) (*server, error) {
+func startSingle(name, bin string, flags []string) (*server, error) {
 	dir, err := os.MkdirTemp(workDir, "server-")
 	if err != nil {
 		return nil, err
 	}
 	s := &server{name: name, bin: bin, dir: dir}
-	s.addr = fmt.Sprintf("127.0.0.1:%d", freePorts.take())
-	s.metrics = fmt.Sprintf("127.0.0.1:%d", freePorts.take())
-	peer := fmt.Sprintf("http://127.0.0.1:%d", freePorts.take())
+	s.addr = fmt.Sprintf("127.0.0.1:%d", testlib.FreePort())
+	s.metrics = fmt.Sprintf("127.0.0.1:%d", testlib.FreePort())
+	peer := fmt.Sprintf("http://127.0.0.1:%d", testlib.FreePort())
 	scheme := "http://"
 	for _, f := range flags {
 		if contains(f, tlsDir) && s.tls == nil {
@@ -133,37 +95,19 @@ func startOnce(name, bin string, flags []string) (*server, error) {
 
 // launch starts the process on its (fresh or old) data directory and waits until it serves.
 func (s *server) launch() error {
-	log, err := os.OpenFile(filepath.Join(s.dir, "log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
+	if s.process == nil {
+		s.process = testlib.NewServer(s.bin, s.args...)
+		s.process.LogFile = filepath.Join(s.dir, "log")
+	}
+	if err := s.process.Launch(); err != nil {
 		return err
 	}
-	defer log.Close()
-	s.cmd = exec.Command(s.bin, s.args...)
-	s.cmd.Stdout, s.cmd.Stderr = log, log
-	s.cmd.Env = cleanEnv()
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := s.cmd.Start(); err != nil {
-		return err
+	if err := s.process.WaitReadyBy(func() error { return testlib.Holds(s.healthy(), "it serves no read") }); err != nil {
+		return fmt.Errorf("%s: %w", s.name, err)
 	}
-	s.exited = make(chan struct{})
-	go func(c *exec.Cmd, done chan struct{}) { c.Wait(); close(done) }(s.cmd, s.exited)
-	deadline := time.Now().Add(readyWait)
-	for time.Now().Before(deadline) {
-		select {
-		case <-s.exited:
-			return fmt.Errorf("%s ended while starting: %s", s.name, s.logTail())
-		default:
-		}
-		if s.healthy() {
-			// etcd may name an older storage version for a moment; a server that always does is compared so.
-			for end := time.Now().Add(callWait); !s.storageSettled() && time.Now().Before(end); {
-				time.Sleep(20 * time.Millisecond)
-			}
-			return nil
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	return fmt.Errorf("%s was not ready after %v: %s", s.name, readyWait, s.logTail())
+	// etcd may name an older storage version for a moment; a server that always does is compared so.
+	testlib.Eventually(s.storageSettled)
+	return nil
 }
 
 // healthy does a linearizable read over a connection of its own, so that no case inherits a used one.
@@ -198,10 +142,10 @@ func startCluster(name, bin string, flags []string, count int) (*server, error) 
 		if err != nil {
 			return nil, err
 		}
-		s := &server{name: name, bin: bin, dir: dir, exited: make(chan struct{})}
-		s.addr = fmt.Sprintf("127.0.0.1:%d", freePorts.take())
-		s.metrics = fmt.Sprintf("127.0.0.1:%d", freePorts.take())
-		peers = append(peers, fmt.Sprintf("http://127.0.0.1:%d", freePorts.take()))
+		s := &server{name: name, bin: bin, dir: dir}
+		s.addr = fmt.Sprintf("127.0.0.1:%d", testlib.FreePort())
+		s.metrics = fmt.Sprintf("127.0.0.1:%d", testlib.FreePort())
+		peers = append(peers, fmt.Sprintf("http://127.0.0.1:%d", testlib.FreePort()))
 		initial = append(initial, fmt.Sprintf("m%d=%s", i+1, peers[i]))
 		all = append(all, s)
 	}
@@ -234,60 +178,14 @@ func startCluster(name, bin string, flags []string, count int) (*server, error) 
 // members are all processes behind a server.
 func (s *server) members() []*server { return append([]*server{s}, s.others...) }
 
-// alive says whether the process still runs; a server that died explains every later difference.
-func (s *server) alive() bool {
-	select {
-	case <-s.exited:
-		return false
-	default:
-		return true
-	}
-}
-
-// stop ends the process with the signal and waits for its exit.
-func (s *server) stop(sig syscall.Signal) {
-	if s.cmd == nil || s.cmd.Process == nil {
-		return
-	}
-	s.cmd.Process.Signal(sig)
-	select {
-	case <-s.exited:
-	case <-time.After(callWait):
-		s.cmd.Process.Kill()
-		<-s.exited
-	}
-}
-
 // kill ends the process at once and removes its data.
 func (s *server) kill() {
 	for _, m := range s.members() {
-		m.stop(syscall.SIGKILL)
+		m.process.Kill()
 		if !keepDirs {
 			os.RemoveAll(m.dir)
 		}
 	}
-}
-
-func (s *server) logTail() string {
-	b, err := os.ReadFile(filepath.Join(s.dir, "log"))
-	if err != nil {
-		return err.Error()
-	}
-	if len(b) > logTailBytes {
-		b = b[len(b)-logTailBytes:]
-	}
-	return string(b)
-}
-
-// cleanEnv drops ETCD_ variables: they would change one server's configuration or stop its start.
-func cleanEnv() []string {
-	var env []string
-	for _, v := range os.Environ() {
-		if len(v) < 5 || v[:5] != "ETCD_" {
-			env = append(env, v)
-		}
-	}
-	return env
 }
 
 // pair is the reference and the server under test, started with equal flags.
@@ -301,9 +199,13 @@ func startPair(flags []string) (*pair, error) { return startPairOf(sideNames, si
 // clusterMembers is how many members a cluster of these tests has.
 const clusterMembers = 3
 
+// calmTiming keeps a busy machine from causing an election, after which a call in flight has no certain outcome. The
+// minimum TTL of a lease follows from it: 5 s, so both sides get it.
+var calmTiming = []string{"--election-timeout=3000"}
+
 // startClusterPair compares a single reference with a cluster: spread calls must give what one server gives.
 func startClusterPair(flags []string) (*pair, error) {
-	p, err := startPairWith(sideNames, sideBins, flags, [2]int{1, clusterMembers})
+	p, err := startPairWith(sideNames, sideBins, slices.Concat(calmTiming, flags), [2]int{1, clusterMembers})
 	if err != nil {
 		return nil, err
 	}
@@ -352,13 +254,12 @@ func startPairWith(names, bins [2]string, flags []string, members [2]int) (*pair
 func (p *pair) finish() string {
 	why := ""
 	for _, s := range p.srv[1].members() {
-		if !s.alive() {
+		if !s.process.IsRunning() {
 			continue
 		}
-		s.stop(syscall.SIGTERM)
-		st := s.cmd.ProcessState.Sys().(syscall.WaitStatus)
-		if !(st.Signaled() && st.Signal() == syscall.SIGTERM || st.Exited() && st.ExitStatus() == 0) {
-			why = fmt.Sprintf("%s did not stop cleanly (%v); end of its log:\n%s", s.name, s.cmd.ProcessState, s.logTail())
+		s.process.Terminate(callWait) // a timeout shows in how it ended
+		if !s.process.EndedBy(syscall.SIGTERM) && !s.process.State().Success() {
+			why = fmt.Sprintf("%s did not stop cleanly (%v); end of its log:\n%s", s.name, s.process.State(), s.process.LogText())
 		}
 	}
 	p.kill()
@@ -376,8 +277,8 @@ func (p *pair) kill() {
 // death names a server that stopped by itself, with the end of its log.
 func (p *pair) death() string {
 	for _, s := range append(p.srv[0].members(), p.srv[1].members()...) {
-		if !s.alive() {
-			return fmt.Sprintf("%s died; end of its log:\n%s", s.name, s.logTail())
+		if !s.process.IsRunning() {
+			return fmt.Sprintf("%s died; end of its log:\n%s", s.name, s.process.LogText())
 		}
 	}
 	return ""

@@ -9,7 +9,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -17,10 +16,12 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
+
+	"orlop/testlib"
 )
 
 // callWait is how long a thing may take that takes milliseconds on a machine that has time.
-const callWait = 60 * time.Second
+const callWait = testlib.Patience
 
 type step struct{ label, answer string }
 
@@ -249,12 +250,12 @@ func (s *side) reset() {
 
 // restart stops the server with the signal and starts it again on the same data.
 func (s *side) restart(kill bool) {
-	sig := sigTerm
-	if kill {
-		sig = sigKill
-	}
 	s.conn.Close()
-	s.srv.stop(sig)
+	if kill {
+		s.srv.process.Kill()
+	} else if err := s.srv.process.Terminate(callWait); err != nil {
+		s.fail("%v", err)
+	}
 	if err := s.srv.launch(); err != nil {
 		s.fail("%v", err)
 	}

@@ -22,10 +22,6 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// electionTries is how often something is done that an election falls into: a call that was on its way then
-// may fail, and leases begin anew. Machines that are busy with other things make elections.
-const electionTries = 3
-
 // spread is a connection to all members.
 type spread struct {
 	conns   []*grpc.ClientConn
@@ -54,7 +50,7 @@ func newClusterSide(srv *server) (*side, error) {
 		h, err := memberHeader(conn)
 		if err != nil {
 			x.Close()
-			return nil, fmt.Errorf("%s: %w: %s", m.name, err, m.logTail())
+			return nil, fmt.Errorf("%s: %w: %s", m.name, err, m.process.LogText())
 		}
 		x.ids, x.cluster = append(x.ids, h.MemberId), h.ClusterId
 		p.members[h.MemberId], p.members[h.ClusterId] = true, true
@@ -71,19 +67,21 @@ func memberHeader(conn *grpc.ClientConn) (*pb.ResponseHeader, error) {
 	return out.GetHeader(), err
 }
 
-// elected tells whether the cluster under test has had another term since it was started.
-func (p *pair) elected() bool {
+// termNote helps to read a failure: it says whether the cluster under test has changed its term since it was started.
+func (p *pair) termNote() string {
 	s := p.srv[1]
-	if !s.cluster || !s.alive() {
-		return false
+	if !s.cluster || !s.process.IsRunning() {
+		return ""
 	}
 	conn, err := dial(s)
 	if err != nil {
-		return false
+		return ""
 	}
 	defer conn.Close()
-	h, err := memberHeader(conn)
-	return err != nil || h.RaftTerm != p.term
+	if h, err := memberHeader(conn); err == nil && h.RaftTerm != p.term {
+		return fmt.Sprintf("\nthe term of the cluster has gone from %d to %d since its start", p.term, h.RaftTerm)
+	}
+	return ""
 }
 
 func (x *spread) Close() error {

@@ -1,19 +1,16 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"orlop/tests/member"
+	"orlop/testlib"
 )
 
 // marker is what the value of key i holds, and nothing else in any file does.
@@ -84,11 +81,11 @@ func flippedBitInLog(s *setup) error {
 	}
 	node.Kill()
 	for _, part := range []int{count / 100, count / 2, count - count/10} {
-		file, offset, err := findInFiles(filepath.Join(dataDir, "member", "wal"), []byte(marker(part)))
+		places, err := testlib.Locate(filepath.Join(dataDir, "member", "wal"), "", []byte(marker(part)))
 		if err != nil {
 			return err
 		}
-		if err := s.expectRefusal(node, file, offset); err != nil {
+		if err := s.expectRefusal(node, places[0]); err != nil {
 			return err
 		}
 	}
@@ -97,25 +94,25 @@ func flippedBitInLog(s *setup) error {
 }
 
 // expectRefusal flips one bit, wants the start to end with a message that names the file, and flips it back.
-func (s *setup) expectRefusal(node *member.Member, file string, offset int64) error {
-	if err := member.FlipBit(file, offset); err != nil {
+func (s *setup) expectRefusal(node *testlib.Server, place testlib.Place) error {
+	if err := place.Corrupt(); err != nil {
 		return err
 	}
 	err := node.Start()
 	if err == nil {
 		node.Kill()
-		return fmt.Errorf("it started although byte %d of %s was altered", offset, file)
+		return fmt.Errorf("it started although %v was altered", place)
 	}
-	if !errors.Is(err, member.ErrEnded) {
+	if !errors.Is(err, testlib.ErrEnded) {
 		return err
 	}
-	if !strings.Contains(node.LogText(), filepath.Base(file)) {
-		return fmt.Errorf("it ended, but does not name %s:\n%s", filepath.Base(file), node.LogText())
+	if !node.Logged(filepath.Base(place.File)) {
+		return fmt.Errorf("it ended, but does not name %s:\n%s", filepath.Base(place.File), node.LogText())
 	}
-	if strings.Contains(node.LogText(), member.ReadyLine) {
-		return fmt.Errorf("it became ready before it noticed that %s was altered", file)
+	if node.Logged(testlib.ReadyLine) {
+		return fmt.Errorf("it became ready before it noticed that %s was altered", place.File)
 	}
-	return member.FlipBit(file, offset)
+	return place.Repair()
 }
 
 // flippedBitInTable alters a value inside a RocksDB table. RocksDB looks at a block only when it is read, so the
@@ -131,52 +128,45 @@ func flippedBitInTable(s *setup) error {
 	if err := node.Stop(); err != nil {
 		return err
 	}
-	file, err := member.LargestFile(dataDir, ".sst")
+	places, err := testlib.Locate(dataDir, ".sst", []byte("<value "))
 	if err != nil {
 		return err
 	}
-	content, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	at := bytes.Index(content[len(content)/2:], []byte("<value "))
-	if at < 0 {
-		return fmt.Errorf("%s (%d bytes) holds no value in its second half", file, len(content))
-	}
-	offset := int64(len(content)/2 + at)
-	if err := member.FlipBit(file, offset); err != nil {
+	place := places[0]
+	if err := place.Corrupt(); err != nil {
 		return err
 	}
 	if err := s.readUntilStopped(node, count); err != nil {
-		return fmt.Errorf("byte %d of %s altered: %w", offset, file, err)
+		return fmt.Errorf("%v altered: %w", place, err)
 	}
-	if !strings.Contains(node.LogText(), filepath.Base(file)) {
-		return fmt.Errorf("it ended, but does not name %s:\n%s", filepath.Base(file), node.LogText())
+	if !node.Logged(filepath.Base(place.File)) {
+		return fmt.Errorf("it ended, but does not name %s:\n%s", filepath.Base(place.File), node.LogText())
 	}
-	if err := member.FlipBit(file, offset); err != nil {
+	if err := place.Repair(); err != nil {
 		return err
 	}
 	return s.startAndCheck(node, count)
 }
 
 // readUntilStopped reads everything there is, now and in the history, until the member stops over it.
-func (s *setup) readUntilStopped(node *member.Member, count int) error {
+func (s *setup) readUntilStopped(node *testlib.Server, count int) error {
 	if err := node.Start(); err != nil {
-		if errors.Is(err, member.ErrEnded) {
+		if errors.Is(err, testlib.ErrEnded) {
 			return nil // it noticed at once
 		}
 		return err
 	}
-	defer func() {
-		if node.IsRunning() {
-			node.Kill()
-		}
-	}()
+	defer node.Kill()
 	client, err := s.newClient()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+	ended := make(chan bool, 1)
+	go func() {
+		ended <- node.EndsWithin(3 * testlib.Patience)
+		client.Close() // it would wait for the member to come back
+	}()
 	readErr := checkMarked(client, count)
 	if errors.Is(readErr, errWrongAnswer) {
 		return readErr
@@ -187,14 +177,14 @@ func (s *setup) readUntilStopped(node *member.Member, count int) error {
 	if node.IsRunning() { // the altered value may be the history's copy
 		_, hashErr = client.HashKV(ctx, fmt.Sprintf("127.0.0.1:%d", s.clientPort), 0)
 	}
-	if !node.EndsWithin(time.Minute) {
+	if !<-ended {
 		return fmt.Errorf("everything was read and the member still runs; the newest state: %v, the history: %v; its log ends:\n%s",
 			readErr, hashErr, node.LogText())
 	}
 	return nil
 }
 
-func (s *setup) startAndWrite(node *member.Member, count, size int) error {
+func (s *setup) startAndWrite(node *testlib.Server, count, size int) error {
 	if err := node.Start(); err != nil {
 		return err
 	}
@@ -209,7 +199,7 @@ func (s *setup) startAndWrite(node *member.Member, count, size int) error {
 	return err
 }
 
-func (s *setup) startAndCheck(node *member.Member, count int) error {
+func (s *setup) startAndCheck(node *testlib.Server, count int) error {
 	if err := node.Start(); err != nil {
 		return err
 	}
@@ -220,24 +210,4 @@ func (s *setup) startAndCheck(node *member.Member, count int) error {
 	}
 	defer client.Close()
 	return checkMarked(client, count)
-}
-
-func findInFiles(dir string, what []byte) (file string, offset int64, err error) {
-	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		content, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		if at := bytes.Index(content, what); at >= 0 {
-			file, offset = path, int64(at)
-		}
-		return nil
-	})
-	if err == nil && file == "" {
-		err = fmt.Errorf("no file under %s holds %q", dir, what)
-	}
-	return file, offset, err
 }

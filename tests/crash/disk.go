@@ -13,8 +13,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"orlop/tests/member"
-	"orlop/tests/member/suite"
+	"orlop/testlib"
+	"orlop/testlib/suite"
 )
 
 const smallDisk = 400 << 20
@@ -22,7 +22,7 @@ const smallDisk = 400 << 20
 // fullDisk fills the disk with a foreign file while the member writes, kills the member there and starts it again, and
 // fills up with the member's own writes what its reserve was.
 func fullDisk(s *setup) error {
-	return s.withSmallDisk("disk", func(disk string, node *member.Member, client *clientv3.Client) error {
+	return s.withSmallDisk("disk", func(disk string, node *testlib.Server, client *clientv3.Client) error {
 		reserve := filepath.Join(disk, "data/member/orlop.reserve")
 		ballast := filepath.Join(disk, "ballast")
 		written, err := s.fillWithBallast(node, client, func() error { return fillBeside(reserve, ballast) })
@@ -46,9 +46,9 @@ func fullDisk(s *setup) error {
 // fullDiskWithoutReserve is quicker than the member, which makes its reserve a second after the start: files of RocksDB break
 // off in the middle, and the next start has no room at all.
 func fullDiskWithoutReserve(s *setup) error {
-	return s.withSmallDisk("disk-at-once", func(disk string, node *member.Member, client *clientv3.Client) error {
+	return s.withSmallDisk("disk-at-once", func(disk string, node *testlib.Server, client *clientv3.Client) error {
 		ballast := filepath.Join(disk, "ballast")
-		written, err := s.fillWithBallast(node, client, func() error { return fillFile(ballast) })
+		written, err := s.fillWithBallast(node, client, func() error { return testlib.FillDisk(ballast) })
 		if err != nil {
 			return fmt.Errorf("disk filled by a foreign file: %w", err)
 		}
@@ -59,11 +59,11 @@ func fullDiskWithoutReserve(s *setup) error {
 		if err := os.RemoveAll(filepath.Join(disk, "data/member/orlop.reserve")); err != nil {
 			return err
 		}
-		if err := fillFile(ballast); err != nil {
+		if err := testlib.FillDisk(ballast); err != nil {
 			return err
 		}
 		err = node.Start()
-		if !errors.Is(err, member.ErrEnded) || node.State().ExitCode() != 1 || !strings.Contains(err.Error(), "no space left on the disk") {
+		if !errors.Is(err, testlib.ErrEnded) || node.State().ExitCode() != 1 || !strings.Contains(err.Error(), "no space left on the disk") {
 			return fmt.Errorf("a start without a byte of space should be refused with a word about it: %v", err)
 		}
 		if err := os.Remove(ballast); err != nil {
@@ -82,7 +82,7 @@ func fillBeside(reserve, ballast string) error {
 		if err := waitForFile(reserve); err != nil {
 			return err
 		}
-		if err := fillFile(ballast); err != nil {
+		if err := testlib.FillDisk(ballast); err != nil {
 			return err
 		}
 		if _, err := os.Stat(reserve); err == nil {
@@ -96,17 +96,14 @@ func fillBeside(reserve, ballast string) error {
 }
 
 func waitForFile(path string) error {
-	for range 600 {
-		if _, err := os.Stat(path); err == nil {
-			return nil
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
-	return fmt.Errorf("%s is not there after a minute", path)
+	return testlib.Until(path, func() error {
+		_, err := os.Stat(path)
+		return err
+	})
 }
 
 // withSmallDisk runs a member whose data directory has a small file system of its own.
-func (s *setup) withSmallDisk(name string, test func(disk string, node *member.Member, client *clientv3.Client) error) error {
+func (s *setup) withSmallDisk(name string, test func(disk string, node *testlib.Server, client *clientv3.Client) error) error {
 	disk := filepath.Join(s.workDir, name)
 	if err := os.Mkdir(disk, 0o700); err != nil {
 		return err
@@ -119,11 +116,7 @@ func (s *setup) withSmallDisk(name string, test func(disk string, node *member.M
 	if err := node.Start(); err != nil {
 		return err
 	}
-	defer func() {
-		if node.IsRunning() {
-			node.Kill()
-		}
-	}()
+	defer node.Kill()
 	client, err := s.newClient()
 	if err != nil {
 		return err
@@ -133,7 +126,7 @@ func (s *setup) withSmallDisk(name string, test func(disk string, node *member.M
 	return test(disk, node, client)
 }
 
-func (s *setup) giveSpaceBack(node *member.Member, client *clientv3.Client, written *diskWriter, ballast string) error {
+func (s *setup) giveSpaceBack(node *testlib.Server, client *clientv3.Client, written *diskWriter, ballast string) error {
 	if err := os.Remove(ballast); err != nil {
 		return err
 	}
@@ -167,7 +160,7 @@ func (d *diskWriter) put(client *clientv3.Client, noise string) error {
 }
 
 // fillWithBallast fills the disk and writes until the member refuses.
-func (s *setup) fillWithBallast(node *member.Member, client *clientv3.Client, fill func() error) (*diskWriter, error) {
+func (s *setup) fillWithBallast(node *testlib.Server, client *clientv3.Client, fill func() error) (*diskWriter, error) {
 	written := &diskWriter{}
 	for range 50 {
 		if err := written.put(client, ""); err != nil {
@@ -181,7 +174,7 @@ func (s *setup) fillWithBallast(node *member.Member, client *clientv3.Client, fi
 }
 
 // writeUntilRefused checks how the member refuses, and that it goes on reading and says little about it.
-func (s *setup) writeUntilRefused(node *member.Member, client *clientv3.Client, written *diskWriter) error {
+func (s *setup) writeUntilRefused(node *testlib.Server, client *clientv3.Client, written *diskWriter) error {
 	noise := s.noise(100 << 10)
 	var refusal error
 	for i := 0; refusal == nil; i++ {
@@ -215,7 +208,7 @@ func (s *setup) writeUntilRefused(node *member.Member, client *clientv3.Client, 
 
 // expectFewLines goes on asking for three seconds; a member that says more than a few words about each refusal, or about each
 // try of its own, would fill another disk with its log.
-func expectFewLines(node *member.Member, client *clientv3.Client, written *diskWriter) error {
+func expectFewLines(node *testlib.Server, client *clientv3.Client, written *diskWriter) error {
 	before := node.LineCount()
 	for range 30 {
 		written.put(client, "") // may succeed: a log segment in the making, given up, is space
@@ -230,33 +223,10 @@ func expectFewLines(node *member.Member, client *clientv3.Client, written *diskW
 	return nil
 }
 
-func fillFile(path string) error {
-	f, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	for _, block := range [][]byte{make([]byte, 1<<20), make([]byte, 4096)} {
-		for err = nil; err == nil; {
-			_, err = f.Write(block)
-		}
-		if !errors.Is(err, syscall.ENOSPC) {
-			return err
-		}
-	}
-	return nil
-}
-
 func expectRecovery(client *clientv3.Client, written *diskWriter) error {
-	var err error
-	for range 60 { // RocksDB tries again by itself every few seconds
-		if err = written.put(client, ""); err == nil {
-			break
-		}
-		time.Sleep(500 * time.Millisecond)
-	}
-	if err != nil {
-		return fmt.Errorf("writes are still refused after 30 s: %w", err)
+	// RocksDB tries again by itself every few seconds.
+	if err := testlib.Until("a write to succeed", func() error { return written.put(client, "") }); err != nil {
+		return err
 	}
 	for range 50 {
 		if err := written.put(client, ""); err != nil {
@@ -293,11 +263,7 @@ func secondProcess(s *setup) error {
 	if err := s.putAndGet("a", "1"); err != nil {
 		return err
 	}
-	clientPort, peerPort, err := member.FreePorts(portFirst, portLast)
-	if err != nil {
-		return err
-	}
-	second := s.newMemberOn(clientPort, peerPort, dataDir)
+	second := s.newMemberOn(testlib.FreePort(), testlib.FreePort(), dataDir)
 	if err := second.Launch(); err != nil {
 		return err
 	}
@@ -308,7 +274,7 @@ func secondProcess(s *setup) error {
 	if second.State().ExitCode() <= 0 {
 		return fmt.Errorf("the second member ended with %v", second.State())
 	}
-	if !strings.Contains(second.LogText(), dataDir) {
+	if !second.Logged(dataDir) {
 		return fmt.Errorf("the refusal does not name %s:\n%s", dataDir, second.LogText())
 	}
 	if err := s.get("a", "1"); err != nil {

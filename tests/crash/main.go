@@ -19,11 +19,9 @@ import (
 	"math/rand/v2"
 	"os"
 
-	"orlop/tests/member"
-	"orlop/tests/member/suite"
+	"orlop/testlib"
+	"orlop/testlib/suite"
 )
-
-const portFirst, portLast = 21050, 21100
 
 type setup struct {
 	program          string
@@ -40,14 +38,12 @@ func main() {
 		os.Exit(1)
 	}
 	s := &setup{
-		program: os.Getenv("ORLOP"),
-		workDir: workDir,
-		long:    suite.Long(),
-		random:  rand.New(rand.NewPCG(suite.Seed(), 0)),
-	}
-	if s.clientPort, s.peer, err = member.FreePorts(portFirst, portLast); err != nil {
-		fmt.Fprintln(os.Stderr, "crash test:", err)
-		os.Exit(1)
+		program:    os.Getenv("ORLOP"),
+		clientPort: testlib.FreePort(),
+		peer:       testlib.FreePort(),
+		workDir:    workDir,
+		long:       suite.Long(),
+		random:     rand.New(rand.NewPCG(suite.Seed(), 0)),
 	}
 	status := suite.Run("crash", s, []suite.Test[*setup]{
 		{Name: "self_check", Run: selfCheck},

@@ -175,3 +175,9 @@ func compareStates(got, want map[string]version) string {
 	}
 	return out.String()
 }
+
+func (m *model) acknowledged() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.acknowledgements
+}

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"orlop/testlib"
 )
 
 // noFailpoints: what people use has neither the points of base/failpoint.h nor their port.
@@ -23,12 +25,7 @@ func noFailpoints(s *setup) error {
 			return fmt.Errorf("%s holds the word %s", s.program, word)
 		}
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
-	address := l.Addr().String()
-	l.Close()
+	address := fmt.Sprintf("127.0.0.1:%d", testlib.FreePort())
 	node := s.newMember(filepath.Join(s.workDir, "release"))
 	node.Environment = []string{"GOFAIL_HTTP=" + address, "GOFAIL_FAILPOINTS=beforeCommit=panic"}
 	if err := node.Start(); err != nil {

@@ -11,7 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"orlop/tests/member"
+	"orlop/testlib"
 )
 
 // Small numbers, so that the log is trimmed and its segments reused within a short run.
@@ -65,7 +65,7 @@ func (s *setup) newWriters(m *model) []*writer {
 	return writers
 }
 
-func (s *setup) killRound(node *member.Member, m *model, writers []*writer) error {
+func (s *setup) killRound(node *testlib.Server, m *model, writers []*writer) error {
 	if s.random.IntN(4) == 0 { // die once while recovering
 		if err := node.Launch(); err != nil {
 			return err
@@ -84,7 +84,12 @@ func (s *setup) killRound(node *member.Member, m *model, writers []*writer) erro
 		client.Close()
 		return err
 	}
-	return s.writeUntilKilled(client, writers, func() {
+	before := m.acknowledged()
+	return s.writeUntilKilled(client, writers, func() error {
+		err := testlib.Until("the first writes of the round", func() error {
+			count := m.acknowledged() - before
+			return testlib.Holds(count >= writerCount, "%d were acknowledged", count)
+		})
 		if s.random.IntN(3) == 0 {
 			s.compactSoon(client, m)
 		}
@@ -94,6 +99,7 @@ func (s *setup) killRound(node *member.Member, m *model, writers []*writer) erro
 		} else {
 			node.Kill()
 		}
+		return err
 	})
 }
 

@@ -7,15 +7,15 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"orlop/tests/member"
+	"orlop/testlib"
 )
 
-func (s *setup) newMember(dataDir string, extra ...string) *member.Member {
+func (s *setup) newMember(dataDir string, extra ...string) *testlib.Server {
 	return s.newMemberOn(s.clientPort, s.peer, dataDir, extra...)
 }
 
-func (s *setup) newMemberOn(clientPort, peerPort int, dataDir string, extra ...string) *member.Member {
-	return member.New(s.program, clientPort, peerPort, dataDir, extra...)
+func (s *setup) newMemberOn(clientPort, peerPort int, dataDir string, extra ...string) *testlib.Server {
+	return testlib.NewMember(s.program, clientPort, peerPort, dataDir, extra...)
 }
 
 func (s *setup) newClient() (*clientv3.Client, error) {

@@ -190,15 +190,15 @@ func (w *writer) askTxn(ctx context.Context, client *clientv3.Client, o *operati
 	return answer.Header.Revision, nil
 }
 
-// writeUntilKilled lets every writer work until `after` has passed and the member is gone.
-func (s *setup) writeUntilKilled(client *clientv3.Client, writers []*writer, end func()) error {
+// writeUntilKilled lets every writer work until `end` has stopped the member.
+func (s *setup) writeUntilKilled(client *clientv3.Client, writers []*writer, end func() error) error {
 	var group sync.WaitGroup
 	wrong := make([]error, len(writers))
 	for i, w := range writers {
 		group.Go(func() { wrong[i] = w.run(client) })
 	}
-	end()
+	err := end()
 	client.Close()
 	group.Wait()
-	return errors.Join(wrong...)
+	return errors.Join(append(wrong, err)...)
 }

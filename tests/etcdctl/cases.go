@@ -520,7 +520,7 @@ var cases = []testCase{
 	{name: "make_mirror", script: someKeys + `
 		&0 make-mirror --prefix=k --dest-prefix=copy $ENDPOINT
 		put k9 later
-		sleep 1s
+		until copy9
 		wait
 		get '' --prefix
 	`},

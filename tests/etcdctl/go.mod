@@ -2,6 +2,6 @@ module etcdctltest
 
 go 1.26
 
-require orlop/tests/member v0.0.0
+require orlop/testlib v0.0.0
 
-replace orlop/tests/member => ../member
+replace orlop/testlib => ../lib/go

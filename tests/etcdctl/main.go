@@ -17,10 +17,9 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
-	"strings"
-	"time"
 
-	"orlop/tests/member"
+	"orlop/testlib"
+	"orlop/testlib/suite"
 )
 
 type setup struct {
@@ -51,12 +50,6 @@ func takeInterrupts() {
 
 func main() {
 	takeInterrupts()
-	var names []string
-	for _, argument := range os.Args[1:] {
-		if !strings.HasPrefix(argument, "--") {
-			names = append(names, argument)
-		}
-	}
 	workDir, err := os.MkdirTemp("", "etcdctl-test-")
 	if err != nil {
 		fatal(err)
@@ -75,17 +68,12 @@ func main() {
 		show:     slices.Contains(os.Args, "--show"),
 	}
 	for _, p := range []*place{&s.place, &s.besides} {
-		if p.clientPort, p.peerPort, err = member.FreePorts(21000, 21050); err != nil {
-			fatal(err)
-		}
+		p.clientPort, p.peerPort = testlib.FreePort(), testlib.FreePort()
 		p.dataDir = filepath.Join(workDir, fmt.Sprint(p.clientPort))
 	}
-	passed, failed := runAll(s, names)
+	status := suite.Run("etcdctl", s, tests())
 	os.RemoveAll(workDir)
-	fmt.Printf("%d passed, %d failed\n", passed, failed)
-	if failed > 0 || passed == 0 {
-		os.Exit(1)
-	}
+	os.Exit(status)
 }
 
 func fatal(err error) {
@@ -93,41 +81,27 @@ func fatal(err error) {
 	os.Exit(1)
 }
 
-func runAll(s *setup, names []string) (passed, failed int) {
-	report := func(name string, run func() error) {
-		if len(names) > 0 && !slices.Contains(names, name) {
-			return
-		}
-		began := time.Now()
-		if err := run(); err != nil {
-			why, details, _ := strings.Cut(err.Error(), "\n")
-			fmt.Println(details)
-			fmt.Printf("FAIL %s: %s -- run alone: ./dev test etcdctl %s\n", name, why, name)
-			failed++
-			return
-		}
-		fmt.Printf("ok %s (%.1fs)\n", name, time.Since(began).Seconds())
-		passed++
-	}
-	report("self_check", func() error { return selfCheck(s) })
+func tests() []suite.Test[*setup] {
+	all := []suite.Test[*setup]{{Name: "self_check", Run: selfCheck}}
 	for _, c := range cases {
-		report(c.name, func() error { return compare(s, c) })
+		all = append(all, suite.Test[*setup]{Name: c.name, Run: func(s *setup) error { return compare(s, c) }})
 	}
-	report(discovery.name, func() error { return compareDiscovery(s) })
-	report("checks", func() error { return checks(s) })
-	report("unseen_password", func() error { return unseenPassword(s) })
-	report("terminals", func() error { return beside(s, terminals) })
-	report("screens", func() error { return beside(s, screens) })
-	report("meanwhile", func() error { return beside(s, meanwhile) })
-	report("own_commands", func() error { return runOwnCommands(s) })
-	report("times", func() error { return beside(s, times) })
-	report("doctor", func() error { return doctorFinds(s) })
-	report("doctor_leaves_the_dead", func() error { return doctorLeavesTheDead(s) })
-	report("kubeadm_host", func() error { return kubeadmHost(s) })
-	report("help_pages", func() error { return helpPages(s) })
-	report("completions", func() error { return beside(s, completions) })
-	report("failed_snapshot", func() error { return failedSnapshot(s) })
-	return passed, failed
+	return append(all, []suite.Test[*setup]{
+		{Name: discovery.name, Run: compareDiscovery},
+		{Name: "checks", Run: checks},
+		{Name: "unseen_password", Run: unseenPassword},
+		{Name: "terminals", Run: beside(terminals)},
+		{Name: "screens", Run: beside(screens)},
+		{Name: "meanwhile", Run: beside(meanwhile)},
+		{Name: "own_commands", Run: runOwnCommands},
+		{Name: "times", Run: beside(times)},
+		{Name: "doctor", Run: doctorFinds},
+		{Name: "doctor_leaves_the_dead", Run: doctorLeavesTheDead},
+		{Name: "kubeadm_host", Run: kubeadmHost},
+		{Name: "help_pages", Run: helpPages},
+		{Name: "completions", Run: beside(completions)},
+		{Name: "failed_snapshot", Run: failedSnapshot},
+	}...)
 }
 
 // compare runs one script on both servers and says what differs, and between the tools, too.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,10 +13,12 @@ import (
 	"strings"
 	"syscall"
 	"unsafe"
+
+	"orlop/testlib"
 )
 
 // The tools ask the name server of /etc/resolv.conf, and no flag names another one. So --discovery-srv is compared in a network of
-// its own, where this program is the name server. The port of the server under test is in the domain, p21000.test, and nowhere else.
+// its own, where this program is the name server. The port of the server under test is in the domain, p29000.test, and nowhere else.
 
 const ownNetwork = "--own-network"
 
@@ -33,7 +34,7 @@ func compareDiscovery(s *setup) error {
 	if slices.Contains(os.Args, ownNetwork) {
 		return compare(s, discovery)
 	}
-	again := exec.Command("/proc/self/exe", ownNetwork, discovery.name)
+	again := testlib.Command("/proc/self/exe", ownNetwork, discovery.name)
 	again.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWNS,
 		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},

@@ -1,13 +1,7 @@
 package main
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"orlop/testlib"
 )
 
 const pod = "azhzAAoJCgJ2MRIDUG9kEmYKWgoFd2ViLTESABoHZGVmYXVsdCIAKggwYjVjLXVpZDIAOANCCAjA3ffLBhAAWgoKA2FwcBIDd2Vi" +
@@ -51,7 +47,7 @@ var ownCommands = []struct{ line, want string }{
 	{"put app/x 1", "OK"},
 	{"put other 1", "OK"},
 	{"put app/y 1", "OK"},
-	{"sleep 2s", ""},
+	{`await (?s)"changes":2}.*"prefix":"",[^}]*"changes":1}`, ""},
 	{"wait", ""},
 	{"get app/a --write-out=jsonl", `{"key":"app/a","value":"2","create_revision":2,"mod_revision":4,"version":2}`},
 	{"get app/a --write-out=jsonl --keys-only", `{"key":"app/a","create_revision":2,"mod_revision":4,"version":2}`},
@@ -116,7 +112,7 @@ func runOwnCommands(s *setup) error {
 		switch {
 		case c.line[0] == '&': // its output is there when it is waited for
 			background = append(background, c.want)
-		case strings.HasPrefix(c.line, "sleep"):
+		case strings.HasPrefix(c.line, "await"):
 		case c.line == "wait":
 			want = append(want, background...)
 			background = nil
@@ -175,16 +171,11 @@ func checks(s *setup) error {
 
 // writeCertificate makes one that ends after nine days.
 func writeCertificate(path string) error {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	a, err := testlib.NewAuthorityUntil("expiring", time.Now().Add((9*24+12)*time.Hour))
 	if err != nil {
 		return err
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add((9*24 + 12) * time.Hour)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600)
+	return a.Write(path)
 }
 
 // doctorFinds wants one thing that is wrong named, with what to do, and nothing wrong where there is nothing.
@@ -225,7 +216,7 @@ func doctorFinds(s *setup) error {
 // some hundreds.
 func doctorLeavesTheDead(s *setup) error {
 	const enough = 100
-	out, _ := exec.Command(s.orlopctl, "doctor", "--endpoints=127.0.0.1:1,unix:///no/such/socket", "--command-timeout=1m", "--debug").CombinedOutput()
+	out, _ := testlib.Command(s.orlopctl, "doctor", "--endpoints=127.0.0.1:1,unix:///no/such/socket", "--command-timeout=1m", "--debug").CombinedOutput()
 	if tries := strings.Count(string(out), "the connection to the endpoint was lost"); tries == 0 || tries > enough {
 		return fmt.Errorf("it tries %d times: %s", tries, out)
 	}
@@ -239,7 +230,7 @@ func doctorLeavesTheDead(s *setup) error {
 func kubeadmHost(s *setup) error {
 	const script = `mount -t tmpfs none /etc && mkdir -p /etc/kubernetes/pki/etcd && cd /etc/kubernetes/pki/etcd &&
 		touch ca.crt server.crt healthcheck-client.crt healthcheck-client.key && "$0" get a --command-timeout=100ms; "$0" get a --endpoints=127.0.0.1:1 --command-timeout=100ms`
-	command := exec.Command("unshare", "--map-root-user", "--mount", "--net", "sh", "-c", script, s.orlopctl)
+	command := testlib.Command("unshare", "--map-root-user", "--mount", "--net", "sh", "-c", script, s.orlopctl)
 	command.Env = []string{"PATH=" + os.Getenv("PATH"), "LD_LIBRARY_PATH=" + os.Getenv("LD_LIBRARY_PATH")}
 	out, _ := command.CombinedOutput()
 	if strings.Contains(string(out), "unshare") || strings.Contains(string(out), "mount:") {
@@ -261,7 +252,7 @@ const (
 func helpPages(s *setup) error {
 	names := [][]string{{}}
 	for i := 0; i < len(names); i++ {
-		out, err := exec.Command(s.orlopctl, append(names[i], "--help")...).Output()
+		out, err := testlib.Command(s.orlopctl, append(names[i], "--help")...).Output()
 		if err != nil {
 			return fmt.Errorf("%v --help: %w", names[i], err)
 		}
@@ -297,7 +288,7 @@ var shells = []struct{ name, script string }{
 
 // complete returns what a shell offers, as it came and as sorted words.
 func (s *setup) complete(shell, script, line string) ([]byte, []string, error) {
-	command := exec.Command(shell, "-c", script)
+	command := testlib.Command(shell, "-c", script)
 	command.Env = append(os.Environ(), "TOOL="+s.orlopctl, "LINE=orlopctl "+line, "PATH="+filepath.Dir(s.orlopctl)+":"+os.Getenv("PATH"),
 		fmt.Sprintf("ETCDCTL_ENDPOINTS=127.0.0.1:%d", s.besides.clientPort))
 	out, err := command.CombinedOutput()
@@ -308,7 +299,7 @@ func (s *setup) complete(shell, script, line string) ([]byte, []string, error) {
 
 // completions lets each shell that is installed complete some lines. A key that means something to a shell is never offered.
 func completions(s *setup) error {
-	load := exec.Command(s.orlopctl, "load", fmt.Sprintf("--endpoints=127.0.0.1:%d", s.besides.clientPort))
+	load := testlib.Command(s.orlopctl, "load", fmt.Sprintf("--endpoints=127.0.0.1:%d", s.besides.clientPort))
 	load.Stdin = strings.NewReader(`{"key":"app/1","value":""}
 		{"key":"app/2/x","value":""}
 		{"key":"apple","value":""}
@@ -333,9 +324,12 @@ func completions(s *setup) error {
 			want := strings.Fields(c.want)
 			slices.Sort(want)
 			out, offered, err := s.complete(shell.name, shell.script, c.line)
-			// Keys are waited for one second, which may be too short here and then.
-			for again := 0; again < 20 && err == nil && !slices.Equal(offered, want); again++ {
-				out, offered, err = s.complete(shell.name, shell.script, c.line)
+			// The tool gives up on keys after one second and offers none, which a busy machine may cause.
+			if strings.HasPrefix(c.want, "app") && err == nil && len(offered) == 0 {
+				testlib.Eventually(func() bool {
+					out, offered, err = s.complete(shell.name, shell.script, c.line)
+					return err != nil || len(offered) > 0
+				})
 			}
 			if err != nil || !slices.Equal(offered, want) {
 				return fmt.Errorf("%s completes %q with %q (%v), not with %q", shell.name, c.line, out, err, c.want)
@@ -351,7 +345,7 @@ func failedSnapshot(s *setup) error {
 	if err := os.WriteFile(file, []byte("yesterday's"), 0o600); err != nil {
 		return err
 	}
-	out, err := exec.Command(s.orlopctl, "snapshot", "save", file, "--endpoints=127.0.0.1:1", "--dial-timeout=100ms").CombinedOutput()
+	out, err := testlib.Command(s.orlopctl, "snapshot", "save", file, "--endpoints=127.0.0.1:1", "--dial-timeout=100ms").CombinedOutput()
 	if err == nil {
 		return fmt.Errorf("a snapshot of nobody was saved: %s", out)
 	}

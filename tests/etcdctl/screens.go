@@ -3,10 +3,11 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"orlop/testlib"
 )
 
 var colours = regexp.MustCompile("\x1b\\[\\d*m")
@@ -18,7 +19,7 @@ func screens(s *setup) error {
 		"moves": "\u009b2J", "pictures": strings.Repeat("🚀", 200), "short": "漢字", "text": strings.Repeat("x", 300)}
 	endpoint := fmt.Sprintf("--endpoints=127.0.0.1:%d", s.besides.clientPort)
 	for key, value := range values {
-		if said, err := exec.Command(s.orlopctl, endpoint, "put", "wide/"+key, value).CombinedOutput(); err != nil {
+		if said, err := testlib.Command(s.orlopctl, endpoint, "put", "wide/"+key, value).CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, said)
 		}
 	}
@@ -53,7 +54,7 @@ func screens(s *setup) error {
 	if _, err := talk(s, []string{"LC_ALL=C"}, foreign); err != nil {
 		return err
 	}
-	piped := exec.Command(s.orlopctl, endpoint, "get", "wide/text")
+	piped := testlib.Command(s.orlopctl, endpoint, "get", "wide/text")
 	piped.Env = append(os.Environ(), "TERM=xterm", "PAGER=true")
 	if out, err := piped.Output(); err != nil || string(out) != "wide/text\n"+values["text"]+"\n" {
 		return fmt.Errorf("a pipe gets %q, %v", out, err)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
@@ -13,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,7 +20,7 @@ import (
 	"syscall"
 	"time"
 
-	"orlop/tests/member"
+	"orlop/testlib"
 )
 
 // A script is lines of etcdctl arguments, with shell-like quotes:
@@ -31,7 +31,9 @@ import (
 //	ETCDCTL_USER=me get a sets variables of its environment
 //	&3 watch a            starts it; it is interrupted when it has printed three lines (&0: at the next wait)
 //	wait                  until everything started with & has ended
-//	sleep 1s, restart     time passes; the server is killed with -9 and started again
+//	await PATTERN         until the newest command started with & has printed a match
+//	until KEY             until the key exists
+//	restart               the server is killed with -9 and started again
 //	fill                  puts 256 KiB values until the server refuses one
 //	# a comment
 //
@@ -44,11 +46,6 @@ type step struct {
 	exitCode int
 }
 
-const (
-	commandTimeout    = 45 * time.Second
-	backgroundTimeout = 60 * time.Second
-)
-
 var writeOuts = []string{"simple", "fields", "json", "table", "protobuf"}
 
 type script struct {
@@ -56,7 +53,7 @@ type script struct {
 	tool       string
 	place      place
 	started    time.Time
-	server     *member.Member
+	server     *testlib.Server
 	ids        map[byte][]uint64 // made up by the server: L for leases, M for members
 	background []*backgroundCommand
 	steps      []step
@@ -77,7 +74,7 @@ func (s *setup) runScript(program, tool string, at *place, serverFlags []string,
 	for i := range serverFlags {
 		serverFlags[i] = strings.ReplaceAll(serverFlags[i], "$KEY", keyFile)
 	}
-	r.server = member.New(program, at.clientPort, at.peerPort, at.dataDir, serverFlags...)
+	r.server = testlib.NewMember(program, at.clientPort, at.peerPort, at.dataDir, serverFlags...)
 	if err := r.server.Start(); err != nil {
 		return nil, err
 	}
@@ -100,15 +97,16 @@ func (s *setup) runScript(program, tool string, at *place, serverFlags []string,
 // awaitVersion waits until the server has noted its version in its data, which etcd does some time after it began to serve:
 // until then it tells none, or an old one.
 func (r *script) awaitVersion() error {
-	for range 600 {
-		out, err := exec.Command(r.setup.etcdctl, "endpoint", "status", "--write-out=json",
-			fmt.Sprintf("--endpoints=127.0.0.1:%d", r.place.clientPort)).Output()
-		if err == nil && strings.Contains(string(out), `"storageVersion":"3.7.0"`) {
-			return nil
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
-	return errors.New("the server does not come to its version")
+	return r.untilSaid(`"storageVersion":"3.7.0"`, "endpoint", "status", "--write-out=json")
+}
+
+// untilSaid repeats a command of etcdctl, outside the comparison, until it prints the text.
+func (r *script) untilSaid(text string, arguments ...string) error {
+	arguments = append(arguments, fmt.Sprintf("--endpoints=127.0.0.1:%d", r.place.clientPort))
+	return testlib.Until(fmt.Sprintf("etcdctl %q to print %q", arguments, text), func() error {
+		out, err := testlib.Command(r.setup.etcdctl, arguments...).Output()
+		return testlib.Holds(err == nil && strings.Contains(string(out), text), "it prints %q (%v)", out, err)
+	})
 }
 
 var tokenKey = []byte("what the server and the maker of tokens know")
@@ -148,10 +146,10 @@ func (r *script) line(line, stdin string) error {
 	switch word, rest, _ := strings.Cut(line, " "); {
 	case word == "wait":
 		return r.wait()
-	case word == "sleep":
-		duration, err := time.ParseDuration(rest)
-		time.Sleep(duration)
-		return err
+	case word == "await":
+		return r.background[len(r.background)-1].await(regexp.MustCompile(rest))
+	case word == "until":
+		return r.untilSaid(rest+"\n", "get", rest, "--keys-only")
 	case word == "restart":
 		r.server.Kill()
 		return r.server.Start()
@@ -189,10 +187,7 @@ func (r *script) start(arguments []string) *exec.Cmd {
 	for len(arguments) > 0 && strings.HasPrefix(arguments[0], "ETCDCTL_") {
 		variables, arguments = append(variables, arguments[0]), arguments[1:]
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
-	cmd := exec.CommandContext(ctx, r.tool, arguments...)
-	cmd.WaitDelay = time.Second
-	context.AfterFunc(ctx, cancel)
+	cmd := testlib.Command(r.tool, arguments...)
 	endpoint := fmt.Sprintf("127.0.0.1:%d", r.place.clientPort)
 	if slices.Contains(os.Args, ownNetwork) {
 		endpoint = "127.0.0.1:1" // only names lead to the server
@@ -211,11 +206,7 @@ func (r *script) command(line, stdin string) error {
 	var stdout, stderr bytes.Buffer
 	cmd := r.process(line)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &stdout, &stderr
-	began := time.Now()
 	cmd.Run()
-	if time.Since(began) >= commandTimeout {
-		return fmt.Errorf("not done after %v", commandTimeout)
-	}
 	r.finish(line, stdout.String(), stderr.String(), cmd.ProcessState)
 	return nil
 }
@@ -279,7 +270,6 @@ func (r *script) startBackground(line, stdin string, count int) error {
 	if err != nil {
 		return err
 	}
-	b.cmd.Cancel = func() error { return b.cmd.Process.Kill() }
 	before := r.watchers()
 	if err := b.cmd.Start(); err != nil {
 		return err
@@ -292,20 +282,25 @@ func (r *script) startBackground(line, stdin string, count int) error {
 		return nil
 	}
 	// It must stand before what it is to see.
-	if strings.Contains(line, "watch") || strings.Contains(line, "make-mirror") {
-		err = r.awaitWatchers(func(count int) bool { return count > before })
+	if strings.Contains(line, "watch") || strings.Contains(line, "make-mirror") || strings.HasPrefix(line, "top ") {
+		return r.awaitWatchers(func(count int) bool { return count > before })
 	}
-	time.Sleep(1500 * time.Millisecond) // an interactive one may have more to say; of others nothing tells
-	return err
+	return b.await(regexp.MustCompile(`\n`))
+}
+
+func (b *backgroundCommand) await(pattern *regexp.Regexp) error {
+	return testlib.Until(fmt.Sprintf("`%s` to print %q", b.line, pattern), func() error {
+		b.out.mu.Lock()
+		defer b.out.mu.Unlock()
+		return testlib.Holds(pattern.Match(b.out.text.Bytes()), "it has printed %q", b.out.text.String())
+	})
 }
 
 func (r *script) awaitWatchers(wanted func(count int) bool) error {
-	for end := time.Now().Add(backgroundTimeout); !wanted(r.watchers()); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			return fmt.Errorf("the server still has %d watchers after %v", r.watchers(), backgroundTimeout)
-		}
-	}
-	return nil
+	return testlib.Until("the number of watchers to change", func() error {
+		count := r.watchers()
+		return testlib.Holds(wanted(count), "the server has %d", count)
+	})
 }
 
 // watchers is how many the server has; -1 where that cannot be asked.
@@ -334,8 +329,8 @@ func (r *script) wait() error {
 			time.Sleep(200 * time.Millisecond) // one line too many is a difference as well
 			b.cmd.Process.Signal(syscall.SIGINT)
 		case <-ended:
-		case <-time.After(backgroundTimeout): // the missing lines show in the comparison
-			fmt.Printf("  `%s` did not print %d lines within %v\n", b.line, b.out.want, backgroundTimeout)
+		case <-time.After(testlib.Patience): // the missing lines show in the comparison
+			fmt.Printf("  `%s` did not print %d lines within %v\n", b.line, b.out.want, testlib.Patience)
 			b.cmd.Process.Signal(syscall.SIGINT)
 		}
 		select {

@@ -2,8 +2,9 @@ package main
 
 import (
 	"fmt"
-	"os/exec"
 	"strings"
+
+	"orlop/testlib"
 )
 
 // diff describes every step in which two runs of one script differ.
@@ -88,6 +89,6 @@ func withoutCommands(steps []step) []step {
 
 // isEtcd tells whether a program is etcd: only that names a Go version.
 func isEtcd(program string) bool {
-	version, err := exec.Command(program, "--version").Output()
+	version, err := testlib.Command(program, "--version").Output()
 	return err == nil && strings.Contains(string(version), "Go Version:")
 }

@@ -4,13 +4,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"strings"
 	"syscall"
-	"time"
 	"unsafe"
 
-	"orlop/tests/member"
+	"orlop/testlib"
 )
 
 // openTerminal returns both ends of a new one: ours, and the program's.
@@ -42,15 +40,13 @@ func unseenPassword(s *setup) error {
 		if err != nil {
 			return err
 		}
-		cmd := exec.Command(s.orlopctl, "--endpoints=127.0.0.1:1", "--command-timeout=200ms", "--user=me", "get", "a")
+		cmd := testlib.Command(s.orlopctl, "--endpoints=127.0.0.1:1", "--command-timeout=200ms", "--user=me", "get", "a")
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs, theirs, theirs
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 		if err := cmd.Start(); err != nil {
 			return err
 		}
-		for end := time.Now().Add(10 * time.Second); echoes(theirs) && time.Now().Before(end); {
-			time.Sleep(5 * time.Millisecond)
-		}
+		testlib.Eventually(func() bool { return !echoes(theirs) })
 		io.WriteString(ours, typed)
 		cmd.Wait()
 		shows := echoes(theirs)
@@ -86,7 +82,7 @@ func talkAt(s *setup, columns int, environment []string, exchanges []exchange, a
 	defer ours.Close()
 	size := [4]uint16{24, uint16(columns)}
 	syscall.Syscall(syscall.SYS_IOCTL, ours.Fd(), syscall.TIOCSWINSZ, uintptr(unsafe.Pointer(&size)))
-	cmd := exec.Command(s.orlopctl, arguments...)
+	cmd := testlib.Command(s.orlopctl, arguments...)
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "TERM=xterm", "HOME=" + s.besides.dataDir,
 		fmt.Sprintf("ORLOPCTL_ENDPOINTS=127.0.0.1:%d", s.besides.clientPort), "ORLOPCTL_COMMAND_TIMEOUT=20s", "ORLOPCTL_DIAL_TIMEOUT=10s"}, environment...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs, theirs, theirs
@@ -95,8 +91,6 @@ func talkAt(s *setup, columns int, environment []string, exchanges []exchange, a
 		return "", err
 	}
 	theirs.Close()
-	patience := time.AfterFunc(commandTimeout, func() { cmd.Process.Kill() })
-	defer patience.Stop()
 	var shown []byte
 	seen, piece := 0, make([]byte, 4096)
 	for {
@@ -121,23 +115,25 @@ func talkAt(s *setup, columns int, environment []string, exchanges []exchange, a
 	return strings.ReplaceAll(string(shown), "\r\n", "\n"), nil
 }
 
-// beside runs something while a server with no keys runs in the place of orlopctl's.
-func beside(s *setup, run func(*setup) error) error {
-	server := member.New(s.orlop, s.besides.clientPort, s.besides.peerPort, s.besides.dataDir)
-	if err := os.RemoveAll(s.besides.dataDir); err != nil {
-		return err
+// beside makes a test that runs while a server with no keys runs in the place of orlopctl's.
+func beside(run func(*setup) error) func(*setup) error {
+	return func(s *setup) error {
+		server := testlib.NewMember(s.orlop, s.besides.clientPort, s.besides.peerPort, s.besides.dataDir)
+		if err := os.RemoveAll(s.besides.dataDir); err != nil {
+			return err
+		}
+		if err := server.Start(); err != nil {
+			return err
+		}
+		defer server.Kill()
+		return run(s)
 	}
-	if err := server.Start(); err != nil {
-		return err
-	}
-	defer server.Kill()
-	return run(s)
 }
 
 // meanwhile lets somebody else write while a restore waits for its answer, and while a value is being edited. Neither is lost.
 func meanwhile(s *setup) error {
 	run := func(line string, environment ...string) string {
-		command := exec.Command(s.orlopctl, strings.Fields(line)...)
+		command := testlib.Command(s.orlopctl, strings.Fields(line)...)
 		command.Env = append(os.Environ(), fmt.Sprintf("ETCDCTL_ENDPOINTS=127.0.0.1:%d", s.besides.clientPort), "ETCDCTL_DIAL_TIMEOUT=10s")
 		command.Env = append(command.Env, environment...)
 		out, _ := command.CombinedOutput()

@@ -2,19 +2,20 @@ package main
 
 import (
 	"fmt"
-	"os/exec"
 	"strconv"
 	"strings"
 	"time"
+
+	"orlop/testlib"
 )
 
 // times counts up in a key and notes the time before each write. The state of that time must be without the write: when it is asked for at
 // once, and when the member has noted a revision in the same second.
 func times(s *setup) error {
-	const untilNoted = 6 * time.Second
+	const writes, pace = 200, 20 * time.Millisecond // so that they span several seconds
 	run := func(arguments ...string) (string, error) {
 		arguments = append(arguments, fmt.Sprintf("--endpoints=127.0.0.1:%d", s.besides.clientPort), "--dial-timeout=10s", "--command-timeout=20s")
-		out, err := exec.Command(s.orlopctl, arguments...).CombinedOutput()
+		out, err := testlib.Command(s.orlopctl, arguments...).CombinedOutput()
 		if err != nil {
 			err = fmt.Errorf("%q: %s", arguments, out)
 		}
@@ -28,8 +29,8 @@ func times(s *setup) error {
 		}
 		return err
 	}
-	for began := time.Now(); time.Since(began) < untilNoted; time.Sleep(20 * time.Millisecond) {
-		count := len(before)
+	for count := range writes {
+		time.Sleep(pace)
 		before = append(before, fmt.Sprintf("@%d", time.Now().UnixMilli()))
 		if _, err := run("put", "count", strconv.Itoa(count)); err != nil {
 			return err

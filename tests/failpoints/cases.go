@@ -8,6 +8,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"orlop/testlib"
 )
 
 // point is one failpoint: where it can be reached, and what has to happen for it.
@@ -260,7 +262,7 @@ func (f *fleet) endure(n *node, d deed) error {
 		if !n.process.EndsWithin(reachLimit) {
 			return fmt.Errorf("%s goes on although its disk fails; its log ends:\n%s", n.name, n.process.LogText())
 		}
-		if code := n.process.State().ExitCode(); code != 1 || !strings.Contains(n.process.LogText(), `"fatal"`) {
+		if code := n.process.State().ExitCode(); code != 1 || !n.process.Logged(`"fatal"`) {
 			return fmt.Errorf("%s ended with %v and without a fatal line:\n%s", n.name, n.process.State(), n.process.LogText())
 		}
 		return nil
@@ -268,7 +270,7 @@ func (f *fleet) endure(n *node, d deed) error {
 	if err := n.reached(d.point.name, 1); err != nil {
 		return err
 	}
-	time.Sleep(200 * time.Millisecond)
+	time.Sleep(200 * time.Millisecond) // the duration of the fault
 	return n.clear(d.point.name)
 }
 
@@ -293,12 +295,11 @@ func (f *fleet) endureNoSpace(n *node, d deed) error {
 // whole ends the load, after everybody is there again, and compares.
 func (f *fleet) whole(n *node, l *load, err error) error {
 	if err == nil {
-		time.Sleep(50 * time.Millisecond)
 		err = f.start()
 	}
 	if err == nil {
 		before := f.count()
-		err = patiently(recoveryLimit, func(context.Context) error {
+		err = testlib.Until("writes to succeed again", func() error {
 			if f.count() < before+20 {
 				return fmt.Errorf("%d writes were acknowledged after the recovery\n%s", f.count()-before, n.process.LogText())
 			}
@@ -333,7 +334,7 @@ func (f *fleet) changeMembers(l *load) {
 				}
 			}
 			if !there && !stopped {
-				client.MemberAddAsLearner(ctx, []string{fmt.Sprintf("http://127.0.0.1:%d", portLast-1)})
+				client.MemberAddAsLearner(ctx, []string{fmt.Sprintf("http://127.0.0.1:%d", f.s.unused)})
 			}
 		}
 		cancel()
@@ -462,12 +463,10 @@ func (f *fleet) onceReceiving(n *node, d deed) error {
 		return err
 	}
 	written := 0
-	for end := time.Now().Add(5 * reachLimit); written < 40 && time.Now().Before(end); { // a busy disk may be late with one
-		written += f.writeMuch(l, 40-written)
-	}
-	if written < 40 {
-		err = fmt.Errorf("of 40 MiB only %d were acknowledged while %s was away", written, n.name)
-	}
+	err = testlib.UntilWithin(5*reachLimit, "40 MiB to be written while "+n.name+" is away", func() error {
+		written += f.writeMuch(l, 40-written) // a busy disk may be late with one
+		return testlib.Holds(written >= 40, "%d were acknowledged", written)
+	})
 	if err == nil {
 		n.break_(d.point.name + "=" + d.term)
 		err = n.process.Launch()

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -17,12 +16,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"orlop/tests/member"
+	"orlop/testlib"
 )
 
 const (
-	reachLimit    = 60 * time.Second // for a point to be reached
-	recoveryLimit = 60 * time.Second
+	reachLimit    = testlib.Patience // for a point to be reached
+	recoveryLimit = testlib.Patience
 )
 
 // fleet is one member or three, with one data directory each over all cases: damage by one case would show in any later one.
@@ -39,7 +38,7 @@ type fleet struct {
 type node struct {
 	name    string
 	ports   ports
-	process *member.Member
+	process *testlib.Server
 }
 
 // The log is trimmed within a short run, and what the others keep for a follower is soon not enough.
@@ -66,7 +65,7 @@ func (s *setup) newFleet(size int) (*fleet, error) {
 
 func (s *setup) newNode(name string, p ports, dir, initial string, extra ...string) *node {
 	client, peer := fmt.Sprintf("http://127.0.0.1:%d", p.client), fmt.Sprintf("http://127.0.0.1:%d", p.peer)
-	n := &node{name: name, ports: p, process: member.NewWithFlags(s.program, append(append([]string{
+	n := &node{name: name, ports: p, process: testlib.NewServer(s.program, append(append([]string{
 		"--name=" + name, "--data-dir=" + filepath.Join(dir, name),
 		"--listen-client-urls=" + client, "--advertise-client-urls=" + client,
 		"--listen-peer-urls=" + peer, "--initial-advertise-peer-urls=" + peer,
@@ -86,9 +85,7 @@ func (n *node) break_(points string) {
 
 func (f *fleet) close() {
 	for _, n := range f.members {
-		if n.process.Started() && n.process.IsRunning() {
-			n.process.Kill()
-		}
+		n.process.Kill()
 	}
 	os.RemoveAll(f.dir)
 }
@@ -97,7 +94,7 @@ func (f *fleet) close() {
 func (f *fleet) start() error {
 	var launched []*node
 	for _, n := range f.members {
-		if n.process.Started() && n.process.IsRunning() {
+		if n.process.IsRunning() {
 			continue
 		}
 		if err := n.process.Launch(); err != nil {
@@ -138,7 +135,7 @@ func (f *fleet) with(use func(client *clientv3.Client) error, nodes ...*node) er
 func (f *fleet) settled() error {
 	for _, n := range f.members {
 		err := f.with(func(client *clientv3.Client) error {
-			return patiently(recoveryLimit, func(ctx context.Context) error {
+			return patiently(func(ctx context.Context) error {
 				_, err := client.Get(ctx, "x")
 				return err
 			})
@@ -173,7 +170,7 @@ func (f *fleet) hash(nodes []*node) (sum, error) {
 	for i, n := range nodes {
 		var got sum
 		err := f.with(func(client *clientv3.Client) error {
-			return patiently(recoveryLimit, func(ctx context.Context) error {
+			return patiently(func(ctx context.Context) error {
 				answer, err := client.HashKV(ctx, fmt.Sprintf("127.0.0.1:%d", n.ports.client), f.history.verified())
 				if err == nil {
 					got = sum{answer.Hash, answer.CompactRevision}
@@ -195,9 +192,8 @@ func (f *fleet) hash(nodes []*node) (sum, error) {
 }
 
 func (f *fleet) leader() (*node, error) {
-	deadline := time.Now().Add(recoveryLimit)
-	for time.Now().Before(deadline) {
-		var found *node
+	var found *node
+	err := testlib.Until("a leader", func() error {
 		var term uint64
 		for _, n := range f.members {
 			f.with(func(client *clientv3.Client) error {
@@ -210,12 +206,9 @@ func (f *fleet) leader() (*node, error) {
 				return err
 			}, n)
 		}
-		if found != nil {
-			return found, nil
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	return nil, errors.New("no leader")
+		return testlib.Holds(found != nil, "no member says that it leads")
+	})
+	return found, err
 }
 
 // replayed founds a store of its own from what was compared, and wants the members' hash from it: revisions, versions and what
@@ -224,7 +217,7 @@ func (f *fleet) replayed() error {
 	h := f.history
 	compacted := max(h.compacted, h.verified()*3/4)
 	err := f.with(func(client *clientv3.Client) error {
-		return patiently(recoveryLimit, func(ctx context.Context) error {
+		return patiently(func(ctx context.Context) error {
 			_, err := client.Compact(ctx, compacted, clientv3.WithCompactPhysical())
 			return err
 		})
@@ -266,17 +259,16 @@ func (f *fleet) replayed() error {
 }
 
 // patiently repeats what is refused until things have settled.
-func patiently(limit time.Duration, ask func(ctx context.Context) error) error {
-	deadline := time.Now().Add(limit)
-	for {
+func patiently(ask func(ctx context.Context) error) error {
+	return testlib.Until("a request to succeed", func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
 		err := ask(ctx)
-		cancel()
-		if err == nil || time.Now().After(deadline) || strings.Contains(err.Error(), "has been compacted") {
-			return err
+		if err != nil && strings.Contains(err.Error(), "has been compacted") {
+			return testlib.Permanent(err)
 		}
-		time.Sleep(50 * time.Millisecond)
-	}
+		return err
+	})
 }
 
 // ------------------------------------------------------------------------------------------------ points
@@ -329,18 +321,17 @@ func (n *node) hits(point string) (int, error) {
 
 // reached waits until the point's term has taken effect so many times.
 func (n *node) reached(point string, count int) error {
-	deadline := time.Now().Add(reachLimit)
-	for {
+	err := testlib.Until(fmt.Sprintf("%s to be reached %d times", point, count), func() error {
 		hits, err := n.hits(point) // refused while the process is starting
-		if err == nil && hits >= count {
-			return nil
+		if err != nil && !n.process.IsRunning() {
+			return testlib.Permanent(fmt.Errorf("%s ended before %s was reached %d times", n.name, point, count))
 		}
-		if time.Now().After(deadline) || !n.process.IsRunning() {
-			return fmt.Errorf("%s was reached %d times, should be %d times in %v (%v); the log of %s ends:\n%s",
-				point, hits, count, reachLimit, err, n.name, n.process.LogText())
-		}
-		time.Sleep(10 * time.Millisecond)
+		return testlib.Holds(err == nil && hits >= count, "it was reached %d times (%v)", hits, err)
+	})
+	if err != nil {
+		return fmt.Errorf("%w; the log of %s ends:\n%s", err, n.name, n.process.LogText())
 	}
+	return nil
 }
 
 // panicked waits for the process to end at the point.
@@ -348,8 +339,7 @@ func (n *node) panicked(point string) error {
 	if !n.process.EndsWithin(reachLimit) {
 		return fmt.Errorf("%s did not end within %v although %s should panic; its log ends:\n%s", n.name, reachLimit, point, n.process.LogText())
 	}
-	status := n.process.State().Sys().(syscall.WaitStatus)
-	if !status.Signaled() || status.Signal() != syscall.SIGKILL || !strings.Contains(n.process.LogText(), "failpoint panic: "+point) {
+	if !n.process.EndedBy(syscall.SIGKILL) || !n.process.Logged("failpoint panic: "+point) {
 		return fmt.Errorf("%s ended with %v instead of by %s:\n%s", n.name, n.process.State(), point, n.process.LogText())
 	}
 	return nil

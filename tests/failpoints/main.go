@@ -14,11 +14,9 @@ import (
 	"math/rand/v2"
 	"os"
 
-	"orlop/tests/member"
-	"orlop/tests/member/suite"
+	"orlop/testlib"
+	"orlop/testlib/suite"
 )
-
-const portFirst, portLast = 28000, 28500
 
 type ports struct{ client, peer, control int }
 
@@ -26,6 +24,7 @@ type setup struct {
 	program string
 	workDir string
 	ports   []ports
+	unused  int // a port on which nobody listens
 	long    bool
 	point   string // the only one wanted, or ""
 	random  *rand.Rand
@@ -50,22 +49,13 @@ func main() {
 func newSetup() (*setup, error) {
 	s := &setup{
 		program: os.Getenv("ORLOP"),
+		unused:  testlib.FreePort(),
 		long:    suite.Long(),
 		point:   os.Getenv("POINT"),
 		random:  rand.New(rand.NewPCG(suite.Seed(), 0)),
 	}
-	next := portFirst
 	for range 4 { // three members, and one that repeats what they wrote
-		client, peer, err := member.FreePorts(next, portLast)
-		if err != nil {
-			return nil, err
-		}
-		control, _, err := member.FreePorts(peer+1, portLast)
-		if err != nil {
-			return nil, err
-		}
-		s.ports = append(s.ports, ports{client, peer, control})
-		next = control + 2
+		s.ports = append(s.ports, ports{testlib.FreePort(), testlib.FreePort(), testlib.FreePort()})
 	}
 	var err error
 	s.workDir, err = os.MkdirTemp("", "failpoint-test-")

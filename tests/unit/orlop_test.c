@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "client/orlop_private.h"
 #include "proto/wire.h"
+#include "tests/lib/c/until.h"
 #include "tests/unit/leak_check.h"
 #include "tests/unit/net_fixture.h"
 #include "tests/unit/transport_rig.h"
@@ -720,7 +721,7 @@ Test(orlop, the_end_of_a_lease_is_told_in_time)
     orlop_reply_free(now(s));
     await(c, &f, 1);
     cr_expect_leq(f.calls[1].o.timeout_ms, 2000 - 2000 / 3);
-    usleep(1500 * 1000);
+    let_pass_ms(1500);
     hang_up(c, &f.calls[1], ORLOP_DEADLINE_EXCEEDED, "context deadline exceeded", false);
     orlop_client_step(c);
     orlop_client_step(c);
@@ -771,7 +772,7 @@ Test(orlop, a_session_that_nobody_renews_ends_in_time)
     orlop_reply_free(now(s));
     await(c, &f, 1);
     cr_expect_leq(f.calls[1].o.timeout_ms, 2000 - 2000 / 3);
-    usleep(1500 * 1000);
+    let_pass_ms(1500);
     hang_up(c, &f.calls[1], ORLOP_DEADLINE_EXCEEDED, "context deadline exceeded", false);
     orlop_client_step(c);
     orlop_client_step(c);
@@ -938,7 +939,7 @@ Test(orlop, a_lease_does_not_outlive_a_login_that_hangs)
     orlop_reply_free(now(s));
     hang_up(c, await(c, &f, 2), ORLOP_UNAUTHENTICATED, "etcdserver: invalid auth token", false);
     await(c, &f, 3);
-    usleep(2000 * 1000);
+    let_pass_ms(2000);
     orlop_client_step(c);
     expect_end(s, ORLOP_NOT_FOUND, "no response to the authentication request");
     orlop_close(s);
@@ -1207,8 +1208,7 @@ Test(orlop, a_program_without_descriptors_is_told)
     c = orlop_connect(&(struct orlop_options){ORLOP_OPTIONS, .endpoints = "127.0.0.1:1"});
     setrlimit(RLIMIT_NOFILE, &before);
     h.s = orlop_open(orlop_get(c, S("k")), hear, &h);
-    for (int i = 0; i < 3000 && h.answers == 0; i++)
-        usleep(10000);
+    UNTIL(h.answers != 0);
     cr_expect_eq(h.codes[0], ORLOP_RESOURCE_EXHAUSTED);
     orlop_client_free(c);
 }
@@ -1284,8 +1284,7 @@ Test(orlop, the_loop_of_a_member_waits_only_for_those_before_it)
 
     for (int i = 0; i < HOLDERS; i++)
         cr_assert_eq(pthread_create(&threads[i], NULL, hold_again_and_again, &h), 0);
-    while (atomic_load(&h.turns) == 0)
-        usleep(1000);
+    UNTIL(atomic_load(&h.turns) != 0);
     for (int i = 0; i < TURNS; i++) {
         size_t before = atomic_load(&h.overtook), now;
 

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"orlop/testlib"
 )
 
 // object is a Kubernetes object as JSON has it.
@@ -103,12 +105,13 @@ func (a *api) call(method, path, contentType string, body any) (object, error) {
 // callPatiently comes again, like every client of Kubernetes, when the server says 429: a cache that is being
 // filled after an outage does so.
 func (a *api) callPatiently(method, path, contentType string, body any) (object, error) {
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(200 * time.Millisecond) {
-		answer, err := a.callOnce(method, path, contentType, body)
-		if codeOf(err) != http.StatusTooManyRequests || time.Now().After(deadline) {
-			return answer, err
-		}
-	}
+	var answer object
+	var err error
+	testlib.UntilWithin(10*time.Second, "an answer other than 429", func() error {
+		answer, err = a.callOnce(method, path, contentType, body)
+		return testlib.Holds(codeOf(err) != http.StatusTooManyRequests, "%v", err)
+	})
+	return answer, err
 }
 
 func (a *api) callOnce(method, path, contentType string, body any) (object, error) {

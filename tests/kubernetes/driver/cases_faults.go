@@ -166,8 +166,8 @@ func testDatastoreRestart(t *T) {
 	before := t.takeInventory()
 	w := t.startWriters("restart")
 	defer w.stop()
-	time.Sleep(2 * time.Second)
-	t.must(t.store.members[0].process.stop(20 * time.Second))
+	t.awaitWrites(w, 200)
+	t.must(t.store.members[0].process.Terminate(20 * time.Second))
 	t.must(t.store.start())
 	t.recovered(w)
 	t.wantInventory(before)
@@ -184,7 +184,7 @@ func testDatastoreKill(t *T) {
 	for round := range rounds {
 		before := t.takeInventory()
 		w := t.startWriters(fmt.Sprintf("kill-%d", round))
-		time.Sleep(time.Second + rand.N(time.Second))
+		t.awaitWrites(w, 100+rand.Int64N(100))
 		t.store.kill()
 		time.Sleep(rand.N(3 * time.Second))
 		if err := t.store.start(); err != nil {
@@ -202,10 +202,10 @@ func testDatastoreKill(t *T) {
 // wantNeverLeaderless: a member alone leads or is not reachable. If it answers while it is still starting,
 // "no leader" ends every watch of the API server, which then fills all its caches anew.
 func (t *T) wantNeverLeaderless() {
-	log, err := os.ReadFile(t.apiserver.log)
+	log, err := os.ReadFile(t.apiserver.LogFile)
 	t.must(err)
 	if n := bytes.Count(log, []byte("etcdserver: no leader")); n != 0 {
-		t.fail("the datastore said \"no leader\" %d times after a start; see %s", n, t.apiserver.log)
+		t.fail("the datastore said \"no leader\" %d times after a start; see %s", n, t.apiserver.LogFile)
 	}
 }
 
@@ -213,15 +213,20 @@ func (t *T) wantNeverLeaderless() {
 func (t *T) recovered(w *writers) {
 	defer w.stop()
 	t.must(t.waitReady())
+	t.awaitWrites(w, 20)
+	w.stop()
+	t.wantAcknowledged(w)
+}
+
+// awaitWrites waits until count more writes are acknowledged.
+func (t *T) awaitWrites(w *writers, count int64) {
 	acks := w.acks.Load()
-	t.eventually("writes to succeed again", func() string {
-		if w.acks.Load() < acks+20 {
+	t.eventually(fmt.Sprintf("%d writes to succeed", count), func() string {
+		if w.acks.Load() < acks+count {
 			return fmt.Sprintf("%d succeeded since, %d failed in all", w.acks.Load()-acks, w.errors.Load())
 		}
 		return ""
 	})
-	w.stop()
-	t.wantAcknowledged(w)
 }
 
 // markers is one `kubectl get -w` that runs through all outages.

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"orlop/testlib"
 )
 
 // Lists, watches, leases: what Kubernetes leans on the datastore for.
@@ -231,10 +233,10 @@ func testWatches(t *T) {
 // Two schedulers, one lease: one works, the other waits until the first is dead.
 func testLeaderElection(t *T) {
 	lease := t.path("coordination.k8s.io/v1", "leases", "elected")
-	var candidates []*process
+	var candidates []*testlib.Server
 	defer func() {
 		for _, p := range candidates {
-			p.kill()
+			p.Kill()
 		}
 	}()
 	for i := range 2 {
@@ -255,7 +257,7 @@ func testLeaderElection(t *T) {
 	time.Sleep(3 * time.Second) // the second candidate asks once a second and must be turned away
 	t.wantEqual("leader while it is alive", t.get(lease).text("spec.holderIdentity"), holder.text("spec.holderIdentity"))
 
-	candidates[0].kill()
+	candidates[0].Kill()
 	t.eventually("another leader", func() string {
 		if t.get(lease).text("spec.holderIdentity") == holder.text("spec.holderIdentity") {
 			return "the dead one holds the lease"
@@ -266,7 +268,7 @@ func testLeaderElection(t *T) {
 	t.schedulePod("second")
 }
 
-func (t *T) startCandidate(name string) (*process, error) {
+func (t *T) startCandidate(name string) (*testlib.Server, error) {
 	duration, deadline := "6s", "4s"
 	if len(t.store.members) > 1 {
 		duration, deadline = "15s", "10s" // Kubernetes' own: an election of the datastore falls into it
@@ -288,7 +290,7 @@ leaderElection:
 		return nil, err
 	}
 	return startProcess(name, t.dir, nil, t.bin+"/kube-scheduler", "--config="+config,
-		"--bind-address=127.0.0.1", fmt.Sprintf("--secure-port=%d", freePort(controlPlanePorts)))
+		"--bind-address=127.0.0.1", fmt.Sprintf("--secure-port=%d", testlib.FreePort()))
 }
 
 // schedulePod makes a pod that only the elected scheduler binds.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"orlop/testlib"
 )
 
 // cluster is one control plane on one datastore, in a folder of its own.
@@ -25,7 +27,7 @@ type cluster struct {
 	encrypted bool // Secrets are encrypted before they are stored
 	streams   bool // this version of Kubernetes lists through RangeStream
 
-	apiserver, controllers, scheduler *process
+	apiserver, controllers, scheduler *testlib.Server
 
 	admin    *api
 	kubelets *kubelets
@@ -47,7 +49,7 @@ var nodeNames = []string{"node-0", "node-1", "node-2"}
 
 // newCluster prepares the files of a control plane; start starts it.
 func newCluster(dir, bin string, store *datastore) (*cluster, error) {
-	c := &cluster{dir: dir, bin: bin, store: store, port: freePort(controlPlanePorts)}
+	c := &cluster{dir: dir, bin: bin, store: store, port: testlib.FreePort()}
 	c.admin = newAPI(c.url(), adminToken)
 	if err := writeServiceAccountKey(c.file("sa.key")); err != nil {
 		return nil, err
@@ -157,14 +159,9 @@ func (c *cluster) startAPIServerOn(storage []string) error {
 }
 
 func (c *cluster) waitReady() error {
-	return waitFor(60*time.Second, "a ready API server", func() string {
-		if !c.apiserver.alive() {
-			return fmt.Sprintf("it ended: %v; see %s", c.apiserver.err, c.apiserver.log)
-		}
-		if _, err := c.admin.raw("/readyz"); err != nil {
-			return err.Error()
-		}
-		return ""
+	return c.apiserver.WaitReadyBy(func() error {
+		_, err := c.admin.raw("/readyz")
+		return err
 	})
 }
 
@@ -178,7 +175,7 @@ func (c *cluster) startControllers() error {
 		"--use-service-account-credentials=false",
 		"--leader-elect=false",
 		"--bind-address=127.0.0.1",
-		fmt.Sprintf("--secure-port=%d", freePort(controlPlanePorts)),
+		fmt.Sprintf("--secure-port=%d", testlib.FreePort()),
 		"--kube-api-qps=500", "--kube-api-burst=1000",
 		"--horizontal-pod-autoscaler-sync-period=2s",
 		"--pvclaimbinder-sync-period=2s",
@@ -191,7 +188,7 @@ func (c *cluster) startControllers() error {
 		"--kubeconfig="+c.file("kubeconfig"),
 		"--leader-elect=false",
 		"--bind-address=127.0.0.1",
-		fmt.Sprintf("--secure-port=%d", freePort(controlPlanePorts)),
+		fmt.Sprintf("--secure-port=%d", testlib.FreePort()),
 		"--kube-api-qps=500", "--kube-api-burst=1000",
 	)
 	return err
@@ -206,15 +203,12 @@ func (c *cluster) stopAPIServer() error {
 		return err
 	}
 	c.checks.add(counted)
-	c.apiserver.cmd.Process.Signal(syscall.SIGTERM)
-	err = waitFor(30*time.Second, "the API server to take back its address", func() string {
+	c.apiserver.Signal(syscall.SIGTERM)
+	err = testlib.Until("the API server to take back its address", func() error {
 		keys, err := c.store.keys("/registry/masterleases/")
-		if err != nil || len(keys) != 0 {
-			return fmt.Sprintf("stored are %v (%v)", keys, err)
-		}
-		return ""
+		return testlib.Holds(err == nil && len(keys) == 0, "stored are %v (%v)", keys, err)
 	})
-	c.apiserver.stop(2 * time.Second)
+	c.apiserver.Terminate(2 * time.Second)
 	return err
 }
 
@@ -224,21 +218,21 @@ func (c *cluster) stop() {
 		return
 	}
 	c.kubelets.stop()
-	c.scheduler.kill()
-	c.controllers.kill()
-	c.apiserver.kill()
+	c.scheduler.Kill()
+	c.controllers.Kill()
+	c.apiserver.Kill()
 	c.store.kill()
 }
 
 // check says which part of the control plane ended without being asked to.
 func (c *cluster) check() error {
-	parts := []*process{c.apiserver, c.controllers, c.scheduler}
+	parts := []*testlib.Server{c.apiserver, c.controllers, c.scheduler}
 	for _, m := range c.store.members {
 		parts = append(parts, m.running())
 	}
 	for _, p := range parts {
-		if p != nil && !p.alive() {
-			return fmt.Errorf("%s ended: %v; see %s", p.name, p.err, p.log)
+		if p != nil && !p.IsRunning() {
+			return fmt.Errorf("a process ended: %v; see %s", p.State(), p.LogFile)
 		}
 	}
 	return nil

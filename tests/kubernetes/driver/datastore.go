@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
-	"time"
+
+	"orlop/testlib"
 )
 
 // datastore is the server under test: one member or three, started with the flags kubeadm gives etcd.
@@ -23,7 +23,7 @@ type datastore struct {
 // member is one process of it, with a data directory of its own.
 type member struct {
 	mu      sync.Mutex
-	process *process
+	process *testlib.Server
 	name    string
 	url     string
 	http    string // where it serves /health and /metrics, always without TLS
@@ -44,9 +44,9 @@ func newDatastore(dir string, certs *certificates, count int) *datastore {
 		if count > 1 {
 			m.name = fmt.Sprintf("control-plane-%d", i)
 		}
-		m.url = fmt.Sprintf("%s://127.0.0.1:%d", scheme, freePort(datastorePorts))
-		m.http = fmt.Sprintf("http://127.0.0.1:%d", freePort(datastorePorts))
-		peers = append(peers, fmt.Sprintf("%s://127.0.0.1:%d", scheme, freePort(datastorePorts)))
+		m.url = fmt.Sprintf("%s://127.0.0.1:%d", scheme, testlib.FreePort())
+		m.http = fmt.Sprintf("http://127.0.0.1:%d", testlib.FreePort())
+		peers = append(peers, fmt.Sprintf("%s://127.0.0.1:%d", scheme, testlib.FreePort()))
 		cluster = append(cluster, m.name+"="+peers[i])
 		d.members = append(d.members, m)
 	}
@@ -84,24 +84,18 @@ func (m *member) start() error {
 	m.mu.Lock()
 	m.process, m.down = p, false
 	m.mu.Unlock()
-	return waitFor(30*time.Second, "a healthy datastore", func() string {
-		if !p.alive() {
-			return fmt.Sprintf("it ended: %v; see %s", p.err, p.log)
-		}
+	return p.WaitReadyBy(func() error {
 		answer, err := http.Get(m.http + "/health")
 		if err != nil {
-			return err.Error()
+			return err
 		}
 		answer.Body.Close()
-		if answer.StatusCode != http.StatusOK {
-			return answer.Status
-		}
-		return ""
+		return testlib.Holds(answer.StatusCode == http.StatusOK, "/health answers %s", answer.Status)
 	})
 }
 
 // running is its process, or nil while the test has taken it away.
-func (m *member) running() *process {
+func (m *member) running() *testlib.Server {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.down {
@@ -115,7 +109,7 @@ func (m *member) kill() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.down = true
-	m.process.kill()
+	m.process.Kill()
 }
 
 func (d *datastore) kill() {
@@ -135,8 +129,8 @@ func (d *datastore) urls() string {
 func (d *datastore) usage() string {
 	var each []string
 	for _, m := range d.members {
-		if p := m.running(); p != nil && p.alive() {
-			each = append(each, p.usage())
+		if p := m.running(); p.IsRunning() {
+			each = append(each, usage(p))
 		}
 	}
 	return strings.Join(each, "; ")
@@ -150,7 +144,7 @@ func (d *datastore) etcdctl(args ...string) (string, error) {
 		args = append(args, "--cacert="+d.certs.ca, "--cert="+d.certs.clientCert, "--key="+d.certs.clientKey)
 	}
 	for tries := 1; ; tries++ {
-		cmd := exec.Command(filepath.Join(options.clients, "etcdctl"), args...)
+		cmd := testlib.Command(filepath.Join(options.clients, "etcdctl"), args...)
 		var stdout, stderr strings.Builder
 		cmd.Stdout, cmd.Stderr = &stdout, &stderr
 		err := cmd.Run()

@@ -16,9 +16,10 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
+
+	"orlop/testlib/suite"
 )
 
 var options struct {
@@ -152,7 +153,7 @@ func runAll() int {
 		fmt.Fprintln(os.Stderr, "kubernetes:", err)
 		return 1
 	}
-	r := &report{dir: dir}
+	r := &report{Report: suite.Report{Part: "kubernetes"}, dir: dir}
 	for _, g := range groups {
 		r.runGroup(g)
 	}
@@ -161,19 +162,16 @@ func runAll() int {
 			r.runTest(one.name, one, nil)
 		}
 	}
-	if r.passed+r.failed == 0 {
+	passed, failed := r.Counts()
+	if passed+failed == 0 {
 		fmt.Printf("kubernetes: no test is named %s\n", strings.Join(options.names, " or "))
 	}
-	if r.failed == 0 && !options.keep {
+	if failed == 0 && !options.keep {
 		os.RemoveAll(dir)
 	} else {
 		fmt.Printf("kubernetes: logs and data are in %s\n", dir)
 	}
-	fmt.Printf("%d passed, %d failed\n", r.passed, r.failed)
-	if r.failed != 0 || r.passed == 0 {
-		return 1
-	}
-	return 0
+	return r.Finish()
 }
 
 // selected tells whether the names on the command line mean this test: its full name, its group, or what
@@ -199,25 +197,15 @@ func (g group) part(tests []test) []test {
 
 // report counts and prints results.
 type report struct {
-	dir            string
-	mu             sync.Mutex
-	passed, failed int
+	suite.Report
+	dir string
 }
 
 func (r *report) result(name string, start time.Time, err error, note string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err != nil {
-		r.failed++
-		why := strings.ReplaceAll(err.Error(), "\n", " | ")
-		fmt.Printf("FAIL %s: %s -- run alone: ./dev test kubernetes %s\n", name, why, name)
-		return
-	}
-	r.passed++
-	if note != "" {
+	if err == nil && note != "" {
 		fmt.Printf("kubernetes: %s: %s\n", name, note)
 	}
-	fmt.Printf("ok %s (%.1fs)\n", name, time.Since(start).Seconds())
+	r.Result(name, start, err)
 }
 
 func (r *report) runGroup(g group) {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"orlop/testlib"
 )
 
 // A member of a cluster dies while a request is on its way. What the API server then answers is neither yes nor
@@ -55,14 +57,13 @@ func wasOutage(err error) bool {
 
 // rideThrough repeats a request whose first answer was an outage.
 func (a *api) rideThrough(method, path, contentType string, body any) (object, error) {
-	for deadline := time.Now().Add(ridePatience); ; {
-		time.Sleep(200 * time.Millisecond)
-		answer, err := a.callPatiently(method, path, contentType, body)
-		if wasOutage(err) && time.Now().Before(deadline) {
-			continue
-		}
-		return a.doneBefore(method, path, body, answer, err)
-	}
+	var answer object
+	var err error
+	testlib.UntilWithin(ridePatience, "the end of the outage", func() error {
+		answer, err = a.callPatiently(method, path, contentType, body)
+		return testlib.Holds(!wasOutage(err), "%v", err)
+	})
+	return a.doneBefore(method, path, body, answer, err)
 }
 
 // doneBefore turns the refusal of a repeated request into the success it hides, if the first one was done.

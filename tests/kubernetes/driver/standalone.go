@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"orlop/testlib"
 )
 
 // Tests that set up everything themselves: the manual's quick start, and k3s's way to a datastore.
@@ -26,16 +28,16 @@ func build(args ...string) (string, error) {
 
 // testQuickstart runs quickstart.sh on a server started with almost no flags, then the line it prints.
 func testQuickstart(t *T) {
-	endpoint := fmt.Sprintf("http://127.0.0.1:%d", freePort(datastorePorts))
-	peer := fmt.Sprintf("http://127.0.0.1:%d", freePort(datastorePorts))
+	endpoint := fmt.Sprintf("http://127.0.0.1:%d", testlib.FreePort())
+	peer := fmt.Sprintf("http://127.0.0.1:%d", testlib.FreePort())
 	server, err := startProcess("datastore", t.own, nil, options.server,
 		"--listen-client-urls="+endpoint, "--advertise-client-urls="+endpoint,
 		"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer, "--initial-cluster=default="+peer)
 	t.must(err)
-	defer server.kill()
+	defer server.Kill()
 
 	script := exec.Command(filepath.Join(options.tests, "quickstart.sh"), endpoint)
-	script.Env = append(os.Environ(), fmt.Sprintf("PORT=%d", freePort(controlPlanePorts)), "DIR="+filepath.Join(t.own, "plane"))
+	script.Env = append(os.Environ(), fmt.Sprintf("PORT=%d", testlib.FreePort()), "DIR="+filepath.Join(t.own, "plane"))
 	script.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // it ends its own children
 	logPath := filepath.Join(t.own, "quickstart.log")
 	log, err := os.Create(logPath)
@@ -48,8 +50,8 @@ func testQuickstart(t *T) {
 
 	var line string
 	t.eventually("quickstart.sh to print the kubectl line", func() string {
-		if !server.alive() {
-			t.fail("the server ended: %v; see %s", server.err, server.log)
+		if !server.IsRunning() {
+			t.fail("the server ended: %v; see %s", server.State(), server.LogFile)
 		}
 		text, err := os.ReadFile(logPath)
 		t.must(err)
@@ -62,7 +64,7 @@ func testQuickstart(t *T) {
 		return "so far: " + string(text)
 	})
 	shell := func(command string) string {
-		out, err := exec.Command("bash", "-c", command).CombinedOutput()
+		out, err := testlib.Command("bash", "-c", command).CombinedOutput()
 		if err != nil {
 			t.fail("%s: %v: %s", command, err, out)
 		}
@@ -101,7 +103,7 @@ func runK3s(t *T, tls bool) {
 		args = append(args, "-cafile="+certs.ca, "-certfile="+certs.clientCert, "-keyfile="+certs.clientKey)
 	}
 	listen := func(extra ...string) (storage k3sStorage) {
-		cmd := exec.Command(filepath.Join(k3s, "k3s-datastore"), append(args, extra...)...)
+		cmd := testlib.Command(filepath.Join(k3s, "k3s-datastore"), append(args, extra...)...)
 		var stderr strings.Builder
 		cmd.Stderr = &stderr
 		out, err := cmd.Output()

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"orlop/testlib"
 )
 
 // T is one running test. Its methods end the test at the first thing that is not as it should be.
@@ -41,7 +43,10 @@ func (t *T) mustObject(o object, err error) object {
 
 // eventually waits until `missing` returns "".
 func (t *T) eventually(what string, missing func() string) {
-	t.must(waitFor(t.patience, what, missing))
+	t.must(testlib.UntilWithin(t.patience, what, func() error {
+		why := missing()
+		return testlib.Holds(why == "", "%s", why)
+	}))
 }
 
 // wantError fails unless err is an answer of the API server with this status and text.

@@ -1,6 +1,6 @@
 """Ports for the servers that a test starts. A process has a hundred of its own for as long as it lives, so that a server that is
 started again finds its port free, whatever other tests run beside it. They lie below those that the system gives to
-outgoing connections. member.FreePorts() is the same for tests in Go."""
+outgoing connections. tests/lib/go/ports.go claims the same blocks for tests in Go."""
 import socket
 import threading
 

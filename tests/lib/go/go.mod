@@ -1,0 +1,3 @@
+module orlop/testlib
+
+go 1.26

@@ -1,3 +1,0 @@
-module orlop/tests/member
-
-go 1.26
