@@ -7,7 +7,7 @@
 
 #define ETCD_VERSION       "3.7.1" /* the etcd we are compatible with: --version, Status, /version */
 #define ETCD_VERSION_SHORT "3.7"
-#define ORLOP_VERSION      "0.2.0"
+#define ORLOP_VERSION      "0.3.0"
 
 /* 3 and 7 of "3.7.1"; what follows the minor version is not looked at. False: it is no version. */
 bool version_parse(const char *text, unsigned *major, unsigned *minor);
