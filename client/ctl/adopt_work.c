@@ -16,6 +16,8 @@ static const char *state_of(const struct adopt *a, const struct patient *p, enum
 {
     const char *wish = wanted == PATIENT_ORLOP ? "orlop" : "etcd", *other = wanted == PATIENT_ORLOP ? "etcd" : "orlop";
 
+    if (doctor_refuses_login(p))
+        return ctl_text(a->c, "runs %s as a learner", p->kind == wanted ? wish : other);
     if (p->status == NULL)
         return doctor_has_majority(a->members, a->count) ? "is down; the other members are serving"
                                                          : "is down; the cluster is unavailable until it is back";
@@ -30,6 +32,9 @@ static const char *state_of(const struct adopt *a, const struct patient *p, enum
 
 static bool is_ready(const struct adopt *a, const struct patient *p, enum patient_kind wanted)
 {
+    /* The leader promotes it only when it has caught up, and it is verified after that. */
+    if (doctor_refuses_login(p))
+        return p->kind == wanted;
     return p->status != NULL && p->kind == wanted && p->status->leader != 0 && adopt_behind(a, p) <= CLOSE;
 }
 

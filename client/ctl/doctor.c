@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/cli/terminal.h"
+#include "base/status.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/endpoint.h"
 #include "client/ctl/print.h"
@@ -52,6 +53,8 @@ const char *doctor_access_advice(const char *why)
         {"etcdserver: authentication failed", credentials},
         {"etcdserver: permission denied", credentials},
         {"etcdserver: invalid auth token", credentials},
+        {"etcdserver: rpc not supported for learner",
+         "A learner accepts no login. Use root's certificate, or promote it."},
         {"certificate", tls},
         {"TLS", tls},
     };
@@ -104,13 +107,19 @@ void doctor_ask(struct ctl *c, struct patient *patients, size_t count)
     }
 }
 
+bool doctor_refuses_login(const struct patient *p)
+{
+    return p->status == NULL && p->why != NULL && strstr(p->why, status_text(STATUS_LEARNER)) != NULL;
+}
+
 /* Only orlop has this page. */
 enum patient_kind doctor_kind(struct ctl *c, const struct patient *p)
 {
     struct buf page = {0};
     enum patient_kind kind = PATIENT_UNKNOWN;
 
-    if (p->status != NULL && http_get(c, p->endpoint, "/orlop/revision?time=0", &page) == NULL)
+    if ((p->status != NULL || doctor_refuses_login(p)) &&
+        http_get(c, p->endpoint, "/orlop/revision?time=0", &page) == NULL)
         kind = strncmp((const char *)page.data, "{\"revision\":", 12) == 0 ? PATIENT_ORLOP : PATIENT_ETCD;
     buf_deinit(&page);
     return kind;

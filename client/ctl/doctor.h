@@ -40,6 +40,8 @@ void doctor_ask(struct ctl *c, struct patient *patients, size_t count);
 /* For metrics, settings and what they are, those that have answered. */
 void doctor_read(struct ctl *c, struct patient *patients, size_t count);
 const char *doctor_settings(struct ctl *c, struct patient *p);
+/* It runs as a learner, which accepts no login: with a password, its status cannot be read. */
+bool doctor_refuses_login(const struct patient *p);
 enum patient_kind doctor_kind(struct ctl *c, const struct patient *p);
 bool doctor_has_majority(const struct patient *patients, size_t count); /* of those who answer */
 
