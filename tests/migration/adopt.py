@@ -5,9 +5,10 @@ import re
 import shutil
 from pathlib import Path
 
-import etcd_files
-from testlib import (BUILD, ETCD, LONG, ORLOP, ORLOPCTL, ORLOPUTL, PATIENCE, Cluster, Member, Server, attempt, expect, expect_equal,
+from testlib import (ETCD, LONG, ORLOP, ORLOPCTL, ORLOPUTL, PATIENCE, Cluster, Member, Server, expect, expect_equal,
                      folder, get_text, old_etcd, run, served, test, until)
+from testlib import etcd_files
+from testlib.advice import paste
 
 
 def adopt(member, *words):
@@ -19,16 +20,6 @@ def commands_of(process):
     step = until(lambda: re.search(r"as root:\n\n((?:    .*\n)+)\n", process.output()) or not process.running, "a step")
     expect(step is not True, f"adopt printed no step: {process.output()} {process.text()}")
     return step[1]
-
-
-def paste(commands):
-    """Runs them as a shell would. Returns the exit status, and the calls of systemctl."""
-    stubs = Path(folder())
-    (stubs / "systemctl").write_text(f'#!/bin/sh\necho "$1" >>{stubs}/calls\n')
-    (stubs / "systemctl").chmod(0o700)
-    (stubs / "calls").touch()
-    done = attempt("bash", stdin=commands, cwd=folder(), env={"PATH": f"{stubs}:{BUILD}:{os.environ['PATH']}"})
-    return done.returncode, (stubs / "calls").read_text().split()
 
 
 def expect_end(process, status, *texts):

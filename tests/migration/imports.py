@@ -6,9 +6,9 @@ import re
 import shlex
 import shutil
 
-import etcd_files
 from testlib import (ETCD, ORLOP, ORLOPUTL, Member, attempt, expect, expect_equal, folder, free_port, get_text, post, run, served, test,
                      until)
+from testlib import etcd_files
 
 
 def members_of(member):

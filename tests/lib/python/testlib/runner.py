@@ -58,12 +58,19 @@ def at_end(function: Callable[..., object], *arguments: object) -> None:
 
 
 @contextlib.contextmanager
-def _scope(cleanups: contextlib.ExitStack) -> Iterator[None]:
-    _scopes.append(cleanups)
+def _scope(stack: contextlib.ExitStack) -> Iterator[None]:
+    _scopes.append(stack)
     try:
         yield
     finally:
         _scopes.pop()
+
+
+@contextlib.contextmanager
+def cleanups() -> Iterator[None]:
+    """Removes the processes and directories that were created inside the block when it ends."""
+    with contextlib.ExitStack() as stack, _scope(stack):
+        yield
 
 
 def fixture(function: Callable[[], T]) -> Callable[[], T]:
@@ -87,7 +94,7 @@ def _failure_of(name: str, part: Path) -> str | None:
     if name not in TESTS:
         return "there is no such test"
     try:
-        with contextlib.ExitStack() as cleanups, _scope(cleanups):
+        with cleanups():
             TESTS[name]()
     except Exception as error:
         frames = [f for f in traceback.extract_tb(error.__traceback__) if Path(f.filename).resolve().parent == part]

@@ -3,7 +3,8 @@ import json
 import struct
 from pathlib import Path
 
-from testlib import expect, until
+from .runner import expect
+from .wait import until
 
 ENTRY, STATE, CRC = 2, 3, 4
 

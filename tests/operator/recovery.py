@@ -1,0 +1,51 @@
+"""Steps that restore the whole cluster."""
+import shutil
+
+from deployment import Deployment
+from testlib import ORLOPUTL, expect, post, run, until
+
+BUMP = 1_000_000_000
+
+
+def restore_member(d: Deployment, member, file: str, token: str) -> None:
+    if member.running:
+        member.kill()
+    shutil.rmtree(member.data_dir)
+    member.initial_cluster = d.cluster.initial_cluster()
+    run(ORLOPUTL, "snapshot", "restore", file, *member.identity_flags(), f"--initial-cluster-token={token}")
+
+
+def restore_hosts(d: Deployment, files: list[str], one_by_one: bool) -> None:
+    """In any order of hosts. One by one, restored members start while the others still run the old cluster."""
+    token, servers = f"restore-{d.random.getrandbits(32):x}", []
+    if not one_by_one:
+        d.cluster.stop()
+    for member, file in zip(d.random.sample(d.cluster.members, 3), files, strict=True):
+        restore_member(d, member, file, token)
+        servers.append(member.launch())
+    for server in servers:
+        server.wait_ready()
+
+
+def restore_cluster(d: Deployment) -> None:
+    d.backed_up_moment()
+    moment = d.random.choice(d.model.backed_up)
+    file = d.restore_from_backup(moment, by_time=d.random.random() < 0.5)
+    restore_hosts(d, [file] * 3, one_by_one=d.random.random() < 0.5)
+    d.model.start_new_history(moment.revision + BUMP, moment.keys)
+
+
+def restore_different_files(d: Deployment) -> None:
+    """The operator's mistake must raise an alarm without a single write. The manual's remedy is to restore again."""
+    older, newer = d.backed_up_moment(), d.backed_up_moment()
+    files = [d.restore_from_backup(moment, by_time=False) for moment in (older, newer)]
+    restore_hosts(d, [files[0], files[1], files[1]], one_by_one=False)
+
+    def alarmed() -> bool:
+        alarms = post(d.cluster[0].url, "maintenance/alarm", {}, d.cluster.token).get("alarms", [])
+        return any(alarm["alarm"] == "CORRUPT" for alarm in alarms)
+
+    until(alarmed, "an alarm about members with different data")
+    expect("CORRUPT" in d.doctor("all members have the same data"), "doctor does not name the alarm")
+    restore_hosts(d, [files[1]] * 3, one_by_one=False)
+    d.model.start_new_history(newer.revision + BUMP, newer.keys)
