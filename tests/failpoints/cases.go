@@ -24,6 +24,7 @@ type way int
 const (
 	byWriting    way = iota // the load is enough
 	byConfChange            // members are added and removed
+	byDefrag                // Defragment is called
 	byTrim                  // so much is written that the tables become durable and the log is trimmed
 	byLeading               // of several members, by the one that leads
 	byFollowing             // by the others
@@ -46,6 +47,8 @@ var points = []point{
 	{"beforeSyncWatchers", false, byWriting},
 	{"beforeProgressIfSync", false, byWriting},
 	{"beforeApplyOneConfChange", false, byConfChange},
+	{"defragBeforeCopy", false, byDefrag},
+	{"defragBeforeRename", false, byDefrag},
 	{"afterWALTrim", false, byTrim},
 	{"raftBeforeLeaderSend", false, byLeading},
 	{"raftBeforeFollowerSend", false, byFollowing},
@@ -235,6 +238,9 @@ func (f *fleet) once(n *node, d deed) error {
 	}
 	if d.point.reached == byConfChange {
 		l.group.Go(func() { f.changeMembers(l) })
+	}
+	if d.point.reached == byDefrag {
+		l.group.Go(func() { defragment(l) })
 	}
 	if d.point.reached == byTrim {
 		l.group.Go(func() { f.writeMuch(l, 200) })
@@ -476,4 +482,14 @@ func (f *fleet) onceReceiving(n *node, d deed) error {
 		err = f.endure(n, d)
 	}
 	return f.whole(n, l, err)
+}
+
+// defragment calls Defragment at the load's target until the load stops. Errors are expected: that member is being broken.
+func defragment(l *load) {
+	client := l.clients[1]
+	for ; !l.stopped(); time.Sleep(50 * time.Millisecond) {
+		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+		client.Defragment(ctx, client.Endpoints()[0])
+		cancel()
+	}
 }
