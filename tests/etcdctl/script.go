@@ -78,6 +78,7 @@ func (s *setup) runScript(program, tool string, at *place, serverFlags []string,
 	if err := r.server.Start(); err != nil {
 		return nil, err
 	}
+	defer r.server.Kill()
 	if strings.Contains(text, "endpoint status") || strings.Contains(text, "snapshot save") {
 		if err := r.awaitVersion(); err != nil {
 			return nil, err
@@ -88,7 +89,10 @@ func (s *setup) runScript(program, tool string, at *place, serverFlags []string,
 		return nil, err
 	}
 	if err := r.run(text); err != nil {
-		r.server.Kill()
+		for _, b := range r.background {
+			b.cmd.Process.Kill()
+			b.cmd.Wait()
+		}
 		return nil, err
 	}
 	return r.steps, r.server.Stop()
