@@ -65,11 +65,11 @@ else
 endif
 
 # A static program loads nothing while it runs.
-static_sources = get_option('prefer_static') ? files('server/static_names.c', 'server/backup/s3_linked.c') : []
+static_sources = get_option('prefer_static') ? files('server/main/static_names.c', 'server/backup/s3/s3_linked.c') : []
 static_deps = get_option('prefer_static') ? [dependency('libcurl', include_type: 'system')] : []
 
 # Here, so that it stands at the top of the build folder.
-executable('orlop', 'server/main.c', 'server/subcommand.c', static_sources, dependencies: [in_place_dep, static_deps], install: true)
+executable('orlop', 'server/main/main.c', 'server/main/subcommand.c', static_sources, dependencies: [in_place_dep, static_deps], install: true)
 orloputl = executable('orloputl', utl_sources, static_sources, dependencies: [in_place_dep, static_deps], install: true)
 orlopctl = executable('orlopctl', ctl_sources, dependencies: ctl_deps, install: true, install_rpath: lib_from_bin)
 install_man('docs/orlop.1')

@@ -9,7 +9,7 @@
 #include <time.h>
 
 #include "base/prng.h"
-#include "storage/kv_store.h"
+#include "storage/kv/kv_store.h"
 
 enum { KEY_BYTES = 48, VALUE_BYTES = 256, RUN = 100 };
 

@@ -8,7 +8,7 @@
 #include "base/digest.h"
 #include "base/prng.h"
 #include "server/etcd/bbolt.h"
-#include "storage/kv_row.h"
+#include "storage/kv/kv_row.h"
 
 static const char *const before[] = {"alarm", "auth", "authRoles", "authUsers", "cluster"};
 static const char *const behind[] = {"lease", "members", "members_removed"};

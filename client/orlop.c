@@ -9,7 +9,7 @@
 #include <time.h>
 
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/os/thread.h"
 #include "base/version.h"
 #include "client/grpc/client_private.h"
 #include "client/orlop_private.h"

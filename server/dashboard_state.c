@@ -6,9 +6,9 @@
 #include "base/version.h"
 #include "server/auth/auth_store.h"
 #include "server/gateway/json_encode.h"
-#include "server/process_stats.h"
+#include "server/metrics/process_stats.h"
 #include "server/server_backup.h"
-#include "server/usage_pages.h"
+#include "server/pages/usage_pages.h"
 
 static void text(struct buf *out, const char *name, const char *value)
 {

@@ -5,10 +5,10 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/os/thread.h"
 #include "server/auth/jwt.h"
-#include "server/net/relay.h"
-#include "server/rpc/published.h"
+#include "server/net/relay/relay.h"
+#include "server/rpc/io/published.h"
 
 enum { BRANCHES_MAX = 64 };
 

@@ -1,12 +1,12 @@
 /* io_loops -- the loops beside the member's own that serve clients (--io-threads).
  *
  * Each is a runtime on a thread of its own, with a branch of every client listener (server/net/spread.h). Reads are answered there,
- * from what the member's loop has published (server/rpc/published.h); everything else goes to that loop through a relay
- * (server/net/relay.h). */
+ * from what the member's loop has published (server/rpc/io/published.h); everything else goes to that loop through a relay
+ * (server/net/relay/relay.h). */
 #ifndef ORLOP_SERVER_IO_LOOPS_H
 #define ORLOP_SERVER_IO_LOOPS_H
 
-#include "server/net/runtime.h"
+#include "server/net/loop/runtime.h"
 #include "server/rpc/rpc.h"
 
 struct io_loops;

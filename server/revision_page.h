@@ -10,8 +10,8 @@
 #ifndef ORLOP_SERVER_REVISION_PAGE_H
 #define ORLOP_SERVER_REVISION_PAGE_H
 
-#include "server/net/http.h"
-#include "server/net/runtime.h"
+#include "server/net/http/http.h"
+#include "server/net/loop/runtime.h"
 #include "server/node/node.h"
 
 struct revision_page { /* outlives the runtime and node_stop() */

@@ -14,7 +14,7 @@
 #include "server/dashboard/slow_calls.h"
 #include "server/ignored_flags.h"
 #include "server/io_loops.h"
-#include "server/net/embedded_calls.h"
+#include "server/net/grpc/embedded_calls.h"
 #include "server/rpc/rpc.h"
 #include "server/server_backup.h"
 #include "server/server_boot.h"
@@ -24,7 +24,7 @@
 #include "server/server_tls.h"
 #include "server/server_usage.h"
 #include "server/shared_view.h"
-#include "server/tracing.h"
+#include "server/tracing/tracing.h"
 
 enum {
     LISTENERS_MAX = 64,

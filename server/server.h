@@ -12,9 +12,9 @@
 #include "base/logger.h"
 
 struct config;         /* server/config/config.h */
-struct embedded_calls; /* server/net/embedded_calls.h */
+struct embedded_calls; /* server/net/grpc/embedded_calls.h */
 struct shared_view;    /* server/shared_view.h */
-struct snapshot_stats; /* server/snapshot_stats.h */
+struct snapshot_stats; /* server/metrics/snapshot_stats.h */
 struct server;
 
 struct server_options {

@@ -12,7 +12,7 @@
 #ifndef ORLOP_SERVER_SERVER_BACKUP_H
 #define ORLOP_SERVER_SERVER_BACKUP_H
 
-#include "server/net/runtime.h"
+#include "server/net/loop/runtime.h"
 #include "server/peers/peers.h"
 #include "server/server_boot.h"
 

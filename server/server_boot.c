@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "server/discovery.h"
+#include "server/discovery/discovery.h"
 
 enum {
     FLUSH_ENTRIES = 25000,         /* replayed in about 250 ms */

@@ -7,14 +7,14 @@
 #include "base/version.h"
 #include "server/gateway/gateway.h"
 #include "server/io_loops.h"
-#include "server/metrics_peers.h"
+#include "server/metrics/metrics_peers.h"
 #include "server/node/node_compare.h"
 #include "server/revision_page.h"
 #include "server/server_backup.h"
 #include "server/server_dashboard.h"
 #include "server/shared_view.h"
-#include "server/tracing.h"
-#include "server/usage_pages.h"
+#include "server/tracing/tracing.h"
+#include "server/pages/usage_pages.h"
 
 struct server_http {
     struct server_http_options o;

@@ -4,7 +4,7 @@
 #define ORLOP_SERVER_SERVER_HTTP_H
 
 #include "server/config/config.h"
-#include "server/endpoints.h"
+#include "server/pages/endpoints.h"
 #include "server/peers/peers.h"
 #include "server/rpc/rpc.h"
 #include "server/server_boot.h"

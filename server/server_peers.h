@@ -10,7 +10,7 @@
 #include "server/peers/peers.h"
 #include "server/server_boot.h"
 #include "server/server_tls.h"
-#include "server/snapshot_stats.h"
+#include "server/metrics/snapshot_stats.h"
 
 struct rpc_server;
 struct server_backup;

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "server/rpc/db_stream.h"
-#include "storage/kv_snapshot.h"
+#include "server/rpc/services/db_stream.h"
+#include "storage/snapshot/kv_snapshot.h"
 
 enum {
     LENGTH_BYTES = 8,

@@ -3,7 +3,7 @@
  *
  *   u64 length, big-endian | raft message with the position and the members | etcd's backend file, to the end
  *
- * Going out, the file is made while it is sent (server/rpc/db_stream.h). Coming in, it is written
+ * Going out, the file is made while it is sent (server/rpc/services/db_stream.h). Coming in, it is written
  * beside the tables, in the background and with the sender held back, then given to the node
  * (ASK_SNAPSHOT_DB). One comes in at a time. */
 #ifndef ORLOP_SERVER_SERVER_SNAPSHOT_H
@@ -11,7 +11,7 @@
 
 #include "server/node/node.h"
 #include "server/peers/peers.h"
-#include "server/snapshot_stats.h"
+#include "server/metrics/snapshot_stats.h"
 
 /* --- out --- */
 

@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "base/url.h"
-#include "server/net/tls_peer.h"
+#include "server/net/tls/tls_peer.h"
 
 static struct tls_options client_of(const struct config *c)
 {

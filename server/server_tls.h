@@ -4,7 +4,7 @@
 #define ORLOP_SERVER_SERVER_TLS_H
 
 #include "server/config/config.h"
-#include "server/net/runtime.h"
+#include "server/net/loop/runtime.h"
 
 struct server_tls {
     struct tls_options client, peer; /* borrow from the configuration and from the paths below */

@@ -3,7 +3,7 @@
 #ifndef ORLOP_SERVER_SERVER_USAGE_H
 #define ORLOP_SERVER_SERVER_USAGE_H
 
-#include "server/net/runtime.h"
+#include "server/net/loop/runtime.h"
 #include "server/node/node.h"
 #include "server/usage/usage.h"
 

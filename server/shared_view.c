@@ -5,7 +5,7 @@
 #include <time.h>
 
 #include "server/node/node.h"
-#include "storage/kv_cache.h"
+#include "storage/kv/kv_cache.h"
 
 enum {
     CLEAR_PAUSE_NS = 100 * 1000,

@@ -20,7 +20,7 @@
 #include <stdatomic.h>
 
 #include "proto/wire.h"
-#include "storage/kv_store.h"
+#include "storage/kv/kv_store.h"
 
 struct node;
 

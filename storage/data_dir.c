@@ -11,10 +11,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/folders.h"
+#include "base/os/folders.h"
 #include "base/mem.h"
-#include "storage/dir_files.h"
-#include "storage/raft_log.h"
+#include "storage/disk/dir_files.h"
+#include "storage/wal/raft_log.h"
 
 #define DEFAULT_WAL      "member/wal"
 #define FORMAT_PATH      "member/orlop.format"

@@ -22,7 +22,7 @@
 #define ORLOP_STORAGE_DATA_DIR_H
 
 #include "base/logger.h"
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 struct data_dir;
 

@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/folders.h"
+#include "base/os/folders.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/output.h"
-#include "client/ctl/print.h"
+#include "client/ctl/print/print.h"
 
 enum { CLUSTERS_MAX = 1000, FILE_BYTES_MAX = 1 << 20 };
 

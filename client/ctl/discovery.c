@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "base/srv.h"
+#include "base/os/srv.h"
 
 static void look_up(struct ctl *c, struct buf *out, const char *scheme, const char *record, const char *domain,
                     const char *service)

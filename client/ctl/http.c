@@ -3,8 +3,8 @@
 #include <curl/curl.h>
 #include <openssl/ssl.h>
 
-#include "base/trust.h"
-#include "base/unreadable.h"
+#include "base/tls/trust.h"
+#include "base/os/unreadable.h"
 
 static size_t collect(char *data, size_t size, size_t count, void *ctx)
 {

@@ -1,8 +1,8 @@
 /* main -- finds the command, reads its flags, runs it. */
 #include "client/ctl/clusters.h"
 #include "client/ctl/commands.h"
-#include "client/ctl/offer.h"
-#include "client/ctl/prompt.h"
+#include "client/ctl/shell/offer.h"
+#include "client/ctl/shell/prompt.h"
 
 #include <errno.h>
 #include <locale.h>

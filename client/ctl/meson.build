@@ -1,13 +1,13 @@
 curl_dep = dependency('libcurl', include_type: 'system')
-ctl_sources = files('adopt.c', 'adopt_back.c', 'adopt_flags.c', 'adopt_hash.c', 'adopt_lead.c', 'adopt_look.c',
-    'adopt_words.c', 'adopt_work.c', 'auth.c', 'batch.c', 'changes.c', 'check.c', 'clusters.c', 'commands.c', 'confirm.c',
-    'connect.c', 'counters.c', 'difference.c', 'discovery.c', 'doctor.c', 'dump.c', 'edit.c', 'endpoint.c', 'history.c',
-    'http.c', 'json.c', 'jsonl.c', 'kubernetes.c', 'kv.c', 'lease.c', 'load.c', 'ls.c', 'main.c', 'maintenance.c',
-    'member.c', 'mirror.c', 'offer.c', 'output.c', 'pieces.c', 'print.c', 'restore.c', 'session.c', 'since.c',
-    'snapshot.c', 'symptoms.c', 'top.c', 'txn.c', 'usage.c', 'view.c', 'wait.c', 'watch.c')
+ctl_sources = files('adopt/adopt.c', 'adopt/adopt_back.c', 'adopt/adopt_flags.c', 'adopt/adopt_hash.c', 'adopt/adopt_lead.c', 'adopt/adopt_look.c',
+    'adopt/adopt_words.c', 'adopt/adopt_work.c', 'etcdctl/auth.c', 'batch.c', 'extra/changes.c', 'etcdctl/check.c', 'clusters.c', 'commands.c', 'confirm.c',
+    'connect.c', 'extra/counters.c', 'extra/difference.c', 'discovery.c', 'doctor/doctor.c', 'extra/dump.c', 'extra/edit.c', 'etcdctl/endpoint.c', 'extra/history.c',
+    'http.c', 'print/json.c', 'print/jsonl.c', 'print/kubernetes.c', 'etcdctl/kv.c', 'etcdctl/lease.c', 'extra/load.c', 'extra/ls.c', 'main.c', 'etcdctl/maintenance.c',
+    'etcdctl/member.c', 'etcdctl/mirror.c', 'shell/offer.c', 'output.c', 'pieces.c', 'print/print.c', 'extra/restore.c', 'etcdctl/session.c', 'extra/since.c',
+    'etcdctl/snapshot.c', 'doctor/symptoms.c', 'extra/top.c', 'etcdctl/txn.c', 'extra/usage.c', 'print/view.c', 'wait.c', 'etcdctl/watch.c')
 ctl_deps = [cli_dep, liborlop_dep, proto_dep, crypto_dep, ssl_dep, curl_dep, cjson_dep, yajl_dep, cc.find_library('m')]
 edit_dep = dependency('libedit', include_type: 'system', required: false) # without it there is no prompt
 if edit_dep.found()
-    ctl_sources += files('prompt.c')
+    ctl_sources += files('shell/prompt.c')
     ctl_deps += [edit_dep, declare_dependency(compile_args: '-DORLOP_PROMPT')]
 endif

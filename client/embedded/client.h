@@ -4,7 +4,7 @@
 #define ORLOP_CLIENT_EMBEDDED_CLIENT_H
 
 #include "client/embedded/embedded.h"
-#include "server/net/embedded_calls.h"
+#include "server/net/grpc/embedded_calls.h"
 #include "server/shared_view.h"
 
 struct embedded_client_options {

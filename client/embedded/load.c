@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/thread.h"
+#include "base/os/thread.h"
 #include "base/version.h"
 #include "client/embedded/embedded.h"
 #include "client/grpc/client_private.h"

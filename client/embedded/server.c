@@ -20,7 +20,7 @@
 #include "client/orlop_private.h"
 #include "server/config/config.h"
 #include "server/server.h"
-#include "server/snapshot_stats.h"
+#include "server/metrics/snapshot_stats.h"
 #include "server/utl/in_place.h"
 
 enum { WHY_BYTES = 1024 };

@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "base/resolve.h"
-#include "base/thread.h"
+#include "base/os/resolve.h"
+#include "base/os/thread.h"
 #include "base/value.h"
 #include "client/grpc/client_private.h"
 

@@ -15,10 +15,10 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include "base/file_stamp.h"
+#include "base/os/file_stamp.h"
 #include "base/list.h"
-#include "base/tls_wire.h"
-#include "base/trust.h"
+#include "base/tls/tls_wire.h"
+#include "base/tls/trust.h"
 #include "base/url.h"
 #include "client/grpc/client.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "base/tls_shown.h"
+#include "base/tls/tls_shown.h"
 #include "client/grpc/client_private.h"
 
 void client_lose_tls(struct client *c, const char *what)

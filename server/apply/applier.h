@@ -20,7 +20,7 @@
 #include "server/apply/revision_times.h"
 #include "server/apply/state_mark.h"
 #include "server/auth/auth_store.h"
-#include "storage/kv_store.h"
+#include "storage/kv/kv_store.h"
 #include "watch/watch_hub.h"
 
 struct applier;

@@ -10,7 +10,7 @@
 
 #include "proto/pb.h"
 #include "raft/raft.h"
-#include "storage/raft_log.h"
+#include "storage/wal/raft_log.h"
 
 struct initial_member {
     const char *name;

@@ -3,7 +3,7 @@
 #define ORLOP_SERVER_APPLY_EVENTS_H
 
 #include "proto/wire.h"
-#include "storage/kv_store.h"
+#include "storage/kv/kv_store.h"
 #include "watch/watch_hub.h"
 
 struct event_recorder { /* zeroed = nobody watches, records nothing */

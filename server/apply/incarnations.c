@@ -7,7 +7,7 @@
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "base/mutant.h"
-#include "storage/dir_files.h"
+#include "storage/disk/dir_files.h"
 
 enum { PATH_BYTES_MAX = 4096, LINE_BYTES = 34, FILE_BYTES_MAX = LINE_BYTES * INCARNATIONS_MAX + 32 };
 

@@ -13,7 +13,7 @@
 #ifndef ORLOP_SERVER_APPLY_INCARNATIONS_H
 #define ORLOP_SERVER_APPLY_INCARNATIONS_H
 
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 struct incarnations;
 

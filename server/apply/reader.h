@@ -5,7 +5,7 @@
 #include "base/status.h"
 #include "proto/pb.h"
 #include "proto/wire.h"
-#include "storage/kv_store.h"
+#include "storage/kv/kv_store.h"
 
 struct reader {
     /* Exactly one of these is set; borrowed. */

@@ -22,7 +22,7 @@
 #define ORLOP_SERVER_APPLY_REVISION_TIMES_H
 
 #include "raft/raft.h"
-#include "storage/kv_store.h"
+#include "storage/kv/kv_store.h"
 
 enum {
     REVISION_TIMES_SLOT_MS = 250,  /* the resolution; it divides a second, so whole seconds are exact */

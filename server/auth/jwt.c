@@ -5,7 +5,7 @@
 
 #include "base/arena.h"
 #include "base/base64.h"
-#include "base/file_stamp.h"
+#include "base/os/file_stamp.h"
 #include "base/mem.h"
 #include "base/value.h"
 

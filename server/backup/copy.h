@@ -4,7 +4,7 @@
 #define ORLOP_SERVER_BACKUP_COPY_H
 
 #include "server/backup/catalog.h"
-#include "storage/kv_snapshot.h"
+#include "storage/snapshot/kv_snapshot.h"
 
 struct backup_copy {
     struct backup_target *target;

@@ -14,7 +14,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "storage/raft_log.h"
+#include "storage/wal/raft_log.h"
 
 #define BACKUP_LOG_MARK UINT32_MAX /* in entry.type */
 

@@ -8,8 +8,8 @@
 #define ORLOP_SERVER_BACKUP_RESTORE_H
 
 #include "server/backup/route.h"
-#include "storage/kv_snapshot.h"
-#include "storage/kv_store.h"
+#include "storage/snapshot/kv_snapshot.h"
+#include "storage/kv/kv_store.h"
 
 struct backup_restore {
     struct backup_target *target;

@@ -14,7 +14,7 @@
 #include <time.h>
 
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/os/thread.h"
 #include "server/backup/target.h"
 
 enum { LOOK_MS = 100, LEAVE_MS = 2000 };

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/digest.h"
-#include "base/folders.h"
+#include "base/os/folders.h"
 #include "base/mem.h"
 #include "base/moment.h"
 #include "server/backup/target.h"

@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 
 #include "base/mem.h"
-#include "base/resolve.h"
+#include "base/os/resolve.h"
 
 /* --- parsing ---------------------------------------------------------------------------------- */
 

@@ -3,7 +3,7 @@
 #ifndef ORLOP_SERVER_DASHBOARD_PAGE_H
 #define ORLOP_SERVER_DASHBOARD_PAGE_H
 
-#include "server/net/http.h"
+#include "server/net/http/http.h"
 
 /* / and /dashboard, and /dashboard/FILE. False: another path. */
 bool dashboard_page(struct http_request *r);

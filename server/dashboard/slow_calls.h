@@ -3,7 +3,7 @@
 #ifndef ORLOP_SERVER_DASHBOARD_SLOW_CALLS_H
 #define ORLOP_SERVER_DASHBOARD_SLOW_CALLS_H
 
-#include "server/net/grpc.h"
+#include "server/net/grpc/grpc.h"
 
 struct slow_calls;
 

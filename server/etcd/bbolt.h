@@ -21,7 +21,7 @@
 #ifndef ORLOP_SERVER_ETCD_BBOLT_H
 #define ORLOP_SERVER_ETCD_BBOLT_H
 
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 enum {
     BBOLT_PAGE_BYTES = 4096,     /* of what is written; what is read says its own */

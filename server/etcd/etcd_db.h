@@ -26,8 +26,8 @@
 #define ORLOP_SERVER_ETCD_ETCD_DB_H
 
 #include "server/apply/bootstrap.h"
-#include "storage/kv_store.h"
-#include "storage/raft_log.h"
+#include "storage/kv/kv_store.h"
+#include "storage/wal/raft_log.h"
 
 /* --- writing ------------------------------------------------------------------------------------------- */
 

@@ -5,7 +5,7 @@
 #ifndef ORLOP_SERVER_ETCD_ETCD_DB_HASH_H
 #define ORLOP_SERVER_ETCD_ETCD_DB_HASH_H
 
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 struct etcd_db_hash;
 

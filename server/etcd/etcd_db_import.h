@@ -1,5 +1,5 @@
 /* etcd_db_import -- a backend file that an etcd sent becomes an incoming set of tables, as if one
- * of our members had sent those (storage/kv_snapshot.h): from here on both go the same way.
+ * of our members had sent those (storage/snapshot/kv_snapshot.h): from here on both go the same way.
  *
  *   kv-load-db/db    the file, put there by whoever received it
  *   kv-load/         tables being filled from it
@@ -10,7 +10,7 @@
 #ifndef ORLOP_SERVER_ETCD_ETCD_DB_IMPORT_H
 #define ORLOP_SERVER_ETCD_ETCD_DB_IMPORT_H
 
-#include "storage/kv_snapshot.h"
+#include "storage/snapshot/kv_snapshot.h"
 
 struct etcd_db_import;
 

@@ -12,8 +12,8 @@
 #include "server/etcd/bbolt.h"
 #include "server/etcd/etcd_db.h"
 #include "server/etcd/etcd_db_hash.h"
-#include "storage/kv_load.h"
-#include "storage/kv_row.h"
+#include "storage/kv/kv_load.h"
+#include "storage/kv/kv_row.h"
 
 enum {
     INDEX_ROW_BYTES = 64, /* of the budget, for each version written in the end */

@@ -2,7 +2,7 @@
 #ifndef ORLOP_SERVER_ETCD_ETCD_DB_PEEK_H
 #define ORLOP_SERVER_ETCD_ETCD_DB_PEEK_H
 
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 /* The index of the last entry that etcd applied to the file. 0: none, or the file cannot be read. */
 uint64_t etcd_db_applied_index(struct disk *d, const char *path);

@@ -7,7 +7,7 @@
 #include "server/apply/member_json.h"
 #include "server/etcd/bbolt.h"
 #include "server/etcd/etcd_db.h"
-#include "storage/kv_row.h"
+#include "storage/kv/kv_row.h"
 
 struct pair {
     struct bytes key, value;

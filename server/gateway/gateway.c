@@ -7,8 +7,8 @@
 #include "server/gateway/json_decode.h"
 #include "server/gateway/json_encode.h"
 #include "server/gateway/routes.h"
-#include "server/net/grpc_text.h"
-#include "server/net/local_calls.h"
+#include "server/net/grpc/grpc_text.h"
+#include "server/net/grpc/local_calls.h"
 
 enum {
     BODY_SLACK_BYTES = 64 * 1024, /* names and blanks around one large value */

@@ -9,7 +9,7 @@
 #ifndef ORLOP_SERVER_GATEWAY_GATEWAY_H
 #define ORLOP_SERVER_GATEWAY_GATEWAY_H
 
-#include "server/net/runtime.h"
+#include "server/net/loop/runtime.h"
 
 struct gateway;
 

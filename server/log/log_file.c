@@ -13,10 +13,10 @@
 #include <unistd.h>
 #include <zlib.h>
 
-#include "base/folders.h"
+#include "base/os/folders.h"
 #include "base/mem.h"
 #include "base/moment.h"
-#include "base/thread.h"
+#include "base/os/thread.h"
 
 struct log_file {
     char *path;

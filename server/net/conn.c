@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "server/net/h2.h"
-#include "server/net/http1.h"
+#include "server/net/http/h2.h"
+#include "server/net/http/http1.h"
 #include "server/net/listener.h"
 #include "server/net/spread.h"
-#include "server/net/tls.h"
+#include "server/net/tls/tls.h"
 
 enum {
     SUSPECT_READ_BYTES = 4096, /* per turn, from a client that mostly makes us throw work away */

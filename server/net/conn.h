@@ -16,7 +16,7 @@
 #ifndef ORLOP_SERVER_NET_CONN_H
 #define ORLOP_SERVER_NET_CONN_H
 
-#include "server/net/runtime_private.h"
+#include "server/net/loop/runtime_private.h"
 
 enum {
     FLUSH_BYTES = 256 * 1024,  /* produced per connection and round; then others have their turn */

@@ -15,12 +15,12 @@
 
 #include "base/mem.h"
 #include "base/min.h"
-#include "base/resolve.h"
+#include "base/os/resolve.h"
 #include "base/url.h"
 #include "server/net/conn.h"
-#include "server/net/h2.h"
-#include "server/net/http1.h"
-#include "server/net/tls.h"
+#include "server/net/http/h2.h"
+#include "server/net/http/http1.h"
+#include "server/net/tls/tls.h"
 
 enum {
     ACCEPTS_PER_TURN = 64, /* then the connections there are have their turn */

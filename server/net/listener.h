@@ -6,8 +6,8 @@
 #ifndef ORLOP_SERVER_NET_LISTENER_H
 #define ORLOP_SERVER_NET_LISTENER_H
 
-#include "server/net/method_table.h"
-#include "server/net/runtime_private.h"
+#include "server/net/grpc/method_table.h"
+#include "server/net/loop/runtime_private.h"
 
 struct tls_context;
 

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "base/min.h"
-#include "server/net/h2.h"
+#include "server/net/http/h2.h"
 
 enum { PROGRESS_BYTES_MIN = 64 * 1024 }; /* per STALL_MS; a client that sends less counts as stalled */
 

@@ -30,7 +30,7 @@
 #include "server/apply/bootstrap.h"
 #include "server/apply/incarnations.h"
 #include "server/node/node.h"
-#include "storage/disk_space.h"
+#include "storage/disk/disk_space.h"
 
 struct boot_options {
     struct disk *disk; /* borrowed, like all that follows */

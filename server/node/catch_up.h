@@ -15,7 +15,7 @@
 #define ORLOP_SERVER_NODE_CATCH_UP_H
 
 #include "server/apply/applier.h"
-#include "storage/raft_log.h"
+#include "storage/wal/raft_log.h"
 
 struct catch_up {
     struct raft_log *log;

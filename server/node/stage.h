@@ -19,9 +19,9 @@
 #include "base/list.h"
 #include "server/apply/applier.h"
 #include "server/apply/relaxed.h"
-#include "storage/disk_space.h"
-#include "storage/kv_snapshot.h"
-#include "storage/raft_log.h"
+#include "storage/disk/disk_space.h"
+#include "storage/snapshot/kv_snapshot.h"
+#include "storage/wal/raft_log.h"
 
 struct stage;
 

@@ -14,7 +14,7 @@
 #define ORLOP_SERVER_NODE_UNSYNCED_H
 
 #include "server/apply/applier.h"
-#include "storage/raft_log.h"
+#include "storage/wal/raft_log.h"
 
 /* Inside a run. */
 void unsynced_note(struct kv_store *s, uint64_t applied_index, uint64_t synced_index);

@@ -10,7 +10,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "server/net/http_head.h"
+#include "server/net/http/http_head.h"
 
 enum { PEER_HEAD_BYTES_MAX = 64 * 1024 };
 

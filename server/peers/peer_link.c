@@ -13,9 +13,9 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "base/resolve.h"
+#include "base/os/resolve.h"
 #include "server/net/conn.h"
-#include "server/net/tls_peer.h"
+#include "server/net/tls/tls_peer.h"
 
 enum {
     VECTORS_MAX = 64,

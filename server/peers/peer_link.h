@@ -13,7 +13,7 @@
 #ifndef ORLOP_SERVER_PEERS_PEER_LINK_H
 #define ORLOP_SERVER_PEERS_PEER_LINK_H
 
-#include "server/net/runtime_private.h"
+#include "server/net/loop/runtime_private.h"
 #include "server/peers/peer_addresses.h"
 #include "server/peers/peer_out.h"
 #include "server/peers/peer_url.h"

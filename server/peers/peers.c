@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "base/url.h"
-#include "server/net/tls.h"
+#include "server/net/tls/tls.h"
 
 enum {
     TIMEOUT_MS = 5000,

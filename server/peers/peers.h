@@ -28,7 +28,7 @@
 
 #include "base/histogram.h"
 #include "raft/raft.h"
-#include "server/net/runtime.h"
+#include "server/net/loop/runtime.h"
 
 struct peers;
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "server/net/tls.h"
+#include "server/net/tls/tls.h"
 #include "server/peers/peers_private.h"
 
 enum { REFUSAL_BYTES_MAX = 512 };

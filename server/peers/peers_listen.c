@@ -10,7 +10,7 @@
 
 #include "base/mem.h"
 #include "raft/raft_codec.h"
-#include "server/net/http_private.h"
+#include "server/net/http/http_private.h"
 #include "server/peers/peers_private.h"
 
 enum {

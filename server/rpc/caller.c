@@ -3,8 +3,8 @@
 #include <time.h>
 
 #include "server/auth/jwt.h"
-#include "server/net/embedded_calls.h"
-#include "server/rpc/inner.h"
+#include "server/net/grpc/embedded_calls.h"
+#include "server/rpc/locks/inner.h"
 
 /* --- who it is ---------------------------------------------------------------------------------------------------- */
 

@@ -7,8 +7,8 @@
 #include "proto/pb_plain.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/rpc_table.h"
-#include "server/rpc/watch.h"
-#include "server/rpc/watch_rights.h"
+#include "server/rpc/services/watch.h"
+#include "server/rpc/services/watch_rights.h"
 
 static struct rpc_server *server_of(const struct grpc_call *call)
 {

@@ -8,8 +8,8 @@
 #ifndef ORLOP_SERVER_RPC_RPC_H
 #define ORLOP_SERVER_RPC_RPC_H
 
-#include "server/net/grpc.h"
-#include "server/net/runtime.h"
+#include "server/net/grpc/grpc.h"
+#include "server/net/loop/runtime.h"
 #include "server/node/node.h"
 
 struct jwt;

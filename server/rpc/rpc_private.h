@@ -7,8 +7,8 @@
 #include "base/u64_map.h"
 #include "proto/pb.h"
 #include "proto/wire.h"
-#include "server/rpc/beside.h"
-#include "server/rpc/fetch.h"
+#include "server/rpc/io/beside.h"
+#include "server/rpc/io/fetch.h"
 #include "server/rpc/known_caller.h"
 #include "server/rpc/rpc.h"
 

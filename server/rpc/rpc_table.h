@@ -1,7 +1,7 @@
 /* rpc_table -- every call there is: what it is, who may make it once authentication is on, who
  * answers it.
  *
- * The services are made of it, and a test that walks over it (tests/unit/auth_calls_test.c). The
+ * The services are made of it, and a test that walks over it (tests/unit/server/rpc/services/auth_calls_test.c). The
  * rules are those of enum auth_rule: a row without one does not compile. */
 #ifndef ORLOP_SERVER_RPC_RPC_TABLE_H
 #define ORLOP_SERVER_RPC_RPC_TABLE_H

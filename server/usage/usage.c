@@ -7,7 +7,7 @@
 #include "base/key_prefix.h"
 #include "base/mem.h"
 #include "server/usage/usage_table.h"
-#include "storage/kv_overlay.h"
+#include "storage/kv/kv_overlay.h"
 
 enum {
     STEP_BYTES_MAX = 256 * 1024, /* read in one step of counting */

@@ -13,7 +13,7 @@
 #define ORLOP_SERVER_USAGE_USAGE_H
 
 #include "base/arena.h"
-#include "storage/kv_store.h"
+#include "storage/kv/kv_store.h"
 
 struct usage;
 

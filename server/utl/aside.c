@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/folders.h"
+#include "base/os/folders.h"
 #include "base/mem.h"
 
 #define PART_IN_DIR   "orloputl.part"

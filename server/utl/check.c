@@ -16,7 +16,7 @@
 #include "server/utl/check_tables.h"
 #include "server/utl/status.h"
 #include "server/utl/stored_member.h"
-#include "storage/raft_log_walk.h"
+#include "storage/wal/raft_log_walk.h"
 
 enum { STEP_BYTES = 4 << 20 };
 

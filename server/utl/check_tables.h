@@ -3,7 +3,7 @@
 #define ORLOP_SERVER_UTL_CHECK_TABLES_H
 
 #include "server/utl/utl.h"
-#include "storage/kv_store.h"
+#include "storage/kv/kv_store.h"
 
 err_t check_tables_agree(struct utl *u, const char *path, struct kv_view *view);
 

@@ -3,8 +3,8 @@
 #define ORLOP_SERVER_UTL_DB_FILE_H
 
 #include "server/utl/utl.h"
-#include "storage/disk.h"
-#include "storage/kv_store.h"
+#include "storage/disk/disk.h"
+#include "storage/kv/kv_store.h"
 
 /* Writes and syncs the file, with progress. `with_hash`: its SHA-256 stands at the end, as in a
  * snapshot file. */

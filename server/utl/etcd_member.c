@@ -14,7 +14,7 @@
 #include "server/utl/etcd_v2_state.h"
 #include "server/utl/new_member.h"
 #include "server/utl/stored_member.h"
-#include "storage/raft_log_walk.h"
+#include "storage/wal/raft_log_walk.h"
 
 enum { BATCH_BYTES = 1 << 20, BATCH_ENTRIES = 1000 };
 

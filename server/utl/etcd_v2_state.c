@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "server/etcd/etcd_db_peek.h"
-#include "storage/dir_files.h"
-#include "storage/raft_log_walk.h"
+#include "storage/disk/dir_files.h"
+#include "storage/wal/raft_log_walk.h"
 
 enum { SNAP_FILE_BYTES_MAX = 1 << 30 }; /* the file holds the whole v2 store */
 

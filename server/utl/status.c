@@ -13,7 +13,7 @@
 #include "base/crc32c.h"
 #include "base/u64_map.h"
 #include "server/etcd/bbolt.h"
-#include "storage/kv_row.h"
+#include "storage/kv/kv_row.h"
 
 enum { ITEMS_BETWEEN_PROGRESS = 1000 };
 

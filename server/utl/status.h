@@ -3,7 +3,7 @@
 #define ORLOP_SERVER_UTL_STATUS_H
 
 #include "server/utl/utl.h"
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 struct utl_file_status {
     const char *path;

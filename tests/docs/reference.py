@@ -29,8 +29,8 @@ def flags_page() -> str:
 
 
 def declared_metrics(macro: str) -> dict[str, tuple[str, str]]:
-    """The type and help of each family in a list of server/metrics.h. A server exports many only after their first event."""
-    body = re.search(rf"#define {macro}\(X\)((?:.*\\\n)*.*)", Path(ROOT, "server/metrics.h").read_text())
+    """The type and help of each family in a list of server/metrics/metrics.h. A server exports many only after their first event."""
+    body = re.search(rf"#define {macro}\(X\)((?:.*\\\n)*.*)", Path(ROOT, "server/metrics/metrics.h").read_text())
     assert body
     rows = re.findall(r'X\(\w+,\s*"(\w+)",\s*(\w+),[^,]+,[^,]+,\s*((?:"(?:\\.|[^"\\])*"\s*)+|\w+)\)', body[1].replace("\\\n", ""))
     expect(len(rows) == body[1].count(" X(") > 0, f"{macro} has a new format")

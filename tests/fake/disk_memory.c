@@ -18,7 +18,7 @@
 
 #include "base/mem.h"
 #include "base/prng.h"
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 #include "tests/fake/disk_memory.h"
 
 enum { SECTOR = 512 };

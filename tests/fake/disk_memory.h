@@ -3,7 +3,7 @@
 #ifndef ORLOP_TESTS_FAKE_DISK_MEMORY_H
 #define ORLOP_TESTS_FAKE_DISK_MEMORY_H
 
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 /* Everything is a function of the seed and the calls. */
 struct disk_memory_faults {

@@ -12,7 +12,7 @@
  * then what was written since, where a value length of DELETED removes the key. When that has grown
  * as long as the state, the next flush writes the state anew. */
 #include "tests/fake/memory_backend.h"
-#include "storage/kv_backend.h"
+#include "storage/kv/kv_backend.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -23,7 +23,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/prng.h"
-#include "storage/dir_files.h"
+#include "storage/disk/dir_files.h"
 #include "tests/fake/memory_files.h"
 
 enum {

@@ -2,7 +2,7 @@
 #ifndef ORLOP_TESTS_FAKE_MEMORY_BACKEND_H
 #define ORLOP_TESTS_FAKE_MEMORY_BACKEND_H
 
-#include "storage/kv_backend.h"
+#include "storage/kv/kv_backend.h"
 
 struct kv_backend *memory_backend_new(uint64_t seed);
 /* One whose flushes go to files in directory `dir` of `disk`, which is created when missing; both

@@ -5,7 +5,7 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
-#include "storage/dir_files.h"
+#include "storage/disk/dir_files.h"
 
 enum { PART_BYTES = 32 << 10, CURRENT_BYTES_MAX = 128, NAME_BYTES = 48, STATE_BYTES_MAX = 1 << 30 };
 

@@ -9,7 +9,7 @@
 #ifndef ORLOP_TESTS_FAKE_MEMORY_FILES_H
 #define ORLOP_TESTS_FAKE_MEMORY_FILES_H
 
-#include "storage/disk.h"
+#include "storage/disk/disk.h"
 
 struct memory_files { /* what CURRENT says; zeroed: there is none */
     uint64_t generation, parts, bytes;

@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "server/etcd/bbolt.h"
 #include "server/etcd/etcd_db.h"
-#include "storage/kv_row.h"
+#include "storage/kv/kv_row.h"
 #include "tests/fake/disk_memory.h"
 #include "tests/fake/memory_backend.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/digest.h"
-#include "storage/kv_snapshot.h"
+#include "storage/snapshot/kv_snapshot.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
  * and what they accept as a key of key_history is written again as the same bytes. */
 #include <stdlib.h>
 
-#include "storage/kv_row.h"
+#include "storage/kv/kv_row.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,8 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "storage/raft_log.h"
-#include "storage/raft_log_walk.h"
+#include "storage/wal/raft_log.h"
+#include "storage/wal/raft_log_walk.h"
 #include "tests/fake/disk_memory.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -2,7 +2,7 @@
  * it is cut off inside its root element: a part of a listing must never pass for the whole. */
 #include <stdlib.h>
 
-#include "server/backup/s3_private.h"
+#include "server/backup/s3/s3_private.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

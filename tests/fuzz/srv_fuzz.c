@@ -2,7 +2,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/srv.h"
+#include "base/os/srv.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

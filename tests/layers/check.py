@@ -1,45 +1,65 @@
 #!/usr/bin/env python3
-"""Reads every #include and fails on one that points upwards, or on a library used outside its place."""
+"""Reads every #include and fails on one that points upwards, on a library used outside its place, and on a crowded directory."""
 import os
 import re
 import sys
+from collections import Counter
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-# What each layer may include, besides itself. The longest matching prefix is a file's layer.
-CORE = ["base", "proto", "raft", "storage", "watch"]
+FILES_MAX = 50  # .c and .h files in one directory
+
+# What each layer may include, besides itself. The longest matching prefix is a file's layer, so a subdirectory without a row
+# belongs to its parent's layer.
+BASE = ["base", "base/os", "base/tls"]
+STORAGE = ["storage", "storage/disk", "storage/wal", "storage/kv", "storage/rocksdb", "storage/snapshot"]
+NET = ["server/net"]
+CORE = [*BASE, "proto", "raft", *STORAGE, "watch"]
 ALLOWED: dict[str, list[str]] = {
     "base": [],
-    "base/cli": ["base"],
+    "base/os": ["base"],
+    "base/tls": ["base", "base/os"],
+    "base/cli": ["base", "base/os"],
     "proto": ["base"],
     "raft": ["base", "proto"],
-    "storage": ["base", "proto"],
     "watch": ["base", "proto"],
-    "server/auth": ["base", "proto"],
+    "storage/disk": ["base", "base/os"],
+    "storage/wal": ["base", "base/os", "proto", "storage/disk"],
+    "storage/kv": ["base", "base/os", "proto", "storage/disk"],
+    "storage/rocksdb": ["base", "base/os", "proto", "storage/disk", "storage/kv"],
+    "storage/snapshot": ["base", "base/os", "proto", "storage/disk", "storage/wal", "storage/kv", "storage/rocksdb"],
+    "storage": ["base", "base/os", "storage/disk", "storage/wal"],
+    "server/auth": [*BASE, "proto"],
     "server/apply": [*CORE, "server/auth"],
     "server/etcd": [*CORE, "server/apply"],
     "server/node": [*CORE, "server/auth", "server/apply", "server/etcd"],
     "server/backup": [*CORE, "server/apply"],
-    "server/net": ["base"],
-    "server/peers": ["base", "proto", "raft", "server/net"],
-    "server/log": ["base"],
-    "server/config": ["base", "base/cli", "server/log"],
-    "server/usage": ["base", "storage"],
-    "server/dashboard": ["base", "proto", "server/net"],
-    "server/rpc": [*CORE, "server/auth", "server/apply", "server/etcd", "server/node", "server/net", "server/usage"],
-    "server/gateway": ["base", "proto", "server/net"],
-    "server": [*CORE, "server/auth", "server/apply", "server/etcd", "server/node", "server/backup", "server/net", "server/peers", "server/log", "server/config",
-               "server/usage", "server/dashboard", "server/rpc", "server/gateway", "client/grpc", "base/cli"],
+    "server/backup/s3": [*BASE, "server/backup"],
+    "server/net": BASE,
+    "server/peers": [*BASE, "proto", "raft", *NET],
+    "server/log": BASE,
+    "server/config": [*BASE, "base/cli", "server/log"],
+    "server/usage": [*BASE, *STORAGE],
+    "server/dashboard": [*BASE, "proto", *NET],
+    "server/metrics": [*BASE, *NET, "server/peers"],
+    "server/pages": [*BASE, *NET, "server/config", "server/metrics", "server/usage"],
+    "server/tracing": [*BASE, "proto", *NET, "server/config", "client/grpc"],
+    "server/discovery": [*BASE, "proto", "server/apply", "server/config", "client/grpc"],
+    "server/rpc": [*CORE, *NET, "server/auth", "server/apply", "server/etcd", "server/node", "server/usage"],
+    "server/gateway": [*BASE, "proto", *NET],
+    "server": [*CORE, *NET, "server/auth", "server/apply", "server/etcd", "server/node", "server/backup", "server/peers", "server/log",
+               "server/config", "server/usage", "server/dashboard", "server/metrics", "server/pages", "server/tracing", "server/discovery",
+               "server/rpc", "server/gateway"],
     "server/utl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server"],
     # The program around the member also imports what etcd left, before there is one.
-    "server/main.c": ["base", "server/config", "server", "server/utl"],
-    "client/grpc": ["base"],
-    "client": ["base", "proto", "client/grpc"],
-    "client/ctl": ["base", "base/cli", "proto", "client"],
+    "server/main": [*BASE, "base/cli", *NET, "server/config", "server/metrics", "server", "server/utl", "client/grpc"],
+    "client/grpc": BASE,
+    "client": [*BASE, "proto", "client/grpc"],
+    "client/ctl": [*BASE, "base/cli", "proto", "client"],
     # The one place where the client meets the server: a member inside the host's process.
-    "client/embedded": ["base", "proto", "client", "client/grpc", "server", "server/apply", "server/config", "server/net", "server/utl"],
-    "bench": ["base", "proto", "storage", "server/etcd", "client", "client/grpc"],
-    "tests/fake": ["base", "storage"],
+    "client/embedded": [*BASE, "proto", *NET, "client", "client/grpc", "server", "server/apply", "server/config", "server/metrics", "server/utl"],
+    "bench": [*BASE, "proto", *STORAGE, "server/etcd", "client", "client/grpc"],
+    "tests/fake": [*BASE, *STORAGE],
 }
 ALLOWED["tests"] = list(ALLOWED)  # a test may look at everything
 
@@ -47,11 +67,11 @@ ALLOWED["tests"] = list(ALLOWED)  # a test may look at everything
 LIBRARIES = [
     (r"uv\.h", ("server/net/", "server/peers/", "client/")),
     (r"nghttp2/", ("server/net/", "server/peers/", "client/", "tests/")),
-    (r"openssl/ssl\.h", ("server/net/", "server/peers/", "client/", "base/tls_shown.", "tests/")),
-    (r"openssl/", ("server/net/", "server/peers/", "client/", "base/digest.c", "base/trust.", "base/tls_", "server/auth/", "tests/")),
+    (r"openssl/ssl\.h", ("server/net/", "server/peers/", "client/", "base/tls/tls_shown.", "tests/")),
+    (r"openssl/", ("server/net/", "server/peers/", "client/", "base/digest.c", "base/tls/", "server/auth/", "tests/")),
     (r"crypt\.h", ("server/auth/password.c",)),
-    (r"rocksdb/", ("storage/rocksdb_private.h",)),
-    (r"curl/", ("server/backup/target_s3.c", "server/backup/s3_", "client/ctl/")),
+    (r"rocksdb/", ("storage/rocksdb/rocksdb_private.h",)),
+    (r"curl/", ("server/backup/s3/", "client/ctl/")),
     (r"http_parser\.h", ("server/net/", "server/peers/")),
     (r"yajl/", ("server/gateway/", "client/ctl/")),
 ]
@@ -86,7 +106,7 @@ def problems(path, text):
             target = layer_of(name)
             if target and target != own and target not in ALLOWED[own]:
                 yield f"{path}: includes {name}, which is not below {own}"
-            if target == "storage" and name.endswith("_private.h") and own != "storage":
+            if target in STORAGE and name.endswith("_private.h") and own not in STORAGE:
                 yield f"{path}: includes the private {name}"
         else:
             for pattern, places in LIBRARIES:
@@ -96,24 +116,30 @@ def problems(path, text):
                     break
 
 
+def crowded(paths: list[str]) -> list[str]:
+    counts = Counter(os.path.dirname(path) for path in paths)
+    return [f"{folder}: {count} C files; split a directory that has more than {FILES_MAX}" for folder, count in counts.items() if count > FILES_MAX]
+
+
 def self_check():
     """The check must be able to fail."""
     bad = list(problems("base/x.c", '#include "raft/raft.h"\n#include <uv.h>\n'))
     assert len(bad) == 2, bad
     assert len(list(problems("server/node/x.c", "n->life = 1; if (n->life == 1) n->stats.puts++; n->works++;"))) == 2
+    assert crowded([f"x/{i}.c" for i in range(FILES_MAX + 1)]) and not crowded([f"x/{i}.c" for i in range(FILES_MAX)])
     assert not list(problems("server/rpc/x.c", '#include "server/node/node.h"\n'))
 
 
 def main():
     self_check()
-    found, count = [], 0
+    found, count = crowded(list(sources())), 0
     for path in sources():
         count += 1
         with open(os.path.join(ROOT, path), encoding="utf-8") as f:
             found += problems(path, f.read())
     for line in found:
         print(line)
-    print(f"{count} files, {len(found)} upward includes")
+    print(f"{count} files, {len(found)} problems")
     return 1 if found or count == 0 else 0
 
 

@@ -42,8 +42,8 @@ ELSEWHERE = {
     "etcdctl/cases.go": "auth-token",
     "process/limits.py": "memory-budget-bytes",
 }
-WORDS = {"downgrade-check-time": ("unit/node_version_test.c", "downgrade_check_ms"),
-         "raft-read-timeout": ("unit/peers_test.c", "read_timeout_ms"), "raft-write-timeout": ("unit/peers_test.c", "write_timeout_ms"),
+WORDS = {"downgrade-check-time": ("unit/server/node/node_version_test.c", "downgrade_check_ms"),
+         "raft-read-timeout": ("unit/server/peers/peers_test.c", "read_timeout_ms"), "raft-write-timeout": ("unit/server/peers/peers_test.c", "write_timeout_ms"),
          "pre-vote": ("sim/cluster_sim_run.c", "pre_vote"), "relaxed-prefix": ("sim/crash_sim.c", "relaxed")}
 
 

@@ -1,9 +1,9 @@
 /* Loops beside a member's own (server/io_loops.h): where clients read and watch, too. What they read, and what they ask the member
- * for, is the server's code (server/rpc/beside.h, watch_beside.h); threads and sockets between them are events here, and each loop is
+ * for, is the server's code (server/rpc/io/beside.h, watch_beside.h); threads and sockets between them are events here, and each loop is
  * as late as the seed has it. */
-#include "server/net/relay.h"
+#include "server/net/relay/relay.h"
 #include "server/rpc/rpc_private.h"
-#include "server/rpc/watch_rights.h"
+#include "server/rpc/services/watch_rights.h"
 #include "tests/sim/cluster_sim.h"
 
 struct relay {            /* errands between one loop and the member's */

@@ -6,7 +6,7 @@
  * loss. */
 #include <string.h>
 
-#include "storage/dir_files.h"
+#include "storage/disk/dir_files.h"
 #include "tests/fake/disk_memory.h"
 #include "tests/fake/memory_backend.h"
 #include "tests/sim/cluster_sim.h"

@@ -10,7 +10,7 @@
 #include "base/u64_map.h"
 #include "proto/pb.h"
 #include "raft/raft.h"
-#include "storage/kv_store.h"
+#include "storage/kv/kv_store.h"
 
 enum { CS_KEYS = 24, CS_KEY_BYTES = 3 };
 

@@ -24,7 +24,7 @@
 
 #include "base/crc32c.h"
 #include "base/prng.h"
-#include "storage/kv_store.h"
+#include "storage/kv/kv_store.h"
 
 enum {
     KEYS = 1200,

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "base/prng.h"
-#include "storage/kv_count.h"
+#include "storage/kv/kv_count.h"
 
 enum { KEYS = 20000, CHANGES = 120000, READERS = 3 };
 

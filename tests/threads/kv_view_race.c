@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #include "base/prng.h"
-#include "storage/kv_store.h"
+#include "storage/kv/kv_store.h"
 #include "tests/fake/memory_backend.h"
 #include "tests/lib/c/temp_dir.h"
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "storage/raft_log.h"
+#include "storage/wal/raft_log.h"
 #include "tests/lib/c/temp_dir.h"
 
 enum { SEGMENT = 256 * 1024, APPENDS = 6000, ENTRY = 300, KEPT = 99 };

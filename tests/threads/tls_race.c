@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "server/net/tls_peer.h"
+#include "server/net/tls/tls_peer.h"
 #include "tests/lib/c/test_certs.h"
 #include "tests/lib/c/until.h"
 

@@ -1,0 +1,504 @@
+#include "base/tls/trust.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
+#include <strings.h>
+#include <time.h>
+
+enum {
+    /* for one certificate: who connects may send as many CAs of one name as he likes */
+    STEPS_MAX = 100,
+    RSA_BITS_MAX = 8192,
+    ADDRESS_BYTES = 16,
+};
+
+/* --- what is trusted ----------------------------------------------------------------------------------------------- */
+
+static bool is_issued_by(const X509 *x, const X509 *ca)
+{
+    const unsigned char *want, *have;
+    size_t want_len, have_len;
+
+    return X509_NAME_get0_der(X509_get_issuer_name(x), &want, &want_len) == 1 &&
+           X509_NAME_get0_der(X509_get_subject_name(ca), &have, &have_len) == 1 &&
+           bytes_eq(bytes_of(want, want_len), bytes_of(have, have_len));
+}
+
+/* Instead of OpenSSL's rule, which also wants the number and the key's name that the certificate
+ * gives of its issuer: a CA that was renewed with its key has others. Its signature is looked at in
+ * any case. */
+#if OPENSSL_VERSION_MAJOR >= 4
+static int check_issued(X509_STORE_CTX *ctx, const X509 *x, const X509 *issuer)
+#else
+static int check_issued(X509_STORE_CTX *ctx, X509 *x, X509 *issuer)
+#endif
+{
+    (void)ctx;
+    return is_issued_by(x, issuer);
+}
+
+static err_t complain(char *report, size_t size, const char *file, const char *why)
+{
+    snprintf(report, size, "cannot load CA %s: %s", file, why);
+    return ERR_CONFIG;
+}
+
+/* Adds what is in one block of the file. */
+static err_t add_block(X509_STORE *store, const char *file, const char *kind, const unsigned char *data, long len,
+                       char *report, size_t size)
+{
+    const unsigned char *end = data;
+    X509 *x = d2i_X509(NULL, &end, len);
+    bool whole = x != NULL && end == data + len, added = whole && X509_STORE_add_cert(store, x) == 1;
+    char why[128];
+
+    X509_free(x);
+    ERR_clear_error();
+    if (added)
+        return OK;
+    snprintf(why, sizeof why, "its PEM block \"%.60s\" is not a certificate", kind);
+    return complain(report, size, file, why);
+}
+
+static err_t add_blocks(X509_STORE *store, const char *file, BIO *in, char *report, size_t size)
+{
+    char *kind, *header, why[128] = "";
+    unsigned char *data;
+    long len;
+    size_t count = 0;
+    err_t err = OK;
+    unsigned long e;
+
+    while (err == OK) {
+        if (PEM_read_bio(in, &kind, &header, &data, &len) == 1) {
+            if (strstr(kind, "CERTIFICATE") != NULL) { /* a key may stand beside it */
+                err = add_block(store, file, kind, data, len, report, size);
+                count++;
+            }
+            OPENSSL_free(kind);
+            OPENSSL_free(header);
+            OPENSSL_free(data);
+            continue;
+        }
+        e = ERR_peek_last_error();
+        if (ERR_GET_LIB(e) != ERR_LIB_PEM || ERR_GET_REASON(e) == PEM_R_NO_START_LINE)
+            break;
+        snprintf(why, sizeof why, "a PEM block is corrupt: %s", trust_take_reason());
+    }
+    if (err == OK && count == 0)
+        return complain(report, size, file, why[0] != '\0' ? why : "the file contains no certificate");
+    ERR_clear_error();
+    if (err == OK && why[0] != '\0')
+        (void)complain(report, size, file, why);
+    return err;
+}
+
+static err_t add_file(X509_STORE *store, const char *file, char *report, size_t size)
+{
+    FILE *f = fopen(file, "re");
+    BIO *in;
+    err_t err;
+
+    if (f == NULL)
+        return complain(report, size, file, strerror(errno));
+    ungetc(getc(f), f); /* a folder opens, and cannot be read */
+    if (ferror(f)) {
+        err = complain(report, size, file, strerror(errno));
+    } else if ((in = BIO_new_fp(f, BIO_NOCLOSE)) == NULL) {
+        err = complain(report, size, file, trust_take_reason());
+    } else {
+        err = add_blocks(store, file, in, report, size);
+        BIO_free(in);
+    }
+    fclose(f);
+    return err;
+}
+
+err_t trust_open(const char *ca_file, char *report, size_t report_size, X509_STORE **out)
+{
+    X509_STORE *store = X509_STORE_new();
+    err_t err = OK;
+
+    if (report_size > 0)
+        report[0] = '\0';
+    ERR_clear_error();
+    if (ca_file != NULL)
+        err = add_file(store, ca_file, report, report_size);
+    else
+        X509_STORE_set_default_paths(store);
+    ERR_clear_error();
+    if (err != OK) {
+        X509_STORE_free(store);
+        return err;
+    }
+    X509_STORE_set_check_issued(store, check_issued);
+    *out = store;
+    return OK;
+}
+
+/* --- the way to it --------------------------------------------------------------------------------------------------- */
+
+struct search {
+    X509_STORE_CTX *ctx;  /* the question */
+    uint32_t usage;       /* XKU_SSL_CLIENT or XKU_SSL_SERVER */
+    STACK_OF(X509) * way; /* from the certificate upwards; borrowed */
+    int steps, error;
+};
+
+static X509 *last(const STACK_OF(X509) * list)
+{
+    return sk_X509_value(list, sk_X509_num(list) - 1);
+}
+
+static bool contains(const STACK_OF(X509) * list, const X509 *x)
+{
+    for (int i = 0; i < sk_X509_num(list); i++) {
+        if (X509_cmp(sk_X509_value(list, i), x) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Kinds that Go's TLS can do; OpenSSL can do more. */
+static bool is_key_known(const X509 *x)
+{
+    const EVP_PKEY *key = X509_get0_pubkey(x);
+    char curve[32];
+
+    switch (EVP_PKEY_get_base_id(key)) {
+    case EVP_PKEY_ED25519:
+        return true;
+    case EVP_PKEY_RSA:
+        return EVP_PKEY_get_bits(key) <= RSA_BITS_MAX;
+    case EVP_PKEY_EC:
+        return EVP_PKEY_get_group_name(key, curve, sizeof curve, NULL) == 1 &&
+               (strcmp(curve, "prime256v1") == 0 || strcmp(curve, "secp384r1") == 0 || strcmp(curve, "secp521r1") == 0);
+    default:
+        return false;
+    }
+}
+
+/* What Go refuses beyond OpenSSL. */
+static int judge_chain(const struct search *s, const STACK_OF(X509) * chain)
+{
+    if (!is_key_known(sk_X509_value(chain, 0)))
+        return X509_V_ERR_APPLICATION_VERIFICATION;
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        X509 *x = sk_X509_value(chain, i);
+        uint32_t usage = X509_get_extended_key_usage(x); /* all bits: it has none */
+        /* 1: said by basicConstraints, 3: older than these */
+        int ca = i == 0 ? 1 : X509_check_ca(x);
+
+        if ((usage & (s->usage | XKU_ANYEKU)) == 0)
+            return X509_V_ERR_INVALID_PURPOSE;
+        if (ca != 1 && ca != 3)
+            return X509_V_ERR_INVALID_CA;
+        if (ASN1_STRING_type(X509_get0_serialNumber(x)) == V_ASN1_NEG_INTEGER)
+            return X509_V_ERR_APPLICATION_VERIFICATION;
+    }
+    return X509_V_OK;
+}
+
+/* The way found, up to the trusted `root`, in the eyes of OpenSSL. */
+static bool judge(struct search *s, X509 *root)
+{
+    X509_STORE_CTX *one = X509_STORE_CTX_new();
+    STACK_OF(X509) *trusted = sk_X509_new_null();
+    X509_VERIFY_PARAM *param;
+    int error = X509_V_ERR_OUT_OF_MEM;
+
+    if (one != NULL && trusted != NULL && sk_X509_push(trusted, root) > 0 &&
+        X509_STORE_CTX_init(one, X509_STORE_CTX_get0_store(s->ctx), sk_X509_value(s->way, 0), s->way) == 1) {
+        param = X509_STORE_CTX_get0_param(one);
+        X509_STORE_CTX_set0_trusted_stack(one, trusted);
+        X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_PARTIAL_CHAIN);
+        X509_VERIFY_PARAM_set_auth_level(param, TRUST_SECURITY_LEVEL);
+        /* under name constraints */
+        X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+        error = X509_verify_cert(one) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(one);
+        if (error == X509_V_OK)
+            error = judge_chain(s, X509_STORE_CTX_get0_chain(one));
+        if (error == X509_V_OK)
+            X509_STORE_CTX_set0_verified_chain(s->ctx, X509_STORE_CTX_get1_chain(one));
+    }
+    s->error = error;
+    X509_STORE_CTX_free(one);
+    sk_X509_free(trusted);
+    return error == X509_V_OK;
+}
+
+static bool may_step(struct search *s, const X509 *x, const X509 *ca)
+{
+    return is_issued_by(x, ca) && s->steps++ < STEPS_MAX;
+}
+
+/* Trusted issuers first, then what was sent. By names alone: signatures are looked at from the
+ * trusted end, so that nobody can make us calculate with keys of his own. */
+static bool climb(struct search *s)
+{
+    X509 *top = last(s->way);
+    STACK_OF(X509) *roots = X509_STORE_CTX_get1_certs(s->ctx, X509_get_issuer_name(top));
+    STACK_OF(X509) *sent = X509_STORE_CTX_get0_untrusted(s->ctx);
+    bool found = false;
+
+    for (int i = 0; i < sk_X509_num(roots) && !found; i++)
+        found = may_step(s, top, sk_X509_value(roots, i)) && judge(s, sk_X509_value(roots, i));
+    sk_X509_pop_free(roots, X509_free);
+    for (int i = 0; i < sk_X509_num(sent) && !found; i++) {
+        X509 *next = sk_X509_value(sent, i);
+
+        if (!contains(s->way, next) && may_step(s, top, next) && sk_X509_push(s->way, next) > 0) {
+            found = climb(s);
+            (void)sk_X509_pop(s->way);
+        }
+    }
+    return found;
+}
+
+/* It may be in the CA file itself. */
+static bool is_trusted_itself(struct search *s, X509 *x)
+{
+    STACK_OF(X509) *same = X509_STORE_CTX_get1_certs(s->ctx, X509_get_subject_name(x));
+    bool found = contains(same, x);
+
+    sk_X509_pop_free(same, X509_free);
+    return found;
+}
+
+static bool has_expected_name(X509_STORE_CTX *ctx, const X509 *x)
+{
+    const char *name = X509_VERIFY_PARAM_get0_host(X509_STORE_CTX_get0_param(ctx), 0);
+
+    return name == NULL || trust_name_fits(x, name);
+}
+
+static int verify(X509_STORE_CTX *ctx, uint32_t usage)
+{
+    X509 *x = X509_STORE_CTX_get0_cert(ctx);
+    struct search s = {
+        .ctx = ctx, .usage = usage, .way = sk_X509_new_null(), .error = X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY};
+    bool found = false;
+
+    if (x != NULL && s.way != NULL && sk_X509_push(s.way, x) > 0)
+        found = is_trusted_itself(&s, x) ? judge(&s, x) : climb(&s);
+    sk_X509_free(s.way);
+    if (found && !has_expected_name(ctx, x)) {
+        found = false;
+        s.error = X509_V_ERR_HOSTNAME_MISMATCH;
+    }
+    ERR_clear_error(); /* of signatures that others had made */
+    X509_STORE_CTX_set_error(ctx, found ? X509_V_OK : s.error);
+    return found;
+}
+
+int trust_verify_client(X509_STORE_CTX *ctx, void *unused)
+{
+    (void)unused;
+    return verify(ctx, XKU_SSL_CLIENT);
+}
+
+int trust_verify_server(X509_STORE_CTX *ctx, void *unused)
+{
+    (void)unused;
+    return verify(ctx, XKU_SSL_SERVER);
+}
+
+void trust_expect(X509_VERIFY_PARAM *param, const char *name)
+{
+    X509_VERIFY_PARAM_set1_host(param, name, 0);
+}
+
+/* --- names ------------------------------------------------------------------------------------------------------------- */
+
+/* The bytes of an address; 0: it is none. One of IPv4 within IPv6 is of IPv4. */
+static size_t parse_address(const char *text, uint8_t out[ADDRESS_BYTES])
+{
+    static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
+
+    if (inet_pton(AF_INET, text, out) == 1)
+        return 4;
+    if (inet_pton(AF_INET6, text, out) != 1)
+        return 0;
+    if (memcmp(out, mapped, sizeof mapped) != 0)
+        return ADDRESS_BYTES;
+    memmove(out, out + sizeof mapped, 4);
+    return 4;
+}
+
+bool trust_server_name(const char *host, char *out, size_t size)
+{
+    uint8_t raw[ADDRESS_BYTES];
+    size_t len = strlen(host);
+
+    while (len > 0 && host[len - 1] == '.')
+        len--;
+    return len > 0 && strchr(host, ':') == NULL && parse_address(host, raw) == 0 &&
+           bytes_to_str(bytes_of(host, len), out, size);
+}
+
+static bool same_text(struct bytes a, struct bytes b)
+{
+    return a.len == b.len && strncasecmp((const char *)a.data, (const char *)b.data, a.len) == 0 &&
+           memchr(a.data, '\0', a.len) == NULL;
+}
+
+/* Letters, digits, - and _, in labels that do not begin with a dash. */
+static bool is_host_name(struct bytes host)
+{
+    uint8_t before = '.';
+
+    for (size_t i = 0; i < host.len; before = host.data[i++]) {
+        uint8_t c = host.data[i];
+        bool plain = (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c == '_';
+
+        if (!plain && (before == '.' || (c != '-' && c != '.')))
+            return false;
+    }
+    return before != '.';
+}
+
+static bool host_fits(struct bytes pattern, struct bytes host)
+{
+    const uint8_t *dot = memchr(host.data, '.', host.len);
+    size_t label;
+
+    if (pattern.len < 2 || memcmp(pattern.data, "*.", 2) != 0)
+        return host.len > 0 && same_text(pattern, host);
+    if (dot == NULL || !is_host_name(host))
+        return false;
+    label = (size_t)(dot - host.data);
+    return same_text(bytes_of(pattern.data + 1, pattern.len - 1), bytes_of(host.data + label, host.len - label));
+}
+
+/* One address of several forms: [::1], too. */
+static size_t parse_host(const char *name, uint8_t out[ADDRESS_BYTES])
+{
+    char inner[INET6_ADDRSTRLEN];
+    size_t len = strlen(name);
+
+    if (len > 2 && name[0] == '[' && name[len - 1] == ']' &&
+        bytes_to_str(bytes_of(name + 1, len - 2), inner, sizeof inner))
+        return parse_address(inner, out);
+    return parse_address(name, out);
+}
+
+bool trust_name_fits(const X509 *certificate, const char *name)
+{
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    uint8_t address[ADDRESS_BYTES];
+    size_t address_len = parse_host(name, address);
+    struct bytes host = bytes_str(name);
+    bool fits = false;
+
+    if (host.len > 1 && host.data[host.len - 1] == '.')
+        host.len--;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names) && !fits; i++) {
+        int kind;
+        const ASN1_STRING *value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names, i), &kind);
+
+        if (kind == (address_len > 0 ? GEN_IPADD : GEN_DNS)) {
+            struct bytes text = bytes_of(ASN1_STRING_get0_data(value), (size_t)ASN1_STRING_length(value));
+            fits = address_len > 0 ? bytes_eq(text, bytes_of(address, address_len)) : host_fits(text, host);
+        }
+    }
+    GENERAL_NAMES_free(names);
+    return fits;
+}
+
+void trust_common_name(const X509 *const certificate, struct buf *const out)
+{
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    unsigned char *text = NULL;
+    int at = -1, len;
+
+    for (int next = -1; (next = X509_NAME_get_index_by_NID(subject, NID_commonName, next)) >= 0;)
+        at = next;
+    if (at < 0)
+        return;
+    len = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+    if (len > 0)
+        buf_append(out, text, (size_t)len);
+    OPENSSL_free(text);
+}
+
+/* --- dates --------------------------------------------------------------------------------------------------------------- */
+
+/* 1970: it has no date that could be read. */
+static int64_t seconds_of(const ASN1_TIME *date)
+{
+    struct tm parts;
+
+    return ASN1_TIME_to_tm(date, &parts) == 1 ? timegm(&parts) : 0;
+}
+
+struct trust_period trust_period(const STACK_OF(X509) * way)
+{
+    struct trust_period p = {INT64_MIN, INT64_MAX};
+
+    for (int i = 0; i < sk_X509_num(way); i++) {
+        const X509 *x = sk_X509_value(way, i);
+        int64_t from = seconds_of(X509_get0_notBefore(x)), until = seconds_of(X509_get0_notAfter(x));
+
+        p.from = from > p.from ? from : p.from;
+        p.until = until < p.until ? until : p.until;
+    }
+    return p;
+}
+
+/* --- keys ---------------------------------------------------------------------------------------------------------------- */
+
+int trust_no_passphrase(char *buf, int size, int writing, void *asked)
+{
+    (void)buf, (void)size, (void)writing;
+    if (asked != NULL)
+        *(bool *)asked = true;
+    return -1;
+}
+
+err_t trust_read_key(const char *file, char *report, size_t report_size, EVP_PKEY **out)
+{
+    BIO *in;
+    EVP_PKEY *key = NULL;
+    bool asked = false;
+    const char *why = "the file contains no private key, or the key is corrupt";
+
+    ERR_clear_error();
+    in = BIO_new_file(file, "r");
+    if (in == NULL)
+        why = trust_take_reason();
+    else
+        key = PEM_read_bio_PrivateKey(in, NULL, trust_no_passphrase, &asked);
+    BIO_free(in);
+    ERR_clear_error();
+    if (asked)
+        why = "the key is protected by a passphrase, which is not supported: store the key without one";
+    if (key == NULL) {
+        snprintf(report, report_size, "cannot load key %s: %s", file, why);
+        return ERR_CONFIG;
+    }
+    *out = key;
+    return OK;
+}
+
+/* --- words --------------------------------------------------------------------------------------------------------------- */
+
+const char *trust_take_reason(void)
+{
+    unsigned long e = ERR_peek_error();
+    const char *text = ERR_SYSTEM_ERROR(e) ? strerror(ERR_GET_REASON(e)) : ERR_reason_error_string(e);
+
+    if (ERR_GET_LIB(e) == ERR_LIB_PEM && ERR_GET_REASON(e) == PEM_R_NO_START_LINE)
+        text = "the file contains no PEM block of the expected type";
+    ERR_clear_error();
+    return text == NULL ? "unknown reason" : text;
+}
+
+const char *trust_refusal_text(long verify_result)
+{
+    return verify_result == X509_V_ERR_APPLICATION_VERIFICATION ? "its key type or serial number is not supported"
+                                                                : X509_verify_cert_error_string(verify_result);
+}

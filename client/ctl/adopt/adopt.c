@@ -1,0 +1,246 @@
+#include "client/ctl/adopt/adopt.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "client/ctl/commands.h"
+#include "client/ctl/print/print.h"
+
+/* --- who is next ------------------------------------------------------------------------------ */
+
+/* Who has no vote comes first, who leads last. */
+static int rank(const struct patient *p)
+{
+    return p->is_learner ? 0 : adopt_leads(p) ? 2 : 1;
+}
+
+/* The first behind `last` in the order of steps, or of all; NULL: there is none any more. */
+static struct patient *next_etcd(const struct adopt *a, const struct patient *last)
+{
+    struct patient *next = NULL;
+
+    for (struct patient *p = a->members; p < a->members + a->count; p++) {
+        bool is_later = last == NULL || rank(p) > rank(last) || (rank(p) == rank(last) && p > last);
+
+        if (p->kind != PATIENT_ORLOP && is_later && (next == NULL || rank(p) < rank(next)))
+            next = p;
+    }
+    return next;
+}
+
+static size_t orlops(const struct adopt *a)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < a->count; i++)
+        count += a->members[i].kind == PATIENT_ORLOP;
+    return count;
+}
+
+/* --- the plan --------------------------------------------------------------------------------- */
+
+static void print_members(const struct adopt *a)
+{
+    static const char *const kinds[] = {"?", "etcd", "orlop"};
+
+    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
+        printf("  %-10s %-5s %-8s %s%s%s\n", p->name, kinds[p->kind], p->status == NULL ? "" : p->status->version,
+               adopt_word(a->c, p->endpoint), adopt_leads(p) ? ", leader" : "", p->is_learner ? ", learner" : "");
+    }
+    puts("");
+}
+
+static void print_plan(struct adopt *a)
+{
+    size_t step = orlops(a);
+
+    if (step == a->count) {
+        puts("There is nothing to migrate.");
+        return;
+    }
+    for (const struct patient *p = next_etcd(a, NULL); p != NULL; p = next_etcd(a, p)) {
+        printf("Step %zu of %zu: %s%s\n", ++step, a->count, p->name,
+               adopt_leads(p) && a->count > 1 ? " (leadership is transferred first)" : "");
+        adopt_warn_of_flags(a, p);
+        adopt_explain(a, p, ADOPT_IMPORT, NULL);
+    }
+    adopt_explain_more(a, next_etcd(a, NULL), "NAME");
+    adopt_warn_of_package(a);
+    puts("Nothing was changed. Without --dry-run, adopt waits for each step and verifies\n"
+         "the member's data before the next one.");
+}
+
+/* --- the copy before all ---------------------------------------------------------------------- */
+
+/* As `orlopctl snapshot save FILE`, of a member that does not lead if there is one. */
+static void save(struct adopt *a, const char *path)
+{
+    struct ctl *c = a->c;
+    const struct patient *from = next_etcd(a, NULL);
+    const char *endpoints = line_text(&c->line, "endpoints");
+    struct line *l = &c->line;
+    struct orlop_client *client = c->client;
+    char *args[] = {(char *)(uintptr_t)path}, **own = l->args;
+    size_t count = l->arg_count;
+
+    (void)line_set(l, "endpoints", from->endpoint);
+    c->client = NULL;
+    l->args = args;
+    l->arg_count = 1;
+    ctl_snapshot_save(c);
+    orlop_client_free(c->client);
+    l->args = own;
+    l->arg_count = count;
+    c->client = client;
+    (void)line_set(l, "endpoints", endpoints);
+}
+
+/* Whoever goes on has been asked. */
+static void offer_copy(struct adopt *a)
+{
+    const char *path = line_text(&a->c->line, "snapshot");
+    char name[64];
+    time_t now = time(NULL);
+    struct tm day;
+
+    if (*path == '\0' && orlops(a) > 0)
+        return;
+    if (*path == '\0' && !ctl_can_ask()) {
+        puts("No snapshot will be saved. To save one first, pass --snapshot FILE.");
+        return;
+    }
+    if (*path == '\0') {
+        if (localtime_r(&now, &day) == NULL || strftime(name, sizeof name, "etcd-%Y%m%d-%H%M%S.db", &day) == 0)
+            return;
+        path = name;
+        if (ctl_confirm(a->c, "A snapshot will be saved as %s first. Skip the snapshot?", path))
+            return;
+    }
+    save(a, path);
+}
+
+/* --- the way there ---------------------------------------------------------------------------- */
+
+static struct patient *by_id(const struct adopt *a, uint64_t id)
+{
+    struct patient *p = a->members;
+
+    while (p < a->members + a->count && p->member->id != id)
+        p++;
+    if (p == a->members + a->count)
+        ctl_fail(CTL_ERROR, "member %" PRIx64 " is no longer in the cluster; check `orlopctl member list`", id);
+    return p;
+}
+
+static void move(struct adopt *a, struct patient *p)
+{
+    uint64_t id = p->member->id;
+
+    adopt_work(a, p, ADOPT_IMPORT, NULL);
+    adopt_settle(a);
+    adopt_compare(a, by_id(a, id));
+    a->moved++;
+}
+
+static void expect_agreement(struct adopt *a)
+{
+    const char *why = "";
+    const enum adopt_verdict verdict = adopt_note_hash(a, &why);
+
+    adopt_expect_agreement(a, verdict, why);
+}
+
+static void print_result(struct adopt *a)
+{
+    const char *who = a->count == 1 ? "The member is" : ctl_text(a->c, "All %zu members are", a->count);
+
+    if (a->moved == 0) {
+        printf("%s orlop: there is nothing to migrate.\n", who);
+        return;
+    }
+    printf("\n%s orlop. Check the cluster with `orlopctl doctor`.\n"
+           "etcd's old files are still on each host, as member.etcd if orlop converted them in\n"
+           "place. Never start etcd on them; delete them when you no longer need them.\n\n",
+           who);
+    adopt_warn_of_package(a);
+}
+
+static void move_all(struct adopt *a)
+{
+    for (struct patient *p = next_etcd(a, NULL); p != NULL; p = next_etcd(a, NULL)) {
+        if (adopt_leads(p) && a->count > 1) {
+            adopt_move_lead(a, p);
+            adopt_settle(a);
+            continue; /* whoever leads now may be another etcd */
+        }
+        expect_agreement(a);
+        printf("\nStep %zu of %zu: %s\n", orlops(a) + 1, a->count, p->name);
+        move(a, p);
+    }
+    if (a->moved == 0 && a->count > 1)
+        expect_agreement(a); /* an earlier run may have ended because the last member differed */
+    print_result(a);
+}
+
+/* A step may have been under way when this program was ended. */
+static void go_on_or_end(struct adopt *a)
+{
+    struct patient *away = NULL;
+    size_t count = 0;
+
+    adopt_tell_trouble(a, NULL);
+    for (struct patient *p = a->members; p < a->members + a->count; p++) {
+        if (p->status == NULL) {
+            away = p;
+            count++;
+        }
+    }
+    if (count != 1 || *away->endpoint == '\0' || !adopt_is_well(a, away) || !ctl_can_ask() ||
+        line_has(&a->c->line, "run") || line_has(&a->c->line, "dry-run") ||
+        !ctl_confirm(a->c, "Is %s down because it is being migrated?", away->name))
+        ctl_fail(CTL_ERROR, "no step was started: all members must be healthy first");
+    move(a, away);
+}
+
+static void confirm_run(struct ctl *c)
+{
+    const char *command = line_text(&c->line, "run");
+
+    if (*command == '\0' || line_has(&c->line, "yes"))
+        return;
+    if (!ctl_can_ask())
+        ctl_fail(CTL_ERROR, "--run requires --yes when there is no terminal to confirm on");
+    if (!ctl_confirm(c, "This command will run on this machine once for each etcd member:\n    %s\nContinue?", command))
+        ctl_fail(CTL_INTERRUPTED, "cancelled; nothing was changed");
+}
+
+void ctl_adopt(struct ctl *c)
+{
+    struct adopt a = {.c = c};
+    const struct line *l = &c->line;
+
+    if (l->arg_count > 1)
+        ctl_fail(CTL_BAD_ARGUMENTS, "adopt takes one argument, ENDPOINTS, separated by commas");
+    if (c->format != CTL_SIMPLE)
+        print_refuse(c);
+    if (l->arg_count == 1)
+        (void)line_set(&c->line, "endpoints", l->args[0]);
+    if (line_has(l, "back")) {
+        adopt_back(&a, line_text(l, "back"));
+        return;
+    }
+    adopt_look(&a);
+    print_members(&a);
+    if (!adopt_is_well(&a, NULL))
+        go_on_or_end(&a);
+    if (line_has(l, "dry-run")) {
+        print_plan(&a);
+        return;
+    }
+    if (next_etcd(&a, NULL) != NULL) {
+        confirm_run(c);
+        offer_copy(&a);
+    }
+    move_all(&a);
+}

@@ -1,0 +1,95 @@
+/* adopt -- a cluster of etcd becomes one of orlop, member after member, while it serves.
+ *
+ * On each host somebody stops etcd and starts orlop with the same flags on the same data, which
+ * imports it: a person who types what is said here, or --run. It comes back as the same member, so
+ * there are never more or fewer of them than before, and one is away at a time. Another member in
+ * its place (remove, add) needs other flags and all data over the network, and until it votes no
+ * other one may fail; that is left for the way back, where orlop has met orlop.
+ *
+ * Nothing is remembered between two runs: each step begins with a look at the cluster, and only
+ * when all of it is well.
+ *
+ *   adopt.c         the way there: who is next, the copy before all
+ *   adopt_back.c    the way back, of one member
+ *   adopt_look.c    how the cluster is, and what forbids a step
+ *   adopt_lead.c    another one leads
+ *   adopt_hash.c    whether members have the same data
+ *   adopt_work.c    while somebody works on a host
+ *   adopt_flags.c   the flags that a member was started with
+ *   adopt_words.c   what is to be typed there */
+#ifndef ORLOP_CLIENT_CTL_ADOPT_H
+#define ORLOP_CLIENT_CTL_ADOPT_H
+
+#include "client/ctl/doctor/doctor.h"
+
+struct adopt_hash { /* of the data at a revision */
+    int64_t revision, compacted;
+    uint32_t hash;
+};
+
+struct adopt {
+    struct ctl *c;
+    struct patient *members;
+    size_t count;
+    bool goes_back;
+    struct adopt_hash before; /* of the cluster, before the current step */
+    int64_t refresh_at_ms;    /* see adopt_refresh_hash() */
+    size_t moved;             /* members, by this run */
+};
+
+enum adopt_step {
+    ADOPT_IMPORT, /* orlop starts on etcd's data */
+    ADOPT_EXPORT, /* etcd starts on what orlop exports */
+    ADOPT_EMPTY,  /* etcd starts with nothing, as a new member */
+};
+
+/* --- adopt_look.c */
+void adopt_look(struct adopt *a); /* finds and asks all; ends the program when the cluster does not answer */
+/* Nothing forbids a step; `but`, or NULL, may be as it is. */
+bool adopt_is_well(struct adopt *a, const struct patient *but);
+void adopt_tell_trouble(struct adopt *a, const struct patient *but);
+/* Looks until nothing does, for a while; then it ends the program. */
+void adopt_settle(struct adopt *a);
+bool adopt_leads(const struct patient *p);
+uint64_t adopt_behind(const struct adopt *a, const struct patient *p); /* in entries */
+
+void adopt_move_lead(struct adopt *a, const struct patient *from); /* adopt_lead.c */
+
+/* --- adopt_hash.c */
+enum adopt_verdict { ADOPT_SAME, ADOPT_DIFFERENT, ADOPT_UNKNOWN };
+/* Before a step: compares the voters, and keeps their hash for afterwards. `why` explains ADOPT_UNKNOWN. */
+enum adopt_verdict adopt_note_hash(struct adopt *a, const char **why);
+/* Ends the program unless that verdict is ADOPT_SAME. */
+void adopt_expect_agreement(struct adopt *a, enum adopt_verdict verdict, const char *why);
+bool adopt_others_agree(struct adopt *a, const struct patient *but);
+/* While the only voter still runs its old server: keeps the hash recent, because a compaction makes it useless. */
+void adopt_refresh_hash(struct adopt *a, const struct patient *p);
+/* Ends the program unless `p` is verified to have the data of the others or, as the only voter, the data that it
+ * had before. A learner cannot be verified; that is printed. */
+void adopt_compare(struct adopt *a, const struct patient *p);
+_Noreturn void adopt_fail_lost(struct adopt *a, const struct patient *p, const char *evidence);
+
+/* --- adopt_flags.c */
+/* The last value of the flag ("data-dir") on the member's command line; NULL: it is not there. */
+const char *adopt_flag(struct ctl *c, const struct patient *p, const char *name);
+/* Those of its flags that etcd 3.5 has and orlop refuses, as a list for people; "": none. */
+const char *adopt_refused_flags(struct ctl *c, const struct patient *p);
+
+/* --- adopt_work.c: `cluster` is for ADOPT_EMPTY, the list of members that it joins */
+/* Says what is to be done on the member's host, or lets --run do it, and returns when that is done
+ * and the member has caught up. */
+void adopt_work(struct adopt *a, struct patient *p, enum adopt_step step, const char *cluster);
+
+/* --- adopt_words.c */
+const char *adopt_word(struct ctl *c, const char *text); /* can be shown, and typed in a shell */
+const char *adopt_host(struct ctl *c, const struct patient *p);
+void adopt_explain(struct adopt *a, const struct patient *p, enum adopt_step step, const char *cluster);
+void adopt_explain_more(struct adopt *a, const struct patient *p, const char *name); /* of ADOPT_IMPORT */
+void adopt_warn_of_flags(struct adopt *a, const struct patient *p);                  /* likewise */
+void adopt_warn_of_package(const struct adopt *a);
+/* Which etcd can start after a step back. */
+void adopt_explain_version(struct adopt *a, enum adopt_step step);
+
+void adopt_back(struct adopt *a, const char *name); /* adopt_back.c */
+
+#endif

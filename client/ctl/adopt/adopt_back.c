@@ -1,0 +1,238 @@
+/* What orlop has met under an id as one of orlop never may be an etcd again: it could be one that
+ * has lost its data. So a member goes back as it is only where all others are etcd; among others of
+ * orlop it leaves the cluster and joins it anew, with nothing. */
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+
+#include "base/status.h"
+#include "client/ctl/adopt/adopt.h"
+
+enum { JOIN_MS = 60 * 1000, END_MS = 15 * 1000, PAUSE_MS = 1000 };
+
+static struct patient *find(const struct adopt *a, const char *name)
+{
+    for (struct patient *p = a->members; p < a->members + a->count; p++) {
+        if (strcmp(p->member->name, name) == 0)
+            return p;
+    }
+    return NULL;
+}
+
+static bool has_other_orlop(const struct adopt *a, const struct patient *but)
+{
+    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
+        if (p != but && p->kind == PATIENT_ORLOP)
+            return true;
+    }
+    return false;
+}
+
+/* "m1=http://10.0.0.1:2380,...", with this name for the member that has none yet. */
+static const char *cluster_of(const struct adopt *a, const char *name)
+{
+    const char *all = "";
+
+    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
+        for (size_t i = 0; i < p->member->n_peerurls; i++)
+            all = ctl_text(a->c, "%s%s%s=%s", all, *all == '\0' ? "" : ",",
+                           *p->member->name == '\0' ? name : p->member->name, p->member->peerurls[i]);
+    }
+    return all;
+}
+
+/* --- as the same member ----------------------------------------------------------------------- */
+
+static void go_back(struct adopt *a, struct patient *p)
+{
+    const char *name = p->member->name;
+
+    if (adopt_leads(p) && a->count > 1) {
+        adopt_move_lead(a, p);
+        adopt_settle(a);
+        p = find(a, name);
+    }
+    adopt_work(a, p, ADOPT_EXPORT, NULL);
+    adopt_settle(a);
+    adopt_compare(a, find(a, name));
+}
+
+/* --- as a new one ----------------------------------------------------------------------------- */
+
+/* An etcd refuses changes for some seconds after the last one, and learners that are behind. A try whose answer was
+ * lost may have taken effect: the next one is then refused with `done`. */
+static void insist(struct adopt *a, struct orlop_request *(*request)(struct adopt *a, const void *what),
+                   const void *what, const ProtobufCMessageDescriptor *kind, const enum status done,
+                   const char *otherwise)
+{
+    int64_t until_ms = ctl_now_ms() + JOIN_MS;
+    const char *why;
+
+    while (ctl_try(a->c, request(a, what), kind, &why) == NULL && strcmp(why, status_text(done)) != 0) {
+        if (ctl_now_ms() > until_ms)
+            ctl_fail(CTL_ERROR, "%s. To continue, run: %s", why, otherwise);
+        (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
+    }
+}
+
+static struct orlop_request *removal(struct adopt *a, const void *id)
+{
+    return orlop_member_remove(ctl_client(a->c), *(const uint64_t *)id);
+}
+
+static struct orlop_request *addition(struct adopt *a, const void *urls)
+{
+    return orlop_with(orlop_member_add(ctl_client(a->c), urls), ORLOP_LEARNER, 1);
+}
+
+static struct orlop_request *promotion(struct adopt *a, const void *id)
+{
+    return orlop_member_promote(ctl_client(a->c), *(const uint64_t *)id);
+}
+
+/* It ends by itself. Until then messages for its successor, at the same URL, would reach it. */
+static void await_end(struct adopt *a, const struct patient *p)
+{
+    int64_t until_ms = ctl_now_ms() + END_MS;
+
+    while (doctor_kind(a->c, p) != PATIENT_UNKNOWN && ctl_now_ms() < until_ms)
+        (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
+}
+
+/* Nobody but us knows the URLs in between, so no signal ends the program there. */
+static void leave_and_join(struct adopt *a, const struct patient *p)
+{
+    const char *urls = "";
+    sigset_t all, before;
+
+    for (size_t i = 0; i < p->member->n_peerurls; i++)
+        urls = ctl_text(a->c, "%s%s%s", urls, i == 0 ? "" : ",", p->member->peerurls[i]);
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, &before);
+    insist(a, removal, &p->member->id, &etcdserverpb__member_remove_response__descriptor, STATUS_MEMBER_NOT_FOUND,
+           ctl_text(a->c, "orlopctl adopt --back %s", p->name));
+    await_end(a, p);
+    insist(a, addition, urls, &etcdserverpb__member_add_response__descriptor, STATUS_PEER_URL_EXISTS,
+           ctl_text(a->c, "orlopctl member add %s --learner --peer-urls %s && orlopctl adopt --back %s", p->name, urls,
+                    p->name));
+    sigprocmask(SIG_SETMASK, &before, NULL);
+    printf("%s has left the cluster and was added again as a learner.\n", p->name);
+}
+
+static struct patient *newcomer(const struct adopt *a)
+{
+    for (struct patient *p = a->members; p < a->members + a->count; p++) {
+        if (*p->member->name == '\0')
+            return p;
+    }
+    return NULL;
+}
+
+static void take_in(struct adopt *a, struct patient *p, const char *name, bool votes)
+{
+    uint64_t id = p->member->id;
+    Etcdserverpb__Member *named = arena_alloc(&a->c->arena, sizeof *named);
+    const char *cluster = cluster_of(a, name);
+
+    *named = *p->member;
+    named->name = (char *)(uintptr_t)name;
+    p->member = named;
+    p->name = adopt_word(a->c, name);
+    adopt_work(a, p, ADOPT_EMPTY, cluster);
+    if (votes)
+        insist(a, promotion, &id, &etcdserverpb__member_promote_response__descriptor, STATUS_MEMBER_NOT_LEARNER,
+               ctl_text(a->c, "orlopctl member promote %" PRIx64, id));
+    adopt_settle(a);
+    adopt_compare(a, find(a, name));
+}
+
+static void replace(struct adopt *a, struct patient *p)
+{
+    const char *name = p->member->name, *settings = p->settings;
+    bool votes = !p->is_learner;
+
+    if (!line_has(&a->c->line, "yes")) {
+        if (!ctl_can_ask())
+            ctl_fail(CTL_ERROR,
+                     "%s must be removed from the cluster and added again, which requires --yes; nothing was changed",
+                     p->name);
+        if (!ctl_confirm(a->c, "Remove %s from the cluster and add it again?", p->name))
+            ctl_fail(CTL_INTERRUPTED, "cancelled; nothing was changed");
+    }
+    if (adopt_leads(p))
+        adopt_move_lead(a, p);
+    leave_and_join(a, p);
+    adopt_look(a);
+    p = newcomer(a);
+    if (p == NULL)
+        ctl_fail(CTL_ERROR, "the membership was changed by another client meanwhile; check `orlopctl member list`");
+    p->settings = settings;
+    take_in(a, p, name, votes);
+}
+
+/* --- which of the two ------------------------------------------------------------------------- */
+
+/* Why the member cannot go back with its own data; NULL: it can, and its hash is noted. */
+static const char *reason_to_replace(struct adopt *a, const struct patient *p)
+{
+    const char *why = "";
+    enum adopt_verdict verdict;
+
+    if (has_other_orlop(a, p))
+        return "other members run orlop too";
+    if (p->status == NULL)
+        return NULL;
+    verdict = adopt_note_hash(a, &why);
+    if (verdict == ADOPT_DIFFERENT && !p->is_learner && adopt_others_agree(a, p))
+        return "its data differs from that of the other members";
+    adopt_expect_agreement(a, verdict, why);
+    return NULL;
+}
+
+static void roll_back(struct adopt *a, struct patient *p, const char *name)
+{
+    const bool has_left = *p->member->name == '\0';
+    const char *reason = has_left ? NULL : reason_to_replace(a, p);
+    const enum adopt_step step = has_left || reason != NULL ? ADOPT_EMPTY : ADOPT_EXPORT;
+
+    if (reason != NULL)
+        printf("%s must be removed and added again as a new member, because %s.\n", p->name, reason);
+    adopt_explain_version(a, step);
+    if (line_has(&a->c->line, "dry-run")) {
+        adopt_explain(a, p, step, cluster_of(a, name));
+        puts("Nothing was changed.");
+    } else if (has_left) {
+        take_in(a, p, name, true);
+    } else if (reason != NULL) {
+        replace(a, p);
+    } else {
+        go_back(a, p);
+    }
+}
+
+/* --- the command ------------------------------------------------------------------------------ */
+
+void adopt_back(struct adopt *a, const char *name)
+{
+    struct patient *p;
+
+    a->goes_back = true;
+    adopt_look(a);
+    p = find(a, name);
+    if (p == NULL)
+        p = newcomer(a);
+    if (p == NULL)
+        ctl_fail(CTL_BAD_ARGUMENTS, "no member is named %s; see `orlopctl member list`", adopt_word(a->c, name));
+    if (!adopt_is_well(a, p)) {
+        adopt_tell_trouble(a, p);
+        ctl_fail(CTL_ERROR, "no step was started: all other members must be healthy first");
+    }
+    if (p->kind == PATIENT_ETCD)
+        printf("%s already runs etcd%s.\n", p->name,
+               p->is_learner ? ctl_text(a->c, ", as a learner. To promote it, run: orlopctl member promote %" PRIx64,
+                                        p->member->id)
+                             : "");
+    else
+        roll_back(a, p, name);
+}

@@ -1,0 +1,45 @@
+#include "client/ctl/adopt/adopt.h"
+
+#include <stdio.h>
+
+enum { LEAD_MS = 20 * 1000, PAUSE_MS = 200 };
+
+/* Rather one of orlop, which stays; of those who has most. */
+static const struct patient *heir(const struct adopt *a, const struct patient *from)
+{
+    const struct patient *best = NULL;
+
+    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
+        bool can = p != from && p->status != NULL && !p->is_learner;
+
+        if (can && (best == NULL || p->kind > best->kind ||
+                    (p->kind == best->kind && p->status->raftappliedindex > best->status->raftappliedindex)))
+            best = p;
+    }
+    return best;
+}
+
+void adopt_move_lead(struct adopt *a, const struct patient *from)
+{
+    const struct patient *to = heir(a, from);
+    struct orlop_client *client;
+    int64_t until_ms = ctl_now_ms() + LEAD_MS;
+    const char *why;
+
+    if (to == NULL)
+        return;
+    client = ctl_client_of(a->c, from->endpoint); /* only the leader takes the order */
+    if (ctl_try(a->c, orlop_move_leader(client, to->member->id), &etcdserverpb__move_leader_response__descriptor,
+                &why) == NULL)
+        ctl_fail(CTL_ERROR, "cannot transfer leadership from %s to %s: %s", from->name, to->name, why);
+    orlop_client_free(client);
+    do {
+        doctor_ask(a->c, a->members, a->count);
+        if (to->status != NULL && to->status->leader != 0 && to->status->leader != from->member->id) {
+            printf("Leadership was transferred from %s to %s.\n", from->name, to->name);
+            return;
+        }
+        (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
+    } while (ctl_now_ms() < until_ms);
+    ctl_fail(CTL_ERROR, "%s is still the leader, so its step was not started; run this command again", from->name);
+}

@@ -1,0 +1,274 @@
+#include <stdio.h>
+#include <yajl/yajl_tree.h>
+
+#include "base/url.h"
+#include "base/version.h"
+#include "client/ctl/adopt/adopt.h"
+#include "client/ctl/print/print.h"
+
+/* --- texts of others -------------------------------------------------------------------------- */
+
+/* They are typed by an administrator, so nothing in them may be more than a word. */
+const char *adopt_word(struct ctl *c, const char *text)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./:@%+,=-";
+    const uint8_t *p = (const uint8_t *)text;
+    struct buf out = {0};
+    struct bytes copy;
+
+    if (*text != '\0' && text[strspn(text, plain)] == '\0')
+        return text;
+    buf_append_byte(&out, '\'');
+    for (size_t left = strlen(text), len; left > 0; p += len, left -= len) {
+        len = print_character(p, left);
+        if (len == 0)
+            buf_append_byte(&out, '?');
+        else if (*p == '\'')
+            buf_append_str(&out, "'\\''");
+        else
+            buf_append(&out, p, len);
+        len = len == 0 ? 1 : len;
+    }
+    buf_append(&out, "'", 2);
+    copy = arena_copy(&c->arena, buf_bytes(&out));
+    buf_deinit(&out);
+    return (const char *)copy.data;
+}
+
+const char *adopt_host(struct ctl *c, const struct patient *p)
+{
+    const char *url = p->member->n_peerurls > 0 ? p->member->peerurls[0] : p->endpoint;
+    struct url parsed;
+    struct bytes host, port;
+
+    if (!url_parse(url, &parsed) || parsed.is_unix ||
+        !url_split(bytes_of(parsed.rest, strlen(parsed.rest)), &host, &port))
+        return p->name;
+    return adopt_word(c, ctl_text(c, "%.*s", (int)host.len, (const char *)host.data));
+}
+
+/* --- commands --------------------------------------------------------------------------------- */
+
+struct keeper {                   /* what starts the member there */
+    const char *change, *restart; /* NULL: it does so by itself */
+    const char *stop, *edit, *start;
+    const char *where, *patience;
+};
+
+static bool is_pod(const struct patient *p)
+{
+    return strstr(p->settings, "/etc/kubernetes/") != NULL;
+}
+
+static const struct keeper *keeper_of(const struct patient *p)
+{
+    static const struct keeper service = {
+        .change = "systemctl edit --full etcd",
+        .restart = "systemctl restart etcd",
+        .stop = "systemctl stop etcd",
+        .edit = "systemctl edit --full etcd",
+        .start = "systemctl start etcd",
+        .where = "in ExecStart:",
+        .patience = "set TimeoutStartSec=infinity in the service",
+    };
+    static const struct keeper pod = {
+        .change = "vi /etc/kubernetes/manifests/etcd.yaml",
+        .stop = "mv /etc/kubernetes/manifests/etcd.yaml /root/",
+        .edit = "vi /root/etcd.yaml",
+        .start = "mv /root/etcd.yaml /etc/kubernetes/manifests/",
+        .where = "in image and command:",
+        .patience = "raise failureThreshold in the pod's startupProbe",
+    };
+
+    return is_pod(p) ? &pod : &service;
+}
+
+/* Every command but the last ends in &&, so that a pasted list stops at the first one that fails. */
+static void print_command(const char *command, bool is_last, const char *remark)
+{
+    printf("    %s%s%s%s\n", command, is_last ? "" : " &&", remark == NULL ? "" : "   # ",
+           remark == NULL ? "" : remark);
+}
+
+static void then(const char *command, const char *remark)
+{
+    print_command(command, false, remark);
+}
+
+static void last(const char *command, const char *remark)
+{
+    print_command(command, true, remark);
+}
+
+/* A relative path is of no use: the server's working directory is not known. */
+static const char *path_of(struct ctl *c, const struct patient *p, const char *flag, const char *placeholder)
+{
+    const char *path = adopt_flag(c, p, flag);
+
+    if (path != NULL && path[0] == '/')
+        return adopt_word(c, path);
+    printf("    # Replace %s with the absolute path of the --%s of this member.\n", placeholder, flag);
+    return placeholder;
+}
+
+static bool has_wal_dir(struct ctl *c, const struct patient *p)
+{
+    const char *dir = adopt_flag(c, p, "wal-dir");
+
+    return dir != NULL && *dir != '\0';
+}
+
+/* A start on etcd's data does not import a WAL in a separate directory. The commands leave the data directory as
+ * such a start would. */
+static void explain_import(struct ctl *c, const struct patient *p)
+{
+    const struct keeper *k = keeper_of(p);
+    const char *refused = adopt_refused_flags(c, p), *dir, *wal_dir;
+
+    if (!has_wal_dir(c, p)) {
+        print_command(k->change, k->restart == NULL,
+                      ctl_text(c, "%s orlop instead of etcd; %s%s", k->where,
+                               *refused == '\0' ? "same flags" : "remove ", refused));
+        if (k->restart != NULL)
+            last(k->restart, NULL);
+        return;
+    }
+    dir = path_of(c, p, "data-dir", "DATA-DIR");
+    wal_dir = path_of(c, p, "wal-dir", "WAL-DIR");
+    then(ctl_text(c, "cd %s", dir), NULL);
+    then(k->stop, NULL);
+    then(ctl_text(c, "orloputl import . --from-wal-dir %s --data-dir orlop --timeout 2m", wal_dir), NULL);
+    then("chown -R --reference=member orlop", NULL);
+    then("mv -T member member.etcd && mv orlop/member . && rmdir orlop", NULL);
+    then(k->edit, ctl_text(c, "%s orlop instead of etcd; remove --wal-dir%s%s", k->where, *refused == '\0' ? "" : ", ",
+                           refused));
+    last(k->start, NULL);
+}
+
+/* The old WAL directory holds orlop's WAL. Without --data-dir on the command line, it may be set elsewhere. */
+static const char *flags_to_drop(struct ctl *c, const struct patient *p)
+{
+    return has_wal_dir(c, p) || adopt_flag(c, p, "data-dir") == NULL ? "without --wal-dir and orlop-only flags"
+                                                                     : "without orlop-only flags";
+}
+
+/* What lies there is kept; the directory itself may be a mount, and belongs to who runs etcd. */
+static void explain_export(struct ctl *c, const struct patient *p)
+{
+    const struct keeper *k = keeper_of(p);
+    const char *dir = path_of(c, p, "data-dir", "DATA-DIR");
+    const char *wal_dir = has_wal_dir(c, p) ? ctl_text(c, " --wal-dir %s", path_of(c, p, "wal-dir", "WAL-DIR")) : "";
+
+    then(ctl_text(c, "cd %s", dir), NULL);
+    then(k->stop, NULL);
+    then(ctl_text(c, "orloputl export etcd --directory --data-dir .%s --timeout 2m", wal_dir), NULL);
+    then("chown -R --reference=member etcd", NULL);
+    then("mkdir -p old && mv --backup=t member* old/ && mv etcd/member . && rmdir etcd", NULL);
+    then(k->edit, ctl_text(c, "%s etcd again, %s", k->where, flags_to_drop(c, p)));
+    last(k->start, NULL);
+    puts("\n  orlop's files are then in old/; delete them once etcd is serving, and never start\n"
+         "  orlop on them. If etcd does not start, start orlop again with the same --data-dir:\n"
+         "  it imports the exported data.");
+}
+
+static void explain_empty(struct ctl *c, const struct patient *p, const char *cluster)
+{
+    const struct keeper *k = keeper_of(p);
+
+    then(ctl_text(c, "cd %s", path_of(c, p, "data-dir", "DATA-DIR")), NULL);
+    then(k->stop, "orlop has already exited");
+    then("mkdir -p old && mv --backup=t member* old/", NULL);
+    then(k->edit, ctl_text(c, "%s etcd again, %s, with:", k->where, flags_to_drop(c, p)));
+    printf("    #     --initial-cluster=%s\n", adopt_word(c, cluster));
+    puts("    #     --initial-cluster-state=existing");
+    last(k->start, NULL);
+    puts("\n  orlop's files are then in old/; delete them once etcd is serving. etcd gets its\n"
+         "  data from the other members.");
+}
+
+void adopt_explain(struct adopt *a, const struct patient *p, enum adopt_step step, const char *cluster)
+{
+    printf("On the host %s, as root:\n\n", adopt_host(a->c, p));
+    if (step == ADOPT_IMPORT)
+        explain_import(a->c, p);
+    else if (step == ADOPT_EXPORT)
+        explain_export(a->c, p);
+    else
+        explain_empty(a->c, p, cluster);
+    puts("");
+}
+
+/* --- what else the operator must know ---------------------------------------------------------- */
+
+void adopt_explain_more(struct adopt *a, const struct patient *p, const char *name)
+{
+    const char *size =
+        p->status == NULL ? "" : ctl_text(a->c, " (%s)", print_size(&a->c->arena, (uint64_t)p->status->dbsize));
+
+    printf("orlop first imports the data. It needs free disk space of twice the database size%s.\n"
+           "If the import takes more than a minute, %s.\n"
+           "To roll back before orlop has converted the data, start etcd again.\n"
+           "After that, run: orlopctl adopt --back %s\n\n",
+           size, keeper_of(p)->patience, name);
+}
+
+void adopt_warn_of_flags(struct adopt *a, const struct patient *p)
+{
+    const char *refused = adopt_refused_flags(a->c, p);
+
+    if (*refused != '\0')
+        printf("%s runs with flags that orlop refuses, as etcd 3.7 does. Remove: %s\n", p->name, refused);
+    if (adopt_flag(a->c, p, "enable-v2") != NULL)
+        puts("orlop has no v2 API. If etcd holds v2 keys, orlop refuses to start and changes nothing;\n"
+             "see `orloputl import --help`.");
+}
+
+void adopt_warn_of_package(const struct adopt *a)
+{
+    bool has_service = false;
+
+    for (size_t i = 0; i < a->count; i++)
+        has_service |= !is_pod(&a->members[i]);
+    if (has_service)
+        puts("Warning: do not remove the etcd package while orlop uses its service or data directory.\n"
+             "On Debian and Ubuntu, `apt remove etcd-server` stops the member, and `apt purge etcd-server`\n"
+             "deletes /var/lib/etcd with all of orlop's data. First move the data directory elsewhere\n"
+             "and run orlop as a service of its own.\n");
+}
+
+/* The cluster version as any member's /version gives it. false: none does. */
+static bool read_cluster_version(struct adopt *a, unsigned *major, unsigned *minor)
+{
+    const char *path[] = {"etcdcluster", NULL};
+    bool known = false;
+
+    for (const struct patient *p = a->members; !known && p < a->members + a->count; p++) {
+        struct buf page = {0};
+        const bool has_page = p->status != NULL && http_get(a->c, p->endpoint, "/version", &page) == NULL;
+        yajl_val json = has_page ? yajl_tree_parse((const char *)page.data, NULL, 0) : NULL;
+        yajl_val version = json == NULL ? NULL : yajl_tree_get(json, path, yajl_t_string);
+
+        known = version != NULL && version_parse(version->u.string, major, minor);
+        yajl_tree_free(json);
+        buf_deinit(&page);
+    }
+    return known;
+}
+
+void adopt_explain_version(struct adopt *a, enum adopt_step step)
+{
+    unsigned major, minor;
+
+    if (!read_cluster_version(a, &major, &minor))
+        ctl_fail(CTL_ERROR, "no member reports the cluster version, which decides the etcd version to roll back to; "
+                            "no step was started. Run this command again");
+    printf("The cluster version is %u.%u: this needs etcd %u.%u, and an older etcd will not start.\n"
+           "Check `etcd --version` on the host before you go on.\n",
+           major, minor, major, minor);
+    if (a->count == 1)
+        puts("For an older etcd, add its version to the export command, such as --etcd-version 3.5.");
+    else if (step == ADOPT_EMPTY && minor == 7)
+        puts("For etcd 3.6, first run `orlopctl downgrade enable 3.6`, and `orlopctl downgrade cancel`\n"
+             "once the first etcd has joined. For etcd 3.5, see `orloputl export --help`.");
+    puts("");
+}

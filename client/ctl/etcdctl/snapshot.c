@@ -1,0 +1,66 @@
+/* snapshot -- a member's data as a file of etcd's. */
+#include <stdio.h>
+
+#include "base/cli/progress.h"
+#include "client/ctl/commands.h"
+#include "client/ctl/output.h"
+#include "client/ctl/print/print.h"
+
+/* Takes the pieces; returns the version of the server, if it said one. */
+static const char *receive(struct ctl *c, struct orlop_stream *s, const struct output *o, uint64_t *bytes)
+{
+    const char *version = "";
+    struct progress progress = {.what = "saving"};
+    struct orlop_reply *reply;
+    struct arena arena = {0};
+
+    while ((reply = orlop_next(s, -1)) != NULL) {
+        const Etcdserverpb__SnapshotResponse *m;
+        double total;
+
+        if (orlop_code(reply) != ORLOP_OK) {
+            progress_end(&progress);
+            output_abandon(o);
+            ctl_fail(CTL_INTERRUPTED, "%s", orlop_text(reply));
+        }
+        m = ctl_decode(&arena, reply, &etcdserverpb__snapshot_response__descriptor);
+        output_write(o, pb_bytes(m->blob));
+        *bytes += m->blob.len;
+        total = (double)*bytes + (double)m->remaining_bytes;
+        if (*m->version != '\0' && *version == '\0')
+            version = (const char *)arena_copy(&c->arena, bytes_of(m->version, strlen(m->version) + 1)).data;
+        progress_show(&progress, print_size(&arena, (uint64_t)total), (double)*bytes / (total + 1));
+        orlop_reply_free(reply);
+        arena_reset(&arena);
+    }
+    progress_end(&progress);
+    arena_deinit(&arena);
+    return version;
+}
+
+void ctl_snapshot_save(struct ctl *c)
+{
+    const char **endpoints = ctl_endpoints(c), *version;
+    struct orlop_stream *s;
+    struct output o;
+    uint64_t bytes = 0;
+
+    if (c->line.arg_count != 1)
+        ctl_fail(CTL_BAD_ARGUMENTS, "snapshot save expects one argument <filename>");
+    if (endpoints[0] != NULL && endpoints[1] != NULL)
+        ctl_fail(CTL_INTERRUPTED, "snapshot must be requested to one selected node, not multiple: use --endpoints");
+    output_open(c, c->line.args[0], &o);
+    s = orlop_open(orlop_snapshot(ctl_client(c)), NULL, NULL);
+    version = receive(c, s, &o, &bytes);
+    orlop_close(s);
+    /* Whole pages, and the SHA-256 of them. */
+    if (bytes % 512 != 32) {
+        output_abandon(&o);
+        ctl_fail(CTL_INTERRUPTED, "the snapshot is incomplete: received %llu bytes and no checksum; try again",
+                 (unsigned long long)bytes);
+    }
+    output_commit(&o);
+    fprintf(output_messages(&o), "Snapshot saved at %s\n", o.path);
+    if (*version != '\0')
+        fprintf(output_messages(&o), "Server version %s\n", version);
+}

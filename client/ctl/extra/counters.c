@@ -1,0 +1,145 @@
+#include "client/ctl/extra/counters.h"
+
+#include <cjson/cJSON.h>
+
+#include "base/base64.h"
+#include "base/key_prefix.h"
+#include "client/ctl/http.h"
+#include "client/ctl/print/print.h"
+
+static const char page_path[] = "/orlop/usage";
+
+/* Where authentication is on, names of prefixes are for those who may read every key. */
+static void log_in(struct ctl *c)
+{
+    Etcdserverpb__AuthenticateRequest q = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
+    struct orlop_client *client = ctl_client(c);
+    const Etcdserverpb__AuthenticateResponse *reply;
+    const char *why;
+
+    if (line_has(&c->line, "auth-jwt-token")) {
+        c->token = line_text(&c->line, "auth-jwt-token");
+        return;
+    }
+    if (c->token != NULL || c->user == NULL || *c->user == '\0')
+        return;
+    q.name = (char *)(uintptr_t)c->user;
+    q.password = (char *)(uintptr_t)(c->password == NULL ? "" : c->password);
+    reply = ctl_try(c, ctl_raw(client, "/etcdserverpb.Auth/Authenticate", &q.base),
+                    (const ProtobufCMessageDescriptor *)&etcdserverpb__authenticate_response__descriptor, &why);
+    if (reply != NULL)
+        c->token = reply->token;
+}
+
+/* Exact up to 2^53, which no counter reaches. */
+static bool read_number(const cJSON *object, const char *name, uint64_t *out)
+{
+    const cJSON *number = cJSON_GetObjectItemCaseSensitive(object, name);
+
+    if (!cJSON_IsNumber(number) || !(number->valuedouble >= 0 && number->valuedouble < 0x1p64))
+        return false;
+    *out = (uint64_t)number->valuedouble;
+    return true;
+}
+
+static bool read_numbers(const cJSON *object, struct counter *out)
+{
+    return read_number(object, "keys", &out->keys) && read_number(object, "bytes", &out->bytes) &&
+           read_number(object, "writes", &out->writes) && read_number(object, "reads", &out->reads);
+}
+
+static bool read_prefix(struct arena *arena, const cJSON *object, struct counter *out)
+{
+    const char *encoded = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, "prefix"));
+    uint8_t *name;
+    size_t len;
+
+    if (encoded == NULL)
+        return false;
+    name = arena_alloc(arena, strlen(encoded) + 1);
+    if (!base64_decode(bytes_str(encoded), name, &len))
+        return false;
+    out->prefix = bytes_of(name, len);
+    return read_numbers(object, out);
+}
+
+static bool read_page(struct arena *arena, const char *text, struct counters *out)
+{
+    cJSON *page = cJSON_ParseWithOpts(text, NULL, true);
+    const cJSON *prefixes = cJSON_GetObjectItemCaseSensitive(page, "prefixes"), *item;
+    uint64_t depth = 0;
+    bool good = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(page, "counted")) && cJSON_IsArray(prefixes) &&
+                read_number(page, "depth", &depth);
+
+    *out =
+        (struct counters){.depth = (unsigned)depth,
+                          .items = arena_alloc(arena, ((size_t)cJSON_GetArraySize(prefixes) + 1) * sizeof *out->items)};
+    for (item = good ? prefixes->child : NULL; good && item != NULL; item = item->next)
+        good = read_prefix(arena, item, &out->items[out->count++]);
+    good = good && read_numbers(cJSON_GetObjectItemCaseSensitive(page, "others"), &out->others);
+    cJSON_Delete(page);
+    return good;
+}
+
+static void add_reads(struct counters *all, const struct counters *more)
+{
+    for (size_t i = 0, at = 0; i < more->count; i++) {
+        while (at < all->count && bytes_cmp(all->items[at].prefix, more->items[i].prefix) < 0)
+            at++;
+        if (at < all->count && bytes_eq(all->items[at].prefix, more->items[i].prefix))
+            all->items[at].reads += more->items[i].reads;
+        else
+            all->others.reads += more->items[i].reads;
+    }
+    all->others.reads += more->others.reads;
+}
+
+bool counters_read(struct ctl *c, struct arena *arena, struct counters *out)
+{
+    const char **endpoints = ctl_endpoints(c);
+    bool good = true;
+
+    log_in(c);
+    for (size_t i = 0; good && endpoints[i] != NULL; i++) {
+        struct counters one;
+        struct buf page = {0};
+
+        good = http_get(c, endpoints[i], page_path, &page) == NULL && read_page(arena, (const char *)page.data, &one);
+        buf_deinit(&page);
+        if (good && i == 0)
+            *out = one;
+        else if (good)
+            add_reads(out, &one);
+    }
+    return good;
+}
+
+bool counters_tell(const struct counters *all, struct bytes prefix, int64_t depth, const char *separator)
+{
+    int64_t parts = 0;
+
+    for (size_t i = 1; i < prefix.len; i++) /* one in front ends no part */
+        parts += prefix.data[i] == '/';
+    return strcmp(separator, "/") == 0 && (prefix.len == 0 || prefix.data[prefix.len - 1] == '/') &&
+           parts + depth <= (int64_t)all->depth;
+}
+
+struct bytes counters_group(const struct line *l, struct bytes key, size_t prefix_len)
+{
+    int64_t depth = line_int(l, "depth");
+
+    return key_prefix(key, prefix_len, depth < 0 ? 0 : (unsigned)depth, bytes_str(line_text(l, "separator")));
+}
+
+void counters_print_prefix(const struct ctl *c, struct bytes prefix)
+{
+    struct buf quoted = {0};
+    bool text = true;
+
+    for (size_t i = 0; i < prefix.len; i++)
+        text = text && prefix.data[i] >= 0x20 && prefix.data[i] != 0x7f;
+    if (!text)
+        print_quote(&quoted, prefix);
+    print_bytes(c, pb_binary(prefix.len == 0 ? BYTES_LIT("(no prefix)") : text ? prefix : buf_bytes(&quoted)));
+    buf_deinit(&quoted);
+}

@@ -1,0 +1,466 @@
+/* Where the keys come from, in the order of Amazon's tools:
+ *
+ *   1. AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN
+ *   2. a role for the token in the file AWS_WEB_IDENTITY_TOKEN_FILE, as pods of Kubernetes have it
+ *   3. the profile in the file of credentials
+ *   4. the profile's credential_process, a program that writes them
+ *   5. the profile in the file of settings
+ *   6. the server that AWS_CONTAINER_CREDENTIALS_FULL_URI names
+ *
+ * A profile that stands for a role or a login has keys of somebody else beside it, if any: it is an
+ * error, and never passed over. */
+#include <cjson/cJSON.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "server/backup/s3/s3_private.h"
+
+enum {
+    RENEW_S = 300, /* before they expire: a request may take that long */
+    PROGRAM_S_MAX = 60,
+    LOOK_MS = 100,
+    STATUS_MS = 5,
+    OUTPUT_BYTES_MAX = 64 << 10,
+    TOKEN_BYTES = 16 << 10,
+    MESSAGE_BYTES = 200,
+};
+
+static err_t take_keys(struct s3_credentials *c, const char *id, const char *secret, const char *token,
+                       const char *where, struct s3_report report)
+{
+    if (id == NULL || id[0] == '\0' || secret == NULL || secret[0] == '\0')
+        return s3_fail(report, ERR_CONFIG, "%s has only one of the access key and the secret key; both are required",
+                       where);
+    for (const char *all[] = {id, secret, token != NULL ? token : "", NULL}, **text = all; *text != NULL; text++)
+        for (const char *at = *text; *at != '\0'; at++)
+            if (*at < ' ' || *at == 0x7f)
+                return s3_fail(report, ERR_CONFIG, "%s has a key that contains a control character", where);
+    c->id = mem_strdup(id);
+    c->secret = mem_strdup(secret);
+    c->token = mem_strdup(token != NULL ? token : "");
+    return OK;
+}
+
+/* --- JSON as programs and servers give it ----------------------------------------------------------------------- */
+
+/* NULL: it is missing, or not a string. */
+static const char *json_string(const cJSON *object, const char *name)
+{
+    return cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
+}
+
+/* 2026-01-31T12:00:00Z, also with parts of a second or "+01:00" behind it. 0: none, or something else. */
+static uint64_t parse_time(const char *text)
+{
+    struct tm tm = {0}, zone = {0};
+    const char *end = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
+
+    if (end == NULL)
+        return 0;
+    end += *end == '.' ? 1 + strspn(end + 1, "0123456789") : 0;
+    return strptime(end, "%z", &zone) == NULL && *end != '\0' ? 0 : (uint64_t)(timegm(&tm) - zone.tm_gmtoff);
+}
+
+static err_t take_json(struct s3_credentials *c, const char *json, const char *token_name, const char *where,
+                       struct s3_report report)
+{
+    cJSON *object = cJSON_ParseWithOpts(json, NULL, true);
+    const char *id = json_string(object, "AccessKeyId"), *secret = json_string(object, "SecretAccessKey");
+    const char *when = json_string(object, "Expiration");
+    err_t err;
+
+    if (id == NULL || secret == NULL)
+        err = s3_fail(report, ERR_CONFIG, "%s did not return JSON with AccessKeyId and SecretAccessKey", where);
+    else
+        err = take_keys(c, id, secret, json_string(object, token_name), where, report);
+    c->fetched = true;
+    c->expire_s = when != NULL ? parse_time(when) : 0;
+    cJSON_Delete(object);
+    return err;
+}
+
+/* --- a program ---------------------------------------------------------------------------------------------------- */
+
+static int start_program(const char *command, int out, pid_t *pid)
+{
+    const char *const args[] = {"sh", "-c", command, NULL};
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t how;
+    sigset_t none, all;
+    int failed;
+
+    sigemptyset(&none);
+    sigfillset(&all);
+    posix_spawnattr_init(&how);
+    posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP);
+    posix_spawnattr_setsigmask(&how, &none);
+    posix_spawnattr_setsigdefault(&how, &all);
+    posix_spawn_file_actions_init(&files);
+    /* nobody answers a question */
+    posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
+    posix_spawn_file_actions_adddup2(&files, out, 1);
+    failed = posix_spawn(pid, "/bin/sh", &files, &how, (char *const *)(uintptr_t)args, environ);
+    posix_spawn_file_actions_destroy(&files);
+    posix_spawnattr_destroy(&how);
+    return failed;
+}
+
+/* Until it has closed its output; false: it takes too long or says too much, or *stop was set. */
+static bool read_output(int fd, const atomic_bool *stop, struct buf *out)
+{
+    struct pollfd p = {.fd = fd, .events = POLLIN};
+
+    for (int waited_ms = 0; waited_ms < PROGRAM_S_MAX * 1000 && !atomic_load(stop) && out->len < OUTPUT_BYTES_MAX;) {
+        int ready = poll(&p, 1, LOOK_MS);
+        ssize_t got = ready > 0 ? read(fd, buf_reserve(out, 4096), 4096) : -1;
+        if (got == 0)
+            return true;
+        if (got > 0)
+            buf_advance(out, (size_t)got);
+        else
+            waited_ms += LOOK_MS;
+    }
+    return false;
+}
+
+/* Its status, which comes a moment after the end of its output; false: it goes on. */
+static bool take_status(pid_t pid, const atomic_bool *stop, int *status)
+{
+    for (int waited_ms = 0; waited_ms < PROGRAM_S_MAX * 1000 && !atomic_load(stop); waited_ms += STATUS_MS) {
+        if (waitpid(pid, status, WNOHANG) == pid)
+            return true;
+        nanosleep(&(struct timespec){.tv_nsec = STATUS_MS * 1000000}, NULL);
+    }
+    return false;
+}
+
+static err_t run_program(struct s3_credentials *c, const char *command, const atomic_bool *stop,
+                         struct s3_report report)
+{
+    struct buf out = {0};
+    int ends[2], failed, status = 0;
+    bool whole = false;
+    pid_t pid;
+    err_t err;
+
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return s3_fail(report, ERR_IO, "cannot start credential_process: %s", strerror(errno));
+    failed = start_program(command, ends[1], &pid);
+    close(ends[1]);
+    if (failed == 0) {
+        whole = read_output(ends[0], stop, &out) && take_status(pid, stop, &status);
+        if (!whole)
+            kill(-pid, SIGKILL); /* its own group: nothing else is in it */
+        while (!whole && waitpid(pid, &status, 0) < 0 && errno == EINTR)
+            ;
+    }
+    close(ends[0]);
+    buf_append_byte(&out, 0);
+    if (failed != 0 || !whole || status != 0)
+        err = s3_fail(report, ERR_CONFIG, "credential_process failed (%s): %.200s",
+                      failed != 0 ? strerror(failed)
+                      : whole     ? "non-zero exit status"
+                                  : "timed out",
+                      command);
+    else
+        err = take_json(c, (const char *)out.data, "SessionToken", "credential_process", report);
+    buf_deinit(&out);
+    return err;
+}
+
+/* --- a server ------------------------------------------------------------------------------------------------------ */
+
+/* Keys do not travel without TLS, but on this machine: Amazon's containers have their server at one
+ * of these addresses. */
+static bool may_give_keys(const char *url)
+{
+    static const char *const hosts[] = {"127.0.0.1",     "localhost",      "[::1]",
+                                        "169.254.170.2", "169.254.170.23", "[fd00:ec2::23]"};
+
+    if (strchr(url, '@') != NULL) /* what stands before it is no host */
+        return false;
+    if (strncmp(url, "https://", 8) == 0)
+        return true;
+    for (size_t i = 0; i < ARRAY_LEN(hosts); i++) {
+        size_t len = strlen(hosts[i]);
+        if (strncmp(url, "http://", 7) == 0 && strncmp(url + 7, hosts[i], len) == 0 &&
+            strchr(":/", url[7 + len]) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* The first line of a small file, which may be written anew at any time; "": there is none. */
+static void read_line(const char *path, char *out, size_t size)
+{
+    FILE *f = path == NULL ? NULL : fopen(path, "re");
+    size_t len = f == NULL ? 0 : fread(out, 1, size - 1, f);
+
+    out[len] = '\0';
+    out[strcspn(out, "\r\n")] = '\0';
+    if (f != NULL)
+        fclose(f);
+}
+
+static void take_message(void *ctx, const char *path, const char *text)
+{
+    if (strcmp(path, "ErrorResponse/Error/Message") == 0)
+        snprintf(ctx, MESSAGE_BYTES, "%s", text);
+}
+
+static err_t no_answer(const struct s3_exchange *x, struct s3_report report)
+{
+    bool passes = x->trouble[0] != '\0' || x->status == 429 || x->status >= 500;
+    char message[MESSAGE_BYTES] = "";
+    err_t is_xml = s3_xml_read(buf_bytes(&x->answer), take_message, message);
+
+    (void)is_xml; /* the status says it, too */
+    return s3_fail(report, passes ? ERR_IO : ERR_CONFIG, "cannot get credentials from %.200s: %ld %s%s", x->url,
+                   x->status, message, x->trouble);
+}
+
+static err_t ask_container(struct s3_credentials *c, const char *url, struct s3_http *http, struct s3_report report)
+{
+    struct s3_exchange x = {.method = "GET", .url = url, .direct = true};
+    const char *text = s3_env("AWS_CONTAINER_AUTHORIZATION_TOKEN");
+    char *token;
+    err_t err;
+
+    if (!may_give_keys(url))
+        return s3_fail(report, ERR_CONFIG, "AWS_CONTAINER_CREDENTIALS_FULL_URI must be an https:// URL, not %.200s",
+                       url);
+    token = mem_alloc(TOKEN_BYTES);
+    read_line(s3_env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"), token, TOKEN_BYTES);
+    if (token[0] != '\0' || text != NULL)
+        s3_exchange_header(&x, "authorization", token[0] != '\0' ? token : text);
+    s3_exchange_run(http, &x);
+    if (x.status == 200 && x.trouble[0] == '\0')
+        err = take_json(c, (const char *)x.answer.data, "Token", "the container credentials endpoint", report);
+    else
+        err = no_answer(&x, report);
+    s3_exchange_deinit(&x);
+    mem_free(token);
+    return err;
+}
+
+/* --- a role ---------------------------------------------------------------------------------------------------------- */
+
+struct role {
+    const char *arn, *token_path; /* NULL: there is none */
+};
+
+static struct role find_role(const struct s3_profile *p)
+{
+    struct role r = {s3_env("AWS_ROLE_ARN"), s3_env("AWS_WEB_IDENTITY_TOKEN_FILE")};
+
+    if (r.token_path == NULL)
+        r = (struct role){s3_profile_config(p, "role_arn"), s3_profile_config(p, "web_identity_token_file")};
+    return r;
+}
+
+static err_t read_form(void *ctx, uint64_t at, size_t len, struct buf *out)
+{
+    const struct buf *form = ctx;
+
+    buf_append(out, form->data + at, len);
+    return OK;
+}
+
+static err_t write_form(const struct role *r, struct buf *form, struct s3_report report)
+{
+    const char *session = s3_env("AWS_ROLE_SESSION_NAME");
+    char *token = mem_alloc(TOKEN_BYTES);
+    err_t err = OK;
+
+    read_line(r->token_path, token, TOKEN_BYTES);
+    if (r->arn == NULL || token[0] == '\0')
+        err = s3_fail(report, ERR_CONFIG, "web identity credentials require AWS_ROLE_ARN and a token in %.200s",
+                      r->token_path);
+    buf_append_str(form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=");
+    s3_encode(form, r->arn != NULL ? r->arn : "", false);
+    buf_append_str(form, "&RoleSessionName=");
+    s3_encode(form, session != NULL ? session : "orlop", false);
+    buf_append_str(form, "&WebIdentityToken=");
+    s3_encode(form, token, false);
+    mem_free(token);
+    return err;
+}
+
+struct role_keys {
+    char *id, *secret, *token, *expiration;
+};
+
+static void take_role_key(void *ctx, const char *path, const char *text)
+{
+    struct role_keys *k = ctx;
+    const char *name = strrchr(path, '/');
+    char **to = name == NULL                            ? NULL
+                : strcmp(name, "/AccessKeyId") == 0     ? &k->id
+                : strcmp(name, "/SecretAccessKey") == 0 ? &k->secret
+                : strcmp(name, "/SessionToken") == 0    ? &k->token
+                : strcmp(name, "/Expiration") == 0      ? &k->expiration
+                                                        : NULL;
+
+    if (to != NULL && *to == NULL)
+        *to = mem_strdup(text);
+}
+
+static err_t take_role_keys(struct s3_credentials *c, struct bytes answer, struct s3_report report)
+{
+    struct role_keys k = {0};
+    err_t err = s3_xml_read(answer, take_role_key, &k);
+
+    if (err == OK)
+        err = take_keys(c, k.id, k.secret, k.token, "the AWS STS response", report);
+    else
+        err = s3_fail(report, ERR_IO, "not a valid AWS STS response");
+    c->fetched = true;
+    c->expire_s = k.expiration != NULL ? parse_time(k.expiration) : 0;
+    mem_free(k.id);
+    mem_free(k.secret);
+    mem_free(k.token);
+    mem_free(k.expiration);
+    return err;
+}
+
+/* AssumeRoleWithWebIdentity of Amazon's STS, and of stores that speak it, too. The token is all the
+ * proof it wants. */
+static err_t take_on_role(struct s3_credentials *c, const struct s3_profile *p, const struct role *r,
+                          struct s3_http *http, struct s3_report report)
+{
+    const char *endpoint = s3_profile_endpoint(p, "sts");
+    struct buf url = {0}, form = {0};
+    struct backup_source source = {.read = read_form, .ctx = &form};
+    struct s3_exchange x = {.method = "POST", .source = &source};
+    err_t err = write_form(r, &form, report);
+
+    if (endpoint != NULL)
+        buf_append_str(&url, endpoint);
+    else
+        s3_amazon_url("sts", s3_profile_region(p), &url);
+    buf_append_byte(&url, 0);
+    x.url = (const char *)url.data;
+    source.bytes = form.len;
+    s3_exchange_header(&x, "content-type", "application/x-www-form-urlencoded");
+    if (err == OK) {
+        s3_exchange_run(http, &x);
+        err = x.status == 200 && x.trouble[0] == '\0' ? take_role_keys(c, buf_bytes(&x.answer), report)
+                                                      : no_answer(&x, report);
+    }
+    s3_exchange_deinit(&x);
+    buf_deinit(&url);
+    buf_deinit(&form);
+    return err;
+}
+
+/* --- all of them ------------------------------------------------------------------------------------------------------ */
+
+/* What Amazon's tools would take instead of any keys in the profile; NULL: nothing. */
+static const char *another_way(const struct s3_profile *p)
+{
+    static const char *const names[] = {"role_arn", "sso_session", "sso_start_url", "login_session"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (s3_profile_config(p, names[i]) != NULL || s3_profile_credential(p, names[i]) != NULL)
+            return names[i];
+    return NULL;
+}
+
+static err_t find_no_keys(const struct s3_profile *p, struct s3_report report)
+{
+    const char *relative = "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI";
+
+    if (s3_env(relative) != NULL)
+        return s3_fail(report, ERR_CONFIG,
+                       "a backup to s3:// does not support credentials from %s: configure a credential_process in %s",
+                       relative, p->config_path);
+    return s3_fail(report, ERR_CONFIG,
+                   "a backup to s3:// needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the "
+                   "environment, or [%s] in %s%s",
+                   p->name, p->credentials_path, p->unread);
+}
+
+static err_t find_in_profile(struct s3_credentials *c, const struct s3_profile *p, struct s3_http *http,
+                             struct s3_report report)
+{
+    static const char *const names[] = {"aws_access_key_id", "aws_secret_access_key", "aws_session_token"};
+    const char *process = s3_profile_credential(p, "credential_process"), *other = another_way(p);
+    const char *container = s3_env("AWS_CONTAINER_CREDENTIALS_FULL_URI");
+    struct role role = find_role(p);
+
+    if (process == NULL)
+        process = s3_profile_config(p, "credential_process");
+    if (role.token_path != NULL)
+        return http == NULL ? OK : take_on_role(c, p, &role, http, report);
+    if (other != NULL)
+        return s3_fail(report, ERR_CONFIG,
+                       "the profile \"%s\" gets its credentials from %s, which is not supported: use a profile with "
+                       "credential_process = aws configure export-credentials --profile %s",
+                       p->name, other, p->name);
+    if (s3_profile_credential(p, names[0]) != NULL || s3_profile_credential(p, names[1]) != NULL)
+        return take_keys(c, s3_profile_credential(p, names[0]), s3_profile_credential(p, names[1]),
+                         s3_profile_credential(p, names[2]), p->credentials_path, report);
+    if (process != NULL)
+        return http == NULL ? OK : run_program(c, process, http->stop, report);
+    if (s3_profile_config(p, names[0]) != NULL || s3_profile_config(p, names[1]) != NULL)
+        return take_keys(c, s3_profile_config(p, names[0]), s3_profile_config(p, names[1]),
+                         s3_profile_config(p, names[2]), p->config_path, report);
+    if (container != NULL)
+        return http == NULL ? OK : ask_container(c, container, http, report);
+    return find_no_keys(p, report);
+}
+
+static err_t find(struct s3_credentials *c, struct s3_http *http, struct s3_report report)
+{
+    struct s3_profile p;
+    err_t err;
+
+    if (s3_env("AWS_ACCESS_KEY_ID") != NULL)
+        return take_keys(c, s3_env("AWS_ACCESS_KEY_ID"), s3_env("AWS_SECRET_ACCESS_KEY"), s3_env("AWS_SESSION_TOKEN"),
+                         "the environment", report);
+    err = s3_profile_read(&p, report);
+    if (err != OK)
+        return err;
+    err = find_in_profile(c, &p, http, report);
+    s3_profile_deinit(&p);
+    return err;
+}
+
+err_t s3_credentials_refresh(struct s3_credentials *c, struct s3_http *http, uint64_t now_s, bool refused,
+                             struct s3_report report)
+{
+    struct s3_credentials found = {.changes = c->changes};
+    err_t err;
+
+    if (c->fetched && !refused && (c->expire_s == 0 || now_s + RENEW_S < c->expire_s))
+        return OK;
+    err = find(&found, http, report);
+    if (err == OK && found.id == NULL) /* they are asked for with the first request */
+        return OK;
+    if (err != OK) {
+        s3_credentials_deinit(&found);
+        return c->id != NULL && !refused && (c->expire_s == 0 || now_s < c->expire_s) ? OK : err;
+    }
+    found.changes += c->id == NULL || strcmp(c->id, found.id) != 0 || strcmp(c->secret, found.secret) != 0 ||
+                     strcmp(c->token, found.token) != 0;
+    s3_credentials_deinit(c);
+    *c = found;
+    return OK;
+}
+
+void s3_credentials_deinit(struct s3_credentials *c)
+{
+    mem_free(c->id);
+    mem_free(c->secret);
+    mem_free(c->token);
+    *c = (struct s3_credentials){0};
+}

@@ -1,0 +1,41 @@
+/* libcurl in a static program, which cannot load it: this is the dlopen() that target_s3.c finds
+ * there. It knows nothing else, so OpenSSL loads no modules either. */
+#include <dlfcn.h>
+
+#include "server/backup/s3/s3_private.h"
+
+static const struct {
+    const char *name;
+    void (*function)(void);
+} functions[] = {
+#define LINKED(name) {#name, (void (*)(void))(name)},
+    S3_CURL_CALLS(LINKED) LINKED(curl_easy_setopt) LINKED(curl_easy_getinfo)
+#undef LINKED
+};
+
+void *dlopen(const char *file, int mode)
+{
+    (void)mode;
+    return file != NULL && strcmp(file, "libcurl.so.4") == 0 ? (void *)(uintptr_t)functions : NULL;
+}
+
+void *dlsym(void *restrict library, const char *restrict name)
+{
+    (void)library;
+    for (size_t i = 0; i < ARRAY_LEN(functions); i++)
+        if (strcmp(functions[i].name, name) == 0)
+            return (void *)functions[i].function;
+    return NULL;
+}
+
+int dlclose(void *library)
+{
+    (void)library;
+    return 0;
+}
+
+char *dlerror(void)
+{
+    static char text[] = "a statically linked program cannot load libraries";
+    return text;
+}

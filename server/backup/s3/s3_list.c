@@ -1,0 +1,287 @@
+/* The store's documents, and the list of a bucket, which comes in pages.
+ *
+ * Whatever answers in the store's place, a login page or a proxy, must never look like an empty
+ * bucket: so the document has to be a whole ListBucketResult that says whether there is more, and
+ * each page a new one. */
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/backup/s3/s3_private.h"
+
+/* --- XML ------------------------------------------------------------------------------------------------------- */
+
+enum { PATH_BYTES = 256, ENTITY_CHARS_MAX = 8 };
+
+struct xml {
+    const char *at; /* ends with a NUL */
+    char path[PATH_BYTES];
+    struct buf text; /* of the element at hand, so far */
+    bool leaf;       /* nothing has ended in it yet */
+    bool whole;      /* the outermost element has ended */
+    void (*each)(void *ctx, const char *path, const char *text);
+    void *ctx;
+};
+
+void s3_append_character(struct buf *out, uint32_t c)
+{
+    if (c < 0x80)
+        buf_append_byte(out, (uint8_t)c);
+    else if (c < 0x800)
+        buf_printf(out, "%c%c", (int)(0xc0 | c >> 6), (int)(0x80 | (c & 0x3f)));
+    else if (c < 0x10000)
+        buf_printf(out, "%c%c%c", (int)(0xe0 | c >> 12), (int)(0x80 | (c >> 6 & 0x3f)), (int)(0x80 | (c & 0x3f)));
+    else
+        buf_printf(out, "%c%c%c%c", (int)(0xf0 | c >> 18), (int)(0x80 | (c >> 12 & 0x3f)),
+                   (int)(0x80 | (c >> 6 & 0x3f)), (int)(0x80 | (c & 0x3f)));
+}
+
+/* &amp; and the like, &#38; and &#x26;. */
+static bool take_entity(struct xml *x)
+{
+    static const struct {
+        const char *name;
+        char meaning;
+    } names[] = {{"&amp;", '&'}, {"&lt;", '<'}, {"&gt;", '>'}, {"&quot;", '"'}, {"&apos;", '\''}};
+    const char *digits = x->at + 2;
+    unsigned long c;
+    char *end;
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (strncmp(x->at, names[i].name, strlen(names[i].name)) == 0) {
+            buf_append_byte(&x->text, (uint8_t)names[i].meaning);
+            x->at += strlen(names[i].name);
+            return true;
+        }
+    if (x->at[1] != '#')
+        return false;
+    digits += *digits == 'x';
+    c = isxdigit((unsigned char)*digits) ? strtoul(digits, &end, x->at[2] == 'x' ? 16 : 10) : 0;
+    if (c == 0 || c > 0x10ffff || *end != ';' || end - digits > ENTITY_CHARS_MAX)
+        return false;
+    s3_append_character(&x->text, (uint32_t)c);
+    x->at = end + 1;
+    return true;
+}
+
+/* What stands between `open` and `close`, which begin and end at `at`; NULL: it has no end. */
+static const char *passed(const char *at, const char *open, const char *close)
+{
+    const char *end = strstr(at + strlen(open), close);
+    return end == NULL ? NULL : end + strlen(close);
+}
+
+static bool take_end(struct xml *x, const char *name, size_t len)
+{
+    char *last = strrchr(x->path, '/');
+
+    last = last == NULL ? x->path : last + 1;
+    if (strlen(last) != len || strncmp(last, name, len) != 0)
+        return false;
+    buf_append_byte(&x->text, 0);
+    if (x->leaf)
+        x->each(x->ctx, x->path, (const char *)x->text.data);
+    buf_clear(&x->text);
+    x->leaf = false;
+    *(last == x->path ? last : last - 1) = '\0';
+    x->whole = x->path[0] == '\0';
+    return true;
+}
+
+/* "<name attributes>", "<name/>" or "</name>", without the prefix of a namespace. */
+static bool take_tag(struct xml *x)
+{
+    bool ends = x->at[1] == '/';
+    const char *name = x->at + 1 + ends, *end = name;
+    size_t len = strcspn(name, " \t\r\n/>"), used = strlen(x->path);
+    const char *colon = memchr(name, ':', len);
+
+    while (end != NULL && *end != '\0' && *end != '>') /* a '>' may stand in an attribute */
+        end = *end == '"' || *end == '\'' ? passed(end, "\"", (char[]){*end, '\0'}) : end + 1;
+    if (x->whole || len == 0 || end == NULL || *end == '\0' || used + len + 2 > PATH_BYTES)
+        return false;
+    x->at = end + 1;
+    if (colon != NULL) {
+        len -= (size_t)(colon + 1 - name);
+        name = colon + 1;
+    }
+    if (len == 0)
+        return false;
+    if (ends)
+        return take_end(x, name, len);
+    snprintf(x->path + used, PATH_BYTES - used, "%s%.*s", used == 0 ? "" : "/", (int)len, name);
+    buf_clear(&x->text);
+    x->leaf = true;
+    return end[-1] != '/' || take_end(x, name, len);
+}
+
+static bool take_markup(struct xml *x)
+{
+    const char *end;
+
+    if (strncmp(x->at, "<![CDATA[", 9) == 0) {
+        end = passed(x->at, "<![CDATA[", "]]>");
+        if (end != NULL)
+            buf_append(&x->text, x->at + 9, (size_t)(end - x->at) - 12);
+    } else if (strncmp(x->at, "<!--", 4) == 0) {
+        end = passed(x->at, "<!--", "-->");
+    } else if (strncmp(x->at, "<?", 2) == 0) {
+        end = passed(x->at, "<?", "?>");
+    } else {
+        return take_tag(x);
+    }
+    x->at = end;
+    return end != NULL;
+}
+
+err_t s3_xml_read(struct bytes document, void (*each)(void *ctx, const char *path, const char *text), void *ctx)
+{
+    struct buf copy = {0};
+    struct xml x = {.each = each, .ctx = ctx};
+    bool good = true;
+
+    buf_append_bytes(&copy, document);
+    buf_append_byte(&copy, 0);
+    x.at = (const char *)copy.data + (strncmp((const char *)copy.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
+    while (good && *x.at != '\0') {
+        if (*x.at == '<')
+            good = take_markup(&x);
+        else if (x.path[0] == '\0')
+            good = isspace((unsigned char)*x.at++) != 0;
+        else if (*x.at == '&')
+            good = take_entity(&x);
+        else
+            buf_append_byte(&x.text, (uint8_t)*x.at++);
+    }
+    good = good && x.whole && x.at == (const char *)copy.data + document.len;
+    buf_deinit(&copy);
+    buf_deinit(&x.text);
+    return good ? OK : ERR_MALFORMED;
+}
+
+/* --- a page of the list -------------------------------------------------------------------------------------------- */
+
+struct page {
+    struct buf keys; /* each with its NUL */
+    char root[64], truncated[8];
+    struct buf token; /* of the next page, with its NUL */
+    bool encoded;
+};
+
+static void take_element(void *ctx, const char *path, const char *text)
+{
+    struct page *p = ctx;
+
+    if (p->root[0] == '\0')
+        snprintf(p->root, sizeof p->root, "%.*s", (int)strcspn(path, "/"), path);
+    if (strcmp(path, "ListBucketResult/Contents/Key") == 0)
+        buf_append(&p->keys, text, strlen(text) + 1);
+    else if (strcmp(path, "ListBucketResult/IsTruncated") == 0)
+        snprintf(p->truncated, sizeof p->truncated, "%s", text);
+    else if (strcmp(path, "ListBucketResult/EncodingType") == 0)
+        p->encoded = strcmp(text, "url") == 0;
+    else if (strcmp(path, "ListBucketResult/NextContinuationToken") == 0) {
+        buf_clear(&p->token);
+        buf_append(&p->token, text, strlen(text) + 1);
+    }
+}
+
+static void clear_page(struct page *p)
+{
+    buf_deinit(&p->keys);
+    buf_deinit(&p->token);
+    *p = (struct page){0};
+}
+
+static err_t read_page(void *ctx, struct bytes answer, struct s3_report report)
+{
+    struct page *p = ctx;
+    err_t err;
+
+    clear_page(p);
+    err = s3_xml_read(answer, take_element, p);
+    if (p->root[0] != '\0' && strcmp(p->root, "ListBucketResult") != 0)
+        return s3_fail(report, ERR_IO, "expected a bucket listing, got <%s>: check the S3 endpoint", p->root);
+    if (err != OK && answer.len > 0 && strstr((const char *)answer.data, "<ListBucketResult") == NULL)
+        return s3_fail(report, ERR_IO, "the response is not a bucket listing: check the S3 endpoint and any proxy");
+    if (err != OK)
+        return s3_fail(report, ERR_MALFORMED, "the bucket listing is incomplete");
+    if (strcmp(p->truncated, "true") != 0 && strcmp(p->truncated, "false") != 0)
+        return s3_fail(report, ERR_IO, "the bucket listing has no valid IsTruncated element");
+    if (strcmp(p->truncated, "true") == 0 && p->token.len <= 1)
+        return s3_fail(report, ERR_IO, "the bucket listing is truncated and has no continuation token");
+    return OK;
+}
+
+/* In place; a '+' is a space there. */
+static void decode(char *text)
+{
+    char *out = text;
+
+    for (; *text != '\0'; text++) {
+        char digits[3] = {text[0] == '%' ? text[1] : '\0', text[0] == '%' && text[1] != '\0' ? text[2] : '\0', '\0'};
+        bool coded = isxdigit((unsigned char)digits[0]) && isxdigit((unsigned char)digits[1]);
+        *out++ = (char)(coded ? strtoul(digits, NULL, 16) : *text == '+' ? ' ' : (unsigned char)*text);
+        text += coded ? 2 : 0;
+    }
+    *out = '\0';
+}
+
+static void give_names(const struct target_s3 *s, struct page *p, const char *prefix,
+                       void (*each)(void *ctx, const char *name), void *ctx)
+{
+    size_t ours = strlen(s->prefix);
+
+    for (size_t at = 0, len; at < p->keys.len; at += len + 1) {
+        char *key = (char *)p->keys.data + at;
+        len = strlen(key);
+        if (p->encoded)
+            decode(key);
+        if (strncmp(key, s->prefix, ours) == 0 && strncmp(key + ours, prefix, strlen(prefix)) == 0)
+            each(ctx, key + ours);
+    }
+}
+
+static bool holds(const struct buf *tokens, const char *token)
+{
+    for (size_t at = 0; at < tokens->len; at += strlen((const char *)tokens->data + at) + 1)
+        if (strcmp((const char *)tokens->data + at, token) == 0)
+            return true;
+    return false;
+}
+
+err_t s3_list(struct target_s3 *s, const char *prefix, void (*each)(void *ctx, const char *name), void *ctx)
+{
+    struct s3_report report = {s->base.report, sizeof s->base.report};
+    struct buf query = {0}, tokens = {0}; /* all so far, each with its NUL */
+    struct page page = {0};
+    err_t err;
+
+    do {
+        buf_clear(&query);
+        if (page.token.len > 0) {
+            buf_append_str(&query, "continuation-token=");
+            s3_encode(&query, (const char *)page.token.data, false);
+            buf_append_byte(&query, '&');
+        }
+        buf_append_str(&query, "encoding-type=url&list-type=2&prefix=");
+        s3_encode(&query, s->prefix, false);
+        s3_encode(&query, prefix, false);
+        buf_append_byte(&query, 0);
+        err = s3_request_run(
+            s, &(struct s3_request){
+                   .method = "GET", .key = "", .query = (const char *)query.data, .read = read_page, .ctx = &page});
+        if (err != OK)
+            break;
+        give_names(s, &page, prefix, each, ctx);
+        if (strcmp(page.truncated, "true") != 0)
+            break;
+        if (holds(&tokens, (const char *)page.token.data))
+            err = s3_fail(report, ERR_IO, "s3://%s: the bucket listing repeats the same page", s->bucket);
+        buf_append_bytes(&tokens, buf_bytes(&page.token));
+    } while (err == OK);
+    clear_page(&page);
+    buf_deinit(&query);
+    buf_deinit(&tokens);
+    return err;
+}

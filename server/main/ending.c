@@ -1,0 +1,137 @@
+#include "server/main/ending.h"
+
+#include <pthread.h>
+#include <signal.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "base/os/thread.h"
+
+struct ending {
+    pthread_mutex_t lock;
+    enum { STARTING, SERVING, HELD } state;
+    void (*stop)(void *ctx, int signal);
+    void *ctx;
+    atomic_int signal;
+    unsigned idle_s;
+    void (*idle)(void);
+};
+
+static sigset_t signals_that_end(void)
+{
+    sigset_t set;
+
+    sigemptyset(&set);
+    sigaddset(&set, SIGINT);
+    sigaddset(&set, SIGTERM);
+    return set;
+}
+
+void ending_block(void)
+{
+    const sigset_t set = signals_that_end();
+
+    pthread_sigmask(SIG_BLOCK, &set, NULL);
+}
+
+void ending_unblock(void)
+{
+    const sigset_t set = signals_that_end();
+
+    pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+}
+
+void ending_by(int number)
+{
+    if (getpid() == 1)
+        _exit(0);
+    signal(number, SIG_DFL); /* a shell has its background programs ignore SIGINT */
+    ending_unblock();
+    raise(number);
+    _exit(128 + number);
+}
+
+static void take(struct ending *e, int number)
+{
+    pthread_mutex_lock(&e->lock);
+    if (e->state == STARTING)
+        ending_by(number);
+    atomic_store(&e->signal, number);
+    if (e->state == SERVING)
+        e->stop(e->ctx, number);
+    pthread_mutex_unlock(&e->lock);
+}
+
+static void *wait_for_signals(void *arg)
+{
+    struct ending *e = arg;
+    const sigset_t set = signals_that_end();
+    const struct timespec idle = {.tv_sec = e->idle_s};
+
+    for (;;) {
+        int number = sigtimedwait(&set, NULL, &idle);
+
+        if (number > 0)
+            take(e, number);
+        else
+            e->idle();
+    }
+    return NULL;
+}
+
+err_t ending_new(unsigned idle_s, void (*idle)(void), struct ending **out)
+{
+    struct ending *e = mem_zalloc(sizeof *e);
+    pthread_t thread;
+    err_t err;
+
+    e->idle_s = idle_s;
+    e->idle = idle;
+    pthread_mutex_init(&e->lock, NULL);
+    err = thread_start(&thread, wait_for_signals, e);
+    if (err != OK) {
+        pthread_mutex_destroy(&e->lock);
+        mem_free(e);
+        return err;
+    }
+    pthread_detach(thread);
+    *out = e;
+    return OK;
+}
+
+static void change(struct ending *e, int state, void (*stop)(void *ctx, int signal), void *ctx)
+{
+    pthread_mutex_lock(&e->lock);
+    e->state = state;
+    e->stop = stop;
+    e->ctx = ctx;
+    pthread_mutex_unlock(&e->lock);
+}
+
+void ending_serve(struct ending *e, void (*stop)(void *ctx, int signal), void *ctx)
+{
+    change(e, SERVING, stop, ctx);
+}
+
+void ending_hold(struct ending *e)
+{
+    change(e, HELD, NULL, NULL);
+}
+
+bool ending_go_on(struct ending *e)
+{
+    bool none;
+
+    pthread_mutex_lock(&e->lock);
+    none = atomic_load(&e->signal) == 0;
+    if (none)
+        e->state = STARTING;
+    pthread_mutex_unlock(&e->lock);
+    return none;
+}
+
+const atomic_int *ending_signal(const struct ending *e)
+{
+    return &e->signal;
+}

@@ -1,0 +1,355 @@
+/* main -- the process around one member: everything that belongs to the whole process and nothing
+ * else.
+ *
+ * Order: configuration, log, process settings, import of what etcd left, member. The member binds
+ * its listeners before it recovers, says `ready to serve client requests`, and runs until a signal
+ * (server/main/ending.h) or a fatal error. */
+#include <errno.h>
+#include <fcntl.h>
+#include <locale.h>
+#include <malloc.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#if defined(__SANITIZE_ADDRESS__)
+#include <sanitizer/lsan_interface.h>
+#endif
+
+#include "server/config/config.h"
+#include "server/config/redact.h"
+#include "server/main/ending.h"
+#include "server/main/failpoint_http.h"
+#include "server/server.h"
+#include "server/metrics/snapshot_stats.h"
+#include "server/main/subcommand.h"
+#include "server/utl/in_place.h"
+#include "server/utl/owner.h"
+
+enum { GIVE_BACK_S = 5 };
+
+/* --- the process --- */
+
+/* Few arenas: each keeps what its threads once freed, and the small idle size matters more than
+ * malloc's speed, which arenas per request make unimportant. */
+static void set_up_memory(void)
+{
+    mallopt(M_ARENA_MAX, 2);
+    mallopt(M_TRIM_THRESHOLD, 256 * 1024);
+    mallopt(M_MMAP_THRESHOLD, 256 * 1024);
+}
+
+/* Cached blocks of table files come and go between what lives longer: a third of the heap would be
+ * holes. */
+static void give_memory_back(void)
+{
+    malloc_trim(0);
+}
+
+/* Starting runs a lot of code that never runs again: relocation, option parsing, recovery.
+ * Unmapping the pages of all code once gives back some 9 MB; what is needed comes back from the
+ * page cache one minor fault at a time. Only executable mappings of files: nobody has written to
+ * them. */
+static void forget_start_code(void)
+{
+    FILE *maps = fopen("/proc/self/maps", "re");
+    unsigned long begin, end, inode;
+    char line[512], access[8];
+
+    if (maps == NULL)
+        return;
+    while (fgets(line, sizeof line, maps) != NULL)
+        if (sscanf(line, "%lx-%lx %7s %*x %*s %lu", &begin, &end, access, &inode) == 4 && inode != 0 &&
+            strcmp(access, "r-xp") == 0)
+            /* advice: a failure changes nothing */
+            madvise((void *)begin, end - begin, MADV_DONTNEED);
+    fclose(maps);
+}
+
+static void raise_file_limit(void)
+{
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
+        limit.rlim_cur = limit.rlim_max;
+        setrlimit(RLIMIT_NOFILE, &limit);
+    }
+}
+
+/* A descriptor 2 that is closed would become the next file opened, and log lines would end up in
+ * the data. */
+static void open_standard_files(void)
+{
+    for (int fd = 0; fd <= 2; fd++)
+        if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR) != fd)
+            abort();
+}
+
+/* What a Go program, as etcd is one, takes without a word. Log rotation sends SIGUSR1 to whoever
+ * writes a log, and a file size limit is to be an error of the write. */
+static void ignore_signals(void)
+{
+    static const int numbers[] = {SIGPIPE, SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM,
+                                  SIGPROF, SIGIO,   SIGPWR,  SIGXCPU, SIGXFSZ};
+
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        signal(numbers[i], SIG_IGN);
+    for (int i = SIGRTMIN; i <= SIGRTMAX; i++)
+        signal(i, SIG_IGN);
+}
+
+static void end_at_once(int number)
+{
+    (void)number;
+    _exit(0);
+}
+
+/* A gateway's loop handles them from then on. The first process of a container hears only of signals
+ * that somebody handles, and looking for endpoints may take long. */
+static void handle_signals_of_gateway(void)
+{
+    if (getpid() == 1) {
+        signal(SIGINT, end_at_once);
+        signal(SIGTERM, end_at_once);
+    }
+    ending_unblock();
+}
+
+/* Returns the umask that it was given, which is for log files and sockets. */
+static mode_t set_up_process(void)
+{
+    mode_t given = umask(077); /* data is nobody else's business */
+
+    ending_block();
+    open_standard_files();
+    setlocale(LC_ALL, "C");
+    ignore_signals();
+    set_up_memory();
+    raise_file_limit();
+    return given;
+}
+
+/* --- the init daemon --- */
+
+static bool send_ready(const char *path)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    size_t len = strlen(path);
+    bool sent;
+    int fd;
+
+    if (len == 0 || len >= sizeof address.sun_path || (path[0] != '/' && path[0] != '@'))
+        return false;
+    memcpy(address.sun_path, path, len);
+    if (path[0] == '@')
+        address.sun_path[0] = '\0';
+    fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return false;
+    sent = sendto(fd, "READY=1", 7, MSG_NOSIGNAL, (struct sockaddr *)&address,
+                  (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len)) == 7;
+    close(fd);
+    return sent;
+}
+
+static void on_ready(void *ctx)
+{
+    struct logger *logger = ctx;
+    const char *path = getenv("NOTIFY_SOCKET");
+
+    log_info0(logger, "notifying init daemon");
+    if (path == NULL || *path == '\0' || send_ready(path))
+        log_info0(logger, "successfully notified init daemon");
+    else
+        log_error(logger, "failed to notify init daemon", F_STR("socket", path), F_STR("error", strerror(errno)));
+    malloc_trim(0);
+    forget_start_code();
+}
+
+/* --- starting --- */
+
+/* A configuration that cannot be used: said in the default format, as nothing better is known. */
+static int refuse(const struct config_exit *e)
+{
+    static const char *const outputs[] = {"stderr"};
+    const struct log_options options = {.level = LOG_INFO, .outputs = outputs, .output_count = 1};
+    char report[64];
+    struct log *log;
+
+    if (e->out != NULL)
+        fputs(e->out, stdout);
+    if (e->err != NULL)
+        fputs(e->err, stderr);
+    if (e->log_msg != NULL && log_open(&options, report, sizeof report, &log) == OK) {
+        LOG_AT(log_logger(log), e->log_level, e->log_msg, F_STR(e->log_key, e->log_value));
+        log_close(log);
+    }
+    return e->status;
+}
+
+/* Death by a signal skips the leak check that AddressSanitizer makes at exit. */
+static void check_leaks(void)
+{
+#if defined(__SANITIZE_ADDRESS__)
+    if (__lsan_do_recoverable_leak_check() != 0)
+        abort();
+#endif
+}
+
+/* The status, unless it was a signal. */
+static int end_with(int status)
+{
+    if (status <= 1)
+        return status;
+    check_leaks();
+    ending_by(status);
+}
+
+struct life {
+    struct server *server;
+    struct logger *logger;
+};
+
+static void stop(void *ctx, int signal)
+{
+    const struct life *l = ctx;
+
+    log_info(l->logger, "received signal; shutting down",
+             F_STR("signal", signal == SIGINT ? "interrupt" : "terminated"));
+    server_stop(l->server);
+}
+
+/* One life of the member after the other. Returns what server_run() did, or the signal that ended it. */
+static int run_member(const struct server_options *o, struct ending *ending)
+{
+    struct life life = {.logger = o->logger};
+    char report[2048] = "";
+    int result;
+
+    do {
+        if (server_start(o, report, sizeof report, &life.server) != OK) {
+            log_fatal(o->logger, "cannot start", F_STR("error", report));
+            return SERVER_FATAL;
+        }
+        ending_serve(ending, stop, &life);
+        result = server_run(life.server);
+        ending_hold(ending);
+        server_close(life.server);
+    } while (result == SERVER_RESTART && ending_go_on(ending));
+    return result == SERVER_FATAL ? result : *ending_signal(ending);
+}
+
+static int run(const struct config *c, mode_t given_umask, struct logger *logger, struct ending *ending)
+{
+    struct snapshot_stats snapshots = {0};
+    struct server_options options = {.config = c,
+                                     .logger = logger,
+                                     .socket_mode = 0777 & ~given_umask,
+                                     .ready = on_ready,
+                                     .ctx = logger,
+                                     .snapshots = &snapshots};
+    char report[2048] = "";
+    int result;
+
+    if (!owner_assume(c->data_dir))
+        log_warn(logger,
+                 "the data directory belongs to another user, who will not be able to open the files that root creates",
+                 F_STR("data-dir", c->data_dir), F_STR("error", strerror(errno)));
+    ending_hold(ending); /* what was begun is to be removed */
+    if (import_in_place(c->data_dir, c->wal_dir, logger, report, sizeof report, ending_signal(ending)) != OK &&
+        *ending_signal(ending) == 0) {
+        log_fatal(logger, "cannot start", F_STR("error", report));
+        return 1;
+    }
+    if (!ending_go_on(ending))
+        return *ending_signal(ending);
+    if (c->memory_mlock && mlockall(MCL_CURRENT | MCL_FUTURE) != 0) {
+        log_fatal(logger, "cannot lock memory (--memory-mlock)", F_STR("error", strerror(errno)),
+                  F_STR("needs", "an unlimited RLIMIT_MEMLOCK (LimitMEMLOCK=infinity, ulimit -l) or CAP_IPC_LOCK"));
+        return 1;
+    }
+    result = run_member(&options, ending);
+    return result == SERVER_FATAL ? 1 : result;
+}
+
+static void log_arguments(struct logger *logger, int argc, char **argv)
+{
+    struct arena arena = {0};
+
+    log_info(logger, "Running: ",
+             F_STRS("args", redact_arguments(&arena, (const char *const *)argv, (size_t)argc), (size_t)argc));
+    arena_deinit(&arena);
+}
+
+/* Its log is what a member's is by default. */
+static int run_subcommand(int argc, char **argv)
+{
+    static const char *const outputs[] = {"stderr"};
+    const struct log_options options = {.level = LOG_INFO, .outputs = outputs, .output_count = 1};
+    char report[64];
+    struct log *log;
+    int status;
+
+    if (log_open(&options, report, sizeof report, &log) != OK)
+        return 1;
+    handle_signals_of_gateway();
+    status = subcommand_run(argc, argv, log_logger(log), on_ready);
+    log_close(log);
+    return end_with(status);
+}
+
+int main(int argc, char **argv)
+{
+    struct config *config;
+    struct config_exit exit_with;
+    struct log_options log_options;
+    struct log *log;
+    struct ending *ending;
+    char report[512];
+    mode_t given_umask = set_up_process();
+    err_t opened;
+    int status;
+
+    if (!failpoints_start(report, sizeof report)) {
+        fprintf(stderr, "%s\n", report);
+        return 1;
+    }
+    if (subcommand_given(argc, argv))
+        return run_subcommand(argc, argv);
+    if (ending_new(GIVE_BACK_S, give_memory_back, &ending) != OK) {
+        fputs("cannot start a thread\n", stderr);
+        return 1;
+    }
+    if (config_load(argc, argv, environ, &config, &exit_with) != CONFIG_OK) {
+        status = refuse(&exit_with);
+        config_free(config);
+        return status;
+    }
+    log_options = config_log_options(config);
+    umask(given_umask); /* for the log's files, and the folders above them */
+    opened = log_open(&log_options, report, sizeof report, &log);
+    umask(077);
+    if (opened != OK) {
+        exit_with = (struct config_exit){.status = 1,
+                                         .log_msg = "failed to verify flags",
+                                         .log_level = LOG_WARN,
+                                         .log_key = "error",
+                                         .log_value = report};
+        status = refuse(&exit_with);
+        config_free(config);
+        return status;
+    }
+    log_arguments(log_logger(log), argc, argv);
+    config_log_notes(config, log_logger(log));
+    status = run(config, given_umask, log_logger(log), ending);
+    log_close(log);
+    config_free(config);
+    return end_with(status);
+}

@@ -1,0 +1,223 @@
+/* metrics -- what a member tells Prometheus, under etcd's names.
+ *
+ * One table names every family: type, buckets, help. A family is shown once somebody has claimed a
+ * series of it with metrics_series(). Claiming takes a lock and allocates, so claim at start and keep the pointer;
+ * updating is a relaxed atomic and may come from any thread. Values that live elsewhere (counters
+ * of the node, sizes of the store) are set just before rendering.
+ *
+ * Label values from clients are bounded: a family takes SERIES_MAX series, later ones share the
+ * first. */
+#ifndef ORLOP_SERVER_METRICS_H
+#define ORLOP_SERVER_METRICS_H
+
+#include "base/buf.h"
+#include "base/histogram.h"
+#include "server/net/grpc/grpc.h"
+
+enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
+
+/* id, name, type, histogram: bound of the first bucket, number of buckets (each twice the one
+ * before); help */
+#define METRIC_LIST(X)                                                                                                 \
+    X(CLUSTER_VERSION, "etcd_cluster_version", GAUGE, 0, 0, "Cluster version, as a label.")                            \
+    X(AUTH_REVISION, "etcd_debugging_auth_revision", GAUGE, 0, 0, "Current auth revision.")                            \
+    X(COMPACT_REVISION, "etcd_debugging_mvcc_compact_revision", GAUGE, 0, 0, "Revision of the last compaction.")       \
+    X(CURRENT_REVISION, "etcd_debugging_mvcc_current_revision", GAUGE, 0, 0, "Current revision.")                      \
+    X(LEASE_GRANTED, "etcd_debugging_lease_granted_total", COUNTER, 0, 0, "Leases granted.")                           \
+    X(LEASE_RENEWED, "etcd_debugging_lease_renewed_total", COUNTER, 0, 0, "Lease renewals by the leader.")             \
+    X(LEASE_REVOKED, "etcd_debugging_lease_revoked_total", COUNTER, 0, 0, "Leases revoked.")                           \
+    X(LEASE_TTL, "etcd_debugging_lease_ttl_total", HISTOGRAM, 1, 24, "TTLs of granted leases, in seconds.")            \
+    X(COMPACTION_KEYS, "etcd_debugging_mvcc_db_compaction_keys_total", COUNTER, 0, 0,                                  \
+      "Records removed by compaction.")                                                                                \
+    X(COMPACTION_LAST, "etcd_debugging_mvcc_db_compaction_last", GAUGE, 0, 0, "Unix time of the last compaction.")     \
+    X(COMPACTION_PAUSE, "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds", HISTOGRAM, 1, 13,             \
+      "Duration of a compaction batch, in milliseconds.")                                                              \
+    X(COMPACTION_TOTAL, "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds", HISTOGRAM, 100, 14,           \
+      "Total duration of a compaction, in milliseconds.")                                                              \
+    X(EVENTS, "etcd_debugging_mvcc_events_total", COUNTER, 0, 0, "Events sent by watches.")                            \
+    X(KEYS, "etcd_debugging_mvcc_keys_total", GAUGE, 0, 0, "Number of keys.")                                          \
+    X(PENDING_EVENTS, "etcd_debugging_mvcc_pending_events_total", GAUGE, 0, 0, "Watch events waiting to be sent.")     \
+    X(SLOW_WATCHERS, "etcd_debugging_mvcc_slow_watcher_total", GAUGE, 0, 0, "Slow (unsynced) watchers.")               \
+    X(PUT_SIZE, "etcd_debugging_mvcc_total_put_size_in_bytes", GAUGE, 0, 0, "Bytes put since startup.")                \
+    X(WATCH_STREAMS, "etcd_debugging_mvcc_watch_stream_total", GAUGE, 0, 0, "Watch streams.")                          \
+    X(WATCHERS, "etcd_debugging_mvcc_watcher_total", GAUGE, 0, 0, "Watches.")                                          \
+    X(ALARMS, "etcd_debugging_server_alarms", GAUGE, 0, 0, "Alarms by member and type.")                               \
+    X(LEASE_EXPIRED, "etcd_debugging_server_lease_expired_total", COUNTER, 0, 0, "Leases that expired.")               \
+    X(BACKEND_COMMIT, "etcd_disk_backend_commit_duration_seconds", HISTOGRAM, 0.001, 14,                               \
+      "Latency of database commits, in seconds.")                                                                      \
+    X(BACKEND_DEFRAG, "etcd_disk_backend_defrag_duration_seconds", HISTOGRAM, .1, 13,                                  \
+      "Duration of Defragment, in seconds.")                                                                           \
+    X(BACKEND_SNAPSHOT, "etcd_disk_backend_snapshot_duration_seconds", HISTOGRAM, .01, 17,                             \
+      "Duration of snapshot streaming, in seconds.")                                                                   \
+    X(DEFRAG_INFLIGHT, "etcd_disk_defrag_inflight", GAUGE, 0, 0, "1 while Defragment runs.")                           \
+    X(WAL_FSYNC, "etcd_disk_wal_fsync_duration_seconds", HISTOGRAM, 0.001, 14, "WAL fsync latency, in seconds.")       \
+    X(WAL_WRITE_BYTES, "etcd_disk_wal_write_bytes_total", GAUGE, 0, 0, "Bytes written to the WAL.")                    \
+    X(WAL_WRITE, "etcd_disk_wal_write_duration_seconds", HISTOGRAM, 0.001, 14, "WAL write latency, in seconds.")       \
+    X(DB_SIZE, "etcd_mvcc_db_total_size_in_bytes", GAUGE, 0, 0, "Database size counted against the quota, in bytes.")  \
+    X(DB_SIZE_IN_USE, "etcd_mvcc_db_total_size_in_use_in_bytes", GAUGE, 0, 0, "Bytes of live data.")                   \
+    X(DELETES, "etcd_mvcc_delete_total", COUNTER, 0, 0, "Delete operations applied.")                                  \
+    X(HASH, "etcd_mvcc_hash_duration_seconds", HISTOGRAM, .01, 15, "Duration of Hash, in seconds.")                    \
+    X(HASH_REV, "etcd_mvcc_hash_rev_duration_seconds", HISTOGRAM, .01, 15, "Duration of HashKV, in seconds.")          \
+    X(PUTS, "etcd_mvcc_put_total", COUNTER, 0, 0, "Put operations applied.")                                           \
+    X(RANGES, "etcd_mvcc_range_total", COUNTER, 0, 0, "Range operations.")                                             \
+    X(TXNS, "etcd_mvcc_txn_total", COUNTER, 0, 0, "Transactions applied.")                                             \
+    X(ACTIVE_PEERS, "etcd_network_active_peers", GAUGE, 0, 0, "1 while the peer is connected.")                        \
+    X(CLIENT_RECEIVED, "etcd_network_client_grpc_received_bytes_total", COUNTER, 0, 0, "Bytes received from clients.") \
+    X(CLIENT_SENT, "etcd_network_client_grpc_sent_bytes_total", COUNTER, 0, 0, "Bytes sent to clients.")               \
+    X(DISCONNECTED_PEERS, "etcd_network_disconnected_peers_total", COUNTER, 0, 0, "Disconnections from the peer.")     \
+    X(KNOWN_PEERS, "etcd_network_known_peers", GAUGE, 0, 0, "1 for each peer of the cluster.")                         \
+    X(PEER_RECEIVED, "etcd_network_peer_received_bytes_total", COUNTER, 0, 0, "Bytes received from the peer.")         \
+    X(PEER_RECEIVED_FAILURES, "etcd_network_peer_received_failures_total", COUNTER, 0, 0,                              \
+      "Invalid messages received from the peer.")                                                                      \
+    X(PEER_ROUND_TRIP, "etcd_network_peer_round_trip_time_seconds", HISTOGRAM, 0.0001, 16,                             \
+      "Round-trip time to the peer, in seconds.")                                                                      \
+    X(PEER_SENT, "etcd_network_peer_sent_bytes_total", COUNTER, 0, 0, "Bytes sent to the peer.")                       \
+    X(PEER_SENT_FAILURES, "etcd_network_peer_sent_failures_total", COUNTER, 0, 0,                                      \
+      "Messages that could not be sent to the peer.")                                                                  \
+    X(SNAPSHOT_RECEIVE_FAILURES, "etcd_network_snapshot_receive_failures", COUNTER, 0, 0,                              \
+      "Failed snapshot transfers from the peer.")                                                                      \
+    X(SNAPSHOT_RECEIVE_INFLIGHTS, "etcd_network_snapshot_receive_inflights_total", GAUGE, 0, 0,                        \
+      "Snapshots being received from the peer.")                                                                       \
+    X(SNAPSHOT_RECEIVE_SUCCESS, "etcd_network_snapshot_receive_success", COUNTER, 0, 0,                                \
+      "Snapshots received from the peer.")                                                                             \
+    X(SNAPSHOT_RECEIVE_DURATION, "etcd_network_snapshot_receive_total_duration_seconds", HISTOGRAM, 0.1, 10,           \
+      "Time to receive a snapshot, in seconds.")                                                                       \
+    X(SNAPSHOT_SEND_FAILURES, "etcd_network_snapshot_send_failures", COUNTER, 0, 0,                                    \
+      "Failed snapshot transfers to the peer.")                                                                        \
+    X(SNAPSHOT_SEND_INFLIGHTS, "etcd_network_snapshot_send_inflights_total", GAUGE, 0, 0,                              \
+      "Snapshots being sent to the peer.")                                                                             \
+    X(SNAPSHOT_SEND_SUCCESS, "etcd_network_snapshot_send_success", COUNTER, 0, 0,                                      \
+      "Snapshots sent to the peer successfully.")                                                                      \
+    X(SNAPSHOT_SEND_DURATION, "etcd_network_snapshot_send_total_duration_seconds", HISTOGRAM, 0.1, 10,                 \
+      "Time to send a snapshot, in seconds.")                                                                          \
+    X(STREAM_FAILURES, "etcd_network_server_stream_failures_total", COUNTER, 0, 0, "Streams that failed.")             \
+    X(APPLY_DURATION, "etcd_server_apply_duration_seconds", HISTOGRAM, 0.0001, 20, "Apply latency, in seconds.")       \
+    X(CLIENT_REQUESTS, "etcd_server_client_requests_total", COUNTER, 0, 0,                                             \
+      "Client requests by type and client API version.")                                                               \
+    X(FEATURE_ENABLED, "etcd_server_feature_enabled", GAUGE, 0, 0, "1 if the feature gate is enabled.")                \
+    X(GO_VERSION, "etcd_server_go_version", GAUGE, 0, 0,                                                               \
+      "For compatibility: etcd reports its Go version here, as a label.")                                              \
+    X(HAS_LEADER, "etcd_server_has_leader", GAUGE, 0, 0, "1 if this member has a leader.")                             \
+    X(HEALTH_FAILURES, "etcd_server_health_failures", COUNTER, 0, 0, "Failed /health requests.")                       \
+    X(HEALTH_SUCCESS, "etcd_server_health_success", COUNTER, 0, 0, "Successful /health requests.")                     \
+    X(HEALTHCHECK, "etcd_server_healthcheck", GAUGE, 0, 0, "Result of the last check of /livez and /readyz.")          \
+    X(HEALTHCHECKS, "etcd_server_healthchecks_total", COUNTER, 0, 0, "Checks of /livez and /readyz by result.")        \
+    X(SERVER_ID, "etcd_server_id", GAUGE, 0, 0, "ID of this member, as a label.")                                      \
+    X(IS_LEADER, "etcd_server_is_leader", GAUGE, 0, 0, "1 if this member is the leader.")                              \
+    X(IS_LEARNER, "etcd_server_is_learner", GAUGE, 0, 0, "1 if this member is a learner.")                             \
+    X(LEADER_CHANGES, "etcd_server_leader_changes_seen_total", COUNTER, 0, 0, "Leader changes seen.")                  \
+    X(LEARNER_PROMOTIONS, "etcd_server_learner_promote_successes", COUNTER, 0, 0,                                      \
+      "Learners that this leader promoted.")                                                                           \
+    X(PROPOSALS_APPLIED, "etcd_server_proposals_applied_total", GAUGE, 0, 0, "Last applied index.")                    \
+    X(PROPOSALS_COMMITTED, "etcd_server_proposals_committed_total", GAUGE, 0, 0, "Last committed index.")              \
+    X(PROPOSALS_FAILED, "etcd_server_proposals_failed_total", COUNTER, 0, 0, "Failed proposals.")                      \
+    X(PROPOSALS_PENDING, "etcd_server_proposals_pending", GAUGE, 0, 0, "Pending proposals.")                           \
+    X(QUOTA, "etcd_server_quota_backend_bytes", GAUGE, 0, 0, "Storage quota, in bytes.")                               \
+    X(RANGE_DURATION, "etcd_server_range_duration_seconds", HISTOGRAM, 0.0001, 20, "Range latency, in seconds.")       \
+    X(READ_INDEXES_FAILED, "etcd_server_read_indexes_failed_total", COUNTER, 0, 0, "Failed ReadIndex requests.")       \
+    X(REQUEST_DURATION, "etcd_server_request_duration_seconds", HISTOGRAM, 0.001, 14, "Request latency, in seconds.")  \
+    X(SLOW_APPLY, "etcd_server_slow_apply_total", COUNTER, 0, 0, "Slow applies.")                                      \
+    X(SLOW_READ_INDEXES, "etcd_server_slow_read_indexes_total", COUNTER, 0, 0, "Slow ReadIndex requests.")             \
+    X(SERVER_VERSION, "etcd_server_version", GAUGE, 0, 0, "Version of this server, as a label.")                       \
+    X(FD_LIMIT, "os_fd_limit", GAUGE, 0, 0, "Limit on open file descriptors.")                                         \
+    X(FD_USED, "os_fd_used", GAUGE, 0, 0, "Open file descriptors.")                                                    \
+    X(BACKUP_AGE, "orlop_backup_age_seconds", GAUGE, 0, 0,                                                             \
+      "Age of the newest restorable point, in seconds. NaN while unknown; +Inf once unknown for a minute.")            \
+    X(BACKUP_FAILING, "orlop_backup_failing", GAUGE, 0, 0,                                                             \
+      "1 while the backup target is unavailable or the backup cannot be restored.")                                    \
+    X(BACKUP_COPIES, "orlop_backup_copies_total", COUNTER, 0, 0, "Base backups completed.")                            \
+    X(BACKUP_FAILURES, "orlop_backup_failures_total", COUNTER, 0, 0, "Failed backup operations.")                      \
+    X(BACKUP_PUT_BYTES, "orlop_backup_put_bytes_total", COUNTER, 0, 0, "Bytes written to the backup target.")          \
+    X(BACKUP_VERIFIED, "orlop_backup_verified_timestamp_seconds", GAUGE, 0, 0,                                         \
+      "Unix time of the last successful backup verification (test restore).")                                          \
+    X(CONSISTENCY, "orlop_consistency_members", GAUGE, 0, 0, "Other members, by the result of the consistency check.") \
+    X(DB_PHYSICAL_SIZE, "orlop_db_physical_size_bytes", GAUGE, 0, 0, "Size of the database files on disk, in bytes.")  \
+    X(DISK_FETCHES, "orlop_disk_fetches_total", COUNTER, 0, 0,                                                         \
+      "Key reads that missed every cache, including the page cache.")                                                  \
+    X(DISK_FREE, "orlop_disk_free_bytes", GAUGE, 0, 0, "Free space on the data directory's disk, in bytes.")           \
+    X(DISK_FULL, "orlop_disk_full", GAUGE, 0, 0, "1 while this member rejects writes because its disk is full.")       \
+    X(TRACE_SPANS_SENT, "orlop_trace_spans_sent_total", COUNTER, 0, 0, "Trace spans accepted by the collector.")       \
+    X(TRACE_SPANS_DROPPED, "orlop_trace_spans_dropped_total", COUNTER, 0, 0,                                           \
+      "Trace spans dropped because the collector was slow or unreachable.")
+
+/* Families of what etcd does and orlop does not, or not apart: steps of bbolt, the proxy, the store before v3,
+ * heartbeats that wait for a disk. They stand at zero, because checks and dashboards ask for the names. */
+#define METRIC_IDLE_LIST(X)                                                                                            \
+    X(COMMIT_REBALANCE, "etcd_debugging_disk_backend_commit_rebalance_duration_seconds", HISTOGRAM, 0.001, 14, IDLE)   \
+    X(COMMIT_SPILL, "etcd_debugging_disk_backend_commit_spill_duration_seconds", HISTOGRAM, 0.001, 14, IDLE)           \
+    X(COMMIT_WRITE, "etcd_debugging_disk_backend_commit_write_duration_seconds", HISTOGRAM, 0.001, 14, IDLE)           \
+    X(INDEX_COMPACTION, "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds", HISTOGRAM, 0.5, 14, IDLE)  \
+    X(LOOP_CONTROL, "etcd_debugging_server_watch_send_loop_control_stream_duration_seconds", HISTOGRAM, 0.001, 14,     \
+      IDLE)                                                                                                            \
+    X(LOOP_PROGRESS, "etcd_debugging_server_watch_send_loop_progress_duration_seconds", HISTOGRAM, 0.001, 14, IDLE)    \
+    X(LOOP_WATCH, "etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds", HISTOGRAM, 0.001, 14, IDLE)   \
+    X(LOOP_EVENT, "etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds", HISTOGRAM, 0.001,   \
+      14, IDLE)                                                                                                        \
+    X(SNAP_MARSHALLING, "etcd_debugging_snap_save_marshalling_duration_seconds", HISTOGRAM, 0.001, 14, IDLE)           \
+    X(SNAP_SAVE, "etcd_debugging_snap_save_total_duration_seconds", HISTOGRAM, 0.001, 14, IDLE)                        \
+    X(V2_EXPIRES, "etcd_debugging_store_expires_total", COUNTER, 0, 0, IDLE)                                           \
+    X(V2_WATCH_REQUESTS, "etcd_debugging_store_watch_requests_total", COUNTER, 0, 0, IDLE)                             \
+    X(V2_WATCHERS, "etcd_debugging_store_watchers", GAUGE, 0, 0, IDLE)                                                 \
+    X(PROXY_HITS, "etcd_grpc_proxy_cache_hits_total", GAUGE, 0, 0, IDLE)                                               \
+    X(PROXY_KEYS, "etcd_grpc_proxy_cache_keys_total", GAUGE, 0, 0, IDLE)                                               \
+    X(PROXY_MISSES, "etcd_grpc_proxy_cache_misses_total", GAUGE, 0, 0, IDLE)                                           \
+    X(PROXY_EVENTS, "etcd_grpc_proxy_events_coalescing_total", COUNTER, 0, 0, IDLE)                                    \
+    X(PROXY_WATCHERS, "etcd_grpc_proxy_watchers_coalescing_total", GAUGE, 0, 0, IDLE)                                  \
+    X(DB_OPEN_READS, "etcd_mvcc_db_open_read_transactions", GAUGE, 0, 0, IDLE)                                         \
+    X(HEARTBEAT_FAILURES, "etcd_server_heartbeat_send_failures_total", COUNTER, 0, 0, IDLE)                            \
+    X(SNAPSHOT_APPLYING, "etcd_server_snapshot_apply_in_progress_total", GAUGE, 0, 0, IDLE)                            \
+    X(SNAP_DB_FSYNC, "etcd_snap_db_fsync_duration_seconds", HISTOGRAM, 0.001, 14, IDLE)                                \
+    X(SNAP_DB_SAVE, "etcd_snap_db_save_total_duration_seconds", HISTOGRAM, 0.1, 10, IDLE)                              \
+    X(SNAP_FSYNC, "etcd_snap_fsync_duration_seconds", HISTOGRAM, 0.001, 14, IDLE)
+
+enum metric_id {
+#define METRIC_ENUM(id, name, type, first, count, help) METRIC_##id,
+    METRIC_LIST(METRIC_ENUM) METRIC_IDLE_LIST(METRIC_ENUM)
+#undef METRIC_ENUM
+        METRIC_ID_COUNT,
+    METRIC_IDLE_FIRST = METRIC_COMMIT_REBALANCE
+};
+
+enum { METRIC_SERIES_MAX = 256 };
+
+struct metrics;
+struct metric_series;
+
+struct metrics *metrics_new(void);
+void metrics_free(struct metrics *m);
+
+/* The series with these labels, rendered as `a="x",b="y"` or "" (see metric_label()). Made on first
+ * use; lives as long as `m`. Any thread. */
+struct metric_series *metrics_series(struct metrics *m, enum metric_id id, const char *labels);
+
+/* Values of a gauge that are shown as NaN and +Inf. */
+#define METRIC_NAN      INT64_MIN
+#define METRIC_INFINITE (INT64_MIN + 1)
+void metric_set(struct metric_series *s, int64_t value); /* gauge, or a counter kept elsewhere */
+void metric_add(struct metric_series *s, uint64_t n);
+
+/* Shows a histogram that is kept elsewhere. Borrowed as long as `m` lives. */
+void metrics_attach(struct metrics *m, enum metric_id id, const char *labels, const struct histogram *histogram);
+
+/* One call for what is set rarely. */
+void metrics_set(struct metrics *m, enum metric_id id, const char *labels, int64_t value);
+
+/* Sets every series of a family to 0. */
+void metrics_clear(struct metrics *m, enum metric_id id);
+
+/* Appends `name="value"` with a comma before it when `labels` is not empty; escapes. */
+void metric_label(struct buf *labels, const char *name, struct bytes value);
+
+/* gRPC counters as server/net keeps them. */
+struct metrics_grpc {
+    const struct grpc_method *methods;
+    const struct grpc_method_stats *stats;
+    size_t count;
+    bool histograms; /* --metrics=extensive */
+};
+
+/* Appends everything in Prometheus' text format, families in order of name; process_* and os_fd_*
+ * are read here. `grpc` may be NULL. */
+void metrics_render(struct metrics *m, const struct metrics_grpc *grpc, struct buf *out);
+
+#endif

@@ -1,0 +1,855 @@
+#include <assert.h>
+
+#include "base/mem.h"
+#include "base/min.h"
+#include "server/net/grpc/grpc_private.h"
+#include "server/net/grpc/grpc_text.h"
+#include "server/net/grpc/gzip.h"
+#include "server/net/http/h2.h"
+#include "server/net/listener.h"
+#include "server/net/tls/tls.h"
+
+enum {
+    KEEP_BUFFER_BYTES = 4096,  /* a larger buffer is given back when it is empty */
+    COMPACT_BYTES = 64 * 1024, /* of sent bytes at the front of the queue, before the rest moves down */
+    /* From that part of the limit for unread answers on, each call has one small piece in the queue. */
+    CROWDED_EIGHTHS = 1,
+    CROWDED_EIGHTHS_WHOLE = 2,       /* likewise, of messages that are not cut */
+    CROWDED_PIECE_BYTES = 12 * 1024, /* with the row that ends it, mostly in a buffer of 16 KiB */
+    SPARES_SHARE = 8,                /* of it, too */
+    SMALL_ANSWER_BYTES = 1024,       /* no more than its call costs anyway */
+    REQUEST_END_MS = 10,             /* for the end of a request that was refused by its headers */
+    CLOSE_LIMIT_NS = 10 * 1000 * 1000,
+};
+
+static const char *const code_texts[GRPC_CODE_COUNT] = {"0", "1",  "2",  "3",  "4",  "5",  "6",  "7", "8",
+                                                        "9", "10", "11", "12", "13", "14", "15", "16"};
+static const double bucket_seconds[] = {.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10};
+
+/* --- life ---------------------------------------------------------------------------------------------------- */
+
+static void on_deadline(struct net_timer *t);
+
+static struct grpc_call *new_call(struct runtime *r, const struct grpc_options *options)
+{
+    struct grpc_call *call = r->calls_free;
+
+    if (call != NULL) {
+        r->calls_free = call->next_free;
+        r->calls_free_count--;
+        *call = (struct grpc_call){.arena = call->arena, .out = call->out};
+    } else {
+        call = mem_zalloc(sizeof *call);
+    }
+    call->r = r;
+    call->options = options;
+    call->deadline_ms = UINT64_MAX;
+    call->gateway_fd = -1;
+    net_timer_init(r, &call->deadline, on_deadline);
+    list_init(&call->link);
+    list_init(&call->writable);
+    r->call_count++;
+    return call;
+}
+
+struct grpc_call *grpc_call_new(struct conn *c, int32_t stream_id)
+{
+    struct grpc_call *call = new_call(c->r, &c->l->options.grpc);
+
+    call->c = c;
+    call->stream_id = stream_id;
+    list_add_tail(&c->h2->calls, &call->link);
+    c->h2->call_count++;
+    return call;
+}
+
+struct grpc_call *grpc_call_new_inside(struct grpc_taker *taker, struct runtime *r, const struct grpc_options *options)
+{
+    struct grpc_call *call = new_call(r, options);
+
+    call->taker = taker;
+    return call;
+}
+
+struct buf runtime_take_spare(struct runtime *r)
+{
+    if (r->spare_count == 0)
+        return (struct buf){0};
+    r->spare_count--;
+    r->spare_bytes -= r->spare[r->spare_count].cap;
+    return r->spare[r->spare_count];
+}
+
+void runtime_give_spare(struct runtime *r, struct buf *b)
+{
+    if (b->cap <= KEEP_BUFFER_BYTES || b->cap > SPARE_BYTES_MAX || r->spare_count == SPARE_BUFFERS ||
+        r->spare_bytes + b->cap > min_u64(SPARES_BYTES_MAX, (uint64_t)r->responses.limit / SPARES_SHARE)) {
+        buf_deinit(b);
+        return;
+    }
+    buf_clear(b);
+    r->spare_bytes += b->cap;
+    r->spare[r->spare_count++] = buf_take(b);
+}
+
+/* Empties a queue's buffer; a large one goes to the spares, or back to the allocator. */
+static void empty_output(struct runtime *r, struct buf *out)
+{
+    buf_clear(out);
+    if (out->cap > KEEP_BUFFER_BYTES)
+        runtime_give_spare(r, out);
+}
+
+/* Room for `extra` bytes, in a spare if it has to be a large buffer. */
+static void reserve_output(struct grpc_call *call, size_t extra)
+{
+    struct runtime *r = call->r;
+    struct buf *out = &call->out;
+
+    if (out->len + extra > KEEP_BUFFER_BYTES && out->cap <= KEEP_BUFFER_BYTES && r->spare_count > 0) {
+        struct buf spare = runtime_take_spare(r);
+        buf_append_bytes(&spare, buf_bytes(out));
+        buf_deinit(out);
+        *out = spare;
+    }
+    buf_reserve(out, extra);
+}
+
+static void free_call(struct runtime *r, struct grpc_call *call)
+{
+    if (r->calls_free_count >= CALLS_FREE_MAX) {
+        arena_deinit(&call->arena);
+        buf_deinit(&call->out);
+        mem_free(call);
+        return;
+    }
+    arena_reset(&call->arena);
+    empty_output(r, &call->out);
+    call->next_free = r->calls_free;
+    r->calls_free = call;
+    r->calls_free_count++;
+}
+
+void grpc_calls_free(struct runtime *r)
+{
+    while (r->calls_free != NULL) {
+        struct grpc_call *call = r->calls_free;
+        r->calls_free = call->next_free;
+        arena_deinit(&call->arena);
+        buf_deinit(&call->out);
+        mem_free(call);
+    }
+    while (r->spare_count > 0)
+        buf_deinit(&r->spare[--r->spare_count]);
+}
+
+static void charge_output(struct grpc_call *call, int64_t bytes)
+{
+    memory_charge(&call->c->responses, bytes);
+    memory_charge(&call->r->responses, bytes);
+    if (call->method != NULL && call->method->kind == GRPC_UNARY)
+        memory_charge(&call->c->unary_responses, bytes);
+    if (bytes < 0)
+        runtime_memory_released(call->r);
+}
+
+/* The response begins, or the call is over: its request needs no memory any more. */
+static void end_work(struct grpc_call *call)
+{
+    grpc_call_set_working(call, false);
+    grpc_call_end_waiting(call);
+    if (call->reservation.state == RESERVATION_COMPLETE && call->http == NULL)
+        reservation_release(&call->reservation);
+}
+
+/* The loop's time costs nothing, but goes in steps of its turns and of milliseconds. */
+static bool is_timed_closely(const struct grpc_options *o)
+{
+    return o->histograms || (o->slow_unary_ns != 0 && o->slow_unary_ns < CLOSE_LIMIT_NS);
+}
+
+static uint64_t now_ns(const struct grpc_call *call)
+{
+    return is_timed_closely(call->options) ? runtime_fresh_ns() : runtime_now_ms(call->r) * 1000000;
+}
+
+/* etcd's line for it, without the content: that may be a secret. Only its own services: who waits for a lock is not slow. */
+static void log_if_slow(const struct grpc_call *call, const uint64_t took_ns)
+{
+    static const char own[] = "etcdserverpb.";
+    const struct runtime *r = call->r;
+    const uint64_t limit_ns = call->options->slow_unary_ns;
+    char name[128];
+
+    if (call->method->kind != GRPC_UNARY || limit_ns == 0 || took_ns <= limit_ns ||
+        strncmp(call->method->service, own, sizeof own - 1) != 0)
+        return;
+    snprintf(name, sizeof name, "/%s/%s", call->method->service, call->method->name);
+    log_warn(r->options.logger, "request stats", F_NS("time spent", (int64_t)took_ns), F_STR("response type", name),
+             F_UINT("request size", call->message_len));
+    if (call->options->slow != NULL)
+        call->options->slow(call->options->slow_ctx,
+                            &(struct grpc_slow_call){.method = call->method,
+                                                     .took_ms = took_ns / 1000000,
+                                                     .request_bytes = call->message_len,
+                                                     .head = call->head,
+                                                     .client_fd = call->c != NULL ? call->c->fd : call->gateway_fd,
+                                                     .common_name = grpc_call_tls_common_name(call)});
+}
+
+static void count_handled(struct grpc_call *call, enum grpc_code code, const char *text)
+{
+    struct grpc_method_stats *s = call->stats;
+    uint64_t took_ns;
+    double seconds;
+
+    if (s == NULL || call->counted)
+        return;
+    call->counted = true;
+    stat_add(&s->handled[code], 1);
+    if (code != GRPC_OK && call->method != NULL && call->method->kind == GRPC_UNARY)
+        stat_add(&s->sent,
+                 1); /* etcd's interceptor counts the answer of every unary call, also one that is only a status */
+    took_ns = now_ns(call) - call->started_ns;
+    log_if_slow(call, took_ns);
+    if (call->span != NULL)
+        call->options->tracer->end(call->span, code, text == NULL ? "" : text);
+    if (!call->options->histograms)
+        return;
+    seconds = (double)took_ns * 1e-9;
+    for (size_t i = 0; i < ARRAY_LEN(bucket_seconds); i++)
+        stat_add(&s->seconds_buckets[i], seconds <= bucket_seconds[i]);
+    stat_add(&s->seconds_buckets[ARRAY_LEN(bucket_seconds)], 1);
+    seconds += s->seconds_sum;
+    __atomic_store(&s->seconds_sum, &seconds, __ATOMIC_RELAXED);
+}
+
+static void leave_connection(struct grpc_call *call)
+{
+    struct h2 *h = call->c->h2;
+
+    h->call_count--;
+    if (h->head_call == call)
+        h->head_call = NULL;
+    grpc_call_drop_input(call);
+    charge_output(call, -(int64_t)(call->out.len - call->out_at + call->status_bytes));
+    if (call->http != NULL)
+        http_exchange_gone(call->http);
+}
+
+void grpc_call_closed(struct grpc_call *call)
+{
+    struct runtime *r = call->r;
+
+    call->finished = true; /* whatever the handler still does goes nowhere */
+    count_handled(call, GRPC_CANCELLED, "context canceled");
+    net_timer_off(r, &call->deadline);
+    list_remove(&call->link);
+    list_remove(&call->writable);
+    r->call_count--;
+    end_work(call);
+    grpc_call_release(call);
+    if (call->c != NULL)
+        leave_connection(call);
+    if (call->engaged && call->method->closed != NULL)
+        call->method->closed(call);
+    kept_token_unref(call->token);
+    free_call(r, call);
+}
+
+void grpc_call_begin(struct grpc_call *call, const struct grpc_method *method)
+{
+    struct runtime *r = call->r;
+
+    call->method = method;
+    if (call->stats == NULL)
+        call->stats = &r->method_stats[method - r->methods];
+    stat_add(&call->stats->started, 1);
+    call->started_ns = now_ns(call);
+    if (call->options->tracer != NULL)
+        call->span = call->options->tracer->begin(call->options->tracer->ctx, call);
+    if (!grpc_call_fits(call))
+        return;
+    grpc_call_keeps(call, 0);
+    if (method->kind == GRPC_BIDI && !call->mute) {
+        call->engaged = true;
+        if (method->start != NULL)
+            method->start(call);
+    }
+}
+
+void grpc_call_hand_over(struct grpc_call *const call, const struct bytes message)
+{
+    const bool is_request = call->method->kind != GRPC_BIDI;
+
+    if (is_request && !reservation_is_granted(&call->reservation) && !grpc_call_fits(call))
+        return;
+    grpc_call_set_working(call, call->c != NULL && call->method->is_prompt);
+    if (call->options->slow != NULL && call->method->kind == GRPC_UNARY)
+        call->head = arena_copy(&call->arena, bytes_of(message.data, min_u64(message.len, GRPC_HEAD_BYTES)));
+    if (call->span != NULL)
+        call->options->tracer->message(call->span, call, message);
+    call->method->message(call, message);
+    if (is_request)
+        grpc_call_keeps(
+            call, call->finished || call->prepaid || reservation_is_granted(&call->reservation) ? 0 : message.len);
+}
+
+void grpc_call_receive(struct grpc_call *call, struct bytes message)
+{
+    if (call->finished)
+        return;
+    stat_add(&call->stats->received, 1);
+    stat_add(&call->stats->received_bytes, message.len);
+    call->message_len = (uint32_t)message.len;
+    call->engaged = true;
+    grpc_call_hand_over(call, message);
+}
+
+void grpc_call_receive_end(struct grpc_call *call)
+{
+    const struct grpc_method *m = call->method;
+
+    if (!call->finished && m->kind == GRPC_BIDI && m->half_close != NULL)
+        m->half_close(call);
+}
+
+/* --- the deadline -------------------------------------------------------------------------------------------- */
+
+void grpc_call_set_deadline(struct grpc_call *call, uint64_t timeout_ms)
+{
+    /* The loop's time is that of the last poll and whole milliseconds: a client whose clock says it is not over yet must not
+     * be told so by a reset. */
+    uint64_t now = uv_now(&call->r->loop) + 2;
+
+    if (__builtin_add_overflow(now, timeout_ms, &call->deadline_ms))
+        call->deadline_ms = UINT64_MAX;
+    net_timer_set(call->r, &call->deadline, call->deadline_ms);
+}
+
+void grpc_call_await_end(struct grpc_call *call)
+{
+    call->answered = true;
+    net_timer_set(call->r, &call->deadline, uv_now(&call->r->loop) + REQUEST_END_MS);
+}
+
+static void on_deadline(struct net_timer *t)
+{
+    struct grpc_call *call = LIST_ENTRY(t, struct grpc_call, deadline);
+
+    if (call->answered) {
+        grpc_call_reset(call, NGHTTP2_NO_ERROR);
+        return;
+    }
+    count_handled(call, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
+    if (call->c != NULL && ((call->c->native && !call->mute) || call->finished || call->part_left > 0))
+        grpc_call_reset(call, NGHTTP2_CANCEL);
+    else
+        grpc_call_finish(call, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
+}
+
+/* --- output -------------------------------------------------------------------------------------------------- */
+
+static nghttp2_nv header(const char *name, struct bytes value)
+{
+    return (nghttp2_nv){(uint8_t *)(uintptr_t)name, (uint8_t *)(uintptr_t)value.data, strlen(name), value.len,
+                        NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE};
+}
+
+static const nghttp2_data_provider call_output = {.read_callback = grpc_call_read_output};
+
+enum {
+    ANSWER_HEADERS_MAX = 8,
+    HEADER_BYTES_MAX = 60 * 1024, /* nghttp2's limit is 64 KiB, by an estimate of its own */
+    /* What stands beside the text of a status, 32 bytes for each field included; a shared port adds CORS. */
+    NATIVE_HEADERS_BYTES = 192 + GRPC_SUBTYPE_BYTES_MAX,
+    SHARED_HEADERS_BYTES = 1024,
+};
+
+/* Status, content type and what a shared port adds. The values live as long as the stream. */
+static size_t answer_headers(const struct grpc_call *call, const char *http_status, nghttp2_nv *out)
+{
+    size_t n = 0;
+    struct http_cors cors;
+
+    out[n++] = header(":status", bytes_str(http_status));
+    out[n++] = header("content-type", call->content_type.len > 0 ? call->content_type : BYTES_LIT("application/grpc"));
+    if (call->c->native)
+        return n;
+    http_cors_lines(call->c, call->origin, &cors);
+    for (size_t i = 0; i < cors.count; i++)
+        out[n++] = header(cors.lines[i].name, cors.lines[i].value);
+    return n;
+}
+
+static void start_answer(struct grpc_call *call)
+{
+    nghttp2_nv headers[ANSWER_HEADERS_MAX];
+    size_t n = answer_headers(call, "200", headers);
+    nghttp2_data_provider output = call_output;
+
+    if (call->gzip_out)
+        headers[n++] = header("grpc-encoding", BYTES_LIT("gzip"));
+    call->headers_sent = true;
+    end_work(call);
+    output.source.ptr = call;
+    nghttp2_submit_response(call->c->h2->session, call->stream_id, headers, n, &output);
+}
+
+static size_t status_headers(const struct grpc_call *call, nghttp2_nv *out)
+{
+    size_t n = 0;
+
+    out[n++] = header("grpc-status", bytes_str(code_texts[call->code]));
+    if (call->c->native || call->status.len > 0)
+        out[n++] = header("grpc-message", call->status);
+    return n;
+}
+
+/* A header block that is larger than the client takes, or nghttp2 sends, would not be sent at all. */
+static size_t status_bytes_max(const struct grpc_call *call)
+{
+    uint32_t taken = nghttp2_session_get_remote_settings(call->c->h2->session, NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE);
+    size_t all = taken < HEADER_BYTES_MAX ? taken : HEADER_BYTES_MAX;
+    size_t others = call->c->native ? NATIVE_HEADERS_BYTES : SHARED_HEADERS_BYTES;
+
+    return all < others ? 0 : all - others;
+}
+
+static void set_status(struct grpc_call *call, enum grpc_code code, const char *text)
+{
+    struct bytes plain = text == NULL ? (struct bytes){0} : bytes_str(text);
+    struct bytes encoded;
+
+    call->finished = true;
+    call->code = code;
+    end_work(call);
+    count_handled(call, code, text);
+    if (plain.len == 0)
+        return;
+    if (call->taker != NULL) {
+        call->status = arena_copy(&call->arena, plain);
+        return;
+    }
+    encoded = grpc_percent_encode(&call->arena, plain, status_bytes_max(call));
+    call->status = encoded.data == plain.data ? arena_copy(&call->arena, encoded) : encoded;
+}
+
+/* HEADERS with END_STREAM and nothing else. */
+static void send_trailers_only(struct grpc_call *call, const char *http_status)
+{
+    nghttp2_nv headers[ANSWER_HEADERS_MAX];
+    size_t n = answer_headers(call, http_status, headers);
+
+    n += status_headers(call, headers + n);
+    call->headers_sent = call->trailers_submitted = true;
+    if (call->arena.bytes >
+        KEEP_BUFFER_BYTES) { /* it stays until the client reads, with the headers that the status quotes */
+        call->status_bytes = call->arena.bytes;
+        charge_output(call, (int64_t)call->status_bytes);
+    }
+    nghttp2_submit_response(call->c->h2->session, call->stream_id, headers, n, NULL);
+    conn_mark_dirty(call->c);
+}
+
+void grpc_call_refuse(struct grpc_call *call, const char *http_status, enum grpc_code code, const char *text)
+{
+    if (call->finished)
+        return;
+    set_status(call, code, text);
+    send_trailers_only(call, http_status);
+}
+
+static void resume(struct grpc_call *call)
+{
+    if (call->deferred) {
+        call->deferred = false;
+        nghttp2_session_resume_data(call->c->h2->session, call->stream_id);
+    }
+    conn_mark_dirty(call->c);
+}
+
+void grpc_call_finish(struct grpc_call *call, enum grpc_code code, const char *text)
+{
+    if (call->finished || (call->relayed != NULL && relay_finish(call, code, text)))
+        return;
+    if (call->part_left > 0 &&
+        call->c != NULL) { /* one the handler could not complete: nothing after it is understood */
+        count_handled(call, code, text);
+        grpc_call_reset(call, NGHTTP2_INTERNAL_ERROR);
+        return;
+    }
+    set_status(call, code, text);
+    if (call->taker != NULL)
+        call->taker->ended(call->taker);
+    else if (!call->headers_sent)
+        send_trailers_only(call, "200");
+    else
+        resume(call);
+}
+
+void grpc_call_reset(struct grpc_call *call, uint32_t error_code)
+{
+    call->finished = true;
+    if (call->reset)
+        return;
+    call->reset = true;
+    end_work(call);
+    nghttp2_submit_rst_stream(call->c->h2->session, NGHTTP2_FLAG_NONE, call->stream_id, error_code);
+    conn_mark_dirty(call->c);
+}
+
+static void count_queued(struct grpc_call *call, size_t len)
+{
+    charge_output(call, (int64_t)len);
+    if (call->out.len - call->out_at >= GRPC_QUEUE_LOW)
+        call->above_low = true;
+}
+
+static void queue(struct grpc_call *call, const void *data, size_t len)
+{
+    struct buf *out = &call->out;
+
+    if (call->out_at >= COMPACT_BYTES && call->out_at >= out->len / 2) {
+        memmove(out->data, out->data + call->out_at, out->len - call->out_at);
+        out->len -= call->out_at;
+        call->out_at = 0;
+    }
+    reserve_output(call, len);
+    buf_append(out, data, len);
+    count_queued(call, len);
+}
+
+static void queue_prefix(struct grpc_call *call, uint8_t flag, size_t len)
+{
+    uint8_t prefix[GRPC_PREFIX_BYTES] = {flag};
+
+    be32_encode(prefix + 1, (uint32_t)len);
+    queue(call, prefix, sizeof prefix);
+}
+
+/* Counts the message. False: no client takes one of this size. */
+static bool begin_message(struct grpc_call *call, uint64_t bytes)
+{
+    if (bytes > INT32_MAX) {
+        grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED,
+                         grpc_printf(&call->arena, "grpc: trying to send message larger than max (%llu vs. %d)",
+                                     (unsigned long long)bytes, INT32_MAX));
+        return false;
+    }
+    stat_add(&call->stats->sent, 1);
+    stat_add(&call->stats->sent_bytes, bytes);
+    if (call->c != NULL && !call->headers_sent)
+        start_answer(call);
+    return true;
+}
+
+static bool is_too_much_unread(const struct grpc_call *const call)
+{
+    return memory_is_over(&call->r->responses) && !grpc_call_is_caught_up(call);
+}
+
+/* Likewise, of one that is queued at once. Thousands of writes may be under way before the first is answered, and their answers
+ * cannot wait to be made. */
+static bool begin_whole_message(struct grpc_call *const call, const size_t bytes)
+{
+    if (bytes <= SMALL_ANSWER_BYTES || call->method->kind != GRPC_UNARY || !is_too_much_unread(call))
+        return begin_message(call, bytes);
+    grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED,
+                     "too many unread answers: the call was carried out, but its answer is dropped");
+    return false;
+}
+
+/* Inside the process a message is collected whole, and then changes owner. */
+static void begin_inside(struct grpc_call *call, uint64_t message_bytes)
+{
+    buf_reserve(&call->out, GRPC_PREFIX_BYTES + message_bytes);
+    buf_advance(&call->out, GRPC_PREFIX_BYTES);
+}
+
+static void give_inside(struct grpc_call *call)
+{
+    call->taker->message(call->taker, &call->out);
+    empty_output(call->r, &call->out);
+}
+
+void grpc_call_send(struct grpc_call *call, struct bytes message)
+{
+    if (call->finished)
+        return;
+    assert(call->part_left == 0);
+    if (!begin_whole_message(call, message.len))
+        return;
+    if (call->taker != NULL) {
+        begin_inside(call, message.len);
+        buf_append_bytes(&call->out, message);
+        give_inside(call);
+        return;
+    }
+    if (call->gzip_out && message.len > 0) {
+        struct buf packed = {0};
+        gzip_encode(message, &packed);
+        queue_prefix(call, 1, packed.len);
+        queue(call, packed.data, packed.len);
+        buf_deinit(&packed);
+    } else {
+        reserve_output(call, GRPC_PREFIX_BYTES + message.len);
+        queue_prefix(call, 0, message.len);
+        queue(call, message.data, message.len);
+    }
+    resume(call);
+}
+
+struct buf grpc_call_take_buf(struct grpc_call *call)
+{
+    struct buf b = runtime_take_spare(call->r);
+
+    buf_reserve(&b, GRPC_PREFIX_BYTES);
+    buf_advance(&b, GRPC_PREFIX_BYTES);
+    return b;
+}
+
+void grpc_call_give_buf(struct grpc_call *call, struct buf *b)
+{
+    runtime_give_spare(call->r, b);
+}
+
+void grpc_call_send_buf(struct grpc_call *call, struct buf *b)
+{
+    struct bytes message = bytes_of(b->data + GRPC_PREFIX_BYTES, b->len - GRPC_PREFIX_BYTES);
+    struct buf small;
+
+    if (call->finished || call->gzip_out || call->out.len > 0 || b->len <= KEEP_BUFFER_BYTES) {
+        grpc_call_send(call, message);
+    } else if (!begin_whole_message(call, message.len)) {
+        /* refused */
+    } else if (call->taker != NULL) {
+        call->taker->message(call->taker, b);
+    } else { /* the buffer is the queue */
+        assert(call->part_left == 0);
+        b->data[0] = 0;
+        be32_encode(b->data + 1, (uint32_t)message.len);
+        small = call->out;
+        call->out = buf_take(b);
+        *b = small;
+        count_queued(call, call->out.len);
+        resume(call);
+    }
+    grpc_call_give_buf(call, b);
+}
+
+void grpc_call_send_begin(struct grpc_call *call, uint64_t message_bytes)
+{
+    if (call->finished)
+        return;
+    assert(call->part_left == 0);
+    if (call->taker != NULL && call->taker->copies > 0 &&
+        !grpc_call_collects(call, call->taker->copies * message_bytes))
+        return;
+    if (!begin_message(call, message_bytes))
+        return;
+    call->part_left = message_bytes;
+    if (call->taker != NULL && call->taker->begin != NULL) {
+        call->taker->begin(call->taker, message_bytes);
+        return;
+    }
+    if (call->taker != NULL) {
+        begin_inside(call, message_bytes);
+        return;
+    }
+    queue_prefix(call, 0, message_bytes);
+    resume(call);
+}
+
+void grpc_call_send_part(struct grpc_call *call, struct bytes part)
+{
+    if (call->finished)
+        return;
+    assert(part.len <= call->part_left);
+    call->part_left -= part.len;
+    if (call->taker != NULL && call->taker->part != NULL) {
+        call->taker->part(call->taker, part);
+        return;
+    }
+    if (call->taker != NULL) {
+        buf_append_bytes(&call->out, part);
+        if (call->part_left == 0)
+            give_inside(call);
+        return;
+    }
+    queue(call, part.data, part.len);
+    resume(call);
+}
+
+void grpc_call_send_raw(struct grpc_call *call, struct bytes body)
+{
+    queue(call, body.data, body.len);
+    resume(call);
+}
+
+void grpc_call_end_raw(struct grpc_call *call)
+{
+    call->finished = true;
+    call->http = NULL;
+    resume(call);
+}
+
+static void submit_trailers(struct grpc_call *call)
+{
+    nghttp2_nv headers[2];
+    size_t n = status_headers(call, headers);
+
+    call->trailers_submitted = true;
+    nghttp2_submit_trailer(call->c->h2->session, call->stream_id, headers, n);
+}
+
+ssize_t grpc_call_read_output(nghttp2_session *session, int32_t stream_id, uint8_t *buf, size_t length,
+                              uint32_t *data_flags, nghttp2_data_source *source, void *user_data)
+{
+    struct grpc_call *call = source->ptr;
+    size_t left = call->out.len - call->out_at;
+    size_t n = left < length ? left : length;
+
+    (void)session, (void)stream_id, (void)buf, (void)user_data;
+    if (n == 0 && !call->finished) {
+        call->deferred = true;
+        return NGHTTP2_ERR_DEFERRED;
+    }
+    if (n == left && call->finished) {
+        *data_flags |= NGHTTP2_DATA_FLAG_EOF;
+        if (!call->is_http) {
+            *data_flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
+            submit_trailers(call);
+        }
+    }
+    if (n > 0)
+        *data_flags |= NGHTTP2_DATA_FLAG_NO_COPY;
+    return (ssize_t)n;
+}
+
+/* That there is room for more. */
+static bool wants_to_know(const struct grpc_call *call)
+{
+    if (call->http != NULL)
+        return call->http->request.writable != NULL;
+    return !call->finished && call->method != NULL && call->method->writable != NULL;
+}
+
+void grpc_call_write_output(struct grpc_call *call, struct buf *out, const uint8_t *frame_header, size_t length)
+{
+    enum { FRAME_HEADER_BYTES = 9 };
+    uint8_t *to = buf_reserve(out, FRAME_HEADER_BYTES + length);
+    size_t left;
+
+    memcpy(to, frame_header, FRAME_HEADER_BYTES);
+    memcpy(to + FRAME_HEADER_BYTES, call->out.data + call->out_at, length);
+    buf_advance(out, FRAME_HEADER_BYTES + length);
+    call->out_at += length;
+    charge_output(call, -(int64_t)length);
+    if (call->out_at == call->out.len) {
+        empty_output(call->c->r, &call->out);
+        call->out_at = 0;
+    }
+    left = call->out.len - call->out_at;
+    /* The next piece of an answer is waited for, however small the last one was. */
+    if (call->above_low ? left < GRPC_QUEUE_LOW : left == 0 && call->part_left > 0) {
+        call->above_low = false;
+        if (wants_to_know(call) && list_empty(&call->writable))
+            list_add_tail(&call->c->h2->writable, &call->writable);
+    }
+}
+
+/* --- small answers ------------------------------------------------------------------------------------------- */
+
+const struct grpc_method *grpc_call_method(const struct grpc_call *call)
+{
+    return call->method;
+}
+
+void *grpc_call_server_ctx(const struct grpc_call *call)
+{
+    return call->options->ctx;
+}
+
+struct arena *grpc_call_arena(struct grpc_call *call)
+{
+    return &call->arena;
+}
+
+void *grpc_call_state(const struct grpc_call *call)
+{
+    return call->state;
+}
+
+void grpc_call_set_state(struct grpc_call *call, void *state)
+{
+    call->state = state;
+}
+
+static const char *const meta_names[META_COUNT] = {
+    [META_TOKEN] = "token",
+    [META_AUTHORIZATION] = "authorization",
+    [META_HASLEADER] = "hasleader",
+    [META_CLIENT_API_VERSION] = "client-api-version",
+    [META_GATEWAY_ACCEPT] = "grpcgateway-accept",
+    [META_TRACEPARENT] = "traceparent",
+    [META_TRACESTATE] = "tracestate",
+};
+
+struct bytes grpc_call_metadata(const struct grpc_call *call, const char *name)
+{
+    for (size_t i = 0; i < META_COUNT; i++) {
+        if (strcmp(name, meta_names[i]) == 0)
+            return call->meta[i];
+    }
+    return (struct bytes){0};
+}
+
+void *grpc_call_token_note(const struct grpc_call *call)
+{
+    return call->token == NULL ? NULL : call->token->note;
+}
+
+bool grpc_call_finished(const struct grpc_call *call)
+{
+    return call->finished;
+}
+
+int grpc_call_fd(const struct grpc_call *call)
+{
+    return call->c == NULL ? -1 : call->c->fd;
+}
+
+struct bytes grpc_call_tls_common_name(const struct grpc_call *call)
+{
+    if (call->c == NULL)
+        return call->common_name;
+    return call->c->tls == NULL ? (struct bytes){0} : tls_common_name(call->c->tls);
+}
+
+size_t grpc_call_queued(const struct grpc_call *call)
+{
+    if (call->taker != NULL)
+        return call->taker->unread(call->taker);
+    return call->out.len - call->out_at;
+}
+
+size_t grpc_call_room(const struct grpc_call *call)
+{
+    bool crowded = memory_is_above(&call->r->responses, CROWDED_EIGHTHS);
+
+    if (crowded)
+        return grpc_call_queued(call) > 0 ? 0 : CROWDED_PIECE_BYTES;
+    return grpc_call_queued(call) > GRPC_QUEUE_HIGH ? 0 : GRPC_QUEUE_HIGH;
+}
+
+bool grpc_call_crowded(const struct grpc_call *call)
+{
+    return call->c != NULL && memory_used(&call->c->responses) > 0 &&
+           memory_is_above(&call->r->responses, CROWDED_EIGHTHS_WHOLE);
+}
+
+bool grpc_call_gzip(const struct grpc_call *call)
+{
+    return call->gzip_out;
+}

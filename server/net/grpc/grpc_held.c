@@ -1,0 +1,116 @@
+/* What open calls hold. One that waits keeps its request, a stream its watchers, and no queue knows of either. */
+#include "server/net/grpc/grpc_private.h"
+#include "server/net/http/h2.h"
+
+enum { TELL_BYTES = 64 * 1024 }; /* loops add to the common count in such steps: it stays in the cache of each */
+
+const char grpc_too_much_held[] = "orlop: open calls and watchers hold too much of this member's memory";
+
+void runtime_charge_clients(struct runtime *const r, const int64_t bytes)
+{
+    r->clients_untold += bytes;
+    if (r->options.memory.clients != NULL && (r->clients_untold > TELL_BYTES || r->clients_untold < -TELL_BYTES)) {
+        memory_charge_shared(r->options.memory.clients, r->clients_untold);
+        r->clients_untold = 0;
+    }
+}
+
+static void hold(struct grpc_call *const call, const size_t bytes)
+{
+    const int64_t more = (int64_t)bytes - (int64_t)call->held_bytes;
+
+    call->held_bytes = bytes;
+    if (call->c != NULL)
+        memory_charge(&call->c->calls, more);
+    runtime_charge_clients(call->r, more);
+}
+
+/* A request that has a reservation is charged there. */
+void grpc_call_recharge(struct grpc_call *const call)
+{
+    const size_t request = call->arena.bytes + call->in.len + call->body.len;
+    const size_t reserved = reservation_is_granted(&call->reservation) ? call->reservation.bytes : 0;
+    const size_t unreserved = call->prepaid || request < reserved ? 0 : request - reserved;
+
+    hold(call, GRPC_CALL_BYTES + unreserved + call->kept_bytes + call->collected_bytes);
+}
+
+void grpc_call_keeps(struct grpc_call *const call, const size_t bytes)
+{
+    call->kept_bytes = bytes;
+    grpc_call_recharge(call);
+}
+
+void grpc_call_release(struct grpc_call *const call)
+{
+    hold(call, 0);
+    if (call->collected_bytes > 0) {
+        call->r->collecting_count--;
+        runtime_wake(call->r);
+    }
+}
+
+void grpc_call_set_working(struct grpc_call *const call, const bool working)
+{
+    if (call->working == working)
+        return;
+    call->working = working;
+    if (working)
+        call->c->h2->working_count++;
+    else
+        h2_call_stopped_working(call->c->h2);
+}
+
+bool grpc_call_may_keep_more(const struct grpc_call *const call)
+{
+    const struct memory_account *const all = call->r->options.memory.clients;
+
+    return all == NULL || call->prepaid ||
+           (!memory_is_over(all) && (call->c == NULL || !memory_is_over(&call->c->calls)));
+}
+
+bool grpc_call_fits(struct grpc_call *const call)
+{
+    if (grpc_call_may_keep_more(call))
+        return true;
+    grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, grpc_too_much_held);
+    return false;
+}
+
+static bool has_room_for(const struct grpc_call *const call, const uint64_t bytes)
+{
+    const struct memory_account *const all = call->r->options.memory.clients;
+
+    return all == NULL || memory_used(all) + (int64_t)bytes <= all->limit;
+}
+
+static void wake(struct grpc_call *const call, void *const unused)
+{
+    (void)unused;
+    runtime_wake(call->r);
+}
+
+/* Responses that are collected take turns. One that does not fit even alone begins, and is refused. */
+bool grpc_call_may_begin(struct grpc_call *const call, const uint64_t message_bytes)
+{
+    if (call->taker == NULL || call->taker->copies == 0)
+        return true;
+    if (call->wait == NULL && !grpc_call_has_response_room(call))
+        grpc_call_wait_for_response_room(call, wake, NULL);
+    return call->wait == NULL &&
+           (call->r->collecting_count == 0 || has_room_for(call, call->taker->copies * message_bytes));
+}
+
+bool grpc_call_collects(struct grpc_call *const call, const uint64_t bytes)
+{
+    if (!has_room_for(call, bytes)) {
+        grpc_call_finish(
+            call, GRPC_RESOURCE_EXHAUSTED,
+            "orlop: this member has no room for so large an answer as JSON; ask for fewer keys at a time, or use gRPC");
+        return false;
+    }
+    call->r->collecting_count += call->collected_bytes == 0 && bytes > 0;
+    call->collected_bytes = bytes;
+    grpc_call_recharge(call);
+    return true;
+}

@@ -1,0 +1,168 @@
+/* grpc_private -- the inside of a call, shared by h2*.c and grpc_*.c.
+ *
+ * Call objects are kept for reuse with their arena's block: a unary call on the fast path allocates nothing. An HTTP
+ * request that came over HTTP/2 uses the same object (`http` is set) for its stream. */
+#ifndef ORLOP_SERVER_NET_GRPC_PRIVATE_H
+#define ORLOP_SERVER_NET_GRPC_PRIVATE_H
+
+#include "server/net/conn.h"
+#include "server/net/http/http_private.h"
+#include "server/net/reservation.h"
+
+enum {
+    GRPC_PREFIX_BYTES = 5,
+    GRPC_INLINE_BYTES = 48,
+    GRPC_SUBTYPE_BYTES_MAX = 64, /* of application/grpc+subtype, which comes back in the answer */
+};
+
+enum grpc_meta {
+    META_TOKEN,
+    META_AUTHORIZATION,
+    META_HASLEADER,
+    META_CLIENT_API_VERSION,
+    META_GATEWAY_ACCEPT,
+    META_TRACEPARENT,
+    META_TRACESTATE,
+    META_COUNT
+};
+
+/* The `token` that came last on a connection. Most clients send the same one with each call: it is checked and copied once. */
+struct kept_token {
+    size_t refs; /* the connection's, and those of the calls that brought it */
+    uint64_t note[GRPC_NOTE_BYTES / sizeof(uint64_t)];
+    size_t len;
+    uint8_t text[];
+};
+
+/* Who made a call inside the process, and takes its answers. Neither calls the handler back. */
+struct grpc_taker {
+    void (*message)(struct grpc_taker *t, struct buf *message); /* from GRPC_PREFIX_BYTES on; may take it */
+    void (*ended)(struct grpc_taker *t);                        /* code and status of the call are set */
+    size_t (*unread)(const struct grpc_taker *t);               /* bytes given that are still in the process */
+    /* A message that is made in pieces. NULL: it is collected and given whole. */
+    void (*begin)(struct grpc_taker *t, uint64_t message_bytes);
+    void (*part)(struct grpc_taker *t, struct bytes part);
+    uint32_t copies; /* so many times one that is collected takes its size; 0: the memory is the caller's */
+};
+
+struct grpc_call {
+    struct list link;     /* h2's calls */
+    struct list writable; /* h2's writable list, or alone */
+    struct grpc_call *next_free;
+    struct runtime *r;
+    const struct grpc_options *options; /* of the listener, or of the local connection */
+    struct conn *c;                     /* NULL: the call comes from inside the process, */
+    struct grpc_taker *taker;           /* and this is the caller's side of it */
+    int32_t stream_id;
+    const struct grpc_method *method;
+    struct grpc_method_stats *stats; /* set before it begins: those of another loop's call count there */
+    struct relay_call *relayed;      /* relay.c: NULL: it is answered on this loop */
+    struct bytes common_name;        /* of another loop's call: of the client's verified certificate */
+    struct bytes head;               /* of a unary request, if options->slow is set */
+    int gateway_fd;                  /* of a gateway call: the socket of its HTTP client; else -1 */
+    void *state;
+    void *span; /* the tracer's; NULL: none */
+    struct arena arena;
+    size_t held_bytes, kept_bytes, collected_bytes; /* grpc_held.c: all; of that, for its handler and for its answer */
+    struct grpc_wait *wait;                         /* grpc_wait.c; NULL: it does not wait */
+    struct memory_account *account;                 /* grpc_call_charge(); NULL: none */
+    size_t account_bytes;
+    struct net_timer deadline;
+    uint64_t deadline_ms, started_ns;
+    struct http_exchange *http; /* until it is answered */
+    struct buf body;            /* of an HTTP request */
+
+    bool by_master;     /* see embedded_call_is_by_master() */
+    bool prepaid;       /* another loop has admitted its request, and accounts for it */
+    bool working;       /* counted in h2's working_count */
+    bool is_http;       /* the answer is plain HTTP: no gRPC trailers */
+    bool engaged;       /* the handler has seen it: closed() is owed */
+    bool counted;       /* in stats->handled */
+    bool mute;          /* END_STREAM came with the HEADERS: nothing happens until the deadline */
+    bool half_closed;   /* the client sent END_STREAM */
+    bool refused_early; /* by its headers, which were not its end: RST_STREAM NO_ERROR follows, whatever came since */
+    bool answered;      /* to the end, while the client may still send: see grpc_call_await_end() */
+    bool gzip_in, gzip_out;
+    bool has_message; /* unary and server stream: the one message is here */
+    bool headers_sent, deferred, finished, trailers_submitted;
+    bool above_low; /* owes a writable() */
+    bool reset;     /* RST_STREAM was submitted by us */
+
+    /* The message being received. */
+    uint8_t prefix[GRPC_PREFIX_BYTES];
+    uint8_t prefix_len;
+    uint32_t message_len; /* valid when prefix_len is 5 */
+    struct reservation reservation;
+    size_t withheld_bytes; /* received, and not given back to the stream's window while the reservation waits */
+    struct buf in;
+    struct bytes first; /* server stream: the message, until the half-close */
+
+    /* What is to be sent. */
+    struct buf out;
+    size_t out_at;
+    uint64_t part_left;  /* bytes owed by grpc_call_send_part() */
+    size_t status_bytes; /* charged to the responses for a long status */
+    enum grpc_code code;
+    struct bytes status;       /* percent-encoded */
+    struct bytes content_type; /* of the answer, when it is not plain application/grpc */
+    struct bytes origin;       /* of the request, on a shared TLS port */
+
+    struct bytes meta[META_COUNT];
+    struct kept_token *token; /* a reference: meta[META_TOKEN] points into it; NULL: it does not */
+    uint8_t inline_meta[GRPC_INLINE_BYTES];
+    uint8_t inline_used;
+};
+
+/* h2_request.c */
+void kept_token_unref(struct kept_token *t); /* NULL is fine */
+
+/* grpc_call.c */
+struct grpc_call *grpc_call_new(struct conn *c, int32_t stream_id);
+struct grpc_call *grpc_call_new_inside(struct grpc_taker *taker, struct runtime *r, const struct grpc_options *options);
+/* A message from inside the process; there are no more. */
+void grpc_call_receive(struct grpc_call *call, struct bytes message);
+void grpc_call_receive_end(struct grpc_call *call);
+/* The stream is gone: closed() if owed, then the object is free. */
+void grpc_call_closed(struct grpc_call *call);
+/* A gRPC request whose headers are fine begins. */
+void grpc_call_begin(struct grpc_call *call, const struct grpc_method *method);
+void grpc_call_set_deadline(struct grpc_call *call, uint64_t timeout_ms);
+/* Refused before its message came, which is mostly on its way already: then nothing has to be reset. */
+void grpc_call_await_end(struct grpc_call *call);
+/* Ends before it begins, with an HTTP status other than 200 if the rules say so. */
+void grpc_call_refuse(struct grpc_call *call, const char *http_status, enum grpc_code code, const char *text);
+void grpc_call_reset(struct grpc_call *call, uint32_t error_code);
+/* nghttp2 asks for DATA, and writes what was promised. */
+ssize_t grpc_call_read_output(nghttp2_session *session, int32_t stream_id, uint8_t *buf, size_t length,
+                              uint32_t *data_flags, nghttp2_data_source *source, void *user_data);
+void grpc_call_write_output(struct grpc_call *call, struct buf *out, const uint8_t *frame_header, size_t length);
+/* relay.c: true: `call` ends so when the other loop has answered what came before. */
+bool relay_finish(struct grpc_call *call, enum grpc_code code, const char *text);
+/* Bytes to be sent as they are: of the body of an HTTP answer. */
+void grpc_call_send_raw(struct grpc_call *call, struct bytes body);
+void grpc_call_end_raw(struct grpc_call *call);
+
+void grpc_call_hand_over(struct grpc_call *call, struct bytes message); /* to the handler */
+
+/* grpc_held.c */
+bool grpc_call_fits(struct grpc_call *call); /* as grpc_call_may_keep_more(); if not, it is ended */
+/* Room for an answer that is collected. False: there is none, and it is ended. */
+bool grpc_call_collects(struct grpc_call *call, uint64_t bytes);
+void grpc_call_recharge(struct grpc_call *call); /* after its input, arena or reservation has changed */
+void grpc_call_release(struct grpc_call *call);
+/* A prompt call is working from its request until its response begins. */
+void grpc_call_set_working(struct grpc_call *call, bool working);
+
+/* grpc_wait.c */
+void grpc_call_end_waiting(struct grpc_call *call); /* and releases what grpc_call_charge() took */
+
+/* grpc_message.c */
+void grpc_call_input(struct grpc_call *call, struct bytes in);
+void grpc_call_input_ended(struct grpc_call *call);
+void grpc_call_drop_input(struct grpc_call *call);
+/* The request being received is large, and takes at most `bytes`. */
+void grpc_call_reserve_input(struct grpc_call *call, size_t bytes);
+/* Accounts for `bytes` that were added to its input. False: the client holds too much memory. */
+bool grpc_call_input_grew(struct grpc_call *call, size_t bytes);
+
+#endif

@@ -1,0 +1,185 @@
+/* Backpressure for calls whose request has arrived: they wait until there is memory for their response, or in an account of
+ * the handler's. Only a client that does not read, or a member that applies nothing, keeps that memory for long. So a call
+ * fails if its queue has not moved for STALL_MS. */
+#include <assert.h>
+
+#include "server/net/grpc/grpc_private.h"
+
+struct grpc_wait { /* in the call's arena */
+    struct list link;
+    struct grpc_call *call;
+    struct memory_account *account; /* NULL: it waits for response memory */
+    size_t bytes;
+    void (*resume)(struct grpc_call *call, void *arg);
+    void *arg;
+    uint64_t moved_ms; /* when it began to wait, or last saw progress */
+    int64_t written;   /* to its connection by then */
+};
+
+static struct grpc_wait *wait_of(struct list *link)
+{
+    return LIST_ENTRY(link, struct grpc_wait, link);
+}
+
+bool grpc_call_is_caught_up(const struct grpc_call *call)
+{
+    return call->c != NULL && memory_used(&call->c->unary_responses) == 0;
+}
+
+/* The second half of the account is for clients that have read all their responses. Streams are left out of that: an
+ * application may leave a watch unread while it waits for a get. */
+bool grpc_call_has_response_room(const struct grpc_call *call)
+{
+    if (call->c == NULL || grpc_call_is_caught_up(call))
+        return !memory_is_over(&call->r->responses);
+    return !memory_is_above(&call->r->responses, 4) && !memory_is_over(&call->c->unary_responses);
+}
+
+void grpc_call_charge(struct grpc_call *call, struct memory_account *account, size_t bytes)
+{
+    assert(call->account == NULL || call->account == account);
+    call->account = account;
+    call->account_bytes += bytes;
+    memory_charge(account, (int64_t)bytes);
+}
+
+bool grpc_call_try_charge(struct grpc_call *call, struct memory_account *account, size_t bytes)
+{
+    if (!list_empty(&call->r->waiting_for_account) || !memory_admits(account, bytes))
+        return false;
+    grpc_call_charge(call, account, bytes);
+    return true;
+}
+
+static void enqueue(struct list *queue, const struct grpc_wait *what)
+{
+    struct grpc_call *call = what->call;
+    struct runtime *r = call->r;
+    struct grpc_wait *w = arena_alloc(&call->arena, sizeof *w);
+
+    assert(call->wait == NULL);
+    if (call->finished)
+        return;
+    *w = *what;
+    w->moved_ms = uv_now(&r->loop);
+    w->written = call->c == NULL ? 0 : call->c->written;
+    call->wait = w;
+    list_add_tail(queue, &w->link);
+    if (r->waits_timer.entry.place == 0)
+        net_timer_set(r, &r->waits_timer, w->moved_ms + STALL_MS);
+}
+
+void grpc_call_wait_for_response_room(struct grpc_call *call, void (*resume)(struct grpc_call *, void *), void *arg)
+{
+    grpc_call_set_working(call, false); /* it needs the client's WINDOW_UPDATEs */
+    enqueue(&call->r->waiting_for_responses, &(struct grpc_wait){.call = call, .resume = resume, .arg = arg});
+}
+
+void grpc_call_wait_for_charge(struct grpc_call *call, struct memory_account *account, size_t bytes,
+                               void (*resume)(struct grpc_call *, void *), void *arg)
+{
+    enqueue(&call->r->waiting_for_account,
+            &(struct grpc_wait){.call = call, .account = account, .bytes = bytes, .resume = resume, .arg = arg});
+}
+
+static void dequeue(struct grpc_wait *w)
+{
+    list_remove(&w->link);
+    w->call->wait = NULL;
+}
+
+void grpc_call_end_waiting(struct grpc_call *call)
+{
+    if (call->wait == NULL && call->account == NULL)
+        return;
+    if (call->wait != NULL)
+        dequeue(call->wait);
+    if (call->account != NULL)
+        memory_charge(call->account, -(int64_t)call->account_bytes);
+    call->account = NULL;
+    call->account_bytes = 0;
+    runtime_memory_released(call->r);
+}
+
+/* A resumed call may finish others or wait again, so the queue is taken apart one entry at a time. */
+static void step_responses(struct runtime *r)
+{
+    struct list queue;
+
+    list_init(&queue);
+    list_move_all(&queue, &r->waiting_for_responses);
+    while (!list_empty(&queue)) {
+        struct grpc_wait *w = wait_of(queue.next);
+
+        if (grpc_call_has_response_room(w->call)) {
+            dequeue(w);
+            r->responses_moved_ms = uv_now(&r->loop);
+            w->resume(w->call, w->arg);
+        } else {
+            list_remove(&w->link);
+            list_add_tail(&r->waiting_for_responses, &w->link);
+        }
+    }
+}
+
+static void step_account(struct runtime *r)
+{
+    while (!list_empty(&r->waiting_for_account)) {
+        struct grpc_wait *w = wait_of(r->waiting_for_account.next);
+
+        if (!memory_admits(w->account, w->bytes))
+            return;
+        dequeue(w);
+        grpc_call_charge(w->call, w->account, w->bytes);
+        r->account_moved_ms = uv_now(&r->loop);
+        w->resume(w->call, w->arg);
+    }
+}
+
+void grpc_waits_step(struct runtime *r)
+{
+    step_responses(r);
+    step_account(r);
+}
+
+static bool has_stalled(struct grpc_wait *w, uint64_t queue_moved_ms, uint64_t now)
+{
+    const struct grpc_call *call = w->call;
+
+    if (queue_moved_ms > w->moved_ms)
+        w->moved_ms = queue_moved_ms;
+    if (w->account == NULL && call->c != NULL && !grpc_call_is_caught_up(call) && call->c->written != w->written) {
+        w->written = call->c->written; /* a slow reader */
+        w->moved_ms = now;
+    }
+    return now - w->moved_ms >= STALL_MS;
+}
+
+static void fail_stalled(struct runtime *r, struct list *queue, uint64_t moved_ms, const char *text)
+{
+    LIST_EACH_SAFE(it, next, queue) {
+        struct grpc_wait *w = wait_of(it);
+
+        if (has_stalled(w, moved_ms, uv_now(&r->loop)))
+            grpc_call_finish(w->call, GRPC_RESOURCE_EXHAUSTED, text);
+    }
+}
+
+static void on_timer(struct net_timer *t)
+{
+    enum { CHECK_MS = 1000 };
+    struct runtime *r = LIST_ENTRY(t, struct runtime, waits_timer);
+
+    fail_stalled(r, &r->waiting_for_responses, r->responses_moved_ms,
+                 "orlop: too many unread answers: clients have stopped reading their responses; try again later");
+    fail_stalled(r, &r->waiting_for_account, r->account_moved_ms, "etcdserver: too many requests");
+    if (!list_empty(&r->waiting_for_responses) || !list_empty(&r->waiting_for_account))
+        net_timer_set(r, t, uv_now(&r->loop) + CHECK_MS);
+}
+
+void grpc_waits_init(struct runtime *r)
+{
+    list_init(&r->waiting_for_responses);
+    list_init(&r->waiting_for_account);
+    net_timer_init(r, &r->waits_timer, on_timer);
+}

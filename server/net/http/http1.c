@@ -1,0 +1,686 @@
+#include "server/net/http/http1.h"
+
+#include <http_parser.h>
+
+#include "base/mem.h"
+#include "base/min.h"
+#include "server/net/http/h2.h"
+#include "server/net/http/http_head.h"
+#include "server/net/http/http_private.h"
+#include "server/net/listener.h"
+#include "server/net/reservation.h"
+#include "server/net/http/websocket.h"
+
+enum {
+    NAME_BYTES = 32,
+    KEEP_BYTES = 4096,
+    COMPACT_BYTES = 64 * 1024, /* of sent bytes before the rest moves down */
+    REST_BYTES = READ_BYTES,   /* of what a client sends ahead; the rest is read after the answer */
+};
+
+/* Those that are kept; the ones of http.h come first. */
+enum { HEADER_HOST = HTTP_HEADER_COUNT, HEADER_ORIGIN, HEADER_EXPECT, HEADER_COUNT };
+
+struct http1 {
+    struct conn *c;
+    http_parser parser;
+    struct http_method_word method;
+    struct http_exchange *x; /* being read, or with the handler */
+    struct buf url, body;
+    struct buf values[HEADER_COUNT]; /* of headers, */
+    bool seen[HEADER_COUNT];         /* which may be there and empty */
+    struct reservation reservation;  /* for a large body */
+    size_t charged_bytes;            /* to the clients' memory, for a body that has none */
+    struct buf rest;                 /* read from the socket, not parsed yet */
+    struct buf out;
+    size_t out_at;
+    char name[NAME_BYTES];              /* of the header being read; longer ones are none of ours */
+    size_t name_len, head_bytes, hosts; /* how many Host headers */
+    struct buf *value;                  /* being read; NULL: nobody wants it */
+    bool in_value;
+    bool complete;            /* the request is whole */
+    bool waiting;             /* and with the handler */
+    bool backed_up;           /* the next one waits until the client has read the answers so far */
+    bool feeding;             /* feed() is on the stack */
+    bool too_large;           /* of the body */
+    bool too_many;            /* bodies at once */
+    bool unexpected;          /* it expects what we do not do */
+    bool last;                /* close after the answer */
+    bool ended;               /* the client sends nothing more than what is in `rest`, */
+    bool hung_up;             /* or than what is there and was not read */
+    bool above_low;           /* owes a writable() */
+    struct websocket *socket; /* NULL: the connection is none */
+    bool keep_alive;
+};
+
+size_t http1_queued(const struct conn *c)
+{
+    return c->http1->out.len - c->http1->out_at;
+}
+
+/* Bytes for the client. */
+static void queue(struct http1 *h, struct bytes b)
+{
+    if (h->out_at >= COMPACT_BYTES && h->out_at >= h->out.len / 2) {
+        memmove(h->out.data, h->out.data + h->out_at, http1_queued(h->c));
+        h->out.len -= h->out_at;
+        h->out_at = 0;
+    }
+    buf_append_bytes(&h->out, b);
+    memory_charge(&h->c->r->responses, (int64_t)b.len);
+    h->above_low = h->above_low || h->out.len - h->out_at >= GRPC_QUEUE_LOW;
+    conn_mark_dirty(h->c);
+}
+
+/* --- parsing ------------------------------------------------------------------------------------------------- */
+
+/* False: clients hold too much memory. */
+static bool charge_input(struct http1 *h, size_t bytes)
+{
+    const struct memory_account *clients = h->c->r->options.memory.clients;
+
+    runtime_charge_clients(h->c->r, (int64_t)bytes - (int64_t)h->charged_bytes);
+    h->charged_bytes = bytes;
+    return bytes <= KEEP_BYTES || clients == NULL || !memory_is_over(clients);
+}
+
+static void drop_body(struct http1 *h)
+{
+    reservation_release(&h->reservation);
+    (void)charge_input(h, 0);
+    buf_clear(&h->body);
+    if (h->body.cap > KEEP_BYTES)
+        buf_deinit(&h->body);
+}
+
+static void begin_request(struct http1 *h)
+{
+    buf_clear(&h->url);
+    for (size_t i = 0; i < HEADER_COUNT; i++) {
+        buf_clear(&h->values[i]);
+        h->seen[i] = false;
+    }
+    drop_body(h);
+    h->head_bytes = h->name_len = h->hosts = 0;
+    h->in_value = h->complete = h->too_large = h->too_many = h->unexpected = false;
+}
+
+static int on_message_begin(http_parser *p)
+{
+    begin_request(p->data);
+    return 0;
+}
+
+/* Non-zero stops the parser. */
+static int charge_head(struct http1 *h, size_t len)
+{
+    h->head_bytes += len;
+    return h->head_bytes > HTTP1_HEAD_BYTES_MAX;
+}
+
+static int on_url(http_parser *p, const char *at, size_t len)
+{
+    struct http1 *h = p->data;
+
+    buf_append(&h->url, at, len);
+    return charge_head(h, len);
+}
+
+static int on_header_field(http_parser *p, const char *at, size_t len)
+{
+    struct http1 *h = p->data;
+
+    if (h->in_value) {
+        h->in_value = false;
+        h->name_len = 0;
+    }
+    for (size_t i = 0; i < len; i++, h->name_len++) {
+        if (h->name_len < NAME_BYTES)
+            h->name[h->name_len] = (char)(at[i] >= 'A' && at[i] <= 'Z' ? at[i] + 32 : at[i]);
+    }
+    return !http_is_name(bytes_of(at, len)) || charge_head(h, len);
+}
+
+/* The header whose name was read. HEADER_COUNT: none that is kept. */
+static size_t which_header(const struct http1 *h)
+{
+    struct bytes name = bytes_of(h->name, h->name_len);
+    enum http_header which;
+
+    if (h->name_len > NAME_BYTES)
+        return HEADER_COUNT;
+    return bytes_eq(name, BYTES_LIT("host"))     ? HEADER_HOST
+           : bytes_eq(name, BYTES_LIT("origin")) ? HEADER_ORIGIN
+           : bytes_eq(name, BYTES_LIT("expect")) ? HEADER_EXPECT
+           : http_header_find(name, &which)      ? which
+                                                 : HEADER_COUNT;
+}
+
+static void begin_value(struct http1 *h)
+{
+    size_t which = which_header(h);
+
+    h->in_value = true;
+    h->hosts += which == HEADER_HOST;
+    h->value = which == HEADER_COUNT || h->seen[which] ? NULL : &h->values[which];
+    if (h->value != NULL)
+        h->seen[which] = true;
+}
+
+static int on_header_value(http_parser *p, const char *at, size_t len)
+{
+    struct http1 *h = p->data;
+
+    if (!h->in_value)
+        begin_value(h);
+    if (h->value != NULL)
+        buf_append(h->value, at, len);
+    return charge_head(h, len);
+}
+
+static int on_headers_complete(http_parser *p)
+{
+    struct http1 *h = p->data;
+    enum http_expectation expects = http_expectation(p, buf_bytes(&h->values[HEADER_EXPECT]));
+
+    p->upgrade = 0; /* not taken: the request goes on as if it had not asked */
+    h->unexpected = expects == HTTP_EXPECTS_TOO_MUCH;
+    if (expects == HTTP_EXPECTS_CONTINUE) {
+        queue(h, http_continue);
+    }
+    return h->unexpected ? -1 : 0;
+}
+
+static void body_granted(struct reservation *v)
+{
+    struct http1 *h = LIST_ENTRY(v, struct http1, reservation);
+
+    if (h->c->finishing)
+        return;
+    (void)charge_input(h, 0);
+    net_timer_set(h->c->r, &h->c->timer, uv_now(&h->c->r->loop) + HTTP1_HEAD_TIMEOUT_MS);
+    conn_pause_read(h->c, false);
+}
+
+static void body_stalled(struct reservation *v)
+{
+    conn_fail(v->c);
+}
+
+/* The parser counts content_length down; a chunked body has none. */
+static void reserve_body(struct http1 *h)
+{
+    static const struct reservation_ops ops = {body_granted, body_stalled};
+    const uint64_t max = h->c->l->options.http.body_bytes_max;
+    const uint64_t left = (h->parser.flags & F_CHUNKED) != 0 ? max : min_u64(h->parser.content_length, max);
+
+    if (reservation_request(&h->reservation, h->c, min_u64(h->body.len + left, max), &ops))
+        return;
+    net_timer_off(h->c->r, &h->c->timer); /* the delay is ours */
+    conn_pause_read(h->c, true);
+}
+
+static int on_body(http_parser *p, const char *at, size_t len)
+{
+    struct http1 *h = p->data;
+
+    h->too_large = h->body.len + len > h->c->l->options.http.body_bytes_max;
+    if (h->too_large)
+        return 1;
+    buf_append(&h->body, at, len);
+    h->reservation.received += len;
+    if (h->reservation.state == RESERVATION_NONE && h->body.len > h2_stream_window(h->c->r))
+        reserve_body(h);
+    h->too_many = !charge_input(h, reservation_is_granted(&h->reservation) ? 0 : h->body.len);
+    return h->too_many;
+}
+
+static int on_message_complete(http_parser *p)
+{
+    struct http1 *h = p->data;
+
+    if (h->reservation.state == RESERVATION_WAITING) /* the rest had been read already */
+        conn_pause_read(h->c, false);
+    reservation_complete(&h->reservation, h->body.len);
+    h->complete = true;
+    h->keep_alive = http_should_keep_alive(p) != 0;
+    http_parser_pause(p, 1);
+    return 0;
+}
+
+static const http_parser_settings settings = {
+    .on_message_begin = on_message_begin,
+    .on_url = on_url,
+    .on_header_field = on_header_field,
+    .on_header_value = on_header_value,
+    .on_headers_complete = on_headers_complete,
+    .on_body = on_body,
+    .on_message_complete = on_message_complete,
+};
+
+/* --- answers ------------------------------------------------------------------------------------------------- */
+
+static void append_date(struct buf *out)
+{
+    char text[HTTP_DATE_BYTES];
+
+    http_date(text);
+    buf_printf(out, "Date: %s\r\n", text);
+}
+
+static void append_cors(const struct http1 *h, struct bytes origin, struct buf *out)
+{
+    static const char *const names[] = {"Access-Control-Allow-Methods", "Access-Control-Allow-Origin",
+                                        "Access-Control-Allow-Headers"};
+    struct http_cors cors;
+
+    http_cors_lines(h->c, origin, &cors);
+    for (size_t i = 0; i < cors.count; i++)
+        buf_printf(out, "%s: %.*s\r\n", names[i], (int)cors.lines[i].value.len, cors.lines[i].value.data);
+}
+
+static void feed(struct http1 *h, struct bytes in);
+
+static bool takes_input(const struct http1 *const h)
+{
+    return !h->waiting && !h->backed_up;
+}
+
+static void ready_for_next(struct http1 *h)
+{
+    struct conn *c = h->c;
+    struct buf rest;
+
+    net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + HTTP1_HEAD_TIMEOUT_MS);
+    h->backed_up = http1_queued(c) >= GRPC_QUEUE_HIGH;
+    if (h->backed_up)
+        return;
+    conn_pause_read(c, false);
+    if (h->feeding || h->rest.len == 0)
+        return; /* feed() goes on by itself */
+    rest = buf_take(&h->rest);
+    feed(h, buf_bytes(&rest));
+    buf_deinit(&rest);
+    if (h->ended && takes_input(h)) /* it broke off */
+        conn_finish(c);
+}
+
+static bool is_old(const struct http1 *h)
+{
+    return h->parser.http_minor == 0;
+}
+
+/* `length`: a header with its line end, or "". */
+static void queue_head(struct http_exchange *x, int status, const char *content_type, const char *headers,
+                       const char *length)
+{
+    struct http1 *h = x->c->http1;
+    struct buf head = {0};
+
+    buf_printf(&head, "HTTP/1.%d %d %s\r\n", is_old(h) ? 0 : 1, status, http_status_text(status));
+    append_cors(h, x->request.origin, &head);
+    if (content_type != NULL && content_type[0] != '\0')
+        buf_printf(&head, "Content-Type: %s\r\n", content_type);
+    buf_append_str(&head, headers);
+    append_date(&head);
+    buf_append_str(&head, length);
+    if (h->last || !h->keep_alive)
+        buf_append_str(&head, "Connection: close\r\n");
+    else if (is_old(h))
+        buf_append_str(&head, "Connection: keep-alive\r\n");
+    buf_append_str(&head, "\r\n");
+    queue(h, buf_bytes(&head));
+    buf_deinit(&head);
+}
+
+static void end_answer(struct http1 *h)
+{
+    h->x = NULL;
+    h->waiting = false;
+    drop_body(h);
+    conn_mark_dirty(h->c);
+    if (h->last || !h->keep_alive)
+        conn_finish(h->c);
+    else
+        ready_for_next(h);
+}
+
+void http1_reply(struct http_exchange *x, int status, const char *content_type, const char *headers, struct bytes body)
+{
+    struct http1 *h = x->c->http1;
+    char length[48];
+
+    snprintf(length, sizeof length, "Content-Length: %zu\r\n", body.len);
+    queue_head(x, status, content_type, headers, length);
+    if (!x->is_head)
+        queue(h, body);
+    end_answer(h);
+}
+
+/* HTTP/1.0 knows no chunks: there the end of the connection is the end of the answer. */
+void http1_stream_begin(struct http_exchange *x, int status, const char *content_type, const char *headers)
+{
+    struct http1 *h = x->c->http1;
+
+    if (h->socket != NULL)
+        return; /* it has begun */
+    h->keep_alive = h->keep_alive && !is_old(h);
+    queue_head(x, status, content_type, headers, is_old(h) ? "" : "Transfer-Encoding: chunked\r\n");
+}
+
+void http1_websocket_accept(struct http_exchange *x)
+{
+    struct http1 *h = x->c->http1;
+    char accept[WEBSOCKET_ACCEPT_BYTES];
+    struct buf head = {0};
+
+    websocket_accept(x->request.headers[HTTP_WEBSOCKET_KEY], accept);
+    buf_printf(&head,
+               "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+               "Sec-WebSocket-Accept: %s\r\n%s\r\n",
+               accept, http_websocket_token(&x->request).data == NULL ? "" : "Sec-WebSocket-Protocol: Bearer\r\n");
+    queue(h, buf_bytes(&head));
+    buf_deinit(&head);
+    h->socket = mem_zalloc(sizeof *h->socket);
+    h->socket->message_bytes_max = h->c->l->options.http.body_bytes_max;
+}
+
+static void send_message(struct http1 *h, struct bytes text)
+{
+    struct buf frame = {0};
+
+    if (text.data[text.len - 1] == '\n')
+        text.len--;
+    websocket_append_text(&frame, text);
+    queue(h, buf_bytes(&frame));
+    buf_deinit(&frame);
+}
+
+void http1_stream_send(struct http_exchange *x, struct bytes part)
+{
+    struct http1 *h = x->c->http1;
+    char length[24];
+
+    if (h->socket != NULL) {
+        send_message(h, part);
+        return;
+    }
+    if (is_old(h)) {
+        queue(h, part);
+        return;
+    }
+    snprintf(length, sizeof length, "%zx\r\n", part.len);
+    queue(h, bytes_str(length));
+    queue(h, part);
+    queue(h, BYTES_LIT("\r\n"));
+}
+
+void http1_stream_end(struct http_exchange *x)
+{
+    struct http1 *h = x->c->http1;
+
+    struct buf close = {0};
+
+    if (h->socket != NULL) {
+        websocket_append_close(&close, WEBSOCKET_NORMAL);
+        queue(h, buf_bytes(&close));
+        buf_deinit(&close);
+        h->last = true;
+    } else if (!is_old(h) && !x->is_head) {
+        queue(h, BYTES_LIT("0\r\n\r\n"));
+    }
+    end_answer(h);
+}
+
+/* For what never becomes a request. */
+static void refuse(struct http1 *h, int status, const char *text)
+{
+    struct buf all = {0};
+
+    buf_printf(&all, "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n", status,
+               text);
+    if (!http_method_is_head(&h->method))
+        buf_printf(&all, "%d %s", status, text);
+    queue(h, buf_bytes(&all));
+    buf_deinit(&all);
+    conn_finish(h->c);
+}
+
+/* --- requests ------------------------------------------------------------------------------------------------ */
+
+static void dispatch(struct http1 *h)
+{
+    struct conn *c = h->c;
+    struct http_exchange *x;
+    struct arena *a;
+
+    if (h->hosts == 0 && h->parser.http_minor != 0) {
+        refuse(h, 400, "Bad Request: missing required Host header");
+        return;
+    }
+    x = http_exchange_new(c);
+    a = &x->arena;
+    if (h->hosts > 1 || !http_is_host(buf_bytes(&h->values[HEADER_HOST])) ||
+        !http_exchange_set_target(x, buf_bytes(&h->url))) {
+        http_exchange_gone(x);
+        refuse(h, 400, http_status_text(400));
+        return;
+    }
+    x->request.method = arena_copy(a, http_method_text(&h->method));
+    x->request.host = arena_copy(a, buf_bytes(&h->values[HEADER_HOST]));
+    x->request.origin = arena_copy(a, buf_bytes(&h->values[HEADER_ORIGIN]));
+    for (size_t i = 0; i < HTTP_HEADER_COUNT; i++)
+        x->request.headers[i] = !h->seen[i]             ? (struct bytes){0}
+                                : h->values[i].len == 0 ? BYTES_LIT("")
+                                                        : arena_copy(a, buf_bytes(&h->values[i]));
+    x->request.body = buf_bytes(&h->body);
+    x->is_head = http_method_is_head(&h->method);
+    h->x = x;
+    h->waiting = true;
+    net_timer_off(c->r, &c->timer);
+    http_exchange_dispatch(x);
+}
+
+/* One step of the parser, the method's word apart from the rest. */
+static enum http_errno parse(struct http1 *h, struct bytes *in)
+{
+    struct bytes part = *in;
+    size_t n;
+
+    if (!h->method.whole) {
+        if (!http_method_take(&h->method, in))
+            return HPE_INVALID_METHOD;
+        if (!h->method.whole)
+            return HPE_OK;
+        part = http_method_known(&h->method);
+    }
+    n = http_parser_execute(&h->parser, &settings, (const char *)part.data, part.len);
+    if (part.data == in->data)
+        *in = bytes_of(in->data + n, in->len - n);
+    return HTTP_PARSER_ERRNO(&h->parser);
+}
+
+static int status_of_bad(const struct http1 *h, enum http_errno error)
+{
+    return h->unexpected                                                          ? 417
+           : h->too_large                                                         ? 413
+           : h->too_many                                                          ? 503
+           : h->head_bytes > HTTP1_HEAD_BYTES_MAX || error == HPE_HEADER_OVERFLOW ? 431
+                                                                                  : 400;
+}
+
+static void socket_input(struct http1 *h, struct bytes in)
+{
+    struct buf out = {0};
+    enum websocket_event event;
+
+    websocket_input(h->socket, in);
+    while ((event = websocket_next(h->socket, &out)) == WEBSOCKET_MESSAGE)
+        h->x->request.message(&h->x->request, buf_bytes(&h->socket->message));
+    queue(h, buf_bytes(&out));
+    buf_deinit(&out);
+    if (!charge_input(h, h->socket->in.len + h->socket->message.len) || event == WEBSOCKET_ENDS)
+        conn_finish(h->c);
+}
+
+/* Reading goes on for a while, because that is how a client's end is noticed. */
+static void keep_rest(struct http1 *h, struct bytes in)
+{
+    if (h->socket != NULL) {
+        socket_input(h, in);
+        return;
+    }
+    buf_append_bytes(&h->rest, in);
+    if (h->rest.len >= REST_BYTES)
+        conn_pause_read(h->c, true);
+}
+
+static void tell_hung_up(struct http1 *h)
+{
+    if (h->waiting && h->x->request.hung_up != NULL)
+        h->x->request.hung_up(&h->x->request);
+}
+
+/* Parses until the input ends, a request waits for its answer or too many answers do; then the rest is kept. */
+static void feed(struct http1 *h, struct bytes in)
+{
+    h->feeding = true;
+    while (in.len > 0 && takes_input(h) && !h->c->finishing) {
+        enum http_errno error = parse(h, &in);
+
+        if (error == HPE_PAUSED)
+            http_parser_pause(&h->parser, 0);
+        else if (error != HPE_OK) {
+            int status = status_of_bad(h, error);
+            refuse(h, status, http_status_text(status));
+            break;
+        }
+        if (h->complete) {
+            h->complete = false;
+            h->last = h->last || (h->ended && in.len == 0);
+            dispatch(h);
+            if (h->hung_up)
+                tell_hung_up(h);
+            h->method = (struct http_method_word){0};
+        }
+    }
+    h->feeding = false;
+    if (!takes_input(h))
+        keep_rest(h, in);
+}
+
+void http1_input(struct conn *c, struct bytes in)
+{
+    struct http1 *h = c->http1;
+
+    if (c->finishing)
+        return;
+    if (takes_input(h))
+        feed(h, in);
+    else
+        keep_rest(h, in);
+}
+
+void http1_input_ended(struct conn *c)
+{
+    struct http1 *h = c->http1;
+
+    h->ended = true;
+    h->last = h->last || h->rest.len == 0;
+    http1_hung_up(c);
+}
+
+void http1_hung_up(struct conn *c)
+{
+    if (c->http1->hung_up)
+        return;
+    c->http1->hung_up = true;
+    tell_hung_up(c->http1);
+}
+
+bool http1_busy(const struct conn *c)
+{
+    return c->http1->waiting || http1_queued(c) > 0;
+}
+
+bool http1_output(struct conn *c, struct buf *out, size_t limit)
+{
+    struct http1 *h = c->http1;
+    size_t left = http1_queued(c), n = left < limit ? left : limit;
+
+    if (n > 0)
+        buf_append(out, h->out.data + h->out_at, n);
+    h->out_at += n;
+    memory_charge(&c->r->responses, -(int64_t)n);
+    runtime_memory_released(c->r);
+    if (n < left)
+        return true;
+    h->out_at = 0;
+    buf_clear(&h->out);
+    if (h->out.cap > KEEP_BYTES)
+        buf_deinit(&h->out);
+    return false;
+}
+
+void http1_after_output(struct conn *c)
+{
+    struct http1 *h = c->http1;
+
+    if (!h->above_low || http1_queued(c) >= GRPC_QUEUE_LOW)
+        return;
+    h->above_low = false;
+    if (h->waiting && h->x->request.writable != NULL)
+        h->x->request.writable(&h->x->request);
+    else if (h->backed_up && !c->finishing)
+        ready_for_next(h);
+}
+
+/* --- life ---------------------------------------------------------------------------------------------------- */
+
+void http1_start(struct conn *c)
+{
+    struct http1 *h = mem_zalloc(sizeof *h);
+
+    h->c = c;
+    http_parser_init(&h->parser, HTTP_REQUEST);
+    h->parser.data = h;
+    c->http1 = h;
+    if (c->l->closing)
+        h->last = true;
+    net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + HTTP1_HEAD_TIMEOUT_MS);
+}
+
+void http1_shutdown(struct conn *c)
+{
+    struct http1 *h = c->http1;
+
+    h->last = true;
+    if (!h->waiting)
+        conn_finish(c);
+}
+
+bool http1_cut_off(struct conn *c)
+{
+    return c->http1->waiting && http_exchange_cut_off(c->http1->x);
+}
+
+void http1_close(struct conn *c)
+{
+    struct http1 *h = c->http1;
+
+    if (h->waiting)
+        http_exchange_gone(h->x);
+    memory_charge(&c->r->responses, -(int64_t)http1_queued(c));
+    drop_body(h);
+    if (h->socket != NULL)
+        websocket_deinit(h->socket);
+    mem_free(h->socket);
+    buf_deinit(&h->url);
+    for (size_t i = 0; i < HEADER_COUNT; i++)
+        buf_deinit(&h->values[i]);
+    buf_deinit(&h->body);
+    buf_deinit(&h->rest);
+    buf_deinit(&h->out);
+    mem_free(h);
+    c->http1 = NULL;
+}

@@ -1,0 +1,67 @@
+/* http_private -- a plain HTTP request inside, whichever protocol it came with. */
+#ifndef ORLOP_SERVER_NET_HTTP_PRIVATE_H
+#define ORLOP_SERVER_NET_HTTP_PRIVATE_H
+
+#include "base/arena.h"
+#include "server/net/http/http.h"
+
+struct conn;
+struct grpc_call;
+
+/* Who asks on another loop, and takes the answer there (relay_http.c). */
+struct http_taker {
+    void (*reply)(struct http_taker *t, int status, const char *content_type, const char *headers, struct bytes body);
+    void (*begin)(struct http_taker *t, int status, const char *content_type, const char *headers);
+    void (*part)(struct http_taker *t, struct bytes part);
+    void (*end)(struct http_taker *t);
+    size_t (*unread)(const struct http_taker *t);
+    struct bytes common_name;
+    bool origin_allowed;
+};
+
+struct http_exchange {
+    struct http_request request; /* what handlers hold */
+    struct arena arena;
+    struct conn *c; /* NULL: the connection went away, or is on another loop: */
+    struct http_taker *taker;
+    struct grpc_call *call; /* HTTP/2; NULL: HTTP/1 */
+    bool is_head;
+    bool dispatched; /* the handler has it */
+    bool streams;    /* the head of a streamed response was sent */
+};
+
+struct http_exchange *http_exchange_new(struct conn *c);
+/* Fills path and query from a request target; false: not a path. */
+bool http_exchange_set_target(struct http_exchange *x, struct bytes target);
+/* Host whitelist, CORS and OPTIONS, then the handler. It may be answered when this returns. */
+void http_exchange_dispatch(struct http_exchange *x);
+/* The connection or stream is gone before the answer. */
+void http_exchange_gone(struct http_exchange *x);
+/* The listener closes, and the grace period is over. Responds with 503 and ends the exchange, unless it has not been
+ * dispatched or its response has begun: then false. */
+bool http_exchange_cut_off(struct http_exchange *x);
+
+/* The CORS header lines for an answer to `origin`; n of 0 or 3. Values are static or `origin`. */
+struct http_cors {
+    struct {
+        const char *name;
+        struct bytes value;
+    } lines[3];
+    size_t count;
+};
+void http_cors_lines(const struct conn *c, struct bytes origin, struct http_cors *out);
+/* "Not Found" for 404. */
+const char *http_status_text(int status);
+
+/* The two ways out. `headers` as in http_reply(). */
+void http1_reply(struct http_exchange *x, int status, const char *content_type, const char *headers, struct bytes body);
+void http1_stream_begin(struct http_exchange *x, int status, const char *content_type, const char *headers);
+void http1_stream_send(struct http_exchange *x, struct bytes part);
+void http1_stream_end(struct http_exchange *x);
+void http1_websocket_accept(struct http_exchange *x);
+void h2_http_continue(struct grpc_call *call); /* "100 Continue": the client may send the body */
+void h2_http_reply(struct http_exchange *x, int status, const char *content_type, const char *headers,
+                   struct bytes body);
+void h2_http_stream_begin(struct http_exchange *x, int status, const char *content_type, const char *headers);
+
+#endif

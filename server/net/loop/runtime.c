@@ -1,0 +1,521 @@
+#include "server/net/loop/runtime_private.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <sys/eventfd.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "server/net/http/h2.h"
+#include "server/net/reservation.h"
+
+enum {
+    SETTLE_ROUNDS = 4,   /* done() and turn() per turn of the loop; more would starve the sockets */
+    STOOD_STILL_MS = 20, /* an alarm that is later than this */
+    SHARE_BYTES_DEFAULT = 256 * 1024 * 1024,
+};
+
+/* --- being woken --------------------------------------------------------------------------------------------- */
+
+/* An eventfd of our own. uv_async_t has the loop spin until the sender is back from its write(), which on another processor
+ * it often is not yet: a twentieth of a lone put. */
+static void on_signalled(uv_poll_t *handle, int status, int events)
+{
+    struct runtime *r = handle->data;
+    uint64_t count;
+    ssize_t n = read(r->signal_fd, &count, sizeof count);
+
+    (void)status, (void)events, (void)n; /* it woke the poll; on_check() collects */
+}
+
+static void signal_loop(void *ctx)
+{
+    struct runtime *r = ctx;
+    const uint64_t one = 1;
+    ssize_t n = write(r->signal_fd, &one, sizeof one);
+
+    assert(n == (ssize_t)sizeof one || errno == EAGAIN); /* EAGAIN: 2^64 signals are waiting, it will wake up */
+}
+
+static err_t open_signal(struct runtime *r)
+{
+    r->signal_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    if (r->signal_fd < 0)
+        return ERR_IO;
+    r->signal_poll.data = r;
+    if (uv_poll_init(&r->loop, &r->signal_poll, r->signal_fd) != 0)
+        return ERR_IO;
+    return uv_poll_start(&r->signal_poll, UV_READABLE, on_signalled) == 0 ? OK : ERR_IO;
+}
+
+/* --- work of other threads ------------------------------------------------------------------------------------ */
+
+void runtime_post(struct runtime *r, struct runtime_task *t)
+{
+    bool first;
+
+    pthread_mutex_lock(&r->tasks_lock);
+    first = list_empty(&r->tasks);
+    list_add_tail(&r->tasks, &t->link);
+    atomic_store_explicit(&r->has_task, true, memory_order_release);
+    pthread_mutex_unlock(&r->tasks_lock);
+    if (first)
+        signal_loop(r);
+}
+
+static void run_tasks(struct runtime *r)
+{
+    struct list tasks;
+
+    if (!atomic_load_explicit(&r->has_task, memory_order_acquire))
+        return;
+    list_init(&tasks);
+    pthread_mutex_lock(&r->tasks_lock);
+    list_move_all(&tasks, &r->tasks);
+    atomic_store_explicit(&r->has_task, false, memory_order_relaxed);
+    pthread_mutex_unlock(&r->tasks_lock);
+    while (!list_empty(&tasks)) {
+        struct runtime_task *t = LIST_ENTRY(tasks.next, struct runtime_task, link);
+
+        list_remove(&t->link);
+        t->run(t);
+    }
+}
+
+/* --- settling a turn ---------------------------------------------------------------------------------------- */
+
+static void stay_awake(uv_idle_t *handle)
+{
+    (void)handle; /* an active idle handle makes the next poll return at once; that is all it is for */
+}
+
+/* What came in has its turn, and the worker gets what is to be done. True: that was brief, and is done already. */
+static bool take_turn(struct runtime *r)
+{
+    r->woken = false;
+    run_tasks(r);
+    if (r->memory_released) {
+        r->memory_released = false;
+        grpc_waits_step(r);
+        reservations_step(r);
+    }
+    if (r->options.turn != NULL)
+        r->options.turn(r->options.turn_ctx);
+    return r->worker != NULL && worker_thread_submit(r->worker, &r->posted);
+}
+
+static bool take_results(struct runtime *r)
+{
+    struct list done;
+
+    list_init(&done);
+    if (r->worker == NULL || !worker_thread_collect(r->worker, &done))
+        return false;
+    r->options.worker.done(r->options.worker.ctx, &done);
+    return true;
+}
+
+/* The worker gets new work before its results are looked at; but when they alone have woken the loop, one turn serves what
+ * they bring. True: something was done here and is not looked at yet. */
+static bool take_turns(struct runtime *r)
+{
+    bool turned = r->unsettled, brief = false;
+
+    if (turned)
+        take_turn(r);
+    for (int round = 0; round < SETTLE_ROUNDS; round++) {
+        if (!take_results(r) && turned)
+            return false;
+        turned = true;
+        brief = take_turn(r);
+        if (!brief)
+            return false;
+    }
+    return brief;
+}
+
+static void settle(struct runtime *r)
+{
+    bool again = take_turns(r);
+
+    /* by the last turn itself: later, after the sockets had their chance */
+    again |= r->woken || !list_empty(&r->posted);
+    r->unsettled = again; /* else only by what is flushed */
+    LIST_EACH(it, &r->flushers)
+        again |= LIST_ENTRY(it, struct net_flusher, link)->flush(LIST_ENTRY(it, struct net_flusher, link));
+    if (conn_flush_dirty(r))
+        again = true;
+    if (again || r->woken || !list_empty(&r->posted))
+        uv_idle_start(&r->busy, stay_awake);
+    else
+        uv_idle_stop(&r->busy);
+}
+
+static void on_prepare(uv_prepare_t *handle)
+{
+    struct runtime *r = handle->data;
+
+    if (r->unsettled)
+        settle(r);
+    if (r->unsettled) /* by what was flushed last */
+        uv_idle_start(&r->busy, stay_awake);
+}
+
+static void on_check(uv_check_t *handle)
+{
+    settle(handle->data);
+}
+
+/* --- timers ------------------------------------------------------------------------------------------------- */
+
+static void on_alarm(uv_timer_t *handle);
+
+static void arm(struct runtime *r)
+{
+    struct heap_entry *first = heap_min(&r->timers);
+    uint64_t now = uv_now(&r->loop);
+
+    if (first == NULL || first->key >= r->alarm_at_ms)
+        return; /* an alarm that comes too early finds nothing due and is armed again */
+    r->alarm_at_ms = first->key > now ? first->key : now;
+    uv_timer_start(&r->alarm, on_alarm, r->alarm_at_ms - now, 0);
+}
+
+static void on_alarm(uv_timer_t *handle)
+{
+    struct runtime *r = handle->data;
+    uint64_t now = uv_now(&r->loop);
+    size_t budget = r->timers.count; /* a timer that sets itself to now waits for the next turn */
+    struct heap_entry *first;
+
+    /* What came in while the loop stood still is read first, or timers would take it for the others' silence. */
+    r->alarm_put_off = !r->alarm_put_off && now > r->alarm_at_ms + STOOD_STILL_MS;
+    if (r->alarm_put_off) {
+        uv_timer_start(&r->alarm, on_alarm, 1, 0);
+        return;
+    }
+    r->unsettled = true;
+    while (budget-- > 0 && (first = heap_min(&r->timers)) != NULL && first->key <= now) {
+        struct net_timer *t = LIST_ENTRY(first, struct net_timer, entry);
+        heap_remove(&r->timers, first);
+        t->fire(t);
+    }
+    r->alarm_at_ms = UINT64_MAX;
+    arm(r);
+}
+
+void net_timer_init(struct runtime *r, struct net_timer *t, void (*fire)(struct net_timer *t))
+{
+    *t = (struct net_timer){.entry.tie = r->timer_tie++, .fire = fire};
+}
+
+void net_timer_set(struct runtime *r, struct net_timer *t, uint64_t at_ms)
+{
+    if (at_ms == UINT64_MAX) {
+        heap_remove(&r->timers, &t->entry);
+        return;
+    }
+    heap_set(&r->timers, &t->entry, at_ms);
+    arm(r);
+}
+
+void net_timer_off(struct runtime *r, struct net_timer *t)
+{
+    heap_remove(&r->timers, &t->entry);
+}
+
+struct runtime_timer {
+    struct net_timer timer;
+    struct runtime *r;
+    void (*fire)(void *ctx);
+    void *ctx;
+};
+
+static void fire_runtime_timer(struct net_timer *t)
+{
+    struct runtime_timer *timer = LIST_ENTRY(t, struct runtime_timer, timer);
+
+    timer->fire(timer->ctx);
+}
+
+struct runtime_timer *runtime_timer_new(struct runtime *r, void (*fire)(void *ctx), void *ctx)
+{
+    struct runtime_timer *t = mem_zalloc(sizeof *t);
+
+    net_timer_init(r, &t->timer, fire_runtime_timer);
+    t->r = r;
+    t->fire = fire;
+    t->ctx = ctx;
+    return t;
+}
+
+void runtime_timer_set(struct runtime_timer *t, uint64_t at_ms)
+{
+    net_timer_set(t->r, &t->timer, at_ms);
+}
+
+void runtime_timer_free(struct runtime_timer *t)
+{
+    if (t == NULL)
+        return;
+    net_timer_off(t->r, &t->timer);
+    mem_free(t);
+}
+
+/* --- offloading --------------------------------------------------------------------------------------------------- */
+
+struct offload {
+    uv_work_t request;
+    void (*work)(void *ctx);
+    void (*after)(void *ctx);
+    void *ctx;
+    struct runtime *r;
+};
+
+static void offload_work(uv_work_t *request)
+{
+    struct offload *o = request->data;
+
+    o->work(o->ctx);
+}
+
+static void offload_after(uv_work_t *request, int status)
+{
+    struct offload *o = request->data;
+
+    assert(status == 0); /* nobody cancels */
+    o->r->unsettled = true;
+    o->after(o->ctx);
+    mem_free(o);
+}
+
+void runtime_offload(struct runtime *r, void (*work)(void *ctx), void (*after)(void *ctx), void *ctx)
+{
+    struct offload *o = mem_zalloc(sizeof *o);
+    int rc;
+
+    *o = (struct offload){.work = work, .after = after, .ctx = ctx, .r = r};
+    o->request.data = o;
+    rc = uv_queue_work(&r->loop, &o->request, offload_work, offload_after);
+    assert(rc == 0); /* fails only without a work function */
+}
+
+/* --- life --------------------------------------------------------------------------------------------------- */
+
+static void init_handles(struct runtime *r)
+{
+    uv_prepare_init(&r->loop, &r->prepare);
+    uv_check_init(&r->loop, &r->check);
+    uv_idle_init(&r->loop, &r->busy);
+    uv_timer_init(&r->loop, &r->alarm);
+    r->prepare.data = r->check.data = r->busy.data = r->alarm.data = r;
+    uv_prepare_start(&r->prepare, on_prepare);
+    uv_check_start(&r->check, on_check);
+}
+
+static void share_limits(struct runtime *r)
+{
+    struct net_memory *all = &r->options.memory;
+    size_t loops = r->options.loops == 0 ? 1 : r->options.loops;
+
+    if (all->request_bytes == 0)
+        all->request_bytes = SHARE_BYTES_DEFAULT;
+    if (all->response_bytes == 0)
+        all->response_bytes = SHARE_BYTES_DEFAULT;
+    r->calls_max = CALLS_MAX / loops;
+    r->requests.limit = (int64_t)(all->request_bytes / loops);
+    r->responses.limit = (int64_t)(all->response_bytes / loops);
+}
+
+err_t runtime_new(const struct runtime_options *o, struct runtime **out)
+{
+    struct runtime *r = mem_zalloc(sizeof *r);
+    err_t err;
+
+    r->options = *o;
+    list_init(&r->posted);
+    list_init(&r->tasks);
+    pthread_mutex_init(&r->tasks_lock, NULL);
+    list_init(&r->dirty);
+    list_init(&r->listeners);
+    list_init(&r->flushers);
+    r->alarm_at_ms = UINT64_MAX;
+    r->signal_fd = -1;
+    r->connections_max = descriptors_of_process().connections;
+    share_limits(r);
+    reservations_init(r);
+    grpc_waits_init(r);
+    if (uv_loop_init(&r->loop) != 0) {
+        pthread_mutex_destroy(&r->tasks_lock);
+        mem_free(r);
+        return ERR_IO;
+    }
+    init_handles(r);
+    r->read_buffer = mem_alloc(READ_BYTES);
+    r->plain_buffer = mem_alloc(READ_BYTES);
+    h2_runtime_init(r);
+    err = open_signal(r);
+    if (err == OK && o->worker.run != NULL)
+        err = worker_thread_start(&r->options.worker, signal_loop, r, &r->worker);
+    if (err != OK) {
+        runtime_free(r);
+        return err;
+    }
+    *out = r;
+    return OK;
+}
+
+int runtime_run(struct runtime *r)
+{
+    struct list done;
+    clockid_t clock;
+
+    if (pthread_getcpuclockid(pthread_self(), &clock) == 0)
+        atomic_store_explicit(&r->clock, clock, memory_order_relaxed);
+    if (!r->stopping)
+        uv_run(&r->loop, UV_RUN_DEFAULT);
+    if (r->worker == NULL)
+        return r->exit_code;
+    worker_thread_submit(r->worker, &r->posted);
+    worker_thread_stop(r->worker);
+    r->stage_ended = true;
+    list_init(&done);
+    if (worker_thread_collect(r->worker, &done))
+        r->options.worker.done(r->options.worker.ctx, &done);
+    return r->exit_code;
+}
+
+void runtime_stop(struct runtime *r, int exit_code)
+{
+    r->stopping = true;
+    r->exit_code = exit_code;
+    uv_stop(&r->loop);
+}
+
+static void close_handle(uv_handle_t *handle, void *ctx)
+{
+    (void)ctx;
+    if (!uv_is_closing(handle))
+        uv_close(handle, NULL);
+}
+
+void runtime_free(struct runtime *r)
+{
+    int rc;
+
+    if (r == NULL)
+        return;
+    if (r->worker != NULL)
+        worker_thread_stop(r->worker);
+    run_tasks(r);
+    listener_close_all(r);
+    uv_prepare_stop(&r->prepare);
+    uv_check_stop(&r->check);
+    uv_run(&r->loop, UV_RUN_NOWAIT); /* close callbacks of connections free them */
+    uv_walk(&r->loop, close_handle, NULL);
+    uv_run(&r->loop, UV_RUN_DEFAULT);
+    rc = uv_loop_close(&r->loop);
+    assert(rc == 0);
+    worker_thread_free(r->worker);
+    if (r->signal_fd >= 0)
+        close(r->signal_fd);
+    h2_runtime_deinit(r);
+    grpc_calls_free(r);
+    pthread_mutex_destroy(&r->tasks_lock);
+    heap_deinit(&r->timers);
+    buf_deinit(&r->gather);
+    buf_deinit(&r->sealed);
+    mem_free(r->method_stats);
+    mem_free(r->read_buffer);
+    mem_free(r->plain_buffer);
+    mem_free(r);
+}
+
+void runtime_share_methods(struct runtime *r, const struct grpc_options *o)
+{
+    if (r->methods == NULL) {
+        r->methods = o->methods;
+        r->method_count = o->method_count;
+        r->method_stats = mem_zalloc(o->method_count * sizeof *r->method_stats);
+    }
+    assert(r->methods == o->methods && r->method_count == o->method_count);
+}
+
+/* --- small answers ------------------------------------------------------------------------------------------ */
+
+bool runtime_worker_post(struct runtime *r, struct worker_item *item)
+{
+    if (r->stage_ended)
+        return false;
+    r->unsettled = true;
+    list_add_tail(&r->posted, &item->link);
+    return true;
+}
+
+void runtime_wake(struct runtime *r)
+{
+    r->unsettled = true;
+    r->woken = true;
+    uv_idle_start(&r->busy, stay_awake); /* settle() decides again */
+}
+
+void runtime_memory_released(struct runtime *r)
+{
+    if (r->memory_released || (list_empty(&r->reservations_waiting) && list_empty(&r->waiting_for_responses) &&
+                               list_empty(&r->waiting_for_account)))
+        return;
+    r->memory_released = true;
+    if (!r->stopping)
+        runtime_wake(r);
+}
+
+void runtime_flush(struct runtime *r)
+{
+    if (conn_flush_dirty(r))
+        runtime_wake(r);
+}
+
+uint64_t runtime_now_ms(const struct runtime *r)
+{
+    return uv_now(&r->loop);
+}
+
+uint64_t runtime_fresh_ns(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+}
+
+void runtime_net_stats(const struct runtime *r, struct net_stats *out)
+{
+    *out = (struct net_stats){.connections = r->connections};
+    for (size_t i = 0; i < r->method_count; i++) {
+        out->client_received_bytes += __atomic_load_n(&r->method_stats[i].received_bytes, __ATOMIC_RELAXED);
+        out->client_sent_bytes += __atomic_load_n(&r->method_stats[i].sent_bytes, __ATOMIC_RELAXED);
+    }
+}
+
+const struct grpc_method_stats *runtime_grpc_stats(const struct runtime *r, size_t *count)
+{
+    *count = r->method_count;
+    return r->method_stats;
+}
+
+void runtime_add_grpc_stats(const struct runtime *r, struct grpc_method_stats *sum)
+{
+    enum { COUNTS = offsetof(struct grpc_method_stats, seconds_sum) / sizeof(uint64_t) };
+
+    for (size_t i = 0; i < r->method_count; i++) {
+        const uint64_t *from = &r->method_stats[i].started;
+        uint64_t *to = &sum[i].started;
+        double seconds;
+
+        for (size_t j = 0; j < COUNTS; j++)
+            to[j] += __atomic_load_n(&from[j], __ATOMIC_RELAXED);
+        __atomic_load(&r->method_stats[i].seconds_sum, &seconds, __ATOMIC_RELAXED);
+        sum[i].seconds_sum += seconds;
+    }
+}

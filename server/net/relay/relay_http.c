@@ -1,0 +1,291 @@
+/* Plain HTTP on connections of another loop: the few that speak HTTP/2 alone and ask for pages. */
+#include "server/net/relay/relay_private.h"
+
+#include "base/mem.h"
+
+/* One request, seen from both loops. */
+struct relay_page {
+    struct relay_both both;
+    struct http_taker taker; /* home's side */
+    struct relay *relay;
+    /* Set before the first letter: */
+    struct arena text;
+    struct http_request asked;
+    /* Near's. */
+    struct list link;
+    struct http_request *near; /* NULL: answered, or the client is gone */
+    /* Home's. */
+    struct http_exchange *home; /* NULL: not here yet, or answered */
+};
+
+static struct relay_page *of_letter(const struct relay_letter *l)
+{
+    return LIST_ENTRY(l->of, struct relay_page, both);
+}
+
+static struct relay_page *of_taker(struct http_taker *t)
+{
+    return LIST_ENTRY(t, struct relay_page, taker);
+}
+
+static struct relay_letter *note(void (*read)(struct relay_letter *l), struct relay_page *p)
+{
+    return relay_letter_new(read, &p->both, (struct bytes){0});
+}
+
+/* Only near, and last: letters to home no longer need the text. */
+static void free_page(struct relay_page *p)
+{
+    list_remove(&p->link);
+    arena_deinit(&p->text);
+    relay_unref(&p->both);
+}
+
+/* --- near: what home says --------------------------------------------------------------------------------------- */
+
+/* The letter has the content type, the headers, each with a zero behind, and the body. */
+struct head {
+    const char *content_type, *headers;
+    struct bytes body;
+};
+
+static struct head read_head(const struct relay_letter *l)
+{
+    size_t type = strlen((const char *)l->data) + 1, headers = strlen((const char *)l->data + type) + 1;
+
+    return (struct head){(const char *)l->data, (const char *)l->data + type,
+                         bytes_of(l->data + type + headers, l->len - type - headers)};
+}
+
+static void ended(struct relay_page *p)
+{
+    p->near = NULL;
+    free_page(p);
+}
+
+static void reply_came(struct relay_letter *l)
+{
+    struct relay_page *p = of_letter(l);
+    struct head h = read_head(l);
+
+    if (p->near == NULL) /* home is told, and answers once more */
+        return;
+    http_reply(p->near, (int)l->number, h.content_type, h.headers, h.body);
+    ended(p);
+}
+
+static void stream_begins(struct relay_letter *l)
+{
+    struct relay_page *p = of_letter(l);
+    struct head h = read_head(l);
+
+    if (p->near != NULL)
+        http_stream_begin(p->near, (int)l->number, h.content_type, h.headers);
+}
+
+static void room_came(struct relay_letter *l);
+
+static void note_room(struct relay_page *p, size_t taken)
+{
+    if (relay_room_taken(&p->both.room, taken, http_stream_queued(p->near)))
+        relay_ask(p->relay, note(room_came, p));
+}
+
+static void part_came(struct relay_letter *l)
+{
+    struct relay_page *p = of_letter(l);
+
+    if (p->near == NULL)
+        return;
+    http_stream_send(p->near, bytes_of(l->data, l->len));
+    note_room(p, l->len);
+}
+
+static void stream_ends(struct relay_letter *l)
+{
+    struct relay_page *p = of_letter(l);
+
+    if (p->near == NULL)
+        return;
+    http_stream_end(p->near);
+    ended(p);
+}
+
+static void home_is_gone(struct relay_letter *l)
+{
+    free_page(of_letter(l));
+}
+
+/* --- home ------------------------------------------------------------------------------------------------------------ */
+
+static struct relay_letter *head_letter(void (*read)(struct relay_letter *l), struct relay_page *p, int status,
+                                        const char *content_type, const char *headers, struct bytes body)
+{
+    struct buf text = {0};
+    struct relay_letter *l;
+
+    buf_append_str(&text, content_type == NULL ? "" : content_type);
+    buf_append_byte(&text, '\0');
+    buf_append_str(&text, headers);
+    buf_append_byte(&text, '\0');
+    buf_append_bytes(&text, body);
+    l = relay_letter_new(read, &p->both, buf_bytes(&text));
+    l->number = (uint64_t)status;
+    buf_deinit(&text);
+    return l;
+}
+
+static void take_reply(struct http_taker *t, int status, const char *content_type, const char *headers,
+                       struct bytes body)
+{
+    struct relay_page *p = of_taker(t);
+
+    p->home = NULL;
+    relay_answer(p->relay, head_letter(reply_came, p, status, content_type, headers, body));
+}
+
+static void take_beginning(struct http_taker *t, int status, const char *content_type, const char *headers)
+{
+    struct relay_page *p = of_taker(t);
+
+    relay_answer(p->relay, head_letter(stream_begins, p, status, content_type, headers, (struct bytes){0}));
+}
+
+static void take_part(struct http_taker *t, struct bytes part)
+{
+    struct relay_page *p = of_taker(t);
+
+    relay_room_given(&p->both.room, part.len, false);
+    relay_answer(p->relay, relay_letter_new(part_came, &p->both, part));
+}
+
+static void take_end(struct http_taker *t)
+{
+    struct relay_page *p = of_taker(t);
+
+    p->home = NULL;
+    relay_answer(p->relay, note(stream_ends, p));
+}
+
+static size_t unread(const struct http_taker *t)
+{
+    return relay_room_unread(&LIST_ENTRY(t, const struct relay_page, taker)->both.room);
+}
+
+static void copy_request(struct arena *a, const struct http_request *from, struct http_request *to)
+{
+    to->method = arena_copy(a, from->method);
+    to->path = arena_copy(a, from->path);
+    to->query = arena_copy(a, from->query);
+    to->host = arena_copy(a, from->host);
+    to->origin = arena_copy(a, from->origin);
+    to->body = arena_copy(a, from->body);
+    for (size_t i = 0; i < HTTP_HEADER_COUNT; i++)
+        if (from->headers[i].data != NULL) /* an empty one is there, too */
+            to->headers[i] = from->headers[i].len == 0 ? BYTES_LIT("") : arena_copy(a, from->headers[i]);
+}
+
+static void request_came(struct relay_letter *l)
+{
+    struct relay_page *p = of_letter(l);
+    const struct http_options *o = &p->relay->o.http;
+    struct http_exchange *x = http_exchange_new(NULL);
+
+    copy_request(&x->arena, &p->asked, &x->request); /* a handler may answer long after the client is gone */
+    x->taker = &p->taker;
+    x->dispatched = true;
+    p->home = x;
+    o->handle(o->ctx, &x->request);
+}
+
+static void room_came(struct relay_letter *l)
+{
+    struct http_exchange *x = of_letter(l)->home;
+
+    if (x != NULL && x->request.writable != NULL)
+        x->request.writable(&x->request);
+}
+
+static void leave(struct relay_page *p)
+{
+    if (p->home != NULL)
+        http_exchange_gone(p->home);
+    p->home = NULL;
+}
+
+static void client_is_gone(struct relay_letter *l)
+{
+    struct relay_page *p = of_letter(l);
+
+    leave(p);
+    relay_answer(p->relay, note(home_is_gone, p));
+}
+
+/* --- near: what the client says ---------------------------------------------------------------------------------------- */
+
+static void near_gone(struct http_request *r)
+{
+    struct relay_page *p = r->handler_state;
+
+    p->near = NULL;
+    if (!p->relay->stopped)
+        relay_ask(p->relay, note(client_is_gone, p));
+}
+
+static void near_writable(struct http_request *r)
+{
+    note_room(r->handler_state, 0);
+}
+
+static void handle(void *ctx, struct http_request *r)
+{
+    struct relay *relay = ctx;
+    struct relay_page *p;
+
+    if (!relay_may_ask(relay)) {
+        http_reply(r, 503, "text/plain; charset=utf-8", "", BYTES_LIT("too many requests\n"));
+        return;
+    }
+    p = mem_zalloc(sizeof *p);
+    atomic_init(&p->both.refs, 1);
+    p->taker = (struct http_taker){
+        .reply = take_reply,
+        .begin = take_beginning,
+        .part = take_part,
+        .end = take_end,
+        .unread = unread,
+        .common_name = arena_copy(&p->text, http_tls_common_name(r)),
+        .origin_allowed = http_origin_allowed(r),
+    };
+    copy_request(&p->text, r, &p->asked);
+    p->relay = relay;
+    p->near = r;
+    list_add_tail(&relay->pages, &p->link);
+    r->handler_state = p;
+    r->gone = near_gone;
+    r->writable = near_writable;
+    relay_ask(relay, note(request_came, p));
+}
+
+/* --- life ------------------------------------------------------------------------------------------------------------ */
+
+struct http_options relay_http(struct relay *r)
+{
+    struct http_options o = r->o.http;
+
+    o.handle = handle;
+    o.ctx = r;
+    return o;
+}
+
+void relay_pages_stop(struct relay *r)
+{
+    LIST_EACH(it, &r->pages)
+        leave(LIST_ENTRY(it, struct relay_page, link));
+}
+
+void relay_pages_free(struct relay *r)
+{
+    while (!list_empty(&r->pages))
+        free_page(LIST_ENTRY(r->pages.next, struct relay_page, link));
+}

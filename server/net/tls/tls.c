@@ -1,0 +1,284 @@
+#include "server/net/tls/tls_private.h"
+
+#include <arpa/inet.h>
+#include <netinet/in.h>
+#include <openssl/err.h>
+#include <stdio.h>
+#include <sys/socket.h>
+
+#include "base/mem.h"
+#include "base/tls/trust.h"
+#include "server/net/conn.h"
+
+enum { TLS_HANDSHAKE_RECORD = 0x16 };
+
+/* --- sessions --------------------------------------------------------------------------------- */
+
+struct tls_session *tls_session_make(struct tls_context *t, bool dials)
+{
+    struct tls_session *s = mem_zalloc(sizeof *s);
+    BIO *bio = tls_wire_open(&s->wire);
+
+    pthread_mutex_lock(&t->lock);
+    tls_reload_if_changed(t);
+    s->loaded = t->loaded;
+    atomic_fetch_add(&s->loaded->refs, 1);
+    s->ssl = SSL_new(dials ? s->loaded->dial : s->loaded->ssl);
+    pthread_mutex_unlock(&t->lock);
+    if (s->ssl == NULL || bio == NULL) {
+        BIO_free(bio);
+        tls_session_free(s);
+        return NULL;
+    }
+    SSL_set_bio(s->ssl, bio, bio);
+    SSL_set_app_data(s->ssl, s);
+    s->options = &t->options;
+    s->trusted = trust_period(NULL);
+    s->dialled = dials;
+    return s;
+}
+
+struct tls_session *tls_session_new(struct tls_context *t)
+{
+    struct tls_session *s = tls_session_make(t, false);
+
+    if (s == NULL)
+        return NULL;
+    SSL_set_accept_state(s->ssl);
+    return s;
+}
+
+void tls_session_free(struct tls_session *s)
+{
+    if (s == NULL)
+        return;
+    if (s->established && !s->failed)
+        SSL_set_shutdown(s->ssl, SSL_SENT_SHUTDOWN); /* else OpenSSL makes the ticket void */
+    SSL_free(s->ssl);
+    buf_deinit(&s->common_name);
+    tls_wire_deinit(&s->wire);
+    tls_loaded_free(s->loaded);
+    mem_free(s);
+}
+
+/* --- refusing --------------------------------------------------------------------------------- */
+
+/* What tools look for in the log, for the reasons they know. */
+static const struct {
+    int reason;
+    const char *text;
+} reason_texts[] = {
+    {SSL_R_SSLV3_ALERT_BAD_CERTIFICATE, "remote error: tls: bad certificate"},
+    {SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED, "remote error: tls: expired certificate"},
+    {SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN, "remote error: tls: unknown certificate"},
+    {SSL_R_TLSV1_ALERT_UNKNOWN_CA, "remote error: tls: unknown certificate authority"},
+    {SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE, "tls: client didn't provide a certificate"},
+    {SSL_R_UNSUPPORTED_PROTOCOL, "tls: client offered only unsupported versions"},
+    {SSL_R_NO_SHARED_CIPHER, "tls: no cipher suite supported by both client and server"},
+};
+
+static const char *reason_text(unsigned long e)
+{
+    for (size_t i = 0; i < ARRAY_LEN(reason_texts); i++) {
+        if (ERR_GET_LIB(e) == ERR_LIB_SSL && ERR_GET_REASON(e) == reason_texts[i].reason)
+            return reason_texts[i].text;
+    }
+    return NULL;
+}
+
+static void peer_address(int fd, char *out, size_t size)
+{
+    struct sockaddr_storage a = {0};
+    socklen_t len = sizeof a;
+    char host[INET6_ADDRSTRLEN] = "";
+
+    snprintf(out, size, "@");
+    if (getpeername(fd, (struct sockaddr *)&a, &len) != 0)
+        return;
+    if (a.ss_family == AF_INET) {
+        const struct sockaddr_in *in = (const struct sockaddr_in *)&a;
+        inet_ntop(AF_INET, &in->sin_addr, host, sizeof host);
+        snprintf(out, size, "%s:%u", host, ntohs(in->sin_port));
+    } else if (a.ss_family == AF_INET6) {
+        const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)&a;
+        bool old = IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr); /* came to a socket for both kinds */
+        inet_ntop(old ? AF_INET : AF_INET6, in6->sin6_addr.s6_addr + (old ? 12 : 0), host, sizeof host);
+        snprintf(out, size, old ? "%s:%u" : "[%s]:%u", host, ntohs(in6->sin6_port));
+    }
+}
+
+void tls_log_rejected(const struct tls_session *s, struct logger *logger, int fd, bool peer, const char *why)
+{
+    const char *name = SSL_get_servername(s->ssl, TLSEXT_NAMETYPE_host_name);
+    char address[80];
+
+    peer_address(fd, address, sizeof address);
+    log_warn(logger, peer ? "rejected connection on peer endpoint" : "rejected connection on client endpoint",
+             F_STR("remote-addr", address), F_STR("server-name", name == NULL ? "" : name), F_STR("error", why));
+}
+
+static void log_rejected(struct conn *c, const char *why)
+{
+    tls_log_rejected(c->tls, c->r->options.logger, c->fd, false, why);
+}
+
+void tls_failure_text(const struct tls_session *s, char *text, size_t size)
+{
+    unsigned long e = ERR_peek_last_error();
+    long verify = SSL_get_verify_result(s->ssl);
+    const char *known = reason_text(e);
+
+    snprintf(text, size, "EOF");
+    if (verify == TLS_NAME_REFUSED)
+        snprintf(text, size, "%s", tls_name_refused_text);
+    else if (verify != X509_V_OK)
+        snprintf(text, size, "tls: failed to verify certificate: x509: %s", trust_refusal_text(verify));
+    else if (known != NULL)
+        snprintf(text, size, "%s", known);
+    else if (e != 0)
+        ERR_error_string_n(e, text, size);
+    ERR_clear_error();
+}
+
+static void refuse_handshake(struct conn *c)
+{
+    char text[256];
+
+    tls_failure_text(c->tls, text, sizeof text);
+    log_rejected(c, text);
+    c->tls->failed = true;
+    conn_finish(c); /* the alert goes out first, if there is one */
+}
+
+/* What HTTP/2 forbids beside TLS 1.2 (RFC 9113, 9.2.2): all without forward secrecy, and all of
+ * CBC. */
+static bool is_cipher_good_for_h2(const SSL *ssl)
+{
+    const SSL_CIPHER *cipher = SSL_get_current_cipher(ssl);
+
+    return SSL_version(ssl) >= TLS1_3_VERSION ||
+           (SSL_CIPHER_is_aead(cipher) && SSL_CIPHER_get_kx_nid(cipher) == NID_kx_ecdhe);
+}
+
+/* True: established. */
+static bool handshake(struct conn *c)
+{
+    struct tls_session *s = c->tls;
+    const char *refused;
+    const unsigned char *alpn = NULL;
+    unsigned alpn_len = 0;
+    bool h2;
+    int rc, why;
+
+    ERR_clear_error();
+    rc = SSL_do_handshake(s->ssl);
+    if (rc != 1) {
+        why = SSL_get_error(s->ssl, rc);
+        if (why != SSL_ERROR_WANT_READ && why != SSL_ERROR_WANT_WRITE)
+            refuse_handshake(c);
+        conn_mark_dirty(c);
+        return false;
+    }
+    refused = tls_refused(s);
+    if (refused != NULL) {
+        log_rejected(c, refused);
+        conn_fail(c);
+        return false;
+    }
+    SSL_get0_alpn_selected(s->ssl, &alpn, &alpn_len);
+    h2 = alpn_len == 2 && memcmp(alpn, "h2", 2) == 0;
+    if (h2 && !is_cipher_good_for_h2(s->ssl)) {
+        log_rejected(c, "tls: the cipher suite is not allowed for HTTP/2");
+        conn_fail(c);
+        return false;
+    }
+    s->established = true;
+    conn_mark_dirty(c);
+    if (h2)
+        conn_start_h2(c);
+    else
+        conn_start_http1(c);
+    return true;
+}
+
+static void read_plain(struct conn *c)
+{
+    struct tls_session *s = c->tls;
+
+    for (;;) {
+        int n, why;
+
+        ERR_clear_error();
+        n = SSL_read(s->ssl, c->r->plain_buffer, READ_BYTES);
+        if (n > 0) {
+            conn_input(c, bytes_of(c->r->plain_buffer, (size_t)n));
+            if (c->failed)
+                return;
+            continue;
+        }
+        why = SSL_get_error(s->ssl, n);
+        if (why == SSL_ERROR_WANT_READ)
+            break;
+        if (why == SSL_ERROR_ZERO_RETURN) { /* close_notify: no more requests */
+            conn_finish(c);
+            break;
+        }
+        s->failed = true;
+        ERR_clear_error();
+        conn_finish(c);
+        break;
+    }
+    if (s->wire.out.len > 0)
+        conn_mark_dirty(c);
+}
+
+void tls_input(struct conn *c, struct bytes in)
+{
+    struct tls_session *s = c->tls;
+
+    if (s->failed || c->finishing)
+        return;
+    if (!s->began && in.data[0] != TLS_HANDSHAKE_RECORD) { /* cleartext: closed without an answer */
+        log_rejected(c, "tls: first record does not look like a TLS handshake");
+        conn_fail(c);
+        return;
+    }
+    s->began = true;
+    tls_wire_receive(&s->wire, in);
+    if (!s->established && !handshake(c))
+        return;
+    read_plain(c);
+}
+
+static void seal_records(struct tls_session *s, struct bytes plain)
+{
+    enum { WRITE_MAX = 1 << 30 };
+
+    while (plain.len > 0 && s->established && !s->failed) {
+        int n = SSL_write(s->ssl, plain.data, (int)(plain.len < WRITE_MAX ? plain.len : WRITE_MAX));
+        if (n <= 0) { /* there is always room; only a broken session refuses */
+            s->failed = true;
+            ERR_clear_error();
+            break;
+        }
+        plain = bytes_of(plain.data + n, plain.len - (size_t)n);
+    }
+}
+
+/* The records go straight into the caller's memory, which is used again: fresh pages cost more than encrypting them. */
+void tls_output(struct tls_session *s, struct bytes plain, struct buf *wire)
+{
+    buf_append_bytes(wire, buf_bytes(&s->wire.out));
+    buf_deinit(&s->wire.out);
+    s->wire.out = buf_take(wire);
+    seal_records(s, plain);
+    *wire = buf_take(&s->wire.out);
+}
+
+void tls_shutdown(struct tls_session *s)
+{
+    if (!s->established || s->failed)
+        return;
+    SSL_shutdown(s->ssl);
+    ERR_clear_error();
+}

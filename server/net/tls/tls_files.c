@@ -1,0 +1,300 @@
+/* What a TLS listener has in files: read at the start, and again when they change. */
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "base/tls/tls_shown.h"
+#include "base/tls/trust.h"
+#include "base/os/unreadable.h"
+#include "server/net/tls/tls_ciphers.h"
+#include "server/net/tls/tls_private.h"
+
+/* --- loading ---------------------------------------------------------------------------------- */
+
+err_t tls_complain(char *report, size_t size, const char *what, const char *which)
+{
+    snprintf(report, size, "tls: %s %s: %s", what, which, trust_take_reason());
+    return ERR_CONFIG;
+}
+
+/* h2 if it is offered. A client that offers only http/1.1 gets that without ALPN; one that
+ * offers neither is refused. */
+static int select_alpn(SSL *ssl, const unsigned char **out, unsigned char *out_len, const unsigned char *in,
+                       unsigned in_len, void *arg)
+{
+    static const unsigned char h2[] = {2, 'h', '2'}, http1[] = {8, 'h', 't', 't', 'p', '/', '1', '.', '1'};
+    unsigned char *chosen;
+
+    (void)ssl;
+    if (arg != NULL) /* peers speak HTTP/1.1, whatever else is offered */
+        return SSL_select_next_proto(&chosen, out_len, http1, sizeof http1, in, in_len) == OPENSSL_NPN_NEGOTIATED
+                   ? (*out = chosen, SSL_TLSEXT_ERR_OK)
+                   : SSL_TLSEXT_ERR_NOACK;
+    if (SSL_select_next_proto(&chosen, out_len, h2, sizeof h2, in, in_len) == OPENSSL_NPN_NEGOTIATED) {
+        *out = chosen;
+        return SSL_TLSEXT_ERR_OK;
+    }
+    if (SSL_select_next_proto(&chosen, out_len, http1, sizeof http1, in, in_len) == OPENSSL_NPN_NEGOTIATED)
+        return SSL_TLSEXT_ERR_NOACK;
+    return SSL_TLSEXT_ERR_ALERT_FATAL;
+}
+
+static int version_number(const char *text, int otherwise)
+{
+    if (text == NULL || text[0] == '\0')
+        return otherwise;
+    return strcmp(text, "TLS1.3") == 0 ? TLS1_3_VERSION : strcmp(text, "TLS1.2") == 0 ? TLS1_2_VERSION : -1;
+}
+
+static err_t set_versions(SSL_CTX *ssl, const struct tls_options *o, char *report, size_t size)
+{
+    int min = version_number(o->min_version, TLS1_2_VERSION), max = version_number(o->max_version, 0);
+
+    if (min < 0 || max < 0 || (max != 0 && max < min)) {
+        snprintf(report, size,
+                 "tls: versions must be TLS1.2 or TLS1.3, and the minimum must not exceed the maximum (%s, %s)",
+                 o->min_version == NULL ? "" : o->min_version, o->max_version == NULL ? "" : o->max_version);
+        return ERR_CONFIG;
+    }
+    SSL_CTX_set_min_proto_version(ssl, min);
+    SSL_CTX_set_max_proto_version(ssl, max);
+    return OK;
+}
+
+/* PEM or DER. Only its list of serial numbers is used, as in the reference: neither its
+ * signature nor its age. */
+static err_t load_crl(const struct tls_options *o, char *report, size_t size, X509_CRL **out)
+{
+    const char *why;
+    BIO *file;
+    X509_CRL *crl;
+
+    *out = NULL;
+    if (o->crl_file == NULL || o->crl_file[0] == '\0')
+        return OK;
+    why = unreadable_why(o->crl_file);
+    if (why != NULL) {
+        snprintf(report, size, "tls: cannot open CRL %s: %s", o->crl_file, why);
+        return ERR_CONFIG;
+    }
+    file = BIO_new_file(o->crl_file, "r");
+    if (file == NULL)
+        return tls_complain(report, size, "cannot open CRL", o->crl_file);
+    crl = PEM_read_bio_X509_CRL(file, NULL, trust_no_passphrase, NULL);
+    if (crl == NULL && BIO_reset(file) == 0)
+        crl = d2i_X509_CRL_bio(file, NULL);
+    BIO_free(file);
+    if (crl == NULL)
+        return tls_complain(report, size, "cannot load CRL", o->crl_file);
+    ERR_clear_error(); /* of the form it did not have */
+    *out = crl;
+    return OK;
+}
+
+err_t tls_set_common(SSL_CTX *ssl, const struct tls_options *o, const char *cert_file, const char *key_file,
+                     char *report, size_t size)
+{
+    err_t err = set_versions(ssl, o, report, size);
+    char why[400];
+
+    SSL_CTX_set_security_level(ssl, TRUST_SECURITY_LEVEL);
+    if (err == OK)
+        err = tls_ciphers_set(ssl, o, report, size);
+    if (err != OK)
+        return err;
+    err = tls_show(ssl, cert_file, key_file, why, sizeof why);
+    if (err != OK)
+        snprintf(report, size, "tls: %s", why);
+    return err;
+}
+
+static err_t load_ssl(const struct tls_options *o, char *report, size_t size, SSL_CTX **out)
+{
+    SSL_CTX *ssl = SSL_CTX_new(TLS_server_method());
+    err_t err;
+
+    if (ssl == NULL)
+        return tls_complain(report, size, "cannot set up", "OpenSSL");
+    SSL_CTX_set_mode(ssl,
+                     SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE);
+    SSL_CTX_set_session_id_context(ssl, (const unsigned char *)"orlop", 5);
+    SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_num_tickets(ssl, 0);
+    SSL_CTX_set_options(ssl, SSL_OP_NO_TICKET); /* none that we could not take back */
+    if (!o->peer)                               /* connections between members last */
+        tls_tickets_on(ssl);
+    SSL_CTX_set_alpn_select_cb(ssl, select_alpn, o->peer ? ssl : NULL);
+    err = tls_trust_clients(ssl, o, report, size);
+    if (err == OK)
+        err = tls_set_common(ssl, o, o->cert_file, o->key_file, report, size);
+    if (err != OK) {
+        SSL_CTX_free(ssl);
+        return err;
+    }
+    *out = ssl;
+    return OK;
+}
+
+void tls_loaded_free(struct tls_loaded *l)
+{
+    if (l == NULL || atomic_fetch_sub(&l->refs, 1) != 1)
+        return;
+    SSL_CTX_free(l->ssl);
+    SSL_CTX_free(l->dial);
+    X509_CRL_free(l->crl);
+    pthread_mutex_destroy(&l->known.lock);
+    mem_free(l);
+}
+
+/* All or nothing. `report` is filled with OK, too, when a part of the CA file cannot be read. */
+static err_t load(const struct tls_options *o, char *report, size_t size, struct tls_loaded **out)
+{
+    struct tls_loaded *l = mem_zalloc(sizeof *l);
+    err_t err;
+
+    atomic_init(&l->refs, 1);
+    pthread_mutex_init(&l->known.lock, NULL);
+    report[0] = '\0';
+    err = load_crl(o, report, size, &l->crl);
+    if (err == OK && o->peer)
+        err = tls_load_dial(o, report, size, &l->dial);
+    if (err == OK)
+        err = load_ssl(o, report, size, &l->ssl);
+    if (err != OK) {
+        tls_loaded_free(l);
+        return err;
+    }
+    *out = l;
+    return OK;
+}
+
+static void take_stamps(const struct tls_options *o, struct file_stamp *out)
+{
+    const char *const files[TLS_FILES] = {o->cert_file, o->key_file,         o->trusted_ca_file,
+                                          o->crl_file,  o->client_cert_file, o->client_key_file};
+
+    for (size_t i = 0; i < TLS_FILES; i++)
+        out[i] = file_stamp(files[i]);
+}
+
+static const char *copy(struct arena *a, const char *s)
+{
+    return s == NULL ? NULL : (const char *)arena_copy(a, bytes_of(s, strlen(s) + 1)).data;
+}
+
+static const char *const *copy_list(struct arena *a, const char *const *list, size_t count)
+{
+    const char **out = arena_alloc(a, (count + 1) * sizeof *out);
+
+    for (size_t i = 0; i < count; i++)
+        out[i] = copy(a, list[i]);
+    return out;
+}
+
+static void copy_options(struct tls_context *t, const struct tls_options *o)
+{
+    t->options = *o;
+    t->options.cipher_suites = copy_list(&t->memory, o->cipher_suites, o->cipher_suite_count);
+    t->options.allowed_hostnames = copy_list(&t->memory, o->allowed_hostnames, o->allowed_hostname_count);
+    t->options.cert_file = copy(&t->memory, o->cert_file);
+    t->options.key_file = copy(&t->memory, o->key_file);
+    t->options.trusted_ca_file = copy(&t->memory, o->trusted_ca_file);
+    t->options.crl_file = copy(&t->memory, o->crl_file);
+    t->options.client_cert_file = copy(&t->memory, o->client_cert_file);
+    t->options.client_key_file = copy(&t->memory, o->client_key_file);
+    t->options.allowed_cns = copy_list(&t->memory, o->allowed_cns, o->allowed_cn_count);
+    t->options.min_version = copy(&t->memory, o->min_version);
+    t->options.max_version = copy(&t->memory, o->max_version);
+}
+
+err_t tls_context_new(const struct tls_options *o, struct logger *logger, char *report, size_t report_size,
+                      struct tls_context **out)
+{
+    struct tls_context *t;
+    err_t err;
+
+    if (o->cert_file == NULL || o->key_file == NULL || o->cert_file[0] == '\0' || o->key_file[0] == '\0') {
+        snprintf(report, report_size, "tls: a certificate and a key are required");
+        return ERR_CONFIG;
+    }
+    t = mem_zalloc(sizeof *t);
+    atomic_init(&t->refs, 1);
+    pthread_mutex_init(&t->lock, NULL);
+    t->logger = logger;
+    copy_options(t, o);
+    take_stamps(&t->options, t->stamps);
+    err = load(&t->options, report, report_size, &t->loaded);
+    if (err != OK) {
+        tls_context_free(t);
+        return err;
+    }
+    if (report[0] != '\0') {
+        log_warn(logger, "net: ignoring part of a TLS file", F_STR("error", report));
+        report[0] = '\0';
+    }
+    tls_ciphers_log_missing(t->loaded->ssl, o, logger);
+    if (o->allowed_cn_count + o->allowed_hostname_count > 0 &&
+        SSL_CTX_get_verify_mode(t->loaded->ssl) == SSL_VERIFY_NONE)
+        log_warn(logger, "net: the allowed names are not enforced because client certificates are not requested; set a "
+                         "trusted CA file");
+    *out = t;
+    return OK;
+}
+
+struct tls_context *tls_context_share(struct tls_context *t)
+{
+    atomic_fetch_add(&t->refs, 1);
+    return t;
+}
+
+void tls_context_free(struct tls_context *t)
+{
+    if (t == NULL || atomic_fetch_sub(&t->refs, 1) != 1)
+        return;
+    tls_loaded_free(t->loaded);
+    pthread_mutex_destroy(&t->lock);
+    arena_deinit(&t->memory);
+    mem_free(t);
+}
+
+/* Only the certificate that we show is another one: the old context shows it from now on, so that tickets stay good.
+ * False: it is of another kind, and would stand beside the old one. */
+static bool renew(SSL_CTX *ssl, SSL_CTX *fresh)
+{
+    EVP_PKEY *key = SSL_CTX_get0_privatekey(fresh);
+    STACK_OF(X509) * chain;
+
+    SSL_CTX_get0_chain_certs(fresh, &chain);
+    return EVP_PKEY_get_base_id(key) == EVP_PKEY_get_base_id(SSL_CTX_get0_privatekey(ssl)) &&
+           SSL_CTX_use_cert_and_key(ssl, SSL_CTX_get0_certificate(fresh), key, chain, 1) == 1;
+}
+
+/* What is only half good is not taken: it may be half written. */
+void tls_reload_if_changed(struct tls_context *t)
+{
+    struct file_stamp now[TLS_FILES];
+    struct tls_loaded *fresh = NULL;
+    char report[512];
+    bool same_trust;
+
+    take_stamps(&t->options, now);
+    if (file_stamps_eq(now, t->stamps, TLS_FILES))
+        return;
+    same_trust =
+        !t->options.peer && file_stamps_eq(now + TLS_OWN_FILES, t->stamps + TLS_OWN_FILES, TLS_FILES - TLS_OWN_FILES);
+    memcpy(t->stamps, now, sizeof now); /* a set that does not load is tried again when it changes again */
+    if (load(&t->options, report, sizeof report, &fresh) != OK || report[0] != '\0') {
+        log_warn(t->logger, "net: cannot load the changed TLS files; keeping the previous ones",
+                 F_STR("error", report));
+        tls_loaded_free(fresh);
+        return;
+    }
+    if (!same_trust || !renew(t->loaded->ssl, fresh->ssl)) {
+        struct tls_loaded *before = t->loaded;
+        t->loaded = fresh;
+        fresh = before;
+    }
+    tls_loaded_free(fresh);
+}

@@ -1,0 +1,63 @@
+/* Tickets: who comes again within an hour shows one instead of his certificate, which spares both
+ * sides most of the calculating.
+ *
+ * None lets in whom a full handshake would refuse. What a ticket stands for is kept with the
+ * context, which all loops of a listener share. Files that say whom we trust make another one when
+ * they change, which knows nobody; a new certificate of ours alone does not.
+ * It ends with the first of the certificates that led to trust. Whose ticket is not known goes
+ * through the full handshake, and that one judges. Sealed into the ticket the certificate would
+ * have to be read again, which is most of what is saved. */
+#include <time.h>
+
+#include "base/tls/trust.h"
+#include "server/net/tls/tls_private.h"
+
+enum { TICKET_SECONDS = 3600, TICKETS_MAX = 1024 /* some 10 KB each */ };
+
+/* The last second in which it is good. */
+static int64_t end_of(SSL *ssl, SSL_SESSION *session)
+{
+    const struct tls_session *s = SSL_get_app_data(ssl);
+    int64_t end = s->trusted.until;
+    void *before;
+    size_t len;
+
+    if (SSL_session_reused(ssl) && SSL_SESSION_get0_ticket_appdata(session, &before, &len) == 1 && len == sizeof end)
+        memcpy(&end, before, len); /* the certificates were not shown again */
+    return end;
+}
+
+/* Before TLS 1.3 a session that goes on has no secrets of its own: who learns them of one reads all. */
+static int on_session(SSL *ssl, SSL_SESSION *session)
+{
+    int64_t end = end_of(ssl, session), left = end - time(NULL);
+
+    if (SSL_version(ssl) < TLS1_3_VERSION || left <= 0 || tls_refused(SSL_get_app_data(ssl)) != NULL ||
+        SSL_SESSION_set1_ticket_appdata(session, &end, sizeof end) != 1)
+        SSL_CTX_remove_session(SSL_get_SSL_CTX(ssl), session);
+    else if (left < TICKET_SECONDS)
+        SSL_SESSION_set_timeout(session, (long)left);
+    return 0; /* it is kept already */
+}
+
+/* Who does not say how he would use a ticket gets none: most clients in Go. */
+static int on_hello(SSL *ssl, int *alert, void *unused)
+{
+    const unsigned char *modes;
+    size_t len;
+
+    (void)alert, (void)unused;
+    if (SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_psk_kex_modes, &modes, &len) != 1)
+        SSL_set_num_tickets(ssl, 0);
+    return SSL_CLIENT_HELLO_SUCCESS;
+}
+
+void tls_tickets_on(SSL_CTX *ssl)
+{
+    SSL_CTX_set_client_hello_cb(ssl, on_hello, NULL);
+    SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_SERVER);
+    SSL_CTX_sess_set_cache_size(ssl, TICKETS_MAX);
+    SSL_CTX_set_timeout(ssl, TICKET_SECONDS);
+    SSL_CTX_sess_set_new_cb(ssl, on_session);
+    SSL_CTX_set_num_tickets(ssl, 1);
+}

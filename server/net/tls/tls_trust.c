@@ -1,0 +1,171 @@
+/* Whose certificates a listener takes, and a member that dials (base/tls/trust.h has the rules). */
+#include <openssl/x509v3.h>
+#include <time.h>
+
+#include "base/tls/trust.h"
+#include "server/net/tls/tls_private.h"
+
+static bool is_ca_given(const struct tls_options *o)
+{
+    return o->trusted_ca_file != NULL && o->trusted_ca_file[0] != '\0';
+}
+
+/* Without a file of its own: the CAs of the system. */
+static err_t set_store(SSL_CTX *ssl, const struct tls_options *o, char *report, size_t size)
+{
+    X509_STORE *store;
+    char why[400];
+    err_t err = trust_open(is_ca_given(o) ? o->trusted_ca_file : NULL, why, sizeof why, &store);
+
+    if (why[0] != '\0')
+        snprintf(report, size, "tls: %s", why);
+    if (err != OK)
+        return err;
+    SSL_CTX_set_cert_store(ssl, store); /* takes it */
+    return OK;
+}
+
+/* Clients with several certificates choose by these names. */
+static void name_authorities(SSL_CTX *ssl)
+{
+    STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ssl));
+
+    for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
+        X509 *x = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
+        if (x != NULL)
+            SSL_CTX_add_client_CA(ssl, x);
+    }
+}
+
+static bool is_hostname_allowed(const X509 *leaf, const struct tls_options *o)
+{
+    for (size_t i = 0; i < o->allowed_hostname_count; i++) {
+        if (trust_name_fits(leaf, o->allowed_hostnames[i]))
+            return true;
+    }
+    return o->allowed_hostname_count == 0;
+}
+
+static bool is_common_name_allowed(struct bytes name, const struct tls_options *o)
+{
+    for (size_t i = 0; i < o->allowed_cn_count; i++) {
+        if (bytes_eq(name, bytes_str(o->allowed_cns[i])))
+            return true;
+    }
+    return o->allowed_cn_count == 0;
+}
+
+static bool has_allowed_common_name(const X509 *const leaf, const struct tls_options *const o)
+{
+    struct buf name = {0};
+    bool allowed;
+
+    trust_common_name(leaf, &name);
+    allowed = is_common_name_allowed(buf_bytes(&name), o);
+    buf_deinit(&name);
+    return allowed;
+}
+
+/* One of the allowed names is enough, whichever it is. Refused here, the other side gets an alert and can say why it
+ * is out. */
+static int check_allowed(X509_STORE_CTX *ctx, const struct tls_options *o, int good)
+{
+    X509 *leaf = X509_STORE_CTX_get0_cert(ctx);
+
+    if (good != 1 || (is_hostname_allowed(leaf, o) && has_allowed_common_name(leaf, o)))
+        return good;
+    X509_STORE_CTX_set_error(ctx, TLS_NAME_REFUSED);
+    return 0;
+}
+
+static int verify_client(X509_STORE_CTX *ctx, void *options)
+{
+    struct tls_session *s = SSL_get_app_data(X509_STORE_CTX_get_ex_data(ctx, SSL_get_ex_data_X509_STORE_CTX_idx()));
+    uint8_t id[TLS_ID_BYTES];
+    bool has_id = tls_known_id(ctx, id);
+
+    if (has_id && tls_known_find(&s->loaded->known, id, time(NULL), &s->trusted)) {
+        X509_STORE_CTX_set_error(ctx, X509_V_OK);
+        return 1;
+    }
+    if (check_allowed(ctx, options, trust_verify_client(ctx, NULL)) != 1)
+        return 0;
+    s->trusted = trust_period(X509_STORE_CTX_get0_chain(ctx));
+    if (has_id)
+        tls_known_add(&s->loaded->known, id, &s->trusted);
+    return 1;
+}
+
+/* Whoever is dialled must have the name that was dialled and an allowed one, as in the
+ * reference. */
+static int verify_server(X509_STORE_CTX *ctx, void *options)
+{
+    return check_allowed(ctx, options, trust_verify_server(ctx, NULL));
+}
+
+const char tls_name_refused_text[] = "client certificate authentication failed";
+
+err_t tls_trust_clients(SSL_CTX *ssl, const struct tls_options *o, char *report, size_t size)
+{
+    bool own = is_ca_given(o);
+    err_t err;
+
+    if (!own && !o->client_cert_auth)
+        return OK;
+    err = set_store(ssl, o, report, size);
+    if (err != OK)
+        return err;
+    if (own)
+        name_authorities(ssl);
+    SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+    SSL_CTX_set_cert_verify_callback(ssl, verify_client, (void *)o);
+    return OK;
+}
+
+err_t tls_trust_servers(SSL_CTX *ssl, const struct tls_options *o, char *report, size_t size)
+{
+    SSL_CTX_set_verify(ssl, o->skip_verify ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_cert_verify_callback(ssl, verify_server, (void *)o);
+    /* The CAs of a system take OpenSSL a quarter of a second. */
+    if (o->skip_verify && !is_ca_given(o))
+        return OK;
+    return set_store(ssl, o, report, size);
+}
+
+static bool is_listed(X509_CRL *crl, const X509 *x)
+{
+    X509_REVOKED *entry;
+
+    return X509_CRL_get0_by_serial(crl, &entry, X509_get0_serialNumber(x)) == 1;
+}
+
+/* Whatever was sent counts, by its serial number. Not the CA that it leads to: CAs often have
+ * the numbers of others' certificates. */
+static bool is_revoked(const struct tls_session *s)
+{
+    const STACK_OF(X509) *sent = SSL_get_peer_cert_chain(s->ssl); /* without the first one, from a client */
+    const X509 *first = SSL_get0_peer_certificate(s->ssl);
+    X509_CRL *crl = s->loaded->crl;
+    bool revoked = crl != NULL && first != NULL && is_listed(crl, first);
+
+    for (int i = 0; crl != NULL && i < sk_X509_num(sent); i++)
+        revoked |= is_listed(crl, sk_X509_value(sent, i));
+    return revoked;
+}
+
+const char *tls_refused(struct tls_session *const s)
+{
+    if (is_revoked(s))
+        return "tls: the remote certificate has been revoked";
+    /* A dial that verifies nothing else looks at this name all the same. */
+    return !s->dialled || is_common_name_allowed(tls_common_name(s), s->options) ? NULL : tls_name_refused_text;
+}
+
+struct bytes tls_common_name(struct tls_session *const s)
+{
+    const X509 *const leaf = SSL_get0_peer_certificate(s->ssl);
+
+    if (s->common_name.len == 0 && leaf != NULL && SSL_get_verify_result(s->ssl) == X509_V_OK)
+        trust_common_name(leaf, &s->common_name);
+    return buf_bytes(&s->common_name);
+}

@@ -1,0 +1,427 @@
+#include "server/pages/endpoints.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <sys/resource.h>
+
+#include "base/err.h"
+#include "base/mem.h"
+#include "base/version.h"
+#include "server/config/redact.h"
+
+struct endpoints {
+    struct endpoint_options options;
+    struct metric_series *health_success, *health_failures;
+};
+
+static const char text_plain[] = "text/plain; charset=utf-8";
+static const char nosniff[] = "X-Content-Type-Options: nosniff\r\n";
+
+static bool path_is(const struct http_request *r, const char *path)
+{
+    return bytes_eq(r->path, bytes_str(path));
+}
+
+/* What Go's http.Error writes. */
+static void reply_error(struct http_request *r, int status, const char *headers, struct bytes body)
+{
+    char all[128];
+
+    snprintf(all, sizeof all, "%s%s", headers, nosniff);
+    http_reply(r, status, text_plain, all, body);
+}
+
+static void reply_not_found(struct http_request *r)
+{
+    reply_error(r, 404, "", BYTES_LIT("404 page not found\n"));
+}
+
+/* True when the request is a GET; else it has been answered. */
+static bool require_get(struct http_request *r)
+{
+    if (bytes_eq(r->method, BYTES_LIT("GET")))
+        return true;
+    reply_error(r, 405, "Allow: GET\r\n", BYTES_LIT("Method Not Allowed\n"));
+    return false;
+}
+
+/* --- /version, /metrics, /debug/vars --- */
+
+static void version_page(struct endpoints *e, struct http_request *r)
+{
+    const struct endpoint_facts *f = &e->options.facts;
+    const char *cluster = f->cluster_version(f->ctx), *storage = f->storage_version(f->ctx);
+    char body[256];
+    int len = snprintf(body, sizeof body, "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}",
+                       ETCD_VERSION, cluster == NULL ? "not_decided" : cluster, storage == NULL ? "unknown" : storage);
+
+    http_reply(r, 200, "application/json", "", bytes_of(body, (size_t)len));
+}
+
+static void metrics_page(struct endpoints *e, struct http_request *r, bool client)
+{
+    struct buf body = {0};
+
+    e->options.facts.metrics(e->options.facts.ctx, client, &body);
+    http_reply(r, 200, "text/plain; version=0.0.4; charset=utf-8; escaping=underscores", "", buf_bytes(&body));
+    buf_deinit(&body);
+}
+
+static void append_json_string(struct buf *b, const char *text)
+{
+    buf_append_byte(b, '"');
+    for (const unsigned char *p = (const unsigned char *)text; *p != '\0'; p++) {
+        if (*p == '"' || *p == '\\')
+            buf_printf(b, "\\%c", *p);
+        else if (*p < 0x20)
+            buf_printf(b, "\\u%04x", *p);
+        else
+            buf_append_byte(b, *p);
+    }
+    buf_append_byte(b, '"');
+}
+
+/* As the kernel keeps it: the arguments, each with its NUL. */
+static void append_command_line(struct buf *b)
+{
+    char text[16384];
+    struct arena arena = {0};
+    const char **arguments, *const *shown;
+    size_t len = 0, count = 0;
+    FILE *f = fopen("/proc/self/cmdline", "re");
+
+    if (f == NULL)
+        return;
+    len = fread(text, 1, sizeof text - 1, f);
+    fclose(f);
+    text[len] = '\0';
+    arguments = arena_alloc(&arena, (len + 1) * sizeof *arguments);
+    for (const char *p = text; p < text + len; p += strlen(p) + 1)
+        arguments[count++] = p;
+    shown = redact_arguments(&arena, arguments, count);
+    for (size_t i = 0; i < count; i++) {
+        buf_append_str(b, i == 0 ? "" : ",");
+        append_json_string(b, shown[i]);
+    }
+    arena_deinit(&arena);
+}
+
+static void vars_page(struct endpoints *e, struct http_request *r)
+{
+    struct rlimit files = {0};
+    struct buf body = {0};
+
+    getrlimit(RLIMIT_NOFILE, &files);
+    buf_append_str(&body, "{\n\"cmdline\": [");
+    append_command_line(&body);
+    buf_printf(&body, "],\n\"file_descriptor_limit\": %lu,\n\"raft.status\": ", (unsigned long)files.rlim_cur);
+    e->options.facts.raft_status(e->options.facts.ctx, &body);
+    buf_append_str(&body, "\n}\n");
+    http_reply(r, 200, "application/json; charset=utf-8", "", buf_bytes(&body));
+    buf_deinit(&body);
+}
+
+/* --- pages that need a read --- */
+
+enum check { CHECK_DATA_CORRUPTION, CHECK_SERIALIZABLE_READ, CHECK_LINEARIZABLE_READ, CHECK_NON_LEARNER, CHECK_COUNT };
+
+static const char *const check_names[CHECK_COUNT] = {"data_corruption", "serializable_read", "linearizable_read",
+                                                     "non_learner"};
+static const bool livez_checks[CHECK_COUNT] = {[CHECK_SERIALIZABLE_READ] = true};
+static const bool readyz_checks[CHECK_COUNT] = {true, true, true, true};
+
+struct endpoint_read {
+    struct probe *probe;
+    enum check check;
+};
+
+/* One request to /health, /livez or /readyz from its arrival to its answer. */
+struct probe {
+    struct endpoints *endpoints;
+    struct http_request *request; /* NULL: the client went away */
+    const char *type;             /* "livez", "readyz"; NULL: /health */
+    bool verbose;
+    struct {
+        bool asked, failed;
+        char error[128]; /* of a failure */
+    } checks[CHECK_COUNT];
+    struct endpoint_read reads[CHECK_COUNT];
+    size_t pending; /* reads under way, and one more while they are being started */
+};
+
+static void reply_health(struct endpoints *e, struct http_request *r, const char *reason)
+{
+    char body[256];
+    int len = snprintf(body, sizeof body, "{\"health\":\"%s\",\"reason\":\"%s\"}%s", *reason == '\0' ? "true" : "false",
+                       reason, *reason == '\0' ? "" : "\n");
+
+    metric_add(*reason == '\0' ? e->health_success : e->health_failures, 1);
+    if (len >= (int)sizeof body)
+        len = sizeof body - 1;
+    if (*reason == '\0')
+        http_reply(r, 200, text_plain, "", bytes_of(body, (size_t)len));
+    else
+        reply_error(r, 503, "", bytes_of(body, (size_t)len));
+}
+
+static void count_check(struct probe *p, enum check check)
+{
+    struct metrics *m = p->endpoints->options.metrics;
+    char labels[128];
+
+    snprintf(labels, sizeof labels, "name=\"%s\",type=\"%s\"", check_names[check], p->type);
+    metrics_set(m, METRIC_HEALTHCHECK, labels, !p->checks[check].failed);
+    snprintf(labels, sizeof labels, "name=\"%s\",status=\"%s\",type=\"%s\"", check_names[check],
+             p->checks[check].failed ? "error" : "success", p->type);
+    metric_add(metrics_series(m, METRIC_HEALTHCHECKS, labels), 1);
+}
+
+static void reply_checks(struct probe *p)
+{
+    struct buf body = {0};
+    bool failed = false;
+
+    for (enum check i = 0; i < CHECK_COUNT; i++) {
+        if (!p->checks[i].asked)
+            continue;
+        count_check(p, i);
+        failed |= p->checks[i].failed;
+        if (p->checks[i].failed)
+            buf_printf(&body, "[-]%s failed: %s\n", check_names[i], p->checks[i].error);
+        else
+            buf_printf(&body, "[+]%s ok\n", check_names[i]);
+    }
+    if (failed) {
+        buf_append_str(&body, "\n");
+    } else {
+        if (!p->verbose)
+            buf_clear(&body);
+        buf_append_str(&body, "ok\n");
+    }
+    reply_error(p->request, failed ? 503 : 200, "", buf_bytes(&body));
+    buf_deinit(&body);
+}
+
+static void answer(struct probe *p)
+{
+    char reason[192] = "";
+
+    p->request->gone = NULL;
+    if (p->type != NULL) {
+        reply_checks(p);
+        return;
+    }
+    for (enum check i = 0; i < CHECK_COUNT; i++)
+        if (p->checks[i].asked && p->checks[i].failed)
+            snprintf(reason, sizeof reason, "RANGE ERROR:%s", p->checks[i].error);
+    reply_health(p->endpoints, p->request, reason);
+}
+
+static void release(struct probe *p)
+{
+    assert(p->pending > 0);
+    if (--p->pending > 0)
+        return;
+    if (p->request != NULL)
+        answer(p);
+    mem_free(p);
+}
+
+void endpoint_read_done(struct endpoint_read *r, const char *error)
+{
+    struct probe *p = r->probe;
+
+    p->checks[r->check].failed = error != NULL;
+    if (error != NULL)
+        snprintf(p->checks[r->check].error, sizeof p->checks[r->check].error, "%s", error);
+    release(p);
+}
+
+static void client_gone(struct http_request *r)
+{
+    struct probe *p = r->handler_state;
+
+    p->request = NULL; /* the reads under way end as they may */
+}
+
+static void fail(struct probe *p, enum check check, const char *text)
+{
+    p->checks[check].failed = true;
+    snprintf(p->checks[check].error, sizeof p->checks[check].error, "%s", text);
+}
+
+static void start_check(struct probe *p, enum check check)
+{
+    const struct endpoint_facts *f = &p->endpoints->options.facts;
+
+    switch (check) {
+    case CHECK_DATA_CORRUPTION:
+        if (f->alarms(f->ctx) & ENDPOINT_ALARM_CORRUPT)
+            fail(p, check, "alarm activated: CORRUPT");
+        break;
+    case CHECK_NON_LEARNER:
+        if (f->is_learner(f->ctx))
+            fail(p, check, "not supported for learner");
+        break;
+    case CHECK_SERIALIZABLE_READ:
+    case CHECK_LINEARIZABLE_READ:
+        p->reads[check] = (struct endpoint_read){p, check};
+        p->pending++;
+        f->read(f->ctx, check == CHECK_SERIALIZABLE_READ, &p->reads[check]);
+        break;
+    case CHECK_COUNT:
+        break;
+    }
+}
+
+static void start_probe(struct endpoints *e, struct http_request *r, const char *type, const bool checks[CHECK_COUNT],
+                        bool verbose)
+{
+    struct probe *p = mem_zalloc(sizeof *p);
+
+    p->endpoints = e;
+    p->request = r;
+    p->type = type;
+    p->verbose = verbose;
+    p->pending = 1;
+    r->handler_state = p;
+    r->gone = client_gone;
+    for (enum check i = 0; i < CHECK_COUNT; i++)
+        p->checks[i].asked = checks[i];
+    for (enum check i = 0; i < CHECK_COUNT; i++)
+        if (p->checks[i].asked)
+            start_check(p, i);
+    release(p);
+}
+
+static bool is_excluded(struct http_request *r, const char *name)
+{
+    struct bytes query = r->query;
+
+    for (bool found = true; found;) {
+        const struct bytes value = http_query_next(r->arena, &query, "exclude", &found);
+
+        if (found && bytes_eq(value, bytes_str(name)))
+            return true;
+    }
+    return false;
+}
+
+static void health_page(struct endpoints *e, struct http_request *r)
+{
+    const struct endpoint_facts *f = &e->options.facts;
+    unsigned alarms = f->alarms(f->ctx);
+    bool found, serializable = bytes_eq(http_query_value(r, "serializable", &found), BYTES_LIT("true"));
+    const bool checks[CHECK_COUNT] = {
+        [CHECK_SERIALIZABLE_READ] = serializable, [CHECK_LINEARIZABLE_READ] = !serializable};
+
+    if ((alarms & ENDPOINT_ALARM_NOSPACE) && !is_excluded(r, "NOSPACE"))
+        reply_health(e, r, "ALARM NOSPACE");
+    else if ((alarms & ENDPOINT_DISK_FULL) && !is_excluded(r, "NOSPACE"))
+        reply_health(e, r, "DISK NOSPACE: no space left on the disk of this member");
+    else if ((alarms & ENDPOINT_ALARM_CORRUPT) && !is_excluded(r, "CORRUPT"))
+        reply_health(e, r, "ALARM CORRUPT");
+    else if (alarms & ENDPOINT_ALARM_OTHER)
+        reply_health(e, r, "ALARM UNKNOWN");
+    else if (!serializable && !f->has_leader(f->ctx))
+        reply_health(e, r, "RAFT NO LEADER");
+    else
+        start_probe(e, r, NULL, checks, false);
+}
+
+/* /livez, /livez/CHECK and the same for /readyz. False: no such page. */
+static bool checks_page(struct endpoints *e, struct http_request *r, const char *root, const bool known[CHECK_COUNT])
+{
+    struct bytes rest = bytes_of(r->path.data + strlen(root), r->path.len - strlen(root));
+    bool checks[CHECK_COUNT] = {false}, verbose, any = false;
+
+    for (enum check i = 0; i < CHECK_COUNT; i++) {
+        if (rest.len == 0)
+            checks[i] = known[i] && !is_excluded(r, check_names[i]);
+        else
+            checks[i] = known[i] && rest.data[0] == '/' &&
+                        bytes_eq(bytes_of(rest.data + 1, rest.len - 1), bytes_str(check_names[i]));
+        any |= checks[i];
+    }
+    if (rest.len > 0 && !any)
+        return false;
+    if (!require_get(r))
+        return true;
+    http_query_value(r, "verbose", &verbose);
+    start_probe(e, r, root + 1, checks, verbose);
+    return true;
+}
+
+/* --- which page --- */
+
+/* The pages that every listener has. False: not one of them. */
+static bool handle_common(struct endpoints *e, struct http_request *r, bool client)
+{
+    if (path_is(r, "/metrics")) {
+        metrics_page(e, r, client);
+        return true;
+    }
+    if (path_is(r, "/health")) {
+        if (require_get(r))
+            health_page(e, r);
+        return true;
+    }
+    if (bytes_start_with(r->path, BYTES_LIT("/livez")))
+        return checks_page(e, r, "/livez", livez_checks);
+    if (bytes_start_with(r->path, BYTES_LIT("/readyz")))
+        return checks_page(e, r, "/readyz", readyz_checks);
+    return e->options.facts.own != NULL && e->options.facts.own(e->options.facts.ctx, client, r);
+}
+
+static void handle_metrics(void *ctx, struct http_request *r)
+{
+    if (!handle_common(ctx, r, false))
+        reply_not_found(r);
+}
+
+static void handle_client(void *ctx, struct http_request *r)
+{
+    struct endpoints *e = ctx;
+
+    if (handle_common(e, r, true))
+        return;
+    if (path_is(r, "/version")) {
+        if (require_get(r))
+            version_page(e, r);
+    } else if (path_is(r, "/debug/vars")) {
+        vars_page(e, r);
+    } else if (path_is(r, "/orlop/revision")) {
+        if (require_get(r))
+            e->options.facts.revision(e->options.facts.ctx, r);
+    } else if (e->options.gateway != NULL &&
+               (bytes_start_with(r->path, BYTES_LIT("/v3/")) || bytes_start_with(r->path, BYTES_LIT("/v3beta/")))) {
+        e->options.gateway(e->options.gateway_ctx, r);
+    } else {
+        reply_not_found(r);
+    }
+}
+
+struct http_options endpoints_client(struct endpoints *e)
+{
+    return (struct http_options){.handle = handle_client, .ctx = e};
+}
+
+struct http_options endpoints_metrics(struct endpoints *e)
+{
+    return (struct http_options){.handle = handle_metrics, .ctx = e};
+}
+
+struct endpoints *endpoints_new(const struct endpoint_options *o)
+{
+    struct endpoints *e = mem_zalloc(sizeof *e);
+
+    e->options = *o;
+    e->health_success = metrics_series(o->metrics, METRIC_HEALTH_SUCCESS, "");
+    e->health_failures = metrics_series(o->metrics, METRIC_HEALTH_FAILURES, "");
+    return e;
+}
+
+void endpoints_free(struct endpoints *e)
+{
+    mem_free(e);
+}

@@ -1,0 +1,90 @@
+#include "server/pages/usage_pages.h"
+
+#include <inttypes.h>
+#include <stddef.h>
+
+#include "base/base64.h"
+#include "server/metrics/metrics.h"
+#include "server/metrics/metrics_text.h"
+#include "server/net/grpc/grpc_text.h"
+
+/* A prefix ends with a slash or is empty, so this is none. */
+static const char others[] = "other";
+
+static const struct {
+    const char *name, *type, *help;
+    size_t at; /* of the number in a line */
+} families[] = {
+    {"orlop_usage_bytes", "gauge", "Bytes of current keys and their values, by prefix.",
+     offsetof(struct usage_line, bytes)},
+    {"orlop_usage_keys", "gauge", "Number of keys, by prefix.", offsetof(struct usage_line, keys)},
+    {"orlop_usage_reads_total", "counter",
+     "Range requests, by prefix; ranges that span several prefixes count as other.",
+     offsetof(struct usage_line, reads)},
+    {"orlop_usage_writes_total", "counter", "Puts and deletes, by prefix.", offsetof(struct usage_line, writes)},
+};
+
+/* What is text stays as it is. */
+static struct bytes printable(struct arena *arena, struct bytes prefix)
+{
+    const char *quoted = grpc_quote(arena, prefix);
+    size_t len = strlen(quoted) - 2;
+
+    return len == prefix.len ? prefix : bytes_of(quoted + 1, len);
+}
+
+static void sample(struct buf *out, size_t family, struct bytes label, const struct usage_line *l)
+{
+    struct buf labels = {0};
+    char number[METRICS_NUMBER_BYTES];
+    uint64_t value;
+
+    memcpy(&value, (const char *)l + families[family].at, sizeof value);
+    metric_label(&labels, "prefix", label);
+    buf_append_byte(&labels, 0);
+    metrics_sample(out, families[family].name, (const char *)labels.data, metrics_integer((int64_t)value, number));
+    buf_deinit(&labels);
+}
+
+void usage_metrics(struct usage *u, struct buf *out)
+{
+    struct arena arena = {0};
+    struct usage_lines lines;
+
+    usage_read(u, &arena, &lines);
+    for (size_t f = 0; f < ARRAY_LEN(families) && lines.counted; f++) {
+        metrics_heading(out, families[f].name, families[f].type, families[f].help);
+        for (size_t i = 0; i < lines.count; i++)
+            sample(out, f, printable(&arena, lines.items[i].prefix), &lines.items[i]);
+        sample(out, f, bytes_str(others), &lines.others);
+    }
+    arena_deinit(&arena);
+}
+
+static void append_numbers(struct buf *out, const struct usage_line *l)
+{
+    buf_printf(out, "\"keys\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"writes\":%" PRIu64 ",\"reads\":%" PRIu64 "}", l->keys,
+               l->bytes, l->writes, l->reads);
+}
+
+void usage_json(struct usage *u, struct buf *out)
+{
+    struct arena arena = {0};
+    struct usage_lines lines;
+
+    usage_read(u, &arena, &lines);
+    buf_printf(out, "{\"depth\":%u,\"counted\":%s,\"prefixes\":[", lines.depth, lines.counted ? "true" : "false");
+    for (size_t i = 0; i < lines.count; i++) {
+        struct bytes prefix = lines.items[i].prefix;
+
+        buf_append_str(out, i == 0 ? "{\"prefix\":\"" : ",{\"prefix\":\"");
+        base64_encode(prefix, buf_reserve(out, base64_text_bytes(prefix.len)));
+        buf_advance(out, base64_text_bytes(prefix.len));
+        buf_append_str(out, "\",");
+        append_numbers(out, &lines.items[i]);
+    }
+    buf_append_str(out, "],\"others\":{");
+    append_numbers(out, &lines.others);
+    buf_append_byte(out, '}');
+    arena_deinit(&arena);
+}

@@ -1,0 +1,134 @@
+#include "server/rpc/io/fetch.h"
+
+#include <sys/resource.h>
+
+#include "base/mem.h"
+#include "server/rpc/rpc_private.h"
+
+enum {
+    IN_A_ROW = 16,           /* asking another thread so often costs as much as one read from a fast disk */
+    OUT_MAX = 256,           /* others need the pool, too; then the loop reads, and takes no new calls meanwhile */
+    KEY_BYTES_MAX = 4096,    /* that are copied for it */
+    WRITES_PER_SAMPLE = 256, /* the loop does not see what the thread that writes waits for */
+    DISK_NS_MIN = 50000,     /* a get that needs the disk is hardly quicker, and to ask the kernel is not for free */
+};
+
+struct fetch {
+    struct rpc_server *server;
+    struct fetched_get get; /* of a write: .view alone */
+    int64_t rev;
+    bool read_disk;
+    size_t key_len;
+    uint8_t key[];
+};
+
+static long blocks_of_thread(void)
+{
+    struct rusage used = {0};
+
+    (void)getrusage(RUSAGE_THREAD, &used); /* cannot fail */
+    return used.ru_inblock;
+}
+
+static void note_disk(struct rpc_server *s)
+{
+    s->fetches.left = IN_A_ROW;
+    atomic_fetch_add_explicit(&node_times(s->node)->disk_fetches, 1, memory_order_relaxed);
+}
+
+/* --- one fetch ------------------------------------------------------------------------------------------------------ */
+
+/* NULL: there is no need, or no room. */
+static struct fetch *fetch_new(struct grpc_call *call, struct rpc_server *s, const struct fetched_get *g,
+                               struct bytes key, int64_t rev)
+{
+    struct fetch *f;
+
+    if (s->fetches.out == OUT_MAX || key.len > KEY_BYTES_MAX || kv_view_has_cached(g->view, key, grpc_call_arena(call)))
+        return NULL;
+    f = mem_alloc(sizeof *f + key.len);
+    *f = (struct fetch){.server = s, .get = *g, .rev = rev, .key_len = key.len};
+    memcpy(f->key, key.data, key.len);
+    kv_view_ref(g->view);
+    s->fetches.out++;
+    return f;
+}
+
+static void fetch_run(void *ctx)
+{
+    struct fetch *const f = ctx;
+    const long before = blocks_of_thread();
+    struct arena arena = {0};
+    struct kv_pair pair;
+
+    (void)!kv_view_get(f->get.view, bytes_of(f->key, f->key_len), f->rev, &arena, &pair);
+    arena_deinit(&arena);
+    f->read_disk = blocks_of_thread() != before;
+}
+
+static void fetch_end(void *ctx)
+{
+    struct fetch *const f = ctx;
+    struct fetches *const all = &f->server->fetches;
+
+    all->out--;
+    if (f->read_disk)
+        note_disk(f->server);
+    else if (all->left > 0)
+        all->left--;
+    kv_view_unref(f->get.view);
+    mem_free(f);
+}
+
+/* --- gets ----------------------------------------------------------------------------------------------------------- */
+
+static void run_for_get(struct rpc_offload *o)
+{
+    fetch_run(o->ctx);
+}
+
+static void answer_fetched(struct rpc_offload *o)
+{
+    const struct fetch *const f = o->ctx;
+
+    if (grpc_call_has_response_room(o->call))
+        f->get.answer(o->call, o->server, &f->get);
+    else
+        rpc_read(o->call, o->server, true, f->get.again, f->get.q);
+}
+
+static void answer_here(struct grpc_call *call, struct rpc_server *s, const struct fetched_get *g)
+{
+    const long before = s->fetches.blocks;
+
+    g->answer(call, s, g);
+    if (node_clock_ns(s->node) - g->started_ns < DISK_NS_MIN)
+        return;
+    s->fetches.blocks = blocks_of_thread();
+    if (s->fetches.blocks != before) /* or something else of the loop has, such as a list: the fetches will tell */
+        s->fetches.left = IN_A_ROW;
+}
+
+void fetch_get(struct grpc_call *call, struct rpc_server *s, const struct fetched_get *g)
+{
+    struct fetch *const f = s->fetches.left == 0 ? NULL : fetch_new(call, s, g, pb_bytes(g->q->key), g->q->revision);
+
+    if (f == NULL)
+        answer_here(call, s, g);
+    else
+        rpc_offload(call, s,
+                    &(struct rpc_offload){.work = run_for_get, .answer = answer_fetched, .ctx = f, .free = fetch_end});
+}
+
+/* --- writes --------------------------------------------------------------------------------------------------------- */
+
+void fetch_for_write(struct grpc_call *call, struct rpc_server *s, struct bytes key)
+{
+    struct fetch *f;
+
+    if (s->fetches.left == 0 && ++s->fetches.writes % WRITES_PER_SAMPLE != 0)
+        return;
+    f = fetch_new(call, s, &(struct fetched_get){.view = rpc_view(s)}, key, 0);
+    if (f != NULL)
+        runtime_offload(s->o.runtime, fetch_run, fetch_end, f);
+}

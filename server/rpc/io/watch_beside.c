@@ -1,0 +1,211 @@
+#include "server/rpc/io/watch_beside.h"
+
+#include "base/mem.h"
+#include "server/apply/events.h"
+#include "server/rpc/rpc_private.h"
+#include "server/rpc/services/watch_rights.h"
+
+enum {
+    SLICE_BYTES = 1024 * 1024, /* of history, in a turn */
+    RETRY_MS = 100,            /* a read that failed */
+};
+
+struct passed {
+    struct list link;
+    struct watch_batch *batch;
+    size_t bytes;
+};
+
+static struct passed *first_of(const struct list *passed)
+{
+    return list_empty(passed) ? NULL : LIST_ENTRY(passed->next, struct passed, link);
+}
+
+/* --- the member's loop -------------------------------------------------------------------------------------------- */
+
+static void drop_all(struct list *passed)
+{
+    struct passed *p;
+
+    while ((p = first_of(passed)) != NULL) {
+        list_remove(&p->link);
+        watch_batch_unref(p->batch);
+        mem_free(p);
+    }
+}
+
+/* Moves out what has to go so that `bytes` more are not too many. */
+static void make_room(struct watch_beside *w, size_t bytes, struct list *dropped)
+{
+    struct passed *p;
+
+    while (w->passed_bytes + bytes > PASSED_BYTES_MAX && (p = first_of(&w->passed)) != NULL) {
+        w->passed_bytes -= p->bytes;
+        list_remove(&p->link);
+        list_add_tail(dropped, &p->link);
+    }
+}
+
+static void pass(struct watch_follower *f, struct watch_batch *batch)
+{
+    struct watch_beside *w = LIST_ENTRY(f, struct watch_beside, follower);
+    struct passed *p = mem_alloc(sizeof *p);
+    struct list dropped;
+
+    list_init(&dropped);
+    atomic_fetch_add_explicit(&batch->refs, 1, memory_order_relaxed);
+    *p = (struct passed){.batch = batch, .bytes = batch->storage.cap + batch->count * sizeof *batch->events};
+    pthread_mutex_lock(&w->lock);
+    make_room(w, p->bytes, &dropped);
+    w->passed_bytes += p->bytes;
+    list_add_tail(&w->passed, &p->link);
+    pthread_mutex_unlock(&w->lock);
+    drop_all(&dropped);
+}
+
+/* The member's own watchers may be thousands: those here need not wait for them. What was answered ahead of its view is
+ * published with all that came back from the stage. */
+static void begin(struct watch_follower *f)
+{
+    struct published *p = LIST_ENTRY(f, struct watch_beside, follower)->published;
+
+    if (p->publish != NULL && !atomic_load(&p->behind))
+        p->publish(p->ctx);
+}
+
+bool watch_beside_listens(const struct watch_beside *w)
+{
+    return __atomic_load_n(&w->follower.stats.streams, __ATOMIC_RELAXED) > 0;
+}
+
+/* --- the hub's store ------------------------------------------------------------------------------------------------ */
+
+static int64_t source_revision(void *ctx)
+{
+    return ((struct rpc_server *)ctx)->beside.watch.rev;
+}
+
+static int64_t source_compact_rev(void *ctx)
+{
+    return ((struct rpc_server *)ctx)->beside.watch.compact_rev;
+}
+
+static err_t source_history(void *ctx, int64_t from_rev, int64_t to_rev, bool want_prev,
+                            bool (*each)(void *each_ctx, const struct watch_event *e), void *each_ctx)
+{
+    struct kv_view *view = rpc_view(ctx);
+
+    return view == NULL ? ERR_STOPPED : events_of_history(view, from_rev, to_rev, want_prev, each, each_ctx);
+}
+
+/* --- this loop ------------------------------------------------------------------------------------------------------- */
+
+/* Up to the revision that the loop sees: what comes behind it is not for now. */
+static void take_passed(struct watch_beside *w, struct list *out)
+{
+    struct passed *p;
+
+    pthread_mutex_lock(&w->lock);
+    while ((p = first_of(&w->passed)) != NULL && p->batch->last_rev <= w->rev) {
+        w->passed_bytes -= p->bytes;
+        list_remove(&p->link);
+        list_add_tail(out, &p->link);
+    }
+    pthread_mutex_unlock(&w->lock);
+}
+
+static void tell_events(struct watch_beside *w)
+{
+    struct list passed;
+
+    list_init(&passed);
+    take_passed(w, &passed);
+    LIST_EACH(it, &passed)
+        watch_hub_notify(w->hub, LIST_ENTRY(it, struct passed, link)->batch);
+    watch_hub_advance(w->hub); /* what was not passed */
+    drop_all(&passed);
+}
+
+void watch_beside_look(struct rpc_server *s)
+{
+    struct watch_beside *w = &s->beside.watch;
+    const struct shown *shown = s->beside.shown;
+
+    if (shown == NULL || w->told == s->beside.shown_number || list_empty(&s->watches))
+        return;
+    w->told = s->beside.shown_number;
+    w->rev = kv_view_revision(shown->view);
+    w->compact_rev = kv_view_compact_rev(shown->view);
+    watch_hub_set_term(w->hub, shown->header.raft_term);
+    watch_rights_turn(s); /* first: nobody hears of what came after his right was taken */
+    tell_events(w);
+}
+
+/* Nobody is left: what is still on its way is for nobody. */
+static void stop_listening(struct watch_beside *w)
+{
+    struct list dropped;
+
+    list_init(&dropped);
+    pthread_mutex_lock(&w->lock);
+    make_room(w, PASSED_BYTES_MAX + 1, &dropped);
+    pthread_mutex_unlock(&w->lock);
+    drop_all(&dropped);
+}
+
+bool watch_beside_turn(struct rpc_server *s, bool *asks)
+{
+    struct watch_beside *w = &s->beside.watch;
+    uint64_t now_ms = rpc_server_now_ms(s);
+    bool listened = w->listens, wanted = w->wants, more;
+
+    *asks = false;
+    w->listens = !list_empty(&s->watches);
+    if (!w->listens && !listened)
+        return false;
+    if (now_ms >= w->tick_ms)
+        watch_hub_tick(w->hub, now_ms, &w->tick_ms);
+    more = watch_hub_behind(w->hub) && watch_hub_step(w->hub, now_ms, SLICE_BYTES);
+    w->retry_ms = !more && watch_hub_behind(w->hub) ? now_ms + RETRY_MS : UINT64_MAX;
+    watch_follower_note(&w->follower, w->hub);
+    w->wants = w->follower.demand > 0;
+    *asks = w->wants && !wanted;
+    if (!w->listens)
+        stop_listening(w);
+    return more || !listened; /* what was published before the member saw that somebody listens woke nobody */
+}
+
+uint64_t watch_beside_deadline_ms(const struct watch_beside *w)
+{
+    if (!w->listens)
+        return UINT64_MAX;
+    return w->tick_ms < w->retry_ms ? w->tick_ms : w->retry_ms;
+}
+
+/* --- life ------------------------------------------------------------------------------------------------------------ */
+
+void watch_beside_open(struct watch_beside *w, struct rpc_server *s, struct watch_hub *of_member)
+{
+    const struct watch_source source = {source_revision, source_compact_rev, source_history, s};
+
+    *w = (struct watch_beside){
+        .published = s->o.published, .follower = {.notify = pass, .begin = begin}, .compact_rev = -1};
+    pthread_mutex_init(&w->lock, NULL);
+    list_init(&w->passed);
+    w->hub = watch_hub_new_beside(of_member, &source, &w->follower);
+}
+
+void watch_beside_end(struct watch_beside *w)
+{
+    if (w->hub != NULL)
+        watch_follower_end(&w->follower);
+}
+
+void watch_beside_close(struct watch_beside *w)
+{
+    if (w->hub == NULL)
+        return;
+    drop_all(&w->passed);
+    watch_hub_free(w->hub);
+    pthread_mutex_destroy(&w->lock);
+}

@@ -1,0 +1,536 @@
+#include "server/rpc/locks/queue.h"
+
+#include "base/mem.h"
+#include "server/rpc/locks/inner.h"
+#include "server/rpc/locks/oldest.h"
+#include "watch/watch_hub.h"
+
+enum phase { GRANT, ENTER, NEWS, LOOK, WAIT, CHECK, LEAVE, DONE };
+
+struct place {
+    struct rpc_job job; /* listed while there is something to do */
+    struct rpc_server *server;
+    struct grpc_call *call; /* NULL: the caller went away, and the place is in server->leaving */
+    struct list link;
+    struct list entering;   /* in server->entering, until ENTER has an answer */
+    struct queue_want want; /* its texts are those below */
+    struct buf key;         /* NAME/, then LEASE */
+    size_t prefix_len;      /* of it, with the slash */
+    struct buf value;       /* until it is told, or known to be told */
+    enum phase phase;
+    bool made;       /* the key is there because of this call, or of one that left it */
+    bool waited;     /* somebody older was seen */
+    bool contested;  /* another call, here or on another member, may still delete the key */
+    int64_t created; /* the revision of the key */
+    Etcdserverpb__ResponseHeader entered;
+    struct node_request request; /* GRANT, ENTER, NEWS, LEAVE */
+    struct node_read read;       /* CHECK */
+    struct oldest older;         /* LOOK */
+    struct watch_stream *watch;  /* WAIT */
+    uint64_t heard;              /* responses of the watch; the first one says that it began */
+    struct lease_waiter lease_ended;
+};
+
+/* --- its life --------------------------------------------------------------------------------- */
+
+static void place_free(struct place *p)
+{
+    list_remove(&p->job.link);
+    list_remove(&p->link);
+    list_remove(&p->entering);
+    list_remove(&p->lease_ended.link);
+    buf_deinit(&p->value);
+    buf_deinit(&p->key);
+    mem_free(p);
+}
+
+/* The call was answered, or there is none and the key is no concern any more. */
+static void end(struct place *p)
+{
+    p->phase = DONE;
+    if (p->call == NULL)
+        place_free(p);
+}
+
+static bool is_abandoned(const struct place *p)
+{
+    return p->call == NULL || grpc_call_finished(p->call);
+}
+
+static void wake(struct place *p)
+{
+    if (!list_empty(&p->job.link))
+        return;
+    list_add_tail(&p->server->jobs, &p->job.link);
+    runtime_wake(p->server->o.runtime);
+}
+
+static struct bytes prefix_of(const struct place *p)
+{
+    return bytes_of(p->key.data, p->prefix_len);
+}
+
+/* --- leaving ---------------------------------------------------------------------------------- */
+
+static void hand_over(const struct place *const from, struct place *const to)
+{
+    to->made = to->made || from->made;
+    to->contested = to->contested || from->contested || !from->made;
+    to->created = from->created;
+}
+
+/* Who is entering with the same key will find it, and a deletion would come behind him. */
+static struct place *heir_of(const struct place *const p)
+{
+    LIST_EACH(it, &p->server->entering) {
+        struct place *const other = LIST_ENTRY(it, struct place, entering);
+
+        if (bytes_eq(buf_bytes(&other->key), buf_bytes(&p->key)))
+            return other;
+    }
+    return NULL;
+}
+
+/* Deletes the key unless a caller may have been told that it holds the lock through it: see queue.h. */
+static Etcdserverpb__TxnRequest *deletion(const struct place *p, struct arena *arena)
+{
+    struct bytes key = buf_bytes(&p->key);
+    Etcdserverpb__TxnRequest *q = inner_if_created(arena, key, p->created), *guard;
+    Etcdserverpb__Compare *c;
+    struct buf range_end = {0};
+
+    if (p->made) {
+        guard = inner_if_created(arena, key, 0);
+        c = guard->compare[0];
+        c->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VERSION;
+        c->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VERSION;
+        c->version = 1;
+        inner_then(guard, inner_delete(arena, key));
+    } else { /* if no key is older, nothing; else delete */
+        guard = inner_if_created(arena, prefix_of(p), p->created - 1);
+        c = guard->compare[0];
+        c->result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER;
+        c->range_end = pb_binary(arena_copy(arena, oldest_range(prefix_of(p), &range_end).end));
+        inner_else(guard, inner_delete(arena, key));
+        buf_deinit(&range_end);
+    }
+    inner_then(q, inner_txn(arena, guard));
+    return q;
+}
+
+static void leave(struct place *p)
+{
+    struct place *const heir = heir_of(p);
+    struct arena arena = {0};
+    Etcdserverpb__TxnRequest *q;
+    enum status status;
+
+    if (heir != NULL) {
+        hand_over(p, heir);
+        end(p);
+        return;
+    }
+    q = deletion(p, &arena);
+    p->phase = LEAVE;
+    p->request.by = auth_member; /* also when the caller's token is over, or his right */
+    status = inner_propose_txn(p->server, &p->request, q, true);
+    arena_deinit(&arena);
+    if (status != STATUS_OK)
+        end(p);
+}
+
+/* May it have been applied, or be applied later? */
+static bool is_open(enum status status)
+{
+    return status == STATUS_TIMEOUT || status == STATUS_TIMEOUT_LEADER_LOST || status == STATUS_TIMEOUT_CONNECTION ||
+           status == STATUS_DEADLINE;
+}
+
+static bool lease_lives(const struct place *p)
+{
+    int64_t ttl, remaining_ms;
+
+    return lessor_get(node_lessor(p->server->node), p->want.lease, 0, &ttl, &remaining_ms);
+}
+
+static void left(struct place *p, enum status status)
+{
+    if (is_open(status) && lease_lives(p))
+        leave(p);
+    else
+        end(p);
+}
+
+static void lease_ended(struct lease_waiter *w)
+{
+    struct place *p = LIST_ENTRY(w, struct place, lease_ended);
+
+    node_forget(p->server->node, &p->request);
+    end(p);
+}
+
+/* The client hears that the time is out; the entry may still come. */
+static void wait_for_late_entry(struct place *p, enum status status)
+{
+    if (!is_abandoned(p))
+        inner_refuse(p->call, status);
+    if (!lease_lives(p)) {
+        end(p);
+        return;
+    }
+    node_await_late(p->server->node, &p->request);
+    lessor_wait(node_lessor(p->server->node), p->want.lease, &p->lease_ended);
+}
+
+/* Whoever had the turn before this call came keeps it. */
+static void abandon(struct place *p)
+{
+    if (p->made || p->waited || (p->contested && p->created != 0))
+        leave(p);
+    else
+        end(p);
+}
+
+static void give_up(struct place *p, enum status status)
+{
+    if (p->call != NULL)
+        inner_refuse(p->call, status);
+    abandon(p);
+}
+
+/* --- its turn --------------------------------------------------------------------------------- */
+
+static void tell(struct place *p, Etcdserverpb__ResponseHeader *header)
+{
+    struct queue_turn turn = {.name = bytes_of(p->key.data, p->prefix_len - 1),
+                              .key = buf_bytes(&p->key),
+                              .lease = p->want.lease,
+                              .created = p->created,
+                              .header = header,
+                              .entered = &p->entered};
+
+    if (is_abandoned(p)) { /* its deadline came first */
+        abandon(p);
+        return;
+    }
+    p->server->told[p->server->told_count++ % ARRAY_LEN(p->server->told)] = p->created;
+    p->want.told(p->call, &turn);
+    end(p);
+}
+
+static void check(struct place *p)
+{
+    struct arena arena = {0};
+    struct kv_pair own;
+    err_t err = kv_view_get(node_view(p->server->node), buf_bytes(&p->key), 0, &arena, &own);
+
+    if (err == OK && own.create_rev == p->created) {
+        tell(p, rpc_header(p->call, p->server));
+    } else if (err == OK || err == ERR_NOT_FOUND) {
+        grpc_call_finish(p->call, GRPC_UNKNOWN, p->want.lost);
+        end(p);
+    } else {
+        give_up(p, status_of_err(err));
+    }
+    arena_deinit(&arena);
+}
+
+static void ask_for_check(struct place *p);
+
+static void read_done(struct node_read *read, enum status status)
+{
+    struct place *p = LIST_ENTRY(read, struct place, read);
+
+    if (status == STATUS_OK)
+        check(p);
+    else if (status == STATUS_LEADER_CHANGED) /* no reason to lose one's place */
+        ask_for_check(p);
+    else
+        give_up(p, status);
+}
+
+/* The key may have gone with its lease while others were waited for. */
+static void ask_for_check(struct place *p)
+{
+    p->phase = CHECK;
+    if (node_reads_now(p->server->node)) {
+        check(p);
+        return;
+    }
+    p->read.done = read_done;
+    node_read(p->server->node, &p->read);
+}
+
+/* --- waiting for those before ----------------------------------------------------------------- */
+
+static void heard(void *ctx, struct bytes response)
+{
+    struct place *p = ctx;
+
+    (void)response; /* gone, or its past was compacted: a new look says how things are */
+    if (++p->heard > 1)
+        wake(p);
+}
+
+static bool never_full(void *ctx)
+{
+    (void)ctx;
+    return false;
+}
+
+static void wait_for(struct place *p, struct bytes key, int64_t seen_rev)
+{
+    struct watch_sink sink = {heard, never_full, p};
+    struct watch_create w = {.key = key, .start_rev = seen_rev + 1, .no_put = true};
+
+    p->phase = WAIT;
+    p->waited = true;
+    p->heard = 0;
+    buf_deinit(&p->value); /* this may last */
+    p->watch = watch_stream_open(node_watch_hub(p->server->node), &sink, node_now_ms(p->server->node));
+    watch_stream_create(p->watch, &w);
+}
+
+static void stop_waiting(struct place *p)
+{
+    if (p->watch != NULL)
+        watch_stream_close(p->watch);
+    p->watch = NULL;
+}
+
+/* The own key is in the newest view, and so is everything older. */
+static void look(struct place *p)
+{
+    err_t err = OK;
+    bool done = false;
+
+    if (p->phase != LOOK)
+        err = oldest_start(&p->older, node_view(p->server->node), prefix_of(p), 0, p->created);
+    p->phase = LOOK;
+    if (err == OK)
+        err = oldest_step(&p->older, &done);
+    if (err == OK && !done) {
+        wake(p);
+        return;
+    }
+    if (err != OK)
+        give_up(p, status_of_err(err));
+    else if (p->older.created != 0)
+        wait_for(p, buf_bytes(&p->older.key), p->older.rev);
+    else if (p->waited)
+        ask_for_check(p);
+    else
+        tell(p, &p->entered);
+    oldest_deinit(&p->older);
+}
+
+/* --- entering --------------------------------------------------------------------------------- */
+
+/* Writes the key again: with the new value, or unchanged as a fence. */
+static void say_news(struct place *p)
+{
+    struct arena arena = {0};
+    Etcdserverpb__TxnRequest *q = inner_if_created(&arena, buf_bytes(&p->key), p->created);
+    Etcdserverpb__RequestOp *put = inner_put(&arena, buf_bytes(&p->key), buf_bytes(&p->value), p->want.lease);
+    enum status status;
+
+    put->request_put->ignore_value = !p->want.news;
+    inner_then(q, put);
+    p->phase = NEWS;
+    inner_act_for(p->call, p->server, &p->request);
+    status = inner_propose_txn(p->server, &p->request, q, false);
+    arena_deinit(&arena);
+    if (status != STATUS_OK)
+        give_up(p, status);
+}
+
+static void enter(struct place *p);
+
+static void said(struct place *p, const Etcdserverpb__TxnResponse *reply)
+{
+    p->made = false; /* its version is no longer 1 */
+    if (is_abandoned(p)) {
+        abandon(p);
+    } else if (reply->succeeded) {
+        look(p);
+    } else { /* the deletion came before the fence */
+        enter(p);
+    }
+}
+
+/* Then the call that created the key has ended, and will not delete it. */
+static bool was_told_here(const struct place *p)
+{
+    for (size_t i = 0; i < ARRAY_LEN(p->server->told); i++)
+        if (p->server->told[i] == p->created)
+            return true;
+    return false;
+}
+
+/* The own key as it was found; NULL: it was put. */
+static const Mvccpb__KeyValue *found(const Etcdserverpb__TxnResponse *reply)
+{
+    return reply->succeeded ? NULL : reply->responses[0]->response_range->kvs[0];
+}
+
+static void entered(struct place *p, const Etcdserverpb__TxnResponse *reply)
+{
+    const Mvccpb__KeyValue *own = found(reply);
+
+    p->entered = *reply->header;
+    p->made = own == NULL || (p->made && own->create_revision == p->created);
+    p->created = own == NULL ? reply->header->revision : own->create_revision;
+    p->contested = own != NULL && (p->contested || !p->made) && !was_told_here(p);
+    if (is_abandoned(p))
+        abandon(p);
+    else if (own != NULL && ((p->contested && own->version == 1) ||
+                             (p->want.news && !bytes_eq(pb_bytes(own->value), buf_bytes(&p->value)))))
+        say_news(p);
+    else
+        look(p);
+}
+
+static void enter(struct place *p)
+{
+    struct arena arena = {0};
+    Etcdserverpb__TxnRequest *q;
+    struct kv_range all;
+    struct buf range_end = {0};
+    enum status status;
+
+    p->key.len = p->prefix_len;
+    buf_printf(&p->key, "%llx", (unsigned long long)p->want.lease);
+    all = oldest_range(prefix_of(p), &range_end);
+    q = inner_if_created(&arena, buf_bytes(&p->key), 0);
+    inner_then(q, inner_put(&arena, buf_bytes(&p->key), buf_bytes(&p->value), p->want.lease));
+    inner_then(q, inner_count(&arena, all)); /* whoever stands here may read all of it */
+    inner_else(q, inner_get(&arena, buf_bytes(&p->key)));
+    inner_else(q, inner_count(&arena, all));
+    p->phase = ENTER;
+    inner_act_for(p->call, p->server, &p->request);
+    status = inner_propose_txn(p->server, &p->request, q, false);
+    arena_deinit(&arena);
+    buf_deinit(&range_end);
+    if (status == STATUS_OK)
+        list_add_tail(&p->server->entering, &p->entering);
+    else
+        give_up(p, status);
+}
+
+static void granted(struct place *p)
+{
+    if (is_abandoned(p))
+        end(p);
+    else
+        enter(p);
+}
+
+/* A reply was encoded here, so it decodes. */
+static void take_txn(struct place *p, struct bytes reply)
+{
+    struct arena arena = {0};
+    const Etcdserverpb__TxnResponse *r =
+        (Etcdserverpb__TxnResponse *)pb_decode(&etcdserverpb__txn_response__descriptor, &arena, reply);
+
+    if (p->phase == ENTER)
+        entered(p, r);
+    else
+        said(p, r);
+    arena_deinit(&arena);
+}
+
+static void write_done(struct node_request *request, enum status status, struct bytes reply)
+{
+    struct place *p = LIST_ENTRY(request, struct place, request);
+
+    list_remove(&p->lease_ended.link);
+    list_remove(&p->entering);
+    if (p->phase == LEAVE)
+        left(p, status);
+    else if (p->phase == ENTER && is_open(status))
+        wait_for_late_entry(p, status);
+    else if (status != STATUS_OK)
+        give_up(p, status);
+    else if (p->phase == GRANT)
+        granted(p);
+    else
+        take_txn(p, reply);
+}
+
+/* --- the call --------------------------------------------------------------------------------- */
+
+static bool slice(struct rpc_job *job)
+{
+    struct place *p = LIST_ENTRY(job, struct place, job);
+
+    list_remove(&job->link);
+    stop_waiting(p);
+    if (p->phase == LOOK || p->phase == WAIT)
+        look(p);
+    return !list_empty(&job->link);
+}
+
+static void caller_left(struct rpc_job *job)
+{
+    struct place *p = LIST_ENTRY(job, struct place, job);
+    enum phase phase = p->phase;
+
+    p->call = NULL;
+    list_add_tail(&p->server->leaving, &p->link);
+    if (phase == DONE) {
+        end(p);
+    } else if (phase == LOOK || phase == WAIT || phase == CHECK) {
+        if (phase == CHECK)
+            node_read_forget(&p->read);
+        oldest_deinit(&p->older);
+        stop_waiting(p);
+        abandon(p);
+    }
+}
+
+/* Who stood here before with the same lease is deleting the key: if that fails, it must not be tried again. */
+static void take_over(struct place *p)
+{
+    LIST_EACH_SAFE(it, next, &p->server->leaving) {
+        struct place *old = LIST_ENTRY(it, struct place, link);
+
+        if (old->phase != LEAVE || old->want.lease != p->want.lease || !bytes_eq(prefix_of(old), prefix_of(p)))
+            continue;
+        node_forget(p->server->node, &old->request);
+        hand_over(old, p);
+        p->contested = true; /* that deletion may be applied late */
+        place_free(old);
+    }
+}
+
+void queue_enter(struct grpc_call *call, struct rpc_server *s, const struct queue_want *want)
+{
+    struct place *p = mem_zalloc(sizeof *p);
+    enum status status;
+
+    p->job.slice = slice;
+    p->job.deinit = caller_left;
+    p->server = s;
+    p->call = call;
+    p->want = *want;
+    p->request.done = write_done;
+    p->lease_ended.gone = lease_ended;
+    list_init(&p->link);
+    list_init(&p->entering);
+    list_init(&p->lease_ended.link);
+    buf_append_bytes(&p->key, want->name);
+    buf_append_byte(&p->key, '/');
+    p->prefix_len = p->key.len;
+    buf_append_bytes(&p->value, want->value);
+    rpc_job_start(s, call, &p->job);
+    list_remove(&p->job.link);
+    if (want->lease != 0) {
+        take_over(p);
+        enter(p);
+        return;
+    }
+    p->phase = GRANT;
+    status = inner_propose_lease(s, &p->request, &p->want.lease);
+    if (status != STATUS_OK)
+        give_up(p, status);
+}

@@ -1,0 +1,258 @@
+/* Passwords: log-ins, new ones. They are hashed on the pool, a few at a time, so that a crowd at
+ * the door slows nobody inside. No password goes into the log of the cluster or the one for
+ * people. */
+#include <sys/random.h>
+#include <time.h>
+
+#include "base/base64.h"
+#include "base/mem.h"
+#include "server/auth/auth_change.h"
+#include "server/auth/auth_log_name.h"
+#include "server/auth/jwt.h"
+#include "server/auth/password.h"
+#include "server/rpc/services/auth.h"
+
+enum { TOKEN_LETTERS = 16 };
+
+struct secret {                /* of one call, on its way through the pool */
+    ProtobufCMessage *request; /* in the arena of the call: only while that is there */
+    char *password;
+    unsigned cost;
+    char hash[PASSWORD_HASH_SIZE]; /* out, or of the user that logs in; "": he has none */
+    bool fits;
+    char *user;
+    uint64_t revision;        /* of the users that the password was checked against */
+    struct jwt_signer signer; /* .key NULL: no such token is wanted */
+    struct buf token;
+};
+
+static struct secret *secret_new(const struct rpc_server *s, ProtobufCMessage *request, const char *user,
+                                 const char *password)
+{
+    struct secret *p = mem_zalloc(sizeof *p);
+
+    p->request = request;
+    p->password = mem_strdup(password);
+    p->user = mem_strdup(user);
+    p->cost = s->o.bcrypt_cost;
+    return p;
+}
+
+static void secret_free(void *ctx)
+{
+    struct secret *p = ctx;
+
+    password_forget(p->password);
+    mem_free(p->user);
+    jwt_key_unref(p->signer.key);
+    buf_deinit(&p->token);
+    mem_free(p);
+}
+
+/* --- new passwords ------------------------------------------------------------------------------------------------- */
+
+static void hash_work(struct rpc_offload *o)
+{
+    struct secret *p = o->ctx;
+    o->err = password_hash(p->password, p->cost, p->hash);
+}
+
+/* As the log keeps it: text of text. In the call's arena. */
+static char *hash_text(struct grpc_call *call, const struct secret *p)
+{
+    struct bytes hash = bytes_str(p->hash);
+    char *text = arena_zalloc(grpc_call_arena(call), base64_text_bytes(hash.len) + 1);
+
+    base64_encode(hash, (uint8_t *)text);
+    return text;
+}
+
+static void hash_password(struct grpc_call *call, struct rpc_server *s, ProtobufCMessage *request, const char *password,
+                          void (*answer)(struct rpc_offload *o))
+{
+    struct rpc_offload o = {.work = hash_work, .answer = answer, .in_turn = true, .free = secret_free};
+
+    if (strlen(password) > PASSWORD_BYTES_MAX) {
+        rpc_finish(call, STATUS_AUTH_PASSWORD_TOO_LONG);
+        return;
+    }
+    o.ctx = secret_new(s, request, "", password);
+    rpc_offload(call, s, &o);
+}
+
+static char no_text[] = "";
+
+static void propose_user(struct grpc_call *call, struct rpc_server *s, Etcdserverpb__AuthUserAddRequest *q, char *hash)
+{
+    q->password = no_text;
+    q->hashedpassword = hash;
+    auth_propose(call, s, REQUEST_AUTH_USER_ADD, pb_encode_arena(&q->base, grpc_call_arena(call)));
+}
+
+static void user_hashed(struct rpc_offload *o)
+{
+    const struct secret *p = o->ctx;
+    propose_user(o->call, o->server, (Etcdserverpb__AuthUserAddRequest *)p->request, hash_text(o->call, p));
+}
+
+void auth_user_add(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+{
+    Etcdserverpb__AuthUserAddRequest *q = (Etcdserverpb__AuthUserAddRequest *)auth_decode(
+        call, &etcdserverpb__auth_user_add_request__descriptor, &message);
+
+    if (q == NULL)
+        return;
+    if (q->options != NULL && q->options->no_password)
+        propose_user(call, s, q, no_text);
+    else
+        hash_password(call, s, &q->base, q->password, user_hashed);
+}
+
+static void propose_password(struct grpc_call *call, struct rpc_server *s,
+                             Etcdserverpb__AuthUserChangePasswordRequest *q, char *hash)
+{
+    q->password = no_text;
+    q->hashedpassword = hash;
+    auth_propose(call, s, REQUEST_AUTH_USER_CHANGE_PASSWORD, pb_encode_arena(&q->base, grpc_call_arena(call)));
+}
+
+static void password_hashed(struct rpc_offload *o)
+{
+    const struct secret *p = o->ctx;
+    propose_password(o->call, o->server, (Etcdserverpb__AuthUserChangePasswordRequest *)p->request,
+                     hash_text(o->call, p));
+}
+
+/* Older members would apply a hash that is not base64, and others refuse it, so it stays out of the log. */
+static void propose_hash(struct grpc_call *call, struct rpc_server *s, Etcdserverpb__AuthUserChangePasswordRequest *q)
+{
+    ProtobufCBinaryData hash;
+
+    if (auth_decode_hash(bytes_str(q->hashedpassword), grpc_call_arena(call), &hash))
+        propose_password(call, s, q, q->hashedpassword);
+    else
+        rpc_finish(call, STATUS_AUTH_NO_PASSWORD);
+}
+
+/* Without a password the hash that came is taken; without that too, none fits from then on. */
+void auth_user_change_password(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+{
+    Etcdserverpb__AuthUserChangePasswordRequest *q = (Etcdserverpb__AuthUserChangePasswordRequest *)auth_decode(
+        call, &etcdserverpb__auth_user_change_password_request__descriptor, &message);
+
+    if (q == NULL)
+        return;
+    if (q->password[0] == '\0')
+        propose_hash(call, s, q);
+    else
+        hash_password(call, s, &q->base, q->password, password_hashed);
+}
+
+/* --- log-ins ---------------------------------------------------------------------------------------------------------- */
+
+static void login_work(struct rpc_offload *o)
+{
+    struct secret *p = o->ctx;
+
+    p->fits = password_fits(p->password, bytes_str(p->hash), p->cost);
+    if (p->fits && p->signer.key != NULL)
+        o->err = jwt_sign(&p->signer, p->user, p->revision, time(NULL), &p->token);
+}
+
+/* The token's letters; its number comes from the entry's. */
+static char *random_letters(struct arena *arena)
+{
+    static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    char *out = arena_zalloc(arena, TOKEN_LETTERS + 1);
+    uint32_t random[TOKEN_LETTERS];
+
+    if (getrandom(random, sizeof random, 0) != sizeof random)
+        return NULL;
+    for (size_t i = 0; i < TOKEN_LETTERS; i++)
+        out[i] = letters[random[i] % (sizeof letters - 1)];
+    return out;
+}
+
+/* Every member learns the token from the log. With it goes the state that the password was checked
+ * against: if the password was changed since, nobody takes the token. */
+static void propose_login(struct grpc_call *call, struct rpc_server *s, const struct secret *p)
+{
+    Internalpb__InternalAuthenticateRequest q = INTERNALPB__INTERNAL_AUTHENTICATE_REQUEST__INIT;
+
+    q.name = pb_binary(bytes_str(p->user));
+    q.simple_token = random_letters(grpc_call_arena(call));
+    if (q.simple_token == NULL)
+        rpc_finish(call, STATUS_STORAGE);
+    else
+        rpc_propose_as(call, s, (struct auth_caller){bytes_str(p->user), p->revision}, REQUEST_AUTHENTICATE,
+                       pb_encode_arena(&q.base, grpc_call_arena(call)));
+}
+
+static void answer_token(struct grpc_call *call, struct rpc_server *s, struct secret *p)
+{
+    Etcdserverpb__AuthenticateResponse r = ETCDSERVERPB__AUTHENTICATE_RESPONSE__INIT;
+
+    buf_append_byte(&p->token, '\0');
+    r.header = rpc_header(call, s);
+    r.token = (char *)p->token.data;
+    rpc_reply_pb(call, &r.base);
+}
+
+static void login_checked(struct rpc_offload *o)
+{
+    struct secret *p = o->ctx;
+    char name[AUTH_LOG_NAME_BYTES];
+
+    if (!p->fits) {
+        log_warn(o->server->o.logger, "login rejected: invalid user name or password",
+                 F_STR("user-name", auth_log_name(bytes_str(p->user), name)));
+        rpc_finish(o->call, STATUS_AUTH_FAILED);
+    } else if (p->signer.key != NULL) {
+        answer_token(o->call, o->server, p);
+    } else {
+        propose_login(o->call, o->server, p);
+    }
+}
+
+/* Why there is no use in looking at the password. */
+static enum status refuses_login(const struct rpc_server *s, const struct auth_user *u)
+{
+    if (!node_auth(s->node)->enabled)
+        return STATUS_AUTH_OFF;
+    if (u != NULL && u->m->options != NULL && u->m->options->no_password)
+        return STATUS_AUTH_NO_PASSWORD;
+    if (s->o.jwt == NULL)
+        return s->o.simple_tokens ? STATUS_OK : STATUS_AUTH_FAILED;
+    jwt_refresh(s->o.jwt, node_now_ms(s->node));
+    return jwt_signs(s->o.jwt) ? STATUS_OK : STATUS_AUTH_VERIFY_ONLY;
+}
+
+static void login(struct grpc_call *call, struct rpc_server *s, void *request)
+{
+    const Etcdserverpb__AuthenticateRequest *q = request;
+    const struct auth_user *u = auth_state_user(node_auth(s->node), bytes_str(q->name));
+    struct rpc_offload o = {.work = login_work, .answer = login_checked, .in_turn = true, .free = secret_free};
+    enum status status = refuses_login(s, u);
+    struct secret *p;
+
+    if (status != STATUS_OK) {
+        rpc_finish(call, status);
+        return;
+    }
+    p = secret_new(s, NULL, q->name, q->password);
+    p->revision = node_auth(s->node)->revision;
+    if (u != NULL && u->m->password.len < sizeof p->hash) /* else: compared with nothing, which takes as long */
+        memcpy(p->hash, u->m->password.data, u->m->password.len);
+    if (s->o.jwt != NULL)
+        p->signer = jwt_signer(s->o.jwt);
+    o.ctx = p;
+    rpc_offload(call, s, &o);
+}
+
+void auth_authenticate(struct grpc_call *call, struct rpc_server *s, struct bytes message)
+{
+    ProtobufCMessage *q = auth_decode(call, &etcdserverpb__authenticate_request__descriptor, &message);
+
+    if (q != NULL)
+        rpc_read(call, s, false, login, q);
+}

@@ -1,0 +1,288 @@
+#include "server/rpc/services/watch.h"
+
+#include "base/mem.h"
+#include "proto/pb.h"
+#include "server/rpc/caller.h"
+#include "server/rpc/services/watch_rights.h"
+
+/* Answers to requests are queued however full the queue is; a client that sends without ever
+ * reading would make it grow. So many small answers are about half a megabyte. */
+enum { UNREAD_REQUESTS_MAX = 8192, CROWDED_PER_TURN = 64 };
+
+/* What a request is judged by. */
+enum knowledge { KNOWN_HERE, KNOWN_TO_MEMBER, KNOWN_TO_ALL };
+
+struct rpc_watch {
+    struct grpc_call *call;
+    struct watch_rights rights;
+    struct rpc_leader_wish wish;
+    struct watch_stream *stream;
+    struct arena arena;       /* one message; the call's own lives as long as the stream */
+    uint32_t unread_requests; /* since the queue was full */
+    struct list crowded;      /* in the server's list while others have to be read first */
+    struct node_read read;    /* linked while more is asked for, */
+    struct list held;         /* and these wait: struct held */
+    size_t held_count, held_bytes;
+    enum knowledge known; /* for the first of them */
+};
+
+struct held { /* a request */
+    struct list link;
+    size_t len;
+    uint8_t message[];
+};
+
+/* --- the hub's sink ---------------------------------------------------------------------------------------- */
+
+static void sink_send(void *ctx, struct bytes response)
+{
+    if (!grpc_call_finished(ctx))
+        grpc_call_send(ctx, response);
+}
+
+static bool much_is_unread(const struct grpc_call *call)
+{
+    return grpc_call_finished(call) || grpc_call_queued(call) >= GRPC_QUEUE_HIGH;
+}
+
+/* Nobody says when others have been read: rpc_watch_turn() looks. */
+static bool sink_full(void *ctx)
+{
+    struct rpc_watch *w = grpc_call_state(ctx);
+    struct rpc_server *server = grpc_call_server_ctx(ctx);
+
+    if (much_is_unread(ctx))
+        return true;
+    if (!grpc_call_crowded(ctx))
+        return false;
+    if (list_empty(&w->crowded))
+        list_add_tail(&server->crowded, &w->crowded);
+    return true;
+}
+
+bool rpc_watch_turn(struct rpc_server *s)
+{
+    bool more = false;
+
+    for (int i = 0; i < CROWDED_PER_TURN && !list_empty(&s->crowded); i++) {
+        struct rpc_watch *w = LIST_ENTRY(s->crowded.next, struct rpc_watch, crowded);
+
+        list_remove(&w->crowded);
+        if (grpc_call_crowded(w->call)) {
+            list_add_tail(&s->crowded, &w->crowded);
+        } else {
+            watch_stream_writable(w->stream);
+            more = true;
+        }
+    }
+    return more;
+}
+
+/* --- the call ---------------------------------------------------------------------------------------------- */
+
+void rpc_watch_start(struct grpc_call *call)
+{
+    struct rpc_server *server = grpc_call_server_ctx(call);
+    struct rpc_watch *w = mem_zalloc(sizeof *w);
+    struct watch_sink sink = {sink_send, sink_full, call};
+
+    w->call = call;
+    list_init(&w->crowded);
+    list_init(&w->read.link);
+    list_init(&w->held);
+    w->stream = watch_stream_open(rpc_server_watch_hub(server), &sink, rpc_server_now_ms(server));
+    watch_rights_init(&w->rights, call, w->stream);
+    grpc_call_set_state(call, w);
+    rpc_wish_leader(call, &w->wish);
+}
+
+static void create(struct watch_stream *stream, const Etcdserverpb__WatchCreateRequest *r, const char *denied)
+{
+    struct watch_create c = {
+        .key = pb_bytes(r->key),
+        .end = pb_bytes(r->range_end),
+        .start_rev = r->start_revision,
+        .watch_id = r->watch_id,
+        .progress_notify = r->progress_notify,
+        .prev_kv = r->prev_kv,
+        .fragment = r->fragment,
+        .denied = denied,
+    };
+
+    for (size_t i = 0; i < r->n_filters; i++) {
+        c.no_put |= r->filters[i] == ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT;
+        c.no_delete |= r->filters[i] == ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NODELETE;
+    }
+    watch_stream_create(stream, &c);
+}
+
+static void answered(struct node_read *read, enum status status);
+
+static void ask(struct rpc_watch *w, enum knowledge k)
+{
+    w->known = k;
+    w->read.done = answered;
+    rpc_ask(w->call, grpc_call_server_ctx(w->call), k == KNOWN_TO_ALL, &w->read);
+}
+
+/* A member that lags may not know a new user or right yet, and a loop beside it not whose token it is. False: the request waits,
+ * and all behind it. */
+static bool try_create(struct rpc_watch *w, const Etcdserverpb__WatchCreateRequest *r)
+{
+    struct rpc_server *s = grpc_call_server_ctx(w->call);
+    enum status status;
+
+    if (w->known == KNOWN_HERE && rpc_must_ask(w->call, s)) {
+        ask(w, KNOWN_TO_MEMBER);
+        return false;
+    }
+    status = watch_rights_check(&w->rights, pb_bytes(r->key), pb_bytes(r->range_end));
+    if (status != STATUS_OK && w->known != KNOWN_TO_ALL && rpc_users_may_lag(s)) {
+        ask(w, KNOWN_TO_ALL);
+        return false;
+    }
+    create(w->stream, r,
+           status == STATUS_OK && !grpc_call_may_keep_more(w->call) ? grpc_too_much_held : watch_denial_text(status));
+    return true;
+}
+
+static bool dispatch(struct rpc_watch *w, const Etcdserverpb__WatchRequest *r)
+{
+    switch (r->request_union_case) {
+    case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST:
+        return try_create(w, r->create_request);
+    case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST:
+        watch_stream_cancel(w->stream, r->cancel_request->watch_id);
+        return true;
+    case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST:
+        watch_stream_progress(w->stream);
+        return true;
+    default: /* an unset request is ignored */
+        return true;
+    }
+}
+
+static void note_kept(struct rpc_watch *const w)
+{
+    grpc_call_keeps(w->call, watch_stream_bytes(w->stream) + w->held_bytes);
+}
+
+/* False: it has to wait. */
+static bool handle(struct rpc_watch *w, struct bytes message)
+{
+    const ProtobufCMessageDescriptor *const kind = &etcdserverpb__watch_request__descriptor;
+    ProtobufCMessage *request;
+    bool done = true;
+
+    if (!rpc_may_decode(w->call, kind, message))
+        return true;
+    request = pb_decode_request(kind, &(struct pb_place){&w->arena, false}, &message, NULL);
+    if (request == NULL)
+        grpc_call_finish(
+            w->call, GRPC_INTERNAL,
+            "grpc: failed to unmarshal the received message: proto: cannot parse invalid wire-format data");
+    else
+        done = dispatch(w, (const Etcdserverpb__WatchRequest *)request);
+    arena_reset(&w->arena);
+    note_kept(w);
+    return done;
+}
+
+/* --- requests that wait -------------------------------------------------------------------------------------- */
+
+static void hold(struct rpc_watch *w, struct bytes message)
+{
+    struct held *h = mem_alloc(sizeof *h + message.len);
+
+    h->len = message.len;
+    memcpy(h->message, message.data, message.len);
+    list_add_tail(&w->held, &h->link);
+    w->held_count++;
+    w->held_bytes += h->len;
+    note_kept(w);
+}
+
+static void drop_first_held(struct rpc_watch *w)
+{
+    struct held *h = LIST_ENTRY(w->held.next, struct held, link);
+
+    list_remove(&h->link);
+    w->held_bytes -= h->len;
+    mem_free(h);
+    w->held_count--;
+}
+
+static void answered(struct node_read *read, enum status status)
+{
+    struct rpc_watch *w = LIST_ENTRY(read, struct rpc_watch, read);
+
+    if (status != STATUS_OK && !grpc_call_finished(w->call))
+        rpc_finish(w->call, status);
+    while (!grpc_call_finished(w->call) && !list_empty(&w->held)) {
+        const struct held *h = LIST_ENTRY(w->held.next, struct held, link);
+        if (!handle(w, bytes_of(h->message, h->len)))
+            return;
+        w->known = KNOWN_HERE;
+        drop_first_held(w);
+        note_kept(w);
+    }
+}
+
+static bool reads_its_answers(struct rpc_watch *w, struct grpc_call *call)
+{
+    if (!much_is_unread(call)) {
+        w->unread_requests = 0;
+        return true;
+    }
+    return ++w->unread_requests <= UNREAD_REQUESTS_MAX;
+}
+
+void rpc_watch_message(struct grpc_call *call, struct bytes message)
+{
+    struct rpc_watch *w = grpc_call_state(call);
+
+    if (grpc_call_finished(call))
+        return;
+    if (!reads_its_answers(w, call)) {
+        grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+        return;
+    }
+    if (!rpc_look(grpc_call_server_ctx(call)))
+        rpc_finish(call, STATUS_STOPPED);
+    else if (list_empty(&w->held) && handle(w, message))
+        w->known = KNOWN_HERE;
+    else if (w->held_count < UNREAD_REQUESTS_MAX && grpc_call_may_keep_more(call))
+        hold(w, message);
+    else
+        grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+}
+
+void rpc_watch_half_close(struct grpc_call *call)
+{
+    (void)call;
+}
+
+void rpc_watch_writable(struct grpc_call *call)
+{
+    struct rpc_watch *w = grpc_call_state(call);
+
+    if (w != NULL)
+        watch_stream_writable(w->stream);
+}
+
+void rpc_watch_closed(struct grpc_call *call)
+{
+    struct rpc_watch *w = grpc_call_state(call);
+
+    if (w == NULL) /* refused before it began */
+        return;
+    list_remove(&w->wish.link);
+    list_remove(&w->crowded);
+    watch_rights_deinit(&w->rights);
+    node_read_forget(&w->read);
+    while (!list_empty(&w->held))
+        drop_first_held(w);
+    watch_stream_close(w->stream);
+    arena_deinit(&w->arena);
+    mem_free(w);
+}

@@ -1,0 +1,401 @@
+/* disk_posix -- struct disk over a directory of the real file system.
+ *
+ * Every path is taken relative to the root's descriptor (an absolute path stays absolute, which is
+ * how --wal-dir works). Nothing here has state but that descriptor and the last failure, so several
+ * threads may use one disk on different files. */
+#include "storage/disk/disk.h"
+
+#include <assert.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+
+enum { WHY_MAX = 512 };
+#define SYNC "sync" /* what comes too late for ERR_NO_SPACE */
+
+struct posix_disk {
+    struct disk base;
+    int root;
+    char *name; /* of the root */
+    pthread_mutex_t lock;
+    err_t failure; /* the last one; under the lock, as is `why` */
+    char why[WHY_MAX];
+};
+
+struct disk_file {
+    int fd;
+};
+
+/* Parts per system call; well below IOV_MAX, and it bounds the stack. */
+enum { PARTS_MAX = 256 };
+
+static int root_of(struct disk *d)
+{
+    return ((struct posix_disk *)d)->root;
+}
+
+static err_t why(struct disk *d, char *out, size_t size)
+{
+    struct posix_disk *p = (struct posix_disk *)d;
+    err_t err;
+
+    pthread_mutex_lock(&p->lock);
+    snprintf(out, size, "%s", p->why);
+    err = p->failure;
+    pthread_mutex_unlock(&p->lock);
+    return err;
+}
+
+/* errno says what happened. */
+static err_t failed(struct disk *d, const char *what, const char *path)
+{
+    struct posix_disk *p = (struct posix_disk *)d;
+    bool inside = path[0] != '/' && strcmp(p->name, ".") != 0;
+    int number = errno;
+    err_t err = err_of_errno(number);
+
+    if (err == ERR_NOT_FOUND || err == ERR_EXISTS)
+        return err;
+    if (err == ERR_NO_SPACE && strcmp(what, SYNC) == 0)
+        err = ERR_NO_SPACE_LATE;
+    pthread_mutex_lock(&p->lock);
+    p->failure = err;
+    snprintf(p->why, sizeof p->why, "cannot %s %s%s%s: %s", what, inside ? p->name : "", inside ? "/" : "", path,
+             err == ERR_NOT_REGULAR ? err_text(err) : strerror(number));
+    pthread_mutex_unlock(&p->lock);
+    return err;
+}
+
+/* Of an open file, which may have been renamed since: the kernel knows what it is called. */
+static err_t file_failed(struct disk *d, const char *what, const struct disk_file *f)
+{
+    char link[32], path[WHY_MAX];
+    int number = errno;
+    ssize_t n;
+
+    snprintf(link, sizeof link, "/proc/self/fd/%d", f->fd);
+    n = readlink(link, path, sizeof path - 1);
+    path[n > 0 ? n : 0] = '\0';
+    errno = number;
+    return failed(d, what, n > 0 ? path : "a file");
+}
+
+/* Others would give an error at the first read that says nothing. */
+static int check_regular(int fd)
+{
+    struct stat st;
+
+    if (fstat(fd, &st) != 0)
+        return errno;
+    return S_ISREG(st.st_mode) ? 0 : S_ISDIR(st.st_mode) ? EISDIR : ESPIPE;
+}
+
+static err_t open_file(struct disk *d, const char *path, int flags, struct disk_file **out)
+{
+    /* O_NONBLOCK: a pipe would wait for somebody at its other end. Regular files know nothing of
+     * it. */
+    int how = ((flags & DISK_READ_ONLY) != 0 ? O_RDONLY : O_RDWR) | O_NONBLOCK;
+    int fd, wrong;
+
+    if ((flags & DISK_CREATE) != 0)
+        how |= O_CREAT;
+    if ((flags & DISK_EXCLUSIVE) != 0)
+        how |= O_EXCL;
+    do
+        fd = openat(root_of(d), path, how | O_CLOEXEC, 0600);
+    while (fd < 0 && errno == EINTR);
+    if (fd < 0)
+        return failed(d, "open", path);
+    wrong = check_regular(fd);
+    if (wrong != 0) {
+        close(fd);
+        errno = wrong;
+        return failed(d, "open", path);
+    }
+    *out = mem_zalloc(sizeof **out);
+    (*out)->fd = fd;
+    return OK;
+}
+
+static void close_file(struct disk *d, struct disk_file *f)
+{
+    (void)d;
+    close(f->fd); /* what matters was synced, with its own result, before */
+    mem_free(f);
+}
+
+static err_t file_size(struct disk *d, struct disk_file *f, uint64_t *bytes)
+{
+    struct stat st;
+
+    if (fstat(f->fd, &st) != 0)
+        return file_failed(d, "stat", f);
+    *bytes = (uint64_t)st.st_size;
+    return OK;
+}
+
+static err_t read_file(struct disk *d, struct disk_file *f, uint64_t at, void *out, size_t len, size_t *got)
+{
+    size_t done = 0;
+
+    while (done < len) {
+        ssize_t n = pread(f->fd, (uint8_t *)out + done, len - done, (off_t)(at + done));
+
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n < 0)
+            return file_failed(d, "read", f);
+        if (n == 0)
+            break;
+        done += (size_t)n;
+    }
+    *got = done;
+    return OK;
+}
+
+/* Writes all of one vector, which it uses up. */
+static err_t write_vector(struct disk *d, const struct disk_file *f, uint64_t at, struct iovec *iov, size_t count)
+{
+    while (count > 0) {
+        ssize_t n = pwritev(f->fd, iov, (int)count, (off_t)at);
+
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n < 0)
+            return file_failed(d, "write", f);
+        at += (uint64_t)n;
+        for (size_t left = (size_t)n; count > 0; iov++, count--) {
+            if (left < iov->iov_len) {
+                iov->iov_base = (uint8_t *)iov->iov_base + left;
+                iov->iov_len -= left;
+                break;
+            }
+            left -= iov->iov_len;
+        }
+        if (n == 0 && count > 0)
+            return ERR_IO; /* a regular file never does this; do not spin if one does */
+    }
+    return OK;
+}
+
+static err_t write_file(struct disk *d, struct disk_file *f, uint64_t at, const struct bytes *parts, size_t count)
+{
+    struct iovec iov[PARTS_MAX];
+
+    while (count > 0) {
+        size_t n = 0;
+        uint64_t bytes = 0;
+        err_t err;
+
+        for (; count > 0 && n < PARTS_MAX; parts++, count--) {
+            if (parts->len == 0)
+                continue;
+            iov[n++] = (struct iovec){(void *)(uintptr_t)parts->data, parts->len};
+            bytes += parts->len;
+        }
+        err = write_vector(d, f, at, iov, n);
+        if (err != OK)
+            return err;
+        at += bytes;
+    }
+    return OK;
+}
+
+static err_t sync_file(struct disk *d, struct disk_file *f)
+{
+    /* Not repeated on EINTR: after a failed sync nobody can tell what is on the platter. */
+    return fdatasync(f->fd) == 0 ? OK : file_failed(d, SYNC, f);
+}
+
+static void write_back(struct disk *d, struct disk_file *f, uint64_t at, uint64_t len)
+{
+    (void)d;
+    (void)!sync_file_range(f->fd, (off_t)at, (off_t)len, SYNC_FILE_RANGE_WRITE); /* the sync will tell */
+}
+
+static err_t truncate_file(struct disk *d, struct disk_file *f, uint64_t bytes)
+{
+    int rc;
+
+    do
+        rc = ftruncate(f->fd, (off_t)bytes);
+    while (rc != 0 && errno == EINTR);
+    return rc == 0 ? OK : file_failed(d, "resize", f);
+}
+
+/* Where the file system has no such call the blocks are written. */
+static err_t allocate(struct disk *d, struct disk_file *f, uint64_t bytes)
+{
+    static const uint8_t zeros[64 << 10];
+    struct bytes part;
+    int rc;
+
+    do
+        rc = fallocate(f->fd, 0, 0, (off_t)bytes);
+    while (rc != 0 && errno == EINTR);
+    if (rc == 0 || errno != EOPNOTSUPP)
+        return rc == 0 ? OK : file_failed(d, "allocate blocks for", f);
+    for (uint64_t at = 0; at < bytes; at += part.len) {
+        err_t err;
+        part = bytes_of(zeros, bytes - at < sizeof zeros ? (size_t)(bytes - at) : sizeof zeros);
+        err = write_file(d, f, at, &part, 1);
+        if (err != OK)
+            return err;
+    }
+    return OK;
+}
+
+static err_t rename_file(struct disk *d, const char *from, const char *to)
+{
+    return renameat(root_of(d), from, root_of(d), to) == 0 ? OK : failed(d, "rename", from);
+}
+
+static err_t unlink_file(struct disk *d, const char *path)
+{
+    return unlinkat(root_of(d), path, 0) == 0 ? OK : failed(d, "remove", path);
+}
+
+static err_t remove_dir(struct disk *d, const char *path)
+{
+    return unlinkat(root_of(d), path, AT_REMOVEDIR) == 0 ? OK : failed(d, "remove", path);
+}
+
+static err_t make_dir(struct disk *d, const char *path)
+{
+    struct stat st;
+
+    if (mkdirat(root_of(d), path, 0700) == 0)
+        return OK;
+    if (errno != EEXIST)
+        return failed(d, "create", path);
+    if (fstatat(root_of(d), path, &st, 0) != 0)
+        return failed(d, "stat", path);
+    return S_ISDIR(st.st_mode) ? OK : ERR_EXISTS;
+}
+
+static err_t open_dir(struct disk *d, const char *path, int *fd)
+{
+    *fd = openat(root_of(d), path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return *fd >= 0 ? OK : failed(d, "open", path);
+}
+
+static err_t sync_dir(struct disk *d, const char *path)
+{
+    int fd = -1;
+    err_t err = open_dir(d, path, &fd);
+
+    if (err != OK)
+        return err;
+    err = fsync(fd) == 0 ? OK : failed(d, SYNC, path);
+    close(fd);
+    return err;
+}
+
+static int name_cmp(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static err_t list_dir(struct disk *d, const char *path, struct buf *names)
+{
+    int fd = -1;
+    err_t err = open_dir(d, path, &fd);
+    DIR *dir;
+    struct dirent *e;
+    char **found = NULL;
+    size_t count = 0, cap = 0;
+
+    if (err != OK)
+        return err;
+    dir = fdopendir(fd);
+    if (dir == NULL) {
+        err = failed(d, "list", path);
+        close(fd);
+        return err;
+    }
+    while (errno = 0, (e = readdir(dir)) != NULL) {
+        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
+            continue;
+        if (count == cap) {
+            cap = cap == 0 ? 16 : cap * 2;
+            found = mem_realloc_array(found, cap, sizeof *found);
+        }
+        found[count++] = mem_strdup(e->d_name);
+    }
+    err = errno == 0 ? OK : failed(d, "list", path);
+    closedir(dir);
+    if (count > 0)
+        qsort(found, count, sizeof *found, name_cmp);
+    for (size_t i = 0; i < count; i++) {
+        if (err == OK)
+            buf_append(names, found[i], strlen(found[i]) + 1);
+        mem_free(found[i]);
+    }
+    mem_free(found);
+    return err;
+}
+
+static err_t free_bytes(struct disk *d, uint64_t *bytes)
+{
+    struct statvfs st;
+
+    if (fstatvfs(root_of(d), &st) != 0)
+        return failed(d, "get the free space of", ".");
+    *bytes = (uint64_t)st.f_bavail * st.f_frsize;
+    return OK;
+}
+
+static void destroy(struct disk *d)
+{
+    struct posix_disk *p = (struct posix_disk *)d;
+
+    close(p->root);
+    pthread_mutex_destroy(&p->lock);
+    mem_free(p->name);
+    mem_free(p);
+}
+
+static const struct disk_ops posix_ops = {
+    .open = open_file,
+    .close = close_file,
+    .size = file_size,
+    .read = read_file,
+    .write = write_file,
+    .sync = sync_file,
+    .write_back = write_back,
+    .truncate = truncate_file,
+    .allocate = allocate,
+    .rename = rename_file,
+    .unlink = unlink_file,
+    .mkdir = make_dir,
+    .rmdir = remove_dir,
+    .sync_dir = sync_dir,
+    .list = list_dir,
+    .free_bytes = free_bytes,
+    .why = why,
+    .destroy = destroy,
+};
+
+struct disk *disk_posix_new(const char *root)
+{
+    int fd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct posix_disk *d;
+
+    if (fd < 0)
+        return NULL;
+    d = mem_zalloc(sizeof *d);
+    d->base.ops = &posix_ops;
+    d->root = fd;
+    d->name = mem_strdup(root);
+    pthread_mutex_init(&d->lock, NULL);
+    return &d->base;
+}

@@ -1,0 +1,214 @@
+/* kv_private -- what the files of the key space share: kv_store.c (open, close, views), kv_run.c and kv_lease.c
+ * (writing), kv_scan.c (reading), kv_hash.c and kv_compact.c. Only they include it. */
+#ifndef ORLOP_STORAGE_KV_PRIVATE_H
+#define ORLOP_STORAGE_KV_PRIVATE_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "base/list.h"
+#include "storage/kv/kv_cache.h"
+#include "storage/kv/kv_count.h"
+#include "storage/kv/kv_heads.h"
+#include "storage/kv/kv_overlay.h"
+#include "storage/kv/kv_store.h"
+
+enum {
+    KV_HASHES_KEPT = 10, /* as etcd: results of the newest finished compactions */
+};
+
+/* The numbers of the meta marker: they move with every batch. */
+struct kv_numbers {
+    uint64_t applied_index, term;
+    int64_t revision, compact_rev;
+    /* everything that a compaction to this revision makes useless is gone */
+    int64_t removed_rev;
+    /* main revision of the last record of `history`; 0: none. Never removed */
+    int64_t last_history_main;
+    int64_t db_bytes;    /* all records of `history` */
+    int64_t live_bytes;  /* of them, the newest ones of living keys */
+    uint64_t chain;      /* over every record ever written, in order (kv_view_mark()) */
+    int64_t mark_rev;    /* the newest multiple of KV_MARK_EVERY, 0: none yet, */
+    uint64_t mark_chain; /* and the chain when it was complete */
+};
+
+struct kv_pin { /* a snapshot, shared by a view and its copies */
+    atomic_uint refs;
+    struct kv_snapshot *snapshot;
+};
+
+struct kv_view {
+    atomic_uint refs;
+    struct list link; /* in the store's list `views`, oldest first, or in `copies` */
+    struct kv_store *store;
+    struct kv_pin *pin;
+    struct kv_snapshot *snapshot; /* the pin's */
+    struct kv_count_root *counts;
+    struct kv_numbers n;
+    int64_t compacted_bytes; /* the store's, then */
+};
+
+struct kv_stored_hash {
+    int64_t rev, compact_rev;
+    uint32_t hash;
+};
+
+struct kv_ending { /* a lease and the keys that it had before the run */
+    int64_t lease;
+    struct bytes *keys;
+    size_t count;
+    bool known; /* false: they were not read */
+};
+
+struct kv_hash_job;
+
+/* One compaction on its way: first its hash, if wanted, then the removal. */
+struct kv_compaction {
+    bool active, hash_wanted;
+    int64_t rev, previous;
+    struct kv_hash_job *hash; /* NULL: not begun, or done */
+    /* the removal goes over key_history, not over the changes in history */
+    bool walk;
+    /* Where the removal goes on: in `history`, */
+    int64_t next_main;
+    uint32_t next_sub;
+    /* or in `key_history`: the newest version of walk_key at or below the revision was met, */
+    bool walk_seen;
+    /* and it is a useless tombstone: it goes when no version is left behind it */
+    bool walk_tombstone;
+    int64_t tombstone_main;
+    uint32_t tombstone_sub;
+};
+
+struct kv_store {
+    struct kv_backend *backend;
+    struct logger *logger;
+    struct kv_numbers committed;
+    struct kv_count *counts;
+    struct kv_heads heads; /* as of the newest committed run */
+    struct kv_cache *cache;
+    int64_t chain_from; /* 0: the chain covers every record ever written */
+
+    /* The open run. */
+    bool run_open;
+    bool hurried;    /* kv_store_hurry() */
+    bool run_sealed; /* its batch is complete; the write may have failed and be tried again */
+    struct kv_numbers run;
+    struct kv_batch *batch;
+    struct kv_overlay overlay, fences; /* fences: changed fence rows, the last value of each */
+    struct kv_ending *ending;          /* kv_run_end_leases(); by id, in the overlay's arena */
+    size_t ending_count;
+    bool prevs_wanted;                   /* by the last put: a key that is compared first is read once for both */
+    struct kv_compaction run_compaction; /* begins with the commit */
+    struct buf row, version_key, record; /* scratch */
+    /* kv_store_tell_changes(); NULL: nobody asks */
+    void (*changed)(void *ctx, const struct kv_key_change *c);
+    void *changed_ctx;
+
+    /* Compaction; writer thread only. */
+    struct kv_compaction compaction;
+    bool hashes_large; /* as in the options */
+    /* of a walk: the next row's key; the escaped user key it was last at */
+    struct buf walk_next, walk_key;
+    struct kv_batch *compact_batch;
+    uint64_t removed_count;          /* records of history, since the open */
+    _Atomic int64_t compacted_bytes; /* of these; any thread reads it */
+
+    pthread_mutex_t lock; /* of what readers of any thread touch: */
+    struct list views, copies;
+    struct kv_stored_hash hashes[KV_HASHES_KEPT]; /* oldest first; in memory only, as in etcd */
+    size_t hash_count;
+
+    struct kv_view *view; /* the newest */
+};
+
+static inline const struct kv_backend_ops *kv_ops(const struct kv_store *s)
+{
+    return s->backend->ops;
+}
+
+/* --- kv_store.c --- */
+/* meta's marker */
+void kv_numbers_put(struct kv_store *s, struct kv_batch *w, const struct kv_numbers *n);
+bool kv_numbers_make_sense(const struct kv_numbers *n);
+void kv_store_publish(struct kv_store *s); /* a new newest view */
+/* In KV_META_LOCAL: the revision at which the chain of a loaded store begins. */
+extern const struct bytes kv_chain_from_key;
+/* The smallest key after all that start with `prefix`; false: there is none. Appended. */
+bool kv_prefix_end(struct bytes prefix, struct buf *out);
+
+/* --- kv_scan.c --- */
+
+/* A state to read: the newest committed one plus the open run's overlay, or a snapshot alone. */
+struct kv_source {
+    struct kv_store *store;
+    struct kv_view *view;               /* NULL: the open run */
+    const struct kv_snapshot *snapshot; /* the view's, or NULL: newest */
+    struct kv_overlay *overlay;         /* the run's, or NULL */
+};
+
+static inline struct kv_source kv_view_source(struct kv_view *v)
+{
+    return (struct kv_source){.store = v->store, .view = v, .snapshot = v->snapshot};
+}
+
+struct kv_scan {
+    struct kv_source from;
+    struct kv_view *view; /* a reference; NULL for the run's own scans */
+    int64_t rev;
+    bool values;
+    bool started, moved;       /* moved: the head of `latest` was handed out, step before looking */
+    struct bytes lower, upper; /* in `bounds`; upper empty: no end */
+    struct buf bounds;
+    struct kv_iter *latest, *versions; /* versions: only when an old one is asked for */
+    size_t overlay_at, overlay_end;
+    size_t dead, dead_max; /* rows passed that were not alive; 0: any number of them */
+    bool checked;          /* it ends only where the fences say that the range ends */
+    int64_t alive;         /* keys passed that live now, whatever `rev` is */
+    struct buf version_key, record;
+};
+
+/* The key as [lower, upper) of a range; false: the range is empty. Upper empty means to the end. */
+bool kv_range_bounds(struct kv_range range, struct buf *bounds, struct bytes *lower, struct bytes *upper);
+void kv_scan_init(struct kv_scan *c, struct kv_source from, struct kv_range range, int64_t rev, bool values);
+void kv_scan_deinit(struct kv_scan *c);
+struct kv_iter *kv_versions_iter(const struct kv_source *from, struct bytes lower, struct bytes upper);
+/* <= 0 becomes the newest */
+MUST_CHECK err_t kv_check_rev(const struct kv_numbers *n, int64_t *rev);
+
+/* --- kv_expect.c --- */
+
+MUST_CHECK err_t kv_count_keys(const struct kv_source *from, struct kv_range range, int64_t rev, int64_t *count);
+/* Somebody has walked over [lower, upper), upper empty: to the end, and met `alive` keys that live
+ * in the newest state. ERR_CORRUPT: there are others. */
+MUST_CHECK err_t kv_expect_keys(const struct kv_source *from, struct bytes lower, struct bytes upper, int64_t alive);
+/* Rows that nobody has counted: what a walk met, for comparing it with the same walk from the other
+ * end. */
+struct kv_walked {
+    uint64_t rows, mix;
+};
+void kv_walked_add(struct kv_walked *w, struct bytes key);
+/* `i` has come to its end with these rows. Moves it. */
+MUST_CHECK err_t kv_expect_same(struct kv_store *s, struct kv_iter *i, struct kv_walked forward);
+/* All of history was read, keys and records together `bytes` long. */
+MUST_CHECK err_t kv_expect_history(struct kv_view *v, int64_t bytes);
+
+/* --- kv_run.c --- */
+/* its source is a struct kv_store with an open run */
+extern const struct kv_count_io kv_run_count_io;
+
+/* --- kv_hash.c --- */
+
+/* HashKV of a view at `rev` with compact revision `compact_rev`, in steps. Holds a reference to the
+ * view. tombstones_keep: the tombstones at `rev` count as kept, as they do for the hash of a
+ * compaction. */
+struct kv_hash_job *kv_hash_job_new(struct kv_view *v, int64_t rev, int64_t compact_rev, bool tombstones_keep);
+void kv_hash_job_free(struct kv_hash_job *j); /* NULL is fine */
+/* Looks at about `rows_max` rows. */
+MUST_CHECK err_t kv_hash_job_step(struct kv_hash_job *j, size_t rows_max, bool *done, uint32_t *hash);
+
+/* --- kv_compact.c --- */
+/* after a commit or at open: takes up what there is to do */
+void kv_compaction_begin(struct kv_store *s);
+
+#endif

@@ -1,0 +1,363 @@
+/* Reading the key space.
+ *
+ * Everything walks `latest`: a row whose revision is at or below the wanted one is the answer,
+ * whatever the wanted revision is. Only for keys that changed later does a read turn to
+ * `key_history` (which version) and then to `history` (its value). Inside a run the walk is merged
+ * with the overlay, which wins.
+ *
+ * A scan that read files ends only when it has passed as many living keys as there are
+ * (kv_expect.c). */
+#include "base/mem.h"
+#include "storage/kv/kv_private.h"
+
+err_t kv_check_rev(const struct kv_numbers *n, int64_t *rev)
+{
+    if (*rev <= 0)
+        *rev = n->revision;
+    if (*rev > n->revision)
+        return ERR_FUTURE_REV;
+    return *rev < n->compact_rev ? ERR_COMPACTED : OK;
+}
+
+bool kv_range_bounds(struct kv_range range, struct buf *bounds, struct bytes *lower, struct bytes *upper)
+{
+    size_t lower_len;
+
+    buf_append_bytes(bounds, range.key);
+    if (range.key.len == 0)
+        buf_append_byte(bounds, 0); /* the empty key is the table's marker */
+    lower_len = bounds->len;
+    if (range.end.len == 0) { /* the one key: up to its successor */
+        buf_append_bytes(bounds, range.key);
+        buf_append_byte(bounds, 0);
+    } else if (range.end.len != 1 || range.end.data[0] != 0) {
+        if (bytes_cmp(range.end, buf_bytes(bounds)) <= 0)
+            return false;
+        buf_append_bytes(bounds, range.end);
+    }
+    *lower = bytes_of(bounds->data, lower_len);
+    *upper = bytes_of(bounds->data + lower_len, bounds->len - lower_len);
+    return true;
+}
+
+/* --- old versions -------------------------------------------------------------------------------------- */
+
+/* Fills `out` except key; the value is borrowed from `record`. */
+static err_t read_record(const struct kv_source *from, const struct kv_version *v, struct buf *record,
+                         struct kv_pair *out)
+{
+    uint8_t revision[KV_TOMBSTONE_REVISION_BYTES];
+    struct kv_version stored;
+    struct bytes key;
+    err_t err;
+
+    buf_clear(record);
+    err = kv_ops(from->store)
+              ->get(from->store->backend, from->snapshot, KV_HISTORY,
+                    kv_revision_encode(v->main, v->sub, false, revision), record);
+    if (err == ERR_NOT_FOUND)
+        return ERR_CORRUPT; /* key_history says it is there */
+    if (err == OK)
+        err = kv_record_decode(buf_bytes(record), &key, &stored, &out->value);
+    return err;
+}
+
+static void pair_numbers(struct kv_pair *out, const struct kv_version *v)
+{
+    out->create_rev = v->create;
+    out->mod_rev = v->main;
+    out->version = v->version;
+    out->lease = v->lease;
+}
+
+/* The version of `key` at `rev` from key_history and history. `versions` stands anywhere. Not
+ * alive: ERR_NOT_FOUND. */
+static err_t read_version(const struct kv_source *from, struct kv_iter *versions, struct bytes key, int64_t rev,
+                          bool values, struct buf *version_key, struct buf *record, struct kv_pair *out)
+{
+    const struct kv_backend_ops *ops = kv_ops(from->store);
+    struct kv_version v;
+    struct bytes escaped;
+    size_t escaped_len;
+    err_t err;
+
+    buf_clear(version_key);
+    kv_key_escape(key, version_key);
+    escaped_len = version_key->len;
+    kv_version_key_append(rev, UINT32_MAX, version_key);
+    ops->iter_seek(versions, buf_bytes(version_key));
+    if (!ops->iter_valid(versions)) {
+        err = ops->iter_error(versions);
+        return err != OK ? err : ERR_NOT_FOUND;
+    }
+    err = kv_version_key_decode(ops->iter_key(versions), &escaped, &v.main, &v.sub);
+    if (err != OK)
+        return err;
+    if (!bytes_eq(escaped, bytes_of(version_key->data, escaped_len)))
+        return ERR_NOT_FOUND;
+    err = kv_version_row_decode(ops->iter_value(versions), &v);
+    if (err != OK)
+        return err;
+    if (!kv_version_alive(&v))
+        return ERR_NOT_FOUND;
+    out->key = key;
+    out->value = (struct bytes){0};
+    pair_numbers(out, &v);
+    return values ? read_record(from, &v, record, out) : OK;
+}
+
+struct kv_iter *kv_versions_iter(const struct kv_source *from, struct bytes lower, struct bytes upper)
+{
+    const struct kv_backend_ops *ops = kv_ops(from->store);
+    struct buf low = {0}, high = {0};
+    struct kv_iter *i;
+
+    kv_key_escape(lower, &low);
+    if (upper.len > 0)
+        kv_key_escape(upper, &high);
+    i = ops->iter_new(from->store->backend, from->snapshot, KV_KEY_HISTORY, buf_bytes(&low), buf_bytes(&high));
+    buf_deinit(&low);
+    buf_deinit(&high);
+    return i;
+}
+
+/* --- scans --------------------------------------------------------------------------------------------- */
+
+void kv_scan_init(struct kv_scan *c, struct kv_source from, struct kv_range range, int64_t rev, bool values)
+{
+    *c = (struct kv_scan){.from = from, .rev = rev, .values = values};
+    if (!kv_range_bounds(range, &c->bounds, &c->lower, &c->upper))
+        return; /* an empty range has no iterator */
+    c->latest = kv_ops(from.store)->iter_new(from.store->backend, from.snapshot, KV_LATEST, c->lower, c->upper);
+    if (from.overlay != NULL) {
+        kv_overlay_sorted(from.overlay);
+        c->overlay_at = kv_overlay_first(from.overlay, c->lower);
+        c->overlay_end = c->upper.len > 0 ? kv_overlay_first(from.overlay, c->upper) : from.overlay->count;
+    }
+}
+
+void kv_scan_deinit(struct kv_scan *c)
+{
+    const struct kv_backend_ops *ops = kv_ops(c->from.store);
+
+    ops->iter_free(c->latest);
+    ops->iter_free(c->versions);
+    buf_deinit(&c->bounds);
+    buf_deinit(&c->version_key);
+    buf_deinit(&c->record);
+}
+
+static err_t scan_version(struct kv_scan *c, struct bytes key, struct kv_pair *out)
+{
+    if (c->versions == NULL)
+        c->versions = kv_versions_iter(&c->from, c->lower, c->upper);
+    return read_version(&c->from, c->versions, key, c->rev, c->values, &c->version_key, &c->record, out);
+}
+
+/* `v` is a later version of the key. If the key was made before the wanted revision, a version of that time exists. */
+static err_t check_missing(const struct kv_source *from, err_t err, const struct kv_version *v, int64_t rev)
+{
+    if (err != ERR_NOT_FOUND || !kv_version_alive(v) || v->create > rev)
+        return err;
+    kv_ops(from->store)->note_damage(from->store->backend);
+    return ERR_CORRUPT;
+}
+
+/* The pair of the row under the iterator. ERR_NOT_FOUND: not alive at the scan's revision. */
+static err_t scan_row(struct kv_scan *c, struct kv_pair *out)
+{
+    const struct kv_backend_ops *ops = kv_ops(c->from.store);
+    struct kv_version v;
+    err_t err = kv_latest_decode(ops->iter_value(c->latest), &v, &out->value);
+
+    if (err != OK)
+        return err;
+    c->alive += kv_version_alive(&v);
+    if (v.main > c->rev)
+        return check_missing(&c->from, scan_version(c, ops->iter_key(c->latest), out), &v, c->rev);
+    if (!kv_version_alive(&v))
+        return ERR_NOT_FOUND;
+    out->key = ops->iter_key(c->latest);
+    pair_numbers(out, &v);
+    return OK;
+}
+
+static err_t scan_overlay(struct kv_scan *c, const struct overlay_entry *e, struct kv_pair *out)
+{
+    const struct overlay_version *o = e->newest;
+
+    if (o == NULL)
+        return ERR_NOT_FOUND;
+    c->alive += kv_version_alive(&o->v);
+    while (o != NULL && o->v.main > c->rev)
+        o = o->older;
+    if (o == NULL)
+        return scan_version(c, e->key, out);
+    if (!kv_version_alive(&o->v))
+        return ERR_NOT_FOUND;
+    out->key = e->key;
+    out->value = o->value;
+    pair_numbers(out, &o->v);
+    return c->values && !o->value_known ? read_record(&c->from, &o->v, &c->record, out) : OK;
+}
+
+static err_t check_passed(struct kv_scan *c, struct bytes upper)
+{
+    if (!c->checked || !kv_ops(c->from.store)->iter_read_files(c->latest))
+        return OK;
+    return kv_expect_keys(&c->from, c->lower, upper, c->alive);
+}
+
+err_t kv_scan_check(struct kv_scan *c, struct bytes last)
+{
+    struct buf behind = {0};
+    err_t err;
+
+    buf_append_bytes(&behind, last);
+    buf_append_byte(&behind, 0);
+    err = check_passed(c, buf_bytes(&behind));
+    buf_deinit(&behind);
+    return err;
+}
+
+static err_t end_scan(struct kv_scan *c)
+{
+    err_t err = check_passed(c, c->upper);
+
+    return err != OK ? err : ERR_NOT_FOUND;
+}
+
+err_t kv_scan_next(struct kv_scan *c, struct kv_pair *out)
+{
+    const struct kv_backend_ops *ops = kv_ops(c->from.store);
+    err_t err;
+
+    if (c->latest == NULL)
+        return ERR_NOT_FOUND;
+    if (!c->started) {
+        c->started = true;
+        ops->iter_seek(c->latest, c->lower);
+    }
+    for (;;) {
+        const struct overlay_entry *e = NULL;
+        bool row;
+        int order;
+
+        if (c->moved)
+            ops->iter_next(c->latest);
+        c->moved = false;
+        row = ops->iter_valid(c->latest);
+        if (!row && (err = ops->iter_error(c->latest)) != OK)
+            return err;
+        if (c->overlay_at < c->overlay_end)
+            e = c->from.overlay->sorted[c->overlay_at];
+        if (!row && e == NULL)
+            return end_scan(c);
+        order = e == NULL ? -1 : row ? bytes_cmp(ops->iter_key(c->latest), e->key) : 1;
+        if (order <= 0)
+            c->moved = true;
+        if (order >= 0)
+            c->overlay_at++;
+        err = order < 0 ? scan_row(c, out) : scan_overlay(c, e, out);
+        if (err != ERR_NOT_FOUND)
+            return err;
+        if (++c->dead > c->dead_max && c->dead_max > 0)
+            return ERR_TOO_LARGE;
+    }
+}
+
+struct bytes kv_scan_passed(const struct kv_scan *c)
+{
+    return kv_ops(c->from.store)->iter_key(c->latest);
+}
+
+void kv_scan_limit_dead(struct kv_scan *c, size_t rows)
+{
+    c->dead = 0;
+    c->dead_max = rows;
+}
+
+err_t kv_scan_open(struct kv_view *v, struct kv_range range, int64_t rev, bool values, struct kv_scan **out)
+{
+    struct kv_scan *c;
+    err_t err = kv_check_rev(&v->n, &rev);
+
+    if (err != OK)
+        return err;
+    c = mem_alloc(sizeof *c);
+    kv_scan_init(c, kv_view_source(v), range, rev, values);
+    c->checked = true;
+    c->view = kv_view_ref(v);
+    *out = c;
+    return OK;
+}
+
+void kv_scan_close(struct kv_scan *c)
+{
+    struct kv_view *view;
+
+    if (c == NULL)
+        return;
+    view = c->view;
+    kv_scan_deinit(c);
+    mem_free(c);
+    kv_view_unref(view); /* last: the iterators live on its snapshot */
+}
+
+/* --- one key ------------------------------------------------------------------------------------------- */
+
+static err_t get_old(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena, struct kv_pair *out)
+{
+    struct kv_source from = kv_view_source(v);
+    struct buf version_key = {0}, record = {0};
+    struct kv_iter *versions = kv_versions_iter(&from, key, (struct bytes){0});
+    err_t err = read_version(&from, versions, key, rev, true, &version_key, &record, out);
+
+    if (err == OK) {
+        out->key = arena_copy(arena, key);
+        out->value = arena_copy(arena, out->value);
+    }
+    kv_ops(v->store)->iter_free(versions);
+    buf_deinit(&version_key);
+    buf_deinit(&record);
+    return err;
+}
+
+bool kv_view_has_cached(struct kv_view *v, struct bytes key, struct arena *arena)
+{
+    struct kv_pair pair;
+
+    return kv_cache_get(v->store->cache, key, v->n.revision, arena, &pair);
+}
+
+err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena, struct kv_pair *out)
+{
+    struct kv_version version;
+    struct kv_pair pair;
+    struct bytes row;
+    err_t err = kv_check_rev(&v->n, &rev);
+
+    if (err != OK)
+        return err;
+    if (key.len == 0)
+        return ERR_NOT_FOUND;
+    if (kv_cache_get(v->store->cache, key, rev, arena, out))
+        return OK;
+    err = kv_ops(v->store)->get_arena(v->store->backend, v->snapshot, KV_LATEST, key, arena, &row);
+    if (err != OK)
+        return err;
+    err = kv_latest_decode(row, &version, &pair.value);
+    if (err != OK)
+        return err;
+    if (version.main > rev) {
+        struct kv_source from = kv_view_source(v);
+        return check_missing(&from, get_old(v, key, rev, arena, out), &version, rev);
+    }
+    if (!kv_version_alive(&version))
+        return ERR_NOT_FOUND;
+    pair.key = arena_copy(arena, key);
+    pair_numbers(&pair, &version);
+    kv_cache_put(v->store->cache, v->n.revision, &pair);
+    *out = pair;
+    return OK;
+}

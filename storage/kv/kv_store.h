@@ -1,0 +1,298 @@
+/* kv_store -- the MVCC key space of one member, and every other table of replicated state beside
+ * it.
+ *
+ * Writing side (one thread, the apply stage). Entries are applied in raft order in *runs*:
+ * kv_run_begin(), any number of entries, kv_run_commit(), which writes one backend batch {data,
+ * applied index, term} and publishes a new view. Inside a run every read sees all earlier writes of
+ * the run (an overlay that is never evicted), so results do not depend on where runs begin and end.
+ *
+ * Reading side (any thread). A `struct kv_view` is one immutable, counted state of the store:
+ * {applied index, term, revision, compact revision, snapshot, count root}. Every read uses exactly
+ * one view.
+ *
+ * Tables (kv_backend.h)
+ *   latest       user key -> row {create, mod (main, sub), version, lease, value}, tombstones until compacted
+ *   history      17/18-byte revision key -> KeyValue in protobuf, byte for byte etcd's records (a tombstone's value holds
+ *                only the key)
+ *   key_history  escaped user key + ~(main, sub) -> kind, sizes: finds a key's version at an old revision without values.
+ *                The escape keeps order and makes no key a prefix of another (0x00 -> 00 ff, end -> 00 01).
+ *   meta         one byte of table id + key -> value (enum kv_meta): leases, (lease, key) rows, alarms, members, ...
+ * The empty key of every table but history holds the marker {applied index, term}; meta's also
+ * {revision, compact revision, byte counters, last history main}. At open they must agree, else
+ * ERR_CORRUPT.
+ *
+ * Compaction. kv_run_compact() moves the compact revision at once; kv_compact_step() removes in the
+ * background, in small steps between runs: with C = the lowest compact revision of any open view,
+ * only records below C that a newer record of the same key at or below C supersedes, and tombstones
+ * below C.
+ *
+ * Invariants, checked by kv_store_check():
+ *   1. compact_rev <= current_rev, and neither ever decreases.
+ *   2. A transaction is visible whole or not at all, also after a crash.
+ *   3. The applied index moves in the same batch as the changes it stands for. */
+#ifndef ORLOP_STORAGE_KV_STORE_H
+#define ORLOP_STORAGE_KV_STORE_H
+
+#include "base/arena.h"
+#include "storage/kv/kv_backend.h"
+
+struct kv_store;
+struct kv_view;
+struct kv_scan;
+
+struct kv_pair { /* bytes are borrowed; each function says until when */
+    struct bytes key, value;
+    int64_t create_rev, mod_rev, version, lease;
+};
+
+/* key / range_end as in the API: end empty = the single key; end = one zero byte: everything >=
+ * key. */
+struct kv_range {
+    struct bytes key, end;
+};
+
+/* The first byte of a key of KV_META; the numbers are on disk. */
+enum kv_meta {
+    KV_META_LEASE = 1,     /* lease id BE8 -> leasepb.Lease */
+    KV_META_LEASE_KEY = 2, /* lease id BE8 + user key -> empty; kept by put and delete themselves */
+    KV_META_ALARM = 3,     /* member id BE8 + type BE4 -> empty */
+    KV_META_MEMBER = 4,    /* member id BE8 -> member record */
+    KV_META_REMOVED = 5,   /* member id BE8 -> empty */
+    KV_META_CLUSTER = 6,   /* name -> value: cluster version, downgrade, conf state */
+    /* "auth/", "authRoles/", "authUsers/" + key -> value, as in these buckets of etcd */
+    KV_META_AUTH = 7,
+    KV_META_FENCE = 8, /* kv_count's */
+    KV_META_LOCAL = 9, /* hash cache and the like */
+};
+
+struct kv_store_options {
+    struct kv_backend *backend; /* outlives the store */
+    struct logger *logger;
+    /* Memory for what the writer knows of keys without reading them (kv_heads.h), and half as much
+     * again for what readers do (kv_cache.h); 0: none */
+    size_t heads_bytes_max;
+    /* Every compaction leaves its hash; else only that of a store with up to 262,144 records. */
+    bool hashes_large;
+};
+
+struct kv_store_status { /* of the newest committed run */
+    uint64_t applied_index, term;
+    int64_t revision, compact_rev;
+    int64_t db_bytes; /* keys and values of all rows of history: what the quota checks */
+    /* of them, the newest records of living keys: what a compaction to the newest revision leaves */
+    int64_t db_bytes_in_use;
+    bool compacting;        /* kv_compact_step() has work */
+    uint64_t removed_count; /* records of history that compactions removed since the open */
+};
+
+/* A fresh backend gives revision 1, compact revision -1, applied index 0. report: what disagrees,
+ * on ERR_CORRUPT. */
+MUST_CHECK err_t kv_store_open(const struct kv_store_options *o, char *report, size_t report_size,
+                               struct kv_store **out);
+void kv_store_close(struct kv_store *s); /* all views must be released; NULL is fine */
+void kv_store_status(const struct kv_store *s, struct kv_store_status *out);
+void kv_store_check(const struct kv_store *s);
+/* The applied index that damaged tables still tell by the marker of any of them; 0: none can be
+ * read. */
+uint64_t kv_store_last_applied(struct kv_backend *tables);
+/* The applied index a crash now would find: what the log may be trimmed by. */
+MUST_CHECK err_t kv_store_persisted_index(struct kv_store *s, uint64_t *index);
+/* Makes all committed runs durable in the tables (blocking; milliseconds). */
+MUST_CHECK err_t kv_store_flush(struct kv_store *s);
+
+/* --- writing ------------------------------------------------------------------------------------------- */
+
+void kv_run_begin(struct kv_store *s);
+/* On OK *view is a new reference to the state after the run. On error (disk trouble) nothing of the
+ * run is visible and the run stays open: after ERR_NO_SPACE and ERR_BUSY the commit may be tried
+ * again, after others the member stops. */
+MUST_CHECK err_t kv_run_commit(struct kv_store *s, uint64_t applied_index, uint64_t term, struct kv_view **view);
+/* While it is on, a commit that would have to wait until memory has become files gives ERR_BUSY; it
+ * may be tried again. */
+void kv_store_hurry(struct kv_store *s, bool on);
+
+/* One transaction inside a run = at most one new main revision, taken by the first change. */
+struct kv_txn {
+    struct kv_store *store;
+    int64_t main; /* revision of its changes: current + 1 */
+    int64_t sub;  /* of the next change; > 0: something changed */
+};
+void kv_txn_begin(struct kv_store *s, struct kv_txn *t);
+/* the revision counts if sub > 0; there is no undo: check first */
+void kv_txn_end(struct kv_txn *t);
+
+/* All pairs below are copied into `arena`, or borrowed until the run's commit. */
+/* ERR_NOT_FOUND. `value` false: it may be left empty for speed. */
+MUST_CHECK err_t kv_txn_get(struct kv_txn *t, struct bytes key, bool value, struct arena *arena, struct kv_pair *out);
+/* `lease` 0 detaches. *prev (optional) gets the pair that was there, *had whether there was one; *now the new pair (borrows
+ * key and value of the caller). The lease's existence is the caller's check. */
+MUST_CHECK err_t kv_txn_put(struct kv_txn *t, struct bytes key, struct bytes value, int64_t lease, struct arena *arena,
+                            struct kv_pair *now, struct kv_pair *prev, bool *had);
+/* Deletes one existing key (prev as above). ERR_NOT_FOUND: not there, nothing done. */
+MUST_CHECK err_t kv_txn_delete(struct kv_txn *t, struct bytes key, struct arena *arena, struct kv_pair *prev);
+/* Keys (and pairs) of a range in key order, as the txn sees them now, at most `limit` (0 = all).
+ * With rev > 0: as of that revision (<= current; ERR_COMPACTED, ERR_FUTURE_REV). `values` false:
+ * value and lease may be left empty for speed. *count is the number of keys in the whole range. */
+struct kv_pairs {
+    struct kv_pair *items; /* in the arena */
+    size_t count;
+};
+MUST_CHECK err_t kv_txn_range(struct kv_txn *t, struct kv_range range, int64_t rev, size_t limit, bool values,
+                              struct arena *arena, struct kv_pairs *out, int64_t *count);
+/* The same without keeping the pairs. */
+struct kv_visit {
+    size_t limit; /* of pairs; 0: all */
+    bool values;
+    err_t (*each)(void *ctx, const struct kv_pair *p); /* `p` is borrowed for the call; an error ends the visit */
+    void *ctx;
+};
+MUST_CHECK err_t kv_txn_visit(struct kv_txn *t, struct kv_range range, int64_t rev, const struct kv_visit *v,
+                              int64_t *count);
+/* The revision a read inside the txn sees: main if something changed, else main - 1. */
+static inline int64_t kv_txn_rev(const struct kv_txn *t)
+{
+    return t->sub > 0 ? t->main : t->main - 1;
+}
+/* Keys attached to a lease, ascending, as the run sees them. */
+MUST_CHECK err_t kv_run_lease_keys(struct kv_store *s, int64_t lease, struct arena *arena, struct bytes **keys,
+                                   size_t *count);
+/* Whether all keys of a lease lie in a set of key ranges. Costs one seek per range, however many keys the lease has. */
+struct kv_key_set {
+    /* If so, *end is the end of the range that holds the key; empty: it has none. */
+    bool (*contains)(const void *set, struct bytes key, struct bytes *end);
+    const void *set;
+    uint64_t version; /* within a run, the same `set` and `version` mean the same keys */
+};
+MUST_CHECK err_t kv_run_lease_within(struct kv_store *s, int64_t lease, const struct kv_key_set *keys, bool *within);
+MUST_CHECK err_t kv_view_lease_within(struct kv_view *v, int64_t lease, const struct kv_key_set *keys, bool *within);
+/* At the beginning of a run: these leases will be asked for, and cost less together. No promise. */
+void kv_run_end_leases(struct kv_store *s, const int64_t *leases, size_t count);
+
+/* Other replicated rows, in the same batch. */
+void kv_run_meta_put(struct kv_store *s, enum kv_meta table, struct bytes key, struct bytes value);
+void kv_run_meta_delete(struct kv_store *s, enum kv_meta table, struct bytes key);
+
+/* Current state as the run sees it. */
+int64_t kv_run_revision(const struct kv_store *s);
+int64_t kv_run_compact_rev(const struct kv_store *s);
+uint64_t kv_run_chain(const struct kv_store *s); /* as kv_view_chain() */
+/* About so much memory its changes take until the commit. */
+size_t kv_run_bytes(const struct kv_store *s);
+/* ERR_COMPACTED: rev <= compact rev. ERR_FUTURE_REV: rev > current. Else rev is the compact
+ * revision from now on. */
+MUST_CHECK err_t kv_run_compact(struct kv_store *s, int64_t rev);
+/* The same for one that was already done before a restart: it leaves no hash, because the restart
+ * forgot the hashes. */
+MUST_CHECK err_t kv_run_compact_again(struct kv_store *s, int64_t rev);
+
+/* What a run has done to one key. */
+struct kv_key_change {
+    struct bytes key;
+    int64_t before, after; /* bytes of key and value; -1: there was, or is, no such key */
+    uint32_t writes;       /* puts and deletes */
+};
+/* From the next run on `changed` hears of every key that a run has changed, when its commit is done, on the thread that does
+ * it. NULL: nobody does. */
+void kv_store_tell_changes(struct kv_store *s, void (*changed)(void *ctx, const struct kv_key_change *c), void *ctx);
+
+/* Removes a bounded amount (about `rows_max` rows examined); outside runs only. *done: nothing left
+ * to remove up to the newest compact revision. A step makes a new newest view: let go of the one
+ * before, or it keeps what was removed. Nothing is removed while an open view has a lower compact
+ * revision; then steps do nothing and are not done. */
+MUST_CHECK err_t kv_compact_step(struct kv_store *s, size_t rows_max, bool *done);
+
+/* --- reading ------------------------------------------------------------------------------------------- */
+
+/* the newest, a new reference (apply thread only) */
+struct kv_view *kv_store_view(struct kv_store *s);
+struct kv_view *kv_view_ref(struct kv_view *v);
+void kv_view_unref(struct kv_view *v); /* NULL is fine; any thread */
+/* The same state for one who takes hours over it: what is compacted meanwhile is removed all the
+ * same (and stays on the disk for as long as this view lives). For kv_rows alone, which ask for
+ * nothing but what the tables held at that moment. */
+struct kv_view *kv_view_copy(struct kv_view *v);
+/* What readers share (kv_cache.h), as long as the store is open. */
+struct kv_cache *kv_view_cache(const struct kv_view *v);
+uint64_t kv_view_applied_index(const struct kv_view *v);
+uint64_t kv_view_term(const struct kv_view *v);
+int64_t kv_view_revision(const struct kv_view *v);
+/* What members compare: a hash chained over every record up to a revision, computed as they are
+ * written and kept in the same batch, so that it costs nothing to ask for. Returns the newest
+ * revision that is a multiple of KV_MARK_EVERY (0: none yet). Members that applied the same entries
+ * have the same chain at the same revision. */
+enum { KV_MARK_EVERY = 256 };
+int64_t kv_view_mark(const struct kv_view *v, uint64_t *chain);
+uint64_t kv_view_chain(const struct kv_view *v); /* at the view's own revision */
+/* A store that was loaded (kv_load.h) has a chain of its own from that revision on; 0: it covers
+ * everything. Only equal ones can be compared. */
+int64_t kv_view_chain_from(const struct kv_view *v);
+int64_t kv_view_compact_rev(const struct kv_view *v);
+/* What compactions up to here made useless is gone; -1: none was done. */
+int64_t kv_view_removed_rev(const struct kv_view *v);
+/* Without what compaction has removed since: after the last write of a day there is no newer view. */
+int64_t kv_view_db_bytes(const struct kv_view *v);
+int64_t kv_view_db_bytes_in_use(const struct kv_view *v);
+
+/* Whether its newest version is known without a look into the tables. `arena` is for scratch. */
+bool kv_view_has_cached(struct kv_view *v, struct bytes key, struct arena *arena);
+/* One key at `rev` (0 = the view's). Copied into arena. ERR_NOT_FOUND, ERR_COMPACTED,
+ * ERR_FUTURE_REV. */
+MUST_CHECK err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena,
+                             struct kv_pair *out);
+/* Number of keys in the range at `rev`, without scanning it (kv_count.h). */
+MUST_CHECK err_t kv_view_count(struct kv_view *v, struct kv_range range, int64_t rev, int64_t *count);
+
+/* A scan of keys in order at `rev`. `values` false leaves value and lease unset where that is
+ * cheaper. The scan holds a reference to the view. */
+MUST_CHECK err_t kv_scan_open(struct kv_view *v, struct kv_range range, int64_t rev, bool values, struct kv_scan **out);
+/* The next pair, borrowed until the next call. ERR_NOT_FOUND: the end. */
+MUST_CHECK err_t kv_scan_next(struct kv_scan *s, struct kv_pair *out);
+/* For one who stops after the key `last`, which was the newest pair's, because he wants no more:
+ * whether all keys up to there were among the pairs. A scan that ended says so by itself. */
+MUST_CHECK err_t kv_scan_check(struct kv_scan *s, struct bytes last);
+/* From now on a scan that has passed more than `rows` keys that are not alive gives ERR_TOO_LARGE;
+ * 0: it never does. */
+void kv_scan_limit_dead(struct kv_scan *s, size_t rows);
+/* After that error: the last key that it has passed, borrowed until the scan goes on. */
+struct bytes kv_scan_passed(const struct kv_scan *s);
+void kv_scan_close(struct kv_scan *s); /* NULL is fine */
+
+/* History in revision order from `from` (inclusive), for watch catch-up. ERR_COMPACTED: from <
+ * compact revision. */
+struct kv_history;
+struct kv_change {
+    int64_t main, sub;
+    bool tombstone;
+    struct bytes key;
+    struct bytes record; /* the stored KeyValue; for a tombstone only the key is in it */
+    int64_t create_rev;  /* put: == main means a creation */
+};
+MUST_CHECK err_t kv_history_open(struct kv_view *v, int64_t from, struct kv_history **out);
+/* borrowed; ERR_NOT_FOUND: the end */
+MUST_CHECK err_t kv_history_next(struct kv_history *h, struct kv_change *out);
+void kv_history_close(struct kv_history *h);
+
+/* Rows of a meta table with a key prefix, in order; stops when `each` returns false. Keys without
+ * the table byte. */
+MUST_CHECK err_t kv_view_meta_scan(struct kv_view *v, enum kv_meta table, struct bytes prefix,
+                                   bool (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx);
+
+/* Rows in order, as they are stored, for whoever copies a store: all of history (revision ->
+ * record), or those of a meta table whose keys have a prefix, which is left out, as the table byte
+ * is. Each holds a reference to the view. */
+struct kv_rows;
+struct kv_rows *kv_rows_of_history(struct kv_view *v);
+struct kv_rows *kv_rows_of_meta(struct kv_view *v, enum kv_meta table, struct bytes prefix);
+/* Borrowed until the next call. ERR_NOT_FOUND: the end. */
+MUST_CHECK err_t kv_rows_next(struct kv_rows *r, struct bytes *key, struct bytes *value);
+void kv_rows_free(struct kv_rows *r); /* NULL is fine */
+
+/* HashKV (docs/etcd/behaviour.md 5.6) at `rev` (0 = the view's revision), exact. Long: call from a
+ * worker. The results that finished compactions left are kept in memory only, as etcd does: a
+ * restart forgets them. */
+MUST_CHECK err_t kv_view_hash_kv(struct kv_view *v, int64_t rev, uint32_t *hash, int64_t *compact_rev,
+                                 int64_t *hash_rev);
+/* Hash over everything replicated, stable for equal stores. Long: call from a worker. */
+MUST_CHECK err_t kv_view_hash(struct kv_view *v, uint32_t *hash);
+
+#endif

@@ -1,0 +1,224 @@
+#include "storage/rocksdb/kv_fault.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "storage/disk/coarse_clock.h"
+#include "storage/rocksdb/kv_table_file.h"
+
+enum {
+    BAD_AFTER_MS = 2000,
+    LOOK_EVERY_MS = 50,
+    TRIES_MAX = 100, /* of one reader, when the place is readable each time it is looked at */
+    ERRNO_MAX = 133,
+    READ_BYTES = 64 << 10,
+};
+
+void kv_faults_init(struct kv_faults *f, struct logger *logger)
+{
+    *f = (struct kv_faults){.logger = logger};
+    pthread_mutex_init(&f->lock, NULL);
+}
+
+void kv_faults_deinit(struct kv_faults *f)
+{
+    pthread_mutex_destroy(&f->lock);
+}
+
+/* --- sentences ------------------------------------------------------------------------------------------- */
+
+/* What RocksDB meets while it opens, it puts into a sentence that ends with the file it was reading
+ * then. */
+static const char *end_of_cause(const char *text)
+{
+    const char *in = strncmp(text, "Corruption", 10) == 0 ? strstr(text, " in file /") : NULL;
+
+    return in != NULL ? in : text + strlen(text);
+}
+
+/* A table that is not there, it looks for by the name that LevelDB gave, too, and speaks of that
+ * one. */
+static void use_own_name(char *path)
+{
+    size_t len = strlen(path);
+
+    if (len > 4 && strcmp(path + len - 4, ".ldb") == 0)
+        memcpy(path + len - 4, ".sst", 4);
+}
+
+/* "...: FILE: what strerror() says" */
+static int errno_of(const char *text, struct kv_fault_place *place)
+{
+    const char *last = end_of_cause(text), *end = memrchr(text, ':', (size_t)(last - text)), *from = end;
+    size_t len = end == NULL || last - end < 2 ? 0 : (size_t)(last - end) - 2;
+
+    if (len == 0 || end[1] != ' ')
+        return 0;
+    for (int number = 1; number <= ERRNO_MAX; number++) {
+        if (strlen(strerror(number)) != len || memcmp(end + 2, strerror(number), len) != 0)
+            continue;
+        while (from > text && strncmp(from, ": /", 3) != 0)
+            from--;
+        if (from > text)
+            snprintf(place->path, sizeof place->path, "%.*s", (int)(end - from - 2), from + 2);
+        use_own_name(place->path);
+        return number;
+    }
+    return 0;
+}
+
+void kv_fault_words(const char *text, char *out, size_t size)
+{
+    struct kv_fault_place place = {0};
+    int number = errno_of(text, &place);
+
+    if (number != 0 && place.path[0] != '\0')
+        snprintf(out, size, "%s: %s", place.path, strerror(number));
+    else
+        snprintf(out, size, "%s", text);
+}
+
+/* "... in FILE offset N size N" */
+static void find_block(const char *text, struct kv_fault_place *place)
+{
+    const char *in = strstr(text, " in /"), *offset = in == NULL ? NULL : strstr(in, " offset ");
+
+    if (offset == NULL || sscanf(offset, " offset %lu size %lu", &place->offset, &place->size) != 2)
+        return;
+    snprintf(place->path, sizeof place->path, "%.*s", (int)(offset - in - 4), in + 4);
+    place->block = true;
+}
+
+static err_t kind_of_errno(int number, const char *text, struct kv_fault_place *place)
+{
+    const char *read = strstr(text, "While pread offset ");
+    err_t err = err_of_errno(number);
+
+    if (number == EIO && read != NULL &&
+        sscanf(read, "While pread offset %lu len %lu", &place->offset, &place->size) != 2)
+        place->size = 0;
+    if (number == EAGAIN && strstr(text, "lock") != NULL)
+        return ERR_LOCKED;
+    if (err == ERR_NOT_FOUND)
+        return ERR_CORRUPT;
+    return err == ERR_EXISTS ? ERR_IO : err;
+}
+
+err_t kv_fault_kind(const char *text, struct kv_fault_place *place)
+{
+    int number;
+
+    *place = (struct kv_fault_place){0};
+    if (strstr(text, "lock hold by current process") != NULL)
+        return ERR_LOCKED;
+    number = errno_of(text, place);
+    if (number != 0)
+        return kind_of_errno(number, text, place);
+    if (strstr(text, "does not exist (create_if_missing is false)") != NULL)
+        return ERR_NOT_FOUND;
+    if (strstr(text, "Column families not opened") != NULL)
+        return ERR_VERSION; /* a family of a newer version */
+    if (strncmp(text, "Corruption", 10) != 0)
+        return ERR_IO;
+    find_block(text, place);
+    return ERR_CORRUPT;
+}
+
+/* --- places ---------------------------------------------------------------------------------------------- */
+
+static err_t read_place(const struct kv_fault_place *p)
+{
+    static _Thread_local char bytes[READ_BYTES];
+    int fd = open(p->path, O_RDONLY | O_CLOEXEC);
+    err_t err = fd < 0 ? err_of_errno(errno) : OK;
+
+    for (uint64_t done = 0; err == OK && done < p->size; done += sizeof bytes) {
+        size_t len = p->size - done < sizeof bytes ? (size_t)(p->size - done) : sizeof bytes;
+        if (pread(fd, bytes, len, (off_t)(p->offset + done)) < 0)
+            err = err_of_errno(errno);
+    }
+    if (fd >= 0)
+        close(fd);
+    return err;
+}
+
+static void doubt(struct kv_faults *f, const struct kv_fault_place *place)
+{
+    pthread_mutex_lock(&f->lock);
+    if (!f->doubtful) {
+        f->doubt = *place;
+        f->doubt_ms = coarse_clock_ms();
+        f->doubtful = true;
+    }
+    pthread_mutex_unlock(&f->lock);
+}
+
+err_t kv_faults_look(struct kv_faults *f)
+{
+    if (f->damaged)
+        return ERR_CORRUPT;
+    if (!f->doubtful)
+        return OK;
+    pthread_mutex_lock(&f->lock);
+    if (f->doubtful && read_place(&f->doubt) == OK) {
+        f->doubtful = false;
+        log_info(f->logger, "a block that failed to read is readable again", F_STR("file", f->doubt.path),
+                 F_UINT("offset", f->doubt.offset));
+    } else if (f->doubtful && coarse_clock_ms() - f->doubt_ms >= BAD_AFTER_MS) {
+        log_error(f->logger, "a block is unreadable: its data is lost", F_STR("file", f->doubt.path),
+                  F_UINT("offset", f->doubt.offset));
+        f->damaged = true;
+    }
+    pthread_mutex_unlock(&f->lock);
+    return f->damaged ? ERR_CORRUPT : f->doubtful ? ERR_IO : OK;
+}
+
+err_t kv_faults_wait(struct kv_faults *f, unsigned tries)
+{
+    struct timespec pause = {.tv_nsec = LOOK_EVERY_MS * 1000 * 1000};
+    err_t err = kv_faults_look(f);
+
+    if (err == OK && tries > 0)
+        nanosleep(&pause, NULL);
+    while (err == ERR_IO) {
+        nanosleep(&pause, NULL);
+        err = kv_faults_look(f);
+    }
+    return err == OK && tries >= TRIES_MAX ? ERR_IO : err;
+}
+
+/* --- errors ---------------------------------------------------------------------------------------------- */
+
+void kv_faults_note_damage(struct kv_faults *f)
+{
+    f->damaged = true;
+}
+
+void kv_faults_written(struct kv_faults *f)
+{
+    if (atomic_load_explicit(&f->full, memory_order_relaxed))
+        f->full = false;
+}
+
+err_t kv_faults_note(struct kv_faults *f, const char *doing, const char *text)
+{
+    struct kv_fault_place place;
+    char words[1280];
+    err_t err = kv_fault_kind(text, &place);
+
+    if (err == ERR_CORRUPT && place.block && kv_table_file_check_block(place.path, place.offset, place.size) == OK)
+        err = ERR_IO;
+    if (err == ERR_CORRUPT)
+        f->damaged = true;
+    else if (err == ERR_IO && place.size > 0 && place.path[0] != '\0' && !place.block && read_place(&place) != OK)
+        doubt(f, &place);
+    kv_fault_words(text, words, sizeof words);
+    if (err != ERR_NO_SPACE || !atomic_exchange(&f->full, true))
+        log_error(f->logger, "rocksdb: operation failed", F_STR("operation", doing), F_STR("error", words));
+    return err;
+}

@@ -1,0 +1,65 @@
+#include "storage/rocksdb/kv_table_list.h"
+
+#include "proto/varint.h"
+#include "storage/rocksdb/kv_table_file.h"
+
+static bool take(struct bytes *in, uint64_t *out)
+{
+    return varint_read(in, VARINT_BYTES_MAX, out);
+}
+
+/* Behind the last entry stand offsets of some of them, and how many. */
+bool kv_table_entries(struct bytes block, struct bytes *out)
+{
+    uint32_t offsets;
+
+    if (block.len < sizeof offsets)
+        return false;
+    memcpy(&offsets, block.data + block.len - sizeof offsets, sizeof offsets);
+    if (offsets >= block.len / sizeof offsets)
+        return false;
+    *out = bytes_of(block.data, block.len - sizeof offsets * ((size_t)offsets + 1));
+    return true;
+}
+
+bool kv_table_take_handle(struct bytes *in, struct kv_table_handle *out)
+{
+    return take(in, &out->offset) && take(in, &out->size);
+}
+
+/* Bytes it shares with the name before, others, length of the handle, the others, the handle. */
+bool kv_table_take_named(struct bytes *in, struct bytes *name, struct kv_table_handle *out)
+{
+    uint64_t shared, others, len;
+    struct bytes handle;
+
+    if (!take(in, &shared) || !take(in, &others) || !take(in, &len) || others > in->len || len > in->len - others)
+        return false;
+    *name = bytes_of(in->data, (size_t)others);
+    handle = bytes_of(in->data + others, (size_t)len);
+    *in = bytes_of(handle.data + len, in->len - (size_t)(others + len));
+    return kv_table_take_handle(&handle, out);
+}
+
+bool kv_table_names_list(struct bytes name)
+{
+    return bytes_start_with(name, BYTES_LIT("partitionedfilter."));
+}
+
+/* Bytes its key shares with the one before, others, those, the handle; if it shares any, only how much
+ * larger the block is than the last one, behind which it stands. */
+bool kv_table_take_next(struct bytes *in, struct kv_table_handle *block)
+{
+    uint64_t shared, others, larger;
+
+    if (!take(in, &shared) || !take(in, &others) || others > in->len)
+        return false;
+    *in = bytes_of(in->data + others, in->len - (size_t)others);
+    if (shared == 0)
+        return kv_table_take_handle(in, block);
+    block->offset += block->size + KV_TABLE_TRAILER_BYTES;
+    if (!take(in, &larger))
+        return false;
+    block->size += larger >> 1 ^ -(larger & 1);
+    return true;
+}

@@ -1,0 +1,670 @@
+/* rocksdb_backend -- the tables of the key space on RocksDB.
+ *
+ * One column family per table, and `default`, which holds nothing but a flush counter. The own WAL
+ * of RocksDB is off (the raft log is the log) and atomic_flush is on, so that what a crash keeps is
+ * one prefix of the batches in all families together.
+ *
+ * Explicit flush. rocksdb_flush_cf() flushes one family alone even with atomic_flush, and
+ * rocksdb_flush() only `default`: a crash afterwards would keep the applied index and lose the
+ * data. A manual compaction flushes every family together first; so kv_rocksdb_flush() changes the
+ * counter in `default` and compacts that family, which never holds more than the counter.
+ * rocksdb_compact_range_cf_opt() reports no error: the counter read back from the persisted tier
+ * tells whether it worked.
+ *
+ * Checkpoints. rocksdb_checkpoint_create() flushes every family together and links the files; where
+ * a link is refused (EPERM, EMLINK, EXDEV) they are copied instead (kv_copy.h), with deletions off.
+ *
+ * RocksDB's error texts end here, in kv_fault.h. Of a full disk RocksDB recovers by itself. After
+ * every other failure of a flush or a compaction it takes no more writes until it is opened again:
+ * when files can be written again, a write says ERR_STOPPED.
+ *
+ * Reads without a snapshot are those of the writer, who cannot go on without an answer: they wait
+ * until a fault of the disk is over or known to be damage. */
+#include "storage/rocksdb/rocksdb_private.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/os/descriptors.h"
+#include "base/mem.h"
+#include "base/min.h"
+#include "storage/disk/coarse_clock.h"
+#include "storage/disk/dir_files.h"
+
+enum {
+    FILE_BYTES = 64 << 20,
+    BACKGROUND_JOBS = 2,
+    OPENING_THREADS = 2,      /* an open reads 16 files at most; it would start 15 threads for none */
+    BYTES_PER_SYNC = 1 << 20, /* no burst of write-back beside the log's sync */
+    /* From the size on that malloc maps by itself (main.c): of smaller ones a flush would leave the
+     * heap full of holes, as large as the tables were. */
+    ARENA_BLOCK_BYTES = 256 << 10,
+    ARENA_BLOCKS_MIN = 8,         /* of a write buffer; it is full one block before its end */
+    BATCH_BYTES_KEPT = 512 << 10, /* more is given back after the run */
+    JOIN_BYTES_MAX = 8 << 10,     /* up to here one memcpy is cheaper than RocksDB's gathered put */
+    READ_TIER_PERSISTED = 2,
+    /* RocksDB's own log (member/kv/LOG) says how it was opened and no more. It is the one file
+     * whose failed write RocksDB does not survive: the line after it trips an assertion in
+     * file/writable_file_writer.h (7.8.3), and a full disk brings both. What matters of it arrives
+     * as the status of an operation, see kv_rocksdb_take_error(). */
+    LOG_LEVEL_HEADER = 5,
+    PROBE_BYTES = 4 << 10,
+};
+
+const char *const kv_rocksdb_families[FAMILY_COUNT] = {
+    [KV_META] = "meta",         [KV_LATEST] = "latest", [KV_HISTORY] = "history", [KV_KEY_HISTORY] = "key_history",
+    [FAMILY_FLUSH] = "default",
+};
+
+struct kv_batch {
+    struct rocksdb_backend *backend;
+    rocksdb_writebatch_t *writes;
+    struct buf joined;
+};
+
+/* --- errors -------------------------------------------------------------------------------------------- */
+
+/* Takes `text`, which may be NULL: then OK. */
+err_t kv_rocksdb_take_error(struct rocksdb_backend *b, const char *doing, char *text)
+{
+    err_t err;
+
+    if (text == NULL)
+        return OK;
+    err = kv_faults_note(&b->faults, doing, text);
+    rocksdb_free(text);
+    return err;
+}
+
+static bool is_damaged(const struct kv_backend *base)
+{
+    return LIST_ENTRY(base, const struct rocksdb_backend, base)->faults.damaged;
+}
+
+static void note_damage(struct kv_backend *base)
+{
+    kv_faults_note_damage(&kv_rocksdb_self(base)->faults);
+}
+
+/* RocksDB counts every comparison of keys in thread-local storage, for nobody: a tenth of a put.
+ * The level is the thread's, and threads come and go, so it is set where the work is. */
+void kv_rocksdb_count_nothing(void)
+{
+    rocksdb_set_perf_level(rocksdb_disable);
+}
+
+/* Nothing here deletes ranges, and an iterator that looks for such deletions ends early and without
+ * an error where the first block of a file is damaged, unless that file is the table's first
+ * (7.8.3, mended in 8.5). */
+rocksdb_readoptions_t *kv_rocksdb_read_options_new(void)
+{
+    rocksdb_readoptions_t *o = rocksdb_readoptions_create();
+
+    rocksdb_readoptions_set_ignore_range_deletions(o, 1);
+    return o;
+}
+
+/* --- batches ------------------------------------------------------------------------------------------- */
+
+static struct kv_batch *batch_new(struct kv_backend *base)
+{
+    struct kv_batch *w = mem_zalloc(sizeof *w);
+
+    w->backend = kv_rocksdb_self(base);
+    w->writes = rocksdb_writebatch_create();
+    return w;
+}
+
+static void batch_put(struct kv_batch *w, enum kv_table t, struct bytes key, struct bytes value)
+{
+    rocksdb_writebatch_put_cf(w->writes, w->backend->families[t], (const char *)key.data, key.len,
+                              (const char *)value.data, value.len);
+}
+
+static void batch_put2(struct kv_batch *w, enum kv_table t, struct bytes key, struct bytes value1, struct bytes value2)
+{
+    const char *keys[1] = {(const char *)key.data};
+    const char *values[2] = {(const char *)value1.data, (const char *)value2.data};
+    size_t key_lens[1] = {key.len}, value_lens[2] = {value1.len, value2.len};
+
+    if (value1.len + value2.len <= JOIN_BYTES_MAX) {
+        buf_clear(&w->joined);
+        buf_append_bytes(&w->joined, value1);
+        buf_append_bytes(&w->joined, value2);
+        batch_put(w, t, key, buf_bytes(&w->joined));
+        return;
+    }
+    rocksdb_writebatch_putv_cf(w->writes, w->backend->families[t], 1, keys, key_lens, 2, values, value_lens);
+}
+
+static void batch_delete(struct kv_batch *w, enum kv_table t, struct bytes key)
+{
+    rocksdb_writebatch_delete_cf(w->writes, w->backend->families[t], (const char *)key.data, key.len);
+}
+
+/* RocksDB's clear keeps as much memory as the largest run took. */
+static void batch_clear(struct kv_batch *w)
+{
+    size_t bytes;
+
+    (void)rocksdb_writebatch_data(w->writes, &bytes);
+    if (bytes <= BATCH_BYTES_KEPT) {
+        rocksdb_writebatch_clear(w->writes);
+        return;
+    }
+    rocksdb_writebatch_destroy(w->writes);
+    w->writes = rocksdb_writebatch_create();
+}
+
+static void batch_free(struct kv_batch *w)
+{
+    if (w == NULL)
+        return;
+    rocksdb_writebatch_destroy(w->writes);
+    buf_deinit(&w->joined);
+    mem_free(w);
+}
+
+/* --- sizes --------------------------------------------------------------------------------------------- */
+
+uint64_t kv_rocksdb_sum(struct rocksdb_backend *b, const char *property)
+{
+    uint64_t sum = 0;
+
+    for (int f = 0; f < FAMILY_COUNT; f++) {
+        uint64_t value = 0;
+        if (rocksdb_property_int_cf(b->db, b->families[f], property, &value) == 0)
+            sum += value;
+    }
+    return sum;
+}
+
+static uint64_t disk_bytes(struct kv_backend *base)
+{
+    return kv_rocksdb_sum(kv_rocksdb_self(base), "rocksdb.total-sst-files-size");
+}
+
+static uint64_t memtable_bytes(struct kv_backend *base)
+{
+    return kv_rocksdb_sum(kv_rocksdb_self(base), "rocksdb.cur-size-all-mem-tables");
+}
+
+/* --- writing ------------------------------------------------------------------------------------------- */
+
+/* Whether a table file could be written now, as far as one can tell without a large one. */
+static err_t try_file(struct rocksdb_backend *b)
+{
+    static const uint8_t bytes[PROBE_BYTES];
+    char path[DIR_PATH_MAX];
+    int fd = -1;
+    err_t err = OK;
+
+    if (snprintf(path, sizeof path, "%s/next.sst.probe", b->path) < (int)sizeof path)
+        fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return err_of_errno(errno);
+    if (fallocate(fd, 0, 0, (off_t)memtable_bytes(&b->base) + 1) != 0 && errno != EOPNOTSUPP)
+        err = err_of_errno(errno);
+    if (err == OK && write(fd, bytes, sizeof bytes) < 0)
+        err = err_of_errno(errno);
+    close(fd);
+    unlink(path);
+    return err;
+}
+
+/* What a failed background job left behind is the status of every write after it. */
+err_t kv_rocksdb_end_write(struct rocksdb_backend *b, const char *doing, char *text)
+{
+    bool recovers = text != NULL && strstr(text, "No space left on device") != NULL;
+    err_t err = kv_rocksdb_take_error(b, doing, text);
+
+    if (err == OK)
+        kv_faults_written(&b->faults);
+    if (err == OK || err == ERR_CORRUPT || recovers)
+        return err;
+    err = try_file(b);
+    return err == OK ? ERR_STOPPED : err;
+}
+
+static err_t write_with(struct rocksdb_backend *b, const rocksdb_writeoptions_t *options, struct kv_batch *w)
+{
+    char *text = NULL;
+    size_t bytes;
+
+    if (is_damaged(&b->base))
+        return ERR_CORRUPT;
+    (void)rocksdb_writebatch_data(w->writes, &bytes);
+    atomic_fetch_add_explicit(&b->buffers.written, bytes, memory_order_relaxed);
+    kv_rocksdb_count_nothing();
+    rocksdb_write(b->db, options, w->writes, &text);
+    if (text != NULL && options == b->try_options && strncmp(text, "Result incomplete", 17) == 0) {
+        rocksdb_free(text);
+        return ERR_BUSY;
+    }
+    return kv_rocksdb_end_write(b, "write", text);
+}
+
+static err_t write_batch(struct kv_backend *base, struct kv_batch *w)
+{
+    return write_with(kv_rocksdb_self(base), kv_rocksdb_self(base)->write_options, w);
+}
+
+static err_t try_write_batch(struct kv_backend *base, struct kv_batch *w)
+{
+    return write_with(kv_rocksdb_self(base), kv_rocksdb_self(base)->try_options, w);
+}
+
+/* --- point reads and snapshots ------------------------------------------------------------------------- */
+
+static err_t get_once(struct rocksdb_backend *b, const rocksdb_readoptions_t *options, int family, struct bytes key,
+                      rocksdb_pinnableslice_t **out)
+{
+    struct kv_block_count before;
+    bool counted = kv_blocks_begin_get(&before);
+    rocksdb_pinnableslice_t *slice;
+    char *text = NULL;
+
+    slice = rocksdb_get_pinned_cf(b->db, options, b->families[family], (const char *)key.data, key.len, &text);
+    if (counted)
+        kv_blocks_end_get(&b->blocks, before);
+    if (text != NULL)
+        return kv_rocksdb_take_error(b, "get", text);
+    if (slice == NULL)
+        return ERR_NOT_FOUND;
+    *out = slice;
+    return OK;
+}
+
+static err_t get_pinned(struct rocksdb_backend *b, const rocksdb_readoptions_t *options, int family, struct bytes key,
+                        rocksdb_pinnableslice_t **out)
+{
+    err_t err = get_once(b, options, family, key, out), known = OK;
+
+    for (unsigned tries = 0; err == ERR_IO && options == b->read_options && known == OK; tries++) {
+        known = kv_faults_wait(&b->faults, tries);
+        err = known == OK ? get_once(b, options, family, key, out) : known;
+    }
+    return err;
+}
+
+static struct bytes slice_bytes(const rocksdb_pinnableslice_t *slice)
+{
+    size_t len;
+    const char *data = rocksdb_pinnableslice_value(slice, &len);
+
+    return bytes_of(data, len);
+}
+
+err_t kv_rocksdb_get_with(struct rocksdb_backend *b, const rocksdb_readoptions_t *options, int family, struct bytes key,
+                          struct buf *value)
+{
+    rocksdb_pinnableslice_t *slice = NULL;
+    err_t err = get_pinned(b, options, family, key, &slice);
+
+    if (err != OK)
+        return err;
+    buf_append_bytes(value, slice_bytes(slice));
+    rocksdb_pinnableslice_destroy(slice);
+    return OK;
+}
+
+static const rocksdb_readoptions_t *options_of(const struct rocksdb_backend *b, const struct kv_snapshot *snap)
+{
+    return snap != NULL ? snap->read_options : b->read_options;
+}
+
+static err_t get(struct kv_backend *base, const struct kv_snapshot *snap, enum kv_table t, struct bytes key,
+                 struct buf *value)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+
+    return kv_rocksdb_get_with(b, options_of(b, snap), (int)t, key, value);
+}
+
+static err_t get_arena(struct kv_backend *base, const struct kv_snapshot *snap, enum kv_table t, struct bytes key,
+                       struct arena *arena, struct bytes *value)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    rocksdb_pinnableslice_t *slice = NULL;
+    err_t err = get_pinned(b, options_of(b, snap), (int)t, key, &slice);
+
+    if (err != OK)
+        return err;
+    *value = arena_copy(arena, slice_bytes(slice));
+    rocksdb_pinnableslice_destroy(slice);
+    return OK;
+}
+
+static err_t get_persisted(struct kv_backend *base, enum kv_table t, struct bytes key, struct buf *value)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+
+    if (kv_faults_look(&b->faults) == ERR_CORRUPT)
+        return ERR_CORRUPT;
+    kv_rocksdb_tend_memory(b); /* upkeep asks every second */
+    return kv_rocksdb_get_with(b, b->persisted_options, (int)t, key, value);
+}
+
+/* There is one for every run, and the next one comes when the last one goes: what is around it is
+ * used again. */
+static struct kv_snapshot *snapshot(struct kv_backend *base)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    struct kv_snapshot *s = atomic_exchange(&b->spare_snapshot, NULL);
+
+    if (s == NULL) {
+        s = mem_zalloc(sizeof *s);
+        s->read_options = kv_rocksdb_read_options_new();
+    }
+    s->snapshot = rocksdb_create_snapshot(b->db);
+    rocksdb_readoptions_set_snapshot(s->read_options, s->snapshot);
+    return s;
+}
+
+static void snapshot_destroy(struct kv_snapshot *s)
+{
+    if (s == NULL)
+        return;
+    rocksdb_readoptions_destroy(s->read_options);
+    mem_free(s);
+}
+
+static void snapshot_free(struct kv_backend *base, struct kv_snapshot *s)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+
+    if (s == NULL)
+        return;
+    rocksdb_release_snapshot(b->db, s->snapshot);
+    snapshot_destroy(atomic_exchange(&b->spare_snapshot, s));
+}
+
+/* --- open and close ------------------------------------------------------------------------------------ */
+
+static void backend_close(struct kv_backend *base)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    err_t err = kv_rocksdb_flush_end(b);
+
+    (void)err; /* nobody is left who would want to know */
+    read_ahead_free(b->read_ahead);
+    /* RocksDB asserts that no handle outlives the database. */
+    for (int f = 0; f < FAMILY_COUNT; f++)
+        if (b->families[f] != NULL)
+            rocksdb_column_family_handle_destroy(b->families[f]);
+    if (b->db != NULL)
+        rocksdb_close(b->db);
+    rocksdb_writeoptions_destroy(b->write_options);
+    rocksdb_writeoptions_destroy(b->try_options);
+    rocksdb_readoptions_destroy(b->read_options);
+    rocksdb_readoptions_destroy(b->persisted_options);
+    rocksdb_compactoptions_destroy(b->compact_options);
+    snapshot_destroy(b->spare_snapshot);
+    kv_faults_deinit(&b->faults);
+    kv_blocks_deinit(&b->blocks);
+    pthread_mutex_destroy(&b->flush_lock);
+    mem_free(b->path);
+    mem_free(b);
+}
+
+static const struct kv_backend_ops rocksdb_ops = {
+    .batch_new = batch_new,
+    .batch_put = batch_put,
+    .batch_put2 = batch_put2,
+    .batch_delete = batch_delete,
+    .batch_clear = batch_clear,
+    .batch_free = batch_free,
+    .write = write_batch,
+    .try_write = try_write_batch,
+    .bulk_new = kv_rocksdb_bulk_new,
+    .bulk_put = kv_rocksdb_bulk_put,
+    .bulk_finish = kv_rocksdb_bulk_finish,
+    .bulk_free = kv_rocksdb_bulk_free,
+    .get = get,
+    .get_arena = get_arena,
+    .get_persisted = get_persisted,
+    .snapshot = snapshot,
+    .snapshot_free = snapshot_free,
+    .iter_new = kv_rocksdb_iter_new,
+    .iter_once = kv_rocksdb_iter_once,
+    .iter_seek = kv_rocksdb_iter_seek,
+    .iter_seek_last = kv_rocksdb_iter_seek_last,
+    .iter_seek_before = kv_rocksdb_iter_seek_before,
+    .iter_next = kv_rocksdb_iter_next,
+    .iter_prev = kv_rocksdb_iter_prev,
+    .iter_valid = kv_rocksdb_iter_valid,
+    .iter_key = kv_rocksdb_iter_key,
+    .iter_value = kv_rocksdb_iter_value,
+    .iter_error = kv_rocksdb_iter_error,
+    .iter_read_files = kv_rocksdb_iter_read_files,
+    .iter_free = kv_rocksdb_iter_free,
+    .flush = kv_rocksdb_flush,
+    .flush_soon = kv_rocksdb_flush_soon,
+    .tidy = kv_rocksdb_tidy,
+    .compact_tables = kv_rocksdb_compact_tables,
+    .disk_bytes = disk_bytes,
+    .memtable_bytes = memtable_bytes,
+    .verify = kv_rocksdb_verify,
+    .is_damaged = is_damaged,
+    .note_damage = note_damage,
+    .checkpoint = kv_rocksdb_checkpoint,
+    .close = backend_close,
+};
+
+static size_t file_bytes(const struct rocksdb_backend_options *from)
+{
+    return from->file_bytes != 0 ? from->file_bytes : FILE_BYTES;
+}
+
+static size_t arena_block_bytes(size_t write_buffer_bytes)
+{
+    return min_u64(ARENA_BLOCK_BYTES, write_buffer_bytes / ARENA_BLOCKS_MIN);
+}
+
+/* Options that have no C function; who refuses them is slower.
+ *   hint    A new row is looked for from the place of the last one on, which in history is the one
+ *           before it. Without an own place for the marker, whose key is empty, the two would take
+ *           turns, and each insert begin anew.
+ *   avoid   kv_backend.h: close_as_is */
+static rocksdb_options_t *options_by_name(bool close_as_is)
+{
+    static const char hint[] = "memtable_insert_with_hint_prefix_extractor=fixed:1";
+    static const char both[] = "memtable_insert_with_hint_prefix_extractor=fixed:1;avoid_flush_during_shutdown=true";
+    rocksdb_options_t *defaults = rocksdb_options_create(), *o = rocksdb_options_create();
+    char *refusal = NULL;
+
+    rocksdb_get_options_from_string(defaults, close_as_is ? both : hint, o, &refusal);
+    rocksdb_free(refusal);
+    rocksdb_options_destroy(defaults);
+    return o;
+}
+
+static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const struct rocksdb_backend_options *from,
+                                       int family)
+{
+    rocksdb_options_t *o = options_by_name(from->close_as_is);
+    rocksdb_env_t *env = rocksdb_create_default_env();
+
+    rocksdb_options_set_create_if_missing(o, from->create);
+    rocksdb_options_set_create_missing_column_families(o, 1);
+    rocksdb_options_set_atomic_flush(o, 1);
+    rocksdb_options_set_max_background_jobs(o, BACKGROUND_JOBS);
+    rocksdb_options_set_bytes_per_sync(o, BYTES_PER_SYNC);
+    rocksdb_options_set_write_buffer_size(o, b->buffers.bytes);
+    rocksdb_options_set_target_file_size_base(o, file_bytes(from));
+    rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
+    rocksdb_options_set_max_open_files(o, (int)descriptors_of_process().tables);
+    rocksdb_options_set_max_file_opening_threads(o, OPENING_THREADS);
+    rocksdb_options_set_arena_block_size(o, arena_block_bytes(b->buffers.bytes));
+    rocksdb_options_set_allow_concurrent_memtable_write(o, 0); /* one writer; saves its atomics */
+    rocksdb_options_set_skip_stats_update_on_db_open(o, 1);
+#ifdef HAVE_SKIP_CHECKING_SST_FILE_SIZES /* removed in RocksDB 11 */
+    rocksdb_options_set_skip_checking_sst_file_sizes_on_db_open(o, 1);
+#endif
+    rocksdb_options_set_stats_dump_period_sec(o, 0); /* no wake-ups while idle */
+    rocksdb_options_set_stats_persist_period_sec(o, 0);
+    rocksdb_options_set_info_log_level(o, LOG_LEVEL_HEADER);
+    rocksdb_options_set_keep_log_file_num(o, 2);
+    rocksdb_options_set_max_manifest_file_size(o, 4 << 20);
+    rocksdb_options_set_manifest_preallocation_size(o, 64 << 10);
+    if (kv_rocksdb_compaction_may_lag(b->buffers.bytes_max)) {
+        rocksdb_env_lower_thread_pool_cpu_priority(env);
+        rocksdb_env_lower_thread_pool_io_priority(env);
+    }
+    rocksdb_options_set_env(o, env);
+    rocksdb_env_destroy(env);
+    kv_rocksdb_set_compression(o);
+    kv_rocksdb_set_merging(o, family, b->buffers.bytes_max);
+    kv_rocksdb_set_table_options(o, family, b->blocks.cache, b->large);
+    return o;
+}
+
+/* The copies of a checkpoint are named from inside the tables' directory, and errors are to name
+ * files for everybody. */
+static char *absolute_path(const char *path)
+{
+    char here[DIR_PATH_MAX], out[2 * DIR_PATH_MAX];
+
+    if (path[0] == '/' || getcwd(here, sizeof here) == NULL)
+        return mem_strdup(path);
+    snprintf(out, sizeof out, "%s/%s", here, path);
+    return mem_strdup(out);
+}
+
+static struct rocksdb_backend *backend_new(const struct rocksdb_backend_options *from)
+{
+    struct rocksdb_backend *b = mem_zalloc(sizeof *b);
+
+    b->base.ops = &rocksdb_ops;
+    kv_faults_init(&b->faults, from->logger);
+    pthread_mutex_init(&b->flush_lock, NULL);
+    b->path = absolute_path(from->path);
+    b->file_bytes = file_bytes(from);
+    kv_blocks_init(&b->blocks, from->cache_bytes, coarse_clock_ms());
+    kv_buffers_init(&b->buffers, from->write_buffer_bytes, coarse_clock_ms());
+    b->write_options = rocksdb_writeoptions_create();
+    rocksdb_writeoptions_disable_WAL(b->write_options, 1);
+    b->try_options = rocksdb_writeoptions_create();
+    rocksdb_writeoptions_disable_WAL(b->try_options, 1);
+    rocksdb_writeoptions_set_no_slowdown(b->try_options, 1);
+    b->read_options = kv_rocksdb_read_options_new();
+    b->persisted_options = kv_rocksdb_read_options_new();
+    rocksdb_readoptions_set_read_tier(b->persisted_options, READ_TIER_PERSISTED);
+    b->compact_options = rocksdb_compactoptions_create();
+    rocksdb_compactoptions_set_exclusive_manual_compaction(b->compact_options, 0);
+    return b;
+}
+
+static bool is_wal_name(const char *name)
+{
+    size_t digits = strspn(name, "0123456789");
+
+    return digits > 0 && strcmp(name + digits, ".log") == 0;
+}
+
+/* RocksDB makes a file for its WAL at every open, though nothing is ever written to it, and removes
+ * it after the next flush: a member that is killed again and again before it flushes would leave
+ * one each time. An empty one holds nothing that the open could need; one with bytes in it is
+ * RocksDB's to judge. What cannot be removed does no harm. */
+static void remove_empty_wals(const char *path)
+{
+    DIR *dir = opendir(path);
+    struct dirent *entry;
+    struct stat st;
+
+    if (dir == NULL)
+        return;
+    while ((entry = readdir(dir)) != NULL)
+        if (is_wal_name(entry->d_name) && fstatat(dirfd(dir), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+            S_ISREG(st.st_mode) && st.st_size == 0)
+            (void)unlinkat(dirfd(dir), entry->d_name, 0);
+    closedir(dir);
+}
+
+/* Of the tables' files. *headless: RocksDB would take tables without the file that leads to them for
+ * none, and remove them. */
+static uint64_t stored_bytes(const char *path, bool *headless)
+{
+    DIR *dir = opendir(path);
+    struct dirent *entry;
+    uint64_t bytes = 0;
+    struct stat st;
+    bool any = false;
+
+    *headless = false;
+    if (dir == NULL)
+        return 0;
+    while ((entry = readdir(dir)) != NULL) {
+        size_t len = strlen(entry->d_name);
+        if (len <= 4 || strcmp(entry->d_name + len - 4, ".sst") != 0)
+            continue;
+        any = true;
+        if (fstatat(dirfd(dir), entry->d_name, &st, 0) == 0)
+            bytes += (uint64_t)st.st_size;
+    }
+    *headless = any && faccessat(dirfd(dir), "CURRENT", F_OK, 0) != 0 && errno == ENOENT;
+    closedir(dir);
+    return bytes;
+}
+
+static void open_database(struct rocksdb_backend *b, const struct rocksdb_backend_options *from,
+                          rocksdb_options_t *const options[FAMILY_COUNT], char **text)
+{
+    const rocksdb_options_t *const *of_families = (const rocksdb_options_t *const *)options;
+
+    if (from->read_only)
+        b->db = rocksdb_open_for_read_only_column_families(options[FAMILY_FLUSH], b->path, FAMILY_COUNT,
+                                                           kv_rocksdb_families, of_families, b->families, 0, text);
+    else
+        b->db = rocksdb_open_column_families(options[FAMILY_FLUSH], b->path, FAMILY_COUNT, kv_rocksdb_families,
+                                             of_families, b->families, text);
+}
+
+err_t rocksdb_backend_open(const struct rocksdb_backend_options *from, char *report, size_t report_size,
+                           struct kv_backend **out)
+{
+    struct rocksdb_backend *b = backend_new(from);
+    rocksdb_options_t *options[FAMILY_COUNT];
+    char *text = NULL;
+    bool headless;
+    err_t err;
+
+    b->large = kv_blocks_hold_indexes(&b->blocks, stored_bytes(b->path, &headless));
+    if (headless) {
+        snprintf(report, report_size, "%s/CURRENT: %s", b->path, strerror(ENOENT));
+        err = ERR_CORRUPT;
+        goto fail;
+    }
+    for (int f = 0; f < FAMILY_COUNT; f++)
+        options[f] = make_options(b, from, f);
+    if (!from->read_only)
+        remove_empty_wals(b->path);
+    if (from->create)
+        kv_rocksdb_begin(b->path);
+    open_database(b, from, options, &text);
+    for (int f = 0; f < FAMILY_COUNT; f++)
+        rocksdb_options_destroy(options[f]);
+    if (text != NULL) {
+        kv_fault_words(text, report, report_size);
+        err = kv_rocksdb_take_error(b, "open", text);
+        goto fail;
+    }
+    err = kv_rocksdb_load_flush_count(b);
+    if (err != OK) {
+        snprintf(report, report_size, "cannot read the flush counter: %s", err_text(err));
+        goto fail;
+    }
+    if (from->page_cache_bytes > 0)
+        kv_rocksdb_read_ahead(b, from->page_cache_bytes);
+    *out = &b->base;
+    return OK;
+
+fail:
+    backend_close(&b->base);
+    return err;
+}

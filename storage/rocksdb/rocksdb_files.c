@@ -1,0 +1,267 @@
+/* What is done to the files as a whole: flush, checkpoints, verification. */
+#include "storage/rocksdb/rocksdb_private.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/os/thread.h"
+#include "storage/disk/dir_files.h"
+#include "storage/rocksdb/kv_copy.h"
+#include "storage/rocksdb/kv_table_file.h"
+
+enum {
+    FLUSH_TRIES = 5,
+    FLUSH_PAUSE_NS = 10 * 1000 * 1000, /* the first; then twice as long each */
+};
+
+static const struct bytes flush_key = {(const uint8_t *)"flush", 5};
+
+static err_t compact_family(struct rocksdb_backend *b, int family, struct bytes lower, struct bytes upper)
+{
+    rocksdb_compact_range_cf_opt(b->db, b->families[family], b->compact_options,
+                                 lower.len > 0 ? (const char *)lower.data : NULL, lower.len,
+                                 upper.len > 0 ? (const char *)upper.data : NULL, upper.len);
+    return OK;
+}
+
+static err_t write_flush_count(struct rocksdb_backend *b, uint8_t count[8])
+{
+    char *text = NULL;
+
+    be64_encode(count, ++b->flush_count);
+    rocksdb_put_cf(b->db, b->write_options, b->families[FAMILY_FLUSH], (const char *)flush_key.data, flush_key.len,
+                   (const char *)count, 8, &text);
+    return kv_rocksdb_end_write(b, "flush", text);
+}
+
+/* ERR_NOT_FOUND: RocksDB did nothing and said nothing. */
+static err_t flush_once(struct rocksdb_backend *b)
+{
+    struct buf persisted = {0};
+    uint8_t count[8];
+    err_t err = write_flush_count(b, count);
+
+    if (err != OK)
+        return err;
+    compact_family(b, FAMILY_FLUSH, (struct bytes){0}, (struct bytes){0});
+    err = kv_rocksdb_get_with(b, b->persisted_options, FAMILY_FLUSH, flush_key, &persisted);
+    if (err == OK && !bytes_eq(buf_bytes(&persisted), bytes_of(count, sizeof count)))
+        err = ERR_NOT_FOUND;
+    buf_deinit(&persisted);
+    return err;
+}
+
+/* For some tens of milliseconds after it recovered from a full disk, RocksDB skips manual
+ * compactions without a word (seen with 7.8.3 on a full tmpfs). If that lasts, it is still the disk
+ * that is to be blamed, and the caller tries again later. */
+err_t kv_rocksdb_flush(struct kv_backend *base)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    struct timespec pause = {.tv_nsec = FLUSH_PAUSE_NS};
+    err_t err;
+
+    pthread_mutex_lock(&b->flush_lock);
+    err = flush_once(b);
+    for (int tries = 1; err == ERR_NOT_FOUND && tries < FLUSH_TRIES; tries++, pause.tv_nsec *= 2) {
+        nanosleep(&pause, NULL);
+        err = flush_once(b);
+    }
+    pthread_mutex_unlock(&b->flush_lock);
+    return err == ERR_NOT_FOUND ? ERR_NO_SPACE : err;
+}
+
+/* --- beside the writer ---------------------------------------------------------------------------------- */
+
+static void *flush_aside(void *ctx)
+{
+    struct rocksdb_backend *b = ctx;
+
+    b->flusher.err = kv_rocksdb_flush(&b->base);
+    if (b->flusher.err == OK)
+        kv_rocksdb_merge(b);
+    b->flusher.done = true;
+    return NULL;
+}
+
+err_t kv_rocksdb_flush_end(struct rocksdb_backend *b)
+{
+    if (!b->flusher.started)
+        return OK;
+    pthread_join(b->flusher.thread, NULL);
+    b->flusher.started = false;
+    return b->flusher.err;
+}
+
+/* A flush takes a tenth of a second, on a busy machine a whole one, and the writer has clients who
+ * wait. */
+err_t kv_rocksdb_flush_soon(struct kv_backend *base)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    err_t err;
+
+    if (b->flusher.started && !b->flusher.done)
+        return OK;
+    err = kv_rocksdb_flush_end(b);
+    if (err != OK)
+        return err;
+    b->flusher.done = false;
+    b->flusher.started = thread_start(&b->flusher.thread, flush_aside, b) == OK;
+    return b->flusher.started ? OK : kv_rocksdb_flush(base);
+}
+
+err_t kv_rocksdb_load_flush_count(struct rocksdb_backend *b)
+{
+    struct buf value = {0};
+    err_t err = kv_rocksdb_get_with(b, b->read_options, FAMILY_FLUSH, flush_key, &value);
+
+    if (err == OK && value.len == 8)
+        b->flush_count = be64_decode(value.data);
+    buf_deinit(&value);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* --- checkpoints --------------------------------------------------------------------------------------- */
+
+/* "<directory of the tables' directory>/<name>". */
+static err_t sibling_path(const struct rocksdb_backend *b, const char *name, char out[DIR_PATH_MAX])
+{
+    const char *slash = strrchr(b->path, '/');
+    int parent = slash == NULL ? 0 : (int)(slash - b->path) + 1;
+
+    return snprintf(out, DIR_PATH_MAX, "%.*s%s", parent, b->path, name) < DIR_PATH_MAX ? OK : ERR_CONFIG;
+}
+
+bool kv_rocksdb_link_refused(const char *text)
+{
+    return strstr(text, "Operation not permitted") != NULL || strstr(text, "Too many links") != NULL ||
+           strstr(text, "cross-device link") != NULL || strstr(text, "Not implemented") != NULL;
+}
+
+/* *refused: this file system has no link for us, and it is not an error. */
+static err_t link_checkpoint(struct rocksdb_backend *b, const char *path, bool *refused)
+{
+    char *text = NULL;
+    rocksdb_checkpoint_t *c = rocksdb_checkpoint_object_create(b->db, &text);
+
+    *refused = false;
+    if (text != NULL)
+        return kv_rocksdb_take_error(b, "checkpoint", text);
+    rocksdb_checkpoint_create(c, path, 0, &text);
+    rocksdb_checkpoint_object_destroy(c);
+    *refused = text != NULL && kv_rocksdb_link_refused(text);
+    if (!*refused)
+        return kv_rocksdb_take_error(b, "checkpoint", text);
+    rocksdb_free(text);
+    return OK;
+}
+
+/* RocksDB 9 has taken a parameter away, which it never needed. */
+typedef void enable_with_force(rocksdb_t *db, unsigned char force, char **text);
+typedef void enable_without(rocksdb_t *db, char **text);
+
+static inline void call_with_force(enable_with_force *enable, rocksdb_t *db, char **text)
+{
+    enable(db, 0, text);
+}
+
+static inline void call_without(enable_without *enable, rocksdb_t *db, char **text)
+{
+    enable(db, text);
+}
+
+static void enable_file_deletions(rocksdb_t *db, char **text)
+{
+    _Generic(&rocksdb_enable_file_deletions, enable_with_force *
+             : call_with_force, enable_without *
+             : call_without)(rocksdb_enable_file_deletions, db, text);
+}
+
+static err_t copy_checkpoint(struct rocksdb_backend *b, const char *path)
+{
+    struct disk *d = disk_posix_new(b->path);
+    char *text = NULL;
+    err_t err;
+
+    if (d == NULL)
+        return ERR_IO;
+    rocksdb_disable_file_deletions(b->db, &text);
+    err = kv_rocksdb_take_error(b, "disable file deletions", text);
+    if (err == OK) {
+        err = kv_rocksdb_flush(&b->base);
+        if (err == OK)
+            err = kv_copy_tables(d, path);
+        text = NULL;
+        enable_file_deletions(b->db, &text);
+        if (err == OK)
+            err = kv_rocksdb_take_error(b, "enable file deletions", text);
+        else
+            rocksdb_free(text);
+    }
+    disk_destroy(d);
+    return err;
+}
+
+err_t kv_rocksdb_checkpoint(struct kv_backend *base, const char *name, bool copy)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    char path[DIR_PATH_MAX];
+    bool refused = copy;
+    err_t err = sibling_path(b, name, path);
+
+    if (err == OK && !copy)
+        err = link_checkpoint(b, path, &refused);
+    if (err == OK && refused)
+        err = copy_checkpoint(b, path);
+    return err;
+}
+
+err_t kv_rocksdb_compact_tables(struct kv_backend *base, enum kv_table t, struct bytes lower, struct bytes upper)
+{
+    return compact_family(kv_rocksdb_self(base), (int)t, lower, upper);
+}
+
+/* Reading every row checks the blocks that hold them. */
+static err_t verify_rows(struct rocksdb_backend *b, int family, char *report, size_t report_size)
+{
+    struct kv_iter *i = kv_rocksdb_family_iter(b, NULL, family, (struct bytes){0}, (struct bytes){0}, false);
+    struct kv_fault_place place;
+    char *text, words[DIR_PATH_MAX + 128];
+    err_t err = OK;
+
+    for (kv_rocksdb_iter_seek(i, (struct bytes){0}); kv_rocksdb_iter_valid(i); kv_rocksdb_iter_next(i))
+        ;
+    text = kv_rocksdb_iter_error_text(i);
+    kv_rocksdb_iter_free(i);
+    if (text != NULL) {
+        kv_fault_words(text, words, sizeof words);
+        snprintf(report, report_size, "table %s: %s", kv_rocksdb_families[family], words);
+        err = kv_fault_kind(text, &place);
+        rocksdb_free(text);
+    }
+    return err;
+}
+
+/* The others are read here: without a filter, for one, RocksDB goes on. */
+static err_t verify_files(struct rocksdb_backend *b, char *report, size_t report_size)
+{
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(b->db);
+    char path[DIR_PATH_MAX];
+    err_t err = OK;
+
+    for (int i = 0; err == OK && i < rocksdb_livefiles_count(files); i++) {
+        snprintf(path, sizeof path, "%s%s", b->path, rocksdb_livefiles_name(files, i));
+        err = kv_table_file_check(path, report, report_size);
+    }
+    rocksdb_livefiles_destroy(files);
+    return err;
+}
+
+err_t kv_rocksdb_verify(struct kv_backend *base, char *report, size_t report_size)
+{
+    err_t err = verify_files(kv_rocksdb_self(base), report, report_size);
+
+    for (int f = 0; err == OK && f < FAMILY_COUNT; f++)
+        err = verify_rows(kv_rocksdb_self(base), f, report, report_size);
+    return err;
+}

@@ -1,0 +1,155 @@
+/* Merges that RocksDB would not make by itself: it merges by what is written, and nothing may be written for long.
+ *
+ * For space. A deleted row takes its space until its file meets the one with the deletion. Two estimates find such garbage: the
+ * number of deletions times the mean row size, and for the tables that hold values, whose rows differ widely in size, the
+ * uncompressed bytes in the SST files minus the bytes that the store still has.
+ *
+ * For lists. They step over every older row of a key that is in memory or in a young file: after many writes to few keys that is
+ * most of their time. The table is merged when these steps have cost about twice as much as that does. */
+#include "storage/rocksdb/rocksdb_private.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    /* Of deleted rows in a table, from which on it is written anew: a part of its bytes, and so many at least. */
+    GARBAGE_PART = 4,
+    GARBAGE_BYTES_MIN = 64 << 20,
+    /* The same for measured garbage. */
+    MEASURED_BYTES_MIN = 16 << 20,
+    ROW_OVERHEAD_BYTES = 24, /* at most, of a row in an SST file over its record in history */
+    PAUSE_CALLS_MAX = 256,   /* garbage that a snapshot pins cannot be freed yet */
+    /* A step takes 0.3 us; merging 1.5 us for a row and 10 ns for a byte, and the flush before it some 30 ms. */
+    STALE_STEPS_PER_ROW = 10,
+    BYTES_PER_STALE_STEP = 16,
+    STALE_STEPS_MIN = 200000,
+};
+
+struct family_rows {
+    uint64_t bytes;
+    uint64_t rows, row_bytes; /* of the last level, where RocksDB has looked since it was opened */
+    uint64_t deletions;       /* above it: each keeps a row there from going */
+    int last_level;
+};
+
+static void count_rows(const rocksdb_livefiles_t *files, const char *family, struct family_rows *r)
+{
+    for (int pass = 0; pass < 2; pass++) {
+        for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
+            uint64_t rows = rocksdb_livefiles_entries(files, i), bytes = rocksdb_livefiles_size(files, i);
+            int level = rocksdb_livefiles_level(files, i);
+            if (strcmp(rocksdb_livefiles_column_family_name(files, i), family) != 0)
+                continue;
+            if (pass == 0) {
+                r->bytes += bytes;
+                r->last_level = level > r->last_level ? level : r->last_level;
+            } else if (level < r->last_level) {
+                r->deletions += rocksdb_livefiles_deletions(files, i);
+            } else {
+                r->rows += rows;
+                r->row_bytes += rows > 0 ? bytes : 0;
+            }
+        }
+    }
+}
+
+static bool has_much_garbage(const struct family_rows *r)
+{
+    const uint64_t garbage = r->rows == 0 ? 0 : r->row_bytes / r->rows * r->deletions;
+
+    return garbage >= GARBAGE_BYTES_MIN && garbage >= r->bytes / GARBAGE_PART;
+}
+
+static uint64_t number_after(const char *text, const char *name)
+{
+    const char *const at = text == NULL ? NULL : strstr(text, name);
+
+    return at == NULL ? 0 : strtoull(at + strlen(name), NULL, 10);
+}
+
+/* For KV_HISTORY and KV_LATEST: every row of either stands for a record of history. */
+static bool exceeds_history(const struct rocksdb_backend *b, enum kv_table t, uint64_t history_bytes)
+{
+    char *const text = rocksdb_property_value_cf(b->db, b->families[t], "rocksdb.aggregated-table-properties");
+    const uint64_t stored = number_after(text, "raw key size=") + number_after(text, "raw value size=");
+    const uint64_t needed = history_bytes + number_after(text, "# entries=") * ROW_OVERHEAD_BYTES;
+
+    rocksdb_free(text);
+    return stored >= needed + MEASURED_BYTES_MIN && stored - needed >= stored / GARBAGE_PART;
+}
+
+/* Measures after a start and after history has shrunk, with exponential backoff until the garbage is gone. */
+static bool finds_garbage(struct rocksdb_backend *b, uint64_t history_bytes)
+{
+    unsigned tables;
+
+    if (history_bytes < b->garbage.history_bytes) {
+        b->garbage.clean = false;
+        b->garbage.pause = 0;
+    }
+    b->garbage.history_bytes = history_bytes;
+    if (b->garbage.clean || b->garbage.waited++ < b->garbage.pause)
+        return false;
+    b->garbage.waited = 0;
+    if (b->garbage.pause < PAUSE_CALLS_MAX)
+        b->garbage.pause = 2 * b->garbage.pause + 1;
+    tables = (unsigned)exceeds_history(b, KV_HISTORY, history_bytes) << KV_HISTORY |
+             (unsigned)exceeds_history(b, KV_LATEST, history_bytes) << KV_LATEST;
+    atomic_store(&b->garbage.tables, tables);
+    /* Garbage that is still in a memtable is not measured. */
+    b->garbage.clean = tables == 0 && kv_rocksdb_sum(b, "rocksdb.cur-size-all-mem-tables") < MEASURED_BYTES_MIN;
+    return tables != 0;
+}
+
+static uint64_t of_latest(const struct rocksdb_backend *b, const char *property)
+{
+    uint64_t value = 0;
+
+    (void)rocksdb_property_int_cf(b->db, b->families[KV_LATEST], property, &value);
+    return value;
+}
+
+static bool slows_lists(const struct rocksdb_backend *b)
+{
+    const uint64_t steps = atomic_load_explicit(&b->stale_steps, memory_order_relaxed);
+
+    return steps >= STALE_STEPS_MIN && steps >= of_latest(b, "rocksdb.estimate-num-keys") * STALE_STEPS_PER_ROW +
+                                                    of_latest(b, "rocksdb.live-sst-files-size") / BYTES_PER_STALE_STEP;
+}
+
+/* RocksDB chooses the time. But it takes no suggestion for a table of young files alone, which is a small one. */
+static void merge(struct rocksdb_backend *b, enum kv_table t, const struct family_rows *r)
+{
+    char *text = NULL;
+
+    if (r->last_level == 0)
+        rocksdb_compact_range_cf_opt(b->db, b->families[t], b->compact_options, NULL, 0, NULL, 0);
+    else
+        rocksdb_suggest_compact_range_cf(b->db, b->families[t], NULL, 0, NULL, 0, &text);
+    rocksdb_free(text); /* what fails while merging is the next write's error */
+}
+
+void kv_rocksdb_merge(struct rocksdb_backend *b)
+{
+    const rocksdb_livefiles_t *const files = rocksdb_livefiles(b->db);
+    const unsigned measured = atomic_exchange(&b->garbage.tables, 0);
+
+    for (enum kv_table t = 0; t < KV_TABLE_COUNT; t++) {
+        const bool for_lists = t == KV_LATEST && slows_lists(b);
+        struct family_rows r = {0};
+
+        count_rows(files, kv_rocksdb_families[t], &r);
+        if (for_lists || (measured >> t & 1) != 0 || has_much_garbage(&r))
+            merge(b, t, &r);
+        if (for_lists)
+            atomic_store_explicit(&b->stale_steps, 0, memory_order_relaxed);
+    }
+    rocksdb_livefiles_destroy(files);
+}
+
+err_t kv_rocksdb_tidy(struct kv_backend *base, uint64_t history_bytes)
+{
+    struct rocksdb_backend *const b = kv_rocksdb_self(base);
+
+    return finds_garbage(b, history_bytes) || slows_lists(b) ? kv_rocksdb_flush_soon(base) : OK;
+}

@@ -1,0 +1,149 @@
+/* rocksdb_private -- open tables, shared by the files that are RocksDB's backend and by nobody
+ * else.
+ *
+ *   rocksdb_backend  open, close, batches, single rows     rocksdb_files   flush, checkpoints, verification
+ *   rocksdb_iter     iterators                             rocksdb_tables  the form of table files, and filling them
+ *   rocksdb_memory   how large cache and write buffers are rocksdb_new     an empty store
+ *   rocksdb_merge    merges for space, and for lists
+ *
+ * RocksDB's own functions are called rocksdb_*; ours kv_rocksdb_*. */
+#ifndef ORLOP_STORAGE_ROCKSDB_PRIVATE_H
+#define ORLOP_STORAGE_ROCKSDB_PRIVATE_H
+
+#include <pthread.h>
+#include <rocksdb/c.h>
+#include <stdatomic.h>
+
+#include "base/list.h"
+#include "storage/kv/kv_backend.h"
+#include "storage/rocksdb/kv_fault.h"
+#include "storage/disk/read_ahead.h"
+#include "storage/rocksdb/rocksdb_memory.h"
+
+enum {
+    FAMILY_COUNT = KV_TABLE_COUNT + 1,
+    FAMILY_FLUSH = KV_TABLE_COUNT, /* `default` */
+};
+extern const char *const kv_rocksdb_families[FAMILY_COUNT];
+
+struct kv_block_count { /* by a thread, since it began */
+    uint64_t read, found;
+    uint64_t steps; /* from a row to the next, also over those that no iterator shows */
+};
+
+struct rocksdb_backend {
+    struct kv_backend base;
+    char *path;
+    rocksdb_t *db;
+    rocksdb_column_family_handle_t *families[FAMILY_COUNT];
+    rocksdb_writeoptions_t *write_options, *try_options;
+    rocksdb_readoptions_t *read_options, *persisted_options;
+    rocksdb_compactoptions_t *compact_options;
+    pthread_mutex_t flush_lock; /* one explicit flush at a time; guards flush_count */
+    uint64_t flush_count;
+    struct { /* kv_rocksdb_flush_soon(); of the writer's thread, but for `done` and `err` before it */
+        pthread_t thread;
+        bool started;
+        _Atomic bool done;
+        err_t err;
+    } flusher;
+    /* of readers of `latest`, over older and deleted rows, since it was merged for that */
+    _Atomic uint64_t stale_steps;
+    struct {                     /* kv_rocksdb_tidy(); of the writer's thread, but for `tables` */
+        uint64_t history_bytes;  /* at the last call */
+        bool clean;              /* the last measurement found no garbage, and nothing was removed since */
+        unsigned pause, waited;  /* calls between two measurements */
+        _Atomic unsigned tables; /* bit set of those to merge after the next flush */
+    } garbage;
+    size_t file_bytes;
+    bool large; /* indexes and filters of new files are cached blocks */
+    struct kv_blocks blocks;
+    struct kv_buffers buffers;
+    struct read_ahead *read_ahead;                /* or NULL */
+    _Atomic(struct kv_snapshot *) spare_snapshot; /* released */
+    /* Once something is damaged, whoever read it, writes and get_persisted answer ERR_CORRUPT: the
+     * member does one or the other every second and notices, so that no reader has to know how. */
+    struct kv_faults faults;
+};
+
+struct kv_snapshot {
+    const rocksdb_snapshot_t *snapshot;
+    rocksdb_readoptions_t *read_options;
+};
+
+static inline struct rocksdb_backend *kv_rocksdb_self(struct kv_backend *b)
+{
+    return LIST_ENTRY(b, struct rocksdb_backend, base);
+}
+
+/* rocksdb_backend.c: `text` is taken, and may be NULL: then OK */
+MUST_CHECK err_t kv_rocksdb_take_error(struct rocksdb_backend *b, const char *doing, char *text);
+void kv_rocksdb_count_nothing(void);
+rocksdb_readoptions_t *kv_rocksdb_read_options_new(void);
+MUST_CHECK err_t kv_rocksdb_end_write(struct rocksdb_backend *b, const char *doing, char *text);
+MUST_CHECK err_t kv_rocksdb_get_with(struct rocksdb_backend *b, const rocksdb_readoptions_t *options, int family,
+                                     struct bytes key, struct buf *value);
+uint64_t kv_rocksdb_sum(struct rocksdb_backend *b, const char *property); /* of all tables */
+
+/* rocksdb_memory.c */
+struct kv_block_count kv_blocks_of_thread(void);
+/* What this thread has asked for between the two, while it counted; `times`: it stands for so many. */
+void kv_blocks_note(struct kv_blocks *c, struct kv_block_count before, struct kv_block_count now, unsigned times);
+/* Around a get. Only some are counted: false, and there is no end to be told. */
+bool kv_blocks_begin_get(struct kv_block_count *before);
+void kv_blocks_end_get(struct kv_blocks *c, struct kv_block_count before);
+void kv_rocksdb_tend_memory(struct rocksdb_backend *b); /* about once a second */
+void kv_rocksdb_read_ahead(struct rocksdb_backend *b, uint64_t bytes_max);
+
+/* rocksdb_iter.c */
+struct kv_iter *kv_rocksdb_family_iter(struct rocksdb_backend *b, const struct kv_snapshot *snap, int family,
+                                       struct bytes lower, struct bytes upper, bool fill_cache);
+struct kv_iter *kv_rocksdb_iter_new(struct kv_backend *base, const struct kv_snapshot *snap, enum kv_table t,
+                                    struct bytes lower, struct bytes upper);
+struct kv_iter *kv_rocksdb_iter_once(struct kv_backend *base, const struct kv_snapshot *snap, enum kv_table t,
+                                     struct bytes lower, struct bytes upper);
+void kv_rocksdb_iter_seek(struct kv_iter *i, struct bytes key);
+void kv_rocksdb_iter_seek_last(struct kv_iter *i);
+void kv_rocksdb_iter_seek_before(struct kv_iter *i, struct bytes key);
+void kv_rocksdb_iter_next(struct kv_iter *i);
+void kv_rocksdb_iter_prev(struct kv_iter *i);
+bool kv_rocksdb_iter_valid(const struct kv_iter *i);
+struct bytes kv_rocksdb_iter_key(const struct kv_iter *i);
+struct bytes kv_rocksdb_iter_value(const struct kv_iter *i);
+char *kv_rocksdb_iter_error_text(const struct kv_iter *i); /* RocksDB's; NULL: none */
+MUST_CHECK err_t kv_rocksdb_iter_error(const struct kv_iter *i);
+bool kv_rocksdb_iter_read_files(const struct kv_iter *i);
+void kv_rocksdb_iter_free(struct kv_iter *i);
+
+/* Where no store is, makes an empty one, if it can: else RocksDB tries, and says why not. */
+void kv_rocksdb_begin(const char *path);
+
+/* rocksdb_files.c. link_refused: this file system has no link for us, and it is not an error */
+bool kv_rocksdb_link_refused(const char *text);
+MUST_CHECK err_t kv_rocksdb_load_flush_count(struct rocksdb_backend *b);
+MUST_CHECK err_t kv_rocksdb_flush(struct kv_backend *base);
+MUST_CHECK err_t kv_rocksdb_flush_soon(struct kv_backend *base);
+/* Waits for one that is under way. */
+MUST_CHECK err_t kv_rocksdb_flush_end(struct rocksdb_backend *b);
+MUST_CHECK err_t kv_rocksdb_compact_tables(struct kv_backend *base, enum kv_table t, struct bytes lower,
+                                           struct bytes upper);
+MUST_CHECK err_t kv_rocksdb_verify(struct kv_backend *base, char *report, size_t report_size);
+MUST_CHECK err_t kv_rocksdb_checkpoint(struct kv_backend *base, const char *name, bool copy);
+
+/* rocksdb_merge.c */
+void kv_rocksdb_merge(struct rocksdb_backend *b); /* what is worth it, after a flush; may take a second */
+MUST_CHECK err_t kv_rocksdb_tidy(struct kv_backend *base, uint64_t history_bytes);
+
+/* rocksdb_tables.c */
+/* `large`: see kv_blocks_hold_indexes(). */
+void kv_rocksdb_set_table_options(rocksdb_options_t *o, int family, rocksdb_cache_t *cache, bool large);
+void kv_rocksdb_set_compression(rocksdb_options_t *o);
+/* False: so few level-0 files are allowed that compactions at idle priority would stall writes on a busy machine. */
+bool kv_rocksdb_compaction_may_lag(size_t write_buffer_bytes);
+void kv_rocksdb_set_merging(rocksdb_options_t *o, int family, size_t write_buffer_bytes);
+struct kv_bulk *kv_rocksdb_bulk_new(struct kv_backend *base, enum kv_table t);
+MUST_CHECK err_t kv_rocksdb_bulk_put(struct kv_bulk *f, struct bytes key, struct bytes value);
+MUST_CHECK err_t kv_rocksdb_bulk_finish(struct kv_bulk *f);
+void kv_rocksdb_bulk_free(struct kv_bulk *f);
+
+#endif

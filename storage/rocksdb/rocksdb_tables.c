@@ -1,0 +1,267 @@
+/* The form of table files, and filling a table with files that are written beside it. */
+#include "storage/rocksdb/rocksdb_private.h"
+
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "storage/rocksdb/kv_table_file.h"
+
+enum {
+    BLOCK_BYTES = 16 << 10, /* an index, which lies in memory, four times smaller than with 4 KiB */
+    BLOOM_BITS = 10,
+    RESTART_INTERVAL = 4, /* in blocks of latest: less to decode per lookup */
+    /* An index is three times smaller than with 1; what a get then takes longer there, it saves by
+     * hashes in the blocks. */
+    INDEX_RESTART_INTERVAL = 4,
+    BINARY_AND_HASH = rocksdb_block_based_table_data_block_index_type_binary_search_and_hash,
+    INDEX_IN_PIECES = rocksdb_block_based_table_index_type_two_level_index_search,
+    /* What a flush writes, before it is merged with the rest of the table */
+    YOUNG_FILES = 8,
+    YOUNG_FILES_OF_HISTORY = 16,
+    /* Writes stop at so many, and slow down at two thirds of that. */
+    YOUNG_FILES_STOP_MIN = 15,
+    YOUNG_FILES_STOP_MAX = 60,
+    CHECKSUM_XXH3 = 4,
+    /* A table that is filled: LZ4 costs as much as the rest of it, and is left out where it saves
+     * nothing, but for a small file now and then that asks again. */
+    ASKING_BYTES = 4 << 20,
+    PLAIN_FILES = 8,
+};
+/* From here on a member with the usual memory has them in pieces, too. */
+static const uint64_t large_fill_bytes = 3ull << 30;
+
+/* Of the write buffer; 4 MiB hold some 10,000 rows, so about 30 bits for each. Saves a search of
+ * the skip list. */
+#define MEMTABLE_BLOOM_RATIO 0.01
+
+/* The table options take their own reference to the cache, the family options one to the table
+ * options. */
+void kv_rocksdb_set_table_options(rocksdb_options_t *o, int family, rocksdb_cache_t *cache, bool large)
+{
+    rocksdb_block_based_table_options_t *t = rocksdb_block_based_options_create();
+
+    rocksdb_block_based_options_set_format_version(t, KV_TABLE_FORMAT);
+    rocksdb_block_based_options_set_checksum(t, CHECKSUM_XXH3);
+    rocksdb_block_based_options_set_block_size(t, BLOCK_BYTES);
+    rocksdb_block_based_options_set_block_cache(t, cache);
+    rocksdb_block_based_options_set_index_block_restart_interval(t, INDEX_RESTART_INTERVAL);
+    if (large) {
+        rocksdb_block_based_options_set_index_type(t, INDEX_IN_PIECES);
+        rocksdb_block_based_options_set_partition_filters(t, 1);
+        /* of the young files, which every lookup asks */
+        rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(t, 1);
+    }
+    if (family == KV_LATEST) {
+        /* Every get and every put looks one key up here, and half of the time it is new. The other
+         * tables are only searched for what is there. */
+        rocksdb_block_based_options_set_filter_policy(t, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS));
+        rocksdb_block_based_options_set_block_restart_interval(t, RESTART_INTERVAL);
+        rocksdb_block_based_options_set_data_block_index_type(t, BINARY_AND_HASH);
+        rocksdb_options_set_memtable_whole_key_filtering(o, 1);
+        rocksdb_options_set_memtable_prefix_bloom_size_ratio(o, MEMTABLE_BLOOM_RATIO);
+    }
+    rocksdb_options_set_block_based_table_factory(o, t);
+    rocksdb_block_based_options_destroy(t);
+}
+
+/* Also what is young and rewritten soon: the bytes that are not written cost a disk more than LZ4
+ * costs a processor, and values of one kind, such as Kubernetes' objects, have much in common. */
+void kv_rocksdb_set_compression(rocksdb_options_t *o)
+{
+    rocksdb_options_set_compression(o, rocksdb_lz4_compression);
+}
+
+/* A compaction or a scan holds one block of each overlapping level-0 file, and a block is as large as its largest value. So
+ * a small memory budget, which the write buffer stands for, allows fewer such files. */
+static int young_files_max(int family, size_t write_buffer_bytes)
+{
+    enum { BUFFER_BYTES_PER_FILE = 128 << 10 };
+    const size_t files = write_buffer_bytes / BUFFER_BYTES_PER_FILE;
+
+    if (family == KV_HISTORY || files > YOUNG_FILES_STOP_MAX)
+        return YOUNG_FILES_STOP_MAX;
+    return files < YOUNG_FILES_STOP_MIN ? YOUNG_FILES_STOP_MIN : (int)files;
+}
+
+bool kv_rocksdb_compaction_may_lag(size_t write_buffer_bytes)
+{
+    return young_files_max(KV_LATEST, write_buffer_bytes) == YOUNG_FILES_STOP_MAX;
+}
+
+/* Merging writes all of a small table anew: twice the usual number of young files halves that. A get
+ * looks into one of them, thanks to their filters. In history they follow one another, and reading
+ * many is like reading one. */
+void kv_rocksdb_set_merging(rocksdb_options_t *o, int family, size_t write_buffer_bytes)
+{
+    const int stop = young_files_max(family, write_buffer_bytes);
+
+    rocksdb_options_set_level0_file_num_compaction_trigger(o,
+                                                           family == KV_HISTORY ? YOUNG_FILES_OF_HISTORY : YOUNG_FILES);
+    rocksdb_options_set_level0_slowdown_writes_trigger(o, stop / 3 * 2);
+    rocksdb_options_set_level0_stop_writes_trigger(o, stop);
+}
+
+/* --- filling a table ------------------------------------------------------------------------------------- */
+
+struct kv_bulk {
+    struct rocksdb_backend *backend;
+    enum kv_table table;
+    rocksdb_sstfilewriter_t *compressing, *plain;
+    unsigned plain_files; /* to come, before one that asks whether compression saves something */
+    bool saves;           /* the last one that asked */
+    /* of the file being written, in the tables' directory, where RocksDB does not know the name */
+    char *path;
+    size_t bytes;
+    uint64_t filled; /* bytes of the files before it */
+    bool open;
+    bool large; /* see kv_blocks_hold_indexes() */
+};
+
+static rocksdb_sstfilewriter_t *writer_new(enum kv_table t, bool compressing, bool large)
+{
+    rocksdb_envoptions_t *env = rocksdb_envoptions_create();
+    rocksdb_options_t *o = rocksdb_options_create();
+    rocksdb_sstfilewriter_t *w;
+
+    if (compressing)
+        kv_rocksdb_set_compression(o);
+    else
+        rocksdb_options_set_compression(o, rocksdb_no_compression);
+    kv_rocksdb_set_table_options(o, (int)t, NULL, large);
+    w = rocksdb_sstfilewriter_create(env, o);
+    rocksdb_options_destroy(o);
+    rocksdb_envoptions_destroy(env);
+    return w;
+}
+
+static void make_writers(struct kv_bulk *f, bool large)
+{
+    f->compressing = writer_new(f->table, true, large);
+    f->plain = writer_new(f->table, false, large);
+    f->large = large;
+}
+
+static void destroy_writers(struct kv_bulk *f)
+{
+    rocksdb_sstfilewriter_destroy(f->compressing);
+    rocksdb_sstfilewriter_destroy(f->plain);
+}
+
+struct kv_bulk *kv_rocksdb_bulk_new(struct kv_backend *base, enum kv_table t)
+{
+    struct kv_bulk *f = mem_zalloc(sizeof *f);
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    struct buf path = {0};
+
+    f->backend = b;
+    f->table = t;
+    make_writers(f, b->large);
+    buf_printf(&path, "%s/%s.bulk", b->path, kv_rocksdb_families[t]);
+    buf_append_byte(&path, 0);
+    f->path = (char *)path.data;
+    return f;
+}
+
+static rocksdb_sstfilewriter_t *writer_of(const struct kv_bulk *f)
+{
+    return f->plain_files > 0 ? f->plain : f->compressing;
+}
+
+static bool is_full(const struct kv_bulk *f)
+{
+    bool asks = f->plain_files == 0 && !f->saves;
+
+    return f->bytes >= (asks ? ASKING_BYTES : f->backend->file_bytes);
+}
+
+static void choose_writer(struct kv_bulk *f)
+{
+    uint64_t bytes;
+
+    if (f->plain_files > 0) {
+        f->plain_files--;
+        return;
+    }
+    rocksdb_sstfilewriter_file_size(f->compressing, &bytes);
+    f->saves = bytes < f->bytes - f->bytes / 8;
+    f->plain_files = f->saves ? 0 : PLAIN_FILES;
+}
+
+/* *refused: this file system has no link for us, and it is not an error. */
+static err_t ingest(struct kv_bulk *f, bool move, bool *refused)
+{
+    struct rocksdb_backend *b = f->backend;
+    rocksdb_ingestexternalfileoptions_t *o = rocksdb_ingestexternalfileoptions_create();
+    const char *files[1] = {f->path};
+    char *text = NULL;
+
+    rocksdb_ingestexternalfileoptions_set_move_files(o, move);
+    rocksdb_ingest_external_file_cf(b->db, b->families[f->table], files, 1, o, &text);
+    rocksdb_ingestexternalfileoptions_destroy(o);
+    *refused = text != NULL && kv_rocksdb_link_refused(text);
+    if (!*refused)
+        return kv_rocksdb_take_error(b, "ingest", text);
+    rocksdb_free(text);
+    return OK;
+}
+
+/* The file is complete: it becomes one of the table's. */
+static err_t end_file(struct kv_bulk *f)
+{
+    char *text = NULL;
+    bool refused = false;
+    err_t err;
+
+    rocksdb_sstfilewriter_finish(writer_of(f), &text); /* and syncs it */
+    err = kv_rocksdb_take_error(f->backend, "finish a file", text);
+    if (err == OK)
+        err = ingest(f, true, &refused);
+    if (err == OK && refused)
+        err = ingest(f, false, &refused);
+    unlink(f->path); /* unless it was moved */
+    if (err == OK)
+        choose_writer(f);
+    f->open = false;
+    f->filled += f->bytes;
+    f->bytes = 0;
+    if (!f->large && f->filled >= large_fill_bytes) {
+        destroy_writers(f);
+        make_writers(f, true);
+    }
+    return err;
+}
+
+err_t kv_rocksdb_bulk_put(struct kv_bulk *f, struct bytes key, struct bytes value)
+{
+    char *text = NULL;
+    err_t err = is_full(f) ? end_file(f) : OK;
+
+    if (err == OK && !f->open) {
+        kv_rocksdb_count_nothing();
+        rocksdb_sstfilewriter_open(writer_of(f), f->path, &text);
+        err = kv_rocksdb_take_error(f->backend, "create a file", text);
+        f->open = err == OK;
+    }
+    if (err != OK)
+        return err;
+    f->bytes += key.len + value.len;
+    rocksdb_sstfilewriter_put(writer_of(f), (const char *)key.data, key.len, (const char *)value.data, value.len,
+                              &text);
+    return kv_rocksdb_take_error(f->backend, "fill", text);
+}
+
+err_t kv_rocksdb_bulk_finish(struct kv_bulk *f)
+{
+    return f->open ? end_file(f) : OK;
+}
+
+void kv_rocksdb_bulk_free(struct kv_bulk *f)
+{
+    if (f == NULL)
+        return;
+    destroy_writers(f);
+    if (f->open)
+        unlink(f->path);
+    mem_free(f->path);
+    mem_free(f);
+}

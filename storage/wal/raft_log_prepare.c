@@ -1,0 +1,210 @@
+/* Keeps one zeroed segment ready, off the write path. A trimmed segment is zeroed again and reused;
+ * without one, a new file is filled.
+ *
+ *   none --begin--> zeroing.tmp --every byte zeroed and synced, renamed, directory synced--> zeroed.tmp = ready
+ *   ready --append takes it (raft_log.c)--> none
+ *
+ * A new file is begun only while the disk has room for two: speed must not be what fills it.
+ *
+ * The next one is begun when the current one is half full, or is not a zeroed one; a small one
+ * earlier. Its size follows what the log holds.
+ *
+ * Each step syncs what it wrote, so that the sync of an append beside it never waits for 64 MiB of
+ * zeros. */
+#include <assert.h>
+
+#include "base/mem.h"
+#include "storage/wal/raft_log_private.h"
+
+void raft_log_retire(struct raft_log *l, struct segment s)
+{
+    struct spare *p = &l->spare;
+
+    pthread_mutex_lock(&p->lock);
+    if (p->retired_count == p->retired_cap) {
+        p->retired_cap = p->retired_cap == 0 ? 8 : p->retired_cap * 2;
+        p->retired = mem_realloc_array(p->retired, p->retired_cap, sizeof *p->retired);
+    }
+    p->retired[p->retired_count++] = s;
+    pthread_mutex_unlock(&p->lock);
+}
+
+static bool take_retired(struct spare *p, struct segment *out)
+{
+    bool any;
+
+    pthread_mutex_lock(&p->lock);
+    any = p->retired_count > 0;
+    if (any) {
+        *out = p->retired[0];
+        p->retired_count--;
+        memmove(p->retired, p->retired + 1, p->retired_count * sizeof *p->retired);
+    }
+    pthread_mutex_unlock(&p->lock);
+    return any;
+}
+
+/* Must be durable before the first zero is written: a segment that still has its name must still
+ * have its frames. */
+static err_t rename_retired(struct raft_log *l, struct segment s, const char *to)
+{
+    char path[LOG_PATH_MAX];
+    err_t err = raft_log_segment_path(l, s, path);
+
+    if (err == OK)
+        err = l->disk->ops->rename(l->disk, path, to);
+    if (err == OK)
+        err = l->disk->ops->sync_dir(l->disk, l->dir);
+    return err;
+}
+
+static err_t unlink_retired(struct raft_log *l, struct segment s)
+{
+    char path[LOG_PATH_MAX];
+    err_t err = raft_log_segment_path(l, s, path);
+
+    return err == OK ? l->disk->ops->unlink(l->disk, path) : err;
+}
+
+static err_t check_room(struct raft_log *l, uint64_t wanted)
+{
+    uint64_t bytes;
+    err_t err = l->disk->ops->free_bytes(l->disk, &bytes);
+
+    if (err == OK && bytes / 2 < wanted)
+        err = ERR_NO_SPACE;
+    return err;
+}
+
+/* The smallest that has half of what the log holds: it is trimmed by whole segments. */
+static uint64_t next_bytes(const struct raft_log *l)
+{
+    uint64_t live = atomic_load_explicit(&l->live_bytes, memory_order_relaxed);
+    unsigned i = l->halvings;
+
+    while (i > 0 && raft_log_zeroed_bytes(l, i) < live / 2)
+        i--;
+    return raft_log_zeroed_bytes(l, i);
+}
+
+static err_t begin(struct raft_log *l)
+{
+    struct spare *p = &l->spare;
+    struct segment old;
+    char path[LOG_PATH_MAX];
+    uint64_t size, wanted = next_bytes(l);
+    err_t err = raft_log_path(l, ZEROING_NAME, path);
+
+    if (err == OK)
+        err = take_retired(p, &old) ? rename_retired(l, old, path) : check_room(l, wanted);
+    if (err == OK)
+        err = l->disk->ops->open(l->disk, path, DISK_CREATE, &p->file);
+    if (err == OK)
+        err = l->disk->ops->size(l->disk, p->file, &size);
+    if (err == OK && size > wanted)
+        err = l->disk->ops->truncate(l->disk, p->file, wanted);
+    if (err != OK)
+        return err;
+    p->bytes = wanted;
+    p->zeroed_to = 0;
+    return OK;
+}
+
+static err_t zero_some(struct raft_log *l, size_t bytes_max)
+{
+    struct spare *p = &l->spare;
+    uint64_t left = p->bytes - p->zeroed_to, step = bytes_max < left ? bytes_max : left;
+    err_t err = raft_log_write_zeros(l->disk, p->file, p->zeroed_to, p->zeroed_to + step);
+
+    /* Synced also under unsafe_no_sync: it is what keeps a power loss readable, and nobody waits
+     * for it. */
+    if (err == OK)
+        err = l->disk->ops->sync(l->disk, p->file);
+    if (err == OK)
+        p->zeroed_to += step;
+    return err;
+}
+
+static err_t finish(struct raft_log *l)
+{
+    struct spare *p = &l->spare;
+    char from[LOG_PATH_MAX], to[LOG_PATH_MAX];
+    err_t err = raft_log_path(l, ZEROING_NAME, from);
+
+    l->disk->ops->close(l->disk, p->file);
+    p->file = NULL;
+    if (err == OK)
+        err = raft_log_path(l, ZEROED_NAME, to);
+    if (err == OK)
+        err = l->disk->ops->rename(l->disk, from, to);
+    if (err == OK)
+        err = l->disk->ops->sync_dir(l->disk, l->dir);
+    return err;
+}
+
+static void set_state(struct spare *p, int state)
+{
+    pthread_mutex_lock(&p->lock);
+    p->state = state;
+    pthread_mutex_unlock(&p->lock);
+}
+
+/* A partly zeroed file is of no use, and on a full disk it is in the way. The next call begins
+ * anew. */
+static void give_up(struct raft_log *l)
+{
+    struct spare *p = &l->spare;
+    char path[LOG_PATH_MAX];
+
+    if (p->file != NULL) {
+        l->disk->ops->close(l->disk, p->file);
+        p->file = NULL;
+    }
+    if (raft_log_path(l, ZEROING_NAME, path) == OK)
+        (void)!l->disk->ops->unlink(l->disk, path);
+    set_state(p, SPARE_NONE);
+}
+
+err_t raft_log_prepare(struct raft_log *l, size_t bytes_max, bool *more)
+{
+    struct spare *p = &l->spare;
+    struct segment old;
+    int state;
+    err_t err = OK;
+
+    assert(bytes_max > 0);
+    pthread_mutex_lock(&p->lock);
+    state = p->state;
+    *more = !(state == SPARE_NONE && p->early && p->retired_count <= 1);
+    pthread_mutex_unlock(&p->lock);
+
+    if (!*more)
+        return OK;
+    if (state == SPARE_READY) {
+        if (take_retired(p, &old))
+            err = unlink_retired(l, old);
+    } else {
+        if (state == SPARE_NONE) {
+            err = begin(l);
+            if (err == OK)
+                set_state(p, SPARE_ZEROING);
+        }
+        if (err == OK)
+            err = zero_some(l, bytes_max);
+        if (err == OK && p->zeroed_to == p->bytes) {
+            err = finish(l);
+            if (err == OK)
+                set_state(p, SPARE_READY);
+        }
+        if (err != OK)
+            give_up(l);
+        if (err == ERR_NO_SPACE_LATE) /* the file is gone, and nothing was in it */
+            err = ERR_NO_SPACE;
+    }
+    if (err != OK)
+        return err;
+    pthread_mutex_lock(&p->lock);
+    *more = p->state != SPARE_READY || p->retired_count > 0;
+    pthread_mutex_unlock(&p->lock);
+    return OK;
+}

@@ -1,0 +1,241 @@
+/* --force-new-cluster: what is left of a member becomes a cluster of its own, at the first try, with all that it was ever told. */
+#include "base/mem.h"
+#include "server/apply/conf_change.h"
+#include "tests/fake/disk_memory.h"
+#include "tests/unit/support/boot_place.h"
+#include "tests/unit/support/leak_check.h"
+
+TestSuite(forced_cluster, .fini = leak_check);
+
+static struct raft_log *open_log(struct place *p, struct raft_log_recovered *rec)
+{
+    struct raft_log_options o = {.disk = p->disk, .dir = "member/wal", .segment_bytes = 1 << 20};
+    struct raft_log *log;
+
+    boot_close(&p->b, true);
+    cr_assert_eq(raft_log_open(&o, 0, rec, &log), OK, "%s", rec->report);
+    return log;
+}
+
+/* One write behind what is there. */
+static void append(struct place *p, const struct raft_log_entry *entries, size_t count, struct raft_hard_state state)
+{
+    struct raft_log_recovered rec = {0};
+    struct raft_log *log = open_log(p, &rec);
+    struct raft_log_write w = {
+        .entries = entries, .entry_count = count, .state = state, .number = rec.next_write_number, .sync = true};
+
+    cr_assert_eq(raft_log_append(log, &w), OK);
+    raft_log_close(log);
+    raft_log_recovered_deinit(&rec);
+}
+
+static struct bytes change(struct buf *out, Raftpb__ConfChange__Type type, uint64_t id, const char *context)
+{
+    Raftpb__ConfChange c = RAFTPB__CONF_CHANGE__INIT;
+
+    c.type = type;
+    c.node_id = id;
+    c.context = pb_binary(bytes_of((const uint8_t *)context, strlen(context)));
+    conf_change_encode(&c, out);
+    return buf_bytes(out);
+}
+
+static struct bytes learner_7(struct buf *out)
+{
+    return change(out, RAFTPB__CONF_CHANGE__TYPE__ADD_LEARNER_NODE, 7,
+                  "{\"id\":7,\"peerURLs\":[\"http://z:1\"],\"isLearner\":true}");
+}
+
+/* This member, alone, a voter, with `index` applied; the log says the same, and so does every
+ * further start. */
+static void expect_alone(struct place *p, uint64_t id, uint64_t index)
+{
+    struct raft_log_recovered rec = {0};
+    struct raft_log *log;
+
+    for (int start = 0; start < 3; start++) {
+        cr_expect_eq(p->b.first->applied_index, index);
+        cr_expect_eq(p->b.raft.hard_state.commit, index);
+        cr_expect(p->b.first->conf.voter_count == 1 && p->b.first->conf.learner_count == 0);
+        cr_expect_eq(p->b.first->conf.voters[0], id);
+        cr_expect_eq(p->b.first->cluster->member_count, 1);
+        cr_expect(!p->b.untrusted);
+        cr_expect_eq(p->b.raft.entries.count, 0, "what is applied is kept for followers only");
+        expect_raft_opens(p);
+        cr_assert_eq(boot(p, (struct how){3, "m2", NULL, start == 0}), OK, "start %d: %s", start, p->report);
+    }
+    log = open_log(p, &rec);
+    cr_expect_eq(rec.last_index, index);
+    raft_log_close(log);
+    raft_log_recovered_deinit(&rec);
+}
+
+/* As a running member does it: the tables have an entry of which the log does not say that it is
+ * committed. */
+static void apply_all(struct place *p)
+{
+    struct stage_work *w = mem_zalloc(sizeof *w);
+    struct list items, done;
+
+    list_init(&items);
+    list_init(&done);
+    w->kind = STAGE_RAFT;
+    w->apply = p->b.raft.entries;
+    p->b.raft.entries = (struct raft_entries){0};
+    list_add_tail(&items, &w->link);
+    cr_expect(!stage_run(p->b.stage, &items, &done));
+    cr_assert_eq(w->err, OK, "%s", w->report);
+    stage_work_free(w);
+}
+
+Test(forced_cluster, leaves_this_member_alone_with_all_of_its_log)
+{
+    struct raft_log_entry tail[] = {
+        {.term = 4, .index = 4},
+        {.term = 4, .index = 5, .type = RAFT_ENTRY_CONF_CHANGE},
+        {.term = 4, .index = 6}, /* perhaps committed, and acknowledged by any member */
+        {.term = 4, .index = 7},
+    };
+    struct buf data = {0};
+    struct place p;
+
+    tail[1].data = learner_7(&data);
+    place_init(&p);
+    cr_assert_eq(boot(&p, (struct how){3, "m2", NULL, false}), OK, "%s", p.report);
+    append(&p, tail, ARRAY_LEN(tail), (struct raft_hard_state){4, id_1, 5});
+    cr_assert_eq(boot(&p, (struct how){3, "m2", NULL, true}), OK, "%s", p.report);
+    cr_expect_str_eq(p.b.first->cluster->members[0].name, "m2");
+    cr_expect(cluster_info_was_removed(p.b.first->cluster, id_1));
+    cr_expect(cluster_info_was_removed(p.b.first->cluster, id_3));
+    cr_expect(cluster_info_was_removed(p.b.first->cluster, 7));
+    cr_expect_eq(p.b.raft.hard_state.term, 4);
+    expect_alone(&p, id_2, 10); /* two voters and a learner went */
+    buf_deinit(&data);
+    place_deinit(&p);
+}
+
+Test(forced_cluster, goes_on_behind_what_was_applied_although_the_log_lags)
+{
+    const struct raft_log_entry tail[] = {{.term = 2, .index = 4}, {.term = 2, .index = 5}};
+    struct place p;
+
+    place_init(&p);
+    cr_assert_eq(boot(&p, (struct how){3, "m2", NULL, false}), OK, "%s", p.report);
+    append(&p, tail, ARRAY_LEN(tail), (struct raft_hard_state){2, id_2, 3});
+    cr_assert_eq(boot(&p, (struct how){3, "m2", NULL, false}), OK, "%s", p.report);
+    apply_all(&p);
+    cr_assert_eq(boot(&p, (struct how){3, "m2", NULL, true}), OK, "%s", p.report);
+    expect_alone(&p, id_2, 7);
+    place_deinit(&p);
+}
+
+/* The tables lose what was applied; the log has it. */
+Test(forced_cluster, a_power_loss_right_after_it_takes_nothing_back)
+{
+    const struct raft_log_entry tail[] = {{.term = 2, .index = 4}, {.term = 2, .index = 5}};
+    struct place p;
+
+    place_init(&p);
+    cr_assert_eq(p.disk->ops->sync_dir(p.disk, "."), OK);
+    cr_assert_eq(p.disk->ops->sync_dir(p.disk, "member"), OK);
+    cr_assert_eq(boot(&p, (struct how){3, "m2", NULL, false}), OK, "%s", p.report);
+    append(&p, tail, ARRAY_LEN(tail), (struct raft_hard_state){2, id_2, 3});
+    cr_assert_eq(boot(&p, (struct how){3, "m2", NULL, true}), OK, "%s", p.report);
+    boot_close(&p.b, false);
+    disk_memory_crash(p.disk);
+    cr_assert_eq(boot(&p, (struct how){3, "m2", NULL, false}), OK, "%s", p.report);
+    cr_expect_eq(p.b.raft.hard_state.commit, 7u);
+    apply_all(&p);
+    cr_assert_eq(boot(&p, (struct how){3, "m2", NULL, false}), OK, "%s", p.report);
+    expect_alone(&p, id_2, 7);
+    place_deinit(&p);
+}
+
+Test(forced_cluster, a_second_member_that_was_added_and_never_came_is_forgotten)
+{
+    struct raft_log_entry added = {.term = 2, .index = 2, .type = RAFT_ENTRY_CONF_CHANGE};
+    struct buf data = {0};
+    struct place p;
+
+    added.data = change(&data, RAFTPB__CONF_CHANGE__TYPE__ADD_NODE, 7, "{\"id\":7,\"peerURLs\":[\"http://z:1\"]}");
+    place_init(&p);
+    cr_assert_eq(boot(&p, (struct how){1, "m1", NULL, false}), OK, "%s", p.report);
+    append(&p, &added, 1, (struct raft_hard_state){2, id_1, 1});
+    cr_assert_eq(boot(&p, (struct how){1, "m1", NULL, false}), OK, "%s", p.report);
+    apply_all(&p);
+    cr_assert_eq(boot(&p, (struct how){1, "m1", NULL, true}), OK, "%s", p.report);
+    cr_expect(cluster_info_was_removed(p.b.first->cluster, 7));
+    expect_alone(&p, id_1, 3);
+    buf_deinit(&data);
+    place_deinit(&p);
+}
+
+Test(forced_cluster, a_removal_of_this_member_counts_only_when_it_is_known_to_be_committed)
+{
+    struct raft_log_entry tail[] = {
+        {.term = 2, .index = 4}, {.term = 2, .index = 5, .type = RAFT_ENTRY_CONF_CHANGE}, {.term = 2, .index = 6}};
+    struct buf data = {0};
+
+    tail[1].data = change(&data, RAFTPB__CONF_CHANGE__TYPE__REMOVE_NODE, id_2, "");
+    for (uint64_t commit = 4; commit <= 5; commit++) {
+        struct place p;
+
+        place_init(&p);
+        cr_assert_eq(boot(&p, (struct how){3, "m2", NULL, false}), OK, "%s", p.report);
+        append(&p, tail, ARRAY_LEN(tail), (struct raft_hard_state){2, id_1, commit});
+        cr_assert_eq(boot(&p, (struct how){3, "m2", NULL, true}), commit == 4 ? OK : ERR_CONFIG, "%s", p.report);
+        if (commit == 4)
+            expect_alone(&p, id_2, 6);
+        else
+            cr_expect_not_null(strstr(p.report, "it was removed"), "%s", p.report);
+        place_deinit(&p);
+    }
+    buf_deinit(&data);
+}
+
+/* Of a member that joins one other. */
+static void join(struct place *p)
+{
+    Etcdserverpb__Member m[2], *both[] = {&m[0], &m[1]};
+    const struct existing_cluster there = {.cluster_id = 99, .members = both, .count = 2};
+
+    for (size_t i = 0; i < 2; i++) {
+        etcdserverpb__member__init(&m[i]);
+        m[i].id = 5 + i;
+        m[i].peerurls = (char **)(uintptr_t)(i == 0 ? url_1 : url_2);
+        m[i].n_peerurls = 1;
+    }
+    cr_assert_eq(boot(p, (struct how){2, "m2", &there, false}), OK, "%s", p->report);
+}
+
+Test(forced_cluster, a_learner_votes_from_then_on)
+{
+    struct raft_log_entry tail[] = {{.term = 1, .index = 1, .type = RAFT_ENTRY_CONF_CHANGE},
+                                    {.term = 2, .index = 2, .type = RAFT_ENTRY_CONF_CHANGE}};
+    struct buf voter = {0}, learner = {0};
+    struct place p;
+
+    tail[0].data = change(&voter, RAFTPB__CONF_CHANGE__TYPE__ADD_NODE, 5, "{\"id\":5,\"peerURLs\":[\"http://x:1\"]}");
+    tail[1].data = change(&learner, RAFTPB__CONF_CHANGE__TYPE__ADD_LEARNER_NODE, 6,
+                          "{\"id\":6,\"peerURLs\":[\"http://y:1\"],\"isLearner\":true}");
+    place_init(&p);
+    join(&p);
+    append(&p, tail, ARRAY_LEN(tail), (struct raft_hard_state){2, 5, 1});
+    cr_assert_eq(boot(&p, (struct how){2, "m2", NULL, true}), OK, "%s", p.report);
+    expect_alone(&p, 6, 4);
+    buf_deinit(&voter);
+    buf_deinit(&learner);
+    place_deinit(&p);
+}
+
+Test(forced_cluster, is_refused_for_a_member_that_is_none)
+{
+    struct place p;
+
+    place_init(&p);
+    join(&p);
+    cr_expect_eq(boot(&p, (struct how){2, "m2", NULL, true}), ERR_CONFIG);
+    cr_expect_not_null(strstr(p.report, "never received the member list"), "%s", p.report);
+    place_deinit(&p);
+}

@@ -1,0 +1,126 @@
+/* node_checkpoint: a long lease does not start anew with another leader, and never ends too
+ * early. */
+#include <criterion/criterion.h>
+
+#include "tests/unit/support/leak_check.h"
+#include "tests/unit/support/node_rig.h"
+
+TestSuite(node_checkpoint, .fini = leak_check);
+
+enum { SHORT = 1, LONG = 2, SHORT_S = 500, LONG_S = 2000, MINUTE_MS = 60000 };
+
+static void granted(struct node_request *r, enum status status, struct bytes reply)
+{
+    (void)r, (void)reply;
+    cr_assert_eq(status, STATUS_OK);
+}
+
+static void grant(struct rig *g, int64_t id, int64_t ttl)
+{
+    Etcdserverpb__LeaseGrantRequest q = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    struct node_request r = {.done = granted};
+    struct buf body = {0};
+
+    q.id = id;
+    q.ttl = ttl;
+    pb_encode(&q.base, &body);
+    cr_assert_eq(node_propose(g->n, &r, REQUEST_LEASE_GRANT, buf_bytes(&body), 0, false), STATUS_OK);
+    rig_settle(g);
+    buf_deinit(&body);
+}
+
+static struct rig *leader_with_leases(bool checkpoints)
+{
+    struct rig *g = rig_new(1);
+
+    g->n->o.lease_checkpoints = checkpoints;
+    rig_pass(g, 500);
+    cr_assert(g->ready);
+    grant(g, SHORT, SHORT_S);
+    grant(g, LONG, LONG_S);
+    return g;
+}
+
+static void pass_minutes(struct rig *g, int minutes)
+{
+    for (int i = 0; i < minutes; i++) {
+        node_timeout(g->n, g->n->now_ms + MINUTE_MS);
+        rig_settle(g);
+    }
+}
+
+static int64_t left_s(struct rig *g, int64_t id)
+{
+    int64_t ttl, left_ms;
+
+    cr_assert(lessor_get(node_lessor(g->n), id, g->n->now_ms, &ttl, &left_ms));
+    return left_ms / 1000;
+}
+
+/* What another one would make of it. */
+static void begin_to_lead(struct rig *g)
+{
+    lessor_promote(node_lessor(g->n), g->n->now_ms, 0);
+}
+
+Test(node_checkpoint, a_long_lease_goes_on_under_another_leader)
+{
+    struct rig *g = leader_with_leases(true);
+    int64_t left;
+
+    pass_minutes(g, 7);
+    left = left_s(g, LONG);
+    begin_to_lead(g);
+    cr_expect(left_s(g, LONG) >= left && left_s(g, LONG) <= left + 360, "%lld after %lld", (long long)left_s(g, LONG),
+              (long long)left);
+    cr_expect_eq(left_s(g, SHORT), SHORT_S, "a short one is not worth it");
+    rig_free(g);
+}
+
+Test(node_checkpoint, nobody_is_told_unless_it_is_asked_for)
+{
+    struct rig *g = leader_with_leases(false);
+
+    pass_minutes(g, 7);
+    begin_to_lead(g);
+    cr_expect_eq(left_s(g, LONG), LONG_S);
+    rig_free(g);
+}
+
+Test(node_checkpoint, thousands_that_end_together_are_gone_within_seconds)
+{
+    struct rig *g = leader_with_leases(false);
+
+    for (int64_t id = 10; id < 3010; id++)
+        grant(g, id, 10);
+    rig_pass(g, 13000);
+    cr_expect_eq(lessor_count(node_lessor(g->n)), 2, "%zu are left", lessor_count(node_lessor(g->n)));
+    rig_free(g);
+}
+
+static void count(struct lease_waiter *w)
+{
+    (void)w;
+}
+
+Test(node_checkpoint, a_renewal_waits_until_all_members_know)
+{
+    struct rig *g = leader_with_leases(true);
+    struct lessor *l = node_lessor(g->n);
+    struct lease_waiter renewal = {.gone = count}, end = {.gone = count};
+    int64_t ttl;
+
+    pass_minutes(g, 7);
+    cr_expect_eq(lessor_renew(l, SHORT, g->n->now_ms, &ttl), LEASE_RENEWED);
+    cr_assert_eq(lessor_renew(l, LONG, g->n->now_ms, &ttl), LEASE_NOT_NOW);
+    lessor_wait_renewal(l, LONG, &renewal);
+    lessor_wait(l, LONG, &end);
+    rig_settle(g);
+    cr_expect(list_empty(&renewal.link), "the checkpoint is cleared");
+    cr_expect_not(list_empty(&end.link), "the lease lives");
+    cr_assert_eq(lessor_renew(l, LONG, g->n->now_ms, &ttl), LEASE_RENEWED);
+    begin_to_lead(g);
+    cr_expect_eq(left_s(g, LONG), LONG_S);
+    list_remove(&end.link);
+    rig_free(g);
+}

@@ -1,0 +1,406 @@
+/* Watchers on a loop beside the member's: its hub, what the member's hub passes on, and a loop that looks late. The file under test is
+ * included, so that the store and the calls around it can be replaced. */
+#include "server/rpc/io/watch_beside.c"
+
+#include <criterion/criterion.h>
+
+#include "base/prng.h"
+#include "proto/pb.h"
+#include "proto/wire.h"
+#include "tests/unit/support/leak_check.h"
+
+TestSuite(watch_beside, .fini = leak_check);
+
+enum { KEYS = 4, WATCHERS = 12, FAT_BYTES = PASSED_BYTES_MAX / 4 };
+
+/* Every revision puts one key: its number is the rest of the revision. */
+static const char *const keys[KEYS] = {"a", "b", "c", "d"};
+
+static struct {
+    int64_t rev; /* of the member */
+    size_t histories;
+    bool revoked; /* with what is published last */
+} store;
+
+static struct bytes key_at(int64_t rev)
+{
+    return bytes_str(keys[rev % KEYS]);
+}
+
+static void append_body(struct buf *b, int64_t rev)
+{
+    struct wire_kv kv = {.key = key_at(rev), .mod_revision = rev, .create_revision = 2, .version = rev - 1};
+
+    wire_append_kv(b, WIRE_TAG(2), &kv);
+}
+
+/* --- what the file under test needs ---------------------------------------------------------------------- */
+
+struct kv_view { /* as of a revision */
+    int64_t rev;
+};
+
+int64_t kv_view_revision(const struct kv_view *v)
+{
+    return v->rev;
+}
+
+int64_t kv_view_compact_rev(const struct kv_view *v)
+{
+    (void)v;
+    return -1;
+}
+
+struct kv_view *rpc_view(const struct rpc_server *s)
+{
+    return s->beside.shown == NULL ? NULL : s->beside.shown->view;
+}
+
+uint64_t rpc_server_now_ms(struct rpc_server *s)
+{
+    (void)s;
+    return 1000;
+}
+
+err_t events_of_history(struct kv_view *view, int64_t from_rev, int64_t to_rev, bool want_prev,
+                        bool (*each)(void *ctx, const struct watch_event *e), void *ctx)
+{
+    (void)want_prev;
+    cr_assert_leq(to_rev, view->rev, "a later state than the one that the loop sees");
+    store.histories++;
+    for (int64_t rev = from_rev; rev <= to_rev; rev++) {
+        struct buf body = {0};
+        struct watch_event e = {.rev = rev, .key = key_at(rev)};
+        bool more;
+
+        append_body(&body, rev);
+        e.body = buf_bytes(&body);
+        more = each(ctx, &e);
+        buf_deinit(&body);
+        if (!more)
+            break;
+    }
+    return OK;
+}
+
+/* --- both loops ------------------------------------------------------------------------------------------- */
+
+struct client {
+    struct watch_stream *stream;
+    struct watch_rights rights;
+    int key;          /* -1: all */
+    int64_t next_rev; /* what it must hear of next, or later */
+    bool full, canceled;
+    size_t events;
+};
+
+struct rig {
+    struct watch_hub *member;
+    struct rpc_server near;
+    struct published published;
+    struct shown shown;
+    struct kv_view view;
+    struct client clients[WATCHERS];
+    size_t client_count;
+};
+
+static int64_t member_revision(void *ctx)
+{
+    (void)ctx;
+    return store.rev;
+}
+
+static int64_t member_compact_rev(void *ctx)
+{
+    (void)ctx;
+    return -1;
+}
+
+static void setup(struct rig *g)
+{
+    struct watch_hub_options o = {.source = {.revision = member_revision, .compact_rev = member_compact_rev},
+                                  .fragment_bytes = 1 << 20};
+
+    *g = (struct rig){0};
+    memset(&store, 0, sizeof store);
+    store.rev = 1;
+    g->member = watch_hub_new(&o);
+    g->near.beside.shown = &g->shown;
+    g->shown.view = &g->view;
+    g->near.o.published = &g->published;
+    list_init(&g->near.watches);
+    watch_beside_open(&g->near.beside.watch, &g->near, g->member);
+}
+
+static void leave(struct client *c)
+{
+    watch_stream_close(c->stream);
+    list_remove(&c->rights.link);
+    c->stream = NULL;
+}
+
+static void teardown(struct rig *g)
+{
+    for (size_t i = 0; i < g->client_count; i++) {
+        if (g->clients[i].stream != NULL)
+            leave(&g->clients[i]);
+    }
+    watch_beside_end(&g->near.beside.watch);
+    watch_beside_close(&g->near.beside.watch);
+    watch_hub_free(g->member);
+}
+
+/* Revisions up to `to` are applied together. */
+static void apply(struct rig *g, int64_t to, bool fat)
+{
+    struct watch_batch *b;
+
+    if (watch_hub_demand(g->member) == 0) {
+        store.rev = to;
+        watch_hub_advance(g->member);
+        return;
+    }
+    b = mem_zalloc(sizeof *b);
+    *b = (struct watch_batch){.refs = 1, .first_rev = store.rev + 1, .last_rev = to, .count = (size_t)(to - store.rev)};
+    b->events = mem_zalloc(b->count * sizeof *b->events);
+    buf_reserve(&b->storage, fat ? FAT_BYTES : b->count * 64);
+    for (size_t i = 0; i < b->count; i++) {
+        int64_t rev = b->first_rev + (int64_t)i;
+        size_t start = b->storage.len;
+
+        append_body(&b->storage, rev);
+        b->events[i] = (struct watch_event){
+            .rev = rev, .key = key_at(rev), .body = bytes_of(b->storage.data + start, b->storage.len - start)};
+    }
+    store.rev = to;
+    watch_hub_notify(g->member, b);
+    watch_batch_unref(b);
+}
+
+static void publish(struct rig *g)
+{
+    g->view.rev = store.rev;
+    g->near.beside.shown_number++;
+}
+
+static void turn(struct rig *g)
+{
+    bool asks;
+
+    do
+        watch_beside_look(&g->near);
+    while (watch_beside_turn(&g->near, &asks));
+    watch_hub_check(g->near.beside.watch.hub);
+}
+
+/* --- clients ---------------------------------------------------------------------------------------------- */
+
+static int64_t next_of(const struct client *c, int64_t rev)
+{
+    while (c->key >= 0 && rev % KEYS != c->key)
+        rev++;
+    return rev;
+}
+
+static void take(void *ctx, struct bytes response)
+{
+    struct client *c = ctx;
+    struct arena arena = {0};
+    const Etcdserverpb__WatchResponse *r =
+        (Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, &arena, response);
+
+    cr_assert_not_null(r);
+    cr_assert_not(c->canceled, "a word after the end");
+    for (size_t i = 0; i < r->n_events; i++) {
+        cr_assert_eq(r->events[i]->kv->mod_revision, c->next_rev);
+        c->next_rev = next_of(c, c->next_rev + 1);
+        c->events++;
+    }
+    if (r->watch_id == -1)
+        cr_assert_lt(r->header->revision, c->next_rev, "progress is ahead of events");
+    c->canceled = r->canceled;
+    arena_deinit(&arena);
+}
+
+static bool is_full(void *ctx)
+{
+    return ((struct client *)ctx)->full;
+}
+
+/* start_rev 0: from now on. */
+static struct client *watch(struct rig *g, int key, int64_t start_rev)
+{
+    struct client *c = &g->clients[g->client_count++];
+    struct watch_sink sink = {take, is_full, c};
+    struct watch_create create = {.key = bytes_str(key < 0 ? "a" : keys[key]), .start_rev = start_rev};
+
+    if (key < 0)
+        create.end = BYTES_LIT("\0");
+    c->key = key;
+    c->stream = watch_stream_open(g->near.beside.watch.hub, &sink, 0);
+    c->rights.stream = c->stream;
+    list_add_tail(&g->near.watches, &c->rights.link);
+    watch_beside_look(&g->near); /* as for each request */
+    c->next_rev = next_of(c, start_rev == 0 ? g->view.rev + 1 : start_rev);
+    watch_stream_create(c->stream, &create);
+    return c;
+}
+
+static const char *denied(void *ctx, struct bytes key, struct bytes end)
+{
+    (void)ctx, (void)key, (void)end;
+    return "denied";
+}
+
+void watch_rights_turn(struct rpc_server *s)
+{
+    LIST_EACH(it, &s->watches) {
+        if (store.revoked)
+            watch_stream_expel(LIST_ENTRY(it, struct watch_rights, link)->stream, denied, NULL);
+    }
+}
+
+/* --- tests ------------------------------------------------------------------------------------------------ */
+
+Test(watch_beside, hears_of_what_is_published_and_no_more)
+{
+    struct rig g;
+    struct client *c;
+
+    setup(&g);
+    publish(&g);
+    c = watch(&g, -1, 0);
+    turn(&g);
+    cr_expect(watch_beside_listens(&g.near.beside.watch));
+    cr_expect_eq(watch_hub_demand(g.member), 1);
+    apply(&g, 5, false);
+    turn(&g);
+    cr_expect_eq(c->events, 0, "nobody may read it yet");
+    publish(&g);
+    apply(&g, 7, false);
+    turn(&g);
+    cr_expect_eq(c->events, 4);
+    publish(&g);
+    turn(&g);
+    cr_expect_eq(c->events, 6);
+    cr_expect_eq(store.histories, 0, "nothing had to be read");
+    leave(c);
+    turn(&g);
+    cr_expect_eq(watch_hub_demand(g.member), 0);
+    cr_expect_not(watch_beside_listens(&g.near.beside.watch));
+    teardown(&g);
+}
+
+static void publish_and_turn(void *ctx)
+{
+    publish(ctx);
+    turn(ctx);
+}
+
+Test(watch_beside, need_not_wait_until_the_members_own_watchers_are_told)
+{
+    struct rig g;
+    struct client *c;
+
+    setup(&g);
+    publish(&g);
+    c = watch(&g, -1, 0);
+    turn(&g);
+    g.published.publish = publish_and_turn;
+    g.published.ctx = &g;
+    apply(&g, 5, false);
+    cr_expect_eq(c->events, 4);
+    atomic_store(&g.published.behind, true); /* there is an answer that is newer than this run */
+    apply(&g, 7, false);
+    cr_expect_eq(c->events, 4);
+    publish_and_turn(&g);
+    cr_expect_eq(c->events, 6);
+    cr_expect_eq(store.histories, 0, "nothing had to be read");
+    teardown(&g);
+}
+
+Test(watch_beside, reads_what_nobody_passed_on)
+{
+    struct rig g;
+    struct client *c;
+
+    setup(&g);
+    publish(&g);
+    c = watch(&g, -1, 0);
+    apply(&g, 5, false); /* the member did not see yet that somebody waits */
+    publish(&g);
+    turn(&g);
+    cr_expect_eq(c->events, 4);
+    cr_expect_eq(store.histories, 1);
+    teardown(&g);
+}
+
+Test(watch_beside, nobody_hears_of_what_came_after_his_right_was_taken)
+{
+    struct rig g;
+    struct client *c;
+
+    setup(&g);
+    publish(&g);
+    c = watch(&g, -1, 0);
+    turn(&g);
+    apply(&g, 5, false);
+    store.revoked = true;
+    publish(&g);
+    turn(&g);
+    cr_expect(c->canceled);
+    cr_expect_eq(c->events, 0);
+    teardown(&g);
+}
+
+/* Also when it looks so late that batches are dropped, with clients that come, go, and do not read. */
+Test(watch_beside, misses_nothing_however_late_it_looks)
+{
+    struct prng random;
+    size_t histories = 0;
+
+    prng_init(&random, 1);
+    for (int round = 0; round < 200; round++) {
+        struct rig g;
+
+        setup(&g);
+        apply(&g, 20, false);
+        publish(&g);
+        for (int step = 0; step < 200; step++) {
+            struct client *c = g.client_count == 0 ? NULL : &g.clients[prng_below(&random, g.client_count)];
+            uint64_t what = prng_below(&random, 20);
+
+            if (what < 8)
+                apply(&g, store.rev + 1 + (int64_t)prng_below(&random, 5), prng_below(&random, 6) == 0);
+            else if (what < 12)
+                publish(&g);
+            else if (what < 16)
+                turn(&g);
+            else if (what == 16 && g.client_count < WATCHERS)
+                watch(&g, (int)prng_below(&random, KEYS + 1) - 1, (int64_t)prng_below(&random, 30));
+            else if (what == 17 && c != NULL && c->stream != NULL && prng_below(&random, 4) == 0)
+                leave(c);
+            else if (what == 18 && c != NULL && c->stream != NULL)
+                watch_stream_progress(c->stream);
+            else if (what == 19 && c != NULL && c->stream != NULL) {
+                c->full = !c->full;
+                if (!c->full)
+                    watch_stream_writable(c->stream);
+            }
+        }
+        for (size_t i = 0; i < g.client_count; i++) {
+            g.clients[i].full = false;
+            if (g.clients[i].stream != NULL)
+                watch_stream_writable(g.clients[i].stream);
+        }
+        publish(&g);
+        turn(&g);
+        for (size_t i = 0; i < g.client_count; i++) {
+            if (g.clients[i].stream != NULL)
+                cr_assert_gt(g.clients[i].next_rev, store.rev, "round %d: %zu missed something", round, i);
+        }
+        histories += store.histories;
+        teardown(&g);
+    }
+    cr_expect_gt(histories, 0);
+}

@@ -1,0 +1,138 @@
+/* A real node whose disk, peers and time are the test's. Included by tests of single parts,
+ * which look at the node itself. */
+#ifndef ORLOP_TESTS_NODE_RIG_H
+#define ORLOP_TESTS_NODE_RIG_H
+
+#include "base/mem.h"
+#include "server/node/node_private.h"
+#include "tests/unit/support/boot_place.h"
+
+enum { RIG_START_MS = 5000, RIG_ASKS_MAX = 8 };
+
+struct rig {
+    struct place place;
+    struct node *n;
+    struct list posted, finished;
+    uint64_t asked[RIG_ASKS_MAX]; /* ask ids */
+    enum node_question asked_kind;
+    size_t ask_count;
+    bool ready;
+};
+
+static inline void rig_post(void *ctx, struct stage_work *w)
+{
+    list_add_tail(&((struct rig *)ctx)->posted, &w->link);
+}
+
+static inline void rig_send(void *ctx, struct raft_messages *messages)
+{
+    (void)ctx;
+    raft_messages_deinit(messages);
+}
+
+static inline void rig_ask(void *ctx, uint64_t to, uint64_t ask_id, enum node_question kind, struct bytes body,
+                           uint64_t timeout_ms)
+{
+    struct rig *g = ctx;
+
+    (void)to, (void)body, (void)timeout_ms;
+    cr_assert_lt(g->ask_count, RIG_ASKS_MAX);
+    g->asked_kind = kind;
+    g->asked[g->ask_count++] = ask_id;
+}
+
+static inline void rig_ready(void *ctx)
+{
+    ((struct rig *)ctx)->ready = true;
+}
+
+static inline void rig_fatal(void *ctx, const char *report)
+{
+    (void)ctx;
+    cr_assert(false, "%s", report);
+}
+
+static inline void rig_drop_works(struct list *works)
+{
+    LIST_EACH_SAFE(it, next, works) {
+        list_remove(it);
+        stage_work_free(LIST_ENTRY(it, struct stage_work, link));
+    }
+}
+
+/* Lets everything happen that can happen without more time. */
+static inline void rig_settle(struct rig *g)
+{
+    do {
+        struct list batch;
+
+        node_turn(g->n, g->n->now_ms);
+        list_init(&batch);
+        list_move_all(&batch, &g->posted);
+        while (stage_run(g->place.b.stage, &batch, &g->finished))
+            continue;
+        LIST_EACH_SAFE(it, next, &g->finished) {
+            list_remove(it);
+            node_done(g->n, g->n->now_ms, LIST_ENTRY(it, struct stage_work, link));
+        }
+        node_check(g->n);
+    } while (!list_empty(&g->posted));
+}
+
+static inline void rig_pass(struct rig *g, uint64_t ms)
+{
+    for (uint64_t end = g->n->now_ms + ms; g->n->now_ms < end;) {
+        node_timeout(g->n, g->n->now_ms + 50);
+        rig_settle(g);
+    }
+}
+
+/* m1 of a new cluster of `members`. */
+static inline struct rig *rig_new(size_t members)
+{
+    struct rig *g = mem_zalloc(sizeof *g);
+    struct node_options o = {.name = "m1",
+                             .client_urls = url_1,
+                             .client_url_count = 1,
+                             .unix_ms = 1700000000000,
+                             .now_ms = RIG_START_MS,
+                             .seed = 1,
+                             .request_bytes_max = 1 << 20,
+                             .inflight_bytes_max = 1 << 20,
+                             .quota_bytes = INT64_MAX,
+                             .request_timeout_ms = 7000,
+                             .watch_progress_ms = 600000,
+                             .compaction_batch = 1000,
+                             .compaction_pause_ms = 10,
+                             .post = rig_post,
+                             .send = rig_send,
+                             .ask = rig_ask,
+                             .ready = rig_ready,
+                             .fatal = rig_fatal,
+                             .ctx = g};
+
+    list_init(&g->posted);
+    list_init(&g->finished);
+    place_init(&g->place);
+    cr_assert_eq(boot(&g->place, (struct how){members, "m1", NULL, false}), OK, "%s", g->place.report);
+    o.member_id = g->place.b.member_id;
+    o.cluster_id = g->place.b.cluster_id;
+    o.raft = g->place.b.raft;
+    o.stage = g->place.b.stage;
+    cr_assert_eq(node_new(&o, g->place.b.first, &g->n), OK);
+    g->place.b.first = NULL;
+    g->place.b.raft.entries = (struct raft_entries){0};
+    node_timeout(g->n, RIG_START_MS);
+    rig_settle(g);
+    return g;
+}
+
+static inline void rig_free(struct rig *g)
+{
+    rig_drop_works(&g->posted);
+    node_free(g->n);
+    place_deinit(&g->place);
+    mem_free(g);
+}
+
+#endif
