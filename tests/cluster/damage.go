@@ -98,13 +98,6 @@ func (n *node) damage() (places []testlib.Place, err error) {
 	return places, nil
 }
 
-func anyExists(places []testlib.Place) bool {
-	return slices.ContainsFunc(places, func(p testlib.Place) bool {
-		_, err := os.Stat(p.File)
-		return err == nil
-	})
-}
-
 func (c *cluster) damageStopped(n *node) error {
 	if err := n.stop(); err != nil {
 		return err
@@ -128,7 +121,7 @@ func (c *cluster) damageRunning(n *node) error {
 }
 
 // readUntilRepaired reads all that a member has: nobody else looks at old blocks. A compaction that had already read the
-// corrupted blocks may remove their files; only then are other files corrupted.
+// corrupted blocks, or a snapshot from the leader, may replace their files; only then are other files corrupted.
 func (c *cluster) readUntilRepaired(n *node, places []testlib.Place) error {
 	err := testlib.UntilWithin(repairLimit, n.name+" to replace its damaged tables", func() error {
 		if n.process.Logged(repairedLine) {
@@ -137,14 +130,17 @@ func (c *cluster) readUntilRepaired(n *node, places []testlib.Place) error {
 		if !n.isRunning() {
 			return testlib.Permanent(fmt.Errorf("%s ended with %v", n.name, n.process.State()))
 		}
+		if !slices.ContainsFunc(places, testlib.Place.IsCorrupt) && !n.process.Logged(foundLine) {
+			fmt.Printf("  the corrupted files of %s were replaced (by a snapshot: %v): corrupting others\n", n.name,
+				n.process.Logged("received database snapshot"))
+			var err error
+			if places, err = n.damage(); err != nil {
+				return err // there are no tables while a snapshot is installed
+			}
+		}
 		err := c.with(func(client *clientv3.Client) error { return readAll(client, n) }, n)
 		if errors.Is(err, errLost) {
 			return testlib.Permanent(err)
-		}
-		if err == nil && !anyExists(places) && !n.process.Logged(foundLine) {
-			if places, err = n.damage(); err != nil {
-				return testlib.Permanent(err)
-			}
 		}
 		return fmt.Errorf("corrupted are %v; reading gives: %v", places, err)
 	})
@@ -160,7 +156,7 @@ func (c *cluster) readUntilRepaired(n *node, places []testlib.Place) error {
 var errLost = errors.New("a value is missing or changed")
 
 func readAll(client *clientv3.Client, n *node) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testlib.Patience/2)
 	defer cancel()
 	for i := range ballastValues {
 		answer, err := client.Get(ctx, fmt.Sprintf("ballast/%04d", i), clientv3.WithSerializable())

@@ -50,25 +50,39 @@ func Locate(dir, suffix string, content []byte) ([]Place, error) {
 }
 
 // Corrupt flips one bit of the value, as a failing disk does. It fails if the value is no longer there.
-func (p Place) Corrupt() error { return p.replaceFirstByte(p.content[0], p.content[0]^1) }
+func (p Place) Corrupt() error { return p.replace(p.content, p.corrupted()) }
 
 // Repair undoes Corrupt.
-func (p Place) Repair() error { return p.replaceFirstByte(p.content[0]^1, p.content[0]) }
+func (p Place) Repair() error { return p.replace(p.corrupted(), p.content) }
 
-func (p Place) replaceFirstByte(before, after byte) error {
-	f, err := os.OpenFile(p.File, os.O_RDWR, 0)
+// IsCorrupt reports whether the flipped bit is still there. The server may have removed the file, or reused its name.
+func (p Place) IsCorrupt() bool { return p.expect(p.corrupted()) == nil }
+
+func (p Place) corrupted() []byte { return append([]byte{p.content[0] ^ 1}, p.content[1:]...) }
+
+func (p Place) expect(content []byte) error {
+	f, err := os.Open(p.File)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	found := make([]byte, len(p.content))
+	found := make([]byte, len(content))
 	if _, err := f.ReadAt(found, p.Offset); err != nil {
 		return err
 	}
-	if found[0] != before || !bytes.Equal(found[1:], p.content[1:]) {
-		return fmt.Errorf("%v holds %q, not %q", p, found, p.content)
+	return Holds(bytes.Equal(found, content), "%v holds %q, not %q", p, found, content)
+}
+
+func (p Place) replace(before, after []byte) error {
+	if err := p.expect(before); err != nil {
+		return err
 	}
-	_, err = f.WriteAt([]byte{after}, p.Offset)
+	f, err := os.OpenFile(p.File, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = f.WriteAt(after, p.Offset)
 	return err
 }
 
