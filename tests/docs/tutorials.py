@@ -66,7 +66,7 @@ def install_and_embed(site: Site) -> None:
         site.follow(f"docs/embed/{page}.md", f"Use liborlop from {language}")
 
 
-@procedure(("docs/embed/rust.md",), needs="cargo")  # ./dev does not install Rust
+@procedure(("docs/embed/rust.md",), needs="cargo")  # ./dev installs Rust only with the part linters
 def embed_in_rust(site: Site) -> None:
     install(site)
     site.start_dev_run()

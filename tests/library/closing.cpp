@@ -38,7 +38,9 @@ int main()
     assert(cancelled([&] { watch.next(); }) && cancelled([&] { watch.next(); }));
     assert(cancelled([&] { follow.view(); }) && session.lost());
     server.reset();
+    // NOLINTNEXTLINE(bugprone-use-after-move,clang-analyzer-cplusplus.Move): the use after a move is what is tested
     assert(cancelled([&] { survivor.get("k"); }));
     orlop::client moved = std::move(survivor);
+    // NOLINTNEXTLINE(bugprone-use-after-move,clang-analyzer-cplusplus.Move): the use after a move is what is tested
     assert(cancelled([&] { survivor.get("k"); }));
 }

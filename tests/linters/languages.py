@@ -1,0 +1,100 @@
+"""Linters for the language packages, tests/lib, and every file added after release d60e420. Older scripts are left as they are."""
+import os
+import sys
+from pathlib import Path
+
+from testlib import BUILD, CACHE, ROOT, expect, fixture, folder, run, test
+
+OLDER_FILES_AT = "d60e420"
+ALWAYS = ("client/python", "client/go", "client/rust", "tests/lib")
+PYTHON_TOOLS = ("ruff==0.17.8", "mypy==2.5.0")
+JAVASCRIPT_TOOLS = ("eslint@9.39.1", "@eslint/js@9.39.1", "globals@16.5.0")
+INTERPRETERS = {".py": ("python",), ".sh": ("/sh", "bash")}
+SECONDS = 1200  # a first run downloads or compiles
+
+
+def git(*words: str) -> list[str]:
+    return run("git", *words, cwd=ROOT).splitlines()
+
+
+@fixture
+def checked_files() -> list[str]:
+    added = git("diff", "--name-only", "--find-renames", "-l0", "--diff-filter=A", OLDER_FILES_AT)
+    files = {*added, *git("ls-files", "--others", "--exclude-standard"), *git("ls-files", *ALWAYS)}
+    return sorted(name for name in files if Path(ROOT, name).is_file())
+
+
+def has_language(name: str, suffix: str) -> bool:
+    if Path(name).suffix:
+        return name.endswith(suffix)
+    with open(Path(ROOT, name), errors="replace") as file:
+        first = file.readline(200)
+    return first.startswith("#!") and any(word in first for word in INTERPRETERS.get(suffix, ()))
+
+
+def files_of(suffix: str) -> list[str]:
+    found = [name for name in checked_files() if has_language(name, suffix)]
+    expect(found, f"no {suffix} file was selected")
+    return found
+
+
+def installed(name: str, packages: tuple[str, ...], *commands: tuple[object, ...]) -> Path:
+    """A directory in the cache, in which these commands have run once."""
+    place = CACHE / "-".join((name, *packages)).replace("/", "-")
+    if not (place / "complete").exists():
+        place.mkdir(parents=True, exist_ok=True)
+        for command in commands:
+            run(*command, cwd=place, seconds=SECONDS)
+        (place / "complete").touch()
+    return place
+
+
+def python_tool(name: str) -> Path:
+    return installed("linters", PYTHON_TOOLS, (sys.executable, "-m", "venv", "."), ("bin/pip", "install", *PYTHON_TOOLS)) / "bin" / name
+
+
+@test
+def ruff():
+    run(python_tool("ruff"), "check", "--no-cache", "--output-format=concise", *files_of(".py"), cwd=ROOT)
+
+
+@test
+def mypy():
+    """Source only: tests need no annotations."""
+    cache = f"--cache-dir={CACHE}/mypy"
+    run(python_tool("mypy"), cache, "--strict", "client/python/orlop", cwd=ROOT)
+    scripts = [name for name in files_of(".py") if not name.startswith(("tests/", "client/python/"))]
+    run(python_tool("mypy"), cache, "--disallow-untyped-defs", "--follow-imports=silent", "--scripts-are-modules", *scripts, cwd=ROOT)
+
+
+@test
+def shellcheck():
+    run("shellcheck", "--format=gcc", *files_of(".sh"), cwd=ROOT)
+
+
+@test
+def go_vet():
+    """The modules in tests/tools that only pin the versions of other people's programs have nothing to check."""
+    packages = {Path(ROOT, name).parent for name in files_of(".go") if "//go:build tools" not in Path(ROOT, name).read_text()}
+    for package in sorted(packages):
+        cgo = {"CGO_ENABLED": "1", "PKG_CONFIG_PATH": f"{BUILD}/meson-uninstalled"} if "client/go" in str(package) else {}
+        run(os.environ.get("GO", "go"), "vet", ".", cwd=package, env=cgo, seconds=SECONDS)
+
+
+@test
+def clippy():
+    run("cargo", "clippy", "--quiet", "--offline", "--all-targets", "--", "--deny=warnings", cwd=f"{ROOT}/client/rust",
+        env={"ORLOP_LIB_DIR": f"{BUILD}/client", "CARGO_TARGET_DIR": folder()}, seconds=SECONDS)
+
+
+@test
+def eslint():
+    tools = installed("eslint", JAVASCRIPT_TOOLS, ("npm", "install", "--prefix", ".", *JAVASCRIPT_TOOLS))
+    (tools / "eslint.config.cjs").write_text(
+        'module.exports = [require("@eslint/js").configs.recommended, {languageOptions: {globals: require("globals").browser}}];\n')
+    run(tools / "node_modules/.bin/eslint", "--config", tools / "eslint.config.cjs", *files_of(".js"), cwd=ROOT)
+
+
+@test
+def clang_tidy_on_cpp():
+    run("clang-tidy", "-quiet", "--header-filter=", *files_of(".cpp"), "--", "-std=c++17", "-Iclient", "-Iclient/cpp", cwd=ROOT)
