@@ -126,7 +126,7 @@ static void read_key(void *ctx, bool serializable, struct endpoint_read *page)
     }
     /* A sole voter reads on, and nothing else would tell that every write times out. */
     if (!serializable && node_log_hangs(h->node, runtime_now_ms(h->o.runtime))) {
-        endpoint_read_done(page, "orlop: writes wait for the disk of this member, which does not answer");
+        endpoint_read_done(page, "orlop: writes wait for the disk of this member, which is not responding");
         return;
     }
     if (serializable || node_reads_now(h->node)) {

@@ -104,9 +104,9 @@ bool grpc_call_may_begin(struct grpc_call *const call, const uint64_t message_by
 bool grpc_call_collects(struct grpc_call *const call, const uint64_t bytes)
 {
     if (!has_room_for(call, bytes)) {
-        grpc_call_finish(
-            call, GRPC_RESOURCE_EXHAUSTED,
-            "orlop: this member has no room for so large an answer as JSON; ask for fewer keys at a time, or use gRPC");
+        grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED,
+                         "orlop: the response is too large for this member to convert to JSON; request fewer keys at a "
+                         "time, or use gRPC");
         return false;
     }
     call->r->collecting_count += call->collected_bytes == 0 && bytes > 0;

@@ -364,7 +364,8 @@ void lease_keep_alive_message(struct grpc_call *call, struct bytes message)
     if (q == NULL) {
         rpc_decode(call, &etcdserverpb__lease_keep_alive_request__descriptor, message); /* says why */
     } else if (k->count >= WAITING_MAX || grpc_call_queued(call) > 4 * GRPC_QUEUE_HIGH) {
-        grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, "orlop: too many keep-alives on one stream wait for an answer");
+        grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED,
+                         "orlop: too many keep-alives on one stream are waiting for a response");
     } else {
         push(k, q->id);
         serve(k);
