@@ -8,9 +8,9 @@
 #include "base/os/thread.h"
 #include "server/auth/jwt.h"
 #include "server/net/relay/relay.h"
-#include "server/rpc/io/published.h"
+#include "server/rpc/io/read_state.h"
 
-enum { BRANCHES_MAX = 64 };
+enum { LISTENERS_MAX = 64 };
 
 struct io_loop {
     struct io_loops *all;
@@ -21,8 +21,8 @@ struct io_loop {
     struct runtime_timer *timer;
     pthread_t thread;
     bool running;
-    struct listener *branches[BRANCHES_MAX];
-    size_t branch_count, closing;
+    struct listener *io_listeners[LISTENERS_MAX];
+    size_t io_listener_count, closing;
     struct runtime_task close, stop, closed, hear;
     atomic_bool hears; /* `hear` is on its way */
 };
@@ -32,17 +32,17 @@ struct io_loops {
     uint64_t grace_ms;
     void (*closed)(void *ctx);
     void *closed_ctx;
-    size_t open; /* loops that are not closed yet; home's */
+    size_t open; /* loops that are not closed yet; the main loop's */
     bool stopped;
     struct published published;
     struct { /* what it has */
         const struct kv_view *view;
         bool reads_now, has_leader, forsaken;
-    } shown;
+    } read_state;
     struct io_loop loops[];
 };
 
-/* --- one loop ---------------------------------------------------------------------------------------------------- */
+/* --- one loop ----------------------------------------------------------------------------------------------------- */
 
 static void *run(void *ctx)
 {
@@ -77,24 +77,24 @@ static void stop(struct runtime_task *t)
     runtime_stop(LIST_ENTRY(t, struct io_loop, stop)->r, 0);
 }
 
-static void branch_closed(void *ctx)
+static void io_listener_closed(void *ctx)
 {
     struct io_loop *l = ctx;
 
     if (--l->closing == 0)
-        runtime_post(l->all->o.home, &l->closed);
+        runtime_post(l->all->o.main_loop, &l->closed);
 }
 
-static void close_branches(struct runtime_task *t)
+static void close_io_listeners(struct runtime_task *t)
 {
     struct io_loop *l = LIST_ENTRY(t, struct io_loop, close);
 
-    l->closing = l->branch_count;
-    for (size_t i = 0; i < l->branch_count; i++)
-        listener_close(l->branches[i], l->all->grace_ms, branch_closed, l);
+    l->closing = l->io_listener_count;
+    for (size_t i = 0; i < l->io_listener_count; i++)
+        listener_close(l->io_listeners[i], l->all->grace_ms, io_listener_closed, l);
 }
 
-/* On home's loop. */
+/* On the main loop. */
 static void loop_closed(struct runtime_task *t)
 {
     struct io_loops *s = LIST_ENTRY(t, struct io_loop, closed)->all;
@@ -112,14 +112,14 @@ static err_t open_loop(struct io_loops *s, struct io_loop *l)
     err_t err = runtime_new(&runtime, &l->r);
 
     l->all = s;
-    l->close.run = close_branches;
+    l->close.run = close_io_listeners;
     l->stop.run = stop;
     l->closed.run = loop_closed;
     l->hear.run = hear;
     if (err != OK)
         return err;
     l->timer = runtime_timer_new(l->r, turn_again, NULL);
-    if (s->o.jwt != NULL) /* home's says what there is to say */
+    if (s->o.jwt != NULL) /* the main loop's says what there is to say */
         err = jwt_open(s->o.jwt, NULL, report, sizeof report, &l->jwt);
     if (err != OK)
         return err;
@@ -127,18 +127,18 @@ static err_t open_loop(struct io_loops *s, struct io_loop *l)
     rpc.runtime = l->r;
     rpc.published = &s->published;
     l->rpc = rpc_server_new(&rpc);
-    l->relay = relay_new(&(struct relay_options){.near = l->r,
-                                                 .home = s->o.home,
+    l->relay = relay_new(&(struct relay_options){.io_loop = l->r,
+                                                 .main_loop = s->o.main_loop,
                                                  .grpc = s->o.grpc,
                                                  .http = s->o.http,
-                                                 .answer = rpc_answer_beside,
-                                                 .open = rpc_open_beside,
+                                                 .answer = rpc_answer_on_io_loop,
+                                                 .open = rpc_open_on_io_loop,
                                                  .ctx = l->rpc});
     rpc_server_attach_relay(l->rpc, l->relay);
     return OK;
 }
 
-/* --- all of them --------------------------------------------------------------------------------------------------- */
+/* --- all of them -------------------------------------------------------------------------------------------------- */
 
 err_t io_loops_new(const struct io_loops_options *o, struct io_loops **out)
 {
@@ -155,11 +155,11 @@ err_t io_loops_new(const struct io_loops_options *o, struct io_loops **out)
     s->published.ctx = o->publish_ctx;
     for (size_t i = 0; i < o->count && err == OK; i++)
         err = open_loop(s, &s->loops[i]);
-    *out = s; /* to be freed with home's runtime, which knows it already */
+    *out = s; /* to be freed with the main loop's runtime, which knows it already */
     return err;
 }
 
-err_t io_loops_branch(struct io_loops *s, struct listener *l, const struct listener_options *o, char *report,
+err_t io_loops_listen(struct io_loops *s, struct listener *l, const struct listener_options *o, char *report,
                       size_t report_size)
 {
     err_t err = OK;
@@ -168,11 +168,12 @@ err_t io_loops_branch(struct io_loops *s, struct listener *l, const struct liste
         struct io_loop *loop = &s->loops[i];
         struct listener_options own = *o;
 
-        assert(loop->branch_count < BRANCHES_MAX);
+        assert(loop->io_listener_count < LISTENERS_MAX);
         own.grpc = relay_grpc(loop->relay);
         own.http = relay_http(loop->relay);
-        err = listener_branch(l, loop->r, &own, report, report_size, &loop->branches[loop->branch_count]);
-        loop->branch_count += err == OK;
+        err = listener_add_io_listener(l, loop->r, &own, report, report_size,
+                                       &loop->io_listeners[loop->io_listener_count]);
+        loop->io_listener_count += err == OK;
     }
     return err;
 }
@@ -242,7 +243,7 @@ void io_loops_free(struct io_loops *s)
     mem_free(s);
 }
 
-/* --- what they read -------------------------------------------------------------------------------------------------- */
+/* --- what they read ----------------------------------------------------------------------------------------------- */
 
 /* Whoever watches there has to hear of it. */
 static void wake(struct io_loop *l)
@@ -257,14 +258,14 @@ void io_loops_publish(struct io_loops *s, struct node *node)
     bool reads_now = node != NULL && node_reads_now(node), has_leader = node != NULL && node_has_leader(node);
     bool forsaken = node != NULL && node_leaderless_ms(node) > s->o.rpc.leaderless_ms;
 
-    if (view == s->shown.view && reads_now == s->shown.reads_now && has_leader == s->shown.has_leader &&
-        forsaken == s->shown.forsaken)
+    if (view == s->read_state.view && reads_now == s->read_state.reads_now && has_leader == s->read_state.has_leader &&
+        forsaken == s->read_state.forsaken)
         return;
     published_set(&s->published, node, forsaken);
-    s->shown.view = view;
-    s->shown.reads_now = reads_now;
-    s->shown.has_leader = has_leader;
-    s->shown.forsaken = forsaken;
+    s->read_state.view = view;
+    s->read_state.reads_now = reads_now;
+    s->read_state.has_leader = has_leader;
+    s->read_state.forsaken = forsaken;
     for (size_t i = 0; i < s->o.count; i++)
         wake(&s->loops[i]);
 }
@@ -275,13 +276,13 @@ void io_loops_run_late(struct io_loops *s)
         atomic_store(&s->published.behind, true);
 }
 
-void io_loops_note_reads(struct io_loops *s, struct rpc_server *home)
+void io_loops_note_reads(struct io_loops *s, struct rpc_server *main_loop)
 {
     for (size_t i = 0; s != NULL && i < s->o.count; i++)
-        rpc_server_note_beside(home, s->loops[i].rpc);
+        rpc_server_count_io_loop_reads(main_loop, s->loops[i].rpc);
 }
 
-/* --- what they did --------------------------------------------------------------------------------------------------- */
+/* --- what they did ------------------------------------------------------------------------------------------------ */
 
 void io_loops_add_rpc_stats(const struct io_loops *s, struct rpc_stats *sum)
 {
@@ -289,9 +290,9 @@ void io_loops_add_rpc_stats(const struct io_loops *s, struct rpc_stats *sum)
         rpc_server_add_stats(s->loops[i].rpc, sum);
 }
 
-void io_loops_net_stats(const struct io_loops *s, const struct runtime *home, struct net_stats *out)
+void io_loops_net_stats(const struct io_loops *s, const struct runtime *main_loop, struct net_stats *out)
 {
-    runtime_net_stats(home, out);
+    runtime_net_stats(main_loop, out);
     for (size_t i = 0; s != NULL && i < s->o.count; i++) {
         struct net_stats one;
 
@@ -302,9 +303,9 @@ void io_loops_net_stats(const struct io_loops *s, const struct runtime *home, st
     }
 }
 
-void io_loops_grpc_stats(const struct io_loops *s, const struct runtime *home, struct grpc_method_stats *sum)
+void io_loops_grpc_stats(const struct io_loops *s, const struct runtime *main_loop, struct grpc_method_stats *sum)
 {
-    runtime_add_grpc_stats(home, sum);
+    runtime_add_grpc_stats(main_loop, sum);
     for (size_t i = 0; s != NULL && i < s->o.count; i++)
         runtime_add_grpc_stats(s->loops[i].r, sum);
 }

@@ -362,7 +362,7 @@ static err_t open_one(struct server *s, const struct listen_plan *plan, const ch
     served = &s->served[s->served_count];
     err = listener_open(s->runtime, &o, report, size, &served->listener);
     if (err == OK && plan->client)
-        err = io_loops_branch(s->loops, served->listener, &o, report, size);
+        err = io_loops_listen(s->loops, served->listener, &o, report, size);
     if (err != OK)
         return err;
     if (s->o.socket_mode != 0 && url_is_unix(url) && chmod(strstr(url, "://") + 3, s->o.socket_mode) != 0)
@@ -704,7 +704,7 @@ static err_t open_loops(struct server *s, const struct rpc_options *rpc)
 {
     const struct io_loops_options o = {
         .count = s->config->io_threads - 1,
-        .home = s->runtime,
+        .main_loop = s->runtime,
         .grpc = grpc_of(s),
         .http = server_http_client(s->http),
         .rpc = *rpc,

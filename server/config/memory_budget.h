@@ -9,7 +9,7 @@
 #ifndef ORLOP_SERVER_CONFIG_MEMORY_BUDGET_H
 #define ORLOP_SERVER_CONFIG_MEMORY_BUDGET_H
 
-#include "base/os/allowance.h"
+#include "base/os/resource_limits.h"
 
 #include <stdbool.h>
 #include <stddef.h>

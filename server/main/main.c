@@ -3,7 +3,7 @@
  *
  * Order: configuration, log, process settings, import of what etcd left, member. The member binds
  * its listeners before it recovers, says `ready to serve client requests`, and runs until a signal
- * (server/main/ending.h) or a fatal error. */
+ * (server/main/signals.h) or a fatal error. */
 #include <errno.h>
 #include <fcntl.h>
 #include <locale.h>
@@ -25,11 +25,11 @@
 
 #include "server/config/config.h"
 #include "server/config/redact.h"
-#include "server/main/ending.h"
 #include "server/main/failpoint_http.h"
-#include "server/server.h"
-#include "server/metrics/snapshot_stats.h"
+#include "server/main/signals.h"
 #include "server/main/subcommand.h"
+#include "server/metrics/snapshot_stats.h"
+#include "server/server.h"
 #include "server/utl/in_place.h"
 #include "server/utl/owner.h"
 
@@ -119,7 +119,7 @@ static void handle_signals_of_gateway(void)
         signal(SIGINT, end_at_once);
         signal(SIGTERM, end_at_once);
     }
-    ending_unblock();
+    signals_unblock();
 }
 
 /* Returns the umask that it was given, which is for log files and sockets. */
@@ -127,7 +127,7 @@ static mode_t set_up_process(void)
 {
     mode_t given = umask(077); /* data is nobody else's business */
 
-    ending_block();
+    signals_block();
     open_standard_files();
     setlocale(LC_ALL, "C");
     ignore_signals();
@@ -209,7 +209,7 @@ static int end_with(int status)
     if (status <= 1)
         return status;
     check_leaks();
-    ending_by(status);
+    signals_exit_by(status);
 }
 
 struct life {
@@ -227,7 +227,7 @@ static void stop(void *ctx, int signal)
 }
 
 /* One life of the member after the other. Returns what server_run() did, or the signal that ended it. */
-static int run_member(const struct server_options *o, struct ending *ending)
+static int run_member(const struct server_options *o, struct signals *signals)
 {
     struct life life = {.logger = o->logger};
     char report[2048] = "";
@@ -238,15 +238,15 @@ static int run_member(const struct server_options *o, struct ending *ending)
             log_fatal(o->logger, "cannot start", F_STR("error", report));
             return SERVER_FATAL;
         }
-        ending_serve(ending, stop, &life);
+        signals_serve(signals, stop, &life);
         result = server_run(life.server);
-        ending_hold(ending);
+        signals_hold(signals);
         server_close(life.server);
-    } while (result == SERVER_RESTART && ending_go_on(ending));
-    return result == SERVER_FATAL ? result : *ending_signal(ending);
+    } while (result == SERVER_RESTART && signals_resume(signals));
+    return result == SERVER_FATAL ? result : *signals_received(signals);
 }
 
-static int run(const struct config *c, mode_t given_umask, struct logger *logger, struct ending *ending)
+static int run(const struct config *c, mode_t given_umask, struct logger *logger, struct signals *signals)
 {
     struct snapshot_stats snapshots = {0};
     struct server_options options = {.config = c,
@@ -262,20 +262,20 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
         log_warn(logger,
                  "the data directory belongs to another user, who will not be able to open the files that root creates",
                  F_STR("data-dir", c->data_dir), F_STR("error", strerror(errno)));
-    ending_hold(ending); /* what was begun is to be removed */
-    if (import_in_place(c->data_dir, c->wal_dir, logger, report, sizeof report, ending_signal(ending)) != OK &&
-        *ending_signal(ending) == 0) {
+    signals_hold(signals); /* what was begun is to be removed */
+    if (import_in_place(c->data_dir, c->wal_dir, logger, report, sizeof report, signals_received(signals)) != OK &&
+        *signals_received(signals) == 0) {
         log_fatal(logger, "cannot start", F_STR("error", report));
         return 1;
     }
-    if (!ending_go_on(ending))
-        return *ending_signal(ending);
+    if (!signals_resume(signals))
+        return *signals_received(signals);
     if (c->memory_mlock && mlockall(MCL_CURRENT | MCL_FUTURE) != 0) {
         log_fatal(logger, "cannot lock memory (--memory-mlock)", F_STR("error", strerror(errno)),
                   F_STR("needs", "an unlimited RLIMIT_MEMLOCK (LimitMEMLOCK=infinity, ulimit -l) or CAP_IPC_LOCK"));
         return 1;
     }
-    result = run_member(&options, ending);
+    result = run_member(&options, signals);
     return result == SERVER_FATAL ? 1 : result;
 }
 
@@ -311,7 +311,7 @@ int main(int argc, char **argv)
     struct config_exit exit_with;
     struct log_options log_options;
     struct log *log;
-    struct ending *ending;
+    struct signals *signals;
     char report[512];
     mode_t given_umask = set_up_process();
     err_t opened;
@@ -323,7 +323,7 @@ int main(int argc, char **argv)
     }
     if (subcommand_given(argc, argv))
         return run_subcommand(argc, argv);
-    if (ending_new(GIVE_BACK_S, give_memory_back, &ending) != OK) {
+    if (signals_new(GIVE_BACK_S, give_memory_back, &signals) != OK) {
         fputs("cannot start a thread\n", stderr);
         return 1;
     }
@@ -348,7 +348,7 @@ int main(int argc, char **argv)
     }
     log_arguments(log_logger(log), argc, argv);
     config_log_notes(config, log_logger(log));
-    status = run(config, given_umask, log_logger(log), ending);
+    status = run(config, given_umask, log_logger(log), signals);
     log_close(log);
     config_free(config);
     return end_with(status);

@@ -198,8 +198,8 @@ static bool is_full(const struct listener *l)
 
     if (l->options.accepted != NULL)
         return false;
-    for (size_t i = 0; i < l->branch_count; i++)
-        count += l->branches[i]->r->connections;
+    for (size_t i = 0; i < l->io_listener_count; i++)
+        count += l->io_listeners[i]->r->connections;
     return count >= connections_max(l);
 }
 
@@ -270,7 +270,7 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
     }
     if (is_full(l))
         warn_of_waiting(l);
-    if (l->branch_count > 0 && is_full(l)) /* other loops do not say when there is room again */
+    if (l->io_listener_count > 0 && is_full(l)) /* other loops do not say when there is room again */
         net_timer_set(r, &l->retry, uv_now(&r->loop) + ACCEPT_RETRY_MS);
     update_poll(l); /* the cap may be reached */
 }
@@ -279,7 +279,7 @@ static void on_retry(struct net_timer *t)
 {
     struct listener *l = LIST_ENTRY(t, struct listener, retry);
 
-    if (l->branch_count > 0 && !l->closing && is_full(l))
+    if (l->io_listener_count > 0 && !l->closing && is_full(l))
         net_timer_set(l->r, &l->retry, uv_now(&l->r->loop) + ACCEPT_RETRY_MS);
     update_poll(l);
 }
@@ -329,21 +329,22 @@ static void free_listener(struct listener *l)
     mem_free(l);
 }
 
-static int open_branch_socket(const struct listener *l, char *report, size_t report_size)
+static int open_io_listener_socket(const struct listener *l, char *report, size_t report_size)
 {
     int fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 
     return fd < 0 ? fail(fd, report, report_size, l->options.url, "eventfd") : fd;
 }
 
-static err_t open_socket(struct listener *l, const struct url *url, bool is_branch, char *report, size_t report_size)
+static err_t open_socket(struct listener *l, const struct url *url, bool is_io_listener, char *report,
+                         size_t report_size)
 {
-    l->fd = is_branch      ? open_branch_socket(l, report, report_size)
+    l->fd = is_io_listener ? open_io_listener_socket(l, report, report_size)
             : url->is_unix ? listen_unix(l->options.url, url->rest, report, report_size)
                            : listen_tcp(l->r, &l->options, url->rest, report, report_size);
     if (l->fd < 0)
         return ERR_IO;
-    if (url->is_unix && !is_branch)
+    if (url->is_unix && !is_io_listener)
         l->unix_path = mem_strdup(url->rest);
     if (uv_poll_init(&l->r->loop, &l->poll, l->fd) != 0) {
         snprintf(report, report_size, "listen %s: cannot poll the socket", l->options.url);
@@ -353,7 +354,7 @@ static err_t open_socket(struct listener *l, const struct url *url, bool is_bran
     return OK;
 }
 
-/* `of`: whose branch it is, or NULL. */
+/* `of`: whose I/O listener it is, or NULL. */
 static err_t open_listener(struct runtime *r, const struct listener_options *o, const struct listener *of, char *report,
                            size_t report_size, struct listener **out)
 {
@@ -408,14 +409,14 @@ err_t listener_open(struct runtime *r, const struct listener_options *o, char *r
     return open_listener(r, o, NULL, report, report_size, out);
 }
 
-err_t listener_branch(struct listener *l, struct runtime *r, const struct listener_options *o, char *report,
-                      size_t report_size, struct listener **out)
+err_t listener_add_io_listener(struct listener *l, struct runtime *r, const struct listener_options *o, char *report,
+                               size_t report_size, struct listener **out)
 {
     err_t err = open_listener(r, o, l, report, report_size, out);
 
-    assert(l->branch_count < LISTENER_BRANCHES_MAX);
+    assert(l->io_listener_count < IO_LISTENERS_MAX);
     if (err == OK)
-        l->branches[l->branch_count++] = *out;
+        l->io_listeners[l->io_listener_count++] = *out;
     return err;
 }
 

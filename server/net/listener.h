@@ -2,7 +2,7 @@
  *
  *   bound ──listener_serve()──► accepting ──listener_close()──► closing ──last connection gone, or grace over──► freed
  *
- * A branch is a listener on another loop whose socket nobody connects to: it is given connections (spread.h). */
+ * An I/O listener is a listener on another loop whose socket nobody connects to: it is given connections (spread.h). */
 #ifndef ORLOP_SERVER_NET_LISTENER_H
 #define ORLOP_SERVER_NET_LISTENER_H
 
@@ -11,7 +11,7 @@
 
 struct tls_context;
 
-enum { LISTENER_BRANCHES_MAX = 63 };
+enum { IO_LISTENERS_MAX = 63 };
 
 struct listener {
     struct list link; /* runtime's listeners */
@@ -27,8 +27,8 @@ struct listener {
     struct net_timer retry; /* accept again after the process ran out of descriptors */
     struct net_timer grace;
     struct list conns;
-    struct listener *branches[LISTENER_BRANCHES_MAX]; /* their `r` and `link` are looked at, no more */
-    size_t branch_count;
+    struct listener *io_listeners[IO_LISTENERS_MAX]; /* their `r` and `link` are looked at, no more */
+    size_t io_listener_count;
     struct method_table methods;
     char *unix_path; /* unlinked at the end */
     void (*closed)(void *ctx);

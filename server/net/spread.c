@@ -135,7 +135,7 @@ static struct spread_loop look_at(struct runtime *r, uint64_t now_ns)
 /* NULL: it stays. */
 static struct listener *choose(const struct listener *l)
 {
-    struct spread_loop loops[1 + LISTENER_BRANCHES_MAX];
+    struct spread_loop loops[1 + IO_LISTENERS_MAX];
     uint64_t now_ns = runtime_fresh_ns();
     size_t chosen;
 
@@ -143,10 +143,10 @@ static struct listener *choose(const struct listener *l)
         return NULL;
     loops[0] = look_at(l->r, now_ns);
     loops[0].connections--; /* this one */
-    for (size_t i = 0; i < l->branch_count; i++)
-        loops[i + 1] = look_at(l->branches[i]->r, now_ns);
-    chosen = spread_choose(loops, l->branch_count + 1);
-    return chosen == 0 ? NULL : l->branches[chosen - 1];
+    for (size_t i = 0; i < l->io_listener_count; i++)
+        loops[i + 1] = look_at(l->io_listeners[i]->r, now_ns);
+    chosen = spread_choose(loops, l->io_listener_count + 1);
+    return chosen == 0 ? NULL : l->io_listeners[chosen - 1];
 }
 
 struct arrival {
@@ -173,24 +173,24 @@ static void arrive(struct runtime_task *t)
 
 bool spread_conn(struct conn *c, struct bytes first)
 {
-    struct listener *l = c->l, *branch = NULL;
+    struct listener *l = c->l, *io_listener = NULL;
     struct arrival *a;
     int fd = -1;
 
     c->placed = true;
-    if (l->branch_count > 0 && !l->closing && l->options.serve_grpc && speaks_h2_alone(c, first))
-        branch = choose(l);
-    if (branch != NULL)
+    if (l->io_listener_count > 0 && !l->closing && l->options.serve_grpc && speaks_h2_alone(c, first))
+        io_listener = choose(l);
+    if (io_listener != NULL)
         fd = fcntl(c->fd, F_DUPFD_CLOEXEC, 0);
     if (fd < 0)
         return false;
     a = mem_alloc(sizeof *a + first.len);
-    *a = (struct arrival){.task.run = arrive, .l = branch, .fd = fd, .len = first.len};
+    *a = (struct arrival){.task.run = arrive, .l = io_listener, .fd = fd, .len = first.len};
     memcpy(a->first, first.data, first.len);
-    branch->r->connections++; /* for the next one that is to be placed */
+    io_listener->r->connections++; /* for the next one that is to be placed */
     c->r->connections--;
     c->moved = true;
-    runtime_post(branch->r, &a->task);
+    runtime_post(io_listener->r, &a->task);
     conn_fail(c); /* this end of it; the socket lives on */
     return true;
 }

@@ -1,11 +1,12 @@
-/* spread -- which loop serves a connection.
+/* spread -- assigns new connections to event loops.
  *
- * A listener accepts on its own loop, which also answers what only it can. By the first bytes of a connection it decides: who
- * speaks HTTP/2 and nothing else, as gRPC's clients do, may go to a branch, with these bytes. Everybody else stays: pages, JSON, and
- * whose first bytes do not say it. So do the first few, because a lone client is served quickest without a second thread.
+ * The main loop accepts every connection and reads its first bytes. A client that offers only HTTP/2, as gRPC clients do, may move
+ * to the listener of an I/O loop, together with those bytes. All other connections stay on the main loop. So do the first few,
+ * because a single client has the lowest latency without a second thread.
  *
- * All loops get as many connections, but for one or two: a few may do most of the work, for months, so there it matters who had the
- * least to do lately. No more than there: after a break of the network all come at once, and what was before says nothing. */
+ * The policy is least connections. Among the loops within one connection of the minimum, the lowest recent CPU use wins, because a
+ * few long-lived connections may carry most of the load. CPU use has no more influence than that: after a network outage all
+ * clients reconnect at once, and the earlier load predicts nothing. */
 #ifndef ORLOP_SERVER_NET_SPREAD_H
 #define ORLOP_SERVER_NET_SPREAD_H
 

@@ -324,7 +324,7 @@ struct node_times {                    /* may be read by any thread */
     struct request_times requests;     /* until the request was done */
     struct histogram range_seconds[2]; /* [success] */
     struct histogram lease_ttl_seconds, compaction_ms;
-    _Atomic uint64_t disk_fetches; /* keys that were fetched from the disk: server/rpc/io/fetch.h */
+    _Atomic uint64_t disk_fetches; /* keys that were fetched from the disk: server/rpc/io/prefetch.h */
 };
 struct node_times *node_times(struct node *n);
 uint64_t node_clock_ns(const struct node *n); /* for what follows; any thread; 0 without a clock */

@@ -27,7 +27,7 @@ struct bytes rpc_token(const struct grpc_call *call)
 /* Of a simple one; empty: nobody's. */
 static struct bytes user_of_token(struct rpc_server *s, struct bytes token)
 {
-    return rpc_is_beside(s) ? rpc_beside_user(s, token) : node_token_user(s->node, token);
+    return rpc_on_io_loop(s) ? rpc_io_loop_user(s, token) : node_token_user(s->node, token);
 }
 
 /* .name empty: nobody's. `call`: that brought it; NULL: none. */
@@ -62,7 +62,7 @@ bool rpc_knows_token(const struct grpc_call *call, struct rpc_server *s)
             return true;
         id.who = caller_of_token(call, s, token);
         if (id.who.name.len == 0) {
-            rpc_beside_learn(s, token);
+            rpc_io_loop_learn(s, token);
             return false;
         }
     }
@@ -73,14 +73,14 @@ bool rpc_knows_token(const struct grpc_call *call, struct rpc_server *s)
 
 bool rpc_may_know_token(const struct grpc_call *call, const struct rpc_server *s)
 {
-    return rpc_token(call).data == NULL || s->o.jwt != NULL || s->o.token_ttl_ms >= BESIDE_TOKEN_TTL_MIN_MS;
+    return rpc_token(call).data == NULL || s->o.jwt != NULL || s->o.token_ttl_ms >= IO_LOOP_TOKEN_TTL_MIN_MS;
 }
 
 bool rpc_must_ask(const struct grpc_call *call, struct rpc_server *s)
 {
     struct bytes token = rpc_token(call);
 
-    if (!rpc_is_beside(s))
+    if (!rpc_on_io_loop(s))
         return false;
     return atomic_load(&s->o.published->behind) ||
            (rpc_auth(s)->enabled && token.data != NULL && s->o.jwt == NULL && user_of_token(s, token).len == 0);
@@ -88,18 +88,18 @@ bool rpc_must_ask(const struct grpc_call *call, struct rpc_server *s)
 
 void rpc_ask(const struct grpc_call *call, struct rpc_server *s, bool newest, struct node_read *r)
 {
-    if (rpc_is_beside(s))
-        rpc_beside_ask(s, s->o.jwt == NULL ? rpc_token(call) : (struct bytes){0}, newest, r);
+    if (rpc_on_io_loop(s))
+        rpc_io_loop_ask(s, s->o.jwt == NULL ? rpc_token(call) : (struct bytes){0}, newest, r);
     else
         node_read(s->node, r);
 }
 
 bool rpc_look(struct rpc_server *s)
 {
-    if (!rpc_is_beside(s))
+    if (!rpc_on_io_loop(s))
         return true;
-    rpc_beside_look(s);
-    return s->beside.shown != NULL;
+    rpc_io_loop_look(s);
+    return s->io_loop.read_state != NULL;
 }
 
 /* Never for what came through the JSON gateway: that certificate may be of whoever carries requests
@@ -262,7 +262,7 @@ static enum status judge(struct grpc_call *call, struct rpc_server *s, struct by
 
 bool rpc_users_may_lag(const struct rpc_server *s)
 {
-    return !rpc_reads_now(s) && (rpc_is_beside(s) || node_has_leader(s->node));
+    return !rpc_reads_now(s) && (rpc_on_io_loop(s) || node_has_leader(s->node));
 }
 
 enum status rpc_judge(struct grpc_call *call, struct rpc_server *s, struct bytes message)

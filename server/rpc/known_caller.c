@@ -24,7 +24,7 @@ static struct auth_tokens *simple_tokens(struct rpc_server *s)
 {
     if (s->o.jwt != NULL)
         return NULL;
-    return rpc_is_beside(s) ? &s->beside.tokens.known : node_tokens(s->node);
+    return rpc_on_io_loop(s) ? &s->io_loop.tokens.known : node_tokens(s->node);
 }
 
 static uint64_t generation(struct rpc_server *s, const struct auth_tokens *t)

@@ -17,7 +17,7 @@ static struct rpc_server *server_of(const struct grpc_call *call)
 
 struct watch_hub *rpc_server_watch_hub(struct rpc_server *s)
 {
-    return rpc_is_beside(s) ? s->beside.watch.hub : node_watch_hub(s->node);
+    return rpc_on_io_loop(s) ? s->io_loop.watch.hub : node_watch_hub(s->node);
 }
 
 uint64_t rpc_server_now_ms(struct rpc_server *s)
@@ -27,41 +27,41 @@ uint64_t rpc_server_now_ms(struct rpc_server *s)
 
 struct kv_view *rpc_view(const struct rpc_server *s)
 {
-    if (!rpc_is_beside(s))
+    if (!rpc_on_io_loop(s))
         return node_view(s->node);
-    return s->beside.shown == NULL ? NULL : s->beside.shown->view;
+    return s->io_loop.read_state == NULL ? NULL : s->io_loop.read_state->view;
 }
 
 const struct auth_state *rpc_auth(const struct rpc_server *s)
 {
-    return rpc_is_beside(s) ? s->beside.shown->auth : node_auth(s->node);
+    return rpc_on_io_loop(s) ? s->io_loop.read_state->auth : node_auth(s->node);
 }
 
 struct wire_header rpc_view_header(const struct rpc_server *s)
 {
-    return rpc_is_beside(s) ? s->beside.shown->header : node_header(s->node);
+    return rpc_on_io_loop(s) ? s->io_loop.read_state->header : node_header(s->node);
 }
 
 bool rpc_reads_now(const struct rpc_server *s)
 {
-    return rpc_is_beside(s) ? s->beside.shown->reads_now : node_reads_now(s->node);
+    return rpc_on_io_loop(s) ? s->io_loop.read_state->reads_now : node_reads_now(s->node);
 }
 
 static bool has_leader(const struct rpc_server *s)
 {
-    return rpc_is_beside(s) ? s->beside.shown->has_leader : node_has_leader(s->node);
+    return rpc_on_io_loop(s) ? s->io_loop.read_state->has_leader : node_has_leader(s->node);
 }
 
 /* A learner publishes nothing. */
 static bool is_learner(const struct rpc_server *s)
 {
-    return !rpc_is_beside(s) && node_is_learner(s->node);
+    return !rpc_on_io_loop(s) && node_is_learner(s->node);
 }
 
 void rpc_count_range(struct rpc_server *s)
 {
-    if (rpc_is_beside(s))
-        __atomic_store_n(&s->beside.ranges, s->beside.ranges + 1, __ATOMIC_RELAXED);
+    if (rpc_on_io_loop(s))
+        __atomic_store_n(&s->io_loop.ranges, s->io_loop.ranges + 1, __ATOMIC_RELAXED);
     else
         node_count_range(s->node);
 }
@@ -79,7 +79,7 @@ struct rpc_server *rpc_server_new(const struct rpc_options *o)
     list_init(&s->leaving);
     list_init(&s->turns);
     list_init(&s->watches);
-    rpc_beside_open(s);
+    rpc_io_loop_open(s);
     histogram_init(&s->times.defragment_seconds, 100000000, 13, HISTOGRAM_SECONDS);
     histogram_init(&s->times.hash_seconds, 10000000, 15, HISTOGRAM_SECONDS);
     histogram_init(&s->times.hash_kv_seconds, 10000000, 15, HISTOGRAM_SECONDS);
@@ -91,18 +91,18 @@ void rpc_server_attach(struct rpc_server *s, struct node *node)
 {
     s->node = node;
     known_callers_forget(&s->callers);
-    if (rpc_is_beside(s))
-        watch_beside_open(&s->beside.watch, s, node_watch_hub(node));
+    if (rpc_on_io_loop(s))
+        io_loop_watch_open(&s->io_loop.watch, s, node_watch_hub(node));
 }
 
 void rpc_server_detach(struct rpc_server *s)
 {
-    watch_beside_end(&s->beside.watch);
+    io_loop_watch_end(&s->io_loop.watch);
 }
 
-bool rpc_server_listens(const struct rpc_server *beside)
+bool rpc_server_listens(const struct rpc_server *io_loop)
 {
-    return watch_beside_listens(&beside->beside.watch);
+    return io_loop_watch_listens(&io_loop->io_loop.watch);
 }
 
 void rpc_server_free(struct rpc_server *s)
@@ -110,7 +110,7 @@ void rpc_server_free(struct rpc_server *s)
     if (s == NULL)
         return;
     assert(list_empty(&s->jobs) && list_empty(&s->watches));
-    rpc_beside_close(s);
+    rpc_io_loop_close(s);
     known_callers_forget(&s->callers);
     u64_map_deinit(&s->leases.full);
     mem_free(s);
@@ -355,7 +355,7 @@ static void read_done(struct node_read *done, enum status status)
     struct rpc_server *s = server_of(r->call);
 
     grpc_call_set_state(r->call, NULL); /* nothing to forget any more */
-    if (status != STATUS_OK && !rpc_is_beside(s))
+    if (status != STATUS_OK && !rpc_on_io_loop(s))
         node_count_failed_read(s->node);
     if (status == STATUS_OK) /* authentication may be on since: who was let in then is judged now */
         status = rpc_judge(r->call, s, (struct bytes){0});
@@ -384,8 +384,8 @@ void rpc_read(struct grpc_call *call, struct rpc_server *s, bool serializable,
         return;
     }
     grpc_call_set_state(call, &r->state);
-    if (rpc_is_beside(s))
-        rpc_beside_read(s, &r->read);
+    if (rpc_on_io_loop(s))
+        rpc_io_loop_read(s, &r->read);
     else
         node_read(s->node, &r->read);
 }
@@ -451,18 +451,18 @@ static bool step_jobs(struct rpc_server *s)
     return busy > 0;
 }
 
-static bool step_beside(struct rpc_server *s)
+static bool step_on_io_loop(struct rpc_server *s)
 {
     bool more;
 
     if (!list_empty(&s->jobs) || !list_empty(&s->watches))
-        rpc_beside_look(s);
-    if (s->beside.shown != NULL && s->beside.shown->forsaken)
+        rpc_io_loop_look(s);
+    if (s->io_loop.read_state != NULL && s->io_loop.read_state->forsaken)
         end_leaderless_streams(s);
     more = rpc_watch_turn(s);
     more = step_jobs(s) || more;
-    more = rpc_beside_turn(s) || more;
-    rpc_beside_let_go(s);
+    more = rpc_io_loop_turn(s) || more;
+    rpc_io_loop_let_go(s);
     return more;
 }
 
@@ -475,8 +475,8 @@ bool rpc_server_step(struct rpc_server *s)
 {
     bool more;
 
-    if (rpc_is_beside(s))
-        return step_beside(s);
+    if (rpc_on_io_loop(s))
+        return step_on_io_loop(s);
     if (node_leaderless_ms(s->node) > s->o.leaderless_ms)
         end_leaderless_streams(s);
     more = rpc_watch_turn(s);
@@ -569,15 +569,15 @@ static void on_message(struct grpc_call *call, struct bytes message)
 }
 
 /* The reads of keys; but the member is asked about a token that is not known here. */
-bool rpc_answer_beside(void *ctx, struct grpc_call *call, struct bytes message)
+bool rpc_answer_on_io_loop(void *ctx, struct grpc_call *call, struct bytes message)
 {
     struct rpc_server *s = ctx;
     const struct rpc_row *row = grpc_call_method(call)->rpc;
 
     if (row->handle != kv_range && row->handle != kv_range_stream)
         return false;
-    rpc_beside_look(s);
-    if (s->beside.shown == NULL || !rpc_knows_token(call, s))
+    rpc_io_loop_look(s);
+    if (s->io_loop.read_state == NULL || !rpc_knows_token(call, s))
         return false;
     count_request(call, s);
     if (metadata_allows(call, s))
@@ -587,14 +587,14 @@ bool rpc_answer_beside(void *ctx, struct grpc_call *call, struct bytes message)
 }
 
 /* Watches. */
-bool rpc_open_beside(void *ctx, const struct grpc_call *call)
+bool rpc_open_on_io_loop(void *ctx, const struct grpc_call *call)
 {
     struct rpc_server *s = ctx;
 
     if (strcmp(grpc_call_method(call)->name, "Watch") != 0)
         return false;
-    rpc_beside_look(s);
-    return s->beside.shown != NULL && rpc_may_know_token(call, s);
+    rpc_io_loop_look(s);
+    return s->io_loop.read_state != NULL && rpc_may_know_token(call, s);
 }
 
 static void on_writable(struct grpc_call *call)

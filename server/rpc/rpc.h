@@ -23,7 +23,7 @@ struct rpc_options {
     size_t txn_ops_max;      /* --max-txn-ops */
     /* of an answer that is held in memory as a whole: a sorted or filtered list, a transaction of reads */
     size_t held_answer_bytes_max;
-    uint64_t write_bytes_max;   /* of memory, for what writes find in the store: server/apply/weight.h */
+    uint64_t write_bytes_max;   /* of memory, for what writes find in the store: server/apply/write_estimate.h */
     size_t writes_bytes_max;    /* of the writes in flight; further ones wait */
     size_t key_bytes_max;       /* of a put */
     uint64_t request_bytes_max; /* --max-request-bytes */
@@ -47,17 +47,17 @@ void rpc_server_attach(struct rpc_server *s, struct node *node); /* borrowed */
 /* For a loop beside the member's. */
 void rpc_server_attach_relay(struct rpc_server *s, struct relay *relay);
 /* There: true when the stream is served by `ctx`, a struct rpc_server, from its beginning; else it has to be relayed. */
-bool rpc_open_beside(void *ctx, const struct grpc_call *call);
+bool rpc_open_on_io_loop(void *ctx, const struct grpc_call *call);
 /* There: true when the call is answered by `ctx`, a struct rpc_server, from what is published; else it has to be relayed. */
-bool rpc_answer_beside(void *ctx, struct grpc_call *call, struct bytes message);
+bool rpc_answer_on_io_loop(void *ctx, struct grpc_call *call, struct bytes message);
 /* There: when rpc_server_step() wants to be called again at the latest. */
 uint64_t rpc_server_deadline_ms(const struct rpc_server *s);
 /* There, while neither loop runs: nothing comes from the member any more, which may go. */
 void rpc_server_detach(struct rpc_server *s);
 /* On the member's loop, when something was published: whether the one beside it has to see it at once. */
-bool rpc_server_listens(const struct rpc_server *beside);
+bool rpc_server_listens(const struct rpc_server *io_loop);
 /* On the member's loop: what was read beside it since the last time is counted there. */
-void rpc_server_note_beside(struct rpc_server *s, struct rpc_server *beside);
+void rpc_server_count_io_loop_reads(struct rpc_server *s, struct rpc_server *io_loop);
 void rpc_server_free(struct rpc_server *s); /* all calls closed */
 /* The table for grpc_options.methods. */
 const struct grpc_method *rpc_methods(size_t *count);

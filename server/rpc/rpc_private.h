@@ -7,14 +7,14 @@
 #include "base/u64_map.h"
 #include "proto/pb.h"
 #include "proto/wire.h"
-#include "server/rpc/io/beside.h"
-#include "server/rpc/io/fetch.h"
+#include "server/rpc/io/io_loop.h"
+#include "server/rpc/io/prefetch.h"
 #include "server/rpc/known_caller.h"
 #include "server/rpc/rpc.h"
 
-/* weigh.c: when the keys of a lease are counted again. */
+/* write_admission.c: when the keys of a lease are counted again. */
 enum { LEASE_BUCKETS = 256 };
-struct lease_weights {
+struct lease_estimates {
     uint64_t added[LEASE_BUCKETS]; /* weight put on the leases of a hash bucket since one of them was weighed */
     struct u64_map full;           /* ids of the leases that were too heavy when they were last weighed */
 };
@@ -24,9 +24,9 @@ struct rpc_server {
     struct node *node;
     struct list jobs;          /* struct rpc_job, served in turn */
     struct list leader_wishes; /* struct rpc_leader_wish */
-    struct list entering;      /* queue.c: places whose key is on its way */
-    struct list leaving;       /* queue.c: places of callers that went away */
-    int64_t told[64];          /* queue.c: a ring of the create revisions of the last keys that got their turn */
+    struct list entering;      /* lock_waiters.c: places whose key is on its way */
+    struct list leaving;       /* lock_waiters.c: places of callers that went away */
+    int64_t told[64];          /* lock_waiters.c: a ring of the create revisions of the last keys that got their turn */
     size_t told_count;
     struct { /* who makes the call that is at its handler; .call NULL: none is */
         const struct grpc_call *call;
@@ -39,13 +39,13 @@ struct rpc_server {
     bool rights_asked;        /* and whether authentication was on */
     struct list turns;        /* struct rpc_offload that wait for theirs */
     size_t turns_waiting, turns_taken;
-    struct fetches fetches;
+    struct prefetcher prefetcher;
     struct memory_account writes; /* in flight, or being weighed */
-    struct lease_weights leases;
+    struct lease_estimates leases;
     uint32_t snapshot_count; /* being sent */
     struct rpc_stats stats;
     struct rpc_times times;
-    struct rpc_beside beside;
+    struct rpc_io_loop io_loop;
 };
 
 /* Who may make a call once authentication is on (docs/etcd/behaviour.md 6.2). */
@@ -73,7 +73,7 @@ struct wire_header rpc_view_header(const struct rpc_server *s);
 bool rpc_reads_now(const struct rpc_server *s);
 void rpc_count_range(struct rpc_server *s);
 
-static inline bool rpc_is_beside(const struct rpc_server *s)
+static inline bool rpc_on_io_loop(const struct rpc_server *s)
 {
     return s->o.published != NULL;
 }
@@ -114,10 +114,10 @@ struct key_write {
     const ProtobufCMessage *decoded;
     int64_t cost;
 };
-/* weigh.c. Charges the call for the keys that the write puts on leases. False: the write, or the later expiry of such a lease,
- * may need more memory than a write has. It is then for weigh_and_propose(), which refuses it if so. */
-bool weigh_is_light(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
-void weigh_and_propose(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
+/* write_admission.c. Charges the call for the keys that the write puts on leases. False: the write, or the later expiry of such a lease,
+ * may need more memory than a write has. It is then for write_admission_check_and_propose(), which refuses it if so. */
+bool write_admission_is_small(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
+void write_admission_check_and_propose(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
 
 /* On behalf of somebody else than the caller. */
 void rpc_propose_as(struct grpc_call *call, struct rpc_server *s, struct auth_caller who, enum request_kind kind,

@@ -230,7 +230,7 @@ enum cs_event_kind {
     CS_STAGE_DONE,
     CS_PREPARE,
     CS_LOOP_TURN,
-    CS_LOOP_LETTERS,
+    CS_LOOP_MAILBOX,
     CS_START,
     CS_CRASH,
     CS_REBOOT, /* closes in an orderly way, and starts again */

@@ -1,12 +1,12 @@
 /* Loops beside a member's own (server/io_loops.h): where clients read and watch, too. What they read, and what they ask the member
- * for, is the server's code (server/rpc/io/beside.h, watch_beside.h); threads and sockets between them are events here, and each loop is
+ * for, is the server's code (server/rpc/io/io_loop.h, io_loop_watch.h); threads and sockets between them are events here, and each loop is
  * as late as the seed has it. */
 #include "server/net/relay/relay.h"
 #include "server/rpc/rpc_private.h"
 #include "server/rpc/services/watch_rights.h"
 #include "tests/sim/cluster_sim.h"
 
-struct relay {            /* errands between one loop and the member's */
+struct relay {            /* tasks between one loop and the member's */
     struct list asked;    /* on their way to the member */
     struct list there;    /* it has them */
     struct list answered; /* in this turn of the member's loop */
@@ -17,7 +17,7 @@ struct cs_loop {
     struct cs_member *member;
     struct relay relay;
     struct rpc_server rpc;
-    struct cs_event turn, letters; /* letters: the member reads them */
+    struct cs_event turn, items; /* items: the member reads them */
 };
 
 struct cs_loops {
@@ -25,7 +25,7 @@ struct cs_loops {
     struct { /* what is published */
         const struct kv_view *view;
         bool reads_now, has_leader;
-    } shown;
+    } read_state;
     uint32_t count;
     struct cs_loop loops[];
 };
@@ -74,12 +74,12 @@ uint64_t rpc_server_now_ms(struct rpc_server *s)
 
 struct kv_view *rpc_view(const struct rpc_server *s)
 {
-    return s->beside.shown == NULL ? NULL : s->beside.shown->view;
+    return s->io_loop.read_state == NULL ? NULL : s->io_loop.read_state->view;
 }
 
 const struct auth_state *rpc_auth(const struct rpc_server *s)
 {
-    return s->beside.shown->auth;
+    return s->io_loop.read_state->auth;
 }
 
 /* Who may watch is asked elsewhere: these watchers have no names. */
@@ -88,22 +88,22 @@ void watch_rights_turn(struct rpc_server *s)
     (void)s;
 }
 
-static void move(struct list *to, struct relay_errand *e)
+static void move(struct list *to, struct relay_task *e)
 {
     list_remove(&e->link);
     list_add_tail(to, &e->link);
 }
 
-void relay_errand_send(struct relay *r, struct relay_errand *e)
+void relay_task_send(struct relay *r, struct relay_task *e)
 {
     struct cs_loop *l = LIST_ENTRY(r, struct cs_loop, relay);
 
     e->relay = r;
     list_add_tail(&r->asked, &e->link);
-    come_round_late(l, &l->letters);
+    come_round_late(l, &l->items);
 }
 
-void relay_errand_done(struct relay_errand *e)
+void relay_task_done(struct relay_task *e)
 {
     e->running = false;
     move(&e->relay->answered, e);
@@ -111,14 +111,14 @@ void relay_errand_done(struct relay_errand *e)
 
 /* --- the member's loop ---------------------------------------------------------------------------------------------- */
 
-static void read_letters(struct cs_loop *l)
+static void read_items(struct cs_loop *l)
 {
     struct list asked;
 
     list_init(&asked);
     list_move_all(&asked, &l->relay.asked);
     while (!list_empty(&asked)) {
-        struct relay_errand *e = LIST_ENTRY(asked.next, struct relay_errand, link);
+        struct relay_task *e = LIST_ENTRY(asked.next, struct relay_task, link);
 
         move(&l->relay.there, e);
         e->running = true;
@@ -134,14 +134,15 @@ void cs_loops_publish(struct cs_member *m)
     const struct kv_view *view = node == NULL ? NULL : node_view(node);
     bool reads_now = node != NULL && node_reads_now(node), has_leader = node != NULL && node_has_leader(node);
 
-    if (s == NULL || (view == s->shown.view && reads_now == s->shown.reads_now && has_leader == s->shown.has_leader))
+    if (s == NULL ||
+        (view == s->read_state.view && reads_now == s->read_state.reads_now && has_leader == s->read_state.has_leader))
         return;
     published_set(&s->published, node, false);
-    s->shown.view = view;
-    s->shown.reads_now = reads_now;
-    s->shown.has_leader = has_leader;
+    s->read_state.view = view;
+    s->read_state.reads_now = reads_now;
+    s->read_state.has_leader = has_leader;
     for (uint32_t i = 0; i < s->count; i++)
-        if (watch_beside_listens(&s->loops[i].rpc.beside.watch))
+        if (io_loop_watch_listens(&s->loops[i].rpc.io_loop.watch))
             cs_loop_wake(&s->loops[i]);
 }
 
@@ -170,7 +171,7 @@ void cs_loops_settle(struct cs_member *m)
 
 /* --- the others -------------------------------------------------------------------------------------------------------- */
 
-static void free_errand(struct relay_errand *e)
+static void free_task(struct relay_task *e)
 {
     list_remove(&e->link);
     buf_deinit(&e->text);
@@ -183,15 +184,15 @@ static void turn(struct cs_loop *l)
     bool more;
 
     while (!list_empty(&l->relay.back)) {
-        struct relay_errand *e = LIST_ENTRY(l->relay.back.next, struct relay_errand, link);
+        struct relay_task *e = LIST_ENTRY(l->relay.back.next, struct relay_task, link);
 
         e->done(e);
-        free_errand(e);
+        free_task(e);
     }
     if (!list_empty(&l->rpc.watches))
-        rpc_beside_look(&l->rpc);
-    more = rpc_beside_turn(&l->rpc);
-    rpc_beside_let_go(&l->rpc);
+        rpc_io_loop_look(&l->rpc);
+    more = rpc_io_loop_turn(&l->rpc);
+    rpc_io_loop_let_go(&l->rpc);
     due_ms = rpc_server_deadline_ms(&l->rpc);
     if (more)
         cs_loop_wake(l);
@@ -212,7 +213,7 @@ bool cs_loops_event(struct cs_member *m, struct cs_event *e)
         come_round(l, e, m->done_us > m->sim->now_us ? m->done_us - m->sim->now_us + 1 : 1000);
         return false;
     }
-    read_letters(l);
+    read_items(l);
     return true;
 }
 
@@ -225,9 +226,9 @@ struct cs_loop *cs_loops_choose(struct cs_member *m)
 
     if (l == NULL)
         return NULL;
-    rpc_beside_look(&l->rpc);
+    rpc_io_loop_look(&l->rpc);
     cs_loop_wake(l);
-    return l->rpc.beside.shown == NULL ? NULL : l;
+    return l->rpc.io_loop.read_state == NULL ? NULL : l;
 }
 
 struct kv_view *cs_loop_view(struct cs_loop *l)
@@ -237,26 +238,26 @@ struct kv_view *cs_loop_view(struct cs_loop *l)
 
 bool cs_loop_reads_now(const struct cs_loop *l)
 {
-    return l->rpc.beside.shown->reads_now;
+    return l->rpc.io_loop.read_state->reads_now;
 }
 
 void cs_loop_read(struct cs_loop *l, struct node_read *r)
 {
-    rpc_beside_read(&l->rpc, r);
+    rpc_io_loop_read(&l->rpc, r);
 }
 
 struct watch_hub *cs_loop_hub(struct cs_loop *l, struct list *watcher)
 {
     list_add_tail(&l->rpc.watches, watcher);
-    return l->rpc.beside.watch.hub;
+    return l->rpc.io_loop.watch.hub;
 }
 
 bool cs_loop_must_ask(struct cs_loop *l, struct node_read *r)
 {
-    rpc_beside_look(&l->rpc);
+    rpc_io_loop_look(&l->rpc);
     if (!atomic_load(&l->rpc.o.published->behind))
         return false;
-    rpc_beside_ask(&l->rpc, (struct bytes){0}, false, r);
+    rpc_io_loop_ask(&l->rpc, (struct bytes){0}, false, r);
     return true;
 }
 
@@ -272,17 +273,17 @@ static void open_loop(struct cs_member *m, uint32_t i)
     list_init(&l->relay.there);
     list_init(&l->relay.answered);
     list_init(&l->relay.back);
-    l->turn = l->letters = event;
+    l->turn = l->items = event;
     l->turn.kind = CS_LOOP_TURN;
-    l->letters.kind = CS_LOOP_LETTERS;
+    l->items.kind = CS_LOOP_MAILBOX;
     l->turn.at.tie = m->sim->order++;
-    l->letters.at.tie = m->sim->order++;
+    l->items.at.tie = m->sim->order++;
     l->rpc.o.published = &m->loops->published;
     l->rpc.node = m->node;
-    l->rpc.beside.relay = &l->relay;
+    l->rpc.io_loop.relay = &l->relay;
     list_init(&l->rpc.watches);
-    rpc_beside_open(&l->rpc);
-    watch_beside_open(&l->rpc.beside.watch, &l->rpc, node_watch_hub(m->node));
+    rpc_io_loop_open(&l->rpc);
+    io_loop_watch_open(&l->rpc.io_loop.watch, &l->rpc, node_watch_hub(m->node));
 }
 
 void cs_loops_open(struct cs_member *m)
@@ -300,14 +301,14 @@ void cs_loops_open(struct cs_member *m)
         open_loop(m, i);
 }
 
-static void free_errands(struct list *errands)
+static void free_tasks(struct list *tasks)
 {
-    while (!list_empty(errands)) {
-        struct relay_errand *e = LIST_ENTRY(errands->next, struct relay_errand, link);
+    while (!list_empty(tasks)) {
+        struct relay_task *e = LIST_ENTRY(tasks->next, struct relay_task, link);
 
         if (e->running)
             e->cancel(e);
-        free_errand(e);
+        free_task(e);
     }
 }
 
@@ -315,14 +316,14 @@ static void close_loop(struct cs_loop *l)
 {
     struct cs *s = l->member->sim;
 
-    free_errands(&l->relay.asked);
-    free_errands(&l->relay.there);
-    free_errands(&l->relay.answered);
-    free_errands(&l->relay.back);
-    watch_beside_end(&l->rpc.beside.watch);
-    rpc_beside_close(&l->rpc);
+    free_tasks(&l->relay.asked);
+    free_tasks(&l->relay.there);
+    free_tasks(&l->relay.answered);
+    free_tasks(&l->relay.back);
+    io_loop_watch_end(&l->rpc.io_loop.watch);
+    rpc_io_loop_close(&l->rpc);
     heap_remove(&s->events, &l->turn.at);
-    heap_remove(&s->events, &l->letters.at);
+    heap_remove(&s->events, &l->items.at);
 }
 
 void cs_loops_close(struct cs_member *m)

@@ -934,7 +934,7 @@ void cs_member_event(struct cs_member *m, struct cs_event *e)
         prepare(m);
         break;
     case CS_LOOP_TURN:
-    case CS_LOOP_LETTERS:
+    case CS_LOOP_MAILBOX:
         if (!cs_loops_event(m, e))
             return;
         break;

@@ -2,7 +2,7 @@
  *
  * One I/O loop (the loop), one worker thread beside it, and a small pool for long reads. The loop's owner gets callbacks
  * on the loop's thread; work is handed to the worker thread through runtime_worker_post() and comes back through `done` on the
- * loop. No globals: several runtimes live in one process, and a listener may have branches on others than its own. */
+ * loop. No globals: several runtimes live in one process, and a listener may have I/O listeners on others than its own. */
 #ifndef ORLOP_SERVER_NET_RUNTIME_H
 #define ORLOP_SERVER_NET_RUNTIME_H
 
@@ -127,8 +127,8 @@ MUST_CHECK err_t listener_open(struct runtime *r, const struct listener_options 
 void listener_serve(struct listener *l);
 /* The same door on another loop: who speaks gRPC and nothing else may be served there. `o` as given to `l`, but for what answers.
  * Before either loop runs; to be closed after `l`, on its own loop. */
-MUST_CHECK err_t listener_branch(struct listener *l, struct runtime *r, const struct listener_options *o, char *report,
-                                 size_t report_size, struct listener **out);
+MUST_CHECK err_t listener_add_io_listener(struct listener *l, struct runtime *r, const struct listener_options *o,
+                                          char *report, size_t report_size, struct listener **out);
 /* Graceful: stops accepting, GOAWAY on every connection, streams may finish until `grace_ms`; then everything is closed and
  * `closed` is called. */
 void listener_close(struct listener *l, uint64_t grace_ms, void (*closed)(void *ctx), void *ctx);

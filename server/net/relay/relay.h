@@ -1,15 +1,15 @@
-/* relay -- calls that come in on one loop and are answered on another.
+/* relay -- forwards requests from an I/O loop to the main loop, and their responses back.
  *
- *   near loop: connections                                  home: the handlers
- *     a request, and who asks ──────── mail ──────────────►  a call of its own, from inside
- *     what grpc_call_send() has ◄─── mail ───────────────  its taker
+ *   I/O loop: connections                              main loop: handlers
+ *     request and caller identity ──── mailbox ────►     an internal call
+ *     grpc_call_send() ◄────────────── mailbox ─────     the call's taker
  *
- * The near loop does all that HTTP/2, gRPC and TLS cost; home meets whole messages. Whoever asks is named with the call as his
- * connection knows him: metadata as they came, the certificate's name as it was verified. What near can answer by itself does not
- * travel. Calls are counted, timed and traced near.
+ * The I/O loop does the TLS, HTTP/2 and gRPC work, and it counts, times and traces the call. The main loop sees whole messages,
+ * with the call's metadata and the verified name from the client certificate. A request that the I/O loop can serve itself is not
+ * forwarded.
  *
- * A call has two ends. Home's goes first, with the last answer or when near says that the client is gone, and near frees what both
- * know of it once home has said its last word. */
+ * A relayed call has one half on each loop. The main loop's half closes first: with the last response, or when the I/O loop
+ * reports that the client has gone. The I/O loop frees the shared state after the main loop's last item has arrived. */
 #ifndef ORLOP_SERVER_NET_RELAY_H
 #define ORLOP_SERVER_NET_RELAY_H
 
@@ -20,35 +20,35 @@
 struct relay;
 
 struct relay_options {
-    struct runtime *near, *home;
-    struct grpc_options grpc; /* of home */
+    struct runtime *io_loop, *main_loop;
+    struct grpc_options grpc; /* the main loop's */
     struct http_options http; /* likewise */
-    /* On the near loop: true when it is, or will be, answered there by the method's own callbacks. NULL: nothing is. */
+    /* On the I/O loop. True: the method's own callbacks serve the request there. NULL: every request is forwarded. */
     bool (*answer)(void *ctx, struct grpc_call *call, struct bytes message);
-    /* Likewise, of a stream both ways when it starts. */
+    /* The same for a bidirectional stream, when it starts. */
     bool (*open)(void *ctx, const struct grpc_call *call);
-    void *ctx; /* and what grpc_call_server_ctx() is near */
+    void *ctx; /* also grpc_call_server_ctx() on the I/O loop */
 };
 
-/* Something of near's own that home has to do. Embed it at the head of a block, which is freed when it is done, or with the
- * relay. */
-struct relay_errand {
+/* relay_task -- work that an I/O loop asks the main loop to do. Embed it at the head of a heap block. The relay frees the block
+ * after `done`, or in relay_free(). */
+struct relay_task {
     struct list link;
     struct relay *relay;
-    void (*run)(struct relay_errand *e);    /* at home; then, or later there, relay_errand_done() */
-    void (*cancel)(struct relay_errand *e); /* at home: nobody waits for it any more */
-    void (*done)(struct relay_errand *e);   /* near, and sees all that home had published then */
-    struct buf text;                        /* what travels with it, there or back; freed with it */
-    bool running;                           /* home's */
+    void (*run)(struct relay_task *e);    /* on the main loop; calls relay_task_done(), now or later */
+    void (*cancel)(struct relay_task *e); /* on the main loop, if the relay stops while the task runs */
+    void (*done)(struct relay_task *e);   /* on the I/O loop; sees all state published before the task ended */
+    struct buf text;                      /* payload in either direction; freed with the task */
+    bool running;                         /* the main loop's */
 };
-void relay_errand_send(struct relay *r, struct relay_errand *e);
-void relay_errand_done(struct relay_errand *e);
+void relay_task_send(struct relay *r, struct relay_task *e);
+void relay_task_done(struct relay_task *e);
 
 struct relay *relay_new(const struct relay_options *o); /* before either loop runs */
-/* For the listeners of the near loop; as long as the relay lives. */
+/* For the listeners of the I/O loop; valid until relay_free(). */
 struct grpc_options relay_grpc(struct relay *r);
 struct http_options relay_http(struct relay *r);
-/* While neither loop runs, and before what the handlers need goes: ends every call at home. */
+/* Ends every call on the main loop. Call it while neither loop runs, before the handlers' state is freed. */
 void relay_stop(struct relay *r);
 void relay_free(struct relay *r); /* stopped, and after both runtimes; NULL is fine */
 

@@ -6,19 +6,19 @@
 /* One request, seen from both loops. */
 struct relay_page {
     struct relay_both both;
-    struct http_taker taker; /* home's side */
+    struct http_taker taker; /* the main loop's side */
     struct relay *relay;
-    /* Set before the first letter: */
+    /* Set before the first item: */
     struct arena text;
     struct http_request asked;
-    /* Near's. */
+    /* The I/O loop's. */
     struct list link;
-    struct http_request *near; /* NULL: answered, or the client is gone */
-    /* Home's. */
-    struct http_exchange *home; /* NULL: not here yet, or answered */
+    struct http_request *io_request; /* NULL: answered, or the client is gone */
+    /* The main loop's. */
+    struct http_exchange *main_exchange; /* NULL: not here yet, or answered */
 };
 
-static struct relay_page *of_letter(const struct relay_letter *l)
+static struct relay_page *of_item(const struct relay_item *l)
 {
     return LIST_ENTRY(l->of, struct relay_page, both);
 }
@@ -28,12 +28,12 @@ static struct relay_page *of_taker(struct http_taker *t)
     return LIST_ENTRY(t, struct relay_page, taker);
 }
 
-static struct relay_letter *note(void (*read)(struct relay_letter *l), struct relay_page *p)
+static struct relay_item *note(void (*read)(struct relay_item *l), struct relay_page *p)
 {
-    return relay_letter_new(read, &p->both, (struct bytes){0});
+    return relay_item_new(read, &p->both, (struct bytes){0});
 }
 
-/* Only near, and last: letters to home no longer need the text. */
+/* Only on the I/O loop, and last: items to the main loop no longer need the text. */
 static void free_page(struct relay_page *p)
 {
     list_remove(&p->link);
@@ -41,15 +41,15 @@ static void free_page(struct relay_page *p)
     relay_unref(&p->both);
 }
 
-/* --- near: what home says --------------------------------------------------------------------------------------- */
+/* --- the I/O loop: what the main loop says ------------------------------------------------------------------------ */
 
-/* The letter has the content type, the headers, each with a zero behind, and the body. */
+/* The item has the content type, the headers, each with a zero behind, and the body. */
 struct head {
     const char *content_type, *headers;
     struct bytes body;
 };
 
-static struct head read_head(const struct relay_letter *l)
+static struct head read_head(const struct relay_item *l)
 {
     size_t type = strlen((const char *)l->data) + 1, headers = strlen((const char *)l->data + type) + 1;
 
@@ -59,77 +59,77 @@ static struct head read_head(const struct relay_letter *l)
 
 static void ended(struct relay_page *p)
 {
-    p->near = NULL;
+    p->io_request = NULL;
     free_page(p);
 }
 
-static void reply_came(struct relay_letter *l)
+static void reply_came(struct relay_item *l)
 {
-    struct relay_page *p = of_letter(l);
+    struct relay_page *p = of_item(l);
     struct head h = read_head(l);
 
-    if (p->near == NULL) /* home is told, and answers once more */
+    if (p->io_request == NULL) /* the main loop is told, and answers once more */
         return;
-    http_reply(p->near, (int)l->number, h.content_type, h.headers, h.body);
+    http_reply(p->io_request, (int)l->number, h.content_type, h.headers, h.body);
     ended(p);
 }
 
-static void stream_begins(struct relay_letter *l)
+static void stream_begins(struct relay_item *l)
 {
-    struct relay_page *p = of_letter(l);
+    struct relay_page *p = of_item(l);
     struct head h = read_head(l);
 
-    if (p->near != NULL)
-        http_stream_begin(p->near, (int)l->number, h.content_type, h.headers);
+    if (p->io_request != NULL)
+        http_stream_begin(p->io_request, (int)l->number, h.content_type, h.headers);
 }
 
-static void room_came(struct relay_letter *l);
+static void room_came(struct relay_item *l);
 
 static void note_room(struct relay_page *p, size_t taken)
 {
-    if (relay_room_taken(&p->both.room, taken, http_stream_queued(p->near)))
+    if (relay_room_taken(&p->both.room, taken, http_stream_queued(p->io_request)))
         relay_ask(p->relay, note(room_came, p));
 }
 
-static void part_came(struct relay_letter *l)
+static void part_came(struct relay_item *l)
 {
-    struct relay_page *p = of_letter(l);
+    struct relay_page *p = of_item(l);
 
-    if (p->near == NULL)
+    if (p->io_request == NULL)
         return;
-    http_stream_send(p->near, bytes_of(l->data, l->len));
+    http_stream_send(p->io_request, bytes_of(l->data, l->len));
     note_room(p, l->len);
 }
 
-static void stream_ends(struct relay_letter *l)
+static void stream_ends(struct relay_item *l)
 {
-    struct relay_page *p = of_letter(l);
+    struct relay_page *p = of_item(l);
 
-    if (p->near == NULL)
+    if (p->io_request == NULL)
         return;
-    http_stream_end(p->near);
+    http_stream_end(p->io_request);
     ended(p);
 }
 
-static void home_is_gone(struct relay_letter *l)
+static void main_loop_is_done(struct relay_item *l)
 {
-    free_page(of_letter(l));
+    free_page(of_item(l));
 }
 
-/* --- home ------------------------------------------------------------------------------------------------------------ */
+/* --- the main loop ------------------------------------------------------------------------------------------------ */
 
-static struct relay_letter *head_letter(void (*read)(struct relay_letter *l), struct relay_page *p, int status,
-                                        const char *content_type, const char *headers, struct bytes body)
+static struct relay_item *head_item(void (*read)(struct relay_item *l), struct relay_page *p, int status,
+                                    const char *content_type, const char *headers, struct bytes body)
 {
     struct buf text = {0};
-    struct relay_letter *l;
+    struct relay_item *l;
 
     buf_append_str(&text, content_type == NULL ? "" : content_type);
     buf_append_byte(&text, '\0');
     buf_append_str(&text, headers);
     buf_append_byte(&text, '\0');
     buf_append_bytes(&text, body);
-    l = relay_letter_new(read, &p->both, buf_bytes(&text));
+    l = relay_item_new(read, &p->both, buf_bytes(&text));
     l->number = (uint64_t)status;
     buf_deinit(&text);
     return l;
@@ -140,15 +140,15 @@ static void take_reply(struct http_taker *t, int status, const char *content_typ
 {
     struct relay_page *p = of_taker(t);
 
-    p->home = NULL;
-    relay_answer(p->relay, head_letter(reply_came, p, status, content_type, headers, body));
+    p->main_exchange = NULL;
+    relay_answer(p->relay, head_item(reply_came, p, status, content_type, headers, body));
 }
 
 static void take_beginning(struct http_taker *t, int status, const char *content_type, const char *headers)
 {
     struct relay_page *p = of_taker(t);
 
-    relay_answer(p->relay, head_letter(stream_begins, p, status, content_type, headers, (struct bytes){0}));
+    relay_answer(p->relay, head_item(stream_begins, p, status, content_type, headers, (struct bytes){0}));
 }
 
 static void take_part(struct http_taker *t, struct bytes part)
@@ -156,14 +156,14 @@ static void take_part(struct http_taker *t, struct bytes part)
     struct relay_page *p = of_taker(t);
 
     relay_room_given(&p->both.room, part.len, false);
-    relay_answer(p->relay, relay_letter_new(part_came, &p->both, part));
+    relay_answer(p->relay, relay_item_new(part_came, &p->both, part));
 }
 
 static void take_end(struct http_taker *t)
 {
     struct relay_page *p = of_taker(t);
 
-    p->home = NULL;
+    p->main_exchange = NULL;
     relay_answer(p->relay, note(stream_ends, p));
 }
 
@@ -185,22 +185,22 @@ static void copy_request(struct arena *a, const struct http_request *from, struc
             to->headers[i] = from->headers[i].len == 0 ? BYTES_LIT("") : arena_copy(a, from->headers[i]);
 }
 
-static void request_came(struct relay_letter *l)
+static void request_came(struct relay_item *l)
 {
-    struct relay_page *p = of_letter(l);
+    struct relay_page *p = of_item(l);
     const struct http_options *o = &p->relay->o.http;
     struct http_exchange *x = http_exchange_new(NULL);
 
     copy_request(&x->arena, &p->asked, &x->request); /* a handler may answer long after the client is gone */
     x->taker = &p->taker;
     x->dispatched = true;
-    p->home = x;
+    p->main_exchange = x;
     o->handle(o->ctx, &x->request);
 }
 
-static void room_came(struct relay_letter *l)
+static void room_came(struct relay_item *l)
 {
-    struct http_exchange *x = of_letter(l)->home;
+    struct http_exchange *x = of_item(l)->main_exchange;
 
     if (x != NULL && x->request.writable != NULL)
         x->request.writable(&x->request);
@@ -208,31 +208,31 @@ static void room_came(struct relay_letter *l)
 
 static void leave(struct relay_page *p)
 {
-    if (p->home != NULL)
-        http_exchange_gone(p->home);
-    p->home = NULL;
+    if (p->main_exchange != NULL)
+        http_exchange_gone(p->main_exchange);
+    p->main_exchange = NULL;
 }
 
-static void client_is_gone(struct relay_letter *l)
+static void client_is_gone(struct relay_item *l)
 {
-    struct relay_page *p = of_letter(l);
+    struct relay_page *p = of_item(l);
 
     leave(p);
-    relay_answer(p->relay, note(home_is_gone, p));
+    relay_answer(p->relay, note(main_loop_is_done, p));
 }
 
-/* --- near: what the client says ---------------------------------------------------------------------------------------- */
+/* --- the I/O loop: what the client says --------------------------------------------------------------------------- */
 
-static void near_gone(struct http_request *r)
+static void io_loop_gone(struct http_request *r)
 {
     struct relay_page *p = r->handler_state;
 
-    p->near = NULL;
+    p->io_request = NULL;
     if (!p->relay->stopped)
         relay_ask(p->relay, note(client_is_gone, p));
 }
 
-static void near_writable(struct http_request *r)
+static void io_loop_writable(struct http_request *r)
 {
     note_room(r->handler_state, 0);
 }
@@ -259,15 +259,15 @@ static void handle(void *ctx, struct http_request *r)
     };
     copy_request(&p->text, r, &p->asked);
     p->relay = relay;
-    p->near = r;
+    p->io_request = r;
     list_add_tail(&relay->pages, &p->link);
     r->handler_state = p;
-    r->gone = near_gone;
-    r->writable = near_writable;
+    r->gone = io_loop_gone;
+    r->writable = io_loop_writable;
     relay_ask(relay, note(request_came, p));
 }
 
-/* --- life ------------------------------------------------------------------------------------------------------------ */
+/* --- life --------------------------------------------------------------------------------------------------------- */
 
 struct http_options relay_http(struct relay *r)
 {

@@ -1,32 +1,33 @@
-/* relay_private -- what travels between two loops, shared by relay.c, relay_http.c and relay_errand.c. */
+/* relay_private -- the mailbox items and flow control that relay.c, relay_http.c and relay_task.c share. */
 #ifndef ORLOP_SERVER_NET_RELAY_PRIVATE_H
 #define ORLOP_SERVER_NET_RELAY_PRIVATE_H
 
 #include "server/net/grpc/grpc_private.h"
-#include "server/net/loop/mail.h"
+#include "server/net/loop/mailbox.h"
 #include "server/net/relay/relay.h"
 
-/* How much of what home gave is still in the process. Home adds, near takes off, and tells home when there is room again. */
+/* Flow control: response bytes that the client has not read yet. The main loop adds, and the I/O loop subtracts and reports when
+ * the main loop may send again. */
 struct relay_room {
     atomic_size_t travelling, queued;
     atomic_bool wanted;
 };
 
-/* What both loops know of a call or page, at its head: a block of its own. Near has a reference until home has said its last
- * word, and each letter to home has one: some may still be on their way then. */
+/* The head of a relayed gRPC call or HTTP request, shared by both loops. The I/O loop holds a reference until the main loop's last
+ * item arrives. Each item sent to the main loop holds one too, because it may still be in the mailbox then. */
 struct relay_both {
     atomic_uint refs;
     struct relay_room room;
 };
 void relay_unref(struct relay_both *b);
 
-struct relay_letter {
-    struct letter letter;
-    void (*read)(struct relay_letter *l); /* on the other loop */
-    struct relay_both *of;                /* NULL: it is an errand's */
-    struct relay_errand *errand;          /* likewise */
+struct relay_item {
+    struct mailbox_item item;
+    void (*read)(struct relay_item *l); /* on the other loop */
+    struct relay_both *of;              /* NULL: it is a task's */
+    struct relay_task *task;            /* likewise */
     uint64_t number;
-    bool inside;    /* a block that is freed by somebody else */
+    bool inside;    /* part of the call's block: not freed separately */
     struct buf buf; /* a large message: it changes owner */
     size_t len;
     uint8_t data[]; /* a small one, or a text, with a zero behind */
@@ -34,34 +35,34 @@ struct relay_letter {
 
 struct relay {
     struct relay_options o;
-    struct grpc_options asked; /* of the calls at home */
+    struct grpc_options asked; /* of the calls on the main loop */
     struct grpc_method *methods;
-    struct grpc_method_stats uncounted; /* near counts */
-    struct mail to_home, to_near;
-    struct memory_account asked_memory; /* on their way home */
-    struct list calls, pages, errands;  /* near's: struct relay_call, struct relay_page, struct relay_errand */
-    struct list ended;                  /* home's: struct relay_call whose end is not told yet */
+    struct grpc_method_stats uncounted; /* discarded: the I/O loop counts the calls */
+    struct mailbox to_main_loop, to_io_loop;
+    struct memory_account asked_memory; /* items in the mailbox to the main loop */
+    struct list calls, pages, tasks;    /* the I/O loop's: struct relay_call, struct relay_page, struct relay_task */
+    struct list ended;                  /* the main loop's: struct relay_call whose end is not told yet */
     struct net_flusher flusher;
     bool stopped;
 };
 
-/* A letter with a copy of `data`; it is freed when it was read. */
-struct relay_letter *relay_letter_new(void (*read)(struct relay_letter *l), struct relay_both *of, struct bytes data);
-/* Whether home takes more: it may have too much to do already. What ends something is sent nevertheless. */
+/* An item with a copy of `data`; it is freed when it was read. */
+struct relay_item *relay_item_new(void (*read)(struct relay_item *l), struct relay_both *of, struct bytes data);
+/* False: the mailbox to the main loop is over its limit. Items that end a call are still sent. */
 bool relay_may_ask(const struct relay *r);
-void relay_ask(struct relay *r, struct relay_letter *l);
-void relay_answer(struct relay *r, struct relay_letter *l);
+void relay_ask(struct relay *r, struct relay_item *l);
+void relay_answer(struct relay *r, struct relay_item *l);
 
-/* Home. `part`: of a message of which more follows as soon as there is room. */
+/* On the main loop. `part`: more of the same message follows when the client has read this. */
 void relay_room_given(struct relay_room *m, size_t bytes, bool part);
-/* Home. What waits for the client counts from GRPC_QUEUE_LOW on: near hears no more of it below. */
+/* On the main loop. Bytes queued for the client count only from GRPC_QUEUE_LOW: below it the I/O loop gets no updates. */
 size_t relay_room_unread(const struct relay_room *m);
-/* Near: `bytes` have come, and `queued` wait for the client now. True: home wants to know that there is room. */
+/* On the I/O loop: `bytes` arrived, and `queued` now wait for the client. True: tell the main loop that it may send again. */
 bool relay_room_taken(struct relay_room *m, size_t bytes, size_t queued);
 
 void relay_pages_stop(struct relay *r);
 void relay_pages_free(struct relay *r);
-void relay_errands_stop(struct relay *r);
-void relay_errands_free(struct relay *r);
+void relay_tasks_stop(struct relay *r);
+void relay_tasks_free(struct relay *r);
 
 #endif

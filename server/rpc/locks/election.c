@@ -1,11 +1,11 @@
 /* The Election service but for its observers (observe.c). Who campaigns waits in a queue
- * (queue.h). */
+ * (lock_waiters.h). */
 #include "server/rpc/locks/inner.h"
-#include "server/rpc/locks/queue.h"
+#include "server/rpc/locks/lock_waiters.h"
 
 static const char not_leader[] = "election: not leader";
 
-static void elected(struct grpc_call *call, const struct queue_turn *turn)
+static void elected(struct grpc_call *call, const struct lock_acquired *turn)
 {
     V3electionpb__CampaignResponse r = V3ELECTIONPB__CAMPAIGN_RESPONSE__INIT;
     V3electionpb__LeaderKey leader = V3ELECTIONPB__LEADER_KEY__INIT;
@@ -27,13 +27,13 @@ void election_campaign(struct grpc_call *call, struct rpc_server *s, struct byte
         (V3electionpb__CampaignRequest *)rpc_decode(call, &v3electionpb__campaign_request__descriptor, message);
 
     if (q != NULL)
-        queue_enter(call, s,
-                    &(struct queue_want){.name = pb_bytes(q->name),
-                                         .value = pb_bytes(q->value),
-                                         .lease = q->lease,
-                                         .news = true,
-                                         .lost = not_leader,
-                                         .told = elected});
+        lock_waiters_enter(call, s,
+                           &(struct lock_request){.name = pb_bytes(q->name),
+                                                  .value = pb_bytes(q->value),
+                                                  .lease = q->lease,
+                                                  .news = true,
+                                                  .lost = not_leader,
+                                                  .told = elected});
 }
 
 /* --- what a leader does ----------------------------------------------------------------------- */

@@ -1,8 +1,8 @@
-/* The Lock service: queue.h does the work. */
+/* The Lock service: lock_waiters.h does the work. */
 #include "server/rpc/locks/inner.h"
-#include "server/rpc/locks/queue.h"
+#include "server/rpc/locks/lock_waiters.h"
 
-static void locked(struct grpc_call *call, const struct queue_turn *turn)
+static void locked(struct grpc_call *call, const struct lock_acquired *turn)
 {
     V3lockpb__LockResponse r = V3LOCKPB__LOCK_RESPONSE__INIT;
 
@@ -16,9 +16,9 @@ void lock_lock(struct grpc_call *call, struct rpc_server *s, struct bytes messag
     V3lockpb__LockRequest *q = (V3lockpb__LockRequest *)rpc_decode(call, &v3lockpb__lock_request__descriptor, message);
 
     if (q != NULL)
-        queue_enter(
+        lock_waiters_enter(
             call, s,
-            &(struct queue_want){
+            &(struct lock_request){
                 .name = pb_bytes(q->name), .lease = q->lease, .lost = "mutex: session is expired", .told = locked});
 }
 

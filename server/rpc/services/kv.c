@@ -7,13 +7,13 @@
 /* `key`: the first one that it will read; empty: none is known. Nothing is fetched for who is refused. */
 static void propose_write(struct grpc_call *call, struct rpc_server *s, const struct key_write *w, struct bytes key)
 {
-    if (!weigh_is_light(call, s, w)) {
-        weigh_and_propose(call, s, w);
+    if (!write_admission_is_small(call, s, w)) {
+        write_admission_check_and_propose(call, s, w);
         return;
     }
     rpc_propose(call, s, w->kind, w->message, w->cost, false);
     if (key.len > 0 && !grpc_call_finished(call))
-        fetch_for_write(call, s, key);
+        prefetch_for_write(call, s, key);
 }
 
 static void start_put(struct grpc_call *call, struct rpc_server *s, struct bytes message)

@@ -404,7 +404,7 @@ static void answer_list(struct grpc_call *call, struct rpc_server *s, Etcdserver
 }
 
 /* A single key: the everyday get. */
-static void answer_get(struct grpc_call *call, struct rpc_server *s, const struct fetched_get *g)
+static void answer_get(struct grpc_call *call, struct rpc_server *s, const struct prefetch_get *g)
 {
     struct buf out = {0};
     err_t err = range_get(g->view, &g->header, g->q, grpc_call_arena(call), &out);
@@ -427,7 +427,7 @@ static Etcdserverpb__RangeRequest *prepare(struct grpc_call *call, struct rpc_se
     if (q == NULL)
         return NULL;
     status = range_validate(q);
-    if (status == STATUS_OK && !q->serializable && !rpc_is_beside(s) && node_is_learner(s->node))
+    if (status == STATUS_OK && !q->serializable && !rpc_on_io_loop(s) && node_is_learner(s->node))
         status = STATUS_LEARNER;
     if (status != STATUS_OK) {
         rpc_finish(call, status);
@@ -461,9 +461,9 @@ static void answer_range(struct grpc_call *call, struct rpc_server *s, void *req
     if (!range_is_plain(q))
         held_read_answer(call, s, (struct held_request){q, answer_range});
     else if (q->range_end.len == 0)
-        fetch_get(call, s,
-                  &(struct fetched_get){q, rpc_view(s), rpc_view_header(s), node_clock_ns(s->node), answer_get,
-                                        answer_range});
+        prefetch_for_get(call, s,
+                         &(struct prefetch_get){q, rpc_view(s), rpc_view_header(s), node_clock_ns(s->node), answer_get,
+                                                answer_range});
     else
         answer_list(call, s, q);
 }

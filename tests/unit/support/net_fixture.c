@@ -20,11 +20,11 @@
 enum { PORT_TRIES = 50 };
 
 struct net_fixture {
-    struct runtime *r;    /* of the handlers, and */
-    struct runtime *near; /* of the connections: the same one, or the relay's */
-    struct relay *relay;  /* NULL: not relayed */
-    pthread_t near_thread;
-    struct runtime_task near_stop;
+    struct runtime *r;       /* of the handlers, and */
+    struct runtime *io_loop; /* of the connections: the same one, or the relay's */
+    struct relay *relay;     /* NULL: not relayed */
+    pthread_t io_loop_thread;
+    struct runtime_task io_loop_stop;
     struct listener *l;
     pthread_t thread;
     pthread_mutex_t mutex;
@@ -376,9 +376,9 @@ static void on_poll(void *ctx)
     close = f->want_close;
     f->want_close = false;
     stop = f->want_stop;
-    runtime_net_stats(f->near, &f->stats);
+    runtime_net_stats(f->io_loop, &f->stats);
     memset(f->method_stats, 0, sizeof f->method_stats);
-    runtime_add_grpc_stats(f->near, f->method_stats);
+    runtime_add_grpc_stats(f->io_loop, f->method_stats);
     f->polls++;
     pthread_mutex_unlock(&f->mutex);
     if (close)
@@ -396,25 +396,26 @@ static void *loop_main(void *arg)
     return NULL;
 }
 
-static void *near_main(void *arg)
+static void *run_io_loop(void *arg)
 {
     struct net_fixture *f = arg;
 
-    runtime_run(f->near);
+    runtime_run(f->io_loop);
     return NULL;
 }
 
-static void stop_near(struct runtime_task *t)
+static void stop_io_loop(struct runtime_task *t)
 {
-    runtime_stop(LIST_ENTRY(t, struct net_fixture, near_stop)->near, 0);
+    runtime_stop(LIST_ENTRY(t, struct net_fixture, io_loop_stop)->io_loop, 0);
 }
 
-static void open_near(struct net_fixture *f, struct listener_options *lo)
+static void open_io_loop(struct net_fixture *f, struct listener_options *lo)
 {
-    if (runtime_new(&(struct runtime_options){.logger = &f->logger}, &f->near) != OK)
+    if (runtime_new(&(struct runtime_options){.logger = &f->logger}, &f->io_loop) != OK)
         abort();
-    f->near_stop.run = stop_near;
-    f->relay = relay_new(&(struct relay_options){.near = f->near, .home = f->r, .grpc = lo->grpc, .http = lo->http});
+    f->io_loop_stop.run = stop_io_loop;
+    f->relay = relay_new(
+        &(struct relay_options){.io_loop = f->io_loop, .main_loop = f->r, .grpc = lo->grpc, .http = lo->http});
     lo->grpc = relay_grpc(f->relay);
     lo->http = relay_http(f->relay);
 }
@@ -462,15 +463,15 @@ struct net_fixture *net_fixture_start(const struct net_fixture_options *o)
     lo.reuse_address = true;
     if (runtime_new(&ro, &f->r) != OK)
         abort();
-    f->near = f->r;
+    f->io_loop = f->r;
     if (o->relayed)
-        open_near(f, &lo);
+        open_io_loop(f, &lo);
     for (int i = 0; i < PORT_TRIES && err != OK; i++) { /* another test may have the port */
         if (f->is_unix)
             snprintf(f->url, sizeof f->url, "%s://%s/s", scheme, f->dir);
         else
             snprintf(f->url, sizeof f->url, "%s://127.0.0.1:%d", scheme, 21400 + ((int)getpid() + i) % 100);
-        err = listener_open(f->near, &lo, report, sizeof report, &f->l);
+        err = listener_open(f->io_loop, &lo, report, sizeof report, &f->l);
     }
     if (err != OK) {
         fprintf(stderr, "%s\n", report);
@@ -481,7 +482,7 @@ struct net_fixture *net_fixture_start(const struct net_fixture_options *o)
     runtime_timer_set(f->poll, 0);
     pthread_create(&f->thread, NULL, loop_main, f);
     if (f->relay != NULL)
-        pthread_create(&f->near_thread, NULL, near_main, f);
+        pthread_create(&f->io_loop_thread, NULL, run_io_loop, f);
     return f;
 }
 
@@ -516,13 +517,13 @@ void net_fixture_stop(struct net_fixture *f)
     pthread_join(f->thread, NULL);
     runtime_timer_free(f->poll);
     if (f->relay != NULL) {
-        runtime_post(f->near, &f->near_stop);
-        pthread_join(f->near_thread, NULL);
+        runtime_post(f->io_loop, &f->io_loop_stop);
+        pthread_join(f->io_loop_thread, NULL);
         relay_stop(f->relay);
     }
     runtime_free(f->r);
     if (f->relay != NULL)
-        runtime_free(f->near);
+        runtime_free(f->io_loop);
     relay_free(f->relay);
     temp_dir_remove(f->dir);
     pthread_mutex_destroy(&f->mutex);

@@ -144,7 +144,7 @@ void held_read_answer(struct grpc_call *c, struct rpc_server *s, struct held_req
     cr_assert_fail("these lists are plain");
 }
 
-void fetch_get(struct grpc_call *c, struct rpc_server *s, const struct fetched_get *g)
+void prefetch_for_get(struct grpc_call *c, struct rpc_server *s, const struct prefetch_get *g)
 {
     g->answer(c, s, g);
 }

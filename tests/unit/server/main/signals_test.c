@@ -6,37 +6,37 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "server/main/ending.h"
+#include "server/main/signals.h"
 #include "tests/lib/c/until.h"
 #include "tests/unit/support/leak_check.h"
 
 enum { DONE = 42, WRONG = 43, NOT_ALLOWED = 44, IDLE_S = 3600, PATIENCE_S = 60 };
 
-TestSuite(ending, .fini = leak_check);
+TestSuite(signals, .fini = leak_check);
 
 static void idle(void)
 {
 }
 
-static struct ending *begin(void)
+static struct signals *begin(void)
 {
-    struct ending *e;
+    struct signals *e;
 
     alarm(PATIENCE_S); /* a process that no signal ends must not stay */
-    ending_block();
-    if (ending_new(IDLE_S, idle, &e) != OK)
+    signals_block();
+    if (signals_new(IDLE_S, idle, &e) != OK)
         _exit(WRONG);
     return e;
 }
 
-static void wait_for_signal(const struct ending *e)
+static void wait_for_signal(const struct signals *e)
 {
-    UNTIL(*ending_signal(e) != 0);
+    UNTIL(*signals_received(e) != 0);
 }
 
 static void before_anybody_waits(void)
 {
-    ending_block();
+    signals_block();
     kill(getpid(), SIGTERM);
     begin();
     for (;;)
@@ -53,20 +53,20 @@ static void while_it_starts(void)
 
 static void between_two_lives(void)
 {
-    struct ending *e = begin();
+    struct signals *e = begin();
 
-    ending_hold(e);
+    signals_hold(e);
     kill(getpid(), SIGINT);
     wait_for_signal(e);
-    _exit(*ending_signal(e) == SIGINT && !ending_go_on(e) ? DONE : WRONG);
+    _exit(*signals_received(e) == SIGINT && !signals_resume(e) ? DONE : WRONG);
 }
 
 static void in_the_second_life(void)
 {
-    struct ending *e = begin();
+    struct signals *e = begin();
 
-    ending_hold(e);
-    if (!ending_go_on(e))
+    signals_hold(e);
+    if (!signals_resume(e))
         _exit(WRONG);
     kill(getpid(), SIGTERM);
     for (;;)
@@ -80,7 +80,7 @@ static void stop(void *ctx, int signal)
 
 static void while_it_serves(void)
 {
-    ending_serve(begin(), stop, &wait_for_signal);
+    signals_serve(begin(), stop, &wait_for_signal);
     kill(getpid(), SIGTERM);
     for (;;)
         pause();
@@ -109,7 +109,7 @@ static const struct {
     {"while it serves", while_it_serves, false},
 };
 
-Test(ending, no_signal_is_lost)
+Test(signals, no_signal_is_lost)
 {
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         int status = status_of(cases[i].life);
@@ -137,7 +137,7 @@ static int status_as_the_first(void (*life)(void))
     return WEXITSTATUS(status);
 }
 
-Test(ending, no_signal_to_the_first_process_is_lost)
+Test(signals, no_signal_to_the_first_process_is_lost)
 {
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         int status = status_as_the_first(cases[i].life);

@@ -6,24 +6,24 @@
 
 #include "base/mem.h"
 #include "base/prng.h"
-#include "server/net/loop/mail.h"
+#include "server/net/loop/mailbox.h"
 #include "server/net/relay/relay_private.h"
 #include "server/net/spread.h"
 #include "tests/lib/c/until.h"
 #include "tests/unit/support/leak_check.h"
 
-TestSuite(mail, .fini = leak_check, .timeout = 60);
+TestSuite(mailbox, .fini = leak_check, .timeout = 60);
 
-enum { LOOPS = 3, LETTERS = 3000, UNDER_WAY = 5, LATE_US_MAX = 300 };
+enum { LOOPS = 3, ITEMS = 3000, UNDER_WAY = 5, LATE_US_MAX = 300 };
 
 struct numbered {
-    struct letter letter;
+    struct mailbox_item item;
     int number;
 };
 
 struct side { /* one loop beside the first one */
     struct runtime *r;
-    struct mail out, back;
+    struct mailbox out, back;
     struct prng random;
     pthread_t thread;
     struct runtime_task start, stop;
@@ -37,42 +37,42 @@ static void be_late(struct prng *p)
         let_pass_us(prng_below(p, LATE_US_MAX));
 }
 
-static void write_letter(struct mail *m, int number)
+static void write_item(struct mailbox *m, int number)
 {
     struct numbered *l = mem_zalloc(sizeof *l);
 
     l->number = number;
-    mail_write(m, &l->letter);
+    mailbox_write(m, &l->item);
 }
 
-static void free_letter(struct letter *l)
+static void free_item(struct mailbox_item *l)
 {
-    mem_free(LIST_ENTRY(l, struct numbered, letter));
+    mem_free(LIST_ENTRY(l, struct numbered, item));
 }
 
-/* At home: the letters of each come in their order, and each is answered. */
-static void read_at_home(void *ctx, struct letter *l)
+/* On the main loop: the items of each come in their order, and each is answered. */
+static void read_on_main_loop(void *ctx, struct mailbox_item *l)
 {
     struct side *s = ctx;
-    int number = LIST_ENTRY(l, struct numbered, letter)->number;
+    int number = LIST_ENTRY(l, struct numbered, item)->number;
 
     cr_assert_eq(number, s->written++, "%d", number);
-    write_letter(&s->back, number);
-    free_letter(l);
+    write_item(&s->back, number);
+    free_item(l);
     be_late(&s->random);
 }
 
-static void read_answer(void *ctx, struct letter *l)
+static void read_answer(void *ctx, struct mailbox_item *l)
 {
     struct side *s = ctx;
-    int number = LIST_ENTRY(l, struct numbered, letter)->number;
+    int number = LIST_ENTRY(l, struct numbered, item)->number;
 
     cr_assert_eq(number, s->answered++);
-    free_letter(l);
-    if (s->answered == LETTERS)
+    free_item(l);
+    if (s->answered == ITEMS)
         runtime_stop(s->r, 0);
-    for (int i = 0; i < UNDER_WAY && number % UNDER_WAY == 0 && number + UNDER_WAY < LETTERS; i++)
-        write_letter(&s->out, number + UNDER_WAY + i); /* one answer leads to several letters */
+    for (int i = 0; i < UNDER_WAY && number % UNDER_WAY == 0 && number + UNDER_WAY < ITEMS; i++)
+        write_item(&s->out, number + UNDER_WAY + i); /* one answer leads to several items */
 }
 
 static void start(struct runtime_task *t)
@@ -80,7 +80,7 @@ static void start(struct runtime_task *t)
     struct side *s = LIST_ENTRY(t, struct side, start);
 
     for (int i = 0; i < UNDER_WAY; i++)
-        write_letter(&s->out, i);
+        write_item(&s->out, i);
 }
 
 static void stop(struct runtime_task *t)
@@ -94,41 +94,41 @@ static void *run(void *r)
     return NULL;
 }
 
-Test(mail, letters_come_once_and_in_order_however_late_the_loops_are)
+Test(mailbox, items_come_once_and_in_order_however_late_the_loops_are)
 {
     static struct side sides[LOOPS];
-    struct runtime *home;
+    struct runtime *main_loop;
     pthread_t thread;
 
-    cr_assert_eq(runtime_new(&(struct runtime_options){0}, &home), OK);
+    cr_assert_eq(runtime_new(&(struct runtime_options){0}, &main_loop), OK);
     for (size_t i = 0; i < LOOPS; i++) {
         struct side *s = &sides[i];
 
         prng_init(&s->random, i + 1);
         cr_assert_eq(runtime_new(&(struct runtime_options){0}, &s->r), OK);
-        mail_open(&s->out, s->r, home, read_at_home, s);
-        mail_open(&s->back, home, s->r, read_answer, s);
+        mailbox_open(&s->out, s->r, main_loop, read_on_main_loop, s);
+        mailbox_open(&s->back, main_loop, s->r, read_answer, s);
         s->start.run = start;
         s->stop.run = stop;
         runtime_post(s->r, &s->start);
     }
-    pthread_create(&thread, NULL, run, home);
+    pthread_create(&thread, NULL, run, main_loop);
     for (size_t i = 0; i < LOOPS; i++)
         pthread_create(&sides[i].thread, NULL, run, sides[i].r);
     for (size_t i = 0; i < LOOPS; i++)
         pthread_join(sides[i].thread, NULL);
-    runtime_post(home, &sides[0].stop);
+    runtime_post(main_loop, &sides[0].stop);
     pthread_join(thread, NULL);
     for (size_t i = 0; i < LOOPS; i++) {
-        cr_expect_eq(sides[i].written, LETTERS);
-        mail_stop(&sides[i].out);
-        mail_stop(&sides[i].back);
+        cr_expect_eq(sides[i].written, ITEMS);
+        mailbox_stop(&sides[i].out);
+        mailbox_stop(&sides[i].back);
     }
-    runtime_free(home);
+    runtime_free(main_loop);
     for (size_t i = 0; i < LOOPS; i++) {
         runtime_free(sides[i].r);
-        mail_close(&sides[i].out, free_letter);
-        mail_close(&sides[i].back, free_letter);
+        mailbox_close(&sides[i].out, free_item);
+        mailbox_close(&sides[i].back, free_item);
     }
 }
 
@@ -151,7 +151,7 @@ static struct bytes hello(struct buf *b, const char *protocols, size_t len)
     return buf_bytes(b);
 }
 
-Test(mail, only_who_offers_http2_and_nothing_else_may_leave_the_first_loop)
+Test(mailbox, only_who_offers_http2_and_nothing_else_may_leave_the_first_loop)
 {
     struct buf b = {0};
     struct bytes whole = hello(&b, "\x02h2", 3);
@@ -166,7 +166,7 @@ Test(mail, only_who_offers_http2_and_nothing_else_may_leave_the_first_loop)
     buf_deinit(&b);
 }
 
-Test(mail, connections_go_to_the_loop_with_the_fewest_and_the_least_to_do)
+Test(mailbox, connections_go_to_the_loop_with_the_fewest_and_the_least_to_do)
 {
     static const struct {
         const char *name;
@@ -186,7 +186,7 @@ Test(mail, connections_go_to_the_loop_with_the_fewest_and_the_least_to_do)
 }
 
 /* A sender of small pieces waits until each has left, and is told once. */
-Test(mail, room_is_told_of_when_nothing_travels)
+Test(mailbox, room_is_told_of_when_nothing_travels)
 {
     struct relay_room room = {0};
 

@@ -1,37 +1,37 @@
-/* Writes that could need more memory than there is (server/apply/weight.h). Of nearly all the size of the store alone says that they do
+/* Writes that could need more memory than there is (server/apply/write_estimate.h). Of nearly all the size of the store alone says that they do
  * not; the keys of the others are read by a thread of the pool first.
  *
  * The expiry of a lease is such a write too, and cannot be refused. So the puts on a lease are: a lease is weighed each time a
  * step of weight has been put on its hash bucket, and for every put once it was found full. */
 #include "base/mem.h"
-#include "server/apply/weight.h"
+#include "server/apply/write_estimate.h"
 #include "server/rpc/caller.h"
 
 enum { LEASE_STEPS = 16 }; /* in write_bytes_max */
 
-struct weighed_lease {
-    struct weight_part part; /* .added_bytes: by all puts of the write */
+struct estimated_lease {
+    struct write_estimate_part part; /* .added_bytes: by all puts of the write */
     bool is_full;
 };
 
-struct weighing {
+struct admission {
     struct rpc_server *server;
     struct arena arena;
     struct key_write write; /* without what is decoded */
-    struct buf parts;       /* struct weight_part */
+    struct buf parts;       /* struct write_estimate_part */
     struct u64_map by_lease;
-    struct buf leases; /* pointers to struct weighed_lease, which are in the arena */
+    struct buf leases; /* pointers to struct estimated_lease, which are in the arena */
     uint64_t bytes, bytes_max;
 };
 
-static void walk(const struct key_write *w, const struct weight_walk *by)
+static void walk(const struct key_write *w, const struct write_estimate_walk *by)
 {
     if (w->kind == REQUEST_TXN)
-        weight_walk_txn(by, (const Etcdserverpb__TxnRequest *)w->decoded);
+        write_estimate_walk_txn(by, (const Etcdserverpb__TxnRequest *)w->decoded);
     else if (w->kind == REQUEST_PUT)
-        weight_walk_put(by, (const Etcdserverpb__PutRequest *)w->decoded);
+        write_estimate_walk_put(by, (const Etcdserverpb__PutRequest *)w->decoded);
     else
-        weight_walk_delete(by, (const Etcdserverpb__DeleteRangeRequest *)w->decoded);
+        write_estimate_walk_delete(by, (const Etcdserverpb__DeleteRangeRequest *)w->decoded);
 }
 
 static uint64_t *bucket_of(struct rpc_server *s, int64_t lease)
@@ -58,12 +58,12 @@ struct glance {
     bool lease_is_due;
 };
 
-static void add_bound(void *ctx, const struct weight_part *p)
+static void add_bound(void *ctx, const struct write_estimate_part *p)
 {
     struct glance *const g = ctx;
 
     if (p->lease == 0) {
-        g->bytes += weight_bound(rpc_view(g->server), p, g->server->o.request_bytes_max);
+        g->bytes += write_estimate_bound(rpc_view(g->server), p, g->server->o.request_bytes_max);
         return;
     }
     g->leased_bytes += p->added_bytes;
@@ -71,20 +71,20 @@ static void add_bound(void *ctx, const struct weight_part *p)
     g->lease_is_due = g->lease_is_due || lease_is_due(g->server, p->lease);
 }
 
-bool weigh_is_light(struct grpc_call *call, struct rpc_server *s, const struct key_write *w)
+bool write_admission_is_small(struct grpc_call *call, struct rpc_server *s, const struct key_write *w)
 {
     struct glance g = {.server = s};
 
-    walk(w, &(struct weight_walk){.prev_events = wants_prev_events(s), .each = add_bound, .ctx = &g});
+    walk(w, &(struct write_estimate_walk){.prev_events = wants_prev_events(s), .each = add_bound, .ctx = &g});
     grpc_call_charge(call, &s->writes, g.leased_bytes); /* bounds the keys in flight, which no weighing sees */
     return g.bytes <= s->o.write_bytes_max && !g.lease_is_due;
 }
 
 /* --- key by key ------------------------------------------------------------------------------------------------ */
 
-static void keep_lease(struct weighing *const w, const struct weight_part *p)
+static void keep_lease(struct admission *const w, const struct write_estimate_part *p)
 {
-    struct weighed_lease *l = u64_map_get(&w->by_lease, (uint64_t)p->lease);
+    struct estimated_lease *l = u64_map_get(&w->by_lease, (uint64_t)p->lease);
 
     if (l != NULL) {
         l->part.added_bytes += p->added_bytes;
@@ -97,10 +97,10 @@ static void keep_lease(struct weighing *const w, const struct weight_part *p)
     }
 }
 
-static void keep_part(void *ctx, const struct weight_part *p)
+static void keep_part(void *ctx, const struct write_estimate_part *p)
 {
-    struct weighing *const w = ctx;
-    struct weight_part kept = *p;
+    struct admission *const w = ctx;
+    struct write_estimate_part kept = *p;
 
     if (p->lease != 0) {
         keep_lease(w, p);
@@ -110,36 +110,36 @@ static void keep_part(void *ctx, const struct weight_part *p)
     buf_append(&w->parts, &kept, sizeof kept);
 }
 
-static struct weighed_lease *lease_at(const struct weighing *w, size_t i)
+static struct estimated_lease *lease_at(const struct admission *w, size_t i)
 {
-    return ((struct weighed_lease *const *)(const void *)w->leases.data)[i];
+    return ((struct estimated_lease *const *)(const void *)w->leases.data)[i];
 }
 
 static void read_parts(struct rpc_offload *o)
 {
-    struct weighing *const w = o->ctx;
-    struct weight_part p;
+    struct admission *const w = o->ctx;
+    struct write_estimate_part p;
 
     for (size_t at = 0; at < w->parts.len && o->err == OK; at += sizeof p) {
         memcpy(&p, w->parts.data + at, sizeof p);
-        o->err = weight_add(o->view, &p, w->bytes_max, &w->bytes);
+        o->err = write_estimate_add(o->view, &p, w->bytes_max, &w->bytes);
     }
     for (size_t i = 0; i < w->by_lease.count && o->err == OK; i++) {
-        struct weighed_lease *const l = lease_at(w, i);
+        struct estimated_lease *const l = lease_at(w, i);
         uint64_t bytes = l->part.added_bytes;
 
-        o->err = weight_add(o->view, &l->part, w->bytes_max, &bytes);
+        o->err = write_estimate_add(o->view, &l->part, w->bytes_max, &bytes);
         l->is_full = bytes > w->bytes_max;
     }
 }
 
 /* True: one of them is full. */
-static bool note_leases(struct rpc_server *s, const struct weighing *w)
+static bool note_leases(struct rpc_server *s, const struct admission *w)
 {
     bool any = false;
 
     for (size_t i = 0; i < w->by_lease.count; i++) {
-        const struct weighed_lease *const l = lease_at(w, i);
+        const struct estimated_lease *const l = lease_at(w, i);
 
         if (l->is_full)
             u64_map_set(&s->leases.full, (uint64_t)l->part.lease, s); /* any pointer but NULL */
@@ -152,7 +152,7 @@ static bool note_leases(struct rpc_server *s, const struct weighing *w)
 
 static void judge(struct rpc_offload *o)
 {
-    const struct weighing *const w = o->ctx;
+    const struct admission *const w = o->ctx;
 
     if (note_leases(o->server, w))
         rpc_finish(o->call, STATUS_LEASE_TOO_LARGE);
@@ -163,14 +163,14 @@ static void judge(struct rpc_offload *o)
 }
 
 /* Charged apart from the call, which it outlives if the client cancels. */
-static int64_t held_bytes(const struct weighing *const w)
+static int64_t held_bytes(const struct admission *const w)
 {
     return (int64_t)(sizeof *w + w->arena.bytes + w->parts.len);
 }
 
-static void weighing_free(void *ctx)
+static void admission_free(void *ctx)
 {
-    struct weighing *const w = ctx;
+    struct admission *const w = ctx;
 
     memory_charge(&w->server->writes, -held_bytes(w));
     runtime_memory_released(w->server->o.runtime);
@@ -181,10 +181,10 @@ static void weighing_free(void *ctx)
     mem_free(w);
 }
 
-void weigh_and_propose(struct grpc_call *call, struct rpc_server *s, const struct key_write *write)
+void write_admission_check_and_propose(struct grpc_call *call, struct rpc_server *s, const struct key_write *write)
 {
-    struct weight_walk by = {.prev_events = wants_prev_events(s), .each = keep_part};
-    struct weighing *w;
+    struct write_estimate_walk by = {.prev_events = wants_prev_events(s), .each = keep_part};
+    struct admission *w;
 
     if (rpc_user(call, s, &by.user) != STATUS_OK) { /* who is refused, and how, is settled as for any write */
         rpc_propose(call, s, write->kind, write->message, write->cost, false);
@@ -202,5 +202,5 @@ void weigh_and_propose(struct grpc_call *call, struct rpc_server *s, const struc
     rpc_offload(
         call, s,
         &(struct rpc_offload){
-            .work = read_parts, .answer = judge, .view = kv_view_ref(rpc_view(s)), .ctx = w, .free = weighing_free});
+            .work = read_parts, .answer = judge, .view = kv_view_ref(rpc_view(s)), .ctx = w, .free = admission_free});
 }

@@ -1,8 +1,8 @@
-#include "server/rpc/io/published.h"
+#include "server/rpc/io/read_state.h"
 
 #include "base/mem.h"
 
-void shown_unref(struct shown *s)
+void read_state_unref(struct read_state *s)
 {
     if (s == NULL || atomic_fetch_sub(&s->refs, 1) != 1)
         return;
@@ -19,27 +19,27 @@ void published_init(struct published *p)
 
 void published_deinit(struct published *p)
 {
-    shown_unref(p->newest);
+    read_state_unref(p->newest);
     pthread_mutex_destroy(&p->lock);
 }
 
-static struct shown *show(struct node *node, bool forsaken)
+static struct read_state *show(struct node *node, bool forsaken)
 {
-    struct shown *s = mem_alloc(sizeof *s);
+    struct read_state *s = mem_alloc(sizeof *s);
 
-    *s = (struct shown){.view = kv_view_ref(node_view(node)),
-                        .auth = auth_state_ref((struct auth_state *)(uintptr_t)node_auth(node)),
-                        .header = node_header(node),
-                        .reads_now = node_reads_now(node),
-                        .has_leader = node_has_leader(node),
-                        .forsaken = forsaken};
+    *s = (struct read_state){.view = kv_view_ref(node_view(node)),
+                             .auth = auth_state_ref((struct auth_state *)(uintptr_t)node_auth(node)),
+                             .header = node_header(node),
+                             .reads_now = node_reads_now(node),
+                             .has_leader = node_has_leader(node),
+                             .forsaken = forsaken};
     atomic_init(&s->refs, 1);
     return s;
 }
 
 void published_set(struct published *p, struct node *node, bool forsaken)
 {
-    struct shown *next = node == NULL ? NULL : show(node, forsaken), *last;
+    struct read_state *next = node == NULL ? NULL : show(node, forsaken), *last;
 
     pthread_mutex_lock(&p->lock);
     last = p->newest;
@@ -47,12 +47,12 @@ void published_set(struct published *p, struct node *node, bool forsaken)
     atomic_fetch_add(&p->number, 1);
     atomic_store(&p->behind, false);
     pthread_mutex_unlock(&p->lock);
-    shown_unref(last);
+    read_state_unref(last);
 }
 
-void published_look(struct published *p, struct shown **held, uint64_t *number)
+void published_look(struct published *p, struct read_state **held, uint64_t *number)
 {
-    struct shown *last = *held;
+    struct read_state *last = *held;
 
     if (last != NULL && atomic_load(&p->number) == *number)
         return;
@@ -62,5 +62,5 @@ void published_look(struct published *p, struct shown **held, uint64_t *number)
     if (*held != NULL)
         atomic_fetch_add(&(*held)->refs, 1);
     pthread_mutex_unlock(&p->lock);
-    shown_unref(last);
+    read_state_unref(last);
 }

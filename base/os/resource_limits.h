@@ -1,7 +1,7 @@
-/* allowance -- how much of the machine is for this process: all of it, or what its control groups
+/* resource_limits -- how much of the machine is for this process: all of it, or what its control groups
  * leave (cgroup v1 and v2, and every group above its own). */
-#ifndef ORLOP_BASE_ALLOWANCE_H
-#define ORLOP_BASE_ALLOWANCE_H
+#ifndef ORLOP_BASE_RESOURCE_LIMITS_H
+#define ORLOP_BASE_RESOURCE_LIMITS_H
 
 #include <stdint.h>
 

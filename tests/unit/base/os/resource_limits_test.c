@@ -1,5 +1,5 @@
-/* allowance: what control groups leave a process. */
-#include "base/os/allowance.h"
+/* resource_limits: what control groups leave a process. */
+#include "base/os/resource_limits.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #include "tests/lib/c/temp_dir.h"
 #include "tests/unit/support/leak_check.h"
 
-TestSuite(allowance, .fini = leak_check);
+TestSuite(resource_limits, .fini = leak_check);
 
 static void write_file(const char *root, const char *path, const char *text)
 {
@@ -54,7 +54,7 @@ static void expect_limits(const struct row *rows, size_t count, uint64_t (*limit
     cr_expect_eq(limit("/nonexistent"), UINT64_MAX);
 }
 
-Test(allowance, the_smallest_memory_of_all_groups_counts)
+Test(resource_limits, the_smallest_memory_of_all_groups_counts)
 {
     static const struct row rows[] = {
         {"0::/a/b\n", {{TWO "a/b/memory.max", "max\n"}, {TWO "a/memory.max", "1000\n"}}, 1000},
@@ -79,7 +79,7 @@ Test(allowance, the_smallest_memory_of_all_groups_counts)
     expect_limits(rows, ARRAY_LEN(rows), memory_limit_of_groups);
 }
 
-Test(allowance, a_part_of_a_core_is_one)
+Test(resource_limits, a_part_of_a_core_is_one)
 {
     static const struct row rows[] = {
         {"0::/a/b\n", {{TWO "a/b/cpu.max", "max 100000\n"}, {TWO "a/cpu.max", "250000 100000\n"}}, 3},

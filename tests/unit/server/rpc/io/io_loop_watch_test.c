@@ -1,6 +1,6 @@
 /* Watchers on a loop beside the member's: its hub, what the member's hub passes on, and a loop that looks late. The file under test is
  * included, so that the store and the calls around it can be replaced. */
-#include "server/rpc/io/watch_beside.c"
+#include "server/rpc/io/io_loop_watch.c"
 
 #include <criterion/criterion.h>
 
@@ -9,7 +9,7 @@
 #include "proto/wire.h"
 #include "tests/unit/support/leak_check.h"
 
-TestSuite(watch_beside, .fini = leak_check);
+TestSuite(io_loop_watch, .fini = leak_check);
 
 enum { KEYS = 4, WATCHERS = 12, FAT_BYTES = PASSED_BYTES_MAX / 4 };
 
@@ -53,7 +53,7 @@ int64_t kv_view_compact_rev(const struct kv_view *v)
 
 struct kv_view *rpc_view(const struct rpc_server *s)
 {
-    return s->beside.shown == NULL ? NULL : s->beside.shown->view;
+    return s->io_loop.read_state == NULL ? NULL : s->io_loop.read_state->view;
 }
 
 uint64_t rpc_server_now_ms(struct rpc_server *s)
@@ -96,9 +96,9 @@ struct client {
 
 struct rig {
     struct watch_hub *member;
-    struct rpc_server near;
+    struct rpc_server io_loop;
     struct published published;
-    struct shown shown;
+    struct read_state read_state;
     struct kv_view view;
     struct client clients[WATCHERS];
     size_t client_count;
@@ -125,11 +125,11 @@ static void setup(struct rig *g)
     memset(&store, 0, sizeof store);
     store.rev = 1;
     g->member = watch_hub_new(&o);
-    g->near.beside.shown = &g->shown;
-    g->shown.view = &g->view;
-    g->near.o.published = &g->published;
-    list_init(&g->near.watches);
-    watch_beside_open(&g->near.beside.watch, &g->near, g->member);
+    g->io_loop.io_loop.read_state = &g->read_state;
+    g->read_state.view = &g->view;
+    g->io_loop.o.published = &g->published;
+    list_init(&g->io_loop.watches);
+    io_loop_watch_open(&g->io_loop.io_loop.watch, &g->io_loop, g->member);
 }
 
 static void leave(struct client *c)
@@ -145,8 +145,8 @@ static void teardown(struct rig *g)
         if (g->clients[i].stream != NULL)
             leave(&g->clients[i]);
     }
-    watch_beside_end(&g->near.beside.watch);
-    watch_beside_close(&g->near.beside.watch);
+    io_loop_watch_end(&g->io_loop.io_loop.watch);
+    io_loop_watch_close(&g->io_loop.io_loop.watch);
     watch_hub_free(g->member);
 }
 
@@ -180,7 +180,7 @@ static void apply(struct rig *g, int64_t to, bool fat)
 static void publish(struct rig *g)
 {
     g->view.rev = store.rev;
-    g->near.beside.shown_number++;
+    g->io_loop.io_loop.read_state_number++;
 }
 
 static void turn(struct rig *g)
@@ -188,9 +188,9 @@ static void turn(struct rig *g)
     bool asks;
 
     do
-        watch_beside_look(&g->near);
-    while (watch_beside_turn(&g->near, &asks));
-    watch_hub_check(g->near.beside.watch.hub);
+        io_loop_watch_look(&g->io_loop);
+    while (io_loop_watch_turn(&g->io_loop, &asks));
+    watch_hub_check(g->io_loop.io_loop.watch.hub);
 }
 
 /* --- clients ---------------------------------------------------------------------------------------------- */
@@ -237,10 +237,10 @@ static struct client *watch(struct rig *g, int key, int64_t start_rev)
     if (key < 0)
         create.end = BYTES_LIT("\0");
     c->key = key;
-    c->stream = watch_stream_open(g->near.beside.watch.hub, &sink, 0);
+    c->stream = watch_stream_open(g->io_loop.io_loop.watch.hub, &sink, 0);
     c->rights.stream = c->stream;
-    list_add_tail(&g->near.watches, &c->rights.link);
-    watch_beside_look(&g->near); /* as for each request */
+    list_add_tail(&g->io_loop.watches, &c->rights.link);
+    io_loop_watch_look(&g->io_loop); /* as for each request */
     c->next_rev = next_of(c, start_rev == 0 ? g->view.rev + 1 : start_rev);
     watch_stream_create(c->stream, &create);
     return c;
@@ -262,7 +262,7 @@ void watch_rights_turn(struct rpc_server *s)
 
 /* --- tests ------------------------------------------------------------------------------------------------ */
 
-Test(watch_beside, hears_of_what_is_published_and_no_more)
+Test(io_loop_watch, hears_of_what_is_published_and_no_more)
 {
     struct rig g;
     struct client *c;
@@ -271,7 +271,7 @@ Test(watch_beside, hears_of_what_is_published_and_no_more)
     publish(&g);
     c = watch(&g, -1, 0);
     turn(&g);
-    cr_expect(watch_beside_listens(&g.near.beside.watch));
+    cr_expect(io_loop_watch_listens(&g.io_loop.io_loop.watch));
     cr_expect_eq(watch_hub_demand(g.member), 1);
     apply(&g, 5, false);
     turn(&g);
@@ -287,7 +287,7 @@ Test(watch_beside, hears_of_what_is_published_and_no_more)
     leave(c);
     turn(&g);
     cr_expect_eq(watch_hub_demand(g.member), 0);
-    cr_expect_not(watch_beside_listens(&g.near.beside.watch));
+    cr_expect_not(io_loop_watch_listens(&g.io_loop.io_loop.watch));
     teardown(&g);
 }
 
@@ -297,7 +297,7 @@ static void publish_and_turn(void *ctx)
     turn(ctx);
 }
 
-Test(watch_beside, need_not_wait_until_the_members_own_watchers_are_told)
+Test(io_loop_watch, need_not_wait_until_the_members_own_watchers_are_told)
 {
     struct rig g;
     struct client *c;
@@ -319,7 +319,7 @@ Test(watch_beside, need_not_wait_until_the_members_own_watchers_are_told)
     teardown(&g);
 }
 
-Test(watch_beside, reads_what_nobody_passed_on)
+Test(io_loop_watch, reads_what_nobody_passed_on)
 {
     struct rig g;
     struct client *c;
@@ -335,7 +335,7 @@ Test(watch_beside, reads_what_nobody_passed_on)
     teardown(&g);
 }
 
-Test(watch_beside, nobody_hears_of_what_came_after_his_right_was_taken)
+Test(io_loop_watch, nobody_hears_of_what_came_after_his_right_was_taken)
 {
     struct rig g;
     struct client *c;
@@ -354,7 +354,7 @@ Test(watch_beside, nobody_hears_of_what_came_after_his_right_was_taken)
 }
 
 /* Also when it looks so late that batches are dropped, with clients that come, go, and do not read. */
-Test(watch_beside, misses_nothing_however_late_it_looks)
+Test(io_loop_watch, misses_nothing_however_late_it_looks)
 {
     struct prng random;
     size_t histories = 0;

@@ -1,4 +1,4 @@
-#include "server/rpc/io/fetch.h"
+#include "server/rpc/io/prefetch.h"
 
 #include <sys/resource.h>
 
@@ -13,9 +13,9 @@ enum {
     DISK_NS_MIN = 50000,     /* a get that needs the disk is hardly quicker, and to ask the kernel is not for free */
 };
 
-struct fetch {
+struct prefetch {
     struct rpc_server *server;
-    struct fetched_get get; /* of a write: .view alone */
+    struct prefetch_get get; /* of a write: .view alone */
     int64_t rev;
     bool read_disk;
     size_t key_len;
@@ -32,31 +32,32 @@ static long blocks_of_thread(void)
 
 static void note_disk(struct rpc_server *s)
 {
-    s->fetches.left = IN_A_ROW;
+    s->prefetcher.left = IN_A_ROW;
     atomic_fetch_add_explicit(&node_times(s->node)->disk_fetches, 1, memory_order_relaxed);
 }
 
 /* --- one fetch ------------------------------------------------------------------------------------------------------ */
 
 /* NULL: there is no need, or no room. */
-static struct fetch *fetch_new(struct grpc_call *call, struct rpc_server *s, const struct fetched_get *g,
-                               struct bytes key, int64_t rev)
+static struct prefetch *prefetch_new(struct grpc_call *call, struct rpc_server *s, const struct prefetch_get *g,
+                                     struct bytes key, int64_t rev)
 {
-    struct fetch *f;
+    struct prefetch *f;
 
-    if (s->fetches.out == OUT_MAX || key.len > KEY_BYTES_MAX || kv_view_has_cached(g->view, key, grpc_call_arena(call)))
+    if (s->prefetcher.out == OUT_MAX || key.len > KEY_BYTES_MAX ||
+        kv_view_has_cached(g->view, key, grpc_call_arena(call)))
         return NULL;
     f = mem_alloc(sizeof *f + key.len);
-    *f = (struct fetch){.server = s, .get = *g, .rev = rev, .key_len = key.len};
+    *f = (struct prefetch){.server = s, .get = *g, .rev = rev, .key_len = key.len};
     memcpy(f->key, key.data, key.len);
     kv_view_ref(g->view);
-    s->fetches.out++;
+    s->prefetcher.out++;
     return f;
 }
 
-static void fetch_run(void *ctx)
+static void prefetch_run(void *ctx)
 {
-    struct fetch *const f = ctx;
+    struct prefetch *const f = ctx;
     const long before = blocks_of_thread();
     struct arena arena = {0};
     struct kv_pair pair;
@@ -66,10 +67,10 @@ static void fetch_run(void *ctx)
     f->read_disk = blocks_of_thread() != before;
 }
 
-static void fetch_end(void *ctx)
+static void prefetch_end(void *ctx)
 {
-    struct fetch *const f = ctx;
-    struct fetches *const all = &f->server->fetches;
+    struct prefetch *const f = ctx;
+    struct prefetcher *const all = &f->server->prefetcher;
 
     all->out--;
     if (f->read_disk)
@@ -84,12 +85,12 @@ static void fetch_end(void *ctx)
 
 static void run_for_get(struct rpc_offload *o)
 {
-    fetch_run(o->ctx);
+    prefetch_run(o->ctx);
 }
 
-static void answer_fetched(struct rpc_offload *o)
+static void answer_prefetched(struct rpc_offload *o)
 {
-    const struct fetch *const f = o->ctx;
+    const struct prefetch *const f = o->ctx;
 
     if (grpc_call_has_response_room(o->call))
         f->get.answer(o->call, o->server, &f->get);
@@ -97,38 +98,40 @@ static void answer_fetched(struct rpc_offload *o)
         rpc_read(o->call, o->server, true, f->get.again, f->get.q);
 }
 
-static void answer_here(struct grpc_call *call, struct rpc_server *s, const struct fetched_get *g)
+static void answer_here(struct grpc_call *call, struct rpc_server *s, const struct prefetch_get *g)
 {
-    const long before = s->fetches.blocks;
+    const long before = s->prefetcher.blocks;
 
     g->answer(call, s, g);
     if (node_clock_ns(s->node) - g->started_ns < DISK_NS_MIN)
         return;
-    s->fetches.blocks = blocks_of_thread();
-    if (s->fetches.blocks != before) /* or something else of the loop has, such as a list: the fetches will tell */
-        s->fetches.left = IN_A_ROW;
+    s->prefetcher.blocks = blocks_of_thread();
+    if (s->prefetcher.blocks != before) /* or something else of the loop has, such as a list: the fetches will tell */
+        s->prefetcher.left = IN_A_ROW;
 }
 
-void fetch_get(struct grpc_call *call, struct rpc_server *s, const struct fetched_get *g)
+void prefetch_for_get(struct grpc_call *call, struct rpc_server *s, const struct prefetch_get *g)
 {
-    struct fetch *const f = s->fetches.left == 0 ? NULL : fetch_new(call, s, g, pb_bytes(g->q->key), g->q->revision);
+    struct prefetch *const f =
+        s->prefetcher.left == 0 ? NULL : prefetch_new(call, s, g, pb_bytes(g->q->key), g->q->revision);
 
     if (f == NULL)
         answer_here(call, s, g);
     else
-        rpc_offload(call, s,
-                    &(struct rpc_offload){.work = run_for_get, .answer = answer_fetched, .ctx = f, .free = fetch_end});
+        rpc_offload(
+            call, s,
+            &(struct rpc_offload){.work = run_for_get, .answer = answer_prefetched, .ctx = f, .free = prefetch_end});
 }
 
 /* --- writes --------------------------------------------------------------------------------------------------------- */
 
-void fetch_for_write(struct grpc_call *call, struct rpc_server *s, struct bytes key)
+void prefetch_for_write(struct grpc_call *call, struct rpc_server *s, struct bytes key)
 {
-    struct fetch *f;
+    struct prefetch *f;
 
-    if (s->fetches.left == 0 && ++s->fetches.writes % WRITES_PER_SAMPLE != 0)
+    if (s->prefetcher.left == 0 && ++s->prefetcher.writes % WRITES_PER_SAMPLE != 0)
         return;
-    f = fetch_new(call, s, &(struct fetched_get){.view = rpc_view(s)}, key, 0);
+    f = prefetch_new(call, s, &(struct prefetch_get){.view = rpc_view(s)}, key, 0);
     if (f != NULL)
-        runtime_offload(s->o.runtime, fetch_run, fetch_end, f);
+        runtime_offload(s->o.runtime, prefetch_run, prefetch_end, f);
 }

@@ -1,8 +1,8 @@
-#include "server/net/loop/mail.h"
+#include "server/net/loop/mailbox.h"
 
 static bool flush(struct net_flusher *f)
 {
-    struct mail *m = LIST_ENTRY(f, struct mail, flusher);
+    struct mailbox *m = LIST_ENTRY(f, struct mailbox, flusher);
     bool first;
 
     if (list_empty(&m->written))
@@ -19,50 +19,50 @@ static bool flush(struct net_flusher *f)
 
 static void take(struct runtime_task *t)
 {
-    struct mail *m = LIST_ENTRY(t, struct mail, take);
-    struct list letters;
+    struct mailbox *m = LIST_ENTRY(t, struct mailbox, take);
+    struct list items;
 
     if (m->stopped)
         return;
-    list_init(&letters);
+    list_init(&items);
     pthread_mutex_lock(&m->lock);
-    list_move_all(&letters, &m->sent);
+    list_move_all(&items, &m->sent);
     m->posted = false;
     pthread_mutex_unlock(&m->lock);
-    while (!list_empty(&letters)) {
-        struct letter *l = LIST_ENTRY(letters.next, struct letter, link);
+    while (!list_empty(&items)) {
+        struct mailbox_item *l = LIST_ENTRY(items.next, struct mailbox_item, link);
 
         list_remove(&l->link);
         m->read(m->ctx, l);
     }
 }
 
-void mail_open(struct mail *m, struct runtime *from, struct runtime *to, void (*read)(void *ctx, struct letter *l),
-               void *ctx)
+void mailbox_open(struct mailbox *m, struct runtime *from, struct runtime *to,
+                  void (*read)(void *ctx, struct mailbox_item *l), void *ctx)
 {
-    *m = (struct mail){.from = from, .to = to, .read = read, .ctx = ctx, .flusher.flush = flush, .take.run = take};
+    *m = (struct mailbox){.from = from, .to = to, .read = read, .ctx = ctx, .flusher.flush = flush, .take.run = take};
     pthread_mutex_init(&m->lock, NULL);
     list_init(&m->written);
     list_init(&m->sent);
     list_add_tail(&from->flushers, &m->flusher.link);
 }
 
-void mail_write(struct mail *m, struct letter *l)
+void mailbox_write(struct mailbox *m, struct mailbox_item *l)
 {
     list_add_tail(&m->written, &l->link);
     m->from->unsettled = true;
 }
 
-void mail_stop(struct mail *m)
+void mailbox_stop(struct mailbox *m)
 {
     m->stopped = true;
 }
 
-void mail_close(struct mail *m, void (*drop)(struct letter *l))
+void mailbox_close(struct mailbox *m, void (*drop)(struct mailbox_item *l))
 {
     list_move_all(&m->sent, &m->written);
     while (!list_empty(&m->sent)) {
-        struct letter *l = LIST_ENTRY(m->sent.next, struct letter, link);
+        struct mailbox_item *l = LIST_ENTRY(m->sent.next, struct mailbox_item, link);
 
         list_remove(&l->link);
         drop(l);

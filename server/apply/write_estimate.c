@@ -1,4 +1,4 @@
-#include "server/apply/weight.h"
+#include "server/apply/write_estimate.h"
 
 #include "base/min.h"
 #include "server/apply/range.h"
@@ -13,43 +13,44 @@ enum {
 
 /* --- the parts of a request ------------------------------------------------------------------------------------ */
 
-static void tell(const struct weight_walk *w, const enum auth_right right, const struct weight_part *p)
+static void tell(const struct write_estimate_walk *w, const enum auth_right right, const struct write_estimate_part *p)
 {
     if (w->user == NULL || auth_user_may(w->user, right, p->range.key, p->range.end))
         w->each(w->ctx, p);
 }
 
 /* Of the pair that a change replaces. */
-static uint32_t prev_copies(const struct weight_walk *w, const bool prev_kv)
+static uint32_t prev_copies(const struct write_estimate_walk *w, const bool prev_kv)
 {
     const uint32_t sent = (uint32_t)prev_kv + (uint32_t)w->prev_events;
 
     return sent == 0 ? 0 : 1 + sent * SENT_COPIES;
 }
 
-static struct weight_part deletion(const struct weight_walk *w, const struct kv_range range, const bool prev_kv)
+static struct write_estimate_part deletion(const struct write_estimate_walk *w, const struct kv_range range,
+                                           const bool prev_kv)
 {
     const uint32_t copies = prev_copies(w, prev_kv);
 
-    return (struct weight_part){
+    return (struct write_estimate_part){
         .range = range, .each_bytes = DELETED_BYTES, .key_copies = DELETED_KEY_COPIES + copies, .value_copies = copies};
 }
 
-static uint64_t pair_weight(const struct weight_part *p, const size_t key_len, const size_t value_len)
+static uint64_t pair_weight(const struct write_estimate_part *p, const size_t key_len, const size_t value_len)
 {
     return p->each_bytes + p->key_copies * key_len + p->value_copies * value_len;
 }
 
-void weight_walk_delete(const struct weight_walk *w, const Etcdserverpb__DeleteRangeRequest *q)
+void write_estimate_walk_delete(const struct write_estimate_walk *w, const Etcdserverpb__DeleteRangeRequest *q)
 {
-    const struct weight_part p = deletion(w, range_of(q->key, q->range_end), q->prev_kv);
+    const struct write_estimate_part p = deletion(w, range_of(q->key, q->range_end), q->prev_kv);
 
     tell(w, AUTH_WRITE, &p);
 }
 
-void weight_walk_put(const struct weight_walk *w, const Etcdserverpb__PutRequest *q)
+void write_estimate_walk_put(const struct write_estimate_walk *w, const Etcdserverpb__PutRequest *q)
 {
-    struct weight_part p;
+    struct write_estimate_part p;
 
     if (q->lease == 0)
         return;
@@ -60,40 +61,40 @@ void weight_walk_put(const struct weight_walk *w, const Etcdserverpb__PutRequest
 }
 
 /* One previous value always fits, but a transaction may have many. */
-static void walk_put(const struct weight_walk *w, const Etcdserverpb__PutRequest *q)
+static void walk_put(const struct write_estimate_walk *w, const Etcdserverpb__PutRequest *q)
 {
     const uint32_t copies = prev_copies(w, q->prev_kv || q->ignore_value);
 
     if (copies > 0)
-        tell(w, AUTH_WRITE, &(struct weight_part){.range.key = pb_bytes(q->key), .value_copies = copies});
-    weight_walk_put(w, q);
+        tell(w, AUTH_WRITE, &(struct write_estimate_part){.range.key = pb_bytes(q->key), .value_copies = copies});
+    write_estimate_walk_put(w, q);
 }
 
-static void walk_range(const struct weight_walk *w, const Etcdserverpb__RangeRequest *q)
+static void walk_range(const struct write_estimate_walk *w, const Etcdserverpb__RangeRequest *q)
 {
     if (q->count_only)
         return;
     tell(w, AUTH_READ,
-         &(struct weight_part){.range = range_of(q->key, q->range_end),
-                               .rev = q->revision,
-                               .limit = q->limit > 0 ? (uint64_t)q->limit : 0,
-                               .picks = !range_is_plain(q),
-                               .each_bytes = READ_BYTES,
-                               .key_copies = 1 + SENT_COPIES,
-                               .value_copies = range_reads_values(q) ? 1 + SENT_COPIES : 0});
+         &(struct write_estimate_part){.range = range_of(q->key, q->range_end),
+                                       .rev = q->revision,
+                                       .limit = q->limit > 0 ? (uint64_t)q->limit : 0,
+                                       .picks = !range_is_plain(q),
+                                       .each_bytes = READ_BYTES,
+                                       .key_copies = 1 + SENT_COPIES,
+                                       .value_copies = range_reads_values(q) ? 1 + SENT_COPIES : 0});
 }
 
 /* The value of a single key stays in the run; a range is compared as it is scanned. */
-static void walk_compare(const struct weight_walk *w, const Etcdserverpb__Compare *c)
+static void walk_compare(const struct write_estimate_walk *w, const Etcdserverpb__Compare *c)
 {
-    const struct weight_part p = {
+    const struct write_estimate_part p = {
         .range.key = pb_bytes(c->key), .each_bytes = READ_BYTES, .key_copies = 1, .value_copies = 1};
 
     if (c->range_end.len == 0 && c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE)
         tell(w, AUTH_READ, &p);
 }
 
-static void walk_ops(const struct weight_walk *w, Etcdserverpb__RequestOp *const *ops, const size_t count)
+static void walk_ops(const struct write_estimate_walk *w, Etcdserverpb__RequestOp *const *ops, const size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         switch (ops[i]->request_case) {
@@ -104,15 +105,15 @@ static void walk_ops(const struct weight_walk *w, Etcdserverpb__RequestOp *const
             walk_put(w, ops[i]->request_put);
             break;
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
-            weight_walk_delete(w, ops[i]->request_delete_range);
+            write_estimate_walk_delete(w, ops[i]->request_delete_range);
             break;
         default: /* txn_validate() has seen that it is something */
-            weight_walk_txn(w, ops[i]->request_txn);
+            write_estimate_walk_txn(w, ops[i]->request_txn);
         }
     }
 }
 
-void weight_walk_txn(const struct weight_walk *w, const Etcdserverpb__TxnRequest *q)
+void write_estimate_walk_txn(const struct write_estimate_walk *w, const Etcdserverpb__TxnRequest *q)
 {
     for (size_t i = 0; i < q->n_compare; i++)
         walk_compare(w, q->compare[i]);
@@ -122,14 +123,14 @@ void weight_walk_txn(const struct weight_walk *w, const Etcdserverpb__TxnRequest
 
 /* --- what one weighs ------------------------------------------------------------------------------------------- */
 
-static uint64_t keys_max(const struct weight_part *p, const uint64_t store_bytes)
+static uint64_t keys_max(const struct write_estimate_part *p, const uint64_t store_bytes)
 {
     const uint64_t all = store_bytes / RECORD_BYTES_MIN;
 
     return p->range.end.len == 0 ? 1 : p->limit > 0 ? min_u64(p->limit, all) : all;
 }
 
-uint64_t weight_bound(struct kv_view *view, const struct weight_part *p, const uint64_t pair_bytes_max)
+uint64_t write_estimate_bound(struct kv_view *view, const struct write_estimate_part *p, const uint64_t pair_bytes_max)
 {
     const uint64_t store_bytes = (uint64_t)(p->rev > 0 ? kv_view_db_bytes(view) : kv_view_db_bytes_in_use(view));
     const uint64_t keys = keys_max(p, store_bytes);
@@ -142,7 +143,7 @@ uint64_t weight_bound(struct kv_view *view, const struct weight_part *p, const u
 
 struct lease_walk {
     struct kv_view *view;
-    const struct weight_part *part;
+    const struct write_estimate_part *part;
     uint64_t sum, sum_max;
     err_t err;
 };
@@ -161,7 +162,7 @@ static bool add_lease_key(void *ctx, struct bytes row, struct bytes unused)
     return w->err == OK && w->sum <= w->sum_max;
 }
 
-static err_t add_lease(struct kv_view *view, const struct weight_part *p, const uint64_t sum_max, uint64_t *sum)
+static err_t add_lease(struct kv_view *view, const struct write_estimate_part *p, const uint64_t sum_max, uint64_t *sum)
 {
     struct lease_walk w = {.view = view, .part = p, .sum = *sum, .sum_max = sum_max};
     uint8_t id[sizeof(int64_t)];
@@ -173,7 +174,8 @@ static err_t add_lease(struct kv_view *view, const struct weight_part *p, const 
     return err != OK ? err : w.err;
 }
 
-err_t weight_add(struct kv_view *view, const struct weight_part *p, const uint64_t sum_max, uint64_t *sum)
+err_t write_estimate_add(struct kv_view *view, const struct write_estimate_part *p, const uint64_t sum_max,
+                         uint64_t *sum)
 {
     /* Of any other revision the write will be refused; or that is the newest by then. */
     const bool is_there = p->rev >= kv_view_compact_rev(view) && p->rev > 0 && p->rev <= kv_view_revision(view);

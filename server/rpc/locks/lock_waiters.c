@@ -1,4 +1,4 @@
-#include "server/rpc/locks/queue.h"
+#include "server/rpc/locks/lock_waiters.h"
 
 #include "base/mem.h"
 #include "server/rpc/locks/inner.h"
@@ -12,11 +12,11 @@ struct place {
     struct rpc_server *server;
     struct grpc_call *call; /* NULL: the caller went away, and the place is in server->leaving */
     struct list link;
-    struct list entering;   /* in server->entering, until ENTER has an answer */
-    struct queue_want want; /* its texts are those below */
-    struct buf key;         /* NAME/, then LEASE */
-    size_t prefix_len;      /* of it, with the slash */
-    struct buf value;       /* until it is told, or known to be told */
+    struct list entering;     /* in server->entering, until ENTER has an answer */
+    struct lock_request want; /* its texts are those below */
+    struct buf key;           /* NAME/, then LEASE */
+    size_t prefix_len;        /* of it, with the slash */
+    struct buf value;         /* until it is told, or known to be told */
     enum phase phase;
     bool made;       /* the key is there because of this call, or of one that left it */
     bool waited;     /* somebody older was seen */
@@ -91,7 +91,7 @@ static struct place *heir_of(const struct place *const p)
     return NULL;
 }
 
-/* Deletes the key unless a caller may have been told that it holds the lock through it: see queue.h. */
+/* Deletes the key unless a caller may have been told that it holds the lock through it: see lock_waiters.h. */
 static Etcdserverpb__TxnRequest *deletion(const struct place *p, struct arena *arena)
 {
     struct bytes key = buf_bytes(&p->key);
@@ -202,12 +202,12 @@ static void give_up(struct place *p, enum status status)
 
 static void tell(struct place *p, Etcdserverpb__ResponseHeader *header)
 {
-    struct queue_turn turn = {.name = bytes_of(p->key.data, p->prefix_len - 1),
-                              .key = buf_bytes(&p->key),
-                              .lease = p->want.lease,
-                              .created = p->created,
-                              .header = header,
-                              .entered = &p->entered};
+    struct lock_acquired turn = {.name = bytes_of(p->key.data, p->prefix_len - 1),
+                                 .key = buf_bytes(&p->key),
+                                 .lease = p->want.lease,
+                                 .created = p->created,
+                                 .header = header,
+                                 .entered = &p->entered};
 
     if (is_abandoned(p)) { /* its deadline came first */
         abandon(p);
@@ -503,7 +503,7 @@ static void take_over(struct place *p)
     }
 }
 
-void queue_enter(struct grpc_call *call, struct rpc_server *s, const struct queue_want *want)
+void lock_waiters_enter(struct grpc_call *call, struct rpc_server *s, const struct lock_request *want)
 {
     struct place *p = mem_zalloc(sizeof *p);
     enum status status;

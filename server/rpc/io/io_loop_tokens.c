@@ -1,12 +1,12 @@
-#include "server/rpc/io/beside_tokens.h"
+#include "server/rpc/io/io_loop_tokens.h"
 
-void beside_tokens_init(struct beside_tokens *t, uint64_t ttl_ms)
+void io_loop_tokens_init(struct io_loop_tokens *t, uint64_t ttl_ms)
 {
-    *t = (struct beside_tokens){.tell_ms = UINT64_MAX};
-    auth_tokens_init(&t->known, ttl_ms < BESIDE_TOKEN_TTL_MIN_MS ? 0 : ttl_ms / 2);
+    *t = (struct io_loop_tokens){.tell_ms = UINT64_MAX};
+    auth_tokens_init(&t->known, ttl_ms < IO_LOOP_TOKEN_TTL_MIN_MS ? 0 : ttl_ms / 2);
 }
 
-void beside_tokens_deinit(struct beside_tokens *t)
+void io_loop_tokens_deinit(struct io_loop_tokens *t)
 {
     auth_tokens_deinit(&t->known);
     u64_map_deinit(&t->used_once);
@@ -32,24 +32,24 @@ static uint64_t index_of(struct bytes token)
     return index;
 }
 
-void beside_tokens_learn(struct beside_tokens *t, struct bytes token, struct bytes user, uint64_t revision,
-                         const struct auth_state *s, uint64_t now_ms)
+void io_loop_tokens_learn(struct io_loop_tokens *t, struct bytes token, struct bytes user, uint64_t revision,
+                          const struct auth_state *s, uint64_t now_ms)
 {
-    size_t letters_len = index_at(token) - 1; /* without the dot */
+    size_t items_len = index_at(token) - 1; /* without the dot */
     struct buf texts = {0};
 
     if (t->known.ttl_ms == 0 || auth_tokens_find(&t->known, token, s, now_ms).len > 0)
         return;
-    buf_append(&texts, token.data, letters_len);
+    buf_append(&texts, token.data, items_len);
     buf_append_byte(&texts, 0);
     buf_append_bytes(&texts, user);
     buf_append_byte(&texts, 0);
-    auth_tokens_add(&t->known, (const char *)texts.data, index_of(token), (const char *)texts.data + letters_len + 1,
+    auth_tokens_add(&t->known, (const char *)texts.data, index_of(token), (const char *)texts.data + items_len + 1,
                     revision, now_ms);
     buf_deinit(&texts);
 }
 
-static void note_use(struct beside_tokens *t, struct bytes token, uint64_t now_ms)
+static void note_use(struct io_loop_tokens *t, struct bytes token, uint64_t now_ms)
 {
     uint64_t index = index_of(token);
 
@@ -59,11 +59,11 @@ static void note_use(struct beside_tokens *t, struct bytes token, uint64_t now_m
     buf_append_bytes(&t->used, token);
     buf_append_byte(&t->used, ' ');
     if (t->tell_ms == UINT64_MAX)
-        t->tell_ms = now_ms + BESIDE_TELL_MS;
+        t->tell_ms = now_ms + IO_LOOP_TOKEN_REPORT_MS;
 }
 
-struct bytes beside_tokens_find(struct beside_tokens *t, struct bytes token, const struct auth_state *s,
-                                uint64_t now_ms)
+struct bytes io_loop_tokens_find(struct io_loop_tokens *t, struct bytes token, const struct auth_state *s,
+                                 uint64_t now_ms)
 {
     struct bytes user = auth_tokens_find(&t->known, token, s, now_ms);
 
@@ -72,17 +72,17 @@ struct bytes beside_tokens_find(struct beside_tokens *t, struct bytes token, con
     return user;
 }
 
-struct buf beside_tokens_take_used(struct beside_tokens *t, uint64_t now_ms)
+struct buf io_loop_tokens_take_used(struct io_loop_tokens *t, uint64_t now_ms)
 {
     if (now_ms < t->tell_ms)
         return (struct buf){0};
     t->tell_ms = UINT64_MAX;
-    t->known.generation++; /* the next use of each is to be told again: it has to come by beside_tokens_find() */
+    t->known.generation++; /* the next use of each is to be told again: it has to come by io_loop_tokens_find() */
     u64_map_deinit(&t->used_once);
     return buf_take(&t->used);
 }
 
-bool beside_tokens_next(struct bytes *used, struct bytes *token)
+bool io_loop_tokens_next(struct bytes *used, struct bytes *token)
 {
     const uint8_t *end = used->len == 0 ? NULL : memchr(used->data, ' ', used->len);
 

@@ -1,4 +1,4 @@
-#include "server/main/ending.h"
+#include "server/main/signals.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/os/thread.h"
 
-struct ending {
+struct signals {
     pthread_mutex_t lock;
     enum { STARTING, SERVING, HELD } state;
     void (*stop)(void *ctx, int signal);
@@ -28,35 +28,35 @@ static sigset_t signals_that_end(void)
     return set;
 }
 
-void ending_block(void)
+void signals_block(void)
 {
     const sigset_t set = signals_that_end();
 
     pthread_sigmask(SIG_BLOCK, &set, NULL);
 }
 
-void ending_unblock(void)
+void signals_unblock(void)
 {
     const sigset_t set = signals_that_end();
 
     pthread_sigmask(SIG_UNBLOCK, &set, NULL);
 }
 
-void ending_by(int number)
+void signals_exit_by(int number)
 {
     if (getpid() == 1)
         _exit(0);
     signal(number, SIG_DFL); /* a shell has its background programs ignore SIGINT */
-    ending_unblock();
+    signals_unblock();
     raise(number);
     _exit(128 + number);
 }
 
-static void take(struct ending *e, int number)
+static void take(struct signals *e, int number)
 {
     pthread_mutex_lock(&e->lock);
     if (e->state == STARTING)
-        ending_by(number);
+        signals_exit_by(number);
     atomic_store(&e->signal, number);
     if (e->state == SERVING)
         e->stop(e->ctx, number);
@@ -65,7 +65,7 @@ static void take(struct ending *e, int number)
 
 static void *wait_for_signals(void *arg)
 {
-    struct ending *e = arg;
+    struct signals *e = arg;
     const sigset_t set = signals_that_end();
     const struct timespec idle = {.tv_sec = e->idle_s};
 
@@ -80,9 +80,9 @@ static void *wait_for_signals(void *arg)
     return NULL;
 }
 
-err_t ending_new(unsigned idle_s, void (*idle)(void), struct ending **out)
+err_t signals_new(unsigned idle_s, void (*idle)(void), struct signals **out)
 {
-    struct ending *e = mem_zalloc(sizeof *e);
+    struct signals *e = mem_zalloc(sizeof *e);
     pthread_t thread;
     err_t err;
 
@@ -100,7 +100,7 @@ err_t ending_new(unsigned idle_s, void (*idle)(void), struct ending **out)
     return OK;
 }
 
-static void change(struct ending *e, int state, void (*stop)(void *ctx, int signal), void *ctx)
+static void change(struct signals *e, int state, void (*stop)(void *ctx, int signal), void *ctx)
 {
     pthread_mutex_lock(&e->lock);
     e->state = state;
@@ -109,17 +109,17 @@ static void change(struct ending *e, int state, void (*stop)(void *ctx, int sign
     pthread_mutex_unlock(&e->lock);
 }
 
-void ending_serve(struct ending *e, void (*stop)(void *ctx, int signal), void *ctx)
+void signals_serve(struct signals *e, void (*stop)(void *ctx, int signal), void *ctx)
 {
     change(e, SERVING, stop, ctx);
 }
 
-void ending_hold(struct ending *e)
+void signals_hold(struct signals *e)
 {
     change(e, HELD, NULL, NULL);
 }
 
-bool ending_go_on(struct ending *e)
+bool signals_resume(struct signals *e)
 {
     bool none;
 
@@ -131,7 +131,7 @@ bool ending_go_on(struct ending *e)
     return none;
 }
 
-const atomic_int *ending_signal(const struct ending *e)
+const atomic_int *signals_received(const struct signals *e)
 {
     return &e->signal;
 }

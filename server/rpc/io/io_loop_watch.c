@@ -1,4 +1,4 @@
-#include "server/rpc/io/watch_beside.h"
+#include "server/rpc/io/io_loop_watch.h"
 
 #include "base/mem.h"
 #include "server/apply/events.h"
@@ -35,7 +35,7 @@ static void drop_all(struct list *passed)
 }
 
 /* Moves out what has to go so that `bytes` more are not too many. */
-static void make_room(struct watch_beside *w, size_t bytes, struct list *dropped)
+static void make_room(struct io_loop_watch *w, size_t bytes, struct list *dropped)
 {
     struct passed *p;
 
@@ -48,7 +48,7 @@ static void make_room(struct watch_beside *w, size_t bytes, struct list *dropped
 
 static void pass(struct watch_follower *f, struct watch_batch *batch)
 {
-    struct watch_beside *w = LIST_ENTRY(f, struct watch_beside, follower);
+    struct io_loop_watch *w = LIST_ENTRY(f, struct io_loop_watch, follower);
     struct passed *p = mem_alloc(sizeof *p);
     struct list dropped;
 
@@ -67,13 +67,13 @@ static void pass(struct watch_follower *f, struct watch_batch *batch)
  * published with all that came back from the stage. */
 static void begin(struct watch_follower *f)
 {
-    struct published *p = LIST_ENTRY(f, struct watch_beside, follower)->published;
+    struct published *p = LIST_ENTRY(f, struct io_loop_watch, follower)->published;
 
     if (p->publish != NULL && !atomic_load(&p->behind))
         p->publish(p->ctx);
 }
 
-bool watch_beside_listens(const struct watch_beside *w)
+bool io_loop_watch_listens(const struct io_loop_watch *w)
 {
     return __atomic_load_n(&w->follower.stats.streams, __ATOMIC_RELAXED) > 0;
 }
@@ -82,12 +82,12 @@ bool watch_beside_listens(const struct watch_beside *w)
 
 static int64_t source_revision(void *ctx)
 {
-    return ((struct rpc_server *)ctx)->beside.watch.rev;
+    return ((struct rpc_server *)ctx)->io_loop.watch.rev;
 }
 
 static int64_t source_compact_rev(void *ctx)
 {
-    return ((struct rpc_server *)ctx)->beside.watch.compact_rev;
+    return ((struct rpc_server *)ctx)->io_loop.watch.compact_rev;
 }
 
 static err_t source_history(void *ctx, int64_t from_rev, int64_t to_rev, bool want_prev,
@@ -101,7 +101,7 @@ static err_t source_history(void *ctx, int64_t from_rev, int64_t to_rev, bool wa
 /* --- this loop ------------------------------------------------------------------------------------------------------- */
 
 /* Up to the revision that the loop sees: what comes behind it is not for now. */
-static void take_passed(struct watch_beside *w, struct list *out)
+static void take_passed(struct io_loop_watch *w, struct list *out)
 {
     struct passed *p;
 
@@ -114,7 +114,7 @@ static void take_passed(struct watch_beside *w, struct list *out)
     pthread_mutex_unlock(&w->lock);
 }
 
-static void tell_events(struct watch_beside *w)
+static void tell_events(struct io_loop_watch *w)
 {
     struct list passed;
 
@@ -126,23 +126,23 @@ static void tell_events(struct watch_beside *w)
     drop_all(&passed);
 }
 
-void watch_beside_look(struct rpc_server *s)
+void io_loop_watch_look(struct rpc_server *s)
 {
-    struct watch_beside *w = &s->beside.watch;
-    const struct shown *shown = s->beside.shown;
+    struct io_loop_watch *w = &s->io_loop.watch;
+    const struct read_state *read_state = s->io_loop.read_state;
 
-    if (shown == NULL || w->told == s->beside.shown_number || list_empty(&s->watches))
+    if (read_state == NULL || w->told == s->io_loop.read_state_number || list_empty(&s->watches))
         return;
-    w->told = s->beside.shown_number;
-    w->rev = kv_view_revision(shown->view);
-    w->compact_rev = kv_view_compact_rev(shown->view);
-    watch_hub_set_term(w->hub, shown->header.raft_term);
+    w->told = s->io_loop.read_state_number;
+    w->rev = kv_view_revision(read_state->view);
+    w->compact_rev = kv_view_compact_rev(read_state->view);
+    watch_hub_set_term(w->hub, read_state->header.raft_term);
     watch_rights_turn(s); /* first: nobody hears of what came after his right was taken */
     tell_events(w);
 }
 
 /* Nobody is left: what is still on its way is for nobody. */
-static void stop_listening(struct watch_beside *w)
+static void stop_listening(struct io_loop_watch *w)
 {
     struct list dropped;
 
@@ -153,9 +153,9 @@ static void stop_listening(struct watch_beside *w)
     drop_all(&dropped);
 }
 
-bool watch_beside_turn(struct rpc_server *s, bool *asks)
+bool io_loop_watch_turn(struct rpc_server *s, bool *asks)
 {
-    struct watch_beside *w = &s->beside.watch;
+    struct io_loop_watch *w = &s->io_loop.watch;
     uint64_t now_ms = rpc_server_now_ms(s);
     bool listened = w->listens, wanted = w->wants, more;
 
@@ -175,7 +175,7 @@ bool watch_beside_turn(struct rpc_server *s, bool *asks)
     return more || !listened; /* what was published before the member saw that somebody listens woke nobody */
 }
 
-uint64_t watch_beside_deadline_ms(const struct watch_beside *w)
+uint64_t io_loop_watch_deadline_ms(const struct io_loop_watch *w)
 {
     if (!w->listens)
         return UINT64_MAX;
@@ -184,24 +184,24 @@ uint64_t watch_beside_deadline_ms(const struct watch_beside *w)
 
 /* --- life ------------------------------------------------------------------------------------------------------------ */
 
-void watch_beside_open(struct watch_beside *w, struct rpc_server *s, struct watch_hub *of_member)
+void io_loop_watch_open(struct io_loop_watch *w, struct rpc_server *s, struct watch_hub *of_member)
 {
     const struct watch_source source = {source_revision, source_compact_rev, source_history, s};
 
-    *w = (struct watch_beside){
+    *w = (struct io_loop_watch){
         .published = s->o.published, .follower = {.notify = pass, .begin = begin}, .compact_rev = -1};
     pthread_mutex_init(&w->lock, NULL);
     list_init(&w->passed);
     w->hub = watch_hub_new_beside(of_member, &source, &w->follower);
 }
 
-void watch_beside_end(struct watch_beside *w)
+void io_loop_watch_end(struct io_loop_watch *w)
 {
     if (w->hub != NULL)
         watch_follower_end(&w->follower);
 }
 
-void watch_beside_close(struct watch_beside *w)
+void io_loop_watch_close(struct io_loop_watch *w)
 {
     if (w->hub == NULL)
         return;

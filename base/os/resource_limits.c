@@ -1,4 +1,4 @@
-#include "base/os/allowance.h"
+#include "base/os/resource_limits.h"
 
 #include <ctype.h>
 #include <sched.h>

@@ -2,7 +2,7 @@
  * what becomes of the key of a caller that goes away at the worst moment. What the services answer
  * is tests/conformance' subject. */
 #include "server/rpc/caller.h"
-#include "server/rpc/locks/queue.h"
+#include "server/rpc/locks/lock_waiters.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 #include "tests/fake/memory_backend.h"
 #include "tests/unit/support/leak_check.h"
 
-TestSuite(rpc_queue, .fini = leak_check);
+TestSuite(lock_waiters, .fini = leak_check);
 
 enum { MEMBER = 0x10, ENTRIES_MAX = 32 };
 
@@ -312,7 +312,7 @@ static void revoke(struct world *w, int64_t id)
     apply_all(w);
 }
 
-static void told(struct grpc_call *call, const struct queue_turn *turn)
+static void told(struct grpc_call *call, const struct lock_acquired *turn)
 {
     (void)turn;
     grpc_call_finish(call, GRPC_OK, "");
@@ -322,8 +322,8 @@ static struct grpc_call *lock_at(struct rpc_server *member, int64_t lease)
 {
     struct grpc_call *c = mem_zalloc(sizeof *c);
 
-    queue_enter(c, member,
-                &(struct queue_want){.name = BYTES_LIT("l"), .lease = lease, .lost = "expired", .told = told});
+    lock_waiters_enter(c, member,
+                       &(struct lock_request){.name = BYTES_LIT("l"), .lease = lease, .lost = "expired", .told = told});
     return c;
 }
 
@@ -359,7 +359,7 @@ static int64_t keys(struct world *w)
 
 /* --- tests ------------------------------------------------------------------------------------ */
 
-Test(rpc_queue, turns_come_in_the_order_of_the_keys)
+Test(lock_waiters, turns_come_in_the_order_of_the_keys)
 {
     struct world *w = world_new();
     struct grpc_call *first, *second, *third;
@@ -384,7 +384,7 @@ Test(rpc_queue, turns_come_in_the_order_of_the_keys)
     world_free(w);
 }
 
-Test(rpc_queue, a_caller_that_goes_away_leaves_no_key)
+Test(lock_waiters, a_caller_that_goes_away_leaves_no_key)
 {
     struct world *w = world_new();
     struct grpc_call *first, *second, *third;
@@ -411,7 +411,7 @@ Test(rpc_queue, a_caller_that_goes_away_leaves_no_key)
     world_free(w);
 }
 
-Test(rpc_queue, a_key_that_comes_after_its_time_goes)
+Test(lock_waiters, a_key_that_comes_after_its_time_goes)
 {
     struct world *w = world_new();
     struct grpc_call *call;
@@ -431,7 +431,7 @@ Test(rpc_queue, a_key_that_comes_after_its_time_goes)
     world_free(w);
 }
 
-Test(rpc_queue, nobody_waits_for_the_key_of_a_lease_that_ended)
+Test(lock_waiters, nobody_waits_for_the_key_of_a_lease_that_ended)
 {
     struct world *w = world_new();
     struct grpc_call *call;
@@ -449,7 +449,7 @@ Test(rpc_queue, nobody_waits_for_the_key_of_a_lease_that_ended)
     world_free(w);
 }
 
-Test(rpc_queue, who_comes_again_takes_over)
+Test(lock_waiters, who_comes_again_takes_over)
 {
     struct world *w = world_new();
     struct grpc_call *call;
@@ -473,7 +473,7 @@ Test(rpc_queue, who_comes_again_takes_over)
     world_free(w);
 }
 
-Test(rpc_queue, repeats_that_go_away_do_not_release_a_lock_that_is_held)
+Test(lock_waiters, repeats_that_go_away_do_not_release_a_lock_that_is_held)
 {
     struct world *const w = world_new();
     struct grpc_call *holder, *next;
@@ -494,7 +494,7 @@ Test(rpc_queue, repeats_that_go_away_do_not_release_a_lock_that_is_held)
     world_free(w);
 }
 
-Test(rpc_queue, who_comes_again_and_is_refused_leaves_no_key_behind)
+Test(lock_waiters, who_comes_again_and_is_refused_leaves_no_key_behind)
 {
     struct world *const w = world_new();
     struct grpc_call *again;
@@ -513,7 +513,7 @@ Test(rpc_queue, who_comes_again_and_is_refused_leaves_no_key_behind)
     world_free(w);
 }
 
-Test(rpc_queue, a_late_cleanup_on_another_member_leaves_a_held_lock_alone)
+Test(lock_waiters, a_late_cleanup_on_another_member_leaves_a_held_lock_alone)
 {
     /* How many calls the hung member has, and whether the lock is already free at the repeated call. */
     static const struct {
@@ -550,7 +550,7 @@ Test(rpc_queue, a_late_cleanup_on_another_member_leaves_a_held_lock_alone)
     }
 }
 
-Test(rpc_queue, a_repeated_waiter_that_goes_away_leaves_no_key)
+Test(lock_waiters, a_repeated_waiter_that_goes_away_leaves_no_key)
 {
     struct world *w = world_new();
     struct rpc_server hung;
@@ -574,7 +574,7 @@ Test(rpc_queue, a_repeated_waiter_that_goes_away_leaves_no_key)
     world_free(w);
 }
 
-Test(rpc_queue, a_lease_is_granted_to_who_has_none)
+Test(lock_waiters, a_lease_is_granted_to_who_has_none)
 {
     struct world *w = world_new();
     struct grpc_call *call = lock(w, 0), *gone = lock(w, 0);
