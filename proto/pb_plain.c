@@ -8,27 +8,67 @@ enum { GROUP_BEGIN = 3, GROUP_END = 4, GROUPS_DEEP_MAX = 300, FIELD_NUMBER_MAX =
 
 /* --- fields --------------------------------------------------------------------------------------------------------- */
 
-/* As wire_read_field(), and groups: one is taken as a whole, up to the end that has its number. */
-static bool take_field(struct bytes *const in, struct wire_field *const out, const int groups)
+bool pb_field_number_valid(const uint64_t number)
 {
-    struct bytes behind = *in;
-    struct wire_field inner;
-    const char *why;
-    uint64_t tag;
+    return number > 0 && number <= FIELD_NUMBER_MAX;
+}
 
-    if (!varint_read(&behind, VARINT_BYTES_MAX, &tag) || tag >> 3 == 0 || tag >> 3 > FIELD_NUMBER_MAX)
+static bool take_bytes(struct bytes *const in, const uint64_t len, struct bytes *const out)
+{
+    if (len > in->len)
         return false;
-    if ((tag & 7) != GROUP_BEGIN && (tag & 7) != GROUP_END)
-        return wire_read_field(in, out, &why) == OK;
-    *in = behind;
-    *out = (struct wire_field){.number = tag >> 3, .kind = tag & 7};
-    if (out->kind == GROUP_END)
-        return groups > 0;
-    do {
-        if (groups == GROUPS_DEEP_MAX || !take_field(in, &inner, groups + 1))
+    *out = bytes_of(in->data, (size_t)len);
+    *in = bytes_of(in->data + len, in->len - (size_t)len);
+    return true;
+}
+
+/* The lenient mode ignores bits beyond the 64th. */
+static bool take_varint(struct bytes *const in, const enum pb_mode mode, uint64_t *const out)
+{
+    uint8_t masked[VARINT_BYTES_MAX];
+    struct bytes longest;
+
+    if (varint_read(in, VARINT_BYTES_MAX, out))
+        return true;
+    if (mode == PB_STRICT || !take_bytes(in, sizeof masked, &longest))
+        return false;
+    memcpy(masked, longest.data, sizeof masked);
+    masked[sizeof masked - 1] &= 0x81;
+    return varint_read(&(struct bytes){masked, sizeof masked}, VARINT_BYTES_MAX, out);
+}
+
+/* Unlike wire_read_field(), it takes a whole group as one field, and sets `bytes` for a varint too. */
+static bool take_field(struct bytes *const in, const enum pb_mode mode, struct wire_field *const out, const int groups)
+{
+    struct wire_field inner;
+    uint64_t tag, len;
+
+    if (!take_varint(in, mode, &tag) || (mode == PB_STRICT && !pb_field_number_valid(tag >> 3)))
+        return false;
+    *out = (struct wire_field){.number = tag >> 3, .kind = tag & 7, .bytes = *in};
+    switch (out->kind) {
+    case WIRE_VARINT:
+        if (!take_varint(in, mode, &out->value))
             return false;
-    } while (inner.kind != GROUP_END);
-    return inner.number == out->number;
+        out->bytes.len -= in->len;
+        return true;
+    case WIRE_FIXED64:
+        return take_bytes(in, 8, &out->bytes);
+    case WIRE_FIXED32:
+        return take_bytes(in, 4, &out->bytes);
+    case WIRE_BYTES:
+        return take_varint(in, mode, &len) && take_bytes(in, len, &out->bytes);
+    case GROUP_BEGIN:
+        do {
+            if (groups == GROUPS_DEEP_MAX || !take_field(in, mode, &inner, groups + 1))
+                return false;
+        } while (inner.kind != GROUP_END);
+        return mode == PB_LENIENT || inner.number == out->number;
+    case GROUP_END:
+        return groups > 0;
+    default:
+        return false;
+    }
 }
 
 /* NULL: it is to be skipped. There are no fields of fixed width in these messages. */
@@ -50,8 +90,8 @@ static const ProtobufCFieldDescriptor *known_field(const ProtobufCMessageDescrip
 /* --- judging -------------------------------------------------------------------------------------------------------- */
 
 /* Plain is what an encoder writes: known fields in their order, each once or as a list. */
-static enum pb_verdict judge(const ProtobufCMessageDescriptor *const kind, struct bytes in, const int levels,
-                             bool *const plain)
+static enum pb_verdict judge(const ProtobufCMessageDescriptor *const kind, const enum pb_mode mode, struct bytes in,
+                             const int levels, bool *const plain)
 {
     enum pb_verdict verdict = levels > 0 ? PB_GOOD : PB_MALFORMED;
 
@@ -59,25 +99,30 @@ static enum pb_verdict judge(const ProtobufCMessageDescriptor *const kind, struc
         const ProtobufCFieldDescriptor *f;
         struct wire_field w;
 
-        if (!take_field(&in, &w, 0))
+        if (!take_field(&in, mode, &w, 0))
             return PB_MALFORMED;
         f = known_field(kind, &w);
         if (f == NULL || (w.number <= last && f->label != PROTOBUF_C_LABEL_REPEATED))
             *plain = false;
         last = w.number > last ? w.number : last;
         if (f != NULL && f->type == PROTOBUF_C_TYPE_MESSAGE)
-            verdict = judge(f->descriptor, w.bytes, levels - 1, plain);
-        else if (f != NULL && f->type == PROTOBUF_C_TYPE_STRING && !utf8_is_valid(w.bytes))
+            verdict = judge(f->descriptor, mode, w.bytes, levels - 1, plain);
+        else if (mode == PB_STRICT && f != NULL && f->type == PROTOBUF_C_TYPE_STRING && !utf8_is_valid(w.bytes))
             verdict = PB_NOT_UTF8;
     }
     return verdict;
+}
+
+bool pb_nests_within(const ProtobufCMessageDescriptor *const kind, const struct bytes message, const int levels)
+{
+    return judge(kind, PB_LENIENT, message, levels, &(bool){true}) == PB_GOOD;
 }
 
 bool pb_has_zero_byte(const ProtobufCMessageDescriptor *const kind, struct bytes message)
 {
     struct wire_field w;
 
-    while (message.len > 0 && take_field(&message, &w, 0)) {
+    while (message.len > 0 && take_field(&message, PB_STRICT, &w, 0)) {
         const ProtobufCFieldDescriptor *const f = known_field(kind, &w);
 
         if (f != NULL && f->type == PROTOBUF_C_TYPE_STRING && memchr(w.bytes.data, '\0', w.bytes.len) != NULL)
@@ -92,7 +137,7 @@ static size_t decoded_bytes(const ProtobufCMessageDescriptor *const kind, struct
     size_t bytes = kind->sizeof_message;
     struct wire_field w;
 
-    while (levels > 0 && in.len > 0 && take_field(&in, &w, 0)) {
+    while (levels > 0 && in.len > 0 && take_field(&in, PB_STRICT, &w, 0)) {
         const ProtobufCFieldDescriptor *const f = known_field(kind, &w);
 
         if (f != NULL && f->type == PROTOBUF_C_TYPE_MESSAGE)
@@ -135,7 +180,7 @@ static uint64_t present_fields(const ProtobufCMessageDescriptor *const kind, con
     for (size_t i = 0; i < message.count; i++) {
         struct wire_field w;
 
-        for (struct bytes in = message.items[i].bytes; in.len > 0 && take_field(&in, &w, 0);) {
+        for (struct bytes in = message.items[i].bytes; in.len > 0 && take_field(&in, PB_STRICT, &w, 0);) {
             const ProtobufCFieldDescriptor *const met = known_field(kind, &w);
 
             if (met != NULL)
@@ -152,7 +197,7 @@ static void collect(const ProtobufCMessageDescriptor *const kind, const Protobuf
     for (size_t i = 0; i < message.count; i++) {
         struct wire_field w;
 
-        for (struct bytes in = message.items[i].bytes; in.len > 0 && take_field(&in, &w, 0);) {
+        for (struct bytes in = message.items[i].bytes; in.len > 0 && take_field(&in, PB_STRICT, &w, 0);) {
             const ProtobufCFieldDescriptor *const met = known_field(kind, &w);
 
             if (met == f ? only_last_counts(f) : met != NULL && exclude_each_other(met, f))
@@ -165,15 +210,12 @@ static void collect(const ProtobufCMessageDescriptor *const kind, const Protobuf
 
 static void write_message(const ProtobufCMessageDescriptor *kind, struct pieces message, struct buf *out);
 
-/* In place, and moved up for its tag and length, which is cheaper than a buffer for each level. */
-static void write_inner(const ProtobufCFieldDescriptor *const f, const struct pieces given, struct buf *const out)
+/* A nested message is written in place from `at`, then moved up for its tag and length. That is cheaper than a buffer
+ * for each level. */
+static void insert_head(const ProtobufCFieldDescriptor *const f, const size_t at, struct buf *const out)
 {
-    const size_t at = out->len;
-    size_t len, head;
+    const size_t len = out->len - at, head = wire_varint_bytes(WIRE_TAG(f->id)) + wire_varint_bytes(len);
 
-    write_message(f->descriptor, given, out);
-    len = out->len - at;
-    head = wire_varint_bytes(WIRE_TAG(f->id)) + wire_varint_bytes(len);
     buf_reserve(out, head);
     buf_advance(out, head);
     memmove(out->data + at + head, out->data + at, len);
@@ -186,7 +228,10 @@ static void write_field(const ProtobufCFieldDescriptor *const f, const struct pi
     const struct wire_field *const last = &given.items[given.count - 1];
 
     if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
-        write_inner(f, given, out);
+        const size_t at = out->len;
+
+        write_message(f->descriptor, given, out);
+        insert_head(f, at, out);
     } else if (last->kind == WIRE_BYTES) {
         wire_append_bytes(out, WIRE_TAG(f->id), last->bytes);
     } else {
@@ -216,17 +261,49 @@ static void write_message(const ProtobufCMessageDescriptor *const kind, const st
     }
 }
 
-enum pb_verdict pb_make_plain(const ProtobufCMessageDescriptor *const kind, const int levels, struct arena *const arena,
-                              struct bytes *const message)
+/* The lenient mode leaves order, repeats and varints as they are: protobuf-c resolves them differently from
+ * write_message(), and every version must apply a log entry alike. False: a field number is invalid. */
+static bool write_known(const ProtobufCMessageDescriptor *const kind, struct bytes in, struct buf *const out)
+{
+    while (in.len > 0) {
+        const ProtobufCFieldDescriptor *f;
+        const size_t at = out->len;
+        struct wire_field w;
+
+        if (!take_field(&in, PB_LENIENT, &w, 0) || !pb_field_number_valid(w.number))
+            return false;
+        f = known_field(kind, &w);
+        if (f == NULL)
+            continue;
+        if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
+            if (!write_known(f->descriptor, w.bytes, out))
+                return false;
+            insert_head(f, at, out);
+        } else if (w.kind == WIRE_BYTES) {
+            wire_append_bytes(out, WIRE_TAG(f->id), w.bytes);
+        } else {
+            buf_append_varint(out, (uint64_t)f->id << 3 | WIRE_VARINT);
+            buf_append_bytes(out, w.bytes);
+        }
+    }
+    return true;
+}
+
+enum pb_verdict pb_make_plain(const ProtobufCMessageDescriptor *const kind, const enum pb_mode mode, const int levels,
+                              struct arena *const arena, struct bytes *const message)
 {
     bool plain = true;
-    const enum pb_verdict verdict = judge(kind, *message, levels, &plain);
+    enum pb_verdict verdict = judge(kind, mode, *message, levels, &plain);
     struct buf out = {0};
 
-    if (verdict != PB_GOOD || plain)
+    if (verdict != PB_GOOD || (mode == PB_STRICT && plain))
         return verdict;
-    write_message(kind, (struct pieces){&(struct wire_field){.bytes = *message}, 1}, &out);
-    *message = arena_copy(arena, buf_bytes(&out));
+    if (mode == PB_STRICT)
+        write_message(kind, (struct pieces){&(struct wire_field){.bytes = *message}, 1}, &out);
+    else if (!write_known(kind, *message, &out))
+        verdict = PB_MALFORMED;
+    if (verdict == PB_GOOD)
+        *message = arena_copy(arena, buf_bytes(&out));
     buf_deinit(&out);
-    return PB_GOOD;
+    return verdict;
 }

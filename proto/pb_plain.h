@@ -2,7 +2,11 @@
  *
  * A request goes into the log as bytes, and members of etcd stop for good at one that their parser refuses. So it is
  * judged as strictly as there, and what parsers differ in is taken out: fields that are unknown or of another wire type,
- * and messages that come in pieces. */
+ * and messages that come in pieces.
+ *
+ * Logs of etcd and of older versions hold requests as they came, and must still be read. The lenient mode is for them:
+ * it accepts varints of more than 64 bits and groups that end with another number, does not check UTF-8, and removes
+ * only the fields that are unknown or of another wire type. */
 #ifndef ORLOP_PROTO_PB_PLAIN_H
 #define ORLOP_PROTO_PB_PLAIN_H
 
@@ -11,11 +15,16 @@
 #include "base/arena.h"
 #include "base/bytes.h"
 
+enum pb_mode { PB_STRICT, PB_LENIENT };
 enum pb_verdict { PB_GOOD, PB_MALFORMED, PB_NOT_UTF8 };
 
-/* *message stays as it is if it is plain, or bad; else it is a copy in `arena`. Deeper than `levels` is malformed. */
-enum pb_verdict pb_make_plain(const ProtobufCMessageDescriptor *kind, int levels, struct arena *arena,
-                              struct bytes *message);
+/* *message becomes a copy in `arena`, unless it is bad, or already plain in the strict mode. Deeper than `levels` is
+ * malformed. */
+enum pb_verdict pb_make_plain(const ProtobufCMessageDescriptor *kind, enum pb_mode mode, int levels,
+                              struct arena *arena, struct bytes *message);
+/* Guards protobuf-c, which recurses once per level. Also false if `message` is malformed in the lenient mode. */
+bool pb_nests_within(const ProtobufCMessageDescriptor *kind, struct bytes message, int levels);
+bool pb_field_number_valid(uint64_t number);
 /* Whether the structs and lists that decoding allocates, keys and values aside, fit into `bytes_max`. Allocates nothing. */
 bool pb_decodes_within(const ProtobufCMessageDescriptor *kind, struct bytes message, size_t bytes_max);
 /* In a string of `message` itself, which is good. C would take what stands before it for all: another name. */

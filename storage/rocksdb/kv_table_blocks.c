@@ -9,8 +9,7 @@
 #include "storage/rocksdb/kv_table_list.h"
 
 enum {
-    VERSION_AT = KV_TABLE_FOOTER_BYTES - 12, /* in the footer */
-    LIST_BYTES_MAX = 64 << 20,               /* of one block that lists others */
+    LIST_BYTES_MAX = 64 << 20, /* of one block that lists others */
     COMPRESSED_LZ4 = 4,
     CHECKSUM_XXH3 = 4, /* of every table that was ever written here */
 };
@@ -135,21 +134,16 @@ static bool covers_all(struct kv_table_blocks *b)
 /* Adds metaindex and index, in this order. */
 static err_t read_footer(struct reader *r)
 {
-    static const uint8_t end[12] = {KV_TABLE_FORMAT, 0, 0, 0, 0xf7, 0xcf, 0xf4, 0x85, 0xb7, 0x41, 0xe2, 0x88};
-    uint8_t footer[KV_TABLE_FOOTER_BYTES];
-    struct bytes in = bytes_of(footer + 1, VERSION_AT - 1);
-    struct kv_table_handle block;
+    uint8_t raw[KV_TABLE_FOOTER_BYTES];
+    struct kv_table_footer footer;
     size_t got;
-    err_t err = r->disk->ops->read(r->disk, r->file, r->blocks->end, footer, sizeof footer, &got);
+    err_t err = r->disk->ops->read(r->disk, r->file, r->blocks->end, raw, sizeof raw, &got);
 
     if (err != OK)
         return err;
-    if (got < sizeof footer || footer[0] != CHECKSUM_XXH3 || memcmp(footer + VERSION_AT, end, sizeof end) != 0)
+    if (got < sizeof raw || !kv_table_footer_decode(raw, &footer) || footer.checksum != CHECKSUM_XXH3)
         return ERR_MALFORMED;
-    for (int i = 0; i < 2; i++)
-        if (!kv_table_take_handle(&in, &block) || !add(r->blocks, block))
-            return ERR_MALFORMED;
-    return OK;
+    return add(r->blocks, footer.metaindex) && add(r->blocks, footer.index) ? OK : ERR_MALFORMED;
 }
 
 static uint64_t covered(const struct kv_table_blocks *b)

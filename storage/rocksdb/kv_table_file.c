@@ -16,12 +16,9 @@
 enum {
     TRAILER_BYTES = KV_TABLE_TRAILER_BYTES,
     FOOTER_BYTES = KV_TABLE_FOOTER_BYTES,
-    HANDLES_BYTES = 40,
     CHECKSUM_CRC32C = 1,
     CHECKSUM_XXH3 = 4,
 };
-
-static const uint8_t magic[8] = {0xf7, 0xcf, 0xf4, 0x85, 0xb7, 0x41, 0xe2, 0x88};
 
 #define CRC_MASK      0xa282ead8u /* a checksum of data that holds checksums says little: they are stored in another form */
 #define LAST_BYTE_MIX 0x6b9083d9u
@@ -127,24 +124,23 @@ static err_t check_block(struct table_file *f, struct kv_table_handle h, struct 
 
 static err_t read_footer(struct table_file *f, struct kv_table_handle *metaindex, struct kv_table_handle *index)
 {
-    uint8_t footer[FOOTER_BYTES];
-    struct bytes handles = bytes_of(footer + 1, HANDLES_BYTES);
+    uint8_t raw[FOOTER_BYTES];
+    struct kv_table_footer footer;
     uint64_t at = f->bytes - FOOTER_BYTES;
     err_t err;
 
     if (f->bytes < FOOTER_BYTES)
         return bad(f, f->bytes, "the file is too short to be an SST file");
-    err = read_at(f, at, footer, sizeof footer);
+    err = read_at(f, at, raw, sizeof raw);
     if (err != OK)
         return err;
-    if (memcmp(footer + FOOTER_BYTES - sizeof magic, magic, sizeof magic) != 0 ||
-        number_at(footer + 1 + HANDLES_BYTES) != KV_TABLE_FORMAT || !kv_table_take_handle(&handles, metaindex) ||
-        !kv_table_take_handle(&handles, index))
+    if (!kv_table_footer_decode(raw, &footer))
         return bad(f, at, "invalid SST footer");
-    for (size_t i = 0; i < handles.len; i++)
-        if (handles.data[i] != 0)
-            return bad(f, at, "unexpected bytes in the SST footer");
-    f->checksum = footer[0];
+    if (!footer.zero_padded)
+        return bad(f, at, "unexpected bytes in the SST footer");
+    f->checksum = footer.checksum;
+    *metaindex = footer.metaindex;
+    *index = footer.index;
     return OK;
 }
 

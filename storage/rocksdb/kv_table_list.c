@@ -22,9 +22,26 @@ bool kv_table_entries(struct bytes block, struct bytes *out)
     return true;
 }
 
-bool kv_table_take_handle(struct bytes *in, struct kv_table_handle *out)
+static bool take_handle(struct bytes *in, struct kv_table_handle *out)
 {
     return take(in, &out->offset) && take(in, &out->size);
+}
+
+bool kv_table_footer_decode(const uint8_t *in, struct kv_table_footer *out)
+{
+    static const uint8_t version_and_magic[] = {
+        KV_TABLE_FORMAT, 0, 0, 0, 0xf7, 0xcf, 0xf4, 0x85, 0xb7, 0x41, 0xe2, 0x88};
+    const size_t version_at = KV_TABLE_FOOTER_BYTES - sizeof version_and_magic;
+    struct kv_table_footer footer = {.checksum = in[0], .zero_padded = true};
+    struct bytes handles = bytes_of(in + 1, version_at - 1);
+
+    if (memcmp(in + version_at, version_and_magic, sizeof version_and_magic) != 0 ||
+        !take_handle(&handles, &footer.metaindex) || !take_handle(&handles, &footer.index))
+        return false;
+    for (size_t i = 0; i < handles.len; i++)
+        footer.zero_padded &= handles.data[i] == 0;
+    *out = footer;
+    return true;
 }
 
 /* Bytes it shares with the name before, others, length of the handle, the others, the handle. */
@@ -38,7 +55,7 @@ bool kv_table_take_named(struct bytes *in, struct bytes *name, struct kv_table_h
     *name = bytes_of(in->data, (size_t)others);
     handle = bytes_of(in->data + others, (size_t)len);
     *in = bytes_of(handle.data + len, in->len - (size_t)(others + len));
-    return kv_table_take_handle(&handle, out);
+    return take_handle(&handle, out);
 }
 
 bool kv_table_names_list(struct bytes name)
@@ -56,7 +73,7 @@ bool kv_table_take_next(struct bytes *in, struct kv_table_handle *block)
         return false;
     *in = bytes_of(in->data + others, in->len - (size_t)others);
     if (shared == 0)
-        return kv_table_take_handle(in, block);
+        return take_handle(in, block);
     block->offset += block->size + KV_TABLE_TRAILER_BYTES;
     if (!take(in, &larger))
         return false;
