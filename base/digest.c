@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 
 static void digest(const EVP_MD *kind, struct bytes in, uint8_t *out)
 {
@@ -18,6 +19,14 @@ void digest_sha1(struct bytes in, uint8_t out[20])
 void digest_sha256(struct bytes in, uint8_t out[32])
 {
     digest(EVP_sha256(), in, out);
+}
+
+void digest_hmac_sha256(struct bytes key, struct bytes in, uint8_t out[32])
+{
+    const uint8_t *sum = HMAC(EVP_sha256(), key.data, (int)key.len, in.data, in.len, out, NULL);
+
+    assert(sum != NULL);
+    (void)sum;
 }
 
 /* A struct digest is libcrypto's context under a name of ours. */

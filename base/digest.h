@@ -1,4 +1,4 @@
-/* digest -- SHA-1 and SHA-256 from libcrypto, for ids and snapshot checksums. */
+/* digest -- SHA-1, SHA-256 and HMAC from libcrypto, for ids, snapshot checksums and S3 signatures. */
 #ifndef ORLOP_BASE_DIGEST_H
 #define ORLOP_BASE_DIGEST_H
 
@@ -6,6 +6,7 @@
 
 void digest_sha1(struct bytes in, uint8_t out[20]);
 void digest_sha256(struct bytes in, uint8_t out[32]);
+void digest_hmac_sha256(struct bytes key, struct bytes in, uint8_t out[32]); /* `out` may be the key */
 
 /* A SHA-256 in steps. */
 struct digest;

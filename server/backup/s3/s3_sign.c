@@ -8,35 +8,12 @@
 #include "base/digest.h"
 #include "server/backup/s3/s3_private.h"
 
-enum { BLOCK_BYTES = 64, SHA256_BYTES = 32, DAY_CHARS = 8 };
+enum { SHA256_BYTES = 32, DAY_CHARS = 8 };
 
 static void hex(const uint8_t sum[SHA256_BYTES], char out[2 * SHA256_BYTES + 1])
 {
     for (size_t i = 0; i < SHA256_BYTES; i++)
         snprintf(out + 2 * i, 3, "%02x", sum[i]);
-}
-
-/* HMAC-SHA256; `out` may be the key. */
-static void authenticate(struct bytes key, struct bytes text, uint8_t out[SHA256_BYTES])
-{
-    uint8_t inner[BLOCK_BYTES] = {0}, outer[BLOCK_BYTES];
-    struct digest *d = digest_sha256_new();
-
-    if (key.len > BLOCK_BYTES)
-        digest_sha256(key, inner);
-    else
-        memcpy(inner, key.data, key.len);
-    for (size_t i = 0; i < BLOCK_BYTES; i++) {
-        outer[i] = inner[i] ^ 0x5c;
-        inner[i] ^= 0x36;
-    }
-    digest_add(d, bytes_of(inner, sizeof inner));
-    digest_add(d, text);
-    digest_finish(d, out);
-    d = digest_sha256_new();
-    digest_add(d, bytes_of(outer, sizeof outer));
-    digest_add(d, bytes_of(out, SHA256_BYTES));
-    digest_finish(d, out);
 }
 
 void s3_time(uint64_t unix_s, char out[S3_TIME_BYTES])
@@ -91,14 +68,14 @@ void s3_sign(const struct s3_to_sign *q, const char *id, const char *secret, str
 
     snprintf(scope, sizeof scope, "%.*s/%.64s/s3/aws4_request", DAY_CHARS, q->time, q->region);
     buf_printf(&text, "AWS4%s", secret);
-    authenticate(buf_bytes(&text), bytes_of(q->time, DAY_CHARS), key);
-    authenticate(bytes_of(key, sizeof key), bytes_str(q->region), key);
-    authenticate(bytes_of(key, sizeof key), BYTES_LIT("s3"), key);
-    authenticate(bytes_of(key, sizeof key), BYTES_LIT("aws4_request"), key);
+    digest_hmac_sha256(buf_bytes(&text), bytes_of(q->time, DAY_CHARS), key);
+    digest_hmac_sha256(bytes_of(key, sizeof key), bytes_str(q->region), key);
+    digest_hmac_sha256(bytes_of(key, sizeof key), BYTES_LIT("s3"), key);
+    digest_hmac_sha256(bytes_of(key, sizeof key), BYTES_LIT("aws4_request"), key);
     hash_request(q, hashed);
     buf_clear(&text);
     buf_printf(&text, "AWS4-HMAC-SHA256\n%s\n%s\n%s", q->time, scope, hashed);
-    authenticate(bytes_of(key, sizeof key), buf_bytes(&text), key);
+    digest_hmac_sha256(bytes_of(key, sizeof key), buf_bytes(&text), key);
     hex(key, hashed);
     buf_printf(out, "AWS4-HMAC-SHA256 Credential=%s/%s,SignedHeaders=", id, scope);
     append_names(q, out);
