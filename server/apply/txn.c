@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "server/apply/range.h"
+#include "server/apply/touched.h"
 
 static const struct txn_outcome done = {OK, STATUS_OK};
 
@@ -208,43 +209,34 @@ static struct txn_outcome check_put(struct txn_env *env, const Etcdserverpb__Put
     return done;
 }
 
-/* Deletes of the path, in the order they will run. */
+/* What the ops of the path so far will delete. */
 struct deletes {
-    const Etcdserverpb__DeleteRangeRequest **items;
-    size_t count, cap;
+    struct touched bounded;
+    bool open;              /* one of them has no upper bound */
+    struct bytes open_from; /* the lowest start of those */
 };
 
-static void note_delete(struct deletes *d, struct arena *arena, const Etcdserverpb__DeleteRangeRequest *q)
+static void note_delete(struct deletes *d, struct kv_range range)
 {
-    const Etcdserverpb__DeleteRangeRequest **moved;
-
-    if (d->count == d->cap) {
-        d->cap = d->cap == 0 ? 8 : 2 * d->cap;
-        moved = arena_alloc(arena, d->cap * sizeof *moved);
-        if (d->count > 0)
-            memcpy(moved, d->items, d->count * sizeof *moved);
-        d->items = moved;
+    if (range.end.len == 0) {
+        touched_add_key(&d->bounded, range.key);
+    } else if (!bytes_eq(range.end, BYTES_LIT("\0"))) {
+        touched_add_span(&d->bounded, (struct span){range.key, range.end});
+    } else if (!d->open || bytes_cmp(range.key, d->open_from) < 0) {
+        d->open = true;
+        d->open_from = range.key;
     }
-    d->items[d->count++] = q;
-}
-
-static bool in_range(struct bytes key, struct kv_range range)
-{
-    if (range.end.len == 0)
-        return bytes_eq(key, range.key);
-    return bytes_cmp(key, range.key) >= 0 && (bytes_eq(range.end, BYTES_LIT("\0")) || bytes_cmp(key, range.end) < 0);
 }
 
 /* Keeping the value or lease of a key that this very transaction deletes before: there would be nothing to keep when it
  * runs, and then it is too late to refuse. */
 static bool keeps_deleted(const struct deletes *d, const Etcdserverpb__PutRequest *q)
 {
+    const struct bytes key = pb_bytes(q->key);
+
     if (!q->ignore_value && !q->ignore_lease)
         return false;
-    for (size_t i = 0; i < d->count; i++)
-        if (in_range(pb_bytes(q->key), range_of(d->items[i]->key, d->items[i]->range_end)))
-            return true;
-    return false;
+    return touched_has(&d->bounded, key) || (d->open && bytes_cmp(key, d->open_from) >= 0);
 }
 
 /* env NULL: a transaction of reads. */
@@ -263,12 +255,24 @@ static struct txn_outcome check_path(struct txn_env *env, const struct reader *r
             o = keeps_deleted(d, op->request_put) ? refused(STATUS_KEY_NOT_FOUND) : check_put(env, op->request_put);
             break;
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
-            note_delete(d, env->arena, op->request_delete_range);
+            note_delete(d, range_of(op->request_delete_range->key, op->request_delete_range->range_end));
             break;
         default:
             o = check_path(env, r, p->nested[i], d);
         }
     }
+    return o;
+}
+
+static struct txn_outcome check_all(struct txn_env *env, const struct reader *r, const struct path *p)
+{
+    struct txn_outcome o;
+    struct deletes d; /* not zeroed: it is large, and every transaction comes here */
+
+    d.bounded.count = 0;
+    d.open = false;
+    o = check_path(env, r, p, &d);
+    touched_deinit(&d.bounded);
     return o;
 }
 
@@ -453,7 +457,7 @@ struct txn_outcome txn_run(struct txn_env *env, const Etcdserverpb__TxnRequest *
 
     if (err != OK)
         return of_err(err);
-    o = check_path(env, &r, p, &(struct deletes){0});
+    o = check_all(env, &r, p);
     if (!ok(o))
         return o;
     return run_path(env, &r, p, 0, env->arena, out);
@@ -468,7 +472,7 @@ struct txn_outcome txn_read(const struct reader *r, const Etcdserverpb__TxnReque
 
     if (err != OK)
         return of_err(err);
-    o = check_path(NULL, r, p, &(struct deletes){0});
+    o = check_all(NULL, r, p);
     if (!ok(o))
         return o;
     return run_path(NULL, r, p, bytes_max, arena, out);

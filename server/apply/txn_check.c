@@ -1,8 +1,8 @@
 #include "server/apply/txn_check.h"
 
 #include "base/arena.h"
-#include "base/mem.h"
 #include "server/apply/range.h"
+#include "server/apply/touched.h"
 
 enum status put_validate(const Etcdserverpb__PutRequest *q)
 {
@@ -65,106 +65,7 @@ static enum status check_shape(const Etcdserverpb__TxnRequest *q, size_t ops_max
 
 /* --- overlapping keys ------------------------------------------------------------------------------------
  *
- * For one list of ops: the keys put by it and by nested txns, and the ranges deleted. They are kept in sorted runs, each
- * more than twice as large as the next (the logarithmic method), so n ops cost O(n log^2 n) in any order. Runs own their
- * arrays: an arena would keep every step of the merging. */
-
-struct key_set {
-    struct bytes *items;
-    size_t count;
-};
-
-struct span {
-    struct bytes from, to; /* [from, to) */
-};
-
-struct span_set {
-    struct span *items;
-    size_t count;
-};
-
-struct run {
-    struct key_set puts;
-    struct span_set deletes; /* disjoint */
-};
-
-enum { RUNS_MAX = 32 }; /* a request has fewer than 2^31 ops */
-
-struct touched {
-    struct run runs[RUNS_MAX];
-    size_t count;
-};
-
-static bool key_in(const struct key_set *s, struct bytes key)
-{
-    size_t low = 0, high = s->count;
-
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        int c = bytes_cmp(s->items[mid], key);
-        if (c == 0)
-            return true;
-        if (c < 0)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    return false;
-}
-
-static bool key_in_spans(const struct span_set *s, struct bytes key)
-{
-    size_t low = 0, high = s->count;
-
-    while (low < high) { /* the last span that starts at or before the key */
-        size_t mid = (low + high) / 2;
-        if (bytes_cmp(s->items[mid].from, key) <= 0)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    return low > 0 && bytes_cmp(key, s->items[low - 1].to) < 0;
-}
-
-static void merge_keys(struct key_set *into, const struct key_set *other)
-{
-    struct bytes *merged;
-    size_t i = 0, k = 0, n = 0;
-
-    if (other->count == 0)
-        return;
-    merged = mem_alloc((into->count + other->count) * sizeof *merged);
-    while (i < into->count || k < other->count) {
-        int c = i == into->count ? 1 : k == other->count ? -1 : bytes_cmp(into->items[i], other->items[k]);
-        merged[n++] = c <= 0 ? into->items[i] : other->items[k];
-        i += c <= 0;
-        k += c >= 0;
-    }
-    mem_free(into->items);
-    *into = (struct key_set){merged, n};
-}
-
-static void merge_spans(struct span_set *into, const struct span_set *other)
-{
-    struct span *merged;
-    size_t i = 0, k = 0, n = 0;
-
-    if (other->count == 0)
-        return;
-    merged = mem_alloc((into->count + other->count) * sizeof *merged);
-    while (i < into->count || k < other->count) {
-        bool left = k == other->count || (i < into->count && bytes_cmp(into->items[i].from, other->items[k].from) <= 0);
-        struct span s = left ? into->items[i++] : other->items[k++];
-        if (n > 0 && bytes_cmp(s.from, merged[n - 1].to) <= 0) {
-            if (bytes_cmp(s.to, merged[n - 1].to) > 0)
-                merged[n - 1].to = s.to;
-        } else {
-            merged[n++] = s;
-        }
-    }
-    mem_free(into->items);
-    *into = (struct span_set){merged, n};
-}
+ * For one list of ops: the keys put by it and by nested txns, and the ranges deleted. */
 
 static struct span span_of(const Etcdserverpb__DeleteRangeRequest *q, struct arena *arena)
 {
@@ -179,65 +80,6 @@ static struct span span_of(const Etcdserverpb__DeleteRangeRequest *q, struct are
     return (struct span){key, bytes_of(next, key.len + 1)};
 }
 
-static bool is_touched(const struct touched *t, struct bytes key)
-{
-    for (size_t i = 0; i < t->count; i++)
-        if (key_in(&t->runs[i].puts, key) || key_in_spans(&t->runs[i].deletes, key))
-            return true;
-    return false;
-}
-
-static bool puts_are_new(const struct touched *nested, const struct touched *t)
-{
-    for (size_t i = 0; i < nested->count; i++)
-        for (size_t k = 0; k < nested->runs[i].puts.count; k++)
-            if (is_touched(t, nested->runs[i].puts.items[k]))
-                return false;
-    return true;
-}
-
-static size_t run_size(const struct run *r)
-{
-    return r->puts.count + r->deletes.count;
-}
-
-static void run_merge(struct run *into, const struct run *other)
-{
-    merge_keys(&into->puts, &other->puts);
-    merge_spans(&into->deletes, &other->deletes);
-}
-
-static void run_deinit(struct run *r)
-{
-    mem_free(r->puts.items);
-    mem_free(r->deletes.items);
-}
-
-/* Copies `added`, which is not empty. */
-static void add_run(struct touched *t, const struct run *added)
-{
-    struct run merged = {0};
-
-    run_merge(&merged, added);
-    while (t->count > 0 && run_size(&t->runs[t->count - 1]) <= 2 * run_size(&merged)) {
-        run_merge(&merged, &t->runs[--t->count]);
-        run_deinit(&t->runs[t->count]);
-    }
-    t->runs[t->count++] = merged;
-}
-
-static void add_all(struct touched *t, const struct touched *nested)
-{
-    for (size_t i = 0; i < nested->count; i++)
-        add_run(t, &nested->runs[i]);
-}
-
-static void touched_deinit(struct touched *t)
-{
-    for (size_t i = 0; i < t->count; i++)
-        run_deinit(&t->runs[i]);
-}
-
 /* Adds to *t; false: a key is touched twice. */
 static bool collect_touched(Etcdserverpb__RequestOp *const *ops, size_t count, struct arena *arena, struct touched *t);
 
@@ -247,11 +89,11 @@ static bool collect_nested(const Etcdserverpb__TxnRequest *q, struct arena *aren
     bool ok = collect_touched(q->success, q->n_success, arena, &then) &&
               collect_touched(q->failure, q->n_failure, arena, &otherwise) &&
               /* Only one of the two runs: they may repeat each other. */
-              puts_are_new(&then, t) && puts_are_new(&otherwise, t);
+              !touched_has_any_key(t, &then) && !touched_has_any_key(t, &otherwise);
 
     if (ok) {
-        add_all(t, &then);
-        add_all(t, &otherwise);
+        touched_add_all(t, &then);
+        touched_add_all(t, &otherwise);
     }
     touched_deinit(&then);
     touched_deinit(&otherwise);
@@ -260,14 +102,9 @@ static bool collect_nested(const Etcdserverpb__TxnRequest *q, struct arena *aren
 
 static bool collect_touched(Etcdserverpb__RequestOp *const *ops, size_t count, struct arena *arena, struct touched *t)
 {
-    for (size_t i = 0; i < count; i++) {
-        struct span s;
-        if (ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE)
-            continue;
-        s = span_of(ops[i]->request_delete_range, arena);
-        if (bytes_cmp(s.from, s.to) < 0)
-            add_run(t, &(struct run){.deletes = {&s, 1}});
-    }
+    for (size_t i = 0; i < count; i++)
+        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE)
+            touched_add_span(t, span_of(ops[i]->request_delete_range, arena));
     for (size_t i = 0; i < count; i++)
         if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN &&
             !collect_nested(ops[i]->request_txn, arena, t))
@@ -277,9 +114,9 @@ static bool collect_touched(Etcdserverpb__RequestOp *const *ops, size_t count, s
         if (ops[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
             continue;
         key = pb_bytes(ops[i]->request_put->key);
-        if (is_touched(t, key))
+        if (touched_has(t, key))
             return false;
-        add_run(t, &(struct run){.puts = {&key, 1}});
+        touched_add_key(t, key);
     }
     return true;
 }

@@ -22,6 +22,28 @@ def a_transaction_of_very_many_operations_is_checked_for_duplicates():
         expect_ok([c.call(TXN, txn_of_puts(put(key) for key in keys[:20_000]))])
 
 
+@test
+def puts_that_keep_a_value_are_checked_against_very_many_deletes():
+    member = Member("--max-txn-ops=1000000", "--max-request-bytes=8000000", *PATIENT).start()
+    keys = [f"k{i:05}".encode() for i in range(40_000)]
+
+    def delete(key, end):
+        return field(2, field(3, field(1, key) + field(2, end)))
+
+    def keep(kept):
+        return txn_of_puts(field(1, key) + number(5, 1) for key in kept)  # ignore_value
+
+    deletes = b"".join(delete(b"d%06d" % i, b"d%06dx" % i) for i in range(200_000))
+    with channel(member) as c:
+        expect_ok([c.call(TXN, txn_of_puts(put(key) for key in keys))])
+        # The check for duplicates lets a delete without an upper bound pass, as in etcd.
+        too_late = keep(keys[:-1]) + delete(b"z", b"\0") + delete(keys[-1], b"\0") + keep(keys[-1:])
+        expect_equal(c.call(TXN, deletes + too_late).error, "etcdserver: key not found", "a put of a deleted key")
+        expect_ok([c.call(TXN, deletes + keep(keys) + delete(b"z", b"\0"))])
+    last = served(member.url, "kv/range", {"key": b64("k39999")})["kvs"][0]
+    expect_equal((last["value"], last["version"]), (b64("v"), "2"), "value and version")
+
+
 def log_in(member, name):
     return b"token", served(member.url, "auth/authenticate", {"name": name, "password": "secret"})["token"].encode()
 

@@ -77,6 +77,30 @@ Test(pb, a_request_is_judged_as_strictly_as_by_etcd)
     arena_deinit(&a);
 }
 
+/* Members of neighbouring versions apply the same entries, so these results may never change. */
+Test(pb, an_old_log_entry_keeps_its_meaning)
+{
+    static const struct {
+        const char *name;
+        struct bytes in, meaning; /* an operation of a transaction */
+    } rows[] = {
+        {"field number 0 in a group", BYTES_LIT("\x12\x07\x7b\x00\x01\x7c\x0a\x01k"), BYTES_LIT("\x12\x03\x0a\x01k")},
+        {"a tag of six bytes", BYTES_LIT("\x12\x08\x8a\x80\x80\x80\x80\x00\x01k"), BYTES_LIT("\x12\x03\x0a\x01k")},
+        {"a flag in bit 65", BYTES_LIT("\x7b\x7c\x12\x0b\x20\x80\x80\x80\x80\x80\x80\x80\x80\x80\x02"),
+         BYTES_LIT("\x12\x02\x20\x01")},
+        {"a later piece", BYTES_LIT("\x7b\x7c\x12\x03\x12\x01v\x12\x03\x0a\x01k"), BYTES_LIT("\x12\x03\x0a\x01k")},
+    };
+    struct arena a = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const ProtobufCMessage *const m = pb_decode(&etcdserverpb__request_op__descriptor, &a, rows[i].in);
+
+        cr_assert_not_null(m, "%s", rows[i].name);
+        cr_expect(bytes_eq(pb_encode_arena(m, &a), rows[i].meaning), "%s", rows[i].name);
+    }
+    arena_deinit(&a);
+}
+
 Test(pb, a_request_is_made_plain)
 {
     static const struct {
