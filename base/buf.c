@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/encoding/varint.h"
 #include "base/mem.h"
 
 enum { SHORT_TEXT_BYTES = 128 }; /* most are, and are printed once */
@@ -82,13 +83,7 @@ void buf_printf(struct buf *b, const char *format, ...)
 
 void buf_append_varint(struct buf *b, uint64_t v)
 {
-    uint8_t *out = buf_reserve(b, 10);
-    size_t n = 0;
+    uint8_t *const out = buf_reserve(b, VARINT_BYTES_MAX);
 
-    while (v >= 0x80) {
-        out[n++] = (uint8_t)(v | 0x80);
-        v >>= 7;
-    }
-    out[n++] = (uint8_t)v;
-    b->len += n;
+    b->len += (size_t)(varint_put(out, v) - out);
 }

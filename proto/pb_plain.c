@@ -1,7 +1,7 @@
 #include "proto/pb_plain.h"
 
+#include "base/encoding/varint.h"
 #include "base/utf8.h"
-#include "proto/varint.h"
 #include "proto/wire.h"
 
 enum { GROUP_BEGIN = 3, GROUP_END = 4, GROUPS_DEEP_MAX = 300, FIELD_NUMBER_MAX = (1 << 29) - 1 };
@@ -219,7 +219,7 @@ static void insert_head(const ProtobufCFieldDescriptor *const f, const size_t at
     buf_reserve(out, head);
     buf_advance(out, head);
     memmove(out->data + at + head, out->data + at, len);
-    wire_put_varint(wire_put_varint(out->data + at, WIRE_TAG(f->id)), len);
+    varint_put(varint_put(out->data + at, WIRE_TAG(f->id)), len);
 }
 
 /* The pieces of a message are merged; of anything else the last one counts. */

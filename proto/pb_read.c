@@ -1,6 +1,6 @@
 #include "proto/pb_read.h"
 
-#include "proto/varint.h"
+#include "base/encoding/varint.h"
 
 enum {
     READ_BYTES_MAX = 64 << 10, /* if values are copied: what fails late has cost its memory twice */

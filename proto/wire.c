@@ -1,16 +1,6 @@
 #include "proto/wire.h"
 
-#include "proto/varint.h"
-
-uint8_t *wire_put_varint(uint8_t *p, uint64_t v)
-{
-    while (v >= 0x80) {
-        *p++ = (uint8_t)(v | 0x80);
-        v >>= 7;
-    }
-    *p++ = (uint8_t)v;
-    return p;
-}
+#include "base/encoding/varint.h"
 
 static size_t uint_bytes(uint64_t v)
 {
@@ -22,7 +12,7 @@ static uint8_t *put_uint(uint8_t *p, unsigned field, uint64_t v)
     if (v == 0)
         return p;
     *p++ = (uint8_t)(field << 3);
-    return wire_put_varint(p, v);
+    return varint_put(p, v);
 }
 
 static size_t bytes_bytes(struct bytes b)
@@ -35,7 +25,7 @@ static uint8_t *put_bytes(uint8_t *p, unsigned field, struct bytes b)
     if (b.len == 0)
         return p;
     *p++ = (uint8_t)(field << 3 | 2);
-    p = wire_put_varint(p, b.len);
+    p = varint_put(p, b.len);
     memcpy(p, b.data, b.len);
     return p + b.len;
 }
@@ -46,8 +36,8 @@ static uint8_t *begin(struct buf *out, uint64_t tag, size_t size)
     uint8_t *p = buf_reserve(out, size + 20);
 
     if (tag != 0) {
-        p = wire_put_varint(p, tag);
-        p = wire_put_varint(p, size);
+        p = varint_put(p, tag);
+        p = varint_put(p, size);
     }
     return p;
 }
@@ -105,8 +95,8 @@ void wire_append_uint(struct buf *out, unsigned field, uint64_t v)
     if (v == 0)
         return;
     p = buf_reserve(out, 20);
-    p = wire_put_varint(p, (uint64_t)field << 3);
-    end(out, wire_put_varint(p, v));
+    p = varint_put(p, (uint64_t)field << 3);
+    end(out, varint_put(p, v));
 }
 
 /* --- reading -------------------------------------------------------------------------------------------------- */

@@ -29,8 +29,6 @@ static inline size_t wire_varint_bytes(uint64_t v)
     return (size_t)(70 - __builtin_clzll(v | 1)) / 7;
 }
 
-/* Writes at `p` (10 bytes of room at most are needed) and returns where to go on. */
-uint8_t *wire_put_varint(uint8_t *p, uint64_t v);
 size_t wire_kv_bytes(const struct wire_kv *kv); /* of the message itself */
 void wire_append_kv(struct buf *out, uint64_t tag, const struct wire_kv *kv);
 void wire_append_header(struct buf *out, uint64_t tag, const struct wire_header *h);

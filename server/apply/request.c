@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/encoding/varint.h"
 #include "proto/pb.h"
 #include "proto/wire.h"
 
@@ -47,26 +48,26 @@ size_t request_bytes(const struct request_header *h, enum request_kind kind, str
 
 static uint8_t *put_header(uint8_t *p, const struct request_header *h)
 {
-    p = wire_put_varint(p, WIRE_TAG(header_field));
-    p = wire_put_varint(p, header_body_bytes(h));
+    p = varint_put(p, WIRE_TAG(header_field));
+    p = varint_put(p, header_body_bytes(h));
     *p++ = 1 << 3 | WIRE_VARINT;
-    p = wire_put_varint(p, h->id);
+    p = varint_put(p, h->id);
     if (h->by.name.len > 0) {
         *p++ = WIRE_TAG(2);
-        p = wire_put_varint(p, h->by.name.len);
+        p = varint_put(p, h->by.name.len);
         memcpy(p, h->by.name.data, h->by.name.len);
         p += h->by.name.len;
     }
     if (h->by.revision == 0)
         return p;
     *p++ = 3 << 3 | WIRE_VARINT;
-    return wire_put_varint(p, h->by.revision);
+    return varint_put(p, h->by.revision);
 }
 
 static uint8_t *put_body(uint8_t *p, enum request_kind kind, struct bytes body)
 {
-    p = wire_put_varint(p, WIRE_TAG(kind));
-    p = wire_put_varint(p, body.len);
+    p = varint_put(p, WIRE_TAG(kind));
+    p = varint_put(p, body.len);
     if (body.len > 0)
         memcpy(p, body.data, body.len);
     return p + body.len;

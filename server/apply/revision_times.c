@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/encoding/varint.h"
 #include "base/mutant.h"
 #include "proto/wire.h"
 
@@ -63,7 +64,7 @@ struct raft_block *time_stamp_attach(struct bytes envelope, const struct time_st
     struct raft_block *block = raft_block_new(envelope.len + wire_varint_bytes(tag) + 1 + sizeof words);
 
     memcpy(block->data, envelope.data, envelope.len);
-    words_encode(words, STAMP_WORDS, wire_put_varint(wire_put_varint(block->data + envelope.len, tag), sizeof words));
+    words_encode(words, STAMP_WORDS, varint_put(varint_put(block->data + envelope.len, tag), sizeof words));
     return block;
 }
 

@@ -4,6 +4,7 @@
  * minute, and a write waits for one round or two, which take a millisecond or two each. */
 #include <assert.h>
 
+#include "base/encoding/varint.h"
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "proto/wire.h"
@@ -54,7 +55,7 @@ static bool propose_revoke(struct node *n, int64_t id)
 {
     struct revoke *r = mem_zalloc(sizeof *r);
     uint8_t encoded[11] = {1 << 3 | WIRE_VARINT}; /* LeaseRevokeRequest { ID = 1 } */
-    struct bytes body = bytes_of(encoded, (size_t)(wire_put_varint(encoded + 1, (uint64_t)id) - encoded));
+    struct bytes body = bytes_of(encoded, (size_t)(varint_put(encoded + 1, (uint64_t)id) - encoded));
     enum status s;
 
     r->node = n;

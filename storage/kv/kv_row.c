@@ -2,6 +2,8 @@
 
 #include <assert.h>
 
+#include "base/encoding/varint.h"
+
 /* --- latest -------------------------------------------------------------------------------------------- */
 
 static void le64_put(uint8_t *out, int64_t v)
@@ -158,16 +160,6 @@ err_t kv_revision_decode(struct bytes key, int64_t *main, uint32_t *sub, bool *t
 }
 
 enum { TAG_KEY = 0x0a, TAG_CREATE = 0x10, TAG_MOD = 0x18, TAG_VERSION = 0x20, TAG_VALUE = 0x2a, TAG_LEASE = 0x30 };
-
-static uint8_t *varint_put(uint8_t *p, uint64_t v)
-{
-    while (v >= 0x80) {
-        *p++ = (uint8_t)(v | 0x80);
-        v >>= 7;
-    }
-    *p++ = (uint8_t)v;
-    return p;
-}
 
 static int64_t varint_bytes(uint64_t v)
 {

@@ -3,8 +3,8 @@
 #include <lz4.h>
 #include <stdlib.h>
 
+#include "base/encoding/varint.h"
 #include "base/mem.h"
-#include "proto/varint.h"
 #include "storage/rocksdb/kv_table_file.h"
 #include "storage/rocksdb/kv_table_list.h"
 

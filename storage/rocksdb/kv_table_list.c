@@ -1,6 +1,6 @@
 #include "storage/rocksdb/kv_table_list.h"
 
-#include "proto/varint.h"
+#include "base/encoding/varint.h"
 #include "storage/rocksdb/kv_table_file.h"
 
 static bool take(struct bytes *in, uint64_t *out)

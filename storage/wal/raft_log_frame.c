@@ -3,32 +3,19 @@
 #include <assert.h>
 
 #include "base/crc32c.h"
+#include "base/encoding/varint.h"
 
 enum { WIRE_VARINT = 0, WIRE_BYTES = 2 };
 enum { STATE_MARK_FIELD = 100, STATE_MARK_BYTES = 20 };
 
-static size_t varint_encode(uint8_t *out, uint64_t v)
-{
-    size_t n = 0;
-
-    for (; v >= 0x80; v >>= 7)
-        out[n++] = (uint8_t)(v | 0x80);
-    out[n++] = (uint8_t)v;
-    return n;
-}
-
 static size_t field_encode(uint8_t *out, uint32_t number, uint64_t v)
 {
-    size_t n = varint_encode(out, (uint64_t)number << 3 | WIRE_VARINT);
-
-    return n + varint_encode(out + n, v);
+    return (size_t)(varint_put(varint_put(out, (uint64_t)number << 3 | WIRE_VARINT), v) - out);
 }
 
 static size_t bytes_head_encode(uint8_t *out, uint32_t number, size_t len)
 {
-    size_t n = varint_encode(out, (uint64_t)number << 3 | WIRE_BYTES);
-
-    return n + varint_encode(out + n, len);
+    return (size_t)(varint_put(varint_put(out, (uint64_t)number << 3 | WIRE_BYTES), len) - out);
 }
 
 /* Takes a varint off the front; only the shortest form counts. */

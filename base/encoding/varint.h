@@ -1,10 +1,19 @@
 /* varint -- a number as protobuf writes it: seven bits in each byte, the low ones first. */
-#ifndef ORLOP_PROTO_VARINT_H
-#define ORLOP_PROTO_VARINT_H
+#ifndef ORLOP_BASE_ENCODING_VARINT_H
+#define ORLOP_BASE_ENCODING_VARINT_H
 
 #include "base/bytes.h"
 
 enum { VARINT_BYTES_MAX = 10 };
+
+/* Needs room for VARINT_BYTES_MAX at most. Returns the end of what it wrote. */
+static inline uint8_t *varint_put(uint8_t *p, uint64_t v)
+{
+    for (; v >= 0x80; v >>= 7)
+        *p++ = (uint8_t)(v | 0x80);
+    *p++ = (uint8_t)v;
+    return p;
+}
 
 /* False: it does not end within `bytes_max`, or has more than 64 bits; *in and *out stay as they are. */
 static inline bool varint_read(struct bytes *in, size_t bytes_max, uint64_t *out)
