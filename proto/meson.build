@@ -1,10 +1,12 @@
-protoc_c = find_program('protoc-c', 'protoc') # newer protobuf-c is only a plugin of protoc
+protoc = find_program('protoc')
+protoc_gen_c = find_program('protoc-gen-c')
 pb_sources = []
 foreach name : ['auth', 'election', 'health', 'internal', 'kv', 'lock', 'raft', 'rpc', 'trace']
     pb_sources += custom_target(name + '_pb',
         input: name + '.proto', # named as the folder is, or protoc does not find the one in the other
         output: [name + '.pb-c.c', name + '.pb-c.h'],
-        command: [protoc_c, '--c_out=@OUTDIR@', '-I' + meson.current_source_dir(), meson.current_source_dir() / name + '.proto'])
+        command: [protoc, '--plugin=protoc-gen-c=' + protoc_gen_c.full_path(), '--c_out=@OUTDIR@',
+            '-I' + meson.current_source_dir(), meson.current_source_dir() / name + '.proto'])
 endforeach
 pb_headers = []
 foreach target : pb_sources
