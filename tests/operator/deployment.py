@@ -66,13 +66,15 @@ class Deployment:
 
     def backed_up_moment(self) -> Moment:
         """A new moment, once the backup's newest history covers it."""
-        def covered(revision: int) -> bool:
+        def covered(first: int, last: int) -> bool:
+            """By one range: a base backup may be uploaded before the log that leads to it."""
             ranges = [json.loads(line) for line in run(ORLOPUTL, "backup", "list", f"--target={self.target}", "-w", "json").splitlines()]
-            return any(r["cluster"].zfill(16) == self.cluster_id() and r["toRevision"] >= revision for r in ranges)
+            own = [r for r in ranges if r["cluster"].zfill(16) == self.cluster_id()]
+            return any(r["fromRevision"] <= first and r["toRevision"] >= last for r in own)
 
-        until(lambda: covered(self.model.revision), "the backup to be current")
+        until(lambda: covered(self.model.revision, self.model.revision), "the backup to be current")
         moment = self.mark()
-        until(lambda: covered(self.model.revision), "the backup to cover the moment")
+        until(lambda: covered(moment.revision - 1, self.model.revision), "the backup to cover the moment")
         self.model.backed_up.append(moment)
         return moment
 
