@@ -11,8 +11,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/os/folders.h"
 #include "base/mem.h"
+#include "base/os/close_on_fork.h"
+#include "base/os/folders.h"
+#include "base/shell.h"
 #include "storage/disk/dir_files.h"
 #include "storage/wal/raft_log.h"
 
@@ -112,6 +114,7 @@ static err_t take_lock(struct data_dir *m)
     m->lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (m->lock < 0)
         return refuse(m, err_of_errno(errno), "cannot open %s: %s", path, strerror(errno));
+    close_on_fork(m->lock);
     if (flock(m->lock, LOCK_EX | LOCK_NB) == 0)
         return OK;
     if (errno == EWOULDBLOCK)
@@ -164,6 +167,20 @@ static err_t exists(struct data_dir *m, const char *path, bool *out)
     return refuse(m, err, "cannot open %s (under data directory %s): %s", path, m->data_dir, err_text(err));
 }
 
+static err_t refuse_etcds_data(struct data_dir *m)
+{
+    struct arena arena = {0};
+    const err_t err =
+        refuse(m, ERR_CONFIG,
+               "data directory %s holds an etcd database (member/snap/db). Convert it with `orloputl import %s "
+               "--data-dir NEW-DIR` (add --from-wal-dir if etcd had --wal-dir), and start orlop on NEW-DIR without "
+               "etcd's --wal-dir",
+               m->data_dir, shell_word(&arena, m->data_dir));
+
+    arena_deinit(&arena);
+    return err;
+}
+
 /* --- whose directory is it --- */
 
 /* In a directory of orlop, member/snap/db is left over from an attempt to start etcd there, and is ignored. */
@@ -178,11 +195,7 @@ static err_t refuse_etcd(struct data_dir *m)
         (void)(check_usable(m, "member") != OK || check_usable(m, "member/snap") != OK);
     if (err != OK || !db)
         return err;
-    return refuse(m, ERR_CONFIG,
-                  "data directory %s holds an etcd database (member/snap/db). Convert it with `orloputl import %s "
-                  "--data-dir NEW-DIR` (add --from-wal-dir if etcd had --wal-dir), and start orlop on NEW-DIR without "
-                  "etcd's --wal-dir",
-                  m->data_dir, m->data_dir);
+    return refuse_etcds_data(m);
 }
 
 static err_t write_format(struct data_dir *m)
@@ -293,6 +306,7 @@ static err_t lock_log(struct data_dir *m)
     m->log_lock = open(path, O_RDWR | O_CLOEXEC);
     if (m->log_lock < 0)
         return refuse(m, err_of_errno(errno), "cannot open %s: %s", path, strerror(errno));
+    close_on_fork(m->log_lock);
     if (flock(m->log_lock, LOCK_EX | LOCK_NB) == 0)
         return OK;
     if (errno != EWOULDBLOCK)
@@ -467,7 +481,7 @@ err_t data_dir_find_log(const char *data_dir, char report[DATA_DIR_REPORT_MAX], 
     return err;
 }
 
-/* close() alone keeps the lock while a forked child of an embedding program has the descriptor. */
+/* close() alone keeps the lock while a child of an embedding program has not yet called exec(). */
 static void release_lock(int fd)
 {
     if (fd < 0)

@@ -19,8 +19,8 @@
 #include "client/embedded/client.h"
 #include "client/orlop_private.h"
 #include "server/config/config.h"
-#include "server/server.h"
 #include "server/metrics/snapshot_stats.h"
+#include "server/server.h"
 #include "server/utl/in_place.h"
 
 enum { WHY_BYTES = 1024 };
@@ -101,8 +101,10 @@ static bool choose_directory(struct orlop_server *s, const char *data_dir)
     const char *parent = getenv("TMPDIR");
     struct buf path = {0};
 
+    if (data_dir != NULL && *data_dir == '\0' && !config_given(s->config, "data-dir"))
+        return refuse(s, "data_dir is empty", "name a directory, or leave it unset for a temporary store");
     if (data_dir != NULL || config_given(s->config, "data-dir")) {
-        s->data_dir = mem_strdup(data_dir != NULL ? data_dir : s->config->data_dir);
+        s->data_dir = mem_strdup(data_dir != NULL && *data_dir != '\0' ? data_dir : s->config->data_dir);
         s->config->data_dir = s->data_dir;
         return true;
     }

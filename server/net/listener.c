@@ -15,6 +15,7 @@
 
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/os/close_on_fork.h"
 #include "base/os/resolve.h"
 #include "base/url.h"
 #include "server/net/conn.h"
@@ -252,6 +253,7 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
     for (int i = 0; i < ACCEPTS_PER_TURN && !is_full(l); i++) {
         int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
+            close_on_fork(fd);
             if (l->unix_path == NULL)
                 set_tcp_options(l, fd);
             if (l->options.accepted != NULL)
@@ -397,6 +399,7 @@ static err_t open_listener(struct runtime *r, const struct listener_options *o, 
         method_table_init(&l->methods, o->grpc.methods, o->grpc.method_count);
         runtime_share_methods(r, &o->grpc);
     }
+    close_on_fork(l->fd);
     l->handle_open = true;
     list_add_tail(&r->listeners, &l->link);
     *out = l;

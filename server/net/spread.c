@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/os/close_on_fork.h"
 #include "server/net/listener.h"
 
 enum {
@@ -184,6 +185,7 @@ bool spread_conn(struct conn *c, struct bytes first)
         fd = fcntl(c->fd, F_DUPFD_CLOEXEC, 0);
     if (fd < 0)
         return false;
+    close_on_fork(fd);
     a = mem_alloc(sizeof *a + first.len);
     *a = (struct arrival){.task.run = arrive, .l = io_listener, .fd = fd, .len = first.len};
     memcpy(a->first, first.data, first.len);

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/os/close_on_fork.h"
 #include "base/os/resolve.h"
 #include "server/net/conn.h"
 #include "server/net/tls/tls_peer.h"
@@ -516,12 +517,14 @@ static const char *open_socket(struct peer_link *l, int family)
         return strerror(errno);
     if (l->fd < 0) {
         l->fd = fd;
+        close_on_fork(fd);
         return start_polling(l) ? NULL : "cannot poll the socket";
     }
     uv_poll_stop(&l->poll);
     l->poll_events = 0;
     moved = dup3(fd, l->fd, O_CLOEXEC);
     close(fd);
+    close_on_fork(moved);
     return moved < 0 ? strerror(errno) : NULL;
 }
 

@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include "base/moment.h"
+#include "base/shell.h"
 #include "server/backup/point.h"
 #include "server/backup/restore.h"
 #include "server/utl/aside.h"
@@ -151,7 +152,7 @@ static err_t restore_file(struct utl *u, struct backup_target *t, const struct b
         backup_time_text(r.unix_ms, when);
         printf("Restored %s: revision %" PRId64 ", as of %s\n"
                "Next, create each member's data directory with `orloputl snapshot restore %s`\n",
-               file, kv_view_revision(r.view), when, file);
+               file, kv_view_revision(r.view), when, shell_word(&u->arena, file));
     }
     *copy_damaged = r.copy_damaged;
     backup_restore_close(&r);

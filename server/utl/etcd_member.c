@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/shell.h"
 #include "server/etcd/etcd_db_peek.h"
 #include "server/utl/etcd_v2_state.h"
 #include "server/utl/new_member.h"
@@ -302,7 +303,7 @@ static err_t read_v2_store(struct utl *u, const struct etcd_member_options *o, s
                     "clients have written to etcd's v2 store (for example %s), and orlop has no v2 API. Copy what you "
                     "need to the v3 API with etcd, then import without the v2 data: `orloputl import %s --data-dir "
                     "NEW-DIR --drop-v2-data`",
-                    s->v2.client_key, s->dir);
+                    s->v2.client_key, shell_word(&u->arena, s->dir));
 }
 
 /* --- all of it --------------------------------------------------------------------------------------------------- */
@@ -351,7 +352,7 @@ static err_t check_space(struct utl *u, const struct source *s, const char *data
         u, ERR_NO_SPACE,
         "no space left on its disk: the import needs up to %" PRIu64 " MiB and %" PRIu64
         " MiB are free. Free some space, or import to another disk with `orloputl import %s --data-dir NEW-DIR`",
-        (needed >> 20) + 1, there >> 20, s->dir);
+        (needed >> 20) + 1, there >> 20, shell_word(&u->arena, s->dir));
 }
 
 static err_t fill(struct utl *u, const struct etcd_member_options *o, struct source *s, struct new_member *m)

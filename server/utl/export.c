@@ -131,6 +131,7 @@ static void print_version(const struct utl *u, const struct booted *b)
 /* An orlop member refuses a peer that it knew as orlop and that returns with another data directory. */
 static void print_next_steps(const struct booted *b)
 {
+    puts("If this export is a step of `orlopctl adopt --back`, continue with that step and ignore the rest.");
     if (b->first->cluster->member_count > 1)
         printf(
             "The cluster has %zu members. etcd can take this member's place only if no other member runs orlop:\n"

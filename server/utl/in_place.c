@@ -68,11 +68,12 @@ err_t import_in_place(const char *data_dir, const char *wal_dir, struct logger *
         err = stored_member_check_current(&u, data_dir);
     if (err != OK)
         snprintf(report, report_size, "%s", u.report);
-    if (err != OK || !is_for_us(data_dir, wal_dir))
-        return err;
-    err = import(&u, data_dir);
-    if (err != OK)
-        snprintf(report, report_size, "cannot import etcd's data directory %s: %s", data_dir,
-                 u.report[0] != '\0' ? u.report : err_text(err));
+    if (err == OK && is_for_us(data_dir, wal_dir)) {
+        err = import(&u, data_dir);
+        if (err != OK)
+            snprintf(report, report_size, "cannot import etcd's data directory %s: %s", data_dir,
+                     u.report[0] != '\0' ? u.report : err_text(err));
+    }
+    arena_deinit(&u.arena);
     return err;
 }

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/shell.h"
 #include "server/etcd/etcd_db_peek.h"
 #include "server/utl/owner.h"
 
@@ -64,7 +65,7 @@ err_t stored_member_check_current(struct utl *u, const char *data_dir)
                     "etcd has run in orlop's data directory %s, so orlop's database there is out of date. Convert "
                     "etcd's data with `orloputl import %s --data-dir NEW-DIR` and start orlop on NEW-DIR. If other "
                     "members run orlop, remove this member and add it again instead",
-                    data_dir, data_dir);
+                    data_dir, shell_word(&u->arena, data_dir));
 }
 
 err_t utl_assume_owner(struct utl *u, const char *data_dir)

@@ -1,5 +1,5 @@
 """No order of closing, second close, close from another thread or later use reaches freed memory."""
-from testlib import Member, expect_equal, folder, run, test
+from testlib import Member, expect_equal, folder, free_port, run, test
 from user_programs import INSTALLED, compiled, python
 
 
@@ -150,3 +150,37 @@ def a_living_child_keeps_nothing_of_what_its_parent_closes():
         until(lambda: "not sent" in fails("UNAVAILABLE", etcd.get, "k"), "the lost connection to be noticed")
         assert polled() == unconnected, "a closed connection is still polled"
     ''', member.url, member.server.process.pid)
+
+
+@test
+def a_living_child_keeps_no_port_connection_or_lock_of_an_embedded_server():
+    python('''
+        import socket
+        port = int(sys.argv[1])
+        flags = ["--log-level=error", f"--listen-client-urls=http://127.0.0.1:{port}", f"--advertise-client-urls=http://127.0.0.1:{port}"]
+        test_ended, test = os.pipe()
+        def fork_worker():
+            if os.fork() == 0:
+                os.close(test)
+                os._exit(len(os.read(test_ended, 1)))
+        if (owner := os.fork()) == 0:
+            server = orlop.Server("data", flags)
+            fork_worker()
+            server.close()
+            server = orlop.Server("data", flags)
+            signal.signal(signal.SIGUSR1, lambda *_: (fork_worker(), os.kill(os.getpid(), signal.SIGKILL)))
+            server.client().put("k", "v")
+            open("reopened", "w").close()
+            while True:
+                time.sleep(0.05)
+        until(lambda: os.path.exists("reopened") or os.waitpid(owner, os.WNOHANG)[0], "the second start")
+        connection = socket.create_connection(("127.0.0.1", port), timeout=120)
+        connection.sendall(b"GET /version HTTP/1.1\\r\\nHost: localhost\\r\\n\\r\\n")
+        assert connection.recv(1) == b"H"
+        os.kill(owner, signal.SIGUSR1)
+        assert os.waitpid(owner, 0)[1] == signal.SIGKILL
+        while connection.recv(4096):
+            pass
+        with orlop.Server("data", flags) as server:
+            assert server.client().get("k") == b"v"
+    ''', free_port())

@@ -33,7 +33,9 @@ def a_failed_start_of_etcd_does_not_lock_orlop_out():
 
 @test
 def writes_that_etcd_took_in_orlops_directory_are_not_lost():
-    member = Member().start()
+    member = Member()
+    member.data_dir += " it's $HOME"  # the advice must quote it
+    member.start()
     member.put("by", "orlop")
     member.stop()
     member.program = ETCD
