@@ -233,6 +233,7 @@ struct orlop_stream {
     uint64_t deadline_ms;        /* 0: none */
     uint64_t attempt_ms;         /* for one attempt; 0: as long as the deadline allows */
     unsigned failures;           /* in a row */
+    unsigned refusals;           /* those of them with a rejected token or at a learner */
     uint64_t absent_ms;          /* since when nobody listens anywhere; 0: somebody did */
     uint64_t denied_ms;          /* since when its logins fail; 0: they do not */
     bool lasting;                /* it was there once: without a deadline it is tried for ever */

@@ -141,7 +141,7 @@ static bool has_a_try_left(const struct orlop_stream *s, const struct client_sta
     if (s->lasting)
         return true;
     if (mending > 0)
-        return s->failures < round + mending;
+        return s->refusals < round + mending;
     if (status->foreign && status->code != GRPC_UNAVAILABLE)
         return s->failures < round;
     return s->deadline_ms != 0 || s->failures < round + (status->refused ? REFUSALS_MAX : 0);
@@ -184,10 +184,12 @@ bool run_again(struct orlop_stream *s, const struct client_status *status, bool 
     if (!awaits_new_password(s, status) && !refused && !learner && !unsent(status) &&
         !(repeatable && (status->code == GRPC_UNAVAILABLE || status->foreign)))
         return false;
+    /* Counted apart: the attempts during an outage must not use up those for the login after it. */
+    s->refusals = (s->failures == 0 ? 0 : s->refusals) + (mending > 0);
     s->failures++;
     if (start_left == 0 || (start_left == UINT64_MAX && !has_a_try_left(s, status, mending)))
         return false;
-    if (refused ? s->failures > 1 : s->failures >= round) {
+    if (refused ? s->refusals > 1 : s->failures >= round) {
         wait = (uint64_t)AGAIN_FIRST_MS << (s->failures / round < 6 ? s->failures / round : 6);
         wait = wait < AGAIN_MAX_MS ? wait : AGAIN_MAX_MS;
     }

@@ -102,3 +102,31 @@ def a_missing_or_old_library_is_an_import_error_with_advice():
         last = attempt(sys.executable, "-c", "try:\n import orlop\nexcept ImportError as e:\n print(e)",
                        env={**INSTALLED, "ORLOP_LIBRARY": library}).stdout
         expect("Install the package liborlop0" in last and "ORLOP_LIBRARY" in last, f"{library}: {last}")
+
+
+@test
+def an_empty_path_is_not_a_temporary_store():
+    python('''
+        for empty in "", b"":
+            assert "data_dir is empty" in fails("FAILED_PRECONDITION", orlop.Server, empty)
+        orlop.Server("", ["--log-level=error", "--data-dir=named"]).close()
+        assert os.listdir() == ["named"]
+    ''')
+
+
+@test
+def integers_do_not_wrap():
+    python('''
+        with orlop.Server() as server, server.client() as etcd:
+            lease, revision, follow = etcd.session(600).lease, etcd.put("k", "v"), etcd.follow("k")
+            for wrap in 2**64, -2**64:
+                for call in (lambda: etcd.session(wrap + 5), lambda: etcd.get("k", wrap + revision), lambda: etcd.revoke(wrap + lease),
+                             lambda: etcd.put("k", "new", wrap + lease), lambda: etcd.compact(wrap + revision),
+                             lambda: etcd.watch("k", revision=wrap + revision), lambda: follow.view(wrap + revision)):
+                    try:
+                        call()
+                        raise AssertionError("it was accepted")
+                    except OverflowError:
+                        pass
+            assert etcd.get("k") == b"v"
+    ''')

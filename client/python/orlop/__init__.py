@@ -17,6 +17,7 @@ import asyncio
 import ctypes as c
 import enum
 import math
+import operator
 import os
 import threading
 import time
@@ -78,6 +79,13 @@ def _c_string(name: str, text: bytes) -> bytes:
     if b"\0" in text:
         raise ValueError(f"{name}: embedded null byte")
     return text
+
+
+def _int64(name: str, number: int) -> int:
+    """ctypes would silently drop the high bits."""
+    if not -(1 << 63) <= operator.index(number) < 1 << 63:
+        raise OverflowError(f"{name} does not fit in a signed 64-bit integer: {number}")
+    return number
 
 
 def _key_and_value(pair: tuple[Text, Text]) -> tuple[bytes, bytes]:
@@ -179,8 +187,12 @@ class _Requests:
         """There is a client from here on."""
 
     def _with(self, request: int, **options: int) -> int:
-        for name, value in options.items():
-            lib.orlop_with(request, constants["ORLOP_" + name], value)
+        try:
+            for name, value in options.items():
+                lib.orlop_with(request, constants["ORLOP_" + name], _int64(name.lower(), value))
+        except (OverflowError, TypeError):
+            lib.orlop_request_free(request)
+            raise
         return request
 
     def _get(self, key: Text, **options: int) -> int:
@@ -271,7 +283,7 @@ class Follow(_Stream):
         """As of this revision, such as that of a put, or a later one."""
         for wait in _slices(timeout):
             try:
-                return View(lib.orlop_view(self._stream, revision, wait))
+                return View(lib.orlop_view(self._stream, _int64("revision", revision), wait))
             except Error as error:
                 if not str(error).startswith("the view has not come"):  # else the stream has ended, whatever the code
                     raise
@@ -353,10 +365,10 @@ class Client(_Requests):
         return bool(lib.orlop_succeeded(reply._reply))
 
     def compact(self, revision: int) -> None:
-        self._call(lib.orlop_compact(self._client, revision))
+        self._call(lib.orlop_compact(self._client, _int64("revision", revision)))
 
     def revoke(self, lease: int) -> None:
-        self._call(lib.orlop_lease_revoke(self._client, lease))
+        self._call(lib.orlop_lease_revoke(self._client, _int64("lease", lease)))
 
     def lock(self, name: Text, session: Session, timeout: float = 0) -> bytes:
         """Waits for it; the key that stands for it is there until it is deleted or the session ends."""
@@ -364,7 +376,7 @@ class Client(_Requests):
         return self._call(self._with(request, TIMEOUT_MS=_milliseconds(timeout))).pairs()[0].key
 
     def session(self, ttl: int) -> Session:
-        return Session(self._client, lib.orlop_session(self._client, ttl))
+        return Session(self._client, lib.orlop_session(self._client, _int64("ttl", ttl)))
 
     def watch(self, key: Text, prefix: bool = False, revision: int = 0) -> Watch:
         """Returns when the server has the watch: it reports every later write."""
@@ -501,7 +513,7 @@ class Server:
         if isinstance(flags, (str, bytes)):
             raise TypeError("flags must be a list of strings, not one string")
         given = [_c_string("flags", os.fsencode(f)) for f in flags]
-        options = structs["orlop_server_options"](data_dir=_c_string("data_dir", os.fsencode(data_dir)) if data_dir else None)
+        options = structs["orlop_server_options"](data_dir=None if data_dir is None else _c_string("data_dir", os.fsencode(data_dir)))
         options.struct_size = c.sizeof(options)
         listed = (c.c_char_p * (len(given) + 1))(*given, None)
         options.flags = c.cast(listed, c.c_void_p)
