@@ -122,5 +122,10 @@ struct orlop_reply *ctl_next(struct ctl *c, struct orlop_client *client, struct 
  * it ends; a signal is handed on to it. Returns its exit status, 128 + n after signal n, or -1 when
  * it cannot be started. */
 int ctl_run(struct ctl *c, struct orlop_client *client, char *const *words, char *const *variables);
+/* The same after ctl_catch_signals(), but if the stream `guard` fails, the program and its descendants are stopped and
+ * the result is CTL_RUN_STOPPED. */
+enum { CTL_RUN_STOPPED = -2 };
+int ctl_run_guarded(struct ctl *c, struct orlop_client *client, struct orlop_stream *guard, char *const *words,
+                    char *const *variables);
 
 #endif

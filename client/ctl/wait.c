@@ -10,6 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "client/ctl/process_tree.h"
+
 int64_t ctl_now_ms(void)
 {
     struct timespec now;
@@ -95,13 +97,33 @@ static char **with_variables(struct ctl *c, char *const *variables)
     return all;
 }
 
+static bool has_failed(struct orlop_stream *s)
+{
+    struct orlop_reply *reply;
+    bool failed = false;
+
+    while (!failed && s != NULL && (reply = orlop_next(s, 0)) != NULL) {
+        failed = orlop_code(reply) != ORLOP_OK;
+        orlop_reply_free(reply);
+    }
+    return failed;
+}
+
 int ctl_run(struct ctl *c, struct orlop_client *client, char *const *words, char *const *variables)
+{
+    return ctl_run_guarded(c, client, NULL, words, variables);
+}
+
+int ctl_run_guarded(struct ctl *c, struct orlop_client *client, struct orlop_stream *guard, char *const *words,
+                    char *const *variables)
 {
     posix_spawnattr_t attributes;
     sigset_t none;
     pid_t pid;
     int status;
 
+    if (has_failed(guard))
+        return CTL_RUN_STOPPED;
     sigemptyset(&none);
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigmask(&attributes, &none);
@@ -119,6 +141,11 @@ int ctl_run(struct ctl *c, struct orlop_client *client, char *const *words, char
 
         if (signal != 0 && signal != SIGCHLD)
             kill(pid, signal);
+        if (has_failed(guard)) {
+            process_tree_stop(pid);
+            waitpid(pid, &status, 0);
+            return CTL_RUN_STOPPED;
+        }
     }
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

@@ -65,3 +65,31 @@ def doctor_does_not_take_a_wrong_address_for_a_lost_member():
     output = attempt(ORLOPCTL, "doctor", f"--endpoints=127.0.0.1:{free_port()}", "--dial-timeout=100ms").stdout
     has(output, "cannot read the member list", "unreachable")
     lacks(output, "member remove", "--force-new-cluster")
+
+
+@test
+def doctor_reports_endpoints_that_are_dead_or_of_another_cluster():
+    member, other, dead = Member().start(), Member(name="other").start(), f"127.0.0.1:{free_port()}"
+    done = member.attempt("doctor", f"--endpoints={other.url}")
+    has(done.stdout, "this endpoint leads to a different cluster")
+    lacks(done.stdout, "good ")
+    expect_equal(done.returncode, 1, "the exit status")
+    has(member.attempt("doctor", f"--endpoints={dead}", "--dial-timeout=3s").stdout, f"{dead}: this endpoint does not respond")
+    lacks(member.attempt("doctor", f"--endpoints={member.url.removeprefix('http://')}").stdout, "this endpoint")
+
+
+@test
+def doctor_reports_a_member_that_forced_a_cluster_of_its_own():
+    cluster = Cluster().start()
+    forced = cluster[2]
+    forced.contents()
+    for member in cluster:
+        member.kill()
+    forced.start("--force-new-cluster").stop()
+    for server in [member.launch() for member in cluster.members[:2]]:
+        server.wait_ready()
+    forced.start(f"--listen-peer-urls=http://127.0.0.1:{free_port()}")  # the others would learn that they were removed
+    for first, second in (forced, cluster[0]), (cluster[0], forced):
+        done = first.attempt("doctor", f"--endpoints={second.url}")
+        has(done.stdout, "different cluster")
+        lacks(done.stdout, "good ")

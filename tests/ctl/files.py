@@ -1,10 +1,11 @@
-"""dump and load."""
+"""dump and load, and values in files."""
 import json
 import os
+import re
 from pathlib import Path
 
-from common import has
-from testlib import Member, expect, expect_equal, folder, test
+from common import TIMEOUTS, has
+from testlib import BUILD, Member, expect, expect_equal, folder, run, test
 
 
 def keys_of(dump):
@@ -57,3 +58,27 @@ def load_names_an_oversized_line_and_writes_nothing():
     has(member.attempt("load", stdin=lines(1, 1, 20_000, 1)).stderr, "line 3: ", "2 keys were written")
     file.write_text(lines(9000, 9000, 9000))  # each line fits, all together do not
     has(member.ctl("load", file), "3 keys were written")
+
+
+@test
+def an_empty_dump_replaces_no_file():
+    member, file = Member().start(), Path(folder(), "dump")
+    member.put("a", "1")
+    for prefix in "none/", "none/", "a":  # a new file and an empty one may be written
+        member.ctl("dump", prefix, file)
+    done = member.attempt("dump", "typo/", file)
+    has(done.stderr, "was not replaced")
+    expect_equal((done.returncode, keys_of(file.read_text())), (1, ["a"]), "the exit status and the file")
+
+
+@test
+def the_advice_for_a_binary_value_keeps_its_bytes():
+    member, here, key, value = Member().start(), folder(), "-it's $a key", "a\0b\n"
+    member.put(key, value)
+    save, write_back = re.findall("`(.*?)`", member.attempt("edit", "--", key).stderr)
+    env = {**TIMEOUTS, "ORLOPCTL_ENDPOINTS": member.url, "PATH": f"{BUILD}:{os.environ['PATH']}"}
+    run("sh", "-c", save, env=env, cwd=here)
+    expect_equal(Path(here, "FILE").read_text(), value, "the file")
+    member.put(key, "other")
+    run("sh", "-c", write_back, env=env, cwd=here)
+    expect_equal(member.contents(), {key: value}, "the keys")

@@ -70,7 +70,9 @@ def roll_back_the_whole_cluster(site: Site) -> None:
     deploy(site)
     for host in site.members:
         site.shell("cp /etc/default/orlop /etc/default/etcd", host.name)
+    site.shell("mkdir -p /var/lib/etcd/{default,before-orlop}/member /var/lib/orlop/data.rolled-back/member", "m1")  # leftovers
     site.follow(ROLL_BACK, "Roll back the whole cluster at once")
+    site.shell("test ! -e /var/lib/orlop/data", "m1")  # it would block the next import
     expect_service(site, "etcd")
     expect_everywhere(site, {"greeting": "hello"})
 

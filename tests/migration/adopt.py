@@ -65,6 +65,70 @@ def adopt_fails_when_orlop_starts_empty():
 
 
 @test
+def a_run_without_a_step_says_that_it_verified_nothing():
+    expect_end(adopt(Member().start(), "--snapshot=unused.db"), 0, "nothing to migrate", "was not verified", "No snapshot was saved")
+    expect_end(adopt(etcd_alone(), "--back=m0"), 0, "already runs etcd", "was not verified")
+
+
+@test
+def adopt_saves_a_snapshot_in_both_directions_and_replaces_none():
+    for member, words in (Member(program=ETCD), []), (Member(), ["--back=m0"]):
+        wait_for_cluster_version(member.start())
+        path, revisions = f"{folder()}/before.db", []
+        for value in "12":
+            revisions.append(member.put("key", value))
+            expect_end(adopt(member, *words, f"--snapshot={path}", "--yes", "--run=false"), 1, "Snapshot saved at")
+        saved = [json.loads(run(ORLOPUTL, "snapshot", "status", "-w", "json", file))["revision"] for file in (path, f"{path}.1")]
+        expect_equal(saved, revisions, "the revisions of the snapshots")
+
+
+def paste_for_own_service(process, member):
+    """Runs the second list of commands on a directory that stands for the host's /. Returns that directory."""
+    commands = until(lambda: re.search(r"if yours differ.\n\n((?:    .*\n)+)\n", process.output()), "the second list")[1]
+    root = Path(folder())
+    for directory in "var/lib/etcd/default/member", "var/lib/etcd/before-orlop/member", "etc/default":
+        (root / directory).mkdir(parents=True)
+    (root / "etc/default/etcd").write_text("ETCD_INITIAL_CLUSTER=old\n")
+    member.stop()
+    commands = re.sub(" (/var/lib/etcd|/etc/default)", rf" {root}\1", commands)
+    expect_equal(paste("chown() { :; }\n" + commands), (0, ["disable", "enable"]), commands)
+    expect(not os.path.exists(member.data_dir), "orlop's data would block the next import")
+    member.program, member.data_dir = ETCD, f"{root}/var/lib/etcd/default"
+    return root
+
+
+@test
+def the_printed_rollback_works_for_a_separate_orlop_service():
+    member = Member().start()
+    member.put("key", "value")
+    wait_for_cluster_version(member)
+    process = adopt(member, "--back=m0")
+    paste_for_own_service(process, member)
+    member.start()
+    expect_end(process, 0, "same data as before")
+
+
+@test
+def a_member_with_a_corrupt_alarm_is_rolled_back():
+    cluster = Cluster(programs=[ETCD, ETCD, ORLOP]).start()
+    cluster[0].put("key", "value")
+    wait_for_cluster_version(*cluster)
+    odd = cluster[2]
+    served(cluster[0].url, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": odd.id()})
+    until(lambda: all(member.status().get("errors") for member in cluster), "the alarm on all members")
+    expect_end(adopt(cluster[0]), 1, "orlopctl adopt --back m2")
+    expect_end(adopt(cluster[0], "--back=m1"), 1, "alarm:CORRUPT")
+    process = adopt(cluster[0], "--back=m2", "--yes")
+    settings = paste_for_own_service(process, odd) / "etc/default/etcd"
+    odd.start(*("--" + name[5:].lower().replace("_", "-") + "=" + value
+                for name, value in (line.split("=", 1) for line in settings.read_text().split())))
+    expect_end(process, 0, "was disarmed", "same data as the others")
+    odd.put("after", "value")
+    expect_equal(odd.contents(), {"key": "value", "after": "value"}, "the keys")
+    expect_end(adopt(cluster[0], "--back=m2"), 0, "already runs etcd", "same data as the others")
+
+
+@test
 def adopt_fails_when_orlop_starts_on_other_data():
     def fill_again(member):
         shutil.rmtree(member.data_dir)

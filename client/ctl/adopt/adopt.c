@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
@@ -71,55 +70,6 @@ static void print_plan(struct adopt *a)
          "the member's data before the next one.");
 }
 
-/* --- the copy before all ---------------------------------------------------------------------- */
-
-/* As `orlopctl snapshot save FILE`, of a member that does not lead if there is one. */
-static void save(struct adopt *a, const char *path)
-{
-    struct ctl *c = a->c;
-    const struct patient *from = next_etcd(a, NULL);
-    const char *endpoints = line_text(&c->line, "endpoints");
-    struct line *l = &c->line;
-    struct orlop_client *client = c->client;
-    char *args[] = {(char *)(uintptr_t)path}, **own = l->args;
-    size_t count = l->arg_count;
-
-    (void)line_set(l, "endpoints", from->endpoint);
-    c->client = NULL;
-    l->args = args;
-    l->arg_count = 1;
-    ctl_snapshot_save(c);
-    orlop_client_free(c->client);
-    l->args = own;
-    l->arg_count = count;
-    c->client = client;
-    (void)line_set(l, "endpoints", endpoints);
-}
-
-/* Whoever goes on has been asked. */
-static void offer_copy(struct adopt *a)
-{
-    const char *path = line_text(&a->c->line, "snapshot");
-    char name[64];
-    time_t now = time(NULL);
-    struct tm day;
-
-    if (*path == '\0' && orlops(a) > 0)
-        return;
-    if (*path == '\0' && !ctl_can_ask()) {
-        puts("No snapshot will be saved. To save one first, pass --snapshot FILE.");
-        return;
-    }
-    if (*path == '\0') {
-        if (localtime_r(&now, &day) == NULL || strftime(name, sizeof name, "etcd-%Y%m%d-%H%M%S.db", &day) == 0)
-            return;
-        path = name;
-        if (ctl_confirm(a->c, "A snapshot will be saved as %s first. Skip the snapshot?", path))
-            return;
-    }
-    save(a, path);
-}
-
 /* --- the way there ---------------------------------------------------------------------------- */
 
 static struct patient *by_id(const struct adopt *a, uint64_t id)
@@ -157,6 +107,7 @@ static void print_result(struct adopt *a)
 
     if (a->moved == 0) {
         printf("%s orlop: there is nothing to migrate.\n", who);
+        adopt_warn_if_alone(a);
         return;
     }
     printf("\n%s orlop. Check the cluster with `orlopctl doctor`.\n"
@@ -240,7 +191,10 @@ void ctl_adopt(struct ctl *c)
     }
     if (next_etcd(&a, NULL) != NULL) {
         confirm_run(c);
-        offer_copy(&a);
+        if (!adopt_save_snapshot(&a, NULL) && orlops(&a) == 0)
+            adopt_offer_snapshot(&a);
+    } else {
+        adopt_skip_snapshot(&a);
     }
     move_all(&a);
 }

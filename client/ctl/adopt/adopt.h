@@ -9,7 +9,8 @@
  * Nothing is remembered between two runs: each step begins with a look at the cluster, and only
  * when all of it is well.
  *
- *   adopt.c         the way there: who is next, the copy before all
+ *   adopt.c         the way there: who is next
+ *   adopt_snapshot.c  the snapshot before the first step
  *   adopt_back.c    the way back, of one member
  *   adopt_look.c    how the cluster is, and what forbids a step
  *   adopt_lead.c    another one leads
@@ -50,10 +51,18 @@ bool adopt_is_well(struct adopt *a, const struct patient *but);
 void adopt_tell_trouble(struct adopt *a, const struct patient *but);
 /* Looks until nothing does, for a while; then it ends the program. */
 void adopt_settle(struct adopt *a);
+/* It has a CORRUPT alarm, and there are other members to take the data from. */
+bool adopt_is_corrupt(const struct adopt *a, const struct patient *p);
 bool adopt_leads(const struct patient *p);
 uint64_t adopt_behind(const struct adopt *a, const struct patient *p); /* in entries */
 
 void adopt_move_lead(struct adopt *a, const struct patient *from); /* adopt_lead.c */
+
+/* --- adopt_snapshot.c: an existing file is never replaced */
+/* Saves the one that --snapshot asks for, not from `but`. False: the flag is not set. */
+bool adopt_save_snapshot(struct adopt *a, const struct patient *but);
+void adopt_offer_snapshot(struct adopt *a);
+void adopt_skip_snapshot(const struct adopt *a); /* says that --snapshot had no effect */
 
 /* --- adopt_hash.c */
 enum adopt_verdict { ADOPT_SAME, ADOPT_DIFFERENT, ADOPT_UNKNOWN };
@@ -67,6 +76,8 @@ void adopt_refresh_hash(struct adopt *a, const struct patient *p);
 /* Ends the program unless `p` is verified to have the data of the others or, as the only voter, the data that it
  * had before. A learner cannot be verified; that is printed. */
 void adopt_compare(struct adopt *a, const struct patient *p);
+/* For a run without a step: says that the only voter cannot be verified. False: there are several voters. */
+bool adopt_warn_if_alone(const struct adopt *a);
 _Noreturn void adopt_fail_lost(struct adopt *a, const struct patient *p, const char *evidence);
 
 /* --- adopt_flags.c */

@@ -91,6 +91,26 @@ static struct orlop_request *promotion(struct adopt *a, const void *id)
     return orlop_member_promote(ctl_client(a->c), *(const uint64_t *)id);
 }
 
+static struct orlop_request *disarming(struct adopt *a, const void *id)
+{
+    Etcdserverpb__AlarmRequest request = ETCDSERVERPB__ALARM_REQUEST__INIT;
+
+    request.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
+    request.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
+    request.memberid = *(const uint64_t *)id;
+    return ctl_raw(ctl_client(a->c), "/etcdserverpb.Maintenance/Alarm", &request.base);
+}
+
+/* An alarm outlives its member, and blocks all writes. */
+static void disarm(struct adopt *a, const struct patient *removed)
+{
+    if (!adopt_is_corrupt(a, removed))
+        return;
+    insist(a, disarming, &removed->member->id, &etcdserverpb__alarm_response__descriptor, STATUS_MEMBER_NOT_FOUND,
+           ctl_text(a->c, "orlopctl alarm disarm && orlopctl adopt --back %s", removed->name));
+    printf("The CORRUPT alarm of the removed member was disarmed.\n");
+}
+
 /* It ends by itself. Until then messages for its successor, at the same URL, would reach it. */
 static void await_end(struct adopt *a, const struct patient *p)
 {
@@ -114,8 +134,8 @@ static void leave_and_join(struct adopt *a, const struct patient *p)
            ctl_text(a->c, "orlopctl adopt --back %s", p->name));
     await_end(a, p);
     insist(a, addition, urls, &etcdserverpb__member_add_response__descriptor, STATUS_PEER_URL_EXISTS,
-           ctl_text(a->c, "orlopctl member add %s --learner --peer-urls %s && orlopctl adopt --back %s", p->name, urls,
-                    p->name));
+           ctl_text(a->c, "orlopctl member add %s --learner --peer-urls %s && orlopctl adopt --back %s", p->name,
+                    adopt_word(a->c, urls), p->name));
     sigprocmask(SIG_SETMASK, &before, NULL);
     printf("%s has left the cluster and was added again as a learner.\n", p->name);
 }
@@ -164,6 +184,7 @@ static void replace(struct adopt *a, struct patient *p)
         adopt_move_lead(a, p);
     leave_and_join(a, p);
     adopt_look(a);
+    disarm(a, p);
     p = newcomer(a);
     if (p == NULL)
         ctl_fail(CTL_ERROR, "the membership was changed by another client meanwhile; check `orlopctl member list`");
@@ -179,6 +200,14 @@ static const char *reason_to_replace(struct adopt *a, const struct patient *p)
     const char *why = "";
     enum adopt_verdict verdict;
 
+    if (adopt_is_corrupt(a, p)) {
+        if (!adopt_others_agree(a, p))
+            ctl_fail(CTL_ERROR,
+                     "%s has a CORRUPT alarm, but the other members could not be verified to agree; no step was "
+                     "started. Compare them with `orlopctl endpoint hashkv --cluster`",
+                     p->name);
+        return "its data differs from that of the other members";
+    }
     if (has_other_orlop(a, p))
         return "other members run orlop too";
     if (p->status == NULL)
@@ -202,16 +231,30 @@ static void roll_back(struct adopt *a, struct patient *p, const char *name)
     if (line_has(&a->c->line, "dry-run")) {
         adopt_explain(a, p, step, cluster_of(a, name));
         puts("Nothing was changed.");
-    } else if (has_left) {
-        take_in(a, p, name, true);
-    } else if (reason != NULL) {
-        replace(a, p);
-    } else {
-        go_back(a, p);
+        return;
     }
+    adopt_save_snapshot(a, step == ADOPT_EMPTY ? p : NULL);
+    if (has_left)
+        take_in(a, p, name, true);
+    else if (reason != NULL)
+        replace(a, p);
+    else
+        go_back(a, p);
 }
 
 /* --- the command ------------------------------------------------------------------------------ */
+
+/* An earlier run may have ended because the member's data was wrong. */
+static void recheck(struct adopt *a, const struct patient *p)
+{
+    printf("%s already runs etcd%s.\n", p->name,
+           p->is_learner
+               ? ctl_text(a->c, ", as a learner. To promote it, run: orlopctl member promote %" PRIx64, p->member->id)
+               : "");
+    adopt_skip_snapshot(a);
+    if (!adopt_warn_if_alone(a))
+        adopt_compare(a, p);
+}
 
 void adopt_back(struct adopt *a, const char *name)
 {
@@ -229,10 +272,7 @@ void adopt_back(struct adopt *a, const char *name)
         ctl_fail(CTL_ERROR, "no step was started: all other members must be healthy first");
     }
     if (p->kind == PATIENT_ETCD)
-        printf("%s already runs etcd%s.\n", p->name,
-               p->is_learner ? ctl_text(a->c, ", as a learner. To promote it, run: orlopctl member promote %" PRIx64,
-                                        p->member->id)
-                             : "");
+        recheck(a, p);
     else
         roll_back(a, p, name);
 }

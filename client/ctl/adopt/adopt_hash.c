@@ -221,6 +221,16 @@ bool adopt_others_agree(struct adopt *a, const struct patient *but)
     return compare_voters(a, but, &agreed, &why) == ADOPT_SAME;
 }
 
+bool adopt_warn_if_alone(const struct adopt *a)
+{
+    if (voters(a, NULL) > 1)
+        return false;
+    puts("Warning: the data was not verified. The only voting member can be compared only with its\n"
+         "own data from before a step. If an earlier run failed or was interrupted, check your keys\n"
+         "before you delete the old data or a snapshot.");
+    return true;
+}
+
 void adopt_fail_lost(struct adopt *a, const struct patient *p, const char *evidence)
 {
     ctl_fail(CTL_ERROR,

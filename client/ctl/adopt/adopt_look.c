@@ -74,8 +74,38 @@ static bool is_older(const char *version, int than)
     return sscanf(version, "%d.%d", &major, &minor) == 2 && (major < 3 || (major == 3 && minor < than));
 }
 
+/* Every member lists the alarms of all, as "memberID:1234 alarm:CORRUPT". */
+static bool is_corrupt_alarm_of(const char *error, const struct patient *p)
+{
+    char id[32];
+
+    snprintf(id, sizeof id, "memberID:%" PRIu64 " ", p->member->id);
+    return strstr(error, id) != NULL && strstr(error, "alarm:CORRUPT") != NULL;
+}
+
+bool adopt_is_corrupt(const struct adopt *a, const struct patient *p)
+{
+    for (const struct patient *other = a->members; other < a->members + a->count; other++) {
+        for (size_t i = 0; other != p && other->status != NULL && i < other->status->n_errors; i++) {
+            if (is_corrupt_alarm_of(other->status->errors[i], p))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* A rollback of `but` replaces its data, so its CORRUPT alarm is no obstacle. NULL: there is no other alarm. */
+static const char *alarm_at(const struct adopt *a, const struct patient *p, const struct patient *but)
+{
+    for (size_t i = 0; i < p->status->n_errors; i++) {
+        if (!a->goes_back || but == NULL || !is_corrupt_alarm_of(p->status->errors[i], but))
+            return p->status->errors[i];
+    }
+    return NULL;
+}
+
 /* NULL: nothing. */
-static const char *trouble_of(struct adopt *a, const struct patient *p)
+static const char *trouble_of(struct adopt *a, const struct patient *p, const struct patient *but)
 {
     const Etcdserverpb__StatusResponse *s = p->status;
     int oldest = a->count == 1 ? OLDEST_MINOR_ALONE : OLDEST_MINOR;
@@ -89,8 +119,8 @@ static const char *trouble_of(struct adopt *a, const struct patient *p)
         return ctl_text(a->c, "is not the member that responds at %s", p->endpoint);
     if (s->leader == 0)
         return "has no leader";
-    if (s->n_errors > 0)
-        return ctl_text(a->c, "has an alarm: %s", s->errors[0]);
+    if (alarm_at(a, p, but) != NULL)
+        return ctl_text(a->c, "has an alarm: %s", alarm_at(a, p, but));
     if (adopt_behind(a, p) > BEHIND_MAX)
         return ctl_text(a->c, "is %" PRIu64 " entries behind", adopt_behind(a, p));
     if (s->downgradeinfo != NULL && s->downgradeinfo->enabled && !a->goes_back)
@@ -106,7 +136,7 @@ static const char *trouble_of(struct adopt *a, const struct patient *p)
 bool adopt_is_well(struct adopt *a, const struct patient *but)
 {
     for (const struct patient *p = a->members; p < a->members + a->count; p++) {
-        if (p != but && trouble_of(a, p) != NULL)
+        if (p != but && trouble_of(a, p, but) != NULL)
             return false;
     }
     return true;
@@ -115,10 +145,14 @@ bool adopt_is_well(struct adopt *a, const struct patient *but)
 void adopt_tell_trouble(struct adopt *a, const struct patient *but)
 {
     for (const struct patient *p = a->members; p < a->members + a->count; p++) {
-        const char *trouble = p == but ? NULL : trouble_of(a, p);
+        const char *trouble = p == but ? NULL : trouble_of(a, p, but);
 
         if (trouble != NULL)
             printf("%s %s.\n", p->name, trouble);
+        if (p != but && p->kind == PATIENT_ORLOP && adopt_is_corrupt(a, p))
+            printf("%s has different data than the other members. Replace it with a new etcd member: orlopctl adopt "
+                   "--back %s\n",
+                   p->name, p->name);
     }
 }
 

@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <yajl/yajl_tree.h>
 
+#include "base/shell.h"
 #include "base/url.h"
 #include "base/version.h"
 #include "client/ctl/adopt/adopt.h"
@@ -11,28 +12,7 @@
 /* They are typed by an administrator, so nothing in them may be more than a word. */
 const char *adopt_word(struct ctl *c, const char *text)
 {
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./:@%+,=-";
-    const uint8_t *p = (const uint8_t *)text;
-    struct buf out = {0};
-    struct bytes copy;
-
-    if (*text != '\0' && text[strspn(text, plain)] == '\0')
-        return text;
-    buf_append_byte(&out, '\'');
-    for (size_t left = strlen(text), len; left > 0; p += len, left -= len) {
-        len = print_character(p, left);
-        if (len == 0)
-            buf_append_byte(&out, '?');
-        else if (*p == '\'')
-            buf_append_str(&out, "'\\''");
-        else
-            buf_append(&out, p, len);
-        len = len == 0 ? 1 : len;
-    }
-    buf_append(&out, "'", 2);
-    copy = arena_copy(&c->arena, buf_bytes(&out));
-    buf_deinit(&out);
-    return (const char *)copy.data;
+    return shell_word(&c->arena, text);
 }
 
 const char *adopt_host(struct ctl *c, const struct patient *p)
@@ -186,8 +166,40 @@ static void explain_empty(struct ctl *c, const struct patient *p, const char *cl
          "  data from the other members.");
 }
 
+/* For the layout of the Debian packages, where orlop and etcd each have a service, settings and a data directory. */
+static void explain_own_service(struct ctl *c, const struct patient *p, enum adopt_step step, const char *cluster)
+{
+    const char *flag = adopt_flag(c, p, "data-dir");
+    const char *dir = flag != NULL && flag[0] == '/' ? adopt_word(c, flag) : "/var/lib/orlop/data";
+    const char *wal_dir =
+        has_wal_dir(c, p) ? ctl_text(c, " --wal-dir %s", adopt_word(c, adopt_flag(c, p, "wal-dir"))) : "";
+
+    puts("\nIf orlop has a service of its own, run these commands instead. The paths are those of\n"
+         "the Debian packages; change them if yours differ.\n");
+    then("systemctl disable --now orlop", NULL);
+    then("{ [ ! -d /var/lib/etcd/default ] || mv -T --backup=t /var/lib/etcd/default /var/lib/etcd/before-orlop; }",
+         NULL);
+    if (step == ADOPT_EXPORT) {
+        then(ctl_text(c, "orloputl export /var/lib/etcd/default --directory --data-dir %s%s", dir, wal_dir), NULL);
+        then("chown -R etcd: /var/lib/etcd/default", NULL);
+    } else {
+        then("sed -i -E '/^ETCD_INITIAL_CLUSTER(_STATE)?=/d' /etc/default/etcd", NULL);
+        then(ctl_text(
+                 c, "printf '%%s\\n' ETCD_INITIAL_CLUSTER=%s ETCD_INITIAL_CLUSTER_STATE=existing >> /etc/default/etcd",
+                 adopt_word(c, cluster)),
+             NULL);
+    }
+    then(ctl_text(c, "mv -T --backup=t %s %s.rolled-back", dir, dir), NULL);
+    last("systemctl enable --now etcd", NULL);
+}
+
 void adopt_explain(struct adopt *a, const struct patient *p, enum adopt_step step, const char *cluster)
 {
+    const bool may_have_service = step != ADOPT_IMPORT && !is_pod(p);
+
+    if (may_have_service)
+        puts("The first commands are for orlop running in etcd's service. If `systemctl is-enabled orlop`\n"
+             "prints \"enabled\" on the host, use the second list.");
     printf("On the host %s, as root:\n\n", adopt_host(a->c, p));
     if (step == ADOPT_IMPORT)
         explain_import(a->c, p);
@@ -195,6 +207,8 @@ void adopt_explain(struct adopt *a, const struct patient *p, enum adopt_step ste
         explain_export(a->c, p);
     else
         explain_empty(a->c, p, cluster);
+    if (may_have_service)
+        explain_own_service(a->c, p, step, cluster);
     puts("");
 }
 
@@ -205,6 +219,9 @@ void adopt_explain_more(struct adopt *a, const struct patient *p, const char *na
     const char *size =
         p->status == NULL ? "" : ctl_text(a->c, " (%s)", print_size(&a->c->arena, (uint64_t)p->status->dbsize));
 
+    if (!is_pod(p))
+        puts("These commands run orlop in etcd's service. To switch to orlop's own service instead,\n"
+             "use the commands in \"Migrate from etcd\" in the manual; adopt accepts either.");
     printf("orlop first imports the data. It needs free disk space of twice the database size%s.\n"
            "If the import takes more than a minute, %s.\n"
            "To roll back before orlop has converted the data, start etcd again.\n"

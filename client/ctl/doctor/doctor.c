@@ -204,6 +204,70 @@ static void locate(struct ctl *c, struct patient *p, uint64_t cluster_id, const 
     }
 }
 
+static const char split_advice[] =
+    "Compare them with orlopctl endpoint status. Correct --endpoints; if a member was restored or started with "
+    "--force-new-cluster while the others run, stop one side now, because their data diverges.";
+
+static const char *without_scheme(const char *url)
+{
+    const char *mark = strstr(url, "://");
+
+    return mark == NULL ? url : mark + 3;
+}
+
+/* Whether the address is examined, or reported as unreachable, under a member's name. */
+static bool belongs_to_member(const struct doctor *d, const struct patient *address)
+{
+    for (const struct patient *p = d->patients; p < d->patients + d->count; p++) {
+        if (address->status != NULL
+                ? address->status->header->member_id == p->member->id
+                : p->status == NULL && strcmp(without_scheme(p->endpoint), without_scheme(address->endpoint)) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Clients use every address in --endpoints, so each must lead to a member of this cluster. */
+static void check_endpoint(struct doctor *d, const struct patient *a, uint64_t cluster_id)
+{
+    const Etcdserverpb__ResponseHeader *h = a->status == NULL ? NULL : a->status->header;
+
+    if (a->status == NULL && !belongs_to_member(d, a))
+        doctor_tell(d, true, a->name, ctl_text(d->c, "this endpoint does not respond: %s", a->why),
+                    doctor_access_advice(a->why) ?: "Start the member at this address, or remove it from --endpoints.");
+    if (h == NULL || (h->cluster_id == cluster_id && belongs_to_member(d, a)))
+        return;
+    d->is_split = true;
+    doctor_tell(d, true, a->name,
+                ctl_text(d->c,
+                         "this endpoint leads to a different cluster: member %" PRIx64 " of cluster %" PRIx64
+                         " is not in the member list of the examined cluster %" PRIx64,
+                         h->member_id, h->cluster_id, cluster_id),
+                split_advice);
+}
+
+/* A member that was started with --force-new-cluster keeps its IDs, and leads a cluster of its own. */
+static void check_leaders(struct doctor *d)
+{
+    const struct patient *first = NULL;
+
+    for (const struct patient *p = d->patients; p < d->patients + d->count; p++) {
+        if (p->status == NULL || p->status->leader != p->member->id)
+            continue;
+        if (first == NULL) {
+            first = p;
+            continue;
+        }
+        d->is_split = true;
+        doctor_tell(
+            d, true, NULL,
+            ctl_text(d->c,
+                     "both %s and %s are leaders: unless an election is under way, they are in different clusters",
+                     first->name, p->name),
+            split_advice);
+    }
+}
+
 /* All members, or the addresses in --endpoints when the member list cannot be read. The list is read without
  * consensus, because a cluster that has lost quorum must be examined too. */
 static void find_patients(struct doctor *d)
@@ -227,6 +291,11 @@ static void find_patients(struct doctor *d)
     for (size_t i = 0; m != NULL && i < d->count; i++) {
         doctor_admit(c, m->members[i], &d->patients[i]);
         locate(c, &d->patients[i], m->header == NULL ? 0 : m->header->cluster_id, addresses, count);
+    }
+    if (m != NULL) {
+        for (size_t i = 0; i < count && addresses[i].name != NULL; i++) /* only those of --endpoints have a name */
+            check_endpoint(d, &addresses[i], m->header == NULL ? 0 : m->header->cluster_id);
+        check_leaders(d);
     }
     doctor_read(c, d->patients, d->count);
 }
@@ -268,7 +337,7 @@ void ctl_doctor(struct ctl *c)
     find_patients(&d);
     find_alarms(&d);
     symptoms_look(&d);
-    if (c->format == CTL_SIMPLE && d.good.len > 0)
+    if (c->format == CTL_SIMPLE && d.good.len > 0 && !d.is_split)
         printf("good     %.*s\n", (int)d.good.len, (const char *)d.good.data);
     buf_deinit(&d.good);
     if (d.problems > 0)

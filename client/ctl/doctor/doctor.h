@@ -29,6 +29,7 @@ struct doctor {
     bool knows_members; /* false: the member list could not be read, and the patients are the endpoints */
     const Etcdserverpb__AlarmResponse *alarms; /* NULL: they could not be read, for the reason in `alarms_why` */
     const char *alarms_why;
+    bool is_split;   /* the addresses lead to more than one cluster, so nothing is reported as good */
     struct buf good; /* what is in order, in a few words each */
     size_t problems, notes;
 };

@@ -8,6 +8,7 @@
 #include "base/cli/progress.h"
 #include "base/mem.h"
 #include "base/prng.h"
+#include "base/shell.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/http.h"
 #include "client/ctl/print/print.h"
@@ -110,7 +111,7 @@ static void begin(struct ctl *c, struct run *run)
     if (orlop_count(reply) > 0)
         ctl_fail(CTL_INTERRUPTED,
                  "prefix %s already has keys; choose another --prefix, or delete them with: orlopctl del --prefix %s",
-                 run->prefix, run->prefix);
+                 run->prefix, shell_word(&c->arena, run->prefix));
     orlop_reply_free(reply);
     ctl_catch_signals(c);
 }

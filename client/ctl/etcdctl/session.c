@@ -29,11 +29,17 @@ static struct session begin(struct ctl *c, int64_t ttl)
     return s;
 }
 
-static void end(struct ctl *c, const struct session *s)
+/* False: the lease had already expired or been revoked. */
+static bool end(struct ctl *c, const struct session *s)
 {
+    struct orlop_reply *reply;
+    bool existed;
+
     orlop_close(s->renewal);
-    orlop_reply_free(
-        orlop_call(orlop_with(orlop_lease_revoke(c->client, s->lease), ORLOP_TIMEOUT_MS, ctl_timeout_ms(c))));
+    reply = orlop_call(orlop_with(orlop_lease_revoke(c->client, s->lease), ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
+    existed = orlop_code(reply) != ORLOP_NOT_FOUND;
+    orlop_reply_free(reply);
+    return existed;
 }
 
 /* Waits for the key that stands for the lock or the lead, and returns it. */
@@ -89,7 +95,7 @@ static void hold(struct ctl *c, const struct session *s, struct orlop_bytes key)
 
 /* --- lock ------------------------------------------------------------------------------------- */
 
-static int run_locked(struct ctl *c, struct orlop_bytes key, int64_t revision)
+static int run_locked(struct ctl *c, const struct session *s, struct orlop_bytes key, int64_t revision)
 {
     char name[1024], number[64], *variables[] = {name, number, NULL};
     int status;
@@ -97,7 +103,14 @@ static int run_locked(struct ctl *c, struct orlop_bytes key, int64_t revision)
     snprintf(name, sizeof name, "ETCD_LOCK_KEY=%.*s", (int)key.len, (const char *)key.data);
     snprintf(number, sizeof number, "ETCD_LOCK_REV=%" PRId64, revision);
     fflush(stdout);
-    status = ctl_run(c, c->client, c->line.args + 1, variables);
+    status = ctl_run_guarded(c, c->client, s->renewal, c->line.args + 1, variables);
+    if (status == CTL_RUN_STOPPED) {
+        end(c, s);
+        ctl_fail(CTL_ERROR,
+                 "the lock was lost, because its lease expired or was revoked; %s was stopped. Check its work, and "
+                 "raise --ttl if the cluster was unreachable",
+                 c->line.args[1]);
+    }
     if (status < 0) {
         fprintf(stderr, "Error: cannot run %s: %s\n", c->line.args[1], strerror(errno));
         status = CTL_ERROR;
@@ -122,8 +135,10 @@ void ctl_lock(struct ctl *c)
         hold(c, &s, key);
         return;
     }
-    status = run_locked(c, key, revision);
-    end(c, &s);
+    status = run_locked(c, &s, key, revision);
+    if (!end(c, &s))
+        ctl_fail(status != 0 ? (enum ctl_exit)status : CTL_ERROR,
+                 "the lock was lost, possibly before %s ended: its lease expired or was revoked", c->line.args[1]);
     ctl_end(c, status);
 }
 

@@ -3,8 +3,10 @@
  * All of them are of one revision. Memory does not grow with their number. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "base/cli/progress.h"
+#include "base/shell.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/extra/difference.h"
 #include "client/ctl/output.h"
@@ -33,15 +35,24 @@ static bool looks_like_a_file(const char *word)
     return strcmp(word, "-") == 0 || strncmp(word, "./", 2) == 0 || strncmp(word, "../", 3) == 0;
 }
 
-/* An empty dump is valid, but `dump backup.jsonl` must not pass for a backup. */
-static void tell_of_no_keys(const struct line *l)
+/* An empty dump is valid, but `dump backup.jsonl` must not pass for a backup, and a mistyped prefix must not
+ * destroy one. */
+static void tell_of_no_keys(struct ctl *c, const struct output *o)
 {
+    const struct line *l = &c->line;
+    struct stat file;
     const char *prefix = l->arg_count > 0 ? l->args[0] : "";
 
     if (l->arg_count == 1 && looks_like_a_file(prefix))
         ctl_fail(CTL_BAD_ARGUMENTS,
                  "no key has the prefix \"%s\"; to dump all keys to that file, run: orlopctl dump '' %s", prefix,
-                 prefix);
+                 shell_word(&c->arena, prefix));
+    if (o->path != NULL && !o->in_place && stat(o->path, &file) == 0 && file.st_size > 0) {
+        output_abandon(o);
+        ctl_fail(CTL_ERROR,
+                 "no key has the prefix \"%s\", so %s was not replaced; for an empty dump, delete that file first",
+                 prefix, l->args[1]);
+    }
     fprintf(stderr, "Warning: the dump is empty: no key has the prefix \"%s\".\n", prefix);
 }
 
@@ -81,7 +92,7 @@ void ctl_dump(struct ctl *c)
     progress_end(&progress);
     pieces_close(&p);
     if (done == 0)
-        tell_of_no_keys(l);
+        tell_of_no_keys(c, &o);
     write_out(&o, &out);
     if (o.path != NULL) {
         output_commit(&o);

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/shell.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
 
@@ -123,6 +124,15 @@ static void save(struct ctl *c, struct orlop_bytes key, struct bytes value, cons
     puts("OK");
 }
 
+/* `get` ends the value with a newline, as etcdctl does. */
+static _Noreturn void refuse_binary(const char *key)
+{
+    ctl_fail(CTL_ERROR,
+             "cannot edit a binary value; save it with `orlopctl get --print-value-only -- %s | head -c -1 > FILE`, "
+             "and write it back with `orlopctl put -- %s < FILE`",
+             key, key);
+}
+
 void ctl_edit(struct ctl *c)
 {
     struct orlop_bytes key;
@@ -142,8 +152,7 @@ void ctl_edit(struct ctl *c)
     before = count == 0 ? NULL : before;
     value = before == NULL ? bytes_of(NULL, 0) : ctl_from(before->value);
     if (!print_is_text(value))
-        ctl_fail(CTL_ERROR, "cannot edit a binary value; save it with `orlopctl get %s --print-value-only > FILE`",
-                 c->line.args[0]);
+        refuse_binary(shell_word(&c->arena, c->line.args[0]));
     path = write_file(c, value);
     run_editor(c, path, value);
     orlop_client_free(c->client); /* nobody has looked after its connection meanwhile */
