@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "base/os/close_on_fork.h"
 #include "base/os/folders.h"
-#include "base/shell.h"
+#include "base/os/shell.h"
 #include "storage/disk/dir_files.h"
 #include "storage/wal/raft_log.h"
 
@@ -481,7 +481,7 @@ err_t data_dir_find_log(const char *data_dir, char report[DATA_DIR_REPORT_MAX], 
     return err;
 }
 
-/* close() alone keeps the lock while a child of an embedding program has not yet called exec(). */
+/* close() alone keeps the lock while a child of an embedding program has not yet started its own program. */
 static void release_lock(int fd)
 {
     if (fd < 0)

@@ -3,7 +3,7 @@
 #include <pthread.h>
 
 #include "base/moment.h"
-#include "base/shell.h"
+#include "base/os/shell.h"
 #include "server/backup/point.h"
 #include "server/backup/restore.h"
 #include "server/utl/aside.h"

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "base/shell.h"
+#include "base/os/shell.h"
 #include "server/etcd/etcd_db_peek.h"
 #include "server/utl/etcd_v2_state.h"
 #include "server/utl/new_member.h"

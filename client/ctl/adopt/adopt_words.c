@@ -1,7 +1,7 @@
 #include <stdio.h>
 #include <yajl/yajl_tree.h>
 
-#include "base/shell.h"
+#include "base/os/shell.h"
 #include "base/url.h"
 #include "base/version.h"
 #include "client/ctl/adopt/adopt.h"

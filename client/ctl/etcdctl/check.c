@@ -7,8 +7,8 @@
 
 #include "base/cli/progress.h"
 #include "base/mem.h"
+#include "base/os/shell.h"
 #include "base/prng.h"
-#include "base/shell.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/http.h"
 #include "client/ctl/print/print.h"

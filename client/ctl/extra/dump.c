@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/cli/progress.h"
-#include "base/shell.h"
+#include "base/os/shell.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/extra/difference.h"
 #include "client/ctl/output.h"

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/shell.h"
+#include "base/os/shell.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
 

@@ -1,4 +1,4 @@
-#include "base/shell.h"
+#include "base/os/shell.h"
 
 #include "base/buf.h"
 #include "base/utf8.h"
