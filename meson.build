@@ -35,7 +35,6 @@ rocksdb_dep = declare_dependency(dependencies: [rocksdb_dep, dependency('liblz4'
 if cc.has_header_symbol('rocksdb/c.h', 'rocksdb_options_set_skip_checking_sst_file_sizes_on_db_open', dependencies: rocksdb_dep)
     rocksdb_dep = declare_dependency(dependencies: rocksdb_dep, compile_args: '-DHAVE_SKIP_CHECKING_SST_FILE_SIZES')
 endif
-http_parser_dep = cc.find_library('http_parser', has_headers: 'http_parser.h')
 crypt_dep = cc.find_library('crypt', has_headers: 'crypt.h')
 cjson_dep = dependency('libcjson', include_type: 'system')
 yajl_dep = dependency('yajl', include_type: 'system')

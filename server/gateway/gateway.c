@@ -7,7 +7,7 @@
 #include "server/gateway/json_decode.h"
 #include "server/gateway/json_encode.h"
 #include "server/gateway/routes.h"
-#include "server/net/grpc/grpc_text.h"
+#include "server/net/codec/grpc_text.h"
 #include "server/net/grpc/local_calls.h"
 
 enum {

@@ -9,7 +9,7 @@
 #include "server/gateway/json_fault.h"
 #include "server/gateway/json_name.h"
 #include "server/gateway/json_value.h"
-#include "server/net/grpc/grpc_text.h"
+#include "server/net/codec/grpc_text.h"
 
 enum {
     MESSAGES_MAX = 300, /* in one another: as deep as gRPC's clients may go (proto/pb.c) */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/net/grpc/grpc_text.h"
+#include "server/net/codec/grpc_text.h"
 
 struct scan {
     struct bytes in;

@@ -2,9 +2,15 @@ net_args = []
 if cc.has_function('nghttp2_option_set_stream_reset_rate_limit', prefix: '#include <nghttp2/nghttp2.h>', dependencies: nghttp2_dep)
     net_args += '-DHAVE_NGHTTP2_RESET_LIMIT'
 endif
-net_lib = static_library('net', 'conn.c', 'grpc/grpc_call.c', 'grpc/grpc_held.c', 'grpc/grpc_message.c', 'grpc/grpc_text.c', 'grpc/grpc_wait.c', 'grpc/gzip.c', 'http/h2.c',
-    'http/h2_http.c', 'http/h2_request.c', 'http/http1.c', 'http/http_exchange.c', 'http/http_head.c', 'grpc/embedded_calls.c', 'loop/forward.c', 'listener.c', 'grpc/local_calls.c', 'loop/mailbox.c', 'relay/relay.c', 'relay/relay_task.c', 'relay/relay_http.c',
-    'reservation.c', 'spread.c', 'http/websocket.c',
+http_parser_dep = dependency('libllhttp', version: '>= 9.2', include_type: 'system', required: false)
+if http_parser_dep.found()
+    net_args += '-DHAVE_LLHTTP'
+else
+    http_parser_dep = cc.find_library('http_parser', has_headers: 'http_parser.h')
+endif
+net_lib = static_library('net', 'conn.c', 'grpc/grpc_call.c', 'grpc/grpc_held.c', 'grpc/grpc_message.c', 'codec/grpc_text.c', 'grpc/grpc_wait.c', 'codec/gzip.c', 'http/h2.c',
+    'http/h2_http.c', 'http/h2_request.c', 'http/http1.c', 'http/http_exchange.c', 'codec/http_head.c', 'codec/http_reader.c', 'grpc/embedded_calls.c', 'loop/forward.c', 'listener.c', 'grpc/local_calls.c', 'loop/mailbox.c', 'relay/relay.c', 'relay/relay_task.c', 'relay/relay_http.c',
+    'reservation.c', 'spread.c', 'codec/websocket.c',
     'grpc/method_table.c', 'loop/runtime.c', 'loop/worker.c', 'tls/tls.c', 'tls/tls_ciphers.c', 'tls/tls_files.c', 'tls/tls_known.c', 'tls/tls_names.c', 'tls/tls_peer.c',
     'tls/tls_self_signed.c', 'tls/tls_tickets.c', 'tls/tls_trust.c',
     c_args: net_args, dependencies: [base_dep, nghttp2_dep, uv_dep, ssl_dep, crypto_dep, zlib_dep, http_parser_dep, thread_dep])

@@ -6,7 +6,7 @@
 #include "base/base64.h"
 #include "server/metrics/metrics.h"
 #include "server/metrics/metrics_text.h"
-#include "server/net/grpc/grpc_text.h"
+#include "server/net/codec/grpc_text.h"
 
 /* A prefix ends with a slash or is empty, so this is none. */
 static const char others[] = "other";

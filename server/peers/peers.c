@@ -93,7 +93,7 @@ static void release_peer(struct grave *g)
     struct peer *peer = LIST_ENTRY(g, struct peer, grave);
 
     for (int kind = 0; kind < PEER_STREAM_KINDS; kind++) {
-        peer_http_deinit(&peer->in[kind].http);
+        http_reader_deinit(&peer->in[kind].http);
         peer_stream_decoder_deinit(&peer->in[kind].decoder);
         buf_deinit(&peer->in[kind].refusal);
     }
@@ -326,11 +326,11 @@ void peers_append_headers(const struct peers *p, uint64_t to, struct buf *out)
         buf_printf(out, "X-Orlop-Expected-Incarnation: %llx\r\n", (unsigned long long)expected);
 }
 
-bool peers_note_identity(struct peers *p, uint64_t id, const struct peer_http *h)
+bool peers_note_identity(struct peers *p, uint64_t id, const struct http_reader *h)
 {
-    struct bytes incarnation = peer_http_header(h, "x-orlop-incarnation"),
-                 expects = peer_http_header(h, "x-orlop-expected-incarnation"),
-                 said = peer_http_header(h, "x-orlop-capabilities");
+    struct bytes incarnation = http_reader_header(h, "x-orlop-incarnation"),
+                 expects = http_reader_header(h, "x-orlop-expected-incarnation"),
+                 said = http_reader_header(h, "x-orlop-capabilities");
     struct peer *peer = peers_find(p, id);
     char capabilities[sizeof peer->capabilities];
     uint64_t number = 0, expected = 0;

@@ -94,18 +94,18 @@ static bool on_message(void *ctx, struct raft_message *m)
 /* --- the answer to our GET -------------------------------------------------------------------------------------------------- */
 
 /* Versions we can read: our own and later ones, and those before that we know. */
-static bool version_known(const struct peers *p, const struct peer_http *h)
+static bool version_known(const struct peers *p, const struct http_reader *h)
 {
     uint32_t major, minor;
 
-    if (!peer_parse_version(peer_http_header(h, "x-server-version"), &major, &minor))
+    if (!peer_parse_version(http_reader_header(h, "x-server-version"), &major, &minor))
         return false;
     if (major > p->own_major || (major == p->own_major && minor >= p->own_minor))
         return true;
     return major == 3 || (major == 2 && minor >= 1 && minor <= 3);
 }
 
-static bool on_head(struct peer_http *h)
+static bool on_head(struct http_reader *h)
 {
     struct stream_in *s = h->owner;
     struct peer *peer = s->peer;
@@ -113,11 +113,11 @@ static bool on_head(struct peer_http *h)
     uint64_t cluster = 0;
     const char *why = NULL;
 
-    if (peer_http_status(h) != 200)
+    if (h->message.status != 200)
         return true; /* its body says why */
     if (!version_known(p, h))
         why = "the peer's version is not supported";
-    else if (!peer_parse_hex(peer_http_header(h, "x-etcd-cluster-id"), &cluster) || cluster != p->cluster_id)
+    else if (!peer_parse_hex(http_reader_header(h, "x-etcd-cluster-id"), &cluster) || cluster != p->cluster_id)
         why = "cluster ID mismatch";
     else if (!peers_note_identity(p, peer->id, h))
         why = "incarnation mismatch";
@@ -136,7 +136,7 @@ static bool on_head(struct peer_http *h)
     return true;
 }
 
-static bool on_body(struct peer_http *h, struct bytes part)
+static bool on_body(struct http_reader *h, struct bytes part)
 {
     struct stream_in *s = h->owner;
     const char *why = "";
@@ -158,7 +158,7 @@ static bool on_body(struct peer_http *h, struct bytes part)
 
 static void refused(struct stream_in *s)
 {
-    int status = peer_http_status(&s->http);
+    int status = s->http.message.status;
     struct bytes text = buf_bytes(&s->refusal);
     char why[WHY_BYTES];
 
@@ -171,7 +171,7 @@ static void refused(struct stream_in *s)
         peers_we_are_removed(s->peer->p);
 }
 
-static void on_complete(struct peer_http *h)
+static void on_complete(struct http_reader *h)
 {
     struct stream_in *s = h->owner;
 
@@ -181,14 +181,19 @@ static void on_complete(struct peer_http *h)
         refused(s);
 }
 
-static const struct peer_http_ops http_ops = {.head = on_head, .body = on_body, .complete = on_complete};
+static const struct http_reader_ops http_ops = {.head = on_head, .body = on_body};
 
 static void on_input(struct peer_link *l, struct bytes bytes)
 {
     struct stream_in *s = l->owner;
-    size_t used;
+    enum http_read result;
 
-    if (peer_http_feed(&s->http, bytes, &used) != OK && s->l == l)
+    if (http_reader_is_complete(&s->http))
+        return;
+    result = http_reader_feed(&s->http, &bytes);
+    if (result == HTTP_READ_COMPLETE)
+        on_complete(&s->http);
+    else if (result != HTTP_READ_MORE && result != HTTP_READ_STOPPED && s->l == l)
         stream_in_drop(s, "the response is not HTTP");
 }
 
@@ -217,8 +222,8 @@ static void dial(struct stream_in *s)
     struct peer_endpoint *e = &s->peer->endpoint;
 
     buf_clear(&s->refusal);
-    peer_http_deinit(&s->http);
-    peer_http_init(&s->http, true, &http_ops, s);
+    http_reader_deinit(&s->http);
+    http_reader_init(&s->http, true, &http_ops, s);
     peer_stream_decoder_deinit(&s->decoder);
     s->l = peer_link_dial(&s->peer->p->links, &e->urls[e->url_at], &link_ops, s);
 }

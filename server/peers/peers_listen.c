@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "raft/raft_codec.h"
+#include "server/net/codec/http_head.h"
 #include "server/net/http/http_private.h"
 #include "server/peers/peers_private.h"
 
@@ -32,7 +33,7 @@ static void release_inbound(struct grave *g)
 {
     struct inbound *in = LIST_ENTRY(g, struct inbound, grave);
 
-    peer_http_deinit(&in->http);
+    http_reader_deinit(&in->http);
     buf_deinit(&in->body);
     buf_deinit(&in->rest);
     mem_free(in);
@@ -106,7 +107,7 @@ static void append_date(struct buf *out)
 
 static bool speaks_http_1_0(const struct inbound *in)
 {
-    return in->http.parser.http_major == 1 && in->http.parser.http_minor == 0;
+    return in->http.message.major == 1 && in->http.message.minor == 0;
 }
 
 static void append_status(struct inbound *in, struct buf *out, int status, bool with_cluster)
@@ -128,7 +129,7 @@ static void next_request(struct inbound *in)
     buf_clear(&in->body);
     if (in->body.cap > BODY_KEEP_BYTES)
         buf_deinit(&in->body);
-    peer_http_next(&in->http);
+    http_reader_next(&in->http);
     peer_link_pause(in->l, false);
     if (in->feeding || in->rest.len == 0)
         return; /* feed() goes on by itself */
@@ -141,7 +142,8 @@ static void next_request(struct inbound *in)
 static void answer_from(struct inbound *in, int status, const char *type, const char *headers, struct raft_block *block,
                         struct bytes body, bool with_cluster)
 {
-    bool keep = in->http.whole && peer_http_keep_alive(&in->http) && in->l->out.bytes <= UNREAD_BYTES_MAX;
+    bool keep =
+        http_reader_is_complete(&in->http) && in->http.message.keep_alive && in->l->out.bytes <= UNREAD_BYTES_MAX;
     struct buf head = {0};
 
     append_status(in, &head, status, with_cluster);
@@ -154,7 +156,7 @@ static void answer_from(struct inbound *in, int status, const char *type, const 
         buf_append_str(&head, keep ? "Connection: keep-alive\r\n" : "Connection: close\r\n");
     buf_append_str(&head, "\r\n");
     peer_out_copy(&in->l->out, buf_bytes(&head));
-    if (status != 204 && !http_method_is_head(&in->http.method))
+    if (status != 204 && !http_reader_method_is(&in->http, "HEAD"))
         peer_out_refer(&in->l->out, block, body);
     buf_deinit(&head);
     peer_link_dirty(in->l);
@@ -190,11 +192,6 @@ static void refuse(struct inbound *in, int status, const char *text)
 
 /* --- checks, in etcd's order -------------------------------------------------------------------------------------------------- */
 
-static bool method_is(const struct inbound *in, enum http_method method)
-{
-    return in->http.parser.method == method;
-}
-
 static bool version_at_most(uint32_t major, uint32_t minor, uint32_t than_major, uint32_t than_minor)
 {
     return major < than_major || (major == than_major && minor <= than_minor);
@@ -204,8 +201,8 @@ static bool version_at_most(uint32_t major, uint32_t minor, uint32_t than_major,
 static bool versions_fit(const struct inbound *in)
 {
     uint32_t major, minor, min_major, min_minor, our_major = 3, our_minor = 0;
-    struct bytes said = peer_http_header(&in->http, "x-server-version");
-    struct bytes min = peer_http_header(&in->http, "x-min-cluster-version");
+    struct bytes said = http_reader_header(&in->http, "x-server-version");
+    struct bytes min = http_reader_header(&in->http, "x-min-cluster-version");
 
     if (said.len == 0 || !peer_parse_version(said, &major, &minor))
         return false;
@@ -222,7 +219,7 @@ static bool cluster_fits(const struct inbound *in)
 {
     uint64_t id;
 
-    return peer_parse_hex(peer_http_header(&in->http, "x-etcd-cluster-id"), &id) && id == in->p->cluster_id;
+    return peer_parse_hex(http_reader_header(&in->http, "x-etcd-cluster-id"), &id) && id == in->p->cluster_id;
 }
 
 /* /raft/stream/<kind>/<hex id of the one who asks> */
@@ -251,7 +248,7 @@ static void check_stream(struct inbound *in, struct bytes path)
     uint64_t id = 0, to = 0;
     struct peer *peer;
 
-    if (!method_is(in, HTTP_GET))
+    if (!http_reader_method_is(&in->http, "GET"))
         refuse(in, 405, "Method Not Allowed\n");
     else if (!versions_fit(in))
         refuse(in, 412, "incompatible version\n");
@@ -266,9 +263,9 @@ static void check_stream(struct inbound *in, struct bytes path)
     if (peers_is_removed(p, id)) {
         refuse(in, 410, "the member was removed\n");
     } else if (peer == NULL || peer->remote) {
-        peers_learn_remote(p, id, peer_http_header(&in->http, "x-peerurls"));
+        peers_learn_remote(p, id, http_reader_header(&in->http, "x-peerurls"));
         refuse(in, 404, "unknown member\n");
-    } else if (!peer_parse_hex(peer_http_header(&in->http, "x-raft-to"), &to) || to != p->id) {
+    } else if (!peer_parse_hex(http_reader_header(&in->http, "x-raft-to"), &to) || to != p->id) {
         refuse(in, 412, "to field mismatch\n");
     } else if (!peers_note_identity(p, id, &in->http)) {
         refuse(in, 412, "incarnation mismatch\n");
@@ -279,7 +276,7 @@ static void check_post(struct inbound *in)
 {
     struct peers *p = in->p;
 
-    if (!method_is(in, HTTP_POST))
+    if (!http_reader_method_is(&in->http, "POST"))
         refuse(in, 405, "Method Not Allowed\n");
     else if (!versions_fit(in))
         refuse(in, 412, "incompatible version\n");
@@ -298,9 +295,9 @@ static bool is_or_below(struct bytes path, struct bytes folder)
     return bytes_start_with(path, folder) && (path.len == folder.len || path.data[folder.len] == '/');
 }
 
-static struct bytes path_of(const struct peer_http *h)
+static struct bytes path_of(const struct http_reader *h)
 {
-    struct bytes target = http_target_path(peer_http_target(h));
+    struct bytes target = http_target_path(http_reader_target(h));
     const uint8_t *query = target.len == 0 ? NULL : memchr(target.data, '?', target.len);
 
     return query == NULL ? target : bytes_of(target.data, (size_t)(query - target.data));
@@ -309,11 +306,11 @@ static struct bytes path_of(const struct peer_http *h)
 /* False: the request breaks HTTP's own rules, or its body will not come; it was answered. */
 static bool check_http(struct inbound *in)
 {
-    const struct peer_http *h = &in->http;
-    size_t hosts = peer_http_header_count(h, "host");
-    enum http_expectation expects = http_expectation(&h->parser, peer_http_header(h, "expect"));
+    const struct http_reader *h = &in->http;
+    size_t hosts = http_reader_header_count(h, "host");
+    enum http_expectation expects = http_reader_expectation(h);
 
-    if (hosts > 1 || (hosts == 0 && !speaks_http_1_0(in)) || !http_is_host(peer_http_header(h, "host")))
+    if (hosts > 1 || (hosts == 0 && !speaks_http_1_0(in)) || !http_is_host(http_reader_header(h, "host")))
         refuse(in, 400, "exactly one valid Host header is required\n");
     else if (expects == HTTP_EXPECTS_TOO_MUCH)
         refuse(in, 417, "only Expect: 100-continue is supported\n");
@@ -329,14 +326,14 @@ static bool check_http(struct inbound *in)
     return true;
 }
 
-static bool on_head(struct peer_http *h)
+static bool on_head(struct http_reader *h)
 {
     struct inbound *in = h->owner;
     struct bytes path = path_of(h);
     struct peer *peer;
 
     in->from = 0;
-    (void)peer_parse_hex(peer_http_header(h, "x-server-from"), &in->from);
+    (void)peer_parse_hex(http_reader_header(h, "x-server-from"), &in->from);
     in->since_ms = peers_now(in->p);
     in->body_max = PEER_REQUEST_BYTES_MAX;
     in->discarded = 0;
@@ -374,7 +371,7 @@ static bool on_head(struct peer_http *h)
 static struct inbound_request *new_request(struct inbound *in)
 {
     struct peers *p = in->p;
-    struct bytes path = path_of(&in->http), target = http_target_path(peer_http_target(&in->http));
+    struct bytes path = path_of(&in->http), target = http_target_path(http_reader_target(&in->http));
     struct inbound_request *ir;
     struct peer_request *r;
 
@@ -385,12 +382,12 @@ static struct inbound_request *new_request(struct inbound *in)
     ir = mem_zalloc(sizeof *ir);
     ir->in = in;
     r = &ir->request;
-    r->method = arena_copy(&ir->arena, http_method_text(&in->http.method));
+    r->method = arena_copy(&ir->arena, http_reader_method(&in->http));
     r->path = arena_copy(&ir->arena, path);
     if (path.len < target.len)
         r->query = arena_copy(&ir->arena, bytes_of(target.data + path.len + 1, target.len - path.len - 1));
-    r->authorization = arena_copy(&ir->arena, peer_http_header(&in->http, "authorization"));
-    r->cluster_id = arena_copy(&ir->arena, peer_http_header(&in->http, "x-etcd-cluster-id"));
+    r->authorization = arena_copy(&ir->arena, http_reader_header(&in->http, "authorization"));
+    r->cluster_id = arena_copy(&ir->arena, http_reader_header(&in->http, "x-etcd-cluster-id"));
     r->from = in->from;
     in->request = ir;
     p->handled_count++;
@@ -418,7 +415,7 @@ void peer_request_resume(struct peer_request *r)
     peer_link_pause(in->l, false);
 }
 
-static bool on_body(struct peer_http *h, struct bytes part)
+static bool on_body(struct http_reader *h, struct bytes part)
 {
     struct inbound *in = h->owner;
 
@@ -483,7 +480,7 @@ static void receive_post(struct inbound *in)
     bool taken;
 
     if (peer == NULL)
-        peers_learn_remote(p, in->from, peer_http_header(&in->http, "x-peerurls"));
+        peers_learn_remote(p, in->from, http_reader_header(&in->http, "x-peerurls"));
     if (raft_message_decode(buf_bytes(&in->body), NULL, &m, &why) != OK) {
         char text[WHY_BYTES];
         if (peer != NULL)
@@ -569,7 +566,7 @@ void peer_request_reply_block(struct peer_request *r, int status, const char *co
     reply(r, status, content_type, "", block, body);
 }
 
-static void on_complete(struct peer_http *h)
+static void on_complete(struct http_reader *h)
 {
     struct inbound *in = h->owner;
 
@@ -582,14 +579,14 @@ static void on_complete(struct peer_http *h)
     else if (in->route == ROUTE_PROBING)
         answer_probe(in);
     else if (in->route == ROUTE_SERVER)
-        answer(in, method_is(in, HTTP_OPTIONS) ? 200 : 400, NULL, "", (struct bytes){0}, false);
+        answer(in, http_reader_method_is(h, "OPTIONS") ? 200 : 400, NULL, "", (struct bytes){0}, false);
     else
         hand_over(in);
 }
 
 /* --- input ------------------------------------------------------------------------------------------------------------------------ */
 
-static const struct peer_http_ops http_ops = {.head = on_head, .body = on_body, .complete = on_complete};
+static const struct http_reader_ops http_ops = {.head = on_head, .body = on_body};
 
 static void refuse_garbage(struct inbound *in)
 {
@@ -603,13 +600,15 @@ static void feed(struct inbound *in, struct bytes bytes)
 {
     in->feeding = true;
     while (bytes.len > 0 && in->state == INBOUND_READING) {
-        size_t used;
+        const enum http_read result = http_reader_feed(&in->http, &bytes);
 
-        if (peer_http_feed(&in->http, bytes, &used) != OK) {
-            refuse_garbage(in);
+        if (result == HTTP_READ_COMPLETE) {
+            on_complete(&in->http);
+        } else if (result != HTTP_READ_MORE) {
+            if (result != HTTP_READ_STOPPED)
+                refuse_garbage(in);
             break;
         }
-        bytes = bytes_of(bytes.data + used, bytes.len - used);
     }
     in->feeding = false;
     if (in->state != INBOUND_HANDLED || bytes.len == 0)
@@ -640,7 +639,7 @@ void inbound_accept(void *ctx, int fd)
     in = mem_zalloc(sizeof *in);
     in->p = p;
     in->since_ms = peers_now(p);
-    peer_http_init(&in->http, false, &http_ops, in);
+    http_reader_init(&in->http, false, &http_ops, in);
     in->l = peer_link_accept(&p->links, fd, pl->secure, &link_ops, in);
     if (in->l == NULL) {
         mem_free(in);

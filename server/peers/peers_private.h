@@ -12,6 +12,7 @@
 
 #include "base/arena.h"
 #include "base/u64_map.h"
+#include "server/net/codec/http_reader.h"
 #include "server/peers/peer_http.h"
 #include "server/peers/peer_link.h"
 #include "server/peers/peer_stream.h"
@@ -59,7 +60,7 @@ struct stream_in {
     struct peer *peer;
     enum peer_stream_kind kind;
     struct peer_link *l; /* NULL: waiting to dial */
-    struct peer_http http;
+    struct http_reader http;
     struct peer_stream_decoder decoder;
     struct buf refusal; /* body of an answer other than 200 */
     bool up;
@@ -103,7 +104,7 @@ struct inbound {
     struct grave grave;
     struct peers *p;
     struct peer_link *l;
-    struct peer_http http;
+    struct http_reader http;
     enum inbound_state state;
     enum inbound_route route;
     struct buf body, rest; /* rest: read while a request was with the handler */
@@ -144,7 +145,7 @@ struct request_conn {
     struct grave grave;
     struct peer_endpoint *e;
     struct peer_link *l;
-    struct peer_http http;
+    struct http_reader http;
     struct peer_call *call; /* NULL: idle */
     struct buf body;
     bool reused;    /* has answered before: the other side may have closed it meanwhile */
@@ -190,7 +191,7 @@ void peers_we_are_removed(struct peers *p);
 /* Remembers a sender nobody told us about, by its X-PeerURLs. */
 void peers_learn_remote(struct peers *p, uint64_t id, struct bytes urls);
 /* What `h` says about its sender; false: refused by the member. */
-bool peers_note_identity(struct peers *p, uint64_t id, const struct peer_http *h);
+bool peers_note_identity(struct peers *p, uint64_t id, const struct http_reader *h);
 /* The header lines of a request to peer `to`; 0: to a URL. */
 void peers_append_headers(const struct peers *p, uint64_t to, struct buf *out);
 void peers_received(struct peer *peer, size_t bytes);

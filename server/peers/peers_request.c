@@ -85,7 +85,7 @@ static void release_conn(struct grave *g)
 {
     struct request_conn *c = LIST_ENTRY(g, struct request_conn, grave);
 
-    peer_http_deinit(&c->http);
+    http_reader_deinit(&c->http);
     buf_deinit(&c->body);
     mem_free(c);
 }
@@ -237,7 +237,7 @@ static void on_opened(struct peer_link *l)
 
 /* --- answers ---------------------------------------------------------------------------------------------------------------------- */
 
-static bool on_head(struct peer_http *h)
+static bool on_head(struct http_reader *h)
 {
     struct request_conn *c = h->owner;
 
@@ -245,7 +245,7 @@ static bool on_head(struct peer_http *h)
     return c->call != NULL;
 }
 
-static bool on_body(struct peer_http *h, struct bytes part)
+static bool on_body(struct http_reader *h, struct bytes part)
 {
     struct request_conn *c = h->owner;
 
@@ -259,26 +259,26 @@ static bool on_body(struct peer_http *h, struct bytes part)
     return true;
 }
 
-static void on_complete(struct peer_http *h)
+static void on_complete(struct http_reader *h)
 {
     struct request_conn *c = h->owner;
     struct peer_endpoint *e = c->e;
     struct peer_call *call = c->call;
     struct peer_link *l = c->l;
-    struct peers_response response = {.status = peer_http_status(h),
+    struct peers_response response = {.status = h->message.status,
                                       .error = "",
                                       .body = buf_bytes(&c->body),
                                       .elapsed_ns = runtime_fresh_ns() - call->sent_ns};
-    bool keep = peer_http_keep_alive(h);
+    bool keep = h->message.keep_alive;
 
-    (void)peer_parse_hex(peer_http_header(h, "x-etcd-cluster-id"), &response.cluster_id);
+    (void)peer_parse_hex(http_reader_header(h, "x-etcd-cluster-id"), &response.cluster_id);
     detach_call(c);
     e->posts -= call->is_post;
     if (keep) {
         c->reused = true;
         c->answering = false;
         c->idle_since_ms = peers_now(e->p);
-        peer_http_next(h);
+        http_reader_next(h);
     } else {
         drop_conn(c);
         peer_link_close(l);
@@ -290,17 +290,17 @@ static void on_complete(struct peer_http *h)
         buf_deinit(&c->body);
 }
 
-static const struct peer_http_ops http_ops = {.head = on_head, .body = on_body, .complete = on_complete};
+static const struct http_reader_ops http_ops = {.head = on_head, .body = on_body};
 
 static void on_input(struct peer_link *l, struct bytes bytes)
 {
     struct request_conn *c = l->owner;
     struct peer_endpoint *e = c->e;
-    size_t used = 0;
+    const enum http_read result = c->call == NULL ? HTTP_READ_MALFORMED : http_reader_feed(&c->http, &bytes);
 
-    if (c->call != NULL && peer_http_feed(&c->http, bytes, &used) == OK)
-        return;
-    if (c->l == l) { /* an answer nobody asked for, or no HTTP */
+    if (result == HTTP_READ_COMPLETE) {
+        on_complete(&c->http);
+    } else if (result != HTTP_READ_MORE && result != HTTP_READ_STOPPED && c->l == l) { /* unsolicited, or not HTTP */
         close_conn(c, "the response is not HTTP");
         pump(e);
     }
@@ -325,7 +325,7 @@ static struct request_conn *new_conn(struct peer_endpoint *e)
     struct request_conn *c = mem_zalloc(sizeof *c);
 
     c->e = e;
-    peer_http_init(&c->http, true, &http_ops, c);
+    http_reader_init(&c->http, true, &http_ops, c);
     c->l = peer_link_dial(&e->p->links, &e->urls[e->url_at], &link_ops, c);
     list_add_tail(&e->conns, &c->link);
     e->conn_count++;

@@ -2,7 +2,7 @@
  * allowed. */
 #include <stdlib.h>
 
-#include "server/net/http/websocket.h"
+#include "server/net/codec/websocket.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -72,7 +72,7 @@ LIBRARIES = [
     (r"crypt\.h", ("server/auth/password.c",)),
     (r"rocksdb/", ("storage/rocksdb/rocksdb_private.h",)),
     (r"curl/", ("server/backup/s3/", "client/ctl/")),
-    (r"http_parser\.h", ("server/net/", "server/peers/")),
+    (r"(http_parser|llhttp)\.h", ("server/net/codec/http_reader.c",)),
     (r"yajl/", ("server/gateway/", "client/ctl/")),
 ]
 

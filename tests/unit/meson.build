@@ -14,6 +14,7 @@ unit_tests = [
     ['client/follow_test.c', [liborlop_parts_dep]],
     ['client/embedded/embedded_test.c', [liborlop_dep, base_dep]],
     ['server/net/grpc/grpc_call_test.c', [net_fixture_dep]],
+    ['server/net/codec/http_reader_test.c', [net_dep]],
     ['server/net/http/http1_test.c', [net_fixture_dep]],
     ['server/net/listener_test.c', [net_fixture_dep]],
     ['base/os/resolve_test.c', [net_fixture_dep]],

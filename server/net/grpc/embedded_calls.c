@@ -3,8 +3,8 @@
 #include <assert.h>
 
 #include "base/mem.h"
+#include "server/net/codec/grpc_text.h"
 #include "server/net/grpc/grpc_private.h"
-#include "server/net/grpc/grpc_text.h"
 #include "server/net/grpc/method_table.h"
 
 enum request_kind { REQUEST_START, REQUEST_MESSAGE, REQUEST_RESUME, REQUEST_CANCEL };

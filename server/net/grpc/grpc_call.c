@@ -2,9 +2,9 @@
 
 #include "base/mem.h"
 #include "base/min.h"
+#include "server/net/codec/grpc_text.h"
+#include "server/net/codec/gzip.h"
 #include "server/net/grpc/grpc_private.h"
-#include "server/net/grpc/grpc_text.h"
-#include "server/net/grpc/gzip.h"
 #include "server/net/http/h2.h"
 #include "server/net/listener.h"
 #include "server/net/tls/tls.h"

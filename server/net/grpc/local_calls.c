@@ -1,8 +1,8 @@
 #include "server/net/grpc/local_calls.h"
 
 #include "base/mem.h"
+#include "server/net/codec/grpc_text.h"
 #include "server/net/grpc/grpc_private.h"
-#include "server/net/grpc/grpc_text.h"
 #include "server/net/grpc/method_table.h"
 
 enum { ANSWER_COPIES = 4 }; /* as it is, decoded, as text, and on its way out */

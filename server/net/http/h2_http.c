@@ -2,10 +2,10 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "server/net/codec/grpc_text.h"
+#include "server/net/codec/http_head.h"
 #include "server/net/grpc/grpc_private.h"
-#include "server/net/grpc/grpc_text.h"
 #include "server/net/http/h2.h"
-#include "server/net/http/http_head.h"
 
 enum { LINES_MAX = 24 };
 

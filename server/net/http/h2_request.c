@@ -1,10 +1,10 @@
 #include "server/net/http/h2_request.h"
 
 #include "base/mem.h"
+#include "server/net/codec/grpc_text.h"
+#include "server/net/codec/http_head.h"
 #include "server/net/grpc/grpc_private.h"
-#include "server/net/grpc/grpc_text.h"
 #include "server/net/http/h2.h"
-#include "server/net/http/http_head.h"
 #include "server/net/listener.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* http -- the plain HTTP endpoints beside gRPC (HTTP/1.1 on every client listener, HTTP/2 on TLS
  * ports).
  *
- * The server registers handlers by path; this module parses (http_parser), limits, and writes
+ * The server registers handlers by path; this module parses, limits, and writes
  * answers. Runs on the loop's thread. A handler answers at once or keeps the request and answers
  * later. When the connection goes away first and `gone` is set, that is called and the request is
  * gone with it; otherwise the request stays until it is answered, into the void.

@@ -1,50 +1,35 @@
 #include "server/net/http/http1.h"
 
-#include <http_parser.h>
-
 #include "base/mem.h"
 #include "base/min.h"
+#include "server/net/codec/http_head.h"
+#include "server/net/codec/http_reader.h"
+#include "server/net/codec/websocket.h"
 #include "server/net/http/h2.h"
-#include "server/net/http/http_head.h"
 #include "server/net/http/http_private.h"
 #include "server/net/listener.h"
 #include "server/net/reservation.h"
-#include "server/net/http/websocket.h"
 
 enum {
-    NAME_BYTES = 32,
     KEEP_BYTES = 4096,
     COMPACT_BYTES = 64 * 1024, /* of sent bytes before the rest moves down */
     REST_BYTES = READ_BYTES,   /* of what a client sends ahead; the rest is read after the answer */
 };
 
-/* Those that are kept; the ones of http.h come first. */
-enum { HEADER_HOST = HTTP_HEADER_COUNT, HEADER_ORIGIN, HEADER_EXPECT, HEADER_COUNT };
-
 struct http1 {
     struct conn *c;
-    http_parser parser;
-    struct http_method_word method;
+    struct http_reader reader;
     struct http_exchange *x; /* being read, or with the handler */
-    struct buf url, body;
-    struct buf values[HEADER_COUNT]; /* of headers, */
-    bool seen[HEADER_COUNT];         /* which may be there and empty */
-    struct reservation reservation;  /* for a large body */
-    size_t charged_bytes;            /* to the clients' memory, for a body that has none */
-    struct buf rest;                 /* read from the socket, not parsed yet */
+    struct buf body;
+    struct reservation reservation; /* for a large body */
+    size_t charged_bytes;           /* to the clients' memory, for a body that has none */
+    struct buf rest;                /* read from the socket, not parsed yet */
     struct buf out;
     size_t out_at;
-    char name[NAME_BYTES];              /* of the header being read; longer ones are none of ours */
-    size_t name_len, head_bytes, hosts; /* how many Host headers */
-    struct buf *value;                  /* being read; NULL: nobody wants it */
-    bool in_value;
-    bool complete;            /* the request is whole */
-    bool waiting;             /* and with the handler */
+    bool waiting;             /* the request is with the handler */
     bool backed_up;           /* the next one waits until the client has read the answers so far */
     bool feeding;             /* feed() is on the stack */
-    bool too_large;           /* of the body */
-    bool too_many;            /* bodies at once */
-    bool unexpected;          /* it expects what we do not do */
+    int refusal;              /* the status with which a callback stopped the reader */
     bool last;                /* close after the answer */
     bool ended;               /* the client sends nothing more than what is in `rest`, */
     bool hung_up;             /* or than what is there and was not read */
@@ -93,102 +78,19 @@ static void drop_body(struct http1 *h)
         buf_deinit(&h->body);
 }
 
-static void begin_request(struct http1 *h)
+static bool refuse_reading(struct http1 *h, int status)
 {
-    buf_clear(&h->url);
-    for (size_t i = 0; i < HEADER_COUNT; i++) {
-        buf_clear(&h->values[i]);
-        h->seen[i] = false;
-    }
-    drop_body(h);
-    h->head_bytes = h->name_len = h->hosts = 0;
-    h->in_value = h->complete = h->too_large = h->too_many = h->unexpected = false;
+    h->refusal = status;
+    return false;
 }
 
-static int on_message_begin(http_parser *p)
+static bool on_head(struct http_reader *reader)
 {
-    begin_request(p->data);
-    return 0;
-}
+    const enum http_expectation expects = http_reader_expectation(reader);
 
-/* Non-zero stops the parser. */
-static int charge_head(struct http1 *h, size_t len)
-{
-    h->head_bytes += len;
-    return h->head_bytes > HTTP1_HEAD_BYTES_MAX;
-}
-
-static int on_url(http_parser *p, const char *at, size_t len)
-{
-    struct http1 *h = p->data;
-
-    buf_append(&h->url, at, len);
-    return charge_head(h, len);
-}
-
-static int on_header_field(http_parser *p, const char *at, size_t len)
-{
-    struct http1 *h = p->data;
-
-    if (h->in_value) {
-        h->in_value = false;
-        h->name_len = 0;
-    }
-    for (size_t i = 0; i < len; i++, h->name_len++) {
-        if (h->name_len < NAME_BYTES)
-            h->name[h->name_len] = (char)(at[i] >= 'A' && at[i] <= 'Z' ? at[i] + 32 : at[i]);
-    }
-    return !http_is_name(bytes_of(at, len)) || charge_head(h, len);
-}
-
-/* The header whose name was read. HEADER_COUNT: none that is kept. */
-static size_t which_header(const struct http1 *h)
-{
-    struct bytes name = bytes_of(h->name, h->name_len);
-    enum http_header which;
-
-    if (h->name_len > NAME_BYTES)
-        return HEADER_COUNT;
-    return bytes_eq(name, BYTES_LIT("host"))     ? HEADER_HOST
-           : bytes_eq(name, BYTES_LIT("origin")) ? HEADER_ORIGIN
-           : bytes_eq(name, BYTES_LIT("expect")) ? HEADER_EXPECT
-           : http_header_find(name, &which)      ? which
-                                                 : HEADER_COUNT;
-}
-
-static void begin_value(struct http1 *h)
-{
-    size_t which = which_header(h);
-
-    h->in_value = true;
-    h->hosts += which == HEADER_HOST;
-    h->value = which == HEADER_COUNT || h->seen[which] ? NULL : &h->values[which];
-    if (h->value != NULL)
-        h->seen[which] = true;
-}
-
-static int on_header_value(http_parser *p, const char *at, size_t len)
-{
-    struct http1 *h = p->data;
-
-    if (!h->in_value)
-        begin_value(h);
-    if (h->value != NULL)
-        buf_append(h->value, at, len);
-    return charge_head(h, len);
-}
-
-static int on_headers_complete(http_parser *p)
-{
-    struct http1 *h = p->data;
-    enum http_expectation expects = http_expectation(p, buf_bytes(&h->values[HEADER_EXPECT]));
-
-    p->upgrade = 0; /* not taken: the request goes on as if it had not asked */
-    h->unexpected = expects == HTTP_EXPECTS_TOO_MUCH;
-    if (expects == HTTP_EXPECTS_CONTINUE) {
-        queue(h, http_continue);
-    }
-    return h->unexpected ? -1 : 0;
+    if (expects == HTTP_EXPECTS_CONTINUE)
+        queue(reader->owner, http_continue);
+    return expects != HTTP_EXPECTS_TOO_MUCH || refuse_reading(reader->owner, 417);
 }
 
 static void body_granted(struct reservation *v)
@@ -207,56 +109,37 @@ static void body_stalled(struct reservation *v)
     conn_fail(v->c);
 }
 
-/* The parser counts content_length down; a chunked body has none. */
 static void reserve_body(struct http1 *h)
 {
     static const struct reservation_ops ops = {body_granted, body_stalled};
     const uint64_t max = h->c->l->options.http.body_bytes_max;
-    const uint64_t left = (h->parser.flags & F_CHUNKED) != 0 ? max : min_u64(h->parser.content_length, max);
 
-    if (reservation_request(&h->reservation, h->c, min_u64(h->body.len + left, max), &ops))
+    if (reservation_request(&h->reservation, h->c, min_u64(h->reader.message.body_bytes, max), &ops))
         return;
     net_timer_off(h->c->r, &h->c->timer); /* the delay is ours */
     conn_pause_read(h->c, true);
 }
 
-static int on_body(http_parser *p, const char *at, size_t len)
+static bool on_body(struct http_reader *reader, struct bytes part)
 {
-    struct http1 *h = p->data;
+    struct http1 *h = reader->owner;
 
-    h->too_large = h->body.len + len > h->c->l->options.http.body_bytes_max;
-    if (h->too_large)
-        return 1;
-    buf_append(&h->body, at, len);
-    h->reservation.received += len;
+    if (h->body.len + part.len > h->c->l->options.http.body_bytes_max)
+        return refuse_reading(h, 413);
+    buf_append_bytes(&h->body, part);
+    h->reservation.received += part.len;
     if (h->reservation.state == RESERVATION_NONE && h->body.len > h2_stream_window(h->c->r))
         reserve_body(h);
-    h->too_many = !charge_input(h, reservation_is_granted(&h->reservation) ? 0 : h->body.len);
-    return h->too_many;
+    return charge_input(h, reservation_is_granted(&h->reservation) ? 0 : h->body.len) || refuse_reading(h, 503);
 }
 
-static int on_message_complete(http_parser *p)
+static void end_request(struct http1 *h)
 {
-    struct http1 *h = p->data;
-
     if (h->reservation.state == RESERVATION_WAITING) /* the rest had been read already */
         conn_pause_read(h->c, false);
     reservation_complete(&h->reservation, h->body.len);
-    h->complete = true;
-    h->keep_alive = http_should_keep_alive(p) != 0;
-    http_parser_pause(p, 1);
-    return 0;
+    h->keep_alive = h->reader.message.keep_alive;
 }
-
-static const http_parser_settings settings = {
-    .on_message_begin = on_message_begin,
-    .on_url = on_url,
-    .on_header_field = on_header_field,
-    .on_header_value = on_header_value,
-    .on_headers_complete = on_headers_complete,
-    .on_body = on_body,
-    .on_message_complete = on_message_complete,
-};
 
 /* --- answers ------------------------------------------------------------------------------------------------- */
 
@@ -307,7 +190,7 @@ static void ready_for_next(struct http1 *h)
 
 static bool is_old(const struct http1 *h)
 {
-    return h->parser.http_minor == 0;
+    return h->reader.message.minor == 0;
 }
 
 /* `length`: a header with its line end, or "". */
@@ -439,7 +322,7 @@ static void refuse(struct http1 *h, int status, const char *text)
 
     buf_printf(&all, "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n", status,
                text);
-    if (!http_method_is_head(&h->method))
+    if (!http_reader_method_is(&h->reader, "HEAD"))
         buf_printf(&all, "%d %s", status, text);
     queue(h, buf_bytes(&all));
     buf_deinit(&all);
@@ -448,65 +331,47 @@ static void refuse(struct http1 *h, int status, const char *text)
 
 /* --- requests ------------------------------------------------------------------------------------------------ */
 
+/* Copies the headers that handlers can ask for. */
+static void copy_headers(const struct http_reader *reader, struct http_exchange *x)
+{
+    struct bytes name, value;
+    enum http_header which;
+
+    for (size_t at = 0; http_reader_next_header(reader, &at, &name, &value);) {
+        if (http_header_find(name, &which) && x->request.headers[which].data == NULL)
+            x->request.headers[which] = value.len == 0 ? BYTES_LIT("") : arena_copy(&x->arena, value);
+    }
+}
+
 static void dispatch(struct http1 *h)
 {
     struct conn *c = h->c;
+    const size_t hosts = http_reader_header_count(&h->reader, "host");
+    const struct bytes host = http_reader_header(&h->reader, "host");
     struct http_exchange *x;
     struct arena *a;
 
-    if (h->hosts == 0 && h->parser.http_minor != 0) {
+    if (hosts == 0 && !is_old(h)) {
         refuse(h, 400, "Bad Request: missing required Host header");
         return;
     }
     x = http_exchange_new(c);
     a = &x->arena;
-    if (h->hosts > 1 || !http_is_host(buf_bytes(&h->values[HEADER_HOST])) ||
-        !http_exchange_set_target(x, buf_bytes(&h->url))) {
+    if (hosts > 1 || !http_is_host(host) || !http_exchange_set_target(x, http_reader_target(&h->reader))) {
         http_exchange_gone(x);
         refuse(h, 400, http_status_text(400));
         return;
     }
-    x->request.method = arena_copy(a, http_method_text(&h->method));
-    x->request.host = arena_copy(a, buf_bytes(&h->values[HEADER_HOST]));
-    x->request.origin = arena_copy(a, buf_bytes(&h->values[HEADER_ORIGIN]));
-    for (size_t i = 0; i < HTTP_HEADER_COUNT; i++)
-        x->request.headers[i] = !h->seen[i]             ? (struct bytes){0}
-                                : h->values[i].len == 0 ? BYTES_LIT("")
-                                                        : arena_copy(a, buf_bytes(&h->values[i]));
+    x->request.method = arena_copy(a, http_reader_method(&h->reader));
+    x->request.host = arena_copy(a, host);
+    x->request.origin = arena_copy(a, http_reader_header(&h->reader, "origin"));
+    copy_headers(&h->reader, x);
     x->request.body = buf_bytes(&h->body);
-    x->is_head = http_method_is_head(&h->method);
+    x->is_head = http_reader_method_is(&h->reader, "HEAD");
     h->x = x;
     h->waiting = true;
     net_timer_off(c->r, &c->timer);
     http_exchange_dispatch(x);
-}
-
-/* One step of the parser, the method's word apart from the rest. */
-static enum http_errno parse(struct http1 *h, struct bytes *in)
-{
-    struct bytes part = *in;
-    size_t n;
-
-    if (!h->method.whole) {
-        if (!http_method_take(&h->method, in))
-            return HPE_INVALID_METHOD;
-        if (!h->method.whole)
-            return HPE_OK;
-        part = http_method_known(&h->method);
-    }
-    n = http_parser_execute(&h->parser, &settings, (const char *)part.data, part.len);
-    if (part.data == in->data)
-        *in = bytes_of(in->data + n, in->len - n);
-    return HTTP_PARSER_ERRNO(&h->parser);
-}
-
-static int status_of_bad(const struct http1 *h, enum http_errno error)
-{
-    return h->unexpected                                                          ? 417
-           : h->too_large                                                         ? 413
-           : h->too_many                                                          ? 503
-           : h->head_bytes > HTTP1_HEAD_BYTES_MAX || error == HPE_HEADER_OVERFLOW ? 431
-                                                                                  : 400;
 }
 
 static void socket_input(struct http1 *h, struct bytes in)
@@ -546,22 +411,23 @@ static void feed(struct http1 *h, struct bytes in)
 {
     h->feeding = true;
     while (in.len > 0 && takes_input(h) && !h->c->finishing) {
-        enum http_errno error = parse(h, &in);
+        enum http_read result;
 
-        if (error == HPE_PAUSED)
-            http_parser_pause(&h->parser, 0);
-        else if (error != HPE_OK) {
-            int status = status_of_bad(h, error);
-            refuse(h, status, http_status_text(status));
-            break;
-        }
-        if (h->complete) {
-            h->complete = false;
+        if (http_reader_is_complete(&h->reader))
+            http_reader_next(&h->reader);
+        result = http_reader_feed(&h->reader, &in);
+        if (result == HTTP_READ_COMPLETE) {
+            end_request(h);
             h->last = h->last || (h->ended && in.len == 0);
             dispatch(h);
             if (h->hung_up)
                 tell_hung_up(h);
-            h->method = (struct http_method_word){0};
+        } else if (result != HTTP_READ_MORE) {
+            const int status = result == HTTP_READ_STOPPED          ? h->refusal
+                               : result == HTTP_READ_HEAD_TOO_LARGE ? 431
+                                                                    : 400;
+
+            refuse(h, status, http_status_text(status));
         }
     }
     h->feeding = false;
@@ -639,11 +505,11 @@ void http1_after_output(struct conn *c)
 
 void http1_start(struct conn *c)
 {
+    static const struct http_reader_ops ops = {on_head, on_body};
     struct http1 *h = mem_zalloc(sizeof *h);
 
     h->c = c;
-    http_parser_init(&h->parser, HTTP_REQUEST);
-    h->parser.data = h;
+    http_reader_init(&h->reader, false, &ops, h);
     c->http1 = h;
     if (c->l->closing)
         h->last = true;
@@ -675,9 +541,7 @@ void http1_close(struct conn *c)
     if (h->socket != NULL)
         websocket_deinit(h->socket);
     mem_free(h->socket);
-    buf_deinit(&h->url);
-    for (size_t i = 0; i < HEADER_COUNT; i++)
-        buf_deinit(&h->values[i]);
+    http_reader_deinit(&h->reader);
     buf_deinit(&h->body);
     buf_deinit(&h->rest);
     buf_deinit(&h->out);

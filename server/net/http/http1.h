@@ -1,4 +1,4 @@
-/* http1 -- HTTP/1.x on one connection, on http_parser.
+/* http1 -- HTTP/1.x on one connection.
  *
  * One request at a time: while a request waits for its answer, or many answers for the client, the parser is paused, and what comes
  * of the next one is kept; too much of that is not read. A request head has five minutes, as in the
@@ -9,10 +9,7 @@
 
 #include "server/net/conn.h"
 
-enum {
-    HTTP1_HEAD_TIMEOUT_MS = 5 * 60 * 1000,
-    HTTP1_HEAD_BYTES_MAX = 64 * 1024, /* below http_parser's own 80 KiB, so that it is us who answer 431 */
-};
+enum { HTTP1_HEAD_TIMEOUT_MS = 5 * 60 * 1000 };
 
 void http1_start(struct conn *c);
 void http1_close(struct conn *c);

@@ -5,9 +5,9 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "server/net/codec/http_head.h"
 #include "server/net/conn.h"
 #include "server/net/http/http1.h"
-#include "server/net/http/http_head.h"
 #include "server/net/listener.h"
 #include "server/net/tls/tls.h"
 
@@ -23,6 +23,31 @@ static bool same_letters(struct bytes a, const char *b)
 }
 
 /* --- life ---------------------------------------------------------------------------------------------------- */
+
+bool http_header_find(struct bytes name, enum http_header *out)
+{
+    static const struct bytes names[HTTP_HEADER_COUNT] = {
+        [HTTP_AUTHORIZATION] = BYTES_LIT("authorization"),
+        [HTTP_GRPC_TIMEOUT] = BYTES_LIT("grpc-timeout"),
+        [HTTP_METADATA_TOKEN] = BYTES_LIT("grpc-metadata-token"),
+        [HTTP_METADATA_AUTHORIZATION] = BYTES_LIT("grpc-metadata-authorization"),
+        [HTTP_METADATA_HASLEADER] = BYTES_LIT("grpc-metadata-hasleader"),
+        [HTTP_METADATA_CLIENT_API_VERSION] = BYTES_LIT("grpc-metadata-client-api-version"),
+        [HTTP_METADATA_TRACEPARENT] = BYTES_LIT("grpc-metadata-traceparent"),
+        [HTTP_METADATA_TRACESTATE] = BYTES_LIT("grpc-metadata-tracestate"),
+        [HTTP_UPGRADE] = BYTES_LIT("upgrade"),
+        [HTTP_WEBSOCKET_KEY] = BYTES_LIT("sec-websocket-key"),
+        [HTTP_WEBSOCKET_PROTOCOL] = BYTES_LIT("sec-websocket-protocol"),
+    };
+
+    for (size_t i = 0; i < HTTP_HEADER_COUNT; i++) {
+        if (bytes_eq(names[i], name)) {
+            *out = (enum http_header)i;
+            return true;
+        }
+    }
+    return false;
+}
 
 struct http_exchange *http_exchange_new(struct conn *c)
 {

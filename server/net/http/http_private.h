@@ -30,6 +30,9 @@ struct http_exchange {
     bool streams;    /* the head of a streamed response was sent */
 };
 
+/* By its lower-case name. */
+bool http_header_find(struct bytes name, enum http_header *out);
+
 struct http_exchange *http_exchange_new(struct conn *c);
 /* Fills path and query from a request target; false: not a path. */
 bool http_exchange_set_target(struct http_exchange *x, struct bytes target);

@@ -6,7 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "server/net/grpc/gzip.h"
+#include "server/net/codec/gzip.h"
 #include "tests/unit/support/leak_check.h"
 #include "tests/unit/support/net_fixture.h"
 

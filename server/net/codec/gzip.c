@@ -1,4 +1,4 @@
-#include "server/net/grpc/gzip.h"
+#include "server/net/codec/gzip.h"
 
 #include <assert.h>
 #include <limits.h>

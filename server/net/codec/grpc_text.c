@@ -1,4 +1,4 @@
-#include "server/net/grpc/grpc_text.h"
+#include "server/net/codec/grpc_text.h"
 
 #include <stdarg.h>
 #include <stdio.h>

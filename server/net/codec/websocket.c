@@ -1,4 +1,4 @@
-#include "server/net/http/websocket.h"
+#include "server/net/codec/websocket.h"
 
 #include "base/base64.h"
 #include "base/digest.h"
