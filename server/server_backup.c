@@ -1,11 +1,14 @@
 #include "server/server_backup.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <time.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/moment.h"
 #include "server/backup/copy.h"
+#include "server/backup/notes.h"
 #include "server/backup/restore.h"
 #include "server/backup/writer.h"
 
@@ -21,6 +24,9 @@ enum {
     AGE_PENDING_MS = 60000,
     COPY_POLL_MS = 1000, /* a copy starts up to this long after it is due */
     HEALTH_BYTES = 17,   /* age in milliseconds BE8, verified_unix_s BE8, failing */
+    WRITER_BYTES = 8,    /* may follow: the ID that the leader writes under, or 0 */
+    PROBE_AGAIN_MS = 2000,
+    PROBE_MISSES = 2, /* a network file system may show a new directory late */
 };
 #define COPY_NUMBER ((uint64_t)1 << 32) /* apart from those of snapshots for followers */
 
@@ -52,8 +58,18 @@ struct copy_line {
     uint64_t tried_ms;
     struct kv_view *view; /* what the trial is compared with */
     enum { TRIAL_NONE, TRIAL_GOOD, TRIAL_BAD } trial;
-    bool doubted;       /* the last trial was bad: the next copy leans on nothing that is there */
+    bool doubted;       /* see the header */
+    bool urgent;        /* the next copy is due now */
+    bool accused;       /* this copy holds data that a CORRUPT alarm casts doubt on */
+    bool settled;       /* this copy ends the doubt */
     uint64_t rested_at; /* bytes of a trial */
+};
+
+struct probe { /* a follower's look for the leader's objects; it runs on the copy line */
+    uint64_t writer, found_writer;
+    uint64_t next_ms;
+    bool found;
+    unsigned misses;
 };
 
 struct server_backup {
@@ -65,6 +81,8 @@ struct server_backup {
     atomic_bool stop;
     struct log_line log;
     struct copy_line copy;
+    struct probe probe;
+    struct backup_alarms alarms;
     struct server_backup_stats stats;
     bool failing, unlisted; /* the last operation, the last check */
     bool behind;            /* parts have vanished, or the last leader was failing, and this one has not caught up */
@@ -99,20 +117,66 @@ static bool is_failing(const struct server_backup *b)
 {
     const bool hangs = b->log.busy && runtime_now_ms(b->runtime) >= b->log.silent_ms;
 
-    return b->behind || (leads(b) && (b->failing || b->unlisted || b->copy.failed || b->copy.doubted || hangs));
+    if (!leads(b))
+        return b->behind || b->probe.misses >= PROBE_MISSES;
+    return b->behind || b->failing || b->unlisted || b->copy.failed || b->copy.doubted || hangs;
 }
 
 bool server_backup_health(const struct server_backup *b, struct buf *out)
 {
-    uint8_t health[HEALTH_BYTES];
+    uint8_t health[HEALTH_BYTES + WRITER_BYTES];
 
     if (b == NULL || b->log.writer == NULL || !leads(b))
         return false;
     be64_encode(health, backup_writer_age_ms(b->log.writer, runtime_now_ms(b->runtime)));
     be64_encode(health + 8, b->stats.verified_unix_s);
     health[16] = is_failing(b);
+    be64_encode(health + HEALTH_BYTES, backup_writer_is_current(b->log.writer) ? backup_writer_id(b->log.writer) : 0);
     buf_append(out, health, sizeof health);
     return true;
+}
+
+static void note_name(void *ctx, const char *name)
+{
+    (void)name;
+    *(bool *)ctx = true;
+}
+
+static void probe(void *ctx)
+{
+    struct server_backup *b = ctx;
+    struct backup_target *t = b->copy.target;
+    char prefix[BACKUP_NAME_MAX + 1];
+    bool any = false;
+
+    snprintf(prefix, sizeof prefix, "%016" PRIx64 "/%016" PRIx64 "/", b->store->booted.cluster_id, b->probe.writer);
+    b->probe.found = t->ops->list(t, prefix, note_name, &any) == OK && any;
+}
+
+static void probed(void *ctx)
+{
+    struct server_backup *b = ctx;
+    struct probe *p = &b->probe;
+
+    b->copy.busy = false;
+    if (atomic_load(&b->stop))
+        return;
+    p->found_writer = p->found ? p->writer : 0;
+    p->misses = p->found ? 0 : p->misses + 1;
+    p->next_ms = runtime_now_ms(b->runtime) + PROBE_AGAIN_MS;
+    if (p->misses == PROBE_MISSES)
+        log_warn(b->logger,
+                 "this member's backup target does not show the leader's backup; give all members the same one",
+                 F_STR("target", b->config->backup_target));
+}
+
+static void probe_if_due(struct server_backup *b, uint64_t writer)
+{
+    if (writer == 0 || writer == b->probe.found_writer || b->copy.busy || runtime_now_ms(b->runtime) < b->probe.next_ms)
+        return;
+    b->copy.busy = true;
+    b->probe.writer = writer;
+    runtime_offload(b->runtime, probe, probed, b);
 }
 
 static void leader_responded(void *ctx, const struct peers_response *r)
@@ -126,8 +190,19 @@ static void leader_responded(void *ctx, const struct peers_response *r)
         b->stats.verified_unix_s = verified_unix_s != 0 ? verified_unix_s : b->stats.verified_unix_s;
         b->behind = r->body.data[16] != 0;
         b->failing = b->unlisted = b->copy.failed = false; /* of this member's own time as the leader */
+        if (!b->behind) {                                  /* the leader has dealt with them */
+            b->copy.doubted = b->copy.urgent = false;
+            backup_alarms_forget(&b->alarms, &b->alarms);
+        }
+        if (!b->behind && r->body.len >= HEALTH_BYTES + WRITER_BYTES)
+            probe_if_due(b, be64_decode(r->body.data + HEALTH_BYTES));
     }
     b->asked_ms = 0;
+}
+
+static void doubt(struct server_backup *b)
+{
+    b->copy.doubted = b->copy.urgent = true;
 }
 
 static void ask_leader(struct server_backup *b)
@@ -165,6 +240,8 @@ static void looked(void *ctx)
     b->log.busy = false;
     if (!atomic_load(&b->stop)) {
         note_result(b, b->log.target, b->log.err, &b->failing);
+        if (backup_notes_have_doubt(&b->log.catalog) || b->alarms.count > 0)
+            doubt(b);
         backup_writer_looked(b->log.writer, runtime_now_ms(b->runtime), b->log.err, &b->log.catalog);
         next_step(b);
     }
@@ -281,6 +358,8 @@ static void next_step(void *ctx)
     if (l->busy || atomic_load(&b->stop))
         return;
     now = facts(b);
+    if (backup_alarms_update(&b->alarms, node_cluster(b->node), now.applied))
+        doubt(b);
     backup_writer_next(l->writer, &now, &l->step);
     b->behind = b->behind && !backup_writer_is_current(l->writer);
     ask_leader(b);
@@ -426,8 +505,10 @@ static void note_trial(struct server_backup *b)
 
     if (l->trial != TRIAL_GOOD && l->try_it)
         l->tried_ms = 0; /* again with the next copy */
-    if (l->trial != TRIAL_NONE)
-        l->doubted = l->trial == TRIAL_BAD;
+    if (l->settled && !l->urgent)
+        l->doubted = false;
+    if (l->trial == TRIAL_BAD && !l->copy.put_all)
+        doubt(b);
     if (l->trial == TRIAL_GOOD) {
         b->stats.verified_unix_s = moment_now_ms() / 1000;
         log_info(b->logger, "backup verification succeeded", F_INT("revision", kv_view_revision(l->view)));
@@ -450,6 +531,21 @@ static void freeze(void *ctx)
                               sizeof b->copy.report, &b->copy.copy.send);
 }
 
+/* Stores the result of a copy and its trial in the target. */
+static err_t put_result(struct server_backup *b)
+{
+    struct copy_line *l = &b->copy;
+    struct backup_object note = {
+        .cluster = l->copy.cluster, .writer = l->copy.writer, .kind = BACKUP_DOUBT, .last = l->copy.last};
+
+    if (l->trial == TRIAL_BAD)
+        return backup_note_put(l->target, &note);
+    /* Where trials are switched off, a full upload must do. */
+    l->settled = l->trial == TRIAL_GOOD || (l->copy.put_all && !l->accused && b->config->backup_verify_interval == 0);
+    note.kind = BACKUP_VERIFIED;
+    return l->settled ? backup_notes_settle(l->target, &note) : OK;
+}
+
 static void put_copy(void *ctx)
 {
     struct server_backup *b = ctx;
@@ -459,6 +555,7 @@ static void put_copy(void *ctx)
                                  .writer = l->copy.writer,
                                  .now_unix_ms = l->copy.unix_ms,
                                  .keep_ms = (uint64_t)b->config->backup_retention / 1000000,
+                                 .keep_verified = b->config->backup_verify_interval != 0,
                                  .garbage = &l->garbage};
 
     l->err = backup_copy_put(&l->copy);
@@ -468,9 +565,12 @@ static void put_copy(void *ctx)
         try_backup(b);
     r.copy_every_ms = (uint64_t)b->config->backup_copy_interval / 1000000 + COPY_POLL_MS +
                       (runtime_fresh_ns() / 1000000 - l->frozen_ms);
-    if (l->err == OK && l->trial != TRIAL_BAD) /* nothing old goes while what is new is in doubt */
+    if (l->err == OK)
+        l->retain_err = put_result(b);
+    /* Nothing old goes while what is new is in doubt. */
+    if (l->err == OK && l->retain_err == OK && (l->settled || (l->trial != TRIAL_BAD && !l->copy.put_all)))
         l->retain_err = backup_retain(&r);
-    if (l->err != OK || l->retain_err != OK)
+    if (l->err != OK || (l->retain_err != OK && l->trial != TRIAL_BAD))
         snprintf(l->report, sizeof l->report, "%s",
                  backup_target_why(l->target, l->err != OK ? l->err : l->retain_err));
 }
@@ -485,6 +585,8 @@ static void copy_ended(void *ctx)
         if (l->copy.writer == backup_writer_id(b->log.writer))
             backup_writer_copied(b->log.writer, l->frozen_ms, runtime_now_ms(b->runtime), l->err);
         l->failed = l->err != OK;
+        if (l->err == OK)
+            backup_alarms_forget(&b->alarms, &l->copy.alarms);
         b->stats.copies += l->err == OK;
         b->stats.failures += l->err != OK || l->retain_err != OK;
         b->stats.put_bytes += l->copy.put_bytes;
@@ -493,7 +595,7 @@ static void copy_ended(void *ctx)
                      F_UINT("new-bytes", l->copy.put_bytes));
         else
             log_warn(b->logger, "base backup failed; retrying", F_STR("error", l->report));
-        if (l->retain_err != OK)
+        if (l->retain_err != OK && l->trial != TRIAL_BAD)
             log_warn(b->logger, "cannot delete expired backup files", F_STR("error", l->report));
         note_trial(b);
     }
@@ -518,22 +620,37 @@ static void frozen(void *ctx)
     runtime_offload(b->runtime, put_copy, copy_ended, b);
 }
 
+/* Retention waits for a verified copy, so a trial is due at least once per retention period. */
+static bool is_trial_due(const struct server_backup *b, uint64_t now_ms)
+{
+    const struct copy_line *l = &b->copy;
+    const uint64_t every_ms =
+        min_u64((uint64_t)b->config->backup_verify_interval, (uint64_t)b->config->backup_retention) / 1000000;
+
+    return b->config->backup_verify_interval != 0 && !l->accused &&
+           (l->doubted || l->tried_ms == 0 || now_ms >= l->tried_ms + every_ms);
+}
+
 static void copy_if_due(struct server_backup *b)
 {
     struct copy_line *l = &b->copy;
-    uint64_t now_ms = runtime_now_ms(b->runtime), every_ms = (uint64_t)b->config->backup_verify_interval / 1000000;
+    const uint64_t now_ms = runtime_now_ms(b->runtime);
 
-    if (l->busy || !backup_writer_copy_due(b->log.writer, now_ms))
+    if (l->busy || !backup_writer_copy_due(b->log.writer, l->urgent ? UINT64_MAX : now_ms))
         return;
+    l->urgent = l->settled = false;
+    l->accused = backup_alarms_accuse(&b->alarms, b->store->booted.member_id);
     l->busy = true;
     l->frozen_ms = now_ms;
     l->trial = TRIAL_NONE;
     l->retain_err = OK;
     l->report[0] = '\0';
-    l->try_it = every_ms != 0 && (l->tried_ms == 0 || now_ms >= l->tried_ms + every_ms);
+    l->try_it = is_trial_due(b, now_ms);
     l->copy = (struct backup_copy){.target = l->target,
                                    .cluster = b->store->booted.cluster_id,
                                    .writer = backup_writer_id(b->log.writer),
+                                   .member = b->store->booted.member_id,
+                                   .alarms = b->alarms,
                                    .put_all = l->doubted};
     node_call(b->node, freeze, frozen, b);
 }

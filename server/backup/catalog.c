@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "server/backup/log.h"
+#include "server/backup/notes.h"
 
 #define AT(field) offsetof(struct backup_object, field)
 enum { FIELDS_MAX = 6, NUMBER_DIGITS = 16, HASH_DIGITS = 64 };
@@ -17,6 +18,10 @@ static const struct {
     [BACKUP_LOG] = {"log-", {AT(first), AT(last), AT(revision), AT(unix_ms), AT(anchor), AT(anchor_hash)}, 6},
     [BACKUP_COPY] = {"copy-", {AT(last), AT(revision), AT(unix_ms)}, 3},
     [BACKUP_AFTER] = {"after-", {AT(parent), AT(last)}, 2},
+    [BACKUP_SOURCE] = {"source-", {AT(member)}, 1},
+    [BACKUP_ALARM] = {"alarm-", {AT(member), AT(last)}, 2},
+    [BACKUP_VERIFIED] = {"verified-", {AT(last)}, 1},
+    [BACKUP_DOUBT] = {"doubt-", {AT(last)}, 1},
 };
 
 static uint64_t *field(struct backup_object *o, size_t at)
@@ -102,6 +107,15 @@ struct reading {
     struct backup_catalog *catalog;
 };
 
+static void append(struct backup_object **all, size_t *count, size_t *cap, const struct backup_object *o)
+{
+    if (*count == *cap) {
+        *cap = *cap == 0 ? 64 : 2 * *cap;
+        *all = mem_realloc_array(*all, *cap, sizeof **all);
+    }
+    (*all)[(*count)++] = *o;
+}
+
 static void add_name(void *ctx, const char *name)
 {
     const struct reading *r = ctx;
@@ -120,12 +134,11 @@ static void add_name(void *ctx, const char *name)
             c->files = mem_realloc_array(c->files, c->file_cap, sizeof *c->files);
         }
         c->files[c->file_count++] = f;
-    } else if (parse_object(name, &o) && (o.kind != BACKUP_LOG || o.bytes >= backup_log_bytes_min(o.first, o.last))) {
-        if (c->count == c->cap) {
-            c->cap = c->cap == 0 ? 64 : 2 * c->cap;
-            c->objects = mem_realloc_array(c->objects, c->cap, sizeof *c->objects);
-        }
-        c->objects[c->count++] = o;
+    } else if (parse_object(name, &o)) {
+        if (o.kind > BACKUP_AFTER || (o.kind == BACKUP_LOG && o.bytes < backup_log_bytes_min(o.first, o.last)))
+            append(&c->notes, &c->note_count, &c->note_cap, &o);
+        else
+            append(&c->objects, &c->count, &c->cap, &o);
     }
 }
 
@@ -173,6 +186,7 @@ err_t backup_catalog_read(struct backup_target *t, uint64_t cluster, struct back
         qsort(c.objects, c.count, sizeof *c.objects, by_place);
     if (c.file_count > 0)
         qsort(c.files, c.file_count, sizeof *c.files, by_hash);
+    backup_notes_apply(&c);
     *out = c;
     return OK;
 }
@@ -180,6 +194,7 @@ err_t backup_catalog_read(struct backup_target *t, uint64_t cluster, struct back
 void backup_catalog_deinit(struct backup_catalog *c)
 {
     mem_free(c->objects);
+    mem_free(c->notes);
     mem_free(c->files);
     *c = (struct backup_catalog){0};
 }
@@ -204,14 +219,22 @@ static const struct backup_object *parent_of(const struct backup_catalog *c, uin
     return NULL;
 }
 
+/* Whether a later writer that has a log or a copy descends from this one. `after` sorts behind all else of its writer. */
+static bool is_continued(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
+{
+    for (size_t i = 1; i < c->count; i++) {
+        const struct backup_object *o = &c->objects[i];
+
+        if (o->kind == BACKUP_AFTER && o->cluster == cluster && o->parent == writer &&
+            (o[-1].writer == o->writer || (o->writer > writer && is_continued(c, cluster, o->writer))))
+            return true;
+    }
+    return false;
+}
+
 bool backup_history_ends(const struct backup_catalog *c, const struct backup_object *o)
 {
-    /* `after` stands behind all else of its writer. One that is alone is of somebody who ended before there was more. */
-    for (size_t i = 1; i < c->count; i++)
-        if (c->objects[i].kind == BACKUP_AFTER && c->objects[i].cluster == o->cluster &&
-            c->objects[i].parent == o->writer && c->objects[i - 1].writer == c->objects[i].writer)
-            return false;
-    return o->kind != BACKUP_AFTER;
+    return o->kind != BACKUP_AFTER && !is_continued(c, o->cluster, o->writer);
 }
 
 void backup_history_find(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, struct backup_history *out)

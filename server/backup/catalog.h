@@ -5,6 +5,13 @@
  *   <cluster>/<writer>/after-<parent>-<last>                                  what came before: see below
  *   <cluster>/files/<sha256>                                                  a file of full copies, shared by all of them
  *
+ * Notes (notes.h) are empty objects. Older releases ignore them.
+ *
+ *   <cluster>/<writer>/source-<member>         the member whose data this writer's full copies hold
+ *   <cluster>/<writer>/alarm-<member>-<last>   a CORRUPT alarm named this member, up to this entry
+ *   <cluster>/<writer>/verified-<last>         the full copy of this entry passed a test restore
+ *   <cluster>/<writer>/doubt-<last>            the backup needs a full upload and a test restore
+ *
  * All numbers have 16 hexadecimal digits. A writer is one stint of one member as the leader, with
  * an id of its own that begins with the time, so nobody ever writes where somebody else does: two
  * leaders that both take themselves for the only one, a copied data directory or another cluster
@@ -23,7 +30,21 @@
 
 struct backup_object {
     uint64_t cluster, writer;
-    enum backup_kind { BACKUP_LOG, BACKUP_COPY, BACKUP_AFTER } kind;
+    enum backup_kind {
+        BACKUP_LOG,
+        BACKUP_COPY,
+        BACKUP_AFTER,
+        BACKUP_SOURCE,
+        BACKUP_ALARM,
+        BACKUP_VERIFIED,
+        BACKUP_DOUBT
+    } kind;
+    enum backup_trust { /* of a copy */
+                        BACKUP_TRUSTED,
+                        BACKUP_DISPUTED, /* the members' data differed, and it is not known whether this was the wrong data */
+                        BACKUP_DIVERGED, /* a CORRUPT alarm named its source: no restore starts from it */
+    } trust;
+    uint64_t member; /* notes only */
     /* entries in a log; the applied one of a copy; `after`: of the parent, up to here */
     uint64_t first, last;
     uint64_t revision, unix_ms; /* of the newest moment in it */
@@ -43,6 +64,8 @@ struct backup_file {
 struct backup_catalog {
     struct backup_object *objects; /* by cluster, writer, kind, last, first, time */
     size_t count, cap;
+    struct backup_object *notes; /* and logs that are too short for their entries; in no order */
+    size_t note_count, note_cap;
     struct backup_file *files; /* by cluster, hash */
     size_t file_count, file_cap;
 };
@@ -50,8 +73,7 @@ struct backup_catalog {
 void backup_object_name(const struct backup_object *o, char out[BACKUP_NAME_MAX + 1]);
 void backup_file_name(uint64_t cluster, const uint8_t sha256[32], char out[BACKUP_NAME_MAX + 1]);
 
-/* cluster 0: all. Names that are none of ours are passed over, and so is a log that is too short
- * for its entries. */
+/* cluster 0: all. Names that are none of ours are passed over. */
 MUST_CHECK err_t backup_catalog_read(struct backup_target *t, uint64_t cluster, struct backup_catalog *out);
 void backup_catalog_deinit(struct backup_catalog *c);
 /* One of another size than `bytes` is not there. */

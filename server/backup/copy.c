@@ -5,8 +5,11 @@
 
 #include "base/mem.h"
 #include "base/min.h"
+#include "server/backup/notes.h"
 
 enum { COPY_LATE_MS = 10000 }; /* how late a copy may be, beyond one more interval, before the clock is doubted */
+/* Small files, such as RocksDB's options, never change, so every copy would depend on one upload of them. */
+enum { ALWAYS_PUT_BYTES = 256 << 10 };
 
 /* --- putting one ------------------------------------------------------------------------------------------- */
 
@@ -54,7 +57,8 @@ static err_t put_files(struct backup_copy *c, const struct backup_catalog *there
         struct file_source file = {c->send, i};
         struct backup_source s = {.bytes = m->files[i].bytes, .read = read_file, .ctx = &file};
 
-        if (!c->put_all && backup_catalog_has_file(there, c->cluster, m->files[i].hash, s.bytes))
+        if (!c->put_all && s.bytes > ALWAYS_PUT_BYTES &&
+            backup_catalog_has_file(there, c->cluster, m->files[i].hash, s.bytes))
             continue;
         memcpy(s.sha256, m->files[i].hash, sizeof s.sha256);
         backup_file_name(c->cluster, s.sha256, name);
@@ -89,6 +93,24 @@ static err_t check_files(struct backup_copy *c)
     return err;
 }
 
+static err_t put_notes(const struct backup_copy *c)
+{
+    struct backup_object note = {
+        .cluster = c->cluster, .writer = c->writer, .kind = BACKUP_SOURCE, .member = c->member, .last = c->last};
+    err_t err = backup_note_put(c->target, &note);
+
+    note.kind = BACKUP_DOUBT;
+    if (err == OK && c->put_all)
+        err = backup_note_put(c->target, &note);
+    note.kind = BACKUP_ALARM;
+    for (size_t i = 0; err == OK && i < c->alarms.count; i++) {
+        note.member = c->alarms.all[i].member;
+        note.last = c->alarms.all[i].active ? c->last : c->alarms.all[i].last;
+        err = backup_note_put(c->target, &note);
+    }
+    return err;
+}
+
 err_t backup_copy_put(struct backup_copy *c)
 {
     struct backup_object o = {.cluster = c->cluster, .writer = c->writer, .kind = BACKUP_COPY, .unix_ms = c->unix_ms};
@@ -97,6 +119,10 @@ err_t backup_copy_put(struct backup_copy *c)
     struct buf manifest = {0};
     err_t err = hash_files(c), gone;
 
+    if (err == OK) {
+        c->last = kv_send_manifest(c->send)->at.index;
+        err = put_notes(c);
+    }
     if (err == OK)
         err = backup_catalog_read(c->target, c->cluster, &there);
     if (err == OK)
@@ -104,7 +130,7 @@ err_t backup_copy_put(struct backup_copy *c)
     backup_catalog_deinit(&there);
     if (err != OK)
         return err;
-    o.last = kv_send_manifest(c->send)->at.index;
+    o.last = c->last;
     o.revision = (uint64_t)kv_send_manifest(c->send)->revision;
     backup_object_name(&o, name);
     kv_manifest_encode(kv_send_manifest(c->send), &manifest);
@@ -186,6 +212,7 @@ static uint64_t credited_ms(const struct backup_retention *r, uint64_t older_ms,
 static const struct backup_object *base_of(const struct backup_retention *r, const struct backup_catalog *c,
                                            const struct backup_history *h)
 {
+    const uint64_t verified = r->keep_verified ? backup_notes_verified(c, h) : UINT64_MAX;
     uint64_t age_ms = 0, newer_ms = r->now_unix_ms;
 
     for (size_t i = c->count; i-- > 0;) {
@@ -194,7 +221,8 @@ static const struct backup_object *base_of(const struct backup_retention *r, con
         if (o->kind != BACKUP_COPY || o->last > backup_history_reach(h, o))
             continue;
         age_ms += credited_ms(r, o->unix_ms, newer_ms);
-        if (age_ms >= r->keep_ms && o->unix_ms <= r->now_unix_ms && r->now_unix_ms - o->unix_ms >= r->keep_ms)
+        if (o->last <= verified && o->trust != BACKUP_DIVERGED && age_ms >= r->keep_ms &&
+            o->unix_ms <= r->now_unix_ms && r->now_unix_ms - o->unix_ms >= r->keep_ms)
             return o;
         newer_ms = o->unix_ms;
     }
@@ -230,6 +258,23 @@ static err_t remove_objects(struct backup_retention *r, struct backup_catalog *c
             c->objects[kept++] = *o;
     }
     c->count = kept;
+    return err;
+}
+
+/* Those of writers of this history that have nothing else left. */
+static err_t remove_notes(struct backup_retention *r, const struct backup_catalog *c, const struct backup_history *h)
+{
+    err_t err = OK;
+
+    for (size_t i = 0; err == OK && i < c->note_count; i++) {
+        const struct backup_object *n = &c->notes[i];
+        bool needed = n->kind == BACKUP_DOUBT || backup_history_reach(h, n) == 0;
+
+        for (size_t k = 0; k < c->count && !needed; k++)
+            needed = c->objects[k].writer == n->writer;
+        if (!needed)
+            err = remove_object(r, n);
+    }
     return err;
 }
 
@@ -299,6 +344,8 @@ err_t backup_retain(struct backup_retention *r)
         return err;
     backup_history_find(&c, r->cluster, r->writer, &h);
     err = remove_objects(r, &c, &h);
+    if (err == OK)
+        err = remove_notes(r, &c, &h);
     if (err == OK)
         err = remove_files(r, &c);
     backup_history_deinit(&h);

@@ -3,18 +3,21 @@
 #ifndef ORLOP_SERVER_BACKUP_COPY_H
 #define ORLOP_SERVER_BACKUP_COPY_H
 
+#include "server/backup/alarms.h"
 #include "server/backup/catalog.h"
 #include "storage/snapshot/kv_snapshot.h"
 
 struct backup_copy {
     struct backup_target *target;
-    uint64_t cluster, writer;
-    uint64_t unix_ms;     /* when `send` was frozen */
-    struct kv_send *send; /* borrowed */
-    bool put_all;         /* also what is there: it may be damaged */
-    uint64_t put_bytes;   /* out: what had to travel */
+    uint64_t cluster, writer, member;
+    struct backup_alarms alarms; /* to be noted in the target */
+    uint64_t unix_ms;            /* when `send` was frozen */
+    struct kv_send *send;        /* borrowed */
+    bool put_all;                /* also what is there: it may be damaged */
+    uint64_t put_bytes;          /* out: what had to travel */
+    uint64_t last;               /* out: its applied entry */
 };
-/* Puts the files that are not there, then the manifest, which makes it a copy. A file that is there
+/* Puts the notes, the files that are small or not there, then the manifest, which makes it a copy. A file that is there
  * was put with its hash checked, so a copy costs what has changed. */
 MUST_CHECK err_t backup_copy_put(struct backup_copy *c);
 
@@ -34,6 +37,7 @@ struct backup_retention {
     uint64_t cluster, writer; /* only the history of this writer is shortened */
     uint64_t now_unix_ms, keep_ms;
     uint64_t copy_every_ms;         /* the usual time from one copy to the next, with the time that a copy takes */
+    bool keep_verified;             /* the newest verified copy stays, with all that follows it */
     struct backup_garbage *garbage; /* kept from one call to the next */
     uint64_t removed;               /* out: objects */
 };

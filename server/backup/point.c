@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "server/backup/fetch.h"
+#include "server/backup/interval.h"
 #include "server/backup/writer.h"
 
 enum {
@@ -17,12 +18,17 @@ struct crossing {
     bool exact;                       /* `before` is a mark, not the name of a log that could not be read */
     bool set_back;                    /* an earlier mark has a later time */
     bool undone;                      /* a later mark has an earlier time */
+    bool jumps;      /* a backward step, earlier or later, suggests that the clock jumped forward between the two */
+    bool one_writer; /* made both marks */
+    struct backup_interval interval;
 };
 
 struct scan {
     uint64_t unix_ms;
     struct backup_mark last; /* unix_ms 0: none yet */
     bool last_exact;
+    uint64_t writer, last_writer;    /* of the log that is being read, and of `last` */
+    struct backup_interval interval; /* since `last` */
     uint64_t first_ms, highest_ms;
     struct crossing tight, loose; /* the first of each */
     size_t tight_count, loose_count;
@@ -39,7 +45,14 @@ struct history_log {
 
 static void add_crossing(struct scan *s, const struct backup_mark *after, bool tight)
 {
-    const struct crossing c = {s->last, *after, s->last_exact, s->last.unix_ms + SKEW_MS < s->highest_ms, false};
+    const bool set_back = s->last.unix_ms + SKEW_MS < s->highest_ms;
+    const struct crossing c = {.before = s->last,
+                               .after = *after,
+                               .exact = s->last_exact,
+                               .set_back = set_back,
+                               .jumps = set_back && s->highest_ms <= after->unix_ms,
+                               .one_writer = s->writer == s->last_writer,
+                               .interval = s->interval};
 
     if (tight && s->tight_count == 0)
         s->tight = c;
@@ -49,10 +62,31 @@ static void add_crossing(struct scan *s, const struct backup_mark *after, bool t
         s->tight_count++;
 }
 
+static void add_step_back(struct scan *s, uint64_t step_ms)
+{
+    struct crossing *const found[] = {&s->tight, &s->loose};
+
+    for (size_t i = 0; i < ARRAY_LEN(found) && step_ms > SKEW_MS; i++) {
+        const uint64_t length_ms = found[i]->after.unix_ms - found[i]->before.unix_ms;
+
+        found[i]->jumps = found[i]->jumps || (length_ms > SKEW_MS && step_ms <= length_ms + SKEW_MS);
+    }
+}
+
+static void add_entry(struct scan *s, const struct raft_log_entry *e)
+{
+    const int64_t step_ms = backup_interval_add(&s->interval, e, s->unix_ms);
+
+    if (step_ms < 0)
+        add_step_back(s, (uint64_t)-step_ms);
+}
+
 static void add_mark(struct scan *s, const struct backup_mark *m, bool exact)
 {
     if (s->last.unix_ms == 0)
         s->first_ms = m->unix_ms;
+    if (m->unix_ms < s->last.unix_ms)
+        add_step_back(s, s->last.unix_ms - m->unix_ms);
     s->stepped = s->stepped || m->unix_ms + SKEW_MS < s->last.unix_ms;
     s->tight.undone = s->tight.undone || m->unix_ms + SKEW_MS < s->tight.after.unix_ms;
     s->loose.undone = s->loose.undone || m->unix_ms + SKEW_MS < s->loose.after.unix_ms;
@@ -61,6 +95,8 @@ static void add_mark(struct scan *s, const struct backup_mark *m, bool exact)
     s->highest_ms = m->unix_ms > s->highest_ms ? m->unix_ms : s->highest_ms;
     s->last = *m;
     s->last_exact = exact;
+    s->last_writer = s->writer;
+    backup_interval_begin(&s->interval, m);
 }
 
 /* --- which logs are read ------------------------------------------------------------------------------------------ */
@@ -89,14 +125,14 @@ static size_t list_logs(const struct backup_catalog *c, const struct backup_hist
 }
 
 /* A name has the time of the last mark so far. Wanted are the logs in which the time may be crossed, their neighbours,
- * and those in which the clock went back. */
+ * those in which the clock went back, and the first of each later writer, whose clock may differ. */
 static void choose_logs(struct history_log *logs, size_t count, uint64_t unix_ms)
 {
     for (size_t i = 0; i <= count; i++) {
         const uint64_t from_ms = i == 0 ? 0 : logs[i - 1].object->unix_ms;
         const uint64_t to_ms = i == count ? UINT64_MAX : logs[i].object->unix_ms;
 
-        if (to_ms < from_ms)
+        if (to_ms < from_ms || (i < count && from_ms > unix_ms && logs[i].object->writer != logs[i - 1].object->writer))
             logs[i].wanted = true;
         if (from_ms > unix_ms || to_ms <= unix_ms)
             continue;
@@ -114,9 +150,12 @@ static err_t scan_marks(struct scan *s, struct backup_target *t, const struct hi
     struct bytes rest;
     err_t err = backup_fetch_log(t, log->object, &object, &rest);
 
-    while (err == OK && (err = backup_log_next(&rest, &item)) == OK)
+    while (err == OK && (err = backup_log_next(&rest, &item)) == OK) {
         if (item.is_mark && item.mark.index <= log->reach && item.mark.unix_ms != 0)
             add_mark(s, &item.mark, true);
+        else if (!item.is_mark && !item.is_setting && item.entry.index <= log->reach)
+            add_entry(s, &item.entry);
+    }
     buf_deinit(&object);
     return err == ERR_NOT_FOUND ? OK : err;
 }
@@ -127,9 +166,12 @@ static err_t scan_logs(struct scan *s, struct backup_target *t, const struct his
 {
     for (size_t i = 0; i < count; i++) {
         const struct backup_object *o = logs[i].object;
-        const err_t err = logs[i].wanted ? scan_marks(s, t, &logs[i]) : OK;
-        const bool crosses = s->last.unix_ms <= s->unix_ms && s->unix_ms < o->unix_ms;
+        bool crosses;
+        err_t err;
 
+        s->writer = o->writer;
+        err = logs[i].wanted ? scan_marks(s, t, &logs[i]) : OK;
+        crosses = s->last.unix_ms <= s->unix_ms && s->unix_ms < o->unix_ms;
         if (err != OK)
             snprintf(report, report_size, "%s", backup_target_why(t, err));
         if (err != OK && (err != ERR_CORRUPT || crosses))
@@ -159,36 +201,65 @@ static const struct crossing *trusted_crossing(const struct scan *s, uint64_t no
     return loose->undone || loose->after.unix_ms > now_unix_ms + TIGHT_MS ? NULL : loose;
 }
 
+/* Whether the revision at the time is known. Without stamps, only the marks of one running leader are close enough to
+ * the writes. */
+static bool is_resolved(const struct crossing *c)
+{
+    const uint64_t length_ms = c->after.unix_ms - c->before.unix_ms;
+
+    if (c->before.revision == c->after.revision || c->interval.state == INTERVAL_CLOSED)
+        return true;
+    if (c->interval.state == INTERVAL_UNSTAMPED)
+        return length_ms <= (c->one_writer ? TIGHT_MS : SKEW_MS);
+    return c->interval.state == INTERVAL_OPEN && c->interval.index >= c->after.index;
+}
+
 static err_t judge(const struct scan *s, uint64_t now_unix_ms, struct backup_goal *g, char *report, size_t report_size)
 {
     const struct crossing *c = trusted_crossing(s, now_unix_ms);
-    char from[32], to[32];
+    const bool at_mark = c != NULL && c->before.unix_ms >= (g->unix_from_ms != 0 ? g->unix_from_ms : g->unix_ms);
+    char when[32], from[32], to[32];
 
-    if (s->tight_count + s->loose_count == 0 && !s->stepped) {
-        report[0] = '\0';
+    if (s->tight_count + s->loose_count == 0 && !s->stepped)
         return OK;
-    }
-    if (s->tight_count + s->loose_count == 0 || c == NULL) {
-        backup_time_text(g->unix_ms, from);
+    backup_time_text(g->unix_ms, when);
+    if (s->tight_count + s->loose_count == 0 || c == NULL || (c->jumps && !at_mark)) {
         snprintf(report, report_size,
                  "the revision at %s is not known: the cluster's clock was stepped, and it skipped that time or showed "
                  "it twice; use --revision, or a time before or after the step",
-                 from);
+                 when);
         return ERR_EXISTS;
     }
     if (!c->exact)
         return ERR_CORRUPT;
-    g->point = (struct backup_point){c->before.index, c->before.unix_ms, c->after.index};
-    report[0] = '\0';
-    if (c == &s->loose && c->before.revision != c->after.revision) {
+    if (!at_mark && !is_resolved(c)) {
         backup_time_text(c->before.unix_ms, from);
         backup_time_text(c->after.unix_ms, to);
         snprintf(report, report_size,
-                 "the backup has no times between %s (revision %" PRId64 ") and %s (revision %" PRId64
-                 "), so writes of that interval may be missing; --revision restores any of them",
-                 from, c->before.revision, to, c->after.revision);
+                 "the revision at %s is not known: the backup has no times between %s (revision %" PRId64
+                 ") and %s (revision %" PRId64 "); use --revision",
+                 when, from, c->before.revision, to, c->after.revision);
+        return ERR_EXISTS;
     }
+    g->point = c->after.index == UINT64_MAX
+                   ? (struct backup_point){c->before.index, c->before.unix_ms, UINT64_MAX}
+                   : (struct backup_point){c->interval.index, c->interval.unix_ms, c->after.index};
     return OK;
+}
+
+/* Retention may have removed the marks before the oldest copy, which then stands in for them. */
+static void start_at_copy(struct scan *s, const struct backup_catalog *c, const struct backup_history *h,
+                          uint64_t cluster)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        const struct backup_object *o = &c->objects[i];
+
+        if (o->kind == BACKUP_COPY && o->cluster == cluster && o->last <= backup_history_reach(h, o) &&
+            o->unix_ms <= s->unix_ms) {
+            s->writer = o->writer;
+            add_mark(s, &(struct backup_mark){o->unix_ms, o->last, (int64_t)o->revision}, true);
+        }
+    }
 }
 
 err_t backup_point_find(struct backup_target *t, const struct backup_catalog *c, uint64_t now_unix_ms,
@@ -206,9 +277,18 @@ err_t backup_point_find(struct backup_target *t, const struct backup_catalog *c,
     choose_logs(logs, count, g->unix_ms);
     snprintf(report, report_size, "a log segment of the backup does not contain the time range in its name");
     err = scan_logs(&s, t, logs, count, report, report_size);
+    if (err == OK && s.first_ms > g->unix_ms && !s.stepped) {
+        s = (struct scan){.unix_ms = g->unix_ms};
+        start_at_copy(&s, c, &h, g->cluster);
+        err = scan_logs(&s, t, logs, count, report, report_size);
+    }
     backup_history_deinit(&h);
     mem_free(logs);
     if (s.last.unix_ms != 0 && s.last.unix_ms <= g->unix_ms)
         add_crossing(&s, &(struct backup_mark){s.last.unix_ms, UINT64_MAX, s.last.revision}, s.last.unix_ms >= from_ms);
-    return err == OK ? judge(&s, now_unix_ms, g, report, report_size) : err;
+    if (err == OK)
+        err = judge(&s, now_unix_ms, g, report, report_size);
+    if (err == OK)
+        report[0] = '\0';
+    return err;
 }

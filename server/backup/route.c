@@ -10,7 +10,7 @@
 /* A cluster made of a snapshot file has revisions above this (server/utl/restore.c, and etcdutl),
  * which no new one reaches. */
 #define RESTORED_REVISION ((uint64_t)1000000000)
-enum { TOLD_RANGES_MAX = 6 };
+enum { TOLD_RANGES_MAX = 6, CLOCKS_DIFFER_MS = 5000 };
 
 void backup_time_text(uint64_t unix_ms, char out[32])
 {
@@ -67,7 +67,8 @@ void backup_route_deinit(struct backup_route *r)
 
 static bool is_copy_of(const struct backup_history *h, uint64_t cluster, const struct backup_object *o)
 {
-    return o->kind == BACKUP_COPY && o->cluster == cluster && o->last <= backup_history_reach(h, o);
+    return o->kind == BACKUP_COPY && o->cluster == cluster && o->trust != BACKUP_DIVERGED &&
+           o->last <= backup_history_reach(h, o);
 }
 
 /* A copy that lies between the two marks of a point counts only if its time does, too. */
@@ -236,6 +237,17 @@ static void tell_ranges(struct report *r, const struct backup_ranges *all)
     }
 }
 
+void backup_ranges_tell(const struct backup_catalog *c, uint64_t cluster, char *report, size_t report_size)
+{
+    struct report r = {report, report_size, strlen(report)};
+    struct backup_ranges all;
+
+    backup_ranges_find(c, cluster, &all);
+    tell(&r, ". Available:");
+    tell_ranges(&r, &all);
+    backup_ranges_deinit(&all);
+}
+
 static err_t tell_missing(struct report *r, const struct backup_goal *g, const struct backup_ranges *all)
 {
     const struct backup_range *only = all->ranges;
@@ -267,8 +279,8 @@ static err_t tell_choice(struct report *r, const struct backup_goal *g, const st
     else if (g->unix_ms != 0)
         tell(r, "two clusters with the same ID were backed up at that time: pass --revision as well. Available:");
     else
-        tell(r, "the cluster was re-created, so its newest backup may lack earlier data: choose a point with --time "
-                "(\"now\" for the newest). Available:");
+        tell(r, "the cluster was re-created, so its newest backup may lack earlier data: choose a point with "
+                "--revision or a timestamp in --time. Available:");
     tell_ranges(r, all);
     return ERR_EXISTS;
 }
@@ -296,6 +308,73 @@ static bool may_be_missed(const struct backup_range *old, const struct backup_ra
     while (all->ranges[i].writer != newest)
         i++;
     return all->ranges[i].from_revision < RESTORED_REVISION || all->ranges[i].from_revision <= old->revision;
+}
+
+/* Whether even "now" must not prefer the history `newest` to that of `other`: it is empty, or only a wrong clock may
+ * make it the newest. */
+static bool is_no_successor(const struct backup_range *other, const struct backup_ranges *all, uint64_t newest,
+                            uint64_t now_unix_ms)
+{
+    size_t i = all->count - 1;
+    const struct backup_range *end;
+
+    if (other->writer == newest || other->revision <= 1)
+        return false;
+    while (all->ranges[i].writer != newest)
+        i--;
+    end = &all->ranges[i];
+    return end->revision <= 1 || (now_unix_ms != 0 && end->unix_ms > now_unix_ms + CLOCKS_DIFFER_MS) ||
+           other->from_revision >= end->revision + RESTORED_REVISION / 2;
+}
+
+static bool has_copy(const struct backup_catalog *c, const struct backup_history *h, uint64_t cluster)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (is_copy_of(h, cluster, &c->objects[i]))
+            return true;
+    return false;
+}
+
+/* Whether a log has revisions after the end of the route, and no other history accounts for it. */
+static bool is_beyond(const struct backup_catalog *c, const struct backup_history *h, const struct backup_route *r,
+                      const struct backup_object *log)
+{
+    const struct backup_object end = {.writer = r->writer};
+    struct backup_history own;
+    bool beyond;
+
+    if (log->kind != BACKUP_LOG || log->cluster != r->copy.cluster || log->revision <= r->revision)
+        return false;
+    if (log->writer <= r->writer)
+        return log->last > r->last && log->last <= backup_history_reach(h, log);
+    backup_history_find(c, log->cluster, log->writer, &own);
+    beyond = backup_history_reach(&own, &end) != 0 || !has_copy(c, &own, log->cluster);
+    backup_history_deinit(&own);
+    return beyond;
+}
+
+/* ERR_NOT_FOUND: the route to the newest state stops at a gap. */
+static err_t check_end(struct report *text, const struct backup_catalog *c, const struct backup_route *r)
+{
+    struct backup_history h;
+    uint64_t revision = 0;
+
+    backup_history_find(c, r->copy.cluster, r->writer, &h);
+    for (size_t i = c->count + c->note_count; i-- > 0;) {
+        const struct backup_object *o = i < c->count ? &c->objects[i] : &c->notes[i - c->count];
+
+        if (o->revision > revision && is_beyond(c, &h, r, o))
+            revision = o->revision;
+    }
+    backup_history_deinit(&h);
+    if (revision == 0)
+        return OK;
+    tell(text,
+         "the newest state cannot be restored: the cluster reached revision %" PRIu64 ", but a log segment or base "
+         "backup after revision %" PRIu64 " is missing or unusable; pass --revision %" PRIu64
+         " to restore up to the gap",
+         revision, r->revision, r->revision);
+    return ERR_NOT_FOUND;
 }
 
 static uint64_t newest_history(const struct backup_ranges *all, uint64_t wanted)
@@ -340,20 +419,25 @@ err_t backup_route_find(const struct backup_catalog *c, const struct backup_goal
     struct backup_route r = {0};
     struct backup_ranges all;
     uint64_t only = g->writer;
-    bool any = g->revision == 0 && g->unix_ms == 0, doubt = false;
+    bool any = g->revision == 0 && g->unix_ms == 0, doubt = false, passes_over = false;
     size_t found;
     err_t err = OK;
 
     backup_ranges_find(c, g->cluster, &all);
     if (any || g->newest)
         only = newest_history(&all, g->writer);
-    for (size_t i = 0; any && !g->newest && g->writer == 0 && i < all.count; i++)
-        doubt = doubt || may_be_missed(&all.ranges[i], &all, only);
+    for (size_t i = 0; any && g->writer == 0 && i < all.count; i++) {
+        passes_over = passes_over || may_be_missed(&all.ranges[i], &all, only);
+        doubt = doubt || (passes_over && !g->newest) || is_no_successor(&all.ranges[i], &all, only, g->now_unix_ms);
+    }
     found = find_all(c, g, &all, only, &r);
     if (found == 0)
         err = tell_missing(&text, g, &all);
     else if (found > 1 || doubt)
         err = tell_choice(&text, g, &all);
+    else if (any)
+        err = check_end(&text, c, &r);
+    r.passes_over = passes_over;
     if (err == OK)
         *out = r;
     else

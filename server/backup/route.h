@@ -4,7 +4,8 @@
  * A target may hold several histories of one cluster id (catalog.h): a cluster that lost its data
  * and began again with the same settings has the old one's ids. Each of them can be restored. A
  * goal that more than one of them could mean is refused, and so is the newest state where an older
- * history holds what it may lack: people say which, and the report says what there is. */
+ * history holds what it may lack: people say which, and the report says what there is. The newest
+ * state is also refused where the target shows that there were later revisions which no route reaches. */
 #ifndef ORLOP_SERVER_BACKUP_ROUTE_H
 #define ORLOP_SERVER_BACKUP_ROUTE_H
 
@@ -22,7 +23,8 @@ struct backup_goal { /* nothing of revision, unix_ms and newest: the newest stat
     /* the last state known at or before it; beside a revision: in the history of that time */
     uint64_t unix_ms;
     uint64_t unix_from_ms; /* a history that reaches this far will do; 0: as far as unix_ms */
-    bool newest;           /* of the history that was written last, whatever there was before */
+    bool newest;           /* of the history that was written last, if it is clear which that is, and it is not empty */
+    uint64_t now_unix_ms;  /* a history that ends after it had a wrong clock; 0: not known */
     /* only full copies before this entry, because later ones are damaged; 0: any */
     uint64_t copies_before;
     struct backup_point point; /* of unix_ms; without it the route to a time only tells the history */
@@ -41,6 +43,7 @@ struct backup_route {
     } * logs;
     size_t count;
     uint64_t last, revision, unix_ms; /* where it ends, at least */
+    bool passes_over;                 /* it is the newest state, and another history may hold data that it lacks */
 };
 
 /* ERR_NOT_FOUND, ERR_EXISTS (there are several): `report` says what there is instead. */
@@ -64,6 +67,8 @@ struct backup_ranges { /* each history by itself, oldest first */
 /* cluster 0: all. */
 void backup_ranges_find(const struct backup_catalog *c, uint64_t cluster, struct backup_ranges *out);
 void backup_ranges_deinit(struct backup_ranges *r);
+/* Appends ". Available: " and the ranges to the text in `report`. */
+void backup_ranges_tell(const struct backup_catalog *c, uint64_t cluster, char *report, size_t report_size);
 
 /* "2026-01-31T12:00:00Z" */
 void backup_time_text(uint64_t unix_ms, char out[32]);

@@ -91,7 +91,11 @@ static err_t take_alarm(struct etcd_db_loader *l, const struct bbolt_item *i)
         be64_encode(key, m->memberid);
         be32_encode(key + 8, (uint32_t)m->alarm);
     }
-    err = !ok ? bad_row(l, i) : put(l, KV_META_ALARM, bytes_of(key, sizeof key), (struct bytes){0});
+    /* The members of a new cluster all start from this file, so they do not differ. */
+    if (ok && l->o.new_cluster != NULL && m->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT)
+        err = OK;
+    else
+        err = !ok ? bad_row(l, i) : put(l, KV_META_ALARM, bytes_of(key, sizeof key), (struct bytes){0});
     arena_deinit(&arena);
     return err;
 }

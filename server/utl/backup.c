@@ -1,6 +1,7 @@
 /* The continuous backup of a cluster (server/backup/): a snapshot file of any moment of it. */
 #include <inttypes.h>
 #include <pthread.h>
+#include <string.h>
 
 #include "base/moment.h"
 #include "base/os/shell.h"
@@ -10,6 +11,8 @@
 #include "server/utl/backup.h"
 #include "server/utl/db_file.h"
 #include "server/utl/stored_member.h"
+
+#define DEFAULT_BUMP ((uint64_t)1000000000) /* of `snapshot restore` */
 
 static atomic_bool stop;
 
@@ -75,25 +78,67 @@ static err_t refine_route(struct utl *u, struct backup_target *t, const struct b
     goal->writer = route->writer;
     backup_route_deinit(route);
     err = backup_point_find(t, c, moment_now_ms(), goal, u->report, sizeof u->report);
-    if (err != OK)
-        return err;
-    if (u->report[0] != '\0')
-        fprintf(stderr, "Warning: %s\n", u->report);
-    u->report[0] = '\0';
-    return backup_route_find(c, goal, u->report, sizeof u->report, route);
+    if (err == ERR_EXISTS)
+        backup_ranges_tell(c, goal->cluster, u->report, sizeof u->report);
+    return err == OK ? backup_route_find(c, goal, u->report, sizeof u->report, route) : err;
 }
 
-static err_t find_route(struct utl *u, struct backup_target *t, struct backup_goal *goal, struct backup_route *out)
+/* Applies --allow-diverged. Returns whether base backups remain excluded. */
+static bool admit_diverged(const struct utl *u, struct backup_catalog *c)
+{
+    bool excluded = false;
+
+    for (size_t i = 0; i < c->count; i++) {
+        if (c->objects[i].trust == BACKUP_DIVERGED && line_has(&u->line, "allow-diverged"))
+            c->objects[i].trust = BACKUP_DISPUTED;
+        excluded = excluded || c->objects[i].trust == BACKUP_DIVERGED;
+    }
+    return excluded;
+}
+
+static void warn_about(const struct backup_catalog *c, const struct backup_route *route)
+{
+    char text[768] = "the cluster was re-created, and this is the newest state of its newest history";
+
+    if (route->copy.trust == BACKUP_DISPUTED)
+        fprintf(stderr,
+                "Warning: the members' data differed (CORRUPT alarm), and this base backup may be from a member "
+                "with wrong data; check the restored data\n");
+    if (route->passes_over) {
+        backup_ranges_tell(c, route->copy.cluster, text, sizeof text);
+        fprintf(stderr, "Warning: %s\n", text);
+    }
+}
+
+/* Of all clusters, because a restored cluster usually has another ID. */
+static uint64_t highest_revision(const struct backup_catalog *c)
+{
+    uint64_t highest = 0;
+
+    for (size_t i = 0; i < c->count; i++)
+        highest = c->objects[i].revision > highest ? c->objects[i].revision : highest;
+    return highest;
+}
+
+static err_t find_route(struct utl *u, struct backup_target *t, struct backup_goal *goal, struct backup_route *out,
+                        uint64_t *highest)
 {
     struct backup_catalog c = {0};
     err_t err = utl_backup_catalog(u, t, &c);
+    const bool excluded = admit_diverged(u, &c);
 
+    *highest = highest_revision(&c);
     if (err == OK && goal->cluster == 0)
         err = find_cluster(u, &c, &goal->cluster);
     if (err == OK)
         err = backup_route_find(&c, goal, u->report, sizeof u->report, out);
     if (err == OK && backup_goal_is_time(goal) && goal->writer == 0)
         err = refine_route(u, t, &c, goal, out);
+    if (err == OK)
+        warn_about(&c, out);
+    if (err == ERR_NOT_FOUND && excluded)
+        snprintf(u->report + strlen(u->report), sizeof u->report - strlen(u->report),
+                 ". Base backups from a member with a CORRUPT alarm were left out; --allow-diverged uses them");
     backup_catalog_deinit(&c);
     return err;
 }
@@ -122,9 +167,25 @@ static err_t progress(void *ctx, uint64_t done, uint64_t total)
     return utl_progress(ctx, done, total);
 }
 
+static void print_next_step(const char *file, uint64_t revision, uint64_t highest)
+{
+    const uint64_t ahead = highest > revision ? highest - revision : 0;
+    const uint64_t bump = ((ahead + DEFAULT_BUMP / 2) / DEFAULT_BUMP + 1) * DEFAULT_BUMP;
+
+    printf("Next, run this on each member, with its own DIR, NAME and PEER-URL, and a token that no cluster has used:\n"
+           "  orloputl snapshot restore %s --data-dir DIR --name NAME --initial-advertise-peer-urls PEER-URL "
+           "--initial-cluster NAME=PEER-URL,... --initial-cluster-token TOKEN --bump-revision %" PRIu64 "\n",
+           file, bump);
+    if (bump != DEFAULT_BUMP)
+        fprintf(stderr,
+                "Warning: a cluster in this target reached revision %" PRIu64 ". Pass --bump-revision %" PRIu64
+                " to `snapshot restore`; the default would reuse revisions that its clients have seen\n",
+                highest, bump);
+}
+
 /* The tables come to be beside the file, and go when it is there. */
 static err_t restore_file(struct utl *u, struct backup_target *t, const struct backup_goal *goal,
-                          const struct backup_route *route, const char *file, bool *copy_damaged)
+                          const struct backup_route *route, const char *file, uint64_t highest, bool *copy_damaged)
 {
     char path[4096];
     struct aside dir = {0}, output = {0};
@@ -150,9 +211,8 @@ static err_t restore_file(struct utl *u, struct backup_target *t, const struct b
         err = aside_commit(u, &output);
     if (err == OK) {
         backup_time_text(r.unix_ms, when);
-        printf("Restored %s: revision %" PRId64 ", as of %s\n"
-               "Next, create each member's data directory with `orloputl snapshot restore %s`\n",
-               file, kv_view_revision(r.view), when, shell_word(&u->arena, file));
+        printf("Restored %s: revision %" PRId64 ", as of %s\n", file, kv_view_revision(r.view), when);
+        print_next_step(shell_word(&u->arena, file), (uint64_t)kv_view_revision(r.view), highest);
     }
     *copy_damaged = r.copy_damaged;
     backup_restore_close(&r);
@@ -167,6 +227,7 @@ err_t utl_backup_restore(struct utl *u)
     struct backup_goal goal = {0};
     struct backup_route route = {0};
     struct backup_target *t = NULL;
+    uint64_t highest = 0;
     bool damaged = false;
     err_t err = utl_backup_goal(u, &goal);
 
@@ -174,9 +235,9 @@ err_t utl_backup_restore(struct utl *u)
         err = utl_backup_open(u, &t);
     utl_progress_begin(u, "restoring");
     while (err == OK) {
-        err = find_route(u, t, &goal, &route);
+        err = find_route(u, t, &goal, &route, &highest);
         if (err == OK)
-            err = restore_file(u, t, &goal, &route, u->line.args[0], &damaged);
+            err = restore_file(u, t, &goal, &route, u->line.args[0], highest, &damaged);
         if (err != ERR_CORRUPT || !damaged)
             break;
         fprintf(stderr, "Warning: %s; trying an older base backup\n", u->report);

@@ -31,6 +31,16 @@ static void print_range(const struct utl *u, const struct backup_range *r, bool 
     utl_print(u, fields, ARRAY_LEN(fields));
 }
 
+/* Two histories that fork after a range both have it. */
+static bool is_repeated(const struct backup_ranges *all, const struct backup_range *r)
+{
+    for (const struct backup_range *o = all->ranges; o < r; o++)
+        if (o->cluster == r->cluster && o->from_unix_ms == r->from_unix_ms && o->from_revision == r->from_revision &&
+            o->unix_ms == r->unix_ms && o->revision == r->revision)
+            return true;
+    return false;
+}
+
 err_t utl_backup_list(struct utl *u)
 {
     struct backup_catalog c = {0};
@@ -45,7 +55,8 @@ err_t utl_backup_list(struct utl *u)
     if (err == OK)
         backup_ranges_find(&c, 0, &all);
     for (size_t i = 0; i < all.count; i++)
-        print_range(u, &all.ranges[i], i == 0);
+        if (!is_repeated(&all, &all.ranges[i]))
+            print_range(u, &all.ranges[i], i == 0);
     backup_ranges_deinit(&all);
     backup_catalog_deinit(&c);
     backup_target_close(t);

@@ -22,7 +22,7 @@ static err_t read_time(struct utl *u, struct backup_goal *out)
 
 err_t utl_backup_goal(struct utl *u, struct backup_goal *out)
 {
-    *out = (struct backup_goal){.revision = line_int(&u->line, "revision")};
+    *out = (struct backup_goal){.revision = line_int(&u->line, "revision"), .now_unix_ms = moment_now_ms()};
     if (line_given(&u->line, "revision") && out->revision <= 0)
         return utl_misused(u, "--revision must be positive");
     return line_given(&u->line, "time") ? read_time(u, out) : OK;

@@ -66,6 +66,13 @@ const char *doctor_access_advice(const char *why)
     return NULL;
 }
 
+const char *doctor_cluster_advice(const char *why)
+{
+    return strstr(why, status_text(STATUS_LEARNER)) != NULL
+               ? "A learner does not serve this request. Give --endpoints the address of a voting member."
+               : doctor_access_advice(why);
+}
+
 /* --- asking ----------------------------------------------------------------------------------- */
 
 static const char *page_of(struct ctl *c, struct patient *p, const char *path)
@@ -286,7 +293,7 @@ static void find_patients(struct doctor *d)
     d->patients = m == NULL ? addresses : arena_zalloc(&c->arena, (d->count + 1) * sizeof *d->patients);
     if (m == NULL)
         doctor_tell(d, true, NULL, ctl_text(c, "cannot read the member list: %s", why),
-                    doctor_access_advice(why)
+                    doctor_cluster_advice(why)
                         ?: "Check that --endpoints names a running, voting member, and read its log.");
     for (size_t i = 0; m != NULL && i < d->count; i++) {
         doctor_admit(c, m->members[i], &d->patients[i]);

@@ -51,6 +51,8 @@ void doctor_tell(struct doctor *d, bool is_problem, const char *who, const char 
 void doctor_praise(struct doctor *d, const char *what); /* it is in order */
 /* What to do if the error `why` is about credentials or TLS, which says nothing about a member's health; else NULL. */
 const char *doctor_access_advice(const char *why);
+/* The same for a request about the whole cluster, which a learner refuses with any credentials. */
+const char *doctor_cluster_advice(const char *why);
 
 void symptoms_look(struct doctor *d); /* at everything */
 

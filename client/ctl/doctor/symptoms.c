@@ -128,6 +128,11 @@ static void look_at_quorum(struct doctor *d)
                     "Use an odd number: add or remove one member.");
 }
 
+static bool is_leader(const struct patient *p)
+{
+    return p->status != NULL && p->status->header != NULL && p->status->leader == p->status->header->member_id;
+}
+
 static void look_at_progress(struct doctor *d)
 {
     uint64_t newest = 0, behind = 0;
@@ -148,7 +153,7 @@ static void look_at_progress(struct doctor *d)
         if (p->status != NULL && p->status->leader == 0)
             doctor_tell(d, true, p->name, "has no leader and cannot accept writes",
                         "Check that a quorum of members is running and that they can reach each other's peer URLs.");
-        else if (p->status != NULL && p->status->header != NULL && p->status->leader == p->status->header->member_id)
+        else if (is_leader(p))
             doctor_praise(d, ctl_text(d->c, "%s is the leader", p->name));
     }
     if (d->count > 1 && reached == d->count && behind <= BEHIND_MAX)
@@ -204,7 +209,7 @@ static void look_at_consistency(struct doctor *d)
             doctor_tell(
                 d, true, p->name,
                 ctl_text(d->c, "consistency check: its data differs from that of %.0f other member(s)", different),
-                "Replace the member that orlopctl alarm list names. The members' logs say which data differs.");
+                "Follow the advice for the CORRUPT alarm. The members' logs say which data differs.");
         else if (unknown > 0)
             doctor_tell(
                 d, false, p->name,
@@ -223,11 +228,20 @@ static void look_at_consistency(struct doctor *d)
         doctor_praise(d, "all members have the same data");
 }
 
+static bool is_removed(const struct doctor *d, uint64_t id)
+{
+    EACH_PATIENT(p, d) {
+        if (p->member == NULL || p->member->id == id)
+            return false;
+    }
+    return true;
+}
+
 static void look_at_alarms(struct doctor *d)
 {
     if (d->alarms == NULL && doctor_has_majority(d->patients, d->count))
         doctor_tell(d, true, NULL, ctl_text(d->c, "cannot read the alarms: %s", d->alarms_why),
-                    doctor_access_advice(d->alarms_why) ?: "Fix the other problems, then run orlopctl alarm list.");
+                    doctor_cluster_advice(d->alarms_why) ?: "Fix the other problems, then run orlopctl alarm list.");
     for (size_t i = 0; d->alarms != NULL && i < d->alarms->n_alarms; i++) {
         const Etcdserverpb__AlarmMember *alarm = d->alarms->alarms[i];
         const char *who = ctl_text(d->c, "%" PRIx64, alarm->memberid);
@@ -240,6 +254,14 @@ static void look_at_alarms(struct doctor *d)
             doctor_tell(d, true, who, "alarm NOSPACE: writes are rejected",
                         "Find large prefixes with orlopctl du, free space with orlopctl compaction and orlopctl "
                         "defrag, then run orlopctl alarm disarm.");
+        else if (alarm->memberid == 0)
+            doctor_tell(
+                d, true, NULL, "alarm CORRUPT: the members' data differs, and no majority agrees",
+                "Decide which member has the right data, save a snapshot of it with orlopctl snapshot save, and "
+                "restore all members from that file. If they already agree, run orlopctl alarm disarm.");
+        else if (is_removed(d, alarm->memberid))
+            doctor_tell(d, true, who, "alarm CORRUPT: this member was removed, but its alarm still blocks writes",
+                        "Run orlopctl alarm disarm.");
         else
             doctor_tell(d, true, who, "alarm CORRUPT: its data differs from that of the other members",
                         "Replace it: orlopctl member remove, orlopctl member add, start it with an empty data "
@@ -400,7 +422,7 @@ static void look_at_settings(struct doctor *d)
         {"--unsafe-no-fsync", "--unsafe-no-fsync: a power failure can lose acknowledged writes",
          "Restart it without this flag.", true},
         {"--force-new-cluster", "--force-new-cluster: its next start removes all other members",
-         "Remove this flag before the next start.", true},
+         "Remove this flag from its settings, then restart it.", true},
         {"--log-level=debug", "debug logging is on, which costs CPU time and disk space",
          "Restart it with --log-level info.", false},
     };
@@ -421,6 +443,7 @@ struct backup_health {
     double age_s; /* the highest that is known; -1: none */
     bool configured, failing, missing;
     bool all_read;
+    bool leader_works; /* it makes the backup, and reports no failure */
 };
 
 static struct backup_health backup_health_of(const struct doctor *d)
@@ -435,17 +458,40 @@ static struct backup_health backup_health_of(const struct doctor *d)
         h.all_read &= *p->metrics != '\0';
         h.configured |= !(age_s < 0);
         h.failing |= failing > 0;
+        h.leader_works |= is_leader(p) && failing == 0;
         h.missing |= isinf(age_s) != 0;
         h.age_s = known && age_s > h.age_s ? age_s : h.age_s;
     }
     return h;
 }
 
+/* Returns whether it found a problem. */
+static bool look_at_targets(struct doctor *d, const struct backup_health *h)
+{
+    const size_t problems = d->problems;
+
+    EACH_PATIENT(p, d) {
+        if (*p->metrics != '\0' && metric(p, "orlop_backup_age_seconds") < 0)
+            doctor_tell(d, is_leader(p), p->name,
+                        is_leader(p) ? "is the leader and has no --backup-target, so nothing is being backed up"
+                                     : "has no --backup-target, so the backup stops whenever it leads",
+                        "Run orlop with the same --backup-target on every member.");
+        else if (h->leader_works && metric(p, "orlop_backup_failing") > 0)
+            doctor_tell(d, true, p->name, "its backup is failing, although the leader's works",
+                        "Its --backup-target must show what the leader writes. Give every member the same target, "
+                        "and check that it is mounted.");
+    }
+    return d->problems > problems;
+}
+
 static void look_at_backups(struct doctor *d)
 {
-    static const char read_log[] = "Read the leader's log to find out why writes to --backup-target fail.";
+    static const char read_log[] =
+        "Read the leader's log for errors of --backup-target, a failed verification or a CORRUPT alarm.";
     const struct backup_health h = backup_health_of(d);
 
+    if (h.configured && look_at_targets(d, &h) && h.age_s <= BACKUP_S)
+        return;
     if (h.age_s > BACKUP_S)
         doctor_tell(d, true, NULL, ctl_text(d->c, "the newest backup is %.0f minutes old", h.age_s / 60), read_log);
     else if (h.failing)

@@ -138,10 +138,12 @@ static int64_t wanted_revision(struct ctl *c)
 
     if ((*rev == '\0') == (*time == '\0'))
         ctl_fail(CTL_BAD_ARGUMENTS, "say one of --rev and --time: the revision, or the time, that keys go back to");
-    /* A number after --time is Unix time if it can be one; smaller numbers have always meant a revision. */
-    if (value_parse_int(text, &revision) == NULL && (text == rev || revision < UNIX_S_MIN))
-        return revision;
-    return revision_at(c, text);
+    if (value_parse_int(text, &revision) != NULL || (text == time && revision >= UNIX_S_MIN))
+        return revision_at(c, text);
+    if (text == time)
+        ctl_fail(CTL_BAD_ARGUMENTS, "--time %s has no unit: write %sm for minutes ago, or --rev %s for a revision",
+                 text, text, text);
+    return revision;
 }
 
 void ctl_restore(struct ctl *c)

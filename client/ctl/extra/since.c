@@ -3,6 +3,7 @@
 #include <cjson/cJSON.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/moment.h"
 #include "base/value.h"
@@ -117,7 +118,8 @@ struct ctl_time ctl_time_of(struct ctl *c, const char *text)
     if (!l.reached)
         ctl_fail(CTL_BAD_CONNECTION, "%s", l.why);
     moment_text(moment.from_ms, when);
-    ctl_fail(CTL_ERROR, "the revision at %s is not known: %s; use a revision", when, l.why);
+    ctl_fail(CTL_ERROR, "the revision at %s is not known: %s; use %s", when, l.why,
+             strstr(l.why, "compacted") != NULL ? "a backup" : "a revision");
 }
 
 int64_t ctl_revision_since(struct ctl *c, const char *text)

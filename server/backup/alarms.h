@@ -1,0 +1,26 @@
+/* backup_alarms -- the CORRUPT alarms that a member has seen, until the target has a note of them (notes.h). Followers
+ * keep them too, because the leader may be the member that is replaced. Pure. */
+#ifndef ORLOP_SERVER_BACKUP_ALARMS_H
+#define ORLOP_SERVER_BACKUP_ALARMS_H
+
+#include "server/apply/applier.h"
+
+enum { BACKUP_ALARMS_MAX = 16 };
+
+struct backup_alarms {
+    struct backup_alarm {
+        uint64_t member; /* 0: no majority agrees */
+        uint64_t last;   /* the applied index when it was last seen active */
+        bool active;
+    } all[BACKUP_ALARMS_MAX];
+    size_t count;
+};
+
+/* True: an alarm was raised or disarmed since the last call. */
+bool backup_alarms_update(struct backup_alarms *a, const struct cluster_info *cluster, uint64_t applied);
+/* Whether an active alarm casts doubt on this member's data. */
+bool backup_alarms_accuse(const struct backup_alarms *a, uint64_t member);
+/* Drops those that were already disarmed in `noted`, which may be `a` itself. */
+void backup_alarms_forget(struct backup_alarms *a, const struct backup_alarms *noted);
+
+#endif

@@ -1,0 +1,98 @@
+#include "server/backup/notes.h"
+
+err_t backup_note_put(struct backup_target *t, const struct backup_object *note)
+{
+    char name[BACKUP_NAME_MAX + 1];
+
+    backup_object_name(note, name);
+    return backup_target_put_bytes(t, name, (struct bytes){0});
+}
+
+err_t backup_note_remove(struct backup_target *t, const struct backup_object *note)
+{
+    char name[BACKUP_NAME_MAX + 1];
+
+    backup_object_name(note, name);
+    return t->ops->remove(t, name);
+}
+
+/* 0: not known, because an older release wrote it. */
+static uint64_t member_of(const struct backup_catalog *c, const struct backup_object *copy)
+{
+    for (const struct backup_object *n = c->notes; n != NULL && n < c->notes + c->note_count; n++)
+        if (n->kind == BACKUP_SOURCE && n->cluster == copy->cluster && n->writer == copy->writer)
+            return n->member;
+    return 0;
+}
+
+static void apply_alarm(struct backup_catalog *c, const struct backup_object *alarm)
+{
+    struct backup_history h;
+
+    backup_history_find(c, alarm->cluster, alarm->writer, &h);
+    for (size_t i = 0; i < c->count; i++) {
+        struct backup_object *o = &c->objects[i];
+        uint64_t member;
+
+        if (o->kind != BACKUP_COPY || o->cluster != alarm->cluster || o->last > alarm->last ||
+            backup_history_reach(&h, o) == 0 || o->trust == BACKUP_DIVERGED)
+            continue;
+        member = member_of(c, o);
+        if (member == 0 || alarm->member == 0)
+            o->trust = BACKUP_DISPUTED;
+        else if (member == alarm->member)
+            o->trust = BACKUP_DIVERGED;
+    }
+    backup_history_deinit(&h);
+}
+
+void backup_notes_apply(struct backup_catalog *c)
+{
+    for (size_t i = 0; i < c->note_count; i++)
+        if (c->notes[i].kind == BACKUP_ALARM)
+            apply_alarm(c, &c->notes[i]);
+}
+
+bool backup_notes_have_doubt(const struct backup_catalog *c)
+{
+    for (size_t i = 0; i < c->note_count; i++)
+        if (c->notes[i].kind == BACKUP_DOUBT)
+            return true;
+    return false;
+}
+
+uint64_t backup_notes_verified(const struct backup_catalog *c, const struct backup_history *h)
+{
+    uint64_t last = 0;
+
+    for (size_t i = 0; i < c->note_count; i++) {
+        const struct backup_object *n = &c->notes[i];
+
+        if (n->kind == BACKUP_VERIFIED && n->last <= backup_history_reach(h, n) && n->last > last)
+            last = n->last;
+    }
+    return last == 0 ? UINT64_MAX : last;
+}
+
+err_t backup_notes_settle(struct backup_target *t, const struct backup_object *verified)
+{
+    struct backup_catalog c;
+    struct backup_history h;
+    err_t err = backup_note_put(t, verified);
+
+    if (err == OK)
+        err = backup_catalog_read(t, verified->cluster, &c);
+    if (err != OK)
+        return err;
+    backup_history_find(&c, verified->cluster, verified->writer, &h);
+    for (size_t i = 0; err == OK && i < c.note_count; i++) {
+        const struct backup_object *n = &c.notes[i];
+
+        if (n->kind == BACKUP_DOUBT ||
+            (n->kind == BACKUP_VERIFIED && n->last < verified->last && backup_history_reach(&h, n) != 0))
+            err = backup_note_remove(t, n);
+    }
+    backup_history_deinit(&h);
+    backup_catalog_deinit(&c);
+    return err;
+}
