@@ -147,3 +147,16 @@ def the_page_refuses_what_is_no_time():
     for query in "", "time=", "time=soon", "time=-1", "time=99999999999999999999999", "time_ms=1.5":
         expect_equal(get_text(f"{member.url}/orlop/revision?{query}"), "missing parameter: ?time=SECONDS (Unix time)\n", query)
     expect("future" in lookup(member, 999999999999999)["error"], "the future to be refused")
+
+
+@test
+def a_number_without_a_unit_is_no_time_and_a_compacted_time_needs_a_backup():
+    member = Member().start()
+    member.put("a", "1")
+    then = moment_ms()
+    member.put("b", "1")
+    expect_refused(member, 2, "--rev 2")
+    member.put("c", "1")
+    moment_ms()
+    member.ctl("compaction", member.put("d", "1"))
+    expect_refused(member, then, "use a backup")
