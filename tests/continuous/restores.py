@@ -134,12 +134,12 @@ def retention_and_trials():
     place = folder()
     target = f"file://{place}"
     member = member_of(target, "--backup-copy-interval=1s", "--backup-retention=2s", "--backup-verify-interval=1s")
-    first = member.put("old", "1")
+    first = member.put("old", os.urandom(400000))  # small files are uploaded again with every base backup
     until(lambda: metric(member.url, "orlop_backup_verified_timestamp_seconds") > 0, "a test restore")
     until(lambda: member.put("new", "1") and ranges(target)[0]["fromRevision"] > first, "old base backups to be removed")
     expect(metric(member.url, "orlop_backup_failures_total") == 0, member.server.text()[-1000:])
-    expect(corrupt(data_files(place)) > 0, "a file to corrupt")
-    member.server.wait_log("backup verification failed")
+    until(lambda: "backup verification failed" in member.server.text() or corrupt(data_files(place)) == 0, "a failed verification")
+    expect("backup verification failed" in member.server.text(), "there is no file to corrupt")
     until(lambda: "backup verification succeeded" in member.server.text().split("backup verification failed")[-1], "a repair")
     last = member.put("new", "2")
     wait_backed_up(target, last)
