@@ -41,6 +41,16 @@ static bool is_repeated(const struct backup_ranges *all, const struct backup_ran
     return false;
 }
 
+static void warn_of_diverged(const struct backup_catalog *c)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < c->count; i++)
+        count += c->objects[i].trust == BACKUP_DIVERGED;
+    if (count > 0)
+        fprintf(stderr, "Warning: %zu base backup(s) from a member with a CORRUPT alarm are left out\n", count);
+}
+
 err_t utl_backup_list(struct utl *u)
 {
     struct backup_catalog c = {0};
@@ -57,6 +67,7 @@ err_t utl_backup_list(struct utl *u)
     for (size_t i = 0; i < all.count; i++)
         if (!is_repeated(&all, &all.ranges[i]))
             print_range(u, &all.ranges[i], i == 0);
+    warn_of_diverged(&c);
     backup_ranges_deinit(&all);
     backup_catalog_deinit(&c);
     backup_target_close(t);

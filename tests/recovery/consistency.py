@@ -110,3 +110,10 @@ def a_member_that_is_down_is_not_verified() -> None:
     until(lambda: (compared(cluster[0], "verified"), compared(cluster[0], "unknown")) == (1, 1), "one unknown member")
     report = cluster[0].attempt("doctor", "--dial-timeout=5s", "--command-timeout=5s").stdout
     expect("m0: consistency check: its data could not be compared with 1" in report, report)
+
+
+@test
+def doctor_on_a_learner_asks_for_a_voting_member() -> None:
+    learner = Cluster(size=1).start().add("m1", learner=True).start()
+    report = learner.attempt("doctor").stdout
+    expect("the address of a voting member" in report and "certificate" not in report, report)
