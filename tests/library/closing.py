@@ -155,15 +155,15 @@ def a_living_child_keeps_nothing_of_what_its_parent_closes():
 @test
 def a_living_child_keeps_no_port_connection_or_lock_of_an_embedded_server():
     python('''
-        import socket
+        import select, socket
         port = int(sys.argv[1])
         flags = ["--log-level=error", f"--listen-client-urls=http://127.0.0.1:{port}", f"--advertise-client-urls=http://127.0.0.1:{port}"]
         test_ended, test = os.pipe()
         def fork_worker():
             if os.fork() == 0:
-                os.close(test)
                 os._exit(len(os.read(test_ended, 1)))
         if (owner := os.fork()) == 0:
+            os.close(test)
             server = orlop.Server("data", flags)
             fork_worker()
             server.close()
@@ -171,8 +171,9 @@ def a_living_child_keeps_no_port_connection_or_lock_of_an_embedded_server():
             signal.signal(signal.SIGUSR1, lambda *_: (fork_worker(), os.kill(os.getpid(), signal.SIGKILL)))
             server.client().put("k", "v")
             open("reopened", "w").close()
-            while True:
-                time.sleep(0.05)
+            while not select.select([test_ended], [], [], 0.05)[0]:
+                pass
+            os._exit(1)
         until(lambda: os.path.exists("reopened") or os.waitpid(owner, os.WNOHANG)[0], "the second start")
         connection = socket.create_connection(("127.0.0.1", port), timeout=120)
         connection.sendall(b"GET /version HTTP/1.1\\r\\nHost: localhost\\r\\n\\r\\n")
