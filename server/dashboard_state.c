@@ -1,62 +1,19 @@
 #include "server/dashboard_state.h"
 
-#include <inttypes.h>
 #include <time.h>
 
+#include "base/json/write.h"
 #include "base/version.h"
 #include "server/auth/auth_store.h"
-#include "server/gateway/json_encode.h"
 #include "server/metrics/process_stats.h"
-#include "server/server_backup.h"
 #include "server/pages/usage_pages.h"
-
-static void text(struct buf *out, const char *name, const char *value)
-{
-    buf_printf(out, "\"%s\":", name);
-    json_encode_string(bytes_str(value), out);
-    buf_append_byte(out, ',');
-}
-
-static void number(struct buf *out, const char *name, int64_t value)
-{
-    buf_printf(out, "\"%s\":%" PRId64 ",", name, value);
-}
-
-/* Ids have more digits than a number of JavaScript. */
-static void id(struct buf *out, const char *name, uint64_t value)
-{
-    buf_printf(out, "\"%s\":\"%" PRIx64 "\",", name, value);
-}
-
-static void flag(struct buf *out, const char *name, bool value)
-{
-    buf_printf(out, "\"%s\":%s,", name, value ? "true" : "false");
-}
-
-/* After the last value of an object or a list. */
-static void end(struct buf *out, char bracket)
-{
-    if (out->data[out->len - 1] == ',')
-        out->len--;
-    buf_append_byte(out, (uint8_t)bracket);
-}
-
-static void add_urls(struct buf *out, const char *name, char *const *urls, size_t count)
-{
-    buf_printf(out, "\"%s\":[", name);
-    for (size_t i = 0; i < count; i++) {
-        json_encode_string(bytes_str(urls[i]), out);
-        buf_append_byte(out, ',');
-    }
-    end(out, ']');
-    buf_append_byte(out, ',');
-}
+#include "server/server_backup.h"
 
 /* Unknown numbers are left out. */
 static void known(struct buf *out, const char *name, int64_t value)
 {
     if (value != REPORT_UNKNOWN)
-        number(out, name, value);
+        json_write_int(out, name, value);
 }
 
 /* This member's own view of another one. */
@@ -66,17 +23,17 @@ static void add_peer(struct buf *out, const struct dashboard_facts *f, uint64_t 
     struct peer_stats stats;
 
     if (peers_stats_of(f->peers, peer, &stats)) {
-        flag(out, "connected", stats.active);
+        json_write_bool(out, "connected", stats.active);
         if (stats.active && stats.round_trip_ns > 0)
-            number(out, "round_trip_us", (int64_t)(stats.round_trip_ns / 1000));
+            json_write_int(out, "round_trip_us", (int64_t)(stats.round_trip_ns / 1000));
     }
     if (raft->role == RAFT_LEADER && node_peer_status(f->node, peer, &progress))
-        number(out, "behind", (int64_t)(raft->last_index - progress.match));
+        json_write_int(out, "behind", (int64_t)(raft->last_index - progress.match));
 }
 
 static void add_report(struct buf *out, const struct report *r)
 {
-    text(out, "version", r->version);
+    json_write_text(out, "version", r->version);
     known(out, "uptime_s", r->uptime_s);
     known(out, "memory_bytes", r->memory_bytes);
     known(out, "db_bytes", r->db_bytes);
@@ -90,44 +47,42 @@ static void add_status(struct buf *out, const struct dashboard_view *view, size_
     const struct verdict_member *judged = &view->input.members[index];
     const struct dashboard_member *m = &view->members[index];
 
-    flag(out, "up", judged->is_up);
-    flag(out, "reports", judged->report != NULL);
+    json_write_bool(out, "up", judged->is_up);
+    json_write_bool(out, "reports", judged->report != NULL);
     if (!judged->is_up) {
-        number(out, m->down_is_exact ? "down_since" : "down_before", (int64_t)time(NULL) - m->down_s);
+        json_write_int(out, m->down_is_exact ? "down_since" : "down_before", (int64_t)time(NULL) - m->down_s);
         return;
     }
     known(out, "lag", verdict_lag(&view->input, judged->id));
     if (judged->report != NULL)
         add_report(out, judged->report);
     else if (m->etcd_version[0] != '\0')
-        text(out, "etcd_version", m->etcd_version);
+        json_write_text(out, "etcd_version", m->etcd_version);
 }
 
 static void add_members(struct buf *out, const struct dashboard_facts *f, const struct dashboard_view *view,
                         const struct raft_status *raft)
 {
-    buf_append_str(out, "\"members\":[");
+    json_begin_array(out, "members");
     for (size_t i = 0; i < view->input.member_count; i++) {
         const struct member_info *m = view->members[i].info;
         bool self = m->id == f->store->booted.member_id;
 
-        buf_append_byte(out, '{');
-        id(out, "id", m->id);
-        text(out, "name", m->name == NULL ? "" : m->name);
-        flag(out, "learner", m->is_learner);
-        flag(out, "leader", m->id == raft->leader);
-        flag(out, "self", self);
-        add_urls(out, "client_urls", m->client_urls, m->client_url_count);
+        json_begin_object(out, NULL);
+        json_write_hex(out, "id", m->id);
+        json_write_text(out, "name", m->name == NULL ? "" : m->name);
+        json_write_bool(out, "learner", m->is_learner);
+        json_write_bool(out, "leader", m->id == raft->leader);
+        json_write_bool(out, "self", self);
+        json_write_texts(out, "client_urls", m->client_urls, m->client_url_count);
         if (self)
-            number(out, "behind", (int64_t)(raft->commit - raft->applied));
+            json_write_int(out, "behind", (int64_t)(raft->commit - raft->applied));
         else
             add_peer(out, f, m->id, raft);
         add_status(out, view, i);
-        end(out, '}');
-        buf_append_byte(out, ',');
+        json_end_object(out);
     }
-    end(out, ']');
-    buf_append_byte(out, ',');
+    json_end_array(out);
 }
 
 static const char *const levels[] = {
@@ -135,22 +90,20 @@ static const char *const levels[] = {
 
 static void add_findings(struct buf *out, const struct verdict *v)
 {
-    buf_append_str(out, "\"findings\":[");
+    json_begin_array(out, "findings");
     for (size_t i = 0; i < v->finding_count; i++) {
         const struct verdict_finding *finding = &v->findings[i];
 
-        buf_append_byte(out, '{');
-        text(out, "level", levels[finding->level]);
-        text(out, "code", finding->code);
+        json_begin_object(out, NULL);
+        json_write_text(out, "level", levels[finding->level]);
+        json_write_text(out, "code", finding->code);
         if (finding->member != 0)
-            id(out, "member", finding->member);
-        text(out, "text", finding->text);
-        text(out, "help", finding->help);
-        end(out, '}');
-        buf_append_byte(out, ',');
+            json_write_hex(out, "member", finding->member);
+        json_write_text(out, "text", finding->text);
+        json_write_text(out, "help", finding->help);
+        json_end_object(out);
     }
-    end(out, ']');
-    buf_append_byte(out, ',');
+    json_end_array(out);
 }
 
 static void add_health(struct buf *out, const struct dashboard_view *view)
@@ -162,38 +115,40 @@ static void add_health(struct buf *out, const struct dashboard_view *view)
     struct verdict v;
 
     verdict_make(&view->input, &v);
-    buf_append_str(out, "\"health\":{");
-    text(out, "level", levels[v.level]);
-    number(out, "voters", (int64_t)v.voters);
-    number(out, "voters_up", (int64_t)v.voters_up);
-    number(out, "quorum", (int64_t)v.quorum);
-    number(out, "may_fail", (int64_t)v.may_fail);
+    json_begin_object(out, "health");
+    json_write_text(out, "level", levels[v.level]);
+    json_write_int(out, "voters", (int64_t)v.voters);
+    json_write_int(out, "voters_up", (int64_t)v.voters_up);
+    json_write_int(out, "quorum", (int64_t)v.quorum);
+    json_write_int(out, "may_fail", (int64_t)v.may_fail);
     if (view->input.member_count > 1)
-        text(out, "consistency", results[v.data]);
+        json_write_text(out, "consistency", results[v.data]);
     add_findings(out, &v);
     if (v.backup != NULL) {
-        buf_append_str(out, "\"backup\":{");
+        json_begin_object(out, "backup");
         known(out, "age_s", v.backup->backup_age_s);
         known(out, "verified", v.backup->backup_verified_unix_s);
-        flag(out, "failing", v.backup->backup_failing == 1);
-        end(out, '}');
+        json_write_bool(out, "failing", v.backup->backup_failing == 1);
+        json_end_object(out);
     }
-    end(out, '}');
-    buf_append_byte(out, ',');
+    json_end_object(out);
 }
 
 static void add_alarms(struct buf *out, const struct dashboard_facts *f)
 {
     const struct cluster_info *c = node_cluster(f->node);
 
-    buf_append_str(out, "\"alarms\":[");
-    for (size_t i = 0; i < c->alarm_count; i++)
-        buf_printf(out, "{\"member\":\"%" PRIx64 "\",\"type\":\"%s\"},", c->alarms[i].member_id,
-                   c->alarms[i].type == ALARM_NOSPACE   ? "NOSPACE"
-                   : c->alarms[i].type == ALARM_CORRUPT ? "CORRUPT"
-                                                        : "UNKNOWN");
-    end(out, ']');
-    buf_append_byte(out, ',');
+    json_begin_array(out, "alarms");
+    for (size_t i = 0; i < c->alarm_count; i++) {
+        json_begin_object(out, NULL);
+        json_write_hex(out, "member", c->alarms[i].member_id);
+        json_write_text(out, "type",
+                        c->alarms[i].type == ALARM_NOSPACE   ? "NOSPACE"
+                        : c->alarms[i].type == ALARM_CORRUPT ? "CORRUPT"
+                                                             : "UNKNOWN");
+        json_end_object(out);
+    }
+    json_end_array(out);
 }
 
 static void add_data(struct buf *out, const struct dashboard_facts *f)
@@ -203,16 +158,16 @@ static void add_data(struct buf *out, const struct dashboard_facts *f)
     uint64_t free_bytes;
     int64_t keys;
 
-    number(out, "revision", kv_view_revision(view));
-    number(out, "compact_revision", kv_view_compact_rev(view));
-    number(out, "db_bytes", kv_view_db_bytes(view));
-    number(out, "db_bytes_in_use", kv_view_db_bytes_in_use(view));
-    number(out, "quota_bytes", f->config->quota_backend_bytes);
+    json_write_int(out, "revision", kv_view_revision(view));
+    json_write_int(out, "compact_revision", kv_view_compact_rev(view));
+    json_write_int(out, "db_bytes", kv_view_db_bytes(view));
+    json_write_int(out, "db_bytes_in_use", kv_view_db_bytes_in_use(view));
+    json_write_int(out, "quota_bytes", f->config->quota_backend_bytes);
     if (kv_view_count(view, (struct kv_range){BYTES_LIT("\0"), BYTES_LIT("\0")}, 0, &keys) == OK)
-        number(out, "keys", keys);
+        json_write_int(out, "keys", keys);
     if (disk->ops->free_bytes(disk, &free_bytes) == OK)
-        number(out, "disk_free_bytes", (int64_t)free_bytes);
-    flag(out, "disk_full", stage_disk_full(f->store->booted.stage));
+        json_write_int(out, "disk_free_bytes", (int64_t)free_bytes);
+    json_write_bool(out, "disk_full", stage_disk_full(f->store->booted.stage));
 }
 
 static void add_watching(struct buf *out, const struct dashboard_facts *f)
@@ -220,9 +175,9 @@ static void add_watching(struct buf *out, const struct dashboard_facts *f)
     struct watch_hub_stats hub;
 
     watch_hub_stats(node_watch_hub(f->node), &hub);
-    number(out, "watchers", (int64_t)hub.watchers);
-    number(out, "slow_watchers", (int64_t)hub.slow_watchers);
-    number(out, "leases", (int64_t)lessor_count(node_lessor(f->node)));
+    json_write_int(out, "watchers", (int64_t)hub.watchers);
+    json_write_int(out, "slow_watchers", (int64_t)hub.slow_watchers);
+    json_write_int(out, "leases", (int64_t)lessor_count(node_lessor(f->node)));
 }
 
 static void add_backup(struct buf *out, const struct dashboard_facts *f)
@@ -232,14 +187,13 @@ static void add_backup(struct buf *out, const struct dashboard_facts *f)
     if (f->backup == NULL)
         return;
     server_backup_stats(f->backup, &s);
-    buf_append_str(out, "\"backup\":{");
+    json_begin_object(out, "backup");
     if (s.age == BACKUP_AGE_KNOWN)
-        number(out, "age_s", (int64_t)s.age_seconds);
-    number(out, "failing", s.failing);
-    number(out, "failures", (int64_t)s.failures);
-    number(out, "verified", (int64_t)s.verified_unix_s);
-    end(out, '}');
-    buf_append_byte(out, ',');
+        json_write_int(out, "age_s", (int64_t)s.age_seconds);
+    json_write_int(out, "failing", s.failing);
+    json_write_int(out, "failures", (int64_t)s.failures);
+    json_write_int(out, "verified", (int64_t)s.verified_unix_s);
+    json_end_object(out);
 }
 
 static void add_process(struct buf *out)
@@ -247,8 +201,8 @@ static void add_process(struct buf *out)
     struct process_stats p;
 
     process_stats_read(&p);
-    number(out, "started", (int64_t)p.start_seconds);
-    number(out, "memory_bytes", (int64_t)p.resident_bytes);
+    json_write_int(out, "started", (int64_t)p.start_seconds);
+    json_write_int(out, "memory_bytes", (int64_t)p.resident_bytes);
 }
 
 static bool may_read(const void *user, struct bytes key)
@@ -260,9 +214,8 @@ static void add_slow(struct buf *out, const struct dashboard_facts *f, const str
 {
     const struct slow_calls_viewer viewer = {.sees_all = reads_all, .may_read = may_read, .ctx = user};
 
-    buf_append_str(out, "\"slow\":");
+    json_write_name(out, "slow");
     slow_calls_json(f->slow, f->shows_keys ? &viewer : &(struct slow_calls_viewer){0}, out);
-    buf_append_byte(out, ',');
 }
 
 void dashboard_state(const struct dashboard_facts *f, const struct auth_user *user, struct buf *out)
@@ -273,16 +226,16 @@ void dashboard_state(const struct dashboard_facts *f, const struct auth_user *us
     struct raft_status raft;
 
     node_raft_status(f->node, &raft);
-    buf_append_byte(out, '{');
-    number(out, "now", (int64_t)time(NULL));
-    text(out, "name", f->config->name);
-    text(out, "version", ORLOP_VERSION);
-    text(out, "cluster_version", node_cluster(f->node)->cluster_version);
-    id(out, "cluster", f->store->booted.cluster_id);
-    number(out, "term", (int64_t)raft.term);
-    flag(out, "has_leader", raft.leader != 0);
-    flag(out, "shows_keys", f->shows_keys);
-    flag(out, "auth", node_auth(f->node)->enabled);
+    json_begin_object(out, NULL);
+    json_write_int(out, "now", (int64_t)time(NULL));
+    json_write_text(out, "name", f->config->name);
+    json_write_text(out, "version", ORLOP_VERSION);
+    json_write_text(out, "cluster_version", node_cluster(f->node)->cluster_version);
+    json_write_hex(out, "cluster", f->store->booted.cluster_id);
+    json_write_int(out, "term", (int64_t)raft.term);
+    json_write_bool(out, "has_leader", raft.leader != 0);
+    json_write_bool(out, "shows_keys", f->shows_keys);
+    json_write_bool(out, "auth", node_auth(f->node)->enabled);
     add_members(out, f, &view, &raft);
     add_health(out, &view);
     add_alarms(out, f);
@@ -291,17 +244,16 @@ void dashboard_state(const struct dashboard_facts *f, const struct auth_user *us
     add_backup(out, f);
     add_process(out);
     if (f->usage != NULL && reads_all) {
-        buf_append_str(out, "\"usage\":");
+        json_write_name(out, "usage");
         usage_json(f->usage, out);
-        buf_append_byte(out, ',');
     }
-    flag(out, "counts_usage", f->usage != NULL);
+    json_write_bool(out, "counts_usage", f->usage != NULL);
     add_slow(out, f, user, reads_all);
-    number(out, "hour_every_s", HOUR_EVERY_MS / 1000);
-    buf_append_str(out, "\"hour\":");
+    json_write_int(out, "hour_every_s", HOUR_EVERY_MS / 1000);
+    json_write_name(out, "hour");
     hour_json(f->hour, out);
-    buf_append_str(out, ",\"cluster_hour\":");
+    json_write_name(out, "cluster_hour");
     hour_json(f->cluster_hour, out);
-    end(out, '}');
+    json_end_object(out);
     arena_deinit(&arena);
 }

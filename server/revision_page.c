@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "base/moment.h"
 
@@ -30,21 +31,26 @@ static const char *const errors[] = {
     [TIME_FUTURE] = "that time is in the future by this member's clock",
 };
 
-static void reply(struct http_request *r, int64_t revision, uint64_t now_ms, const char *more_fields)
+/* `error` may be NULL. */
+static void reply(struct http_request *r, int64_t revision, uint64_t now_ms, bool before_cluster, const char *error)
 {
-    char body[512];
+    struct buf body = {0};
 
-    snprintf(body, sizeof body, "{\"revision\":%" PRId64 ",\"now_ms\":%" PRIu64 "%s}", revision, now_ms, more_fields);
-    http_reply(r, 200, "application/json", "Cache-Control: no-store\r\n", bytes_str(body));
+    json_begin_object(&body, NULL);
+    json_write_int(&body, "revision", revision);
+    json_write_uint(&body, "now_ms", now_ms);
+    if (before_cluster)
+        json_write_bool(&body, "before_cluster", true);
+    if (error != NULL)
+        json_write_text(&body, "error", error);
+    json_end_object(&body);
+    http_reply(r, 200, "application/json", "Cache-Control: no-store\r\n", buf_bytes(&body));
+    buf_deinit(&body);
 }
 
-/* `error` needs no JSON escapes. */
 static void reply_error(struct http_request *r, const char *error)
 {
-    char field[320];
-
-    snprintf(field, sizeof field, ",\"error\":\"%s\"", error);
-    reply(r, 0, moment_now_ms(), field);
+    reply(r, 0, moment_now_ms(), false, error);
 }
 
 static void reply_answer(struct http_request *r, const struct time_answer *a)
@@ -52,7 +58,7 @@ static void reply_answer(struct http_request *r, const struct time_answer *a)
     char error[256];
 
     if (a->verdict == TIME_KNOWN || a->verdict == TIME_BEFORE_CLUSTER) {
-        reply(r, a->revision, moment_now_ms(), a->verdict == TIME_KNOWN ? "" : ",\"before_cluster\":true");
+        reply(r, a->revision, moment_now_ms(), a->verdict == TIME_BEFORE_CLUSTER, NULL);
     } else if (a->verdict == TIME_OTHER_CLOCK) {
         snprintf(error, sizeof error,
                  "the clock that recorded that time differs from this member's clock now (if it was right, the "

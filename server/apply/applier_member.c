@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/version.h"
@@ -400,13 +401,16 @@ err_t applier_cluster_version(struct applier *a, const Internalpb__ClusterVersio
 
 void applier_downgrade(struct applier *a, const Internalpb__DowngradeInfoSetRequest *q)
 {
-    char json[64];
+    struct buf json = {0};
 
     a->downgrade = (struct downgrade_info){.enabled = q->enabled};
     if (q->enabled)
         snprintf(a->downgrade.target, sizeof a->downgrade.target, "%.*s", (int)strcspn(q->ver, "\"\\"), q->ver);
-    snprintf(json, sizeof json, "{\"target-version\":\"%s\",\"enabled\":%s}", a->downgrade.target,
-             q->enabled ? "true" : "false");
-    kv_run_meta_put(a->o.store, KV_META_CLUSTER, BYTES_LIT("downgrade"), bytes_str(json));
+    json_begin_object(&json, NULL);
+    json_write_text(&json, "target-version", a->downgrade.target);
+    json_write_bool(&json, "enabled", q->enabled);
+    json_end_object(&json);
+    kv_run_meta_put(a->o.store, KV_META_CLUSTER, BYTES_LIT("downgrade"), buf_bytes(&json));
+    buf_deinit(&json);
     a->cluster_changed = true;
 }

@@ -1,6 +1,9 @@
 #include "server/dashboard/hour.h"
 
+#include <stdio.h>
+
 #include "base/err.h"
+#include "base/json/write.h"
 
 void hour_add(struct hour_buckets *b, const struct histogram *h)
 {
@@ -74,18 +77,19 @@ void hour_note(struct hour *h, uint64_t now_ms, const struct hour_counts *now)
 /* `at`: of the number in a sample. */
 static void append_list(const struct hour *h, const char *name, const char *end, size_t at, struct buf *out)
 {
-    buf_printf(out, "%s\"%s%s\":[", out->data[out->len - 1] == '{' ? "" : ",", name, end);
+    char text[64];
+
+    snprintf(text, sizeof text, "%s%s", name, end);
+    json_begin_array(out, text);
     for (size_t i = 0; i < h->count; i++) {
         const struct hour_sample *s = &h->samples[(h->next + HOUR_SAMPLES - h->count + i) % HOUR_SAMPLES];
         float value;
 
         memcpy(&value, (const char *)s + at, sizeof value);
-        if (value < 0)
-            buf_append_str(out, i == 0 ? "null" : ",null");
-        else
-            buf_printf(out, "%s%.4g", i == 0 ? "" : ",", (double)value);
+        snprintf(text, sizeof text, "%.4g", (double)value);
+        json_write_raw(out, NULL, value < 0 ? "null" : text);
     }
-    buf_append_byte(out, ']');
+    json_end_array(out);
 }
 
 void hour_json(const struct hour *h, struct buf *out)
@@ -94,12 +98,12 @@ void hour_json(const struct hour *h, struct buf *out)
     static const char *const counters[] = {HOUR_COUNTER_LIST(HOUR_WORD)}, *const times[] = {HOUR_TIME_LIST(HOUR_WORD)};
 #undef HOUR_WORD
 
-    buf_append_byte(out, '{');
+    json_begin_object(out, NULL);
     for (size_t i = 0; i < HOUR_COUNTERS; i++)
         append_list(h, counters[i], "", offsetof(struct hour_sample, per_second) + i * sizeof(float), out);
     for (size_t i = 0; i < HOUR_TIMES; i++) {
         append_list(h, times[i], "_p50", offsetof(struct hour_sample, median_ms) + i * sizeof(float), out);
         append_list(h, times[i], "_p99", offsetof(struct hour_sample, slowest_ms) + i * sizeof(float), out);
     }
-    buf_append_byte(out, '}');
+    json_end_object(out);
 }

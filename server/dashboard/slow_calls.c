@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <time.h>
 
-#include "base/base64.h"
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "proto/wire.h"
@@ -140,52 +140,45 @@ void slow_calls_note(void *ctx, const struct grpc_slow_call *call)
 
 /* --- JSON ------------------------------------------------------------------------------------- */
 
-static void append_base64(struct buf *out, const char *name, struct bytes value)
-{
-    buf_printf(out, ",\"%s\":\"", name);
-    base64_encode(value, buf_reserve(out, base64_text_bytes(value.len)));
-    buf_advance(out, base64_text_bytes(value.len));
-    buf_append_byte(out, '"');
-}
-
 /* The permission for a cut key says nothing about the real one. */
 static void append_key(const struct slow_call *c, const struct slow_calls_viewer *v, struct buf *out)
 {
     const struct bytes key = bytes_of(c->key, c->key_len);
 
     if (!v->sees_all && (c->key_is_cut || v->may_read == NULL || !v->may_read(v->ctx, key))) {
-        buf_append_str(out, ",\"key_hidden\":true");
+        json_write_bool(out, "key_hidden", true);
         return;
     }
-    append_base64(out, "key", key);
+    json_write_base64(out, "key", key);
     if (c->key_is_cut)
-        buf_append_str(out, ",\"key_cut\":true");
+        json_write_bool(out, "key_cut", true);
 }
 
 static void append_call(const struct slow_call *c, const struct slow_calls_viewer *v, struct buf *out)
 {
-    buf_printf(out, "{\"at\":%" PRId64 ",\"service\":\"%s\",\"method\":\"%s\",\"ms\":%" PRIu64 ",\"bytes\":%zu",
-               c->unix_s, c->method->service, c->method->name, c->took_ms, c->request_bytes);
+    json_begin_object(out, NULL);
+    json_write_int(out, "at", c->unix_s);
+    json_write_text(out, "service", c->method->service);
+    json_write_text(out, "method", c->method->name);
+    json_write_uint(out, "ms", c->took_ms);
+    json_write_uint(out, "bytes", c->request_bytes);
     if (c->key_len > 0)
         append_key(c, v, out);
     if (!v->sees_all)
-        buf_append_str(out, ",\"client_hidden\":true");
+        json_write_bool(out, "client_hidden", true);
     if (v->sees_all && c->address[0] != '\0')
-        buf_printf(out, ",\"client\":\"%s\"", c->address);
+        json_write_text(out, "client", c->address);
     if (v->sees_all && c->common_name_len > 0)
-        append_base64(out, "certificate", bytes_of(c->common_name, c->common_name_len));
-    buf_append_byte(out, '}');
+        json_write_base64(out, "certificate", bytes_of(c->common_name, c->common_name_len));
+    json_end_object(out);
 }
 
 void slow_calls_json(struct slow_calls *s, const struct slow_calls_viewer *viewer, struct buf *out)
 {
-    buf_append_byte(out, '[');
+    json_begin_array(out, NULL);
     pthread_mutex_lock(&s->lock);
-    for (size_t i = 0; i < s->noted && i < KEPT; i++) {
-        if (i > 0)
-            buf_append_byte(out, ',');
+    for (size_t i = 0; i < s->noted && i < KEPT; i++)
         append_call(&s->calls[(s->noted - 1 - i) % KEPT], viewer, out);
-    }
     pthread_mutex_unlock(&s->lock);
-    buf_append_byte(out, ']');
+    json_end_array(out);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "server/apply/member_json.h"
 #include "server/etcd/bbolt.h"
@@ -179,20 +180,21 @@ static void append_ids(struct buf *out, const char *name, const uint64_t *ids, s
 {
     if (count == 0)
         return;
-    buf_printf(out, "\"%s\":[", name);
+    json_begin_array(out, name);
     for (size_t i = 0; i < count; i++)
-        buf_printf(out, "%s%llu", i > 0 ? "," : "", (unsigned long long)ids[i]);
-    buf_append_str(out, "],");
+        json_write_uint(out, NULL, ids[i]);
+    json_end_array(out);
 }
 
 static struct bytes conf_json(struct pairs *p, const Raftpb__ConfState *conf)
 {
     struct buf json = {0};
 
-    buf_append_byte(&json, '{');
+    json_begin_object(&json, NULL);
     append_ids(&json, "voters", conf->voters, conf->n_voters);
     append_ids(&json, "learners", conf->learners, conf->n_learners);
-    buf_append_str(&json, "\"auto_leave\":false}");
+    json_write_bool(&json, "auto_leave", false);
+    json_end_object(&json);
     return take_text(p, &json);
 }
 

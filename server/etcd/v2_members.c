@@ -1,98 +1,99 @@
 #include "server/etcd/v2_members.h"
 
-#include <cjson/cJSON.h>
+#include <inttypes.h>
 #include <stdio.h>
 
-/* `children` true: a directory (an object, maybe empty); false: a value. */
-static cJSON *node(const char *path, const char *value, bool children)
-{
-    cJSON *n = cJSON_CreateObject();
+#include "base/json/write.h"
 
-    cJSON_AddStringToObject(n, "Path", path);
-    cJSON_AddStringToObject(n, "ExpireTime", "0001-01-01T00:00:00Z");
-    cJSON_AddStringToObject(n, "Value", value);
-    if (children)
-        cJSON_AddObjectToObject(n, "Children");
-    else
-        cJSON_AddNullToObject(n, "Children");
-    return n;
+enum { PATH_BYTES = 64 };
+
+/* A node is named after the last part of its path. */
+static void begin_node(struct buf *out, const char *path, struct bytes value)
+{
+    json_begin_object(out, path[1] == '\0' ? "Root" : strrchr(path, '/') + 1);
+    json_write_text(out, "Path", path);
+    json_write_text(out, "ExpireTime", "0001-01-01T00:00:00Z");
+    json_write_styled(out, "Value", value, JSON_STYLE_PLAIN);
 }
 
-static void add(cJSON *directory, const char *name, cJSON *child)
+static void add_value(struct buf *out, const char *path, struct bytes value)
 {
-    cJSON_AddItemToObject(cJSON_GetObjectItem(directory, "Children"), name, child);
+    begin_node(out, path, value);
+    json_write_null(out, "Children");
+    json_end_object(out);
 }
 
-static void add_value(cJSON *directory, const char *parent_path, const char *name, cJSON *json)
+static void begin_directory(struct buf *out, const char *path)
 {
-    char path[128], *text = cJSON_PrintUnformatted(json);
-
-    snprintf(path, sizeof path, "%s/%s", parent_path, name);
-    add(directory, name, node(path, text, false));
-    cJSON_free(text);
-    cJSON_Delete(json);
+    begin_node(out, path, BYTES_LIT(""));
+    json_begin_object(out, "Children");
 }
 
-static void add_strings(cJSON *json, const char *name, char **items, size_t count)
+static void end_directory(struct buf *out)
 {
-    cJSON *list = cJSON_AddArrayToObject(json, name);
-
-    for (size_t i = 0; i < count; i++)
-        cJSON_AddItemToArray(list, cJSON_CreateString(items[i]));
+    json_end_object(out);
+    json_end_object(out);
 }
 
-static void add_member(cJSON *members, const struct member_info *m)
+static const char *member_path(uint64_t id, const char *rest, char out[PATH_BYTES])
 {
-    char id[24], path[64];
-    cJSON *dir, *raft = cJSON_CreateObject(), *attributes;
+    snprintf(out, PATH_BYTES, "/0/members/%" PRIx64 "%s", id, rest);
+    return out;
+}
 
-    snprintf(id, sizeof id, "%llx", (unsigned long long)m->id);
-    snprintf(path, sizeof path, "/0/members/%s", id);
-    dir = node(path, "", true);
-    add_strings(raft, "peerURLs", m->peer_urls, m->peer_url_count);
+static void add_member(struct buf *out, const struct member_info *m)
+{
+    char path[PATH_BYTES];
+    struct buf value = {0};
+
+    begin_directory(out, member_path(m->id, "", path));
+    json_begin_object(&value, NULL);
+    json_write_texts(&value, "peerURLs", m->peer_urls, m->peer_url_count);
     if (m->is_learner)
-        cJSON_AddTrueToObject(raft, "isLearner");
-    add_value(dir, path, "raftAttributes", raft);
+        json_write_bool(&value, "isLearner", true);
+    json_end_object(&value);
+    add_value(out, member_path(m->id, "/raftAttributes", path), buf_bytes(&value));
     if (m->name != NULL && m->name[0] != '\0') {
-        attributes = cJSON_CreateObject();
-        cJSON_AddStringToObject(attributes, "name", m->name);
-        add_strings(attributes, "clientURLs", m->client_urls, m->client_url_count);
-        add_value(dir, path, "attributes", attributes);
+        buf_clear(&value);
+        json_begin_object(&value, NULL);
+        json_write_text(&value, "name", m->name);
+        json_write_texts(&value, "clientURLs", m->client_urls, m->client_url_count);
+        json_end_object(&value);
+        add_value(out, member_path(m->id, "/attributes", path), buf_bytes(&value));
     }
-    add(members, id, dir);
+    end_directory(out);
+    buf_deinit(&value);
 }
 
-static void add_removed(cJSON *removed, uint64_t id)
+static void add_cluster(struct buf *out, const struct cluster_info *c)
 {
-    char name[24], path[64];
+    char path[PATH_BYTES];
 
-    snprintf(name, sizeof name, "%llx", (unsigned long long)id);
-    snprintf(path, sizeof path, "/0/removed_members/%s", name);
-    add(removed, name, node(path, "", false));
+    begin_directory(out, "/0");
+    begin_directory(out, "/0/members");
+    for (size_t i = 0; i < c->member_count; i++)
+        add_member(out, &c->members[i]);
+    end_directory(out);
+    begin_directory(out, "/0/removed_members");
+    for (size_t i = 0; i < c->removed_count; i++) {
+        snprintf(path, sizeof path, "/0/removed_members/%" PRIx64, c->removed[i]);
+        add_value(out, path, BYTES_LIT(""));
+    }
+    end_directory(out);
+    if (c->cluster_version[0] != '\0')
+        add_value(out, "/0/version", bytes_str(c->cluster_version));
+    end_directory(out);
 }
 
 void v2_members_encode(const struct cluster_info *c, struct buf *out)
 {
-    cJSON *top = cJSON_CreateObject(), *root = node("/", "", true), *zero = node("/0", "", true);
-    cJSON *members = node("/0/members", "", true);
-    cJSON *removed = node("/0/removed_members", "", true);
-    char *text;
-
-    for (size_t i = 0; i < c->member_count; i++)
-        add_member(members, &c->members[i]);
-    for (size_t i = 0; i < c->removed_count; i++)
-        add_removed(removed, c->removed[i]);
-    add(zero, "members", members);
-    add(zero, "removed_members", removed);
-    if (c->cluster_version[0] != '\0')
-        add(zero, "version", node("/0/version", c->cluster_version, false));
-    add(root, "0", zero);
-    add(root, "1", node("/1", "", true));
-    cJSON_AddItemToObject(top, "Root", root);
-    cJSON_AddNumberToObject(top, "CurrentIndex", 1);
-    cJSON_AddNumberToObject(top, "CurrentVersion", 2);
-    text = cJSON_PrintUnformatted(top);
-    buf_append_str(out, text);
-    cJSON_free(text);
-    cJSON_Delete(top);
+    json_begin_object(out, NULL);
+    begin_directory(out, "/");
+    add_cluster(out, c);
+    begin_directory(out, "/1");
+    end_directory(out);
+    end_directory(out);
+    json_write_int(out, "CurrentIndex", 1);
+    json_write_int(out, "CurrentVersion", 2);
+    json_end_object(out);
 }

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "server/gateway/json_decode.h"
 #include "server/gateway/json_encode.h"
@@ -66,11 +67,12 @@ static int http_status_of(enum grpc_code code)
     return statuses[code];
 }
 
-static void append_error(struct buf *out, enum grpc_code code, struct bytes text)
+static void append_error(struct buf *out, const char *name, enum grpc_code code, struct bytes text)
 {
-    buf_printf(out, "{\"code\":%d,\"message\":", code);
-    json_encode_string(text, out);
-    buf_append_byte(out, '}');
+    json_begin_object(out, name);
+    json_write_int(out, "code", code);
+    json_write_styled(out, "message", text, JSON_STYLE_PLAIN);
+    json_end_object(out);
 }
 
 static void reply_error(struct http_request *r, enum grpc_code code, struct bytes text)
@@ -78,7 +80,7 @@ static void reply_error(struct http_request *r, enum grpc_code code, struct byte
     struct buf body = {0};
     const char *headers = "";
 
-    append_error(&body, code, text);
+    append_error(&body, NULL, code, text);
     if (code == GRPC_UNAUTHENTICATED)
         headers = grpc_printf(r->arena, "Www-Authenticate: %.*s\r\n", (int)text.len, text.data);
     http_reply(r, http_status_of(code), json_type, headers, buf_bytes(&body));
@@ -99,9 +101,11 @@ static void make_line(struct gateway *g, const ProtobufCMessageDescriptor *kind,
     buf_clear(&g->message);
     buf_append_bytes(&g->message, message);
     buf_clear(&g->line);
-    buf_append_str(&g->line, "{\"result\":");
+    json_begin_object(&g->line, NULL);
+    json_write_name(&g->line, "result");
     json_encode(kind, message, &g->line);
-    buf_append_str(&g->line, "}\n");
+    json_end_object(&g->line);
+    buf_append_byte(&g->line, '\n');
 }
 
 static void send_line(struct exchange *x, struct bytes message)
@@ -138,9 +142,10 @@ static void end_stream(struct exchange *x, enum grpc_code code, struct bytes tex
     if (!x->begun)
         begin_stream(x, http_status_of(code), code == GRPC_OK ? "" : json_type, "");
     if (code != GRPC_OK) {
-        buf_append_str(&line, "{\"error\":");
-        append_error(&line, code, text);
-        buf_append_str(&line, "}\n");
+        json_begin_object(&line, NULL);
+        append_error(&line, "error", code, text);
+        json_end_object(&line);
+        buf_append_byte(&line, '\n');
         http_stream_send(x->request, buf_bytes(&line));
         buf_deinit(&line);
     }

@@ -1,12 +1,9 @@
 #include "server/gateway/json_decode.h"
 
 #include <assert.h>
-#include <stdio.h>
-#include <yajl/yajl_parse.h>
 
-#include "base/mem.h"
+#include "base/json/scan.h"
 #include "proto/wire.h"
-#include "server/gateway/json_fault.h"
 #include "server/gateway/json_name.h"
 #include "server/gateway/json_value.h"
 #include "server/net/codec/grpc_text.h"
@@ -36,46 +33,16 @@ struct decoder {
     const ProtobufCMessageDescriptor *kind;
     struct bytes in;
     struct buf *out, *why;
-    yajl_handle yajl;
-    bool at_end;          /* yajl has seen all of `in` */
-    struct frame *frames; /* MESSAGES_MAX */
+    struct json_token token; /* the current one */
+    struct frame *frames;    /* MESSAGES_MAX */
     size_t frame_count;
-    struct buf gaps;        /* struct gap */
-    size_t depth, skipping; /* values in values; of one that is not for us */
-    size_t name_end;        /* of the field's name in `in` */
-    /* Of the first value that does not fit; SIZE_MAX: all did. From there on only the form is
-     * checked. */
-    size_t fault_at;
+    struct buf gaps;   /* struct gap */
+    size_t skipping;   /* the depth inside a value that is ignored */
+    struct bytes name; /* of the current field, in `in` */
+    bool faulty;       /* a value did not fit; from there on only the syntax is checked */
 };
 
 /* --- faults ------------------------------------------------------------------------------------------------------ */
-
-static bool is_word(uint8_t c)
-{
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || c == 'E' || c == '+' || c == '-' || c == '.';
-}
-
-/* Where the token begins that ends at `end`. In a string every quote but the first and the last has
- * a backslash. */
-static size_t token_start(struct bytes in, size_t end)
-{
-    size_t at = end - 1, slashes;
-
-    if (in.data[at] != '"') {
-        while (at > 0 && is_word(in.data[at]) && is_word(in.data[at - 1]))
-            at--;
-        return at;
-    }
-    do {
-        slashes = 0;
-        do
-            at--;
-        while (in.data[at] != '"');
-        while (slashes < at && in.data[at - slashes - 1] == '\\')
-            slashes++;
-    } while (slashes % 2 == 1);
-    return at;
-}
 
 static void append_position(struct buf *out, struct bytes in, size_t at)
 {
@@ -91,33 +58,57 @@ static void append_position(struct buf *out, struct bytes in, size_t at)
     buf_printf(out, "(line %zu:%zu): ", line, column);
 }
 
-/* Begins the text about the token that ends at `end`; gives the token. */
-static struct bytes begin_fault(struct decoder *d, const char *kind, size_t end)
+/* Begins the message about a token. */
+static void begin_fault(struct decoder *d, const char *kind, struct bytes token)
 {
-    size_t start = token_start(d->in, end);
-
-    d->fault_at = start;
+    d->faulty = true;
     buf_printf(d->why, "proto: %s", kind);
-    append_position(d->why, d->in, start);
-    return bytes_of(d->in.data + start, end - start);
+    append_position(d->why, d->in, (size_t)(token.data - d->in.data));
 }
 
-/* Where the token ends that yajl tells of. A number at the very end is told of once the end is
- * known. */
-static size_t here(const struct decoder *d)
+static void unexpected_token(struct decoder *d)
 {
-    return d->at_end ? d->in.len : yajl_get_bytes_consumed(d->yajl);
-}
-
-static void unexpected_token(struct decoder *d, size_t end)
-{
-    struct bytes token;
-
-    if (d->fault_at != SIZE_MAX)
-        return;
-    token = begin_fault(d, "syntax error ", end);
+    begin_fault(d, "syntax error ", d->token.source);
     buf_append_str(d->why, "unexpected token ");
-    buf_append_bytes(d->why, token);
+    buf_append_bytes(d->why, d->token.source);
+}
+
+static void flawed_string(struct decoder *d)
+{
+    enum { SHOWN_BYTES = 6 };
+    const struct json_token *t = &d->token;
+    struct arena a = {0};
+
+    if (t->flaw == JSON_FLAW_NOT_UTF8) {
+        begin_fault(d, "syntax error ", t->source);
+        buf_append_str(d->why, "invalid UTF-8 in string");
+    } else if (d->in.len - t->flaw_end < SHOWN_BYTES) {
+        d->faulty = true;
+        buf_append_str(d->why, "proto: unexpected EOF");
+    } else {
+        begin_fault(d, "syntax error ", t->source);
+        buf_printf(d->why, "invalid escape code %s in string",
+                   grpc_quote(&a, bytes_of(d->in.data + t->flaw_end, SHOWN_BYTES)));
+    }
+    arena_deinit(&a);
+}
+
+/* Replaces any earlier message. A byte above 0x7f is shown as the character with that number, as in etcd. */
+static void syntax_error(const struct json_scanner *s, struct buf *why)
+{
+    const uint8_t c = s->at < s->in.len ? s->in.data[s->at] : 0;
+    const uint8_t utf8[] = {(uint8_t)(0xc0 | c >> 6), (uint8_t)(0x80 | (c & 0x3f))};
+    struct arena a = {0};
+    const char *quoted = c == '"'    ? "'\"'"
+                         : c == '\'' ? "'\\''"
+                                     : grpc_quote(&a, c < 0x80 ? bytes_of(&c, 1) : bytes_of(utf8, sizeof utf8));
+
+    buf_clear(why);
+    if (s->at == s->in.len)
+        buf_append_str(why, "unexpected EOF");
+    else
+        buf_printf(why, "invalid character '%.*s' %s", (int)strlen(quoted) - 2, quoted + 1, s->error);
+    arena_deinit(&a);
 }
 
 static const char *type_name(ProtobufCType type)
@@ -144,12 +135,11 @@ static const char *type_name(ProtobufCType type)
 
 static void invalid_value(struct decoder *d, const ProtobufCFieldDescriptor *f)
 {
-    struct bytes token = begin_fault(d, "", here(d));
-
+    begin_fault(d, "", d->token.source);
     buf_printf(d->why, "invalid value for %s field ", type_name(f->type));
     json_name_append(f->name, d->why);
     buf_append_str(d->why, ": ");
-    buf_append_bytes(d->why, token);
+    buf_append_bytes(d->why, d->token.source);
 }
 
 /* protobuf-c keeps no names of oneofs. */
@@ -167,10 +157,9 @@ static const char *union_name(const ProtobufCMessageDescriptor *kind)
 
 static void union_is_set(struct decoder *d, const struct frame *top)
 {
-    struct bytes name = begin_fault(d, "", d->name_end);
-
+    begin_fault(d, "", d->name);
     buf_append_str(d->why, "error parsing ");
-    buf_append_bytes(d->why, name);
+    buf_append_bytes(d->why, d->name);
     buf_printf(d->why, ", oneof %s.%s is already set", top->kind->name, union_name(top->kind));
 }
 
@@ -244,7 +233,7 @@ static void close_gaps(struct decoder *d)
 /* The innermost message waits for a value, and it is for us. NULL: nobody looks at it. */
 static struct frame *receiver(struct decoder *d)
 {
-    return d->fault_at != SIZE_MAX || d->skipping > 0 || top_frame(d)->field == NULL ? NULL : top_frame(d);
+    return d->skipping > 0 || top_frame(d)->field == NULL ? NULL : top_frame(d);
 }
 
 /* The field may have a value, a list or another one. */
@@ -256,7 +245,7 @@ static bool may_have(struct decoder *d, struct frame *top, bool list)
         if (list && f->type != PROTOBUF_C_TYPE_MESSAGE)
             invalid_value(d, f);
         else
-            unexpected_token(d, here(d));
+            unexpected_token(d);
         return false;
     }
     if ((f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
@@ -269,169 +258,90 @@ static bool may_have(struct decoder *d, struct frame *top, bool list)
     return true;
 }
 
-/* --- what yajl says -------------------------------------------------------------------------------------------------- */
+/* --- tokens ---------------------------------------------------------------------------------------------------------- */
 
-static int on_scalar(struct decoder *d, enum json_token token, struct bytes text)
+static void on_scalar(struct decoder *d)
 {
     struct frame *top;
 
     if (d->frame_count == 0) {
-        unexpected_token(d, here(d));
-        return 1;
+        unexpected_token(d);
+        return;
     }
     top = receiver(d);
-    if (top == NULL || (token == JSON_NULL && !top->in_list)) /* null: as if it were not there */
-        return 1;
+    if (top == NULL || (d->token.kind == JSON_NULL && !top->in_list)) /* null: as if it were not there */
+        return;
     if (!may_have(d, top, false))
-        return 1;
+        return;
     if (top->field->type == PROTOBUF_C_TYPE_MESSAGE)
-        unexpected_token(d, here(d));
-    else if (!json_value_append(d->out, top->field, token, text))
+        unexpected_token(d);
+    else if (!json_value_append(d->out, top->field, d->token.kind, d->token.text))
         invalid_value(d, top->field);
-    return 1;
 }
 
-static int on_null(void *ctx)
+static void on_object(struct decoder *d)
 {
-    return on_scalar(ctx, JSON_NULL, (struct bytes){0});
-}
-
-static int on_boolean(void *ctx, int value)
-{
-    return on_scalar(ctx, JSON_BOOL, value != 0 ? BYTES_LIT("true") : BYTES_LIT("false"));
-}
-
-static int on_number(void *ctx, const char *text, size_t len)
-{
-    return on_scalar(ctx, JSON_NUMBER, bytes_of(text, len));
-}
-
-/* yajl makes something of half a character; it is nothing. Only a string with escapes is a copy. */
-static void check_escapes(struct decoder *d, const unsigned char *text)
-{
-    enum { SHOWN_BYTES = 6 };
-    size_t start, behind;
-    struct arena a = {0};
-
-    if (d->fault_at != SIZE_MAX || (text >= d->in.data && text < d->in.data + d->in.len))
-        return;
-    start = token_start(d->in, here(d));
-    if (!json_half_character(bytes_of(d->in.data + start, here(d) - start), &behind))
-        return;
-    behind += start;
-    d->fault_at = start;
-    if (d->in.len - behind < SHOWN_BYTES) {
-        buf_append_str(d->why, "proto: unexpected EOF");
-        return;
-    }
-    buf_append_str(d->why, "proto: syntax error ");
-    append_position(d->why, d->in, start);
-    buf_printf(d->why, "invalid escape code %s in string", grpc_quote(&a, bytes_of(d->in.data + behind, SHOWN_BYTES)));
-    arena_deinit(&a);
-}
-
-static int on_string(void *ctx, const unsigned char *text, size_t len)
-{
-    check_escapes(ctx, text);
-    return on_scalar(ctx, JSON_STRING, bytes_of(text, len));
-}
-
-static int on_map(void *ctx)
-{
-    struct decoder *d = ctx;
     struct frame *top;
 
-    if (++d->depth > JSON_DEPTH_MAX)
-        return 0;
-    if (d->depth == 1) {
+    if (d->frame_count == 0) {
         open_message(d, d->kind);
-        return 1;
+        return;
     }
-    top = d->frame_count == 0 ? NULL : receiver(d);
+    top = receiver(d);
     if (top == NULL || !may_have(d, top, false)) {
         d->skipping++;
     } else if (top->field->type != PROTOBUF_C_TYPE_MESSAGE) {
         invalid_value(d, top->field);
-        d->skipping++;
     } else if (d->frame_count == MESSAGES_MAX) {
-        begin_fault(d, "", here(d));
+        begin_fault(d, "", d->token.source);
         buf_append_str(d->why, "exceeded max recursion depth");
-        d->skipping++;
     } else {
         json_value_tag(d->out, top->field, WIRE_BYTES);
         open_message(d, top->field->descriptor);
     }
-    return 1;
 }
 
-static int on_map_end(void *ctx)
+static void on_array(struct decoder *d)
 {
-    struct decoder *d = ctx;
+    struct frame *top = d->frame_count == 0 ? NULL : receiver(d);
 
-    d->depth--;
-    if (d->skipping > 0)
-        d->skipping--;
-    else if (d->frame_count > 0)
-        close_message(d);
-    return 1;
-}
-
-static int on_list(void *ctx)
-{
-    struct decoder *d = ctx;
-    struct frame *top;
-
-    if (++d->depth > JSON_DEPTH_MAX)
-        return 0;
-    if (d->frame_count == 0)
-        unexpected_token(d, here(d));
-    top = d->frame_count == 0 ? NULL : receiver(d);
-    if (top != NULL && top->in_list) { /* a list in a list */
-        if (top->field->type == PROTOBUF_C_TYPE_MESSAGE)
-            unexpected_token(d, here(d));
-        else
-            invalid_value(d, top->field);
-    }
-    if (top == NULL || top->in_list || !may_have(d, top, true))
+    if (d->frame_count == 0 || (top != NULL && top->in_list && top->field->type == PROTOBUF_C_TYPE_MESSAGE))
+        unexpected_token(d);
+    else if (top == NULL)
         d->skipping++;
-    else
+    else if (top->in_list)
+        invalid_value(d, top->field);
+    else if (may_have(d, top, true))
         top->in_list = true;
-    return 1;
 }
 
-static int on_list_end(void *ctx)
+static void on_end(struct decoder *d)
 {
-    struct decoder *d = ctx;
-
-    d->depth--;
     if (d->skipping > 0)
         d->skipping--;
-    else if (d->frame_count > 0)
+    else if (d->token.kind == JSON_OBJECT_END)
+        close_message(d);
+    else
         top_frame(d)->in_list = false;
-    return 1;
 }
 
 static void duplicate_field(struct decoder *d)
 {
-    struct bytes name = begin_fault(d, "", here(d));
-
+    begin_fault(d, "", d->name);
     buf_append_str(d->why, "duplicate field ");
-    buf_append_bytes(d->why, name);
+    buf_append_bytes(d->why, d->name);
 }
 
-static int on_name(void *ctx, const unsigned char *text, size_t len)
+static void on_name(struct decoder *d)
 {
-    struct decoder *d = ctx;
-    struct frame *top;
+    struct frame *top = top_frame(d);
 
-    check_escapes(d, text);
-    if (d->frame_count == 0 || d->skipping > 0 || d->fault_at != SIZE_MAX)
-        return 1;
-    top = top_frame(d);
+    if (d->skipping > 0)
+        return;
     top->field = NULL;
-    d->name_end = here(d);
+    d->name = d->token.source;
     for (unsigned i = 0; i < top->kind->n_fields; i++) {
-        if (!json_name_is(top->kind->fields[i].name, bytes_of(text, len)))
+        if (!json_name_is(top->kind->fields[i].name, d->token.text))
             continue;
         if ((top->seen >> i & 1) != 0)
             duplicate_field(d);
@@ -439,73 +349,27 @@ static int on_name(void *ctx, const unsigned char *text, size_t len)
         top->field = &top->kind->fields[i];
         break;
     }
-    return 1;
+}
+
+static void on_token(struct decoder *d)
+{
+    const enum json_token_kind kind = d->token.kind;
+
+    if (d->token.flaw != JSON_FLAW_NONE)
+        flawed_string(d);
+    else if (kind == JSON_NAME)
+        on_name(d);
+    else if (kind == JSON_OBJECT)
+        on_object(d);
+    else if (kind == JSON_ARRAY)
+        on_array(d);
+    else if (kind == JSON_OBJECT_END || kind == JSON_ARRAY_END)
+        on_end(d);
+    else
+        on_scalar(d);
 }
 
 /* --- the whole ------------------------------------------------------------------------------------------------------- */
-
-static void *yajl_take(void *ctx, size_t size)
-{
-    (void)ctx;
-    return mem_alloc(size);
-}
-
-static void *yajl_resize(void *ctx, void *p, size_t size)
-{
-    (void)ctx;
-    return mem_realloc_array(p, size, 1);
-}
-
-static void yajl_give(void *ctx, void *p)
-{
-    (void)ctx;
-    mem_free(p);
-}
-
-/* Runs the parser over the first value, and says how much it took. */
-static bool parse(struct decoder *d, size_t *taken)
-{
-    static const yajl_callbacks callbacks = {
-        .yajl_null = on_null,
-        .yajl_boolean = on_boolean,
-        .yajl_number = on_number,
-        .yajl_string = on_string,
-        .yajl_start_map = on_map,
-        .yajl_map_key = on_name,
-        .yajl_end_map = on_map_end,
-        .yajl_start_array = on_list,
-        .yajl_end_array = on_list_end,
-    };
-    yajl_alloc_funcs memory = {yajl_take, yajl_resize, yajl_give, NULL};
-    bool ok;
-
-    d->yajl = yajl_alloc(&callbacks, &memory, d);
-    yajl_config(d->yajl, yajl_allow_trailing_garbage, 1);
-    ok = yajl_parse(d->yajl, d->in.data, d->in.len) == yajl_status_ok;
-    *taken = here(d);
-    d->at_end = true;
-    ok = ok && yajl_complete_parse(d->yajl) == yajl_status_ok;
-    yajl_free(d->yajl);
-    return ok;
-}
-
-/* yajl took it for no JSON, or for text that is not UTF-8. */
-static void explain(struct decoder *d)
-{
-    struct buf why = {0};
-    size_t bad_string;
-
-    if (json_fault(d->in, &why, &bad_string)) {
-        buf_clear(d->why);
-        buf_append_bytes(d->why, buf_bytes(&why));
-    } else if (bad_string < d->fault_at) {
-        buf_clear(d->why);
-        buf_append_str(d->why, "proto: syntax error ");
-        append_position(d->why, d->in, bad_string);
-        buf_append_str(d->why, "invalid UTF-8 in string");
-    }
-    buf_deinit(&why);
-}
 
 bool json_more(struct bytes *in)
 {
@@ -517,23 +381,28 @@ bool json_more(struct bytes *in)
 err_t json_decode(const ProtobufCMessageDescriptor *kind, struct bytes *in, struct buf *out, struct buf *why)
 {
     struct frame frames[MESSAGES_MAX];
-    struct decoder d = {.kind = kind, .frames = frames, .out = out, .why = why, .fault_at = SIZE_MAX};
-    size_t taken, before = out->len;
+    struct decoder d = {.kind = kind, .frames = frames, .out = out, .why = why};
+    struct json_scanner s;
+    const size_t before = out->len;
     bool ok;
 
     if (!json_more(in))
         return OK;
     d.in = *in;
-    ok = parse(&d, &taken);
-    if (!ok)
-        explain(&d);
-    ok = ok && d.fault_at == SIZE_MAX;
+    json_scan_init(&s, *in);
+    while (json_scan_next(&s, &d.token))
+        if (!d.faulty)
+            on_token(&d);
+    if (s.error[0] != '\0')
+        syntax_error(&s, why);
+    ok = s.error[0] == '\0' && !d.faulty;
     if (ok) {
         close_gaps(&d);
-        *in = bytes_of(in->data + taken, in->len - taken);
+        *in = bytes_of(in->data + s.at, in->len - s.at);
     } else {
         out->len = before;
     }
+    json_scan_deinit(&s);
     buf_deinit(&d.gaps);
     return ok ? OK : ERR_MALFORMED;
 }

@@ -2,9 +2,8 @@
  * brought.
  *
  * What is a field, and of which type, is in protobuf-c's descriptors; there is no code for single
- * messages. The rules are protobuf's (docs/etcd/gateway.md 2). yajl reads the JSON: it calls back
- * for every value with the text of numbers, which keeps all 64 bits of an id, and it neither builds
- * a tree nor calls itself, so that what a hostile client nests costs a byte a level.
+ * messages. The rules are protobuf's (docs/etcd/gateway.md 2). It reads tokens (base/json/scan.h) and
+ * builds no tree, so a request needs memory only for the message that it becomes.
  *
  * A message in a message begins with its length, which is known at its end. Room for the longest is
  * left there, and what was too much of it is closed in one go at the end of all: nothing is moved

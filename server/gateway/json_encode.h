@@ -9,6 +9,5 @@
 
 /* `message` is one of ours: its fields are in order. */
 void json_encode(const ProtobufCMessageDescriptor *kind, struct bytes message, struct buf *out);
-void json_encode_string(struct bytes text, struct buf *out); /* in quotes */
 
 #endif

@@ -97,7 +97,8 @@ static bool take_base64(struct buf *out, const ProtobufCFieldDescriptor *f, stru
     return true;
 }
 
-bool json_value_append(struct buf *out, const ProtobufCFieldDescriptor *f, enum json_token token, struct bytes text)
+bool json_value_append(struct buf *out, const ProtobufCFieldDescriptor *f, enum json_token_kind token,
+                       struct bytes text)
 {
     switch (f->type) {
     case PROTOBUF_C_TYPE_BOOL:

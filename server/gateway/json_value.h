@@ -4,12 +4,11 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-#include "base/buf.h"
-
-enum json_token { JSON_NULL, JSON_BOOL, JSON_NUMBER, JSON_STRING };
+#include "base/json/scan.h"
 
 /* `text`: of a string what it stands for. False: the token is no value of the field's type. */
-bool json_value_append(struct buf *out, const ProtobufCFieldDescriptor *f, enum json_token token, struct bytes text);
+bool json_value_append(struct buf *out, const ProtobufCFieldDescriptor *f, enum json_token_kind token,
+                       struct bytes text);
 
 void json_value_tag(struct buf *out, const ProtobufCFieldDescriptor *f, unsigned wire_type);
 

@@ -5,6 +5,7 @@
 #include <sys/resource.h>
 
 #include "base/err.h"
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "server/config/redact.h"
@@ -51,11 +52,15 @@ static void version_page(struct endpoints *e, struct http_request *r)
 {
     const struct endpoint_facts *f = &e->options.facts;
     const char *cluster = f->cluster_version(f->ctx), *storage = f->storage_version(f->ctx);
-    char body[256];
-    int len = snprintf(body, sizeof body, "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}",
-                       ETCD_VERSION, cluster == NULL ? "not_decided" : cluster, storage == NULL ? "unknown" : storage);
+    struct buf body = {0};
 
-    http_reply(r, 200, "application/json", "", bytes_of(body, (size_t)len));
+    json_begin_object(&body, NULL);
+    json_write_text(&body, "etcdserver", ETCD_VERSION);
+    json_write_text(&body, "etcdcluster", cluster == NULL ? "not_decided" : cluster);
+    json_write_text(&body, "storage", storage == NULL ? "unknown" : storage);
+    json_end_object(&body);
+    http_reply(r, 200, "application/json", "", buf_bytes(&body));
+    buf_deinit(&body);
 }
 
 static void metrics_page(struct endpoints *e, struct http_request *r, bool client)
@@ -65,20 +70,6 @@ static void metrics_page(struct endpoints *e, struct http_request *r, bool clien
     e->options.facts.metrics(e->options.facts.ctx, client, &body);
     http_reply(r, 200, "text/plain; version=0.0.4; charset=utf-8; escaping=underscores", "", buf_bytes(&body));
     buf_deinit(&body);
-}
-
-static void append_json_string(struct buf *b, const char *text)
-{
-    buf_append_byte(b, '"');
-    for (const unsigned char *p = (const unsigned char *)text; *p != '\0'; p++) {
-        if (*p == '"' || *p == '\\')
-            buf_printf(b, "\\%c", *p);
-        else if (*p < 0x20)
-            buf_printf(b, "\\u%04x", *p);
-        else
-            buf_append_byte(b, *p);
-    }
-    buf_append_byte(b, '"');
 }
 
 /* As the kernel keeps it: the arguments, each with its NUL. */
@@ -99,10 +90,8 @@ static void append_command_line(struct buf *b)
     for (const char *p = text; p < text + len; p += strlen(p) + 1)
         arguments[count++] = p;
     shown = redact_arguments(&arena, arguments, count);
-    for (size_t i = 0; i < count; i++) {
-        buf_append_str(b, i == 0 ? "" : ",");
-        append_json_string(b, shown[i]);
-    }
+    for (size_t i = 0; i < count; i++)
+        json_write_text(b, NULL, shown[i]);
     arena_deinit(&arena);
 }
 
@@ -112,6 +101,7 @@ static void vars_page(struct endpoints *e, struct http_request *r)
     struct buf body = {0};
 
     getrlimit(RLIMIT_NOFILE, &files);
+    /* The line breaks and spaces are those of Go's expvar page. */
     buf_append_str(&body, "{\n\"cmdline\": [");
     append_command_line(&body);
     buf_printf(&body, "],\n\"file_descriptor_limit\": %lu,\n\"raft.status\": ", (unsigned long)files.rlim_cur);
@@ -151,17 +141,21 @@ struct probe {
 
 static void reply_health(struct endpoints *e, struct http_request *r, const char *reason)
 {
-    char body[256];
-    int len = snprintf(body, sizeof body, "{\"health\":\"%s\",\"reason\":\"%s\"}%s", *reason == '\0' ? "true" : "false",
-                       reason, *reason == '\0' ? "" : "\n");
+    const bool healthy = *reason == '\0';
+    struct buf body = {0};
 
-    metric_add(*reason == '\0' ? e->health_success : e->health_failures, 1);
-    if (len >= (int)sizeof body)
-        len = sizeof body - 1;
-    if (*reason == '\0')
-        http_reply(r, 200, text_plain, "", bytes_of(body, (size_t)len));
-    else
-        reply_error(r, 503, "", bytes_of(body, (size_t)len));
+    json_begin_object(&body, NULL);
+    json_write_text(&body, "health", healthy ? "true" : "false");
+    json_write_text(&body, "reason", reason);
+    json_end_object(&body);
+    metric_add(healthy ? e->health_success : e->health_failures, 1);
+    if (healthy) {
+        http_reply(r, 200, text_plain, "", buf_bytes(&body));
+    } else {
+        buf_append_byte(&body, '\n');
+        reply_error(r, 503, "", buf_bytes(&body));
+    }
+    buf_deinit(&body);
 }
 
 static void count_check(struct probe *p, enum check check)

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stddef.h>
 
-#include "base/base64.h"
+#include "base/json/write.h"
 #include "server/metrics/metrics.h"
 #include "server/metrics/metrics_text.h"
 #include "server/net/codec/grpc_text.h"
@@ -63,8 +63,10 @@ void usage_metrics(struct usage *u, struct buf *out)
 
 static void append_numbers(struct buf *out, const struct usage_line *l)
 {
-    buf_printf(out, "\"keys\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"writes\":%" PRIu64 ",\"reads\":%" PRIu64 "}", l->keys,
-               l->bytes, l->writes, l->reads);
+    json_write_uint(out, "keys", l->keys);
+    json_write_uint(out, "bytes", l->bytes);
+    json_write_uint(out, "writes", l->writes);
+    json_write_uint(out, "reads", l->reads);
 }
 
 void usage_json(struct usage *u, struct buf *out)
@@ -73,18 +75,20 @@ void usage_json(struct usage *u, struct buf *out)
     struct usage_lines lines;
 
     usage_read(u, &arena, &lines);
-    buf_printf(out, "{\"depth\":%u,\"counted\":%s,\"prefixes\":[", lines.depth, lines.counted ? "true" : "false");
+    json_begin_object(out, NULL);
+    json_write_uint(out, "depth", lines.depth);
+    json_write_bool(out, "counted", lines.counted);
+    json_begin_array(out, "prefixes");
     for (size_t i = 0; i < lines.count; i++) {
-        struct bytes prefix = lines.items[i].prefix;
-
-        buf_append_str(out, i == 0 ? "{\"prefix\":\"" : ",{\"prefix\":\"");
-        base64_encode(prefix, buf_reserve(out, base64_text_bytes(prefix.len)));
-        buf_advance(out, base64_text_bytes(prefix.len));
-        buf_append_str(out, "\",");
+        json_begin_object(out, NULL);
+        json_write_base64(out, "prefix", lines.items[i].prefix);
         append_numbers(out, &lines.items[i]);
+        json_end_object(out);
     }
-    buf_append_str(out, "],\"others\":{");
+    json_end_array(out);
+    json_begin_object(out, "others");
     append_numbers(out, &lines.others);
-    buf_append_byte(out, '}');
+    json_end_object(out);
+    json_end_object(out);
     arena_deinit(&arena);
 }

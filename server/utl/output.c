@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/cli/table.h"
+#include "base/json/write.h"
 #include "server/utl/utl.h"
 
 enum { FIELDS_MAX = 8 };
@@ -27,10 +28,18 @@ err_t utl_check_format(struct utl *u)
 
 static void print_json(const struct utl_field *f, size_t count)
 {
-    for (size_t i = 0; i < count; i++)
-        printf("%c\"%s\":%s%s%s", i == 0 ? '{' : ',', f[i].json, f[i].text ? "\"" : "", f[i].exact,
-               f[i].text ? "\"" : "");
-    puts("}");
+    struct buf out = {0};
+
+    json_begin_object(&out, NULL);
+    for (size_t i = 0; i < count; i++) {
+        if (f[i].text)
+            json_write_text(&out, f[i].json, f[i].exact);
+        else
+            json_write_raw(&out, f[i].json, f[i].exact);
+    }
+    json_end_object(&out);
+    printf("%.*s\n", (int)out.len, (const char *)out.data);
+    buf_deinit(&out);
 }
 
 static void print_fields(const struct utl_field *f, size_t count)

@@ -26,6 +26,8 @@ unit_tests = [
     ['server/peers/peers_test.c', [peers_dep, net_fixture_dep]],
     ['base/os/resource_limits_test.c', [base_dep]],
     ['base/base_test.c', [base_dep]],
+    ['base/json/scan_test.c', [base_dep]],
+    ['base/json/write_test.c', [base_dep]],
     ['proto/pb_test.c', [proto_dep]],
     ['server/gateway/json_test.c', [gateway_dep]],
     ['storage/disk/disk_test.c', [fake_dep]],

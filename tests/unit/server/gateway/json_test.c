@@ -9,7 +9,6 @@
 #include "proto/pb.h"
 #include "server/gateway/json_decode.h"
 #include "server/gateway/json_encode.h"
-#include "server/gateway/json_fault.h"
 #include "server/gateway/json_integer.h"
 #include "tests/unit/support/leak_check.h"
 
