@@ -2,21 +2,8 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/json/write.h"
 #include "client/orlop_private.h"
-
-static void append_quoted(struct buf *out, const char *s)
-{
-    buf_append_byte(out, '"');
-    for (; *s != 0; s++) {
-        if (*s == '"' || *s == '\\')
-            buf_append_byte(out, '\\');
-        if ((unsigned char)*s < 0x20)
-            buf_printf(out, "\\u%04x", (unsigned)*s);
-        else
-            buf_append_byte(out, (uint8_t)*s);
-    }
-    buf_append_byte(out, '"');
-}
 
 void handle_log(struct orlop_client *c, enum orlop_level level, const char *message, const char *key, const char *value)
 {
@@ -24,18 +11,21 @@ void handle_log(struct orlop_client *c, enum orlop_level level, const char *mess
     struct buf line = {0};
     struct timespec now;
     struct tm utc;
+    char ts[96];
 
     if (c->log == NULL)
         return;
     clock_gettime(CLOCK_REALTIME, &now);
     gmtime_r(&now.tv_sec, &utc);
-    buf_printf(&line, "{\"level\":\"%s\",\"ts\":\"%04d-%02d-%02dT%02d:%02d:%02d.%06ldZ\",\"msg\":", names[level],
-               utc.tm_year + 1900, utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec,
-               now.tv_nsec / 1000);
-    append_quoted(&line, message);
-    buf_printf(&line, ",\"%s\":", key);
-    append_quoted(&line, value);
-    buf_append(&line, "}", 2); /* with the NUL */
+    snprintf(ts, sizeof ts, "%04d-%02d-%02dT%02d:%02d:%02d.%06ldZ", utc.tm_year + 1900, utc.tm_mon + 1, utc.tm_mday,
+             utc.tm_hour, utc.tm_min, utc.tm_sec, now.tv_nsec / 1000);
+    json_begin_object(&line, NULL);
+    json_write_text(&line, "level", names[level]);
+    json_write_text(&line, "ts", ts);
+    json_write_styled(&line, "msg", bytes_str(message), JSON_STYLE_LOG);
+    json_write_styled(&line, key, bytes_str(value), JSON_STYLE_LOG);
+    json_end_object(&line);
+    buf_append_byte(&line, '\0');
     c->log(c->log_ctx, level, (const char *)line.data);
     buf_deinit(&line);
 }

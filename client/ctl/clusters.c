@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/json/write.h"
 #include "base/os/folders.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/output.h"
@@ -464,10 +465,9 @@ void ctl_cluster_list(struct ctl *c)
                                             : "");
             continue;
         }
-        buf_append_byte(&out, '{');
+        json_begin_object(&out, NULL);
         jsonl_text(&out, "name", one->name);
-        jsonl_name(&out, "current");
-        buf_append_str(&out, is_current ? "true" : "false");
+        json_write_bool(&out, "current", is_current);
         for (size_t n = 0; n < SETTINGS; n++) {
             if (one->values[n] != NULL)
                 jsonl_text(&out, settings[n], one->values[n]);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/json/write.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/etcdctl/endpoint.h"
 #include "client/ctl/print/print.h"
@@ -154,10 +155,9 @@ static void print_health_lines(const struct answer *all, size_t count, struct bu
 {
     buf_clear(out);
     for (size_t i = 0; i < count; i++) {
-        buf_append_byte(out, '{');
+        json_begin_object(out, NULL);
         jsonl_text(out, "endpoint", all[i].endpoint);
-        jsonl_name(out, "health");
-        buf_append_str(out, all[i].why == NULL ? "true" : "false");
+        json_write_bool(out, "health", all[i].why == NULL);
         jsonl_text(out, "took", all[i].took);
         jsonl_text(out, "error", all[i].why == NULL ? "" : all[i].why);
         jsonl_print(out);
@@ -170,6 +170,7 @@ static void print_health(struct ctl *c, const struct answer *all, size_t count)
     const char **cells = arena_alloc(&c->arena, (count + 1) * sizeof titles);
     struct buf out = {0};
 
+    json_begin_array(&out, NULL);
     for (size_t i = 0; i < count; i++) {
         const struct answer *h = &all[i];
         const char *health = h->why == NULL ? "true" : "false", *error = h->why == NULL ? "" : h->why;
@@ -183,16 +184,15 @@ static void print_health(struct ctl *c, const struct answer *all, size_t count)
         else if (c->format == CTL_FIELDS)
             printf("\"Endpoint\" : \"%s\"\n\"Health\" : %s\n\"Took\" : %s\n\"Error\" : %s\n\n", h->endpoint, health,
                    h->took, error);
-        buf_append_str(&out, i == 0 ? "[{\"endpoint\":" : ",{\"endpoint\":");
-        json_text(&out, h->endpoint);
-        buf_printf(&out, ",\"health\":%s,\"took\":\"%s\"", health, h->took);
-        if (h->why != NULL) {
-            buf_append_str(&out, ",\"error\":");
-            json_text(&out, error);
-        }
-        buf_append_byte(&out, '}');
+        json_begin_object(&out, NULL);
+        json_text(&out, "endpoint", h->endpoint);
+        json_write_bool(&out, "health", h->why == NULL);
+        json_write_text(&out, "took", h->took);
+        if (h->why != NULL)
+            json_text(&out, "error", error);
+        json_end_object(&out);
     }
-    buf_append_byte(&out, ']');
+    json_end_array(&out);
     if (c->format == CTL_JSON)
         json_print(&out);
     else if (c->format == CTL_JSONL)
@@ -229,7 +229,7 @@ static void print_lines(const struct answer *all, size_t count)
     for (size_t i = 0; i < count; i++) {
         struct buf out = {0};
 
-        buf_append_byte(&out, '{');
+        json_begin_object(&out, NULL);
         jsonl_text(&out, "endpoint", all[i].endpoint);
         jsonl_header(&out, all[i].message);
         jsonl_message(&out, all[i].message);
@@ -241,15 +241,15 @@ static void print_answers(const char *name, const struct answer *all, size_t cou
 {
     struct buf out = {0};
 
-    buf_append_byte(&out, '[');
+    json_begin_array(&out, NULL);
     for (size_t i = 0; i < count; i++) {
-        buf_append_str(&out, i == 0 ? "{\"Endpoint\":" : ",{\"Endpoint\":");
-        json_text(&out, all[i].endpoint);
-        buf_printf(&out, ",\"%s\":", name);
+        json_begin_object(&out, NULL);
+        json_text(&out, "Endpoint", all[i].endpoint);
+        json_write_name(&out, name);
         json_message(&out, all[i].message, false);
-        buf_append_byte(&out, '}');
+        json_end_object(&out);
     }
-    buf_append_byte(&out, ']');
+    json_end_array(&out);
     json_print(&out);
 }
 

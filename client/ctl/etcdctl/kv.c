@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/json/write.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
 #include "client/ctl/print/view.h"
@@ -103,7 +104,7 @@ static void print_keys(const Etcdserverpb__RangeResponse *m)
     for (size_t i = 0; i < m->n_kvs; i++) {
         struct buf out = {0};
 
-        buf_append_byte(&out, '{');
+        json_begin_object(&out, NULL);
         jsonl_kv(&out, m->kvs[i], false);
         jsonl_print(&out);
     }

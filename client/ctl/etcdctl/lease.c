@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/json/write.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
 
@@ -28,10 +29,10 @@ static bool print_lease(struct ctl *c, const ProtobufCMessage *m, print_fields_f
         return print_reply(c, &header->base, NULL);
     if (c->format != CTL_JSON)
         return print_reply(c, m, fields);
-    buf_append_byte(&out, '{');
+    json_begin_object(&out, NULL);
     json_header(&out, header);
     json(&out, m);
-    buf_append_byte(&out, '}');
+    json_end_object(&out);
     json_print(&out);
     return true;
 }
@@ -51,8 +52,9 @@ static void json_grant(struct buf *out, const void *message)
 {
     const Etcdserverpb__LeaseGrantResponse *m = message;
 
-    buf_printf(out, ",\"ID\":%" PRId64 ",\"TTL\":%" PRId64 ",\"Error\":", m->id, m->ttl);
-    json_text(out, m->error);
+    json_write_int(out, "ID", m->id);
+    json_write_int(out, "TTL", m->ttl);
+    json_text(out, "Error", m->error);
 }
 
 void ctl_lease_grant(struct ctl *c)
@@ -103,16 +105,17 @@ static void json_ttl(struct buf *out, const void *message)
 {
     const Etcdserverpb__LeaseTimeToLiveResponse *m = message;
 
-    buf_printf(out, ",\"id\":%" PRId64 ",\"ttl\":%" PRId64 ",\"granted-ttl\":%" PRId64 ",\"keys\":", m->id, m->ttl,
-               m->grantedttl);
-    if (m->n_keys == 0)
-        buf_append_str(out, "null");
-    for (size_t i = 0; i < m->n_keys; i++) {
-        buf_append_byte(out, i == 0 ? '[' : ',');
-        json_bytes(out, m->keys[i]);
+    json_write_int(out, "id", m->id);
+    json_write_int(out, "ttl", m->ttl);
+    json_write_int(out, "granted-ttl", m->grantedttl);
+    if (m->n_keys == 0) {
+        json_write_null(out, "keys");
+        return;
     }
-    if (m->n_keys > 0)
-        buf_append_byte(out, ']');
+    json_begin_array(out, "keys");
+    for (size_t i = 0; i < m->n_keys; i++)
+        json_write_base64(out, NULL, pb_bytes(m->keys[i]));
+    json_end_array(out);
 }
 
 void ctl_lease_timetolive(struct ctl *c)
@@ -156,10 +159,13 @@ static void json_leases(struct buf *out, const void *message)
 {
     const Etcdserverpb__LeaseLeasesResponse *m = message;
 
-    buf_append_str(out, ",\"leases\":[");
-    for (size_t i = 0; i < m->n_leases; i++)
-        buf_printf(out, "%s{\"id\":%" PRId64 "}", i == 0 ? "" : ",", m->leases[i]->id);
-    buf_append_byte(out, ']');
+    json_begin_array(out, "leases");
+    for (size_t i = 0; i < m->n_leases; i++) {
+        json_begin_object(out, NULL);
+        json_write_int(out, "id", m->leases[i]->id);
+        json_end_object(out);
+    }
+    json_end_array(out);
 }
 
 void ctl_lease_list(struct ctl *c)
@@ -189,7 +195,8 @@ static void json_kept(struct buf *out, const void *message)
 {
     const Etcdserverpb__LeaseKeepAliveResponse *m = message;
 
-    buf_printf(out, ",\"ID\":%" PRId64 ",\"TTL\":%" PRId64, m->id, m->ttl);
+    json_write_int(out, "ID", m->id);
+    json_write_int(out, "TTL", m->ttl);
 }
 
 /* Prints what came; false: it was the last. */

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/json/write.h"
 #include "base/value.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
@@ -42,22 +43,39 @@ static void fields_watch(struct ctl *c, const void *message)
     }
 }
 
+static void print_progress_line(int64_t revision)
+{
+    struct buf out = {0};
+
+    json_begin_object(&out, NULL);
+    json_write_text(&out, "type", "PROGRESS");
+    json_write_int(&out, "revision", revision);
+    jsonl_print(&out);
+}
+
 static void print_json(const Etcdserverpb__WatchResponse *m)
 {
     struct buf out = {0};
 
-    buf_append_str(&out, "{\"Header\":");
+    json_begin_object(&out, NULL);
+    json_write_name(&out, "Header");
     if (m->header != NULL)
         json_message(&out, &m->header->base, false);
     else
-        buf_append_str(&out, "{}");
-    buf_append_str(&out, ",\"Events\":");
-    for (size_t i = 0; i < m->n_events; i++) {
-        buf_append_byte(&out, i == 0 ? '[' : ',');
-        json_message(&out, &m->events[i]->base, false);
+        json_write_raw(&out, NULL, "{}");
+    if (m->n_events == 0) {
+        json_write_null(&out, "Events");
+    } else {
+        json_begin_array(&out, "Events");
+        for (size_t i = 0; i < m->n_events; i++)
+            json_message(&out, &m->events[i]->base, false);
+        json_end_array(&out);
     }
-    buf_printf(&out, "%s,\"CompactRevision\":%" PRId64 ",\"Canceled\":%s,\"Created\":false,\"CancelReason\":\"\"}",
-               m->n_events == 0 ? "null" : "]", m->compact_revision, m->canceled ? "true" : "false");
+    json_write_int(&out, "CompactRevision", m->compact_revision);
+    json_write_bool(&out, "Canceled", m->canceled);
+    json_write_bool(&out, "Created", false);
+    json_write_text(&out, "CancelReason", "");
+    json_end_object(&out);
     json_print(&out);
 }
 
@@ -149,7 +167,7 @@ static bool take(const struct watch *w, struct orlop_reply *reply)
     if (more) {
         m = ctl_decode(&arena, reply, &etcdserverpb__watch_response__descriptor);
         if (m->n_events == 0 && m->header != NULL && w->c->format == CTL_JSONL)
-            printf("{\"type\":\"PROGRESS\",\"revision\":%" PRId64 "}\n", m->header->revision);
+            print_progress_line(m->header->revision);
         else if (m->n_events == 0 && m->header != NULL)
             printf("progress notify: %" PRId64 "\n", m->header->revision);
         if (w->program != NULL && m->n_events > 0)

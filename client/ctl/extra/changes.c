@@ -4,10 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "client/ctl/extra/counters.h"
-#include "client/ctl/print/print.h"
 #include "client/ctl/extra/top.h"
+#include "client/ctl/print/print.h"
 
 enum { GROUPS_MAX = 10000 };
 
@@ -68,8 +69,10 @@ static void print_heat(const struct ctl *c, const struct heat *h, double seconds
 
     if (c->format != CTL_SIMPLE) {
         json_prefix(c, &out, h->group);
-        buf_printf(&out, ",\"changes_per_second\":%.1f,\"bytes_per_second\":%.0f,\"changes\":%" PRIu64 "}",
-                   (double)h->changes / seconds, (double)h->bytes / seconds, h->total);
+        json_fraction(&out, "changes_per_second", (double)h->changes / seconds, 1);
+        json_fraction(&out, "bytes_per_second", (double)h->bytes / seconds, 0);
+        json_write_uint(&out, "changes", h->total);
+        json_end_object(&out);
         json_print(&out);
     } else {
         printf("%10.1f  %8s/s  %10" PRIu64 "  ", (double)h->changes / seconds,

@@ -5,6 +5,7 @@
 
 #include "base/cli/terminal.h"
 #include "base/cli/width.h"
+#include "base/json/write.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/print/kubernetes.h"
 #include "client/ctl/print/print.h"
@@ -163,14 +164,14 @@ static void append_side(const struct ctl *c, struct buf *out, const char *name, 
     if (kv == NULL)
         return;
     m = pair_message(kv);
-    jsonl_name(out, name);
+    json_write_name(out, name);
     if (c->format == CTL_JSON) {
         json_message(out, &m.base, false);
         return;
     }
-    buf_append_byte(out, '{');
+    json_begin_object(out, NULL);
     jsonl_kv(out, &m, true);
-    buf_append_byte(out, '}');
+    json_end_object(out);
 }
 
 void difference_print(const struct ctl *c, const struct orlop_kv *before, const struct orlop_kv *after)
@@ -181,7 +182,7 @@ void difference_print(const struct ctl *c, const struct orlop_kv *before, const 
     struct buf out = {0};
 
     if (c->format != CTL_SIMPLE) {
-        buf_append_byte(&out, '{');
+        json_begin_object(&out, NULL);
         jsonl_text(&out, "type", names[mark]);
         append_side(c, &out, "before", before);
         append_side(c, &out, "after", after);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/cli/width.h"
+#include "base/json/write.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/extra/difference.h"
 #include "client/ctl/print/print.h"
@@ -30,14 +31,16 @@ static void print_change(const struct ctl *c, const struct orlop_kv *kv, bool de
         }
         puts("");
     } else if (c->format == CTL_JSON) {
-        buf_printf(&out, "{\"type\":\"%s\",\"kv\":", deleted ? "DELETE" : "PUT");
+        json_begin_object(&out, NULL);
+        json_write_text(&out, "type", deleted ? "DELETE" : "PUT");
+        json_write_name(&out, "kv");
         json_message(&out, &m.base, false);
-        buf_append_byte(&out, '}');
+        json_end_object(&out);
         json_print(&out);
     } else {
         event.type = deleted ? MVCCPB__EVENT__EVENT_TYPE__DELETE : MVCCPB__EVENT__EVENT_TYPE__PUT;
         event.kv = &m;
-        buf_append_byte(&out, '{');
+        json_begin_object(&out, NULL);
         jsonl_event(&out, &event);
         jsonl_print(&out);
     }

@@ -9,155 +9,91 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <yajl/yajl_parse.h>
 
 #include "base/base64.h"
 #include "base/cli/progress.h"
+#include "base/json/scan.h"
 #include "client/ctl/batch.h"
 #include "client/ctl/commands.h"
 
 /* --- a line ----------------------------------------------------------------------------------- */
+
+#define NOT_JSON "invalid JSON or invalid UTF-8"
 
 enum field { KEY, VALUE, FIELDS, NONE };
 
 struct pair {
     struct buf fields[FIELDS];
     bool has[FIELDS], leased;
-    /* where the reader is */
-    size_t depth;
-    enum field at;
+    enum field at; /* whose value is next */
     bool base64;
-    const char *why; /* what is wrong; NULL: nothing */
 };
 
-static int refuse(struct pair *p, const char *why)
+/* This and the next two return what is wrong, or NULL. */
+static const char *take_name(struct pair *p, struct bytes name)
 {
-    p->why = why;
-    return 0;
-}
+    static const char *const names[FIELDS][2] = {{"key", "key_base64"}, {"value", "value_base64"}};
 
-static int on_name(void *ctx, const unsigned char *name, size_t len)
-{
-    static const char *const names[] = {"key", "value"};
-    struct pair *p = ctx;
-
-    if (p->depth > 1)
-        return 1;
     p->at = NONE;
-    if (len == 5 && memcmp(name, "lease", len) == 0)
-        p->leased = true;
+    p->leased = p->leased || bytes_eq(name, BYTES_LIT("lease"));
     for (size_t i = 0; i < FIELDS; i++) {
-        size_t own = strlen(names[i]);
-
-        p->base64 = len == own + 7 && memcmp(name + own, "_base64", 7) == 0;
-        if ((len != own && !p->base64) || memcmp(name, names[i], own) != 0)
+        p->base64 = bytes_eq(name, bytes_str(names[i][1]));
+        if (!p->base64 && !bytes_eq(name, bytes_str(names[i][0])))
             continue;
         p->at = (enum field)i;
-        return p->has[i] ? refuse(p, i == KEY ? "more than one key field" : "more than one value field") : 1;
+        return !p->has[i] ? NULL : i == KEY ? "more than one key field" : "more than one value field";
     }
-    return 1;
+    return NULL;
 }
 
-static int on_string(void *ctx, const unsigned char *text, size_t len)
+static const char *take_string(struct pair *p, struct bytes text)
 {
-    struct pair *p = ctx;
-    struct buf *out;
+    struct buf *out = &p->fields[p->at];
 
-    if (p->depth != 1 || p->at == NONE)
-        return 1;
-    out = &p->fields[p->at];
     p->has[p->at] = true;
     if (!p->base64) {
-        buf_append(out, text, len);
-        return 1;
+        buf_append_bytes(out, text);
+        return NULL;
     }
-    buf_reserve(out, len + 1);
-    return base64_decode(bytes_of(text, len), out->data, &out->len) ? 1 : refuse(p, "invalid base64");
+    buf_reserve(out, text.len + 1);
+    return base64_decode(text, out->data, &out->len) ? NULL : "invalid base64";
 }
 
-static int on_other(struct pair *p)
+/* `depth`: before the token. */
+static const char *take_token(struct pair *p, const struct json_token *t, size_t depth)
 {
-    return p->depth == 1 && p->at != NONE ? refuse(p, "key and value must be JSON strings") : 1;
-}
-static int on_null(void *ctx)
-{
-    return on_other(ctx);
-}
-static int on_boolean(void *ctx, int value)
-{
-    (void)value;
-    return on_other(ctx);
-}
-static int on_number(void *ctx, const char *text, size_t len)
-{
-    (void)text;
-    (void)len;
-    return on_other(ctx);
-}
-static int on_begin(void *ctx)
-{
-    struct pair *p = ctx;
-    int good = on_other(p);
-
-    p->depth++;
-    return good;
-}
-static int on_end(void *ctx)
-{
-    ((struct pair *)ctx)->depth--;
-    return 1;
-}
-static int on_list(void *ctx)
-{
-    return ((struct pair *)ctx)->depth == 0 ? refuse(ctx, "expected a JSON object") : on_begin(ctx);
-}
-
-/* "\ud83d" without its other half: yajl would make something else of it. */
-static bool has_half_character(const char *line)
-{
-    for (const char *p = line; (p = strchr(p, '\\')) != NULL; p += 2) {
-        bool first = p[1] == 'u' && strchr("dD", p[2]) != NULL && p[2] != '\0' && strchr("89abAB", p[3]) != NULL;
-        bool second = p[1] == 'u' && strchr("dD", p[2]) != NULL && p[2] != '\0' && strchr("cdefCDEF", p[3]) != NULL;
-
-        if (p[1] == '\0' || second)
-            return true;
-        if (!first)
-            continue;
-        if (strlen(p) < 12 || p[6] != '\\' || p[7] != 'u' || strchr("dD", p[8]) == NULL ||
-            strchr("cdefCDEF", p[9]) == NULL)
-            return true;
-        p += 6;
-    }
-    return false;
+    if (t->flaw != JSON_FLAW_NONE)
+        return NOT_JSON;
+    if (depth == 0 && t->kind == JSON_ARRAY)
+        return "expected a JSON object";
+    if (depth != 1 || t->kind == JSON_OBJECT_END)
+        return NULL;
+    if (t->kind == JSON_NAME)
+        return take_name(p, t->text);
+    if (p->at == NONE)
+        return NULL;
+    return t->kind == JSON_STRING ? take_string(p, t->text) : "key and value must be JSON strings";
 }
 
 /* What is wrong with the line, or NULL. */
 static const char *read_pair(struct pair *p, const char *line, size_t len)
 {
-    static const yajl_callbacks callbacks = {.yajl_null = on_null,
-                                             .yajl_boolean = on_boolean,
-                                             .yajl_number = on_number,
-                                             .yajl_string = on_string,
-                                             .yajl_start_map = on_begin,
-                                             .yajl_map_key = on_name,
-                                             .yajl_end_map = on_end,
-                                             .yajl_start_array = on_list,
-                                             .yajl_end_array = on_end};
-    yajl_handle yajl = yajl_alloc(&callbacks, NULL, p);
-    bool good;
+    struct json_scanner s;
+    struct json_token token;
+    const char *why = NULL;
 
     buf_clear(&p->fields[KEY]);
     buf_clear(&p->fields[VALUE]);
     p->has[KEY] = p->has[VALUE] = p->leased = false;
-    p->depth = 0;
     p->at = NONE;
-    p->why = NULL;
-    good = strlen(line) == len && !has_half_character(line) &&
-           yajl_parse(yajl, (const unsigned char *)line, len) == yajl_status_ok &&
-           yajl_complete_parse(yajl) == yajl_status_ok;
-    yajl_free(yajl);
-    if (!good)
-        return p->why != NULL ? p->why : "invalid JSON or invalid UTF-8";
+    json_scan_init(&s, bytes_of(line, len));
+    for (size_t depth = 0; why == NULL && json_scan_next(&s, &token); depth = s.depth)
+        why = take_token(p, &token, depth);
+    if (why == NULL && !json_scan_is_whole(&s))
+        why = NOT_JSON;
+    json_scan_deinit(&s);
+    if (why != NULL)
+        return why;
     if (!p->has[KEY] || p->fields[KEY].len == 0)
         return "the key is missing or empty";
     return p->has[VALUE] ? NULL : "the value is missing";

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/cli/terminal.h"
+#include "base/json/write.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/extra/difference.h"
 #include "client/ctl/print/print.h"
@@ -67,10 +68,10 @@ static void print_entry(struct ls *ls, struct bytes name, bool is_folder, int64_
         return;
     }
     if (ls->c->format != CTL_SIMPLE) {
-        buf_append_byte(&out, '{');
+        json_begin_object(&out, NULL);
         jsonl_bytes(&out, is_folder ? "folder" : "key", name);
         if (is_folder)
-            jsonl_number(&out, "keys", keys);
+            json_write_int(&out, "keys", keys);
         jsonl_print(&out);
         return;
     }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/cli/terminal.h"
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/extra/counters.h"
@@ -89,9 +90,11 @@ static void print_row(const struct ctl *c, const struct row *r, double seconds)
 
     if (c->format != CTL_SIMPLE) {
         json_prefix(c, &out, r->group);
-        buf_printf(&out,
-                   ",\"writes_per_second\":%.1f,\"reads_per_second\":%.1f,\"keys\":%" PRIu64 ",\"bytes\":%" PRIu64 "}",
-                   (double)r->writes / seconds, (double)r->reads / seconds, r->keys, r->bytes);
+        json_fraction(&out, "writes_per_second", (double)r->writes / seconds, 1);
+        json_fraction(&out, "reads_per_second", (double)r->reads / seconds, 1);
+        json_write_uint(&out, "keys", r->keys);
+        json_write_uint(&out, "bytes", r->bytes);
+        json_end_object(&out);
         json_print(&out);
     } else {
         printf("%10.1f  %10.1f  %10" PRIu64 "  %8s  ", (double)r->writes / seconds, (double)r->reads / seconds, r->keys,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/cli/progress.h"
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/extra/counters.h"
@@ -39,7 +40,9 @@ static void print_sum(const struct ctl *c, const struct sum *sum)
 
     if (c->format != CTL_SIMPLE) {
         json_prefix(c, &out, sum->group);
-        buf_printf(&out, ",\"keys\":%" PRIu64 ",\"bytes\":%" PRIu64 "}", sum->keys, sum->bytes);
+        json_write_uint(&out, "keys", sum->keys);
+        json_write_uint(&out, "bytes", sum->bytes);
+        json_end_object(&out);
         json_print(&out);
     } else {
         printf("%10" PRIu64 "  %8s  ", sum->keys, print_size(&arena, sum->bytes));

@@ -2,53 +2,40 @@
  * what is zero left out. */
 #include "client/ctl/print/print.h"
 
-#include <inttypes.h>
-#include <openssl/evp.h>
 #include <stdio.h>
 
-void json_text(struct buf *out, const char *text)
+#include "base/json/write.h"
+
+void json_text(struct buf *out, const char *name, const char *text)
 {
-    buf_append_byte(out, '"');
-    for (const char *p = text; *p != '\0'; p++) {
-        if (*p == '"' || *p == '\\')
-            buf_printf(out, "\\%c", *p);
-        else if (*p == '\n' || *p == '\t' || *p == '\r')
-            buf_printf(out, "\\%c", *p == '\n' ? 'n' : *p == '\t' ? 't' : 'r');
-        else if ((uint8_t)*p < 0x20 || strchr("<>&", *p) != NULL)
-            buf_printf(out, "\\u%04x", (unsigned)*p);
-        else
-            buf_append_byte(out, (uint8_t)*p);
-    }
-    buf_append_byte(out, '"');
+    json_write_styled(out, name, bytes_str(text), JSON_STYLE_HTML);
 }
 
-void json_bytes(struct buf *out, ProtobufCBinaryData b)
+void json_fraction(struct buf *out, const char *name, double value, int decimals)
 {
-    buf_append_byte(out, '"');
-    /* One more for the NUL that it writes. */
-    buf_advance(out, (size_t)EVP_EncodeBlock(buf_reserve(out, (b.len + 2) / 3 * 4 + 1), b.data, (int)b.len));
-    buf_append_byte(out, '"');
+    char text[64];
+
+    snprintf(text, sizeof text, "%.*f", decimals, value);
+    json_write_raw(out, name, text);
 }
 
 void json_header(struct buf *out, const Etcdserverpb__ResponseHeader *h)
 {
-    buf_printf(out,
-               "\"cluster_id\":%" PRIu64 ",\"member_id\":%" PRIu64 ",\"revision\":%" PRId64 ",\"raft_term\":%" PRIu64,
-               h->cluster_id, h->member_id, h->revision, h->raft_term);
+    json_write_uint(out, "cluster_id", h->cluster_id);
+    json_write_uint(out, "member_id", h->member_id);
+    json_write_int(out, "revision", h->revision);
+    json_write_uint(out, "raft_term", h->raft_term);
 }
 
 void json_prefix(const struct ctl *c, struct buf *out, struct bytes prefix)
 {
-    buf_append_byte(out, '{');
-    if (prefix.data != NULL && c->format == CTL_JSONL) {
-        jsonl_bytes(out, "prefix", prefix);
-        return;
-    }
-    jsonl_name(out, "prefix");
+    json_begin_object(out, NULL);
     if (prefix.data == NULL)
-        buf_append_str(out, "null");
+        json_write_null(out, "prefix");
+    else if (c->format == CTL_JSONL)
+        jsonl_bytes(out, "prefix", prefix);
     else
-        json_bytes(out, pb_binary(prefix));
+        json_write_base64(out, "prefix", prefix);
 }
 
 void json_print(struct buf *out)
@@ -66,26 +53,28 @@ static void append_value(struct buf *out, const ProtobufCFieldDescriptor *f, con
         json_message(out, *(ProtobufCMessage *const *)at, hex_ids);
         return;
     case PROTOBUF_C_TYPE_STRING:
-        json_text(out, *(char *const *)at);
+        json_text(out, NULL, *(char *const *)at);
         return;
     case PROTOBUF_C_TYPE_BYTES:
-        json_bytes(out, *(const ProtobufCBinaryData *)at);
+        json_write_base64(out, NULL, pb_bytes(*(const ProtobufCBinaryData *)at));
         return;
     case PROTOBUF_C_TYPE_BOOL:
-        buf_append_str(out, *(const protobuf_c_boolean *)at ? "true" : "false");
+        json_write_bool(out, NULL, *(const protobuf_c_boolean *)at);
         return;
     case PROTOBUF_C_TYPE_UINT64:
-        buf_printf(out, hex_ids && strcasestr(f->name, "id") != NULL ? "\"%" PRIx64 "\"" : "%" PRIu64,
-                   *(const uint64_t *)at);
+        if (hex_ids && strcasestr(f->name, "id") != NULL)
+            json_write_hex(out, NULL, *(const uint64_t *)at);
+        else
+            json_write_uint(out, NULL, *(const uint64_t *)at);
         return;
     case PROTOBUF_C_TYPE_INT64:
-        buf_printf(out, "%" PRId64, *(const int64_t *)at);
+        json_write_int(out, NULL, *(const int64_t *)at);
         return;
     case PROTOBUF_C_TYPE_UINT32:
-        buf_printf(out, "%" PRIu32, *(const uint32_t *)at);
+        json_write_uint(out, NULL, *(const uint32_t *)at);
         return;
     default: /* enums; the API has no other kinds */
-        buf_printf(out, "%" PRId32, *(const int32_t *)at);
+        json_write_int(out, NULL, *(const int32_t *)at);
     }
 }
 
@@ -126,30 +115,30 @@ void json_message(struct buf *out, const ProtobufCMessage *m, bool hex_ids)
     /* Go writes the one of several under the name that they have together; the answers have it in
      * one place only. */
     bool together = m->descriptor == &etcdserverpb__response_op__descriptor;
-    const char *before = together ? "{\"Response\":{" : "{";
 
+    json_begin_object(out, NULL);
+    if (together)
+        json_begin_object(out, "Response");
     for (unsigned i = 0; i < m->descriptor->n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &m->descriptor->fields[i];
         const uint8_t *at = (const uint8_t *)m + f->offset;
 
         if (is_empty(m, f))
             continue;
-        buf_printf(out, "%s\"%s\":", before, f->name);
-        before = ",";
+        json_write_name(out, f->name);
         if (f->label == PROTOBUF_C_LABEL_REPEATED) {
             size_t count = *(const size_t *)(const void *)((const uint8_t *)m + f->quantifier_offset);
             const uint8_t *values = *(const uint8_t *const *)(const void *)at;
 
-            for (size_t n = 0; n < count; n++) {
-                buf_append_byte(out, n == 0 ? '[' : ',');
+            json_begin_array(out, NULL);
+            for (size_t n = 0; n < count; n++)
                 append_value(out, f, values + n * value_bytes(f), hex_ids);
-            }
-            buf_append_byte(out, ']');
+            json_end_array(out);
         } else {
             append_value(out, f, at, hex_ids);
         }
     }
-    if (*before != ',')
-        buf_append_str(out, before);
-    buf_append_str(out, together ? "}}" : "}");
+    if (together)
+        json_end_object(out);
+    json_end_object(out);
 }

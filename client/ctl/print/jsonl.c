@@ -8,15 +8,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/base64.h"
+#include "base/json/write.h"
 #include "client/ctl/print/kubernetes.h"
-
-void jsonl_name(struct buf *out, const char *name)
-{
-    if (out->len > 0 && out->data[out->len - 1] != '{')
-        buf_append_byte(out, ',');
-    buf_printf(out, "\"%s\":", name);
-}
 
 /* A 0 byte is no text: what reads the line may end there. */
 bool print_is_text(struct bytes b)
@@ -33,35 +26,19 @@ bool print_is_text(struct bytes b)
 
 void jsonl_string(struct buf *out, struct bytes b)
 {
-    buf_append_byte(out, '"');
-    for (size_t i = 0, len; i < b.len; i += len) {
-        len = print_character(b.data + i, b.len - i);
-        if (b.data[i] == '"' || b.data[i] == '\\')
-            buf_printf(out, "\\%c", b.data[i]);
-        else if (b.data[i] == '\n' || b.data[i] == '\t')
-            buf_append_str(out, b.data[i] == '\n' ? "\\n" : "\\t");
-        else if (len == 0)
-            buf_printf(out, "\\u%04x", b.data[i]);
-        else
-            buf_append(out, b.data + i, len);
-        len = len == 0 ? 1 : len;
-    }
-    buf_append_byte(out, '"');
+    json_write_styled(out, NULL, b, JSON_STYLE_TERMINAL);
 }
 
 void jsonl_bytes(struct buf *out, const char *name, struct bytes b)
 {
+    char suffixed[64];
+
     if (print_is_text(b)) {
-        jsonl_name(out, name);
-        jsonl_string(out, b);
+        json_write_styled(out, name, b, JSON_STYLE_TERMINAL);
         return;
     }
-    if (out->len > 0 && out->data[out->len - 1] != '{')
-        buf_append_byte(out, ',');
-    buf_printf(out, "\"%s_base64\":\"", name);
-    buf_reserve(out, base64_text_bytes(b.len));
-    buf_advance(out, (size_t)(base64_encode(b, out->data + out->len) - (out->data + out->len)));
-    buf_append_byte(out, '"');
+    snprintf(suffixed, sizeof suffixed, "%s_base64", name);
+    json_write_base64(out, suffixed, b);
 }
 
 void jsonl_text(struct buf *out, const char *name, const char *text)
@@ -69,10 +46,12 @@ void jsonl_text(struct buf *out, const char *name, const char *text)
     jsonl_bytes(out, name, bytes_str(text));
 }
 
-void jsonl_number(struct buf *out, const char *name, int64_t number)
+static void append_lease_id(struct buf *out, const char *name, int64_t id)
 {
-    jsonl_name(out, name);
-    buf_printf(out, "%" PRId64, number);
+    char text[17];
+
+    snprintf(text, sizeof text, "%016" PRIx64, (uint64_t)id);
+    json_write_text(out, name, text);
 }
 
 void jsonl_kv(struct buf *out, const Mvccpb__KeyValue *kv, bool with_value)
@@ -81,17 +60,15 @@ void jsonl_kv(struct buf *out, const Mvccpb__KeyValue *kv, bool with_value)
     if (with_value) {
         jsonl_bytes(out, "value", pb_bytes(kv->value));
         if (kubernetes_is_object(pb_bytes(kv->value))) {
-            jsonl_name(out, "object");
+            json_write_name(out, "object");
             kubernetes_json(out, pb_bytes(kv->value));
         }
     }
-    jsonl_number(out, "create_revision", kv->create_revision);
-    jsonl_number(out, "mod_revision", kv->mod_revision);
-    jsonl_number(out, "version", kv->version);
-    if (kv->lease != 0) {
-        jsonl_name(out, "lease");
-        buf_printf(out, "\"%016" PRIx64 "\"", (uint64_t)kv->lease);
-    }
+    json_write_int(out, "create_revision", kv->create_revision);
+    json_write_int(out, "mod_revision", kv->mod_revision);
+    json_write_int(out, "version", kv->version);
+    if (kv->lease != 0)
+        append_lease_id(out, "lease", kv->lease);
 }
 
 void jsonl_event(struct buf *out, const Mvccpb__Event *e)
@@ -101,15 +78,14 @@ void jsonl_event(struct buf *out, const Mvccpb__Event *e)
     jsonl_text(out, "type", deleted ? "DELETE" : "PUT");
     if (e->kv != NULL && deleted) {
         jsonl_bytes(out, "key", pb_bytes(e->kv->key));
-        jsonl_number(out, "mod_revision", e->kv->mod_revision);
+        json_write_int(out, "mod_revision", e->kv->mod_revision);
     } else if (e->kv != NULL) {
         jsonl_kv(out, e->kv, true);
     }
     if (e->prev_kv != NULL) {
-        jsonl_name(out, "prev");
-        buf_append_byte(out, '{');
+        json_begin_object(out, "prev");
         jsonl_kv(out, e->prev_kv, true);
-        buf_append_byte(out, '}');
+        json_end_object(out);
     }
 }
 
@@ -131,10 +107,9 @@ static void append_field(struct buf *out, const ProtobufCFieldDescriptor *f, con
     case PROTOBUF_C_TYPE_MESSAGE:
         if (*(ProtobufCMessage *const *)at == NULL)
             return;
-        jsonl_name(out, name);
-        buf_append_byte(out, '{');
+        json_begin_object(out, name);
         jsonl_message(out, *(ProtobufCMessage *const *)at);
-        buf_append_byte(out, '}');
+        json_end_object(out);
         return;
     case PROTOBUF_C_TYPE_STRING:
         jsonl_text(out, name, *(char *const *)at);
@@ -143,17 +118,13 @@ static void append_field(struct buf *out, const ProtobufCFieldDescriptor *f, con
         jsonl_bytes(out, name, pb_bytes(*(const ProtobufCBinaryData *)at));
         return;
     case PROTOBUF_C_TYPE_BOOL:
-        jsonl_name(out, name);
-        buf_append_str(out, *(const protobuf_c_boolean *)at ? "true" : "false");
+        json_write_bool(out, name, *(const protobuf_c_boolean *)at);
         return;
     case PROTOBUF_C_TYPE_UINT64:
-    case PROTOBUF_C_TYPE_INT64:
-        jsonl_name(out, name);
-        if (is_id(f)) /* those of leases are signed, and have 16 digits everywhere */
-            buf_printf(out, f->type == PROTOBUF_C_TYPE_INT64 ? "\"%016" PRIx64 "\"" : "\"%" PRIx64 "\"",
-                       *(const uint64_t *)at);
-        else
-            buf_printf(out, f->type == PROTOBUF_C_TYPE_INT64 ? "%" PRId64 : "%" PRIu64, *(const uint64_t *)at);
+        (is_id(f) ? json_write_hex : json_write_uint)(out, name, *(const uint64_t *)at);
+        return;
+    case PROTOBUF_C_TYPE_INT64: /* the signed IDs are those of leases */
+        (is_id(f) ? append_lease_id : json_write_int)(out, name, *(const int64_t *)at);
         return;
     case PROTOBUF_C_TYPE_ENUM:
         jsonl_text(out, name,
@@ -162,7 +133,7 @@ static void append_field(struct buf *out, const ProtobufCFieldDescriptor *f, con
                        : protobuf_c_enum_descriptor_get_value(f->descriptor, *(const int32_t *)at)->name);
         return;
     default:
-        jsonl_number(out, name, *(const uint32_t *)at);
+        json_write_int(out, name, *(const uint32_t *)at);
     }
 }
 
@@ -170,17 +141,17 @@ static void append_field(struct buf *out, const ProtobufCFieldDescriptor *f, con
 static void append_item(struct buf *out, const ProtobufCFieldDescriptor *f, const uint8_t *values, size_t i)
 {
     if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
-        buf_append_byte(out, '{');
+        json_begin_object(out, NULL);
         jsonl_message(out, ((ProtobufCMessage *const *)(const void *)values)[i]);
-        buf_append_byte(out, '}');
+        json_end_object(out);
     } else if (f->type == PROTOBUF_C_TYPE_STRING) {
         jsonl_string(out, bytes_str(((char *const *)(const void *)values)[i]));
     } else if (print_is_text(pb_bytes(((const ProtobufCBinaryData *)(const void *)values)[i]))) {
         jsonl_string(out, pb_bytes(((const ProtobufCBinaryData *)(const void *)values)[i]));
     } else {
-        buf_append_byte(out, '{');
+        json_begin_object(out, NULL);
         jsonl_bytes(out, "bytes", pb_bytes(((const ProtobufCBinaryData *)(const void *)values)[i]));
-        buf_append_byte(out, '}');
+        json_end_object(out);
     }
 }
 
@@ -215,14 +186,10 @@ void jsonl_message(struct buf *out, const ProtobufCMessage *m)
             append_field(out, f, (const uint8_t *)m + f->offset);
             continue;
         }
-        jsonl_name(out, f->name);
-        buf_append_byte(out, '[');
-        for (size_t n = 0; n < count_of(m, f); n++) {
-            if (n > 0)
-                buf_append_byte(out, ',');
+        json_begin_array(out, f->name);
+        for (size_t n = 0; n < count_of(m, f); n++)
             append_item(out, f, values_of(m, f), n);
-        }
-        buf_append_byte(out, ']');
+        json_end_array(out);
     }
 }
 
@@ -235,15 +202,14 @@ void jsonl_header(struct buf *out, const ProtobufCMessage *answer)
 
     if (h == NULL)
         return;
-    jsonl_name(out, "member_id");
-    buf_printf(out, "\"%" PRIx64 "\"", h->member_id);
+    json_write_hex(out, "member_id", h->member_id);
     if (h->revision > 0) /* answers about members have none */
-        jsonl_number(out, "revision", h->revision);
+        json_write_int(out, "revision", h->revision);
 }
 
 void jsonl_print(struct buf *out)
 {
-    buf_append_byte(out, '}');
+    json_end_object(out);
     json_print(out);
 }
 
@@ -276,14 +242,14 @@ void jsonl_reply(const ProtobufCMessage *m)
     struct buf out = {0};
 
     if (list == NULL) {
-        buf_append_byte(&out, '{');
+        json_begin_object(&out, NULL);
         jsonl_header(&out, m);
         jsonl_message(&out, m);
         jsonl_print(&out);
         return;
     }
     for (size_t i = 0; i < count_of(m, list); i++) {
-        buf_append_byte(&out, '{');
+        json_begin_object(&out, NULL);
         if (list->type == PROTOBUF_C_TYPE_STRING)
             jsonl_text(&out, "name", ((char *const *)(const void *)values_of(m, list))[i]);
         else

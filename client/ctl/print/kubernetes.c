@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <time.h>
 
+#include "base/json/write.h"
 #include "client/ctl/print/print.h"
 #include "proto/wire.h"
 
@@ -84,12 +85,8 @@ static void append_all(struct buf *out, const char *name, struct bytes meta, uin
     while (meta.len > 0 && wire_read_field(&meta, &f, &why) == OK) {
         if (f.number != number || f.kind != WIRE_BYTES)
             continue;
-        if (count++ == 0) {
-            jsonl_name(out, name);
-            buf_append_byte(out, is_map ? '{' : '[');
-        } else {
-            buf_append_byte(out, ',');
-        }
+        if (count++ == 0)
+            (is_map ? json_begin_object : json_begin_array)(out, name);
         jsonl_string(out, is_map ? field_of(f.bytes, 1) : f.bytes);
         if (is_map) {
             buf_append_byte(out, ':');
@@ -97,7 +94,7 @@ static void append_all(struct buf *out, const char *name, struct bytes meta, uin
         }
     }
     if (count > 0)
-        buf_append_byte(out, is_map ? '}' : ']');
+        (is_map ? json_end_object : json_end_array)(out);
 }
 
 static void append_number(struct buf *out, const char *name, struct bytes meta, uint64_t number)
@@ -107,7 +104,7 @@ static void append_number(struct buf *out, const char *name, struct bytes meta, 
 
     while (meta.len > 0 && wire_read_field(&meta, &f, &why) == OK) {
         if (f.number == number && f.kind == WIRE_VARINT && f.value != 0)
-            jsonl_number(out, name, (int64_t)f.value);
+            json_write_int(out, name, (int64_t)f.value);
     }
 }
 
@@ -115,7 +112,7 @@ static void append_text(struct buf *out, const char *name, struct bytes text)
 {
     if (text.len == 0)
         return;
-    jsonl_name(out, name);
+    json_write_name(out, name);
     jsonl_string(out, text);
 }
 
@@ -145,13 +142,13 @@ void kubernetes_json(struct buf *out, struct bytes value)
 {
     struct bytes object = unwrap(value), type = field_of(object, 1);
 
-    buf_append_byte(out, '{');
+    json_begin_object(out, NULL);
     append_text(out, "apiVersion", field_of(type, 1));
     append_text(out, "kind", field_of(type, 2));
-    jsonl_name(out, "metadata");
-    buf_append_byte(out, '{');
+    json_begin_object(out, "metadata");
     append_meta(out, meta_of(object));
-    buf_append_str(out, "}}");
+    json_end_object(out);
+    json_end_object(out);
 }
 
 void kubernetes_title(struct buf *out, struct bytes value)

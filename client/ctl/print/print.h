@@ -58,8 +58,8 @@ void fields_delete(struct ctl *c, const void *message);
 
 /* --- json */
 void json_message(struct buf *out, const ProtobufCMessage *m, bool hex_ids);
-void json_text(struct buf *out, const char *text);
-void json_bytes(struct buf *out, ProtobufCBinaryData b);
+void json_text(struct buf *out, const char *name, const char *text); /* escaped as by etcdctl */
+void json_fraction(struct buf *out, const char *name, double value, int decimals);
 /* its fields, all of them, without braces */
 void json_header(struct buf *out, const Etcdserverpb__ResponseHeader *h);
 /* {"prefix":"..." as the format has bytes; without data it is null */
@@ -68,12 +68,10 @@ void json_prefix(const struct ctl *c, struct buf *out, struct bytes prefix);
 void json_print(struct buf *out);
 
 /* --- jsonl (jsonl.c): fields of the object that `out` holds the beginning of, "{" */
-void jsonl_name(struct buf *out, const char *name); /* of a value that is appended next */
 /* in quotes; a byte that belongs to no character becomes the one with its number */
 void jsonl_string(struct buf *out, struct bytes b);
 void jsonl_bytes(struct buf *out, const char *name, struct bytes b);
 void jsonl_text(struct buf *out, const char *name, const char *text);
-void jsonl_number(struct buf *out, const char *name, int64_t number);
 void jsonl_kv(struct buf *out, const Mvccpb__KeyValue *kv, bool with_value);
 void jsonl_event(struct buf *out, const Mvccpb__Event *e);
 void jsonl_message(struct buf *out, const ProtobufCMessage *m);     /* without its header */
