@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/os/thread.h"
 #include "server/auth/jwt.h"
+#include "server/net/listener.h"
 #include "server/net/relay/relay.h"
 #include "server/rpc/io/read_state.h"
 

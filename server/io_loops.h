@@ -6,7 +6,9 @@
 #ifndef ORLOP_SERVER_IO_LOOPS_H
 #define ORLOP_SERVER_IO_LOOPS_H
 
+#include "server/net/listener.h"
 #include "server/net/loop/runtime.h"
+#include "server/net/net_stats.h"
 #include "server/rpc/rpc.h"
 
 struct io_loops;

@@ -11,6 +11,7 @@
 #define ORLOP_SERVER_SERVER_DASHBOARD_H
 
 #include "server/dashboard_state.h"
+#include "server/net/http/http.h"
 #include "server/rpc/rpc.h"
 
 struct server_dashboard;

@@ -5,6 +5,7 @@
 
 #include "server/config/config.h"
 #include "server/net/loop/runtime.h"
+#include "server/net/tls/tls_options.h"
 
 struct server_tls {
     struct tls_options client, peer; /* borrow from the configuration and from the paths below */

@@ -9,6 +9,8 @@
 #ifndef ORLOP_SERVER_GATEWAY_GATEWAY_H
 #define ORLOP_SERVER_GATEWAY_GATEWAY_H
 
+#include "server/net/grpc/grpc.h"
+#include "server/net/http/http.h"
 #include "server/net/loop/runtime.h"
 
 struct gateway;

@@ -1,4 +1,4 @@
-#include "server/net/listener.h"
+#include "server/net/listener_private.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -16,11 +16,12 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/close_on_fork.h"
+#include "base/os/descriptors.h"
 #include "base/os/resolve.h"
 #include "base/url.h"
-#include "server/net/conn.h"
-#include "server/net/http/h2.h"
+#include "server/net/grpc/h2.h"
 #include "server/net/http/http1.h"
+#include "server/net/spread.h"
 #include "server/net/tls/tls.h"
 
 enum {
@@ -128,10 +129,10 @@ static int bind_every_address(const struct listener_options *o, in_port_t port, 
 
 /* Another listener of ours with this port: for every address one of IPv6, for such a one every address. Whoever lists both means
  * 0.0.0.0 to be of IPv4 alone. */
-static const struct listener *find_mate(const struct runtime *r, const struct listener_options *o, in_port_t port,
-                                        bool is_every)
+static const struct listener *find_mate(const struct listener_loop *loop, const struct listener_options *o,
+                                        in_port_t port, bool is_every)
 {
-    LIST_EACH(it, &r->listeners) {
+    LIST_EACH(it, &loop->listeners) {
         const struct listener *l = LIST_ENTRY(it, struct listener, link);
         const struct listener_options *other = &l->options;
         struct sockaddr_in6 a = {0};
@@ -145,8 +146,8 @@ static const struct listener *find_mate(const struct runtime *r, const struct li
     return NULL;
 }
 
-static int listen_tcp(const struct runtime *r, const struct listener_options *o, const char *host_port, char *report,
-                      size_t report_size)
+static int listen_tcp(const struct listener_loop *loop, const struct listener_options *o, const char *host_port,
+                      char *report, size_t report_size)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE}, *list = NULL;
     const struct addrinfo *a;
@@ -167,10 +168,10 @@ static int listen_tcp(const struct runtime *r, const struct listener_options *o,
     }
     a = pick(list);
     if (is_every_address(a, &number)) {
-        fd = bind_every_address(o, number, find_mate(r, o, number, true) != NULL, report, report_size);
+        fd = bind_every_address(o, number, find_mate(loop, o, number, true) != NULL, report, report_size);
     } else {
         fd = bind_tcp(o, a->ai_addr, a->ai_addrlen, report, report_size);
-        mate = fd < 0 && errno == EADDRINUSE && a->ai_family == AF_INET6 ? find_mate(r, o, number, false) : NULL;
+        mate = fd < 0 && errno == EADDRINUSE && a->ai_family == AF_INET6 ? find_mate(loop, o, number, false) : NULL;
         if (mate != NULL) /* whose socket has this address, too */
             fd = fcntl(mate->fd, F_DUPFD_CLOEXEC, 0);
     }
@@ -188,25 +189,25 @@ static size_t connections_max(const struct listener *l)
     const struct memory_account *clients = l->r->options.memory.clients;
 
     if (clients == NULL)
-        return l->r->connections_max;
-    return min_u64(l->r->connections_max, (uint64_t)(clients->limit / 4 * 3 / conn_memory_bytes(l)));
+        return l->loop->connections_max;
+    return min_u64(l->loop->connections_max, (uint64_t)(clients->limit / 4 * 3 / conn_memory_bytes(&l->port)));
 }
 
 /* Of all loops together. Members, whose connections are handed on, have a reserve and do not wait for clients. */
 static bool is_full(const struct listener *l)
 {
-    size_t count = l->r->connections;
+    size_t count = l->port.loop->connections;
 
     if (l->options.accepted != NULL)
         return false;
     for (size_t i = 0; i < l->io_listener_count; i++)
-        count += l->io_listeners[i]->r->connections;
+        count += l->io_listeners[i]->port.loop->connections;
     return count >= connections_max(l);
 }
 
 static void update_poll(struct listener *l)
 {
-    bool poll = l->serving && l->handle_open && !l->closing && l->retry.entry.place == 0 && !is_full(l);
+    bool poll = l->serving && l->handle_open && !l->port.closing && l->retry.entry.place == 0 && !is_full(l);
 
     if (poll && !l->polling)
         uv_poll_start(&l->poll, UV_READABLE, on_acceptable);
@@ -219,7 +220,7 @@ static void set_tcp_options(const struct listener *l, int fd)
 {
     const int on = 1, seconds = TCP_KEEPALIVE_SECONDS, probes = TCP_KEEPALIVE_PROBES;
     const unsigned user_timeout = (unsigned)l->options.grpc.keepalive_timeout_ms;
-    bool native = l->tls == NULL || !l->options.serve_http;
+    bool native = l->port.tls == NULL || !l->options.serve_http;
 
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
@@ -234,12 +235,12 @@ static void warn_of_waiting(const struct listener *const l)
 {
     struct runtime *const r = l->r;
 
-    if (uv_now(&r->loop) < r->full_quiet_until_ms)
+    if (uv_now(&r->loop) < l->loop->full_quiet_until_ms)
         return;
-    r->full_quiet_until_ms = uv_now(&r->loop) + FULL_QUIET_MS;
+    l->loop->full_quiet_until_ms = uv_now(&r->loop) + FULL_QUIET_MS;
     log_warn(r->options.logger, "net: connection limit reached; new connections wait until others close",
              F_UINT("connections", connections_max(l)),
-             F_STR("remedy", connections_max(l) < r->connections_max
+             F_STR("remedy", connections_max(l) < l->loop->connections_max
                                  ? "raise --memory-budget"
                                  : "raise the open file limit (ulimit -n, LimitNOFILE)"));
 }
@@ -259,7 +260,7 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
             if (l->options.accepted != NULL)
                 l->options.accepted(l->options.accepted_ctx, fd);
             else
-                conn_open(l, fd);
+                conn_open(&l->port, fd);
             continue;
         }
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
@@ -281,7 +282,7 @@ static void on_retry(struct net_timer *t)
 {
     struct listener *l = LIST_ENTRY(t, struct listener, retry);
 
-    if (l->io_listener_count > 0 && !l->closing && is_full(l))
+    if (l->io_listener_count > 0 && !l->port.closing && is_full(l))
         net_timer_set(l->r, &l->retry, uv_now(&l->r->loop) + ACCEPT_RETRY_MS);
     update_poll(l);
 }
@@ -320,12 +321,10 @@ static void copy_options(struct listener *l, const struct listener_options *o)
     l->options.host_whitelist = copy_strings(&l->memory, o->host_whitelist, o->host_whitelist_count);
 }
 
-static void on_grace_over(struct net_timer *t);
-
 static void free_listener(struct listener *l)
 {
-    tls_context_free(l->tls);
-    method_table_deinit(&l->methods);
+    tls_context_free(l->port.tls);
+    method_table_deinit(&l->grpc.methods);
     arena_deinit(&l->memory);
     mem_free(l->unix_path);
     mem_free(l);
@@ -343,7 +342,7 @@ static err_t open_socket(struct listener *l, const struct url *url, bool is_io_l
 {
     l->fd = is_io_listener ? open_io_listener_socket(l, report, report_size)
             : url->is_unix ? listen_unix(l->options.url, url->rest, report, report_size)
-                           : listen_tcp(l->r, &l->options, url->rest, report, report_size);
+                           : listen_tcp(l->loop, &l->options, url->rest, report, report_size);
     if (l->fd < 0)
         return ERR_IO;
     if (url->is_unix && !is_io_listener)
@@ -354,6 +353,157 @@ static err_t open_socket(struct listener *l, const struct url *url, bool is_io_l
         return ERR_IO;
     }
     return OK;
+}
+
+static void on_listener_closed(uv_handle_t *handle)
+{
+    struct listener *l = LIST_ENTRY(handle, struct listener, poll);
+
+    list_remove(&l->link);
+    close(l->fd);
+    if (l->closed != NULL)
+        l->closed(l->closed_ctx);
+    free_listener(l);
+}
+
+/* The socket is closed last, when nobody is connected any more, so that `closed` means: all over. */
+static void finish_closing(struct listener *l)
+{
+    if (!l->handle_open || !list_empty(&l->port.conns))
+        return;
+    l->handle_open = false;
+    net_timer_off(l->r, &l->retry);
+    net_timer_off(l->r, &l->grace);
+    uv_close((uv_handle_t *)&l->poll, on_listener_closed);
+}
+
+static void close_socket(struct listener *l)
+{
+    l->port.closing = true;
+    update_poll(l);
+    uv_poll_stop(&l->poll);
+    /* Frees the port, and keeps the number until the handle is closed: libuv takes it out of epoll once more then, when it
+     * could be another's. */
+    dup3(uv_backend_fd(&l->r->loop), l->fd, O_CLOEXEC);
+    if (l->unix_path != NULL)
+        unlink(l->unix_path);
+}
+
+static void close_conns(struct listener *l)
+{
+    LIST_EACH_SAFE(it, next, &l->port.conns)
+        conn_close(LIST_ENTRY(it, struct conn, link));
+}
+
+/* A gRPC client takes a closed connection as UNAVAILABLE; an HTTP client needs a response. True: there was one to send. */
+static bool cut_off_requests(struct listener *l)
+{
+    bool any = false;
+
+    LIST_EACH_SAFE(it, next, &l->port.conns) {
+        struct conn *c = LIST_ENTRY(it, struct conn, link);
+
+        if (c->state == CONN_OPEN && c->protocol->cut_off(c))
+            any = true;
+    }
+    return any;
+}
+
+static void on_grace_over(struct net_timer *t)
+{
+    enum { LAST_RESPONSES_MS = 100 };
+    struct listener *l = LIST_ENTRY(t, struct listener, grace);
+
+    if (list_empty(&l->port.conns))
+        finish_closing(l);
+    else if (cut_off_requests(l))
+        net_timer_set(l->r, &l->grace, uv_now(&l->r->loop) + LAST_RESPONSES_MS);
+    else
+        close_conns(l);
+}
+
+void listener_close(struct listener *l, uint64_t grace_ms, void (*closed)(void *ctx), void *ctx)
+{
+    assert(!l->port.closing);
+    l->closed = closed;
+    l->closed_ctx = ctx;
+    close_socket(l);
+    LIST_EACH_SAFE(it, next, &l->port.conns) {
+        struct conn *c = LIST_ENTRY(it, struct conn, link);
+        if (c->state == CONN_OPEN)
+            c->protocol->shutdown(c);
+        else
+            conn_fail(c);
+    }
+    net_timer_set(l->r, &l->grace, uv_now(&l->r->loop) + (list_empty(&l->port.conns) ? 0 : grace_ms));
+}
+
+static void on_conn_closed(struct conn_port *port)
+{
+    struct listener *l = LIST_ENTRY(port, struct listener, port);
+
+    LIST_EACH(it, &l->loop->listeners) /* there is room for a connection again */
+        update_poll(LIST_ENTRY(it, struct listener, link));
+    if (l->port.closing)
+        finish_closing(l);
+}
+
+static void close_all(struct runtime_part *part)
+{
+    struct listener_loop *loop = LIST_ENTRY(part, struct listener_loop, part);
+
+    LIST_EACH_SAFE(it, next, &loop->listeners) {
+        struct listener *l = LIST_ENTRY(it, struct listener, link);
+        if (!l->port.closing)
+            close_socket(l);
+        close_conns(l);
+        finish_closing(l);
+    }
+}
+
+static void free_loop(struct runtime_part *part)
+{
+    mem_free(LIST_ENTRY(part, struct listener_loop, part));
+}
+
+static struct listener_loop *loop_of(struct runtime *r)
+{
+    static const struct runtime_part_ops ops = {.close = close_all, .free = free_loop};
+    struct runtime_part *part = runtime_find_part(r, &ops);
+    struct listener_loop *loop;
+
+    if (part != NULL)
+        return LIST_ENTRY(part, struct listener_loop, part);
+    loop = mem_zalloc(sizeof *loop);
+    list_init(&loop->listeners);
+    loop->connections_max = descriptors_of_process().connections;
+    runtime_add_part(r, &loop->part, &ops);
+    return loop;
+}
+
+/* After copy_options(). */
+static void init_port(struct listener *l, bool is_secure)
+{
+    const struct listener_options *o = &l->options;
+
+    l->http = (struct http_site){.http = o->http,
+                                 .cors = o->cors,
+                                 .cors_count = o->cors_count,
+                                 .host_whitelist = o->host_whitelist,
+                                 .host_whitelist_count = o->host_whitelist_count};
+    l->grpc = (struct grpc_service){.loop = grpc_loop_of(l->r), .options = o->grpc};
+    l->port = (struct conn_port){.r = l->r,
+                                 .loop = conn_loop_of(l->r),
+                                 .sniff = !is_secure,
+                                 .serve_grpc = o->serve_grpc,
+                                 .serve_http = o->serve_http,
+                                 .http1 = &http1_protocol,
+                                 .h2 = &h2_protocol,
+                                 .http = &l->http,
+                                 .grpc = &l->grpc,
+                                 .move = spread_conn,
+                                 .conn_closed = on_conn_closed};
+    list_init(&l->port.conns);
 }
 
 /* `of`: whose I/O listener it is, or NULL. */
@@ -372,23 +522,23 @@ static err_t open_listener(struct runtime *r, const struct listener_options *o, 
         snprintf(report, report_size, "listen %s: TLS requires a certificate and a key", o->url);
         return ERR_CONFIG;
     }
-    if (r->connections_max == 0) {
+    if (loop_of(r)->connections_max == 0) {
         snprintf(report, report_size, "listen %s: the open file limit (ulimit -n) must be above %d", o->url,
                  DESCRIPTORS_RESERVED);
         return ERR_CONFIG;
     }
     l = mem_zalloc(sizeof *l);
     l->r = r;
-    l->sniff = !url.secure;
-    list_init(&l->conns);
+    l->loop = loop_of(r);
     list_init(&l->link);
     net_timer_init(r, &l->retry, on_retry);
     net_timer_init(r, &l->grace, on_grace_over);
     copy_options(l, o);
-    if (of != NULL && of->tls != NULL)
-        l->tls = tls_context_share(of->tls);
+    init_port(l, url.secure);
+    if (of != NULL && of->port.tls != NULL)
+        l->port.tls = tls_context_share(of->port.tls);
     else if (o->tls != NULL)
-        err = tls_context_new(o->tls, r->options.logger, report, report_size, &l->tls);
+        err = tls_context_new(o->tls, r->options.logger, report, report_size, &l->port.tls);
     if (err == OK)
         err = open_socket(l, &url, of != NULL, report, report_size);
     if (err != OK) {
@@ -396,12 +546,12 @@ static err_t open_listener(struct runtime *r, const struct listener_options *o, 
         return err;
     }
     if (o->serve_grpc) {
-        method_table_init(&l->methods, o->grpc.methods, o->grpc.method_count);
-        runtime_share_methods(r, &o->grpc);
+        method_table_init(&l->grpc.methods, o->grpc.methods, o->grpc.method_count);
+        grpc_loop_share_methods(l->grpc.loop, &o->grpc);
     }
     close_on_fork(l->fd);
     l->handle_open = true;
-    list_add_tail(&r->listeners, &l->link);
+    list_add_tail(&l->loop->listeners, &l->link);
     *out = l;
     return OK;
 }
@@ -427,108 +577,4 @@ void listener_serve(struct listener *l)
 {
     l->serving = true;
     update_poll(l);
-}
-
-static void on_listener_closed(uv_handle_t *handle)
-{
-    struct listener *l = LIST_ENTRY(handle, struct listener, poll);
-
-    list_remove(&l->link);
-    close(l->fd);
-    if (l->closed != NULL)
-        l->closed(l->closed_ctx);
-    free_listener(l);
-}
-
-/* The socket is closed last, when nobody is connected any more, so that `closed` means: all over. */
-static void finish_closing(struct listener *l)
-{
-    if (!l->handle_open || !list_empty(&l->conns))
-        return;
-    l->handle_open = false;
-    net_timer_off(l->r, &l->retry);
-    net_timer_off(l->r, &l->grace);
-    uv_close((uv_handle_t *)&l->poll, on_listener_closed);
-}
-
-static void close_socket(struct listener *l)
-{
-    l->closing = true;
-    update_poll(l);
-    uv_poll_stop(&l->poll);
-    /* Frees the port, and keeps the number until the handle is closed: libuv takes it out of epoll once more then, when it
-     * could be another's. */
-    dup3(uv_backend_fd(&l->r->loop), l->fd, O_CLOEXEC);
-    if (l->unix_path != NULL)
-        unlink(l->unix_path);
-}
-
-static void close_conns(struct listener *l)
-{
-    LIST_EACH_SAFE(it, next, &l->conns)
-        conn_close(LIST_ENTRY(it, struct conn, link));
-}
-
-/* A gRPC client takes a closed connection as UNAVAILABLE; an HTTP client needs a response. True: there was one to send. */
-static bool cut_off_requests(struct listener *l)
-{
-    bool any = false;
-
-    LIST_EACH_SAFE(it, next, &l->conns) {
-        struct conn *c = LIST_ENTRY(it, struct conn, link);
-
-        if (c->state == CONN_H2 ? h2_http_cut_off(c) : c->state == CONN_HTTP1 && http1_cut_off(c))
-            any = true;
-    }
-    return any;
-}
-
-static void on_grace_over(struct net_timer *t)
-{
-    enum { LAST_RESPONSES_MS = 100 };
-    struct listener *l = LIST_ENTRY(t, struct listener, grace);
-
-    if (list_empty(&l->conns))
-        finish_closing(l);
-    else if (cut_off_requests(l))
-        net_timer_set(l->r, &l->grace, uv_now(&l->r->loop) + LAST_RESPONSES_MS);
-    else
-        close_conns(l);
-}
-
-void listener_close(struct listener *l, uint64_t grace_ms, void (*closed)(void *ctx), void *ctx)
-{
-    assert(!l->closing);
-    l->closed = closed;
-    l->closed_ctx = ctx;
-    close_socket(l);
-    LIST_EACH_SAFE(it, next, &l->conns) {
-        struct conn *c = LIST_ENTRY(it, struct conn, link);
-        if (c->state == CONN_H2)
-            h2_shutdown(c);
-        else if (c->state == CONN_HTTP1)
-            http1_shutdown(c);
-        else
-            conn_fail(c);
-    }
-    net_timer_set(l->r, &l->grace, uv_now(&l->r->loop) + (list_empty(&l->conns) ? 0 : grace_ms));
-}
-
-void listener_conn_closed(struct listener *l)
-{
-    LIST_EACH(it, &l->r->listeners) /* there is room for a connection again */
-        update_poll(LIST_ENTRY(it, struct listener, link));
-    if (l->closing)
-        finish_closing(l);
-}
-
-void listener_close_all(struct runtime *r)
-{
-    LIST_EACH_SAFE(it, next, &r->listeners) {
-        struct listener *l = LIST_ENTRY(it, struct listener, link);
-        if (!l->closing)
-            close_socket(l);
-        close_conns(l);
-        finish_closing(l);
-    }
 }

@@ -1,41 +1,39 @@
-/* listener -- a bound socket and its connections; the public half is in runtime.h.
- *
- *   bound ──listener_serve()──► accepting ──listener_close()──► closing ──last connection gone, or grace over──► freed
- *
- * An I/O listener is a listener on another loop whose socket nobody connects to: it is given connections (spread.h). */
+/* listener -- accepts connections on a runtime, and serves gRPC and HTTP on them. */
 #ifndef ORLOP_SERVER_NET_LISTENER_H
 #define ORLOP_SERVER_NET_LISTENER_H
 
-#include "server/net/grpc/method_table.h"
-#include "server/net/loop/runtime_private.h"
+#include "server/net/grpc/grpc.h"
+#include "server/net/http/http.h"
+#include "server/net/loop/runtime.h"
+#include "server/net/tls/tls_options.h"
 
-struct tls_context;
-
-enum { IO_LISTENERS_MAX = 63 };
-
-struct listener {
-    struct list link; /* runtime's listeners */
-    struct runtime *r;
-    struct listener_options options; /* strings and lists are copies in `memory`; tls is NULL here */
-    struct arena memory;
-    struct tls_context *tls; /* NULL: cleartext */
-    bool sniff;              /* cleartext rules come first */
-    uv_poll_t poll;
-    int fd;
-    bool serving; /* listener_serve() was called: until then the kernel keeps who connects waiting */
-    bool polling, handle_open, closing;
-    struct net_timer retry; /* accept again after the process ran out of descriptors */
-    struct net_timer grace;
-    struct list conns;
-    struct listener *io_listeners[IO_LISTENERS_MAX]; /* their `r` and `link` are looked at, no more */
-    size_t io_listener_count;
-    struct method_table methods;
-    char *unix_path; /* unlinked at the end */
-    void (*closed)(void *ctx);
-    void *closed_ctx;
+struct listener_options {
+    const char *url;               /* http://host:port, https://, unix://, unixs:// */
+    const struct tls_options *tls; /* for https and unixs; copied */
+    bool serve_grpc, serve_http;
+    bool reuse_port, reuse_address;
+    struct grpc_options grpc;
+    struct http_options http;
+    const char *const *cors; /* allowed origins; "*" */
+    size_t cors_count;
+    const char *const *host_whitelist;
+    size_t host_whitelist_count;
+    /* Set: connections are not served here but handed over as sockets, TLS and all (for peers). Takes `fd`. */
+    void (*accepted)(void *ctx, int fd);
+    void *accepted_ctx;
 };
-
-/* A connection of `l` is gone. */
-void listener_conn_closed(struct listener *l);
+struct listener;
+/* Binds and listens at once (so that a second server is refused early and connects succeed); serves nothing until
+ * listener_serve(). `report`: which address and why. */
+MUST_CHECK err_t listener_open(struct runtime *r, const struct listener_options *o, char *report, size_t report_size,
+                               struct listener **out);
+void listener_serve(struct listener *l);
+/* The same door on another loop: who speaks gRPC and nothing else may be served there. `o` as given to `l`, but for what answers.
+ * Before either loop runs; to be closed after `l`, on its own loop. */
+MUST_CHECK err_t listener_add_io_listener(struct listener *l, struct runtime *r, const struct listener_options *o,
+                                          char *report, size_t report_size, struct listener **out);
+/* Graceful: stops accepting, GOAWAY on every connection, streams may finish until `grace_ms`; then everything is closed and
+ * `closed` is called. */
+void listener_close(struct listener *l, uint64_t grace_ms, void (*closed)(void *ctx), void *ctx);
 
 #endif

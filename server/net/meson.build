@@ -8,10 +8,16 @@ if http_parser_dep.found()
 else
     http_parser_dep = cc.find_library('http_parser', has_headers: 'http_parser.h')
 endif
-net_lib = static_library('net', 'conn.c', 'grpc/grpc_call.c', 'grpc/grpc_held.c', 'grpc/grpc_message.c', 'codec/grpc_text.c', 'grpc/grpc_wait.c', 'codec/gzip.c', 'http/h2.c',
-    'http/h2_http.c', 'http/h2_request.c', 'http/http1.c', 'http/http_exchange.c', 'codec/http_head.c', 'codec/http_reader.c', 'grpc/embedded_calls.c', 'loop/forward.c', 'listener.c', 'grpc/local_calls.c', 'loop/mailbox.c', 'relay/relay.c', 'relay/relay_task.c', 'relay/relay_http.c',
-    'reservation.c', 'spread.c', 'codec/websocket.c',
-    'grpc/method_table.c', 'loop/runtime.c', 'loop/worker.c', 'tls/tls.c', 'tls/tls_ciphers.c', 'tls/tls_files.c', 'tls/tls_known.c', 'tls/tls_names.c', 'tls/tls_peer.c',
-    'tls/tls_self_signed.c', 'tls/tls_tickets.c', 'tls/tls_trust.c',
+net_lib = static_library('net',
+    'loop/forward.c', 'loop/mailbox.c', 'loop/runtime.c', 'loop/runtime_memory.c', 'loop/worker.c',
+    'codec/grpc_text.c', 'codec/gzip.c', 'codec/http_head.c', 'codec/http_reader.c', 'codec/websocket.c',
+    'tls/tls.c', 'tls/tls_ciphers.c', 'tls/tls_files.c', 'tls/tls_known.c', 'tls/tls_names.c', 'tls/tls_peer.c', 'tls/tls_self_signed.c',
+    'tls/tls_tickets.c', 'tls/tls_trust.c',
+    'conn/conn.c', 'conn/reservation.c',
+    'http/http1.c', 'http/http_exchange.c',
+    'grpc/embedded_calls.c', 'grpc/grpc_call.c', 'grpc/grpc_held.c', 'grpc/grpc_loop.c', 'grpc/grpc_message.c', 'grpc/grpc_wait.c', 'grpc/h2.c',
+    'grpc/h2_http.c', 'grpc/h2_request.c', 'grpc/local_calls.c', 'grpc/method_table.c',
+    'relay/relay.c', 'relay/relay_http.c', 'relay/relay_task.c',
+    'listener.c', 'net_stats.c', 'spread.c',
     c_args: net_args, dependencies: [base_dep, nghttp2_dep, uv_dep, ssl_dep, crypto_dep, zlib_dep, http_parser_dep, thread_dep])
 net_dep = declare_dependency(link_with: net_lib, dependencies: base_dep)

@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "base/os/close_on_fork.h"
-#include "server/net/listener.h"
+#include "server/net/listener_private.h"
 
 enum {
     STAY_MAX = 4, /* connections that are never spread */
@@ -82,7 +82,7 @@ static bool speaks_h2_alone(const struct conn *c, struct bytes first)
 {
     static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-    if (c->l->tls != NULL && first.data[0] == 0x16)
+    if (c->port->tls != NULL && first.data[0] == 0x16)
         return spread_offers_h2_alone(first);
     return c->tls == NULL && bytes_start_with(first, BYTES_LIT(preface));
 }
@@ -118,19 +118,19 @@ static uint64_t ns_of(clockid_t clock)
 }
 
 /* Since somebody connected before, but for a second at least. */
-static struct spread_loop look_at(struct runtime *r, uint64_t now_ns)
+static struct spread_loop look_at(const struct listener *l, uint64_t now_ns)
 {
-    struct spread_lately *last = &r->lately;
+    struct spread_lately *last = &l->loop->lately;
 
     if (now_ns - last->at_ns >= LATELY_NS) {
-        uint64_t used_ns = ns_of(atomic_load_explicit(&r->clock, memory_order_relaxed));
+        uint64_t used_ns = ns_of(atomic_load_explicit(&l->r->clock, memory_order_relaxed));
 
         last->busy =
             used_ns < last->used_ns ? 0 : (uint32_t)((used_ns - last->used_ns) / ((now_ns - last->at_ns) / 10));
         last->used_ns = used_ns;
         last->at_ns = now_ns;
     }
-    return (struct spread_loop){r->connections, last->busy};
+    return (struct spread_loop){l->port.loop->connections, last->busy};
 }
 
 /* NULL: it stays. */
@@ -140,12 +140,12 @@ static struct listener *choose(const struct listener *l)
     uint64_t now_ns = runtime_fresh_ns();
     size_t chosen;
 
-    if (l->r->connections <= STAY_MAX)
+    if (l->port.loop->connections <= STAY_MAX)
         return NULL;
-    loops[0] = look_at(l->r, now_ns);
+    loops[0] = look_at(l, now_ns);
     loops[0].connections--; /* this one */
     for (size_t i = 0; i < l->io_listener_count; i++)
-        loops[i + 1] = look_at(l->io_listeners[i]->r, now_ns);
+        loops[i + 1] = look_at(l->io_listeners[i], now_ns);
     chosen = spread_choose(loops, l->io_listener_count + 1);
     return chosen == 0 ? NULL : l->io_listeners[chosen - 1];
 }
@@ -163,8 +163,8 @@ static void arrive(struct runtime_task *t)
     struct arrival *a = LIST_ENTRY(t, struct arrival, task);
     struct conn *c;
 
-    a->l->r->connections--; /* counted again by who opens it */
-    c = conn_open(a->l, a->fd);
+    a->l->port.loop->connections--; /* counted again by who opens it */
+    c = conn_open(&a->l->port, a->fd);
     if (c != NULL) {
         c->placed = true;
         conn_receive(c, bytes_of(a->first, a->len));
@@ -174,12 +174,12 @@ static void arrive(struct runtime_task *t)
 
 bool spread_conn(struct conn *c, struct bytes first)
 {
-    struct listener *l = c->l, *io_listener = NULL;
+    struct listener *l = LIST_ENTRY(c->port, struct listener, port), *io_listener = NULL;
     struct arrival *a;
     int fd = -1;
 
     c->placed = true;
-    if (l->io_listener_count > 0 && !l->closing && l->options.serve_grpc && speaks_h2_alone(c, first))
+    if (l->io_listener_count > 0 && !l->port.closing && l->options.serve_grpc && speaks_h2_alone(c, first))
         io_listener = choose(l);
     if (io_listener != NULL)
         fd = fcntl(c->fd, F_DUPFD_CLOEXEC, 0);
@@ -189,8 +189,8 @@ bool spread_conn(struct conn *c, struct bytes first)
     a = mem_alloc(sizeof *a + first.len);
     *a = (struct arrival){.task.run = arrive, .l = io_listener, .fd = fd, .len = first.len};
     memcpy(a->first, first.data, first.len);
-    io_listener->r->connections++; /* for the next one that is to be placed */
-    c->r->connections--;
+    io_listener->port.loop->connections++; /* for the next one that is to be placed */
+    c->loop->connections--;
     c->moved = true;
     runtime_post(io_listener->r, &a->task);
     conn_fail(c); /* this end of it; the socket lives on */

@@ -10,7 +10,7 @@
 #ifndef ORLOP_SERVER_NET_SPREAD_H
 #define ORLOP_SERVER_NET_SPREAD_H
 
-#include "server/net/conn.h"
+#include "server/net/conn/conn.h"
 
 /* `first`: what came first from the socket. True: the connection is gone from here. */
 bool spread_conn(struct conn *c, struct bytes first);

@@ -15,7 +15,7 @@
 #include "base/mem.h"
 #include "base/os/close_on_fork.h"
 #include "base/os/resolve.h"
-#include "server/net/conn.h"
+#include "server/net/conn/conn.h"
 #include "server/net/tls/tls_peer.h"
 
 enum {

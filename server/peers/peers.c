@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/url.h"
+#include "server/net/listener.h"
 #include "server/net/tls/tls.h"
 
 enum {

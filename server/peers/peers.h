@@ -26,9 +26,11 @@
 #ifndef ORLOP_SERVER_PEERS_PEERS_H
 #define ORLOP_SERVER_PEERS_PEERS_H
 
+#include "base/buf.h"
 #include "base/histogram.h"
 #include "raft/raft.h"
 #include "server/net/loop/runtime.h"
+#include "server/net/tls/tls_options.h"
 
 struct peers;
 

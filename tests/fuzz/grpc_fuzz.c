@@ -11,8 +11,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "server/net/conn.h"
-#include "server/net/listener.h"
+#include "server/net/conn/conn.h"
+#include "server/net/listener_private.h"
 
 static size_t engaged, closed;
 
@@ -133,9 +133,9 @@ static void drain(int fd)
 
 static void settle(int fd)
 {
-    conn_flush_dirty(runtime);
+    runtime_flush(runtime);
     drain(fd);
-    conn_flush_dirty(runtime);
+    runtime_flush(runtime);
     drain(fd);
 }
 
@@ -156,12 +156,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     chunk = data[1] == 0 ? size : data[1];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds) != 0)
         abort();
-    conn_open(l, fds[0]);
-    assert(!list_empty(&l->conns));
-    c = LIST_ENTRY(l->conns.next, struct conn, link);
+    conn_open(&l->port, fds[0]);
+    assert(!list_empty(&l->port.conns));
+    c = LIST_ENTRY(l->port.conns.next, struct conn, link);
     if (data[0] & 4) { /* what a shared TLS port looks like behind its TLS */
         c->native = false;
-        conn_start_h2(c);
+        conn_start(c, l->port.h2);
     }
     if (data[0] & 8)
         conn_input(c, bytes_of(preface, sizeof preface - 1));
@@ -176,7 +176,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     conn_close(c);
     assert(engaged - closed == before);
-    assert(memory_used(&runtime->requests) == 0 && memory_used(&runtime->responses) == 0 && runtime->connections == 0);
+    assert(memory_used(&runtime->requests) == 0 && memory_used(&runtime->responses) == 0 &&
+           l->port.loop->connections == 0);
     uv_run(&runtime->loop, UV_RUN_NOWAIT); /* frees the connection */
     close(fds[1]);
     return 0;

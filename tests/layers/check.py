@@ -13,7 +13,8 @@ FILES_MAX = 50  # .c and .h files in one directory
 # belongs to its parent's layer.
 BASE = ["base", "base/os", "base/tls"]
 STORAGE = ["storage", "storage/disk", "storage/wal", "storage/kv", "storage/rocksdb", "storage/snapshot"]
-NET = ["server/net"]
+NET = ["server/net", *(f"server/net/{name}" for name in ("loop", "codec", "tls", "conn", "http", "grpc", "relay"))]
+NET_CONN = ["server/net/loop", "server/net/tls", "server/net/conn"]
 CORE = [*BASE, "proto", "raft", *STORAGE, "watch"]
 ALLOWED: dict[str, list[str]] = {
     "base": [],
@@ -35,7 +36,14 @@ ALLOWED: dict[str, list[str]] = {
     "server/node": [*CORE, "server/auth", "server/apply", "server/etcd"],
     "server/backup": [*CORE, "server/apply"],
     "server/backup/s3": [*BASE, "server/backup"],
-    "server/net": BASE,
+    "server/net/loop": ["base", "base/os"],
+    "server/net/codec": ["base"],
+    "server/net/tls": BASE,
+    "server/net/conn": [*BASE, "server/net/loop", "server/net/tls"],
+    "server/net/http": [*BASE, *NET_CONN, "server/net/codec"],
+    "server/net/grpc": [*BASE, *NET_CONN, "server/net/codec", "server/net/http"],
+    "server/net/relay": [*BASE, "server/net/loop", "server/net/http", "server/net/grpc"],
+    "server/net": [*BASE, *NET_CONN, "server/net/http", "server/net/grpc"],
     "server/peers": [*BASE, "proto", "raft", *NET],
     "server/log": BASE,
     "server/config": [*BASE, "base/cli", "server/log"],
@@ -66,7 +74,7 @@ ALLOWED["tests"] = list(ALLOWED)  # a test may look at everything
 # Which files may name a library's headers.
 LIBRARIES = [
     (r"uv\.h", ("server/net/", "server/peers/", "client/")),
-    (r"nghttp2/", ("server/net/", "server/peers/", "client/", "tests/")),
+    (r"nghttp2/", ("server/net/grpc/", "client/", "tests/")),
     (r"openssl/ssl\.h", ("server/net/", "server/peers/", "client/", "base/tls/tls_shown.", "tests/")),
     (r"openssl/", ("server/net/", "server/peers/", "client/", "base/digest.c", "base/tls/", "server/auth/", "tests/")),
     (r"crypt\.h", ("server/auth/password.c",)),
@@ -126,6 +134,7 @@ def self_check():
     bad = list(problems("base/x.c", '#include "raft/raft.h"\n#include <uv.h>\n'))
     assert len(bad) == 2, bad
     assert len(list(problems("server/node/x.c", "n->life = 1; if (n->life == 1) n->stats.puts++; n->works++;"))) == 2
+    assert len(list(problems("server/net/loop/x.c", '#include "server/net/grpc/h2.h"\n#include <nghttp2/nghttp2.h>\n'))) == 2
     assert crowded([f"x/{i}.c" for i in range(FILES_MAX + 1)]) and not crowded([f"x/{i}.c" for i in range(FILES_MAX)])
     assert not list(problems("server/rpc/x.c", '#include "server/node/node.h"\n'))
 

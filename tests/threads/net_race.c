@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "client/grpc/client.h"
+#include "server/net/listener.h"
 #include "server/net/loop/runtime.h"
 #include "tests/lib/c/temp_dir.h"
 #include "tests/lib/c/until.h"

@@ -464,7 +464,7 @@ void embedded_calls_attach(struct embedded_calls *p, struct runtime *r, const st
     p->serving = r;
     p->options = *o;
     method_table_init(&p->methods, o->methods, o->method_count);
-    runtime_share_methods(r, o);
+    grpc_loop_share_methods(grpc_loop_of(r), o);
     list_add_tail(&r->flushers, &p->flusher.link);
     pthread_mutex_lock(&p->lock);
     p->r = r;

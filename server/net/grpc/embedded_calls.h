@@ -12,6 +12,7 @@
 #ifndef ORLOP_SERVER_NET_EMBEDDED_CALLS_H
 #define ORLOP_SERVER_NET_EMBEDDED_CALLS_H
 
+#include "server/net/grpc/grpc.h"
 #include "server/net/loop/runtime.h"
 
 struct embedded_calls;

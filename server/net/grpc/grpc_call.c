@@ -5,18 +5,16 @@
 #include "server/net/codec/grpc_text.h"
 #include "server/net/codec/gzip.h"
 #include "server/net/grpc/grpc_private.h"
-#include "server/net/http/h2.h"
-#include "server/net/listener.h"
+#include "server/net/grpc/h2.h"
 #include "server/net/tls/tls.h"
 
 enum {
-    KEEP_BUFFER_BYTES = 4096,  /* a larger buffer is given back when it is empty */
+    CALLS_FREE_MAX = 256,      /* call objects kept for reuse, each with an arena block: 5 KiB */
     COMPACT_BYTES = 64 * 1024, /* of sent bytes at the front of the queue, before the rest moves down */
     /* From that part of the limit for unread answers on, each call has one small piece in the queue. */
     CROWDED_EIGHTHS = 1,
     CROWDED_EIGHTHS_WHOLE = 2,       /* likewise, of messages that are not cut */
     CROWDED_PIECE_BYTES = 12 * 1024, /* with the row that ends it, mostly in a buffer of 16 KiB */
-    SPARES_SHARE = 8,                /* of it, too */
     SMALL_ANSWER_BYTES = 1024,       /* no more than its call costs anyway */
     REQUEST_END_MS = 10,             /* for the end of a request that was refused by its headers */
     CLOSE_LIMIT_NS = 10 * 1000 * 1000,
@@ -30,31 +28,32 @@ static const double bucket_seconds[] = {.005, .01, .025, .05, .1, .25, .5, 1, 2.
 
 static void on_deadline(struct net_timer *t);
 
-static struct grpc_call *new_call(struct runtime *r, const struct grpc_options *options)
+static struct grpc_call *new_call(struct grpc_loop *g, const struct grpc_options *options)
 {
-    struct grpc_call *call = r->calls_free;
+    struct grpc_call *call = g->calls_free;
 
     if (call != NULL) {
-        r->calls_free = call->next_free;
-        r->calls_free_count--;
+        g->calls_free = call->next_free;
+        g->calls_free_count--;
         *call = (struct grpc_call){.arena = call->arena, .out = call->out};
     } else {
         call = mem_zalloc(sizeof *call);
     }
-    call->r = r;
+    call->r = g->r;
+    call->loop = g;
     call->options = options;
     call->deadline_ms = UINT64_MAX;
     call->gateway_fd = -1;
-    net_timer_init(r, &call->deadline, on_deadline);
+    net_timer_init(g->r, &call->deadline, on_deadline);
     list_init(&call->link);
     list_init(&call->writable);
-    r->call_count++;
+    g->call_count++;
     return call;
 }
 
 struct grpc_call *grpc_call_new(struct conn *c, int32_t stream_id)
 {
-    struct grpc_call *call = new_call(c->r, &c->l->options.grpc);
+    struct grpc_call *call = new_call(c->port->grpc->loop, &c->port->grpc->options);
 
     call->c = c;
     call->stream_id = stream_id;
@@ -65,31 +64,10 @@ struct grpc_call *grpc_call_new(struct conn *c, int32_t stream_id)
 
 struct grpc_call *grpc_call_new_inside(struct grpc_taker *taker, struct runtime *r, const struct grpc_options *options)
 {
-    struct grpc_call *call = new_call(r, options);
+    struct grpc_call *call = new_call(grpc_loop_of(r), options);
 
     call->taker = taker;
     return call;
-}
-
-struct buf runtime_take_spare(struct runtime *r)
-{
-    if (r->spare_count == 0)
-        return (struct buf){0};
-    r->spare_count--;
-    r->spare_bytes -= r->spare[r->spare_count].cap;
-    return r->spare[r->spare_count];
-}
-
-void runtime_give_spare(struct runtime *r, struct buf *b)
-{
-    if (b->cap <= KEEP_BUFFER_BYTES || b->cap > SPARE_BYTES_MAX || r->spare_count == SPARE_BUFFERS ||
-        r->spare_bytes + b->cap > min_u64(SPARES_BYTES_MAX, (uint64_t)r->responses.limit / SPARES_SHARE)) {
-        buf_deinit(b);
-        return;
-    }
-    buf_clear(b);
-    r->spare_bytes += b->cap;
-    r->spare[r->spare_count++] = buf_take(b);
 }
 
 /* Empties a queue's buffer; a large one goes to the spares, or back to the allocator. */
@@ -115,32 +93,30 @@ static void reserve_output(struct grpc_call *call, size_t extra)
     buf_reserve(out, extra);
 }
 
-static void free_call(struct runtime *r, struct grpc_call *call)
+static void free_call(struct grpc_loop *g, struct grpc_call *call)
 {
-    if (r->calls_free_count >= CALLS_FREE_MAX) {
+    if (g->calls_free_count >= CALLS_FREE_MAX) {
         arena_deinit(&call->arena);
         buf_deinit(&call->out);
         mem_free(call);
         return;
     }
     arena_reset(&call->arena);
-    empty_output(r, &call->out);
-    call->next_free = r->calls_free;
-    r->calls_free = call;
-    r->calls_free_count++;
+    empty_output(g->r, &call->out);
+    call->next_free = g->calls_free;
+    g->calls_free = call;
+    g->calls_free_count++;
 }
 
-void grpc_calls_free(struct runtime *r)
+void grpc_calls_free(struct grpc_loop *g)
 {
-    while (r->calls_free != NULL) {
-        struct grpc_call *call = r->calls_free;
-        r->calls_free = call->next_free;
+    while (g->calls_free != NULL) {
+        struct grpc_call *call = g->calls_free;
+        g->calls_free = call->next_free;
         arena_deinit(&call->arena);
         buf_deinit(&call->out);
         mem_free(call);
     }
-    while (r->spare_count > 0)
-        buf_deinit(&r->spare[--r->spare_count]);
 }
 
 static void charge_output(struct grpc_call *call, int64_t bytes)
@@ -239,14 +215,14 @@ static void leave_connection(struct grpc_call *call)
 
 void grpc_call_closed(struct grpc_call *call)
 {
-    struct runtime *r = call->r;
+    struct grpc_loop *g = call->loop;
 
     call->finished = true; /* whatever the handler still does goes nowhere */
     count_handled(call, GRPC_CANCELLED, "context canceled");
-    net_timer_off(r, &call->deadline);
+    net_timer_off(g->r, &call->deadline);
     list_remove(&call->link);
     list_remove(&call->writable);
-    r->call_count--;
+    g->call_count--;
     end_work(call);
     grpc_call_release(call);
     if (call->c != NULL)
@@ -254,16 +230,16 @@ void grpc_call_closed(struct grpc_call *call)
     if (call->engaged && call->method->closed != NULL)
         call->method->closed(call);
     kept_token_unref(call->token);
-    free_call(r, call);
+    free_call(g, call);
 }
 
 void grpc_call_begin(struct grpc_call *call, const struct grpc_method *method)
 {
-    struct runtime *r = call->r;
+    const struct grpc_loop *g = call->loop;
 
     call->method = method;
     if (call->stats == NULL)
-        call->stats = &r->method_stats[method - r->methods];
+        call->stats = &g->method_stats[method - g->methods];
     stat_add(&call->stats->started, 1);
     call->started_ns = now_ns(call);
     if (call->options->tracer != NULL)
@@ -471,7 +447,7 @@ static void resume(struct grpc_call *call)
 
 void grpc_call_finish(struct grpc_call *call, enum grpc_code code, const char *text)
 {
-    if (call->finished || (call->relayed != NULL && relay_finish(call, code, text)))
+    if (call->finished || (call->relayed != NULL && call->loop->defer_finish(call, code, text)))
         return;
     if (call->part_left > 0 &&
         call->c != NULL) { /* one the handler could not complete: nothing after it is understood */

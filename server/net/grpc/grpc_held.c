@@ -1,19 +1,8 @@
 /* What open calls hold. One that waits keeps its request, a stream its watchers, and no queue knows of either. */
 #include "server/net/grpc/grpc_private.h"
-#include "server/net/http/h2.h"
-
-enum { TELL_BYTES = 64 * 1024 }; /* loops add to the common count in such steps: it stays in the cache of each */
+#include "server/net/grpc/h2.h"
 
 const char grpc_too_much_held[] = "orlop: open calls and watchers hold too much of this member's memory";
-
-void runtime_charge_clients(struct runtime *const r, const int64_t bytes)
-{
-    r->clients_untold += bytes;
-    if (r->options.memory.clients != NULL && (r->clients_untold > TELL_BYTES || r->clients_untold < -TELL_BYTES)) {
-        memory_charge_shared(r->options.memory.clients, r->clients_untold);
-        r->clients_untold = 0;
-    }
-}
 
 static void hold(struct grpc_call *const call, const size_t bytes)
 {
@@ -45,7 +34,7 @@ void grpc_call_release(struct grpc_call *const call)
 {
     hold(call, 0);
     if (call->collected_bytes > 0) {
-        call->r->collecting_count--;
+        call->loop->collecting_count--;
         runtime_wake(call->r);
     }
 }
@@ -98,7 +87,7 @@ bool grpc_call_may_begin(struct grpc_call *const call, const uint64_t message_by
     if (call->wait == NULL && !grpc_call_has_response_room(call))
         grpc_call_wait_for_response_room(call, wake, NULL);
     return call->wait == NULL &&
-           (call->r->collecting_count == 0 || has_room_for(call, call->taker->copies * message_bytes));
+           (call->loop->collecting_count == 0 || has_room_for(call, call->taker->copies * message_bytes));
 }
 
 bool grpc_call_collects(struct grpc_call *const call, const uint64_t bytes)
@@ -109,7 +98,7 @@ bool grpc_call_collects(struct grpc_call *const call, const uint64_t bytes)
                          "time, or use gRPC");
         return false;
     }
-    call->r->collecting_count += call->collected_bytes == 0 && bytes > 0;
+    call->loop->collecting_count += call->collected_bytes == 0 && bytes > 0;
     call->collected_bytes = bytes;
     grpc_call_recharge(call);
     return true;

@@ -10,8 +10,7 @@
 #include "server/net/codec/grpc_text.h"
 #include "server/net/codec/gzip.h"
 #include "server/net/grpc/grpc_private.h"
-#include "server/net/http/h2.h"
-#include "server/net/listener.h"
+#include "server/net/grpc/h2.h"
 
 /* A stream keeps its small window: each of its messages needs a reservation of its own. */
 static void open_window(struct reservation *v)
@@ -20,8 +19,9 @@ static void open_window(struct reservation *v)
     nghttp2_session *session = call->c->h2->session;
 
     if (call->http != NULL || call->method->kind != GRPC_BIDI)
-        nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, call->stream_id,
-                                              (int32_t)min_u64(v->bytes + h2_stream_window(call->r), INT32_MAX / 2));
+        nghttp2_session_set_local_window_size(
+            session, NGHTTP2_FLAG_NONE, call->stream_id,
+            (int32_t)min_u64(v->bytes + reservation_threshold(call->r), INT32_MAX / 2));
     nghttp2_session_consume_stream(session, call->stream_id, call->withheld_bytes);
     call->withheld_bytes = 0;
     grpc_call_recharge(call);
@@ -92,7 +92,7 @@ static void deliver(struct grpc_call *call, struct bytes message)
 
 static void deliver_compressed(struct grpc_call *call, struct bytes payload)
 {
-    size_t max = call->c->l->options.grpc.receive_bytes_max;
+    size_t max = call->c->port->grpc->options.receive_bytes_max;
     struct buf plain = {0};
     const char *why = "";
     err_t err = gzip_decode(payload, max, &plain, &why);
@@ -112,7 +112,7 @@ static void deliver_compressed(struct grpc_call *call, struct bytes payload)
 /* The five bytes are here. False: the call is refused. */
 static bool check_prefix(struct grpc_call *call)
 {
-    size_t max = call->c->l->options.grpc.receive_bytes_max;
+    size_t max = call->c->port->grpc->options.receive_bytes_max;
 
     call->message_len = be32_decode(call->prefix + 1);
     if (call->message_len > max) {
@@ -158,7 +158,7 @@ static bool collect(struct grpc_call *call, struct bytes *in)
         deliver_payload(call, payload);
         return !call->finished;
     }
-    if (call->message_len > h2_stream_window(call->r) - GRPC_PREFIX_BYTES)
+    if (call->message_len > reservation_threshold(call->r) - GRPC_PREFIX_BYTES)
         grpc_call_reserve_input(call, call->message_len);
     if (call->reservation.state == RESERVATION_RECEIVING)
         buf_reserve(&call->in, missing);

@@ -5,9 +5,9 @@
 #ifndef ORLOP_SERVER_NET_GRPC_PRIVATE_H
 #define ORLOP_SERVER_NET_GRPC_PRIVATE_H
 
-#include "server/net/conn.h"
+#include "server/net/conn/conn.h"
+#include "server/net/grpc/grpc_loop.h"
 #include "server/net/http/http_private.h"
-#include "server/net/reservation.h"
 
 enum {
     GRPC_PREFIX_BYTES = 5,
@@ -50,6 +50,7 @@ struct grpc_call {
     struct list writable; /* h2's writable list, or alone */
     struct grpc_call *next_free;
     struct runtime *r;
+    struct grpc_loop *loop;
     const struct grpc_options *options; /* of the listener, or of the local connection */
     struct conn *c;                     /* NULL: the call comes from inside the process, */
     struct grpc_taker *taker;           /* and this is the caller's side of it */
@@ -117,6 +118,7 @@ struct grpc_call {
 void kept_token_unref(struct kept_token *t); /* NULL is fine */
 
 /* grpc_call.c */
+void grpc_calls_free(struct grpc_loop *g); /* those kept for reuse */
 struct grpc_call *grpc_call_new(struct conn *c, int32_t stream_id);
 struct grpc_call *grpc_call_new_inside(struct grpc_taker *taker, struct runtime *r, const struct grpc_options *options);
 /* A message from inside the process; there are no more. */
@@ -136,8 +138,6 @@ void grpc_call_reset(struct grpc_call *call, uint32_t error_code);
 ssize_t grpc_call_read_output(nghttp2_session *session, int32_t stream_id, uint8_t *buf, size_t length,
                               uint32_t *data_flags, nghttp2_data_source *source, void *user_data);
 void grpc_call_write_output(struct grpc_call *call, struct buf *out, const uint8_t *frame_header, size_t length);
-/* relay.c: true: `call` ends so when the other loop has answered what came before. */
-bool relay_finish(struct grpc_call *call, enum grpc_code code, const char *text);
 /* Bytes to be sent as they are: of the body of an HTTP answer. */
 void grpc_call_send_raw(struct grpc_call *call, struct bytes body);
 void grpc_call_end_raw(struct grpc_call *call);
@@ -154,6 +154,7 @@ void grpc_call_release(struct grpc_call *call);
 void grpc_call_set_working(struct grpc_call *call, bool working);
 
 /* grpc_wait.c */
+void grpc_waits_init(struct grpc_loop *g);
 void grpc_call_end_waiting(struct grpc_call *call); /* and releases what grpc_call_charge() took */
 
 /* grpc_message.c */

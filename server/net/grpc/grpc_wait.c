@@ -45,7 +45,7 @@ void grpc_call_charge(struct grpc_call *call, struct memory_account *account, si
 
 bool grpc_call_try_charge(struct grpc_call *call, struct memory_account *account, size_t bytes)
 {
-    if (!list_empty(&call->r->waiting_for_account) || !memory_admits(account, bytes))
+    if (!list_empty(&call->loop->for_account.waiting) || !memory_admits(account, bytes))
         return false;
     grpc_call_charge(call, account, bytes);
     return true;
@@ -65,20 +65,20 @@ static void enqueue(struct list *queue, const struct grpc_wait *what)
     w->written = call->c == NULL ? 0 : call->c->written;
     call->wait = w;
     list_add_tail(queue, &w->link);
-    if (r->waits_timer.entry.place == 0)
-        net_timer_set(r, &r->waits_timer, w->moved_ms + STALL_MS);
+    if (call->loop->waits_timer.entry.place == 0)
+        net_timer_set(r, &call->loop->waits_timer, w->moved_ms + STALL_MS);
 }
 
 void grpc_call_wait_for_response_room(struct grpc_call *call, void (*resume)(struct grpc_call *, void *), void *arg)
 {
     grpc_call_set_working(call, false); /* it needs the client's WINDOW_UPDATEs */
-    enqueue(&call->r->waiting_for_responses, &(struct grpc_wait){.call = call, .resume = resume, .arg = arg});
+    enqueue(&call->loop->for_responses.waiting, &(struct grpc_wait){.call = call, .resume = resume, .arg = arg});
 }
 
 void grpc_call_wait_for_charge(struct grpc_call *call, struct memory_account *account, size_t bytes,
                                void (*resume)(struct grpc_call *, void *), void *arg)
 {
-    enqueue(&call->r->waiting_for_account,
+    enqueue(&call->loop->for_account.waiting,
             &(struct grpc_wait){.call = call, .account = account, .bytes = bytes, .resume = resume, .arg = arg});
 }
 
@@ -102,44 +102,41 @@ void grpc_call_end_waiting(struct grpc_call *call)
 }
 
 /* A resumed call may finish others or wait again, so the queue is taken apart one entry at a time. */
-static void step_responses(struct runtime *r)
+static void step_responses(struct memory_queue *q)
 {
+    struct grpc_loop *g = LIST_ENTRY(q, struct grpc_loop, for_responses);
     struct list queue;
 
     list_init(&queue);
-    list_move_all(&queue, &r->waiting_for_responses);
+    list_move_all(&queue, &g->for_responses.waiting);
     while (!list_empty(&queue)) {
         struct grpc_wait *w = wait_of(queue.next);
 
         if (grpc_call_has_response_room(w->call)) {
             dequeue(w);
-            r->responses_moved_ms = uv_now(&r->loop);
+            g->responses_moved_ms = uv_now(&g->r->loop);
             w->resume(w->call, w->arg);
         } else {
             list_remove(&w->link);
-            list_add_tail(&r->waiting_for_responses, &w->link);
+            list_add_tail(&g->for_responses.waiting, &w->link);
         }
     }
 }
 
-static void step_account(struct runtime *r)
+static void step_account(struct memory_queue *q)
 {
-    while (!list_empty(&r->waiting_for_account)) {
-        struct grpc_wait *w = wait_of(r->waiting_for_account.next);
+    struct grpc_loop *g = LIST_ENTRY(q, struct grpc_loop, for_account);
+
+    while (!list_empty(&g->for_account.waiting)) {
+        struct grpc_wait *w = wait_of(g->for_account.waiting.next);
 
         if (!memory_admits(w->account, w->bytes))
             return;
         dequeue(w);
         grpc_call_charge(w->call, w->account, w->bytes);
-        r->account_moved_ms = uv_now(&r->loop);
+        g->account_moved_ms = uv_now(&g->r->loop);
         w->resume(w->call, w->arg);
     }
-}
-
-void grpc_waits_step(struct runtime *r)
-{
-    step_responses(r);
-    step_account(r);
 }
 
 static bool has_stalled(struct grpc_wait *w, uint64_t queue_moved_ms, uint64_t now)
@@ -168,18 +165,19 @@ static void fail_stalled(struct runtime *r, struct list *queue, uint64_t moved_m
 static void on_timer(struct net_timer *t)
 {
     enum { CHECK_MS = 1000 };
-    struct runtime *r = LIST_ENTRY(t, struct runtime, waits_timer);
+    struct grpc_loop *g = LIST_ENTRY(t, struct grpc_loop, waits_timer);
+    struct runtime *r = g->r;
 
-    fail_stalled(r, &r->waiting_for_responses, r->responses_moved_ms,
+    fail_stalled(r, &g->for_responses.waiting, g->responses_moved_ms,
                  "orlop: too many unread answers: clients have stopped reading their responses; try again later");
-    fail_stalled(r, &r->waiting_for_account, r->account_moved_ms, "etcdserver: too many requests");
-    if (!list_empty(&r->waiting_for_responses) || !list_empty(&r->waiting_for_account))
+    fail_stalled(r, &g->for_account.waiting, g->account_moved_ms, "etcdserver: too many requests");
+    if (!list_empty(&g->for_responses.waiting) || !list_empty(&g->for_account.waiting))
         net_timer_set(r, t, uv_now(&r->loop) + CHECK_MS);
 }
 
-void grpc_waits_init(struct runtime *r)
+void grpc_waits_init(struct grpc_loop *g)
 {
-    list_init(&r->waiting_for_responses);
-    list_init(&r->waiting_for_account);
-    net_timer_init(r, &r->waits_timer, on_timer);
+    runtime_add_memory_queue(g->r, &g->for_account, step_account);
+    runtime_add_memory_queue(g->r, &g->for_responses, step_responses);
+    net_timer_init(g->r, &g->waits_timer, on_timer);
 }

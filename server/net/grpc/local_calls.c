@@ -75,7 +75,7 @@ struct local_calls *local_calls_new(struct runtime *r, const struct grpc_options
     p->r = r;
     p->options = *o;
     method_table_init(&p->methods, o->methods, o->method_count);
-    runtime_share_methods(r, o);
+    grpc_loop_share_methods(grpc_loop_of(r), o);
     list_init(&p->ended);
     p->flusher.flush = flush;
     list_add_tail(&r->flushers, &p->flusher.link);

@@ -6,6 +6,7 @@
 #ifndef ORLOP_SERVER_NET_LOCAL_CALLS_H
 #define ORLOP_SERVER_NET_LOCAL_CALLS_H
 
+#include "server/net/grpc/grpc.h"
 #include "server/net/loop/runtime.h"
 
 struct local_calls;

@@ -5,10 +5,8 @@
 #include "server/net/codec/http_head.h"
 #include "server/net/codec/http_reader.h"
 #include "server/net/codec/websocket.h"
-#include "server/net/http/h2.h"
+#include "server/net/conn/reservation.h"
 #include "server/net/http/http_private.h"
-#include "server/net/listener.h"
-#include "server/net/reservation.h"
 
 enum {
     KEEP_BYTES = 4096,
@@ -53,7 +51,7 @@ static void queue(struct http1 *h, struct bytes b)
     }
     buf_append_bytes(&h->out, b);
     memory_charge(&h->c->r->responses, (int64_t)b.len);
-    h->above_low = h->above_low || h->out.len - h->out_at >= GRPC_QUEUE_LOW;
+    h->above_low = h->above_low || h->out.len - h->out_at >= CONN_QUEUE_LOW;
     conn_mark_dirty(h->c);
 }
 
@@ -112,7 +110,7 @@ static void body_stalled(struct reservation *v)
 static void reserve_body(struct http1 *h)
 {
     static const struct reservation_ops ops = {body_granted, body_stalled};
-    const uint64_t max = h->c->l->options.http.body_bytes_max;
+    const uint64_t max = h->c->port->http->http.body_bytes_max;
 
     if (reservation_request(&h->reservation, h->c, min_u64(h->reader.message.body_bytes, max), &ops))
         return;
@@ -124,11 +122,11 @@ static bool on_body(struct http_reader *reader, struct bytes part)
 {
     struct http1 *h = reader->owner;
 
-    if (h->body.len + part.len > h->c->l->options.http.body_bytes_max)
+    if (h->body.len + part.len > h->c->port->http->http.body_bytes_max)
         return refuse_reading(h, 413);
     buf_append_bytes(&h->body, part);
     h->reservation.received += part.len;
-    if (h->reservation.state == RESERVATION_NONE && h->body.len > h2_stream_window(h->c->r))
+    if (h->reservation.state == RESERVATION_NONE && h->body.len > reservation_threshold(h->c->r))
         reserve_body(h);
     return charge_input(h, reservation_is_granted(&h->reservation) ? 0 : h->body.len) || refuse_reading(h, 503);
 }
@@ -175,7 +173,7 @@ static void ready_for_next(struct http1 *h)
     struct buf rest;
 
     net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + HTTP1_HEAD_TIMEOUT_MS);
-    h->backed_up = http1_queued(c) >= GRPC_QUEUE_HIGH;
+    h->backed_up = http1_queued(c) >= CONN_QUEUE_HIGH;
     if (h->backed_up)
         return;
     conn_pause_read(c, false);
@@ -265,7 +263,7 @@ void http1_websocket_accept(struct http_exchange *x)
     queue(h, buf_bytes(&head));
     buf_deinit(&head);
     h->socket = mem_zalloc(sizeof *h->socket);
-    h->socket->message_bytes_max = h->c->l->options.http.body_bytes_max;
+    h->socket->message_bytes_max = h->c->port->http->http.body_bytes_max;
 }
 
 static void send_message(struct http1 *h, struct bytes text)
@@ -435,7 +433,7 @@ static void feed(struct http1 *h, struct bytes in)
         keep_rest(h, in);
 }
 
-void http1_input(struct conn *c, struct bytes in)
+static void http1_input(struct conn *c, struct bytes in)
 {
     struct http1 *h = c->http1;
 
@@ -447,7 +445,15 @@ void http1_input(struct conn *c, struct bytes in)
         keep_rest(h, in);
 }
 
-void http1_input_ended(struct conn *c)
+static void http1_hung_up(struct conn *c)
+{
+    if (c->http1->hung_up)
+        return;
+    c->http1->hung_up = true;
+    tell_hung_up(c->http1);
+}
+
+static void http1_input_ended(struct conn *c)
 {
     struct http1 *h = c->http1;
 
@@ -456,20 +462,12 @@ void http1_input_ended(struct conn *c)
     http1_hung_up(c);
 }
 
-void http1_hung_up(struct conn *c)
-{
-    if (c->http1->hung_up)
-        return;
-    c->http1->hung_up = true;
-    tell_hung_up(c->http1);
-}
-
-bool http1_busy(const struct conn *c)
+static bool http1_busy(const struct conn *c)
 {
     return c->http1->waiting || http1_queued(c) > 0;
 }
 
-bool http1_output(struct conn *c, struct buf *out, size_t limit)
+static bool http1_output(struct conn *c, struct buf *out, size_t limit)
 {
     struct http1 *h = c->http1;
     size_t left = http1_queued(c), n = left < limit ? left : limit;
@@ -488,11 +486,11 @@ bool http1_output(struct conn *c, struct buf *out, size_t limit)
     return false;
 }
 
-void http1_after_output(struct conn *c)
+static void http1_after_output(struct conn *c)
 {
     struct http1 *h = c->http1;
 
-    if (!h->above_low || http1_queued(c) >= GRPC_QUEUE_LOW)
+    if (!h->above_low || http1_queued(c) >= CONN_QUEUE_LOW)
         return;
     h->above_low = false;
     if (h->waiting && h->x->request.writable != NULL)
@@ -503,7 +501,7 @@ void http1_after_output(struct conn *c)
 
 /* --- life ---------------------------------------------------------------------------------------------------- */
 
-void http1_start(struct conn *c)
+static void http1_start(struct conn *c)
 {
     static const struct http_reader_ops ops = {on_head, on_body};
     struct http1 *h = mem_zalloc(sizeof *h);
@@ -511,12 +509,12 @@ void http1_start(struct conn *c)
     h->c = c;
     http_reader_init(&h->reader, false, &ops, h);
     c->http1 = h;
-    if (c->l->closing)
+    if (c->port->closing)
         h->last = true;
     net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + HTTP1_HEAD_TIMEOUT_MS);
 }
 
-void http1_shutdown(struct conn *c)
+static void http1_shutdown(struct conn *c)
 {
     struct http1 *h = c->http1;
 
@@ -525,12 +523,12 @@ void http1_shutdown(struct conn *c)
         conn_finish(c);
 }
 
-bool http1_cut_off(struct conn *c)
+static bool http1_cut_off(struct conn *c)
 {
     return c->http1->waiting && http_exchange_cut_off(c->http1->x);
 }
 
-void http1_close(struct conn *c)
+static void http1_close(struct conn *c)
 {
     struct http1 *h = c->http1;
 
@@ -548,3 +546,18 @@ void http1_close(struct conn *c)
     mem_free(h);
     c->http1 = NULL;
 }
+
+const struct conn_protocol http1_protocol = {
+    .start = http1_start,
+    .close = http1_close,
+    .input = http1_input,
+    .output = http1_output,
+    .after_output = http1_after_output,
+    .shutdown = http1_shutdown,
+    .cut_off = http1_cut_off,
+    .busy = http1_busy,
+    .input_ended = http1_input_ended,
+    .hung_up = http1_hung_up,
+    .queued = http1_queued,
+    .is_sequential = true,
+};

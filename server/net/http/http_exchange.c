@@ -1,4 +1,4 @@
-#include "server/net/grpc/grpc_private.h"
+#include "server/net/http/http_private.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -6,9 +6,8 @@
 
 #include "base/mem.h"
 #include "server/net/codec/http_head.h"
-#include "server/net/conn.h"
+#include "server/net/conn/conn.h"
 #include "server/net/http/http1.h"
-#include "server/net/listener.h"
 #include "server/net/tls/tls.h"
 
 static struct bytes skip(struct bytes b, size_t n)
@@ -83,7 +82,7 @@ bool http_exchange_cut_off(struct http_exchange *x)
     if (!x->dispatched || x->streams)
         return false;
     if (x->call != NULL)
-        h2_http_reply(x, 503, "application/json", "", body);
+        x->stream->reply(x, 503, "application/json", "", body);
     else
         http1_reply(x, 503, "application/json", "", body);
     http_exchange_gone(x);
@@ -97,7 +96,7 @@ void http_reply(struct http_request *r, int status, const char *content_type, co
     if (x->taker != NULL)
         x->taker->reply(x->taker, status, content_type, headers, body);
     else if (x->c != NULL && x->call != NULL)
-        h2_http_reply(x, status, content_type, headers, body);
+        x->stream->reply(x, status, content_type, headers, body);
     else if (x->c != NULL)
         http1_reply(x, status, content_type, headers, body);
     free_exchange(x);
@@ -112,7 +111,7 @@ void http_stream_begin(struct http_request *r, int status, const char *content_t
     if (x->taker != NULL)
         x->taker->begin(x->taker, status, content_type, headers);
     else if (x->call != NULL)
-        h2_http_stream_begin(x, status, content_type, headers);
+        x->stream->begin(x, status, content_type, headers);
     else
         http1_stream_begin(x, status, content_type, headers);
 }
@@ -151,7 +150,7 @@ void http_stream_send(struct http_request *r, struct bytes part)
     if (x->taker != NULL)
         x->taker->part(x->taker, part);
     else if (x->call != NULL)
-        grpc_call_send_raw(x->call, part);
+        x->stream->send(x->call, part);
     else
         http1_stream_send(x, part);
 }
@@ -163,7 +162,7 @@ void http_stream_end(struct http_request *r)
     if (x->taker != NULL)
         x->taker->end(x->taker);
     else if (x->call != NULL)
-        grpc_call_end_raw(x->call);
+        x->stream->end(x->call);
     else
         http1_stream_end(x);
     free_exchange(x);
@@ -175,7 +174,7 @@ size_t http_stream_queued(const struct http_request *r)
 
     if (x->taker != NULL)
         return x->taker->unread(x->taker);
-    return x->call != NULL ? grpc_call_queued(x->call) : http1_queued(x->c);
+    return x->call != NULL ? x->stream->queued(x->call) : http1_queued(x->c);
 }
 
 int http_client_fd(const struct http_request *r)
@@ -297,7 +296,7 @@ static bool in_list(const char *const *list, size_t count, struct bytes what)
 
 void http_cors_lines(const struct conn *c, struct bytes origin, struct http_cors *out)
 {
-    const struct listener_options *o = &c->l->options;
+    const struct http_site *o = c->port->http;
     struct bytes allowed = {0};
 
     out->count = 0;
@@ -333,7 +332,7 @@ static struct bytes host_name(struct bytes host)
 
 static bool host_allowed(const struct conn *c, struct bytes host)
 {
-    const struct listener_options *o = &c->l->options;
+    const struct http_site *o = c->port->http;
 
     host = host_name(host);
     for (size_t i = 0; i < o->host_whitelist_count; i++) {
@@ -348,12 +347,12 @@ static bool host_allowed(const struct conn *c, struct bytes host)
 bool http_origin_allowed(const struct http_request *r)
 {
     const struct http_exchange *x = LIST_ENTRY(r, const struct http_exchange, request);
-    const struct listener_options *o;
+    const struct http_site *o;
     const uint8_t *host = r->origin.len == 0 ? NULL : memmem(r->origin.data, r->origin.len, "://", 3);
 
     if (x->taker != NULL)
         return x->taker->origin_allowed;
-    o = &x->c->l->options;
+    o = x->c->port->http;
     if (r->origin.len == 0 || in_list(o->cors, o->cors_count, r->origin))
         return true;
     return host != NULL && bytes_eq(bytes_of(host + 3, (size_t)(r->origin.data + r->origin.len - host) - 3), r->host);
@@ -361,7 +360,7 @@ bool http_origin_allowed(const struct http_request *r)
 
 void http_exchange_dispatch(struct http_exchange *x)
 {
-    const struct listener_options *o = &x->c->l->options;
+    const struct http_site *o = x->c->port->http;
     static const char not_allowed[] = "the Host header of this request is not allowed\n"
                                       "(see --host-whitelist, which protects against DNS rebinding)\n";
 

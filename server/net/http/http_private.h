@@ -19,12 +19,34 @@ struct http_taker {
     bool origin_allowed;
 };
 
+/* How a listener serves HTTP. */
+struct http_site {
+    struct http_options http;
+    const char *const *cors;
+    size_t cors_count;
+    const char *const *host_whitelist;
+    size_t host_whitelist_count;
+};
+
+struct http_exchange;
+
+/* How to respond on a stream of HTTP/2, which is a layer above. */
+struct http_stream_ops {
+    void (*reply)(struct http_exchange *x, int status, const char *content_type, const char *headers,
+                  struct bytes body);
+    void (*begin)(struct http_exchange *x, int status, const char *content_type, const char *headers);
+    void (*send)(struct grpc_call *call, struct bytes part);
+    void (*end)(struct grpc_call *call);
+    size_t (*queued)(const struct grpc_call *call);
+};
+
 struct http_exchange {
     struct http_request request; /* what handlers hold */
     struct arena arena;
     struct conn *c; /* NULL: the connection went away, or is on another loop: */
     struct http_taker *taker;
-    struct grpc_call *call; /* HTTP/2; NULL: HTTP/1 */
+    struct grpc_call *call;               /* HTTP/2; NULL: HTTP/1 */
+    const struct http_stream_ops *stream; /* for `call` */
     bool is_head;
     bool dispatched; /* the handler has it */
     bool streams;    /* the head of a streamed response was sent */
@@ -56,15 +78,11 @@ void http_cors_lines(const struct conn *c, struct bytes origin, struct http_cors
 /* "Not Found" for 404. */
 const char *http_status_text(int status);
 
-/* The two ways out. `headers` as in http_reply(). */
+/* Responses over HTTP/1. `headers` as in http_reply(). */
 void http1_reply(struct http_exchange *x, int status, const char *content_type, const char *headers, struct bytes body);
 void http1_stream_begin(struct http_exchange *x, int status, const char *content_type, const char *headers);
 void http1_stream_send(struct http_exchange *x, struct bytes part);
 void http1_stream_end(struct http_exchange *x);
 void http1_websocket_accept(struct http_exchange *x);
-void h2_http_continue(struct grpc_call *call); /* "100 Continue": the client may send the body */
-void h2_http_reply(struct http_exchange *x, int status, const char *content_type, const char *headers,
-                   struct bytes body);
-void h2_http_stream_begin(struct http_exchange *x, int status, const char *content_type, const char *headers);
 
 #endif

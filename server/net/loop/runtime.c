@@ -7,13 +7,10 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "server/net/http/h2.h"
-#include "server/net/reservation.h"
 
 enum {
     SETTLE_ROUNDS = 4,   /* done() and turn() per turn of the loop; more would starve the sockets */
     STOOD_STILL_MS = 20, /* an alarm that is later than this */
-    SHARE_BYTES_DEFAULT = 256 * 1024 * 1024,
 };
 
 /* --- being woken --------------------------------------------------------------------------------------------- */
@@ -95,11 +92,8 @@ static bool take_turn(struct runtime *r)
 {
     r->woken = false;
     run_tasks(r);
-    if (r->memory_released) {
-        r->memory_released = false;
-        grpc_waits_step(r);
-        reservations_step(r);
-    }
+    if (r->memory_released)
+        runtime_memory_step(r);
     if (r->options.turn != NULL)
         r->options.turn(r->options.turn_ctx);
     return r->worker != NULL && worker_thread_submit(r->worker, &r->posted);
@@ -135,6 +129,11 @@ static bool take_turns(struct runtime *r)
     return brief;
 }
 
+static bool flush_output(struct runtime *r)
+{
+    return r->output != NULL && r->output->flush(r->output);
+}
+
 static void settle(struct runtime *r)
 {
     bool again = take_turns(r);
@@ -144,7 +143,7 @@ static void settle(struct runtime *r)
     r->unsettled = again; /* else only by what is flushed */
     LIST_EACH(it, &r->flushers)
         again |= LIST_ENTRY(it, struct net_flusher, link)->flush(LIST_ENTRY(it, struct net_flusher, link));
-    if (conn_flush_dirty(r))
+    if (flush_output(r))
         again = true;
     if (again || r->woken || !list_empty(&r->posted))
         uv_idle_start(&r->busy, stay_awake);
@@ -301,6 +300,41 @@ void runtime_offload(struct runtime *r, void (*work)(void *ctx), void (*after)(v
     assert(rc == 0); /* fails only without a work function */
 }
 
+/* --- parts -------------------------------------------------------------------------------------------------- */
+
+void runtime_add_part(struct runtime *r, struct runtime_part *p, const struct runtime_part_ops *ops)
+{
+    *p = (struct runtime_part){.next = r->parts, .ops = ops};
+    r->parts = p;
+}
+
+struct runtime_part *runtime_find_part(const struct runtime *r, const struct runtime_part_ops *ops)
+{
+    struct runtime_part *p = r->parts;
+
+    while (p != NULL && p->ops != ops)
+        p = p->next;
+    return p;
+}
+
+static void close_parts(struct runtime *r)
+{
+    for (struct runtime_part *p = r->parts; p != NULL; p = p->next) {
+        if (p->ops->close != NULL)
+            p->ops->close(p);
+    }
+}
+
+static void free_parts(struct runtime *r)
+{
+    while (r->parts != NULL) {
+        struct runtime_part *p = r->parts;
+
+        r->parts = p->next;
+        p->ops->free(p);
+    }
+}
+
 /* --- life --------------------------------------------------------------------------------------------------- */
 
 static void init_handles(struct runtime *r)
@@ -314,20 +348,6 @@ static void init_handles(struct runtime *r)
     uv_check_start(&r->check, on_check);
 }
 
-static void share_limits(struct runtime *r)
-{
-    struct net_memory *all = &r->options.memory;
-    size_t loops = r->options.loops == 0 ? 1 : r->options.loops;
-
-    if (all->request_bytes == 0)
-        all->request_bytes = SHARE_BYTES_DEFAULT;
-    if (all->response_bytes == 0)
-        all->response_bytes = SHARE_BYTES_DEFAULT;
-    r->calls_max = CALLS_MAX / loops;
-    r->requests.limit = (int64_t)(all->request_bytes / loops);
-    r->responses.limit = (int64_t)(all->response_bytes / loops);
-}
-
 err_t runtime_new(const struct runtime_options *o, struct runtime **out)
 {
     struct runtime *r = mem_zalloc(sizeof *r);
@@ -337,15 +357,10 @@ err_t runtime_new(const struct runtime_options *o, struct runtime **out)
     list_init(&r->posted);
     list_init(&r->tasks);
     pthread_mutex_init(&r->tasks_lock, NULL);
-    list_init(&r->dirty);
-    list_init(&r->listeners);
     list_init(&r->flushers);
     r->alarm_at_ms = UINT64_MAX;
     r->signal_fd = -1;
-    r->connections_max = descriptors_of_process().connections;
-    share_limits(r);
-    reservations_init(r);
-    grpc_waits_init(r);
+    runtime_memory_init(r);
     if (uv_loop_init(&r->loop) != 0) {
         pthread_mutex_destroy(&r->tasks_lock);
         mem_free(r);
@@ -354,7 +369,6 @@ err_t runtime_new(const struct runtime_options *o, struct runtime **out)
     init_handles(r);
     r->read_buffer = mem_alloc(READ_BYTES);
     r->plain_buffer = mem_alloc(READ_BYTES);
-    h2_runtime_init(r);
     err = open_signal(r);
     if (err == OK && o->worker.run != NULL)
         err = worker_thread_start(&r->options.worker, signal_loop, r, &r->worker);
@@ -409,7 +423,7 @@ void runtime_free(struct runtime *r)
     if (r->worker != NULL)
         worker_thread_stop(r->worker);
     run_tasks(r);
-    listener_close_all(r);
+    close_parts(r);
     uv_prepare_stop(&r->prepare);
     uv_check_stop(&r->check);
     uv_run(&r->loop, UV_RUN_NOWAIT); /* close callbacks of connections free them */
@@ -420,26 +434,13 @@ void runtime_free(struct runtime *r)
     worker_thread_free(r->worker);
     if (r->signal_fd >= 0)
         close(r->signal_fd);
-    h2_runtime_deinit(r);
-    grpc_calls_free(r);
     pthread_mutex_destroy(&r->tasks_lock);
     heap_deinit(&r->timers);
-    buf_deinit(&r->gather);
-    buf_deinit(&r->sealed);
-    mem_free(r->method_stats);
+    free_parts(r);
+    runtime_memory_deinit(r);
     mem_free(r->read_buffer);
     mem_free(r->plain_buffer);
     mem_free(r);
-}
-
-void runtime_share_methods(struct runtime *r, const struct grpc_options *o)
-{
-    if (r->methods == NULL) {
-        r->methods = o->methods;
-        r->method_count = o->method_count;
-        r->method_stats = mem_zalloc(o->method_count * sizeof *r->method_stats);
-    }
-    assert(r->methods == o->methods && r->method_count == o->method_count);
 }
 
 /* --- small answers ------------------------------------------------------------------------------------------ */
@@ -460,19 +461,9 @@ void runtime_wake(struct runtime *r)
     uv_idle_start(&r->busy, stay_awake); /* settle() decides again */
 }
 
-void runtime_memory_released(struct runtime *r)
-{
-    if (r->memory_released || (list_empty(&r->reservations_waiting) && list_empty(&r->waiting_for_responses) &&
-                               list_empty(&r->waiting_for_account)))
-        return;
-    r->memory_released = true;
-    if (!r->stopping)
-        runtime_wake(r);
-}
-
 void runtime_flush(struct runtime *r)
 {
-    if (conn_flush_dirty(r))
+    if (flush_output(r))
         runtime_wake(r);
 }
 
@@ -487,35 +478,4 @@ uint64_t runtime_fresh_ns(void)
 
     clock_gettime(CLOCK_MONOTONIC, &now);
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
-
-void runtime_net_stats(const struct runtime *r, struct net_stats *out)
-{
-    *out = (struct net_stats){.connections = r->connections};
-    for (size_t i = 0; i < r->method_count; i++) {
-        out->client_received_bytes += __atomic_load_n(&r->method_stats[i].received_bytes, __ATOMIC_RELAXED);
-        out->client_sent_bytes += __atomic_load_n(&r->method_stats[i].sent_bytes, __ATOMIC_RELAXED);
-    }
-}
-
-const struct grpc_method_stats *runtime_grpc_stats(const struct runtime *r, size_t *count)
-{
-    *count = r->method_count;
-    return r->method_stats;
-}
-
-void runtime_add_grpc_stats(const struct runtime *r, struct grpc_method_stats *sum)
-{
-    enum { COUNTS = offsetof(struct grpc_method_stats, seconds_sum) / sizeof(uint64_t) };
-
-    for (size_t i = 0; i < r->method_count; i++) {
-        const uint64_t *from = &r->method_stats[i].started;
-        uint64_t *to = &sum[i].started;
-        double seconds;
-
-        for (size_t j = 0; j < COUNTS; j++)
-            to[j] += __atomic_load_n(&from[j], __ATOMIC_RELAXED);
-        __atomic_load(&r->method_stats[i].seconds_sum, &seconds, __ATOMIC_RELAXED);
-        sum[i].seconds_sum += seconds;
-    }
 }

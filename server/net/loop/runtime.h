@@ -1,8 +1,8 @@
-/* runtime -- threads, the event loop, timers and listeners: everything of libuv that main and the member need.
+/* runtime -- threads, the event loop and timers: everything of libuv that main and the member need.
  *
  * One I/O loop (the loop), one worker thread beside it, and a small pool for long reads. The loop's owner gets callbacks
  * on the loop's thread; work is handed to the worker thread through runtime_worker_post() and comes back through `done` on the
- * loop. No globals: several runtimes live in one process, and a listener may have I/O listeners on others than its own. */
+ * loop. No globals: several runtimes live in one process. It knows no protocol. */
 #ifndef ORLOP_SERVER_NET_RUNTIME_H
 #define ORLOP_SERVER_NET_RUNTIME_H
 
@@ -10,8 +10,6 @@
 #include "base/list.h"
 #include "base/logger.h"
 #include "base/memory_account.h"
-#include "server/net/grpc/grpc.h"
-#include "server/net/http/http.h"
 
 struct runtime;
 
@@ -40,7 +38,7 @@ MUST_CHECK bool runtime_worker_post(struct runtime *r, struct worker_item *item)
 
 /* The shares of the memory budget that clients use, for all loops together. A share of 0 is 256 MiB. */
 struct net_memory {
-    size_t request_bytes;  /* large requests: server/net/reservation.h */
+    size_t request_bytes;  /* large requests: server/net/conn/reservation.h */
     size_t response_bytes; /* responses that clients have not read */
     /* Connections, open calls and watchers. Beyond the limit new ones are refused. Borrowed; NULL: there is no limit. */
     struct memory_account *clients;
@@ -84,62 +82,5 @@ void runtime_timer_free(struct runtime_timer *t);
 
 /* A long computation on a pool thread; `after` on the loop. */
 void runtime_offload(struct runtime *r, void (*work)(void *ctx), void (*after)(void *ctx), void *ctx);
-
-/* --- listeners ------------------------------------------------------------------------------------------------ */
-
-struct tls_options {
-    const char *cert_file, *key_file, *trusted_ca_file, *crl_file;
-    bool client_cert_auth;
-    /* Up to skip_address_check: for peers, where we dial, too. */
-    bool peer;                                      /* no HTTP/2; words in the log */
-    const char *client_cert_file, *client_key_file; /* shown when we dial; NULL: cert_file, key_file */
-    bool skip_verify;               /* dial anybody: certificates that peers made for themselves (--peer-auto-tls) */
-    bool skip_address_check;        /* an accepted certificate's names need not belong to the address it comes from */
-    const char *const *allowed_cns; /* one of them must be the name in the other's certificate; none: any */
-    size_t allowed_cn_count;
-    const char *const *allowed_hostnames; /* one of them must be in the client's certificate; none: any */
-    size_t allowed_hostname_count;
-    const char *const *cipher_suites; /* Go/IANA names as etcd takes them; NULL: defaults */
-    size_t cipher_suite_count;
-    const char *min_version, *max_version; /* "TLS1.2", "TLS1.3", "" */
-};
-
-struct listener_options {
-    const char *url;               /* http://host:port, https://, unix://, unixs:// */
-    const struct tls_options *tls; /* for https and unixs; copied */
-    bool serve_grpc, serve_http;
-    bool reuse_port, reuse_address;
-    struct grpc_options grpc;
-    struct http_options http;
-    const char *const *cors; /* allowed origins; "*" */
-    size_t cors_count;
-    const char *const *host_whitelist;
-    size_t host_whitelist_count;
-    /* Set: connections are not served here but handed over as sockets, TLS and all (for peers). Takes `fd`. */
-    void (*accepted)(void *ctx, int fd);
-    void *accepted_ctx;
-};
-struct listener;
-/* Binds and listens at once (so that a second server is refused early and connects succeed); serves nothing until
- * listener_serve(). `report`: which address and why. */
-MUST_CHECK err_t listener_open(struct runtime *r, const struct listener_options *o, char *report, size_t report_size,
-                               struct listener **out);
-void listener_serve(struct listener *l);
-/* The same door on another loop: who speaks gRPC and nothing else may be served there. `o` as given to `l`, but for what answers.
- * Before either loop runs; to be closed after `l`, on its own loop. */
-MUST_CHECK err_t listener_add_io_listener(struct listener *l, struct runtime *r, const struct listener_options *o,
-                                          char *report, size_t report_size, struct listener **out);
-/* Graceful: stops accepting, GOAWAY on every connection, streams may finish until `grace_ms`; then everything is closed and
- * `closed` is called. */
-void listener_close(struct listener *l, uint64_t grace_ms, void (*closed)(void *ctx), void *ctx);
-
-struct net_stats {
-    uint64_t client_received_bytes, client_sent_bytes, connections;
-};
-void runtime_net_stats(const struct runtime *r, struct net_stats *out); /* any thread */
-/* Per method in the order of grpc_options.methods, summed over listeners; plus unknown ones are not counted. */
-const struct grpc_method_stats *runtime_grpc_stats(const struct runtime *r, size_t *count);
-/* Adds those of `r` to `sum`, which has as many; any thread. */
-void runtime_add_grpc_stats(const struct runtime *r, struct grpc_method_stats *sum);
 
 #endif

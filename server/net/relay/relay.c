@@ -418,7 +418,7 @@ static struct bytes copy_text(uint8_t **to, struct bytes from)
 /* `more` bytes of its block are for others: *behind. */
 static struct relay_call *new_call(struct grpc_call *io_call, size_t more, void **behind)
 {
-    struct relay *r = io_call->r->relay;
+    struct relay *r = io_call->loop->relay;
     struct bytes name = grpc_call_tls_common_name(io_call);
     size_t bytes = sizeof(struct relay_call) + name.len + 1;
     struct relay_call *c;
@@ -466,14 +466,14 @@ static void open_call(struct grpc_call *io_call, void (*read)(struct relay_item 
 
 static const struct grpc_method *own_method(const struct grpc_call *io_call)
 {
-    const struct relay *r = io_call->r->relay;
+    const struct relay *r = io_call->loop->relay;
 
     return &r->o.grpc.methods[io_call->method - r->methods];
 }
 
 static void start(struct grpc_call *io_call)
 {
-    struct relay *r = io_call->r->relay;
+    struct relay *r = io_call->loop->relay;
 
     if (r->o.open != NULL && r->o.open(r->o.ctx, io_call))
         own_method(io_call)->start(io_call);
@@ -483,7 +483,7 @@ static void start(struct grpc_call *io_call)
 
 static void message(struct grpc_call *io_call, struct bytes message)
 {
-    struct relay *r = io_call->r->relay;
+    struct relay *r = io_call->loop->relay;
 
     if (io_call->relayed == NULL && io_call->method->kind == GRPC_BIDI) {
         own_method(io_call)->message(io_call, message);
@@ -501,7 +501,7 @@ static void message(struct grpc_call *io_call, struct bytes message)
         relay_ask(r, relay_item_new(request_came, &io_call->relayed->both, message));
 }
 
-bool relay_finish(struct grpc_call *io_call, enum grpc_code code, const char *text)
+static bool defer_finish(struct grpc_call *io_call, enum grpc_code code, const char *text)
 {
     struct relay_call *c = io_call->relayed;
     struct relay_item *l;
@@ -518,7 +518,7 @@ bool relay_finish(struct grpc_call *io_call, enum grpc_code code, const char *te
 static void half_close(struct grpc_call *io_call)
 {
     if (io_call->relayed != NULL)
-        relay_ask(io_call->r->relay, note(requests_ended, io_call->relayed));
+        relay_ask(io_call->loop->relay, note(requests_ended, io_call->relayed));
     else if (io_call->method->kind == GRPC_BIDI)
         own_method(io_call)->half_close(io_call);
 }
@@ -534,7 +534,7 @@ static void writable(struct grpc_call *io_call)
 static void closed(struct grpc_call *io_call)
 {
     struct relay_call *c = io_call->relayed;
-    struct relay *r = io_call->r->relay;
+    struct relay *r = io_call->loop->relay;
 
     if (c == NULL) {
         if (own_method(io_call)->closed != NULL)
@@ -584,7 +584,8 @@ struct relay *relay_new(const struct relay_options *o)
     list_add_tail(&o->main_loop->flushers, &r->flusher.link);
     mailbox_open(&r->to_main_loop, o->io_loop, o->main_loop, read_on_main_loop, r);
     mailbox_open(&r->to_io_loop, o->main_loop, o->io_loop, read_on_io_loop, r);
-    o->io_loop->relay = r;
+    grpc_loop_of(o->io_loop)->relay = r;
+    grpc_loop_of(o->io_loop)->defer_finish = defer_finish;
     return r;
 }
 

@@ -15,6 +15,8 @@
 
 #include "base/buf.h"
 #include "base/list.h"
+#include "server/net/grpc/grpc.h"
+#include "server/net/http/http.h"
 #include "server/net/loop/runtime.h"
 
 struct relay;

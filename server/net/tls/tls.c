@@ -8,7 +8,6 @@
 
 #include "base/mem.h"
 #include "base/tls/trust.h"
-#include "server/net/conn.h"
 
 enum { TLS_HANDSHAKE_RECORD = 0x16 };
 
@@ -117,11 +116,6 @@ void tls_log_rejected(const struct tls_session *s, struct logger *logger, int fd
              F_STR("remote-addr", address), F_STR("server-name", name == NULL ? "" : name), F_STR("error", why));
 }
 
-static void log_rejected(struct conn *c, const char *why)
-{
-    tls_log_rejected(c->tls, c->r->options.logger, c->fd, false, why);
-}
-
 void tls_failure_text(const struct tls_session *s, char *text, size_t size)
 {
     unsigned long e = ERR_peek_last_error();
@@ -140,16 +134,6 @@ void tls_failure_text(const struct tls_session *s, char *text, size_t size)
     ERR_clear_error();
 }
 
-static void refuse_handshake(struct conn *c)
-{
-    char text[256];
-
-    tls_failure_text(c->tls, text, sizeof text);
-    log_rejected(c, text);
-    c->tls->failed = true;
-    conn_finish(c); /* the alert goes out first, if there is one */
-}
-
 /* What HTTP/2 forbids beside TLS 1.2 (RFC 9113, 9.2.2): all without forward secrecy, and all of
  * CBC. */
 static bool is_cipher_good_for_h2(const SSL *ssl)
@@ -160,94 +144,84 @@ static bool is_cipher_good_for_h2(const SSL *ssl)
            (SSL_CIPHER_is_aead(cipher) && SSL_CIPHER_get_kx_nid(cipher) == NID_kx_ecdhe);
 }
 
-/* True: established. */
-static bool handshake(struct conn *c)
+/* Sets `why` for a rejection. */
+static enum tls_event handshake(struct tls_session *s, char *why, size_t size)
 {
-    struct tls_session *s = c->tls;
     const char *refused;
     const unsigned char *alpn = NULL;
     unsigned alpn_len = 0;
     bool h2;
-    int rc, why;
+    int rc;
 
     ERR_clear_error();
     rc = SSL_do_handshake(s->ssl);
     if (rc != 1) {
-        why = SSL_get_error(s->ssl, rc);
-        if (why != SSL_ERROR_WANT_READ && why != SSL_ERROR_WANT_WRITE)
-            refuse_handshake(c);
-        conn_mark_dirty(c);
-        return false;
+        const int error = SSL_get_error(s->ssl, rc);
+
+        if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE)
+            return TLS_HANDSHAKE_CONTINUES;
+        tls_failure_text(s, why, size);
+        s->failed = true;
+        return TLS_HANDSHAKE_FAILED;
     }
     refused = tls_refused(s);
-    if (refused != NULL) {
-        log_rejected(c, refused);
-        conn_fail(c);
-        return false;
-    }
     SSL_get0_alpn_selected(s->ssl, &alpn, &alpn_len);
     h2 = alpn_len == 2 && memcmp(alpn, "h2", 2) == 0;
-    if (h2 && !is_cipher_good_for_h2(s->ssl)) {
-        log_rejected(c, "tls: the cipher suite is not allowed for HTTP/2");
-        conn_fail(c);
-        return false;
+    if (refused == NULL && h2 && !is_cipher_good_for_h2(s->ssl))
+        refused = "tls: the cipher suite is not allowed for HTTP/2";
+    if (refused != NULL) {
+        snprintf(why, size, "%s", refused);
+        return TLS_CLIENT_REJECTED;
     }
     s->established = true;
-    conn_mark_dirty(c);
-    if (h2)
-        conn_start_h2(c);
-    else
-        conn_start_http1(c);
-    return true;
+    return h2 ? TLS_STARTS_H2 : TLS_STARTS_HTTP1;
 }
 
-static void read_plain(struct conn *c)
+enum tls_event tls_input(struct tls_session *s, struct bytes in, struct logger *logger, int fd)
 {
-    struct tls_session *s = c->tls;
+    char why[256];
+    enum tls_event event;
 
-    for (;;) {
-        int n, why;
-
-        ERR_clear_error();
-        n = SSL_read(s->ssl, c->r->plain_buffer, READ_BYTES);
-        if (n > 0) {
-            conn_input(c, bytes_of(c->r->plain_buffer, (size_t)n));
-            if (c->failed)
-                return;
-            continue;
-        }
-        why = SSL_get_error(s->ssl, n);
-        if (why == SSL_ERROR_WANT_READ)
-            break;
-        if (why == SSL_ERROR_ZERO_RETURN) { /* close_notify: no more requests */
-            conn_finish(c);
-            break;
-        }
-        s->failed = true;
-        ERR_clear_error();
-        conn_finish(c);
-        break;
-    }
-    if (s->wire.out.len > 0)
-        conn_mark_dirty(c);
-}
-
-void tls_input(struct conn *c, struct bytes in)
-{
-    struct tls_session *s = c->tls;
-
-    if (s->failed || c->finishing)
-        return;
-    if (!s->began && in.data[0] != TLS_HANDSHAKE_RECORD) { /* cleartext: closed without an answer */
-        log_rejected(c, "tls: first record does not look like a TLS handshake");
-        conn_fail(c);
-        return;
+    if (!s->began && in.data[0] != TLS_HANDSHAKE_RECORD) {
+        tls_log_rejected(s, logger, fd, false, "tls: first record does not look like a TLS handshake");
+        return TLS_CLIENT_REJECTED;
     }
     s->began = true;
     tls_wire_receive(&s->wire, in);
-    if (!s->established && !handshake(c))
-        return;
-    read_plain(c);
+    if (s->established)
+        return TLS_RECORDS_RECEIVED;
+    event = handshake(s, why, sizeof why);
+    if (event == TLS_HANDSHAKE_FAILED || event == TLS_CLIENT_REJECTED)
+        tls_log_rejected(s, logger, fd, false, why);
+    return event;
+}
+
+int tls_read(struct tls_session *s, uint8_t *out, size_t cap)
+{
+    int n, error;
+
+    ERR_clear_error();
+    n = SSL_read(s->ssl, out, (int)cap);
+    if (n > 0)
+        return n;
+    error = SSL_get_error(s->ssl, n);
+    if (error == SSL_ERROR_WANT_READ)
+        return 0;
+    if (error != SSL_ERROR_ZERO_RETURN) { /* not a close_notify */
+        s->failed = true;
+        ERR_clear_error();
+    }
+    return -1;
+}
+
+bool tls_is_broken(const struct tls_session *s)
+{
+    return s->failed;
+}
+
+bool tls_has_output(const struct tls_session *s)
+{
+    return s->wire.out.len > 0;
 }
 
 static void seal_records(struct tls_session *s, struct bytes plain)

@@ -9,9 +9,9 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "server/net/loop/runtime.h"
+#include "base/logger.h"
+#include "server/net/tls/tls_options.h"
 
-struct conn;
 struct tls_context;
 struct tls_session;
 
@@ -26,9 +26,20 @@ void tls_context_free(struct tls_context *t); /* for one of them; NULL is fine *
 struct tls_session *tls_session_new(struct tls_context *t);
 void tls_session_free(struct tls_session *s); /* NULL is fine */
 
-/* Bytes from the socket: continues the handshake, then hands decrypted bytes to conn_input().
- * Fails or finishes `c`. */
-void tls_input(struct conn *c, struct bytes in);
+enum tls_event {
+    TLS_HANDSHAKE_CONTINUES,
+    TLS_HANDSHAKE_FAILED, /* tls_output() has the alert, if there is one */
+    TLS_CLIENT_REJECTED,  /* close without a response */
+    TLS_STARTS_HTTP1,     /* the handshake is complete, and tls_read() may have data */
+    TLS_STARTS_H2,
+    TLS_RECORDS_RECEIVED, /* for tls_read() */
+};
+/* Takes bytes from the socket `fd`, and continues the handshake. Logs why a client is rejected. */
+enum tls_event tls_input(struct tls_session *s, struct bytes in, struct logger *logger, int fd);
+/* Returns the number of decrypted bytes; 0: none for now; -1: the client has closed the session, or it is broken. */
+int tls_read(struct tls_session *s, uint8_t *out, size_t cap);
+bool tls_is_broken(const struct tls_session *s);
+bool tls_has_output(const struct tls_session *s);
 /* Appends what the session has to say itself, then `plain` (may be empty), encrypted. */
 void tls_output(struct tls_session *s, struct bytes plain, struct buf *wire);
 /* The close_notify goes into the output. */

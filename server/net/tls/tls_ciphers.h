@@ -9,7 +9,9 @@
 
 #include <openssl/ssl.h>
 
-#include "server/net/loop/runtime.h"
+#include "base/err.h"
+#include "base/logger.h"
+#include "server/net/tls/tls_options.h"
 
 /* After the versions. An unknown name is an error, and so is a list of which nothing is left. */
 MUST_CHECK err_t tls_ciphers_set(SSL_CTX *ssl, const struct tls_options *o, char *report, size_t report_size);

@@ -13,7 +13,9 @@
 #include <nghttp2/nghttp2.h>
 
 #include "base/buf.h"
+#include "server/net/listener.h"
 #include "server/net/loop/runtime.h"
+#include "server/net/net_stats.h"
 
 struct net_counters {
     int started, messages, half_closed, writable, closed, stage_runs, worker_items, turns, http_gone;

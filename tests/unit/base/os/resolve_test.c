@@ -5,6 +5,7 @@
 #include <netinet/in.h>
 
 #include "base/os/resolve.h"
+#include "server/net/listener.h"
 #include "server/net/loop/runtime.h"
 #include "tests/unit/support/leak_check.h"
 

@@ -9,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "server/net/listener.h"
 #include "server/net/loop/runtime.h"
 #include "tests/lib/c/temp_dir.h"
 #include "tests/lib/c/until.h"

@@ -1,4 +1,4 @@
-#include "server/net/conn.h"
+#include "server/net/conn/conn.h"
 
 #include <errno.h>
 #include <linux/sockios.h>
@@ -9,10 +9,6 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "server/net/http/h2.h"
-#include "server/net/http/http1.h"
-#include "server/net/listener.h"
-#include "server/net/spread.h"
 #include "server/net/tls/tls.h"
 
 enum {
@@ -32,6 +28,16 @@ static void on_poll(uv_poll_t *handle, int status, int events);
 
 /* --- interest in the socket ------------------------------------------------------------------------------------ */
 
+static bool is_sequential(const struct conn *c)
+{
+    return c->protocol != NULL && c->protocol->is_sequential;
+}
+
+static bool is_multiplexed(const struct conn *c)
+{
+    return c->protocol != NULL && !c->protocol->is_sequential;
+}
+
 static bool is_blocked(const struct conn *c)
 {
     return c->kept.len > c->kept_at;
@@ -42,16 +48,16 @@ static bool is_blocked(const struct conn *c)
  * there the next request can wait, too. */
 static bool may_read(const struct conn *c)
 {
-    if (c->read_closed || c->read_paused || (c->h2 != NULL && c->h2->paused && !c->draining))
+    if (c->read_closed || c->read_paused || (c->input_held && !c->draining))
         return false;
-    return !is_blocked(c) || (c->state == CONN_H2 && !h2_has_backlog(c));
+    return !is_blocked(c) || (is_multiplexed(c) && !c->protocol->has_backlog(c));
 }
 
 /* Who does not read does not see that the client is gone, and an answer of HTTP/1 may go on for
  * days. */
 static bool wants_end(const struct conn *c)
 {
-    return c->state == CONN_HTTP1 && !c->read_closed && !c->end_known && !may_read(c);
+    return is_sequential(c) && !c->read_closed && !c->end_known && !may_read(c);
 }
 
 void conn_update_poll(struct conn *c)
@@ -78,7 +84,7 @@ void conn_mark_dirty(struct conn *c)
 {
     c->r->unsettled = true;
     if (list_empty(&c->dirty) && c->state != CONN_CLOSED)
-        list_add_tail(&c->r->dirty, &c->dirty);
+        list_add_tail(&c->loop->dirty, &c->dirty);
 }
 
 void conn_fail(struct conn *c)
@@ -92,25 +98,74 @@ void conn_finish(struct conn *c)
     if (!c->finishing)
         net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + LINGER_TIMEOUT_MS);
     c->finishing = true;
-    c->read_paused = c->state == CONN_HTTP1;
+    c->read_paused = is_sequential(c);
     conn_update_poll(c);
     conn_mark_dirty(c);
 }
 
 /* --- input --------------------------------------------------------------------------------------------------- */
 
-void conn_start_h2(struct conn *c)
+void conn_start(struct conn *c, const struct conn_protocol *protocol)
 {
     net_timer_off(c->r, &c->timer);
-    c->state = CONN_H2;
-    h2_start(c);
+    c->state = CONN_OPEN;
+    c->protocol = protocol;
+    protocol->start(c);
 }
 
-void conn_start_http1(struct conn *c)
+static void start_tls(struct conn *c)
 {
-    net_timer_off(c->r, &c->timer);
-    c->state = CONN_HTTP1;
-    http1_start(c);
+    c->secure = true;
+    c->native = !c->port->serve_http;
+    c->state = CONN_TLS;
+    c->tls = tls_session_new(c->port->tls);
+    net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + HANDSHAKE_TIMEOUT_MS);
+    if (c->tls == NULL)
+        conn_fail(c);
+}
+
+static void read_decrypted(struct conn *c)
+{
+    int n;
+
+    while ((n = tls_read(c->tls, c->r->plain_buffer, READ_BYTES)) > 0) {
+        conn_input(c, bytes_of(c->r->plain_buffer, (size_t)n));
+        if (c->failed)
+            return;
+    }
+    if (n < 0)
+        conn_finish(c);
+    if (tls_has_output(c->tls))
+        conn_mark_dirty(c);
+}
+
+static void receive_encrypted(struct conn *c, struct bytes in)
+{
+    enum tls_event event;
+
+    if (tls_is_broken(c->tls) || c->finishing)
+        return;
+    event = tls_input(c->tls, in, c->r->options.logger, c->fd);
+    switch (event) {
+    case TLS_HANDSHAKE_CONTINUES:
+        conn_mark_dirty(c);
+        break;
+    case TLS_HANDSHAKE_FAILED:
+        conn_finish(c);
+        break;
+    case TLS_CLIENT_REJECTED:
+        conn_fail(c);
+        break;
+    case TLS_STARTS_HTTP1:
+    case TLS_STARTS_H2:
+        conn_mark_dirty(c);
+        conn_start(c, event == TLS_STARTS_H2 ? c->port->h2 : c->port->http1);
+        read_decrypted(c);
+        break;
+    case TLS_RECORDS_RECEIVED:
+        read_decrypted(c);
+        break;
+    }
 }
 
 /* "GET /path HTTP/1.x": three words, the last one the protocol. */
@@ -134,37 +189,31 @@ static void sniff(struct conn *c, struct bytes in)
 
     buf_append_bytes(&c->early, in);
     seen = buf_bytes(&c->early);
-    if (c->l->tls != NULL && seen.data[0] == 0x16) { /* a TLS handshake record */
+    if (c->port->tls != NULL && seen.data[0] == 0x16) { /* a TLS handshake record */
         early = buf_take(&c->early);
-        c->secure = true;
-        c->native = !c->l->options.serve_http;
-        c->state = CONN_TLS;
-        c->tls = tls_session_new(c->l->tls);
-        net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + HANDSHAKE_TIMEOUT_MS);
-        if (c->tls == NULL)
-            conn_fail(c);
-        else
-            tls_input(c, buf_bytes(&early));
+        start_tls(c);
+        if (c->tls != NULL)
+            receive_encrypted(c, buf_bytes(&early));
         buf_deinit(&early);
         return;
     }
     n = seen.len < preface ? seen.len : preface;
-    if (c->l->options.serve_grpc && memcmp(seen.data, h2_preface, n) == 0) {
+    if (c->port->serve_grpc && memcmp(seen.data, h2_preface, n) == 0) {
         if (n < preface)
             return;
-        conn_start_h2(c);
-    } else if (!c->l->options.serve_grpc) {
-        conn_start_http1(c);
+        conn_start(c, c->port->h2);
+    } else if (!c->port->serve_grpc) {
+        conn_start(c, c->port->http1);
     } else {
         line_end = memchr(seen.data, '\n', seen.len);
         if (line_end == NULL && seen.len < SNIFF_BYTES_MAX)
             return;
-        if (line_end == NULL || !c->l->options.serve_http ||
+        if (line_end == NULL || !c->port->serve_http ||
             !is_request_line(bytes_of(seen.data, (size_t)(line_end - seen.data)))) {
             conn_fail(c); /* closed without an answer */
             return;
         }
-        conn_start_http1(c);
+        conn_start(c, c->port->http1);
     }
     early = buf_take(&c->early);
     conn_input(c, buf_bytes(&early));
@@ -175,28 +224,18 @@ void conn_input(struct conn *c, struct bytes in)
 {
     if (in.len == 0 || c->failed || c->draining)
         return;
-    switch (c->state) {
-    case CONN_SNIFF:
+    if (c->state == CONN_OPEN)
+        c->protocol->input(c, in);
+    else if (c->state == CONN_SNIFF)
         sniff(c, in);
-        break;
-    case CONN_HTTP1:
-        http1_input(c, in);
-        break;
-    case CONN_H2:
-        h2_input(c, in);
-        break;
-    case CONN_TLS:
-    case CONN_CLOSED:
-        break;
-    }
 }
 
 /* The peer sends no more. HTTP/1 may still be owed an answer; everything else is over. */
 static void input_ended(struct conn *c)
 {
     c->read_closed = true;
-    if (c->state == CONN_HTTP1 && !c->secure && http1_busy(c))
-        http1_input_ended(c);
+    if (is_sequential(c) && !c->secure && c->protocol->busy(c))
+        c->protocol->input_ended(c);
     else
         conn_fail(c);
     conn_update_poll(c);
@@ -205,7 +244,7 @@ static void input_ended(struct conn *c)
 void conn_receive(struct conn *c, struct bytes in)
 {
     if (c->tls != NULL)
-        tls_input(c, in);
+        receive_encrypted(c, in);
     else
         conn_input(c, in);
 }
@@ -215,7 +254,7 @@ void conn_receive(struct conn *c, struct bytes in)
 static void read_socket(struct conn *c)
 {
     struct runtime *r = c->r;
-    bool suspect = c->state == CONN_H2 && h2_suspect(c);
+    bool suspect = is_multiplexed(c) && c->protocol->suspect(c);
     ssize_t n = recv(c->fd, r->read_buffer, suspect ? SUSPECT_READ_BYTES : READ_BYTES, 0);
 
     if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR))
@@ -226,7 +265,7 @@ static void read_socket(struct conn *c)
         input_ended(c);
     else if (c->draining)
         return;
-    else if (c->placed || !spread_conn(c, bytes_of(r->read_buffer, (size_t)n)))
+    else if (c->placed || !c->port->move(c, bytes_of(r->read_buffer, (size_t)n)))
         conn_receive(c, bytes_of(r->read_buffer, (size_t)n));
 }
 
@@ -236,7 +275,7 @@ static void end_seen(struct conn *c)
     if (c->secure) /* as in input_ended() */
         conn_fail(c);
     else
-        http1_hung_up(c);
+        c->protocol->hung_up(c);
     conn_update_poll(c);
 }
 
@@ -345,9 +384,7 @@ static bool write_out(struct conn *c, struct bytes out)
 /* Collects what the protocol has to say; true: there is more. */
 static bool produce(struct conn *c, struct buf *out)
 {
-    if (c->state == CONN_H2)
-        return h2_output(c, out, FLUSH_BYTES);
-    return c->state == CONN_HTTP1 && http1_output(c, out, FLUSH_BYTES);
+    return c->state == CONN_OPEN && c->protocol->output(c, out, FLUSH_BYTES);
 }
 
 /* What goes on the wire for `plain`; borrowed until another connection writes. */
@@ -355,23 +392,23 @@ static struct bytes wire_of(struct conn *c, struct bytes plain)
 {
     if (c->tls == NULL)
         return plain;
-    buf_clear(&c->r->sealed);
-    tls_output(c->tls, plain, &c->r->sealed);
-    return buf_bytes(&c->r->sealed);
+    buf_clear(&c->loop->sealed);
+    tls_output(c->tls, plain, &c->loop->sealed);
+    return buf_bytes(&c->loop->sealed);
 }
 
 static void close_when_done(struct conn *c)
 {
-    if (c->state == CONN_H2)
-        c->finishing |= h2_finished(c);
-    if (!c->finishing || c->draining || (c->state == CONN_HTTP1 && http1_queued(c) > 0)) /* of requests that waited */
+    if (is_multiplexed(c))
+        c->finishing |= c->protocol->finished(c);
+    if (!c->finishing || c->draining || (is_sequential(c) && c->protocol->queued(c) > 0)) /* of requests that waited */
         return;
     if (c->tls != NULL) {
         tls_shutdown(c->tls);
         (void)write_socket(c, wire_of(c, (struct bytes){0})); /* closing anyway */
     }
     shutdown(c->fd, SHUT_WR);
-    if (c->read_closed || c->l->closing || c->state == CONN_TLS) {
+    if (c->read_closed || c->port->closing || c->state == CONN_TLS) {
         conn_close(c);
         return;
     }
@@ -382,7 +419,7 @@ static void close_when_done(struct conn *c)
 
 static void flush(struct conn *c)
 {
-    struct buf *gather = &c->r->gather;
+    struct buf *gather = &c->loop->gather;
     bool more, taken;
 
     if (c->failed) {
@@ -398,30 +435,67 @@ static void flush(struct conn *c)
         return;
     if (more)
         conn_mark_dirty(c);
-    if (c->state == CONN_H2)
-        h2_after_output(c);
-    else if (c->state == CONN_HTTP1)
-        http1_after_output(c);
+    if (c->state == CONN_OPEN)
+        c->protocol->after_output(c);
     if (c->failed)
         conn_close(c);
     else if (taken && !more)
         close_when_done(c);
 }
 
-bool conn_flush_dirty(struct runtime *r)
+/* True: some must be flushed again soon. */
+static bool flush_dirty(struct net_flusher *f)
 {
-    for (int round = 0; round < FLUSH_ROUNDS && !list_empty(&r->dirty); round++) {
+    struct conn_loop *loop = LIST_ENTRY(f, struct conn_loop, flusher);
+
+    for (int round = 0; round < FLUSH_ROUNDS && !list_empty(&loop->dirty); round++) {
         struct list batch;
 
         list_init(&batch);
-        list_move_all(&batch, &r->dirty);
+        list_move_all(&batch, &loop->dirty);
         while (!list_empty(&batch)) {
             struct conn *c = LIST_ENTRY(batch.next, struct conn, dirty);
             list_remove(&c->dirty);
             flush(c);
         }
     }
-    return !list_empty(&r->dirty);
+    return !list_empty(&loop->dirty);
+}
+
+/* --- the connections of a loop -------------------------------------------------------------------------------- */
+
+static void free_loop(struct runtime_part *part)
+{
+    struct conn_loop *loop = LIST_ENTRY(part, struct conn_loop, part);
+
+    buf_deinit(&loop->gather);
+    buf_deinit(&loop->sealed);
+    mem_free(loop);
+}
+
+static const struct runtime_part_ops loop_ops = {.free = free_loop};
+
+const struct conn_loop *conn_loop_find(const struct runtime *r)
+{
+    const struct runtime_part *part = runtime_find_part(r, &loop_ops);
+
+    return part == NULL ? NULL : LIST_ENTRY(part, const struct conn_loop, part);
+}
+
+struct conn_loop *conn_loop_of(struct runtime *r)
+{
+    struct runtime_part *part = runtime_find_part(r, &loop_ops);
+    struct conn_loop *loop;
+
+    if (part != NULL)
+        return LIST_ENTRY(part, struct conn_loop, part);
+    loop = mem_zalloc(sizeof *loop);
+    list_init(&loop->dirty);
+    reservations_init(&loop->reservations, r);
+    loop->flusher.flush = flush_dirty;
+    r->output = &loop->flusher;
+    runtime_add_part(r, &loop->part, &loop_ops);
+    return loop;
 }
 
 /* --- life ---------------------------------------------------------------------------------------------------- */
@@ -440,19 +514,19 @@ static void on_timer(struct net_timer *t)
 {
     struct conn *c = LIST_ENTRY(t, struct conn, timer);
 
-    if ((c->finishing || c->state == CONN_HTTP1) && is_being_read(c))
+    if ((c->finishing || is_sequential(c)) && is_being_read(c))
         net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + LINGER_TIMEOUT_MS);
     else if (c->finishing)
         conn_fail(c);
-    else if (c->state == CONN_H2)
-        h2_timer(c);
+    else if (is_multiplexed(c))
+        c->protocol->timer(c);
     else
         conn_fail(c); /* handshake or request head took too long */
 }
 
-int64_t conn_memory_bytes(const struct listener *l)
+int64_t conn_memory_bytes(const struct conn_port *port)
 {
-    return l->tls == NULL ? CONNECTION_BYTES : TLS_CONNECTION_BYTES;
+    return port->tls == NULL ? CONNECTION_BYTES : TLS_CONNECTION_BYTES;
 }
 
 static void open_accounts(struct conn *c)
@@ -462,12 +536,12 @@ static void open_accounts(struct conn *c)
     c->requests.limit = c->r->requests.limit / REQUESTS_SHARE;
     c->responses.limit = c->unary_responses.limit = c->r->responses.limit / RESPONSES_SHARE;
     c->calls.limit = clients == NULL ? INT64_MAX : clients->limit / CALLS_SHARE;
-    runtime_charge_clients(c->r, conn_memory_bytes(c->l));
+    runtime_charge_clients(c->r, conn_memory_bytes(c->port));
 }
 
-struct conn *conn_open(struct listener *l, int fd)
+struct conn *conn_open(struct conn_port *port, int fd)
 {
-    struct runtime *r = l->r;
+    struct runtime *r = port->r;
     struct conn *c = mem_zalloc(sizeof *c);
     bool ok = uv_poll_init(&r->loop, &c->poll, fd) == 0;
     const int unsent = UNSENT_BYTES;
@@ -479,24 +553,18 @@ struct conn *conn_open(struct listener *l, int fd)
     }
     setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent); /* not for unix sockets */
     c->r = r;
-    c->l = l;
+    c->loop = port->loop;
+    c->port = port;
     c->fd = fd;
     open_accounts(c);
     list_init(&c->dirty);
-    list_add_tail(&l->conns, &c->link);
-    r->connections++;
+    list_add_tail(&port->conns, &c->link);
+    c->loop->connections++;
     net_timer_init(r, &c->timer, on_timer);
     c->native = true;
     conn_update_poll(c);
-    if (l->sniff)
-        return c;
-    c->secure = true;
-    c->native = !l->options.serve_http;
-    c->state = CONN_TLS;
-    c->tls = tls_session_new(l->tls);
-    net_timer_set(r, &c->timer, uv_now(&r->loop) + HANDSHAKE_TIMEOUT_MS);
-    if (c->tls == NULL)
-        conn_fail(c);
+    if (!port->sniff)
+        start_tls(c);
     return c;
 }
 
@@ -507,14 +575,14 @@ static void free_conn(uv_handle_t *handle)
 
 void conn_close(struct conn *c)
 {
-    struct listener *l = c->l;
+    struct conn_port *port = c->port;
 
     if (c->state == CONN_CLOSED)
         return;
-    if (c->h2 != NULL)
-        h2_close(c);
-    if (c->http1 != NULL)
-        http1_close(c);
+    if (c->state == CONN_OPEN)
+        c->protocol->close(c);
+    c->protocol = NULL;
+    c->input_held = false;
     c->state = CONN_CLOSED;
     list_remove(&c->dirty);
     list_remove(&c->link);
@@ -522,9 +590,9 @@ void conn_close(struct conn *c)
     tls_session_free(c->tls);
     buf_deinit(&c->early);
     release_kept(c);
-    runtime_charge_clients(c->r, -conn_memory_bytes(l));
-    c->r->connections -= !c->moved;
+    runtime_charge_clients(c->r, -conn_memory_bytes(port));
+    c->loop->connections -= !c->moved;
     uv_close((uv_handle_t *)&c->poll, free_conn);
     close(c->fd);
-    listener_conn_closed(l);
+    port->conn_closed(port);
 }

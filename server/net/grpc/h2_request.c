@@ -1,11 +1,10 @@
-#include "server/net/http/h2_request.h"
+#include "server/net/grpc/h2_request.h"
 
 #include "base/mem.h"
 #include "server/net/codec/grpc_text.h"
 #include "server/net/codec/http_head.h"
 #include "server/net/grpc/grpc_private.h"
-#include "server/net/http/h2.h"
-#include "server/net/listener.h"
+#include "server/net/grpc/h2.h"
 
 enum {
     FIELD_OVERHEAD = 32,          /* RFC 9113 6.5.2: what a field counts on top of its bytes */
@@ -88,7 +87,7 @@ static void pseudo_header(struct h2 *h, struct grpc_call *call, struct bytes nam
 
     if (IS(name, ":path")) {
         seen = &head->has_path;
-        call->method = method_table_find(&h->c->l->methods, value);
+        call->method = method_table_find(&h->c->port->grpc->methods, value);
         if (call->method == NULL)
             keep_last(call, &head->path, value);
     } else if (IS(name, ":method")) {
@@ -393,7 +392,7 @@ static void refuse_unknown(struct grpc_call *call, struct bytes path)
         return;
     }
     service = bytes_of(path.data, (size_t)(slash - path.data));
-    if (method_table_has_service(&call->c->l->methods, service)) {
+    if (method_table_has_service(&call->c->port->grpc->methods, service)) {
         size_t name = path.len - service.len - 1;
         grpc_call_refuse(call, "200", GRPC_UNIMPLEMENTED,
                          grpc_printf(&call->arena, "unknown method %.*s for service %.*s", (int)name, slash + 1,
@@ -449,8 +448,7 @@ static bool refuse_shared(const struct request_head *head, struct grpc_call *cal
     } else {
         return false;
     }
-    call->http = http_exchange_new(call->c);
-    call->http->call = call;
+    call->http = h2_http_exchange_new(call);
     call->http->request.origin = call->origin;
     call->http->is_head = IS(head->method, "HEAD");
     http_reply(&call->http->request, status, "text/plain; charset=utf-8",
@@ -462,7 +460,7 @@ static bool refuse_shared(const struct request_head *head, struct grpc_call *cal
 
 static void begin_http(const struct request_head *head, struct grpc_call *call, bool end_stream)
 {
-    struct http_exchange *x = http_exchange_new(call->c);
+    struct http_exchange *x = h2_http_exchange_new(call);
     struct arena *a = &x->arena;
     struct bytes path = head->path;
 
@@ -471,7 +469,6 @@ static void begin_http(const struct request_head *head, struct grpc_call *call, 
         call->method = NULL;
     }
     call->http = x;
-    x->call = call;
     x->request.method = head->post ? BYTES_LIT("POST") : arena_copy(a, head->method);
     x->request.host = arena_copy(a, head->authority.len > 0 ? head->authority : head->host);
     x->request.origin = arena_copy(a, head->origin);
@@ -516,7 +513,7 @@ void h2_request_complete(struct h2 *h, struct grpc_call *call, bool end_stream)
 {
     struct request_head *head = &h->head;
     const struct grpc_method *method = call->method;
-    const bool is_http = !h->c->native && (!h->c->l->options.serve_grpc || !contains_grpc(head));
+    const bool is_http = !h->c->native && (!h->c->port->serve_grpc || !contains_grpc(head));
 
     call->half_closed = end_stream;
     if (head->malformed || (!h->c->native && !(head->has_method && head->has_scheme && is_path(head, method)))) {

@@ -1,11 +1,23 @@
-#include "server/net/reservation.h"
+#include "server/net/conn/reservation.h"
 
 #include <assert.h>
 
 #include "base/min.h"
-#include "server/net/http/h2.h"
+#include "server/net/conn/conn.h"
 
-enum { PROGRESS_BYTES_MIN = 64 * 1024 }; /* per STALL_MS; a client that sends less counts as stalled */
+enum {
+    PROGRESS_BYTES_MIN = 64 * 1024, /* per STALL_MS; a client that sends less counts as stalled */
+    THRESHOLD_BYTES_MIN = 16 * 1024,
+    THRESHOLD_BYTES_MAX = 1024 * 1024,
+    WAITERS_PER_SHARE = 256, /* so many requests that wait for a reservation take as much again as the reservations */
+};
+
+size_t reservation_threshold(const struct runtime *r)
+{
+    const size_t bytes = min_u64(r->options.memory.request_bytes / WAITERS_PER_SHARE, THRESHOLD_BYTES_MAX);
+
+    return bytes < THRESHOLD_BYTES_MIN ? THRESHOLD_BYTES_MIN : bytes;
+}
 
 static void charge(struct reservation *v, int64_t bytes)
 {
@@ -18,24 +30,23 @@ static void charge(struct reservation *v, int64_t bytes)
 static void grant(struct reservation *v)
 {
     v->state = RESERVATION_RECEIVING;
-    list_add_tail(&v->c->r->reservations_receiving, &v->link);
+    list_add_tail(&v->c->loop->reservations.receiving, &v->link);
     charge(v, (int64_t)v->bytes);
 }
 
 static bool has_stalled(const struct reservation *v)
 {
-    const bool paused_by_us = v->c->h2 != NULL && v->c->h2->paused;
-
-    return v->checked && v->received < PROGRESS_BYTES_MIN && !paused_by_us;
+    return v->checked && v->received < PROGRESS_BYTES_MIN && !v->c->input_held;
 }
 
 static void revoke_stalled(struct net_timer *t)
 {
-    struct runtime *r = LIST_ENTRY(t, struct runtime, reservations_timer);
+    struct reservations *all = LIST_ENTRY(t, struct reservations, timer);
+    struct runtime *r = all->r;
 
-    if (list_empty(&r->reservations_waiting))
+    if (list_empty(&all->queue.waiting))
         return;
-    LIST_EACH_SAFE(it, next, &r->reservations_receiving) {
+    LIST_EACH_SAFE(it, next, &all->receiving) {
         struct reservation *v = LIST_ENTRY(it, struct reservation, link);
         const bool stalled = has_stalled(v);
 
@@ -49,16 +60,13 @@ static void revoke_stalled(struct net_timer *t)
     net_timer_set(r, t, uv_now(&r->loop) + STALL_MS);
 }
 
-void reservations_init(struct runtime *r)
+/* Grants those that fit now. */
+static void step(struct memory_queue *q)
 {
-    list_init(&r->reservations_waiting);
-    list_init(&r->reservations_receiving);
-    net_timer_init(r, &r->reservations_timer, revoke_stalled);
-}
+    struct reservations *all = LIST_ENTRY(q, struct reservations, queue);
+    struct runtime *r = all->r;
 
-void reservations_step(struct runtime *r)
-{
-    LIST_EACH_SAFE(it, next, &r->reservations_waiting) {
+    LIST_EACH_SAFE(it, next, &all->queue.waiting) {
         struct reservation *v = LIST_ENTRY(it, struct reservation, link);
 
         if (!memory_admits(&v->c->requests, v->bytes))
@@ -71,20 +79,28 @@ void reservations_step(struct runtime *r)
     }
 }
 
+void reservations_init(struct reservations *all, struct runtime *r)
+{
+    all->r = r;
+    runtime_add_memory_queue(r, &all->queue, step);
+    list_init(&all->receiving);
+    net_timer_init(r, &all->timer, revoke_stalled);
+}
+
 bool reservation_request(struct reservation *v, struct conn *c, size_t bytes, const struct reservation_ops *ops)
 {
+    struct reservations *all = &c->loop->reservations;
     struct runtime *r = c->r;
 
     assert(v->state == RESERVATION_NONE);
     *v = (struct reservation){.state = RESERVATION_WAITING, .c = c, .ops = ops, .bytes = bytes};
-    if (list_empty(&r->reservations_waiting) && memory_admits(&c->requests, bytes) &&
-        memory_admits(&r->requests, bytes)) {
+    if (list_empty(&all->queue.waiting) && memory_admits(&c->requests, bytes) && memory_admits(&r->requests, bytes)) {
         grant(v);
         return true;
     }
-    if (r->reservations_timer.entry.place == 0)
-        net_timer_set(r, &r->reservations_timer, uv_now(&r->loop));
-    list_add_tail(&r->reservations_waiting, &v->link);
+    if (all->timer.entry.place == 0)
+        net_timer_set(r, &all->timer, uv_now(&r->loop));
+    list_add_tail(&all->queue.waiting, &v->link);
     runtime_memory_released(r); /* those before it may wait only for their own connection */
     return false;
 }

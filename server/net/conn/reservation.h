@@ -6,14 +6,10 @@
 #ifndef ORLOP_SERVER_NET_RESERVATION_H
 #define ORLOP_SERVER_NET_RESERVATION_H
 
-#include <stdbool.h>
-#include <stdint.h>
-
-#include "base/list.h"
+#include "server/net/loop/runtime_private.h"
 
 struct conn;
 struct reservation;
-struct runtime;
 
 struct reservation_ops {
     void (*granted)(struct reservation *v); /* only if it had to wait */
@@ -32,9 +28,17 @@ struct reservation { /* embed it; zeroed: none */
     bool checked;    /* it was there at the last check */
 };
 
-void reservations_init(struct runtime *r);
-/* Grants those that fit now. */
-void reservations_step(struct runtime *r);
+/* Those of one loop. */
+struct reservations {
+    struct runtime *r;
+    struct memory_queue queue;
+    struct list receiving;
+    struct net_timer timer;
+};
+void reservations_init(struct reservations *all, struct runtime *r);
+
+/* How much of a request a client may send without a reservation. */
+size_t reservation_threshold(const struct runtime *r);
 
 /* True: granted at once. */
 bool reservation_request(struct reservation *v, struct conn *c, size_t bytes, const struct reservation_ops *ops);

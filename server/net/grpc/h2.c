@@ -1,11 +1,10 @@
-#include "server/net/http/h2.h"
+#include "server/net/grpc/h2.h"
 
 #include <assert.h>
 
 #include "base/mem.h"
 #include "base/min.h"
 #include "server/net/grpc/grpc_private.h"
-#include "server/net/listener.h"
 
 enum {
     FRAME_HEADER_BYTES = 9,
@@ -20,8 +19,9 @@ enum {
     IDLE_FRAME_PER_SECOND = 330,
     SETTINGS_WEIGHT = 50,
     INFLATED_BYTES_PER_TURN = 256 * 1024,
-    WINDOWS_PER_SHARE = 256, /* so many requests that wait for a reservation take as much again as the reservations */
 };
+
+static void h2_shutdown(struct conn *c);
 
 static const uint8_t shutdown_ping[8] = {1, 6, 1, 8, 0, 3, 3, 9};
 static const uint8_t keepalive_ping[8] = {0};
@@ -54,7 +54,7 @@ void h2_terminate(struct h2 *h, uint32_t error_code)
     conn_mark_dirty(h->c);
 }
 
-bool h2_suspect(const struct conn *c)
+static bool h2_suspect(const struct conn *c)
 {
     struct h2 *h = c->h2;
     uint64_t now = uv_now(&c->r->loop);
@@ -81,7 +81,7 @@ static void charge_idle_frame(struct h2 *h, uint32_t weight)
 /* Counts strikes the way clients' authors tested against: the first PING is free, and any answer of ours forgives. */
 static void police_ping(struct h2 *h)
 {
-    const struct grpc_options *o = &h->c->l->options.grpc;
+    const struct grpc_options *o = &h->c->port->grpc->options;
     uint64_t now = uv_now(&h->c->r->loop);
     uint64_t min = h->call_count == 0 ? PING_WITHOUT_STREAMS_MS : o->keepalive_min_ms;
     static const char text[] = "too_many_pings";
@@ -100,20 +100,13 @@ static void police_ping(struct h2 *h)
     conn_finish(h->c);
 }
 
-bool h2_has_backlog(const struct conn *c)
+static bool h2_has_backlog(const struct conn *c)
 {
     return memory_is_above(&c->responses, 6) || memory_is_above(&c->r->responses, 4) ||
            nghttp2_session_get_outbound_queue_size(c->h2->session) > H2_BACKLOG_FRAMES;
 }
 
 /* --- backpressure -------------------------------------------------------------------------------------------- */
-
-size_t h2_stream_window(const struct runtime *r)
-{
-    const size_t window = min_u64(r->options.memory.request_bytes / WINDOWS_PER_SHARE, H2_STREAM_WINDOW_MAX);
-
-    return window < H2_STREAM_WINDOW_MIN ? H2_STREAM_WINDOW_MIN : window;
-}
 
 static bool waits_for_its_calls(const struct h2 *h)
 {
@@ -124,7 +117,7 @@ static bool waits_for_its_calls(const struct h2 *h)
 
 static void resume_when_possible(struct h2 *h, uint64_t delay_ms)
 {
-    if (h->paused && !waits_for_its_calls(h))
+    if (h->c->input_held && !waits_for_its_calls(h))
         net_timer_set(h->c->r, &h->resume, uv_now(&h->c->r->loop) + delay_ms);
 }
 
@@ -144,7 +137,7 @@ static void parse(struct h2 *h, struct bytes in)
     n = nghttp2_session_mem_recv(h->session, in.data, in.len);
     if (n < 0) {
         conn_fail(h->c); /* no preface, or a callback gave up: there is nothing to say */
-    } else if (h->paused) {
+    } else if (h->c->input_held) {
         buf_append(&h->unparsed, in.data + n, in.len - (size_t)n);
         resume_when_possible(h, 1); /* not 0: the other sockets are polled first */
         conn_update_poll(h->c);
@@ -158,7 +151,7 @@ static void resume_input(struct net_timer *t)
     struct h2 *h = LIST_ENTRY(t, struct h2, resume);
     struct buf input = buf_take(&h->unparsed);
 
-    h->paused = false;
+    h->c->input_held = false;
     if (!h->c->failed && !h->c->draining)
         parse(h, input.len == 0 ? BYTES_LIT("") : buf_bytes(&input));
     buf_deinit(&input);
@@ -208,7 +201,7 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *hd, 
 
 static size_t streams_max(const struct h2 *h)
 {
-    uint32_t configured = h->c->l->options.grpc.concurrent_streams_max;
+    uint32_t configured = h->c->port->grpc->options.concurrent_streams_max;
 
     return configured != 0 && configured < H2_STREAMS_MAX ? configured : H2_STREAMS_MAX;
 }
@@ -221,7 +214,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     h->head = (struct request_head){0};
     if (frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0; /* trailers: read and forgotten */
-    if (h->call_count >= streams_max(h) || h->c->r->call_count >= h->c->r->calls_max) {
+    if (h->call_count >= streams_max(h) || h->c->port->grpc->loop->call_count >= h->c->port->grpc->loop->calls_max) {
         nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_REFUSED_STREAM);
         return 0;
     }
@@ -321,12 +314,12 @@ static void http_body(struct grpc_call *call, struct bytes in)
 {
     if (call->finished)
         return;
-    if (call->body.len + in.len > call->c->l->options.http.body_bytes_max) {
+    if (call->body.len + in.len > call->c->port->http->http.body_bytes_max) {
         http_reply(&call->http->request, 413, "text/plain; charset=utf-8", "", BYTES_LIT("request body too large\n"));
         return;
     }
-    if (call->body.len + in.len > h2_stream_window(call->r))
-        grpc_call_reserve_input(call, call->c->l->options.http.body_bytes_max);
+    if (call->body.len + in.len > reservation_threshold(call->r))
+        grpc_call_reserve_input(call, call->c->port->http->http.body_bytes_max);
     buf_append_bytes(&call->body, in);
     if (!grpc_call_input_grew(call, in.len))
         http_reply(&call->http->request, 503, "text/plain; charset=utf-8", "",
@@ -357,8 +350,8 @@ static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t stream
         grpc_call_input(call, bytes_of(data, len));
     if ((flags & NGHTTP2_FLAG_END_STREAM) == 0)
         return_window(call, len);
-    h->paused = h->inflated_bytes > INFLATED_BYTES_PER_TURN || waits_for_its_calls(h);
-    return h->paused ? NGHTTP2_ERR_PAUSE : 0;
+    h->c->input_held = h->inflated_bytes > INFLATED_BYTES_PER_TURN || waits_for_its_calls(h);
+    return h->c->input_held ? NGHTTP2_ERR_PAUSE : 0;
 }
 
 static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
@@ -409,9 +402,9 @@ static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const ui
 
     (void)session;
     assert(frame->data.padlen == 0); /* we never pad */
-    if (c->r->gather.len >= FLUSH_BYTES)
+    if (c->loop->gather.len >= FLUSH_BYTES)
         return NGHTTP2_ERR_WOULDBLOCK; /* enough for this round; h2_output() sees that there is more */
-    grpc_call_write_output(source->ptr, &c->r->gather, frame_header, length);
+    grpc_call_write_output(source->ptr, &c->loop->gather, frame_header, length);
     return 0;
 }
 
@@ -426,14 +419,14 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     return 0;
 }
 
-void h2_runtime_init(struct runtime *r)
+void h2_loop_init(struct grpc_loop *g)
 {
     nghttp2_session_callbacks *cb;
-    int rc = nghttp2_session_callbacks_new(&r->h2_callbacks);
+    int rc = nghttp2_session_callbacks_new(&g->h2_callbacks);
 
-    rc |= nghttp2_option_new(&r->h2_option);
+    rc |= nghttp2_option_new(&g->h2_option);
     assert(rc == 0); /* out of memory is the only reason */
-    cb = r->h2_callbacks;
+    cb = g->h2_callbacks;
     nghttp2_session_callbacks_set_on_begin_frame_callback(cb, on_begin_frame);
     nghttp2_session_callbacks_set_on_begin_headers_callback(cb, on_begin_headers);
     nghttp2_session_callbacks_set_on_header_callback(cb, on_header);
@@ -443,20 +436,20 @@ void h2_runtime_init(struct runtime *r)
     nghttp2_session_callbacks_set_on_frame_not_send_callback(cb, on_frame_not_send);
     nghttp2_session_callbacks_set_send_data_callback(cb, on_send_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(cb, on_stream_close);
-    nghttp2_option_set_no_closed_streams(r->h2_option, 1);
-    nghttp2_option_set_no_http_messaging(r->h2_option, 1);
-    nghttp2_option_set_no_auto_window_update(r->h2_option, 1);
+    nghttp2_option_set_no_closed_streams(g->h2_option, 1);
+    nghttp2_option_set_no_http_messaging(g->h2_option, 1);
+    nghttp2_option_set_no_auto_window_update(g->h2_option, 1);
 #ifdef HAVE_NGHTTP2_RESET_LIMIT
     /* Ours counts both sides, says why, and comes first; nghttp2's default of 33 per second would cut off a client that
      * cancels many requests. */
-    nghttp2_option_set_stream_reset_rate_limit(r->h2_option, 2 * RESET_BURST, 2 * RESET_PER_SECOND);
+    nghttp2_option_set_stream_reset_rate_limit(g->h2_option, 2 * RESET_BURST, 2 * RESET_PER_SECOND);
 #endif
 }
 
-void h2_runtime_deinit(struct runtime *r)
+void h2_loop_deinit(struct grpc_loop *g)
 {
-    nghttp2_session_callbacks_del(r->h2_callbacks);
-    nghttp2_option_del(r->h2_option);
+    nghttp2_session_callbacks_del(g->h2_callbacks);
+    nghttp2_option_del(g->h2_option);
 }
 
 /* --- the session --------------------------------------------------------------------------------------------- */
@@ -464,8 +457,8 @@ void h2_runtime_deinit(struct runtime *r)
 /* What the reference announces, plus our stream window. */
 static void submit_settings(struct h2 *h)
 {
-    uint32_t window = (uint32_t)h2_stream_window(h->c->r);
-    uint32_t limit = h->c->l->options.grpc.concurrent_streams_max;
+    uint32_t window = (uint32_t)reservation_threshold(h->c->r);
+    uint32_t limit = h->c->port->grpc->options.concurrent_streams_max;
     nghttp2_settings_entry native[] = {
         {NGHTTP2_SETTINGS_MAX_FRAME_SIZE, 16384},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, window},
@@ -492,7 +485,7 @@ static void submit_settings(struct h2 *h)
  * announced; the reference refuses the stream, and so does on_begin_headers(). So nghttp2 is not told. */
 static void patch_settings(struct h2 *h, uint8_t *frame, size_t len)
 {
-    uint32_t limit = h->c->l->options.grpc.concurrent_streams_max;
+    uint32_t limit = h->c->port->grpc->options.concurrent_streams_max;
 
     h->settings_sent = true;
     if (limit == 0 || limit == UINT32_MAX || len < FRAME_HEADER_BYTES || frame[3] != NGHTTP2_SETTINGS)
@@ -505,13 +498,13 @@ static void patch_settings(struct h2 *h, uint8_t *frame, size_t len)
 
 static void arm_keepalive(struct h2 *h)
 {
-    const struct grpc_options *o = &h->c->l->options.grpc;
+    const struct grpc_options *o = &h->c->port->grpc->options;
 
     if (h->c->native)
         net_timer_set(h->c->r, &h->c->timer, h->last_input_ms + o->keepalive_interval_ms);
 }
 
-void h2_start(struct conn *c)
+static void h2_start(struct conn *c)
 {
     struct h2 *h = mem_zalloc(sizeof *h);
     uint64_t now = uv_now(&c->r->loop);
@@ -525,16 +518,16 @@ void h2_start(struct conn *c)
     h->resets.tokens = RESET_BURST;
     h->idle_frames.tokens = IDLE_FRAME_BURST;
     c->h2 = h;
-    rc = nghttp2_session_server_new2(&h->session, c->r->h2_callbacks, c, c->r->h2_option);
+    rc = nghttp2_session_server_new2(&h->session, c->port->grpc->loop->h2_callbacks, c, c->port->grpc->loop->h2_option);
     assert(rc == 0); /* out of memory is the only reason */
     submit_settings(h);
     arm_keepalive(h);
     conn_mark_dirty(c);
-    if (c->l->closing)
+    if (c->port->closing)
         h2_shutdown(c);
 }
 
-void h2_close(struct conn *c)
+static void h2_close(struct conn *c)
 {
     struct h2 *h = c->h2;
 
@@ -549,15 +542,15 @@ void h2_close(struct conn *c)
     c->h2 = NULL;
 }
 
-void h2_input(struct conn *c, struct bytes in)
+static void h2_input(struct conn *c, struct bytes in)
 {
-    if (c->h2->paused) /* further TLS records of the same read */
+    if (c->input_held) /* further TLS records of the same read */
         buf_append_bytes(&c->h2->unparsed, in);
     else
         parse(c->h2, in);
 }
 
-bool h2_output(struct conn *c, struct buf *out, size_t limit)
+static bool h2_output(struct conn *c, struct buf *out, size_t limit)
 {
     struct h2 *h = c->h2;
 
@@ -583,7 +576,7 @@ bool h2_output(struct conn *c, struct buf *out, size_t limit)
     return true;
 }
 
-void h2_after_output(struct conn *c)
+static void h2_after_output(struct conn *c)
 {
     struct h2 *h = c->h2;
 
@@ -599,7 +592,7 @@ void h2_after_output(struct conn *c)
     }
 }
 
-bool h2_finished(const struct conn *c)
+static bool h2_finished(const struct conn *c)
 {
     return !nghttp2_session_want_read(c->h2->session) && !nghttp2_session_want_write(c->h2->session) &&
            c->h2->inject.len == 0;
@@ -616,10 +609,10 @@ static bool takes_output(struct h2 *h)
     return before.waiting > 0 && h->progress.taken > before.taken;
 }
 
-void h2_timer(struct conn *c)
+static void h2_timer(struct conn *c)
 {
     struct h2 *h = c->h2;
-    const struct grpc_options *o = &c->l->options.grpc;
+    const struct grpc_options *o = &c->port->grpc->options;
     uint64_t now = uv_now(&c->r->loop);
 
     if (h->phase == H2_NOTICED) {
@@ -628,7 +621,7 @@ void h2_timer(struct conn *c)
     }
     if (h->phase == H2_GOING)
         return;
-    if (h->ping_out && (takes_output(h) || h->paused)) {
+    if (h->ping_out && (takes_output(h) || h->c->input_held)) {
         net_timer_set(c->r, &c->timer, now + o->keepalive_timeout_ms);
         return;
     }
@@ -659,7 +652,7 @@ static void inject_goaway_notice(struct h2 *h)
 }
 
 /* First call: the notice. Second: no new streams. The notice is made by hand because nghttp2 does not put text into it. */
-void h2_shutdown(struct conn *c)
+static void h2_shutdown(struct conn *c)
 {
     struct h2 *h = c->h2;
 
@@ -676,3 +669,17 @@ void h2_shutdown(struct conn *c)
     }
     conn_mark_dirty(c);
 }
+
+const struct conn_protocol h2_protocol = {
+    .start = h2_start,
+    .close = h2_close,
+    .input = h2_input,
+    .output = h2_output,
+    .after_output = h2_after_output,
+    .shutdown = h2_shutdown,
+    .has_backlog = h2_has_backlog,
+    .suspect = h2_suspect,
+    .finished = h2_finished,
+    .timer = h2_timer,
+    .cut_off = h2_http_cut_off,
+};

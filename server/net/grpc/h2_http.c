@@ -5,7 +5,7 @@
 #include "server/net/codec/grpc_text.h"
 #include "server/net/codec/http_head.h"
 #include "server/net/grpc/grpc_private.h"
-#include "server/net/http/h2.h"
+#include "server/net/grpc/h2.h"
 
 enum { LINES_MAX = 24 };
 
@@ -76,8 +76,7 @@ static size_t answer_head(const struct http_exchange *x, int status, const char 
     return n;
 }
 
-void h2_http_reply(struct http_exchange *x, int status, const char *content_type, const char *headers,
-                   struct bytes body)
+static void reply(struct http_exchange *x, int status, const char *content_type, const char *headers, struct bytes body)
 {
     struct grpc_call *call = x->call;
     nghttp2_nv nv[LINES_MAX];
@@ -108,7 +107,7 @@ bool h2_http_cut_off(struct conn *c)
     return any;
 }
 
-void h2_http_stream_begin(struct http_exchange *x, int status, const char *content_type, const char *headers)
+static void stream_begin(struct http_exchange *x, int status, const char *content_type, const char *headers)
 {
     struct grpc_call *call = x->call;
     nghttp2_nv nv[LINES_MAX];
@@ -118,4 +117,18 @@ void h2_http_stream_begin(struct http_exchange *x, int status, const char *conte
     call->is_http = true;
     nghttp2_submit_response(call->c->h2->session, call->stream_id, nv, n, &output);
     conn_mark_dirty(call->c);
+}
+
+struct http_exchange *h2_http_exchange_new(struct grpc_call *call)
+{
+    static const struct http_stream_ops ops = {.reply = reply,
+                                               .begin = stream_begin,
+                                               .send = grpc_call_send_raw,
+                                               .end = grpc_call_end_raw,
+                                               .queued = grpc_call_queued};
+    struct http_exchange *x = http_exchange_new(call->c);
+
+    x->call = call;
+    x->stream = &ops;
+    return x;
 }

@@ -17,12 +17,11 @@
 #ifndef ORLOP_SERVER_NET_H2_H
 #define ORLOP_SERVER_NET_H2_H
 
-#include "server/net/conn.h"
-#include "server/net/http/h2_request.h"
+#include "server/net/conn/conn.h"
+#include "server/net/grpc/grpc_loop.h"
+#include "server/net/grpc/h2_request.h"
 
 enum {
-    H2_STREAM_WINDOW_MIN = 16 * 1024,
-    H2_STREAM_WINDOW_MAX = 1024 * 1024,
     H2_CONNECTION_WINDOW = 16 * 1024 * 1024,
     H2_HEADER_LIST_BYTES_MAX = 1048896, /* decoded, 32 bytes per field on top; larger ends the connection */
     H2_STREAMS_MAX = 65536,             /* per connection, also when --max-concurrent-streams says unlimited: memory */
@@ -45,7 +44,6 @@ struct h2 {
     size_t call_count;
     size_t working_count;  /* grpc_call_set_working() */
     size_t inflated_bytes; /* since the last read or pause */
-    bool paused;           /* the socket is not read */
     struct buf unparsed;   /* input that came before the pause took effect */
     struct net_timer resume;
     struct grpc_call *head_call; /* whose header block is being read; blocks never interleave */
@@ -63,26 +61,18 @@ struct h2 {
     struct bucket resets, idle_frames;
 };
 
-void h2_runtime_init(struct runtime *r);
-void h2_runtime_deinit(struct runtime *r);
+extern const struct conn_protocol h2_protocol;
 
-size_t h2_stream_window(const struct runtime *r); /* what a client may send of a request without a reservation */
-
-void h2_start(struct conn *c);
-void h2_close(struct conn *c); /* ends every call */
-void h2_input(struct conn *c, struct bytes in);
-/* Appends up to about `limit` bytes of frames; true: there is more. */
-bool h2_output(struct conn *c, struct buf *out, size_t limit);
-void h2_after_output(struct conn *c); /* calls back who may send again */
-bool h2_finished(const struct conn *c);
-bool h2_has_backlog(const struct conn *c); /* more waits for the client than it may ask for without reading */
+void h2_loop_init(struct grpc_loop *g);
+void h2_loop_deinit(struct grpc_loop *g);
 void h2_call_stopped_working(struct h2 *h);
-void h2_timer(struct conn *c);
-bool h2_suspect(const struct conn *c); /* a quarter of an abuse budget is gone */
-void h2_shutdown(struct conn *c);
-bool h2_http_cut_off(
-    struct conn *c); /* http_exchange_cut_off() for each plain HTTP request; true: one got a response */
 /* The client is up to no good: GOAWAY ENHANCE_YOUR_CALM, then the end. */
 void h2_terminate(struct h2 *h, uint32_t error_code);
+
+/* h2_http.c */
+struct http_exchange *h2_http_exchange_new(struct grpc_call *call); /* for the stream of `call` */
+void h2_http_continue(struct grpc_call *call);                      /* "100 Continue": the client may send the body */
+bool h2_http_cut_off(
+    struct conn *c); /* http_exchange_cut_off() for each plain HTTP request; true: one got a response */
 
 #endif

@@ -1,0 +1,25 @@
+/* tls_options -- the TLS settings of a listener, or of the connections between members. */
+#ifndef ORLOP_SERVER_NET_TLS_OPTIONS_H
+#define ORLOP_SERVER_NET_TLS_OPTIONS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+struct tls_options {
+    const char *cert_file, *key_file, *trusted_ca_file, *crl_file;
+    bool client_cert_auth;
+    /* Up to skip_address_check: for peers, where we dial, too. */
+    bool peer;                                      /* no HTTP/2; words in the log */
+    const char *client_cert_file, *client_key_file; /* shown when we dial; NULL: cert_file, key_file */
+    bool skip_verify;               /* dial anybody: certificates that peers made for themselves (--peer-auto-tls) */
+    bool skip_address_check;        /* an accepted certificate's names need not belong to the address it comes from */
+    const char *const *allowed_cns; /* one of them must be the name in the other's certificate; none: any */
+    size_t allowed_cn_count;
+    const char *const *allowed_hostnames; /* one of them must be in the client's certificate; none: any */
+    size_t allowed_hostname_count;
+    const char *const *cipher_suites; /* Go/IANA names as etcd takes them; NULL: defaults */
+    size_t cipher_suite_count;
+    const char *min_version, *max_version; /* "TLS1.2", "TLS1.3", "" */
+};
+
+#endif
