@@ -321,7 +321,7 @@ Test(log, a_reader_that_does_not_read_holds_nobody_up)
     cr_expect_not_null(strstr(seen, "\n{\"level\":\"info\""));
     cr_expect_str_eq(
         strrchr(seen, '{') +
-            strlen("{\"level\":\"info\",\"ts\":\"2026-01-31T12:00:00.000000Z\",\"caller\":\"unit/server/log/log_test.c:999\","),
+            strlen("{\"level\":\"info\",\"ts\":\"2026-01-31T12:00:00.000000Z\",\"caller\":\"log/log_test.c:999\","),
         "\"msg\":\"again\"}\n");
     dup2(saved, STDERR_FILENO);
     close(saved);
