@@ -9,7 +9,6 @@
 #include "server/auth/jwt.h"
 #include "server/net/listener.h"
 #include "server/net/relay/relay.h"
-#include "server/rpc/io/read_state.h"
 
 enum { LISTENERS_MAX = 64 };
 
@@ -24,8 +23,8 @@ struct io_loop {
     bool running;
     struct listener *io_listeners[LISTENERS_MAX];
     size_t io_listener_count, closing;
-    struct runtime_task close, stop, closed, hear;
-    atomic_bool hears; /* `hear` is on its way */
+    struct runtime_task close, stop, closed, wake;
+    atomic_bool wake_posted; /* `wake` is queued and has not run yet */
 };
 
 struct io_loops {
@@ -33,13 +32,8 @@ struct io_loops {
     uint64_t grace_ms;
     void (*closed)(void *ctx);
     void *closed_ctx;
-    size_t open; /* loops that are not closed yet; the main loop's */
+    size_t open; /* I/O loops that are not closed yet; used by the main loop only */
     bool stopped;
-    struct published published;
-    struct { /* what it has */
-        const struct kv_view *view;
-        bool reads_now, has_leader, forsaken;
-    } read_state;
     struct io_loop loops[];
 };
 
@@ -64,13 +58,13 @@ static void turn(void *ctx)
 
 static void turn_again(void *ctx)
 {
-    (void)ctx; /* whatever a timer does makes a turn */
+    (void)ctx; /* the timer only has to cause a loop iteration */
 }
 
-/* The turn behind it looks at what was published. */
-static void hear(struct runtime_task *t)
+/* The loop iteration that runs this task also picks up the newest read_state. */
+static void woken(struct runtime_task *t)
 {
-    atomic_store(&LIST_ENTRY(t, struct io_loop, hear)->hears, false);
+    atomic_store(&LIST_ENTRY(t, struct io_loop, wake)->wake_posted, false);
 }
 
 static void stop(struct runtime_task *t)
@@ -116,17 +110,17 @@ static err_t open_loop(struct io_loops *s, struct io_loop *l)
     l->close.run = close_io_listeners;
     l->stop.run = stop;
     l->closed.run = loop_closed;
-    l->hear.run = hear;
+    l->wake.run = woken;
     if (err != OK)
         return err;
     l->timer = runtime_timer_new(l->r, turn_again, NULL);
-    if (s->o.jwt != NULL) /* the main loop's says what there is to say */
+    if (s->o.jwt != NULL) /* no logger: the main loop has logged any warning */
         err = jwt_open(s->o.jwt, NULL, report, sizeof report, &l->jwt);
     if (err != OK)
         return err;
     rpc.jwt = l->jwt;
     rpc.runtime = l->r;
-    rpc.published = &s->published;
+    rpc.publisher = s->o.publisher;
     l->rpc = rpc_server_new(&rpc);
     l->relay = relay_new(&(struct relay_options){.io_loop = l->r,
                                                  .main_loop = s->o.main_loop,
@@ -139,7 +133,7 @@ static err_t open_loop(struct io_loops *s, struct io_loop *l)
     return OK;
 }
 
-/* --- all of them -------------------------------------------------------------------------------------------------- */
+/* --- all loops ---------------------------------------------------------------------------------------------------- */
 
 err_t io_loops_new(const struct io_loops_options *o, struct io_loops **out)
 {
@@ -151,12 +145,9 @@ err_t io_loops_new(const struct io_loops_options *o, struct io_loops **out)
         return OK;
     s = mem_zalloc(sizeof *s + o->count * sizeof *s->loops);
     s->o = *o;
-    published_init(&s->published);
-    s->published.publish = o->publish;
-    s->published.ctx = o->publish_ctx;
     for (size_t i = 0; i < o->count && err == OK; i++)
         err = open_loop(s, &s->loops[i]);
-    *out = s; /* to be freed with the main loop's runtime, which knows it already */
+    *out = s; /* even on error: the main loop's runtime refers to the relays */
     return err;
 }
 
@@ -239,51 +230,28 @@ void io_loops_free(struct io_loops *s)
         rpc_server_free(s->loops[i].rpc);
         jwt_free(s->loops[i].jwt);
     }
-    if (s != NULL)
-        published_deinit(&s->published);
     mem_free(s);
 }
 
-/* --- what they read ----------------------------------------------------------------------------------------------- */
+/* --- called by the main loop -------------------------------------------------------------------------------------- */
 
-/* Whoever watches there has to hear of it. */
-static void wake(struct io_loop *l)
+void io_loops_wake_watchers(struct io_loops *s)
 {
-    if (rpc_server_listens(l->rpc) && !atomic_exchange(&l->hears, true))
-        runtime_post(l->r, &l->hear);
+    for (size_t i = 0; s != NULL && i < s->o.count; i++) {
+        struct io_loop *l = &s->loops[i];
+
+        if (rpc_server_has_watchers(l->rpc) && !atomic_exchange(&l->wake_posted, true))
+            runtime_post(l->r, &l->wake);
+    }
 }
 
-void io_loops_publish(struct io_loops *s, struct node *node)
-{
-    const struct kv_view *view = node == NULL ? NULL : node_view(node);
-    bool reads_now = node != NULL && node_reads_now(node), has_leader = node != NULL && node_has_leader(node);
-    bool forsaken = node != NULL && node_leaderless_ms(node) > s->o.rpc.leaderless_ms;
-
-    if (view == s->read_state.view && reads_now == s->read_state.reads_now && has_leader == s->read_state.has_leader &&
-        forsaken == s->read_state.forsaken)
-        return;
-    published_set(&s->published, node, forsaken);
-    s->read_state.view = view;
-    s->read_state.reads_now = reads_now;
-    s->read_state.has_leader = has_leader;
-    s->read_state.forsaken = forsaken;
-    for (size_t i = 0; i < s->o.count; i++)
-        wake(&s->loops[i]);
-}
-
-void io_loops_run_late(struct io_loops *s)
-{
-    if (s != NULL)
-        atomic_store(&s->published.behind, true);
-}
-
-void io_loops_note_reads(struct io_loops *s, struct rpc_server *main_loop)
+void io_loops_count_reads(struct io_loops *s, struct rpc_server *main_loop)
 {
     for (size_t i = 0; s != NULL && i < s->o.count; i++)
         rpc_server_count_io_loop_reads(main_loop, s->loops[i].rpc);
 }
 
-/* --- what they did ------------------------------------------------------------------------------------------------ */
+/* --- statistics --------------------------------------------------------------------------------------------------- */
 
 void io_loops_add_rpc_stats(const struct io_loops *s, struct rpc_stats *sum)
 {

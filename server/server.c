@@ -15,6 +15,7 @@
 #include "server/ignored_flags.h"
 #include "server/io_loops.h"
 #include "server/net/grpc/embedded_calls.h"
+#include "server/publisher/publisher.h"
 #include "server/rpc/rpc.h"
 #include "server/server_backup.h"
 #include "server/server_boot.h"
@@ -23,7 +24,6 @@
 #include "server/server_peers.h"
 #include "server/server_tls.h"
 #include "server/server_usage.h"
-#include "server/shared_view.h"
 #include "server/tracing/tracing.h"
 
 enum {
@@ -53,7 +53,9 @@ struct server {
     struct rpc_server *rpc;
     struct jwt *jwt; /* NULL: tokens are simple ones, or none */
     struct server_http *http;
-    struct io_loops *loops; /* beside the runtime's; NULL: none */
+    struct io_loops *loops;      /* NULL: none */
+    struct publisher *publisher; /* o.publisher or own_publisher; NULL: no other thread reads */
+    struct publisher own_publisher;
     struct server_peers *peers;
     struct server_backup *backup; /* NULL: none is wanted */
     struct server_check *check;   /* likewise */
@@ -65,8 +67,7 @@ struct server {
     size_t served_count, closing;
     struct runtime_timer *timer, *prepare_timer, *stop_timer, *note_timer;
     struct runtime_task stop;
-    const struct kv_view *shown; /* what o.view holds */
-    bool replaced;               /* its tables, by those of a snapshot: not worth a flush */
+    bool replaced; /* its tables, by those of a snapshot: not worth a flush */
     bool untrusted, handing_over, removed, stopping, preparing;
     bool ended; /* what pool threads still finish is nobody's any more */
     /* written by prepare_work() on its thread; apart, because several flags may be read at once */
@@ -93,7 +94,8 @@ static void answer_early(void *ctx, const struct applied_run *run)
 
     if (!node_answer_early(s->node, run))
         return;
-    io_loops_run_late(s->loops);
+    if (s->publisher != NULL)
+        publisher_mark_behind(s->publisher);
     runtime_flush(s->runtime);
 }
 
@@ -120,26 +122,13 @@ static void set_timer(struct server *s)
     runtime_timer_set(s->timer, node_deadline_ms(s->node));
 }
 
-/* Before any answer of this turn leaves, and before a message that could give the lead away is
- * read. */
-static void show_view(struct server *s)
-{
-    struct kv_view *view = node_reads_now(s->node) && !s->stopping ? node_view(s->node) : NULL;
-
-    if (s->o.view == NULL || view == s->shown)
-        return;
-    shared_view_set(s->o.view, view == NULL ? NULL : s->node);
-    s->shown = view;
-}
-
-/* At the same moments, for loops beside this one. */
+/* Runs before any response of this iteration is sent, and before a message that could end the leadership is read. */
 static void publish(void *ctx)
 {
     struct server *s = ctx;
-    bool may_read = node_is_ready(s->node) && !s->stopping && !node_is_learner(s->node);
 
-    if (s->loops != NULL)
-        io_loops_publish(s->loops, may_read ? s->node : NULL);
+    if (s->publisher != NULL && publisher_update(s->publisher, s->stopping))
+        io_loops_wake_watchers(s->loops);
 }
 
 static void works_done(void *ctx, struct list *done)
@@ -150,7 +139,6 @@ static void works_done(void *ctx, struct list *done)
         list_remove(it);
         node_done(s->node, runtime_now_ms(s->runtime), stage_work_of(it));
     }
-    show_view(s);
     publish(s);
 }
 
@@ -207,9 +195,8 @@ static void turn(void *ctx)
     more = node_idle(s->node, now_ms);
     more = rpc_server_step(s->rpc) || more;
     server_peers_turn(s->peers);
-    io_loops_note_reads(s->loops, s->rpc);
+    io_loops_count_reads(s->loops, s->rpc);
     node_turn(s->node, now_ms);
-    show_view(s);
     publish(s);
     set_timer(s);
     if (s->handing_over)
@@ -700,6 +687,15 @@ static struct net_memory net_memory_of(struct server *s, const struct config *c)
     return (struct net_memory){memory.requests, memory.responses, &s->clients};
 }
 
+/* An embedding program brings its own publisher, which outlives restarts of the member. */
+static void open_publisher(struct server *s)
+{
+    publisher_init(&s->own_publisher);
+    s->publisher = s->o.publisher;
+    if (s->publisher == NULL && s->config->io_threads > 1)
+        s->publisher = &s->own_publisher;
+}
+
 static err_t open_loops(struct server *s, const struct rpc_options *rpc)
 {
     const struct io_loops_options o = {
@@ -711,8 +707,7 @@ static err_t open_loops(struct server *s, const struct rpc_options *rpc)
         .jwt = s->jwt == NULL ? NULL : s->config->auth_token + 3,
         .logger = s->o.logger,
         .memory = net_memory_of(s, s->config),
-        .publish = publish,
-        .publish_ctx = s,
+        .publisher = s->publisher,
     };
     err_t err = io_loops_new(&o, &s->loops);
 
@@ -753,6 +748,7 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
     s->config = o->config;
     s->clients.limit = (int64_t)memory.clients;
     s->stop.run = stop_asked;
+    open_publisher(s);
     if (strncmp(s->config->auth_token, "jwt", 3) == 0)
         err = jwt_open(s->config->auth_token + 3, o->logger, report, report_size, &s->jwt);
     if (err == OK)
@@ -766,7 +762,7 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
         rpc.jwt = s->jwt;
         rpc.runtime = s->runtime;
         s->rpc = rpc_server_new(&rpc);
-        s->http = server_http_new(&(struct server_http_options){s->config, s->runtime, o->snapshots, o->view,
+        s->http = server_http_new(&(struct server_http_options){s->config, s->runtime, o->snapshots, o->publisher,
                                                                 grpc_of(s), s->tracing, s->usage, s->slow});
         err = server_tls_open(s->config, report, report_size, &s->tls);
     }
@@ -787,6 +783,8 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
         config_log(s->config, o->logger, !s->store.booted.fresh);
         err = start_node(s);
     }
+    if (err == OK && s->publisher != NULL)
+        publisher_attach(s->publisher, &(struct publisher_source){s->node, rpc.leaderless_ms, publish, s});
     if (err == OK)
         err = io_loops_start(s->loops, s->node);
     if (err != OK) {
@@ -861,10 +859,10 @@ void server_close(struct server *s)
         runtime_timer_free(s->note_timer);
     if (s->o.embedded != NULL)
         embedded_calls_detach(s->o.embedded);
-    if (s->o.view != NULL)
-        shared_view_clear(s->o.view);
     server_usage_stop(s->counting);
     io_loops_stop(s->loops);
+    if (s->publisher != NULL)
+        publisher_detach(s->publisher);
     server_check_stop(s->check);
     server_peers_close(s->peers);
     server_backup_stop(s->backup);
@@ -883,5 +881,6 @@ void server_close(struct server *s)
     usage_free(s->usage);
     slow_calls_free(s->slow);
     server_tls_close(&s->tls);
+    publisher_deinit(&s->own_publisher);
     mem_free(s);
 }

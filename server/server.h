@@ -13,7 +13,7 @@
 
 struct config;         /* server/config/config.h */
 struct embedded_calls; /* server/net/grpc/embedded_calls.h */
-struct shared_view;    /* server/shared_view.h */
+struct publisher;      /* server/publisher/publisher.h */
 struct snapshot_stats; /* server/metrics/snapshot_stats.h */
 struct server;
 
@@ -29,7 +29,7 @@ struct server_options {
     /* For callers inside the process; borrowed, NULL: there are none. Served once the member is
      * ready. */
     struct embedded_calls *embedded;
-    struct shared_view *view;
+    struct publisher *publisher;
 };
 
 /* Binds the listeners, recovers or bootstraps. On error `report` holds a sentence for people. Logs

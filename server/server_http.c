@@ -9,12 +9,12 @@
 #include "server/io_loops.h"
 #include "server/metrics/metrics_peers.h"
 #include "server/node/node_compare.h"
+#include "server/pages/usage_pages.h"
+#include "server/publisher/publisher.h"
 #include "server/revision_page.h"
 #include "server/server_backup.h"
 #include "server/server_dashboard.h"
-#include "server/shared_view.h"
 #include "server/tracing/tracing.h"
-#include "server/pages/usage_pages.h"
 
 struct server_http {
     struct server_http_options o;
@@ -30,7 +30,7 @@ struct server_http {
     struct server_dashboard *dashboard;
     uint64_t compactions_seen;
     int64_t compaction_unix_s; /* of the last one seen; 0: none since the start */
-    uint64_t known_gets;       /* of shared_view.h, noted already */
+    uint64_t known_gets;       /* cache hits of publisher_get(), noted already */
     char version_shown[16];    /* of the cluster */
     struct revision_page revision_page;
 };
@@ -174,15 +174,15 @@ static void set_compaction_time(struct server_http *h, const struct node_stats *
 }
 
 /* Gets that never came to the loop. */
-static uint64_t note_shared_gets(struct server_http *h)
+static uint64_t note_embedded_gets(struct server_http *h)
 {
-    struct shared_view_gets gets = {0};
+    struct publisher_stats gets = {0};
 
-    if (h->o.view != NULL)
-        gets = shared_view_gets(h->o.view);
-    node_note_quick_ranges(h->node, gets.known - h->known_gets);
-    h->known_gets = gets.known;
-    return gets.known + gets.looked_up;
+    if (h->o.publisher != NULL)
+        gets = publisher_stats(h->o.publisher);
+    node_note_quick_ranges(h->node, gets.cache_hits - h->known_gets);
+    h->known_gets = gets.cache_hits;
+    return gets.cache_hits + gets.lookups;
 }
 
 static void set_one_version(struct server_http *h, const char *version, int64_t value)
@@ -233,7 +233,7 @@ static void set_node(struct server_http *h)
     struct raft_status raft;
     int64_t keys;
 
-    io_loops_note_reads(h->loops, h->rpc);
+    io_loops_count_reads(h->loops, h->rpc);
     node_stats(h->node, &s);
     node_raft_status(h->node, &raft);
     watch_hub_stats(node_watch_hub(h->node), &hub);
@@ -256,7 +256,7 @@ static void set_node(struct server_http *h)
     set(h, METRIC_PUT_SIZE, s.put_bytes);
     set(h, METRIC_DELETES, s.deletes);
     set(h, METRIC_TXNS, s.txns);
-    set(h, METRIC_RANGES, s.ranges + note_shared_gets(h));
+    set(h, METRIC_RANGES, s.ranges + note_embedded_gets(h));
     set(h, METRIC_LEASE_GRANTED, s.leases_granted);
     set(h, METRIC_LEASE_REVOKED, s.leases_revoked);
     set(h, METRIC_LEASE_RENEWED, s.leases_renewed);

@@ -12,7 +12,7 @@
 struct io_loops;
 struct server_backup;
 struct server_http;
-struct shared_view;
+struct publisher;
 struct slow_calls;
 struct snapshot_stats;
 struct usage;
@@ -21,7 +21,7 @@ struct server_http_options {
     const struct config *config;            /* borrowed */
     struct runtime *runtime;                /* borrowed */
     const struct snapshot_stats *snapshots; /* borrowed */
-    const struct shared_view *view;         /* borrowed; NULL: none */
+    const struct publisher *publisher;      /* borrowed; NULL: none */
     struct grpc_options grpc;               /* of the client listeners, for the JSON gateway */
     struct tracing *tracing;                /* borrowed; NULL: none */
     struct usage *usage;                    /* borrowed; NULL: nobody counts it */

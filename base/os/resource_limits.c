@@ -12,7 +12,7 @@
 
 enum { PATH_BYTES = 4096, LINE_BYTES = 4096 };
 
-/* What groups limit. "max", a negative number and what cannot be read are no limit. */
+/* A resource that cgroups limit. "max", a negative number and an unreadable file mean no limit. */
 struct resource {
     const char *controller;                                   /* in version 1, also its folder */
     uint64_t (*limit)(const char *folder, bool is_version_1); /* UINT64_MAX: none */
@@ -75,7 +75,7 @@ static uint64_t cores_of(const char *folder, bool is_version_1)
     return quota <= 0 || period <= 0 ? UINT64_MAX : (uint64_t)((quota + period - 1) / period);
 }
 
-/* Of a group and all above it. In a container the path may be the host's, and only the top is there. */
+/* The smallest limit of a cgroup and its ancestors. In a container the path may be the host's, and only the root exists. */
 static uint64_t smallest_limit(const struct resource *r, const char *root, char *group, bool is_version_1)
 {
     uint64_t smallest = UINT64_MAX;

@@ -96,7 +96,7 @@ static bool get(struct transport *base, bool by_master, const Etcdserverpb__Rang
 
     if (q->range_end.len > 0 || range_validate(q) != STATUS_OK || !range_is_plain(q))
         return false;
-    err = shared_view_get(t->o.view, by_master, pb_bytes(q->key), q->revision, arena, &out->header, &pair);
+    err = publisher_get(t->o.publisher, by_master, pb_bytes(q->key), q->revision, arena, &out->header, &pair);
     out->count = err == OK;
     out->shown = err == OK && !q->count_only;
     if (out->shown)

@@ -5,15 +5,15 @@
 
 #include "client/embedded/embedded.h"
 #include "server/net/grpc/embedded_calls.h"
-#include "server/shared_view.h"
+#include "server/publisher/publisher.h"
 
 struct embedded_client_options {
     const struct embedded_host *host;
     struct embedded_calls *embedded; /* both outlive the client */
-    struct shared_view *view;
+    struct publisher *publisher;
     struct orlop_options client;
     void (*stopped)(void *ctx); /* the client makes no more calls */
-    void (*freed)(void *ctx);   /* nor reads the view */
+    void (*freed)(void *ctx);   /* nor reads from the publisher */
     void *ctx;
 };
 struct orlop_client *embedded_client(const struct embedded_client_options *o);

@@ -37,7 +37,7 @@ struct orlop_server {
     char *data_dir;
     bool temporary;
     struct embedded_calls *embedded;
-    struct shared_view view;
+    struct publisher publisher;
     struct snapshot_stats snapshots;
     pthread_t thread;
     atomic_uint refs;              /* whoever started it, and each client */
@@ -184,7 +184,7 @@ static int run_once(struct orlop_server *s)
                                .ctx = s,
                                .snapshots = &s->snapshots,
                                .embedded = s->embedded,
-                               .view = &s->view};
+                               .publisher = &s->publisher};
     struct server *m;
     int result;
 
@@ -260,7 +260,7 @@ static void unref_server(struct orlop_server *s)
     if (atomic_fetch_sub(&s->refs, 1) != 1)
         return;
     embedded_calls_free(s->embedded);
-    shared_view_deinit(&s->view);
+    publisher_deinit(&s->publisher);
     config_free(s->config);
     mem_free(s->data_dir);
     pthread_cond_destroy(&s->changed);
@@ -306,7 +306,7 @@ static struct orlop_server *start_server(const struct embedded_host *host, const
     pthread_mutex_init(&s->lock, NULL);
     pthread_cond_init(&s->changed, NULL);
     s->embedded = embedded_calls_new();
-    shared_view_init(&s->view);
+    publisher_init(&s->publisher);
     if (load_config(s, o->flags) && choose_directory(s, o->data_dir) && open_log(s) && start(s))
         return s;
     if (why != NULL)
@@ -340,7 +340,7 @@ static struct orlop_client *new_client(struct orlop_server *s, const struct orlo
     struct embedded_client_options o = {
         .host = s->host,
         .embedded = s->embedded,
-        .view = &s->view,
+        .publisher = &s->publisher,
         .client = *client,
         .stopped = client_stopped,
         .freed = client_freed,

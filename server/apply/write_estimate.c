@@ -36,7 +36,7 @@ static struct write_estimate_part deletion(const struct write_estimate_walk *w, 
         .range = range, .each_bytes = DELETED_BYTES, .key_copies = DELETED_KEY_COPIES + copies, .value_copies = copies};
 }
 
-static uint64_t pair_weight(const struct write_estimate_part *p, const size_t key_len, const size_t value_len)
+static uint64_t pair_estimate(const struct write_estimate_part *p, const size_t key_len, const size_t value_len)
 {
     return p->each_bytes + p->key_copies * key_len + p->value_copies * value_len;
 }
@@ -56,7 +56,7 @@ void write_estimate_walk_put(const struct write_estimate_walk *w, const Etcdserv
         return;
     p = deletion(w, (struct kv_range){.key = pb_bytes(q->key)}, false);
     p.lease = q->lease;
-    p.added_bytes = pair_weight(&p, q->key.len, q->value.len);
+    p.added_bytes = pair_estimate(&p, q->key.len, q->value.len);
     tell(w, AUTH_WRITE, &p);
 }
 
@@ -121,7 +121,7 @@ void write_estimate_walk_txn(const struct write_estimate_walk *w, const Etcdserv
     walk_ops(w, q->failure, q->n_failure);
 }
 
-/* --- what one weighs ------------------------------------------------------------------------------------------- */
+/* --- the estimate of one part ------------------------------------------------------------------------------------- */
 
 static uint64_t keys_max(const struct write_estimate_part *p, const uint64_t store_bytes)
 {
@@ -157,7 +157,7 @@ static bool add_lease_key(void *ctx, struct bytes row, struct bytes unused)
     (void)unused;
     if (w->part->value_copies > 0)
         w->err = kv_view_get(w->view, pair.key, 0, &arena, &pair);
-    w->sum += pair_weight(w->part, pair.key.len, pair.value.len);
+    w->sum += pair_estimate(w->part, pair.key.len, pair.value.len);
     arena_deinit(&arena);
     return w->err == OK && w->sum <= w->sum_max;
 }
@@ -179,7 +179,7 @@ err_t write_estimate_add(struct kv_view *view, const struct write_estimate_part 
 {
     /* Of any other revision the write will be refused; or that is the newest by then. */
     const bool is_there = p->rev >= kv_view_compact_rev(view) && p->rev > 0 && p->rev <= kv_view_revision(view);
-    uint64_t all = 0, largest = 0, weight = 0;
+    uint64_t all = 0, largest = 0, estimate = 0;
     struct kv_scan *scan;
     struct kv_pair pair;
     err_t err;
@@ -189,18 +189,18 @@ err_t write_estimate_add(struct kv_view *view, const struct write_estimate_part 
     err = kv_scan_open(view, p->range, is_there ? p->rev : 0, p->value_copies > 0, &scan);
     if (err != OK)
         return err;
-    for (uint64_t count = 0; *sum + weight <= sum_max && (p->limit == 0 || p->picks || count < p->limit); count++) {
+    for (uint64_t count = 0; *sum + estimate <= sum_max && (p->limit == 0 || p->picks || count < p->limit); count++) {
         uint64_t one;
 
         err = kv_scan_next(scan, &pair);
         if (err != OK)
             break;
-        one = pair_weight(p, pair.key.len, pair.value.len);
+        one = pair_estimate(p, pair.key.len, pair.value.len);
         all += one;
         largest = one > largest ? one : largest;
-        weight = p->limit == 0 || count < p->limit ? all : min_u64(all, p->limit * largest);
+        estimate = p->limit == 0 || count < p->limit ? all : min_u64(all, p->limit * largest);
     }
-    *sum += weight;
+    *sum += estimate;
     kv_scan_close(scan);
     return err == ERR_NOT_FOUND ? OK : err;
 }

@@ -1,8 +1,8 @@
-/* write_estimate -- the memory that a write will need while it is applied, for what it finds in the store.
+/* write_estimate -- estimates the memory that applying a write needs, for write admission (server/rpc/write_admission.c).
  *
- * A few bytes of a request can delete a million keys, or bring them into its answer. Once it is in the log it cannot be refused any more,
- * and a member that dies of it does so again at each start. So it is weighed before. The figures are measured, and rather too high: both
- * branches of a transaction count. */
+ * A small request can delete a million keys or return them. A committed entry cannot be rejected, and a member that runs out of
+ * memory applying it does so again on every restart. So the estimate is made before the write is proposed. The constants are
+ * measured, and the estimate errs high: both branches of a transaction count. */
 #ifndef ORLOP_SERVER_APPLY_WRITE_ESTIMATE_H
 #define ORLOP_SERVER_APPLY_WRITE_ESTIMATE_H
 
@@ -22,7 +22,7 @@ struct write_estimate_part {
 };
 
 struct write_estimate_walk {
-    /* What he may not touch is left out: he is to hear that, and nothing of its size. NULL: authentication is off. */
+    /* Ranges that this user may not access are skipped, so that no error reveals their size. NULL: authentication is off. */
     const struct auth_user *user;
     bool prev_events; /* watchers want previous values */
     void (*each)(void *ctx, const struct write_estimate_part *p);
@@ -32,9 +32,9 @@ void write_estimate_walk_put(const struct write_estimate_walk *w, const Etcdserv
 void write_estimate_walk_delete(const struct write_estimate_walk *w, const Etcdserverpb__DeleteRangeRequest *q);
 void write_estimate_walk_txn(const struct write_estimate_walk *w, const Etcdserverpb__TxnRequest *q);
 
-/* Without reading: it is no more than this, if no key with its value has more than `pair_bytes_max`. */
+/* An upper bound that reads no keys. It assumes that no key and value together exceed `pair_bytes_max`. */
 uint64_t write_estimate_bound(struct kv_view *view, const struct write_estimate_part *p, uint64_t pair_bytes_max);
-/* Reads its keys and adds to *sum, until that is above `sum_max`. Long: call from a worker. */
+/* Reads the part's keys and adds their estimate to *sum, until that exceeds `sum_max`. Slow: call it on a pool thread. */
 MUST_CHECK err_t write_estimate_add(struct kv_view *view, const struct write_estimate_part *p, uint64_t sum_max,
                                     uint64_t *sum);
 

@@ -62,7 +62,7 @@ bool rpc_knows_token(const struct grpc_call *call, struct rpc_server *s)
             return true;
         id.who = caller_of_token(call, s, token);
         if (id.who.name.len == 0) {
-            rpc_io_loop_learn(s, token);
+            rpc_io_loop_prefetch_token(s, token);
             return false;
         }
     }
@@ -82,7 +82,7 @@ bool rpc_must_ask(const struct grpc_call *call, struct rpc_server *s)
 
     if (!rpc_on_io_loop(s))
         return false;
-    return atomic_load(&s->o.published->behind) ||
+    return publisher_is_behind(s->o.publisher) ||
            (rpc_auth(s)->enabled && token.data != NULL && s->o.jwt == NULL && user_of_token(s, token).len == 0);
 }
 
@@ -98,7 +98,7 @@ bool rpc_look(struct rpc_server *s)
 {
     if (!rpc_on_io_loop(s))
         return true;
-    rpc_io_loop_look(s);
+    rpc_io_loop_refresh(s);
     return s->io_loop.read_state != NULL;
 }
 

@@ -16,7 +16,7 @@ enum status rpc_caller(struct grpc_call *call, struct rpc_server *s, struct auth
  * everything. */
 enum status rpc_user(struct grpc_call *call, struct rpc_server *s, const struct auth_user **out);
 
-/* On a loop beside the member's: false, and the member is asked, when the call has a token of which nothing is known. Else who it
+/* On an I/O loop: false, and the member is asked, when the call has a token of which nothing is known. Else who it
  * is may be in s->admitted, until the caller clears that. */
 bool rpc_knows_token(const struct grpc_call *call, struct rpc_server *s);
 /* Likewise: false, when it cannot even be learnt. */

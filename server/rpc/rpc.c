@@ -100,7 +100,7 @@ void rpc_server_detach(struct rpc_server *s)
     io_loop_watch_end(&s->io_loop.watch);
 }
 
-bool rpc_server_listens(const struct rpc_server *io_loop)
+bool rpc_server_has_watchers(const struct rpc_server *io_loop)
 {
     return io_loop_watch_listens(&io_loop->io_loop.watch);
 }
@@ -456,13 +456,13 @@ static bool step_on_io_loop(struct rpc_server *s)
     bool more;
 
     if (!list_empty(&s->jobs) || !list_empty(&s->watches))
-        rpc_io_loop_look(s);
-    if (s->io_loop.read_state != NULL && s->io_loop.read_state->forsaken)
+        rpc_io_loop_refresh(s);
+    if (s->io_loop.read_state != NULL && s->io_loop.read_state->leaderless)
         end_leaderless_streams(s);
     more = rpc_watch_turn(s);
     more = step_jobs(s) || more;
     more = rpc_io_loop_turn(s) || more;
-    rpc_io_loop_let_go(s);
+    rpc_io_loop_release(s);
     return more;
 }
 
@@ -576,7 +576,7 @@ bool rpc_answer_on_io_loop(void *ctx, struct grpc_call *call, struct bytes messa
 
     if (row->handle != kv_range && row->handle != kv_range_stream)
         return false;
-    rpc_io_loop_look(s);
+    rpc_io_loop_refresh(s);
     if (s->io_loop.read_state == NULL || !rpc_knows_token(call, s))
         return false;
     count_request(call, s);
@@ -593,7 +593,7 @@ bool rpc_open_on_io_loop(void *ctx, const struct grpc_call *call)
 
     if (strcmp(grpc_call_method(call)->name, "Watch") != 0)
         return false;
-    rpc_io_loop_look(s);
+    rpc_io_loop_refresh(s);
     return s->io_loop.read_state != NULL && rpc_may_know_token(call, s);
 }
 

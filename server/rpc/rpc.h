@@ -13,7 +13,7 @@
 #include "server/node/node.h"
 
 struct jwt;
-struct published;
+struct publisher;
 struct relay;
 struct rpc_server;
 struct usage;
@@ -37,26 +37,26 @@ struct rpc_options {
     struct usage *usage;    /* counts reads; borrowed; NULL: nobody does */
     bool unreachable;       /* by other members: none may be added, the cluster would stand still */
     struct logger *logger;
-    /* NULL: on the member's own loop. Else the calls are those of another loop, which has this to read from. */
-    struct published *published;
+    /* On an I/O loop: where it gets its read_state. NULL on the main loop. */
+    struct publisher *publisher;
 };
 
 /* Made before the listeners, which need it; no call may come before rpc_server_attach(). */
 struct rpc_server *rpc_server_new(const struct rpc_options *o);
 void rpc_server_attach(struct rpc_server *s, struct node *node); /* borrowed */
-/* For a loop beside the member's. */
+/* The next five are for the server of an I/O loop. */
 void rpc_server_attach_relay(struct rpc_server *s, struct relay *relay);
-/* There: true when the stream is served by `ctx`, a struct rpc_server, from its beginning; else it has to be relayed. */
+/* True: `ctx`, a struct rpc_server, serves this stream. False: it must be relayed. */
 bool rpc_open_on_io_loop(void *ctx, const struct grpc_call *call);
-/* There: true when the call is answered by `ctx`, a struct rpc_server, from what is published; else it has to be relayed. */
+/* True: `ctx`, a struct rpc_server, serves this request from its read_state. False: it must be relayed. */
 bool rpc_answer_on_io_loop(void *ctx, struct grpc_call *call, struct bytes message);
-/* There: when rpc_server_step() wants to be called again at the latest. */
+/* The latest time for the next rpc_server_step(). */
 uint64_t rpc_server_deadline_ms(const struct rpc_server *s);
-/* There, while neither loop runs: nothing comes from the member any more, which may go. */
+/* Disconnects from the node's watch hub, so that the node can be freed. Call it while neither loop runs. */
 void rpc_server_detach(struct rpc_server *s);
-/* On the member's loop, when something was published: whether the one beside it has to see it at once. */
-bool rpc_server_listens(const struct rpc_server *io_loop);
-/* On the member's loop: what was read beside it since the last time is counted there. */
+/* On the main loop: whether that I/O loop must be woken for a new read_state. */
+bool rpc_server_has_watchers(const struct rpc_server *io_loop);
+/* On the main loop: adds that I/O loop's new reads to the node's counter. */
 void rpc_server_count_io_loop_reads(struct rpc_server *s, struct rpc_server *io_loop);
 void rpc_server_free(struct rpc_server *s); /* all calls closed */
 /* The table for grpc_options.methods. */

@@ -15,8 +15,8 @@
 /* write_admission.c: when the keys of a lease are counted again. */
 enum { LEASE_BUCKETS = 256 };
 struct lease_estimates {
-    uint64_t added[LEASE_BUCKETS]; /* weight put on the leases of a hash bucket since one of them was weighed */
-    struct u64_map full;           /* ids of the leases that were too heavy when they were last weighed */
+    uint64_t added[LEASE_BUCKETS]; /* bytes added to a hash bucket's leases since one of them was checked */
+    struct u64_map full;           /* ids of the leases that were over the limit at their last check */
 };
 
 struct rpc_server {
@@ -40,7 +40,7 @@ struct rpc_server {
     struct list turns;        /* struct rpc_offload that wait for theirs */
     size_t turns_waiting, turns_taken;
     struct prefetcher prefetcher;
-    struct memory_account writes; /* in flight, or being weighed */
+    struct memory_account writes; /* in flight, or in write admission */
     struct lease_estimates leases;
     uint32_t snapshot_count; /* being sent */
     struct rpc_stats stats;
@@ -65,8 +65,8 @@ struct rpc_row {
     void (*handle)(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 };
 
-/* What a read sees: the member's newest state, or what it has published. Borrowed for this turn; on a loop beside the member's
- * rpc_view() is NULL when nothing is published. */
+/* What a read sees: the node's state on the main loop, and the read_state on an I/O loop. Borrowed for this loop iteration.
+ * On an I/O loop rpc_view() is NULL while nothing is published. */
 struct kv_view *rpc_view(const struct rpc_server *s);
 const struct auth_state *rpc_auth(const struct rpc_server *s);
 struct wire_header rpc_view_header(const struct rpc_server *s);
@@ -75,7 +75,7 @@ void rpc_count_range(struct rpc_server *s);
 
 static inline bool rpc_on_io_loop(const struct rpc_server *s)
 {
-    return s->o.published != NULL;
+    return s->o.publisher != NULL;
 }
 
 /* Decodes into the call's arena; on failure ends the call and returns NULL. */
@@ -114,8 +114,8 @@ struct key_write {
     const ProtobufCMessage *decoded;
     int64_t cost;
 };
-/* write_admission.c. Charges the call for the keys that the write puts on leases. False: the write, or the later expiry of such a lease,
- * may need more memory than a write has. It is then for write_admission_check_and_propose(), which refuses it if so. */
+/* write_admission.c. Charges the call for the keys that the write puts on leases. False: the write, or the later expiry of such a
+ * lease, may exceed the memory limit of a write. Pass it to write_admission_check_and_propose(), which rejects it if it does. */
 bool write_admission_is_small(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
 void write_admission_check_and_propose(struct grpc_call *call, struct rpc_server *s, const struct key_write *w);
 
@@ -128,7 +128,7 @@ void rpc_propose_as(struct grpc_call *call, struct rpc_server *s, struct auth_ca
 void rpc_read(struct grpc_call *call, struct rpc_server *s, bool serializable,
               void (*go)(struct grpc_call *call, struct rpc_server *s, void *q), void *q);
 
-/* On a loop beside the member's: whether more has to be known before the caller is judged. */
+/* On an I/O loop: whether more has to be known before the caller is judged. */
 bool rpc_must_ask(const struct grpc_call *call, struct rpc_server *s);
 /* Asks whose token the call has, and what there is by now: here or, `newest`, in the cluster. */
 void rpc_ask(const struct grpc_call *call, struct rpc_server *s, bool newest, struct node_read *r);

@@ -1,8 +1,9 @@
-/* Writes that could need more memory than there is (server/apply/write_estimate.h). Of nearly all the size of the store alone says that they do
- * not; the keys of the others are read by a thread of the pool first.
+/* write_admission -- rejects a write that would need too much memory, before it is proposed (server/apply/write_estimate.h).
  *
- * The expiry of a lease is such a write too, and cannot be refused. So the puts on a lease are: a lease is weighed each time a
- * step of weight has been put on its hash bucket, and for every put once it was found full. */
+ * For nearly every write an upper bound from the size of the store is enough. For the others a pool thread reads the keys first.
+ *
+ * The expiry of a lease deletes all its keys and cannot be rejected, so the puts on a lease are limited instead. A lease is checked
+ * whenever its hash bucket has grown by 1/LEASE_STEPS of the limit, and on every put once it was found full. */
 #include "base/mem.h"
 #include "server/apply/write_estimate.h"
 #include "server/rpc/caller.h"
@@ -50,9 +51,9 @@ static bool wants_prev_events(struct rpc_server *s)
     return watch_hub_demand(node_watch_hub(s->node)) == WATCH_EVENTS_WITH_PREV;
 }
 
-/* --- at a glance ----------------------------------------------------------------------------------------------- */
+/* --- the upper bound ---------------------------------------------------------------------------------------------- */
 
-struct glance {
+struct bound {
     struct rpc_server *server;
     uint64_t bytes, leased_bytes;
     bool lease_is_due;
@@ -60,7 +61,7 @@ struct glance {
 
 static void add_bound(void *ctx, const struct write_estimate_part *p)
 {
-    struct glance *const g = ctx;
+    struct bound *const g = ctx;
 
     if (p->lease == 0) {
         g->bytes += write_estimate_bound(rpc_view(g->server), p, g->server->o.request_bytes_max);
@@ -73,10 +74,10 @@ static void add_bound(void *ctx, const struct write_estimate_part *p)
 
 bool write_admission_is_small(struct grpc_call *call, struct rpc_server *s, const struct key_write *w)
 {
-    struct glance g = {.server = s};
+    struct bound g = {.server = s};
 
     walk(w, &(struct write_estimate_walk){.prev_events = wants_prev_events(s), .each = add_bound, .ctx = &g});
-    grpc_call_charge(call, &s->writes, g.leased_bytes); /* bounds the keys in flight, which no weighing sees */
+    grpc_call_charge(call, &s->writes, g.leased_bytes); /* bounds the keys in flight, which no estimate includes */
     return g.bytes <= s->o.write_bytes_max && !g.lease_is_due;
 }
 
@@ -133,7 +134,7 @@ static void read_parts(struct rpc_offload *o)
     }
 }
 
-/* True: one of them is full. */
+/* True: a lease is full. */
 static bool note_leases(struct rpc_server *s, const struct admission *w)
 {
     bool any = false;
@@ -186,7 +187,7 @@ void write_admission_check_and_propose(struct grpc_call *call, struct rpc_server
     struct write_estimate_walk by = {.prev_events = wants_prev_events(s), .each = keep_part};
     struct admission *w;
 
-    if (rpc_user(call, s, &by.user) != STATUS_OK) { /* who is refused, and how, is settled as for any write */
+    if (rpc_user(call, s, &by.user) != STATUS_OK) { /* the normal path reports the auth error */
         rpc_propose(call, s, write->kind, write->message, write->cost, false);
         return;
     }

@@ -34,6 +34,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/apply": [*CORE, "server/auth"],
     "server/etcd": [*CORE, "server/apply"],
     "server/node": [*CORE, "server/auth", "server/apply", "server/etcd"],
+    "server/publisher": [*CORE, "server/node"],
     "server/backup": [*CORE, "server/apply"],
     "server/backup/s3": [*BASE, "server/backup"],
     "server/net/loop": ["base", "base/os"],
@@ -53,11 +54,11 @@ ALLOWED: dict[str, list[str]] = {
     "server/pages": [*BASE, *NET, "server/config", "server/metrics", "server/usage"],
     "server/tracing": [*BASE, "proto", *NET, "server/config", "client/grpc"],
     "server/discovery": [*BASE, "proto", "server/apply", "server/config", "client/grpc"],
-    "server/rpc": [*CORE, *NET, "server/auth", "server/apply", "server/etcd", "server/node", "server/usage"],
+    "server/rpc": [*CORE, *NET, "server/auth", "server/apply", "server/etcd", "server/node", "server/publisher", "server/usage"],
     "server/gateway": [*BASE, "proto", *NET],
     "server": [*CORE, *NET, "server/auth", "server/apply", "server/etcd", "server/node", "server/backup", "server/peers", "server/log",
                "server/config", "server/usage", "server/dashboard", "server/metrics", "server/pages", "server/tracing", "server/discovery",
-               "server/rpc", "server/gateway"],
+               "server/publisher", "server/rpc", "server/gateway"],
     "server/utl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server"],
     # The program around the member also imports what etcd left, before there is one.
     "server/main": [*BASE, "base/cli", *NET, "server/config", "server/metrics", "server", "server/utl", "client/grpc"],
@@ -65,7 +66,8 @@ ALLOWED: dict[str, list[str]] = {
     "client": [*BASE, "proto", "client/grpc"],
     "client/ctl": [*BASE, "base/cli", "proto", "client"],
     # The one place where the client meets the server: a member inside the host's process.
-    "client/embedded": [*BASE, "proto", *NET, "client", "client/grpc", "server", "server/apply", "server/config", "server/metrics", "server/utl"],
+    "client/embedded": [*BASE, "proto", *NET, "client", "client/grpc", "server", "server/apply", "server/config", "server/metrics",
+                        "server/publisher", "server/utl"],
     "bench": [*BASE, "proto", *STORAGE, "server/etcd", "client", "client/grpc"],
     "tests/fake": [*BASE, *STORAGE],
 }

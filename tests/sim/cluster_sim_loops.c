@@ -1,15 +1,14 @@
-/* Loops beside a member's own (server/io_loops.h): where clients read and watch, too. What they read, and what they ask the member
- * for, is the server's code (server/rpc/io/io_loop.h, io_loop_watch.h); threads and sockets between them are events here, and each loop is
- * as late as the seed has it. */
+/* Simulated I/O loops (server/io_loops.h), on which clients also read and watch. They run the server's own publisher.h, io_loop.h
+ * and io_loop_watch.h. Threads and mailboxes are replaced by events, and the seed decides how late each loop runs. */
 #include "server/net/relay/relay.h"
 #include "server/rpc/rpc_private.h"
 #include "server/rpc/services/watch_rights.h"
 #include "tests/sim/cluster_sim.h"
 
-struct relay {            /* tasks between one loop and the member's */
-    struct list asked;    /* on their way to the member */
-    struct list there;    /* it has them */
-    struct list answered; /* in this turn of the member's loop */
+struct relay {            /* tasks between one I/O loop and the main loop */
+    struct list asked;    /* on their way to the main loop */
+    struct list there;    /* running on the main loop */
+    struct list answered; /* finished in this iteration of the main loop */
     struct list back;     /* on their way back */
 };
 
@@ -17,15 +16,11 @@ struct cs_loop {
     struct cs_member *member;
     struct relay relay;
     struct rpc_server rpc;
-    struct cs_event turn, items; /* items: the member reads them */
+    struct cs_event turn, mailbox; /* mailbox: the main loop reads its tasks */
 };
 
 struct cs_loops {
-    struct published published;
-    struct { /* what is published */
-        const struct kv_view *view;
-        bool reads_now, has_leader;
-    } read_state;
+    struct publisher publisher;
     uint32_t count;
     struct cs_loop loops[];
 };
@@ -100,7 +95,7 @@ void relay_task_send(struct relay *r, struct relay_task *e)
 
     e->relay = r;
     list_add_tail(&r->asked, &e->link);
-    come_round_late(l, &l->items);
+    come_round_late(l, &l->mailbox);
 }
 
 void relay_task_done(struct relay_task *e)
@@ -109,9 +104,9 @@ void relay_task_done(struct relay_task *e)
     move(&e->relay->answered, e);
 }
 
-/* --- the member's loop ---------------------------------------------------------------------------------------------- */
+/* --- the main loop ------------------------------------------------------------------------------------------------ */
 
-static void read_items(struct cs_loop *l)
+static void read_mailbox(struct cs_loop *l)
 {
     struct list asked;
 
@@ -130,17 +125,9 @@ static void read_items(struct cs_loop *l)
 void cs_loops_publish(struct cs_member *m)
 {
     struct cs_loops *s = m->loops;
-    struct node *node = node_is_ready(m->node) && !m->closing && !node_is_learner(m->node) ? m->node : NULL;
-    const struct kv_view *view = node == NULL ? NULL : node_view(node);
-    bool reads_now = node != NULL && node_reads_now(node), has_leader = node != NULL && node_has_leader(node);
 
-    if (s == NULL ||
-        (view == s->read_state.view && reads_now == s->read_state.reads_now && has_leader == s->read_state.has_leader))
+    if (s == NULL || !publisher_update(&s->publisher, m->closing))
         return;
-    published_set(&s->published, node, false);
-    s->read_state.view = view;
-    s->read_state.reads_now = reads_now;
-    s->read_state.has_leader = has_leader;
     for (uint32_t i = 0; i < s->count; i++)
         if (io_loop_watch_listens(&s->loops[i].rpc.io_loop.watch))
             cs_loop_wake(&s->loops[i]);
@@ -154,7 +141,7 @@ static void publish_early(void *ctx)
 void cs_loops_run_late(struct cs_member *m)
 {
     if (m->loops != NULL)
-        atomic_store(&m->loops->published.behind, true);
+        publisher_mark_behind(&m->loops->publisher);
 }
 
 void cs_loops_settle(struct cs_member *m)
@@ -169,7 +156,7 @@ void cs_loops_settle(struct cs_member *m)
     }
 }
 
-/* --- the others -------------------------------------------------------------------------------------------------------- */
+/* --- the I/O loops ------------------------------------------------------------------------------------------------ */
 
 static void free_task(struct relay_task *e)
 {
@@ -190,9 +177,9 @@ static void turn(struct cs_loop *l)
         free_task(e);
     }
     if (!list_empty(&l->rpc.watches))
-        rpc_io_loop_look(&l->rpc);
+        rpc_io_loop_refresh(&l->rpc);
     more = rpc_io_loop_turn(&l->rpc);
-    rpc_io_loop_let_go(&l->rpc);
+    rpc_io_loop_release(&l->rpc);
     due_ms = rpc_server_deadline_ms(&l->rpc);
     if (more)
         cs_loop_wake(l);
@@ -200,7 +187,7 @@ static void turn(struct cs_loop *l)
         come_round(l, &l->turn, (due_ms > now_ms ? due_ms - now_ms : 1) * 1000);
 }
 
-/* False: the member's own loop has nothing to do because of it. */
+/* False: the main loop has nothing to do because of it. */
 bool cs_loops_event(struct cs_member *m, struct cs_event *e)
 {
     struct cs_loop *l = &m->loops->loops[e->number];
@@ -209,11 +196,11 @@ bool cs_loops_event(struct cs_member *m, struct cs_event *e)
         turn(l);
         return false;
     }
-    if (atomic_load(&m->loops->published.behind)) { /* it is busy with what it has answered already */
+    if (publisher_is_behind(&m->loops->publisher)) { /* it is busy with what it has answered already */
         come_round(l, e, m->done_us > m->sim->now_us ? m->done_us - m->sim->now_us + 1 : 1000);
         return false;
     }
-    read_items(l);
+    read_mailbox(l);
     return true;
 }
 
@@ -226,7 +213,7 @@ struct cs_loop *cs_loops_choose(struct cs_member *m)
 
     if (l == NULL)
         return NULL;
-    rpc_io_loop_look(&l->rpc);
+    rpc_io_loop_refresh(&l->rpc);
     cs_loop_wake(l);
     return l->rpc.io_loop.read_state == NULL ? NULL : l;
 }
@@ -254,8 +241,8 @@ struct watch_hub *cs_loop_hub(struct cs_loop *l, struct list *watcher)
 
 bool cs_loop_must_ask(struct cs_loop *l, struct node_read *r)
 {
-    rpc_io_loop_look(&l->rpc);
-    if (!atomic_load(&l->rpc.o.published->behind))
+    rpc_io_loop_refresh(&l->rpc);
+    if (!publisher_is_behind(l->rpc.o.publisher))
         return false;
     rpc_io_loop_ask(&l->rpc, (struct bytes){0}, false, r);
     return true;
@@ -273,12 +260,12 @@ static void open_loop(struct cs_member *m, uint32_t i)
     list_init(&l->relay.there);
     list_init(&l->relay.answered);
     list_init(&l->relay.back);
-    l->turn = l->items = event;
+    l->turn = l->mailbox = event;
     l->turn.kind = CS_LOOP_TURN;
-    l->items.kind = CS_LOOP_MAILBOX;
+    l->mailbox.kind = CS_LOOP_MAILBOX;
     l->turn.at.tie = m->sim->order++;
-    l->items.at.tie = m->sim->order++;
-    l->rpc.o.published = &m->loops->published;
+    l->mailbox.at.tie = m->sim->order++;
+    l->rpc.o.publisher = &m->loops->publisher;
     l->rpc.node = m->node;
     l->rpc.io_loop.relay = &l->relay;
     list_init(&l->rpc.watches);
@@ -294,9 +281,8 @@ void cs_loops_open(struct cs_member *m)
         return;
     m->loops = mem_zalloc(sizeof *m->loops + count * sizeof *m->loops->loops);
     m->loops->count = count;
-    published_init(&m->loops->published);
-    m->loops->published.publish = publish_early;
-    m->loops->published.ctx = m;
+    publisher_init(&m->loops->publisher);
+    publisher_attach(&m->loops->publisher, &(struct publisher_source){m->node, UINT64_MAX, publish_early, m});
     for (uint32_t i = 0; i < count; i++)
         open_loop(m, i);
 }
@@ -323,7 +309,7 @@ static void close_loop(struct cs_loop *l)
     io_loop_watch_end(&l->rpc.io_loop.watch);
     rpc_io_loop_close(&l->rpc);
     heap_remove(&s->events, &l->turn.at);
-    heap_remove(&s->events, &l->items.at);
+    heap_remove(&s->events, &l->mailbox.at);
 }
 
 void cs_loops_close(struct cs_member *m)
@@ -332,7 +318,8 @@ void cs_loops_close(struct cs_member *m)
         return;
     for (uint32_t i = 0; i < m->loops->count; i++)
         close_loop(&m->loops->loops[i]);
-    published_deinit(&m->loops->published);
+    publisher_detach(&m->loops->publisher);
+    publisher_deinit(&m->loops->publisher);
     mem_free(m->loops);
     m->loops = NULL;
 }

@@ -5,17 +5,17 @@
 #include "server/net/relay/relay.h"
 #include "server/rpc/rpc_private.h"
 
-/* A question to the member: whether the newest state is there, whose a token is, or both. */
+/* One round trip to the main loop: a ReadIndex round, a token lookup, or both. */
 struct round {
-    struct relay_task task; /* .text: back, whose token it is */
+    struct relay_task task; /* .text returns the token's user */
     struct rpc_server *s;
-    struct list reads; /* the I/O loop's: struct node_read */
-    bool newest;       /* the cluster's; else what the member has */
-    /* The member's. */
+    struct list reads; /* struct node_read; used by the I/O loop only */
+    bool newest;       /* run a ReadIndex round; false: the member's current state is enough */
+    /* Set by the main loop. */
     struct node *node;
     struct node_read read;
     enum status status;
-    uint64_t users_revision; /* that the user is of */
+    uint64_t users_revision; /* the auth revision at the lookup */
 
     size_t token_len; /* 0: there is none */
     uint8_t token[];
@@ -31,19 +31,19 @@ void rpc_server_attach_relay(struct rpc_server *s, struct relay *relay)
     s->io_loop.relay = relay;
 }
 
-void rpc_io_loop_look(struct rpc_server *s)
+void rpc_io_loop_refresh(struct rpc_server *s)
 {
-    published_look(s->o.published, &s->io_loop.read_state, &s->io_loop.read_state_number);
+    publisher_refresh(s->o.publisher, &s->io_loop.read_state, &s->io_loop.read_state_number);
     io_loop_watch_look(s);
 }
 
-void rpc_io_loop_let_go(struct rpc_server *s)
+void rpc_io_loop_release(struct rpc_server *s)
 {
     read_state_unref(s->io_loop.read_state);
     s->io_loop.read_state = NULL;
 }
 
-/* --- the member's loop -------------------------------------------------------------------------------------------- */
+/* --- the main loop ------------------------------------------------------------------------------------------------ */
 
 static void answer_round(struct round *r, enum status status)
 {
@@ -88,7 +88,7 @@ void rpc_server_count_io_loop_reads(struct rpc_server *s, struct rpc_server *io_
         node_count_range(s->node);
 }
 
-/* --- the other one ------------------------------------------------------------------------------------------------- */
+/* --- the I/O loop ------------------------------------------------------------------------------------------------- */
 
 static void learn(struct round *r)
 {
@@ -103,7 +103,7 @@ static void answer(struct relay_task *e)
 {
     struct round *r = of_task(e);
 
-    rpc_io_loop_look(r->s);
+    rpc_io_loop_refresh(r->s);
     learn(r);
     if (r->status == STATUS_OK && r->s->io_loop.read_state == NULL)
         r->status = STATUS_STOPPED;
@@ -149,7 +149,7 @@ static void ask_for_reads(struct rpc_server *s)
 
 /* --- tokens ---------------------------------------------------------------------------------------------------------- */
 
-struct uses { /* of tokens: .text has them */
+struct uses { /* .text lists the tokens that were used */
     struct relay_task task;
     struct node *node;
 };
@@ -159,7 +159,7 @@ static void note_uses(struct relay_task *e)
     struct bytes used = buf_bytes(&e->text), token;
 
     while (io_loop_tokens_next(&used, &token))
-        (void)node_token_user(LIST_ENTRY(e, struct uses, task)->node, token); /* its time begins again */
+        (void)node_token_user(LIST_ENTRY(e, struct uses, task)->node, token); /* renews its TTL */
     relay_task_done(e);
 }
 
@@ -192,11 +192,11 @@ static void learnt(struct relay_task *e)
     answer(e);
 }
 
-void rpc_io_loop_learn(struct rpc_server *s, struct bytes token)
+void rpc_io_loop_prefetch_token(struct rpc_server *s, struct bytes token)
 {
     struct round *r;
 
-    if (s->io_loop.learning || token.len == 0) /* one at a time: bad ones must not cost twice */
+    if (s->io_loop.learning || token.len == 0) /* one at a time, so that invalid tokens do not double the load */
         return;
     s->io_loop.learning = true;
     r = round_new(s, token);
@@ -213,7 +213,7 @@ void rpc_io_loop_ask(struct rpc_server *s, struct bytes token, bool newest, stru
     relay_task_send(s->io_loop.relay, &round->task);
 }
 
-/* --- turns ----------------------------------------------------------------------------------------------------------- */
+/* --- loop iterations ---------------------------------------------------------------------------------------------- */
 
 void rpc_io_loop_open(struct rpc_server *s)
 {
@@ -229,8 +229,8 @@ void rpc_io_loop_close(struct rpc_server *s)
     io_loop_tokens_deinit(&s->io_loop.tokens);
 }
 
-/* Somebody waits for events: raft should hurry with its news. */
-static void wake_member(struct rpc_server *s)
+/* The first watcher has arrived. An empty task wakes the main loop, so that it sees the demand for events. */
+static void wake_main_loop(struct rpc_server *s)
 {
     struct relay_task *e = mem_zalloc(sizeof *e);
 
@@ -243,7 +243,7 @@ bool rpc_io_loop_turn(struct rpc_server *s)
     bool asks, more = io_loop_watch_turn(s, &asks);
 
     if (asks)
-        wake_member(s);
+        wake_main_loop(s);
     ask_for_reads(s);
     tell_uses(s);
     return more;

@@ -13,7 +13,7 @@ void io_loop_tokens_deinit(struct io_loop_tokens *t)
     buf_deinit(&t->used);
 }
 
-/* Where the log index begins in a text that the member has found good, so it has one. */
+/* The offset of the log index in a token. The main loop has validated the token, so it has one. */
 static size_t index_at(struct bytes token)
 {
     size_t at = token.len;
@@ -35,16 +35,16 @@ static uint64_t index_of(struct bytes token)
 void io_loop_tokens_learn(struct io_loop_tokens *t, struct bytes token, struct bytes user, uint64_t revision,
                           const struct auth_state *s, uint64_t now_ms)
 {
-    size_t items_len = index_at(token) - 1; /* without the dot */
+    size_t letters_len = index_at(token) - 1; /* without the dot */
     struct buf texts = {0};
 
     if (t->known.ttl_ms == 0 || auth_tokens_find(&t->known, token, s, now_ms).len > 0)
         return;
-    buf_append(&texts, token.data, items_len);
+    buf_append(&texts, token.data, letters_len);
     buf_append_byte(&texts, 0);
     buf_append_bytes(&texts, user);
     buf_append_byte(&texts, 0);
-    auth_tokens_add(&t->known, (const char *)texts.data, index_of(token), (const char *)texts.data + items_len + 1,
+    auth_tokens_add(&t->known, (const char *)texts.data, index_of(token), (const char *)texts.data + letters_len + 1,
                     revision, now_ms);
     buf_deinit(&texts);
 }
@@ -77,7 +77,7 @@ struct buf io_loop_tokens_take_used(struct io_loop_tokens *t, uint64_t now_ms)
     if (now_ms < t->tell_ms)
         return (struct buf){0};
     t->tell_ms = UINT64_MAX;
-    t->known.generation++; /* the next use of each is to be told again: it has to come by io_loop_tokens_find() */
+    t->known.generation++; /* invalidates cached callers, so each next use passes io_loop_tokens_find() */
     u64_map_deinit(&t->used_once);
     return buf_take(&t->used);
 }

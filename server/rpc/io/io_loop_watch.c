@@ -6,8 +6,8 @@
 #include "server/rpc/services/watch_rights.h"
 
 enum {
-    SLICE_BYTES = 1024 * 1024, /* of history, in a turn */
-    RETRY_MS = 100,            /* a read that failed */
+    SLICE_BYTES = 1024 * 1024, /* history read per loop iteration */
+    RETRY_MS = 100,            /* after a failed read */
 };
 
 struct passed {
@@ -21,7 +21,7 @@ static struct passed *first_of(const struct list *passed)
     return list_empty(passed) ? NULL : LIST_ENTRY(passed->next, struct passed, link);
 }
 
-/* --- the member's loop -------------------------------------------------------------------------------------------- */
+/* --- the main loop ------------------------------------------------------------------------------------------------ */
 
 static void drop_all(struct list *passed)
 {
@@ -34,7 +34,7 @@ static void drop_all(struct list *passed)
     }
 }
 
-/* Moves out what has to go so that `bytes` more are not too many. */
+/* Moves the oldest batches to `dropped` until `bytes` more fit. */
 static void make_room(struct io_loop_watch *w, size_t bytes, struct list *dropped)
 {
     struct passed *p;
@@ -63,14 +63,14 @@ static void pass(struct watch_follower *f, struct watch_batch *batch)
     drop_all(&dropped);
 }
 
-/* The member's own watchers may be thousands: those here need not wait for them. What was answered ahead of its view is
- * published with all that came back from the stage. */
+/* Publishes before the main loop notifies its own watchers, which may be thousands. Not while the publisher is behind: the next
+ * state must include every write that was acknowledged early, so it waits for all results from the stage. */
 static void begin(struct watch_follower *f)
 {
-    struct published *p = LIST_ENTRY(f, struct io_loop_watch, follower)->published;
+    struct publisher *p = LIST_ENTRY(f, struct io_loop_watch, follower)->publisher;
 
-    if (p->publish != NULL && !atomic_load(&p->behind))
-        p->publish(p->ctx);
+    if (p->source.publish_now != NULL && !publisher_is_behind(p))
+        p->source.publish_now(p->source.ctx);
 }
 
 bool io_loop_watch_listens(const struct io_loop_watch *w)
@@ -98,9 +98,9 @@ static err_t source_history(void *ctx, int64_t from_rev, int64_t to_rev, bool wa
     return view == NULL ? ERR_STOPPED : events_of_history(view, from_rev, to_rev, want_prev, each, each_ctx);
 }
 
-/* --- this loop ------------------------------------------------------------------------------------------------------- */
+/* --- the I/O loop ------------------------------------------------------------------------------------------------- */
 
-/* Up to the revision that the loop sees: what comes behind it is not for now. */
+/* Takes the batches up to the revision of the loop's read_state. Later ones stay queued. */
 static void take_passed(struct io_loop_watch *w, struct list *out)
 {
     struct passed *p;
@@ -122,7 +122,7 @@ static void tell_events(struct io_loop_watch *w)
     take_passed(w, &passed);
     LIST_EACH(it, &passed)
         watch_hub_notify(w->hub, LIST_ENTRY(it, struct passed, link)->batch);
-    watch_hub_advance(w->hub); /* what was not passed */
+    watch_hub_advance(w->hub); /* covers dropped batches */
     drop_all(&passed);
 }
 
@@ -137,11 +137,11 @@ void io_loop_watch_look(struct rpc_server *s)
     w->rev = kv_view_revision(read_state->view);
     w->compact_rev = kv_view_compact_rev(read_state->view);
     watch_hub_set_term(w->hub, read_state->header.raft_term);
-    watch_rights_turn(s); /* first: nobody hears of what came after his right was taken */
+    watch_rights_turn(s); /* first, so that no event follows a revoked permission */
     tell_events(w);
 }
 
-/* Nobody is left: what is still on its way is for nobody. */
+/* The last stream has closed: drops the queued batches. */
 static void stop_listening(struct io_loop_watch *w)
 {
     struct list dropped;
@@ -172,7 +172,7 @@ bool io_loop_watch_turn(struct rpc_server *s, bool *asks)
     *asks = w->wants && !wanted;
     if (!w->listens)
         stop_listening(w);
-    return more || !listened; /* what was published before the member saw that somebody listens woke nobody */
+    return more || !listened; /* look again: a state published before the main loop saw the stream woke no loop */
 }
 
 uint64_t io_loop_watch_deadline_ms(const struct io_loop_watch *w)
@@ -184,15 +184,15 @@ uint64_t io_loop_watch_deadline_ms(const struct io_loop_watch *w)
 
 /* --- life ------------------------------------------------------------------------------------------------------------ */
 
-void io_loop_watch_open(struct io_loop_watch *w, struct rpc_server *s, struct watch_hub *of_member)
+void io_loop_watch_open(struct io_loop_watch *w, struct rpc_server *s, struct watch_hub *main_hub)
 {
     const struct watch_source source = {source_revision, source_compact_rev, source_history, s};
 
     *w = (struct io_loop_watch){
-        .published = s->o.published, .follower = {.notify = pass, .begin = begin}, .compact_rev = -1};
+        .publisher = s->o.publisher, .follower = {.notify = pass, .begin = begin}, .compact_rev = -1};
     pthread_mutex_init(&w->lock, NULL);
     list_init(&w->passed);
-    w->hub = watch_hub_new_beside(of_member, &source, &w->follower);
+    w->hub = watch_hub_new_beside(main_hub, &source, &w->follower);
 }
 
 void io_loop_watch_end(struct io_loop_watch *w)

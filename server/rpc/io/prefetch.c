@@ -6,16 +6,16 @@
 #include "server/rpc/rpc_private.h"
 
 enum {
-    IN_A_ROW = 16,           /* asking another thread so often costs as much as one read from a fast disk */
-    OUT_MAX = 256,           /* others need the pool, too; then the loop reads, and takes no new calls meanwhile */
-    KEY_BYTES_MAX = 4096,    /* that are copied for it */
-    WRITES_PER_SAMPLE = 256, /* the loop does not see what the thread that writes waits for */
-    DISK_NS_MIN = 50000,     /* a get that needs the disk is hardly quicker, and to ask the kernel is not for free */
+    IN_A_ROW = 16,           /* this many handoffs cost as much as one read from a fast disk */
+    OUT_MAX = 256,           /* beyond this the loop reads directly, which is backpressure */
+    KEY_BYTES_MAX = 4096,    /* longer keys are not prefetched */
+    WRITES_PER_SAMPLE = 256, /* the loop cannot see the stage's disk reads, so it samples */
+    DISK_NS_MIN = 50000,     /* a faster get did not use the disk, so skip getrusage() */
 };
 
 struct prefetch {
     struct rpc_server *server;
-    struct prefetch_get get; /* of a write: .view alone */
+    struct prefetch_get get; /* for a write only .view is set */
     int64_t rev;
     bool read_disk;
     size_t key_len;
@@ -36,9 +36,9 @@ static void note_disk(struct rpc_server *s)
     atomic_fetch_add_explicit(&node_times(s->node)->disk_fetches, 1, memory_order_relaxed);
 }
 
-/* --- one fetch ------------------------------------------------------------------------------------------------------ */
+/* --- one prefetch ------------------------------------------------------------------------------------------------- */
 
-/* NULL: there is no need, or no room. */
+/* NULL: the key is cached or too long, or too many prefetches are in flight. */
 static struct prefetch *prefetch_new(struct grpc_call *call, struct rpc_server *s, const struct prefetch_get *g,
                                      struct bytes key, int64_t rev)
 {
@@ -106,7 +106,7 @@ static void answer_here(struct grpc_call *call, struct rpc_server *s, const stru
     if (node_clock_ns(s->node) - g->started_ns < DISK_NS_MIN)
         return;
     s->prefetcher.blocks = blocks_of_thread();
-    if (s->prefetcher.blocks != before) /* or something else of the loop has, such as a list: the fetches will tell */
+    if (s->prefetcher.blocks != before) /* possibly a list's reads; the prefetches will show */
         s->prefetcher.left = IN_A_ROW;
 }
 

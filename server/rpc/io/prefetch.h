@@ -1,12 +1,12 @@
-/* prefetch -- keys that are on the disk alone are read into memory by the pool's threads, several at a time.
+/* prefetch -- reads keys from disk into the caches on the thread pool, several in parallel.
  *
- * A loop that waits for the disk holds up all its connections, and the thread that writes every write. But a get from the kernel's
- * cache costs less than asking another thread, and nothing says beforehand where a key is. So the last ones decide:
+ * A loop that blocks on the disk stalls all its connections, and the stage stalls all writes. But a get from the page cache is
+ * cheaper than a handoff to another thread, and it is not known in advance where a key is. So each loop adapts to its recent reads:
  *
- *     here ──── a get, or a sample of the writes, has read from the disk ────► fetched first
- *          ◄─── several fetches in a row have not ────────────────────────────
+ *     read directly ──── a get, or a sampled write, read from disk ────► prefetch first
+ *                   ◄─── several prefetches in a row did not ───────────
  *
- * A fetch has no result and no error: whoever wanted the key reads it afterwards, as ever. */
+ * A prefetch has no result and no error. The request reads the key afterwards in the normal way. */
 #ifndef ORLOP_SERVER_RPC_PREFETCH_H
 #define ORLOP_SERVER_RPC_PREFETCH_H
 
@@ -17,14 +17,14 @@ struct grpc_call;
 struct kv_view;
 struct rpc_server;
 
-struct prefetcher {  /* of one loop; zeroed at first */
-    uint32_t left;   /* so many more are fetched, unless one of them reads from the disk */
-    uint32_t out;    /* with the pool */
-    uint32_t writes; /* for the sample */
-    long blocks;     /* that the loop's thread had read from disks when it was asked last */
+struct prefetcher {  /* one per loop; starts zeroed */
+    uint32_t left;   /* prefetches until direct reads resume; reset by each disk read */
+    uint32_t out;    /* prefetches in flight */
+    uint32_t writes; /* counted to sample them */
+    long blocks;     /* disk blocks that the loop's thread had read at the last check */
 };
 
-/* A get whose caller was judged, and the state that answers it. */
+/* An authorized get, and the state to serve it from. */
 struct prefetch_get {
     Etcdserverpb__RangeRequest *q; /* in the call's arena */
     struct kv_view *view;
@@ -35,9 +35,9 @@ struct prefetch_get {
     void (*again)(struct grpc_call *call, struct rpc_server *s, void *q);
 };
 
-/* Calls answer(): at once, or when the key was fetched and the call is still there. */
+/* Calls answer(): at once, or after the prefetch unless the call was canceled. */
 void prefetch_for_get(struct grpc_call *call, struct rpc_server *s, const struct prefetch_get *g);
-/* A write that reads this key is on its way into the log. It waits for nothing. */
+/* Prefetches a key that a proposed write will read. The write does not wait for it. */
 void prefetch_for_write(struct grpc_call *call, struct rpc_server *s, struct bytes key);
 
 #endif

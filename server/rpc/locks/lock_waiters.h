@@ -1,23 +1,20 @@
-/* lock_waiters -- locks and elections: whose turn it is (docs/etcd/behaviour.md 7).
+/* lock_waiters -- the FIFO queue of callers that wait for a lock or an election (docs/etcd/behaviour.md 7).
  *
- * Who wants NAME puts the key NAME/LEASE (in hexadecimal), bound to that lease. The oldest key
- * below NAME/ has it; every other one waits until all that are older have gone, by watching the
- * youngest of them. Nobody is woken in vain.
+ * A caller that wants NAME puts the key NAME/LEASE (in hexadecimal), attached to that lease. The oldest key under NAME/ holds the
+ * lock. Every other waiter watches only the newest key that is older than its own, so a release wakes one waiter.
  *
- *   grant ----> enter ------> look for an older one -- none at once ----------> its turn
- *   a lease,      |  say        ^    | watch it     -- none any more --> check --> its turn, or its end
- *   if it has     +--> news ----+    |
- *   none                        +-gone
+ *   GRANT ----> ENTER ------> LOOK for an older key -- none, first try --------------> acquired
+ *   a lease,      |            ^    | WAIT: watch it -- none, after waiting -> CHECK -> acquired, or own key is gone
+ *   if it has     +--> NEWS ---+    |
+ *   none          new value    +-deleted
  *
- * A caller that goes away before it was told takes its key with it: `leave` deletes the key, as
- * often as it takes. What is on its way into the log then is waited for first, also past the time
- * of a request; only the end of the lease makes that unnecessary. Who comes again with the same
- * lease takes over what the one before has left, and nothing is deleted under him.
+ * If a caller cancels before it gets a response, LEAVE deletes its key, retrying as needed. It first waits for a put that is still
+ * in flight, even past the request timeout, unless the lease expires. A second call with the same lease takes over the first
+ * call's key, which is then not deleted.
  *
- * The second call may go to another member, while the first member hangs and deletes the key much
- * later. So a call that finds its key with version 1 writes it once more, as a fence, unless this
- * member is known to have answered the call that created it. `leave` deletes a key that the call
- * created only at version 1, and any other key only while an older key holds the lock. */
+ * The second call may go to another member, while the first member hangs and deletes the key much later. So a call that finds its
+ * key with version 1 writes it once more, as a fence, unless this member is known to have answered the call that created it. LEAVE
+ * deletes a key that the call created only at version 1, and any other key only while an older key holds the lock. */
 #ifndef ORLOP_SERVER_RPC_LOCK_WAITERS_H
 #define ORLOP_SERVER_RPC_LOCK_WAITERS_H
 
@@ -25,20 +22,20 @@
 
 struct lock_acquired { /* borrowed for the call of `told` */
     struct bytes name, key;
-    int64_t lease, created;                /* of the key: its revision */
-    Etcdserverpb__ResponseHeader *header;  /* when it was known to be its turn */
+    int64_t lease, created;                /* `created`: the key's create revision */
+    Etcdserverpb__ResponseHeader *header;  /* when the lock was acquired */
     Etcdserverpb__ResponseHeader *entered; /* when the key was put, or found */
 };
 
 struct lock_request { /* copied */
     struct bytes name, value;
     int64_t lease;
-    bool news;        /* a key of the same lease that is there already gets the value */
-    const char *lost; /* the error of one whose lease ended while it waited */
-    void (*told)(struct grpc_call *call, const struct lock_acquired *turn); /* answers the call */
+    bool news;        /* write the value even if the lease's key exists already */
+    const char *lost; /* the error text if the lease expires while waiting */
+    void (*told)(struct grpc_call *call, const struct lock_acquired *turn); /* sends the response */
 };
 
-/* For an unary call, which it answers or refuses. */
+/* Queues a unary call. It ends with `told` or with an error. */
 void lock_waiters_enter(struct grpc_call *call, struct rpc_server *s, const struct lock_request *want);
 
 #endif

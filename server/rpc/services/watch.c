@@ -125,7 +125,7 @@ static void ask(struct rpc_watch *w, enum knowledge k)
     rpc_ask(w->call, grpc_call_server_ctx(w->call), k == KNOWN_TO_ALL, &w->read);
 }
 
-/* A member that lags may not know a new user or right yet, and a loop beside it not whose token it is. False: the request waits,
+/* A member that lags may not know a new user or right yet, and an I/O loop may not know the token. False: the request waits,
  * and all behind it. */
 static bool try_create(struct rpc_watch *w, const Etcdserverpb__WatchCreateRequest *r)
 {

@@ -1,4 +1,4 @@
-/* Tokens on a loop beside the member's, together with the member's own. */
+/* Tokens cached on an I/O loop, together with the main loop's own. */
 #include "server/rpc/io/io_loop_tokens.h"
 
 #include <criterion/criterion.h>

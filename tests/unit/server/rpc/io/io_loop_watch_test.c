@@ -1,4 +1,4 @@
-/* Watchers on a loop beside the member's: its hub, what the member's hub passes on, and a loop that looks late. The file under test is
+/* Watchers on an I/O loop: its hub, what the main loop's hub passes on, and a loop that looks late. The file under test is
  * included, so that the store and the calls around it can be replaced. */
 #include "server/rpc/io/io_loop_watch.c"
 
@@ -97,7 +97,7 @@ struct client {
 struct rig {
     struct watch_hub *member;
     struct rpc_server io_loop;
-    struct published published;
+    struct publisher publisher;
     struct read_state read_state;
     struct kv_view view;
     struct client clients[WATCHERS];
@@ -127,7 +127,7 @@ static void setup(struct rig *g)
     g->member = watch_hub_new(&o);
     g->io_loop.io_loop.read_state = &g->read_state;
     g->read_state.view = &g->view;
-    g->io_loop.o.published = &g->published;
+    g->io_loop.o.publisher = &g->publisher;
     list_init(&g->io_loop.watches);
     io_loop_watch_open(&g->io_loop.io_loop.watch, &g->io_loop, g->member);
 }
@@ -306,11 +306,11 @@ Test(io_loop_watch, need_not_wait_until_the_members_own_watchers_are_told)
     publish(&g);
     c = watch(&g, -1, 0);
     turn(&g);
-    g.published.publish = publish_and_turn;
-    g.published.ctx = &g;
+    g.publisher.source.publish_now = publish_and_turn;
+    g.publisher.source.ctx = &g;
     apply(&g, 5, false);
     cr_expect_eq(c->events, 4);
-    atomic_store(&g.published.behind, true); /* there is an answer that is newer than this run */
+    atomic_store(&g.publisher.behind, true); /* there is an answer that is newer than this run */
     apply(&g, 7, false);
     cr_expect_eq(c->events, 4);
     publish_and_turn(&g);

@@ -1,0 +1,2 @@
+# Part of the rpc library and of the cluster simulator.
+publisher_sources = files('publisher.c', 'read_state.c')
