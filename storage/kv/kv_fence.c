@@ -1,6 +1,7 @@
 #include "storage/kv/kv_fence.h"
 
 #include <assert.h>
+#include <stddef.h>
 
 #include "base/mem.h"
 
@@ -75,12 +76,13 @@ void kv_fence_unref(struct kv_fence *n)
  * path above it. */
 static struct kv_fence *node_own(struct kv_fence *n)
 {
+    const size_t after_refs = offsetof(struct kv_fence, height); /* other threads may be changing `refs` */
     struct kv_fence *copy;
 
     if (atomic_load_explicit(&n->refs, memory_order_acquire) == 1)
         return n;
     copy = mem_alloc(sizeof *copy);
-    memcpy(copy, n, sizeof *copy);
+    memcpy((char *)copy + after_refs, (const char *)n + after_refs, sizeof *copy - after_refs);
     atomic_init(&copy->refs, 1);
     kv_fence_ref(copy->left);
     kv_fence_ref(copy->right);
