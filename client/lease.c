@@ -1,7 +1,7 @@
 /* lease -- renews a lease: three times in its life, by a short call each time, so that nothing is
  * kept open between them. A session is a lease that is granted first, and revoked in the end. */
-#include <time.h>
 
+#include "base/os/clock.h"
 #include "client/orlop_private.h"
 
 enum { FIRST_ATTEMPT_MS = 5000, ATTEMPT_MIN_MS = 1000 };
@@ -10,30 +10,22 @@ struct renewal {
     uint64_t asked_ms;
     uint64_t ends_ms; /* the lease may be gone after this; 0: not known yet */
     uint64_t ttl_ms;
-    /* The same two moments by boot_ms(): the loop's clock stands still while the machine is suspended. */
+    /* The same two moments by clock_uptime_ms(): the loop's clock stands still while the machine is suspended. */
     uint64_t asked_boot_ms, ends_boot_ms;
     bool answered;
     struct buf obstacle; /* why the last attempt failed */
     int64_t own;         /* the lease of a session, once it is there; 0: none, or it is somebody else's */
 };
 
-static uint64_t boot_ms(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 static void note_request(struct renewal *r)
 {
     r->asked_ms = client_now_ms();
-    r->asked_boot_ms = boot_ms();
+    r->asked_boot_ms = clock_uptime_ms();
 }
 
 static bool may_have_expired(const struct renewal *r)
 {
-    return r->ends_ms != 0 && (client_now_ms() >= r->ends_ms || boot_ms() >= r->ends_boot_ms);
+    return r->ends_ms != 0 && (client_now_ms() >= r->ends_ms || clock_uptime_ms() >= r->ends_boot_ms);
 }
 
 /* How long one attempt may take: a third of the lease's life, and not beyond its end. */
@@ -128,7 +120,7 @@ static bool lives(struct orlop_stream *s, int64_t ttl)
     s->failures = 0;
     s->timer.due = renew_again;
     client_timer_set(s->client->loop, &s->timer, r->asked_ms + r->ttl_ms / 3);
-    if (r->ends_ms == 0 && boot_ms() - r->asked_boot_ms > r->ttl_ms - r->ttl_ms / 3)
+    if (r->ends_ms == 0 && clock_uptime_ms() - r->asked_boot_ms > r->ttl_ms - r->ttl_ms / 3)
         return false;
     r->ends_ms = r->asked_ms + r->ttl_ms; /* the member counts from a later moment */
     r->ends_boot_ms = r->asked_boot_ms + r->ttl_ms;

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "base/json/write.h"
+#include "base/os/clock.h"
 #include "client/orlop_private.h"
 
 void handle_log(struct orlop_client *c, enum orlop_level level, const char *message, const char *key, const char *value)
@@ -15,7 +16,7 @@ void handle_log(struct orlop_client *c, enum orlop_level level, const char *mess
 
     if (c->log == NULL)
         return;
-    clock_gettime(CLOCK_REALTIME, &now);
+    now = clock_unix();
     gmtime_r(&now.tv_sec, &utc);
     snprintf(ts, sizeof ts, "%04d-%02d-%02dT%02d:%02d:%02d.%06ldZ", utc.tm_year + 1900, utc.tm_mon + 1, utc.tm_mday,
              utc.tm_hour, utc.tm_min, utc.tm_sec, now.tv_nsec / 1000);

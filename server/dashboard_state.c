@@ -1,8 +1,7 @@
 #include "server/dashboard_state.h"
 
-#include <time.h>
-
 #include "base/json/write.h"
+#include "base/os/clock.h"
 #include "base/version.h"
 #include "server/auth/auth_store.h"
 #include "server/metrics/process_stats.h"
@@ -50,7 +49,7 @@ static void add_status(struct buf *out, const struct dashboard_view *view, size_
     json_write_bool(out, "up", judged->is_up);
     json_write_bool(out, "reports", judged->report != NULL);
     if (!judged->is_up) {
-        json_write_int(out, m->down_is_exact ? "down_since" : "down_before", (int64_t)time(NULL) - m->down_s);
+        json_write_int(out, m->down_is_exact ? "down_since" : "down_before", (int64_t)clock_unix_s() - m->down_s);
         return;
     }
     known(out, "lag", verdict_lag(&view->input, judged->id));
@@ -227,7 +226,7 @@ void dashboard_state(const struct dashboard_facts *f, const struct auth_user *us
 
     node_raft_status(f->node, &raft);
     json_begin_object(out, NULL);
-    json_write_int(out, "now", (int64_t)time(NULL));
+    json_write_int(out, "now", (int64_t)clock_unix_s());
     json_write_text(out, "name", f->config->name);
     json_write_text(out, "version", ORLOP_VERSION);
     json_write_text(out, "cluster_version", node_cluster(f->node)->cluster_version);

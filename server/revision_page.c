@@ -5,7 +5,7 @@
 
 #include "base/json/write.h"
 #include "base/mem.h"
-#include "base/moment.h"
+#include "base/os/clock.h"
 
 enum {
     SECONDS_DIGITS_MAX = 12,
@@ -50,7 +50,7 @@ static void reply(struct http_request *r, int64_t revision, uint64_t now_ms, boo
 
 static void reply_error(struct http_request *r, const char *error)
 {
-    reply(r, 0, moment_now_ms(), false, error);
+    reply(r, 0, clock_unix_ms(), false, error);
 }
 
 static void reply_answer(struct http_request *r, const struct time_answer *a)
@@ -58,7 +58,7 @@ static void reply_answer(struct http_request *r, const struct time_answer *a)
     char error[256];
 
     if (a->verdict == TIME_KNOWN || a->verdict == TIME_BEFORE_CLUSTER) {
-        reply(r, a->revision, moment_now_ms(), a->verdict == TIME_BEFORE_CLUSTER, NULL);
+        reply(r, a->revision, clock_unix_ms(), a->verdict == TIME_BEFORE_CLUSTER, NULL);
     } else if (a->verdict == TIME_OTHER_CLOCK) {
         snprintf(error, sizeof error,
                  "the clock that recorded that time differs from this member's clock now (if it was right, the "
@@ -117,7 +117,7 @@ static void client_gone(struct http_request *r)
 static void start_lookup(struct revision_page *page, struct http_request *r, uint64_t unix_ms)
 {
     struct lookup *l = mem_alloc(sizeof *l);
-    const uint64_t now_ms = moment_now_ms();
+    const uint64_t now_ms = clock_unix_ms();
     const bool means_now = unix_ms > now_ms && unix_ms <= now_ms + FUTURE_MS_MAX;
 
     *l = (struct lookup){.read.done = read_done, .page = page, .request = r, .unix_ms = means_now ? now_ms : unix_ms};

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/mem.h"
-#include "base/moment.h"
+#include "base/os/clock.h"
 #include "base/url.h"
 #include "server/auth/jwt.h"
 #include "server/auth/password.h"
@@ -488,7 +488,7 @@ static void members_changed(void *ctx, const struct cluster_info *c)
 static uint64_t wall_ms(void *ctx)
 {
     (void)ctx;
-    return moment_now_ms();
+    return clock_unix_ms();
 }
 
 static uint64_t fresh_ms(void *ctx)
@@ -614,7 +614,7 @@ static err_t start_node(struct server *s)
         .name = c->name,
         .client_urls = c->advertise_client_urls.items,
         .client_url_count = c->advertise_client_urls.count,
-        .unix_ms = moment_now_ms(),
+        .unix_ms = clock_unix_ms(),
         .now_ms = runtime_now_ms(s->runtime),
         .request_bytes_max = c->max_request_bytes,
         .watch_fragment_bytes = c->max_request_bytes + 512 * 1024,

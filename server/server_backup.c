@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "base/min.h"
-#include "base/moment.h"
+#include "base/os/clock.h"
 #include "server/backup/copy.h"
 #include "server/backup/notes.h"
 #include "server/backup/restore.h"
@@ -338,7 +338,7 @@ static struct backup_facts facts(const struct server_backup *b)
 
     return (struct backup_facts){
         .now_ms = runtime_now_ms(b->runtime),
-        .unix_ms = moment_now_ms(),
+        .unix_ms = clock_unix_ms(),
         .leads = leads(b),
         .applied = kv_view_applied_index(view),
         .revision = kv_view_revision(view),
@@ -510,7 +510,7 @@ static void note_trial(struct server_backup *b)
     if (l->trial == TRIAL_BAD && !l->copy.put_all)
         doubt(b);
     if (l->trial == TRIAL_GOOD) {
-        b->stats.verified_unix_s = moment_now_ms() / 1000;
+        b->stats.verified_unix_s = clock_unix_ms() / 1000;
         log_info(b->logger, "backup verification succeeded", F_INT("revision", kv_view_revision(l->view)));
     } else if (l->trial == TRIAL_BAD) {
         b->stats.failures++;
@@ -612,7 +612,7 @@ static void frozen(void *ctx)
         copy_ended(b);
         return;
     }
-    l->copy.unix_ms = moment_now_ms(); /* what is in it was so by now */
+    l->copy.unix_ms = clock_unix_ms(); /* what is in it was so by now */
     if (l->try_it) {
         l->tried_ms = runtime_now_ms(b->runtime);
         l->view = kv_view_ref(node_view(b->node));
@@ -689,7 +689,7 @@ void server_backup_start(struct server_backup *b, struct node *node, struct serv
     b->peers = peers;
     b->started_ms = runtime_now_ms(b->runtime);
     b->log.writer = backup_writer_new(store->booted.cluster_id, (uint64_t)b->config->backup_copy_interval / 1000000,
-                                      store->booted.lease_min_ttl, data_dir_incarnation(store->dir) ^ moment_now_ms());
+                                      store->booted.lease_min_ttl, data_dir_incarnation(store->dir) ^ clock_unix_ms());
     b->log.timer = runtime_timer_new(b->runtime, next_step, b);
     runtime_timer_set(b->log.timer, runtime_now_ms(b->runtime));
 }

@@ -1,9 +1,9 @@
 #include "server/server_http.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "base/version.h"
 #include "server/gateway/gateway.h"
 #include "server/io_loops.h"
@@ -168,7 +168,7 @@ static void set_compaction_time(struct server_http *h, const struct node_stats *
         uint64_t ago_ms = runtime_now_ms(h->o.runtime) - s->compaction_finished_ms;
 
         h->compactions_seen = s->compactions_finished;
-        h->compaction_unix_s = (int64_t)time(NULL) - (int64_t)(ago_ms / 1000);
+        h->compaction_unix_s = (int64_t)clock_unix_s() - (int64_t)(ago_ms / 1000);
     }
     metrics_set(h->metrics, METRIC_COMPACTION_LAST, "", h->compaction_unix_s);
 }

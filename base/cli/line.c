@@ -10,6 +10,7 @@
 #include "base/cli/find.h"
 #include "base/cli/similar.h"
 #include "base/moment.h"
+#include "base/os/clock.h"
 #include "base/value.h"
 
 /* --- numbers ------------------------------------------------------------------------------------------------------ */
@@ -94,7 +95,7 @@ bool line_is_moment(const char *text)
     struct moment moment;
     char why[256];
 
-    return moment_parse(text, moment_now_ms(), &moment, why, sizeof why) == OK;
+    return moment_parse(text, clock_unix_ms(), &moment, why, sizeof why) == OK;
 }
 
 static const char *wanted(const struct flag *f, const char *value)

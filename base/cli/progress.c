@@ -1,24 +1,16 @@
 #include "base/cli/progress.h"
 
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/cli/terminal.h"
+#include "base/os/clock.h"
 
 enum { DRAW_MS = 100, QUIET_MS = 500, BAR = 30 };
 
-static int64_t monotonic_ms(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
 void progress_show(struct progress *p, const char *of, double part)
 {
-    int64_t now_ms = monotonic_ms(), elapsed_ms;
+    int64_t now_ms = (int64_t)clock_monotonic_ms(), elapsed_ms;
     int full = (int)(part * BAR);
 
     if (p->began_ms == 0)

@@ -7,17 +7,14 @@
 #include <spawn.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/os/clock.h"
 #include "client/ctl/process_tree.h"
 
 int64_t ctl_now_ms(void)
 {
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return (int64_t)clock_monotonic_ms();
 }
 
 void ctl_catch_signals(struct ctl *c)

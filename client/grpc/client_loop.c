@@ -5,19 +5,16 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/os/clock.h"
 
 enum { EVENTS_PER_STEP = 64, FLUSH_ROUNDS = 64 };
 
 uint64_t client_now_ms(void)
 {
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return clock_monotonic_ms();
 }
 
 struct client_loop *client_loop_new(void)

@@ -3,9 +3,9 @@
  * The server's certificate is not seen again then. So a ticket is good as long as every certificate
  * is that led to trust, for one name alone, and only while files and options are the same. Each is
  * shown once: nobody on the way can tell by it who comes. */
-#include <time.h>
 
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "client/grpc/client_private.h"
 
 static void drop(struct client_ticket *t)
@@ -73,7 +73,7 @@ void client_ticket_show(struct client *c)
 
     if (take(&c->loop->tickets, server, &t)) {
         c->trusted = t.trusted;
-        if (trust_period_has(&t.trusted, time(NULL)))
+        if (trust_period_has(&t.trusted, clock_unix_s()))
             SSL_set_session(c->ssl, t.session);
         drop(&t);
     }

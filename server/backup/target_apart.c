@@ -14,6 +14,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "base/os/thread.h"
 #include "server/backup/target.h"
 
@@ -154,12 +155,8 @@ static err_t serve_take(struct errand *e)
 /* Until there is news; false: there was none for LOOK_MS. */
 static bool look(struct errand *e)
 {
-    struct timespec until;
+    const struct timespec until = clock_deadline(LOOK_MS);
 
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_nsec += LOOK_MS * 1000000;
-    until.tv_sec += until.tv_nsec / 1000000000;
-    until.tv_nsec %= 1000000000;
     return pthread_cond_clockwait(&e->news, &e->lock, CLOCK_MONOTONIC, &until) != ETIMEDOUT;
 }
 

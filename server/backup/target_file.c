@@ -6,13 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/digest.h"
-#include "base/os/folders.h"
 #include "base/mem.h"
-#include "base/moment.h"
+#include "base/os/clock.h"
+#include "base/os/folders.h"
 #include "server/backup/target.h"
 
 #define PART_MARK ".part-"
@@ -21,7 +20,7 @@ enum { PATH_BYTES = 4096, PART_KEEP_SECONDS = 24 * 3600 };
 struct target_file {
     struct backup_target base;
     char *dir;
-    int64_t boot_ms; /* moment_boot_ms() at the open */
+    int64_t boot_ms; /* clock_offset_ms() at the open */
 };
 
 static err_t failed(struct backup_target *t, const char *what, const char *path)
@@ -160,7 +159,7 @@ static void remove_if_old(const struct backup_target *t, const char *path)
     const struct target_file *f = (const struct target_file *)t;
     struct stat st;
 
-    if (stat(path, &st) == 0 && st.st_mtime + PART_KEEP_SECONDS < moment_earliest_now_s(f->boot_ms))
+    if (stat(path, &st) == 0 && st.st_mtime + PART_KEEP_SECONDS < clock_earliest_unix_s(f->boot_ms))
         unlink(path);
 }
 
@@ -273,7 +272,7 @@ err_t target_file_open(const char *dir, const atomic_bool *stop, struct backup_t
 
     f->base = (struct backup_target){.ops = &ops, .stop = stop};
     f->dir = mem_strdup(dir);
-    f->boot_ms = moment_boot_ms();
+    f->boot_ms = clock_offset_ms();
     while (len > 1 && f->dir[len - 1] == '/')
         f->dir[--len] = '\0';
     *out = &f->base;

@@ -5,11 +5,11 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/socket.h>
-#include <time.h>
 
 #include "base/json/write.h"
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/os/clock.h"
 #include "proto/wire.h"
 
 enum { KEPT = 50, ADDRESS_BYTES = 80, COMMON_NAME_BYTES = 64 };
@@ -125,7 +125,7 @@ void slow_calls_note(void *ctx, const struct grpc_slow_call *call)
     struct slow_calls *s = ctx;
     const struct part key = key_of(call);
     struct slow_call c = {.method = call->method,
-                          .unix_s = (int64_t)time(NULL),
+                          .unix_s = (int64_t)clock_unix_s(),
                           .took_ms = call->took_ms,
                           .request_bytes = call->request_bytes,
                           .key_is_cut = key.is_cut};

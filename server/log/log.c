@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "server/log/log_file.h"
 #include "server/log/log_format.h"
 
@@ -143,7 +144,7 @@ static void write_line(struct logger *logger, enum log_level level, const char *
     struct buf text = {0};
     int saved = errno; /* a log line must not change what the caller is about to look at */
 
-    clock_gettime(CLOCK_REALTIME, &line.time);
+    line.time = clock_unix();
     pthread_mutex_lock(&l->lock);
     if (!is_sampled_away(l, &line)) {
         if (l->console)

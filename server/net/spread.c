@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "base/os/close_on_fork.h"
 #include "server/net/listener_private.h"
 
@@ -110,11 +111,7 @@ size_t spread_choose(const struct spread_loop *loops, size_t count)
 
 static uint64_t ns_of(clockid_t clock)
 {
-    struct timespec t = {0};
-
-    if (clock != 0)
-        (void)clock_gettime(clock, &t); /* fails when its thread has ended */
-    return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+    return clock == 0 ? 0 : clock_read_ns(clock);
 }
 
 /* Since somebody connected before, but for a second at least. */

@@ -1,7 +1,6 @@
 #include "server/rpc/caller.h"
 
-#include <time.h>
-
+#include "base/os/clock.h"
 #include "server/auth/jwt.h"
 #include "server/net/grpc/embedded_calls.h"
 #include "server/rpc/locks/inner.h"
@@ -39,7 +38,7 @@ static struct auth_caller caller_of_token(const struct grpc_call *call, struct r
         claims = (struct jwt_claims){.user = user_of_token(s, token), .revision = rpc_auth(s)->revision};
     } else {
         jwt_refresh(s->o.jwt, rpc_server_now_ms(s));
-        if (!jwt_verify(s->o.jwt, token, time(NULL), &claims))
+        if (!jwt_verify(s->o.jwt, token, clock_unix_s(), &claims))
             return (struct auth_caller){0};
     }
     if (call != NULL && claims.user.len > 0)

@@ -1,7 +1,6 @@
 #include "server/rpc/known_caller.h"
 
-#include <time.h>
-
+#include "base/os/clock.h"
 #include "server/rpc/rpc_private.h"
 
 /* In the connection's note. All of it is borrowed from what `generation` stands for. */
@@ -42,7 +41,7 @@ static uint64_t generation(struct rpc_server *s, const struct auth_tokens *t)
 
 static bool lives(struct rpc_server *s, struct auth_tokens *t, const struct known_caller *k)
 {
-    return t == NULL ? jwt_lives(k->life, time(NULL)) : auth_tokens_use(t, k->token, rpc_server_now_ms(s));
+    return t == NULL ? jwt_lives(k->life, clock_unix_s()) : auth_tokens_use(t, k->token, rpc_server_now_ms(s));
 }
 
 const struct rpc_identity *known_caller_find(const struct grpc_call *call, struct rpc_server *s)

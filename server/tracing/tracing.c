@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <sys/random.h>
 #include <sys/socket.h>
-#include <time.h>
 
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "base/prng.h"
 
 enum {
@@ -40,14 +40,6 @@ struct span {
     const char *inner; /* what the member does; NULL: that has no span */
     struct tracing_attributes inner_attributes;
 };
-
-static uint64_t unix_ns(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
 
 static void random_id(struct tracing *t, uint8_t *out, size_t size)
 {
@@ -119,7 +111,7 @@ static void *begin(void *ctx, struct grpc_call *call)
     else if (state.len <= TRACING_TEXT_BYTES_MAX) /* a part of it would be wrong */
         first.state = tracing_utf8(grpc_call_arena(call), state);
     random_id(t, first.id, sizeof first.id);
-    first.began_ns = unix_ns();
+    first.began_ns = clock_unix_ns();
     s = arena_alloc(grpc_call_arena(call), sizeof *s);
     *s = first;
     return s;
@@ -131,7 +123,7 @@ static void message(void *span, struct grpc_call *call, struct bytes message)
 
     if (s->inner_began_ns != 0)
         return; /* a stream is described by how it began */
-    s->inner_began_ns = unix_ns();
+    s->inner_began_ns = clock_unix_ns();
     random_id(s->tracing, s->inner_id, sizeof s->inner_id);
     s->inner =
         tracing_request(grpc_call_method(call), grpc_call_arena(call), message, &s->inner_attributes, &s->proposes);
@@ -223,7 +215,7 @@ static void end(void *span, enum grpc_code code, const char *text)
     const struct grpc_method *m = grpc_call_method(s->call);
     struct tracing_attributes a = {0};
     Otlp__Status status = OTLP__STATUS__INIT;
-    uint64_t now_ns = unix_ns();
+    uint64_t now_ns = clock_unix_ns();
     char name[128];
     Otlp__Span out;
 
@@ -252,7 +244,7 @@ static void end(void *span, enum grpc_code code, const char *text)
 struct tracing *tracing_open(const struct config *c, struct logger *logger)
 {
     struct tracing *t;
-    uint64_t seed = unix_ns();
+    uint64_t seed = clock_unix_ns();
 
     if (!c->enable_distributed_tracing)
         return NULL;

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "base/os/thread.h"
 #include "client/grpc/client.h"
 #include "server/tracing/tracing_private.h"
@@ -78,10 +79,8 @@ struct tracing_stats exporter_stats(struct exporter *e)
 static struct item *take_batch(struct exporter *e, size_t *count)
 {
     struct item *batch, **end = &batch;
-    struct timespec until;
+    struct timespec until = clock_deadline((uint64_t)BATCH_EVERY_S * 1000);
 
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += BATCH_EVERY_S;
     pthread_mutex_lock(&e->lock);
     while (e->count < BATCH_MAX && !atomic_load(&e->stopping))
         if (pthread_cond_timedwait(&e->more, &e->lock, &until) != 0) {

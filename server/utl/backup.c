@@ -3,7 +3,7 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "base/moment.h"
+#include "base/os/clock.h"
 #include "base/os/shell.h"
 #include "server/backup/point.h"
 #include "server/backup/restore.h"
@@ -77,7 +77,7 @@ static err_t refine_route(struct utl *u, struct backup_target *t, const struct b
 
     goal->writer = route->writer;
     backup_route_deinit(route);
-    err = backup_point_find(t, c, moment_now_ms(), goal, u->report, sizeof u->report);
+    err = backup_point_find(t, c, clock_unix_ms(), goal, u->report, sizeof u->report);
     if (err == ERR_EXISTS)
         backup_ranges_tell(c, goal->cluster, u->report, sizeof u->report);
     return err == OK ? backup_route_find(c, goal, u->report, sizeof u->report, route) : err;

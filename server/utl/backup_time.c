@@ -1,12 +1,13 @@
 /* Which moment of a continuous backup is wanted. */
 #include "base/moment.h"
+#include "base/os/clock.h"
 #include "server/utl/backup.h"
 
 /* The state of this very moment is on its way into the backup: whoever asks for it gets the newest
  * that has arrived. */
 static err_t read_time(struct utl *u, struct backup_goal *out)
 {
-    const uint64_t now_ms = moment_now_ms();
+    const uint64_t now_ms = clock_unix_ms();
     struct moment at;
     char why[256];
 
@@ -22,7 +23,7 @@ static err_t read_time(struct utl *u, struct backup_goal *out)
 
 err_t utl_backup_goal(struct utl *u, struct backup_goal *out)
 {
-    *out = (struct backup_goal){.revision = line_int(&u->line, "revision"), .now_unix_ms = moment_now_ms()};
+    *out = (struct backup_goal){.revision = line_int(&u->line, "revision"), .now_unix_ms = clock_unix_ms()};
     if (line_given(&u->line, "revision") && out->revision <= 0)
         return utl_misused(u, "--revision must be positive");
     return line_given(&u->line, "time") ? read_time(u, out) : OK;

@@ -1,15 +1,13 @@
 #include <time.h>
 
+#include "base/os/clock.h"
 #include "server/utl/utl.h"
 
 enum { LOCK_RETRY_MS = 50, LOG_EVERY_S = 5 };
 
 static int64_t now_s(void)
 {
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return t.tv_sec;
+    return (int64_t)(clock_monotonic_ms() / 1000);
 }
 
 static void tell_log(struct utl *u, uint64_t done, uint64_t total)

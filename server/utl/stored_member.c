@@ -2,10 +2,10 @@
 
 #include <errno.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "base/os/shell.h"
 #include "server/etcd/etcd_db_peek.h"
 #include "server/utl/owner.h"
@@ -91,14 +91,6 @@ static err_t open_dir(struct utl *u, const struct data_dir_options *o, struct da
     return err == OK ? OK : utl_fail(u, err, "%s", report);
 }
 
-static uint64_t now_ns(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
-}
-
 static err_t boot(struct utl *u, struct stored_member *s)
 {
     struct boot_options o = {.disk = data_dir_disk(s->dir),
@@ -110,7 +102,7 @@ static err_t boot(struct utl *u, struct stored_member *s)
                              .quota_bytes = INT64_MAX,
                              .max_learners = 1,
                              .limits = {.flush_entries = FLUSH_ENTRIES},
-                             .now_ns = now_ns};
+                             .now_ns = clock_monotonic_ns};
     bool fresh;
     err_t err = boot_is_fresh(&o, &fresh);
 

@@ -9,8 +9,8 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/os/clock.h"
 #include "base/os/thread.h"
-#include "storage/disk/coarse_clock.h"
 
 enum {
     ADVICE_BYTES = 128 << 10, /* of longer advice the kernel may follow the beginning only */
@@ -37,7 +37,7 @@ static bool read_stroke(int fd, uint64_t from, uint64_t to)
 
 static void pause_as_long(uint64_t since_ms)
 {
-    const uint64_t ms = min_u64(coarse_clock_ms() - since_ms, PAUSE_MS_MAX);
+    const uint64_t ms = min_u64(clock_coarse_ms() - since_ms, PAUSE_MS_MAX);
 
     if (ms > 0)
         usleep((useconds_t)ms * 1000);
@@ -50,7 +50,7 @@ static void read_file(struct read_ahead *r, int fd)
 
     r->bytes_left -= bytes;
     for (uint64_t at = 0; at < bytes && !r->ending; at += STROKE_BYTES) {
-        const uint64_t began_ms = coarse_clock_ms();
+        const uint64_t began_ms = clock_coarse_ms();
 
         if (!read_stroke(fd, at, min_u64(at + STROKE_BYTES, bytes)))
             return;

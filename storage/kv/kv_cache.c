@@ -4,7 +4,7 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
-#include "storage/disk/coarse_clock.h"
+#include "base/os/clock.h"
 #include "storage/kv/kv_overlay.h"
 
 enum {
@@ -201,7 +201,7 @@ bool kv_cache_get(struct kv_cache *c, struct bytes key, int64_t rev, struct aren
 static void judge(struct kv_cache *c)
 {
     uint64_t lost = atomic_exchange_explicit(&c->lost, 0, memory_order_relaxed), units = load(&c->units);
-    uint64_t now = coarse_clock_ms();
+    uint64_t now = clock_coarse_ms();
 
     if (lost * 1000 > (now - c->since_ms) * LOST_PER_SECOND && units < c->units_max) {
         atomic_store_explicit(&c->first, load(&c->end), memory_order_release);

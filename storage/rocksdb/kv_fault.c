@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "storage/disk/coarse_clock.h"
+#include "base/os/clock.h"
 #include "storage/rocksdb/kv_table_file.h"
 
 enum {
@@ -152,7 +152,7 @@ static void doubt(struct kv_faults *f, const struct kv_fault_place *place)
     pthread_mutex_lock(&f->lock);
     if (!f->doubtful) {
         f->doubt = *place;
-        f->doubt_ms = coarse_clock_ms();
+        f->doubt_ms = clock_coarse_ms();
         f->doubtful = true;
     }
     pthread_mutex_unlock(&f->lock);
@@ -169,7 +169,7 @@ err_t kv_faults_look(struct kv_faults *f)
         f->doubtful = false;
         log_info(f->logger, "a block that failed to read is readable again", F_STR("file", f->doubt.path),
                  F_UINT("offset", f->doubt.offset));
-    } else if (f->doubtful && coarse_clock_ms() - f->doubt_ms >= BAD_AFTER_MS) {
+    } else if (f->doubtful && clock_coarse_ms() - f->doubt_ms >= BAD_AFTER_MS) {
         log_error(f->logger, "a block is unreadable: its data is lost", F_STR("file", f->doubt.path),
                   F_UINT("offset", f->doubt.offset));
         f->damaged = true;

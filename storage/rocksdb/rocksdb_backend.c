@@ -30,10 +30,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/os/descriptors.h"
 #include "base/mem.h"
 #include "base/min.h"
-#include "storage/disk/coarse_clock.h"
+#include "base/os/clock.h"
+#include "base/os/descriptors.h"
 #include "storage/disk/dir_files.h"
 
 enum {
@@ -545,8 +545,8 @@ static struct rocksdb_backend *backend_new(const struct rocksdb_backend_options 
     pthread_mutex_init(&b->flush_lock, NULL);
     b->path = absolute_path(from->path);
     b->file_bytes = file_bytes(from);
-    kv_blocks_init(&b->blocks, from->cache_bytes, coarse_clock_ms());
-    kv_buffers_init(&b->buffers, from->write_buffer_bytes, coarse_clock_ms());
+    kv_blocks_init(&b->blocks, from->cache_bytes, clock_coarse_ms());
+    kv_buffers_init(&b->buffers, from->write_buffer_bytes, clock_coarse_ms());
     b->write_options = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(b->write_options, 1);
     b->try_options = rocksdb_writeoptions_create();

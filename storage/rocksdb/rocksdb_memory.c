@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/min.h"
-#include "storage/disk/coarse_clock.h"
+#include "base/os/clock.h"
 #include "storage/rocksdb/rocksdb_private.h"
 
 enum {
@@ -79,7 +79,7 @@ void kv_blocks_note(struct kv_blocks *c, struct kv_block_count before, struct kv
     uint64_t read = (now.read - before.read) * times, asked = read + (now.found - before.found) * times;
 
     if (kv_blocks_add(c, read, asked))
-        kv_blocks_judge(c, coarse_clock_ms());
+        kv_blocks_judge(c, clock_coarse_ms());
 }
 
 bool kv_blocks_begin_get(struct kv_block_count *before)
@@ -171,7 +171,7 @@ uint64_t kv_rocksdb_index_bytes(struct kv_backend *base)
 
 void kv_rocksdb_tend_memory(struct rocksdb_backend *b)
 {
-    uint64_t now = coarse_clock_ms();
+    uint64_t now = clock_coarse_ms();
     size_t bytes = kv_buffers_judge(&b->buffers, now);
 
     if (bytes != b->buffers.bytes)

@@ -38,7 +38,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/backup": [*CORE, "server/apply"],
     "server/backup/s3": [*BASE, "server/backup"],
     "server/net/loop": ["base", "base/os"],
-    "server/net/codec": ["base"],
+    "server/net/codec": ["base", "base/os"],
     "server/net/tls": BASE,
     "server/net/conn": [*BASE, "server/net/loop", "server/net/tls"],
     "server/net/http": [*BASE, *NET_CONN, "server/net/codec"],

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "base/os/clock.h"
 #include "client/ctl/adopt/adopt.h"
 #include "client/ctl/commands.h"
 
@@ -72,7 +73,7 @@ bool adopt_save_snapshot(struct adopt *a, const struct patient *but)
 void adopt_offer_snapshot(struct adopt *a)
 {
     char name[64];
-    time_t now = time(NULL);
+    time_t now = clock_unix_s();
     struct tm day;
 
     if (!ctl_can_ask())

@@ -5,25 +5,17 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/json/write.h"
+#include "base/os/clock.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/etcdctl/endpoint.h"
 #include "client/ctl/print/print.h"
 
-static int64_t now_ns(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000000000 + now.tv_nsec;
-}
-
 /* "1.25ms" */
-static const char *took(struct ctl *c, int64_t since_ns)
+static const char *took(struct ctl *c, uint64_t since_ns)
 {
-    double ms = (double)(now_ns() - since_ns) / 1e6;
+    double ms = (double)(clock_monotonic_ns() - since_ns) / 1e6;
 
     return ms < 1000 ? ctl_text(c, "%.6gms", ms) : ctl_text(c, "%.9gs", ms / 1e3);
 }
@@ -49,7 +41,7 @@ static void close_members(struct answer *all, size_t count)
 }
 
 /* Takes an answer if it is there. */
-static void take(struct ctl *c, struct answer *a, const ProtobufCMessageDescriptor *kind, int64_t began_ns)
+static void take(struct ctl *c, struct answer *a, const ProtobufCMessageDescriptor *kind, uint64_t began_ns)
 {
     struct orlop_reply *reply;
 
@@ -92,7 +84,7 @@ void endpoint_ask(struct ctl *c, struct answer *all, size_t count, const char *p
                   const ProtobufCMessageDescriptor *kind)
 {
     struct pollfd *fds = arena_alloc(&c->arena, (count + 1) * sizeof *fds);
-    int64_t began_ns = now_ns();
+    uint64_t began_ns = clock_monotonic_ns();
 
     for (size_t i = 0; i < count; i++) {
         struct orlop_request *r = ctl_raw(all[i].client, path, request);
@@ -436,7 +428,7 @@ void ctl_defrag_each(struct ctl *c, const char *const *endpoint)
 
     for (; *endpoint != NULL; endpoint++) {
         struct orlop_client *client = ctl_client_of(c, *endpoint);
-        int64_t began_ns = now_ns();
+        uint64_t began_ns = clock_monotonic_ns();
         const char *why;
 
         if (ctl_try(c, ctl_raw(client, "/etcdserverpb.Maintenance/Defragment", &request.base),

@@ -8,6 +8,7 @@
 
 #include "base/cli/progress.h"
 #include "base/moment.h"
+#include "base/os/clock.h"
 #include "base/value.h"
 #include "client/ctl/batch.h"
 #include "client/ctl/commands.h"
@@ -115,7 +116,7 @@ static void change(struct restore *r, uint64_t count)
 static int64_t revision_at(struct ctl *c, const char *text)
 {
     const struct ctl_time then = ctl_time_of(c, text);
-    const uint64_t now_ms = moment_now_ms(), ago_s = now_ms > then.unix_ms ? (now_ms - then.unix_ms) / 1000 : 0;
+    const uint64_t now_ms = clock_unix_ms(), ago_s = now_ms > then.unix_ms ? (now_ms - then.unix_ms) / 1000 : 0;
     char when[MOMENT_TEXT_BYTES];
 
     moment_text(then.unix_ms, when);

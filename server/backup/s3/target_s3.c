@@ -12,7 +12,7 @@
 #include <time.h>
 
 #include "base/mem.h"
-#include "base/moment.h"
+#include "base/os/clock.h"
 #include "server/backup/s3/s3_private.h"
 
 enum {
@@ -320,9 +320,9 @@ err_t target_s3_open(const char *place, const atomic_bool *stop, char *report, s
     err_t err;
 
     s->base = (struct backup_target){.ops = &ops, .stop = stop};
-    s->now_ms = moment_now_ms;
+    s->now_ms = clock_unix_ms;
     s->pause = pause_ms;
-    prng_init(&s->jitter, moment_now_ms() ^ (uintptr_t)s);
+    prng_init(&s->jitter, clock_unix_ms() ^ (uintptr_t)s);
     err = find_place(s, place, why);
     if (err == OK)
         err = s3_http_open(&s->http, stop, why);
@@ -330,7 +330,7 @@ err_t target_s3_open(const char *place, const atomic_bool *stop, char *report, s
         err = s3_settings_read(&s->settings, why);
     s->http.ca_file = s->settings.ca_file;
     if (err == OK)
-        err = s3_credentials_refresh(&s->credentials, NULL, moment_now_ms() / 1000, false, why);
+        err = s3_credentials_refresh(&s->credentials, NULL, clock_unix_ms() / 1000, false, why);
     if (err == OK)
         *out = &s->base;
     else

@@ -3,6 +3,8 @@
 #include <strings.h>
 #include <time.h>
 
+#include "base/os/clock.h"
+
 bool http_is_host(struct bytes host)
 {
     for (size_t i = 0; i < host.len; i++) {
@@ -32,7 +34,7 @@ bool http_expects_continue(struct bytes expect)
 
 void http_date(char out[HTTP_DATE_BYTES])
 {
-    time_t now = time(NULL);
+    time_t now = clock_unix_s();
     struct tm utc;
 
     gmtime_r(&now, &utc);

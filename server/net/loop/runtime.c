@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/os/clock.h"
 
 enum {
     SETTLE_ROUNDS = 4,   /* done() and turn() per turn of the loop; more would starve the sockets */
@@ -474,8 +475,5 @@ uint64_t runtime_now_ms(const struct runtime *r)
 
 uint64_t runtime_fresh_ns(void)
 {
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+    return clock_monotonic_ns();
 }

@@ -7,8 +7,8 @@
  * It ends with the first of the certificates that led to trust. Whose ticket is not known goes
  * through the full handshake, and that one judges. Sealed into the ticket the certificate would
  * have to be read again, which is most of what is saved. */
-#include <time.h>
 
+#include "base/os/clock.h"
 #include "base/tls/trust.h"
 #include "server/net/tls/tls_private.h"
 
@@ -30,7 +30,7 @@ static int64_t end_of(SSL *ssl, SSL_SESSION *session)
 /* Before TLS 1.3 a session that goes on has no secrets of its own: who learns them of one reads all. */
 static int on_session(SSL *ssl, SSL_SESSION *session)
 {
-    int64_t end = end_of(ssl, session), left = end - time(NULL);
+    int64_t end = end_of(ssl, session), left = end - clock_unix_s();
 
     if (SSL_version(ssl) < TLS1_3_VERSION || left <= 0 || tls_refused(SSL_get_app_data(ssl)) != NULL ||
         SSL_SESSION_set1_ticket_appdata(session, &end, sizeof end) != 1)

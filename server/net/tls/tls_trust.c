@@ -1,7 +1,7 @@
 /* Whose certificates a listener takes, and a member that dials (base/tls/trust.h has the rules). */
 #include <openssl/x509v3.h>
-#include <time.h>
 
+#include "base/os/clock.h"
 #include "base/tls/trust.h"
 #include "server/net/tls/tls_private.h"
 
@@ -84,7 +84,7 @@ static int verify_client(X509_STORE_CTX *ctx, void *options)
     uint8_t id[TLS_ID_BYTES];
     bool has_id = tls_known_id(ctx, id);
 
-    if (has_id && tls_known_find(&s->loaded->known, id, time(NULL), &s->trusted)) {
+    if (has_id && tls_known_find(&s->loaded->known, id, clock_unix_s(), &s->trusted)) {
         X509_STORE_CTX_set_error(ctx, X509_V_OK);
         return 1;
     }

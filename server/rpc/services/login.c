@@ -2,10 +2,10 @@
  * the door slows nobody inside. No password goes into the log of the cluster or the one for
  * people. */
 #include <sys/random.h>
-#include <time.h>
 
 #include "base/base64.h"
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "server/auth/auth_change.h"
 #include "server/auth/auth_log_name.h"
 #include "server/auth/jwt.h"
@@ -156,7 +156,7 @@ static void login_work(struct rpc_offload *o)
 
     p->fits = password_fits(p->password, bytes_str(p->hash), p->cost);
     if (p->fits && p->signer.key != NULL)
-        o->err = jwt_sign(&p->signer, p->user, p->revision, time(NULL), &p->token);
+        o->err = jwt_sign(&p->signer, p->user, p->revision, clock_unix_s(), &p->token);
 }
 
 /* The token's letters; its number comes from the entry's. */
