@@ -105,10 +105,15 @@ def a_missing_or_old_library_is_an_import_error_with_advice():
 
 
 @test
-def an_empty_path_is_not_a_temporary_store():
+def an_empty_path_gives_a_temporary_store_with_a_warning():
     python('''
+        import warnings
         for empty in "", b"":
-            assert "data_dir is empty" in fails("FAILED_PRECONDITION", orlop.Server, empty)
+            with warnings.catch_warnings(record=True) as seen:
+                warnings.simplefilter("always")
+                orlop.Server(empty).close()
+            assert "data_dir is empty" in str(seen[0].message)
+        warnings.simplefilter("ignore")
         orlop.Server("", ["--log-level=error", "--data-dir=named"]).close()
         assert os.listdir() == ["named"]
     ''')

@@ -21,6 +21,7 @@ import operator
 import os
 import threading
 import time
+import warnings
 from collections import deque
 from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple, Optional, Union
@@ -512,6 +513,10 @@ class Server:
     def __init__(self, data_dir: Optional[Path] = None, flags: Iterable[str] = ("--log-level=error",)) -> None:
         if isinstance(flags, (str, bytes)):
             raise TypeError("flags must be a list of strings, not one string")
+        if data_dir in ("", b""):  # programs for release 0.2.0 may rely on this meaning None
+            warnings.warn("data_dir is empty: without --data-dir, the data is deleted when the server stops; pass a path, or None",
+                          RuntimeWarning, stacklevel=2)
+            data_dir = None
         given = [_c_string("flags", os.fsencode(f)) for f in flags]
         options = structs["orlop_server_options"](data_dir=None if data_dir is None else _c_string("data_dir", os.fsencode(data_dir)))
         options.struct_size = c.sizeof(options)
