@@ -36,8 +36,7 @@ if cc.has_header_symbol('rocksdb/c.h', 'rocksdb_options_set_skip_checking_sst_fi
     rocksdb_dep = declare_dependency(dependencies: rocksdb_dep, compile_args: '-DHAVE_SKIP_CHECKING_SST_FILE_SIZES')
 endif
 crypt_dep = cc.find_library('crypt', has_headers: 'crypt.h')
-cjson_dep = dependency('libcjson', include_type: 'system')
-yajl_dep = dependency('yajl', include_type: 'system')
+json_c_dep = dependency('json-c', version: '>= 0.14', include_type: 'system')
 thread_dep = declare_dependency(dependencies: [dependency('threads'), cc.find_library('m')]) # what libc may keep elsewhere
 dl_dep = dependency('dl')
 resolv_dep = cc.find_library('resolv')

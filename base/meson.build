@@ -5,3 +5,7 @@ base_lib = static_library('base', failpoint_sources, 'os/resource_limits.c', 'ar
     'utf8.c', 'value.c', 'version.c', 'xxh3.c', dependencies: [ssl_dep, crypto_dep, thread_dep, resolv_dep],
     include_directories: top_inc)
 base_dep = declare_dependency(link_with: base_lib, include_directories: top_inc)
+
+# Separate, so that liborlop does not need json-c.
+json_read_lib = static_library('json_read', 'json/read.c', dependencies: [base_dep, json_c_dep])
+json_read_dep = declare_dependency(link_with: json_read_lib, dependencies: base_dep)

@@ -1,8 +1,9 @@
 #include "server/server_check.h"
 
-#include <cjson/cJSON.h>
 #include <stdio.h>
 
+#include "base/json/read.h"
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "server/node/node_compare.h"
@@ -192,27 +193,17 @@ static void came(struct server_check *c)
 
 /* --- a round ---------------------------------------------------------------------------------- */
 
-static bool take_number(const cJSON *root, const char *name, int64_t *out)
-{
-    const cJSON *item = cJSON_GetObjectItemCaseSensitive(root, name);
-
-    if (!cJSON_IsNumber(item))
-        return false;
-    *out = (int64_t)item->valuedouble;
-    return true;
-}
-
 static void answered(void *ctx, const struct peers_response *r)
 {
     struct answer *a = ctx;
-    cJSON *root = r->status == 200 ? cJSON_ParseWithLength((const char *)r->body.data, r->body.len) : NULL;
+    struct json_object *root = r->status == 200 ? json_read(r->body) : NULL;
     int64_t hash = 0;
 
-    a->is.known = root != NULL && take_number(root, "hash", &hash) &&
-                  take_number(root, "compact_revision", &a->is.compact_revision) &&
-                  take_number(root, "hash_revision", &a->is.revision);
+    a->is.known = json_as_int(json_get(root, "hash"), &hash) &&
+                  json_as_int(json_get(root, "compact_revision"), &a->is.compact_revision) &&
+                  json_as_int(json_get(root, "hash_revision"), &a->is.revision);
     a->is.hash = (uint32_t)hash;
-    cJSON_Delete(root);
+    json_read_free(root);
     came(a->check);
 }
 
@@ -224,7 +215,7 @@ static uint64_t store_bytes(const struct server_check *c)
 static void ask(struct server_check *c, uint64_t member)
 {
     struct answer *a = &c->answers[c->answer_count++];
-    char body[48];
+    struct buf body = {0};
     struct peers_request q = {
         .peer = member,
         .method = "GET",
@@ -236,10 +227,13 @@ static void ask(struct server_check *c, uint64_t member)
     };
 
     *a = (struct answer){.check = c, .member = member};
-    snprintf(body, sizeof body, "{\"revision\":%lld}", (long long)c->answers[0].is.revision);
-    q.body = bytes_str(body);
+    json_begin_object(&body, NULL);
+    json_write_int(&body, "revision", c->answers[0].is.revision);
+    json_end_object(&body);
+    q.body = buf_bytes(&body);
     c->waiting++;
     peers_request(c->o.peers, &q);
+    buf_deinit(&body);
 }
 
 static void hash_work(void *ctx)

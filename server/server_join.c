@@ -1,9 +1,9 @@
 #include "server/server_join.h"
 
-#include <cjson/cJSON.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json/read.h"
 #include "base/version.h"
 #include "server/apply/member_json.h"
 #include "server/peers/peers.h"
@@ -28,13 +28,13 @@ static void ask(struct asking *a);
 
 static const char *json_text(struct arena *arena, struct bytes body, const char *key)
 {
-    cJSON *root = cJSON_ParseWithLength((const char *)body.data, body.len);
-    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(root, key));
+    struct json_object *root = json_read(body);
+    const char *text = json_as_text(json_get(root, key));
     const char *copy = NULL;
 
     if (text != NULL)
         copy = memcpy(arena_alloc(arena, strlen(text) + 1), text, strlen(text) + 1);
-    cJSON_Delete(root);
+    json_read_free(root);
     return copy;
 }
 

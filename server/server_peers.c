@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json/read.h"
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/version.h"
@@ -315,10 +317,14 @@ static void hash_after(void *ctx)
     } else if (h->err != OK) {
         reply_text(h->request, 400, without_prefix(status_text(status_of_err(h->err))));
     } else {
-        buf_printf(&json,
-                   "{\"header\":{\"revision\":%lld},\"hash\":%u,\"compact_revision\":%lld,\"hash_revision\":%lld}",
-                   (long long)node_header(h->p->node).revision, h->hash, (long long)h->compact_revision,
-                   (long long)h->hash_revision);
+        json_begin_object(&json, NULL);
+        json_begin_object(&json, "header");
+        json_write_int(&json, "revision", node_header(h->p->node).revision);
+        json_end_object(&json);
+        json_write_uint(&json, "hash", h->hash);
+        json_write_int(&json, "compact_revision", h->compact_revision);
+        json_write_int(&json, "hash_revision", h->hash_revision);
+        json_end_object(&json);
         reply_json(h->request, &json);
     }
     mem_free(h);
@@ -327,19 +333,12 @@ static void hash_after(void *ctx)
 /* The body is {"revision":N}. */
 static bool revision_of(struct bytes body, int64_t *revision)
 {
-    char text[64];
-    const char *at;
-    char *end;
+    enum { BODY_BYTES_MAX = 63 };
+    struct json_object *json = body.len <= BODY_BYTES_MAX ? json_read(body) : NULL;
+    const bool found = json_as_int(json_get(json, "revision"), revision);
 
-    if (body.len >= sizeof text)
-        return false;
-    memcpy(text, body.data, body.len);
-    text[body.len] = '\0';
-    at = strstr(text, "\"revision\":");
-    if (at == NULL)
-        return false;
-    *revision = strtoll(at + strlen("\"revision\":"), &end, 10);
-    return end != at + strlen("\"revision\":");
+    json_read_free(json);
+    return found;
 }
 
 static bool is_of_cluster(const struct server_peers *p, const struct peer_request *r)

@@ -2,7 +2,7 @@
  *
  * It is for input that a tree cannot represent or afford: the gateway's requests, and the lines of `orlopctl load`. The
  * caller sees duplicate names, the digits of numbers and the position of each token. The only allocation is one copy of
- * the longest string that has escapes. */
+ * the longest string that has escapes. Everything else uses base/json/read.h. */
 #ifndef ORLOP_BASE_JSON_SCAN_H
 #define ORLOP_BASE_JSON_SCAN_H
 

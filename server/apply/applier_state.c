@@ -1,5 +1,6 @@
 #include <stdio.h>
 
+#include "base/json/read.h"
 #include "base/mem.h"
 #include "proto/pb.h"
 #include "server/apply/applier_private.h"
@@ -179,11 +180,12 @@ static bool load_incarnation(struct applier *a, struct bytes id, struct bytes va
 /* {"target-version":"3.6.0","enabled":true}, as it was written here */
 static void load_downgrade(struct applier *a, struct bytes value)
 {
-    char text[64];
+    struct json_object *json = json_read(value);
+    const char *target = json_as_text(json_get(json, "target-version"));
 
-    snprintf(text, sizeof text, "%.*s", (int)value.len, (const char *)value.data);
-    a->downgrade = (struct downgrade_info){.enabled = strstr(text, "\"enabled\":true") != NULL};
-    (void)sscanf(text, "{\"target-version\":\"%15[^\"]", a->downgrade.target);
+    a->downgrade = (struct downgrade_info){.enabled = json_is_true(json_get(json, "enabled"))};
+    snprintf(a->downgrade.target, sizeof a->downgrade.target, "%s", target == NULL ? "" : target);
+    json_read_free(json);
 }
 
 static bool load_cluster(void *ctx, struct bytes key, struct bytes value)

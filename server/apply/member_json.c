@@ -1,53 +1,48 @@
 #include "server/apply/member_json.h"
 
-#include <cjson/cJSON.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json/read.h"
+#include "base/json/scan.h"
+#include "base/json/write.h"
 #include "base/utf8.h"
 
 enum { MEMBERS_MAX = 1000 }; /* of one array; far above what a cluster holds */
 
-static char *copy_string(struct arena *arena, const char *s)
+/* Up to the first zero byte. NULL: it is not a string. */
+static char *copy_string(struct arena *arena, const struct json_object *value)
 {
-    size_t size = strlen(s) + 1;
-    return memcpy(arena_alloc(arena, size), s, size);
+    const struct bytes text = json_as_bytes(value);
+
+    return text.data == NULL ? NULL : memcpy(arena_alloc(arena, text.len + 1), text.data, text.len + 1);
 }
 
-static void copy_strings(struct arena *arena, const cJSON *list, char ***out, size_t *count)
+static void copy_strings(struct arena *arena, const struct json_object *list, char ***out, size_t *count)
 {
-    const cJSON *item;
-    size_t n = 0;
-
-    if (!cJSON_IsArray(list))
+    if (!json_is_array(list))
         return;
-    *out = arena_alloc(arena, ((size_t)cJSON_GetArraySize(list) + 1) * sizeof **out);
-    cJSON_ArrayForEach(item, list) if (cJSON_IsString(item))(*out)[n++] = copy_string(arena, item->valuestring);
-    *count = n;
+    *out = arena_alloc(arena, (json_count(list) + 1) * sizeof **out);
+    *count = 0;
+    for (size_t i = 0; i < json_count(list); i++) {
+        (*out)[*count] = copy_string(arena, json_at(list, i));
+        *count += (*out)[*count] != NULL;
+    }
 }
 
-/* cJSON keeps numbers as doubles, which lose the low bits of an id: read the digits from the text instead. Inside a string the
- * quotes would be escaped, so `"id":` is always a field. Moves *json behind what it read. */
-static bool next_id(struct bytes *json, uint64_t *id)
+/* At any depth. Earlier releases refuse a member with a second "id", and all members must decide alike. */
+static size_t count_ids(struct bytes json)
 {
-    static const char field[] = "\"id\":";
-    const uint8_t *end = json->data + json->len;
-    const uint8_t *at = json->len == 0 ? NULL : memmem(json->data, json->len, field, sizeof field - 1);
-    const uint8_t *first;
-    uint64_t v = 0;
+    struct json_scanner s;
+    struct json_token t;
+    size_t count = 0;
 
-    if (at == NULL)
-        return false;
-    at += sizeof field - 1;
-    while (at < end && *at == ' ')
-        at++;
-    for (first = at; at < end && *at >= '0' && *at <= '9'; at++)
-        if (__builtin_mul_overflow(v, 10, &v) || __builtin_add_overflow(v, (uint64_t)(*at - '0'), &v))
-            return false;
-    *json = bytes_of(at, (size_t)(end - at));
-    *id = v;
-    return at > first;
+    json_scan_init(&s, json);
+    while (json_scan_next(&s, &t))
+        count += t.kind == JSON_NAME && bytes_eq(t.text, BYTES_LIT("id"));
+    json_scan_deinit(&s);
+    return count;
 }
 
 static bool all_are_utf8(char *const *const texts, const size_t count)
@@ -58,19 +53,19 @@ static bool all_are_utf8(char *const *const texts, const size_t count)
     return true;
 }
 
-/* NULL: a text is no UTF-8. cJSON takes that, but a row with it could not be read. */
-static Etcdserverpb__Member *member_of(struct arena *arena, const cJSON *object, uint64_t id)
+/* NULL: a text is not UTF-8, so a row with it could not be read. */
+static Etcdserverpb__Member *member_of(struct arena *arena, const struct json_object *object, uint64_t id)
 {
     Etcdserverpb__Member *m = arena_alloc(arena, sizeof *m);
-    const cJSON *name = cJSON_GetObjectItemCaseSensitive(object, "name");
+    char *name = copy_string(arena, json_get(object, "name"));
 
     etcdserverpb__member__init(m);
     m->id = id;
-    copy_strings(arena, cJSON_GetObjectItemCaseSensitive(object, "peerURLs"), &m->peerurls, &m->n_peerurls);
-    copy_strings(arena, cJSON_GetObjectItemCaseSensitive(object, "clientURLs"), &m->clienturls, &m->n_clienturls);
-    if (cJSON_IsString(name))
-        m->name = copy_string(arena, name->valuestring);
-    m->islearner = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(object, "isLearner"));
+    copy_strings(arena, json_get(object, "peerURLs"), &m->peerurls, &m->n_peerurls);
+    copy_strings(arena, json_get(object, "clientURLs"), &m->clienturls, &m->n_clienturls);
+    if (name != NULL)
+        m->name = name;
+    m->islearner = json_is_true(json_get(object, "isLearner"));
     return all_are_utf8(&m->name, 1) && all_are_utf8(m->peerurls, m->n_peerurls) &&
                    all_are_utf8(m->clienturls, m->n_clienturls)
                ? m
@@ -79,26 +74,33 @@ static Etcdserverpb__Member *member_of(struct arena *arena, const cJSON *object,
 
 bool member_json_decode(struct arena *arena, struct bytes json, struct member_context *out)
 {
-    cJSON *root = json.len == 0 ? NULL : cJSON_ParseWithLength((const char *)json.data, json.len);
-    const cJSON *limit;
+    struct json_object *root = json_read(json);
+    int64_t limit;
     uint64_t id;
-    bool ok = cJSON_IsObject(root) && next_id(&json, &id) && !next_id(&json, &(uint64_t){0});
+    bool ok = json_as_uint(json_get(root, "id"), &id) && count_ids(json) == 1;
 
     if (ok) {
-        limit = cJSON_GetObjectItemCaseSensitive(root, "maxLearners");
         out->member = member_of(arena, root, id);
-        out->is_promote = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(root, "isPromote"));
-        out->max_learners = cJSON_IsNumber(limit) && limit->valueint >= 0 ? limit->valueint : -1;
+        out->is_promote = json_is_true(json_get(root, "isPromote"));
+        out->max_learners = json_as_int(json_get(root, "maxLearners"), &limit) && limit >= 0 ? limit : -1;
         ok = out->member != NULL;
     }
-    cJSON_Delete(root);
+    json_read_free(root);
     return ok;
+}
+
+Etcdserverpb__Member *member_json_fields_decode(struct arena *arena, struct bytes json)
+{
+    struct json_object *root = json_read(json);
+    Etcdserverpb__Member *m = json_is_object(root) ? member_of(arena, root, 0) : NULL;
+
+    json_read_free(root);
+    return m;
 }
 
 Internalpb__Attributes *member_json_attributes_decode(struct arena *arena, struct bytes json)
 {
-    cJSON *root = json.len == 0 ? NULL : cJSON_ParseWithLength((const char *)json.data, json.len);
-    const Etcdserverpb__Member *m = cJSON_IsObject(root) ? member_of(arena, root, 0) : NULL;
+    const Etcdserverpb__Member *m = member_json_fields_decode(arena, json);
     Internalpb__Attributes *out = NULL;
 
     if (m != NULL) {
@@ -108,25 +110,24 @@ Internalpb__Attributes *member_json_attributes_decode(struct arena *arena, struc
         out->client_urls = m->clienturls;
         out->n_client_urls = m->n_clienturls;
     }
-    cJSON_Delete(root);
     return out;
 }
 
 bool member_json_list_decode(struct arena *arena, struct bytes json, Etcdserverpb__Member ***out, size_t *count)
 {
-    cJSON *root = json.len == 0 ? NULL : cJSON_ParseWithLength((const char *)json.data, json.len);
-    bool ok = cJSON_IsArray(root) && cJSON_GetArraySize(root) <= MEMBERS_MAX;
-    Etcdserverpb__Member **list = ok ? arena_alloc(arena, ((size_t)cJSON_GetArraySize(root) + 1) * sizeof *list) : NULL;
-    const cJSON *item = NULL;
+    struct json_object *root = json_read(json);
+    bool ok = json_is_array(root) && json_count(root) <= MEMBERS_MAX && count_ids(json) == json_count(root);
+    Etcdserverpb__Member **list = ok ? arena_alloc(arena, (json_count(root) + 1) * sizeof *list) : NULL;
     size_t n = 0;
 
-    for (item = ok ? root->child : NULL; item != NULL && ok; item = item->next) {
+    for (; ok && n < json_count(root); n++) {
+        const struct json_object *item = json_at(root, n);
         uint64_t id;
-        list[n] = cJSON_IsObject(item) && next_id(&json, &id) ? member_of(arena, item, id) : NULL;
-        ok = list[n++] != NULL;
+
+        list[n] = json_as_uint(json_get(item, "id"), &id) ? member_of(arena, item, id) : NULL;
+        ok = list[n] != NULL;
     }
-    ok = ok && !next_id(&json, &(uint64_t){0}); /* one for each, or they may not be the right ones */
-    cJSON_Delete(root);
+    json_read_free(root);
     if (!ok)
         return false;
     *out = list;
@@ -136,66 +137,51 @@ bool member_json_list_decode(struct arena *arena, struct bytes json, Etcdserverp
 
 const uint64_t *member_json_incarnations(struct arena *arena, struct bytes json, size_t count)
 {
-    cJSON *root = json.len == 0 ? NULL : cJSON_ParseWithLength((const char *)json.data, json.len);
+    struct json_object *root = json_read(json);
     uint64_t *out = arena_zalloc(arena, (count + 1) * sizeof *out);
-    const cJSON *item = root == NULL ? NULL : root->child;
 
-    for (size_t i = 0; i < count && item != NULL; i++, item = item->next) {
-        const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(item, "incarnation"));
+    for (size_t i = 0; i < count; i++) {
+        const char *text = json_as_text(json_get(json_at(root, i), "incarnation"));
         if (text != NULL && sscanf(text, "%16" SCNx64, &out[i]) != 1)
             out[i] = 0;
     }
-    cJSON_Delete(root);
+    json_read_free(root);
     return out;
 }
 
-static void append_string(struct buf *out, const char *s)
+static void write_fields(const Etcdserverpb__Member *m, struct buf *out)
 {
-    cJSON *item = cJSON_CreateString(s);
-    char *text = cJSON_PrintUnformatted(item);
-
-    buf_append_str(out, text);
-    cJSON_free(text);
-    cJSON_Delete(item);
-}
-
-static void append_strings(struct buf *out, const char *field, char *const *items, size_t count)
-{
-    buf_printf(out, ",\"%s\":[", field);
-    for (size_t i = 0; i < count; i++) {
-        if (i > 0)
-            buf_append_byte(out, ',');
-        append_string(out, items[i]);
-    }
-    buf_append_byte(out, ']');
+    json_write_uint(out, "id", m->id);
+    json_write_texts(out, "peerURLs", m->peerurls, m->n_peerurls);
+    if (m->islearner)
+        json_write_bool(out, "isLearner", true);
+    if (m->name != NULL && m->name[0] != '\0')
+        json_write_text(out, "name", m->name);
+    if (m->n_clienturls > 0)
+        json_write_texts(out, "clientURLs", m->clienturls, m->n_clienturls);
 }
 
 void member_json_encode(const Etcdserverpb__Member *m, int64_t max_learners, struct buf *out)
 {
-    buf_printf(out, "{\"id\":%llu", (unsigned long long)m->id);
-    append_strings(out, "peerURLs", m->peerurls, m->n_peerurls);
-    if (m->islearner)
-        buf_append_str(out, ",\"isLearner\":true");
-    if (m->name != NULL && m->name[0] != '\0') {
-        buf_append_str(out, ",\"name\":");
-        append_string(out, m->name);
-    }
-    if (m->n_clienturls > 0)
-        append_strings(out, "clientURLs", m->clienturls, m->n_clienturls);
+    json_begin_object(out, NULL);
+    write_fields(m, out);
     if (max_learners >= 0)
-        buf_printf(out, ",\"maxLearners\":%lld",
-                   (long long)(max_learners < RAFT_LEARNERS_MAX ? max_learners : RAFT_LEARNERS_MAX));
-    buf_append_byte(out, '}');
+        json_write_int(out, "maxLearners", max_learners < RAFT_LEARNERS_MAX ? max_learners : RAFT_LEARNERS_MAX);
+    json_end_object(out);
 }
 
 void member_json_encode_promote(uint64_t id, struct buf *out)
 {
-    buf_printf(out, "{\"id\":%llu,\"peerURLs\":null,\"isPromote\":true}", (unsigned long long)id);
+    json_begin_object(out, NULL);
+    json_write_uint(out, "id", id);
+    json_write_null(out, "peerURLs");
+    json_write_bool(out, "isPromote", true);
+    json_end_object(out);
 }
 
 void member_json_list_encode(const struct cluster_info *c, const struct incarnations *met, struct buf *out)
 {
-    buf_append_byte(out, '[');
+    json_begin_array(out, NULL);
     for (size_t i = 0; i < c->member_count; i++) {
         const struct member_info *info = &c->members[i];
         Etcdserverpb__Member m = ETCDSERVERPB__MEMBER__INIT;
@@ -210,13 +196,15 @@ void member_json_list_encode(const struct cluster_info *c, const struct incarnat
         m.clienturls = info->client_urls;
         m.n_clienturls = info->client_url_count;
         m.islearner = info->is_learner;
-        if (i > 0)
-            buf_append_byte(out, ',');
-        member_json_encode(&m, -1, out);
+        json_begin_object(out, NULL);
+        write_fields(&m, out);
         if (incarnation != 0) {
-            out->len--; /* the brace */
-            buf_printf(out, ",\"incarnation\":\"%016" PRIx64 "\"}", incarnation);
+            char text[17];
+
+            snprintf(text, sizeof text, "%016" PRIx64, incarnation);
+            json_write_text(out, "incarnation", text);
         }
+        json_end_object(out);
     }
-    buf_append_byte(out, ']');
+    json_end_array(out);
 }

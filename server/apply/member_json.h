@@ -3,8 +3,7 @@
  *   add       {"id":N,"peerURLs":["..",..],"isLearner":true?,"name":".."?,"clientURLs":[..]?}
  *   promote   {"id":N,"peerURLs":null,"isPromote":true}
  *   /members  [member, ..], each with "incarnation":"<16 hex digits>" where it is known; etcd does not look at that
- *
- * Ids do not fit into the doubles that JSON readers keep: they are read from the text. */
+ */
 #ifndef ORLOP_SERVER_APPLY_MEMBER_JSON_H
 #define ORLOP_SERVER_APPLY_MEMBER_JSON_H
 
@@ -20,6 +19,8 @@ struct member_context {
 
 /* false: it is not such JSON. */
 bool member_json_decode(struct arena *arena, struct bytes json, struct member_context *out);
+/* The same fields without "id", which is 0 in the result; NULL: it is not such JSON. */
+Etcdserverpb__Member *member_json_fields_decode(struct arena *arena, struct bytes json);
 /* What a member publishes, {"name":"..","clientURLs":[..]}, in the arena; NULL: it is not such JSON. */
 Internalpb__Attributes *member_json_attributes_decode(struct arena *arena, struct bytes json);
 /* The array of /members, with its ids; in the arena. */

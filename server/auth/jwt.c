@@ -1,12 +1,13 @@
 #include "server/auth/jwt.h"
 
-#include <cjson/cJSON.h>
 #include <stdio.h>
 
 #include "base/arena.h"
 #include "base/base64.h"
-#include "base/os/file_stamp.h"
+#include "base/json/read.h"
+#include "base/json/write.h"
 #include "base/mem.h"
+#include "base/os/file_stamp.h"
 #include "base/value.h"
 
 enum {
@@ -205,83 +206,54 @@ static bool decode_part(struct bytes text, struct arena *arena, struct bytes *ou
             return false;
     if (!base64_decode(text, to, &len))
         return false;
-    to[len] = '\0';
     *out = bytes_of(to, len);
     return true;
-}
-
-static bool has_escaped_zero(const char *text)
-{
-    for (const char *at = strchr(text, '\\'); at != NULL && at[1] != '\0'; at = strchr(at + 2, '\\'))
-        if (strncmp(at + 1, "u0000", 5) == 0)
-            return true;
-    return false;
-}
-
-/* Of duplicate names the last one counts (RFC 7519, section 4). */
-static const cJSON *last_member(const cJSON *object, const char *name)
-{
-    const cJSON *found = NULL;
-
-    for (const cJSON *member = object == NULL ? NULL : object->child; member != NULL; member = member->next)
-        if (strcmp(member->string, name) == 0)
-            found = member;
-    return found;
-}
-
-/* NULL: not exactly one object, or one with a zero byte in a text, which C would read as its end. */
-static cJSON *parse_object(struct bytes text)
-{
-    cJSON *json = NULL;
-
-    if (memchr(text.data, '\0', text.len) == NULL && !has_escaped_zero((const char *)text.data))
-        json = cJSON_ParseWithOpts((const char *)text.data, NULL, true);
-    if (json != NULL && !cJSON_IsObject(json)) {
-        cJSON_Delete(json);
-        return NULL;
-    }
-    return json;
 }
 
 /* The algorithm is ours to choose, not the token's. */
 static bool has_method(struct bytes header, const struct jwt_key *key)
 {
-    cJSON *json = parse_object(header);
-    const char *said = cJSON_GetStringValue(last_member(json, "alg"));
+    struct json_object *json = json_read(header);
+    const char *said = json_as_text(json_get(json, "alg"));
     bool same = said != NULL && strcmp(said, jwt_key_method(key)) == 0;
 
-    cJSON_Delete(json);
+    json_read_free(json);
     return same;
 }
 
-static bool is_count(const cJSON *number)
+/* A fraction is cut off. */
+static bool read_count(const struct json_object *json, const char *name, int64_t *out)
 {
-    return cJSON_IsNumber(number) && number->valuedouble >= 0 && number->valuedouble < 0x1p63;
+    const struct json_object *value = json_get(json, name);
+    double number;
+
+    if (!json_as_double(value, &number) || number < 0 || number >= 0x1p63)
+        return false;
+    if (!json_as_int(value, out))
+        *out = (int64_t)number;
+    return true;
 }
 
 /* A time that need not be given. */
-static bool read_time(const cJSON *json, const char *name, int64_t *out)
+static bool read_time(const struct json_object *json, const char *name, int64_t *out)
 {
-    const cJSON *time = last_member(json, name);
-
-    if (is_count(time))
-        *out = (int64_t)time->valuedouble;
-    return time == NULL || is_count(time);
+    return !json_has(json, name) || read_count(json, name, out);
 }
 
+/* Of duplicate names the last one counts (RFC 7519, section 4). */
 static bool read_claims(struct bytes payload, struct known *out)
 {
-    cJSON *json = parse_object(payload);
-    const char *user = cJSON_GetStringValue(last_member(json, "username"));
-    const cJSON *revision = last_member(json, "revision");
-    bool good = user != NULL && is_count(revision) && read_time(json, "exp", &out->life.expires_s) &&
-                read_time(json, "nbf", &out->life.begins_s);
+    struct json_object *json = json_read(payload);
+    const char *user = json_as_text(json_get(json, "username"));
+    int64_t revision;
+    bool good = user != NULL && read_count(json, "revision", &revision) &&
+                read_time(json, "exp", &out->life.expires_s) && read_time(json, "nbf", &out->life.begins_s);
 
     if (good) {
         buf_append_str(&out->user, user);
-        out->revision = (uint64_t)revision->valuedouble;
+        out->revision = (uint64_t)revision;
     }
-    cJSON_Delete(json);
+    json_read_free(json);
     return good;
 }
 
@@ -364,16 +336,15 @@ static void append_part(struct buf *out, struct bytes in)
 
 static void append_claims(struct buf *out, const char *user, uint64_t revision, int64_t expires_s)
 {
-    cJSON *name = cJSON_CreateString(user);
-    char *quoted = name == NULL ? NULL : cJSON_PrintUnformatted(name);
     struct buf json = {0};
 
-    buf_printf(&json, "{\"exp\":%lld,\"revision\":%llu,\"username\":%s}", (long long)expires_s,
-               (unsigned long long)revision, quoted == NULL ? "\"\"" : quoted);
+    json_begin_object(&json, NULL);
+    json_write_int(&json, "exp", expires_s);
+    json_write_uint(&json, "revision", revision);
+    json_write_text(&json, "username", user);
+    json_end_object(&json);
     append_part(out, buf_bytes(&json));
     buf_deinit(&json);
-    cJSON_free(quoted);
-    cJSON_Delete(name);
 }
 
 err_t jwt_sign(const struct jwt_signer *by, const char *user, uint64_t revision, int64_t unix_s, struct buf *token)
@@ -381,7 +352,10 @@ err_t jwt_sign(const struct jwt_signer *by, const char *user, uint64_t revision,
     struct buf header = {0}, signature = {0};
     err_t err;
 
-    buf_printf(&header, "{\"alg\":\"%s\",\"typ\":\"JWT\"}", jwt_key_method(by->key));
+    json_begin_object(&header, NULL);
+    json_write_text(&header, "alg", jwt_key_method(by->key));
+    json_write_text(&header, "typ", "JWT");
+    json_end_object(&header);
     append_part(token, buf_bytes(&header));
     buf_append_byte(token, '.');
     append_claims(token, user, revision, unix_s + by->ttl_s);

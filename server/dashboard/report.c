@@ -1,12 +1,12 @@
 #include "server/dashboard/report.h"
 
-#include <cjson/cJSON.h>
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/err.h"
+#include "base/json/read.h"
+#include "base/json/write.h"
 
-#define NUMBER_MAX 9007199254740992.0 /* 2^53: a double holds every integer up to here */
+#define NUMBER_MAX (INT64_C(1) << 53) /* the page's JavaScript holds every integer up to here */
 
 struct field {
     const char *name;
@@ -50,70 +50,73 @@ static void encode_fields(const void *object, const struct field *fields, size_t
 
         memcpy(&value, (const char *)object + fields[i].offset, sizeof value);
         if (value != REPORT_UNKNOWN)
-            buf_printf(out, ",\"%s\":%" PRId64, fields[i].name, value);
+            json_write_int(out, fields[i].name, value);
     }
 }
 
 /* As integers, in thousandths: the decimal point depends on the locale of an embedding program. */
 static void encode_floats(const char *name, const float *values, size_t count, struct buf *out)
 {
-    buf_printf(out, ",\"%s\":[", name);
+    json_begin_array(out, name);
     for (size_t i = 0; i < count; i++)
-        buf_printf(out, "%s%" PRId64, i == 0 ? "" : ",", values[i] < 0 ? -1 : (int64_t)((double)values[i] * 1000));
-    buf_append_byte(out, ']');
+        json_write_int(out, NULL, values[i] < 0 ? -1 : (int64_t)((double)values[i] * 1000));
+    json_end_array(out);
 }
 
 void report_encode(const struct report *r, struct buf *out)
 {
-    buf_printf(out, "{\"version\":\"%s\"", r->version);
+    json_begin_object(out, NULL);
+    json_write_text(out, "version", r->version);
     encode_fields(r, report_fields, ARRAY_LEN(report_fields), out);
     if (r->has_sample) {
         encode_floats("per_1000_s", r->sample.per_second, HOUR_COUNTERS, out);
         encode_floats("p50_us", r->sample.median_ms, HOUR_TIMES, out);
         encode_floats("p99_us", r->sample.slowest_ms, HOUR_TIMES, out);
     }
-    buf_append_str(out, ",\"links\":[");
+    json_begin_array(out, "links");
     for (size_t i = 0; i < r->link_count; i++) {
-        buf_printf(out, "%s{\"id\":\"%" PRIx64 "\"", i == 0 ? "" : ",", r->links[i].id);
+        json_begin_object(out, NULL);
+        json_write_hex(out, "id", r->links[i].id);
         encode_fields(&r->links[i], link_fields, ARRAY_LEN(link_fields), out);
-        buf_append_byte(out, '}');
+        json_end_object(out);
     }
-    buf_append_str(out, "]}");
+    json_end_array(out);
+    json_end_object(out);
 }
 
 /* --- decoding --------------------------------------------------------------------------------- */
 
-static int64_t number_of(const cJSON *item)
+static int64_t number_of(const struct json_object *item)
 {
-    const bool is_valid = cJSON_IsNumber(item) && item->valuedouble >= 0 && item->valuedouble <= NUMBER_MAX;
+    int64_t value;
 
-    return is_valid ? (int64_t)item->valuedouble : REPORT_UNKNOWN;
+    return json_as_int(item, &value) && value >= 0 && value <= NUMBER_MAX ? value : REPORT_UNKNOWN;
 }
 
-static void decode_fields(const cJSON *json, const struct field *fields, size_t count, void *object)
+static void decode_fields(const struct json_object *json, const struct field *fields, size_t count, void *object)
 {
     for (size_t i = 0; i < count; i++) {
-        const int64_t value = number_of(cJSON_GetObjectItemCaseSensitive(json, fields[i].name));
+        const int64_t value = number_of(json_get(json, fields[i].name));
 
         memcpy((char *)object + fields[i].offset, &value, sizeof value);
     }
 }
 
-static bool decode_floats(const cJSON *json, const char *name, float *values, size_t count)
+static bool decode_floats(const struct json_object *json, const char *name, float *values, size_t count)
 {
-    const cJSON *list = cJSON_GetObjectItemCaseSensitive(json, name);
+    const struct json_object *list = json_get(json, name);
 
     for (size_t i = 0; i < count; i++) {
-        const int64_t value = number_of(cJSON_GetArrayItem(list, (int)i));
+        const int64_t value = number_of(json_at(list, i));
 
         values[i] = value == REPORT_UNKNOWN ? -1 : (float)((double)value / 1000);
     }
-    return cJSON_IsArray(list);
+    return json_is_array(list);
 }
 
-static bool decode_version(const cJSON *json, const char *name, char out[REPORT_VERSION_BYTES])
+static bool decode_version(const struct json_object *json, const char *name, char out[REPORT_VERSION_BYTES])
 {
-    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(json, name));
+    const char *text = json_as_text(json_get(json, name));
     const size_t len = text == NULL ? 0 : strlen(text);
 
     if (len == 0 || len >= REPORT_VERSION_BYTES || strspn(text, "0123456789abcdefghijklmnopqrstuvwxyz.+-~") != len)
@@ -122,11 +125,12 @@ static bool decode_version(const cJSON *json, const char *name, char out[REPORT_
     return true;
 }
 
-static void decode_links(const cJSON *list, struct report *out)
+static void decode_links(const struct json_object *list, struct report *out)
 {
     out->link_count = 0;
-    for (const cJSON *item = list == NULL ? NULL : list->child; item != NULL; item = item->next) {
-        const char *id = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(item, "id"));
+    for (size_t i = 0; i < json_count(list); i++) {
+        const struct json_object *item = json_at(list, i);
+        const char *id = json_as_text(json_get(item, "id"));
         struct report_link *link;
 
         if (id == NULL || out->link_count == REPORT_LINKS_MAX)
@@ -141,7 +145,7 @@ static void decode_links(const cJSON *list, struct report *out)
 
 bool report_decode(struct bytes json, struct report *out)
 {
-    cJSON *root = cJSON_ParseWithLength((const char *)json.data, json.len);
+    struct json_object *root = json_read(json);
     const bool is_report = decode_version(root, "version", out->version);
 
     if (is_report) {
@@ -149,17 +153,17 @@ bool report_decode(struct bytes json, struct report *out)
         out->has_sample = decode_floats(root, "per_1000_s", out->sample.per_second, HOUR_COUNTERS) &&
                           decode_floats(root, "p50_us", out->sample.median_ms, HOUR_TIMES) &&
                           decode_floats(root, "p99_us", out->sample.slowest_ms, HOUR_TIMES);
-        decode_links(cJSON_GetObjectItemCaseSensitive(root, "links"), out);
+        decode_links(json_get(root, "links"), out);
     }
-    cJSON_Delete(root);
+    json_read_free(root);
     return is_report;
 }
 
 bool report_decode_etcd_version(struct bytes json, char out[REPORT_VERSION_BYTES])
 {
-    cJSON *root = cJSON_ParseWithLength((const char *)json.data, json.len);
+    struct json_object *root = json_read(json);
     const bool found = decode_version(root, "etcdserver", out);
 
-    cJSON_Delete(root);
+    json_read_free(root);
     return found;
 }

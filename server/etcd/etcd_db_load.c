@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json/read.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "server/apply/member_json.h"
@@ -183,20 +184,18 @@ static err_t keep_member(struct etcd_db_loader *l, const Etcdserverpb__Member *m
 }
 
 /* etcd 3.5.1 to 3.5.19 leave a promoted member a learner in the bucket `members`, and the row survives an upgrade.
- * confState is Raft's own view. Its ids are read from the text: they do not fit into a JSON parser's doubles. */
+ * confState is Raft's own view. */
 static bool votes_in_raft(const struct etcd_db_loader *l, uint64_t id)
 {
-    static const char field[] = "\"voters\":[";
-    char *at = strstr(l->conf_state, field);
+    struct json_object *conf = json_read(bytes_str(l->conf_state));
+    const struct json_object *voters = json_get(conf, "voters");
+    bool votes = false;
+    uint64_t voter;
 
-    if (at == NULL)
-        return false;
-    at += strlen(field) - 1;
-    do {
-        if (strtoull(at + 1, &at, 10) == id)
-            return true;
-    } while (*at == ',');
-    return false;
+    for (size_t i = 0; !votes && i < json_count(voters); i++)
+        votes = json_as_uint(json_at(voters, i), &voter) && voter == id;
+    json_read_free(conf);
+    return votes;
 }
 
 static err_t take_member(struct etcd_db_loader *l, const struct bbolt_item *i)

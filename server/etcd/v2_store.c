@@ -1,10 +1,10 @@
 #include "server/etcd/v2_store.h"
 
-#include <cjson/cJSON.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/crc32c.h"
+#include "base/json/read.h"
 #include "base/mem.h"
 #include "proto/wire.h"
 #include "server/apply/member_json.h"
@@ -115,7 +115,7 @@ static bool find_field(struct bytes message, uint64_t number, struct wire_field 
 }
 
 /* snappb.Snapshot { crc=1, data=2 raftpb.Snapshot { data=1 } }. NULL: it is corrupt. */
-static cJSON *parse_snap_file(struct bytes file)
+static struct json_object *parse_snap_file(struct bytes file)
 {
     struct wire_field crc, snapshot, json;
 
@@ -123,75 +123,72 @@ static cJSON *parse_snap_file(struct bytes file)
         snapshot.kind != WIRE_BYTES || crc32c_update(0, snapshot.bytes.data, snapshot.bytes.len) != crc.value ||
         !find_field(snapshot.bytes, 1, &json) || json.kind != WIRE_BYTES)
         return NULL;
-    return cJSON_ParseWithLength((const char *)json.bytes.data, json.bytes.len);
+    return json_read_large(json.bytes);
 }
 
-static const cJSON *children_of(const cJSON *node)
+static const struct json_object *children_of(const struct json_object *node)
 {
-    const cJSON *children = cJSON_GetObjectItemCaseSensitive(node, "Children");
-
-    return cJSON_IsObject(children) ? children : NULL;
+    return json_get(node, "Children");
 }
 
-static const cJSON *child_of(const cJSON *node, const char *name)
+static const struct json_object *child_of(const struct json_object *node, const char *name)
 {
-    return cJSON_GetObjectItemCaseSensitive(children_of(node), name);
+    return json_get(children_of(node), name);
 }
 
-static const char *text_of(const cJSON *node, const char *field)
+static const char *text_of(const struct json_object *node, const char *field)
 {
-    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(node, field));
+    const char *text = json_as_text(json_get(node, field));
 
     return text != NULL ? text : "";
 }
 
 /* The node's name is the id. 0: it is none. */
-static uint64_t id_of(const cJSON *node)
+static uint64_t id_of(const struct json_member *node)
 {
-    const size_t len = strlen(node->string);
+    const size_t len = strlen(node->name);
 
-    return len <= 16 && strspn(node->string, "0123456789abcdef") == len ? strtoull(node->string, NULL, 16) : 0;
+    return len <= 16 && strspn(node->name, "0123456789abcdef") == len ? strtoull(node->name, NULL, 16) : 0;
 }
 
-static bool load_member(struct v2_store *s, const cJSON *node)
+static bool load_member(struct v2_store *s, const struct json_member *node)
 {
-    const char *raft = text_of(child_of(node, "raftAttributes"), "Value");
-    const char *published = text_of(child_of(node, "attributes"), "Value");
+    const char *raft = text_of(child_of(node->value, "raftAttributes"), "Value");
+    const char *published = text_of(child_of(node->value, "attributes"), "Value");
     const Internalpb__Attributes *attributes = member_json_attributes_decode(&s->arena, bytes_str(published));
-    struct member_context decoded;
-    struct buf json = {0};
-    bool ok = id_of(node) != 0 && raft[0] == '{' && find_member(&s->membership, id_of(node)) == NULL;
+    Etcdserverpb__Member *m = member_json_fields_decode(&s->arena, bytes_str(raft));
 
-    if (ok) { /* with its id, raftAttributes is the JSON of a member */
-        buf_printf(&json, "{\"id\":%llu,%s", (unsigned long long)id_of(node), raft + 1);
-        ok = member_json_decode(&s->arena, buf_bytes(&json), &decoded);
-    }
-    if (ok && attributes != NULL)
-        set_attributes(decoded.member, attributes);
-    if (ok)
-        add_member(&s->membership, decoded.member);
-    buf_deinit(&json);
-    return ok;
+    if (m == NULL || id_of(node) == 0 || find_member(&s->membership, id_of(node)) != NULL)
+        return false;
+    m->id = id_of(node);
+    if (attributes != NULL)
+        set_attributes(m, attributes);
+    add_member(&s->membership, m);
+    return true;
 }
 
-static bool load_tree(struct v2_store *s, const cJSON *root)
+static bool load_tree(struct v2_store *s, const struct json_object *root)
 {
-    const cJSON *cluster = child_of(root, "0"), *node;
-    const cJSON *members = children_of(child_of(cluster, "members"));
-    const cJSON *removed = children_of(child_of(cluster, "removed_members"));
-    const cJSON *of_clients[] = {children_of(child_of(root, "1")), children_of(child_of(child_of(root, "2"), "users"))};
+    const struct json_object *cluster = child_of(root, "0");
+    const struct json_object *members = children_of(child_of(cluster, "members"));
+    const struct json_object *removed = children_of(child_of(cluster, "removed_members"));
+    const struct json_object *of_clients[] = {children_of(child_of(root, "1")),
+                                              children_of(child_of(child_of(root, "2"), "users"))};
 
-    for (node = members == NULL ? NULL : members->child; node != NULL; node = node->next)
-        if (!load_member(s, node))
+    for (struct json_member node = {0}; json_next_member(members, &node);)
+        if (!load_member(s, &node))
             return false;
-    for (node = removed == NULL ? NULL : removed->child; node != NULL; node = node->next) {
-        if (id_of(node) == 0)
+    for (struct json_member node = {0}; json_next_member(removed, &node);) {
+        if (id_of(&node) == 0)
             return false;
-        add_removed(&s->membership, id_of(node));
+        add_removed(&s->membership, id_of(&node));
     }
-    for (size_t i = 0; i < ARRAY_LEN(of_clients); i++)
-        if (of_clients[i] != NULL && of_clients[i]->child != NULL)
-            note_client_path(s, bytes_str(text_of(of_clients[i]->child, "Path")));
+    for (size_t i = 0; i < ARRAY_LEN(of_clients); i++) {
+        struct json_member first = {0};
+
+        if (json_next_member(of_clients[i], &first))
+            note_client_path(s, json_as_bytes(json_get(first.value, "Path")));
+    }
     return s->membership.member_count > 0;
 }
 
@@ -211,10 +208,10 @@ static bool follow_conf(struct etcd_membership *all, const struct raft_conf *con
 
 err_t v2_store_load(struct v2_store *s, struct bytes snap_file, const struct raft_conf *conf)
 {
-    cJSON *json = parse_snap_file(snap_file);
-    const bool ok = load_tree(s, cJSON_GetObjectItemCaseSensitive(json, "Root")) && follow_conf(&s->membership, conf);
+    struct json_object *json = parse_snap_file(snap_file);
+    const bool ok = load_tree(s, json_get(json, "Root")) && follow_conf(&s->membership, conf);
 
-    cJSON_Delete(json);
+    json_read_free(json);
     return ok ? OK : ERR_CORRUPT;
 }
 

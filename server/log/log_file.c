@@ -1,10 +1,8 @@
 #include "server/log/log_file.h"
 
-#include <cjson/cJSON.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <math.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,9 +11,10 @@
 #include <unistd.h>
 #include <zlib.h>
 
-#include "base/os/folders.h"
+#include "base/json/read.h"
 #include "base/mem.h"
 #include "base/moment.h"
+#include "base/os/folders.h"
 #include "base/os/thread.h"
 
 struct log_file {
@@ -38,38 +37,35 @@ static err_t bad_json(char *report, size_t report_size, const char *why)
     return ERR_CONFIG;
 }
 
-static bool get_count(const cJSON *json, const char *key, uint32_t *out)
+static bool get_count(const struct json_object *json, const char *key, uint32_t *out)
 {
-    const cJSON *item = cJSON_GetObjectItem(json, key);
+    const struct json_object *item = json_get_any_case(json, key);
+    uint64_t count;
 
-    if (item == NULL || cJSON_IsNull(item))
+    if (item == NULL)
         return true;
-    if (!cJSON_IsNumber(item) || item->valuedouble < 0 || item->valuedouble > 1000000000 ||
-        item->valuedouble != floor(item->valuedouble))
+    if (!json_as_uint(item, &count) || count > 1000000000)
         return false;
-    *out = (uint32_t)item->valuedouble;
+    *out = (uint32_t)count;
     return true;
 }
 
-static bool get_bool(const cJSON *json, const char *key, bool *out)
+static bool get_bool(const struct json_object *json, const char *key, bool *out)
 {
-    const cJSON *item = cJSON_GetObjectItem(json, key);
+    const struct json_object *item = json_get_any_case(json, key);
 
-    if (item == NULL || cJSON_IsNull(item))
-        return true;
-    *out = cJSON_IsTrue(item);
-    return cJSON_IsBool(item);
+    return item == NULL || json_as_bool(item, out);
 }
 
 err_t log_rotation_parse(const char *text, struct log_rotation *out, char *report, size_t report_size)
 {
     struct log_rotation r = {0};
-    cJSON *json = cJSON_ParseWithOpts(text, NULL, true);
+    struct json_object *json = json_read(bytes_str(text));
     uint32_t megabytes = 0;
     bool good;
 
-    if (!cJSON_IsObject(json)) {
-        cJSON_Delete(json);
+    if (!json_is_object(json)) {
+        json_read_free(json);
         return bad_json(report, report_size,
                         "improperly formatted log rotation config: --log-rotation-config-json must be "
                         "a JSON object");
@@ -77,7 +73,7 @@ err_t log_rotation_parse(const char *text, struct log_rotation *out, char *repor
     good = get_count(json, "maxsize", &megabytes) && get_count(json, "maxage", &r.age_days_max) &&
            get_count(json, "maxbackups", &r.backups_max) && get_bool(json, "localtime", &r.local_time) &&
            get_bool(json, "compress", &r.compress);
-    cJSON_Delete(json);
+    json_read_free(json);
     if (!good)
         return bad_json(report, report_size,
                         "invalid log rotation config: maxsize, maxage and maxbackups must be integers, localtime and "

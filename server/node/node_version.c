@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json/read.h"
+#include "base/json/write.h"
 #include "base/version.h"
 #include "server/node/node_private.h"
 
@@ -88,23 +90,26 @@ static void end_downgrade(struct node *n)
 void node_version_asked(struct node *n, struct node_asked *a, struct bytes body)
 {
     const char *cluster = n->cluster->cluster_version;
-    char json[128];
+    struct buf json = {0};
 
     (void)body;
-    snprintf(json, sizeof json, "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}", ETCD_VERSION,
-             cluster[0] == '\0' ? "not_decided" : cluster, cluster);
-    a->done(a, 200, bytes_str(json));
+    json_begin_object(&json, NULL);
+    json_write_text(&json, "etcdserver", ETCD_VERSION);
+    json_write_text(&json, "etcdcluster", cluster[0] == '\0' ? "not_decided" : cluster);
+    json_write_text(&json, "storage", cluster);
+    json_end_object(&json);
+    a->done(a, 200, buf_bytes(&json));
+    buf_deinit(&json);
 }
 
 static uint32_t version_in(struct bytes json)
 {
-    static const char name[] = "\"etcdserver\":\"";
-    char text[256];
-    const char *at;
+    struct json_object *page = json_read(json);
+    const char *text = json_as_text(json_get(page, "etcdserver"));
+    const uint32_t minor = text == NULL ? 0 : minor_of(text);
 
-    snprintf(text, sizeof text, "%.*s", (int)(json.len < sizeof text ? json.len : 0), (const char *)json.data);
-    at = strstr(text, name);
-    return at == NULL ? 0 : minor_of(at + strlen(name));
+    json_read_free(page);
+    return minor;
 }
 
 /* A new cluster begins with what those can do who are there. */

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "raft/raft_codec.h"
 #include "server/net/codec/http_head.h"
@@ -517,12 +518,19 @@ static void answer_probe(struct inbound *in)
     struct timespec now;
     struct tm utc;
     char when[32], text[96];
+    struct buf body = {0};
 
     clock_gettime(CLOCK_REALTIME, &now);
     gmtime_r(&now.tv_sec, &utc);
     strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%S", &utc);
-    snprintf(text, sizeof text, "{\"OK\":true,\"Now\":\"%s.%09ldZ\"}\n", when, now.tv_nsec);
-    answer(in, 200, text_json, "", bytes_str(text), false);
+    snprintf(text, sizeof text, "%s.%09ldZ", when, now.tv_nsec);
+    json_begin_object(&body, NULL);
+    json_write_bool(&body, "OK", true);
+    json_write_text(&body, "Now", text);
+    json_end_object(&body);
+    buf_append_byte(&body, '\n');
+    answer(in, 200, text_json, "", buf_bytes(&body), false);
+    buf_deinit(&body);
 }
 
 static void hand_over(struct inbound *in)

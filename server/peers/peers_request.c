@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/json/read.h"
 #include "base/mem.h"
 #include "raft/raft_codec.h"
 #include "server/peers/peers_private.h"
@@ -560,23 +561,15 @@ void request_post(struct peer *peer, const struct raft_message *m)
 
 /* --- probing ------------------------------------------------------------------------------------------------------------------------------------ */
 
-/* "Now":"2026-01-02T03:04:05.123456789Z", also with an offset "+01:00"; false: not there. */
-static bool find_time(struct bytes body, int64_t *ns)
+/* 2026-01-02T03:04:05.123456789Z, also with an offset such as +01:00. */
+static bool parse_time(const char *text, int64_t *ns)
 {
-    char text[PROBE_BYTES_MAX + 1];
     const char *at, *zone;
     struct tm utc = {0};
     double fraction = 0;
     int hours = 0, minutes = 0;
 
-    if (body.len == 0 || body.len >= sizeof text)
-        return false;
-    memcpy(text, body.data, body.len);
-    text[body.len] = '\0';
-    at = strstr(text, "\"Now\":\"");
-    if (at == NULL)
-        return false;
-    at = strptime(at + 7, "%Y-%m-%dT%H:%M:%S", &utc);
+    at = strptime(text, "%Y-%m-%dT%H:%M:%S", &utc);
     if (at == NULL)
         return false;
     zone = at;
@@ -589,6 +582,16 @@ static bool find_time(struct bytes body, int64_t *ns)
     *ns = (int64_t)timegm(&utc) * 1000000000 + (int64_t)(fraction * 1e9);
     *ns -= (*zone == '-' ? -1 : 1) * (int64_t)(hours * 3600 + minutes * 60) * 1000000000;
     return true;
+}
+
+static bool find_time(struct bytes body, int64_t *ns)
+{
+    struct json_object *probe = body.len <= PROBE_BYTES_MAX ? json_read(body) : NULL;
+    const char *now = json_as_text(json_get(probe, "Now"));
+    const bool found = now != NULL && parse_time(now, ns);
+
+    json_read_free(probe);
+    return found;
 }
 
 static void note_clock(struct peer *peer, int64_t difference)

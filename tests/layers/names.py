@@ -9,7 +9,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 TOPS = ("base", "bench", "client", "docs", "proto", "raft", "server", "storage", "tests", "watch")
 
 # Whose functions and headers are not ours. A function that the code calls is known anyway.
-LIBRARIES = re.compile(r"(uv|nghttp2|rocksdb|protobuf_c|http_parser|cJSON|curl|yaml|SSL|X509|EVP|BIO|ERR|OPENSSL|pthread|cr)_")
+LIBRARIES = re.compile(r"(uv|nghttp2|rocksdb|protobuf_c|http_parser|curl|yaml|SSL|X509|EVP|BIO|ERR|OPENSSL|pthread|cr)_")
 SYSTEM = {"abort", "exit", "fork", "fsync", "link", "main", "malloc", "mmap", "printf", "read", "write"}
 FOREIGN_FILES = {"curl.h", "uv.h", "writable_file_writer.h", "http-grpc-status-mapping.md", "PROTOCOL-HTTP2.md"}
 

@@ -24,5 +24,5 @@ cluster_sim = executable('cluster_sim', cluster_sim_sources, io_loop_sources, de
 cluster_sim_mutants = executable('cluster_sim_mutants', cluster_sim_sources, io_loop_sources, apply_sources, etcd_sources, node_sources, storage_sources,
     watch_sources, fake_sources,
     c_args: '-DMUTATIONS',
-    dependencies: [auth_dep, base_dep, proto_dep, raft_dep, raft_codec_dep, thread_dep, rocksdb_dep, cjson_dep])
+    dependencies: [auth_dep, base_dep, proto_dep, raft_dep, raft_codec_dep, thread_dep, rocksdb_dep, json_read_dep])
 test('cluster_sim', cluster_sim, suite: 'sim', args: ['--seeds', '10'], timeout: 600)

@@ -1,12 +1,12 @@
 /* A member's command line, which /debug/vars shows. Settings from the environment or a file are not visible. */
-#include <yajl/yajl_tree.h>
 
+#include "base/json/read.h"
 #include "client/ctl/adopt/adopt.h"
 
-/* The value if words[0] sets the flag, as -name or --name; otherwise NULL. */
-static const char *value_in(const yajl_val *words, size_t count, const char *name)
+/* The value if the word at `index` sets the flag, as -name or --name; otherwise NULL. */
+static const char *value_in(const struct json_object *words, size_t index, const char *name)
 {
-    const char *word = YAJL_GET_STRING(words[0]);
+    const char *word = json_as_text(json_at(words, index)), *next = json_as_text(json_at(words, index + 1));
     const size_t len = strlen(name);
 
     if (word == NULL || word[0] != '-')
@@ -16,22 +16,22 @@ static const char *value_in(const yajl_val *words, size_t count, const char *nam
         return NULL;
     if (word[len] == '=')
         return word + len + 1;
-    return count > 1 && YAJL_IS_STRING(words[1]) ? words[1]->u.string : "";
+    return next != NULL ? next : "";
 }
 
 const char *adopt_flag(struct ctl *c, const struct patient *p, const char *name)
 {
-    const char *path[] = {"cmdline", NULL}, *found = NULL;
-    yajl_val page = yajl_tree_parse(p->settings, NULL, 0);
-    yajl_val words = page == NULL ? NULL : yajl_tree_get(page, path, yajl_t_array);
+    struct json_object *page = json_read(bytes_str(p->settings));
+    const struct json_object *words = json_get(page, "cmdline");
+    const char *found = NULL;
 
-    for (size_t i = 1; words != NULL && i < words->u.array.len; i++) {
-        const char *value = value_in(words->u.array.values + i, words->u.array.len - i, name);
+    for (size_t i = 1; i < json_count(words); i++) {
+        const char *value = value_in(words, i, name);
 
         if (value != NULL)
             found = ctl_text(c, "%s", value);
     }
-    yajl_tree_free(page);
+    json_read_free(page);
     return found;
 }
 

@@ -1,6 +1,6 @@
 #include <stdio.h>
-#include <yajl/yajl_tree.h>
 
+#include "base/json/read.h"
 #include "base/os/shell.h"
 #include "base/url.h"
 #include "base/version.h"
@@ -256,17 +256,16 @@ void adopt_warn_of_package(const struct adopt *a)
 /* The cluster version as any member's /version gives it. false: none does. */
 static bool read_cluster_version(struct adopt *a, unsigned *major, unsigned *minor)
 {
-    const char *path[] = {"etcdcluster", NULL};
     bool known = false;
 
     for (const struct patient *p = a->members; !known && p < a->members + a->count; p++) {
         struct buf page = {0};
         const bool has_page = p->status != NULL && http_get(a->c, p->endpoint, "/version", &page) == NULL;
-        yajl_val json = has_page ? yajl_tree_parse((const char *)page.data, NULL, 0) : NULL;
-        yajl_val version = json == NULL ? NULL : yajl_tree_get(json, path, yajl_t_string);
+        struct json_object *json = has_page ? json_read(bytes_str((const char *)page.data)) : NULL;
+        const char *version = json_as_text(json_get(json, "etcdcluster"));
 
-        known = version != NULL && version_parse(version->u.string, major, minor);
-        yajl_tree_free(json);
+        known = version != NULL && version_parse(version, major, minor);
+        json_read_free(json);
         buf_deinit(&page);
     }
     return known;

@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include "base/cli/terminal.h"
+#include "base/json/read.h"
+#include "base/json/write.h"
 #include "base/status.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/etcdctl/endpoint.h"
@@ -28,7 +30,7 @@ void doctor_tell(struct doctor *d, bool is_problem, const char *who, const char 
                print_escaped(d->c, what), print_escaped(d->c, todo));
         return;
     }
-    buf_append_byte(&out, '{');
+    json_begin_object(&out, NULL);
     jsonl_text(&out, "level", is_problem ? "problem" : "note");
     if (who != NULL)
         jsonl_text(&out, "member", who);
@@ -126,8 +128,12 @@ enum patient_kind doctor_kind(struct ctl *c, const struct patient *p)
     enum patient_kind kind = PATIENT_UNKNOWN;
 
     if ((p->status != NULL || doctor_refuses_login(p)) &&
-        http_get(c, p->endpoint, "/orlop/revision?time=0", &page) == NULL)
-        kind = strncmp((const char *)page.data, "{\"revision\":", 12) == 0 ? PATIENT_ORLOP : PATIENT_ETCD;
+        http_get(c, p->endpoint, "/orlop/revision?time=0", &page) == NULL) {
+        struct json_object *json = json_read(bytes_str((const char *)page.data));
+
+        kind = json_has(json, "revision") ? PATIENT_ORLOP : PATIENT_ETCD;
+        json_read_free(json);
+    }
     buf_deinit(&page);
     return kind;
 }

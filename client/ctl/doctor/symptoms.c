@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/json/read.h"
 #include "client/ctl/doctor/doctor.h"
 #include "client/ctl/print/print.h"
 
@@ -398,19 +399,22 @@ static void look_at_certificates(struct doctor *d)
 
 /* --- settings and backups --------------------------------------------------------------------- */
 
-/* On its command line: "--flag", "--flag=true", or with another value that it is asked for. */
+/* Whether its command line has `flag`, alone or with "=true". */
 static bool has_flag(const struct patient *p, const char *flag)
 {
-    size_t len = strlen(flag);
+    struct json_object *page = json_read(bytes_str(p->settings));
+    const struct json_object *words = json_get(page, "cmdline");
+    const size_t len = strlen(flag);
+    bool found = false;
 
-    for (const char *at = p->settings; (at = strstr(at, flag)) != NULL; at += len) {
-        const char *end = at + len;
+    for (size_t i = 1; !found && i < json_count(words); i++) {
+        const char *word = json_as_text(json_at(words, i));
 
-        if (at > p->settings && at[-1] == '"' &&
-            (*end == '"' || strncmp(end, "=true\"", 6) == 0 || strchr(flag, '=') != NULL))
-            return true;
+        found =
+            word != NULL && strncmp(word, flag, len) == 0 && (word[len] == '\0' || strcmp(word + len, "=true") == 0);
     }
-    return false;
+    json_read_free(page);
+    return found;
 }
 
 static void look_at_settings(struct doctor *d)

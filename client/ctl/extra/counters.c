@@ -1,8 +1,7 @@
 #include "client/ctl/extra/counters.h"
 
-#include <cjson/cJSON.h>
-
 #include "base/base64.h"
+#include "base/json/read.h"
 #include "base/key_prefix.h"
 #include "client/ctl/http.h"
 #include "client/ctl/print/print.h"
@@ -31,26 +30,16 @@ static void log_in(struct ctl *c)
         c->token = reply->token;
 }
 
-/* Exact up to 2^53, which no counter reaches. */
-static bool read_number(const cJSON *object, const char *name, uint64_t *out)
+static bool read_numbers(const struct json_object *object, struct counter *out)
 {
-    const cJSON *number = cJSON_GetObjectItemCaseSensitive(object, name);
-
-    if (!cJSON_IsNumber(number) || !(number->valuedouble >= 0 && number->valuedouble < 0x1p64))
-        return false;
-    *out = (uint64_t)number->valuedouble;
-    return true;
+    return json_as_uint(json_get(object, "keys"), &out->keys) && json_as_uint(json_get(object, "bytes"), &out->bytes) &&
+           json_as_uint(json_get(object, "writes"), &out->writes) &&
+           json_as_uint(json_get(object, "reads"), &out->reads);
 }
 
-static bool read_numbers(const cJSON *object, struct counter *out)
+static bool read_prefix(struct arena *arena, const struct json_object *object, struct counter *out)
 {
-    return read_number(object, "keys", &out->keys) && read_number(object, "bytes", &out->bytes) &&
-           read_number(object, "writes", &out->writes) && read_number(object, "reads", &out->reads);
-}
-
-static bool read_prefix(struct arena *arena, const cJSON *object, struct counter *out)
-{
-    const char *encoded = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, "prefix"));
+    const char *encoded = json_as_text(json_get(object, "prefix"));
     uint8_t *name;
     size_t len;
 
@@ -65,19 +54,18 @@ static bool read_prefix(struct arena *arena, const cJSON *object, struct counter
 
 static bool read_page(struct arena *arena, const char *text, struct counters *out)
 {
-    cJSON *page = cJSON_ParseWithOpts(text, NULL, true);
-    const cJSON *prefixes = cJSON_GetObjectItemCaseSensitive(page, "prefixes"), *item;
+    struct json_object *page = json_read_large(bytes_str(text));
+    const struct json_object *prefixes = json_get(page, "prefixes");
     uint64_t depth = 0;
-    bool good = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(page, "counted")) && cJSON_IsArray(prefixes) &&
-                read_number(page, "depth", &depth);
+    bool good = json_is_true(json_get(page, "counted")) && json_is_array(prefixes) &&
+                json_as_uint(json_get(page, "depth"), &depth);
 
-    *out =
-        (struct counters){.depth = (unsigned)depth,
-                          .items = arena_alloc(arena, ((size_t)cJSON_GetArraySize(prefixes) + 1) * sizeof *out->items)};
-    for (item = good ? prefixes->child : NULL; good && item != NULL; item = item->next)
-        good = read_prefix(arena, item, &out->items[out->count++]);
-    good = good && read_numbers(cJSON_GetObjectItemCaseSensitive(page, "others"), &out->others);
-    cJSON_Delete(page);
+    *out = (struct counters){.depth = (unsigned)depth,
+                             .items = arena_alloc(arena, (json_count(prefixes) + 1) * sizeof *out->items)};
+    for (size_t i = 0; good && i < json_count(prefixes); i++)
+        good = read_prefix(arena, json_at(prefixes, i), &out->items[out->count++]);
+    good = good && read_numbers(json_get(page, "others"), &out->others);
+    json_read_free(page);
     return good;
 }
 

@@ -1,17 +1,16 @@
 /* since -- revisions by time. etcd records no times; an orlop member answers at /orlop/revision
  * (server/revision_page.h). */
-#include <cjson/cJSON.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json/read.h"
 #include "base/moment.h"
 #include "base/value.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/http.h"
 
 enum { CLOCKS_DIFFER_MS_MAX = 5000 };
-#define EXACT_DOUBLE_MAX 9007199254740992.0
 
 struct lookup {
     struct ctl_time time;
@@ -21,11 +20,11 @@ struct lookup {
 };
 
 /* 0: there is no such field, or it is not a positive integer. */
-static int64_t positive_field(const cJSON *object, const char *name)
+static int64_t positive_field(const struct json_object *object, const char *name)
 {
-    const double value = cJSON_GetNumberValue(cJSON_GetObjectItemCaseSensitive(object, name));
+    int64_t value;
 
-    return value >= 1 && value < EXACT_DOUBLE_MAX ? (int64_t)value : 0;
+    return json_as_int(json_get(object, name), &value) && value > 0 ? value : 0;
 }
 
 /* The time was read on this machine's clock, and the member looked it up on the cluster's. */
@@ -36,12 +35,12 @@ static int64_t clock_difference_ms(const struct lookup *l, int64_t member_ms)
                                                  : 0;
 }
 
-static void take_response(struct lookup *l, const cJSON *response)
+static void take_response(struct lookup *l, const struct json_object *response)
 {
-    const char *error = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(response, "error"));
+    const char *error = json_as_text(json_get(response, "error"));
     const int64_t revision = positive_field(response, "revision"), member_ms = positive_field(response, "now_ms");
 
-    if (!cJSON_HasObjectItem(response, "revision")) {
+    if (!json_has(response, "revision")) {
         if (!l->reached)
             snprintf(l->why, sizeof l->why, "this server keeps no times (only orlop does)");
     } else if (member_ms == 0) {
@@ -54,7 +53,7 @@ static void take_response(struct lookup *l, const cJSON *response)
         snprintf(l->why, sizeof l->why, "%s", error != NULL ? error : "the member gave no reason");
     } else {
         l->time.revision = revision;
-        l->time.before_cluster = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(response, "before_cluster"));
+        l->time.before_cluster = json_is_true(json_get(response, "before_cluster"));
     }
     l->reached = true;
 }
@@ -72,10 +71,10 @@ static void ask(struct ctl *c, const char *endpoint, struct lookup *l)
     trouble = http_get(c, endpoint, path, &page);
     l->received_ms = moment_now_ms();
     if (trouble == NULL) {
-        cJSON *response = cJSON_Parse((const char *)page.data);
+        struct json_object *response = json_read(bytes_str((const char *)page.data));
 
         take_response(l, response);
-        cJSON_Delete(response);
+        json_read_free(response);
     } else if (!l->reached) {
         snprintf(l->why, sizeof l->why, "cannot read /orlop/revision of %s: %s", endpoint, trouble);
     }

@@ -9,7 +9,6 @@
  *
  * A profile that stands for a role or a login has keys of somebody else beside it, if any: it is an
  * error, and never passed over. */
-#include <cjson/cJSON.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -21,6 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/json/read.h"
 #include "base/mem.h"
 #include "server/backup/s3/s3_private.h"
 
@@ -53,9 +53,9 @@ static err_t take_keys(struct s3_credentials *c, const char *id, const char *sec
 /* --- JSON as programs and servers give it ----------------------------------------------------------------------- */
 
 /* NULL: it is missing, or not a string. */
-static const char *json_string(const cJSON *object, const char *name)
+static const char *json_string(const struct json_object *object, const char *name)
 {
-    return cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
+    return json_as_text(json_get(object, name));
 }
 
 /* 2026-01-31T12:00:00Z, also with parts of a second or "+01:00" behind it. 0: none, or something else. */
@@ -73,7 +73,7 @@ static uint64_t parse_time(const char *text)
 static err_t take_json(struct s3_credentials *c, const char *json, const char *token_name, const char *where,
                        struct s3_report report)
 {
-    cJSON *object = cJSON_ParseWithOpts(json, NULL, true);
+    struct json_object *object = json_read(bytes_str(json));
     const char *id = json_string(object, "AccessKeyId"), *secret = json_string(object, "SecretAccessKey");
     const char *when = json_string(object, "Expiration");
     err_t err;
@@ -84,7 +84,7 @@ static err_t take_json(struct s3_credentials *c, const char *json, const char *t
         err = take_keys(c, id, secret, json_string(object, token_name), where, report);
     c->fetched = true;
     c->expire_s = when != NULL ? parse_time(when) : 0;
-    cJSON_Delete(object);
+    json_read_free(object);
     return err;
 }
 
