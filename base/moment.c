@@ -25,7 +25,7 @@ struct why {
 static err_t wrong(const struct why *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static err_t wrong(const struct why *why, const char *format, ...)
 {
-    int len = snprintf(why->text, why->size, "invalid time \"%.60s\": ", why->input);
+    int len = snprintf(why->text, why->size, "\"%.60s\" is no timestamp: ", why->input);
     va_list args;
 
     va_start(args, format);
