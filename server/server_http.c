@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/json/write.h"
 #include "base/mem.h"
 #include "base/os/clock.h"
 #include "base/version.h"
@@ -146,12 +147,15 @@ static void raft_status_json(void *ctx, struct buf *out)
 
     if (h->node != NULL)
         node_raft_status(h->node, &s);
-    buf_printf(out,
-               "{\"id\":\"%llx\",\"term\":%llu,\"vote\":\"%llx\",\"commit\":%llu,\"lead\":\"%llx\",\"raftState\":\"%"
-               "s\",\"applied\":%llu}",
-               (unsigned long long)(h->store == NULL ? 0 : h->store->booted.member_id), (unsigned long long)s.term,
-               (unsigned long long)s.vote, (unsigned long long)s.commit, (unsigned long long)s.leader, roles[s.role],
-               (unsigned long long)s.applied);
+    json_begin_object(out, NULL);
+    json_write_hex(out, "id", h->store == NULL ? 0 : h->store->booted.member_id);
+    json_write_uint(out, "term", s.term);
+    json_write_hex(out, "vote", s.vote);
+    json_write_uint(out, "commit", s.commit);
+    json_write_hex(out, "lead", s.leader);
+    json_write_text(out, "raftState", roles[s.role]);
+    json_write_uint(out, "applied", s.applied);
+    json_end_object(out);
 }
 
 /* --- metrics ------------------------------------------------------------------------------------------------------ */

@@ -11,13 +11,14 @@ FILES_MAX = 50  # .c and .h files in one directory
 
 # What each layer may include, besides itself. The longest matching prefix is a file's layer, so a subdirectory without a row
 # belongs to its parent's layer.
-BASE = ["base", "base/os", "base/tls"]
+BASE = ["base", "base/json", "base/os", "base/tls"]
 STORAGE = ["storage", "storage/disk", "storage/wal", "storage/kv", "storage/rocksdb", "storage/snapshot"]
 NET = ["server/net", *(f"server/net/{name}" for name in ("loop", "codec", "tls", "conn", "http", "grpc", "relay"))]
 NET_CONN = ["server/net/loop", "server/net/tls", "server/net/conn"]
 CORE = [*BASE, "proto", "raft", *STORAGE, "watch"]
 ALLOWED: dict[str, list[str]] = {
     "base": [],
+    "base/json": ["base"],
     "base/os": ["base"],
     "base/tls": ["base", "base/os"],
     "base/cli": ["base", "base/os"],
@@ -83,7 +84,7 @@ LIBRARIES = [
     (r"rocksdb/", ("storage/rocksdb/rocksdb_private.h",)),
     (r"curl/", ("server/backup/s3/", "client/ctl/")),
     (r"(http_parser|llhttp)\.h", ("server/net/codec/http_reader.c",)),
-    (r"yajl/", ("server/gateway/", "client/ctl/")),
+    (r"json-c/", ("base/json/read.c",)),
 ]
 
 # Who may write what all parts of a node read. Counters are everybody's; what a part keeps is known to itself alone.

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/cli/progress.h"
+#include "base/json/write.h"
 #include "base/os/shell.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/extra/difference.h"
@@ -79,7 +80,7 @@ void ctl_dump(struct ctl *c)
     while ((kv = pieces_next(&p)) != NULL) {
         Mvccpb__KeyValue m = pair_message(kv);
 
-        buf_append_byte(&line, '{');
+        json_begin_object(&line, NULL);
         jsonl_kv(&line, &m, true);
         buf_append_str(&line, "}\n");
         buf_append_bytes(&out, buf_bytes(&line));
