@@ -13,7 +13,7 @@
 
 #include "base/json/read.h"
 #include "base/mem.h"
-#include "base/moment.h"
+#include "base/os/clock.h"
 #include "base/os/folders.h"
 #include "base/os/thread.h"
 
@@ -24,7 +24,7 @@ struct log_file {
     uint64_t bytes;
     int fd;          /* -1 when it could not be opened again; lines are lost then */
     time_t looked;   /* when the name was last seen to lead to `fd` */
-    int64_t boot_ms; /* moment_boot_ms() at the open */
+    int64_t boot_ms; /* clock_offset_ms() at the open */
     bool cleaning;
     pthread_t cleaner;
 };
@@ -214,7 +214,7 @@ static void start_cleaner(struct log_file *f)
     join_cleaner(f);
     c->path = mem_strdup(f->path);
     c->rotation = f->rotation;
-    c->now_s = moment_earliest_now_s(f->boot_ms);
+    c->now_s = clock_earliest_unix_s(f->boot_ms);
     f->cleaning = thread_start(&f->cleaner, clean, c) == OK;
     if (!f->cleaning)
         clean(c);
@@ -249,7 +249,7 @@ static void use(struct log_file *f, int fd)
  * be opened leaves us with what we have. */
 static void follow_name(struct log_file *f)
 {
-    time_t now = time(NULL);
+    time_t now = clock_unix_s();
     struct stat named, ours;
     int fd;
 
@@ -275,7 +275,7 @@ static void rotate(struct log_file *f)
     char *dir, *prefix, *backup, stamp[32];
     size_t size;
 
-    clock_gettime(CLOCK_REALTIME, &now);
+    now = clock_unix();
     if (f->rotation.local_time)
         localtime_r(&now.tv_sec, &tm);
     else
@@ -300,7 +300,7 @@ err_t log_file_open(const char *path, const struct log_rotation *rotation, char 
 {
     struct log_file *f = mem_zalloc(sizeof *f);
 
-    f->boot_ms = moment_boot_ms();
+    f->boot_ms = clock_offset_ms();
     f->path = mem_strdup(path);
     if (rotation != NULL)
         f->rotation = *rotation;

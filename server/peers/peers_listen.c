@@ -10,6 +10,7 @@
 
 #include "base/json/write.h"
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "raft/raft_codec.h"
 #include "server/net/codec/http_head.h"
 #include "server/net/http/http_private.h"
@@ -520,7 +521,7 @@ static void answer_probe(struct inbound *in)
     char when[32], text[96];
     struct buf body = {0};
 
-    clock_gettime(CLOCK_REALTIME, &now);
+    now = clock_unix();
     gmtime_r(&now.tv_sec, &utc);
     strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%S", &utc);
     snprintf(text, sizeof text, "%s.%09ldZ", when, now.tv_nsec);

@@ -10,6 +10,7 @@
 
 #include "base/json/read.h"
 #include "base/mem.h"
+#include "base/os/clock.h"
 #include "raft/raft_codec.h"
 #include "server/peers/peers_private.h"
 
@@ -610,7 +611,6 @@ static void on_probed(void *ctx, const struct peers_response *response)
 {
     struct posted *probe = ctx;
     struct peer *peer = peers_find(probe->p, probe->id);
-    struct timespec now;
     int64_t theirs, ours;
 
     mem_free(probe);
@@ -621,8 +621,7 @@ static void on_probed(void *ctx, const struct peers_response *response)
         return;
     peer->stats.round_trip_ns = response->elapsed_ns;
     histogram_observe(peer->round_trips, response->elapsed_ns);
-    clock_gettime(CLOCK_REALTIME, &now);
-    ours = (int64_t)now.tv_sec * 1000000000 + now.tv_nsec - (int64_t)response->elapsed_ns / 2;
+    ours = (int64_t)clock_unix_ns() - (int64_t)response->elapsed_ns / 2;
     if (find_time(response->body, &theirs))
         note_clock(peer, theirs - ours);
 }

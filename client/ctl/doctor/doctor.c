@@ -2,12 +2,12 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/cli/terminal.h"
 #include "base/json/read.h"
 #include "base/json/write.h"
+#include "base/os/clock.h"
 #include "base/status.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/etcdctl/endpoint.h"
@@ -83,7 +83,7 @@ static const char *page_of(struct ctl *c, struct patient *p, const char *path)
     struct http_facts facts;
     const char *copy = "";
 
-    p->asked_s = time(NULL);
+    p->asked_s = clock_unix_s();
     if (http_look(c, p->endpoint, path, &page, &facts) == NULL) {
         copy = (const char *)arena_copy(&c->arena, buf_bytes(&page)).data;
         p->facts = facts;

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/json/read.h"
+#include "base/os/clock.h"
 #include "client/ctl/doctor/doctor.h"
 #include "client/ctl/print/print.h"
 
@@ -342,12 +343,12 @@ static void look_at_clocks(struct doctor *d)
 static void look_at_certificate(struct doctor *d, const char *who, const char *what, const char *todo, int64_t ends_s,
                                 int64_t *first)
 {
-    int64_t days = (ends_s - time(NULL)) / DAY_S;
+    int64_t days = (ends_s - clock_unix_s()) / DAY_S;
 
     if (ends_s == 0)
         return;
     *first = *first == 0 || ends_s < *first ? ends_s : *first;
-    if (ends_s < time(NULL))
+    if (ends_s < clock_unix_s())
         doctor_tell(d, true, who, ctl_text(d->c, "%s has expired", what), todo);
     else if (days < CERTIFICATE_DAYS)
         doctor_tell(d, true, who, ctl_text(d->c, "%s expires in %" PRId64 " days", what, days), todo);
@@ -392,7 +393,7 @@ static void look_at_certificates(struct doctor *d)
         look_at_certificate(d, NULL, ctl_text(d->c, "%s %s", flags[i][1], path), flags[i][2], end_of_file(path),
                             &first);
     }
-    if (first > time(NULL) + (int64_t)CERTIFICATE_DAYS * DAY_S && gmtime_r(&first, &day) != NULL &&
+    if (first > clock_unix_s() + (int64_t)CERTIFICATE_DAYS * DAY_S && gmtime_r(&first, &day) != NULL &&
         strftime(text, sizeof text, "%Y-%m-%d", &day) > 0)
         doctor_praise(d, ctl_text(d->c, "certificates are valid until %s", text));
 }

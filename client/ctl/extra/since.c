@@ -6,6 +6,7 @@
 
 #include "base/json/read.h"
 #include "base/moment.h"
+#include "base/os/clock.h"
 #include "base/value.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/http.h"
@@ -67,9 +68,9 @@ static void ask(struct ctl *c, const char *endpoint, struct lookup *l)
     /* Older releases know only `time`. */
     snprintf(path, sizeof path, "/orlop/revision?time=%" PRIu64 "&time_ms=%" PRIu64, l->time.unix_ms / 1000,
              l->time.unix_ms);
-    l->sent_ms = moment_now_ms();
+    l->sent_ms = clock_unix_ms();
     trouble = http_get(c, endpoint, path, &page);
-    l->received_ms = moment_now_ms();
+    l->received_ms = clock_unix_ms();
     if (trouble == NULL) {
         struct json_object *response = json_read(bytes_str((const char *)page.data));
 
@@ -100,7 +101,7 @@ int64_t ctl_revision_now(struct ctl *c)
 
 struct ctl_time ctl_time_of(struct ctl *c, const char *text)
 {
-    const uint64_t now_ms = moment_now_ms();
+    const uint64_t now_ms = clock_unix_ms();
     struct lookup l = {0};
     struct moment moment;
     char when[MOMENT_TEXT_BYTES];
