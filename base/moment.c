@@ -497,26 +497,6 @@ static err_t read_calendar(const char *text, uint64_t now_ms, const struct why *
     return OK;
 }
 
-static int64_t monotonic_ms(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
-int64_t moment_boot_ms(void)
-{
-    return (int64_t)moment_now_ms() - monotonic_ms();
-}
-
-int64_t moment_earliest_now_s(int64_t boot_ms)
-{
-    const int64_t now_boot_ms = moment_boot_ms();
-
-    return ((now_boot_ms < boot_ms ? now_boot_ms : boot_ms) + monotonic_ms()) / 1000;
-}
-
 void moment_text(uint64_t unix_ms, char out[MOMENT_TEXT_BYTES])
 {
     const time_t seconds = (time_t)(unix_ms / 1000);
@@ -524,14 +504,6 @@ void moment_text(uint64_t unix_ms, char out[MOMENT_TEXT_BYTES])
 
     if (localtime_r(&seconds, &local) == NULL || strftime(out, MOMENT_TEXT_BYTES, "%Y-%m-%d %H:%M:%S %z", &local) == 0)
         snprintf(out, MOMENT_TEXT_BYTES, "@%lld", (long long)seconds);
-}
-
-uint64_t moment_now_ms(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
 err_t moment_parse(const char *text, uint64_t now_ms, struct moment *out, char *why, size_t why_size)

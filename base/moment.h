@@ -27,12 +27,6 @@ struct moment {
     uint64_t from_ms, to_ms;
 };
 
-/* Unix time. time() will not do beside it: that is a few milliseconds late. */
-uint64_t moment_now_ms(void);
-/* For deciding that a file is old enough to delete. `boot_ms` is an earlier result of moment_boot_ms(); the result is
- * the current time without any forward step of the clock since then. */
-int64_t moment_boot_ms(void); /* Unix time minus monotonic time */
-int64_t moment_earliest_now_s(int64_t boot_ms);
 /* ERR_MALFORMED: `why` says in one line what is wrong with `text`. */
 MUST_CHECK err_t moment_parse(const char *text, uint64_t now_ms, struct moment *out, char *why, size_t why_size);
 /* In local time: "2026-01-31 14:30:00 +0100". moment_parse() reads it. */

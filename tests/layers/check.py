@@ -91,6 +91,13 @@ LIBRARIES = [
 NODE_WRITERS = ("server/node/node.c", "server/node/node_raft.c")
 NODE_WRITE = re.compile(r"\bn->(?!stats\b|times\b)[\w.]+ ?(?:[-+|&]?=(?!=)|\+\+|--)|(?:\+\+|--)n->(?!stats\b|times\b)")
 
+# One module reads the system's clocks, and the core takes time as an argument. The cache uses time only to choose its size.
+CLOCK_READERS = ("base/os/clock.h", "bench/", "tests/")
+CLOCK_READ = re.compile(r"(?<![\w.>])(?:clock_gettime|gettimeofday|timespec_get|uv_hrtime|time)\((?!\))")
+CLOCKLESS = ("raft/", "watch/", "storage/wal/", "storage/kv/", "server/auth/", "server/apply/", "server/node/")
+CLOCKLESS_EXCEPT = ("storage/kv/kv_cache.c",)
+COMMENT_OR_STRING = re.compile(r'''/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'\\?.'|//[^\n]*''', re.S)
+
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]', re.M)
 
 
@@ -107,8 +114,18 @@ def sources():
                     yield os.path.relpath(os.path.join(folder, name), ROOT)
 
 
+def clock_problems(path: str, text: str) -> list[str]:
+    found = []
+    if not path.startswith(CLOCK_READERS):
+        found += [f"{path}: calls {call}); use base/os/clock.h" for call in CLOCK_READ.findall(COMMENT_OR_STRING.sub("", text))]
+    if path.startswith(CLOCKLESS) and path not in CLOCKLESS_EXCEPT and '"base/os/clock.h"' in text:
+        found.append(f"{path}: includes base/os/clock.h; take the time as an argument")
+    return found
+
+
 def problems(path, text):
     own = layer_of(path)
+    yield from clock_problems(path, text)
     if path.startswith("server/node/") and path not in NODE_WRITERS:
         for found in NODE_WRITE.findall(text):
             yield f"{path}: writes `{found}`, which belongs to {' and '.join(NODE_WRITERS)}"
@@ -138,6 +155,8 @@ def self_check():
     assert len(bad) == 2, bad
     assert len(list(problems("server/node/x.c", "n->life = 1; if (n->life == 1) n->stats.puts++; n->works++;"))) == 2
     assert len(list(problems("server/net/loop/x.c", '#include "server/net/grpc/h2.h"\n#include <nghttp2/nghttp2.h>\n'))) == 2
+    assert len(clock_problems("server/x.c", "time(NULL); gettimeofday(&t, 0); clock_gettime(c, &t); s3_time(1); /* time(2) */")) == 3
+    assert clock_problems("raft/x.c", '#include "base/os/clock.h"\n')
     assert crowded([f"x/{i}.c" for i in range(FILES_MAX + 1)]) and not crowded([f"x/{i}.c" for i in range(FILES_MAX)])
     assert not list(problems("server/rpc/x.c", '#include "server/node/node.h"\n'))
 
