@@ -60,9 +60,9 @@ Test(log, a_console_line_has_tabs_and_the_fields_as_json)
 
     use_zone("UTC");
     cr_expect_str_eq(format(log_format_console, &line),
-                     "2026-01-31T12:00:00.000000Z\twarn\tserver/main.c:1\thello\t{\"a\":\"x\", \"b\":1}\n");
+                     "2026-01-31T12:00:00.000000Z\twarn\tmain/main.c:1\thello\t{\"a\":\"x\", \"b\":1}\n");
     line.count = 0;
-    cr_expect_str_eq(format(log_format_console, &line), "2026-01-31T12:00:00.000000Z\twarn\tserver/main.c:1\thello\n");
+    cr_expect_str_eq(format(log_format_console, &line), "2026-01-31T12:00:00.000000Z\twarn\tmain/main.c:1\thello\n");
 }
 
 Test(log, local_time_carries_its_offset)
