@@ -89,13 +89,15 @@ def a_clock_that_is_ahead_removes_nothing():
 
 @test
 def a_time_is_right_after_a_start_with_the_clock_behind():
-    clock, target = Clock(), f"file://{folder()}"
+    clock, place = Clock(), Path(folder())
+    target = f"file://{place}"
     member = Member(f"--backup-target={target}", "--backup-copy-interval=1s", env=clock.env).start()
     until(lambda: copies(member) > 0, "the first base backup")
     good = member.put("k", "good")
     wait_backed_up(target, good)
     then = moment()
-    wait_backed_up(target, member.put("k", "later"))
+    later = member.put("k", "later")
+    until(lambda: list(place.glob(f"*/*/log-*-*-{later:016x}-*-*-*")), "a log segment with its time; a base backup may come first")
     clock.set_offset(-400 * 86400)
     member.restart()
     member.put("k", "under the wrong clock")
