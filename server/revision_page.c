@@ -25,7 +25,7 @@ struct lookup {
 };
 
 static const char *const errors[] = {
-    [TIME_NOT_RECORDED] = "no times were recorded then (before an import or restore, or under etcd or an older orlop)",
+    [TIME_NOT_RECORDED] = "no times were recorded then (import, restore, forced new cluster, etcd or an older orlop)",
     [TIME_CLOCK_STEP] = "the cluster's clock was stepped, and it skipped that time or showed it twice",
     [TIME_COMPACTED] = "the history of that time has been compacted",
     [TIME_FUTURE] = "that time is in the future by this member's clock",

@@ -12,6 +12,7 @@
 #include "base/mutant.h"
 #include "base/version.h"
 #include "server/apply/applier_private.h"
+#include "server/apply/bootstrap.h"
 #include "server/apply/member_json.h"
 
 const struct bytes incarnation_key_prefix = {(const uint8_t *)"incarnation/", 12};
@@ -348,6 +349,8 @@ err_t applier_conf_change(struct applier *a, const struct raft_entry *e)
     if (err != OK)
         return err;
     status = change_members(a, change, &context);
+    if (bootstrap_is_forced_removal(change))
+        revision_times_interrupt(&a->revision_times);
     if (status == STATUS_OK) {
         conf_store(a);
         if (is_add(change, &context))

@@ -301,6 +301,11 @@ struct bytes bootstrap_removal(struct arena *arena, uint64_t id)
     return encode_change(arena, RAFTPB__CONF_CHANGE__TYPE__REMOVE_NODE, id, &(struct buf){0});
 }
 
+bool bootstrap_is_forced_removal(const Raftpb__ConfChange *change)
+{
+    return change->type == RAFTPB__CONF_CHANGE__TYPE__REMOVE_NODE && change->id == 0;
+}
+
 struct bytes bootstrap_promotion(struct arena *arena, uint64_t id)
 {
     struct buf json = {0};

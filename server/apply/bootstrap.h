@@ -67,5 +67,7 @@ struct bytes bootstrap_entry(struct arena *arena, const Etcdserverpb__Member *m)
 /* The same for --force-new-cluster: the other one goes; this learner becomes a voter. */
 struct bytes bootstrap_removal(struct arena *arena, uint64_t id);
 struct bytes bootstrap_promotion(struct arena *arena, uint64_t id);
+/* Whether bootstrap_removal() made it: a removal that a client asked for has a request ID. */
+bool bootstrap_is_forced_removal(const Raftpb__ConfChange *change);
 
 #endif

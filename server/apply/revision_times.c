@@ -197,6 +197,12 @@ void revision_times_applied(struct revision_times *t, uint64_t term, int64_t rev
     t->changed = t->changed || t->revision != revision_before;
 }
 
+void revision_times_interrupt(struct revision_times *t)
+{
+    t->changed = t->changed || t->revision != 0;
+    t->revision = 0;
+}
+
 /* The newest row below the compact revision stays: it is the start of the first interval that can be answered. */
 err_t revision_times_prune(struct revision_times *t)
 {

@@ -13,7 +13,7 @@
  *
  * A timestamp between two rows maps to the revision of the later row. It maps to an error if:
  *   1. writes without a stamp lie between the two: etcd or an older release led or ran on this directory, or the data
- *      was imported or restored;
+ *      was imported or restored; or a new cluster was forced, and the old one may have had writes that this one lacks;
  *   2. the clock skipped that time, or showed it twice;
  *   3. the clock was stepped afterwards and not stepped back, so either that clock or today's is wrong;
  *   4. it lies in a restart that may have hidden a clock step. No monotonic clock spans a restart, so the evidence is
@@ -61,6 +61,8 @@ MUST_CHECK err_t revision_times_open(struct revision_times *t, struct kv_store *
 MUST_CHECK err_t revision_times_stamp(struct revision_times *t, uint64_t index, const struct time_stamp *stamp);
 /* After each entry. */
 void revision_times_applied(struct revision_times *t, uint64_t term, int64_t revision_before);
+/* Makes the time from the newest stamp to the next one unknown (rule 1). */
+void revision_times_interrupt(struct revision_times *t);
 /* After a compaction. Removes a bounded number of rows; the following stamps remove the rest. */
 MUST_CHECK err_t revision_times_prune(struct revision_times *t);
 /* Before the commit. */
