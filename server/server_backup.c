@@ -72,6 +72,12 @@ struct probe { /* a follower's look for the leader's objects; it runs on the cop
     unsigned misses;
 };
 
+struct alarm_file {
+    bool outdated, busy;
+    struct backup_alarms content; /* being saved */
+    err_t err;
+};
+
 struct server_backup {
     const struct config *config;
     struct runtime *runtime;
@@ -83,6 +89,7 @@ struct server_backup {
     struct copy_line copy;
     struct probe probe;
     struct backup_alarms alarms;
+    struct alarm_file alarm_file;
     struct server_backup_stats stats;
     bool failing, unlisted; /* the last operation, the last check */
     bool behind;            /* parts have vanished, or the last leader was failing, and this one has not caught up */
@@ -101,6 +108,61 @@ static void note_result(struct server_backup *b, const struct backup_target *t, 
     else if (err == OK && *failing)
         log_info(b->logger, "the backup target is available again", F_STR("target", b->config->backup_target));
     *failing = err != OK;
+}
+
+/* --- alarms ------------------------------------------------------------------------------------------------------ */
+
+static void doubt(struct server_backup *b)
+{
+    b->copy.doubted = b->copy.urgent = true;
+}
+
+static void save_alarms(void *ctx)
+{
+    struct server_backup *b = ctx;
+
+    b->alarm_file.err = backup_alarms_save(&b->alarm_file.content, data_dir_disk(b->store->dir));
+}
+
+static void alarms_saved(void *ctx)
+{
+    struct server_backup *b = ctx;
+
+    b->alarm_file.busy = false;
+    if (b->alarm_file.err != OK)
+        log_warn(b->logger, "cannot save the CORRUPT alarms for the backup; a restart would lose them",
+                 F_STR("error", err_text(b->alarm_file.err)));
+}
+
+static void watch_alarms(struct server_backup *b, uint64_t applied)
+{
+    struct alarm_file *f = &b->alarm_file;
+
+    if (backup_alarms_update(&b->alarms, node_cluster(b->node), applied)) {
+        doubt(b);
+        f->outdated = true;
+    }
+    if (!f->outdated || f->busy)
+        return;
+    *f = (struct alarm_file){.busy = true, .content = b->alarms};
+    runtime_offload(b->runtime, save_alarms, alarms_saved, b);
+}
+
+static void forget_alarms(struct server_backup *b, const struct backup_alarms *noted)
+{
+    if (backup_alarms_forget(&b->alarms, noted))
+        b->alarm_file.outdated = true;
+}
+
+static void load_alarms(struct server_backup *b)
+{
+    const err_t err = backup_alarms_load(&b->alarms, data_dir_disk(b->store->dir));
+
+    if (err != OK)
+        log_warn(b->logger, "cannot read the saved CORRUPT alarms; the backup will not note them",
+                 F_STR("error", err_text(err)));
+    if (b->alarms.count > 0)
+        doubt(b);
 }
 
 /* --- health ------------------------------------------------------------------------------------------------------ */
@@ -192,17 +254,12 @@ static void leader_responded(void *ctx, const struct peers_response *r)
         b->failing = b->unlisted = b->copy.failed = false; /* of this member's own time as the leader */
         if (!b->behind) {                                  /* the leader has dealt with them */
             b->copy.doubted = b->copy.urgent = false;
-            backup_alarms_forget(&b->alarms, &b->alarms);
+            forget_alarms(b, &b->alarms);
         }
         if (!b->behind && r->body.len >= HEALTH_BYTES + WRITER_BYTES)
             probe_if_due(b, be64_decode(r->body.data + HEALTH_BYTES));
     }
     b->asked_ms = 0;
-}
-
-static void doubt(struct server_backup *b)
-{
-    b->copy.doubted = b->copy.urgent = true;
 }
 
 static void ask_leader(struct server_backup *b)
@@ -358,8 +415,7 @@ static void next_step(void *ctx)
     if (l->busy || atomic_load(&b->stop))
         return;
     now = facts(b);
-    if (backup_alarms_update(&b->alarms, node_cluster(b->node), now.applied))
-        doubt(b);
+    watch_alarms(b, now.applied);
     backup_writer_next(l->writer, &now, &l->step);
     b->behind = b->behind && !backup_writer_is_current(l->writer);
     ask_leader(b);
@@ -586,7 +642,7 @@ static void copy_ended(void *ctx)
             backup_writer_copied(b->log.writer, l->frozen_ms, runtime_now_ms(b->runtime), l->err);
         l->failed = l->err != OK;
         if (l->err == OK)
-            backup_alarms_forget(&b->alarms, &l->copy.alarms);
+            forget_alarms(b, &l->copy.alarms);
         b->stats.copies += l->err == OK;
         b->stats.failures += l->err != OK || l->retain_err != OK;
         b->stats.put_bytes += l->copy.put_bytes;
@@ -688,6 +744,7 @@ void server_backup_start(struct server_backup *b, struct node *node, struct serv
     b->store = store;
     b->peers = peers;
     b->started_ms = runtime_now_ms(b->runtime);
+    load_alarms(b);
     b->log.writer = backup_writer_new(store->booted.cluster_id, (uint64_t)b->config->backup_copy_interval / 1000000,
                                       store->booted.lease_min_ttl, data_dir_incarnation(store->dir) ^ clock_unix_ms());
     b->log.timer = runtime_timer_new(b->runtime, next_step, b);

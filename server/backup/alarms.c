@@ -1,5 +1,16 @@
 #include "server/backup/alarms.h"
 
+#include "storage/disk/dir_files.h"
+
+#define ALARMS_DIR  "member"
+#define ALARMS_FILE ALARMS_DIR "/orlop.backup-alarms"
+enum {
+    FORMAT = 1,
+    WORD_BYTES = 8,
+    ALARM_BYTES = 2 * WORD_BYTES,
+    FILE_BYTES_MAX = WORD_BYTES + BACKUP_ALARMS_MAX * ALARM_BYTES,
+};
+
 /* a->count: there is none. */
 static size_t find(const struct backup_alarms *a, uint64_t member)
 {
@@ -38,8 +49,9 @@ bool backup_alarms_accuse(const struct backup_alarms *a, uint64_t member)
     return false;
 }
 
-void backup_alarms_forget(struct backup_alarms *a, const struct backup_alarms *noted)
+bool backup_alarms_forget(struct backup_alarms *a, const struct backup_alarms *noted)
 {
+    const size_t count = a->count;
     struct backup_alarms kept = {0};
 
     for (size_t i = 0; i < a->count; i++) {
@@ -49,4 +61,35 @@ void backup_alarms_forget(struct backup_alarms *a, const struct backup_alarms *n
             kept.all[kept.count++] = a->all[i];
     }
     *a = kept;
+    return kept.count != count;
+}
+
+err_t backup_alarms_load(struct backup_alarms *a, struct disk *disk)
+{
+    struct buf file = {0};
+    err_t err = dir_file_read(disk, ALARMS_FILE, FILE_BYTES_MAX, &file);
+
+    *a = (struct backup_alarms){0};
+    if (err == OK && (file.len % ALARM_BYTES != WORD_BYTES || be64_decode(file.data) != FORMAT))
+        err = ERR_CORRUPT;
+    for (size_t at = WORD_BYTES; err == OK && at < file.len; at += ALARM_BYTES)
+        a->all[a->count++] =
+            (struct backup_alarm){be64_decode(file.data + at), be64_decode(file.data + at + WORD_BYTES), false};
+    buf_deinit(&file);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+err_t backup_alarms_save(const struct backup_alarms *a, struct disk *disk)
+{
+    uint8_t file[FILE_BYTES_MAX];
+    size_t len = WORD_BYTES;
+    err_t err;
+
+    be64_encode(file, FORMAT);
+    for (size_t i = 0; i < a->count; i++, len += ALARM_BYTES) {
+        be64_encode(file + len, a->all[i].member);
+        be64_encode(file + len + WORD_BYTES, a->all[i].last);
+    }
+    err = dir_file_write(disk, ALARMS_FILE, bytes_of(file, len));
+    return err == OK ? disk->ops->sync_dir(disk, ALARMS_DIR) : err;
 }

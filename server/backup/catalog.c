@@ -219,14 +219,15 @@ static const struct backup_object *parent_of(const struct backup_catalog *c, uin
     return NULL;
 }
 
-/* Whether a later writer that has a log or a copy descends from this one. `after` sorts behind all else of its writer. */
-static bool is_continued(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
+/* Whether a writer with a log or a copy descends from this one, through a child with an ID of at most `child_max`.
+ * `after` sorts behind all else of its writer. */
+static bool is_continued(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, uint64_t child_max)
 {
     for (size_t i = 1; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];
 
-        if (o->kind == BACKUP_AFTER && o->cluster == cluster && o->parent == writer &&
-            (o[-1].writer == o->writer || (o->writer > writer && is_continued(c, cluster, o->writer))))
+        if (o->kind == BACKUP_AFTER && o->cluster == cluster && o->parent == writer && o->writer <= child_max &&
+            (o[-1].writer == o->writer || (o->writer > writer && is_continued(c, cluster, o->writer, UINT64_MAX))))
             return true;
     }
     return false;
@@ -234,7 +235,7 @@ static bool is_continued(const struct backup_catalog *c, uint64_t cluster, uint6
 
 bool backup_history_ends(const struct backup_catalog *c, const struct backup_object *o)
 {
-    return o->kind != BACKUP_AFTER && !is_continued(c, o->cluster, o->writer);
+    return o->kind != BACKUP_AFTER && !is_continued(c, o->cluster, o->writer, UINT64_MAX);
 }
 
 void backup_history_find(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, struct backup_history *out)
@@ -256,6 +257,31 @@ void backup_history_deinit(struct backup_history *h)
 {
     mem_free(h->writers);
     *h = (struct backup_history){0};
+}
+
+static bool has_log_since(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, uint64_t unix_ms)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        const struct backup_object *o = &c->objects[i];
+
+        if (o->kind == BACKUP_LOG && o->cluster == cluster && o->writer == writer && o->unix_ms >= unix_ms)
+            return true;
+    }
+    return false;
+}
+
+bool backup_history_skips(const struct backup_history *h, const struct backup_catalog *c, uint64_t cluster,
+                          uint64_t unix_ms)
+{
+    for (size_t i = 0; i + 1 < h->count; i++) {
+        const uint64_t child = h->writers[i].writer, parent = h->writers[i + 1].writer;
+
+        if (unix_ms >= child >> BACKUP_WRITER_RANDOM_BITS || has_log_since(c, cluster, parent, unix_ms))
+            continue;
+        if (unix_ms >= parent >> BACKUP_WRITER_RANDOM_BITS && is_continued(c, cluster, parent, child - 1))
+            return true;
+    }
+    return false;
 }
 
 uint64_t backup_history_reach(const struct backup_history *h, const struct backup_object *o)

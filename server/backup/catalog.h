@@ -27,6 +27,7 @@
 #include "server/backup/target.h"
 
 #define BACKUP_BYTES_UNKNOWN UINT64_MAX
+enum { BACKUP_WRITER_RANDOM_BITS = 20 }; /* of a writer's ID; the bits above are its start in Unix milliseconds */
 
 struct backup_object {
     uint64_t cluster, writer;
@@ -94,6 +95,10 @@ void backup_history_deinit(struct backup_history *h);
 /* The newest full copy in it; NULL: none. */
 struct backup_object *backup_history_copy(const struct backup_history *h, const struct backup_catalog *c,
                                           uint64_t cluster);
+/* Whether the history was dormant at this time: it later resumed from older data (a forced new cluster, or a copy of a
+ * data directory), while the cluster had moved on in another history. */
+bool backup_history_skips(const struct backup_history *h, const struct backup_catalog *c, uint64_t cluster,
+                          uint64_t unix_ms);
 /* Up to which entry an object counts in this history; 0: it is no part of it. */
 uint64_t backup_history_reach(const struct backup_history *h, const struct backup_object *o);
 

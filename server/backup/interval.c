@@ -1,6 +1,7 @@
 #include "server/backup/interval.h"
 
 #include "proto/wire.h"
+#include "server/apply/bootstrap.h"
 #include "server/apply/revision_times.h"
 
 enum { STAMP_FIELD = 2001 }; /* InternalRaftRequest.time_stamp */
@@ -14,6 +15,20 @@ static bool find_stamp(struct bytes request, struct time_stamp *out)
         if (field.number == STAMP_FIELD && field.kind == WIRE_BYTES)
             return time_stamp_decode(field.bytes, out);
     return false;
+}
+
+static bool forces_new_cluster(const struct raft_log_entry *e)
+{
+    struct arena arena = {0};
+    const Raftpb__ConfChange *change;
+    bool forces;
+
+    if (e->type != RAFT_ENTRY_CONF_CHANGE)
+        return false;
+    change = (const Raftpb__ConfChange *)pb_decode(&raftpb__conf_change__descriptor, &arena, e->data);
+    forces = change != NULL && bootstrap_is_forced_removal(change);
+    arena_deinit(&arena);
+    return forces;
 }
 
 void backup_interval_begin(struct backup_interval *i, const struct backup_mark *m)
@@ -54,6 +69,8 @@ int64_t backup_interval_add(struct backup_interval *i, const struct raft_log_ent
         return step_ms;
     if (e->index != i->index + 1 || __builtin_add_overflow(i->drift_ms, step_ms, &i->drift_ms))
         i->state = INTERVAL_UNKNOWN;
+    else if (forces_new_cluster(e))
+        i->state = INTERVAL_FORCED;
     else if (!is_request)
         i->index = e->index;
     else if (i->stamp_term != e->term)

@@ -13,6 +13,7 @@ struct backup_interval {
         INTERVAL_CLOSED,    /* the entry after `index` follows it */
         INTERVAL_UNSTAMPED, /* that entry has no stamp: an older release wrote it */
         INTERVAL_UNKNOWN,   /* it is missing, or the clock was stepped across the time */
+        INTERVAL_FORCED,    /* it forces a new cluster: the old one may have had writes that this log lacks */
     } state;
     uint64_t index, unix_ms;       /* of the last entry that is known to precede the time, or of the mark */
     int64_t drift_ms;              /* the sum of the clock steps since the mark */

@@ -35,13 +35,14 @@ static void apply_alarm(struct backup_catalog *c, const struct backup_object *al
         uint64_t member;
 
         if (o->kind != BACKUP_COPY || o->cluster != alarm->cluster || o->last > alarm->last ||
-            backup_history_reach(&h, o) == 0 || o->trust == BACKUP_DIVERGED)
+            o->writer > alarm->writer || o->trust == BACKUP_DIVERGED)
             continue;
         member = member_of(c, o);
-        if (member == 0 || alarm->member == 0)
-            o->trust = BACKUP_DISPUTED;
-        else if (member == alarm->member)
+        /* An earlier history may be of this very cluster: after an outage, a leader may find no log to continue. */
+        if (member != 0 && member == alarm->member && backup_history_reach(&h, o) != 0)
             o->trust = BACKUP_DIVERGED;
+        else if (member == 0 || alarm->member == 0 || member == alarm->member)
+            o->trust = BACKUP_DISPUTED;
     }
     backup_history_deinit(&h);
 }

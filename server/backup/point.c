@@ -18,7 +18,7 @@ struct crossing {
     bool exact;                       /* `before` is a mark, not the name of a log that could not be read */
     bool set_back;                    /* an earlier mark has a later time */
     bool undone;                      /* a later mark has an earlier time */
-    bool jumps;      /* a backward step, earlier or later, suggests that the clock jumped forward between the two */
+    bool jumps;      /* a stamp says, or a backward step suggests, that the clock jumped forward between the two */
     bool one_writer; /* made both marks */
     struct backup_interval interval;
 };
@@ -33,6 +33,7 @@ struct scan {
     struct crossing tight, loose; /* the first of each */
     size_t tight_count, loose_count;
     bool stepped;
+    bool skipped; /* a forward step since `last` passed over the time */
 };
 
 struct history_log {
@@ -50,7 +51,7 @@ static void add_crossing(struct scan *s, const struct backup_mark *after, bool t
                                .after = *after,
                                .exact = s->last_exact,
                                .set_back = set_back,
-                               .jumps = set_back && s->highest_ms <= after->unix_ms,
+                               .jumps = s->skipped || (set_back && s->highest_ms <= after->unix_ms),
                                .one_writer = s->writer == s->last_writer,
                                .interval = s->interval};
 
@@ -73,12 +74,27 @@ static void add_step_back(struct scan *s, uint64_t step_ms)
     }
 }
 
+/* The clock went from `from_ms` to `to_ms`. A stamp records that up to a second late, so a mark may come first. */
+static void add_step_forward(struct scan *s, int64_t from_ms, int64_t to_ms)
+{
+    struct crossing *const found[] = {&s->tight, &s->loose};
+
+    if ((int64_t)s->unix_ms <= from_ms || (int64_t)s->unix_ms >= to_ms)
+        return;
+    s->skipped = s->skipped || (int64_t)s->last.unix_ms <= from_ms + SKEW_MS;
+    for (size_t i = 0; i < ARRAY_LEN(found); i++)
+        if (found[i]->after.unix_ms == s->last.unix_ms && (int64_t)found[i]->before.unix_ms <= from_ms + SKEW_MS)
+            found[i]->jumps = true;
+}
+
 static void add_entry(struct scan *s, const struct raft_log_entry *e)
 {
     const int64_t step_ms = backup_interval_add(&s->interval, e, s->unix_ms);
 
     if (step_ms < 0)
         add_step_back(s, (uint64_t)-step_ms);
+    else if (step_ms > 0)
+        add_step_forward(s, (int64_t)s->interval.stamp_ms - step_ms, (int64_t)s->interval.stamp_ms);
 }
 
 static void add_mark(struct scan *s, const struct backup_mark *m, bool exact)
@@ -94,6 +110,7 @@ static void add_mark(struct scan *s, const struct backup_mark *m, bool exact)
         add_crossing(s, m, m->unix_ms - s->last.unix_ms <= TIGHT_MS);
     s->highest_ms = m->unix_ms > s->highest_ms ? m->unix_ms : s->highest_ms;
     s->last = *m;
+    s->skipped = false;
     s->last_exact = exact;
     s->last_writer = s->writer;
     backup_interval_begin(&s->interval, m);
@@ -207,6 +224,8 @@ static bool is_resolved(const struct crossing *c)
 {
     const uint64_t length_ms = c->after.unix_ms - c->before.unix_ms;
 
+    if (c->interval.state == INTERVAL_FORCED)
+        return false;
     if (c->before.revision == c->after.revision || c->interval.state == INTERVAL_CLOSED)
         return true;
     if (c->interval.state == INTERVAL_UNSTAMPED)

@@ -139,7 +139,9 @@ static bool find_both(const struct backup_catalog *c, uint64_t writer, const str
 
     backup_history_find(c, g->cluster, writer, &h);
     time.revision = 0;
-    if (g->revision != 0 && g->unix_ms != 0) {
+    if (g->unix_ms != 0 && backup_history_skips(&h, c, g->cluster, g->unix_ms)) {
+        found = false;
+    } else if (g->revision != 0 && g->unix_ms != 0) {
         found = find_in(c, &h, &time, out);
         if (found)
             backup_route_deinit(out);
@@ -234,6 +236,8 @@ static void tell_ranges(struct report *r, const struct backup_ranges *all)
         backup_time_text(g->unix_ms, to);
         tell(r, "%s revision %" PRIu64 " to %" PRIu64 " (%s to %s)", i == first ? "" : ",", g->from_revision,
              g->revision, from, to);
+        if (all->ranges[0].writer != all->ranges[all->count - 1].writer)
+            tell(r, " with --history %" PRIx64, g->writer);
     }
 }
 
@@ -248,7 +252,22 @@ void backup_ranges_tell(const struct backup_catalog *c, uint64_t cluster, char *
     backup_ranges_deinit(&all);
 }
 
-static err_t tell_missing(struct report *r, const struct backup_goal *g, const struct backup_ranges *all)
+static bool is_skipped(const struct backup_catalog *c, const struct backup_goal *g, const struct backup_ranges *all)
+{
+    bool skipped = false;
+
+    for (size_t i = 0; g->unix_ms != 0 && !skipped && i < all->count; i++) {
+        struct backup_history h;
+
+        backup_history_find(c, g->cluster, all->ranges[i].writer, &h);
+        skipped = backup_history_skips(&h, c, g->cluster, g->unix_ms);
+        backup_history_deinit(&h);
+    }
+    return skipped;
+}
+
+static err_t tell_missing(struct report *r, const struct backup_catalog *c, const struct backup_goal *g,
+                          const struct backup_ranges *all)
 {
     const struct backup_range *only = all->ranges;
     char when[32];
@@ -258,6 +277,11 @@ static err_t tell_missing(struct report *r, const struct backup_goal *g, const s
         tell(r, "there is no complete backup of cluster %" PRIx64, g->cluster);
     } else if (g->copies_before != 0) {
         tell(r, "there is no older base backup from which that point can be restored");
+    } else if (is_skipped(c, g, all)) {
+        tell(r, "the requested point is not in the backup: the cluster later resumed from older data, and only its "
+                "earlier history can cover that time; pass --history without --time for the end of a history, and add "
+                "--revision for an earlier point. Available:");
+        tell_ranges(r, all);
     } else if (all->count == 1) {
         early = g->revision != 0 ? (uint64_t)g->revision < only->from_revision : g->unix_ms < only->from_unix_ms;
         backup_time_text(early ? only->from_unix_ms : only->unix_ms, when);
@@ -274,13 +298,13 @@ static err_t tell_missing(struct report *r, const struct backup_goal *g, const s
 static err_t tell_choice(struct report *r, const struct backup_goal *g, const struct backup_ranges *all)
 {
     if (g->revision != 0)
-        tell(r,
-             "revision %" PRId64 " occurs more than once in the backup: pass --time as well. Available:", g->revision);
+        tell(r, "revision %" PRId64 " occurs more than once in the backup: pass --history as well. Available:",
+             g->revision);
     else if (g->unix_ms != 0)
-        tell(r, "two clusters with the same ID were backed up at that time: pass --revision as well. Available:");
+        tell(r, "several histories cover that time: pass --history as well. Available:");
     else
-        tell(r, "the cluster was re-created, so its newest backup may lack earlier data: choose a point with "
-                "--revision or a timestamp in --time. Available:");
+        tell(r, "the cluster was re-created or resumed from older data, so its newest backup may lack earlier data: "
+                "choose a history with --history. Available:");
     tell_ranges(r, all);
     return ERR_EXISTS;
 }
@@ -371,9 +395,9 @@ static err_t check_end(struct report *text, const struct backup_catalog *c, cons
         return OK;
     tell(text,
          "the newest state cannot be restored: the cluster reached revision %" PRIu64 ", but a log segment or base "
-         "backup after revision %" PRIu64 " is missing or unusable; pass --revision %" PRIu64
+         "backup after revision %" PRIu64 " is missing or unusable; pass --revision %" PRIu64 " --history %" PRIx64
          " to restore up to the gap",
-         revision, r->revision, r->revision);
+         revision, r->revision, r->revision, r->writer);
     return ERR_NOT_FOUND;
 }
 
@@ -432,7 +456,7 @@ err_t backup_route_find(const struct backup_catalog *c, const struct backup_goal
     }
     found = find_all(c, g, &all, only, &r);
     if (found == 0)
-        err = tell_missing(&text, g, &all);
+        err = tell_missing(&text, c, g, &all);
     else if (found > 1 || doubt)
         err = tell_choice(&text, g, &all);
     else if (any)

@@ -5,7 +5,9 @@
  * and began again with the same settings has the old one's ids. Each of them can be restored. A
  * goal that more than one of them could mean is refused, and so is the newest state where an older
  * history holds what it may lack: people say which, and the report says what there is. The newest
- * state is also refused where the target shows that there were later revisions which no route reaches. */
+ * state is also refused where the target shows that there were later revisions which no route reaches.
+ *
+ * Histories may share their beginning. From the fork until the later one resumes, a time belongs to the earlier one. */
 #ifndef ORLOP_SERVER_BACKUP_ROUTE_H
 #define ORLOP_SERVER_BACKUP_ROUTE_H
 

@@ -21,7 +21,6 @@ enum {
     CHECK_MS_MAX = 60000,
     CHECK_SHARE = 50,
     ANCHOR_ENTRIES = 16,
-    ID_RANDOM_BITS = 20,
 };
 
 #define NEVER INT64_MIN /* among monotonic times, which are negative before the machine's boot */
@@ -119,7 +118,8 @@ static void begin(struct backup_writer *w, const struct backup_facts *f)
     w->retry_ms = w->copy_retry_ms = 0;
     w->object = (struct backup_object){
         .cluster = w->object.cluster,
-        .writer = f->unix_ms << ID_RANDOM_BITS | (prng_next(&w->random) & ((1 << ID_RANDOM_BITS) - 1)),
+        .writer =
+            f->unix_ms << BACKUP_WRITER_RANDOM_BITS | (prng_next(&w->random) & ((1 << BACKUP_WRITER_RANDOM_BITS) - 1)),
         .kind = BACKUP_LOG,
     };
 }
@@ -192,7 +192,7 @@ static void find_tips(struct backup_writer *w, const struct backup_catalog *c)
 static void follow(struct backup_writer *w, uint64_t parent)
 {
     if (w->object.writer <= parent)
-        w->object.writer = parent + 1 + prng_below(&w->random, 1 << ID_RANDOM_BITS);
+        w->object.writer = parent + 1 + prng_below(&w->random, 1 << BACKUP_WRITER_RANDOM_BITS);
     w->object.parent = parent;
     w->phase = NAMES;
 }

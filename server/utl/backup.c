@@ -5,6 +5,7 @@
 
 #include "base/os/clock.h"
 #include "base/os/shell.h"
+#include "server/backup/fetch.h"
 #include "server/backup/point.h"
 #include "server/backup/restore.h"
 #include "server/utl/aside.h"
@@ -69,6 +70,72 @@ static err_t find_cluster(struct utl *u, const struct backup_catalog *c, uint64_
     return err;
 }
 
+static bool includes_writer(const struct backup_catalog *c, const struct backup_range *range, uint64_t writer)
+{
+    struct backup_history h;
+    bool found;
+
+    backup_history_find(c, range->cluster, range->writer, &h);
+    found = backup_history_reach(&h, &(struct backup_object){.writer = writer}) != 0;
+    backup_history_deinit(&h);
+    return found;
+}
+
+/* Applies --history. A history is listed under its newest writer, so an ID from before a leader change names an earlier
+ * writer of it. */
+static err_t find_history(struct utl *u, const struct backup_catalog *c, struct backup_goal *goal)
+{
+    const char *text = line_text(&u->line, "history");
+    struct backup_ranges all;
+    uint64_t id;
+    size_t count = 0;
+
+    if (!line_read_id(text, &id) || id == 0)
+        return utl_misused(u, "invalid --history \"%s\": expected an ID from `orloputl backup list -w table`", text);
+    backup_ranges_find(c, goal->cluster, &all);
+    for (size_t i = 0; i < all.count; i++) {
+        if (all.ranges[i].writer == goal->writer || !includes_writer(c, &all.ranges[i], id))
+            continue;
+        goal->cluster = all.ranges[i].cluster;
+        goal->writer = all.ranges[i].writer;
+        count++;
+    }
+    backup_ranges_deinit(&all);
+    if (count == 1)
+        return OK;
+    return utl_fail(u, ERR_NOT_FOUND, "history %s %s: take an ID from `orloputl backup list -w table`", text,
+                    count == 0 ? "is not in the backup" : "has forked since it was listed");
+}
+
+static err_t find_source(struct utl *u, const struct backup_catalog *c, struct backup_goal *goal)
+{
+    const bool by_history = line_given(&u->line, "history");
+    const err_t err = by_history && !line_given(&u->line, "cluster") ? OK : find_cluster(u, c, &goal->cluster);
+
+    return err == OK && by_history ? find_history(u, c, goal) : err;
+}
+
+/* Appends to the report how far the route leads before its first corrupt log. */
+static void advise_on_corrupt_log(struct utl *u, struct backup_target *t, const struct backup_route *route)
+{
+    const size_t len = strlen(u->report);
+    uint64_t revision = route->copy.revision;
+    struct buf object = {0};
+    struct bytes rest;
+    err_t err = OK;
+
+    for (size_t i = 0; err == OK && i < route->count; i++) {
+        err = backup_fetch_log(t, &route->logs[i].log, &object, &rest);
+        if (err == OK && route->logs[i].log.revision > revision)
+            revision = route->logs[i].log.revision;
+    }
+    buf_deinit(&object);
+    if (err == ERR_CORRUPT)
+        snprintf(u->report + len, sizeof u->report - len,
+                 "; pass --revision %" PRIu64 " --history %" PRIx64 " to restore the newest state before the damage",
+                 revision, route->writer);
+}
+
 /* Replaces a route that was found by the times in the names by one to the exact place in that history. */
 static err_t refine_route(struct utl *u, struct backup_target *t, const struct backup_catalog *c,
                           struct backup_goal *goal, struct backup_route *route)
@@ -76,8 +143,10 @@ static err_t refine_route(struct utl *u, struct backup_target *t, const struct b
     err_t err;
 
     goal->writer = route->writer;
-    backup_route_deinit(route);
     err = backup_point_find(t, c, clock_unix_ms(), goal, u->report, sizeof u->report);
+    if (err == ERR_CORRUPT)
+        advise_on_corrupt_log(u, t, route);
+    backup_route_deinit(route);
     if (err == ERR_EXISTS)
         backup_ranges_tell(c, goal->cluster, u->report, sizeof u->report);
     return err == OK ? backup_route_find(c, goal, u->report, sizeof u->report, route) : err;
@@ -125,14 +194,14 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
 {
     struct backup_catalog c = {0};
     err_t err = utl_backup_catalog(u, t, &c);
-    const bool excluded = admit_diverged(u, &c);
+    const bool excluded = admit_diverged(u, &c), first_try = goal->writer == 0;
 
     *highest = highest_revision(&c);
-    if (err == OK && goal->cluster == 0)
-        err = find_cluster(u, &c, &goal->cluster);
+    if (err == OK && first_try)
+        err = find_source(u, &c, goal);
     if (err == OK)
         err = backup_route_find(&c, goal, u->report, sizeof u->report, out);
-    if (err == OK && backup_goal_is_time(goal) && goal->writer == 0)
+    if (err == OK && backup_goal_is_time(goal) && first_try)
         err = refine_route(u, t, &c, goal, out);
     if (err == OK)
         warn_about(&c, out);
@@ -204,6 +273,8 @@ static err_t restore_file(struct utl *u, struct backup_target *t, const struct b
         err = backup_restore(&r);
         if (err != OK && err != ERR_STOPPED)
             utl_fail(u, err, "%s", r.report[0] != '\0' ? r.report : err_text(err));
+        if (err == ERR_CORRUPT && !r.copy_damaged)
+            advise_on_corrupt_log(u, t, route);
     }
     if (err == OK)
         err = db_file_write(u, here, output.part, r.view, true);
@@ -235,6 +306,7 @@ err_t utl_backup_restore(struct utl *u)
         err = utl_backup_open(u, &t);
     utl_progress_begin(u, "restoring");
     while (err == OK) {
+        damaged = false;
         err = find_route(u, t, &goal, &route, &highest);
         if (err == OK)
             err = restore_file(u, t, &goal, &route, u->line.args[0], highest, &damaged);

@@ -7,14 +7,17 @@
 
 static void print_range(const struct utl *u, const struct backup_range *r, bool is_first)
 {
+    const bool simple = strcmp(line_text(&u->line, "write-out"), "simple") == 0, terminal = isatty(STDOUT_FILENO);
     struct utl_field fields[] = {{.title = "CLUSTER", .field = "Cluster", .json = "cluster", .text = true},
                                  {.title = "FROM", .field = "From", .json = "from", .text = true},
                                  {.title = "REVISION", .field = "FromRevision", .json = "fromRevision"},
                                  {.title = "TO", .field = "To", .json = "to", .text = true},
                                  {.title = "REVISION", .field = "ToRevision", .json = "toRevision"},
-                                 {.title = "BASE BACKUPS", .field = "Copies", .json = "copies"}};
+                                 {.title = "BASE BACKUPS", .field = "Copies", .json = "copies"},
+                                 {.title = "HISTORY", .field = "History", .json = "history", .text = true}};
 
     snprintf(fields[0].exact, sizeof fields[0].exact, "%" PRIx64, r->cluster);
+    snprintf(fields[6].exact, sizeof fields[6].exact, "%" PRIx64, r->writer);
     backup_time_text(r->from_unix_ms, fields[1].exact);
     backup_time_text(r->unix_ms, fields[3].exact);
     utl_number(&fields[2], (int64_t)r->from_revision);
@@ -23,12 +26,12 @@ static void print_range(const struct utl *u, const struct backup_range *r, bool 
     for (size_t i = 0; i < ARRAY_LEN(fields); i++)
         if (fields[i].text)
             strcpy(fields[i].shown, fields[i].exact);
-    /* Not for a pipe: scripts take every line for a range. */
-    if (is_first && isatty(STDOUT_FILENO) && strcmp(line_text(&u->line, "write-out"), "simple") == 0) {
+    /* A pipe gets no header and no history: scripts take every line for a range of six fields. */
+    if (is_first && simple && terminal) {
         for (size_t i = 0; i < ARRAY_LEN(fields); i++)
             printf("%s%s", fields[i].title, i + 1 < ARRAY_LEN(fields) ? ", " : "\n");
     }
-    utl_print(u, fields, ARRAY_LEN(fields));
+    utl_print(u, fields, simple && !terminal ? ARRAY_LEN(fields) - 1 : ARRAY_LEN(fields));
 }
 
 /* Two histories that fork after a range both have it. */

@@ -39,6 +39,7 @@ static const struct flag backup_restore_flags[] = {
     {"revision", 0, FLAG_INT, NULL, "the revision to restore; default: the newest"},
     {"time", 0, FLAG_TEXT, NULL, "the point in time to restore"},
     {"cluster", 0, FLAG_TEXT, NULL, "the cluster ID, if the target holds backups of several clusters"},
+    {"history", 0, FLAG_TEXT, NULL, "one of several histories, by its ID in `backup list -w table`"},
     {"allow-diverged", 0, FLAG_SWITCH, NULL, "also use base backups from a member that had a CORRUPT alarm"},
     {0},
 };
@@ -105,8 +106,8 @@ static const struct command commands[] = {
      "write a snapshot file for a point in time",
      {.utl = utl_backup_restore},
      backup_restore_flags,
-     "--time accepts 14:30, 2026-01-31T12:00:00Z, 10m (ago), now, or the output of `date`. If a revision occurs\n"
-     "more than once in the backup, give --time as well. FILE's disk needs free space of twice the data size.\n"},
+     "--time accepts 14:30, 2026-01-31T12:00:00Z, 10m (ago), now, or the output of `date`. If several histories\n"
+     "have that revision or time, add --history. FILE's disk needs free space of twice the data size.\n"},
     {"import",
      "ETCD-DIR",
      "convert a stopped etcd's data directory",

@@ -1,0 +1,149 @@
+"""After a forced new cluster, a clock step or damage, a restore gives the requested state or advice that works."""
+import os
+import re
+import shutil
+from pathlib import Path
+
+from backup_trust import expect_refused, ranges, restore, restore_member, verified
+from backups import copies, restored_revision, wait_backed_up
+from consistency import alarms, snapshot_after
+from moments import moment
+from revision_times import lookup
+from testlib import ORLOPUTL, Clock, Cluster, Member, expect, expect_equal, folder, run, test, until
+
+
+def expect_value(target, *goal, value):
+    done, data = restore(target, *goal)
+    written = re.findall(rb"VALUE-\d", data)
+    expect(done.returncode == 0 and max(written) == value, f"{goal}: {written}, not {value}: {done}")
+
+
+@test
+def both_histories_of_a_fork_can_be_restored():
+    target, cold = f"file://{folder()}", f"{folder()}/cold"
+    member = Member(f"--backup-target={target}").start()
+    wait_backed_up(target, member.put("k", "VALUE-0"))
+    member.stop()
+    shutil.copytree(member.data_dir, cold)
+    contested = member.start().put("k", "VALUE-1")
+    then = moment()
+    wait_backed_up(target, member.put("k", "VALUE-2"))
+    member.kill()
+    after_the_end = moment()
+    shutil.rmtree(member.data_dir)
+    shutil.move(cold, member.data_dir)
+    member.start()
+    wait_backed_up(target, max(member.put("k", f"VALUE-{i}") for i in (3, 4, 5)))
+    old, new = (f"--history={listed['history']}" for listed in ranges(target))
+    piped = run(ORLOPUTL, "backup", "list", f"--target={target}").splitlines()
+    expect_equal([len(line.split(", ")) for line in piped], [6, 6], "the fields that scripts get")
+    for goal in [], [f"--revision={contested}"]:
+        expect_refused(target, *goal, reason=old.replace("=", " "))
+    for goal in [f"--time=@{after_the_end}"], [f"--time=@{after_the_end}", f"--revision={contested}"], [new, f"--time=@{then}"]:
+        expect_refused(target, *goal, reason="resumed from older data")
+    by_time, by_revision = f"--time=@{then}", f"--revision={contested}"
+    for goal in [by_time], [by_time, old], [by_time, by_revision], [old, by_revision]:
+        expect_value(target, *goal, value=b"VALUE-1")
+    expect_value(target, old, value=b"VALUE-2")
+    expect_value(target, new, f"--revision={contested}", value=b"VALUE-3")
+    expect_refused(target, "--history=1", reason="is not in the backup")
+    member.restart()
+    wait_backed_up(target, member.put("k", "VALUE-6"))
+    expect_value(target, new, value=b"VALUE-6")
+
+
+@test
+def the_time_before_a_forced_start_is_refused():
+    """Only the survivor has a backup, so the target shows no fork."""
+    target, cluster = f"file://{folder()}", Cluster()
+    survivor = cluster[0]
+    survivor.flags.append(f"--backup-target={target}")
+    cluster.start().transfer_leadership(survivor)
+    first = survivor.put("k", "first")
+    before = moment()
+    wait_backed_up(target, survivor.put("k", "last"))
+    survivor.kill()
+    cluster.leader().put("k", "lost")
+    then = moment()
+    for member in cluster.running():
+        member.kill()
+    forced = survivor.start("--force-new-cluster").put("k", "forced")
+    after = moment()
+    wait_backed_up(target, survivor.put("k", "later"))
+    survivor.restart()
+    expect("forced new cluster" in lookup(survivor, then * 1000).get("error", ""), "the cluster vouches for that time")
+    expect_refused(target, f"--time=@{then}", reason="is not known")
+    for at, revision in (before, first), (after, forced):
+        expect_equal(lookup(survivor, at * 1000)["revision"], revision, "the cluster's revision")
+        expect_equal(restored_revision(target, f"--time=@{at}"), revision, "the restored revision")
+
+
+@test
+def a_time_that_a_forward_step_skipped_is_refused():
+    for step_s in 60, 3600:
+        clock, target = Clock(-step_s), f"file://{folder()}"
+        member = Member(f"--backup-target={target}", env=clock.env).start()
+        wait_backed_up(target, member.put("k", "before"))
+        index = int(member.status()["raftIndex"])
+        clock.set_offset(0)
+        until(lambda member=member, index=index: int(member.status()["raftIndex"]) > index, "the leader to record the step")
+        skipped = moment() - step_s // 2
+        wanted = member.put("k", "after")
+        then = moment()
+        wait_backed_up(target, member.put("k", "later"))
+        expect_refused(target, f"--time=@{skipped}", reason="skipped that time")
+        expect_equal(restored_revision(target, f"--time=@{then}"), wanted, "the revision after the step")
+
+
+@test
+def an_alarm_outlives_a_restart_while_the_target_is_away():
+    place = folder()
+    target = f"file://{place}"
+    good, evil = snapshot_after(lambda m: m.put("k", "GOOD-VALUE")), snapshot_after(lambda m: m.put("k", "EVIL-VALUE"))
+    cluster = Cluster(f"--backup-target={target}")
+    for member, snapshot in zip(cluster, (evil, good, good), strict=True):
+        restore_member(member, snapshot)
+    odd, second, third = cluster
+    for server in odd.launch(), second.launch():
+        server.wait_ready()
+    cluster.transfer_leadership(odd)
+    until(lambda: copies(odd) > 0, "a base backup of the diverged member")
+    revision = odd.revision()
+    os.rename(place, f"{place}.away")
+    third.start()
+    until(lambda: ("CORRUPT", odd.id()) in alarms(odd), "the alarm")
+    until(lambda: all(Path(m.data_dir, "member/orlop.backup-alarms").exists() for m in (second, third)), "the alarm to be saved")
+    odd.kill()
+    cluster.leader().ctl("alarm", "disarm")
+    cluster.stop()
+    os.rename(f"{place}.away", place)
+    for server in second.launch(), third.launch():
+        server.wait_ready()
+    until(lambda: verified(cluster.leader()), "a verified base backup of good data")
+    for listed in ranges(target):
+        done, data = restore(target, f"--history={listed['history']}", f"--revision={revision}")
+        expect(b"EVIL-VALUE" not in data or "CORRUPT alarm" in done.stderr, f"diverged data without a warning: {done}")
+    expect(list(Path(place).glob("*/*/alarm-*")), "the target has no note of the alarm")
+
+
+@test
+def a_corrupt_log_segment_names_a_revision_that_restores():
+    place = Path(folder())
+    target = f"file://{place}"
+    member = Member(f"--backup-target={target}").start()
+    until(lambda: copies(member) > 0, "the first base backup")
+    wait_backed_up(target, member.put("k", "VALUE-1"))
+    member.restart()
+    member.put("k", "VALUE-2")
+    then = moment()
+    wait_backed_up(target, member.put("k", "VALUE-3"))
+    member.stop()
+    damaged = [path for path in place.glob("*/*/log-*") if b"VALUE-2" in path.read_bytes()]
+    expect(damaged, "no log segment has the value")
+    for path in damaged:
+        path.write_bytes(path.read_bytes().replace(b"VALUE-2", b"VALUE-9"))
+    for goal in [], [f"--time=@{then}"]:
+        done, _ = restore(target, *goal)
+        advice = re.search(r"is corrupt.*pass (--revision \d+ --history \w+)", done.stderr)
+        expect(done.returncode == 1 and advice, f"{goal}: no advice: {done}")
+        expect_value(target, *advice[1].split(), value=b"VALUE-1")
