@@ -84,12 +84,31 @@ static int number_of(struct bytes m)
     return atoi(digits);
 }
 
+/* Responds with a megabyte once there is memory for it, as the handlers of reads do. Counted only then. */
+static void respond_when_there_is_room(struct grpc_call *c, void *unused)
+{
+    static const uint8_t megabyte[1 << 20];
+    struct net_fixture *f = grpc_call_server_ctx(c);
+
+    if (!grpc_call_has_response_room(c)) {
+        grpc_call_wait_for_response_room(c, respond_when_there_is_room, unused);
+        return;
+    }
+    COUNT(f, messages);
+    grpc_call_send(c, bytes_of(megabyte, sizeof megabyte));
+    grpc_call_finish(c, GRPC_OK, "");
+}
+
 /* Echoes; some messages are commands. */
 static void on_unary(struct grpc_call *c, struct bytes m)
 {
     struct net_fixture *f = grpc_call_server_ctx(c);
     struct bytes meta;
 
+    if (is(m, "read")) {
+        respond_when_there_is_room(c, NULL);
+        return;
+    }
     COUNT(f, messages);
     if (is(m, "fail")) {
         grpc_call_finish(c, GRPC_NOT_FOUND, "no \xc3\xa4 100%\n");

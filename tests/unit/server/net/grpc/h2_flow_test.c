@@ -213,7 +213,7 @@ static const struct {
     /* begun: what the budget holds, what the socket's buffer took, and one more read */
     int calls_max;
 } endless[] = {
-    {"large answers", "big01024", 80},
+    {"large answers", "read", 80},
     {"small answers", "small", 20000},
 };
 
@@ -228,7 +228,8 @@ Test(h2_flow, a_client_that_asks_and_never_reads_is_not_read_for_ever)
         open_windows(&p);
         sent = ask_without_reading(&p, endless[i].message);
         cr_expect_lt(sent, 200000, "%s", endless[i].name);
-        cr_expect_lt(net_fixture_counters(f).messages, endless[i].calls_max, "%s", endless[i].name);
+        cr_expect_lt(net_fixture_counters(f).messages, endless[i].calls_max, "%s: %d calls", endless[i].name,
+                     (int)net_fixture_counters(f).messages);
         peer_close(&p);
         stop(f);
     }
