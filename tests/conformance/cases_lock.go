@@ -44,7 +44,7 @@ func (s *side) begin(path, method string, fields pbFields, limit time.Duration) 
 	w := &waiting{s: s, label: s.p.oneLine(req), resp: lockMessage(method+"Response", nil), cancel: cancel, done: make(chan error, 1)}
 	var conn grpc.ClientConnInterface = s.conn
 	if s.over != nil { // picked here, not when the call gets its turn
-		conn = s.over.conns[s.over.pick()]
+		conn = s.over.conns[s.over.pickForLease(fieldOf(req, "lease").Int())]
 	}
 	go func() { w.done <- conn.Invoke(ctx, path+method, req, w.resp) }()
 	return w

@@ -100,6 +100,15 @@ func (x *spread) pick() int {
 	return x.r.IntN(len(x.conns))
 }
 
+// pickForLease sends the Lock and Campaign requests of one lease to one member. Repeated on another member, orlop writes the
+// key once more than etcd does (docs/reference/differences.md).
+func (x *spread) pickForLease(lease int64) int {
+	if x.pinned >= 0 {
+		return x.pinned
+	}
+	return int(uint64(lease) % uint64(len(x.conns)))
+}
+
 // on makes the calls of f go to one member; a reference with fewer members does them all itself.
 func (s *side) on(member int, f func()) {
 	s.over.pinned = member % len(s.over.conns)
