@@ -72,6 +72,7 @@ class Deployment:
             own = [r for r in ranges if r["cluster"].zfill(16) == self.cluster_id()]
             return any(r["fromRevision"] <= first and r["toRevision"] >= last for r in own)
 
+        self.write()  # an older revision may be there from an earlier leader, whose history the present one need not continue
         until(lambda: covered(self.model.revision, self.model.revision), "the backup to be current")
         moment = self.mark()
         until(lambda: covered(moment.revision - 1, self.model.revision), "the backup to cover the moment")
