@@ -39,6 +39,7 @@ ELSEWHERE = {
     "conformance/cases_wire.go": "max-concurrent-streams grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout",
     "conformance/cases_http.go": "cors metrics",
     "continuous/restores.py": "backup-target backup-retention backup-copy-interval backup-verify-interval",
+    "recovery/disk_space.py": "max-wals",
     "etcdctl/cases.go": "auth-token",
     "process/limits.py": "memory-budget-bytes",
 }
