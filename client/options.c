@@ -28,7 +28,7 @@ void options_read(void *own, size_t own_size, const void *given, const char *mac
     for (size_t i = own_size; i < size && wrong->len == 0; i++) {
         if (bytes[i] != 0)
             buf_append_str(wrong, "the program sets an option that liborlop " ORLOP_VERSION
-                                  " does not support: install the version that the program was built with");
+                                  " does not know: install the version that the program was built with");
     }
 }
 

@@ -125,9 +125,9 @@ static void check_options(const struct orlop_options *o, struct buf *wrong)
     if (o->endpoints != NULL || o->ca_file != NULL || o->cert_file != NULL || o->key_file != NULL ||
         o->server_name != NULL || o->insecure_skip_verify || o->connect_timeout_ms != 0 || o->keepalive_ms != 0 ||
         o->keepalive_timeout_ms != 0)
-        buf_append_str(wrong, "a client of an embedded server takes no endpoint or connection options");
+        buf_append_str(wrong, "a client of an embedded server takes no endpoints or connection options");
     else if (o->user == NULL && o->token == NULL)
-        buf_append_str(wrong, "orlop_server_client_as() requires the `user` or `token` option");
+        buf_append_str(wrong, "orlop_server_client_as() was given neither `user` nor `token`: set one of them");
     else if (o->token != NULL && !options_fit_header(o->token))
         buf_append_str(wrong, OPTIONS_NO_TOKEN);
 }

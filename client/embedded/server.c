@@ -84,10 +84,10 @@ static bool load_config(struct orlop_server *s, const char *const *flags)
     mem_free(argv);
     if (outcome != CONFIG_OK)
         return refuse(s, "",
-                      exit.err != NULL         ? exit.err
-                      : exit.log_value != NULL ? exit.log_value
-                                               : "flags that only print and exit, such as --help and --version, cannot "
-                                                 "be used with an embedded server");
+                      exit.err != NULL ? exit.err
+                      : exit.log_value != NULL
+                          ? exit.log_value
+                          : "a flag that only prints and exits, such as --help, has no use here: remove it");
     if (s->config->memory_mlock)
         return refuse(s, "--memory-mlock",
                       "an embedded server cannot lock the memory of its host program; call mlockall() in the program");

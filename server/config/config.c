@@ -110,7 +110,7 @@ err_t config_close_listeners(struct config *c, char *report, size_t report_size)
     if (c->initial_member_count <= 1 && strcmp(c->initial_cluster_state, "existing") != 0 &&
         *c->discovery_srv == '\0' && *c->discovery_token == '\0')
         return OK;
-    snprintf(report, report_size, "a member of a multi-member cluster requires --listen-peer-urls");
+    snprintf(report, report_size, "a member of a multi-member cluster needs --listen-peer-urls");
     return ERR_CONFIG;
 }
 

@@ -263,8 +263,8 @@ Test(embedded, options_that_make_no_sense_inside_are_refused)
         struct orlop_options o;
     } rows[] = {
         {"ORLOP_OPTIONS", {.user = "me"}},
-        {"takes no endpoint", {ORLOP_OPTIONS, .user = "me", .endpoints = "127.0.0.1:1"}},
-        {"requires the `user` or `token`", {ORLOP_OPTIONS}},
+        {"no endpoints", {ORLOP_OPTIONS, .user = "me", .endpoints = "127.0.0.1:1"}},
+        {"neither `user` nor `token`", {ORLOP_OPTIONS}},
         {"line break", {ORLOP_OPTIONS, .token = "a\n"}},
     };
     struct orlop_server *s = start(NULL, NULL);
@@ -353,12 +353,12 @@ Test(embedded, a_start_that_cannot_work_says_why)
         {"directory in use", dir, {NULL}, "is in use by another"},
         {"no such flag", NULL, {"--no-such-flag"}, "flag provided but not defined: -no-such-flag"},
         {"bad value", NULL, {"--max-txn-ops=many"}, "invalid value \"many\" for flag -max-txn-ops"},
-        {"help", NULL, {"--help"}, "cannot be used with an embedded server"},
+        {"help", NULL, {"--help"}, "has no use here"},
         {"cluster without peer URLs",
          NULL,
          {"--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2", "--name=a"},
-         "requires --listen-peer-urls"},
-        {"a cluster to be found without peer URLs", NULL, {"--discovery-srv=etcd.test"}, "requires --listen-peer-urls"},
+         "needs --listen-peer-urls"},
+        {"a cluster to be found without peer URLs", NULL, {"--discovery-srv=etcd.test"}, "needs --listen-peer-urls"},
         {"no such directory", "/proc/none/there", {NULL}, "/proc/none/there"},
         {"two directories", "/proc/none/there", {"--data-dir=elsewhere"}, "/proc/none/there"},
     };
@@ -387,7 +387,7 @@ Test(embedded, options_without_their_size_start_nothing)
         {{.data_dir = folder}, NULL, "ORLOP_SERVER_OPTIONS"},
         {{.struct_size = sizeof(struct orlop_server_options) + sizeof(char *), .data_dir = folder},
          "set",
-         "does not support"},
+         "does not know"},
     };
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
