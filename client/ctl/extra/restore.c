@@ -38,11 +38,12 @@ static void open_states(const struct restore *r, struct difference *d)
     difference_open(d, states[0], states[1]);
 }
 
-/* The next key with another value. */
+/* The next key with another value, or with a lease that it did not have then and that would delete it. */
 static bool next_change(struct difference *d, const struct orlop_kv **now, const struct orlop_kv **then)
 {
     while (difference_next(d, now, then)) {
-        if (*now == NULL || *then == NULL || !bytes_eq(ctl_from((*now)->value), ctl_from((*then)->value)))
+        if (*now == NULL || *then == NULL || !bytes_eq(ctl_from((*now)->value), ctl_from((*then)->value)) ||
+            ((*now)->lease != 0 && (*now)->lease != (*then)->lease))
             return true;
     }
     return false;
