@@ -31,6 +31,7 @@ enum {
     X(data_differs, BAD, "Run orlopctl doctor.")                                                                       \
     X(data_unverified, UNKNOWN, "This is normal shortly after a start. If it lasts, run orlopctl doctor.")             \
     X(backup_failing, BAD, "The leader's log gives the reason.")                                                       \
+    X(backup_target, BAD, "Give all members the same --backup-target, and check that each can reach it.")              \
     X(backup_old, BAD, "The leader's log gives the reason.")                                                           \
     X(backup_unknown, WARN, "If this lasts, check that the leader has --backup-target, and read its log.")
 
@@ -119,6 +120,17 @@ static void check_alarms(const struct verdict_input *in, struct verdict *v)
         add(v, &alarm_kind, 0, "The cluster has an active alarm.");
 }
 
+/* A follower reports a failure by itself when its target does not show the leader's backup. */
+static void check_backup_targets(const struct verdict_input *in, struct verdict *v)
+{
+    for (size_t i = 0; i < in->member_count; i++) {
+        const struct verdict_member *m = &in->members[i];
+
+        if (m->report != NULL && m->report->backup_failing == 1)
+            add(v, &backup_target_kind, m->id, "%s does not find the current backup in its target.", m->name);
+    }
+}
+
 /* The leader makes the backup. If its report has none, the other members still know the age of the last one. */
 static void check_backup(const struct verdict_input *in, struct verdict *v)
 {
@@ -136,6 +148,8 @@ static void check_backup(const struct verdict_input *in, struct verdict *v)
         add(v, &backup_old_kind, 0, "The backup is %" PRId64 " minutes old.", v->backup->backup_age_s / 60);
     else if (v->backup->backup_age_s == REPORT_UNKNOWN)
         add(v, &backup_unknown_kind, 0, "No restorable backup is known.");
+    if (v->backup->backup_failing != 1)
+        check_backup_targets(in, v);
 }
 
 static void check_resources(const struct verdict_member *m, struct verdict *v)

@@ -181,6 +181,17 @@ def the_dashboard_shows_the_problems_of_other_members():
 
 
 @test
+def the_dashboard_shows_a_follower_with_another_backup_target():
+    cluster = Cluster(size=2)
+    for member in cluster:
+        with_page(member).flags.append(f"--backup-target=file://{folder()}")
+    cluster.start()
+    for member in cluster:
+        state = wait_state(member, lambda s: cluster[0].put("k", "v") and "backup_target" in codes(s), "the finding about the target")
+        expect_equal(state["health"]["level"], "bad", "the level")
+
+
+@test
 def the_dashboard_shows_other_versions_as_unknown():
     cluster = Cluster(programs=[ORLOP, ETCD, f"{released('d60e420')}/orlop"])
     new, etcd, old = with_page(cluster[0]), cluster[1], cluster[2]
