@@ -219,14 +219,30 @@ static const struct backup_object *parent_of(const struct backup_catalog *c, uin
     return NULL;
 }
 
-/* Whether a writer with a log or a copy descends from this one, through a child with an ID of at most `child_max`.
+/* When a writer began. Its ID says so, unless its clock or its parent's was ahead then: the earliest time of its objects
+ * bounds that. */
+static uint64_t start_ms_of(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
+{
+    uint64_t start_ms = writer >> BACKUP_WRITER_RANDOM_BITS;
+
+    for (size_t i = 0; i < c->count; i++) {
+        const struct backup_object *o = &c->objects[i];
+
+        if (o->cluster == cluster && o->writer == writer && o->kind != BACKUP_AFTER && o->unix_ms < start_ms)
+            start_ms = o->unix_ms;
+    }
+    return start_ms;
+}
+
+/* Whether a writer with a log or a copy descends from this one, through a child that began before `before_ms`.
  * `after` sorts behind all else of its writer. */
-static bool is_continued(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, uint64_t child_max)
+static bool is_continued(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, uint64_t before_ms)
 {
     for (size_t i = 1; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];
 
-        if (o->kind == BACKUP_AFTER && o->cluster == cluster && o->parent == writer && o->writer <= child_max &&
+        if (o->kind == BACKUP_AFTER && o->cluster == cluster && o->parent == writer &&
+            (before_ms == UINT64_MAX || start_ms_of(c, cluster, o->writer) < before_ms) &&
             (o[-1].writer == o->writer || (o->writer > writer && is_continued(c, cluster, o->writer, UINT64_MAX))))
             return true;
     }
@@ -274,11 +290,11 @@ bool backup_history_skips(const struct backup_history *h, const struct backup_ca
                           uint64_t unix_ms)
 {
     for (size_t i = 0; i + 1 < h->count; i++) {
-        const uint64_t child = h->writers[i].writer, parent = h->writers[i + 1].writer;
+        const uint64_t child_ms = start_ms_of(c, cluster, h->writers[i].writer), parent = h->writers[i + 1].writer;
 
-        if (unix_ms >= child >> BACKUP_WRITER_RANDOM_BITS || has_log_since(c, cluster, parent, unix_ms))
+        if (unix_ms >= child_ms || has_log_since(c, cluster, parent, unix_ms))
             continue;
-        if (unix_ms >= parent >> BACKUP_WRITER_RANDOM_BITS && is_continued(c, cluster, parent, child - 1))
+        if (unix_ms >= start_ms_of(c, cluster, parent) && is_continued(c, cluster, parent, child_ms))
             return true;
     }
     return false;

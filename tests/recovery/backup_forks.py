@@ -53,6 +53,27 @@ def both_histories_of_a_fork_can_be_restored():
 
 
 @test
+def a_history_that_began_under_a_clock_ahead_keeps_its_times_after_a_fork():
+    clock, target, cold = Clock(), f"file://{folder()}", f"{folder()}/cold"
+    member = Member(f"--backup-target={target}", env=clock.env).start()
+    wait_backed_up(target, member.put("k", "VALUE-0"))
+    member.stop()
+    shutil.copytree(member.data_dir, cold)
+    clock.set_offset(30 * 86400)
+    wait_backed_up(target, member.start().put("k", "VALUE-1"))
+    clock.set_offset(0)
+    wait_backed_up(target, member.put("k", "VALUE-2"))
+    then = moment()
+    wait_backed_up(target, member.put("k", "VALUE-3"))
+    member.kill()
+    shutil.rmtree(member.data_dir)
+    shutil.move(cold, member.data_dir)
+    member.start()
+    wait_backed_up(target, max(member.put("k", "VALUE-4") for _ in range(4)))
+    expect_value(target, f"--time=@{then}", value=b"VALUE-2")
+
+
+@test
 def the_time_before_a_forced_start_is_refused():
     """Only the survivor has a backup, so the target shows no fork."""
     target, cluster = f"file://{folder()}", Cluster()
