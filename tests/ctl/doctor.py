@@ -30,7 +30,9 @@ def doctor_tells_unreachable_members_from_lost_quorum():
     cluster[1].kill()
     cluster[2].kill()
     until(lambda: "leader" not in cluster[0].status(), "m0 to have no leader")
-    has(cluster[0].attempt("doctor").stdout, "quorum lost: 1 of 3 voting members reachable")
+    report = cluster[0].attempt("doctor").stdout
+    has(report, "quorum lost: 1 of 3 voting members reachable")
+    lacks(report, "member remove")
 
 
 @test
