@@ -58,7 +58,7 @@ func (r *script) normalise(line, text string) string {
 }
 
 var (
-	aMember       = regexp.MustCompile(`\{"ID":[^{}]*\}|(?m:^#M\d+(?:,|\|).*|^\d{19,20}\|.*|^[0-9a-f]{15,16}(?:,|\|).*)`)
+	aMember       = regexp.MustCompile(`\{"ID":[^{}]*\}|(?m:^#M\d+(?:,|\|).*|^\d{12,20}\|.*|^[0-9a-f]{10,16}(?:,|\|).*)`)
 	aMemberToJoin = regexp.MustCompile(`[^",=]+=http[^",]+`)
 )
 
@@ -73,7 +73,7 @@ func sortMembers(text string) string {
 			return first
 		})
 	}
-	return strings.ReplaceAll(text, "Member  ", "Member ") // ids have 16 places
+	return regexp.MustCompile(`Member +`).ReplaceAllString(text, "Member ") // ids have 16 places
 }
 
 // onceEach leaves one of several equal progress lines: how many come is a matter of when the watch is ended.
@@ -172,6 +172,7 @@ func (r *script) hideIDs(text string) string {
 	for letter, ids := range r.ids {
 		for i, id := range ids {
 			name := fmt.Sprintf("#%c%d", letter, i+1)
+			text = strings.ReplaceAll(text, fmt.Sprintf("%016x", id), name) // lease IDs are padded with zeros
 			text = strings.ReplaceAll(text, strconv.FormatUint(id, 16), name)
 			text = strings.ReplaceAll(text, strconv.FormatUint(id, 10), name)
 		}
