@@ -27,6 +27,7 @@ var ofOneTool = []struct {
 	{regexp.MustCompile(`(unknown consistency flag).*`), "$1"},        // etcdctl names the wrong one
 	{regexp.MustCompile(`(?m)^(Error: .*) -- .*$`), "$1"},             // advice
 	{regexp.MustCompile(`("RaftIndex" : N\n)"RaftTerm" : N\n`), "$1"}, // etcdctl before 3.7.4 prints it twice
+	{regexp.MustCompile(`cluster +`), "cluster "},                     // its ID is padded to 16 places, and each tool has a cluster of its own
 	{regexp.MustCompile(`etcdctl`), "orlopctl"},
 }
 
