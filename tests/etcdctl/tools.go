@@ -27,9 +27,11 @@ var ofOneTool = []struct {
 	{regexp.MustCompile(`(unknown consistency flag).*`), "$1"},        // etcdctl names the wrong one
 	{regexp.MustCompile(`(?m)^(Error: .*) -- .*$`), "$1"},             // advice
 	{regexp.MustCompile(`("RaftIndex" : N\n)"RaftTerm" : N\n`), "$1"}, // etcdctl before 3.7.4 prints it twice
-	{regexp.MustCompile(`cluster +`), "cluster "},                     // its ID is padded to 16 places, and each tool has a cluster of its own
 	{regexp.MustCompile(`etcdctl`), "orlopctl"},
 }
+
+// IDs are padded to 16 places with spaces or zeros, and each tool has a cluster of its own.
+var padding = regexp.MustCompile(` +0*((?:MEMBER|CLUSTER)-ID)`)
 
 func (s *setup) ofAnyTool(steps []step, at place) []step {
 	names := strings.NewReplacer(
@@ -44,7 +46,7 @@ func (s *setup) ofAnyTool(steps []step, at place) []step {
 			one.stdout = rule.pattern.ReplaceAllString(one.stdout, rule.instead)
 			one.stderr = rule.pattern.ReplaceAllString(one.stderr, rule.instead)
 		}
-		one.stdout, one.stderr = names.Replace(one.stdout), names.Replace(one.stderr)
+		one.stdout, one.stderr = padding.ReplaceAllString(names.Replace(one.stdout), " $1"), names.Replace(one.stderr)
 		out[i] = one
 	}
 	return out
