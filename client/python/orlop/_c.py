@@ -1,16 +1,14 @@
 """liborlop by ctypes. What it has is read from its own header, so nothing is declared twice."""
 import ctypes as c
-import os
 import re
 import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NoReturn
 
-_NUMBERS = {"size_t": c.c_size_t, "int64_t": c.c_int64, "uint64_t": c.c_uint64, "bool": c.c_bool, "int": c.c_int}
+from ._loader import ADVICE, open_library
 
-_ADVICE = ("Install the package liborlop0, or build orlop and run `meson install` and `ldconfig`, "
-           "or set ORLOP_LIBRARY to the path of liborlop.so.0")
+_NUMBERS = {"size_t": c.c_size_t, "int64_t": c.c_int64, "uint64_t": c.c_uint64, "bool": c.c_bool, "int": c.c_int}
 
 structs: dict[str, Any] = {}
 constants: dict[str, int] = {}
@@ -43,11 +41,7 @@ def _fields(body: str) -> list[tuple[str, Any]]:
 
 
 def _load() -> c.CDLL:
-    path = os.environ.get("ORLOP_LIBRARY") or "liborlop.so.0"
-    try:
-        lib = c.CDLL(path)
-    except OSError as error:
-        raise ImportError(f"cannot load liborlop: {error}. {_ADVICE}") from None
+    lib = open_library()
     header = re.sub(r"/\*.*?\*/", " ", Path(__file__).with_name("orlop.h").read_text(), flags=re.S)
     for name, body in re.findall(r"^struct (\w+) \{(.*?)^\};", header, re.S | re.M):
         structs[name] = type(name, (c.Structure,), {"_fields_": _fields(body)})
@@ -59,7 +53,7 @@ def _load() -> c.CDLL:
     for result, name, arguments in re.findall(r"^ORLOP_API ([^;]*?)(\w+)\(((?:[^()]|\([^()]*\))*)\);", header, re.S | re.M):
         function = getattr(lib, name, None)
         if function is None:
-            raise ImportError(f"{path} is older than this package: it lacks {name}(). {_ADVICE}")
+            raise ImportError(f"{lib._name} is older than this package: it lacks {name}(). {ADVICE}")
         function.restype = _type(result)
         function.argtypes = [c.c_void_p if "(*" in a else _type(re.sub(r"\w+\s*$", "", a.strip()))
                              for a in re.split(r",(?![^(]*\))", arguments) if a != "void"]
