@@ -3,4 +3,4 @@ in_place_lib = static_library('in_place', 'aside.c', 'etcd_member.c', 'etcd_v2_s
     'owner.c', 'progress.c', 'report.c', 'stored_member.c', dependencies: [member_dep, cli_dep])
 in_place_dep = declare_dependency(link_with: in_place_lib, dependencies: [member_dep, cli_dep])
 utl_sources = files('backup.c', 'backup_list.c', 'backup_time.c', 'check.c', 'check_tables.c', 'db_file.c',
-    'export.c', 'hashkv.c', 'import.c', 'main.c', 'output.c', 'restore.c', 'status.c')
+    'export.c', 'hashkv.c', 'import.c', 'main.c', 'new_cluster.c', 'output.c', 'restore.c', 'status.c')

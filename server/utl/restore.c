@@ -2,36 +2,9 @@
  * restored from the same file, each with its own name, and they find each other as those of any new
  * cluster do. */
 #include <inttypes.h>
-#include <string.h>
 
-#include "server/server_boot.h"
-#include "server/utl/new_member.h"
+#include "server/utl/new_cluster.h"
 #include "server/utl/stored_member.h"
-
-/* The settings as the server reads them, so that they mean the same. */
-static err_t read_settings(struct utl *u, struct config **out)
-{
-    static char *const environment[] = {NULL};
-    const struct {
-        const char *flag, *value;
-    } settings[] = {{"--name", line_text(&u->line, "name")},
-                    {"--initial-cluster", line_text(&u->line, "initial-cluster")},
-                    {"--initial-cluster-token", line_text(&u->line, "initial-cluster-token")},
-                    {"--initial-advertise-peer-urls", line_text(&u->line, "initial-advertise-peer-urls")}};
-    const char *argv[1 + 2 * ARRAY_LEN(settings)] = {"orlop"};
-    struct config_exit exit;
-
-    for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
-        argv[1 + 2 * i] = settings[i].flag;
-        argv[2 + 2 * i] = settings[i].value;
-    }
-    if (config_load(ARRAY_LEN(argv), (char *const *)argv, environment, out, &exit) == CONFIG_OK)
-        return config_check_bootstrap(*out, u->report, sizeof u->report);
-    if (exit.log_value != NULL)
-        return utl_fail(u, ERR_CONFIG, "%s", exit.log_value);
-    /* Behind its first line comes how the server is used. */
-    return utl_fail(u, ERR_CONFIG, "%.*s", exit.err == NULL ? 0 : (int)strcspn(exit.err, "\n"), exit.err);
-}
 
 static err_t check_revision_flags(struct utl *u)
 {
@@ -44,23 +17,6 @@ static err_t check_revision_flags(struct utl *u)
         return utl_misused(u, "--mark-compacted is required if --bump-revision > 0");
     if (bump == 0 && mark && line_given(&u->line, "mark-compacted"))
         return utl_misused(u, "--mark-compacted needs --bump-revision > 0");
-    return OK;
-}
-
-/* It begins behind the restored state: see bootstrap_restored(). */
-static err_t write_log(struct utl *u, const struct new_member *m, const struct bootstrap *b)
-{
-    struct raft_log_snapshot at = bootstrap_restored(b);
-    struct raft_log_write first = {
-        .snapshot = &at, .restore = true, .state = {at.term, 0, at.index}, .number = 1, .sync = true};
-    struct raft_log_options o = {
-        .disk = m->disk, .dir = m->wal, .member_id = b->member_id, .cluster_id = b->cluster_id, .first = &first};
-    struct raft_log *log;
-    err_t err = raft_log_create(&o, &log);
-
-    if (err != OK)
-        return utl_fail(u, err, "cannot write the new WAL: %s", err_text(err));
-    raft_log_close(log);
     return OK;
 }
 
@@ -81,7 +37,7 @@ static err_t restore(struct utl *u, const struct bootstrap *b, const char *data_
         err = new_member_load(u, &m, load, &s);
     utl_progress_end(u);
     if (err == OK)
-        err = write_log(u, &m, b);
+        err = new_cluster_write_log(u, &m, b);
     if (err == OK)
         err = new_member_commit(u, &m);
     new_member_deinit(&m);
@@ -94,9 +50,7 @@ static err_t restore(struct utl *u, const struct bootstrap *b, const char *data_
 
 err_t utl_restore(struct utl *u)
 {
-    struct config *config = NULL;
-    struct arena arena = {0};
-    struct bootstrap b;
+    struct new_cluster cluster = {0};
     char data_dir[4096];
     err_t err = check_revision_flags(u);
 
@@ -108,14 +62,9 @@ err_t utl_restore(struct utl *u)
         snprintf(data_dir, sizeof data_dir, "%s.etcd", line_text(&u->line, "name"));
     err = utl_assume_owner(u, data_dir);
     if (err == OK)
-        err = read_settings(u, &config);
-    if (err == OK) {
-        struct initial_cluster initial = member_initial_cluster(&arena, config);
-        err = bootstrap_new(&arena, &initial, config->name, u->report, sizeof u->report, &b);
-    }
+        err = new_cluster_init(u, &cluster);
     if (err == OK)
-        err = restore(u, &b, data_dir);
-    arena_deinit(&arena);
-    config_free(config);
+        err = restore(u, &cluster.bootstrap, data_dir);
+    new_cluster_deinit(&cluster);
     return err;
 }
