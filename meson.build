@@ -4,8 +4,8 @@ project('orlop', 'c',
     meson_version: '>= 1.0.0',
     default_options: ['c_std=gnu17', 'warning_level=2', 'b_ndebug=false', 'buildtype=debugoptimized'])
 
-if host_machine.system() != 'linux' or host_machine.endian() != 'little' or host_machine.cpu_family() not in ['x86_64', 'aarch64']
-    error('orlop runs on 64-bit little-endian Linux only')
+if host_machine.system() != 'linux' or host_machine.endian() != 'little' or host_machine.cpu_family() not in ['x86_64', 'aarch64', 'arm']
+    error('orlop runs only on little-endian Linux, on x86-64 and ARM')
 endif
 
 cc = meson.get_compiler('c')
@@ -13,6 +13,11 @@ add_project_arguments(cc.get_supported_arguments(
     '-D_GNU_SOURCE', '-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wundef', '-Wvla', '-Wwrite-strings',
     '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wimplicit-fallthrough', '-Wformat=2', '-fno-common',
     '-fno-omit-frame-pointer'), language: 'c')
+
+# Dates after 2038. The libraries may still have a 32-bit time_t, so never pass a time_t or a timeval to one.
+if host_machine.cpu_family() == 'arm'
+    add_project_arguments('-D_TIME_BITS=64', language: 'c')
+endif
 
 if get_option('failpoints')
     add_project_arguments('-DORLOP_FAILPOINTS', language: 'c')
@@ -63,13 +68,14 @@ else
 endif
 
 # A static program loads nothing while it runs.
-static_sources = get_option('prefer_static') ? files('server/main/static_names.c', 'server/backup/s3/s3_linked.c') : []
+static_system = get_option('prefer_static') ? files('server/main/static_system.c') : []
+static_sources = get_option('prefer_static') ? static_system + files('server/backup/s3/s3_linked.c') : []
 static_deps = get_option('prefer_static') ? [dependency('libcurl', include_type: 'system')] : []
 
 # Here, so that it stands at the top of the build folder.
 executable('orlop', 'server/main/main.c', 'server/main/subcommand.c', static_sources, dependencies: [in_place_dep, static_deps], install: true)
 orloputl = executable('orloputl', utl_sources, static_sources, dependencies: [in_place_dep, static_deps], install: true)
-orlopctl = executable('orlopctl', ctl_sources, dependencies: ctl_deps, install: true, install_rpath: lib_from_bin)
+orlopctl = executable('orlopctl', ctl_sources, static_system, dependencies: ctl_deps, install: true, install_rpath: lib_from_bin)
 install_man('docs/orlop.1')
 
 # These programs know their manual pages and completions themselves.

@@ -1,6 +1,8 @@
 #include "base/crc32c.h"
 
+#include <stdbool.h>
 #include <string.h>
+#include <sys/auxv.h>
 
 /* One nibble at a time needs no table to build and no lock to guard it; it only serves machines
  * without the instruction. */
@@ -20,7 +22,12 @@ static uint32_t update_portable(uint32_t crc, const uint8_t *p, size_t len)
 }
 
 #if defined(__x86_64__)
-__attribute__((target("sse4.2"))) static uint32_t update_sse42(uint32_t crc, const uint8_t *p, size_t len)
+static bool has_instructions(void)
+{
+    return __builtin_cpu_supports("sse4.2");
+}
+
+__attribute__((target("sse4.2"))) static uint32_t update_hardware(uint32_t crc, const uint8_t *p, size_t len)
 {
     uint64_t wide = crc, word;
 
@@ -33,13 +40,50 @@ __attribute__((target("sse4.2"))) static uint32_t update_sse42(uint32_t crc, con
         crc = __builtin_ia32_crc32qi(crc, *p);
     return crc;
 }
+#elif defined(__aarch64__)
+static bool has_instructions(void)
+{
+    return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
+}
+
+/* In assembly, because gcc and clang disagree on how one function enables the extension. */
+static uint32_t update_hardware(uint32_t crc, const uint8_t *p, size_t len)
+{
+    uint64_t word;
+
+    for (; len >= 8; len -= 8, p += 8) {
+        memcpy(&word, p, 8);
+        __asm__ volatile(".arch_extension crc\ncrc32cx %w0, %w0, %x1" : "+r"(crc) : "r"(word));
+    }
+    for (; len > 0; len--, p++)
+        __asm__ volatile(".arch_extension crc\ncrc32cb %w0, %w0, %w1" : "+r"(crc) : "r"((uint32_t)*p));
+    return crc;
+}
+#else
+/* 32-bit ARM programs have the instructions on an ARMv8 processor, such as a Raspberry Pi 3's. */
+static bool has_instructions(void)
+{
+    enum { ARM_HWCAP2_CRC32 = 1 << 4 };
+
+    return (getauxval(AT_HWCAP2) & ARM_HWCAP2_CRC32) != 0;
+}
+
+__attribute__((target("arch=armv8-a+crc+simd"))) static uint32_t update_hardware(uint32_t crc, const uint8_t *p,
+                                                                                 size_t len)
+{
+    uint32_t word;
+
+    for (; len >= 4; len -= 4, p += 4) {
+        memcpy(&word, p, 4);
+        crc = __builtin_arm_crc32cw(crc, word);
+    }
+    for (; len > 0; len--, p++)
+        crc = __builtin_arm_crc32cb(crc, *p);
+    return crc;
+}
 #endif
 
 uint32_t crc32c_update(uint32_t crc, const void *data, size_t len)
 {
-#if defined(__x86_64__)
-    if (__builtin_cpu_supports("sse4.2"))
-        return ~update_sse42(~crc, data, len);
-#endif
-    return ~update_portable(~crc, data, len);
+    return ~(has_instructions() ? update_hardware(~crc, data, len) : update_portable(~crc, data, len));
 }

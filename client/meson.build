@@ -20,7 +20,12 @@ meson.override_dependency('orlop', liborlop_dep) # for a project that has this o
 # One object, in which only the names of orlop.h are left.
 liborlop_static = custom_target('liborlop.a', output: 'liborlop.a', build_by_default: true, install: true,
     install_dir: get_option('libdir'),
-    input: [liborlop_parts, client_lib, proto_lib, pb_lib, base_lib], command: [files('bundle'), '@OUTPUT@', '@INPUT@'])
+    input: [liborlop_parts, client_lib, proto_lib, pb_lib, base_lib],
+    command: [files('bundle'), find_program('ld'), find_program('objcopy'), find_program('ar'), '@OUTPUT@', '@INPUT@'])
+if get_option('prefer_static')
+    liborlop_dep = declare_dependency(link_with: liborlop_static, include_directories: include_directories('.', 'cpp'),
+        dependencies: [nghttp2_dep, ssl_dep, crypto_dep, protobuf_c_dep, resolv_dep, thread_dep])
+endif
 
 install_headers('orlop.h', 'cpp/orlop.hpp')
 import('pkgconfig').generate(liborlop, name: 'orlop', description: 'etcd v3 client and embedded server',

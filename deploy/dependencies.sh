@@ -127,3 +127,12 @@ need_packages() {
 
 # Meson asks dpkg-architecture for this. Without dpkg-dev it chooses lib64, which Debian does not search.
 debian_libdir() { echo "lib/$(gcc -print-multiarch)"; }
+
+# Prints what `meson install` needs in a build directory.
+installed_targets() {
+    meson introspect "$1" --targets | python3 -c '
+import json, os, sys
+for target in json.load(sys.stdin):
+    if target["installed"]:
+        print(os.path.relpath(target["filename"][0], sys.argv[1]))' "$1"
+}

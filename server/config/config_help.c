@@ -60,8 +60,10 @@ static const char *architecture(void)
 {
 #if defined(__x86_64__)
     return "amd64";
-#else
+#elif defined(__aarch64__)
     return "arm64";
+#else
+    return "arm";
 #endif
 }
 

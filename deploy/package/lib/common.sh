@@ -1,0 +1,91 @@
+# shellcheck shell=bash disable=SC2034 # the variables are for the scripts that source this file
+# Shared by the packaging scripts: the architectures, and a private apt.
+
+ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+LIB=$ROOT/deploy/package/lib
+ORLOP_CACHE=${ORLOP_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/orlop}
+export CCACHE_BASEDIR=$ROOT CCACHE_NOHASHDIR=1
+# shellcheck source=deploy/dependencies.sh
+. "$ROOT/deploy/dependencies.sh"
+
+has_apt || die "packages, static builds and cross builds use Debian's libraries: run this on Debian 12 or 13"
+NATIVE=$(dpkg --print-architecture)
+ARCHITECTURES=(amd64 arm64 armhf)
+VERSION=$(sed -n "s/^    version: '\(.*\)',$/\1/p" "$ROOT/meson.build")
+
+# Sets ARCH, TRIPLET (the prefix of its compiler), CPU (Meson's name) and EMULATOR.
+choose_architecture() {
+    ARCH=$1
+    case $ARCH in
+    amd64) TRIPLET=x86_64-linux-gnu CPU=x86_64 ;;
+    arm64) TRIPLET=aarch64-linux-gnu CPU=aarch64 ;;
+    armhf) TRIPLET=arm-linux-gnueabihf CPU=arm ;;
+    *) die "unknown architecture '$ARCH' (choose ${ARCHITECTURES[*]})" ;;
+    esac
+    EMULATOR=qemu-$CPU
+}
+
+# Sets CHOSEN to the architectures named in the arguments, or to all of them.
+parse_architectures() {
+    local arch
+    CHOSEN=("$@")
+    [ $# -gt 0 ] || CHOSEN=("${ARCHITECTURES[@]}")
+    for arch in "${CHOSEN[@]}"; do
+        choose_architecture "$arch"
+    done
+}
+
+# build_directory release|static: where that build is for ARCH.
+build_directory() {
+    local directory=$ROOT/build
+    [ "$1" = release ] || directory+=-$1
+    [ "$ARCH" = "$NATIVE" ] || directory+=-$ARCH
+    echo "$directory"
+}
+
+# Runs a command, and shows its output only if it fails.
+quietly() {
+    local output
+    output=$("$@" 2>&1) || {
+        printf '%s\n' "$output" >&2
+        die "$1 failed, see above"
+    }
+}
+
+# cached DIRECTORY FUNCTION: unless DIRECTORY exists, runs FUNCTION in an empty directory, which then gets that name.
+cached() {
+    mkdir -p "${1%/*}"
+    (
+        flock 9
+        [ ! -d "$1" ] || exit 0
+        rm -rf "$1.part"
+        mkdir "$1.part"
+        cd "$1.part" || exit
+        "$2" >&2
+        mv "$1.part" "$1"
+    ) 9>"$1.lock"
+}
+
+# private_apt_update deb|deb-src: sets up an apt for ARCH in ./apt, with this machine's Debian mirrors. It needs no root
+# and changes nothing outside that directory.
+private_apt_update() {
+    mkdir -p apt/{lists,archives}/partial
+    touch apt/status
+    cat >apt/config <<CONFIG
+#clear APT::Update;
+#clear APT::Architectures;
+APT { Architecture "$ARCH"; Architectures "$ARCH"; Install-Recommends "false"; Sandbox::User "$(id -un)"; };
+Acquire::Languages "none";
+Dir { Cache "$PWD/apt"; State "$PWD/apt"; State::status "$PWD/apt/status"; };
+Dir::Etc { SourceList "$PWD/apt/sources.list"; SourceParts "/dev/null"; };
+CONFIG
+    apt-get indextargets --format "$1 \$(REPO_URI) \$(RELEASE) \$(COMPONENT)" 'Created-By: Packages' 'Origin: Debian' |
+        sort -u >apt/sources.list
+    [ -s apt/sources.list ] || die "apt has no package lists from a Debian mirror: run 'apt-get update' as root, then try again"
+    private_apt update --error-on=any
+}
+
+private_apt() { quietly apt-get -c "$PWD/apt/config" -q -y "$@"; }
+
+# dpkg-query, about the packages in SYSROOT.
+sysroot_query() { dpkg-query --admindir="$SYSROOT/var/lib/dpkg" "$@"; }
