@@ -209,7 +209,8 @@ static err_t copy_entries(struct copy *c, const struct source *s)
 }
 
 /* `applied`: what the tables hold. Its entry may be committed without the log saying so. */
-static err_t copy_log(struct utl *u, const struct source *s, const struct new_member *m, uint64_t applied)
+static err_t copy_log(struct utl *u, const struct source *s, const struct new_member *m, uint64_t applied,
+                      bool commit_all)
 {
     struct copy *c = mem_zalloc(sizeof *c);
     struct raft_log_write first = {.snapshot = &s->snapshot,
@@ -238,6 +239,8 @@ static err_t copy_log(struct utl *u, const struct source *s, const struct new_me
         err = utl_fail(u, ERR_CORRUPT,
                        "etcd's WAL is incomplete: it ends at entry %" PRIu64 ", but entry %" PRIu64 " was committed",
                        c->last_index, last.commit);
+    if (commit_all)
+        last.commit = c->last_index;
     if (err == OK)
         err = write_batch(c, last, true);
     raft_log_close(c->log);
@@ -371,22 +374,7 @@ static err_t fill(struct utl *u, const struct etcd_member_options *o, struct sou
     }
     if (err == OK)
         err = new_member_load(u, m, load, &summary);
-    return err == OK ? copy_log(u, s, m, summary.at.index) : err;
-}
-
-/* Recovers it for the first time, and says what is in it. */
-static err_t try_out(struct utl *u, struct new_member *m, struct kv_store_status *out)
-{
-    struct stored_member stored;
-    err_t err;
-
-    new_member_close(m);
-    err = stored_member_open(u, m->data.part, m->log.part != NULL ? m->log.part : "", &stored);
-    if (err != OK)
-        return err;
-    kv_store_status(stored.booted.store, out);
-    stored_member_close(&stored);
-    return OK;
+    return err == OK ? copy_log(u, s, m, summary.at.index, o->commit_all) : err;
 }
 
 err_t etcd_member_import(struct utl *u, const struct etcd_member_options *o, struct etcd_member_result *out)
@@ -405,7 +393,7 @@ err_t etcd_member_import(struct utl *u, const struct etcd_member_options *o, str
     if (err == OK)
         err = fill(u, o, &s, &m);
     if (err == OK)
-        err = try_out(u, &m, &status);
+        err = new_member_verify(u, &m, &status);
     utl_progress_end(u);
     if (err == OK)
         err = new_member_commit(u, &m);

@@ -18,6 +18,9 @@ struct etcd_member_options {
     const char *data_dir, *wal_dir;
     const char *keep_as; /* see new_member_begin() */
     bool drop_v2_data;   /* otherwise a source with data of the v2 API is refused */
+    /* Applies the whole WAL. etcd acknowledges a write before its WAL records the commit, and in a new
+     * cluster no leader will commit it again. The result must not rejoin the old cluster. */
+    bool commit_all;
 };
 
 struct etcd_member_result {

@@ -48,6 +48,17 @@ static const struct flag import_flags[] = {
     {"wal-dir", 0, FLAG_TEXT, NULL, "a separate directory for the new WAL"},
     {"from-wal-dir", 0, FLAG_TEXT, NULL, "etcd's --wal-dir, if it had one"},
     {"drop-v2-data", 0, FLAG_SWITCH, NULL, "import even if etcd holds v2 keys, and leave those out"},
+    {"from-endpoint", 0, FLAG_TEXT, NULL, "read a running kine at this http, https, unix or unixs URL"},
+    {"cacert", 0, FLAG_TEXT, NULL, "the CA file that verifies kine's certificate"},
+    {"cert", 0, FLAG_TEXT, NULL, "the client certificate file for kine"},
+    {"key", 0, FLAG_TEXT, NULL, "the key file of --cert"},
+    {"tls-server-name", 0, FLAG_TEXT, NULL, "the name in kine's certificate; default: the URL's host"},
+    {"insecure-skip-tls-verify", 0, FLAG_SWITCH, NULL, "do not verify kine's certificate"},
+    {"name", 0, FLAG_TEXT, NULL, "new cluster: the member's name; default: default"},
+    {"initial-advertise-peer-urls", 0, FLAG_TEXT, NULL, "new cluster: its peer URLs; default: http://localhost:2380"},
+    {"initial-cluster", 0, FLAG_TEXT, NULL, "new cluster: all members, as NAME=URL,NAME=URL; default: this one"},
+    {"initial-cluster-token", 0, FLAG_TEXT, NULL, "new cluster: a token that distinguishes it from others"},
+    {"bump-revision", 0, FLAG_INT, "1000000000", "new cluster: how much to add to the revision"},
     {0},
 };
 static const struct flag export_flags[] = {
@@ -109,11 +120,15 @@ static const struct command commands[] = {
      "--time accepts 14:30, 2026-01-31T12:00:00Z, 10m (ago), now, or the output of `date`. If several histories\n"
      "have that revision or time, add --history. FILE's disk needs free space of twice the data size.\n"},
     {"import",
-     "ETCD-DIR",
-     "convert a stopped etcd's data directory",
+     "[SOURCE]",
+     "create a data directory from the data of etcd, k3s, RKE2 or kine",
      {.utl = utl_import},
      import_flags,
-     "The result is the same member of the same cluster. ETCD-DIR is not changed; never start etcd on it again.\n"
+     "SOURCE is not changed. It is one of these:\n"
+     "  - A stopped etcd's data directory. The result is the same member of the same cluster, unless you give a\n"
+     "    flag for a new cluster. Never start etcd on SOURCE again.\n"
+     "  - state.db, the directory db/etcd or a snapshot (zipped or not) of a stopped k3s or RKE2. The result is a\n"
+     "    new cluster, as with --from-endpoint. Keys keep their revisions, and their history is compacted.\n"
      "Reads data of etcd 3.5 and newer. orlop has no v2 API, so data with v2 keys requires --drop-v2-data.\n"},
     {"export",
      "TARGET",
@@ -240,9 +255,12 @@ static int end(const struct utl *u, err_t err)
 static err_t run(struct utl *u)
 {
     const struct command *c = u->line.command;
-    bool wanted = *c->arguments != '\0'; /* all have one or none */
+    const bool wanted = *c->arguments != '\0'; /* all have one or none */
+    const bool optional = *c->arguments == '[';
 
-    if (u->line.arg_count != wanted)
+    if (optional && u->line.arg_count > 1)
+        return utl_misused(u, "%s takes at most one argument", c->name);
+    if (!optional && u->line.arg_count != wanted)
         return utl_misused(u, wanted ? "%s requires %s" : "%s takes no arguments", c->name, c->arguments);
     u->lock_timeout_ms = line_ms(&u->line, "timeout");
     sigprocmask(SIG_BLOCK, &u->signals, NULL);

@@ -71,6 +71,20 @@ void new_member_close(struct new_member *m)
     m->dir = NULL;
 }
 
+err_t new_member_verify(struct utl *u, struct new_member *m, struct kv_store_status *out)
+{
+    struct stored_member stored;
+    err_t err;
+
+    new_member_close(m);
+    err = stored_member_open(u, m->data.part, m->log.part != NULL ? m->log.part : "", &stored);
+    if (err != OK)
+        return err;
+    kv_store_status(stored.booted.store, out);
+    stored_member_close(&stored);
+    return OK;
+}
+
 err_t new_member_commit(struct utl *u, struct new_member *m)
 {
     err_t err = OK;

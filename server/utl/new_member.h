@@ -27,6 +27,8 @@ MUST_CHECK err_t new_member_load(struct utl *u, struct new_member *m, struct etc
                                  struct etcd_db_summary *out);
 /* Lets go of everything that is open inside. */
 void new_member_close(struct new_member *m);
+/* Closes the member, recovers it as the server will, and reports its state. */
+MUST_CHECK err_t new_member_verify(struct utl *u, struct new_member *m, struct kv_store_status *out);
 MUST_CHECK err_t new_member_commit(struct utl *u, struct new_member *m);
 void new_member_deinit(struct new_member *m); /* removes what was not committed */
 

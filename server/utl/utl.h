@@ -9,6 +9,7 @@
  *   new_member.c    makes a data directory: tables from a file of etcd's, and a raft log
  *   etcd_member.c   makes one of a stopped etcd's
  *   in_place.c      the same for a server that is started on it
+ *   k3s/            reads the datastores of k3s for import.c
  *   status.c, restore.c, ...    one file per command
  *
  * The server links what it needs for the last of these, and none of the commands.

@@ -60,7 +60,9 @@ ALLOWED: dict[str, list[str]] = {
     "server": [*CORE, *NET, "server/auth", "server/apply", "server/etcd", "server/node", "server/backup", "server/peers", "server/log",
                "server/config", "server/usage", "server/dashboard", "server/metrics", "server/pages", "server/tracing", "server/discovery",
                "server/publisher", "server/rpc", "server/gateway"],
-    "server/utl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server"],
+    "server/utl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server",
+                   "server/utl/k3s"],
+    "server/utl/k3s": [*CORE, "base/cli", "server/utl", "client/grpc"],
     # The program around the member also imports what etcd left, before there is one.
     "server/main": [*BASE, "base/cli", *NET, "server/config", "server/metrics", "server", "server/utl", "client/grpc"],
     "client/grpc": BASE,
@@ -84,6 +86,7 @@ LIBRARIES = [
     (r"rocksdb/", ("storage/rocksdb/rocksdb_private.h",)),
     (r"curl/", ("server/backup/s3/", "client/ctl/")),
     (r"(http_parser|llhttp)\.h", ("server/net/codec/http_reader.c",)),
+    (r"sqlite3\.h", ("server/utl/k3s/",)),
     (r"json-c/", ("base/json/read.c",)),
 ]
 

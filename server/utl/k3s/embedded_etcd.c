@@ -1,0 +1,130 @@
+/* The embedded etcd of k3s and RKE2. Its members and their URLs belong to k3s, so the data goes into
+ * a new cluster, as a restored snapshot does. A directory or a zip file first becomes a snapshot
+ * file. That file is inside the unfinished data directory, where a killed run's files are removed. */
+#include <limits.h>
+#include <string.h>
+
+#include "server/utl/db_file.h"
+#include "server/utl/etcd_member.h"
+#include "server/utl/k3s/import_job.h"
+#include "server/utl/k3s/zip.h"
+#include "server/utl/stored_member.h"
+
+struct scratch_path {
+    char text[PATH_MAX];
+};
+
+static struct scratch_path scratch_path(const struct import_job *job, const char *name)
+{
+    struct scratch_path path;
+
+    snprintf(path.text, sizeof path.text, "%s/%s", job->member.data.part, name);
+    return path;
+}
+
+/* The user knows the source, and not the temporary file at the start of the loader's report. */
+static void report_as_source(const struct import_job *job, const char *path)
+{
+    char reason[sizeof job->u->report];
+
+    if (strncmp(job->u->report, path, strlen(path)) != 0)
+        return;
+    snprintf(reason, sizeof reason, "%s", job->u->report + strlen(path));
+    utl_fail(job->u, ERR_CORRUPT, "%s%s", job->source, reason);
+}
+
+static err_t load_snapshot(struct import_job *job, const char *path)
+{
+    const struct etcd_db_load_options o = {.disk = disk_posix_new("."),
+                                           .path = path,
+                                           .hash = ETCD_DB_HASH_NEEDED,
+                                           .new_cluster = job->cluster,
+                                           .bump_revision = job->bump_revision};
+    struct etcd_db_summary summary;
+    const err_t err = new_member_load(job->u, &job->member, o, &summary);
+
+    if (err != OK)
+        report_as_source(job, path);
+    disk_destroy(o.disk);
+    return err;
+}
+
+err_t import_etcd_snapshot(struct import_job *job)
+{
+    return load_snapshot(job, job->source);
+}
+
+err_t import_zipped_snapshot(struct import_job *job)
+{
+    const struct scratch_path path = scratch_path(job, "snapshot");
+    struct aside snapshot = {0};
+    err_t err = aside_file(job->u, path.text, &snapshot);
+
+    if (err == OK)
+        err = zip_extract(job->u, job->source, snapshot.lock);
+    if (err == OK)
+        err = load_snapshot(job, snapshot.part);
+    aside_deinit(&snapshot);
+    return err;
+}
+
+static err_t save_snapshot(struct import_job *job, const char *data_dir, const char *path)
+{
+    struct stored_member m;
+    struct disk *here;
+    err_t err = stored_member_open(job->u, data_dir, "", &m);
+
+    if (err != OK)
+        return err;
+    if (m.booted.first->cluster->member_count > 1)
+        buf_printf(
+            &job->warnings,
+            "Warning: %s is one of %zu members, and lacks whatever the others wrote after it stopped. Import the "
+            "member that stopped last, and keep all of them stopped.\n",
+            job->source, m.booted.first->cluster->member_count);
+    here = disk_posix_new(".");
+    err = db_file_write(job->u, here, path, m.booted.first->view, true);
+    disk_destroy(here);
+    stored_member_close(&m);
+    return err;
+}
+
+/* etcd's database file lags behind its WAL, so the member is recovered first. */
+static err_t recover_to_snapshot(struct import_job *job, const char *snapshot)
+{
+    const struct scratch_path path = scratch_path(job, "recovered");
+    struct aside recovered = {0};
+    struct etcd_member_options o = {.from = job->source,
+                                    .from_wal_dir = line_text(&job->u->line, "from-wal-dir"),
+                                    .wal_dir = "",
+                                    .drop_v2_data = line_has(&job->u->line, "drop-v2-data"),
+                                    .commit_all = true};
+    struct etcd_member_result result;
+    err_t err = aside_dir(job->u, path.text, &recovered);
+
+    o.data_dir = recovered.part;
+    if (err == OK)
+        err = etcd_member_import(job->u, &o, &result);
+    if (err == ERR_LOCKED)
+        utl_fail(job->u, err, "%s is in use: stop k3s, RKE2 or etcd first", job->source);
+    if (err == OK && result.dropped_v2_data)
+        buf_printf(&job->warnings, "Warning: the data of the v2 API was not imported (--drop-v2-data).\n");
+    if (err == OK)
+        err = save_snapshot(job, recovered.part, snapshot);
+    aside_deinit(&recovered);
+    return err;
+}
+
+err_t import_etcd_directory(struct import_job *job)
+{
+    const struct scratch_path path = scratch_path(job, "snapshot");
+    struct aside snapshot = {0};
+    err_t err = aside_file(job->u, path.text, &snapshot);
+
+    if (err == OK)
+        err = recover_to_snapshot(job, snapshot.part);
+    if (err == OK)
+        err = load_snapshot(job, snapshot.part);
+    aside_deinit(&snapshot);
+    return err;
+}
