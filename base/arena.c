@@ -16,7 +16,7 @@
 #endif
 
 enum {
-    ARENA_ALIGN = 16,
+    ARENA_ALIGN = _Alignof(max_align_t),
     ARENA_BLOCK_BYTES = 4096, /* a put of 256 bytes, decoded, takes about 600 */
 };
 

@@ -18,7 +18,7 @@ struct arena {
 /* For an empty arena whose contents can be guessed: the first `size` bytes come from one block of
  * that size. */
 void arena_reserve(struct arena *a, size_t size);
-/* 16-byte aligned */
+/* Aligned for any type. */
 void *arena_alloc(struct arena *a, size_t size) __attribute__((returns_nonnull));
 void *arena_zalloc(struct arena *a, size_t size) __attribute__((returns_nonnull));
 struct bytes arena_copy(struct arena *a, struct bytes b);

@@ -1,5 +1,7 @@
 #include "base/prng.h"
 
+#include "base/encoding/wide.h"
+
 static uint64_t rotl(uint64_t x, int k)
 {
     return (x << k) | (x >> (64 - k));
@@ -30,16 +32,7 @@ uint64_t prng_next(struct prng *p)
     return result;
 }
 
-/* The high half of the 128-bit product, without a 128-bit type: 32-bit ARM has none. */
-static uint64_t multiply_high(uint64_t a, uint64_t b)
-{
-    const uint64_t a_low = (uint32_t)a, a_high = a >> 32, b_low = (uint32_t)b, b_high = b >> 32;
-    const uint64_t first = a_high * b_low + (a_low * b_low >> 32), second = a_low * b_high + (uint32_t)first;
-
-    return a_high * b_high + (first >> 32) + (second >> 32);
-}
-
 uint64_t prng_below(struct prng *p, uint64_t bound)
 {
-    return multiply_high(prng_next(p), bound); /* the bias is below 2^-64 * bound */
+    return wide_multiply(prng_next(p), bound).high; /* the bias is below 2^-64 * bound */
 }

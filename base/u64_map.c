@@ -36,19 +36,19 @@ void u64_map_deinit(struct u64_map *m)
     *m = (struct u64_map){0};
 }
 
-void *u64_map_get(const struct u64_map *m, uint64_t id)
+uint64_t u64_map_get_number(const struct u64_map *m, uint64_t id)
 {
     if (m->count == 0 || id == 0)
-        return NULL;
+        return 0;
     return m->slots[find(m, id)].value;
 }
 
-void u64_map_set(struct u64_map *m, uint64_t id, void *value)
+void u64_map_set_number(struct u64_map *m, uint64_t id, uint64_t value)
 {
     size_t at;
 
     assert(id != 0);
-    assert(value != NULL);
+    assert(value != 0);
     if (4 * (m->count + 1) > 3 * m->cap)
         grow(m);
     at = find(m, id);
@@ -57,16 +57,16 @@ void u64_map_set(struct u64_map *m, uint64_t id, void *value)
     m->slots[at] = (struct u64_map_slot){id, value};
 }
 
-void *u64_map_remove(struct u64_map *m, uint64_t id)
+uint64_t u64_map_remove_number(struct u64_map *m, uint64_t id)
 {
     size_t hole, at;
-    void *value;
+    uint64_t value;
 
     if (m->count == 0 || id == 0)
-        return NULL;
+        return 0;
     hole = find(m, id);
     if (m->slots[hole].id == 0)
-        return NULL;
+        return 0;
     value = m->slots[hole].value;
     m->count--;
     /* Close the gap, so that no probe ends early: an entry moves back unless its home lies behind
@@ -82,13 +82,28 @@ void *u64_map_remove(struct u64_map *m, uint64_t id)
     return value;
 }
 
+void *u64_map_get(const struct u64_map *m, uint64_t id)
+{
+    return (void *)(uintptr_t)u64_map_get_number(m, id);
+}
+
+void u64_map_set(struct u64_map *m, uint64_t id, void *value)
+{
+    u64_map_set_number(m, id, (uintptr_t)value);
+}
+
+void *u64_map_remove(struct u64_map *m, uint64_t id)
+{
+    return (void *)(uintptr_t)u64_map_remove_number(m, id);
+}
+
 void *u64_map_next(const struct u64_map *m, size_t *at, uint64_t *id)
 {
     while (*at < m->cap) {
         struct u64_map_slot *slot = &m->slots[(*at)++];
         if (slot->id != 0) {
             *id = slot->id;
-            return slot->value;
+            return (void *)(uintptr_t)slot->value;
         }
     }
     return NULL;

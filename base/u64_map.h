@@ -1,4 +1,4 @@
-/* u64_map -- a hash table from non-zero 64-bit ids to pointers (open addressing, linear probing).
+/* u64_map -- a hash table from non-zero 64-bit ids to pointers or to non-zero numbers (open addressing, linear probing).
  *
  * For requests by id, leases by id, streams by id. Iteration order depends on the ids only, never
  * on pointers, but not in any useful way: sort before it can matter. A zeroed struct is an empty
@@ -11,7 +11,7 @@
 
 struct u64_map_slot {
     uint64_t id; /* 0 = free */
-    void *value;
+    uint64_t value;
 };
 
 struct u64_map {
@@ -26,5 +26,10 @@ void u64_map_set(struct u64_map *m, uint64_t id, void *value);
 void *u64_map_remove(struct u64_map *m, uint64_t id); /* the value that was there, or NULL */
 /* Iteration: start with *at = 0; NULL at the end. The map must not change meanwhile. */
 void *u64_map_next(const struct u64_map *m, size_t *at, uint64_t *id);
+
+/* The same for numbers, which need not fit into a pointer. 0 takes the place of NULL. */
+uint64_t u64_map_get_number(const struct u64_map *m, uint64_t id);
+void u64_map_set_number(struct u64_map *m, uint64_t id, uint64_t value);
+uint64_t u64_map_remove_number(struct u64_map *m, uint64_t id);
 
 #endif

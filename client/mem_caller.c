@@ -12,7 +12,7 @@
 #include "client/orlop_private.h"
 
 struct block {
-    _Alignas(16) struct orlop_allocator from;
+    _Alignas(max_align_t) struct orlop_allocator from;
 };
 
 static _Thread_local struct orlop_allocator host; /* resize NULL: libc */

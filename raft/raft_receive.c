@@ -90,7 +90,7 @@ static bool sensible(const struct raft *r, const struct raft_message *m)
         m->index >= RAFT_NUMBER_MAX || m->reject_hint >= RAFT_NUMBER_MAX || m->commit >= RAFT_NUMBER_MAX)
         return false;
     if (m->context_len > RAFT_CONTEXT_MAX || (m->entries.count > 0 && m->entries.items == NULL) ||
-        m->entries.count >= RAFT_NUMBER_MAX)
+        m->entries.count >= SIZE_MAX / 2)
         return false;
     return shape_valid(m);
 }

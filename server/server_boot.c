@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "server/discovery/discovery.h"
 
 enum {
@@ -132,7 +133,7 @@ static size_t segments_kept(const struct config *c)
 {
     if (!config_given(c, "max-wals"))
         return 0;
-    return c->max_wals == 0 ? SIZE_MAX : (size_t)c->max_wals;
+    return c->max_wals == 0 ? SIZE_MAX : clamp_size(c->max_wals);
 }
 
 /* What the tables hold in memory is in the log, too. */
@@ -170,7 +171,7 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
                  .pre_vote = c->pre_vote,
                  /* As much as the log on disk may hold before it is trimmed: so far a follower may be
               * behind without a snapshot. */
-                 .keep_entries = c->snapshot_count + c->snapshot_catchup_entries,
+                 .keep_entries = clamp_size(c->snapshot_count + c->snapshot_catchup_entries),
                  .keep_bytes = memory.log_tail,
                  .inflight_bytes_max = memory.log_tail},
         .limits = {.snapshot_count = c->snapshot_count,

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/encoding/wide.h"
 #include "base/mem.h"
 
 enum { BUCKETS_MIN = 16 };
@@ -75,10 +76,10 @@ static uint64_t hash_key(const struct watch_index *x, struct bytes key)
     while (key.len > 0) {
         uint64_t word = 0;
         size_t n = key.len < 8 ? key.len : 8;
-        __uint128_t product;
+        struct wide product;
         memcpy(&word, key.data, n);
-        product = (__uint128_t)(h ^ word ^ k0) * (k1 ^ x->hash_seed << 1);
-        h = (uint64_t)product ^ (uint64_t)(product >> 64);
+        product = wide_multiply(h ^ word ^ k0, k1 ^ x->hash_seed << 1);
+        h = product.low ^ product.high;
         key.data += n;
         key.len -= n;
     }

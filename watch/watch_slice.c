@@ -234,7 +234,7 @@ static err_t slice_read(struct watch_hub *h, int64_t from, bool want_prev, struc
     s->first_rev = from;
     s->last_rev = h->rev;
     s->prevs = want_prev;
-    s->bytes_max = min_u64(SLICE_BYTES_HARD, h->o.catch_up_bytes / SLICE_SHARE);
+    s->bytes_max = min_size(SLICE_BYTES_HARD, h->o.catch_up_bytes / SLICE_SHARE);
     err = h->o.source.history(h->o.source.ctx, s->first_rev, s->last_rev, want_prev, slice_add, s);
     if (err != OK) {
         watch_slice_free(s);

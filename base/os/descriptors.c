@@ -1,5 +1,7 @@
 #include "base/os/descriptors.h"
 
+#include "base/min.h"
+
 #include <stdint.h>
 #include <sys/resource.h>
 
@@ -33,5 +35,5 @@ struct descriptors descriptors_of_process(void)
 
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur == RLIM_INFINITY)
         return descriptors_share(SIZE_MAX);
-    return descriptors_share((size_t)limit.rlim_cur);
+    return descriptors_share(clamp_size(limit.rlim_cur));
 }

@@ -70,7 +70,7 @@ void applier_reply_header(struct applier *a, int64_t revision)
 static bool lease_exists(void *ctx, int64_t id)
 {
     struct applier *a = ctx;
-    return u64_map_get(&a->leases, (uint64_t)id) != NULL;
+    return u64_map_get_number(&a->leases, (uint64_t)id) != 0;
 }
 
 static struct txn_env env_of(struct applier *a, struct kv_txn *txn)
@@ -159,16 +159,16 @@ static struct txn_outcome apply_compaction(struct applier *a, const Etcdserverpb
 
 /* --- leases --------------------------------------------------------------------------------------------------- */
 
-/* The map keeps TTL + 1, so that no lease is a NULL. */
+/* The map keeps TTL + 1, so that no lease has the value 0. */
 static void remember_lease(struct applier *a, int64_t id, int64_t ttl)
 {
-    u64_map_set(&a->leases, (uint64_t)id, (void *)(uintptr_t)(ttl + 1));
+    u64_map_set_number(&a->leases, (uint64_t)id, (uint64_t)ttl + 1);
     a->mark.digests[STATE_LEASES] += state_mark_lease(id, ttl);
 }
 
 static void forget_lease(struct applier *a, int64_t id)
 {
-    const int64_t ttl = (int64_t)(uintptr_t)u64_map_remove(&a->leases, (uint64_t)id) - 1;
+    const int64_t ttl = (int64_t)u64_map_remove_number(&a->leases, (uint64_t)id) - 1;
 
     a->mark.digests[STATE_LEASES] -= state_mark_lease(id, ttl);
 }
@@ -262,7 +262,7 @@ static struct txn_outcome apply_lease_checkpoint(struct applier *a, const Etcdse
 {
     for (size_t i = 0; i < q->n_checkpoints; i++) {
         int64_t id = q->checkpoints[i]->id, left = q->checkpoints[i]->remaining_ttl;
-        int64_t ttl = (int64_t)(uintptr_t)u64_map_get(&a->leases, (uint64_t)id) - 1;
+        int64_t ttl = (int64_t)u64_map_get_number(&a->leases, (uint64_t)id) - 1;
 
         if (ttl < 0)
             continue;
@@ -539,7 +539,7 @@ static void tell_ending_leases(struct applier *a, const struct raft_entry *entri
         if (lease == 0 || !lease_exists(a, lease))
             continue;
         if (leases == NULL)
-            leases = arena_alloc(&a->arena, min_u64(count - i, ENDING_LEASES_MAX) * sizeof *leases);
+            leases = arena_alloc(&a->arena, min_size(count - i, ENDING_LEASES_MAX) * sizeof *leases);
         leases[ending++] = lease;
     }
     kv_run_end_leases(a->o.store, leases, ending);

@@ -93,7 +93,7 @@ static bool load_lease(void *ctx, struct bytes key, struct bytes value)
         run->leases[run->lease_count++] =
             (struct lease_change){LEASE_GRANTED, row->id, row->ttl,
                                   row->remainingttl > 0 && row->remainingttl < row->ttl ? row->remainingttl : 0};
-        u64_map_set(&l->a->leases, (uint64_t)row->id, (void *)(uintptr_t)(row->ttl + 1));
+        u64_map_set_number(&l->a->leases, (uint64_t)row->id, (uint64_t)row->ttl + 1);
         l->a->mark.digests[STATE_LEASES] += state_mark_lease(row->id, row->ttl);
     }
     arena_deinit(&arena);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 
 enum status range_validate(const Etcdserverpb__RangeRequest *q)
 {
@@ -228,10 +229,10 @@ err_t range_select(const struct reader *r, const Etcdserverpb__RangeRequest *q, 
                    struct range_result *out)
 {
     struct selection s = {.q = q,
-                          .limit = q->limit > 0 ? (size_t)q->limit : 0,
+                          .limit = q->limit > 0 ? clamp_size((uint64_t)q->limit) : 0,
                           .bytes = arena->bytes, /* the earlier ranges of a transaction count too */
                           .bytes_max = bytes_max == 0 ? SIZE_MAX : bytes_max};
-    const bool cut_early = s.limit > 0 && !range_has_filter(q) && range_is_default_order(q);
+    const bool cut_early = s.limit > 0 && s.limit < SIZE_MAX && !range_has_filter(q) && range_is_default_order(q);
     const struct kv_visit visit = {cut_early ? s.limit + 1 : 0, range_reads_values(q), select_pair, &s};
     struct range_result result = {0};
     err_t err;

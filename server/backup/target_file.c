@@ -10,6 +10,7 @@
 
 #include "base/digest.h"
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/os/clock.h"
 #include "base/os/folders.h"
 #include "server/backup/target.h"
@@ -77,8 +78,7 @@ static err_t copy_in(struct backup_target *t, int fd, const char *path, const st
     for (uint64_t at = 0; err == OK && at < s->bytes; at += part.len) {
         uint64_t left = s->bytes - at;
         buf_clear(&part);
-        err = atomic_load(t->stop) ? ERR_STOPPED
-                                   : s->read(s->ctx, at, left < BACKUP_PART_BYTES ? left : BACKUP_PART_BYTES, &part);
+        err = atomic_load(t->stop) ? ERR_STOPPED : s->read(s->ctx, at, min_size(left, BACKUP_PART_BYTES), &part);
         if (err == OK)
             err = write_all(t, fd, path, buf_bytes(&part));
         digest_add(d, buf_bytes(&part));

@@ -8,6 +8,7 @@
 
 #include "base/cli/similar.h"
 #include "base/mem.h"
+#include "base/min.h"
 #include "server/config/redact.h"
 
 const char *config_printf(struct config *c, const char *format, ...)
@@ -94,7 +95,7 @@ bool config_given(const struct config *c, const char *flag)
 struct memory_shares config_memory(const struct config *c)
 {
     return memory_budget_shares((struct memory_budget){(uint64_t)c->memory_budget_bytes, c->cache_basis_bytes},
-                                c->max_request_bytes);
+                                clamp_size(c->max_request_bytes));
 }
 
 err_t config_close_listeners(struct config *c, char *report, size_t report_size)

@@ -2,6 +2,7 @@
 #include "server/config/config_private.h"
 
 #include <arpa/inet.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -32,10 +33,11 @@ static bool check_timing(struct config *c, struct config_exit *exit)
         return config_refuse(c, exit, "--election-timeout must be >0 (set to 0ms)");
     if (c->heartbeat_interval_ms > c->election_timeout_ms / TICKS_PER_ELECTION_MIN)
         return config_refuse(c, exit,
-                             "--election-timeout[%lums] should be at least as 5 times as --heartbeat-interval[%lums]",
+                             "--election-timeout[%" PRIu64
+                             "ms] should be at least as 5 times as --heartbeat-interval[%" PRIu64 "ms]",
                              c->election_timeout_ms, c->heartbeat_interval_ms);
     if (c->election_timeout_ms > ELECTION_TIMEOUT_MAX_MS)
-        return config_refuse(c, exit, "--election-timeout[%lums] is too long, and should be set less than %dms",
+        return config_refuse(c, exit, "--election-timeout[%" PRIu64 "ms] is too long, and should be set less than %dms",
                              c->election_timeout_ms, ELECTION_TIMEOUT_MAX_MS);
     if (c->compact_hash_check_time <= 0)
         return config_refuse(c, exit, "--compact-hash-check-time must be >0 (set to %s)",
@@ -48,6 +50,11 @@ static bool check_timing(struct config *c, struct config_exit *exit)
         return config_refuse(c, exit, "--memory-budget and --memory-budget-bytes are the same setting; set only one");
     if (c->memory_budget_bytes != 0 && c->memory_budget_bytes < MEMORY_BUDGET_MIN)
         return config_refuse(c, exit, "--memory-budget must be at least 16MiB");
+    if (MEMORY_IS_32_BIT &&
+        (c->memory_budget_bytes > MEMORY_BUDGET_32_BIT_MAX || c->max_request_bytes > MEMORY_BUDGET_32_BIT_MAX))
+        return config_refuse(c, exit,
+                             "--memory-budget and --max-request-bytes must be at most 1GiB in a 32-bit process; lower "
+                             "them, or use a 64-bit build");
     if (c->enable_dashboard && c->listen_metrics_urls.count == 0)
         return config_refuse(c, exit,
                              "--enable-dashboard requires --listen-metrics-urls, where the dashboard is served");
@@ -113,7 +120,7 @@ static void derive_numbers(struct config *c)
     c->raft_write_timeout = raise_raft_timeout(c, "--raft-write-timeout", c->raft_write_timeout);
     if (c->max_request_bytes > 10 * 1024 * 1024)
         config_note(c, LOG_WARN, "exceeded recommended request limit", "max-request-bytes",
-                    config_printf(c, "%lu", c->max_request_bytes), "recommended-request-bytes", "10485760");
+                    config_printf(c, "%" PRIu64, c->max_request_bytes), "recommended-request-bytes", "10485760");
 }
 
 /* A plain number means hours or revisions; anything else is a duration, in both modes. */

@@ -15,9 +15,9 @@ enum {
     CACHE_BASIS_DEFAULT_MAX = 1024 * MIB,
 };
 
-static uint64_t within(uint64_t value, uint64_t min, uint64_t max)
+static size_t within(uint64_t value, size_t min, size_t max)
 {
-    return value < min ? min : min_u64(value, max);
+    return value < min ? min : min_size(value, max);
 }
 
 struct memory_budget memory_budget_of(const struct memory_limit *limit, uint64_t given)
@@ -27,8 +27,9 @@ struct memory_budget memory_budget_of(const struct memory_limit *limit, uint64_t
 
     if (given != 0)
         return (struct memory_budget){given, given};
-    return (struct memory_budget){within(bytes, MEMORY_BUDGET_MIN, UINT64_MAX),
-                                  within(in_cgroup ? bytes : bytes / 2, MEMORY_BUDGET_MIN, CACHE_BASIS_DEFAULT_MAX)};
+    return (struct memory_budget){
+        within(bytes, MEMORY_BUDGET_MIN, MEMORY_IS_32_BIT ? MEMORY_BUDGET_32_BIT_MAX : SIZE_MAX),
+        within(in_cgroup ? bytes : bytes / 2, MEMORY_BUDGET_MIN, CACHE_BASIS_DEFAULT_MAX)};
 }
 
 uint64_t memory_budget_page_cache(const struct memory_limit *limit, struct memory_budget budget)
@@ -56,13 +57,13 @@ static size_t key_bytes_max(uint64_t budget)
 
 struct memory_shares memory_budget_shares(struct memory_budget budget, size_t request_bytes_max)
 {
-    const uint64_t basis = budget.cache_basis;
+    const size_t basis = clamp_size(budget.cache_basis);
     struct memory_shares s = {
         .block_cache = within(basis / 16, BLOCK_CACHE_MIN, SIZE_MAX),
-        .write_buffer = min_u64(basis / 64, WRITE_BUFFER_MAX),
+        .write_buffer = min_size(basis / 64, WRITE_BUFFER_MAX),
         .heads = basis / 64,
-        .log_tail = min_u64(basis / 32, LOG_TAIL_MAX),
-        .proposals = within(basis / 32, min_u64(basis / 8, request_bytes_max), SIZE_MAX),
+        .log_tail = min_size(basis / 32, LOG_TAIL_MAX),
+        .proposals = within(basis / 32, min_size(basis / 8, request_bytes_max), SIZE_MAX),
         .run = basis / 16,
         .requests = basis / 32,
         .responses = basis / 8,
@@ -74,6 +75,6 @@ struct memory_shares memory_budget_shares(struct memory_budget budget, size_t re
     };
     const uint64_t taken = min_u64(memory_shares_total(&s), budget.bytes);
 
-    s.clients = s.large_write = within(budget.bytes - taken, budget.bytes / 4, UINT64_MAX) / 2;
+    s.clients = s.large_write = within(budget.bytes - taken, clamp_size(budget.bytes / 4), SIZE_MAX) / 2;
     return s;
 }

@@ -15,6 +15,8 @@
 #include <stddef.h>
 
 enum { MEMORY_BUDGET_MIN = 16 << 20, MEMORY_BUDGET_FULL = 64 << 20 };
+/* A 32-bit process has 2 or 3 GiB of address space, which also holds thread stacks and the gaps in the heap. */
+enum { MEMORY_IS_32_BIT = sizeof(void *) == 4, MEMORY_BUDGET_32_BIT_MAX = 1 << 30 };
 
 struct memory_budget {
     uint64_t bytes;
@@ -40,7 +42,8 @@ struct memory_shares {
     size_t key_bytes;  /* the longest key of a put */
 };
 
-/* `given`: the flag. 0: three quarters of the cgroup's limit, or else half of the machine. */
+/* `given`: the flag. 0: three quarters of the cgroup's limit, or else half of the machine; in a 32-bit process at most
+ * MEMORY_BUDGET_32_BIT_MAX. */
 struct memory_budget memory_budget_of(const struct memory_limit *limit, uint64_t given);
 /* Half of what caches and queues leave: so much may be read ahead into the kernel's page cache. */
 uint64_t memory_budget_page_cache(const struct memory_limit *limit, struct memory_budget budget);

@@ -177,13 +177,15 @@ static err_t element_bytes(struct bbolt_reader *r, struct tree *t, const struct 
     *out = (struct bytes){0};
     if (at > l->bytes || len > l->bytes - at)
         return damaged_page(r, l->id, "element %u is outside the page", element);
+    if (len > SIZE_MAX / 4)
+        return damaged_page(r, l->id, "element %u is too large for the address space", element);
     if (at + len <= l->head.len) {
-        *out = bytes_of(l->head.data + at, len);
+        *out = bytes_of(l->head.data + at, (size_t)len);
         return OK;
     }
     buf_clear(&t->large);
-    err = read_at(r, l->id * r->info.page_bytes + at, buf_reserve(&t->large, len), len);
-    buf_advance(&t->large, err == OK ? len : 0);
+    err = read_at(r, l->id * r->info.page_bytes + at, buf_reserve(&t->large, (size_t)len), (size_t)len);
+    buf_advance(&t->large, err == OK ? (size_t)len : 0);
     *out = buf_bytes(&t->large);
     return err;
 }
@@ -426,8 +428,10 @@ static err_t check_meta(struct bbolt_reader *r)
                        (unsigned long long)file_bytes, (unsigned long long)m->pages, m->page_bytes);
     if (m->pages < 3)
         return damaged(r, "the meta page gives an invalid page count of %llu", (unsigned long long)m->pages);
+    if (m->pages > SIZE_MAX)
+        return damaged(r, "%llu pages are too many for the address space", (unsigned long long)m->pages);
     r->info = (struct bbolt_info){.page_bytes = m->page_bytes, .pages = m->pages, .txid = m->txid};
-    r->seen = mem_alloc(m->pages / 8 + 1);
+    r->seen = mem_alloc((size_t)m->pages / 8 + 1);
     return OK;
 }
 
@@ -435,7 +439,7 @@ static err_t begin_walk(struct bbolt_reader *r)
 {
     err_t err = OK;
 
-    memset(r->seen, 0, r->info.pages / 8 + 1);
+    memset(r->seen, 0, (size_t)r->info.pages / 8 + 1);
     r->seen_count = 2; /* the metas, which nobody can refer to */
     reset_tree(&r->names);
     reset_tree(&r->records);

@@ -63,7 +63,7 @@ static uint64_t write_page(struct bbolt_writer *w, size_t level)
         buf_append(w->out, &header, sizeof header);
         buf_append_bytes(w->out, buf_bytes(&p->elements));
         buf_append_bytes(w->out, buf_bytes(&p->data));
-        append_zeros(w->out, pages * BBOLT_PAGE_BYTES - page_len(p));
+        append_zeros(w->out, (size_t)(pages * BBOLT_PAGE_BYTES - page_len(p)));
     }
     w->next += pages;
     p->count = 0;

@@ -58,7 +58,7 @@ static void split(struct stage_work *const w, const uint64_t applied, const stru
 
 void committed_cut(struct committed *const c, struct list *const works, const uint64_t applied)
 {
-    const size_t count = applied - c->entries[0].index + 1;
+    const size_t count = (size_t)(applied - c->entries[0].index + 1);
     struct list *it = works->next;
 
     while (!commits_up_to(stage_work_of(it), applied))

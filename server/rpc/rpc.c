@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "proto/pb_plain.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/rpc_table.h"
@@ -171,7 +172,7 @@ static void refuse_message(struct grpc_call *call, bool bad_utf8)
 /* A write is decoded again when it is applied, beside a response of the same shape. */
 bool rpc_may_decode(struct grpc_call *call, const ProtobufCMessageDescriptor *kind, struct bytes message)
 {
-    if (pb_decodes_within(kind, message, server_of(call)->o.write_bytes_max / 2))
+    if (pb_decodes_within(kind, message, clamp_size(server_of(call)->o.write_bytes_max / 2)))
         return true;
     rpc_finish(call, kind == &etcdserverpb__txn_request__descriptor ? STATUS_TOO_MANY_OPS : STATUS_REQUEST_TOO_LARGE);
     return false;

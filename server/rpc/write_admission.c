@@ -5,6 +5,7 @@
  * The expiry of a lease deletes all its keys and cannot be rejected, so the puts on a lease are limited instead. A lease is checked
  * whenever its hash bucket has grown by 1/LEASE_STEPS of the limit, and on every put once it was found full. */
 #include "base/mem.h"
+#include "base/min.h"
 #include "server/apply/write_estimate.h"
 #include "server/rpc/caller.h"
 
@@ -77,7 +78,8 @@ bool write_admission_is_small(struct grpc_call *call, struct rpc_server *s, cons
     struct bound g = {.server = s};
 
     walk(w, &(struct write_estimate_walk){.prev_events = wants_prev_events(s), .each = add_bound, .ctx = &g});
-    grpc_call_charge(call, &s->writes, g.leased_bytes); /* bounds the keys in flight, which no estimate includes */
+    grpc_call_charge(call, &s->writes,
+                     clamp_size(g.leased_bytes)); /* bounds the keys in flight, which no estimate includes */
     return g.bytes <= s->o.write_bytes_max && !g.lease_is_due;
 }
 

@@ -64,7 +64,7 @@ static uint64_t hash_of(struct bytes prefix)
 
 static size_t place_of(const struct usage *u, uint64_t hash)
 {
-    size_t first = 1 + hash % SETS * WAYS;
+    size_t first = 1 + (size_t)(hash % SETS) * WAYS;
 
     for (size_t i = first; i < first + WAYS; i++)
         if (atomic_load_explicit(&u->hashes[i], memory_order_relaxed) == hash)
@@ -83,7 +83,7 @@ static bool ends_within(struct bytes prefix, struct bytes end)
 
 void usage_note_read(struct usage *u, struct bytes key, struct bytes end)
 {
-    size_t lane = (uint64_t)pthread_self() * 0x9e3779b97f4a7c15u >> 61, place = 0;
+    size_t lane = (size_t)((uint64_t)pthread_self() * 0x9e3779b97f4a7c15u >> 61), place = 0;
     struct bytes prefix;
 
     prefix = key_prefix(key, 0, u->depth, separator);
@@ -105,7 +105,7 @@ static uint64_t reads_at(const struct usage *u, size_t place)
 static void claim_place(struct usage *u, struct usage_row *r)
 {
     uint64_t hash = hash_of(r->prefix);
-    size_t first = 1 + hash % SETS * WAYS;
+    size_t first = 1 + (size_t)(hash % SETS) * WAYS;
 
     for (size_t i = first; i < first + WAYS && r->reads_at == 0; i++) {
         if (atomic_load_explicit(&u->hashes[i], memory_order_relaxed) != 0)

@@ -183,7 +183,7 @@ bool kv_cache_get(struct kv_cache *c, struct bytes key, int64_t rev, struct aren
                             .create_rev = (int64_t)load(&entry[2]),
                             .version = (int64_t)load(&entry[3]),
                             .lease = (int64_t)load(&entry[4]),
-                            .value.len = load(&entry[5]) >> 32};
+                            .value.len = (size_t)(load(&entry[5]) >> 32)};
     if (pair.mod_rev > rev || !is_there(c, units, place))
         return false;
     data = arena_alloc(arena, key.len + pair.value.len);
@@ -248,8 +248,9 @@ static void put(struct kv_cache *c, uint64_t hash, int64_t seen, const struct kv
     size_t words = HEAD_WORDS + words_of(p->key.len) + words_of(p->value.len);
     uint64_t place = reserve(c, words);
     _Atomic uint64_t *to = &c->words[2 * (place & (load(&c->units) - 1))];
-    const uint64_t head[HEAD_WORDS] = {(uint64_t)seen,       (uint64_t)p->mod_rev, (uint64_t)p->create_rev,
-                                       (uint64_t)p->version, (uint64_t)p->lease,   p->value.len << 32 | p->key.len};
+    const uint64_t head[HEAD_WORDS] = {(uint64_t)seen,          (uint64_t)p->mod_rev,
+                                       (uint64_t)p->create_rev, (uint64_t)p->version,
+                                       (uint64_t)p->lease,      (uint64_t)p->value.len << 32 | p->key.len};
 
     if (place == 0)
         return;

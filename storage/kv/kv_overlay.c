@@ -27,7 +27,7 @@ void kv_overlay_clear(struct kv_overlay *o)
         return;
     }
     for (size_t i = 0; i < o->count; i++) {
-        size_t at = o->entries[i]->hash & (o->slot_count - 1);
+        size_t at = (size_t)o->entries[i]->hash & (o->slot_count - 1);
         while (o->slots[at] != NULL) { /* the whole cluster: all of it goes anyway */
             o->slots[at] = NULL;
             at = (at + 1) & (o->slot_count - 1);
@@ -60,7 +60,7 @@ struct overlay_entry *kv_overlay_find(const struct kv_overlay *o, struct bytes k
 {
     if (o->slot_count == 0)
         return NULL;
-    for (size_t at = hash & (o->slot_count - 1); o->slots[at] != NULL; at = (at + 1) & (o->slot_count - 1))
+    for (size_t at = (size_t)hash & (o->slot_count - 1); o->slots[at] != NULL; at = (at + 1) & (o->slot_count - 1))
         if (o->slots[at]->hash == hash && bytes_eq(o->slots[at]->key, key))
             return o->slots[at];
     return NULL;
@@ -68,7 +68,7 @@ struct overlay_entry *kv_overlay_find(const struct kv_overlay *o, struct bytes k
 
 static void slot_fill(struct kv_overlay *o, struct overlay_entry *e)
 {
-    size_t at = e->hash & (o->slot_count - 1);
+    size_t at = (size_t)e->hash & (o->slot_count - 1);
 
     while (o->slots[at] != NULL)
         at = (at + 1) & (o->slot_count - 1);

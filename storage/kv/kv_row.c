@@ -254,8 +254,8 @@ err_t kv_record_decode(struct bytes record, struct bytes *key, struct kv_version
             struct bytes *field = tag == TAG_KEY ? key : value;
             if (n > record.len || n > UINT32_MAX)
                 return ERR_CORRUPT;
-            *field = bytes_of(record.data, n);
-            record = bytes_of(record.data + n, record.len - n);
+            *field = bytes_of(record.data, (size_t)n);
+            record = bytes_of(record.data + n, record.len - (size_t)n);
         } else if (tag == TAG_CREATE) {
             v->create = (int64_t)n;
         } else if (tag == TAG_MOD) {

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -88,7 +89,7 @@ static void find_block(const char *text, struct kv_fault_place *place)
 {
     const char *in = strstr(text, " in /"), *offset = in == NULL ? NULL : strstr(in, " offset ");
 
-    if (offset == NULL || sscanf(offset, " offset %lu size %lu", &place->offset, &place->size) != 2)
+    if (offset == NULL || sscanf(offset, " offset %" SCNu64 " size %" SCNu64, &place->offset, &place->size) != 2)
         return;
     snprintf(place->path, sizeof place->path, "%.*s", (int)(offset - in - 4), in + 4);
     place->block = true;
@@ -100,7 +101,7 @@ static err_t kind_of_errno(int number, const char *text, struct kv_fault_place *
     err_t err = err_of_errno(number);
 
     if (number == EIO && read != NULL &&
-        sscanf(read, "While pread offset %lu len %lu", &place->offset, &place->size) != 2)
+        sscanf(read, "While pread offset %" SCNu64 " len %" SCNu64, &place->offset, &place->size) != 2)
         place->size = 0;
     if (number == EAGAIN && strstr(text, "lock") != NULL)
         return ERR_LOCKED;

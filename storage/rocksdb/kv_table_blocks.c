@@ -52,9 +52,10 @@ static bool unpack(struct bytes in, struct buf *out)
 
     buf_clear(out);
     if (!varint_read(&in, VARINT_BYTES_MAX, &size) || size > LIST_BYTES_MAX || in.len > LIST_BYTES_MAX ||
-        LZ4_decompress_safe((const char *)in.data, (char *)buf_reserve(out, size), (int)in.len, (int)size) != (int)size)
+        LZ4_decompress_safe((const char *)in.data, (char *)buf_reserve(out, (size_t)size), (int)in.len, (int)size) !=
+            (int)size)
         return false;
-    buf_advance(out, size);
+    buf_advance(out, (size_t)size);
     return true;
 }
 

@@ -109,6 +109,8 @@ static err_t check_block(struct table_file *f, struct kv_table_handle h, struct 
 
     if (h.size > f->bytes || h.offset > f->bytes - h.size || f->bytes - h.size - h.offset < TRAILER_BYTES)
         return bad(f, h.offset, "a block extends past the end of the file");
+    if (h.size > SIZE_MAX / 4)
+        return bad(f, h.offset, "a block is too large for the address space");
     block = mem_alloc(len);
     err = read_at(f, h.offset, block, len);
     if (err == OK && checksum_of(f, bytes_of(block, len - TRAILER_BYTES), block[h.size], &found) &&

@@ -463,7 +463,7 @@ static size_t file_bytes(const struct rocksdb_backend_options *from)
 
 static size_t arena_block_bytes(size_t write_buffer_bytes)
 {
-    return min_u64(ARENA_BLOCK_BYTES, write_buffer_bytes / ARENA_BLOCKS_MIN);
+    return min_size(ARENA_BLOCK_BYTES, write_buffer_bytes / ARENA_BLOCKS_MIN);
 }
 
 /* Options that have no C function; who refuses them is slower.

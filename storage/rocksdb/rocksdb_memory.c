@@ -24,7 +24,7 @@ enum {
 void kv_blocks_init(struct kv_blocks *c, size_t bytes_max, uint64_t now_ms)
 {
     c->share = c->bytes_max = bytes_max;
-    c->bytes = min_u64(CACHE_BYTES_MIN, bytes_max);
+    c->bytes = min_size(CACHE_BYTES_MIN, bytes_max);
     c->cache = rocksdb_cache_create_lru(c->bytes);
     c->since_ms = c->idle_since_ms = now_ms;
     pthread_mutex_init(&c->lock, NULL);
@@ -68,7 +68,7 @@ void kv_blocks_judge(struct kv_blocks *c, uint64_t now_ms)
     if (pthread_mutex_trylock(&c->lock) != 0)
         return;
     if (now_ms - c->since_ms < 1000 && c->bytes < c->bytes_max)
-        resize(c, min_u64(2 * c->bytes, c->bytes_max));
+        resize(c, min_size(2 * c->bytes, c->bytes_max));
     c->since_ms = now_ms;
     atomic_store_explicit(&c->read, 0, memory_order_relaxed);
     pthread_mutex_unlock(&c->lock);
@@ -105,10 +105,10 @@ bool kv_blocks_are_due(const struct kv_blocks *c, uint64_t now_ms)
 
 void kv_blocks_tend(struct kv_blocks *c, uint64_t index_bytes, uint64_t now_ms)
 {
-    size_t least = min_u64(CACHE_BYTES_MIN, c->share);
+    size_t least = min_size(CACHE_BYTES_MIN, c->share);
 
     pthread_mutex_lock(&c->lock);
-    c->bytes_max = index_bytes + least < c->share ? c->share - index_bytes : least;
+    c->bytes_max = index_bytes + least < c->share ? c->share - (size_t)index_bytes : least;
     if (atomic_exchange_explicit(&c->asked, 0, memory_order_relaxed) < IDLE_S * READS_PER_SECOND &&
         c->bytes / 2 >= CACHE_BYTES_MIN)
         resize(c, c->bytes / 2);
@@ -128,7 +128,7 @@ bool kv_blocks_hold_indexes(const struct kv_blocks *c, uint64_t table_bytes)
 void kv_buffers_init(struct kv_buffers *w, size_t bytes_max, uint64_t now_ms)
 {
     w->bytes_max = bytes_max;
-    w->bytes = min_u64(BUFFER_BYTES_MIN, bytes_max);
+    w->bytes = min_size(BUFFER_BYTES_MIN, bytes_max);
     w->since_ms = w->busy_ms = w->calm_ms = now_ms;
 }
 
@@ -144,7 +144,7 @@ size_t kv_buffers_judge(struct kv_buffers *w, uint64_t now_ms)
     *(busy ? &w->busy_ms : &w->calm_ms) = now_ms;
     if (now_ms - w->calm_ms > BUSY_S * 1000)
         return w->bytes_max;
-    return now_ms - w->busy_ms > IDLE_S * 1000 ? min_u64(BUFFER_BYTES_MIN, w->bytes_max) : w->bytes;
+    return now_ms - w->busy_ms > IDLE_S * 1000 ? min_size(BUFFER_BYTES_MIN, w->bytes_max) : w->bytes;
 }
 
 /* A refusal leaves them as they are. */

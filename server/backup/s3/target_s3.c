@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/os/clock.h"
 #include "server/backup/s3/s3_private.h"
 
@@ -70,7 +71,7 @@ static size_t send_some(char *out, size_t size, size_t count, void *ctx)
         uint64_t left = source->bytes - t->at;
         buf_clear(&t->part);
         t->part_at = 0;
-        t->x->err = source->read(source->ctx, t->at, left < BACKUP_PART_BYTES ? left : BACKUP_PART_BYTES, &t->part);
+        t->x->err = source->read(source->ctx, t->at, min_size(left, BACKUP_PART_BYTES), &t->part);
         if (t->x->err != OK)
             return CURL_READFUNC_ABORT;
         t->at += t->part.len;

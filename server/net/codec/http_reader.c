@@ -209,7 +209,7 @@ static void parse(struct http_reader *r, struct bytes *in, size_t len)
     enum http_read result = HTTP_READ_HEAD_TOO_LARGE;
     size_t used = 0;
 
-    len = min_u64(len, FRAMING_BYTES_MAX - r->message.framing_bytes);
+    len = min_size(len, FRAMING_BYTES_MAX - r->message.framing_bytes);
     r->message.framing_bytes += len;
     if (len > 0)
         result = parser_run(parser_of(r), bytes_of(in->data, len), &used);

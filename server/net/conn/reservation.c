@@ -14,7 +14,7 @@ enum {
 
 size_t reservation_threshold(const struct runtime *r)
 {
-    const size_t bytes = min_u64(r->options.memory.request_bytes / WAITERS_PER_SHARE, THRESHOLD_BYTES_MAX);
+    const size_t bytes = min_size(r->options.memory.request_bytes / WAITERS_PER_SHARE, THRESHOLD_BYTES_MAX);
 
     return bytes < THRESHOLD_BYTES_MIN ? THRESHOLD_BYTES_MIN : bytes;
 }
@@ -111,7 +111,7 @@ void reservation_complete(struct reservation *v, size_t bytes)
         reservation_release(v);
     if (v->state != RESERVATION_RECEIVING)
         return;
-    bytes = min_u64(bytes, v->bytes);
+    bytes = min_size(bytes, v->bytes);
     list_remove(&v->link);
     v->state = RESERVATION_COMPLETE;
     charge(v, (int64_t)bytes - (int64_t)v->bytes);

@@ -262,7 +262,7 @@ void grpc_call_hand_over(struct grpc_call *const call, const struct bytes messag
         return;
     grpc_call_set_working(call, call->c != NULL && call->method->is_prompt);
     if (call->options->slow != NULL && call->method->kind == GRPC_UNARY)
-        call->head = arena_copy(&call->arena, bytes_of(message.data, min_u64(message.len, GRPC_HEAD_BYTES)));
+        call->head = arena_copy(&call->arena, bytes_of(message.data, min_size(message.len, GRPC_HEAD_BYTES)));
     if (call->span != NULL)
         call->options->tracer->message(call->span, call, message);
     call->method->message(call, message);
@@ -537,7 +537,7 @@ static bool begin_whole_message(struct grpc_call *const call, const size_t bytes
 }
 
 /* Inside the process a message is collected whole, and then changes owner. */
-static void begin_inside(struct grpc_call *call, uint64_t message_bytes)
+static void begin_inside(struct grpc_call *call, size_t message_bytes)
 {
     buf_reserve(&call->out, GRPC_PREFIX_BYTES + message_bytes);
     buf_advance(&call->out, GRPC_PREFIX_BYTES);
@@ -630,10 +630,10 @@ void grpc_call_send_begin(struct grpc_call *call, uint64_t message_bytes)
         return;
     }
     if (call->taker != NULL) {
-        begin_inside(call, message_bytes);
+        begin_inside(call, (size_t)message_bytes);
         return;
     }
-    queue_prefix(call, 0, message_bytes);
+    queue_prefix(call, 0, (size_t)message_bytes); /* begin_message() has bounded it */
     resume(call);
 }
 

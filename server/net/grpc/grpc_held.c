@@ -1,4 +1,5 @@
 /* What open calls hold. One that waits keeps its request, a stream its watchers, and no queue knows of either. */
+#include "base/min.h"
 #include "server/net/grpc/grpc_private.h"
 #include "server/net/grpc/h2.h"
 
@@ -99,7 +100,7 @@ bool grpc_call_collects(struct grpc_call *const call, const uint64_t bytes)
         return false;
     }
     call->loop->collecting_count += call->collected_bytes == 0 && bytes > 0;
-    call->collected_bytes = bytes;
+    call->collected_bytes = clamp_size(bytes);
     grpc_call_recharge(call);
     return true;
 }

@@ -112,7 +112,7 @@ static void reserve_body(struct http1 *h)
     static const struct reservation_ops ops = {body_granted, body_stalled};
     const uint64_t max = h->c->port->http->http.body_bytes_max;
 
-    if (reservation_request(&h->reservation, h->c, min_u64(h->reader.message.body_bytes, max), &ops))
+    if (reservation_request(&h->reservation, h->c, min_size(h->reader.message.body_bytes, max), &ops))
         return;
     net_timer_off(h->c->r, &h->c->timer); /* the delay is ours */
     conn_pause_read(h->c, true);

@@ -516,7 +516,7 @@ static size_t chunk_bytes_max(const struct list_job *l)
 
     if (room < GRPC_QUEUE_HIGH)
         return room + 1;
-    return min_u64(CHUNK_BYTES_MAX, l->server->o.held_answer_bytes_max / 3);
+    return min_size(CHUNK_BYTES_MAX, l->server->o.held_answer_bytes_max / 3);
 }
 
 /* The next keys into the chunk, in the order of the request's target: NONE with another target than the key sorts, chunk by
