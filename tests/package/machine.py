@@ -17,8 +17,12 @@ if [ -n "${{NOTIFY_SOCKET:-}}" ]; then chmod 777 "$NOTIFY_SOCKET"; mount --bind 
 exec chroot "$@" """
 
 
+def native_architecture():
+    return run("dpkg", "--print-architecture").strip()
+
+
 def packages():
-    return [f for f in Path(BUILD, "packages").glob("*.deb") if "dbgsym" not in f.name]
+    return [f for architecture in (native_architecture(), "all") for f in Path(BUILD, "packages").glob(f"*_{architecture}.deb")]
 
 
 class Machine:
