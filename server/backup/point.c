@@ -281,28 +281,37 @@ static void start_at_copy(struct scan *s, const struct backup_catalog *c, const 
     }
 }
 
-err_t backup_point_find(struct backup_target *t, const struct backup_catalog *c, uint64_t now_unix_ms,
-                        struct backup_goal *g, char *report, size_t report_size)
+static err_t scan_history(struct scan *s, struct backup_target *t, const struct backup_catalog *c,
+                          const struct backup_goal *g, char *report, size_t report_size)
 {
-    const uint64_t from_ms = g->unix_from_ms != 0 ? g->unix_from_ms : g->unix_ms;
     struct history_log *logs = mem_alloc((c->count + 1) * sizeof *logs);
-    struct scan s = {.unix_ms = g->unix_ms};
     struct backup_history h;
     size_t count;
     err_t err;
 
+    *s = (struct scan){.unix_ms = g->unix_ms};
     backup_history_find(c, g->cluster, g->writer, &h);
     count = list_logs(c, &h, g->cluster, logs);
     choose_logs(logs, count, g->unix_ms);
     snprintf(report, report_size, "a log segment of the backup does not contain the time range in its name");
-    err = scan_logs(&s, t, logs, count, report, report_size);
-    if (err == OK && s.first_ms > g->unix_ms && !s.stepped) {
-        s = (struct scan){.unix_ms = g->unix_ms};
-        start_at_copy(&s, c, &h, g->cluster);
-        err = scan_logs(&s, t, logs, count, report, report_size);
+    err = scan_logs(s, t, logs, count, report, report_size);
+    if (err == OK && s->first_ms > g->unix_ms && !s->stepped) {
+        *s = (struct scan){.unix_ms = g->unix_ms};
+        start_at_copy(s, c, &h, g->cluster);
+        err = scan_logs(s, t, logs, count, report, report_size);
     }
     backup_history_deinit(&h);
     mem_free(logs);
+    return err;
+}
+
+err_t backup_point_find(struct backup_target *t, const struct backup_catalog *c, uint64_t now_unix_ms,
+                        struct backup_goal *g, char *report, size_t report_size)
+{
+    const uint64_t from_ms = g->unix_from_ms != 0 ? g->unix_from_ms : g->unix_ms;
+    struct scan s;
+    err_t err = scan_history(&s, t, c, g, report, report_size);
+
     if (s.last.unix_ms != 0 && s.last.unix_ms <= g->unix_ms)
         add_crossing(&s, &(struct backup_mark){s.last.unix_ms, UINT64_MAX, s.last.revision}, s.last.unix_ms >= from_ms);
     if (err == OK)
@@ -310,4 +319,38 @@ err_t backup_point_find(struct backup_target *t, const struct backup_catalog *c,
     if (err == OK)
         report[0] = '\0';
     return err;
+}
+
+/* Whether the history of g->writer covers the time by its names, other than by a clock that jumped over it and back. */
+static bool may_cover(struct backup_target *t, const struct backup_catalog *c, const struct backup_goal *g)
+{
+    const uint64_t from_ms = g->unix_from_ms != 0 ? g->unix_from_ms : g->unix_ms;
+    struct backup_route route;
+    struct scan s;
+    char report[256];
+
+    if (backup_route_find(c, g, report, sizeof report, &route) != OK)
+        return false;
+    backup_route_deinit(&route);
+    return scan_history(&s, t, c, g, report, sizeof report) != OK || s.tight_count > 0 || !s.stepped ||
+           s.last.unix_ms >= from_ms;
+}
+
+uint64_t backup_point_history(struct backup_target *t, const struct backup_catalog *c, const struct backup_goal *g)
+{
+    struct backup_goal one = *g;
+    struct backup_ranges all;
+    uint64_t writer = 0;
+    size_t count = 0;
+
+    backup_ranges_find(c, g->cluster, &all);
+    for (size_t i = 0; i < all.count; i++) {
+        one.writer = all.ranges[i].writer;
+        if (one.writer != writer && may_cover(t, c, &one)) {
+            writer = one.writer;
+            count++;
+        }
+    }
+    backup_ranges_deinit(&all);
+    return count == 1 ? writer : 0;
 }

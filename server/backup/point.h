@@ -16,4 +16,8 @@
 MUST_CHECK err_t backup_point_find(struct backup_target *t, const struct backup_catalog *c, uint64_t now_unix_ms,
                                    struct backup_goal *g, char *report, size_t report_size);
 
+/* A history whose clock was once ahead has names that seem to cover times after its end. Returns the only history that
+ * covers g->unix_ms without that, or 0. Blocks. */
+uint64_t backup_point_history(struct backup_target *t, const struct backup_catalog *c, const struct backup_goal *g);
+
 #endif

@@ -136,6 +136,17 @@ static void advise_on_corrupt_log(struct utl *u, struct backup_target *t, const 
                  revision, route->writer);
 }
 
+static err_t find_by_names(struct utl *u, struct backup_target *t, const struct backup_catalog *c,
+                           struct backup_goal *goal, struct backup_route *out)
+{
+    const err_t err = backup_route_find(c, goal, u->report, sizeof u->report, out);
+
+    if (err != ERR_EXISTS || goal->writer != 0 || goal->unix_ms == 0)
+        return err;
+    goal->writer = backup_point_history(t, c, goal);
+    return goal->writer == 0 ? err : backup_route_find(c, goal, u->report, sizeof u->report, out);
+}
+
 /* Replaces a route that was found by the times in the names by one to the exact place in that history. */
 static err_t refine_route(struct utl *u, struct backup_target *t, const struct backup_catalog *c,
                           struct backup_goal *goal, struct backup_route *route)
@@ -200,7 +211,7 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
     if (err == OK && first_try)
         err = find_source(u, &c, goal);
     if (err == OK)
-        err = backup_route_find(&c, goal, u->report, sizeof u->report, out);
+        err = find_by_names(u, t, &c, goal, out);
     if (err == OK && backup_goal_is_time(goal) && first_try)
         err = refine_route(u, t, &c, goal, out);
     if (err == OK)

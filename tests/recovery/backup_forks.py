@@ -74,6 +74,24 @@ def a_history_that_began_under_a_clock_ahead_keeps_its_times_after_a_fork():
 
 
 @test
+def a_clock_that_was_once_ahead_does_not_claim_the_times_of_a_later_history():
+    clock, target = Clock(), f"file://{folder()}"
+    member = Member(f"--backup-target={target}", env=clock.env).start()
+    wait_backed_up(target, member.put("k", "VALUE-0"))
+    clock.set_offset(30 * 86400)
+    wait_backed_up(target, member.put("k", "VALUE-1"))
+    member.stop()  # so that a log segment keeps the wrong time in its name
+    clock.set_offset(0)
+    wait_backed_up(target, member.start().put("k", "VALUE-2"))
+    member.kill()
+    restore_member(member, snapshot_after(lambda m: m.put("k", "VALUE-3")))
+    wait_backed_up(target, member.start().put("k", "VALUE-4"))
+    then = moment()
+    wait_backed_up(target, member.put("k", "VALUE-5"))
+    expect_value(target, f"--time=@{then}", value=b"VALUE-4")
+
+
+@test
 def the_time_before_a_forced_start_is_refused():
     """Only the survivor has a backup, so the target shows no fork."""
     target, cluster = f"file://{folder()}", Cluster()
