@@ -8,6 +8,7 @@
 #include "base/min.h"
 #include "base/os/clock.h"
 #include "server/backup/copy.h"
+#include "server/backup/key_usage.h"
 #include "server/backup/notes.h"
 #include "server/backup/restore.h"
 #include "server/backup/writer.h"
@@ -26,7 +27,8 @@ enum {
     HEALTH_BYTES = 17,   /* age in milliseconds BE8, verified_unix_s BE8, failing */
     WRITER_BYTES = 8,    /* may follow: the ID that the leader writes under, or 0 */
     PROBE_AGAIN_MS = 2000,
-    PROBE_MISSES = 2, /* a network file system may show a new directory late */
+    UNREPORTED_MAX = 3, /* a leader that was just elected reports none either */
+    PROBE_MISSES = 2,   /* a network file system may show a new directory late */
 };
 #define COPY_NUMBER ((uint64_t)1 << 32) /* apart from those of snapshots for followers */
 
@@ -49,7 +51,7 @@ struct copy_line {
     bool busy;
     uint64_t number;
     uint64_t frozen_ms;
-    bool failed; /* the last one */
+    bool failed; /* the last one, or its retention lacked a key */
     struct backup_copy copy;
     struct backup_garbage garbage;
     err_t err, retain_err;
@@ -68,8 +70,9 @@ struct copy_line {
 struct probe { /* a follower's look for the leader's objects; it runs on the copy line */
     uint64_t writer, found_writer;
     uint64_t next_ms;
-    bool found;
+    err_t err;
     unsigned misses;
+    unsigned unreported; /* responses in a row in which the leader reported no backup */
 };
 
 struct alarm_file {
@@ -84,6 +87,7 @@ struct server_backup {
     struct logger *logger;
     struct node *node;
     struct server_store *store;
+    struct backup_keys *keys; /* NULL: none */
     atomic_bool stop;
     struct log_line log;
     struct copy_line copy;
@@ -102,7 +106,10 @@ struct server_backup {
 static void note_result(struct server_backup *b, const struct backup_target *t, err_t err, bool *failing)
 {
     b->stats.failures += err != OK;
-    if (err != OK && !*failing)
+    if (err == ERR_CONFIG && !*failing)
+        log_error(b->logger, "this member cannot read the backup, and makes none while it leads",
+                  F_STR("target", b->config->backup_target), F_STR("error", backup_target_why(t, err)));
+    else if (err != OK && !*failing)
         log_warn(b->logger, "the backup target is unavailable; keeping the log entries and retrying",
                  F_STR("target", b->config->backup_target), F_STR("error", backup_target_why(t, err)));
     else if (err == OK && *failing)
@@ -180,7 +187,7 @@ static bool is_failing(const struct server_backup *b)
     const bool hangs = b->log.busy && runtime_now_ms(b->runtime) >= b->log.silent_ms;
 
     if (!leads(b))
-        return b->behind || b->probe.misses >= PROBE_MISSES;
+        return b->behind || b->probe.misses >= PROBE_MISSES || b->probe.unreported >= UNREPORTED_MAX;
     return b->behind || b->failing || b->unlisted || b->copy.failed || b->copy.doubted || hangs;
 }
 
@@ -198,21 +205,11 @@ bool server_backup_health(const struct server_backup *b, struct buf *out)
     return true;
 }
 
-static void note_name(void *ctx, const char *name)
-{
-    (void)name;
-    *(bool *)ctx = true;
-}
-
 static void probe(void *ctx)
 {
     struct server_backup *b = ctx;
-    struct backup_target *t = b->copy.target;
-    char prefix[BACKUP_NAME_MAX + 1];
-    bool any = false;
 
-    snprintf(prefix, sizeof prefix, "%016" PRIx64 "/%016" PRIx64 "/", b->store->booted.cluster_id, b->probe.writer);
-    b->probe.found = t->ops->list(t, prefix, note_name, &any) == OK && any;
+    b->probe.err = backup_key_usage_probe(b->copy.target, b->store->booted.cluster_id, b->probe.writer);
 }
 
 static void probed(void *ctx)
@@ -223,10 +220,14 @@ static void probed(void *ctx)
     b->copy.busy = false;
     if (atomic_load(&b->stop))
         return;
-    p->found_writer = p->found ? p->writer : 0;
-    p->misses = p->found ? 0 : p->misses + 1;
+    p->found_writer = p->err == OK ? p->writer : 0;
+    p->misses = p->err == OK ? 0 : p->misses + 1;
     p->next_ms = runtime_now_ms(b->runtime) + PROBE_AGAIN_MS;
-    if (p->misses == PROBE_MISSES)
+    if (p->misses == PROBE_MISSES && p->err == ERR_CONFIG)
+        log_error(b->logger,
+                  "this member's keys do not match the leader's backup; give all members the same --backup-key-file",
+                  F_STR("error", b->copy.target->report));
+    else if (p->misses == PROBE_MISSES)
         log_warn(b->logger,
                  "this member's backup target does not show the leader's backup; give all members the same one",
                  F_STR("target", b->config->backup_target));
@@ -239,6 +240,17 @@ static void probe_if_due(struct server_backup *b, uint64_t writer)
     b->copy.busy = true;
     b->probe.writer = writer;
     runtime_offload(b->runtime, probe, probed, b);
+}
+
+/* A leader of an older release writes the backup in the clear, and does not report on it. */
+static void note_unreported(struct server_backup *b, bool reported)
+{
+    if (reported)
+        b->probe.unreported = 0;
+    else if (backup_keys_current(b->keys) != 0 && ++b->probe.unreported == UNREPORTED_MAX)
+        log_warn0(
+            b->logger,
+            "the leader makes no encrypted backup; upgrade it, and give it --backup-target and --backup-key-file");
 }
 
 static void leader_responded(void *ctx, const struct peers_response *r)
@@ -259,6 +271,8 @@ static void leader_responded(void *ctx, const struct peers_response *r)
         if (!b->behind && r->body.len >= HEALTH_BYTES + WRITER_BYTES)
             probe_if_due(b, be64_decode(r->body.data + HEALTH_BYTES));
     }
+    if (r->status != 0 && !atomic_load(&b->stop))
+        note_unreported(b, r->status == 200);
     b->asked_ms = 0;
 }
 
@@ -287,7 +301,10 @@ static void copy_if_due(struct server_backup *b);
 static void look(void *ctx)
 {
     struct server_backup *b = ctx;
+
     b->log.err = backup_catalog_read(b->log.target, b->store->booted.cluster_id, &b->log.catalog);
+    if (b->log.err == OK)
+        b->log.err = backup_key_usage_take_over(b->log.target, &b->log.catalog);
 }
 
 static void looked(void *ctx)
@@ -309,7 +326,7 @@ static void check(void *ctx)
 {
     struct server_backup *b = ctx;
 
-    look(b);
+    b->log.err = backup_catalog_read(b->log.target, b->store->booted.cluster_id, &b->log.catalog);
     if (b->log.err == OK)
         b->log.err = backup_copies_check(b->log.target, b->log.step.writer, &b->log.catalog);
 }
@@ -640,7 +657,7 @@ static void copy_ended(void *ctx)
     if (!atomic_load(&b->stop)) {
         if (l->copy.writer == backup_writer_id(b->log.writer))
             backup_writer_copied(b->log.writer, l->frozen_ms, runtime_now_ms(b->runtime), l->err);
-        l->failed = l->err != OK;
+        l->failed = l->err != OK || l->retain_err == ERR_CONFIG;
         if (l->err == OK)
             forget_alarms(b, &l->copy.alarms);
         b->stats.copies += l->err == OK;
@@ -716,6 +733,7 @@ static void copy_if_due(struct server_backup *b)
 err_t server_backup_open(const struct config *config, struct runtime *runtime, struct logger *logger, char *report,
                          size_t report_size, struct server_backup **out)
 {
+    struct backup_access access = {.url = config->backup_target, .instance_role = config->backup_s3_instance_role};
     struct server_backup *b;
     err_t err;
 
@@ -726,9 +744,12 @@ err_t server_backup_open(const struct config *config, struct runtime *runtime, s
     b->config = config;
     b->runtime = runtime;
     b->logger = logger;
-    err = backup_target_open(config->backup_target, &b->stop, report, report_size, &b->log.target);
+    err = backup_keys_load(config->backup_key_file, report, report_size, &b->keys);
+    access.keys = b->keys;
     if (err == OK)
-        err = backup_target_open(config->backup_target, &b->stop, report, report_size, &b->copy.target);
+        err = backup_target_open(&access, &b->stop, report, report_size, &b->log.target);
+    if (err == OK)
+        err = backup_target_open(&access, &b->stop, report, report_size, &b->copy.target);
     if (err == OK)
         *out = b;
     else
@@ -744,9 +765,12 @@ void server_backup_start(struct server_backup *b, struct node *node, struct serv
     b->store = store;
     b->peers = peers;
     b->started_ms = runtime_now_ms(b->runtime);
+    if (backup_keys_current(b->keys) != 0)
+        log_info(b->logger, "backups are encrypted", F_ID("key-id", backup_keys_current(b->keys)));
     load_alarms(b);
-    b->log.writer = backup_writer_new(store->booted.cluster_id, (uint64_t)b->config->backup_copy_interval / 1000000,
-                                      store->booted.lease_min_ttl, data_dir_incarnation(store->dir) ^ clock_unix_ms());
+    b->log.writer =
+        backup_writer_new(store->booted.cluster_id, (uint64_t)b->config->backup_copy_interval / 1000000,
+                          store->booted.lease_min_ttl, b->keys, data_dir_incarnation(store->dir) ^ clock_unix_ms());
     b->log.timer = runtime_timer_new(b->runtime, next_step, b);
     runtime_timer_set(b->log.timer, runtime_now_ms(b->runtime));
 }
@@ -772,6 +796,7 @@ void server_backup_free(struct server_backup *b)
     backup_writer_free(b->log.writer);
     backup_target_close(b->log.target);
     backup_target_close(b->copy.target);
+    backup_keys_free(b->keys);
     mem_free(b);
 }
 

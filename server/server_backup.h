@@ -9,7 +9,7 @@
  * Followers ask the leader for the health of the backup every second (POST /orlop/backup on the peer
  * port), so every member reports it and the next leader starts from it. The age is sent as a
  * duration: it depends on no wall clock, and keeps growing when no leader responds. A follower also
- * checks that its own target shows what the leader writes.
+ * checks that its own target shows what the leader writes, and that its keys fit (server/backup/key_usage.h).
  *
  * After a failed trial or a CORRUPT alarm the backup is in doubt: it counts as failing, nothing old is
  * removed, and every full copy uploads all files and is tried, until a trial succeeds. The target

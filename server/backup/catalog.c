@@ -167,15 +167,12 @@ static int by_hash(const void *left, const void *right)
     return c != 0 ? c : memcmp(a->sha256, b->sha256, sizeof a->sha256);
 }
 
-err_t backup_catalog_read(struct backup_target *t, uint64_t cluster, struct backup_catalog *out)
+static err_t read_names(struct backup_target *t, const char *prefix, struct backup_catalog *out)
 {
     struct backup_catalog c = {0};
     struct reading r = {t, &c};
-    char prefix[NUMBER_DIGITS + 2] = "";
     err_t err;
 
-    if (cluster != 0)
-        snprintf(prefix, sizeof prefix, "%016" PRIx64 "/", cluster);
     t->listed_bytes = BACKUP_BYTES_UNKNOWN;
     err = t->ops->list(t, prefix, add_name, &r);
     if (err != OK) {
@@ -189,6 +186,23 @@ err_t backup_catalog_read(struct backup_target *t, uint64_t cluster, struct back
     backup_notes_apply(&c);
     *out = c;
     return OK;
+}
+
+err_t backup_catalog_read(struct backup_target *t, uint64_t cluster, struct backup_catalog *out)
+{
+    char prefix[NUMBER_DIGITS + 2] = "";
+
+    if (cluster != 0)
+        snprintf(prefix, sizeof prefix, "%016" PRIx64 "/", cluster);
+    return read_names(t, prefix, out);
+}
+
+err_t backup_catalog_read_writer(struct backup_target *t, uint64_t cluster, uint64_t writer, struct backup_catalog *out)
+{
+    char prefix[2 * NUMBER_DIGITS + 3];
+
+    snprintf(prefix, sizeof prefix, "%016" PRIx64 "/%016" PRIx64 "/", cluster, writer);
+    return read_names(t, prefix, out);
 }
 
 void backup_catalog_deinit(struct backup_catalog *c)
@@ -207,6 +221,15 @@ bool backup_catalog_has_file(const struct backup_catalog *c, uint64_t cluster, c
     memcpy(want.sha256, sha256, sizeof want.sha256);
     found = c->file_count == 0 ? NULL : bsearch(&want, c->files, c->file_count, sizeof want, by_hash);
     return found != NULL && (found->bytes == bytes || found->bytes == BACKUP_BYTES_UNKNOWN);
+}
+
+uint64_t backup_catalog_highest_revision(const struct backup_catalog *c)
+{
+    uint64_t highest = 0;
+
+    for (size_t i = 0; i < c->count; i++)
+        highest = c->objects[i].revision > highest ? c->objects[i].revision : highest;
+    return highest;
 }
 
 /* --- histories --------------------------------------------------------------------------------------------- */

@@ -12,6 +12,8 @@
  *   <cluster>/<writer>/verified-<last>         the full copy of this entry passed a test restore
  *   <cluster>/<writer>/doubt-<last>            the backup needs a full upload and a test restore
  *
+ * In an encrypted backup, <sha256> and <hash> are keyed (keys.h).
+ *
  * All numbers have 16 hexadecimal digits. A writer is one stint of one member as the leader, with
  * an id of its own that begins with the time, so nobody ever writes where somebody else does: two
  * leaders that both take themselves for the only one, a copied data directory or another cluster
@@ -50,6 +52,7 @@ struct backup_object {
     uint64_t first, last;
     uint64_t revision, unix_ms; /* of the newest moment in it */
     uint64_t parent;            /* `after` only */
+    uint64_t key_id;            /* set by backup_key_usage_read() only; 0: not encrypted */
     uint64_t bytes;             /* BACKUP_BYTES_UNKNOWN: the target does not say */
     uint64_t anchor,
         /* log: the newest entry with contents up to `last`, and backup_entry_hash() of it; 0: none
@@ -76,10 +79,14 @@ void backup_file_name(uint64_t cluster, const uint8_t sha256[32], char out[BACKU
 
 /* cluster 0: all. Names that are none of ours are passed over. */
 MUST_CHECK err_t backup_catalog_read(struct backup_target *t, uint64_t cluster, struct backup_catalog *out);
+MUST_CHECK err_t backup_catalog_read_writer(struct backup_target *t, uint64_t cluster, uint64_t writer,
+                                            struct backup_catalog *out);
 void backup_catalog_deinit(struct backup_catalog *c);
 /* One of another size than `bytes` is not there. */
 bool backup_catalog_has_file(const struct backup_catalog *c, uint64_t cluster, const uint8_t sha256[32],
                              uint64_t bytes);
+/* Of all clusters, because a restored cluster usually has another ID. */
+uint64_t backup_catalog_highest_revision(const struct backup_catalog *c);
 
 /* A history: `writers` from the newest to the oldest, each good up to its `last`. */
 struct backup_history {

@@ -5,6 +5,8 @@
 
 #include "base/mem.h"
 #include "base/min.h"
+#include "server/backup/cipher.h"
+#include "server/backup/key_usage.h"
 #include "server/backup/notes.h"
 
 enum { COPY_LATE_MS = 10000 }; /* how late a copy may be, beyond one more interval, before the clock is doubted */
@@ -47,6 +49,15 @@ static err_t hash_files(struct backup_copy *c)
     return err;
 }
 
+/* How a file of a manifest appears in the target, if the manifest has this key. */
+static struct backup_file stored_file(const struct backup_target *t, uint64_t key_id, const struct kv_manifest_file *f)
+{
+    struct backup_file stored = {.bytes = backup_cipher_stored_bytes(key_id, f->bytes)};
+
+    backup_keys_hide_file(t->keys, key_id, f->hash, stored.sha256);
+    return stored;
+}
+
 static err_t put_files(struct backup_copy *c, const struct backup_catalog *there)
 {
     const struct kv_manifest *m = kv_send_manifest(c->send);
@@ -56,23 +67,28 @@ static err_t put_files(struct backup_copy *c, const struct backup_catalog *there
     for (uint32_t i = 0; err == OK && i < m->file_count; i++) {
         struct file_source file = {c->send, i};
         struct backup_source s = {.bytes = m->files[i].bytes, .read = read_file, .ctx = &file};
+        const struct backup_file stored = stored_file(c->target, backup_keys_current(c->target->keys), &m->files[i]);
 
         if (!c->put_all && s.bytes > ALWAYS_PUT_BYTES &&
-            backup_catalog_has_file(there, c->cluster, m->files[i].hash, s.bytes))
+            backup_catalog_has_file(there, c->cluster, stored.sha256, stored.bytes))
             continue;
         memcpy(s.sha256, m->files[i].hash, sizeof s.sha256);
-        backup_file_name(c->cluster, s.sha256, name);
+        backup_file_name(c->cluster, stored.sha256, name);
         err = c->target->ops->put(c->target, name, &s);
         c->put_bytes += s.bytes;
     }
     return err;
 }
 
-static bool has_files(const struct backup_catalog *c, uint64_t cluster, const struct kv_manifest *m)
+static bool has_files(const struct backup_target *t, const struct backup_catalog *c, uint64_t cluster, uint64_t key_id,
+                      const struct kv_manifest *m)
 {
-    for (size_t i = 0; i < m->file_count; i++)
-        if (!backup_catalog_has_file(c, cluster, m->files[i].hash, m->files[i].bytes))
+    for (size_t i = 0; i < m->file_count; i++) {
+        const struct backup_file stored = stored_file(t, key_id, &m->files[i]);
+
+        if (!backup_catalog_has_file(c, cluster, stored.sha256, stored.bytes))
             return false;
+    }
     return true;
 }
 
@@ -84,7 +100,7 @@ static err_t check_files(struct backup_copy *c)
 
     if (err != OK)
         return err;
-    if (!has_files(&there, c->cluster, kv_send_manifest(c->send))) {
+    if (!has_files(c->target, &there, c->cluster, backup_keys_current(c->target->keys), kv_send_manifest(c->send))) {
         snprintf(c->target->report, sizeof c->target->report,
                  "files of the base backup have disappeared from the target");
         err = ERR_NOT_FOUND;
@@ -175,9 +191,10 @@ err_t backup_copies_check(struct backup_target *t, uint64_t writer, struct backu
     while (err == OK && !whole && (o = backup_history_copy(&h, c, c->objects[0].cluster)) != NULL) {
         struct kv_manifest m = {0};
         err = read_manifest(t, o, &m);
-        whole = err == OK && has_files(c, o->cluster, &m);
+        whole = err == OK && has_files(t, c, o->cluster, t->key_id, &m);
         kv_manifest_deinit(&m);
-        if (err == ERR_NOT_FOUND || err == ERR_CORRUPT || err == ERR_MALFORMED || err == ERR_TOO_LARGE)
+        if (err == ERR_NOT_FOUND || err == ERR_CORRUPT || err == ERR_MALFORMED || err == ERR_TOO_LARGE ||
+            err == ERR_CONFIG || err == ERR_VERSION)
             err = OK;
         if (err == OK && !whole) {
             c->count--;
@@ -287,6 +304,11 @@ static err_t strike(struct backup_retention *r, const struct backup_object *o, s
 
     if (err != OK)
         return err;
+    for (size_t k = 0; k < m.file_count; k++) {
+        const struct backup_file stored = stored_file(r->target, r->target->key_id, &m.files[k]);
+
+        memcpy(m.files[k].hash, stored.sha256, sizeof stored.sha256);
+    }
     for (size_t i = 0; i < c->file_count; i++) {
         bool named = false;
         for (size_t k = 0; k < m.file_count && !named; k++)
@@ -310,13 +332,16 @@ static bool is_garbage(const struct backup_garbage *g, const struct backup_file 
 /* All copies count, whoever made them. One that cannot be read might name any file. */
 static err_t remove_files(struct backup_retention *r, struct backup_catalog *c)
 {
+    const bool accepted_plain = r->target->accepts_plain;
     char name[BACKUP_NAME_MAX + 1];
     size_t kept = 0;
     err_t err = OK;
 
+    r->target->accepts_plain = true; /* a manifest only keeps files here, so it need not be authentic */
     for (size_t i = 0; err == OK && i < c->count; i++)
         if (c->objects[i].kind == BACKUP_COPY)
             err = strike(r, &c->objects[i], c);
+    r->target->accepts_plain = accepted_plain;
     if (err != OK)
         return err;
     for (size_t i = 0; err == OK && i < c->file_count; i++) {
@@ -343,7 +368,11 @@ err_t backup_retain(struct backup_retention *r)
     if (err != OK)
         return err;
     backup_history_find(&c, r->cluster, r->writer, &h);
-    err = remove_objects(r, &c, &h);
+    err = backup_key_usage_read(r->target, &c);
+    if (err == OK)
+        err = backup_key_usage_check(r->target, c.objects, c.count);
+    if (err == OK)
+        err = remove_objects(r, &c, &h);
     if (err == OK)
         err = remove_notes(r, &c, &h);
     if (err == OK)

@@ -177,7 +177,7 @@ static err_t scan_marks(struct scan *s, struct backup_target *t, const struct hi
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* A corrupt log counts by its name: the restore may not need it. `report` then says which one it was. */
+/* A log that is corrupt or cannot be decrypted counts by its name: the restore may not need it. `report` then says which one it was. */
 static err_t scan_logs(struct scan *s, struct backup_target *t, const struct history_log *logs, size_t count,
                        char *report, size_t report_size)
 {
@@ -191,7 +191,7 @@ static err_t scan_logs(struct scan *s, struct backup_target *t, const struct his
         crosses = s->last.unix_ms <= s->unix_ms && s->unix_ms < o->unix_ms;
         if (err != OK)
             snprintf(report, report_size, "%s", backup_target_why(t, err));
-        if (err != OK && (err != ERR_CORRUPT || crosses))
+        if (err != OK && ((err != ERR_CORRUPT && err != ERR_CONFIG) || crosses))
             return err;
         if ((!logs[i].wanted || err != OK) && o->unix_ms != s->last.unix_ms && o->unix_ms != 0)
             add_mark(s, &(struct backup_mark){o->unix_ms, o->last, (int64_t)o->revision}, false);

@@ -40,6 +40,7 @@ struct fetch {
     struct kv_chunk chunk; /* this */
     struct buf data;       /* of it, so far */
     uint32_t file;         /* that is coming in */
+    uint64_t key_id;       /* of the manifest */
     uint64_t fetched, total;
 };
 
@@ -70,16 +71,21 @@ static err_t fetch_file(struct fetch *f)
 {
     const struct kv_manifest_file *m = &kv_incoming_manifest(f->incoming)->files[f->chunk.file];
     char name[BACKUP_NAME_MAX + 1];
+    uint8_t hash[32];
     err_t err;
 
     f->file = f->chunk.file;
-    backup_file_name(f->restore->route->copy.cluster, m->hash, name);
+    backup_keys_hide_file(f->restore->target->keys, f->key_id, m->hash, hash);
+    backup_file_name(f->restore->route->copy.cluster, hash, name);
     err = f->restore->target->ops->get(f->restore->target, name, take_part, f);
     if (err == OK && in_file(f))
         err = ERR_CORRUPT; /* shorter */
     if (err == ERR_CORRUPT || err == ERR_NOT_FOUND)
         return fail(f->restore, ERR_CORRUPT, "a file of the base backup is %s: %s",
-                    err == ERR_CORRUPT ? "corrupt" : "missing", name);
+                    err == ERR_NOT_FOUND ? "missing"
+                    : f->key_id == 0     ? "corrupt"
+                                         : "corrupt or was tampered with",
+                    name);
     return err == OK || err == ERR_STOPPED || f->restore->report[0] != '\0'
                ? err
                : fail(f->restore, err, "%s", backup_target_why(f->restore->target, err));
@@ -102,7 +108,7 @@ static err_t check_stage(struct fetch *f)
 
 static err_t fetch_files(struct backup_restore *r, const struct kv_manifest *m)
 {
-    struct fetch f = {.restore = r, .total = kv_manifest_bytes(m)};
+    struct fetch f = {.restore = r, .key_id = r->target->key_id, .total = kv_manifest_bytes(m)};
     err_t err = kv_incoming_open(r->place, m, r->reserve_bytes, &f.incoming);
 
     if (err != OK)
@@ -275,12 +281,30 @@ static err_t replay(struct backup_restore *r)
 
 /* --- all of it ------------------------------------------------------------------------------------------------ */
 
+/* The names of the `after` objects joined the route's writers, so they must be as authentic as the logs. */
+static err_t check_links(struct backup_restore *r)
+{
+    const struct backup_route *route = r->route;
+    char name[BACKUP_NAME_MAX + 1];
+    struct buf content = {0};
+    err_t err = OK;
+
+    for (size_t i = 0; err == OK && i < route->link_count && r->target->keys != NULL; i++) {
+        backup_object_name(&route->links[i], name);
+        err = backup_target_get_bytes(r->target, name, BACKUP_PART_BYTES, &content);
+    }
+    buf_deinit(&content);
+    return err == OK ? OK : fail(r, err, "%s", backup_target_why(r->target, err));
+}
+
 err_t backup_restore(struct backup_restore *r)
 {
     struct kv_store_options store = {0};
     err_t err = fetch_copy(r);
 
     r->copy_damaged = err == ERR_CORRUPT;
+    if (err == OK)
+        err = check_links(r);
     if (err == OK)
         err = r->place->open(r->place->ctx, "kv", false, r->report, sizeof r->report, &r->tables);
     store.backend = r->tables;

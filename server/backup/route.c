@@ -7,9 +7,6 @@
 
 #include "base/mem.h"
 
-/* A cluster made of a snapshot file has revisions above this (server/utl/restore.c, and etcdutl),
- * which no new one reaches. */
-#define RESTORED_REVISION ((uint64_t)1000000000)
 enum { TOLD_RANGES_MAX = 6, CLOCKS_DIFFER_MS = 5000 };
 
 void backup_time_text(uint64_t unix_ms, char out[32])
@@ -32,6 +29,21 @@ static bool reaches(const struct backup_goal *g, const struct backup_route *r)
     if (g->revision != 0)
         return r->revision >= (uint64_t)g->revision;
     return has_point(g) ? r->last >= g->point.index : g->unix_ms != 0 && r->unix_ms >= g->unix_ms;
+}
+
+static void find_links(const struct backup_catalog *c, const struct backup_history *h, struct backup_route *r)
+{
+    const uint64_t last_writer = r->count == 0 ? 0 : r->logs[r->count - 1].log.writer;
+
+    for (size_t i = 0; i < c->count; i++) {
+        const struct backup_object *o = &c->objects[i];
+
+        if (o->kind != BACKUP_AFTER || o->cluster != r->copy.cluster || o->writer <= r->copy.writer ||
+            o->writer > last_writer || backup_history_reach(h, o) == 0)
+            continue;
+        r->links = mem_realloc_array(r->links, r->link_count + 1, sizeof *r->links);
+        r->links[r->link_count++] = *o;
+    }
 }
 
 /* The catalog is in order of writers, and so is a history: ids begin with the time. */
@@ -57,11 +69,13 @@ void backup_route_from(const struct backup_catalog *c, const struct backup_histo
         if (o->unix_ms > out->unix_ms || g->unix_ms == 0)
             out->unix_ms = o->unix_ms;
     }
+    find_links(c, h, out);
 }
 
 void backup_route_deinit(struct backup_route *r)
 {
     mem_free(r->logs);
+    mem_free(r->links);
     *r = (struct backup_route){0};
 }
 
@@ -331,7 +345,7 @@ static bool may_be_missed(const struct backup_range *old, const struct backup_ra
         return false;
     while (all->ranges[i].writer != newest)
         i++;
-    return all->ranges[i].from_revision < RESTORED_REVISION || all->ranges[i].from_revision <= old->revision;
+    return all->ranges[i].from_revision < BACKUP_BUMP || all->ranges[i].from_revision <= old->revision;
 }
 
 /* Whether even "now" must not prefer the history `newest` to that of `other`: it is empty, or only a wrong clock may
@@ -348,7 +362,7 @@ static bool is_no_successor(const struct backup_range *other, const struct backu
         i--;
     end = &all->ranges[i];
     return end->revision <= 1 || (now_unix_ms != 0 && end->unix_ms > now_unix_ms + CLOCKS_DIFFER_MS) ||
-           other->from_revision >= end->revision + RESTORED_REVISION / 2;
+           other->from_revision >= end->revision + BACKUP_BUMP / 2;
 }
 
 static bool has_copy(const struct backup_catalog *c, const struct backup_history *h, uint64_t cluster)

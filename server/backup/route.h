@@ -13,6 +13,9 @@
 
 #include "server/backup/catalog.h"
 
+/* What a restore adds to the revision, at least. A new cluster does not get that far. */
+#define BACKUP_BUMP ((uint64_t)1000000000)
+
 struct backup_point {        /* where in the log a time lies (point.h); all zero: not known */
     uint64_t index, unix_ms; /* of the last mark at or before it */
     uint64_t next_index;     /* of the mark after it; UINT64_MAX: there is none */
@@ -44,6 +47,8 @@ struct backup_route {
         uint64_t last; /* entries behind this one are not of this history */
     } * logs;
     size_t count;
+    struct backup_object *links; /* the `after` objects between the copy and the last log */
+    size_t link_count;
     uint64_t last, revision, unix_ms; /* where it ends, at least */
     bool passes_over;                 /* it is the newest state, and another history may hold data that it lacks */
 };

@@ -11,28 +11,32 @@ static const char *after(const char *url, const char *scheme)
     return strncmp(url, scheme, len) == 0 ? url + len : NULL;
 }
 
-static err_t open_place(const char *url, const atomic_bool *stop, char *report, size_t report_size,
+static err_t open_place(const struct backup_access *a, const atomic_bool *stop, char *report, size_t report_size,
                         struct backup_target **out)
 {
-    const char *dir = after(url, "file://"), *bucket = after(url, "s3://");
+    const char *url = a->url, *dir = after(url, "file://"), *bucket = after(url, "s3://");
 
+    if (a->instance_role && bucket == NULL) {
+        snprintf(report, report_size, "--backup-s3-instance-role requires a target of the form s3://BUCKET/PREFIX");
+        return ERR_CONFIG;
+    }
     if (dir != NULL && dir[0] == '/')
         return target_file_open(dir, stop, out);
     if (bucket != NULL && bucket[0] != '\0' && bucket[0] != '/')
-        return target_s3_open(bucket, stop, report, report_size, out);
+        return target_s3_open(bucket, a->instance_role, stop, report, report_size, out);
     snprintf(report, report_size, "a backup target must be file:///DIR or s3://BUCKET/PREFIX, not \"%s\"", url);
     return ERR_CONFIG;
 }
 
-err_t backup_target_open(const char *url, const atomic_bool *stop, char *report, size_t report_size,
+err_t backup_target_open(const struct backup_access *a, const atomic_bool *stop, char *report, size_t report_size,
                          struct backup_target **out)
 {
     atomic_bool *behind_stop = mem_zalloc(sizeof *behind_stop);
     struct backup_target *behind;
-    err_t err = open_place(url, behind_stop, report, report_size, &behind);
+    err_t err = open_place(a, behind_stop, report, report_size, &behind);
 
     if (err == OK)
-        *out = target_apart_new(behind, behind_stop, stop);
+        *out = target_encrypted_new(target_apart_new(behind, behind_stop, stop), a->keys);
     else
         mem_free(behind_stop);
     return err;

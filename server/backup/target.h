@@ -3,7 +3,7 @@
  *   file:///dir          target_file.c   a folder, also one on a network file system
  *   s3://bucket/prefix   target_s3.c     any store that speaks S3
  *
- * target_apart.c stands before both, so that one that hangs holds up nobody.
+ * target_apart.c stands before both, so that one that hangs holds up nobody, and target_encrypted.c before that.
  *
  * Names are "<folder>/<folder>/<name>" of lower-case letters, digits and '-'. Calls block for as
  * long as the place takes, and end soon after *stop was set, with ERR_STOPPED. One thread at a time
@@ -15,6 +15,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "server/backup/keys.h"
 
 struct backup_target;
 
@@ -29,7 +30,8 @@ struct backup_source { /* the bytes of an object; borrowed for the call */
 struct backup_target_ops {
     /* durable on OK */
     err_t (*put)(struct backup_target *t, const char *name, const struct backup_source *s);
-    /* Gives the object in parts. ERR_NOT_FOUND. An error of `take` ends it and is returned. */
+    /* Gives the object in parts. ERR_NOT_FOUND. ERR_CONFIG: its key is missing, or it is not encrypted and must be.
+     * An error of `take` ends it and is returned. */
     err_t (*get)(struct backup_target *t, const char *name, err_t (*take)(void *ctx, struct bytes part), void *ctx);
     /* Every name that begins with `prefix` ("" or whole folders, "a/b/"), in any order. */
     err_t (*list)(struct backup_target *t, const char *prefix, void (*each)(void *ctx, const char *name), void *ctx);
@@ -48,28 +50,41 @@ struct backup_target {
     const atomic_bool *stop;
     /* how long the object is whose name list() is just giving, where it knows */
     uint64_t listed_bytes;
-    char report[512]; /* of the last error, for people; "" when err_text() says it all */
+    const struct backup_keys *keys; /* NULL: none */
+    bool accepts_plain;             /* get() gives unencrypted objects; by default only if put() writes them */
+    uint64_t key_id;                /* of the object of the last get(), once its header was read */
+    char report[512];               /* of the last error, for people; "" when err_text() says it all */
+};
+
+struct backup_access {
+    const char *url;
+    const struct backup_keys *keys; /* borrowed until the target is closed; NULL: none */
+    bool instance_role;             /* S3 only: take the credentials of the EC2 instance, and no others */
 };
 
 /* ERR_CONFIG: `report` says what is wrong with the URL or the settings around it. Nothing is asked
  * of the place yet. */
-MUST_CHECK err_t backup_target_open(const char *url, const atomic_bool *stop, char *report, size_t report_size,
-                                    struct backup_target **out);
+MUST_CHECK err_t backup_target_open(const struct backup_access *a, const atomic_bool *stop, char *report,
+                                    size_t report_size, struct backup_target **out);
 void backup_target_close(struct backup_target *t); /* NULL is fine */
 
 /* An object that is in memory. */
 MUST_CHECK err_t backup_target_put_bytes(struct backup_target *t, const char *name, struct bytes content);
 /* The same way back; ERR_TOO_LARGE above `bytes_max`. */
 MUST_CHECK err_t backup_target_get_bytes(struct backup_target *t, const char *name, size_t bytes_max, struct buf *out);
+/* Sets the report, and returns ERR_CONFIG. */
+err_t backup_target_lacks_key(struct backup_target *t, uint64_t key_id);
 static inline const char *backup_target_why(const struct backup_target *t, err_t err)
 {
     return t->report[0] != '\0' ? t->report : err_text(err);
 }
 
 MUST_CHECK err_t target_file_open(const char *dir, const atomic_bool *stop, struct backup_target **out);
-MUST_CHECK err_t target_s3_open(const char *place, const atomic_bool *stop, char *report, size_t report_size,
-                                struct backup_target **out);
+MUST_CHECK err_t target_s3_open(const char *place, bool instance_role, const atomic_bool *stop, char *report,
+                                size_t report_size, struct backup_target **out);
 /* Takes both; `behind_stop` is what the target behind looks at. */
 struct backup_target *target_apart_new(struct backup_target *behind, atomic_bool *behind_stop, const atomic_bool *stop);
+/* Takes `behind`, and borrows `keys`. */
+struct backup_target *target_encrypted_new(struct backup_target *behind, const struct backup_keys *keys);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/prng.h"
+#include "server/backup/cipher.h"
 #include "server/backup/stored.h"
 
 enum {
@@ -34,6 +35,7 @@ struct backup_writer {
     enum { FOLLOWS, LOOKS, MATCHES, BEGINS, NAMES, WRITES } phase;
     uint64_t copy_every_ms;
     int64_t lease_min_ttl;
+    const struct backup_keys *keys;
     struct prng random;
     /* being written; `last` is how far the entries have been read */
     struct backup_object object;
@@ -63,12 +65,14 @@ struct backup_writer {
     struct backup_stored put;
 };
 
-struct backup_writer *backup_writer_new(uint64_t cluster, uint64_t copy_every_ms, int64_t lease_min_ttl, uint64_t seed)
+struct backup_writer *backup_writer_new(uint64_t cluster, uint64_t copy_every_ms, int64_t lease_min_ttl,
+                                        const struct backup_keys *keys, uint64_t seed)
 {
     struct backup_writer *w = mem_zalloc(sizeof *w);
 
     w->copy_every_ms = copy_every_ms;
     w->lease_min_ttl = lease_min_ttl;
+    w->keys = keys;
     w->safe_ms = NEVER;
     w->object.cluster = cluster;
     prng_init(&w->random, seed);
@@ -237,7 +241,7 @@ static void match(struct backup_writer *w, uint64_t now_ms, const struct raft_lo
     /* The last leader's clock may be ahead of ours, but that must not delay the next copy by more than an interval. */
     const int64_t copied_ms = monotonic_of(w, now_ms, min_u64(copied, now_ms + w->unix_offset_ms));
 
-    if (e == NULL || backup_entry_hash(e) != tip->anchor_hash) {
+    if (e == NULL || !backup_keys_is_anchor(w->keys, backup_entry_hash(e), tip->anchor_hash)) {
         w->tip++;
         return;
     }
@@ -245,7 +249,7 @@ static void match(struct backup_writer *w, uint64_t now_ms, const struct raft_lo
     w->object.last = tip->last;
     w->object.revision = tip->revision;
     w->object.anchor = tip->anchor;
-    w->object.anchor_hash = tip->anchor_hash;
+    w->object.anchor_hash = backup_keys_hide_anchor(w->keys, backup_keys_current(w->keys), backup_entry_hash(e));
     w->object.unix_ms = tip->unix_ms;
     w->has_copy = copied != 0;
     w->object_ms = w->safe_ms != NEVER ? w->safe_ms : monotonic_of(w, now_ms, tip->unix_ms);
@@ -295,7 +299,7 @@ static void note_anchor(struct backup_writer *w, const struct raft_log_entry *en
         hash = backup_entry_hash(&entries[--count]);
     if (hash != 0) {
         w->object.anchor = entries[count].index;
-        w->object.anchor_hash = hash;
+        w->object.anchor_hash = backup_keys_hide_anchor(w->keys, backup_keys_current(w->keys), hash);
     }
 }
 
@@ -337,7 +341,7 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
 
 static void note_stored(struct backup_writer *w)
 {
-    w->object.bytes = w->data.len + BACKUP_LOG_END_BYTES;
+    w->object.bytes = backup_cipher_stored_bytes(backup_keys_current(w->keys), w->data.len + BACKUP_LOG_END_BYTES);
     backup_stored_add(&w->put, &w->object, w->stored[0] != '\0');
     backup_object_name(&w->object, w->stored);
     w->unchecked = true;

@@ -54,8 +54,9 @@ struct backup_step {
     struct bytes content;          /* PUT: until the result is told */
 };
 
-/* `copy_every_ms`: between two full copies. */
-struct backup_writer *backup_writer_new(uint64_t cluster, uint64_t copy_every_ms, int64_t lease_min_ttl, uint64_t seed);
+/* `copy_every_ms`: between two full copies. `keys`: those of the target; borrowed. */
+struct backup_writer *backup_writer_new(uint64_t cluster, uint64_t copy_every_ms, int64_t lease_min_ttl,
+                                        const struct backup_keys *keys, uint64_t seed);
 void backup_writer_free(struct backup_writer *w); /* NULL is fine */
 
 void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out);

@@ -129,7 +129,9 @@ struct config {
     int64_t watch_progress_notify_interval; /* >= 100 ms */
     int64_t warning_apply_duration, warning_unary_request_duration, downgrade_check_time;
     const char *v2_deprecation;
-    const char *backup_target;                                              /* our own; "": none */
+    const char *backup_target;   /* our own; "": none */
+    const char *backup_key_file; /* "": none */
+    bool backup_s3_instance_role, auto_restore;
     int64_t backup_copy_interval, backup_retention, backup_verify_interval; /* verify: 0: never */
     bool unsafe_no_fsync;
     bool gates[GATE_COUNT];

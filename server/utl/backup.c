@@ -1,4 +1,4 @@
-/* The continuous backup of a cluster (server/backup/): a snapshot file of any moment of it. */
+/* The continuous backup of a cluster (server/backup/): a snapshot file or a data directory of any moment of it. */
 #include <inttypes.h>
 #include <pthread.h>
 #include <string.h>
@@ -7,15 +7,13 @@
 #include "base/os/shell.h"
 #include "server/backup/fetch.h"
 #include "server/backup/point.h"
-#include "server/backup/restore.h"
-#include "server/utl/aside.h"
 #include "server/utl/backup.h"
-#include "server/utl/db_file.h"
+#include "server/utl/backup_member.h"
+#include "server/utl/new_cluster.h"
 #include "server/utl/stored_member.h"
 
-#define DEFAULT_BUMP ((uint64_t)1000000000) /* of `snapshot restore` */
-
 static atomic_bool stop;
+static struct backup_keys *keys;
 
 /* A target may take minutes to answer, and utl_progress() is asked between two pieces only. */
 static void *wait_for_signal(void *ctx)
@@ -31,13 +29,29 @@ static void *wait_for_signal(void *ctx)
 
 err_t utl_backup_open(struct utl *u, struct backup_target **out)
 {
+    struct backup_access access = {.url = line_text(&u->line, "target"),
+                                   .instance_role = line_has(&u->line, "backup-s3-instance-role")};
     pthread_t thread;
+    err_t err;
 
     if (!line_has(&u->line, "target"))
         return utl_misused(u, "--target is required: use the value of the server's --backup-target");
+    if (line_given(&u->line, "backup-key-file") && !line_has(&u->line, "backup-key-file"))
+        return utl_misused(u, "--backup-key-file is empty");
     if (pthread_create(&thread, NULL, wait_for_signal, u) == 0)
         pthread_detach(thread);
-    return backup_target_open(line_text(&u->line, "target"), &stop, u->report, sizeof u->report, out);
+    err = backup_keys_load(line_text(&u->line, "backup-key-file"), u->report, sizeof u->report, &keys);
+    access.keys = keys;
+    if (err == OK)
+        err = backup_target_open(&access, &stop, u->report, sizeof u->report, out);
+    return err;
+}
+
+void utl_backup_close(struct backup_target *t)
+{
+    backup_target_close(t);
+    backup_keys_free(keys);
+    keys = NULL;
 }
 
 err_t utl_backup_catalog(struct utl *u, struct backup_target *t, struct backup_catalog *out)
@@ -190,16 +204,6 @@ static void warn_about(const struct backup_catalog *c, const struct backup_route
     }
 }
 
-/* Of all clusters, because a restored cluster usually has another ID. */
-static uint64_t highest_revision(const struct backup_catalog *c)
-{
-    uint64_t highest = 0;
-
-    for (size_t i = 0; i < c->count; i++)
-        highest = c->objects[i].revision > highest ? c->objects[i].revision : highest;
-    return highest;
-}
-
 static err_t find_route(struct utl *u, struct backup_target *t, struct backup_goal *goal, struct backup_route *out,
                         uint64_t *highest)
 {
@@ -207,7 +211,7 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
     err_t err = utl_backup_catalog(u, t, &c);
     const bool excluded = admit_diverged(u, &c), first_try = goal->writer == 0;
 
-    *highest = highest_revision(&c);
+    *highest = backup_catalog_highest_revision(&c);
     if (err == OK && first_try)
         err = find_source(u, &c, goal);
     if (err == OK)
@@ -223,114 +227,137 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
     return err;
 }
 
-struct tables { /* of a restore that is under way */
-    struct utl *u;
-    struct kv_place place;
-};
-
-static err_t open_tables(void *ctx, const char *name, bool read_only, char *report, size_t size,
-                         struct kv_backend **out)
+static void print_next_step(const char *file, const struct backup_job *j)
 {
-    const struct tables *t = ctx;
-    char path[4096];
-    err_t err;
-
-    snprintf(path, sizeof path, "%s/%s", t->place.dir, name);
-    err = utl_tables_open(t->u, path, read_only, out);
-    if (err != OK)
-        snprintf(report, size, "%s", t->u->report);
-    return err;
-}
-
-static err_t progress(void *ctx, uint64_t done, uint64_t total)
-{
-    return utl_progress(ctx, done, total);
-}
-
-static void print_next_step(const char *file, uint64_t revision, uint64_t highest)
-{
-    const uint64_t ahead = highest > revision ? highest - revision : 0;
-    const uint64_t bump = ((ahead + DEFAULT_BUMP / 2) / DEFAULT_BUMP + 1) * DEFAULT_BUMP;
+    const int64_t bump = backup_job_bump(j);
 
     printf("Next, run this on each member, with its own DIR, NAME and PEER-URL, and a token that no cluster has used:\n"
            "  orloputl snapshot restore %s --data-dir DIR --name NAME --initial-advertise-peer-urls PEER-URL "
-           "--initial-cluster NAME=PEER-URL,... --initial-cluster-token TOKEN --bump-revision %" PRIu64 "\n",
+           "--initial-cluster NAME=PEER-URL,... --initial-cluster-token TOKEN --bump-revision %" PRId64 "\n",
            file, bump);
-    if (bump != DEFAULT_BUMP)
+    if (bump != BACKUP_BUMP)
         fprintf(stderr,
-                "Warning: a cluster in this target reached revision %" PRIu64 ". Pass --bump-revision %" PRIu64
+                "Warning: a cluster in this target reached revision %" PRIu64 ". Pass --bump-revision %" PRId64
                 " to `snapshot restore`; the default would reuse revisions that its clients have seen\n",
-                highest, bump);
+                j->highest, bump);
 }
 
-/* The tables come to be beside the file, and go when it is there. */
-static err_t restore_file(struct utl *u, struct backup_target *t, const struct backup_goal *goal,
-                          const struct backup_route *route, const char *file, uint64_t highest, bool *copy_damaged)
+/* The database is built beside the file. */
+static err_t restore_file(struct utl *u, struct backup_job *j, const char *file)
 {
-    char path[4096];
+    char path[4096], when[32];
     struct aside dir = {0}, output = {0};
-    struct disk *here = disk_posix_new(".");
-    struct tables tables = {u, {.disk = here, .open = open_tables, .ctx = &tables}};
-    struct backup_restore r = {
-        .target = t, .route = route, .goal = *goal, .place = &tables.place, .progress = progress, .ctx = u};
-    char when[32];
     err_t err = aside_file(u, file, &output);
 
     snprintf(path, sizeof path, "%s.tables", file);
     if (err == OK)
         err = aside_dir(u, path, &dir);
-    if (err == OK) {
-        tables.place.dir = dir.part;
-        err = backup_restore(&r);
-        if (err != OK && err != ERR_STOPPED)
-            utl_fail(u, err, "%s", r.report[0] != '\0' ? r.report : err_text(err));
-        if (err == ERR_CORRUPT && !r.copy_damaged)
-            advise_on_corrupt_log(u, t, route);
-    }
     if (err == OK)
-        err = db_file_write(u, here, output.part, r.view, true);
+        err = backup_job_write_file(u, j, dir.part, output.part);
     if (err == OK)
         err = aside_commit(u, &output);
     if (err == OK) {
-        backup_time_text(r.unix_ms, when);
-        printf("Restored %s: revision %" PRId64 ", as of %s\n", file, kv_view_revision(r.view), when);
-        print_next_step(shell_word(&u->arena, file), (uint64_t)kv_view_revision(r.view), highest);
+        backup_time_text(j->unix_ms, when);
+        printf("Restored %s: revision %" PRId64 ", as of %s\n", file, j->revision, when);
+        print_next_step(shell_word(&u->arena, file), j);
     }
-    *copy_damaged = r.copy_damaged;
-    backup_restore_close(&r);
     aside_deinit(&dir);
     aside_deinit(&output);
-    disk_destroy(here);
     return err;
+}
+
+static void print_member(const char *data_dir, const struct backup_job *j, const struct config *config)
+{
+    char when[32];
+
+    backup_time_text(j->unix_ms, when);
+    printf("Restored revision %" PRId64 ", as of %s, to %s: member %s (%" PRIx64 ") of cluster %" PRIx64
+           ", revision %" PRId64 "\n",
+           j->revision, when, data_dir, config->name, j->member_id, j->cluster_id, j->revision + j->bump);
+    if (config->initial_member_count > 1)
+        printf("Restore all members before you start one. Each must print the same cluster ID.\n");
+    if (j->bump > 0 && (uint64_t)j->revision + (uint64_t)j->bump <= j->highest)
+        fprintf(stderr,
+                "Warning: a cluster in this target reached revision %" PRIu64
+                ", so this --bump-revision reuses revisions that its clients have seen\n",
+                j->highest);
+}
+
+static err_t restore_member(struct utl *u, struct backup_job *j, const struct config *config)
+{
+    const char *data_dir = line_text(&u->line, "data-dir");
+    struct new_member m = {0};
+    err_t err = new_member_begin(u, data_dir, line_text(&u->line, "wal-dir"), NULL, &m);
+
+    if (err == OK)
+        err = backup_job_fill_member(u, j, config, &m);
+    if (err == OK)
+        err = new_member_commit(u, &m);
+    new_member_deinit(&m);
+    if (err == OK)
+        print_member(data_dir, j, config);
+    return err;
+}
+
+/* The cluster stays zeroed if the output is a file. */
+static err_t read_output(struct utl *u, struct backup_job *j, struct new_cluster *cluster)
+{
+    static const char *const of_member[] = {
+        "wal-dir", "name", "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls", "bump-revision"};
+    const bool to_member = line_has(&u->line, "data-dir");
+    err_t err;
+
+    if (to_member == (u->line.arg_count > 0))
+        return utl_misused(u, "backup restore requires either FILE or --data-dir");
+    for (size_t i = 0; !to_member && i < ARRAY_LEN(of_member); i++)
+        if (line_given(&u->line, of_member[i]))
+            return utl_misused(u, "--%s requires --data-dir", of_member[i]);
+    if (!to_member)
+        return OK;
+    if (line_int(&u->line, "bump-revision") < 0)
+        return utl_misused(u, "--bump-revision must not be negative");
+    j->bump = line_given(&u->line, "bump-revision") ? line_int(&u->line, "bump-revision") : BACKUP_BUMP_AUTO;
+    err = new_cluster_init(u, cluster);
+    return err == OK ? utl_assume_owner(u, line_text(&u->line, "data-dir")) : err;
+}
+
+static err_t restore(struct utl *u, struct backup_job *j, const struct config *config)
+{
+    for (;;) {
+        err_t err = find_route(u, j->target, &j->goal, &j->route, &j->highest);
+
+        j->copy_damaged = j->log_damaged = false;
+        if (err == OK)
+            err = config != NULL ? restore_member(u, j, config) : restore_file(u, j, u->line.args[0]);
+        if (j->log_damaged)
+            advise_on_corrupt_log(u, j->target, &j->route);
+        if (!j->copy_damaged)
+            return err;
+        fprintf(stderr, "Warning: %s; trying an older base backup\n", u->report);
+        j->goal.copies_before = j->route.copy.last;
+        j->goal.writer = j->route.writer;
+        backup_route_deinit(&j->route);
+    }
 }
 
 err_t utl_backup_restore(struct utl *u)
 {
-    struct backup_goal goal = {0};
-    struct backup_route route = {0};
-    struct backup_target *t = NULL;
-    uint64_t highest = 0;
-    bool damaged = false;
-    err_t err = utl_backup_goal(u, &goal);
+    struct backup_job j = {0};
+    struct new_cluster cluster = {0};
+    err_t err = read_output(u, &j, &cluster);
 
     if (err == OK)
-        err = utl_backup_open(u, &t);
+        err = utl_backup_goal(u, &j.goal);
+    if (err == OK)
+        err = utl_backup_open(u, &j.target);
+    if (err == OK && line_has(&u->line, "allow-unencrypted"))
+        j.target->accepts_plain = true;
     utl_progress_begin(u, "restoring");
-    while (err == OK) {
-        damaged = false;
-        err = find_route(u, t, &goal, &route, &highest);
-        if (err == OK)
-            err = restore_file(u, t, &goal, &route, u->line.args[0], highest, &damaged);
-        if (err != ERR_CORRUPT || !damaged)
-            break;
-        fprintf(stderr, "Warning: %s; trying an older base backup\n", u->report);
-        goal.copies_before = route.copy.last;
-        goal.writer = route.writer;
-        backup_route_deinit(&route);
-        err = OK;
-    }
+    if (err == OK)
+        err = restore(u, &j, cluster.config);
     utl_progress_end(u);
-    backup_route_deinit(&route);
-    backup_target_close(t);
+    backup_route_deinit(&j.route);
+    utl_backup_close(j.target);
+    new_cluster_deinit(&cluster);
     return err;
 }

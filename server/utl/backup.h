@@ -5,8 +5,9 @@
 #include "server/backup/route.h"
 #include "server/utl/utl.h"
 
-/* Of --target. */
+/* Of --target, --backup-key-file and --backup-s3-instance-role. */
 MUST_CHECK err_t utl_backup_open(struct utl *u, struct backup_target **out);
+void utl_backup_close(struct backup_target *t); /* also after a failed open */
 MUST_CHECK err_t utl_backup_catalog(struct utl *u, struct backup_target *t, struct backup_catalog *out);
 /* Of --revision and --time; the cluster stays as it is. */
 MUST_CHECK err_t utl_backup_goal(struct utl *u, struct backup_goal *out);

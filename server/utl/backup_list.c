@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "server/backup/key_usage.h"
 #include "server/utl/backup.h"
 
 static void print_range(const struct utl *u, const struct backup_range *r, bool is_first)
@@ -54,6 +55,18 @@ static void warn_of_diverged(const struct backup_catalog *c)
         fprintf(stderr, "Warning: %zu base backup(s) from a member with a CORRUPT alarm are left out\n", count);
 }
 
+/* The list comes from the names, so it needs no key and no permission to read. A key file that was given must fit. */
+static err_t check_keys(struct utl *u, struct backup_target *t, struct backup_catalog *c)
+{
+    err_t err = backup_key_usage_read(t, c);
+
+    if (err == OK)
+        err = backup_key_usage_check(t, c->objects, c->count);
+    if (err == ERR_CONFIG && t->keys == NULL)
+        fprintf(stderr, "Note: the backup is encrypted; a restore needs --backup-key-file\n");
+    return err == OK || t->keys == NULL ? OK : utl_fail(u, err, "%s", backup_target_why(t, err));
+}
+
 err_t utl_backup_list(struct utl *u)
 {
     struct backup_catalog c = {0};
@@ -71,8 +84,10 @@ err_t utl_backup_list(struct utl *u)
         if (!is_repeated(&all, &all.ranges[i]))
             print_range(u, &all.ranges[i], i == 0);
     warn_of_diverged(&c);
+    if (err == OK)
+        err = check_keys(u, t, &c);
     backup_ranges_deinit(&all);
     backup_catalog_deinit(&c);
-    backup_target_close(t);
+    utl_backup_close(t);
     return err;
 }

@@ -30,17 +30,28 @@ static const struct flag restore_flags[] = {
     {"initial-memory-map-size", 0, FLAG_INT, NULL, "ignored; accepted for compatibility with etcdutl"},
     {0},
 };
-static const struct flag backup_list_flags[] = {
-    {"target", 0, FLAG_TEXT, NULL, "the backup location, as in the server's --backup-target (required)"},
-    {0},
-};
+#define BACKUP_TARGET_FLAGS                                                                                            \
+    {"target", 0, FLAG_TEXT, NULL, "the backup location, as in the server's --backup-target (required)"},              \
+        {"backup-key-file", 0, FLAG_TEXT, NULL, "the keys of an encrypted backup"},                                    \
+    {                                                                                                                  \
+        "backup-s3-instance-role", 0, FLAG_SWITCH, NULL, "use the credentials of this EC2 instance's role for S3"      \
+    }
+static const struct flag backup_target_flags[] = {BACKUP_TARGET_FLAGS, {0}};
 static const struct flag backup_restore_flags[] = {
-    {"target", 0, FLAG_TEXT, NULL, "the backup location, as in the server's --backup-target (required)"},
+    BACKUP_TARGET_FLAGS,
     {"revision", 0, FLAG_INT, NULL, "the revision to restore; default: the newest"},
     {"time", 0, FLAG_TEXT, NULL, "the point in time to restore"},
     {"cluster", 0, FLAG_TEXT, NULL, "the cluster ID, if the target holds backups of several clusters"},
     {"history", 0, FLAG_TEXT, NULL, "one of several histories, by its ID in `backup list -w table`"},
     {"allow-diverged", 0, FLAG_SWITCH, NULL, "also use base backups from a member that had a CORRUPT alarm"},
+    {"allow-unencrypted", 0, FLAG_SWITCH, NULL, "with --backup-key-file, also use objects that are not encrypted"},
+    {"data-dir", 0, FLAG_TEXT, NULL, "create this data directory instead of FILE"},
+    {"wal-dir", 0, FLAG_TEXT, NULL, "a separate directory for the new WAL"},
+    {"name", 0, FLAG_TEXT, NULL, "the member's name; this and the next three flags default as in the server"},
+    {"initial-cluster", 0, FLAG_TEXT, NULL, "all members of the new cluster, as NAME=URL,NAME=URL"},
+    {"initial-cluster-token", 0, FLAG_TEXT, NULL, "a token that distinguishes the new cluster from others"},
+    {"initial-advertise-peer-urls", 0, FLAG_TEXT, NULL, "this member's peer URLs"},
+    {"bump-revision", 0, FLAG_INT, NULL, "how much to add to the revision; default: past every revision in the target"},
     {0},
 };
 static const struct flag import_flags[] = {
@@ -110,15 +121,29 @@ static const struct command commands[] = {
      "",
      "list the time ranges that a backup can restore",
      {.utl = utl_backup_list},
-     backup_list_flags,
+     backup_target_flags,
      "Prints one line for each time range without a gap.\n"},
     {"backup restore",
-     "FILE",
-     "write a snapshot file for a point in time",
+     "[FILE]",
+     "restore a point in time to a data directory or snapshot file",
      {.utl = utl_backup_restore},
      backup_restore_flags,
      "--time accepts 14:30, 2026-01-31T12:00:00Z, 10m (ago), now, or the output of `date`. If several histories\n"
-     "have that revision or time, add --history. FILE's disk needs free space of twice the data size.\n"},
+     "have that revision or time, add --history. The output's disk needs free space of twice the data size.\n"
+     "With --data-dir, the member starts a new cluster. For several members, run it once for each with the same\n"
+     "point, --initial-cluster and --initial-cluster-token, before you start any of them.\n"},
+    {"backup keygen",
+     "FILE",
+     "create a key for encrypted backups",
+     {.utl = utl_backup_keygen},
+     .more = "FILE must not exist. Pass it to the server as --backup-key-file, or append it to a key file in use.\n"},
+    {"backup keys",
+     "",
+     "show which keys a backup needs",
+     {.utl = utl_backup_keys},
+     backup_target_flags,
+     "Prints each key's ID and status, how many objects need it, and the time of the newest one. A key with the\n"
+     "status `unused` may be removed from the key file. Exit status 1: the key file lacks a key that is needed.\n"},
     {"import",
      "[SOURCE]",
      "create a data directory from the data of etcd, k3s, RKE2 or kine",

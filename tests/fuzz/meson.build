@@ -17,6 +17,7 @@ fuzz_targets = [
     ['member_json_fuzz.c', [node_dep]],
     ['etcd_db_fuzz.c', [node_dep, fake_dep]],
     ['backup_fuzz.c', [backup_dep]],
+    ['backup_cipher_fuzz.c', [backup_dep]],
     ['report_fuzz.c', [dashboard_dep]],
     ['jwt_fuzz.c', [auth_dep]],
     ['s3_xml_fuzz.c', [backup_dep, curl_headers_dep]],

@@ -39,6 +39,8 @@ ELSEWHERE = {
     "conformance/cases_wire.go": "max-concurrent-streams grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout",
     "conformance/cases_http.go": "cors metrics",
     "continuous/restores.py": "backup-target backup-retention backup-copy-interval backup-verify-interval",
+    "recovery/encryption.py": "backup-key-file",
+    "continuous/instance_role.py": "backup-s3-instance-role",
     "recovery/disk_space.py": "max-wals",
     "etcdctl/cases.go": "auth-token",
     "process/limits.py": "memory-budget-bytes",

@@ -485,16 +485,16 @@ static bool look_at_targets(struct doctor *d, const struct backup_health *h)
                         "Run orlop with the same --backup-target on every member.");
         else if (h->leader_works && metric(p, "orlop_backup_failing") > 0)
             doctor_tell(d, true, p->name, "its backup is failing, although the leader's works",
-                        "Its --backup-target must show what the leader writes. Give every member the same target, "
-                        "and check that it is mounted.");
+                        "Its --backup-target must show what the leader writes. Give every member the same target "
+                        "and --backup-key-file, and check that the target is mounted. Its log gives the reason.");
     }
     return d->problems > problems;
 }
 
 static void look_at_backups(struct doctor *d)
 {
-    static const char read_log[] =
-        "Read the leader's log for errors of --backup-target, a failed verification or a CORRUPT alarm.";
+    static const char read_log[] = "Read the leader's log for errors of --backup-target or --backup-key-file, a failed "
+                                   "verification or a CORRUPT alarm.";
     const struct backup_health h = backup_health_of(d);
 
     if (h.configured && look_at_targets(d, &h) && h.age_s <= BACKUP_S)

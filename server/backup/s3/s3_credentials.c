@@ -8,7 +8,9 @@
  *   6. the server that AWS_CONTAINER_CREDENTIALS_FULL_URI names
  *
  * A profile that stands for a role or a login has keys of somebody else beside it, if any: it is an
- * error, and never passed over. */
+ * error, and never passed over.
+ *
+ * The role of an EC2 instance is not in this list. When it is asked for, it replaces the list. */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -385,7 +387,7 @@ static err_t find_no_keys(const struct s3_profile *p, struct s3_report report)
                        relative, p->config_path);
     return s3_fail(report, ERR_CONFIG,
                    "a backup to s3:// needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the "
-                   "environment, or [%s] in %s%s",
+                   "environment, or [%s] in %s%s; on EC2, --backup-s3-instance-role uses the instance's role",
                    p->name, p->credentials_path, p->unread);
 }
 
@@ -419,11 +421,27 @@ static err_t find_in_profile(struct s3_credentials *c, const struct s3_profile *
     return find_no_keys(p, report);
 }
 
+static err_t ask_instance(struct s3_credentials *c, struct s3_http *http, struct s3_report report)
+{
+    struct buf json = {0};
+    err_t err = s3_instance_check(report);
+
+    if (err != OK || http == NULL)
+        return err;
+    err = s3_instance_fetch(http, &json, report);
+    if (err == OK)
+        err = take_json(c, (const char *)json.data, "Token", "the instance metadata service", report);
+    buf_deinit(&json);
+    return err;
+}
+
 static err_t find(struct s3_credentials *c, struct s3_http *http, struct s3_report report)
 {
     struct s3_profile p;
     err_t err;
 
+    if (c->of_instance)
+        return ask_instance(c, http, report);
     if (s3_env("AWS_ACCESS_KEY_ID") != NULL)
         return take_keys(c, s3_env("AWS_ACCESS_KEY_ID"), s3_env("AWS_SECRET_ACCESS_KEY"), s3_env("AWS_SESSION_TOKEN"),
                          "the environment", report);
@@ -438,7 +456,7 @@ static err_t find(struct s3_credentials *c, struct s3_http *http, struct s3_repo
 err_t s3_credentials_refresh(struct s3_credentials *c, struct s3_http *http, uint64_t now_s, bool refused,
                              struct s3_report report)
 {
-    struct s3_credentials found = {.changes = c->changes};
+    struct s3_credentials found = {.changes = c->changes, .of_instance = c->of_instance};
     err_t err;
 
     if (c->fetched && !refused && (c->expire_s == 0 || now_s + RENEW_S < c->expire_s))

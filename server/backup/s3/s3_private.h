@@ -3,6 +3,7 @@
  *
  *   s3_settings.c     the files ~/.aws/credentials and ~/.aws/config; where the bucket is and how it is asked: read once
  *   s3_credentials.c  the keys, which may change at any time: read for each request
+ *   s3_instance.c     the keys of an EC2 instance's role
  *   s3_sign.c         signature version 4
  *   s3_request.c      a request: signed, judged, repeated
  *   s3_list.c         the store's documents; the names in a bucket */
@@ -143,6 +144,7 @@ struct s3_credentials {
     char *id, *secret, *token; /* token: "" without one */
     /* by a program or from a server: kept until they expire or are refused */
     bool fetched;
+    bool of_instance;  /* they come from the EC2 instance's role only */
     uint64_t expire_s; /* unix time; 0: they do not say */
     uint32_t changes;  /* how often there were others */
 };
@@ -154,6 +156,13 @@ struct s3_credentials {
 MUST_CHECK err_t s3_credentials_refresh(struct s3_credentials *c, struct s3_http *http, uint64_t now_s, bool refused,
                                         struct s3_report report);
 void s3_credentials_deinit(struct s3_credentials *c);
+
+/* --- s3_instance.c ----------------------------------------------------------------------------------------------- */
+
+/* Checks the settings, and sends nothing. */
+MUST_CHECK err_t s3_instance_check(struct s3_report report);
+/* Appends the role's credentials as JSON, with a NUL. ERR_IO: another attempt may succeed. */
+MUST_CHECK err_t s3_instance_fetch(struct s3_http *http, struct buf *json, struct s3_report report);
 
 /* --- s3_sign.c --------------------------------------------------------------------------------------------------- */
 

@@ -312,7 +312,7 @@ static err_t find_place(struct target_s3 *s, const char *place, struct s3_report
     return OK;
 }
 
-err_t target_s3_open(const char *place, const atomic_bool *stop, char *report, size_t report_size,
+err_t target_s3_open(const char *place, bool instance_role, const atomic_bool *stop, char *report, size_t report_size,
                      struct backup_target **out)
 {
     static const struct backup_target_ops ops = {s3_put, s3_get, s3_names, s3_remove, s3_close};
@@ -323,6 +323,7 @@ err_t target_s3_open(const char *place, const atomic_bool *stop, char *report, s
     s->base = (struct backup_target){.ops = &ops, .stop = stop};
     s->now_ms = clock_unix_ms;
     s->pause = pause_ms;
+    s->credentials.of_instance = instance_role;
     prng_init(&s->jitter, clock_unix_ms() ^ (uintptr_t)s);
     err = find_place(s, place, why);
     if (err == OK)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "server/backup/copy.h"
+#include "server/backup/notes.h"
 #include "server/backup/point.h"
 #include "server/backup/restore.h"
 #include "server/backup/writer.h"
@@ -48,7 +49,7 @@ static struct leader *leader_new(struct memory_target *t, uint64_t history)
                          .entries_per_second = 10,
                          .entry_bytes = 100,
                          .put_ms = 5};
-    l->writer = backup_writer_new(CLUSTER, HOUR_MS, 2, history);
+    l->writer = backup_writer_new(CLUSTER, HOUR_MS, 2, NULL, history);
     return l;
 }
 
@@ -611,6 +612,56 @@ Test(backup, retention_keeps_every_moment_it_promises)
     memory_close(&t->base);
 }
 
+static uint64_t oldest_copy(struct memory_target *t)
+{
+    struct backup_catalog c;
+    uint64_t last = UINT64_MAX;
+
+    cr_assert_eq(backup_catalog_read(&t->base, 0, &c), OK);
+    for (size_t i = 0; i < c.count; i++)
+        if (c.objects[i].kind == BACKUP_COPY && c.objects[i].last < last)
+            last = c.objects[i].last;
+    backup_catalog_deinit(&c);
+    return last;
+}
+
+Test(backup, retention_keeps_the_last_verified_base_backup)
+{
+    struct memory_target *t = memory_target_new();
+    struct leader *l = leader_new(t, 1);
+    struct backup_garbage garbage = {0};
+    struct backup_retention r = {.target = &t->base,
+                                 .cluster = CLUSTER,
+                                 .keep_ms = 60000,
+                                 .copy_every_ms = 60000,
+                                 .keep_verified = true,
+                                 .garbage = &garbage};
+    struct backup_object verified = {.cluster = CLUSTER, .kind = BACKUP_VERIFIED};
+    uint64_t lasts[8];
+
+    for (size_t i = 0; i < ARRAY_LEN(lasts); i++) {
+        lead_for(l, 60000);
+        put_copy(l, (const uint8_t[]){(uint8_t)(10 + i)}, 1);
+        lasts[i] = l->applied;
+    }
+    r.writer = verified.writer = backup_writer_id(l->writer);
+    r.now_unix_ms = wall_ms(l);
+    for (size_t i = 1; i <= 4; i += 3) { /* both have long expired */
+        verified.last = lasts[i];
+        cr_assert_eq(backup_notes_settle(&t->base, &verified), OK);
+        cr_assert_eq(backup_retain(&r), OK);
+        cr_assert_eq(backup_retain(&r), OK);
+        cr_expect_eq(oldest_copy(t), lasts[i]);
+        cr_expect_eq(files_in(t), ARRAY_LEN(lasts) - i);
+    }
+    r.keep_verified = false;
+    cr_assert_eq(backup_retain(&r), OK);
+    cr_expect_eq(oldest_copy(t), lasts[6]);
+    mem_free(garbage.files);
+    leader_free(l);
+    memory_close(&t->base);
+}
+
 /* --- wrong clocks ---------------------------------------------------------------------------------------------------- */
 
 static const int64_t clock_errors_ms[] = {(int64_t)30 * 24 * HOUR_MS, -(int64_t)15 * 24 * HOUR_MS, 5 * HOUR_MS};
@@ -739,7 +790,8 @@ Test(backup, a_folder_is_a_target)
 
     temp_dir_make(dir);
     snprintf(url, sizeof url, "file://%s", dir);
-    cr_assert_eq(backup_target_open(url, &memory_never_stops, report, sizeof report, &t), OK);
+    cr_assert_eq(
+        backup_target_open(&(struct backup_access){.url = url}, &memory_never_stops, report, sizeof report, &t), OK);
     cr_expect_eq(backup_target_get_bytes(t, name, 100, &got), ERR_NOT_FOUND);
     cr_assert_eq(backup_target_put_bytes(t, name, BYTES_LIT("one")), OK);
     cr_assert_eq(backup_target_put_bytes(t, name, BYTES_LIT("two")), OK);
@@ -759,8 +811,12 @@ Test(backup, a_folder_is_a_target)
         snprintf(url, sizeof url, "%s%s", dir, *p);
         cr_expect_eq(rmdir(url), 0, "nothing is left in %s", url);
     }
-    cr_expect_eq(backup_target_open("ftp://x", &memory_never_stops, report, sizeof report, &t), ERR_CONFIG);
-    cr_expect_eq(backup_target_open("file://relative", &memory_never_stops, report, sizeof report, &t), ERR_CONFIG);
+    cr_expect_eq(
+        backup_target_open(&(struct backup_access){.url = "ftp://x"}, &memory_never_stops, report, sizeof report, &t),
+        ERR_CONFIG);
+    cr_expect_eq(backup_target_open(&(struct backup_access){.url = "file://relative"}, &memory_never_stops, report,
+                                    sizeof report, &t),
+                 ERR_CONFIG);
 }
 
 static void *stop_in_a_moment(void *stop)
@@ -782,7 +838,7 @@ Test(backup, a_target_that_hangs_holds_nobody_up)
 
     temp_dir_make(dir);
     snprintf(text, sizeof text, "file://%s", dir);
-    cr_assert_eq(backup_target_open(text, &stop, report, sizeof report, &t), OK);
+    cr_assert_eq(backup_target_open(&(struct backup_access){.url = text}, &stop, report, sizeof report, &t), OK);
     cr_assert_eq(backup_target_put_bytes(t, name, BYTES_LIT("one")), OK);
     snprintf(text, sizeof text, "%s/%s", dir, name);
     cr_assert_eq(unlink(text), 0);
@@ -828,7 +884,8 @@ Test(backup, a_list_that_is_not_whole_is_an_error)
 
     temp_dir_make(dir);
     snprintf(path, sizeof path, "file://%s", dir);
-    cr_assert_eq(backup_target_open(path, &memory_never_stops, report, sizeof report, &t), OK);
+    cr_assert_eq(
+        backup_target_open(&(struct backup_access){.url = path}, &memory_never_stops, report, sizeof report, &t), OK);
     for (char i = 'a'; i < 'e'; i++) {
         snprintf(path, sizeof path, "0000000000000007/files/%c", i);
         cr_assert_eq(backup_target_put_bytes(t, path, BYTES_LIT("x")), OK);
@@ -844,7 +901,8 @@ Test(backup, a_list_that_is_not_whole_is_an_error)
     cr_expect_eq(t->ops->list(t, "", ignore_name, NULL), OK);
     backup_target_close(t);
     snprintf(path, sizeof path, "file://%s/0000000000000007/files/a", dir);
-    cr_assert_eq(backup_target_open(path, &memory_never_stops, report, sizeof report, &t), OK);
+    cr_assert_eq(
+        backup_target_open(&(struct backup_access){.url = path}, &memory_never_stops, report, sizeof report, &t), OK);
     cr_expect_neq(t->ops->list(t, "", ignore_name, NULL), OK, "a file is no folder without backups");
     backup_target_close(t);
     temp_dir_remove(dir);

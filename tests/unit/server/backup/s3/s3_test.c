@@ -173,7 +173,7 @@ static struct backup_target *open_target(const char *place)
 {
     struct backup_target *t = NULL;
 
-    cr_assert_eq(target_s3_open(place, &stop, report, sizeof report, &t), OK, "%s", report);
+    cr_assert_eq(target_s3_open(place, false, &stop, report, sizeof report, &t), OK, "%s", report);
     ((struct target_s3 *)t)->pause = note_pause;
     ((struct target_s3 *)t)->now_ms = a_day_of_2026;
     rested_ms = 0;
@@ -638,7 +638,7 @@ static const struct {
 static err_t find_keys(struct backup_target **t)
 {
     struct s3_report why = {report, sizeof report};
-    err_t err = target_s3_open("bucket", &stop, report, sizeof report, t);
+    err_t err = target_s3_open("bucket", false, &stop, report, sizeof report, t);
 
     return err != OK ? err
                      : s3_credentials_refresh(&((struct target_s3 *)*t)->credentials, &((struct target_s3 *)*t)->http,

@@ -1,0 +1,104 @@
+#include "server/backup/key_usage.h"
+
+#include <stdio.h>
+
+static err_t stop_reading(void *ctx, struct bytes part)
+{
+    (void)ctx, (void)part;
+    return ERR_TOO_LARGE;
+}
+
+/* ERR_NOT_FOUND: the object is gone or unusable, and tells nothing. */
+static err_t read_key(struct backup_target *t, const struct backup_object *o, uint64_t *out)
+{
+    char name[BACKUP_NAME_MAX + 1];
+    err_t err;
+
+    backup_object_name(o, name);
+    err = t->ops->get(t, name, stop_reading, NULL);
+    if (err == ERR_CORRUPT)
+        return ERR_NOT_FOUND;
+    if (err != OK && err != ERR_TOO_LARGE && err != ERR_CONFIG)
+        return err;
+    t->report[0] = '\0';
+    *out = t->key_id;
+    return OK;
+}
+
+/* From the end, because `after` and the manifests sort there: they are small, and are never replaced. An object that
+ * looks unencrypted or has an unknown key may be corrupt, so a second one is asked. */
+static err_t read_writer(struct backup_target *t, struct backup_object *objects, size_t count)
+{
+    uint64_t key_id = 0;
+    size_t asked = 0;
+
+    for (size_t i = count; i-- > 0 && asked < 2 && backup_keys_find(t->keys, key_id) == NULL;) {
+        uint64_t found = 0;
+        const err_t err = read_key(t, &objects[i], &found);
+
+        if (err != OK && err != ERR_NOT_FOUND)
+            return err;
+        asked += err == OK;
+        key_id = found != 0 ? found : key_id;
+    }
+    for (size_t i = 0; i < count; i++)
+        objects[i].key_id = key_id;
+    return OK;
+}
+
+err_t backup_key_usage_read(struct backup_target *t, struct backup_catalog *c)
+{
+    err_t err = OK;
+
+    for (size_t first = 0, end = 0; err == OK && first < c->count; first = end) {
+        struct backup_object *o = &c->objects[first];
+
+        while (end < c->count && c->objects[end].cluster == o->cluster && c->objects[end].writer == o->writer)
+            end++;
+        err = read_writer(t, o, end - first);
+    }
+    return err;
+}
+
+err_t backup_key_usage_check(struct backup_target *t, const struct backup_object *objects, size_t count)
+{
+    for (size_t i = count; i-- > 0;)
+        if (objects[i].key_id != 0 && backup_keys_find(t->keys, objects[i].key_id) == NULL)
+            return backup_target_lacks_key(t, objects[i].key_id);
+    return OK;
+}
+
+err_t backup_key_usage_take_over(struct backup_target *t, struct backup_catalog *c)
+{
+    const err_t err = backup_key_usage_read(t, c);
+    size_t changed = c->count, kept = 0;
+
+    if (err != OK || c->count == 0)
+        return err;
+    if (backup_key_usage_check(t, &c->objects[c->count - 1], 1) != OK)
+        return ERR_CONFIG;
+    while (changed > 0 && c->objects[changed - 1].key_id == backup_keys_current(t->keys))
+        changed--;
+    for (size_t i = 0; i < c->count; i++)
+        if (i >= changed || c->objects[i].kind != BACKUP_COPY)
+            c->objects[kept++] = c->objects[i];
+    c->count = kept;
+    return OK;
+}
+
+err_t backup_key_usage_probe(struct backup_target *t, uint64_t cluster, uint64_t writer)
+{
+    struct backup_catalog c = {0};
+    err_t err = backup_catalog_read_writer(t, cluster, writer, &c);
+
+    if (err == OK)
+        err = c.count == 0 ? ERR_NOT_FOUND : backup_key_usage_read(t, &c);
+    if (err == OK)
+        err = backup_key_usage_check(t, c.objects, c.count);
+    if (err == OK && c.objects[0].key_id == 0 && !t->accepts_plain) {
+        snprintf(t->report, sizeof t->report, "the leader does not encrypt the backup");
+        err = ERR_CONFIG;
+    }
+    backup_catalog_deinit(&c);
+    return err;
+}

@@ -1,0 +1,131 @@
+#include "server/utl/backup_member.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/digest.h"
+#include "server/server_boot.h"
+#include "server/utl/db_file.h"
+#include "server/utl/new_cluster.h"
+#include "server/utl/stored_member.h"
+
+int64_t backup_job_bump(const struct backup_job *j)
+{
+    const uint64_t ahead = j->highest > (uint64_t)j->revision ? j->highest - (uint64_t)j->revision : 0;
+
+    return (int64_t)(((ahead + BACKUP_BUMP / 2) / BACKUP_BUMP + 1) * BACKUP_BUMP);
+}
+
+struct tables { /* of a restore that is under way */
+    struct utl *u;
+    struct kv_place place;
+};
+
+static err_t open_tables(void *ctx, const char *name, bool read_only, char *report, size_t size,
+                         struct kv_backend **out)
+{
+    const struct tables *t = ctx;
+    char path[PATH_MAX];
+    err_t err;
+
+    snprintf(path, sizeof path, "%s/%s", t->place.dir, name);
+    err = utl_tables_open(t->u, path, read_only, out);
+    if (err != OK)
+        snprintf(report, size, "%s", t->u->report);
+    return err;
+}
+
+static err_t progress(void *ctx, uint64_t done, uint64_t total)
+{
+    return utl_progress(ctx, done, total);
+}
+
+err_t backup_job_write_file(struct utl *u, struct backup_job *j, const char *scratch, const char *path)
+{
+    struct disk *here = disk_posix_new(".");
+    struct tables tables = {u, {.disk = here, .dir = scratch, .open = open_tables, .ctx = &tables}};
+    struct backup_restore r = {.target = j->target,
+                               .route = &j->route,
+                               .goal = j->goal,
+                               .place = &tables.place,
+                               .progress = progress,
+                               .ctx = u};
+    err_t err = backup_restore(&r), removed;
+
+    j->copy_damaged = r.copy_damaged;
+    j->log_damaged = err == ERR_CORRUPT && !r.copy_damaged;
+    if (err != OK && err != ERR_STOPPED)
+        utl_fail(u, err, "%s", r.report[0] != '\0' ? r.report : err_text(err));
+    if (err == OK) {
+        j->revision = kv_view_revision(r.view);
+        j->index = kv_view_applied_index(r.view);
+        j->unix_ms = r.unix_ms;
+        err = db_file_write(u, here, path, r.view, true);
+    }
+    backup_restore_close(&r);
+    removed = backup_restore_remove(&tables.place);
+    disk_destroy(here);
+    return err != OK || removed == OK ? err : utl_fail(u, removed, "cannot remove %s: %s", scratch, err_text(removed));
+}
+
+static err_t name_cluster(struct utl *u, struct backup_job *j, const struct config *config, struct arena *arena,
+                          struct bootstrap *out)
+{
+    const struct initial_cluster initial = member_initial_cluster(arena, config);
+    const err_t err = bootstrap_new(arena, &initial, config->name, u->report, sizeof u->report, out);
+    uint8_t point[5][8], sha256[32];
+
+    if (err != OK)
+        return err;
+    be64_encode(point[0], out->cluster_id);
+    be64_encode(point[1], j->route.copy.cluster);
+    be64_encode(point[2], j->index);
+    be64_encode(point[3], (uint64_t)j->revision);
+    be64_encode(point[4], (uint64_t)j->bump);
+    digest_sha256(bytes_of(point, sizeof point), sha256);
+    j->cluster_id = out->cluster_id = be64_decode(sha256);
+    j->member_id = out->member_id;
+    return OK;
+}
+
+static err_t load_file(struct utl *u, struct backup_job *j, const struct config *config, const char *path,
+                       struct new_member *m)
+{
+    struct arena arena = {0};
+    struct bootstrap b;
+    struct etcd_db_load_options load = {
+        .disk = disk_posix_new("."), .path = path, .new_cluster = &b, .bump_revision = j->bump};
+    struct etcd_db_summary summary;
+    err_t err = name_cluster(u, j, config, &arena, &b);
+
+    if (err == OK)
+        err = new_member_load(u, m, load, &summary);
+    if (err == OK)
+        err = new_cluster_write_log(u, m, &b);
+    disk_destroy(load.disk);
+    arena_deinit(&arena);
+    return err;
+}
+
+/* By way of a snapshot file, whose loader replaces the membership and bumps the revision. */
+err_t backup_job_fill_member(struct utl *u, struct backup_job *j, const struct config *config, struct new_member *m)
+{
+    char scratch[PATH_MAX], path[PATH_MAX];
+    err_t err;
+
+    snprintf(scratch, sizeof scratch, "%s/backup", m->data.part);
+    snprintf(path, sizeof path, "%s/backup.db", m->data.part);
+    if (mkdir(scratch, 0700) != 0)
+        return utl_fail(u, err_of_errno(errno), "cannot create %s: %s", scratch, strerror(errno));
+    err = backup_job_write_file(u, j, scratch, path);
+    if (err != OK)
+        return err;
+    if (j->bump == BACKUP_BUMP_AUTO)
+        j->bump = backup_job_bump(j);
+    err = load_file(u, j, config, path, m);
+    if (err == OK && unlink(path) != 0)
+        err = utl_fail(u, err_of_errno(errno), "cannot remove %s: %s", path, strerror(errno));
+    return err;
+}

@@ -1,0 +1,36 @@
+/* backup_member -- turns one point of a continuous backup into a database, or into a member of a new cluster.
+ *
+ * The point is mixed into the cluster ID. So members that were restored to different points refuse each other, and
+ * they refuse the members of the old cluster. */
+#ifndef ORLOP_SERVER_UTL_BACKUP_MEMBER_H
+#define ORLOP_SERVER_UTL_BACKUP_MEMBER_H
+
+#include "server/backup/restore.h"
+#include "server/config/config.h"
+#include "server/utl/new_member.h"
+
+#define BACKUP_BUMP_AUTO INT64_MIN
+
+struct backup_job {
+    struct backup_target *target;
+    struct backup_goal goal;
+    struct backup_route route;
+    uint64_t highest; /* revision of any cluster in the target */
+    int64_t bump;     /* of a member; BACKUP_BUMP_AUTO is replaced by backup_job_bump() */
+
+    /* out */
+    bool copy_damaged, log_damaged; /* with ERR_CORRUPT */
+    int64_t revision;               /* before the bump */
+    uint64_t index, unix_ms;        /* of the last entry */
+    uint64_t member_id, cluster_id; /* of a member */
+};
+
+/* A multiple of 1,000,000,000 that takes the restored revision well past `highest`. */
+int64_t backup_job_bump(const struct backup_job *j);
+/* Writes a snapshot file at `path`. `scratch` is an empty directory, and is removed. */
+MUST_CHECK err_t backup_job_write_file(struct utl *u, struct backup_job *j, const char *scratch, const char *path);
+/* Fills `m`, which is then ready for new_member_commit(). `config` gives the name, the members and the token. */
+MUST_CHECK err_t backup_job_fill_member(struct utl *u, struct backup_job *j, const struct config *config,
+                                        struct new_member *m);
+
+#endif
