@@ -257,17 +257,55 @@ static bool is_replaced(const struct backup_catalog *c, size_t i)
     return false;
 }
 
+struct other_histories {
+    struct backup_history *all;
+    size_t count;
+};
+
+static void find_other_histories(const struct backup_catalog *c, const struct backup_history *own,
+                                 struct other_histories *out)
+{
+    *out = (struct other_histories){.all = mem_alloc((c->count + 1) * sizeof *out->all)};
+    for (size_t i = 0; i < c->count; i++) {
+        const struct backup_object *o = &c->objects[i];
+
+        if ((i == 0 || o->writer != o[-1].writer) && backup_history_reach(own, o) == 0 && backup_history_ends(c, o))
+            backup_history_find(c, o->cluster, o->writer, &out->all[out->count++]);
+    }
+}
+
+static void other_histories_deinit(struct other_histories *others)
+{
+    for (size_t i = 0; i < others->count; i++)
+        backup_history_deinit(&others->all[i]);
+    mem_free(others->all);
+}
+
+/* Histories that forked share their beginning, which the other one may need for longer. */
+static bool is_shared(const struct other_histories *others, const struct backup_object *o)
+{
+    for (size_t i = 0; i < others->count; i++) {
+        const uint64_t reach = backup_history_reach(&others->all[i], o);
+
+        if (reach != 0 && (o->kind == BACKUP_LOG ? o->first - 1 : o->last) <= reach)
+            return true;
+    }
+    return false;
+}
+
 static err_t remove_objects(struct backup_retention *r, struct backup_catalog *c, const struct backup_history *h)
 {
     const struct backup_object *base = base_of(r, c, h);
     uint64_t last = base == NULL ? 0 : base->last;
+    struct other_histories others;
     size_t kept = 0;
     err_t err = OK;
 
+    find_other_histories(c, h, &others);
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];
         uint64_t reach = backup_history_reach(h, o);
-        bool old = reach != 0 && o->last < last && o->last <= reach;
+        bool old = reach != 0 && o->last < last && o->last <= reach && !is_shared(&others, o);
 
         if (old || (o->kind == BACKUP_LOG && o->writer == r->writer && is_replaced(c, i)))
             err = err == OK ? remove_object(r, o) : err;
@@ -275,6 +313,7 @@ static err_t remove_objects(struct backup_retention *r, struct backup_catalog *c
             c->objects[kept++] = *o;
     }
     c->count = kept;
+    other_histories_deinit(&others);
     return err;
 }
 

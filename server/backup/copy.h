@@ -34,7 +34,7 @@ struct backup_garbage {
 
 struct backup_retention {
     struct backup_target *target;
-    uint64_t cluster, writer; /* only the history of this writer is shortened */
+    uint64_t cluster, writer; /* only what belongs to the history of this writer alone is removed */
     uint64_t now_unix_ms, keep_ms;
     uint64_t copy_every_ms;         /* the usual time from one copy to the next, with the time that a copy takes */
     bool keep_verified;             /* the newest verified copy stays, with all that follows it */
