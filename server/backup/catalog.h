@@ -28,7 +28,6 @@
 
 #include "server/backup/target.h"
 
-#define BACKUP_BYTES_UNKNOWN UINT64_MAX
 enum { BACKUP_WRITER_RANDOM_BITS = 20 }; /* of a writer's ID; the bits above are its start in Unix milliseconds */
 
 struct backup_object {

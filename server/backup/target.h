@@ -45,6 +45,8 @@ enum { BACKUP_NAME_MAX = 255, BACKUP_PART_BYTES = 1 << 20 };
  * so that whoever is served notices little of them. */
 enum { BACKUP_PAUSE_NS = 10 * 1000 * 1000 };
 
+#define BACKUP_BYTES_UNKNOWN UINT64_MAX
+
 struct backup_target {
     const struct backup_target_ops *ops;
     const atomic_bool *stop;

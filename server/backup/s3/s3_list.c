@@ -162,11 +162,28 @@ err_t s3_xml_read(struct bytes document, void (*each)(void *ctx, const char *pat
 /* --- a page of the list -------------------------------------------------------------------------------------------- */
 
 struct page {
-    struct buf keys; /* each with its NUL */
+    struct buf keys;  /* each with its NUL */
+    struct buf sizes; /* of uint64_t; used only if every key has one */
+    size_t count;
     char root[64], truncated[8];
     struct buf token; /* of the next page, with its NUL */
     bool encoded;
 };
+
+static void add_key(struct page *p, const char *text)
+{
+    buf_append(&p->keys, text, strlen(text) + 1);
+    p->count++;
+}
+
+static void add_size(struct page *p, const char *text)
+{
+    char *end;
+    const uint64_t bytes = strtoull(text, &end, 10);
+
+    if (isdigit((unsigned char)*text) && *end == '\0')
+        buf_append(&p->sizes, &bytes, sizeof bytes);
+}
 
 static void take_element(void *ctx, const char *path, const char *text)
 {
@@ -175,7 +192,9 @@ static void take_element(void *ctx, const char *path, const char *text)
     if (p->root[0] == '\0')
         snprintf(p->root, sizeof p->root, "%.*s", (int)strcspn(path, "/"), path);
     if (strcmp(path, "ListBucketResult/Contents/Key") == 0)
-        buf_append(&p->keys, text, strlen(text) + 1);
+        add_key(p, text);
+    else if (strcmp(path, "ListBucketResult/Contents/Size") == 0)
+        add_size(p, text);
     else if (strcmp(path, "ListBucketResult/IsTruncated") == 0)
         snprintf(p->truncated, sizeof p->truncated, "%s", text);
     else if (strcmp(path, "ListBucketResult/EncodingType") == 0)
@@ -189,6 +208,7 @@ static void take_element(void *ctx, const char *path, const char *text)
 static void clear_page(struct page *p)
 {
     buf_deinit(&p->keys);
+    buf_deinit(&p->sizes);
     buf_deinit(&p->token);
     *p = (struct page){0};
 }
@@ -227,14 +247,18 @@ static void decode(char *text)
     *out = '\0';
 }
 
-static void give_names(const struct target_s3 *s, struct page *p, const char *prefix,
+static void give_names(struct target_s3 *s, struct page *p, const char *prefix,
                        void (*each)(void *ctx, const char *name), void *ctx)
 {
+    const bool has_sizes = p->sizes.len == p->count * sizeof(uint64_t);
     size_t ours = strlen(s->prefix);
 
-    for (size_t at = 0, len; at < p->keys.len; at += len + 1) {
+    for (size_t i = 0, at = 0, len; i < p->count; i++, at += len + 1) {
         char *key = (char *)p->keys.data + at;
         len = strlen(key);
+        s->base.listed_bytes = BACKUP_BYTES_UNKNOWN;
+        if (has_sizes)
+            memcpy(&s->base.listed_bytes, p->sizes.data + i * sizeof(uint64_t), sizeof(uint64_t));
         if (p->encoded)
             decode(key);
         if (strncmp(key, s->prefix, ours) == 0 && strncmp(key + ours, prefix, strlen(prefix)) == 0)
