@@ -338,6 +338,31 @@ static void find_alarms(struct doctor *d)
                             &etcdserverpb__alarm_response__descriptor, &d->alarms_why);
 }
 
+/* A member that hears the leader but cannot reach it reports a normal status. */
+static void try_reads(struct doctor *d)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    struct answer *all = arena_zalloc(&d->c->arena, (d->count + 1) * sizeof *all);
+    struct patient **asked = arena_alloc(&d->c->arena, (d->count + 1) * sizeof *asked);
+    size_t count = 0;
+
+    for (struct patient *p = d->patients; p < d->patients + d->count; p++) {
+        if (p->status == NULL || p->status->leader == 0 || p->is_learner)
+            continue;
+        all[count].client = ctl_client_of(d->c, p->endpoint);
+        asked[count++] = p;
+    }
+    request.key = pb_binary(BYTES_LIT("health"));
+    endpoint_ask(d->c, all, count, "/etcdserverpb.KV/Range", &request.base, &etcdserverpb__range_response__descriptor);
+    for (size_t i = 0; i < count; i++) {
+        const char *why = all[i].why;
+
+        if (why != NULL && (strstr(why, "deadline exceeded") != NULL || strstr(why, "timed out") != NULL))
+            asked[i]->read_error = why;
+        orlop_client_free(all[i].client);
+    }
+}
+
 void ctl_doctor(struct ctl *c)
 {
     struct doctor d = {.c = c};
@@ -349,6 +374,8 @@ void ctl_doctor(struct ctl *c)
     c->seeks_the_dead = true;
     find_patients(&d);
     find_alarms(&d);
+    if (d.alarms != NULL) /* there is a quorum */
+        try_reads(&d);
     symptoms_look(&d);
     if (c->format == CTL_SIMPLE && d.good.len > 0 && !d.is_split)
         printf("good     %.*s\n", (int)d.good.len, (const char *)d.good.data);

@@ -140,6 +140,7 @@ static bool is_leader(const struct patient *p)
 static void look_at_progress(struct doctor *d)
 {
     uint64_t newest = 0, behind = 0;
+    bool serves = true;
     size_t reached = 0;
 
     EACH_PATIENT(p, d) {
@@ -154,13 +155,18 @@ static void look_at_progress(struct doctor *d)
         if (own > BEHIND_MAX)
             doctor_tell(d, true, p->name, ctl_text(d->c, "is %" PRIu64 " Raft entries behind", own),
                         "This is normal just after a start. Otherwise check its disk and network latency.");
+        serves = serves && p->read_error == NULL;
+        if (p->read_error != NULL)
+            doctor_tell(d, true, p->name, ctl_text(d->c, "cannot serve a linearizable read: %s", p->read_error),
+                        "Check that it and the leader reach each other's peer URLs in both directions, and that its "
+                        "disk responds.");
         if (p->status != NULL && p->status->leader == 0)
             doctor_tell(d, true, p->name, "has no leader and cannot accept writes",
                         "Check that a quorum of members is running and that they can reach each other's peer URLs.");
         else if (is_leader(p))
             doctor_praise(d, ctl_text(d->c, "%s is the leader", p->name));
     }
-    if (d->count > 1 && reached == d->count && behind <= BEHIND_MAX)
+    if (d->count > 1 && reached == d->count && behind <= BEHIND_MAX && serves)
         doctor_praise(d, "no member is lagging");
 }
 
@@ -467,7 +473,8 @@ static struct backup_health backup_health_of(const struct doctor *d)
         h.failing |= failing > 0;
         h.leader_works |= is_leader(p) && failing == 0;
         h.missing |= isinf(age_s) != 0;
-        h.age_s = known && age_s > h.age_s ? age_s : h.age_s;
+        if (known && p->read_error == NULL && age_s > h.age_s) /* without the leader's reports its age only grows */
+            h.age_s = age_s;
     }
     return h;
 }
