@@ -21,6 +21,7 @@ enum {
     LOOK_AGAIN_MS = 500,
     LOG_WAIT_MS = 30000,
     SILENCE_MS = 30000,
+    LOG_AGAIN_MS = 30000,
     ASK_TIMEOUT_MS = 5000,
     AGE_PENDING_MS = 60000,
     COPY_POLL_MS = 1000, /* a copy starts up to this long after it is due */
@@ -100,16 +101,32 @@ struct server_backup {
     struct peers *peers;
     uint64_t asked_ms; /* the leader, for the health; 0: no request is under way */
     uint64_t started_ms;
+    uint64_t logged_ms; /* the last failure that was logged, and its reason */
+    char logged_why[512];
 };
 
-/* One line when it begins to fail and one when it works again. */
+/* A reason can contain an object's name, and so differ at every attempt. */
+static bool is_new_failure(struct server_backup *b, const char *why, bool was_failing)
+{
+    const uint64_t now_ms = runtime_now_ms(b->runtime);
+
+    if (was_failing && (now_ms < b->logged_ms + LOG_AGAIN_MS || strcmp(why, b->logged_why) == 0))
+        return false;
+    b->logged_ms = now_ms;
+    snprintf(b->logged_why, sizeof b->logged_why, "%s", why);
+    return true;
+}
+
+/* One line when it begins to fail, one from time to time while the reason changes, and one when it works again. */
 static void note_result(struct server_backup *b, const struct backup_target *t, err_t err, bool *failing)
 {
+    const bool is_news = err != OK && is_new_failure(b, backup_target_why(t, err), *failing);
+
     b->stats.failures += err != OK;
-    if (err == ERR_CONFIG && !*failing)
+    if (is_news && err == ERR_CONFIG)
         log_error(b->logger, "this member cannot read the backup, and makes none while it leads",
                   F_STR("target", b->config->backup_target), F_STR("error", backup_target_why(t, err)));
-    else if (err != OK && !*failing)
+    else if (is_news)
         log_warn(b->logger, "the backup target is unavailable; keeping the log entries and retrying",
                  F_STR("target", b->config->backup_target), F_STR("error", backup_target_why(t, err)));
     else if (err == OK && *failing)
@@ -657,7 +674,7 @@ static void copy_ended(void *ctx)
     if (!atomic_load(&b->stop)) {
         if (l->copy.writer == backup_writer_id(b->log.writer))
             backup_writer_copied(b->log.writer, l->frozen_ms, runtime_now_ms(b->runtime), l->err);
-        l->failed = l->err != OK || l->retain_err == ERR_CONFIG;
+        l->failed = l->err != OK || l->retain_err != OK;
         if (l->err == OK)
             forget_alarms(b, &l->copy.alarms);
         b->stats.copies += l->err == OK;

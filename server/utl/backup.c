@@ -340,6 +340,21 @@ static err_t restore(struct utl *u, struct backup_job *j, const struct config *c
     }
 }
 
+/* The time of an accident, copied from a log, names the second in which it happened. */
+static void warn_of_whole_second(const struct backup_job *j)
+{
+    const struct backup_goal *g = &j->goal;
+    char start[32];
+
+    if (!backup_goal_is_time(g) || g->unix_from_ms == g->unix_ms || j->unix_ms < g->unix_from_ms)
+        return;
+    backup_time_text(g->unix_from_ms, start);
+    fprintf(stderr,
+            "Warning: the restored state includes the writes of the whole second %s. For the state before them, pass "
+            "--time %.*s.000Z\n",
+            start, (int)strlen(start) - 1, start);
+}
+
 err_t utl_backup_restore(struct utl *u)
 {
     struct backup_job j = {0};
@@ -356,6 +371,8 @@ err_t utl_backup_restore(struct utl *u)
     if (err == OK)
         err = restore(u, &j, cluster.config);
     utl_progress_end(u);
+    if (err == OK)
+        warn_of_whole_second(&j);
     backup_route_deinit(&j.route);
     utl_backup_close(j.target);
     new_cluster_deinit(&cluster);

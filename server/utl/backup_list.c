@@ -83,6 +83,8 @@ err_t utl_backup_list(struct utl *u)
     for (size_t i = 0; i < all.count; i++)
         if (!is_repeated(&all, &all.ranges[i]))
             print_range(u, &all.ranges[i], i == 0);
+    if (err == OK && all.count == 0)
+        fprintf(stderr, "Warning: the target holds nothing that can be restored; check --target\n");
     warn_of_diverged(&c);
     if (err == OK)
         err = check_keys(u, t, &c);

@@ -167,14 +167,34 @@ def listens(port):
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
-@test
-def a_bucket():
+def start_s3():
+    """Returns the directory that holds the bucket, and the environment that leads to it."""
     port, place = free_port(), folder()
     env = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret/+", "AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}"}
     Path(place, "bucket").mkdir()
     Server(["--port", f"127.0.0.1:{port}", "posix", place], program=f"{CLIENTS}/versitygw",
            env={"ROOT_ACCESS_KEY": "key", "ROOT_SECRET_KEY": "secret/+"})
     until(lambda: listens(port), "the S3 gateway")
+    return place, env
+
+
+@test
+def a_truncated_object_in_a_bucket_is_noticed_and_replaced():
+    place, env = start_s3()
+    target = "s3://bucket/p"
+    member = member_of(target, env=env)
+    until(lambda: metric(member.url, "orlop_backup_verified_timestamp_seconds") > 0, "a verified base backup")
+    os.truncate(max(data_files(f"{place}/bucket/p"), key=os.path.getsize), 10)
+    until(lambda: member.put("k", "v") and metric(member.url, "orlop_backup_copies_total") > 1, "a new base backup")
+    last = member.put("k", "last")
+    wait_backed_up(target, last, env)
+    expect_same_history(member, target, last, env)
+    expect("nothing that can be restored" in utl("list", "s3://bucket/typo", env=env).stderr, "a warning about an empty prefix")
+
+
+@test
+def a_bucket():
+    place, env = start_s3()
     target = "s3://bucket/some/prefix of ~100% +é&=;"  # a signature must survive it
     member = member_of(target, env=env)
     wait_copies(member, 1)

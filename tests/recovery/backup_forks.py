@@ -2,6 +2,7 @@
 import os
 import re
 import shutil
+import time
 from pathlib import Path
 
 from backup_trust import expect_refused, ranges, restore, restore_member, verified
@@ -50,6 +51,43 @@ def both_histories_of_a_fork_can_be_restored():
     member.restart()
     wait_backed_up(target, member.put("k", "VALUE-6"))
     expect_value(target, new, value=b"VALUE-6")
+
+
+@test
+def retention_keeps_the_beginning_that_another_history_needs():
+    target, cold = f"file://{folder()}", f"{folder()}/cold"
+    member = Member(f"--backup-target={target}").start()
+    wait_backed_up(target, member.put("k", "VALUE-0"))
+    member.stop()
+    shutil.copytree(member.data_dir, cold)
+    wait_backed_up(target, member.start().put("k", "VALUE-1"))
+    old = ranges(target)[0]["history"]
+    member.kill()
+    shutil.rmtree(member.data_dir)
+    shutil.move(cold, member.data_dir)
+    member.start("--backup-copy-interval=1s", "--backup-retention=1s")
+    until(lambda: member.put("k", "VALUE-2") and any(r["fromRevision"] > 2 for r in ranges(target)), "retention to shorten a history")
+    expect_value(target, f"--history={old}", value=b"VALUE-1")
+
+
+@test
+def a_time_without_a_fraction_comes_with_advice_that_leaves_its_second_out():
+    target = f"file://{folder()}"
+    member = Member(f"--backup-target={target}").start()
+    wait_backed_up(target, member.put("k", "VALUE-0"))
+    moment()
+    member.put("k", "VALUE-1")
+    second = int(time.time())
+    moment()
+    wait_backed_up(target, member.put("k", "VALUE-2"))
+    # The write was in this second, unless the second began between the write and the reading of the clock.
+    for candidate in second - 1, second:
+        done, data = restore(target, f"--time=@{candidate}")
+        if b"VALUE-1" in data:
+            break
+    advice = re.search(r"pass --time (\S+)", done.stderr)
+    expect(advice is not None, f"a warning: {done}")
+    expect_value(target, f"--time={advice[1]}", value=b"VALUE-0")
 
 
 @test
