@@ -55,7 +55,9 @@ foreach folder : ['base', 'base/cli', 'proto', 'raft', 'storage', 'watch', 'serv
 endforeach
 
 # Installed programs find liborlop.so from where they are. The system's own folders are searched anyway.
-if get_option('prefix') == '/usr' and get_option('libdir') in ['lib', 'lib64', 'lib' / host_machine.cpu_family() + '-linux-gnu']
+# A static program must have no search path: the C library aborts on one.
+system_libdirs = ['lib', 'lib64', 'lib' / host_machine.cpu_family() + '-linux-gnu', 'lib/arm-linux-gnueabihf']
+if get_option('prefer_static') or (get_option('prefix') == '/usr' and get_option('libdir') in system_libdirs)
     lib_from_bin = ''
 elif get_option('bindir').startswith('/')
     lib_from_bin = get_option('prefix') / get_option('libdir')
