@@ -25,7 +25,7 @@ from testlib.cluster import STEADY_LEADER
 from testlib.programs import environment
 
 STAND_INS = ("ssh", "scp", "sudo", "chown", "ldconfig", "systemctl", "apt-get")
-SYSTEM_PATH = re.compile(r"(?<![\w.])(/etc/(?:orlop|default|systemd)|/var/lib/(?:orlop|etcd))")
+SYSTEM_PATH = re.compile(r"(?<![\w.])(/etc/(?:orlop|default|rancher|systemd)|/var/lib/(?:orlop|rancher|etcd))")
 DATA_DIRS = {"orlop": "var/lib/orlop/data", "etcd": "var/lib/etcd/default"}  # as the Debian services set them
 STEADY_SETTINGS = {"ETCD_" + flag[2:].partition("=")[0].upper().replace("-", "_"): flag.partition("=")[2] for flag in STEADY_LEADER}
 CLAIMED: set[str] = set()  # the places of all blocks that some test runs

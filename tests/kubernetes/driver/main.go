@@ -124,6 +124,7 @@ var alone = []test{
 	{"quickstart", testQuickstart, true},
 	{"k3s-http", testK3sHTTP, true},
 	{"k3s-https", testK3sHTTPS, true},
+	{"from-kine", testFromKine, true},
 }
 
 // Six tests at a time keep two cores busy: most of a test is waiting for a controller.
