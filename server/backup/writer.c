@@ -49,6 +49,7 @@ struct backup_writer {
     /* how earlier writers ended, newest first */
     struct backup_object *tips;
     size_t tip_count, tip;
+    uint64_t anchor_entries;    /* how far back a new history looks for its first anchor */
     uint64_t mine;              /* the last id that this one wrote under; 0: none */
     struct backup_object known; /* the newest tip whose history holds that; its `writer` 0: none */
     uint64_t *tip_copy_unix_ms; /* the newest full copy in the history of each; 0: none */
@@ -117,6 +118,7 @@ static void begin(struct backup_writer *w, const struct backup_facts *f)
 {
     forget(w);
     w->phase = LOOKS;
+    w->anchor_entries = ANCHOR_ENTRIES;
     w->object_ms = NEVER;
     w->due_ms = f->now_ms;
     w->retry_ms = w->copy_retry_ms = 0;
@@ -321,6 +323,9 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
         retry(w, now_ms);
     } else if (w->phase == MATCHES) {
         match(w, now_ms, err == OK && count > 0 ? &entries[0] : NULL);
+    } else if (w->phase == BEGINS && gone && w->anchor_entries > 0) {
+        w->anchor_entries--; /* the log of a restored cluster is shorter */
+        w->phase = MATCHES;
     } else if (w->phase == BEGINS) {
         note_anchor(w, entries, count);
         w->copy_ms = now_ms;
@@ -434,7 +439,7 @@ static void read_anchor(struct backup_writer *w, const struct backup_facts *f, s
     } else { /* nothing to go on with; but the next leader shall find an anchor */
         w->phase = BEGINS;
         w->object.last = f->applied;
-        out->from = f->applied > ANCHOR_ENTRIES ? f->applied - ANCHOR_ENTRIES : 1;
+        out->from = f->applied > w->anchor_entries ? f->applied - w->anchor_entries : 1;
         out->to = f->applied + 1;
     }
 }

@@ -41,8 +41,8 @@ def the_instance_role_is_used_only_when_asked_for():
         def base_backups():
             return member.server.text().count("base backup complete")
 
-        expect_equal(spawn(*room.wrap, sys.executable, Path(__file__).with_name("instance_metadata.py"), metadata_port, mock).stdout.readline(),
-                     "ready\n", "the mock's first line")
+        service = spawn(*room.wrap, sys.executable, Path(__file__).with_name("instance_metadata.py"), metadata_port, mock)
+        expect_equal(service.stdout.readline(), "ready\n", "the mock's first line")
         Server(["--port", f"127.0.0.1:{s3_port}", "posix", place], program=f"{CLIENTS}/versitygw", wrap=room.wrap,
                env={"ROOT_ACCESS_KEY": "key", "ROOT_SECRET_KEY": "secret"})
         static = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret"}

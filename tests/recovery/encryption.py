@@ -86,7 +86,8 @@ def encryption_is_switched_on_rotated_and_switched_off():
     member = Member(f"--backup-target={target}", "--backup-verify-interval=0").start()
     backed_up(member, target, "PLAIN")
     plain = member.revision()
-    for value, lines, needs in ("OLD-KEY", [old], [key_flag(old)]), ("NEW-KEY", [new, old], [key_flag(new)]), ("OFF", ["none\n", new, old], []):
+    for value, lines, needs in (("OLD-KEY", [old], [key_flag(old)]), ("NEW-KEY", [new, old], [key_flag(new)]),
+                                ("OFF", ["none\n", new, old], [])):
         member.put("before the switch", value)
         member.restart(key_flag(*lines))
         backed_up(member, target, value)
@@ -159,7 +160,8 @@ def a_leader_of_the_last_release_is_reported_and_deletes_nothing():
     encrypted = [path for pattern in ("*/*/copy-*", "*/files/*") for path in place.glob(pattern) if is_encrypted(path)]
     cluster.transfer_leadership(old)
     until(lambda: new.put("k", "v") and copies(old) >= 3 and failing(new), "base backups of the old release, and a report")
-    expect("the leader makes no encrypted backup" in new.server.text() and " s old" not in new.attempt("doctor").stdout, "no reason is given")
+    expect("the leader makes no encrypted backup" in new.server.text(), "no reason is given")
+    expect(" s old" not in new.attempt("doctor").stdout, "doctor calls the backup good")
     expect(encrypted and all(path.exists() for path in encrypted), "the old release deleted encrypted objects")
     history = encrypted[0].parent.name
     expect(b"ENCRYPTED" in restore(target, keys, f"--history={history}", f"--revision={revision}")[1], "the encrypted history is lost")

@@ -344,6 +344,23 @@ Test(backup, another_cluster_with_the_same_ids_begins_a_history_of_its_own)
     memory_close(&t->base);
 }
 
+Test(backup, an_idle_cluster_with_a_short_log_keeps_its_history_at_a_leader_change)
+{
+    struct memory_target *t = memory_target_new();
+    struct leader *first = leader_new(t, 1), *second = leader_new(t, 1);
+
+    first->entries_per_second = second->entries_per_second = 0;
+    first->log_first = second->log_first = first->applied - 3;
+    lead_for(first, 10000);
+    second->now_ms = first->now_ms;
+    lead_for(second, 10000);
+    cr_expect_eq(first->copies, 1);
+    cr_expect_eq(second->copies, 0);
+    leader_free(first);
+    leader_free(second);
+    memory_close(&t->base);
+}
+
 Test(backup, a_follower_does_nothing)
 {
     struct memory_target *t = memory_target_new();
