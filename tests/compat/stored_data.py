@@ -2,7 +2,7 @@
 import json
 from typing import Any
 
-from content import APP, FILES, REVISIONS_BACK, content, credentials
+from content import APP, ENCRYPTED_FILES, FILES, REVISIONS_BACK, content, credentials
 from testlib import ORLOPUTL, RELEASES, Member, expect, expect_equal, folder, run, test
 
 
@@ -73,3 +73,13 @@ def a_continuous_backup_is_restored() -> None:
         run(ORLOPUTL, "backup", "restore", f"{there}/earlier.db", target, f"--revision={stored(release)['revision'] - REVISIONS_BACK}")
         got = restored(f"{there}/earlier.db").ctl("get", "", "--prefix", "-w", "json", *credentials(release))
         expect_equal(json.loads(got)["kvs"], stored(release)["before"], f"the keys of {release} at an earlier revision")
+
+
+@test
+def an_encrypted_backup_is_restored() -> None:
+    there, member = folder(), Member()
+    run("tar", "-C", there, "-x", "-J", "-f", ENCRYPTED_FILES / "backup.tar.xz")
+    run(ORLOPUTL, "backup", "restore", f"--target=file://{there}/backup", f"--backup-key-file={there}/backup.key", "--bump-revision=0",
+        *member.identity_flags())
+    got, wanted = content(member.start(), "d60e420"), json.loads((ENCRYPTED_FILES / "content.json").read_text())
+    expect_equal(got | {"cluster": 0}, wanted | {"cluster": 0}, "the contents")

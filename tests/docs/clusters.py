@@ -88,7 +88,7 @@ def migrate_from_a_snapshot_of_etcd(site: Site) -> None:
     expect_everywhere(site, {"greeting": "hello"})
 
 
-@procedure((BACKUP,), (RESTORE, "Restore a cluster"))
+@procedure((BACKUP, "Enable continuous backup", "Save a snapshot"), (RESTORE, "Restore a cluster"))
 def restore_three_members_from_a_backup(site: Site) -> None:
     deploy(site)
     site.follow(BACKUP, "Enable continuous backup")
@@ -101,6 +101,18 @@ def restore_three_members_from_a_backup(site: Site) -> None:
     site.follow(RESTORE, "Restore a cluster")
     put(site, "after-the-restore", "2")
     expect_everywhere(site, {"greeting": "hello", "after-the-base-backup": "1", "after-the-restore": "2"})
+
+
+@procedure((BACKUP, "Encrypt the backup", "Rotate the key"), (RESTORE, "Restore from the continuous backup"))
+def restore_in_one_command_and_encrypt(site: Site) -> None:
+    deploy(site)
+    site.follow(BACKUP, "Enable continuous backup")
+    site.follow(RESTORE, "Restore from the continuous backup", 1, 2)
+    site.shell("rm -r /mnt/backup/*")  # the blocks below expect one cluster there
+    site.follow(RESTORE, "Restore from the continuous backup", 3)
+    expect_everywhere(site, {"greeting": "hello"})
+    site.follow(BACKUP, "Encrypt the backup")
+    site.follow(BACKUP, "Rotate the key")
 
 
 @procedure(("docs/operate/lost-quorum.md",))
