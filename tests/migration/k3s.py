@@ -11,8 +11,8 @@ import threading
 import zipfile
 from pathlib import Path
 
-from testlib import (ETCD, LONG, ORLOPUTL, Authority, Cluster, Member, Server, add_test, at_end, attempt, etcd_files, expect, expect_equal, fixture,
-                     folder, free_port, preloaded, run, served, spawn, test, until)
+from testlib import (ETCD, LONG, ORLOPUTL, Authority, Cluster, Member, Server, add_test, at_end, attempt, etcd_files, expect, expect_equal,
+                     fixture, folder, free_port, preloaded, run, served, spawn, test, until)
 from testlib.kine import Kine, by_key
 
 BUMP = 1_000_000_000
@@ -275,7 +275,8 @@ def large_sqlite_takes_bounded_memory():
     _, status, usage = os.wait4(process.pid, 0)
     expect(status == 0 and usage.ru_maxrss < 160 << 10, f"status {status}, {usage.ru_maxrss} KiB: {output}")
     expect_equal("--quota-backend-bytes" in output, LONG, "a warning about the quota")
-    expect_equal(member.start().etcdctl("get", "/registry/secrets/", "--prefix", "--count-only", "-w", "fields").split()[-1], str(rows), "count")
+    counted = member.start().etcdctl("get", "/registry/secrets/", "--prefix", "--count-only", "-w", "fields")
+    expect_equal(int(counted.split()[-1]), rows, "the number of keys")
 
 
 # --- a running kine ---

@@ -30,7 +30,8 @@ static void report_as_source(const struct import_job *job, const char *path)
     if (strncmp(job->u->report, path, strlen(path)) != 0)
         return;
     snprintf(reason, sizeof reason, "%s", job->u->report + strlen(path));
-    utl_fail(job->u, ERR_CORRUPT, "%s%s", job->source, reason);
+    utl_fail(job->u, ERR_CORRUPT, "%s%s%s", job->source, reason,
+             strstr(reason, "--skip-hash-check") != NULL ? ". Only `orloputl snapshot restore` has that flag" : "");
 }
 
 static err_t load_snapshot(struct import_job *job, const char *path)

@@ -74,9 +74,11 @@ static err_t take_response(struct reader *r)
         return utl_fail(u, ERR_COMPACTED,
                         "%s no longer serves revision %" PRId64 " (%s): stop every k3s server, then try again",
                         r->job->source, r->revision, (const char *)r->error.data);
+    if (r->code == GRPC_UNAVAILABLE)
+        return utl_fail(u, ERR_IO, "cannot read from kine: %s. Check that kine is running, and the URL and TLS flags",
+                        (const char *)r->error.data);
     if (r->code != GRPC_OK)
-        return utl_fail(u, ERR_IO, "cannot read from %s: %s%s", r->job->source, (const char *)r->error.data,
-                        r->code == GRPC_UNAVAILABLE ? ". Check that kine is running, and the URL and TLS flags" : "");
+        return utl_fail(u, ERR_IO, "cannot read from %s: %s", r->job->source, (const char *)r->error.data);
     r->response = (Etcdserverpb__RangeResponse *)pb_decode_in_place(&etcdserverpb__range_response__descriptor,
                                                                     &r->arena, buf_bytes(&r->message));
     if (r->response == NULL || r->response->header == NULL)

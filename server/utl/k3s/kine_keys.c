@@ -170,7 +170,8 @@ err_t kine_keys_finish(struct kine_keys *keys, int64_t revision)
     err_t err;
 
     if (keys->count == 0)
-        return utl_fail(job->u, ERR_NOT_FOUND, "%s holds no keys: check that it is the cluster's datastore",
+        return utl_fail(job->u, ERR_NOT_FOUND,
+                        "%s holds no keys: it is not the cluster's datastore, or it is a copy without its -wal file",
                         job->source);
     if (revision > INT64_MAX / 2 - job->bump_revision)
         return utl_fail(job->u, ERR_CONFIG, "the revision of %s (%" PRId64 ") is too high to be raised by %" PRId64,
