@@ -131,16 +131,27 @@ static bool lives(struct orlop_stream *s, int64_t ttl)
     return true;
 }
 
+static struct orlop_reply *read_renewal(const struct orlop_stream *s, struct bytes m)
+{
+    struct orlop_reply *reply = reply_new(s->request->kind->answer, m);
+
+    if (reply->code != ORLOP_OK || reply->numbers[ORLOP_TTL] > 0)
+        return reply;
+    orlop_reply_free(reply);
+    return reply_error(ORLOP_NOT_FOUND, BYTES_LIT("etcdserver: requested lease not found"));
+}
+
+static void renewed_once(struct orlop_stream *s, struct bytes m)
+{
+    run_end(s, read_renewal(s, m));
+}
+
 static void message(struct orlop_stream *s, struct bytes m)
 {
     struct renewal *r = s->state;
-    struct orlop_reply *reply = reply_new(s->request->kind->answer, m);
+    struct orlop_reply *reply = read_renewal(s, m);
     bool first = r->ends_ms == 0;
 
-    if (reply->code == ORLOP_OK && reply->numbers[ORLOP_TTL] <= 0) {
-        orlop_reply_free(reply);
-        reply = reply_error(ORLOP_NOT_FOUND, BYTES_LIT("etcdserver: requested lease not found"));
-    }
     if (reply->code != ORLOP_OK) {
         run_end(s, reply);
         return;
@@ -190,6 +201,14 @@ const struct runner run_lease_keep = {.state_bytes = sizeof(struct renewal),
                                       .closed = closed,
                                       .expire = expire,
                                       .stop = stop};
+
+const struct runner run_lease_renew = {.state_bytes = sizeof(struct renewal),
+                                       .needs_leader = true,
+                                       .timed = true,
+                                       .start = renew,
+                                       .message = renewed_once,
+                                       .closed = closed,
+                                       .stop = stop};
 
 /* --- sessions --------------------------------------------------------------------------------- */
 

@@ -147,6 +147,8 @@ static void entered(void *ctx, struct orlop_stream *part, struct orlop_reply *re
         s->lasting = true;
         if (first->kvs[0].create_revision == t->revision)
             finish(s, reply, &own->kvs[0]);
+        else if (s->request->no_wait)
+            run_end(s, reply_error(ORLOP_ALREADY_EXISTS, BYTES_LIT("the lock or leadership has another holder")));
         else
             look_for_older(s);
     }
@@ -209,7 +211,7 @@ static void stop_turn(struct orlop_stream *s)
     struct turn *t = s->state;
 
     stop_parts(t);
-    if (t->key.len > 0 && (!t->held || !list_empty(&s->answers)))
+    if (t->key.len > 0 && !s->request->private_lease && (!t->held || !list_empty(&s->answers)))
         lock_withdraw(s->client,
                       &(struct lock_entry){of(&t->prefix), of(&t->key), t->revision, t->created, t->held_before});
     buf_deinit(&t->key);
@@ -227,7 +229,7 @@ static void begin_again(struct client_timer *t)
  * it would go when it is ours. */
 static void begin(struct orlop_stream *s)
 {
-    if (s->client->farewells == 0 || run_left_ms(s) == 0) {
+    if (s->client->farewells == 0 || s->request->private_lease || run_left_ms(s) == 0) {
         enter(s);
         return;
     }

@@ -388,7 +388,7 @@ struct orlop_stream *orlop_open(struct orlop_request *r, void (*each)(void *ctx,
     if (handle_is_inherited(c))
         return open_inherited(r, each, ctx);
     handle_lock(c);
-    s = begin(c, r, r->kind->stream, each, ctx);
+    s = begin(c, r, r->unary ? r->kind->call : r->kind->stream, each, ctx);
     need_thread(c);
     flush(c);
     pthread_mutex_unlock(&c->lock);

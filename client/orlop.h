@@ -225,6 +225,8 @@ enum orlop_option {
     ORLOP_KEYS,     /* lease_ttl: also return the attached keys */
     ORLOP_PHYSICAL, /* compact: respond only when the space is free */
     ORLOP_LEARNER,  /* member_add */
+    ORLOP_NO_WAIT,  /* lock, campaign, hold: fail with ORLOP_ALREADY_EXISTS instead of waiting */
+    ORLOP_UNARY,    /* get, leader, lease_keep: orlop_open() yields one response, as orlop_call() does */
 };
 enum orlop_sort { ORLOP_BY_KEY = 1, ORLOP_BY_VERSION, ORLOP_BY_CREATE_REVISION, ORLOP_BY_MOD_REVISION, ORLOP_BY_VALUE };
 
@@ -311,6 +313,23 @@ ORLOP_API struct orlop_request *orlop_lock(struct orlop_client *c, struct orlop_
 ORLOP_API struct orlop_request *orlop_campaign(struct orlop_client *c, struct orlop_bytes name, int64_t lease,
                                                struct orlop_bytes value);
 ORLOP_API struct orlop_request *orlop_leader(struct orlop_client *c, struct orlop_bytes name);
+
+/* A lock or leadership that is held while this stream is open; orlop_call() is rejected. It has its
+ * own lease of `ttl` seconds, which is kept alive, so it also excludes other users of the same
+ * client. The first response arrives when it is acquired. Its pair is the ownership key, whose
+ * create revision is a fencing token: each later holder has a higher one. The next response is the
+ * last: the key was deleted, or the lease may have expired. ORLOP_TIMEOUT_MS limits only the wait.
+ * Closing the stream at any time revokes the lease in the background, which deletes the key. */
+ORLOP_API struct orlop_request *orlop_hold_lock(struct orlop_client *c, struct orlop_bytes name, int64_t ttl);
+ORLOP_API struct orlop_request *orlop_hold_leadership(struct orlop_client *c, struct orlop_bytes name, int64_t ttl,
+                                                      struct orlop_bytes value);
+
+/* Given an ownership key and its create revision, these change the leader's value, or release the
+ * lock or leadership. They fail with ORLOP_NOT_FOUND if it was lost before. If the client has no
+ * call timeout, orlop_release() times out after 10 seconds. */
+ORLOP_API struct orlop_request *orlop_proclaim(struct orlop_client *c, struct orlop_bytes key, int64_t create_revision,
+                                               struct orlop_bytes value);
+ORLOP_API struct orlop_request *orlop_release(struct orlop_client *c, struct orlop_bytes key, int64_t create_revision);
 
 /* Cluster membership. `peer_urls` is comma-separated. */
 ORLOP_API struct orlop_request *orlop_members(struct orlop_client *c);
@@ -489,7 +508,8 @@ struct orlop_server_options {
      * flag a temporary directory that is removed when the server stops. */
     const char *data_dir;
     /* etcd's flags, such as "--name=a", in a NULL-terminated array. Without --listen-client-urls no
-     * other process can connect; without --listen-peer-urls it is a single-member cluster. */
+     * other process can connect before orlop_server_endpoint() is called; without
+     * --listen-peer-urls it is a single-member cluster. */
     const char *const *flags;
     const struct orlop_allocator *allocator; /* copied; NULL: malloc */
     orlop_log_fn *log;                       /* NULL: as set by the flags, stderr by default */
@@ -511,6 +531,12 @@ ORLOP_API struct orlop_client *orlop_server_client(struct orlop_server *s);
 /* Returns an in-process client that has only one user's permissions. Set `user` and `password`, or
  * `token`, in the options. Endpoint and connection options are rejected. */
 ORLOP_API struct orlop_client *orlop_server_client_as(struct orlop_server *s, const struct orlop_options *options);
+/* Returns a URL for any etcd client, valid until orlop_server_stop(). If the flags configure a TCP
+ * listener for clients, that is its advertised URL. Otherwise the first call opens a free port on
+ * 127.0.0.1, without TLS, which every local user can reach until the server is shut down. On error
+ * returns NULL and writes the reason to `why` (if not NULL). Thread-safe; must not be called from
+ * the server's callbacks. */
+ORLOP_API const char *orlop_server_endpoint(struct orlop_server *s, char *why, size_t why_size);
 /* Shuts the server's clients down, transfers leadership, syncs and closes the data directory.
  * Acknowledged writes are durable whether or not this is called. */
 ORLOP_API void orlop_server_shutdown(struct orlop_server *s);

@@ -7,7 +7,7 @@
  *   lifecycle.c  creates, shuts down and frees the handle; forks.c detects an inherited one
  *
  * A request knows how it runs (`struct runner`): most are one call, the others (watch.c, list.c,
- * lease.c, lock.c, follow.c, puts.c) are small state machines over calls. */
+ * lease.c, lock.c, hold.c, follow.c, puts.c) are small state machines over calls. */
 #ifndef ORLOP_CLIENT_ORLOP_PRIVATE_H
 #define ORLOP_CLIENT_ORLOP_PRIVATE_H
 
@@ -89,16 +89,25 @@ struct lock_entry {
     int64_t held_before;            /* the client's `held_revision` when the request started */
 };
 
+struct hold_request {
+    struct orlop_bytes name, value;
+    int64_t ttl;
+    bool campaign;
+};
+
 struct orlop_request {
     struct orlop_client *client;
     const struct request_kind *kind;
     struct arena arena; /* holds this struct, too */
     const char *wrong;  /* what is wrong with it; NULL: nothing */
     bool repeatable;
-    int64_t timeout_ms;   /* -1: the client's, if it is answered at once */
-    uint64_t progress_ms; /* watch: how often the server is asked how far it is; 0: seldom */
-    bool no_resume;       /* watch: ends with ORLOP_OUT_OF_RANGE when it has reconnected */
-    struct bytes raw;     /* orlop_raw(): its message */
+    int64_t timeout_ms;    /* -1: the client's, if it is answered at once */
+    uint64_t progress_ms;  /* watch: how often the server is asked how far it is; 0: seldom */
+    bool no_resume;        /* watch: ends with ORLOP_OUT_OF_RANGE when it has reconnected */
+    bool no_wait, unary;   /* ORLOP_NO_WAIT, ORLOP_UNARY */
+    bool private_lease;    /* lock: no other request uses its lease, which is revoked afterwards */
+    const char *not_found; /* txn: a false comparison is ORLOP_NOT_FOUND with this text; NULL: no error */
+    struct bytes raw;      /* orlop_raw(): its message */
     union {
         ProtobufCMessage base;
         Etcdserverpb__RangeRequest range;
@@ -132,6 +141,7 @@ struct orlop_request {
             size_t count;
         } puts;
         struct lock_entry withdraw;
+        struct hold_request hold;
     } m;
 };
 
@@ -211,7 +221,7 @@ struct runner {
 /* one answer; every message of a server stream */
 extern const struct runner run_call, run_messages;
 extern const struct runner run_list, run_watch, run_lease_keep, run_session, run_lock, run_leader, run_observe,
-    run_follow, run_puts;
+    run_follow, run_puts, run_hold, run_lease_renew;
 
 /* Of run_watch. */
 void watch_ask_progress(struct orlop_stream *s);

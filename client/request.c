@@ -50,7 +50,7 @@ KIND(kind_compact, "KV", "Compact", compaction_request, header_only);
 KIND(kind_lease_grant, "Lease", "LeaseGrant", lease_grant_request, lease_fields, .repeatable = true);
 KIND(kind_lease_revoke, "Lease", "LeaseRevoke", lease_revoke_request, header_only, .repeatable = true);
 KIND(kind_lease_keep, "Lease", "LeaseKeepAlive", lease_keep_alive_request, lease_fields, .repeatable = true,
-     .stream = &run_lease_keep, .call = &run_lease_keep);
+     .stream = &run_lease_keep, .call = &run_lease_renew);
 KIND(kind_lease_ttl, "Lease", "LeaseTimeToLive", lease_time_to_live_request, lease_fields, .repeatable = true);
 KIND(kind_leases, "Lease", "LeaseLeases", lease_leases_request, leases_fields, .repeatable = true);
 KIND(kind_members, "Cluster", "MemberList", member_list_request, members_fields, .repeatable = true);
@@ -543,6 +543,14 @@ struct orlop_request *orlop_with(struct orlop_request *r, enum orlop_option opti
     case ORLOP_NO_PUT:
     case ORLOP_NO_DELETE:
         known = set_filter(r, option, value);
+        break;
+    case ORLOP_NO_WAIT:
+        r->no_wait = value != 0;
+        known = r->kind->stream == &run_lock || r->kind->stream == &run_hold;
+        break;
+    case ORLOP_UNARY:
+        r->unary = value != 0;
+        known = r->kind == &kind_get || r->kind == &kind_leader || r->kind == &kind_lease_keep;
         break;
     case ORLOP_PROGRESS:
         r->progress_ms = value > 1 ? (uint64_t)value : 0;

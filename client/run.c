@@ -280,6 +280,10 @@ static void keep_answer(struct orlop_stream *s, struct bytes message)
 
     orlop_reply_free(one->reply);
     one->reply = reply_new(s->request->kind->answer, message);
+    if (s->request->not_found != NULL && one->reply->code == ORLOP_OK && !one->reply->succeeded) {
+        orlop_reply_free(one->reply);
+        one->reply = reply_error(ORLOP_NOT_FOUND, bytes_str(s->request->not_found));
+    }
 }
 
 static void one_closed(struct orlop_stream *s, const struct client_status *status)
@@ -390,7 +394,7 @@ static bool changes_keys(const struct orlop_stream *s)
 
     return m == &etcdserverpb__put_request__descriptor || m == &etcdserverpb__delete_range_request__descriptor ||
            m == &etcdserverpb__txn_request__descriptor || m == &etcdserverpb__lease_revoke_request__descriptor ||
-           s->runner == &run_puts || s->runner == &run_lock;
+           s->runner == &run_puts || s->runner == &run_lock || s->runner == &run_hold;
 }
 
 void run_begin_in_order(struct orlop_stream *s)

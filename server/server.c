@@ -66,7 +66,9 @@ struct server {
     struct served served[LISTENERS_MAX];
     size_t served_count, closing;
     struct runtime_timer *timer, *prepare_timer, *stop_timer, *note_timer;
-    struct runtime_task stop;
+    struct runtime_task stop, adopt;
+    struct server_socket adopted;
+    bool serving;  /* clients */
     bool replaced; /* its tables, by those of a snapshot: not worth a flush */
     bool untrusted, handing_over, removed, stopping, preparing;
     bool ended; /* what pool threads still finish is nobody's any more */
@@ -306,6 +308,7 @@ struct listen_plan {
     const struct config_list *urls;
     bool client, grpc, http;
     const char *traffic;
+    const int *socket; /* see struct listener_options */
 };
 
 /* Is the same address there with the other scheme? The first bytes of a connection then tell
@@ -326,6 +329,7 @@ static err_t open_one(struct server *s, const struct listen_plan *plan, const ch
     struct listener_options o = {
         .url = url,
         .tls = url_is_secure(url) || twin ? &s->tls.client : NULL,
+        .socket = plan->socket,
         .serve_grpc = plan->grpc,
         .serve_http = plan->http,
         .reuse_port = c->socket_reuse_port,
@@ -348,7 +352,7 @@ static err_t open_one(struct server *s, const struct listen_plan *plan, const ch
     }
     served = &s->served[s->served_count];
     err = listener_open(s->runtime, &o, report, size, &served->listener);
-    if (err == OK && plan->client)
+    if (err == OK && plan->client && plan->socket == NULL) /* else the I/O loops already run */
         err = io_loops_listen(s->loops, served->listener, &o, report, size);
     if (err != OK)
         return err;
@@ -369,9 +373,9 @@ static err_t open_listeners(struct server *s, char *report, size_t size)
     const struct config *c = s->config;
     bool split = c->listen_client_http_urls.count > 0;
     const struct listen_plan plans[] = {
-        {&c->listen_client_urls, true, true, !split, split ? "grpc" : "grpc+http"},
-        {&c->listen_client_http_urls, true, false, true, "http"},
-        {&c->listen_metrics_urls, false, false, true, "metrics"},
+        {&c->listen_client_urls, true, true, !split, split ? "grpc" : "grpc+http", NULL},
+        {&c->listen_client_http_urls, true, false, true, "http", NULL},
+        {&c->listen_metrics_urls, false, false, true, "metrics", NULL},
     };
 
     for (size_t p = 0; p < ARRAY_LEN(plans); p++) {
@@ -399,8 +403,33 @@ static void log_door(const struct server *s, const struct served *door, bool sec
              F_STR("traffic", door->traffic), F_STR("address", strstr(door->url, "://") + 3));
 }
 
+static void adopt_socket(struct runtime_task *t)
+{
+    struct server *s = LIST_ENTRY(t, struct server, adopt);
+    const struct listen_plan plan = {&(struct config_list){0}, true, true, true, "grpc+http", &s->adopted.fd};
+    char report[256];
+    err_t err = OK;
+
+    if (!s->stopping && !s->ended) {
+        err = open_one(s, &plan, s->adopted.url, report, sizeof report);
+        if (err == OK && s->serving) {
+            listener_serve(s->served[s->served_count - 1].listener);
+            log_door(s, &s->served[s->served_count - 1], false);
+        }
+    }
+    s->adopted.done(s->adopted.ctx, err == OK ? NULL : report);
+}
+
+void server_adopt_socket(struct server *s, const struct server_socket *socket)
+{
+    s->adopted = *socket;
+    s->adopt.run = adopt_socket;
+    runtime_post(s->runtime, &s->adopt);
+}
+
 static void serve_clients(struct server *s)
 {
+    s->serving = true;
     for (size_t i = 0; i < s->served_count; i++)
         if (s->served[i].client)
             log_info0(s->o.logger, "ready to serve client requests");

@@ -42,6 +42,15 @@ enum { SERVER_STOPPED = 0, SERVER_FATAL = -1, SERVER_RESTART = -2 };
 int server_run(struct server *s);
 /* from any thread, before server_run() returns; hands the lead over first */
 void server_stop(struct server *s);
+struct server_socket {
+    int fd; /* listens at `url`; both are borrowed until `done`, and `url` for the member's life */
+    const char *url;
+    /* On the member's thread, at the latest in server_close(). `error` is NULL unless the socket cannot be served. */
+    void (*done)(void *ctx, const char *error);
+    void *ctx;
+};
+/* Also serves clients on a socket of the host. From any thread, before server_close(), and not again before `done`. */
+void server_adopt_socket(struct server *s, const struct server_socket *socket);
 /* before server_run(): it needs no other member to serve */
 bool server_is_alone(struct server *s);
 /* after SERVER_FATAL: what made it stop; lives as long as the member */

@@ -247,6 +247,16 @@ class server
     }
     operator orlop_server *() const noexcept { return s_.get(); }
     orlop::client client() const { return orlop::client(orlop_server_client(not_moved(s_))); }
+    // A URL for any etcd client. The first call opens a free loopback port: see orlop_server_endpoint().
+    std::string endpoint() const
+    {
+        char why[512];
+        const char *url = orlop_server_endpoint(not_moved(s_), why, sizeof why);
+
+        if (url == nullptr)
+            throw error(ORLOP_FAILED_PRECONDITION, why);
+        return url;
+    }
     void close() noexcept { orlop_server_shutdown(s_.get()); }
 
   private:

@@ -30,6 +30,7 @@ struct embedded {
     struct orlop_client *(*client)(struct orlop_server *s, const struct orlop_options *o);
     void (*shut_down)(struct orlop_server *s);
     void (*unref)(struct orlop_server *s); /* the reference of whoever started it */
+    const char *(*endpoint)(struct orlop_server *s, char *why, size_t why_size);
 };
 
 #define EMBEDDED_LIBRARY "liborlop-server.so.0"

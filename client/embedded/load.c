@@ -146,6 +146,16 @@ struct orlop_client *orlop_server_client_as(struct orlop_server *s, const struct
     return c;
 }
 
+const char *orlop_server_endpoint(struct orlop_server *s, char *why, size_t why_size)
+{
+    if (why == NULL)
+        why_size = 0;
+    if (!engine_is_inherited())
+        return embedded_of(s)->endpoint(s, why, why_size);
+    snprintf(why, why_size, "this server belongs to the parent process; get its endpoint before fork()");
+    return NULL;
+}
+
 void orlop_server_shutdown(struct orlop_server *s)
 {
     if (s != NULL && !engine_is_inherited())

@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "client/embedded/client.h"
+#include "client/embedded/endpoint.h"
 #include "client/orlop_private.h"
 #include "server/config/config.h"
 #include "server/metrics/snapshot_stats.h"
@@ -50,6 +51,12 @@ struct orlop_server {
     bool stopping;
     struct list clients; /* struct attachment, until the client is shut down */
     char why[WHY_BYTES];
+    /* The port of orlop_server_endpoint(). It stays bound while the member restarts. */
+    struct {
+        enum { PORT_CLOSED, PORT_OPENING, PORT_SERVED, PORT_FAILED } state;
+        int fd;
+        char url[sizeof "http://127.0.0.1:65535"], why[WHY_BYTES];
+    } port;
 };
 
 struct attachment {
@@ -152,6 +159,65 @@ static bool open_log(struct orlop_server *s)
     return log_open(&o, s->why, sizeof s->why, &s->log) == OK;
 }
 
+/* --- the loopback port, with the lock held ---------------------------------------------------- */
+
+static void close_port(struct orlop_server *s)
+{
+    if (s->port.state == PORT_OPENING || s->port.state == PORT_SERVED)
+        close(s->port.fd);
+    s->port.state = PORT_CLOSED;
+}
+
+static void port_adopted(void *ctx, const char *error)
+{
+    struct orlop_server *s = ctx;
+
+    pthread_mutex_lock(&s->lock);
+    if (error != NULL) {
+        close_port(s);
+        snprintf(s->port.why, sizeof s->port.why, "%s", error);
+    }
+    s->port.state = error != NULL ? PORT_FAILED : PORT_SERVED;
+    pthread_cond_broadcast(&s->changed);
+    pthread_mutex_unlock(&s->lock);
+}
+
+static void serve_port(struct orlop_server *s)
+{
+    if (s->member != NULL && (s->port.state == PORT_OPENING || s->port.state == PORT_SERVED))
+        server_adopt_socket(s->member, &(struct server_socket){s->port.fd, s->port.url, port_adopted, s});
+}
+
+static void open_port(struct orlop_server *s)
+{
+    s->port.fd = endpoint_listen(s->port.url, sizeof s->port.url);
+    if (s->port.fd < 0)
+        snprintf(s->port.why, sizeof s->port.why, "cannot listen on 127.0.0.1: %s", strerror(errno));
+    s->port.state = s->port.fd < 0 ? PORT_FAILED : PORT_OPENING;
+    serve_port(s);
+}
+
+static const char *find_endpoint(struct orlop_server *s, char *why, size_t why_size)
+{
+    const char *url = endpoint_configured(s->config);
+
+    if (url == NULL && !s->closed && s->state == UP && (s->port.state == PORT_CLOSED || s->port.state == PORT_FAILED))
+        open_port(s);
+    while (s->port.state == PORT_OPENING)
+        pthread_cond_wait(&s->changed, &s->lock);
+    if (s->closed)
+        snprintf(why, why_size, "the embedded server was stopped");
+    else if (s->state != UP)
+        snprintf(why, why_size, "the embedded server has failed: %s", s->why);
+    else if (url != NULL && strcmp(strrchr(url, ':'), ":0") == 0)
+        snprintf(why, why_size, "no client can connect to %s: for a free port, remove the client URL flags", url);
+    else if (url == NULL && s->port.state != PORT_SERVED)
+        snprintf(why, why_size, "%s", s->port.why);
+    else
+        return url != NULL ? url : s->port.url;
+    return NULL;
+}
+
 /* --- the member's thread ---------------------------------------------------------------------- */
 
 static void set_state(struct orlop_server *s, int state)
@@ -159,6 +225,8 @@ static void set_state(struct orlop_server *s, int state)
     pthread_mutex_lock(&s->lock);
     if (s->state != ENDED)
         s->state = state;
+    if (state == ENDED)
+        close_port(s);
     pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
 }
@@ -192,6 +260,7 @@ static int run_once(struct orlop_server *s)
         return SERVER_FATAL;
     pthread_mutex_lock(&s->lock);
     s->member = m;
+    serve_port(s);
     if (s->stopping)
         server_stop(m);
     pthread_mutex_unlock(&s->lock);
@@ -407,4 +476,14 @@ static void shut_down(struct orlop_server *s)
     pthread_mutex_unlock(&s->shutdown_lock);
 }
 
-const struct embedded orlop_embedded = {ORLOP_VERSION, start_server, new_client, shut_down, unref_server};
+static const char *endpoint(struct orlop_server *s, char *why, size_t why_size)
+{
+    const char *url;
+
+    pthread_mutex_lock(&s->lock);
+    url = find_endpoint(s, why, why_size);
+    pthread_mutex_unlock(&s->lock);
+    return url;
+}
+
+const struct embedded orlop_embedded = {ORLOP_VERSION, start_server, new_client, shut_down, unref_server, endpoint};

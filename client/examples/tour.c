@@ -133,6 +133,24 @@ static void leases(struct orlop_client *c)
     run(orlop_lease_revoke(c, 7));
 }
 
+static void leadership(struct orlop_client *c)
+{
+    struct orlop_stream *lock = orlop_open(orlop_hold_lock(c, orlop_str("job"), 60), NULL, NULL);
+    struct orlop_stream *post =
+        orlop_open(orlop_hold_leadership(c, orlop_str("boss"), 60, orlop_str("me")), NULL, NULL);
+    struct orlop_reply *won = orlop_next(post, -1);
+    size_t count;
+    const struct orlop_kv *own = orlop_kvs(won, &count);
+
+    if (orlop_code(won) != ORLOP_OK)
+        exit(1);
+    run(orlop_proclaim(c, own->key, own->create_revision, orlop_str("still me")));
+    run(orlop_release(c, own->key, own->create_revision));
+    orlop_reply_free(won);
+    orlop_close(post);
+    orlop_close(lock);
+}
+
 static void cluster(struct orlop_client *c)
 {
     struct orlop_reply *r = orlop_call(orlop_members(c));
@@ -225,17 +243,21 @@ int main(void)
     struct orlop_server *s =
         orlop_server_start(&(struct orlop_server_options){ORLOP_SERVER_OPTIONS, .flags = flags}, why, sizeof why);
     struct orlop_client *c;
+    const char *endpoint;
 
     if (s == NULL)
         return fprintf(stderr, "%s\n", why), 1;
     printf("liborlop %s\n", orlop_version());
     orlop_client_set_token(remote, "made elsewhere"); /* nothing is asked: it does not connect */
     orlop_client_free(remote);
+    endpoint = orlop_server_endpoint(s, why, sizeof why);
+    puts(endpoint != NULL ? endpoint : why);
     c = orlop_server_client(s);
     keys(c);
     transactions(c);
     streams(c);
     leases(c);
+    leadership(c);
     cluster(c);
     users(c);
     own_loop(s);

@@ -337,12 +337,20 @@ static int open_io_listener_socket(const struct listener *l, char *report, size_
     return fd < 0 ? fail(fd, report, report_size, l->options.url, "eventfd") : fd;
 }
 
+static int duplicate_socket(const struct listener_options *o, char *report, size_t report_size)
+{
+    const int fd = fcntl(*o->socket, F_DUPFD_CLOEXEC, 0);
+
+    return fd < 0 ? fail(fd, report, report_size, o->url, "dup") : fd;
+}
+
 static err_t open_socket(struct listener *l, const struct url *url, bool is_io_listener, char *report,
                          size_t report_size)
 {
-    l->fd = is_io_listener ? open_io_listener_socket(l, report, report_size)
-            : url->is_unix ? listen_unix(l->options.url, url->rest, report, report_size)
-                           : listen_tcp(l->loop, &l->options, url->rest, report, report_size);
+    l->fd = is_io_listener              ? open_io_listener_socket(l, report, report_size)
+            : l->options.socket != NULL ? duplicate_socket(&l->options, report, report_size)
+            : url->is_unix              ? listen_unix(l->options.url, url->rest, report, report_size)
+                                        : listen_tcp(l->loop, &l->options, url->rest, report, report_size);
     if (l->fd < 0)
         return ERR_IO;
     if (url->is_unix && !is_io_listener)

@@ -10,6 +10,7 @@
 struct listener_options {
     const char *url;               /* http://host:port, https://, unix://, unixs:// */
     const struct tls_options *tls; /* for https and unixs; copied */
+    const int *socket;             /* already listens at `url`, and is duplicated; NULL: bind one */
     bool serve_grpc, serve_http;
     bool reuse_port, reuse_address;
     struct grpc_options grpc;

@@ -1,0 +1,14 @@
+/* endpoint -- the URL at which other clients reach an embedded server. */
+#ifndef ORLOP_CLIENT_EMBEDDED_ENDPOINT_H
+#define ORLOP_CLIENT_EMBEDDED_ENDPOINT_H
+
+#include <stddef.h>
+
+struct config;
+
+/* The URL of a TCP listener that the flags configure, preferably an advertised one; NULL: there is none. Borrowed from `c`. */
+const char *endpoint_configured(const struct config *c);
+/* Listens on a loopback port that the kernel chooses. Returns the socket, or -1 with errno set. */
+int endpoint_listen(char *url, size_t url_size);
+
+#endif
