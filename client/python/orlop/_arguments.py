@@ -1,0 +1,68 @@
+"""Checks and converts arguments for the library."""
+from __future__ import annotations
+
+import math
+import operator
+import os
+import time
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, Optional, Union
+
+Text = Union[str, bytes, bytearray, memoryview]
+Path = Union[str, bytes, "os.PathLike[str]", "os.PathLike[bytes]"]
+Pairs = Union[Mapping[Any, Text], Iterable[tuple[Text, Text]]]
+
+_SLICE_MS = 100  # Python runs signal handlers only between calls of the library, so no call waits longer
+_FOREVER_MS = 1 << 40
+
+
+def _bytes(text: Text) -> bytes:
+    if isinstance(text, str):
+        return text.encode()
+    if isinstance(text, (bytes, bytearray, memoryview)):
+        return bytes(text)
+    raise TypeError(f"a key or value must be str, bytes, bytearray or memoryview, not {type(text).__name__}")
+
+
+def _c_string(name: str, text: bytes) -> bytes:
+    if b"\0" in text:
+        raise ValueError(f"{name}: embedded null byte")
+    return text
+
+
+def _int64(name: str, number: int) -> int:
+    """ctypes would silently drop the high bits."""
+    if not -(1 << 63) <= operator.index(number) < 1 << 63:
+        raise OverflowError(f"{name} does not fit in a signed 64-bit integer: {number}")
+    return number
+
+
+def _key_and_value(pair: tuple[Text, Text]) -> tuple[bytes, bytes]:
+    if isinstance(pair, (str, bytes, bytearray, memoryview)):
+        raise TypeError(f"put_all() takes a mapping or (key, value) pairs, not items of type {type(pair).__name__}")
+    key, value = pair
+    return _bytes(key), _bytes(value)
+
+
+def _milliseconds(seconds: float) -> int:
+    """Rounded up, because 0 means no timeout. So does a negative number."""
+    return math.ceil(min(max(seconds * 1000, 0), _FOREVER_MS))
+
+
+def _slices(timeout: Optional[float]) -> Iterator[int]:
+    """Waits in milliseconds that add up to the timeout; None or a negative one is for ever."""
+    deadline = math.inf if timeout is None or timeout < 0 else time.monotonic() + timeout
+    while (left := _milliseconds(deadline - time.monotonic())) > _SLICE_MS:
+        yield _SLICE_MS
+    yield left
+
+
+def _range(key: Text, end: Optional[Text], prefix: bool) -> tuple[bytes, bytes]:
+    """The key and the explicit range end, which is empty for one key or a prefix."""
+    if end is None:
+        return _bytes(key), b""
+    if prefix:
+        raise ValueError("pass either end or prefix, not both")
+    if not _bytes(end):
+        raise ValueError('end is empty: pass None for one key, or "\\0" for every key from the key on')
+    return _bytes(key) or b"\0", _bytes(end)

@@ -1,0 +1,51 @@
+"""Locks and leaderships for asyncio."""
+from __future__ import annotations
+
+from typing import Optional
+
+from ._arguments import Text
+from ._async_streams import _AsyncStream
+from ._locks import _Ownership
+from ._types import Error
+
+
+class AsyncLock(_AsyncStream, _Ownership):
+    """A held lock. Leaving its `async with` block releases it. close() releases it in the background."""
+
+    async def _start(self) -> None:
+        self._client = self._owner._client
+        self._own((await self._answers.next()).pairs()[0])
+
+    async def lost(self, timeout: Optional[float] = 0) -> bool:
+        """True as soon as it may no longer be held. Waits up to `timeout` seconds for that; None waits for ever."""
+        ended = await self._ended(timeout)
+        self._settled |= ended
+        return ended
+
+    async def release(self) -> None:
+        """Returns when it is released. Raises an Error if it had been lost and lost() has not reported that."""
+        settled, self._settled = self._settled or self._closed, True
+        try:
+            if not settled:
+                self._answers.poll()
+                await self._owner._call(self._release())
+        finally:
+            self.close()
+
+    async def __aexit__(self, raised: object = None, *_: object) -> None:
+        try:
+            await self.release()
+        except Error:
+            if raised is None:
+                raise
+
+
+class AsyncLeadership(AsyncLock):
+    """A won election. Leaving its `async with` block resigns."""
+
+    async def proclaim(self, value: Text) -> None:
+        """Changes the leader's value. Raises an Error with Code.NOT_FOUND if the leadership was lost."""
+        await self._owner._call(self._proclaim(value))
+
+    async def resign(self) -> None:
+        await self.release()

@@ -1,0 +1,216 @@
+"""The streams of the asyncio client."""
+from __future__ import annotations
+
+import asyncio
+import ctypes as c
+from collections import deque
+from collections.abc import Awaitable, Callable, Generator
+from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar
+
+from ._c import Handle, lib
+from ._reply import _Reply
+from ._types import Code, Error, Event, Pair
+
+if TYPE_CHECKING:
+    from ._async_client import AsyncClient
+
+_EACH = c.CFUNCTYPE(None, c.c_void_p, c.c_void_p)
+_READY_POLL_SECONDS = 0.05
+
+_S = TypeVar("_S", bound="_AsyncStream")
+_T = TypeVar("_T")
+
+
+class _Answers:
+    """The replies to one request. The library hands them over inside its steps, one for each call of next()."""
+
+    def __init__(self, client: AsyncClient, request: int) -> None:
+        self._client = client
+        self._replies: deque[int] = deque()
+        self._error: Optional[Error] = None  # ended the stream
+        self._came = asyncio.Event()
+        self._stream: Optional[Handle] = None
+        self._each = _EACH(self._take)  # as long as the stream lives
+        self._stream = Handle(lib.orlop_retain(lib.orlop_open(request, c.cast(self._each, c.c_void_p), None)), lib.orlop_close)
+
+    def _take(self, _ctx: Optional[int], reply: int) -> None:
+        self._replies.append(reply)
+        self._came.set()
+        if self._stream is not None:
+            lib.orlop_pause(self._stream, True)
+
+    def _pop(self) -> Optional[_Reply]:
+        if self._error is not None:
+            raise self._error.with_traceback(None)
+        try:
+            return _Reply(self._replies.popleft()) if self._replies else None
+        except Error as error:
+            self._error = error
+            raise
+
+    async def next(self) -> _Reply:
+        while (reply := self._pop()) is None:
+            if self._client._closed:
+                raise Error(Code.CANCELLED, "the client was closed")
+            self._came.clear()
+            lib.orlop_pause(self._stream, False)
+            self._client._arm()
+            await self._came.wait()
+        return reply
+
+    def poll(self) -> Optional[_Reply]:
+        """Also notices a lease that expired while the event loop was blocked."""
+        if self._error is None and not self._replies:
+            if reply := lib.orlop_read(self._stream, 0):
+                self._take(None, reply)
+            self._client._arm()
+        return self._pop()
+
+    async def ready(self) -> None:
+        """Waits until the server has created a watch, for which the library has no callback."""
+        pause = 0.0005
+        while self._stream is not None and not lib.orlop_wait_ready(self._stream, 0):
+            self._client._arm()
+            await asyncio.sleep(pause)
+            pause = min(2 * pause, _READY_POLL_SECONDS)
+        self._client._arm()
+
+    def close(self) -> None:
+        stream, self._stream = self._stream, None
+        if stream is None:
+            return
+        lib.orlop_pause(stream, True)
+        lib.orlop_cancel(stream)
+        while self._replies:
+            lib.orlop_reply_free(self._replies.popleft())
+        self._error = Error(Code.CANCELLED, "the stream was closed")
+        self._came.set()
+
+
+class _AsyncStream:
+    """Lives until it or its client is closed."""
+
+    def __init__(self, owner: AsyncClient, request: int) -> None:
+        self._owner = owner
+        self._closed = False
+        self._answers = _Answers(owner, request)
+        owner._streams.add(self)
+
+    async def _start(self) -> None:
+        """Waits until the stream is usable."""
+
+    def close(self) -> None:
+        """Also wakes the tasks that wait for it. From another thread, the loop does it in its next iteration."""
+        if self._owner._deferred(self.close):
+            return
+        self._closed = True
+        self._owner._streams.discard(self)
+        self._answers.close()
+        self._owner._arm()
+
+    async def __aenter__(self: _S) -> _S:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    async def _ended(self, timeout: Optional[float]) -> bool:
+        """Skips replies until the stream ends or the timeout expires."""
+        async def drain() -> None:
+            try:
+                while True:
+                    await self._answers.next()
+            except Error:
+                return
+
+        if timeout != 0:
+            try:
+                await asyncio.wait_for(drain(), None if timeout is None or timeout < 0 else timeout)
+            except asyncio.TimeoutError:
+                pass
+        try:
+            while self._answers.poll():
+                pass
+        except Error:
+            return True
+        return False
+
+
+class Opening(Generic[_S]):
+    """A stream that starts when it is awaited, or entered with `async with`. Cancelling that wait leaves nothing behind."""
+
+    def __init__(self, create: Callable[[], _S]) -> None:
+        self._create = create
+        self._entered: list[_S] = []
+
+    async def _open(self) -> _S:
+        stream = self._create()
+        try:
+            await stream._start()
+        except BaseException:
+            stream.close()
+            raise
+        return stream
+
+    def __await__(self) -> Generator[Any, None, _S]:
+        return self._open().__await__()
+
+    async def __aenter__(self) -> _S:
+        stream = await self._open()
+        self._entered.append(stream)
+        return stream
+
+    def __aexit__(self, *raised: object) -> Awaitable[None]:
+        return self._entered.pop(0).__aexit__(*raised)
+
+
+class _AsyncItems(_AsyncStream, Generic[_T]):
+    def __init__(self, owner: AsyncClient, request: int) -> None:
+        super().__init__(owner, request)
+        self._items: deque[_T] = deque()  # kept here, so that a cancelled task loses none
+
+    def _read(self, reply: _Reply) -> list[_T]:
+        raise NotImplementedError
+
+    def __aiter__(self: _S) -> _S:
+        return self
+
+    async def __anext__(self) -> _T:
+        while not self._closed:
+            if self._items:
+                return self._items.popleft()
+            try:
+                self._items.extend(self._read(await self._answers.next()))
+            except Error:
+                if not self._closed:
+                    raise
+        raise StopAsyncIteration
+
+
+class AsyncWatch(_AsyncItems[Event]):
+    """Yields every event, in order. The iteration ends when the watch is closed."""
+
+    async def _start(self) -> None:
+        await self._answers.ready()
+
+    def _read(self, reply: _Reply) -> list[Event]:
+        return reply.events()
+
+
+class AsyncObserver(_AsyncItems[Pair]):
+    """Yields the leader of an election, then every new leader or value. The iteration ends when the observer is closed."""
+
+    def _read(self, reply: _Reply) -> list[Pair]:
+        return reply.pairs()
+
+
+class AsyncSession(_AsyncStream):
+    """A lease, renewed until this is closed. Closing revokes a lease from session(), but not one passed to keep_alive()."""
+    lease: int
+
+    async def _start(self) -> None:
+        self.lease = (await self._answers.next()).number("LEASE_ID")
+
+    async def lost(self, timeout: Optional[float] = 0) -> bool:
+        """True as soon as the lease may have expired. Waits up to `timeout` seconds for that; None waits for ever."""
+        return await self._ended(timeout)

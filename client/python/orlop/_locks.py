@@ -1,0 +1,82 @@
+"""Locks and leaderships that release themselves."""
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Optional
+
+from ._arguments import Text, _bytes
+from ._c import Handle, borrow, lib
+from ._operations import Compare
+from ._streams import _Stream
+from ._types import Error, Pair
+
+if TYPE_CHECKING:
+    from ._client import Client
+
+
+class _Ownership:
+    """What the blocking and the asyncio classes share."""
+    key: bytes  # exists while the lock or leadership is held
+    revision: int  # a fencing token: each later holder has a higher one
+    lease: int  # keys that are put with this lease are deleted after the release
+    _client: Handle
+    _settled = False  # it was released, or the program was told that it is lost
+
+    def _own(self, pair: Pair) -> None:
+        self.key, self.revision, self.lease = pair.key, pair.create_revision, pair.lease
+
+    @property
+    def guard(self) -> Compare:
+        """A comparison for transactions that is true only while this is held."""
+        return Compare(self.key, "create_revision", "==", self.revision)
+
+    def _release(self) -> int:
+        return int(lib.orlop_release(self._client, borrow(self.key), self.revision))
+
+    def _proclaim(self, value: Text) -> int:
+        return int(lib.orlop_proclaim(self._client, borrow(self.key), self.revision, borrow(_bytes(value))))
+
+
+class Lock(_Stream, _Ownership):
+    """A held lock. Leaving its `with` block releases it. close() releases it in the background."""
+
+    def __init__(self, owner: Client, request: int) -> None:
+        super().__init__(owner._client, request)
+        self._owner = owner
+        self._own(self._start().pairs()[0])
+
+    def lost(self, timeout: Optional[float] = 0) -> bool:
+        """True as soon as it may no longer be held. Waits up to `timeout` seconds for that; None waits for ever."""
+        try:
+            self._next(timeout)
+        except Error:
+            self._settled = True
+            return True
+        return False
+
+    def release(self) -> None:
+        """Returns when it is released. Raises an Error if it had been lost and lost() has not reported that."""
+        settled, self._settled = self._settled or self._closed, True
+        try:
+            if not settled:
+                self._next(0)
+                self._owner._call(self._release())
+        finally:
+            self.close()
+
+    def __exit__(self, raised: object = None, *_: object) -> None:
+        try:
+            self.release()
+        except Error:
+            if raised is None:
+                raise
+
+
+class Leadership(Lock):
+    """A won election. Leaving its `with` block resigns."""
+
+    def proclaim(self, value: Text) -> None:
+        """Changes the leader's value. Raises an Error with Code.NOT_FOUND if the leadership was lost."""
+        self._owner._call(self._proclaim(value))
+
+    def resign(self) -> None:
+        self.release()
