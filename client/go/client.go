@@ -4,53 +4,25 @@ package orlop
 #cgo pkg-config: orlop
 #include <stdlib.h>
 #include <orlop.h>
-
-// Strings are borrowed for the call: the library copies what it keeps.
-static struct orlop_bytes borrow(_GoString_ s) { return (struct orlop_bytes){_GoStringPtr(s), _GoStringLen(s)}; }
-
-static struct orlop_request *get(struct orlop_client *c, _GoString_ key) { return orlop_get(c, borrow(key)); }
-static struct orlop_request *put(struct orlop_client *c, _GoString_ key, _GoString_ value)
-{
-	return orlop_put(c, borrow(key), borrow(value));
-}
-static struct orlop_request *del(struct orlop_client *c, _GoString_ key) { return orlop_delete(c, borrow(key)); }
-static struct orlop_request *create(struct orlop_client *c, _GoString_ key, _GoString_ value)
-{
-	struct orlop_request *txn = orlop_txn_if(orlop_txn(c), borrow(key), orlop_str(""), ORLOP_VERSION_OF, ORLOP_EQUAL, 0);
-
-	return orlop_txn_then(txn, put(c, key, value));
-}
-static struct orlop_request *replace(struct orlop_client *c, _GoString_ key, _GoString_ old, _GoString_ value)
-{
-	struct orlop_request *txn = orlop_txn_if_value(orlop_txn(c), borrow(key), orlop_str(""), ORLOP_EQUAL, borrow(old));
-
-	return orlop_txn_then(txn, put(c, key, value));
-}
-static struct orlop_request *lock(struct orlop_client *c, _GoString_ name, int64_t lease)
-{
-	return orlop_lock(c, borrow(name), lease);
-}
-static struct orlop_request *watch(struct orlop_client *c, _GoString_ key) { return orlop_watch(c, borrow(key)); }
-static struct orlop_request *follow(struct orlop_client *c, _GoString_ key) { return orlop_follow(c, borrow(key)); }
 */
 import "C"
 
 import (
-	"errors"
+	"context"
 	"runtime"
 	"time"
 	"unsafe"
 )
-
-// ErrNotFound says that there is no such key.
-var ErrNotFound = errors.New("key not found")
 
 // Options of a client. What is not set has etcd's default.
 type Options struct {
 	Endpoints                 string // separated by commas
 	CAFile, CertFile, KeyFile string
 	User, Password            string
-	Timeout                   time.Duration // of a call; 0: none
+	Timeout                   time.Duration // of a request, which is retried until then; 0: none, and each endpoint is tried once
+	ConnectTimeout            time.Duration // 0: 2 seconds
+	ServerName                string        // that certificates must be valid for; empty: each endpoint's host
+	Token                     string        // instead of User and Password
 }
 
 // Client may be used by any goroutine.
@@ -71,6 +43,7 @@ func Connect(o Options) *Client {
 	options := C.struct_orlop_options{
 		endpoints: text(o.Endpoints), ca_file: text(o.CAFile), cert_file: text(o.CertFile), key_file: text(o.KeyFile),
 		user: text(o.User), password: text(o.Password), call_timeout_ms: C.uint64_t(timeout(o.Timeout)),
+		server_name: text(o.ServerName), token: text(o.Token), connect_timeout_ms: C.uint64_t(timeout(o.ConnectTimeout)),
 	}
 	options.struct_size = C.size_t(unsafe.Sizeof(options))
 	c := C.orlop_connect(&options)
@@ -84,52 +57,79 @@ func Connect(o Options) *Client {
 func (c *Client) Close() {
 	C.orlop_client_shutdown(c.h.c)
 	runtime.KeepAlive(c.h)
+	c.h.closed.set()
 	unpinSessionsOf(c.h)
 }
 
 // Get sees every put that has returned. ErrNotFound: there is no such key.
 func (c *Client) Get(key string) ([]byte, error) {
-	return c.GetAt(key, 0)
+	return c.GetContext(context.Background(), key)
+}
+
+// GetContext is Get with a context.
+func (c *Client) GetContext(ctx context.Context, key string) ([]byte, error) {
+	return c.value(ctx, key, 0)
 }
 
 // GetAt gets it as it was at a revision.
 func (c *Client) GetAt(key string, revision int64) ([]byte, error) {
-	value, err := ask(c.h, with(C.get(c.h.c, key), C.ORLOP_REVISION, revision), reply.value)
+	return c.value(context.Background(), key, revision)
+}
+
+func (c *Client) value(ctx context.Context, key string, revision int64) ([]byte, error) {
+	value, err := ask(ctx, c.h, Get{Keys: Key(key), Revision: revision}.request(c.h.c), reply.value)
 	if err == nil && value == nil {
 		err = ErrNotFound
 	}
 	return value, err
 }
 
+// run is for an operation that needs no check and has no context.
+func run[T any](c *Client, op Op, read func(reply) T) (T, error) {
+	return ask(context.Background(), c.h, op.request(c.h.c), read)
+}
+
 // List returns all pairs below a prefix, by their keys.
 func (c *Client) List(prefix string) ([]Pair, error) {
-	return ask(c.h, with(C.get(c.h.c, prefix), C.ORLOP_PREFIX, 1), reply.pairs)
+	return run(c, Get{Keys: Prefix(prefix)}, reply.pairs)
 }
 
 // Count says how many List would return.
 func (c *Client) Count(prefix string) (int64, error) {
-	return ask(c.h, with(with(C.get(c.h.c, prefix), C.ORLOP_PREFIX, 1), C.ORLOP_COUNT_ONLY, 1), reply.count)
+	return run(c, Get{Keys: Prefix(prefix), CountOnly: true}, reply.count)
 }
+
+var revisionOnly = Get{Keys: Key("\x00"), CountOnly: true}
 
 // Revision of the store.
 func (c *Client) Revision() (int64, error) {
-	return ask(c.h, with(C.get(c.h.c, "\x00"), C.ORLOP_COUNT_ONLY, 1), reply.revision)
+	return run(c, revisionOnly, reply.revision)
 }
 
 // Put returns the revision of the store when the pair is on the disk.
 func (c *Client) Put(key, value string) (int64, error) {
-	return c.PutWith(key, value, 0)
+	return c.PutContext(context.Background(), key, value)
+}
+
+// PutContext is Put with a context. A put that ctx interrupts may still be applied.
+func (c *Client) PutContext(ctx context.Context, key, value string) (int64, error) {
+	return ask(ctx, c.h, Put{Key: key, Value: value}.request(c.h.c), reply.revision)
 }
 
 // PutWith has the pair go when the lease ends.
 func (c *Client) PutWith(key, value string, lease int64) (int64, error) {
-	return ask(c.h, with(C.put(c.h.c, key, value), C.ORLOP_LEASE, lease), reply.revision)
+	return run(c, Put{Key: key, Value: value, Lease: lease}, reply.revision)
 }
 
 // PutAll puts many at a time, the same key in order. Key, value and lease are read.
 func (c *Client) PutAll(pairs []Pair) (int64, error) {
+	return c.PutAllContext(context.Background(), pairs)
+}
+
+// PutAllContext is PutAll with a context. If ctx interrupts it, any of the pairs may have been written.
+func (c *Client) PutAllContext(ctx context.Context, pairs []Pair) (int64, error) {
 	if len(pairs) == 0 {
-		return c.Revision()
+		return ask(ctx, c.h, revisionOnly.request(c.h.c), reply.revision)
 	}
 	var kv C.struct_orlop_kv
 	list := C.malloc(C.size_t(len(pairs)) * C.size_t(unsafe.Sizeof(kv)))
@@ -146,67 +146,36 @@ func (c *Client) PutAll(pairs []Pair) (int64, error) {
 		C.free(unsafe.Pointer(kv.value.data))
 	}
 	C.free(list)
-	return ask(c.h, request, reply.revision)
+	return ask(ctx, c.h, request, reply.revision)
 }
 
 // Delete says how many there were: 0 or 1.
 func (c *Client) Delete(key string) (int64, error) {
-	return ask(c.h, C.del(c.h.c, key), reply.count)
+	return c.DeleteContext(context.Background(), key)
+}
+
+// DeleteContext is Delete with a context.
+func (c *Client) DeleteContext(ctx context.Context, key string) (int64, error) {
+	return ask(ctx, c.h, Delete{Keys: Key(key)}.request(c.h.c), reply.count)
 }
 
 // Create puts only if there is no such key.
 func (c *Client) Create(key, value string) (bool, error) {
-	return ask(c.h, C.create(c.h.c, key, value), reply.succeeded)
+	return run(c, Txn{If: []Compare{Key(key).Version(Equal, 0)}, Then: []Op{Put{Key: key, Value: value}}}, reply.succeeded)
 }
 
 // Replace puts only if the value is the old one.
 func (c *Client) Replace(key, old, value string) (bool, error) {
-	return ask(c.h, C.replace(c.h.c, key, old, value), reply.succeeded)
+	return run(c, Txn{If: []Compare{Key(key).Value(Equal, old)}, Then: []Op{Put{Key: key, Value: value}}}, reply.succeeded)
 }
 
 // Compact forgets what was before a revision.
 func (c *Client) Compact(revision int64) error {
-	_, err := ask(c.h, C.orlop_compact(c.h.c, C.int64_t(revision)), reply.revision)
+	return c.CompactContext(context.Background(), revision)
+}
+
+// CompactContext is Compact with a context.
+func (c *Client) CompactContext(ctx context.Context, revision int64) error {
+	_, err := ask(ctx, c.h, C.orlop_compact(c.h.c, C.int64_t(revision)), reply.revision)
 	return err
-}
-
-// Revoke ends a lease.
-func (c *Client) Revoke(lease int64) error {
-	_, err := ask(c.h, C.orlop_lease_revoke(c.h.c, C.int64_t(lease)), reply.revision)
-	return err
-}
-
-// Lock waits for it, at most so long (0: for ever), and returns the key that stands for it. Delete that one, or close the session, to give it up.
-func (c *Client) Lock(name string, s *Session, wait time.Duration) (string, error) {
-	pairs, err := ask(c.h, with(C.lock(c.h.c, name, C.int64_t(s.lease)), C.ORLOP_TIMEOUT_MS, timeout(wait)), reply.pairs)
-	if err != nil {
-		return "", err
-	}
-	return string(pairs[0].Key), nil
-}
-
-// Watch tells every change below a prefix from a revision on; 0: every write after Watch has returned.
-func (c *Client) Watch(prefix string, revision int64) *Watch {
-	s := open(c.h, with(with(C.watch(c.h.c, prefix), C.ORLOP_PREFIX, 1), C.ORLOP_REVISION, revision))
-	C.orlop_wait_ready(s.h.s, -1)
-	return &Watch{s}
-}
-
-// Follow keeps what is below a prefix in memory, always current.
-func (c *Client) Follow(prefix string) *Follow {
-	return &Follow{open(c.h, with(C.follow(c.h.c, prefix), C.ORLOP_PREFIX, 1))}
-}
-
-// Session has a lease that lives for so many seconds without us.
-func (c *Client) Session(ttl int64) (*Session, error) {
-	s := &Session{stream: open(c.h, C.orlop_session(c.h.c, C.int64_t(ttl)))}
-	r, err := s.next(-1)
-	if err != nil {
-		s.Close()
-		return nil, err
-	}
-	s.lease = r.number(C.ORLOP_LEASE_ID)
-	r.free()
-	pinned.Store(s.h, nil)
-	return s, nil
 }

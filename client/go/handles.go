@@ -13,31 +13,47 @@ import (
 // Close shuts a handle down, which releases everything but its memory. A finalizer frees the memory, so it is never freed
 // under a goroutine that uses it. The library allows handles to be freed in any order.
 
+// signal is a channel that may be closed more than once.
+type signal struct {
+	once sync.Once
+	done chan struct{}
+}
+
+func newSignal() *signal {
+	return &signal{done: make(chan struct{})}
+}
+
+func (s *signal) set() {
+	s.once.Do(func() { close(s.done) })
+}
+
 type clientHandle struct {
-	c *C.struct_orlop_client
+	c      *C.struct_orlop_client
+	closed *signal
 }
 
 type streamHandle struct {
 	s      *C.struct_orlop_stream
 	client *clientHandle
+	closed *signal
 }
 
 type serverHandle struct {
 	s *C.struct_orlop_server
 }
 
-// pinned holds the handles of open sessions and servers. Dropping the last reference to one must not release its locks or
+// pinned holds the handles of open sessions, locks and servers. Dropping the last reference to one must not release its locks or
 // stop it: only Close does.
 var pinned sync.Map
 
 func ownClient(c *C.struct_orlop_client) *clientHandle {
-	h := &clientHandle{c}
+	h := &clientHandle{c, newSignal()}
 	runtime.SetFinalizer(h, func(h *clientHandle) { C.orlop_client_free(h.c) })
 	return h
 }
 
 func ownStream(client *clientHandle, s *C.struct_orlop_stream) *streamHandle {
-	h := &streamHandle{C.orlop_retain(s), client}
+	h := &streamHandle{C.orlop_retain(s), client, newSignal()}
 	runtime.SetFinalizer(h, func(h *streamHandle) { C.orlop_close(h.s) })
 	return h
 }

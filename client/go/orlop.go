@@ -23,14 +23,17 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
+	"strings"
 	"unsafe"
 )
 
 // Store is a member and a client of it. Any goroutine may use it.
 type Store struct {
 	Client
-	server *serverHandle
-	folder string // of the socket
+	server   *serverHandle
+	folder   string // of the socket
+	endpoint string
 }
 
 // Start takes etcd's flags. Without --data-dir the data is temporary.
@@ -39,8 +42,9 @@ func Start(flags ...string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{folder: folder}
+	s := &Store{folder: folder, endpoint: "unix://" + filepath.Join(folder, "socket")}
 	flags = append([]string{"--log-level=error", "--listen-client-urls=" + s.Endpoint(), "--advertise-client-urls=" + s.Endpoint()}, flags...)
+	s.endpoint = firstClientURL(flags)
 	list := C.malloc(C.size_t(len(flags)+1) * C.size_t(unsafe.Sizeof(uintptr(0))))
 	texts := unsafe.Slice((**C.char)(list), len(flags)+1)
 	for i, flag := range flags {
@@ -65,9 +69,35 @@ func Start(flags ...string) (*Store, error) {
 	return s, nil
 }
 
-// Endpoint is for etcd's client, in this process or another one of the same user.
+// firstClientURL reads the last --listen-client-urls, which overrides earlier ones.
+func firstClientURL(flags []string) (url string) {
+	for i, flag := range flags {
+		name, urls, hasValue := strings.Cut(strings.TrimLeft(flag, "-"), "=")
+		if !hasValue && i+1 < len(flags) {
+			urls = flags[i+1]
+		}
+		if name == "listen-client-urls" {
+			url, _, _ = strings.Cut(urls, ",")
+		}
+	}
+	return url
+}
+
+// Endpoint returns a private Unix socket, for etcd's Go client in a process of the same user, or the first of --listen-client-urls.
 func (s *Store) Endpoint() string {
-	return "unix://" + filepath.Join(s.folder, "socket")
+	return s.endpoint
+}
+
+// TCPEndpoint returns a URL for any etcd client. Unless the flags configure a TCP listener, the first call opens a free port on
+// 127.0.0.1, which every local user can reach.
+func (s *Store) TCPEndpoint() (string, error) {
+	defer runtime.KeepAlive(s.server)
+	var why [512]C.char
+	url := C.orlop_server_endpoint(s.server.s, &why[0], C.size_t(len(why)))
+	if url == nil {
+		return "", errors.New(C.GoString(&why[0]))
+	}
+	return C.GoString(url), nil
 }
 
 // Close ends the member; everything that was put is on the disk already.

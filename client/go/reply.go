@@ -5,20 +5,7 @@ package orlop
 */
 import "C"
 
-import (
-	"runtime"
-	"unsafe"
-)
-
-// Error has gRPC's number, its name, such as "OUT_OF_RANGE", and etcd's text.
-type Error struct {
-	Code       int
-	Name, Text string
-}
-
-func (e *Error) Error() string {
-	return e.Name + ": " + e.Text
-}
+import "unsafe"
 
 // Pair is a key and its value.
 type Pair struct {
@@ -29,7 +16,8 @@ type Pair struct {
 // Event is a pair that was put, or a key that was deleted.
 type Event struct {
 	Pair
-	Deleted bool
+	Deleted  bool
+	Previous *Pair // for a watch with Previous, if the key existed
 }
 
 func take(b C.struct_orlop_bytes) []byte {
@@ -51,7 +39,7 @@ func checked(r *C.struct_orlop_reply) (reply, error) {
 		return reply{r}, nil
 	}
 	defer C.orlop_reply_free(r)
-	return reply{}, &Error{int(code), C.GoString(C.orlop_code_name(code)), C.GoString(C.orlop_text(r))}
+	return reply{}, newError(code, C.GoString(C.orlop_text(r)))
 }
 
 func (r reply) free() {
@@ -79,7 +67,11 @@ func (r reply) events() []Event {
 	first := C.orlop_events(r.r, &count)
 	events := make([]Event, int(count))
 	for i, e := range unsafe.Slice(first, int(count)) {
-		events[i] = Event{pairOf(&e.kv), e._type == C.ORLOP_DELETE}
+		events[i] = Event{pairOf(&e.kv), e._type == C.ORLOP_DELETE, nil}
+		if e.prev.version != 0 {
+			previous := pairOf(&e.prev)
+			events[i].Previous = &previous
+		}
 	}
 	return events
 }
@@ -104,21 +96,25 @@ func (r reply) revision() int64 {
 	return r.number(C.ORLOP_HEADER_REVISION)
 }
 
+func (r reply) lease() int64 {
+	return r.number(C.ORLOP_LEASE_ID)
+}
+
 func (r reply) number(which C.enum_orlop_number) int64 {
 	return int64(C.orlop_number(r.r, which))
 }
 
+// with sets an option. 0 is the default of every option of a new request but the timeout, and needs no cgo call.
 func with(request *C.struct_orlop_request, option C.enum_orlop_option, value int64) *C.struct_orlop_request {
+	if value == 0 && option != C.ORLOP_TIMEOUT_MS {
+		return request
+	}
 	return C.orlop_with(request, option, C.int64_t(value))
 }
 
-// ask runs a request and reads its answer.
-func ask[T any](client *clientHandle, request *C.struct_orlop_request, read func(reply) T) (answer T, err error) {
-	r, err := checked(C.orlop_call(request))
-	runtime.KeepAlive(client)
-	if err == nil {
-		answer = read(r)
-		r.free()
+func withFlag(request *C.struct_orlop_request, option C.enum_orlop_option, on bool) *C.struct_orlop_request {
+	if !on {
+		return request
 	}
-	return answer, err
+	return with(request, option, 1)
 }

@@ -1,17 +1,18 @@
 package orlop
 
 /*
-#include <stdlib.h>
 #include <orlop.h>
 
-static const struct orlop_kv *find(const struct orlop_reply *r, _GoString_ key)
-{
-	return orlop_find(r, (struct orlop_bytes){_GoStringPtr(key), _GoStringLen(key)});
-}
+#define BORROW(s) ((struct orlop_bytes){_GoStringPtr(s), _GoStringLen(s)})
+
+static const struct orlop_kv *find(const struct orlop_reply *r, _GoString_ key) { return orlop_find(r, BORROW(key)); }
+static struct orlop_request *watch(struct orlop_client *c, _GoString_ key) { return orlop_watch(c, BORROW(key)); }
+static struct orlop_request *follow(struct orlop_client *c, _GoString_ key) { return orlop_follow(c, BORROW(key)); }
 */
 import "C"
 
 import (
+	"context"
 	"runtime"
 	"sync"
 	"time"
@@ -19,16 +20,18 @@ import (
 
 // stream may be closed by any goroutine. After an error, every read returns that error.
 type stream struct {
-	h *streamHandle
+	h   *streamHandle
+	ctx context.Context // ends it
 }
 
 func open(client *clientHandle, request *C.struct_orlop_request) stream {
-	return stream{ownStream(client, C.orlop_open(request, nil, nil))}
+	return stream{ownStream(client, C.orlop_open(request, nil, nil)), context.Background()}
 }
 
 // Close ends it, and wakes the goroutines that wait for it.
 func (s *stream) Close() {
 	C.orlop_cancel(s.h.s)
+	s.h.closed.set()
 	pinned.Delete(s.h)
 }
 
@@ -49,12 +52,16 @@ func milliseconds(wait time.Duration) C.int64_t {
 
 // next has no reply when nothing came in time.
 func (s *stream) next(wait time.Duration) (reply, error) {
+	if err := s.ctx.Err(); err != nil {
+		return reply{}, err
+	}
 	r := C.orlop_read(s.h.s, milliseconds(wait))
 	runtime.KeepAlive(s.h)
 	if r == nil {
 		return reply{}, nil
 	}
-	return checked(r)
+	read, err := checked(r)
+	return read, cause(s.ctx, err)
 }
 
 func (s *stream) events(wait time.Duration) ([]Event, error) {
@@ -71,6 +78,25 @@ type Watch struct {
 	stream
 }
 
+// Watch tells every change below a prefix from a revision on; 0: every write after Watch has returned.
+func (c *Client) Watch(prefix string, revision int64) *Watch {
+	return c.WatchContext(context.Background(), Prefix(prefix), WatchOptions{Revision: revision})
+}
+
+// WatchOptions are the options of WatchContext.
+type WatchOptions struct {
+	Revision int64 // the first revision to report; 0: every write after WatchContext has returned
+	Previous bool  // set Event.Previous
+}
+
+// WatchContext watches a key or range until ctx ends or the watch is closed. Next reports any error.
+func (c *Client) WatchContext(ctx context.Context, keys Keys, o WatchOptions) *Watch {
+	request := with(keys.bound(C.watch(c.h.c, keys.key)), C.ORLOP_REVISION, o.Revision)
+	s := openUntil(ctx, c.h, withFlag(request, C.ORLOP_PREV_KV, o.Previous))
+	C.orlop_wait_ready(s.h.s, -1)
+	return &Watch{s}
+}
+
 // Next returns the events of one revision; none: nothing came in time. A negative time is for ever.
 func (w *Watch) Next(wait time.Duration) ([]Event, error) {
 	return w.events(wait)
@@ -79,6 +105,16 @@ func (w *Watch) Next(wait time.Duration) ([]Event, error) {
 // Follow is a prefix that is kept in memory and always current.
 type Follow struct {
 	stream
+}
+
+// Follow keeps what is below a prefix in memory, always current.
+func (c *Client) Follow(prefix string) *Follow {
+	return c.FollowContext(context.Background(), Prefix(prefix))
+}
+
+// FollowContext keeps a key or range in memory until ctx ends or the result is closed.
+func (c *Client) FollowContext(ctx context.Context, keys Keys) *Follow {
+	return &Follow{openUntil(ctx, c.h, keys.bound(C.follow(c.h.c, keys.key)))}
 }
 
 // Changes returns what has changed since the last time, at first everything; none: nothing has, in time, or what had was undone. A negative time is for ever.
@@ -91,7 +127,7 @@ func (f *Follow) View(revision int64, wait time.Duration) (*View, error) {
 	r, err := checked(C.orlop_view(f.h.s, C.int64_t(revision), milliseconds(wait)))
 	runtime.KeepAlive(f.h)
 	if err != nil {
-		return nil, err
+		return nil, cause(f.ctx, err)
 	}
 	h := &viewHandle{r: r}
 	runtime.SetFinalizer(h, func(h *viewHandle) { h.r.free() })
@@ -130,22 +166,4 @@ func (v *View) Pairs() []Pair {
 func (v *View) Len() int {
 	defer runtime.KeepAlive(v.h)
 	return int(v.h.r.count())
-}
-
-// Session is a lease, renewed until this is closed.
-type Session struct {
-	stream
-	lease int64
-}
-
-// Lease is for PutWith.
-func (s *Session) Lease() int64 {
-	return s.lease
-}
-
-// Lost is true as soon as the lease is lost, and with it what it stands for. It waits for that, at most so long.
-func (s *Session) Lost(wait time.Duration) bool {
-	r, err := s.next(wait)
-	r.free()
-	return err != nil || r.r != nil
 }

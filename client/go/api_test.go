@@ -1,0 +1,234 @@
+package orlop
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+)
+
+var background = context.Background()
+
+// options are for the server that tests/library has started, or else for an embedded one.
+func options(t *testing.T) Options {
+	if endpoint := os.Getenv("TEST_ENDPOINT"); endpoint != "" {
+		return Options{Endpoints: endpoint, CAFile: os.Getenv("TEST_CA"), CertFile: os.Getenv("TEST_CERT"), KeyFile: os.Getenv("TEST_KEY"),
+			ServerName: "member.test", User: "root", Password: "secret", Timeout: 2 * time.Minute, ConnectTimeout: time.Minute}
+	}
+	return Options{Endpoints: must(started(t).TCPEndpoint())}
+}
+
+func emptied(t *testing.T) *Client {
+	c := Connect(options(t))
+	t.Cleanup(c.Close)
+	must(c.Do(background, Delete{Keys: Prefix("")}))
+	return c
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func errorOf[T any](_ T, err error) error {
+	return err
+}
+
+func equal[T any](t *testing.T, got, wanted T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, wanted) {
+		t.Errorf("expected %v, got %v", wanted, got)
+	}
+}
+
+func is(t *testing.T, err, wanted error) {
+	t.Helper()
+	if !errors.Is(err, wanted) {
+		t.Errorf("expected %v, got %v", wanted, err)
+	}
+}
+
+func keysOf(r Result) string {
+	var keys []string
+	for _, pair := range r.Pairs {
+		keys = append(keys, string(pair.Key))
+	}
+	return strings.Join(keys, " ")
+}
+
+// awaitCount waits until a prefix has so many keys.
+func awaitCount(c *Client, prefix string, count int) {
+	f := c.Follow(prefix)
+	defer f.Close()
+	for revision := must(c.Revision()); must(f.View(revision, -1)).Len() != count; {
+		must(f.Changes(-1))
+	}
+}
+
+func TestAPITransactions(t *testing.T) {
+	c := emptied(t)
+	lease, created := must(c.Grant(background, 600)), must(c.PutContext(background, "a", "0"))
+	changed := must(c.Do(background, Put{Key: "a", Value: "1", Lease: lease})).Revision
+	equal(t, must(c.GetPair(background, "a")), Pair{[]byte("a"), []byte("1"), created, changed, 2, lease})
+	is(t, errorOf(c.GetPair(background, "none")), ErrNotFound)
+	must(c.Put("ab", "2"))
+	a := Key("a")
+	for compare, holds := range map[Compare]bool{
+		a.Version(Equal, 2): true, a.Version(NotEqual, 2): false, a.CreateRevision(Less, changed): true, a.ModRevision(Less, changed): false,
+		a.ModRevision(Greater, created): true, a.Lease(Equal, lease): true, a.Value(Equal, "1"): true, Prefix("a").Value(Equal, "1"): false,
+		Between("a", "ab").Value(Equal, "1"): true, Between("a", "").Value(Equal, "1"): false,
+	} {
+		if must(c.Do(background, Txn{If: []Compare{compare}})).Succeeded != holds {
+			t.Errorf("%+v should be %v", compare, holds)
+		}
+	}
+	nested := Txn{If: []Compare{Key("new").Version(Equal, 0)}, Then: []Op{Get{Keys: Prefix("a"), Limit: 1}}}
+	r := must(c.Do(background, Txn{If: []Compare{a.Version(Equal, 9)}, Then: []Op{Put{Key: "wrong"}},
+		Else: []Op{Put{Key: "a", Value: "3", Previous: true}, nested, Delete{Keys: Key("ab"), Previous: true}}}))
+	put, get, deleted := r.Results[0], r.Results[1].Results[0], r.Results[2]
+	equal(t, []any{r.Succeeded, string(put.Pairs[0].Value), r.Results[1].Succeeded, keysOf(get), get.More, get.Count, keysOf(deleted)},
+		[]any{false, "1", true, "a", true, int64(2), "ab"})
+	for _, op := range []Op{nil, Txn{Else: []Op{nil}}, Get{Keys: a, Limit: -1}, Get{Keys: a, Order: -1}, Txn{If: []Compare{a.Version(7, 0)}}} {
+		expectError(t, "INVALID_ARGUMENT", errorOf(c.Do(background, op)))
+	}
+}
+
+func TestAPIRanges(t *testing.T) {
+	c := emptied(t)
+	before := must(c.PutAllContext(background, []Pair{{Key: []byte("a"), Value: []byte("2")}, {Key: []byte("b"), Value: []byte("1")}}))
+	must(c.Put("c", "0"))
+	all := Between("", "")
+	for get, wanted := range map[Get][]any{
+		{Keys: all, Serializable: true}:         {"a b c", false, int64(3)},
+		{Keys: all, Limit: 2}:                   {"a b", true, int64(3)},
+		{Keys: all, Limit: 1, Descending: true}: {"c", true, int64(3)},
+		{Keys: all, Order: ByValue}:             {"c b a", false, int64(3)},
+		{Keys: all, Revision: before}:           {"a b", false, int64(2)},
+		{Keys: all, CountOnly: true}:            {"", false, int64(3)},
+		{Keys: Between("b", "c")}:               {"b", false, int64(1)},
+	} {
+		r := must(c.Do(background, get))
+		equal(t, []any{keysOf(r), r.More, r.Count}, wanted)
+	}
+	equal(t, must(c.Do(background, Get{Keys: Key("a"), KeysOnly: true})).Pairs[0].Value, []byte{})
+	equal(t, must(c.DeleteContext(background, "a")), 1)
+}
+
+func TestAPILeases(t *testing.T) {
+	c := emptied(t)
+	lease := must(c.Grant(background, 600))
+	must(c.PutWith("k", "v", lease))
+	status := must(c.TimeToLive(background, lease, true))
+	equal(t, []any{status.TTL > 0, status.GrantedTTL, status.Keys}, []any{true, int64(600), []string{"k"}})
+	equal(t, must(c.Renew(background, lease)), 600)
+	keeper := must(c.KeepAlive(background, lease))
+	equal(t, keeper.Lost(time.Millisecond), false)
+	keeper.Close()
+	<-keeper.Done()
+	is(t, keeper.Err(), ErrClosed)
+	is(t, c.RevokeContext(background, lease), nil)
+	is(t, errorOf(c.TimeToLive(background, lease, false)), ErrLost)
+	is(t, errorOf(c.Renew(background, lease)), ErrLost)
+	is(t, errorOf(c.KeepAlive(background, lease)), ErrLost)
+}
+
+func TestAPIWatches(t *testing.T) {
+	c := emptied(t)
+	ctx, cancel := context.WithCancel(background)
+	one, follow := c.WatchContext(ctx, Key("b"), WatchOptions{}), c.FollowContext(ctx, Key("b"))
+	first := must(c.Put("bb", "1"))
+	must(c.Put("b", "2"))
+	last := must(c.Put("b", "3"))
+	equal(t, string(must(one.Next(-1))[0].Value), "2")
+	equal(t, must(follow.View(last, -1)).Len(), 1)
+	span := c.WatchContext(background, Between("a", "c"), WatchOptions{Revision: last, Previous: true})
+	equal(t, string(must(span.Next(-1))[0].Previous.Value), "2")
+	is(t, c.CompactContext(background, last), nil)
+	is(t, errorOf(c.WatchContext(ctx, Key("b"), WatchOptions{Revision: first}).Next(-1)), ErrCompacted)
+	idle := c.WatchContext(ctx, Key("idle"), WatchOptions{})
+	time.AfterFunc(time.Millisecond, cancel)
+	is(t, errorOf(idle.Next(-1)), context.Canceled)
+	is(t, errorOf(follow.View(last+100, -1)), context.Canceled)
+}
+
+func TestAPILocks(t *testing.T) {
+	c := emptied(t)
+	ctx, cancel := context.WithCancel(background)
+	first := must(c.TryAcquire(ctx, "l", 600))
+	is(t, errorOf(c.TryAcquire(ctx, "l", 600)), ErrLocked)
+	awaitCount(c, "l/", 1)
+	waiters := make(chan error)
+	go func() { waiters <- errorOf(c.Acquire(ctx, "l", 600)) }()
+	go func() { waiters <- errorOf(c.Campaign(ctx, "l", "me", 600)) }()
+	awaitCount(c, "l/", 3)
+	cancel()
+	is(t, <-waiters, context.Canceled)
+	is(t, <-waiters, context.Canceled)
+	awaitCount(c, "l/", 1)
+	equal(t, must(c.Do(background, Txn{If: []Compare{first.Guard()}})).Succeeded, true)
+	equal(t, []error{first.Err(), first.Release(), first.Release()}, []error{nil, nil, nil})
+	is(t, errorOf(c.Get(first.Key())), ErrNotFound)
+
+	second := must(c.Acquire(background, "l", 600))
+	is(t, c.Revoke(second.Lease()), nil)
+	<-second.Done()
+	is(t, second.Release(), ErrLost)
+	equal(t, []bool{second.Revision() > first.Revision(), must(c.Do(background, Txn{If: []Compare{second.Guard()}})).Succeeded}, []bool{true, false})
+}
+
+func TestAPIElections(t *testing.T) {
+	c := emptied(t)
+	is(t, errorOf(c.Leader(background, "e")), ErrNoLeader)
+	ctx, cancel := context.WithCancel(background)
+	one, observer, next := must(c.Campaign(ctx, "e", "one", 600)), c.Observe(ctx, "e"), make(chan *Leadership)
+	equal(t, string(must(observer.Next()).Value), "one")
+	go func() { next <- must(c.Campaign(ctx, "e", "two", 600)) }()
+	awaitCount(c, "e/", 2)
+	is(t, one.Proclaim(ctx, "again"), nil)
+	equal(t, string(must(observer.Next()).Value), "again")
+	equal(t, string(must(c.Leader(ctx, "e")).Value), "again")
+	is(t, one.Resign(), nil)
+	equal(t, string(must(observer.Next()).Key), (<-next).Key())
+	is(t, one.Proclaim(ctx, "late"), ErrLost)
+	cancel()
+	is(t, errorOf(observer.Next()), context.Canceled)
+}
+
+func TestAPIAContextEndsCallsToAServerThatHangs(t *testing.T) {
+	silent := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer silent.Close()
+	c := Connect(Options{Endpoints: silent.Addr().String(), Timeout: time.Hour})
+	defer c.Close()
+	for _, use := range []func(context.Context) error{
+		func(ctx context.Context) error { return errorOf(c.GetContext(ctx, "k")) },
+		func(ctx context.Context) error { return errorOf(c.PutAllContext(ctx, []Pair{{Key: []byte("k")}})) },
+		func(ctx context.Context) error { return errorOf(c.SessionContext(ctx, 5)) },
+		func(ctx context.Context) error { return errorOf(c.Acquire(ctx, "l", 5)) },
+		func(ctx context.Context) error {
+			return errorOf(c.WatchContext(ctx, Key("k"), WatchOptions{}).Next(-1))
+		},
+	} {
+		ctx, cancel := context.WithTimeout(background, 10*time.Millisecond)
+		is(t, use(ctx), context.DeadlineExceeded)
+		is(t, use(ctx), context.DeadlineExceeded)
+		cancel()
+	}
+}
+
+func TestAPIEndpoints(t *testing.T) {
+	socket := "unix://" + t.TempDir() + "/s"
+	s := must(Start("--listen-client-urls="+socket, "--advertise-client-urls="+socket))
+	equal(t, s.Endpoint(), socket)
+	c := Connect(Options{Endpoints: must(s.TCPEndpoint())})
+	defer c.Close()
+	must(c.Put("k", "v"))
+	equal(t, must(s.Get("k")), []byte("v"))
+	s.Close()
+	equal(t, errorOf(s.TCPEndpoint()) != nil, true)
+}

@@ -1,0 +1,111 @@
+package orlop
+
+/*
+#include <orlop.h>
+*/
+import "C"
+
+import (
+	"context"
+	"errors"
+	"runtime"
+)
+
+// cancelWith cancels a stream when ctx ends. After stop has returned, it no longer touches the stream.
+func cancelWith(ctx context.Context, s *C.struct_orlop_stream) (stop func()) {
+	if ctx.Done() == nil {
+		return func() {}
+	}
+	stopping, stopped := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(stopped)
+		select {
+		case <-ctx.Done():
+			C.orlop_cancel(s)
+		case <-stopping:
+		}
+	}()
+	return func() {
+		close(stopping)
+		<-stopped
+	}
+}
+
+// cause replaces the error of a stream that ctx has cancelled with the context's own.
+func cause(ctx context.Context, err error) error {
+	if errors.Is(err, ErrClosed) && ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return err
+}
+
+func call(ctx context.Context, request *C.struct_orlop_request) (reply, error) {
+	if ctx.Done() == nil {
+		return checked(C.orlop_call(request))
+	}
+	if err := ctx.Err(); err != nil {
+		C.orlop_request_free(request)
+		return reply{}, err
+	}
+	var pending *C.struct_orlop_stream
+	if r := C.orlop_try_call(request, 0, &pending); r != nil {
+		return checked(r)
+	}
+	defer C.orlop_close(pending)
+	defer cancelWith(ctx, pending)()
+	r, err := checked(C.orlop_read(pending, -1))
+	return r, cause(ctx, err)
+}
+
+// ask runs a request and reads its reply.
+func ask[T any](ctx context.Context, client *clientHandle, request *C.struct_orlop_request, read func(reply) T) (answer T, err error) {
+	r, err := call(ctx, request)
+	runtime.KeepAlive(client)
+	if err == nil {
+		answer = read(r)
+		r.free()
+	}
+	return answer, err
+}
+
+// openUntil opens a stream that ends with ctx.
+func openUntil(ctx context.Context, client *clientHandle, request *C.struct_orlop_request) stream {
+	s := open(client, request)
+	s.ctx = ctx
+	if ctx.Done() != nil {
+		go func(h *streamHandle) {
+			select {
+			case <-ctx.Done():
+				C.orlop_cancel(h.s)
+			case <-h.closed.done:
+			case <-client.closed.done:
+			}
+			runtime.KeepAlive(h)
+		}(s.h)
+	}
+	return s
+}
+
+// start opens a stream that lives until Close, and reads its first reply. ctx limits only that wait.
+func start(ctx context.Context, client *clientHandle, request *C.struct_orlop_request, read func(reply)) (stream, error) {
+	if err := ctx.Err(); err != nil {
+		C.orlop_request_free(request)
+		runtime.KeepAlive(client)
+		return stream{}, err
+	}
+	s := open(client, request)
+	stop := cancelWith(ctx, s.h.s)
+	r, err := s.next(-1)
+	stop()
+	defer r.free()
+	if err == nil {
+		err = ctx.Err() // it may have been cancelled just after the reply
+	}
+	if err != nil {
+		s.Close()
+		return stream{}, cause(ctx, err)
+	}
+	read(r)
+	pinned.Store(s.h, nil)
+	return s, nil
+}

@@ -1,0 +1,42 @@
+package orlop
+
+/*
+#include <orlop.h>
+*/
+import "C"
+
+import "errors"
+
+// Errors for errors.Is.
+var (
+	ErrNotFound  = errors.New("key not found")
+	ErrNoLeader  = errors.New("the election has no leader")
+	ErrLost      = errors.New("the lease, lock or leadership has ended")    // matches an Error named NOT_FOUND
+	ErrLocked    = errors.New("the lock has another holder")                // ALREADY_EXISTS
+	ErrClosed    = errors.New("the client, server or stream was closed")    // CANCELLED
+	ErrCompacted = errors.New("the revision is compacted or not available") // OUT_OF_RANGE
+)
+
+// Error has gRPC's number, its name, such as "OUT_OF_RANGE", and etcd's text.
+type Error struct {
+	Code       int
+	Name, Text string
+}
+
+func (e *Error) Error() string {
+	return e.Name + ": " + e.Text
+}
+
+// Is matches the errors of this package by their status code.
+func (e *Error) Is(target error) bool {
+	return target == ErrLost && e.Code == C.ORLOP_NOT_FOUND || target == ErrLocked && e.Code == C.ORLOP_ALREADY_EXISTS ||
+		target == ErrClosed && e.Code == C.ORLOP_CANCELLED || target == ErrCompacted && e.Code == C.ORLOP_OUT_OF_RANGE
+}
+
+func newError(code C.enum_orlop_code, text string) error {
+	return &Error{int(code), C.GoString(C.orlop_code_name(code)), text}
+}
+
+func invalid(text string) error {
+	return newError(C.ORLOP_INVALID_ARGUMENT, text)
+}
