@@ -2,6 +2,7 @@
 #![allow(non_camel_case_types)]
 use std::marker::{PhantomData, PhantomPinned};
 use std::os::raw::{c_char, c_int, c_void};
+use std::time::Duration;
 
 macro_rules! opaque {
     ($($name:ident)*) => {$(
@@ -75,13 +76,29 @@ pub struct server_options {
 pub const TIMEOUT_MS: c_int = 0;
 pub const PREFIX: c_int = 1;
 pub const REVISION: c_int = 3;
+pub const LIMIT: c_int = 4;
+pub const SORT: c_int = 5;
+pub const DESCENDING: c_int = 6;
+pub const SERIALIZABLE: c_int = 7;
+pub const KEYS_ONLY: c_int = 8;
 pub const COUNT_ONLY: c_int = 9;
 pub const LEASE: c_int = 14;
+pub const PREV_KV: c_int = 15;
+pub const KEYS: c_int = 21;
+pub const NO_WAIT: c_int = 24;
 pub const VERSION_OF: c_int = 0;
-pub const EQUAL: c_int = 0;
+pub const CREATE_REVISION_OF: c_int = 1;
+pub const MOD_REVISION_OF: c_int = 2;
+pub const LEASE_OF: c_int = 4;
 pub const DELETE: c_int = 1;
 pub const HEADER_REVISION: c_int = 0;
 pub const LEASE_ID: c_int = 4;
+pub const TTL: c_int = 5;
+pub const GRANTED_TTL: c_int = 6;
+pub const INVALID_ARGUMENT: c_int = 3;
+pub const NOT_FOUND: c_int = 5;
+pub const FAILED_PRECONDITION: c_int = 9;
+pub const INTERNAL: c_int = 13;
 
 #[link(name = "orlop")]
 extern "C" {
@@ -102,11 +119,23 @@ extern "C" {
     pub fn orlop_session(c: *mut client, ttl: i64) -> *mut request;
     pub fn orlop_lease_revoke(c: *mut client, id: i64) -> *mut request;
     pub fn orlop_lock(c: *mut client, name: bytes, lease: i64) -> *mut request;
+    pub fn orlop_until(r: *mut request, end: bytes) -> *mut request;
+    pub fn orlop_txn_else(t: *mut request, r: *mut request) -> *mut request;
+    pub fn orlop_lease_grant(c: *mut client, ttl: i64, id: i64) -> *mut request;
+    pub fn orlop_lease_keep(c: *mut client, id: i64) -> *mut request;
+    pub fn orlop_lease_ttl(c: *mut client, id: i64) -> *mut request;
+    pub fn orlop_hold_lock(c: *mut client, name: bytes, ttl: i64) -> *mut request;
+    pub fn orlop_hold_leadership(c: *mut client, name: bytes, ttl: i64, value: bytes) -> *mut request;
+    pub fn orlop_proclaim(c: *mut client, key: bytes, create_revision: i64, value: bytes) -> *mut request;
+    pub fn orlop_release(c: *mut client, key: bytes, create_revision: i64) -> *mut request;
+    pub fn orlop_leader(c: *mut client, name: bytes) -> *mut request;
     pub fn orlop_call(r: *mut request) -> *mut reply;
     pub fn orlop_open(r: *mut request, each: *const c_void, ctx: *mut c_void) -> *mut stream;
     pub fn orlop_read(s: *mut stream, timeout_ms: i64) -> *mut reply;
     pub fn orlop_wait_ready(s: *mut stream, timeout_ms: i64) -> bool;
     pub fn orlop_view(s: *mut stream, revision: i64, timeout_ms: i64) -> *mut reply;
+    pub fn orlop_retain(s: *mut stream) -> *mut stream;
+    pub fn orlop_cancel(s: *mut stream);
     pub fn orlop_close(s: *mut stream);
     pub fn orlop_reply_free(r: *mut reply);
     pub fn orlop_code(r: *const reply) -> c_int;
@@ -117,8 +146,26 @@ extern "C" {
     pub fn orlop_events(r: *const reply, count: *mut usize) -> *const event;
     pub fn orlop_count(r: *const reply) -> i64;
     pub fn orlop_succeeded(r: *const reply) -> bool;
+    pub fn orlop_more(r: *const reply) -> bool;
+    pub fn orlop_answer(r: *const reply, i: usize) -> *const reply;
     pub fn orlop_number(r: *const reply, which: c_int) -> i64;
     pub fn orlop_server_start(o: *const server_options, why: *mut c_char, size: usize) -> *mut server;
     pub fn orlop_server_client(s: *mut server) -> *mut client;
+    pub fn orlop_server_endpoint(s: *mut server, why: *mut c_char, size: usize) -> *const c_char;
     pub fn orlop_server_stop(s: *mut server);
+}
+
+/// The library copies what it is given before it returns.
+pub fn bytes(b: &[u8]) -> bytes {
+    bytes { data: b.as_ptr().cast(), len: b.len() }
+}
+
+/// Rounded up.
+pub fn milliseconds(time: Option<Duration>) -> i64 {
+    time.map_or(-1, |t| i64::try_from((t.as_nanos() + 999_999) / 1_000_000).unwrap_or(i64::MAX))
+}
+
+/// Sets options of a request, and returns it.
+pub fn with(request: *mut request, options: &[(c_int, i64)]) -> *mut request {
+    options.iter().fold(request, |r, &(option, value)| unsafe { orlop_with(r, option, value) })
 }

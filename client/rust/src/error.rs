@@ -1,0 +1,29 @@
+//! Errors.
+use std::ffi::CStr;
+use std::fmt;
+use std::os::raw::c_int;
+
+use crate::sys;
+
+/// gRPC's number, its name, and etcd's text.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Error {
+    pub code: i32,
+    pub name: &'static str,
+    pub text: String,
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.name, self.text)
+    }
+}
+impl std::error::Error for Error {}
+
+pub type Result<T> = std::result::Result<T, Error>;
+
+pub(crate) fn error(code: c_int, text: impl Into<String>) -> Error {
+    // A constant of the library, which is never unloaded.
+    let name = unsafe { CStr::from_ptr(sys::orlop_code_name(code)) };
+    Error { code, name: name.to_str().unwrap_or("UNKNOWN"), text: text.into() }
+}

@@ -1,0 +1,280 @@
+//! Operations and comparisons, from which transactions are built.
+use std::os::raw::c_int;
+
+use crate::sys::{self, bytes};
+
+/// One key or a range of keys.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Keys {
+    key: Vec<u8>,
+    end: Vec<u8>,
+    prefix: bool,
+}
+
+impl Keys {
+    pub fn key(key: impl AsRef<[u8]>) -> Self {
+        Keys { key: key.as_ref().to_vec(), end: Vec::new(), prefix: false }
+    }
+    pub fn prefix(prefix: impl AsRef<[u8]>) -> Self {
+        Keys { prefix: true, ..Keys::key(prefix) }
+    }
+    /// From `start` up to `end`, exclusive. An empty `start` or `end` leaves that side open.
+    pub fn between(start: impl AsRef<[u8]>, end: impl AsRef<[u8]>) -> Self {
+        let side = |key: &[u8]| if key.is_empty() { vec![0] } else { key.to_vec() };
+        Keys { key: side(start.as_ref()), end: side(end.as_ref()), prefix: false }
+    }
+    pub(crate) fn first(&self) -> sys::bytes {
+        bytes(&self.key)
+    }
+    /// Sets the range end of a request for the first key, or of a transaction's last comparison.
+    pub(crate) fn bound(&self, request: *mut sys::request) -> *mut sys::request {
+        if self.prefix { sys::with(request, &[(sys::PREFIX, 1)]) } else { unsafe { sys::orlop_until(request, bytes(&self.end)) } }
+    }
+}
+
+/// The field by which a [`Get`] sorts its pairs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Order {
+    Key = 1,
+    Version,
+    CreateRevision,
+    ModRevision,
+    Value,
+}
+
+/// Reads keys.
+#[derive(Debug, Clone)]
+#[must_use]
+pub struct Get {
+    keys: Keys,
+    limit: u64,
+    order: Order,
+    revision: i64,
+    descending: bool,
+    keys_only: bool,
+    count_only: bool,
+    serializable: bool,
+}
+
+impl Get {
+    pub fn new(keys: Keys) -> Self {
+        Get { keys, limit: 0, order: Order::Key, revision: 0, descending: false, keys_only: false, count_only: false, serializable: false }
+    }
+    /// At most so many pairs; 0 is no limit. [`crate::Reply::more`] tells whether some were left out.
+    pub fn limit(mut self, limit: u64) -> Self {
+        self.limit = limit;
+        self
+    }
+    pub fn order(mut self, order: Order) -> Self {
+        self.order = order;
+        self
+    }
+    pub fn descending(mut self) -> Self {
+        self.descending = true;
+        self
+    }
+    /// Reads the keys as they were at a revision.
+    pub fn revision(mut self, revision: i64) -> Self {
+        self.revision = revision;
+        self
+    }
+    pub fn keys_only(mut self) -> Self {
+        self.keys_only = true;
+        self
+    }
+    pub fn count_only(mut self) -> Self {
+        self.count_only = true;
+        self
+    }
+    /// Reads the member's local data, which may be stale.
+    pub fn serializable(mut self) -> Self {
+        self.serializable = true;
+        self
+    }
+    fn request(&self, client: *mut sys::client) -> *mut sys::request {
+        let r = self.keys.bound(unsafe { sys::orlop_get(client, self.keys.first()) });
+        if self.order != Order::Key || self.descending {
+            sys::with(r, &[(sys::SORT, self.order as i64), (sys::DESCENDING, self.descending.into())]);
+        }
+        let options = [
+            (sys::LIMIT, i64::try_from(self.limit).ok().filter(|&limit| limit < i64::MAX).unwrap_or(0)),
+            (sys::REVISION, self.revision),
+            (sys::KEYS_ONLY, self.keys_only.into()),
+            (sys::COUNT_ONLY, self.count_only.into()),
+            (sys::SERIALIZABLE, self.serializable.into()),
+        ];
+        sys::with(r, &options)
+    }
+}
+
+/// Writes a key.
+#[derive(Debug, Clone)]
+#[must_use]
+pub struct Put {
+    key: Vec<u8>,
+    value: Vec<u8>,
+    lease: i64,
+    previous: bool,
+}
+
+impl Put {
+    pub fn new(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) -> Self {
+        Put { key: key.as_ref().to_vec(), value: value.as_ref().to_vec(), lease: 0, previous: false }
+    }
+    pub fn lease(mut self, lease: i64) -> Self {
+        self.lease = lease;
+        self
+    }
+    /// Returns the previous pair.
+    pub fn previous(mut self) -> Self {
+        self.previous = true;
+        self
+    }
+    fn request(&self, client: *mut sys::client) -> *mut sys::request {
+        let r = unsafe { sys::orlop_put(client, bytes(&self.key), bytes(&self.value)) };
+        sys::with(r, &[(sys::LEASE, self.lease), (sys::PREV_KV, self.previous.into())])
+    }
+}
+
+/// Deletes keys.
+#[derive(Debug, Clone)]
+#[must_use]
+pub struct Delete {
+    keys: Keys,
+    previous: bool,
+}
+
+impl Delete {
+    pub fn new(keys: Keys) -> Self {
+        Delete { keys, previous: false }
+    }
+    /// Returns the deleted pairs.
+    pub fn previous(mut self) -> Self {
+        self.previous = true;
+        self
+    }
+    fn request(&self, client: *mut sys::client) -> *mut sys::request {
+        let r = self.keys.bound(unsafe { sys::orlop_delete(client, self.keys.first()) });
+        sys::with(r, &[(sys::PREV_KV, self.previous.into())])
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Relation {
+    Equal,
+    Greater,
+    Less,
+    NotEqual,
+}
+
+#[derive(Debug, Clone)]
+enum Operand {
+    Number(c_int, i64),
+    Value(Vec<u8>),
+}
+
+/// A condition of a transaction. For a range, every key must match.
+#[derive(Debug, Clone)]
+pub struct Compare {
+    keys: Keys,
+    relation: Relation,
+    operand: Operand,
+}
+
+impl Compare {
+    /// False for a key that does not exist.
+    pub fn value(keys: Keys, relation: Relation, value: impl AsRef<[u8]>) -> Self {
+        Compare { keys, relation, operand: Operand::Value(value.as_ref().to_vec()) }
+    }
+    /// A key that does not exist has version 0.
+    pub fn version(keys: Keys, relation: Relation, version: i64) -> Self {
+        Compare { keys, relation, operand: Operand::Number(sys::VERSION_OF, version) }
+    }
+    /// The revision at which the key was created.
+    pub fn create_revision(keys: Keys, relation: Relation, create_revision: i64) -> Self {
+        Compare { keys, relation, operand: Operand::Number(sys::CREATE_REVISION_OF, create_revision) }
+    }
+    /// The revision of the key's last change.
+    pub fn mod_revision(keys: Keys, relation: Relation, mod_revision: i64) -> Self {
+        Compare { keys, relation, operand: Operand::Number(sys::MOD_REVISION_OF, mod_revision) }
+    }
+    /// The ID of the key's lease.
+    pub fn lease(keys: Keys, relation: Relation, lease: i64) -> Self {
+        Compare { keys, relation, operand: Operand::Number(sys::LEASE_OF, lease) }
+    }
+    fn add_to(&self, txn: *mut sys::request) {
+        let (key, one, relation) = (self.keys.first(), bytes(&[]), self.relation as c_int);
+        self.keys.bound(match &self.operand {
+            Operand::Number(target, number) => unsafe { sys::orlop_txn_if(txn, key, one, *target, relation, *number) },
+            Operand::Value(value) => unsafe { sys::orlop_txn_if_value(txn, key, one, relation, bytes(value)) },
+        });
+    }
+}
+
+/// Runs the `then` operations if every comparison is true, and the `otherwise` operations if not, atomically.
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct Txn {
+    when: Vec<Compare>,
+    then: Vec<Operation>,
+    otherwise: Vec<Operation>,
+}
+
+impl Txn {
+    pub fn new() -> Self {
+        Self::default()
+    }
+    /// Adds a comparison.
+    pub fn when(mut self, compare: Compare) -> Self {
+        self.when.push(compare);
+        self
+    }
+    /// Adds an operation for when every comparison is true.
+    pub fn then(mut self, operation: impl Into<Operation>) -> Self {
+        self.then.push(operation.into());
+        self
+    }
+    /// Adds an operation for when a comparison is false.
+    pub fn otherwise(mut self, operation: impl Into<Operation>) -> Self {
+        self.otherwise.push(operation.into());
+        self
+    }
+    fn request(&self, client: *mut sys::client) -> *mut sys::request {
+        let txn = unsafe { sys::orlop_txn(client) };
+        for compare in &self.when {
+            compare.add_to(txn);
+        }
+        for operation in &self.then {
+            unsafe { sys::orlop_txn_then(txn, operation.request(client)) };
+        }
+        for operation in &self.otherwise {
+            unsafe { sys::orlop_txn_else(txn, operation.request(client)) };
+        }
+        txn
+    }
+}
+
+macro_rules! operations {
+    ($($name:ident)*) => {
+        /// What [`crate::Client::execute`] runs, and what a transaction contains.
+        #[derive(Debug, Clone)]
+        pub enum Operation {
+            $($name($name),)*
+        }
+
+        impl Operation {
+            pub(crate) fn request(&self, client: *mut sys::client) -> *mut sys::request {
+                match self {
+                    $(Operation::$name(operation) => operation.request(client),)*
+                }
+            }
+        }
+
+        $(impl From<$name> for Operation {
+            fn from(operation: $name) -> Self {
+                Operation::$name(operation)
+            }
+        })*
+    };
+}
+operations!(Get Put Delete Txn);

@@ -1,0 +1,153 @@
+//! Responses, and the pairs and events in them.
+use std::ffi::CStr;
+use std::marker::PhantomData;
+use std::mem::ManuallyDrop;
+use std::ops::Deref;
+use std::os::raw::c_int;
+use std::slice;
+
+use crate::error::{error, Result};
+use crate::sys::{self, bytes};
+
+/// A key and its value, as long as the answer they came with.
+#[derive(Clone, Copy)]
+#[repr(transparent)]
+pub struct Pair<'a>(sys::kv, PhantomData<&'a Reply>);
+
+impl<'a> Pair<'a> {
+    fn slice(&self, b: sys::bytes) -> &'a [u8] {
+        if b.len == 0 {
+            return &[];
+        }
+        unsafe { slice::from_raw_parts(b.data.cast(), b.len) }
+    }
+    pub fn key(&self) -> &'a [u8] {
+        self.slice(self.0.key)
+    }
+    pub fn value(&self) -> &'a [u8] {
+        self.slice(self.0.value)
+    }
+    pub fn create_revision(&self) -> i64 {
+        self.0.create_revision
+    }
+    pub fn mod_revision(&self) -> i64 {
+        self.0.mod_revision
+    }
+    pub fn version(&self) -> i64 {
+        self.0.version
+    }
+    pub fn lease(&self) -> i64 {
+        self.0.lease
+    }
+}
+
+/// An owned copy of a [`Pair`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeyValue {
+    pub key: Vec<u8>,
+    pub value: Vec<u8>,
+    pub create_revision: i64,
+    pub mod_revision: i64,
+    pub version: i64,
+    pub lease: i64,
+}
+
+impl From<Pair<'_>> for KeyValue {
+    fn from(pair: Pair<'_>) -> Self {
+        let sys::kv { create_revision, mod_revision, version, lease, .. } = pair.0;
+        KeyValue { key: pair.key().to_vec(), value: pair.value().to_vec(), create_revision, mod_revision, version, lease }
+    }
+}
+
+pub enum Event<'a> {
+    Put(Pair<'a>),
+    Delete(Pair<'a>),
+}
+
+/// An answer that is no error.
+pub struct Reply(*mut sys::reply);
+unsafe impl Send for Reply {}
+
+impl Drop for Reply {
+    fn drop(&mut self) {
+        unsafe { sys::orlop_reply_free(self.0) }
+    }
+}
+
+impl Reply {
+    pub(crate) fn checked(r: *mut sys::reply) -> Result<Reply> {
+        let reply = Reply(r);
+        match unsafe { sys::orlop_code(r) } {
+            0 => Ok(reply),
+            code => Err(error(code, unsafe { CStr::from_ptr(sys::orlop_text(r)) }.to_string_lossy())),
+        }
+    }
+    pub(crate) fn of(request: *mut sys::request) -> Result<Reply> {
+        Reply::checked(unsafe { sys::orlop_call(request) })
+    }
+    pub(crate) fn number(&self, which: c_int) -> i64 {
+        unsafe { sys::orlop_number(self.0, which) }
+    }
+    pub(crate) fn first(&self) -> Option<KeyValue> {
+        self.pairs().next().map(KeyValue::from)
+    }
+    /// The pairs that a get has found, or the previous pairs of a put or delete.
+    pub fn pairs(&self) -> impl Iterator<Item = Pair<'_>> {
+        let mut count = 0;
+        let first = unsafe { sys::orlop_kvs(self.0, &mut count) };
+        (0..count).map(move |i| Pair(unsafe { *first.add(i) }, PhantomData))
+    }
+    pub fn events(&self) -> impl Iterator<Item = Event<'_>> {
+        self.events_with_previous().map(|(event, _)| event)
+    }
+    /// Each event with the key's previous pair, if the key existed and the watch has [`crate::WatchOptions::previous`].
+    pub fn events_with_previous(&self) -> impl Iterator<Item = (Event<'_>, Option<Pair<'_>>)> {
+        let mut count = 0;
+        let first = unsafe { sys::orlop_events(self.0, &mut count) };
+        (0..count).map(move |i| {
+            let e = unsafe { &*first.add(i) };
+            let pair = Pair(e.kv, PhantomData);
+            let event = if e.kind == sys::DELETE { Event::Delete(pair) } else { Event::Put(pair) };
+            (event, (e.prev.version != 0).then_some(Pair(e.prev, PhantomData)))
+        })
+    }
+    /// The pair of one key, if it is there.
+    pub fn find(&self, key: impl AsRef<[u8]>) -> Option<Pair<'_>> {
+        let found = unsafe { sys::orlop_find(self.0, bytes(key.as_ref())).as_ref() };
+        found.map(|kv| Pair(*kv, PhantomData))
+    }
+    /// The keys in the whole range of a get, regardless of its limit; or the deleted keys.
+    pub fn count(&self) -> i64 {
+        unsafe { sys::orlop_count(self.0) }
+    }
+    /// True if the limit of a get left out some pairs.
+    pub fn more(&self) -> bool {
+        unsafe { sys::orlop_more(self.0) }
+    }
+    /// True if every comparison of a transaction was true.
+    pub fn succeeded(&self) -> bool {
+        unsafe { sys::orlop_succeeded(self.0) }
+    }
+    /// The responses to the branch of a transaction that ran, in order.
+    pub fn results(&self) -> impl Iterator<Item = Nested<'_>> {
+        (0..).map_while(move |i| {
+            let nested = unsafe { sys::orlop_answer(self.0, i) };
+            (!nested.is_null()).then(|| Nested(ManuallyDrop::new(Reply(nested as *mut _)), PhantomData))
+        })
+    }
+    /// Of the store when it was answered.
+    pub fn revision(&self) -> i64 {
+        self.number(sys::HEADER_REVISION)
+    }
+}
+
+/// The response to one operation of a transaction. Only the outermost [`Reply`] is sure to have a revision.
+pub struct Nested<'a>(ManuallyDrop<Reply>, PhantomData<&'a Reply>);
+
+impl Deref for Nested<'_> {
+    type Target = Reply;
+
+    fn deref(&self) -> &Reply {
+        &self.0
+    }
+}

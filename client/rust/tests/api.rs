@@ -1,0 +1,183 @@
+//! The API against the server that tests/library has started, or else an embedded one. Each test has its own keys.
+use std::time::Duration;
+use std::{env, thread};
+
+use orlop::Relation::{Equal, Greater, Less, NotEqual};
+use orlop::{Client, Compare, Delete, Get, KeyValue, Keys, Options, Order, Put, Reply, Result, Server, Txn, WatchOptions};
+
+fn with_client(test: impl FnOnce(&Client) -> Result<()>) -> Result<()> {
+    let endpoint = env::var("TEST_ENDPOINT").unwrap_or_default();
+    if endpoint.is_empty() {
+        let server = Server::start(&["--log-level=error"])?;
+        return test(&Options::new(&server.endpoint()?).connect()?);
+    }
+    let file = |name| env::var(name).unwrap();
+    let tls = Options::new(&endpoint).ca_file(file("TEST_CA")).identity(file("TEST_CERT"), file("TEST_KEY")).server_name("member.test");
+    let patience = Duration::from_secs(120);
+    test(&tls.user("root", "secret").timeout(patience).connect_timeout(patience).connect()?)
+}
+
+fn keys(reply: &Reply) -> String {
+    reply.pairs().map(|pair| String::from_utf8_lossy(pair.key())).collect::<Vec<_>>().join(" ")
+}
+
+fn name<T>(result: Result<T>) -> &'static str {
+    result.err().map_or("OK", |error| error.name)
+}
+
+fn await_count(client: &Client, prefix: &str, count: i64) -> Result<()> {
+    let mut cache = client.follow(prefix);
+    while cache.changes(None)?.map(|view| view.count()) != Some(count) {}
+    Ok(())
+}
+
+#[test]
+fn transactions() -> Result<()> {
+    with_client(|c| {
+        let (lease, created) = (c.grant(600)?, c.put("t", "0")?);
+        let changed = c.execute(Put::new("t", "1").lease(lease))?.revision();
+        let pair = KeyValue { key: "t".into(), value: "1".into(), create_revision: created, mod_revision: changed, version: 2, lease };
+        assert_eq!((c.pair("t")?, c.pair("none")?), (Some(pair), None));
+        c.put("tt", "2")?;
+        let t = || Keys::key("t");
+        for (compare, holds) in [
+            (Compare::version(t(), Equal, 2), true),
+            (Compare::version(t(), NotEqual, 2), false),
+            (Compare::create_revision(t(), Less, changed), true),
+            (Compare::mod_revision(t(), Greater, created), true),
+            (Compare::lease(t(), Equal, lease), true),
+            (Compare::value(Keys::prefix("t"), Equal, "1"), false),
+            (Compare::value(Keys::between("t", "tt"), Equal, "1"), true),
+        ] {
+            assert_eq!(c.execute(Txn::new().when(compare.clone()))?.succeeded(), holds, "{compare:?}");
+        }
+        let txn = Txn::new().when(Compare::version(t(), Equal, 9)).then(Put::new("tw", "")).otherwise(Put::new("t", "3").previous());
+        let nested = Txn::new().then(Get::new(Keys::prefix("t")).limit(1));
+        let reply = c.execute(txn.otherwise(nested).otherwise(Delete::new(Keys::key("tt")).previous()))?;
+        let results: Vec<_> = reply.results().collect();
+        let get = results[1].results().next().unwrap();
+        assert_eq!((reply.succeeded(), results.len(), results[1].succeeded()), (false, 3, true));
+        assert_eq!(results[0].pairs().next().unwrap().value(), b"1");
+        assert_eq!((keys(&get), get.more(), get.count(), keys(&results[2])), ("t".into(), true, 2, "tt".into()));
+        Ok(())
+    })
+}
+
+#[test]
+fn ranges() -> Result<()> {
+    with_client(|c| {
+        let before = c.put_all(&[("r1", "2"), ("r2", "1")])?;
+        c.put("r3", "0")?;
+        let all = || Get::new(Keys::prefix("r"));
+        for (get, wanted) in [
+            (all().serializable().limit(u64::MAX), ("r1 r2 r3", false, 3)),
+            (all().limit(2), ("r1 r2", true, 3)),
+            (all().limit(1).descending(), ("r3", true, 3)),
+            (all().order(Order::Value), ("r3 r2 r1", false, 3)),
+            (all().revision(before), ("r1 r2", false, 2)),
+            (all().count_only(), ("", false, 3)),
+            (Get::new(Keys::between("r2", "r3")), ("r2", false, 1)),
+        ] {
+            let reply = c.execute(get)?;
+            assert_eq!((keys(&reply).as_str(), reply.more(), reply.count()), wanted);
+        }
+        assert!(c.execute(all().keys_only())?.pairs().all(|pair| pair.value().is_empty()));
+        Ok(())
+    })
+}
+
+#[test]
+fn leases() -> Result<()> {
+    with_client(|c| {
+        let lease = c.grant(600)?;
+        c.put_with("k", "v", lease)?;
+        let status = c.time_to_live(lease, true)?.unwrap();
+        assert_eq!((status.ttl > 0, status.granted_ttl, status.keys), (true, 600, vec![b"k".to_vec()]));
+        assert_eq!(c.renew(lease)?, 600);
+        assert!(!c.keep_alive(lease)?.lost(Duration::from_millis(1)));
+        c.revoke(lease)?;
+        assert_eq!((c.time_to_live(lease, false)?, name(c.renew(lease)), name(c.keep_alive(lease))), (None, "NOT_FOUND", "NOT_FOUND"));
+        Ok(())
+    })
+}
+
+#[test]
+fn watches() -> Result<()> {
+    with_client(|c| {
+        let mut one = c.watch_keys(Keys::key("w"), WatchOptions::new());
+        c.put("ww", "1")?;
+        let (first, second) = (c.put("w", "2")?, c.put("w", "3")?);
+        assert!(matches!(one.next(None)?.unwrap().events().next(), Some(orlop::Event::Put(pair)) if pair.mod_revision() == first));
+        let mut span = c.watch_keys(Keys::between("w", "x"), WatchOptions::new().revision(second).previous());
+        assert_eq!(span.next(None)?.unwrap().events_with_previous().next().unwrap().1.unwrap().value(), b"2");
+        let canceller = span.canceller();
+        thread::spawn(move || canceller.cancel());
+        assert_eq!(name(span.next(None)), "CANCELLED");
+        Ok(())
+    })
+}
+
+#[test]
+fn locks() -> Result<()> {
+    with_client(|c| {
+        let mut first = c.acquire("l", 600, Some(Duration::ZERO))?;
+        assert_eq!(name(c.acquire("l", 600, Some(Duration::ZERO))), "ALREADY_EXISTS");
+        assert!(c.acquire("l", 600, Some(Duration::from_millis(20))).is_err());
+        await_count(c, "l/", 1)?;
+        assert!(c.execute(Txn::new().when(first.guard()))?.succeeded() && !first.lost(Duration::ZERO));
+        let (token, key) = (first.revision(), first.key().to_vec());
+        drop(first);
+        assert_eq!(c.get(key)?, None);
+
+        let mut second = c.acquire("l", 600, None)?;
+        c.revoke(second.lease())?;
+        assert!(second.revision() > token && second.lost(Duration::MAX) && !c.execute(Txn::new().when(second.guard()))?.succeeded());
+        assert_eq!(name(second.release()), "NOT_FOUND");
+        Ok(())
+    })
+}
+
+#[test]
+fn elections() -> Result<()> {
+    with_client(|c| {
+        assert_eq!(c.leader("e")?, None);
+        let (one, mut observer) = (c.campaign("e", "one", 600, None)?, c.observe("e"));
+        assert_eq!(observer.next(None)?.unwrap().value, b"one");
+        thread::scope(|scope| {
+            let next = scope.spawn(|| c.campaign("e", "two", 600, None));
+            await_count(c, "e/", 2)?;
+            one.proclaim("again")?;
+            assert_eq!((observer.next(None)?.unwrap().value, c.leader("e")?.unwrap().value), ("again".into(), "again".into()));
+            one.resign()?;
+            let two = next.join().unwrap()?;
+            assert_eq!(observer.next(None)?.unwrap().key, two.key());
+            c.delete(two.key())?;
+            assert_eq!(name(two.proclaim("late")), "NOT_FOUND");
+            Ok(())
+        })
+    })
+}
+
+#[test]
+fn options_are_applied_or_refused() -> Result<()> {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let options = Options::new(&silent.local_addr().unwrap().to_string()).connect_timeout(Duration::MAX).timeout(Duration::ZERO);
+    let hung = options.connect()?;
+    assert_eq!([name(hung.get("k")), name(hung.renew(1)), name(hung.acquire("l", 5, None))], ["UNAVAILABLE"; 3]);
+    assert_eq!(name(options.clone().token("a\nb").connect()?.get("k")), "INVALID_ARGUMENT");
+    assert_eq!(name(options.user("root", "a\0b").connect()), "INVALID_ARGUMENT");
+    Ok(())
+}
+
+#[test]
+fn a_canceller_outlives_its_client_and_server() -> Result<()> {
+    let server = Server::start(&["--log-level=error"])?;
+    let client = server.client();
+    Client::connect(&server.endpoint()?).put("k", "v")?;
+    assert!(client.get("k")?.is_some());
+    let cancellers = [client.watch("k", 0).canceller(), client.follow("k").canceller(), client.observe("e").canceller()];
+    drop(client);
+    drop(server);
+    cancellers.iter().for_each(orlop::Canceller::cancel);
+    Ok(())
+}
