@@ -30,6 +30,10 @@ static void free_in_order(const char *order)
     struct orlop_stream *watch = orlop_retain(orlop_open(orlop_watch(c, orlop_str("k")), NULL, NULL));
 
     orlop_open(orlop_session(c, 600), NULL, NULL); /* freed with the client */
+    assert(code_of(orlop_next(orlop_open(orlop_hold_lock(c, orlop_str("l"), 600), NULL, NULL), -1)) == ORLOP_OK);
+    orlop_open(orlop_hold_leadership(c, orlop_str("l"), 600, orlop_str("waits")), NULL, NULL);
+    assert(code_of(orlop_call(orlop_hold_lock(c, orlop_str("other"), 600))) == ORLOP_INVALID_ARGUMENT);
+    assert(orlop_server_endpoint(server, NULL, 0) != NULL);
     for (; *order != 0; order++) {
         if (*order == 's')
             orlop_server_stop(server);
@@ -52,11 +56,14 @@ static void *use_until_closed(void *c)
 
     do {
         struct orlop_stream *watch = orlop_open(orlop_watch(c, orlop_str("k")), NULL, NULL);
+        struct orlop_stream *lock =
+            orlop_open(orlop_with(orlop_hold_lock(c, orlop_str("l"), 600), ORLOP_NO_WAIT, calls % 2), NULL, NULL);
 
         orlop_wait_ready(watch, -1);
         orlop_put_str(c, "k", "v");
         orlop_reply_free(orlop_read(watch, -1));
         orlop_close(watch);
+        orlop_close(lock);
         code = code_of(orlop_call(orlop_get(c, orlop_str("k"))));
         calls++;
     } while (code == ORLOP_OK);

@@ -23,7 +23,7 @@ int main()
     orlop::session session = client->session(600);
     std::string seen;
 
-    survivor.put("k", "v");
+    orlop::client(server->endpoint().c_str()).put("k", "v");
     for (const orlop_kv &kv : client->list("k").pairs()) // the replies are temporaries
         seen += orlop::view(kv.value);
     for (const orlop_event &e : watch.next()->events())

@@ -1,13 +1,11 @@
 """Linters for the language packages, tests/lib, and every file added after release d60e420. Older scripts are left as they are."""
 import os
-import sys
 from pathlib import Path
 
-from testlib import BUILD, CACHE, ROOT, expect, fixture, folder, run, test
+from testlib import BUILD, CACHE, ROOT, expect, fixture, folder, installed, python_tool, run, test
 
 OLDER_FILES_AT = "d60e420"
 ALWAYS = ("client/python", "client/go", "client/rust", "tests/lib")
-PYTHON_TOOLS = ("ruff==0.17.8", "mypy==2.5.0")
 JAVASCRIPT_TOOLS = ("eslint@9.39.1", "@eslint/js@9.39.1", "globals@16.5.0")
 INTERPRETERS = {".py": ("python",), ".sh": ("/sh", "bash")}
 SECONDS = 1200  # a first run downloads or compiles
@@ -36,21 +34,6 @@ def files_of(suffix: str) -> list[str]:
     found = [name for name in checked_files() if has_language(name, suffix)]
     expect(found, f"no {suffix} file was selected")
     return found
-
-
-def installed(name: str, packages: tuple[str, ...], *commands: tuple[object, ...]) -> Path:
-    """A directory in the cache, in which these commands have run once."""
-    place = CACHE / "-".join((name, *packages)).replace("/", "-")
-    if not (place / "complete").exists():
-        place.mkdir(parents=True, exist_ok=True)
-        for command in commands:
-            run(*command, cwd=place, seconds=SECONDS)
-        (place / "complete").touch()
-    return place
-
-
-def python_tool(name: str) -> Path:
-    return installed("linters", PYTHON_TOOLS, (sys.executable, "-m", "venv", "."), ("bin/pip", "install", *PYTHON_TOOLS)) / "bin" / name
 
 
 @test

@@ -16,4 +16,5 @@ from .runner import LONG, Failed, add_test, at_end, cleanups, expect, expect_equ
 from .server import Server, ended, started
 from .standalone import client_url, etcdctl, port_of, urls
 from .terminal import Terminal
+from .tools import installed, python_tool
 from .wait import PATIENCE, outlast, until

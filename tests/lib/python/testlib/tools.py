@@ -1,0 +1,28 @@
+"""Development tools that are installed into the cache on first use."""
+import fcntl
+import sys
+from pathlib import Path
+
+from .programs import run
+from .releases import CACHE
+
+PYTHON_TOOLS = {"ruff": "0.17.8", "mypy": "2.5.0", "pytest": "9.2.0"}
+INSTALL_SECONDS = 1200
+
+
+def installed(name: str, packages: tuple[str, ...], *commands: tuple[object, ...]) -> Path:
+    """A directory in the cache, in which these commands have run once."""
+    place = CACHE / "-".join((name, *packages)).replace("/", "-")
+    place.mkdir(parents=True, exist_ok=True)
+    with open(place / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tests run in parallel
+        if not (place / "complete").exists():
+            for command in commands:
+                run(*command, cwd=place, seconds=INSTALL_SECONDS)
+            (place / "complete").touch()
+    return place
+
+
+def python_tool(name: str) -> Path:
+    package = f"{name}=={PYTHON_TOOLS[name]}"
+    return installed("python", (package,), (sys.executable, "-m", "venv", "."), ("bin/pip", "install", package)) / "bin" / name

@@ -1,0 +1,38 @@
+"""Runs the API tests of the Go module and the Rust crate against orlop and etcd, with TLS, a client certificate and a password."""
+import os
+import shutil
+
+from testlib import BUILD, ETCD, ORLOP, ROOT, Authority, Member, add_test, attempt, expect, folder, run
+from user_programs import INSTALLED
+
+BUILDING = {**INSTALLED, "CGO_ENABLED": "1", "PKG_CONFIG_PATH": f"{BUILD}/meson-uninstalled", "CGO_LDFLAGS": f"-L{BUILD}/client",
+            "ORLOP_LIB_DIR": f"{BUILD}/client", "CARGO_TARGET_DIR": f"{BUILD}/cargo"}
+
+
+def secured(program):
+    """Starts a member, and returns the environment in which the tests use it instead of an embedded server."""
+    identity = Authority().issue(names="DNS:member.test,DNS:localhost")
+    member = Member(*identity.server_flags(), f"--trusted-ca-file={identity.ca}", "--client-cert-auth", "--bcrypt-cost=4", program=program)
+    url = member.url = member.url.replace("http:", "https:")
+    member.start()
+    member.url = url.replace("127.0.0.1", "localhost")
+    for line in "user add root:secret", "user grant-role root root", "auth enable":
+        member.ctl(*identity.client_flags(), *line.split())
+    return {"TEST_ENDPOINT": url, "TEST_CA": identity.ca, "TEST_CERT": identity.cert, "TEST_KEY": identity.key, "TMPDIR": folder()}
+
+
+def go(program):
+    run(os.environ.get("GO", "go"), "test", "-count=1", "-run=^TestAPI", ".", cwd=f"{ROOT}/client/go",
+        env=BUILDING | secured(program), seconds=600)
+
+
+def rust(program):
+    done = attempt("cargo", "test", "--quiet", "--offline", "--tests", cwd=f"{ROOT}/client/rust",
+                   env=BUILDING | secured(program), seconds=600)
+    expect(done.returncode == 0, done.stdout[-1500:] + done.stderr[-1500:])
+
+
+for server, path in ("orlop", ORLOP), ("etcd", ETCD):
+    add_test(f"go_api_on_{server}", lambda path=path: go(path))
+    if shutil.which("cargo"):  # ./dev installs Rust only with the part linters
+        add_test(f"rust_api_on_{server}", lambda path=path: rust(path))
