@@ -106,10 +106,24 @@
     X(RIGHTS_AS_ASKED, "an entry is applied although the users have changed since it was proposed")                    \
     X(BESIDE_NOT_ASKED, "a loop beside the member's reads without asking whether that is the newest")
 
+/* Those of --auto-join, for cluster_sim too. */
+#define JOIN_MUTANTS(X)                                                                                                \
+    X(JOIN_QUORUM_FORMS, "a quorum of empty members forms a new cluster")                                              \
+    X(JOIN_ROSTER_LOST, "a new cluster's members do not record each other's incarnations")                             \
+    X(JOIN_REUSES_ID, "a member that lost its directory is admitted under its old ID")                                 \
+    X(JOIN_REPLACES_LIVE, "a second process replaces a member that is alive")                                          \
+    X(JOIN_WITHOUT_QUORUM, "a leader that reaches no quorum proposes a membership change")                             \
+    X(JOIN_CHANGES_AT_ONCE, "a leader proposes a membership change while its last one is pending")                     \
+    X(JOIN_REMOVED_RETURNS, "a name that an operator removed joins again")                                             \
+    X(JOIN_REPLACED_BARRED, "an automatic removal bars the name as an operator's does")                                \
+    X(JOIN_RESETS_ALONE, "a corrupt directory is set aside without a leader's consent")                                \
+    X(JOIN_UNAUTHORISED, "an unauthenticated peer joins while client authentication is on")                            \
+    X(JOIN_WAITS_SILENTLY, "a member that waits gives no reason")
+
 enum mutant {
     MUTANT_NONE,
 #define MUTANT_ENUM(name, text) MUTANT_##name,
-    RAFT_MUTANTS(MUTANT_ENUM) MEMBER_MUTANTS(MUTANT_ENUM)
+    RAFT_MUTANTS(MUTANT_ENUM) MEMBER_MUTANTS(MUTANT_ENUM) JOIN_MUTANTS(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 

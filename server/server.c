@@ -17,6 +17,7 @@
 #include "server/net/grpc/embedded_calls.h"
 #include "server/publisher/publisher.h"
 #include "server/rpc/rpc.h"
+#include "server/server_auto_join.h"
 #include "server/server_backup.h"
 #include "server/server_boot.h"
 #include "server/server_check.h"
@@ -57,10 +58,11 @@ struct server {
     struct publisher *publisher; /* o.publisher or own_publisher; NULL: no other thread reads */
     struct publisher own_publisher;
     struct server_peers *peers;
-    struct server_backup *backup; /* NULL: none is wanted */
-    struct server_check *check;   /* likewise */
-    struct tracing *tracing;      /* NULL: nobody wants any */
-    struct usage *usage;          /* likewise */
+    struct server_backup *backup;       /* NULL: none is wanted */
+    struct server_auto_join *auto_join; /* likewise */
+    struct server_check *check;         /* likewise */
+    struct tracing *tracing;            /* NULL: nobody wants any */
+    struct usage *usage;                /* likewise */
     struct server_usage *counting;
     struct slow_calls *slow; /* likewise */
     struct served served[LISTENERS_MAX];
@@ -430,6 +432,8 @@ void server_adopt_socket(struct server *s, const struct server_socket *socket)
 static void serve_clients(struct server *s)
 {
     s->serving = true;
+    if (s->auto_join != NULL)
+        s->o.auto_join->has_served = true;
     for (size_t i = 0; i < s->served_count; i++)
         if (s->served[i].client)
             log_info0(s->o.logger, "ready to serve client requests");
@@ -561,6 +565,11 @@ static void removed_from_cluster(void *ctx)
     if (s->stopping || s->removed)
         return;
     s->removed = true;
+    if (s->auto_join != NULL && !s->o.auto_join->has_served) { /* it waits until an operator adds it again */
+        s->o.auto_join->removed_id = s->store.booted.member_id;
+        s->o.auto_join->removed_from = s->store.booted.cluster_id;
+        begin_again(s);
+    }
     log_warn(s->o.logger, "server has been removed from the cluster: stopping",
              F_ID("local-member-id", s->store.booted.member_id));
     runtime_timer_set(s->stop_timer, runtime_now_ms(s->runtime) + REMOVED_GRACE_MS);
@@ -617,12 +626,62 @@ static void stop_timer_fired(void *ctx)
 
 static void stop_asked(struct runtime_task *t)
 {
-    stop_politely(LIST_ENTRY(t, struct server, stop));
+    struct server *s = LIST_ENTRY(t, struct server, stop);
+
+    if (s->node == NULL)
+        runtime_stop(s->runtime, s->result);
+    else
+        stop_politely(s);
 }
 
 void server_stop(struct server *s)
 {
     runtime_post(s->runtime, &s->stop);
+}
+
+/* --- auto-join ------------------------------------------------------------------------------------------------------------- */
+
+static void serve_probes(void *ctx)
+{
+    struct server *s = ctx;
+
+    for (size_t i = 0; i < s->served_count && !s->serving && !s->stopping; i++)
+        if (s->served[i].client || s->node == NULL)
+            listener_serve_probes(s->served[i].listener, server_http_probes(s->http));
+}
+
+static void auto_join_ended(void *ctx, const char *error)
+{
+    struct server *s = ctx;
+
+    if (error != NULL) {
+        snprintf(s->why, sizeof s->why, "%s", error);
+        log_fatal(s->o.logger, "cannot join the cluster", F_STR("error", error));
+    }
+    s->result = error != NULL ? SERVER_FATAL : SERVER_RESTART;
+    s->stopping = true;
+    runtime_stop(s->runtime, s->result);
+}
+
+/* With OK and without s->store.dir, the member has no node and waits for --auto-join. */
+static err_t open_store(struct server *s, char *report, size_t size)
+{
+    const struct server_auto_join_options o = {
+        s->config,   s->o.auto_join, s->runtime,      server_peers_transport(s->peers),
+        s->o.logger, serve_probes,   auto_join_ended, s};
+    const struct auto_join *state = s->config->auto_join ? s->o.auto_join : NULL;
+    bool needs_join = false;
+    err_t err = s->config->auto_join ? server_auto_join_open(&o, report, size, &s->auto_join) : OK;
+
+    if (err != OK)
+        return err;
+    server_peers_attach_auto_join(s->peers, s->auto_join);
+    server_http_attach_auto_join(s->http, s->auto_join);
+    if (state != NULL && state->removed_id != 0)
+        return server_auto_join_wait(s->auto_join, ERR_NOT_FOUND, report, size);
+    err = server_store_open(s->config, &s->tls, s->o.logger, state, &needs_join, runtime_fresh_ns, report, size,
+                            &s->store);
+    return needs_join ? server_auto_join_wait(s->auto_join, err, report, size) : err;
 }
 
 /* --- life ------------------------------------------------------------------------------------------------------------------ */
@@ -807,7 +866,11 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
     if (err == OK)
         err = open_listeners(s, report, report_size);
     if (err == OK)
-        err = server_store_open(s->config, &s->tls, o->logger, runtime_fresh_ns, report, report_size, &s->store);
+        err = open_store(s, report, report_size);
+    if (err == OK && s->store.dir == NULL) {
+        *out = s;
+        return OK;
+    }
     if (err == OK) {
         config_log(s->config, o->logger, !s->store.booted.fresh);
         err = start_node(s);
@@ -844,6 +907,7 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
         struct grpc_options grpc = grpc_of(s);
         embedded_calls_attach(o->embedded, s->runtime, &grpc);
     }
+    server_auto_join_start(s->auto_join, s->node, &s->store);
     serve_metrics(s);
     set_timer(s);
     *out = s;
@@ -893,6 +957,7 @@ void server_close(struct server *s)
     if (s->publisher != NULL)
         publisher_detach(s->publisher);
     server_check_stop(s->check);
+    server_auto_join_stop(s->auto_join);
     server_peers_close(s->peers);
     server_backup_stop(s->backup);
     runtime_free(s->runtime); /* closes connections, so calls go before what they use */
@@ -900,6 +965,7 @@ void server_close(struct server *s)
     if (s->node != NULL)
         node_stop(s->node); /* answers who still waits, while there is somebody to tell */
     server_check_free(s->check);
+    server_auto_join_free(s->auto_join);
     server_http_free(s->http);
     tracing_close(s->tracing);
     rpc_server_free(s->rpc);

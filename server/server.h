@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/logger.h"
 
+struct auto_join;      /* server/auto_join.h */
 struct config;         /* server/config/config.h */
 struct embedded_calls; /* server/net/grpc/embedded_calls.h */
 struct publisher;      /* server/publisher/publisher.h */
@@ -26,6 +27,7 @@ struct server_options {
     void (*thread)(void *ctx); /* before the member's own second thread works; may be NULL */
     void *ctx;
     struct snapshot_stats *snapshots; /* borrowed; the same one when the member starts again */
+    struct auto_join *auto_join;      /* likewise; NULL: --auto-join is refused */
     /* For callers inside the process; borrowed, NULL: there are none. Served once the member is
      * ready. */
     struct embedded_calls *embedded;
@@ -37,7 +39,7 @@ struct server_options {
 MUST_CHECK err_t server_start(const struct server_options *o, char *report, size_t report_size, struct server **out);
 
 enum { SERVER_STOPPED = 0, SERVER_FATAL = -1, SERVER_RESTART = -2 };
-/* Runs until stopped. SERVER_RESTART: a snapshot was received, or the tables are damaged; close the
+/* Runs until stopped. SERVER_RESTART: a snapshot was received, the tables are damaged, or --auto-join has decided; close the
  * member and start it again to go on. */
 int server_run(struct server *s);
 /* from any thread, before server_run() returns; hands the lead over first */

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "server/discovery/discovery.h"
+#include "server/join/joiner.h"
 
 enum {
     FLUSH_ENTRIES = 25000,         /* replayed in about 250 ms */
@@ -105,6 +106,19 @@ static err_t check_fresh(const struct config *c, const struct server_tls *tls, c
     return err;
 }
 
+/* The decision is void if the directory was replaced since. */
+static void follow_decision(const struct auto_join *a, struct server_store *s, struct boot_options *o)
+{
+    const struct join_outcome *outcome = a->decided == NULL ? NULL : joiner_outcome(a->decided);
+
+    if (outcome == NULL || a->decided_incarnation != data_dir_incarnation(s->dir)) {
+        o->initial = NULL;
+    } else if (outcome->kind == JOINER_JOIN) {
+        s->join = (struct server_join){.found = true, .there = outcome->cluster};
+        o->admitted_id = outcome->member_id;
+    }
+}
+
 static err_t look_at_disk(const struct config *c, struct server_store *s, char *report, size_t size)
 {
     struct disk *disk = data_dir_disk(s->dir);
@@ -145,8 +159,9 @@ static uint64_t unflushed_bytes(void *ctx)
     return UNFLUSHED_FACTOR * stats.live_bytes;
 }
 
-static err_t boot(const struct config *c, const struct server_tls *tls, struct logger *logger, uint64_t (*now_ns)(void),
-                  struct server_store *s, char *report, size_t size)
+static err_t boot(const struct config *c, const struct server_tls *tls, struct logger *logger,
+                  const struct auto_join *auto_join, uint64_t (*now_ns)(void), struct server_store *s, char *report,
+                  size_t size)
 {
     struct arena arena = {0};
     struct initial_cluster initial = member_initial_cluster(&arena, c);
@@ -160,7 +175,7 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
         .wal_dir = data_dir_wal(s->dir),
         .snap_dir = data_dir_snap(s->dir),
         .unsafe_no_sync = c->unsafe_no_fsync,
-        .peers_path = "member/peers",
+        .peers_path = SERVER_PEERS_PATH,
         .name = c->name,
         .initial = &initial,
         .force_new_cluster = c->force_new_cluster,
@@ -194,7 +209,9 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
         c = &discovered;
         initial = member_initial_cluster(&arena, c);
     }
-    if (err == OK && fresh)
+    if (err == OK && fresh && auto_join != NULL)
+        follow_decision(auto_join, s, &o);
+    else if (err == OK && fresh)
         err = check_fresh(c, tls, &initial, logger, &s->join_arena, report, size, &s->join);
     if (s->join.found)
         o.join = &s->join.there;
@@ -216,8 +233,16 @@ static void tell_of_relaxed(const struct config *c, const struct booted *b, stru
                  F_UINT("voters", voters));
 }
 
+static bool is_empty(struct data_dir *dir)
+{
+    bool exists = true;
+
+    return raft_log_exists(data_dir_disk(dir), data_dir_wal(dir), &exists) == OK && !exists;
+}
+
 err_t server_store_open(const struct config *config, const struct server_tls *tls, struct logger *logger,
-                        uint64_t (*now_ns)(void), char *report, size_t report_size, struct server_store *out)
+                        const struct auto_join *auto_join, bool *needs_join, uint64_t (*now_ns)(void), char *report,
+                        size_t report_size, struct server_store *out)
 {
     struct data_dir_options dir = {.data_dir = config->data_dir, .wal_dir = config->wal_dir, .logger = logger};
     struct server_store s = {0};
@@ -232,7 +257,9 @@ err_t server_store_open(const struct config *config, const struct server_tls *tl
     s.tables = tables_new(config, logger, data_dir_disk(s.dir));
     err = look_at_disk(config, &s, report, report_size);
     if (err == OK)
-        err = boot(config, tls, logger, now_ns, &s, report, report_size);
+        err = boot(config, tls, logger, auto_join, now_ns, &s, report, report_size);
+    *needs_join = auto_join != NULL &&
+                  ((err == ERR_NOT_FOUND && is_empty(s.dir)) || (err == ERR_CORRUPT && !config->force_new_cluster));
     if (err == OK && config->bootstrap_defrag_threshold_megabytes > 0)
         log_info(logger, "Skipping defragmentation", F_STR("reason", "disk space is reclaimed automatically"));
     if (err == OK) {

@@ -13,6 +13,7 @@
 #include "server/pages/usage_pages.h"
 #include "server/publisher/publisher.h"
 #include "server/revision_page.h"
+#include "server/server_auto_join.h"
 #include "server/server_backup.h"
 #include "server/server_dashboard.h"
 #include "server/tracing/tracing.h"
@@ -22,9 +23,10 @@ struct server_http {
     struct node *node; /* NULL until attached */
     struct rpc_server *rpc;
     const struct server_store *store;
-    struct peers *peers;                /* NULL until attached */
-    const struct server_backup *backup; /* NULL: there is none */
-    struct io_loops *loops;             /* likewise */
+    struct peers *peers;                      /* NULL until attached */
+    const struct server_backup *backup;       /* NULL: there is none */
+    struct io_loops *loops;                   /* likewise */
+    const struct server_auto_join *auto_join; /* likewise */
     struct metrics *metrics;
     struct endpoints *endpoints;
     struct gateway *gateway; /* NULL: there is none */
@@ -64,6 +66,12 @@ static bool is_learner(void *ctx)
 {
     struct server_http *h = ctx;
     return h->node != NULL && node_is_learner(h->node);
+}
+
+static const char *waits_for(void *ctx)
+{
+    const struct server_http *h = ctx;
+    return server_auto_join_status(h->auto_join);
 }
 
 static const char *cluster_version(void *ctx)
@@ -555,6 +563,7 @@ struct server_http *server_http_new(const struct server_http_options *o)
                   .revision = revision,
                   .metrics = render,
                   .own = own_page,
+                  .waits_for = waits_for,
                   .ctx = h},
     };
 
@@ -576,6 +585,11 @@ struct server_http *server_http_new(const struct server_http_options *o)
 void server_http_attach_peers(struct server_http *h, struct peers *peers)
 {
     h->peers = peers;
+}
+
+void server_http_attach_auto_join(struct server_http *h, const struct server_auto_join *a)
+{
+    h->auto_join = a;
 }
 
 void server_http_attach_backup(struct server_http *h, const struct server_backup *backup)
@@ -632,6 +646,11 @@ struct http_options server_http_client(struct server_http *h)
     if (h->gateway != NULL)
         o.body_bytes_max = gateway_body_bytes_max(h->o.grpc.receive_bytes_max);
     return o;
+}
+
+struct http_options server_http_probes(struct server_http *h)
+{
+    return endpoints_probes(h->endpoints);
 }
 
 struct http_options server_http_metrics(struct server_http *h)

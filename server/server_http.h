@@ -10,6 +10,7 @@
 #include "server/server_boot.h"
 
 struct io_loops;
+struct server_auto_join;
 struct server_backup;
 struct server_http;
 struct publisher;
@@ -36,6 +37,7 @@ void server_http_attach(struct server_http *h, struct node *node, struct rpc_ser
 void server_http_attach_peers(struct server_http *h, struct peers *peers);
 void server_http_attach_loops(struct server_http *h, struct io_loops *loops); /* likewise */
 void server_http_attach_backup(struct server_http *h, const struct server_backup *backup);
+void server_http_attach_auto_join(struct server_http *h, const struct server_auto_join *a);
 /* Samples the load and polls the other members for the dashboard; call it every SERVER_HTTP_SAMPLE_MS. */
 enum { SERVER_HTTP_SAMPLE_MS = 2000 };
 void server_http_sample(struct server_http *h);
@@ -44,5 +46,6 @@ void server_http_report(void *ctx, struct buf *out);
 void server_http_free(struct server_http *h); /* NULL is fine */
 struct http_options server_http_client(struct server_http *h);
 struct http_options server_http_metrics(struct server_http *h);
+struct http_options server_http_probes(struct server_http *h);
 
 #endif

@@ -10,6 +10,7 @@
 #include "base/version.h"
 #include "server/apply/member_json.h"
 #include "server/rpc/rpc.h"
+#include "server/server_auto_join.h"
 #include "server/server_backup.h"
 #include "server/server_snapshot.h"
 
@@ -20,6 +21,7 @@ struct server_peers {
     struct rpc_server *rpc; /* knows the tokens */
     const struct server_store *store;
     const struct server_backup *backup; /* NULL: there is none */
+    struct server_auto_join *auto_join; /* likewise */
     struct list questions;              /* struct question, waiting for the node */
     struct list readings;               /* struct reading, likewise */
     struct list hashes;                 /* struct hash, on the pool */
@@ -386,6 +388,11 @@ static const char *refuses_stranger(const struct server_peers *p, const struct p
     return "unknown member";
 }
 
+void server_peers_attach_auto_join(struct server_peers *p, struct server_auto_join *a)
+{
+    p->auto_join = a;
+}
+
 void server_peers_attach_backup(struct server_peers *p, const struct server_backup *backup)
 {
     p->backup = backup;
@@ -515,6 +522,8 @@ static void handle(void *ctx, struct peer_request *r)
         peer_request_reply(r, 405, "text/plain; charset=utf-8", allow, BYTES_LIT("Method Not Allowed\n"));
         return;
     }
+    if (server_auto_join_handle(p->auto_join, r))
+        return;
     if (p->node == NULL)
         reply_text(r, 503, "the member is not running");
     else if (is(r->path, "/version"))

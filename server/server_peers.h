@@ -7,12 +7,13 @@
 #define ORLOP_SERVER_SERVER_PEERS_H
 
 #include "server/config/config.h"
+#include "server/metrics/snapshot_stats.h"
 #include "server/peers/peers.h"
 #include "server/server_boot.h"
 #include "server/server_tls.h"
-#include "server/metrics/snapshot_stats.h"
 
 struct rpc_server;
+struct server_auto_join;
 struct server_backup;
 struct server_peers;
 
@@ -37,6 +38,7 @@ MUST_CHECK err_t server_peers_dial_only(const struct server_peers_options *o, ch
 /* Borrows all three. */
 void server_peers_start(struct server_peers *p, struct node *node, struct rpc_server *rpc,
                         const struct server_store *store);
+void server_peers_attach_auto_join(struct server_peers *p, struct server_auto_join *a);      /* borrowed, or NULL */
 void server_peers_attach_backup(struct server_peers *p, const struct server_backup *backup); /* borrowed, or NULL */
 /* `report` appends the response to POST /orlop/status. Attach it before the loop runs. */
 void server_peers_attach_report(struct server_peers *p, void (*report)(void *ctx, struct buf *out), void *ctx);

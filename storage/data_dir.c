@@ -463,6 +463,19 @@ err_t data_dir_will_be(struct data_dir *m, const char *data_dir, const char *wal
     return err;
 }
 
+err_t data_dir_drop_incarnation(struct data_dir *m, char report[DATA_DIR_REPORT_MAX])
+{
+    err_t err = m->disk->ops->unlink(m->disk, "member/" INCARNATION_NAME);
+
+    m->report = report;
+    if (err != OK)
+        refuse(m, err, "cannot remove %s/member/" INCARNATION_NAME ": %s", m->data_dir, err_text(err));
+    else
+        err = sync_dir(m, "member");
+    m->report = NULL;
+    return err;
+}
+
 err_t data_dir_find_log(const char *data_dir, char report[DATA_DIR_REPORT_MAX], char out[DATA_DIR_PATH_MAX])
 {
     struct data_dir m = {.disk = disk_posix_new(data_dir), .report = report};

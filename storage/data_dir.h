@@ -46,6 +46,8 @@ MUST_CHECK err_t data_dir_will_be(struct data_dir *m, const char *data_dir, cons
                                   char report[DATA_DIR_REPORT_MAX]);
 /* Where the raft log lies when nobody names its directory, for one who only reads. */
 MUST_CHECK err_t data_dir_find_log(const char *data_dir, char report[DATA_DIR_REPORT_MAX], char out[DATA_DIR_PATH_MAX]);
+/* For a directory without a WAL: the next data_dir_open() gives it a new incarnation. */
+MUST_CHECK err_t data_dir_drop_incarnation(struct data_dir *m, char report[DATA_DIR_REPORT_MAX]);
 void data_dir_close(struct data_dir *m); /* gives up the lock; NULL is fine */
 
 /* Borrowed from the data_dir. The disk's root is the data directory; the paths are good for

@@ -4,6 +4,7 @@ storage_sources = files(
     'disk/disk_posix.c',
     'disk/disk_space.c',
     'data_dir.c',
+    'set_aside.c',
     'wal/raft_log.c',
     'wal/raft_log_frame.c',
     'wal/raft_log_prepare.c',

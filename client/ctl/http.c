@@ -3,8 +3,8 @@
 #include <curl/curl.h>
 #include <openssl/ssl.h>
 
-#include "base/tls/trust.h"
 #include "base/os/unreadable.h"
+#include "base/tls/trust.h"
 
 static size_t collect(char *data, size_t size, size_t count, void *ctx)
 {
@@ -91,14 +91,8 @@ static void take_certificate(CURL *curl, struct http_facts *facts)
     }
 }
 
-const char *http_get(struct ctl *c, const char *endpoint, const char *path, struct buf *page)
-{
-    struct http_facts facts;
-
-    return http_look(c, endpoint, path, page, &facts);
-}
-
-const char *http_look(struct ctl *c, const char *endpoint, const char *path, struct buf *page, struct http_facts *facts)
+static const char *fetch(struct ctl *c, const char *endpoint, const char *path, bool any_status, struct buf *page,
+                         struct http_facts *facts)
 {
     const struct line *l = &c->line;
     CURL *curl = curl_easy_init();
@@ -115,7 +109,7 @@ const char *http_look(struct ctl *c, const char *endpoint, const char *path, str
     curl_easy_setopt(curl, CURLOPT_NOPROXY, "*"); /* the API is spoken without one, too */
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, collect);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, page);
-    curl_easy_setopt(curl, CURLOPT_FAILONERROR, 1L);
+    curl_easy_setopt(curl, CURLOPT_FAILONERROR, any_status ? 0L : 1L);
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)line_ms(l, "dial-timeout"));
     curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)ctl_timeout_ms(c));
     set_tls(curl, l);
@@ -139,4 +133,23 @@ const char *http_look(struct ctl *c, const char *endpoint, const char *path, str
     buf_append_byte(page, 0);
     buf_deinit(&url);
     return code == CURLE_OK || code == CURLE_HTTP_RETURNED_ERROR ? NULL : curl_easy_strerror(code);
+}
+
+const char *http_look(struct ctl *c, const char *endpoint, const char *path, struct buf *page, struct http_facts *facts)
+{
+    return fetch(c, endpoint, path, false, page, facts);
+}
+
+const char *http_get(struct ctl *c, const char *endpoint, const char *path, struct buf *page)
+{
+    struct http_facts facts;
+
+    return http_look(c, endpoint, path, page, &facts);
+}
+
+const char *http_get_any(struct ctl *c, const char *endpoint, const char *path, struct buf *page)
+{
+    struct http_facts facts;
+
+    return fetch(c, endpoint, path, true, page, &facts);
 }

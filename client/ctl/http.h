@@ -8,6 +8,9 @@
  * be had. */
 const char *http_get(struct ctl *c, const char *endpoint, const char *path, struct buf *page);
 
+/* The same, also for a page with an error status. */
+const char *http_get_any(struct ctl *c, const char *endpoint, const char *path, struct buf *page);
+
 struct http_facts { /* Unix time; 0: nobody said */
     int64_t now_s, certificate_ends_s;
 };

@@ -79,6 +79,7 @@ struct cluster_info { /* immutable once handed out; counted */
     size_t member_count;
     uint64_t *removed; /* ids of members that were removed, ascending */
     size_t removed_count;
+    struct buf barred_names;  /* of members that an operator removed, each with its NUL; --auto-join refuses them */
     char cluster_version[16]; /* "3.7.0"; "" = not decided */
     struct downgrade_info downgrade;
 };
@@ -86,6 +87,7 @@ struct cluster_info *cluster_info_ref(struct cluster_info *c);
 void cluster_info_unref(struct cluster_info *c);
 const struct member_info *cluster_info_member(const struct cluster_info *c, uint64_t id); /* NULL: none */
 bool cluster_info_was_removed(const struct cluster_info *c, uint64_t id);
+bool cluster_info_bars_name(const struct cluster_info *c, const char *name);
 
 struct issued_token { /* of a log-in, for auth_tokens_add(); strings are owned */
     char *letters, *user;

@@ -48,6 +48,27 @@ static struct member_row *member_remember(struct applier *a, uint64_t id, struct
     return m;
 }
 
+/* No entry's result depends on these rows: etcd and older releases do not keep them. */
+static void set_barred(struct applier *a, const char *name, bool barred)
+{
+    struct buf *names = &a->barred_names, key = {0};
+    uint8_t *found = barred_name_find(names, name);
+    const size_t len = strlen(name) + 1;
+
+    if (name[0] == '\0' || barred == (found != NULL))
+        return;
+    buf_printf(&key, KV_BARRED_NAME_PREFIX "%s", name);
+    if (barred) {
+        kv_run_meta_put(a->o.store, KV_META_CLUSTER, buf_bytes(&key), (struct bytes){0});
+        buf_append(names, name, len);
+    } else {
+        kv_run_meta_delete(a->o.store, KV_META_CLUSTER, buf_bytes(&key));
+        names->len -= len;
+        memmove(found, found + len, (size_t)(names->data + names->len - found));
+    }
+    buf_deinit(&key);
+}
+
 static void member_store(struct applier *a, const Etcdserverpb__Member *m)
 {
     struct bytes row = pb_encode_arena(&m->base, &a->arena);
@@ -57,6 +78,7 @@ static void member_store(struct applier *a, const Etcdserverpb__Member *m)
     if (!MUTANT(CONF_ROW_LOST))
         kv_run_meta_put(a->o.store, KV_META_MEMBER, bytes_of(key, 8), row);
     member_remember(a, m->id, row);
+    set_barred(a, m->name, false);
 }
 
 static struct bytes incarnation_key(struct applier *a, uint64_t id)
@@ -232,12 +254,21 @@ static enum status promote(struct applier *a, uint64_t id)
     return STATUS_OK;
 }
 
-static enum status remove_member(struct applier *a, uint64_t id)
+static bool is_by_operator(const Raftpb__ConfChange *change)
 {
+    return !bootstrap_is_forced_removal(change) &&
+           (!bytes_eq(pb_bytes(change->context), BYTES_LIT(MEMBER_JSON_REPLACED)) || MUTANT(JOIN_REPLACED_BARRED));
+}
+
+static enum status remove_member(struct applier *a, const Raftpb__ConfChange *change)
+{
+    const uint64_t id = change->node_id;
     struct member_row *row = member_find(a, id);
 
     if (row == NULL)
         return STATUS_MEMBER_NOT_FOUND;
+    if (is_by_operator(change))
+        set_barred(a, member_decode(a, row)->name, true);
     member_remove(a, row);
     if (id == a->o.member_id)
         a->run->removed_self = true;
@@ -314,7 +345,7 @@ static enum status change_members(struct applier *a, const Raftpb__ConfChange *c
     case RAFTPB__CONF_CHANGE__TYPE__UPDATE_NODE:
         return update(a, c->member);
     default: /* the caller let nothing else through */
-        return remove_member(a, change->node_id);
+        return remove_member(a, change);
     }
 }
 

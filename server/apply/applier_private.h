@@ -27,7 +27,8 @@ struct applier {
     size_t member_count;
     uint64_t *removed; /* ids that can never come back, ascending */
     size_t removed_count;
-    struct raft_conf conf; /* always what the members say */
+    struct buf barred_names; /* as in cluster_info */
+    struct raft_conf conf;   /* always what the members say */
     char cluster_version[16];
     struct downgrade_info downgrade;
     bool cluster_changed;
@@ -68,6 +69,9 @@ struct txn_outcome applier_auth_check(struct applier *a, const Internalpb__Inter
 struct txn_outcome applier_auth(struct applier *a, const Internalpb__InternalRaftRequest *q);
 /* After a request has changed a->auth. */
 void applier_auth_log(const struct applier *a, const Internalpb__InternalRaftRequest *q);
+
+/* Where `name` begins in such a list of names; NULL: it is not there. */
+uint8_t *barred_name_find(const struct buf *names, const char *name);
 
 extern const struct bytes incarnation_key_prefix; /* + member id BE8, in KV_META_CLUSTER */
 

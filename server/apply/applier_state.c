@@ -51,6 +51,7 @@ struct cluster_info *applier_cluster_info(struct applier *a)
     c->removed = mem_alloc((a->removed_count + 1) * sizeof *c->removed);
     if (a->removed_count > 0)
         memcpy(c->removed, a->removed, a->removed_count * sizeof *c->removed);
+    buf_append_bytes(&c->barred_names, buf_bytes(&a->barred_names));
     memcpy(c->cluster_version, a->cluster_version, sizeof c->cluster_version);
     c->downgrade = a->downgrade;
     return c;
@@ -188,6 +189,14 @@ static void load_downgrade(struct applier *a, struct bytes value)
     json_read_free(json);
 }
 
+static void load_barred_name(struct applier *a, struct bytes key)
+{
+    const size_t skipped = sizeof KV_BARRED_NAME_PREFIX - 1;
+
+    buf_append(&a->barred_names, key.data + skipped, key.len - skipped);
+    buf_append_byte(&a->barred_names, 0);
+}
+
 static bool load_cluster(void *ctx, struct bytes key, struct bytes value)
 {
     struct load *l = ctx;
@@ -199,6 +208,8 @@ static bool load_cluster(void *ctx, struct bytes key, struct bytes value)
         load_downgrade(a, value);
     else if (bytes_eq(key, BYTES_LIT("confState")))
         l->damaged = !load_conf(a, value);
+    else if (bytes_start_with(key, BYTES_LIT(KV_BARRED_NAME_PREFIX)))
+        load_barred_name(a, key);
     else if (bytes_start_with(key, incarnation_key_prefix))
         l->damaged = !load_incarnation(
             a, bytes_of(key.data + incarnation_key_prefix.len, key.len - incarnation_key_prefix.len), value);
@@ -294,6 +305,7 @@ void applier_close(struct applier *a)
         buf_deinit(&a->members[i].row);
     mem_free(a->members);
     mem_free(a->removed);
+    buf_deinit(&a->barred_names);
     auth_state_unref(a->auth);
     arena_deinit(&a->arena);
     event_recorder_deinit(&a->events);

@@ -1,5 +1,5 @@
 #include "base/mem.h"
-#include "server/apply/applier.h"
+#include "server/apply/applier_private.h"
 
 struct cluster_info *cluster_info_ref(struct cluster_info *c)
 {
@@ -25,6 +25,7 @@ void cluster_info_unref(struct cluster_info *c)
     }
     mem_free(c->members);
     mem_free(c->removed);
+    buf_deinit(&c->barred_names);
     mem_free(c->alarms);
     mem_free(c);
 }
@@ -43,6 +44,19 @@ bool cluster_info_was_removed(const struct cluster_info *c, uint64_t id)
         if (c->removed[i] == id)
             return true;
     return false;
+}
+
+uint8_t *barred_name_find(const struct buf *names, const char *name)
+{
+    for (size_t at = 0; at < names->len; at += strlen((const char *)names->data + at) + 1)
+        if (strcmp((const char *)names->data + at, name) == 0)
+            return names->data + at;
+    return NULL;
+}
+
+bool cluster_info_bars_name(const struct cluster_info *c, const char *name)
+{
+    return barred_name_find(&c->barred_names, name) != NULL;
 }
 
 void applied_run_free(struct applied_run *r)

@@ -2,6 +2,7 @@
  *
  *   add       {"id":N,"peerURLs":["..",..],"isLearner":true?,"name":".."?,"clientURLs":[..]?}
  *   promote   {"id":N,"peerURLs":null,"isPromote":true}
+ *   remove    nothing, or MEMBER_JSON_REPLACED if --auto-join replaces the member; etcd does not look at that
  *   /members  [member, ..], each with "incarnation":"<16 hex digits>" where it is known; etcd does not look at that
  */
 #ifndef ORLOP_SERVER_APPLY_MEMBER_JSON_H
@@ -10,6 +11,8 @@
 #include "proto/pb.h"
 #include "server/apply/applier.h"
 #include "server/apply/incarnations.h"
+
+#define MEMBER_JSON_REPLACED "{\"replaced\":true}"
 
 struct member_context {
     Etcdserverpb__Member *member; /* in the arena */

@@ -97,6 +97,7 @@ struct config {
     int64_t compaction_batch_limit;    /* > 0 */
     int64_t compaction_sleep_interval; /* > 0 */
     bool force_new_cluster;
+    bool auto_join; /* our own */
 
     /* security */
     const char *cert_file, *key_file, *client_cert_file, *client_key_file, *trusted_ca_file, *client_crl_file;
@@ -177,6 +178,9 @@ MUST_CHECK err_t config_close_listeners(struct config *c, char *report, size_t r
 
 /* Was the flag of this name set by flag, variable or file? */
 bool config_given(const struct config *c, const char *flag);
+
+/* Every peer listener demands a certificate of a trusted CA. */
+bool config_authenticates_peers(const struct config *c);
 
 const char *config_gate_name(enum config_gate gate);
 const char *config_gate_stage(enum config_gate gate); /* "ALPHA" or "BETA" */

@@ -614,6 +614,36 @@ static void drop_empty_prefixes(struct config *c)
     c->relaxed_prefix = (struct config_list){kept, count};
 }
 
+bool config_authenticates_peers(const struct config *c)
+{
+    for (size_t i = 0; i < c->listen_peer_urls.count; i++)
+        if (!url_is_secure(c->listen_peer_urls.items[i]))
+            return false;
+    /* Without a CA file, any certificate of a public CA would pass. */
+    return *c->peer_trusted_ca_file != '\0';
+}
+
+static bool check_auto_join(struct config *c, struct config_exit *exit)
+{
+    static const char needs[] = "https peer URLs, --peer-client-cert-auth and --peer-trusted-ca-file";
+
+    if (!c->auto_join)
+        return true;
+    if (*c->discovery_srv != '\0' || *c->discovery_token != '\0')
+        return config_refuse(c, exit,
+                             "--auto-join cannot be used with discovery; list the members in --initial-cluster");
+    if (config_authenticates_peers(c))
+        return true;
+    if (c->client_cert_auth || *c->trusted_ca_file != '\0')
+        return config_refuse(
+            c, exit, "--auto-join without peer certificates would bypass client authentication; it requires %s", needs);
+    config_note(c, LOG_WARN,
+                "--auto-join without peer certificates: any process that reaches a peer URL can join the cluster and "
+                "read all data",
+                "needs", needs, NULL, NULL);
+    return true;
+}
+
 bool config_check(struct config *c, struct config_exit *exit)
 {
     static const char *const star[] = {"*"};
@@ -625,5 +655,5 @@ bool config_check(struct config *c, struct config_exit *exit)
     drop_empty_prefixes(c);
     derive_numbers(c);
     derive_names(c);
-    return config_check_cluster(c, exit);
+    return config_check_cluster(c, exit) && check_auto_join(c, exit);
 }

@@ -118,6 +118,9 @@ const struct config_flag config_table[] = {
             "'new', or 'existing' to join a running cluster.", .choices = "new|existing"),
     CLUSTER("initial-cluster-token", TYPE_STR, initial_cluster_token, "etcd-cluster", true,
             "Token that gives a new cluster its own cluster and member IDs."),
+    CLUSTER("auto-join", TYPE_BOOL, auto_join, "false", true,
+            "orlop: form, join or rejoin the cluster without an operator, also after a lost disk, a corrupt WAL or a "
+            "change of address. Set it on every member."),
     CLUSTER("strict-reconfig-check", TYPE_BOOL, strict_reconfig_check, "true", false,
             "Reject membership changes that would cause quorum loss."),
     CLUSTER("pre-vote", TYPE_BOOL, pre_vote, "true", false,

@@ -23,6 +23,7 @@
 #include <sanitizer/lsan_interface.h>
 #endif
 
+#include "server/auto_join.h"
 #include "server/config/config.h"
 #include "server/config/redact.h"
 #include "server/main/failpoint_http.h"
@@ -138,7 +139,7 @@ static mode_t set_up_process(void)
 
 /* --- the init daemon --- */
 
-static bool send_ready(const char *path)
+static bool send_state(const char *path, const char *state)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     size_t len = strlen(path);
@@ -153,8 +154,8 @@ static bool send_ready(const char *path)
     fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return false;
-    sent = sendto(fd, "READY=1", 7, MSG_NOSIGNAL, (struct sockaddr *)&address,
-                  (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len)) == 7;
+    sent = sendto(fd, state, strlen(state), MSG_NOSIGNAL, (struct sockaddr *)&address,
+                  (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len)) >= 0;
     close(fd);
     return sent;
 }
@@ -165,12 +166,26 @@ static void on_ready(void *ctx)
     const char *path = getenv("NOTIFY_SOCKET");
 
     log_info0(logger, "notifying init daemon");
-    if (path == NULL || *path == '\0' || send_ready(path))
+    if (path == NULL || *path == '\0' || send_state(path, "READY=1"))
         log_info0(logger, "successfully notified init daemon");
     else
         log_error(logger, "failed to notify init daemon", F_STR("socket", path), F_STR("error", strerror(errno)));
     malloc_trim(0);
     forget_start_code();
+}
+
+/* The start timeout is extended for longer than the interval of these calls: a restart would not end the wait. */
+static void on_waiting(void *ctx, const char *reason)
+{
+    const char *path = getenv("NOTIFY_SOCKET");
+    char state[2048] = "STATUS=";
+
+    (void)ctx;
+    if (reason != NULL)
+        snprintf(state, sizeof state, "EXTEND_TIMEOUT_USEC=90000000\nSTATUS=waiting: %.*s", (int)strcspn(reason, "\n"),
+                 reason);
+    if (path != NULL)
+        send_state(path, state);
 }
 
 /* --- starting --- */
@@ -249,12 +264,14 @@ static int run_member(const struct server_options *o, struct signals *signals)
 static int run(const struct config *c, mode_t given_umask, struct logger *logger, struct signals *signals)
 {
     struct snapshot_stats snapshots = {0};
+    struct auto_join auto_join = {.notify = on_waiting};
     struct server_options options = {.config = c,
                                      .logger = logger,
                                      .socket_mode = 0777 & ~given_umask,
                                      .ready = on_ready,
                                      .ctx = logger,
-                                     .snapshots = &snapshots};
+                                     .snapshots = &snapshots,
+                                     .auto_join = &auto_join};
     char report[2048] = "";
     int result;
 
@@ -276,6 +293,7 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
         return 1;
     }
     result = run_member(&options, signals);
+    auto_join_forget(&auto_join);
     return result == SERVER_FATAL ? 1 : result;
 }
 

@@ -581,8 +581,18 @@ err_t listener_add_io_listener(struct listener *l, struct runtime *r, const stru
     return err;
 }
 
+void listener_serve_probes(struct listener *l, struct http_options http)
+{
+    l->http.http.handle = http.handle;
+    l->http.http.ctx = http.ctx;
+    l->port.http1_only = l->serving = true;
+    update_poll(l);
+}
+
 void listener_serve(struct listener *l)
 {
+    l->http.http = l->options.http;
+    l->port.http1_only = false;
     l->serving = true;
     update_poll(l);
 }

@@ -29,6 +29,8 @@ struct listener;
 MUST_CHECK err_t listener_open(struct runtime *r, const struct listener_options *o, char *report, size_t report_size,
                                struct listener **out);
 void listener_serve(struct listener *l);
+/* Until listener_serve(): only HTTP/1, with this handler. gRPC clients cannot connect, and so use another member. */
+void listener_serve_probes(struct listener *l, struct http_options http);
 /* The same door on another loop: who speaks gRPC and nothing else may be served there. `o` as given to `l`, but for what answers.
  * Before either loop runs; to be closed after `l`, on its own loop. */
 MUST_CHECK err_t listener_add_io_listener(struct listener *l, struct runtime *r, const struct listener_options *o,

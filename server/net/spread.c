@@ -176,7 +176,8 @@ bool spread_conn(struct conn *c, struct bytes first)
     int fd = -1;
 
     c->placed = true;
-    if (l->io_listener_count > 0 && !l->port.closing && l->options.serve_grpc && speaks_h2_alone(c, first))
+    if (l->io_listener_count > 0 && !l->port.closing && !l->port.http1_only && l->options.serve_grpc &&
+        speaks_h2_alone(c, first))
         io_listener = choose(l);
     if (io_listener != NULL)
         fd = fcntl(c->fd, F_DUPFD_CLOEXEC, 0);

@@ -54,9 +54,13 @@ static err_t write_log(const struct boot_options *o, struct raft_log_options log
 {
     struct arena arena = {0};
     struct bootstrap b;
-    err_t err;
+    err_t err = OK;
 
-    if (o->join != NULL)
+    if (o->initial == NULL)
+        return ERR_NOT_FOUND;
+    if (o->admitted_id != 0)
+        b = (struct bootstrap){.member_id = o->admitted_id, .cluster_id = o->join->cluster_id};
+    else if (o->join != NULL)
         err = bootstrap_join(&arena, o->initial, o->name, o->join, report, size, &b);
     else
         err = bootstrap_new(&arena, o->initial, o->name, report, size, &b);

@@ -45,8 +45,9 @@ struct boot_options {
     const char *peers_path; /* "member/peers" (incarnations.h); NULL: no such guard */
     /* for an empty place */
     const char *name;
-    const struct initial_cluster *initial;
-    const struct existing_cluster *join; /* what the others' /members said; NULL: a new cluster */
+    const struct initial_cluster *initial; /* NULL: an empty place stays empty, and the result is ERR_NOT_FOUND */
+    const struct existing_cluster *join;   /* what the others' /members said; NULL: a new cluster */
+    uint64_t admitted_id;                  /* with `join`: the ID that --auto-join was given; 0: found by the URLs */
     /* for any other one */
     bool force_new_cluster;
     /* apply what is committed before anything else, not as the member runs: for tools, which never

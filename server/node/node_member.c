@@ -201,6 +201,31 @@ enum status node_member_remove(struct node *n, struct member_change *c, uint64_t
     return propose(n, c, RAFTPB__CONF_CHANGE__TYPE__REMOVE_NODE, id, &nothing);
 }
 
+enum status node_member_add_named(struct node *n, struct member_change *c, uint64_t id, const char *name,
+                                  char *const *urls, size_t count)
+{
+    Etcdserverpb__Member m = ETCDSERVERPB__MEMBER__INIT;
+    struct buf context = {0};
+
+    node_member_change_init(n, c);
+    m.id = id;
+    m.name = (char *)(uintptr_t)name;
+    m.peerurls = (char **)(uintptr_t)urls;
+    m.n_peerurls = count;
+    m.islearner = true;
+    member_json_encode(&m, n->o.max_learners, &context);
+    return propose(n, c, RAFTPB__CONF_CHANGE__TYPE__ADD_LEARNER_NODE, id, &context);
+}
+
+enum status node_member_remove_replaced(struct node *n, struct member_change *c, uint64_t id)
+{
+    struct buf context = {0};
+
+    node_member_change_init(n, c);
+    buf_append_str(&context, MEMBER_JSON_REPLACED);
+    return propose(n, c, RAFTPB__CONF_CHANGE__TYPE__REMOVE_NODE, id, &context);
+}
+
 enum status node_member_update(struct node *n, struct member_change *c, uint64_t id, char *const *urls, size_t count)
 {
     Etcdserverpb__Member m = ETCDSERVERPB__MEMBER__INIT;

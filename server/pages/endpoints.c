@@ -346,6 +346,57 @@ static bool checks_page(struct endpoints *e, struct http_request *r, const char 
     return true;
 }
 
+/* --- a member that waits --- */
+
+static const char *waits_for(const struct endpoints *e)
+{
+    const struct endpoint_facts *f = &e->options.facts;
+
+    return f->waits_for == NULL ? NULL : f->waits_for(f->ctx);
+}
+
+static void reply_not_ready(struct http_request *r, const char *reason)
+{
+    struct buf body = {0};
+
+    buf_printf(&body, "[-]auto_join failed: %s\n\n", reason);
+    reply_error(r, 503, "", buf_bytes(&body));
+    buf_deinit(&body);
+}
+
+/* As the JSON gateway reports UNAVAILABLE. */
+static void reply_unavailable(struct http_request *r, const char *reason)
+{
+    struct buf body = {0};
+
+    json_begin_object(&body, NULL);
+    json_write_int(&body, "code", 14);
+    json_write_text(&body, "message", reason);
+    json_end_object(&body);
+    http_reply(r, 503, "application/json", "", buf_bytes(&body));
+    buf_deinit(&body);
+}
+
+static void handle_probe(void *ctx, struct http_request *r)
+{
+    struct endpoints *e = ctx;
+    const char *reason = waits_for(e) != NULL ? waits_for(e) : "the member is starting";
+
+    if (bytes_start_with(r->path, BYTES_LIT("/livez")))
+        reply_error(r, 200, "", BYTES_LIT("ok\n"));
+    else if (bytes_start_with(r->path, BYTES_LIT("/readyz")))
+        reply_not_ready(r, reason);
+    else if (path_is(r, "/health"))
+        reply_health(e, r, reason);
+    else
+        reply_unavailable(r, reason);
+}
+
+struct http_options endpoints_probes(struct endpoints *e)
+{
+    return (struct http_options){.handle = handle_probe, .ctx = e};
+}
+
 /* --- which page --- */
 
 /* The pages that every listener has. False: not one of them. */
@@ -362,6 +413,10 @@ static bool handle_common(struct endpoints *e, struct http_request *r, bool clie
     }
     if (bytes_start_with(r->path, BYTES_LIT("/livez")))
         return checks_page(e, r, "/livez", livez_checks);
+    if (path_is(r, "/readyz") && waits_for(e) != NULL && !is_excluded(r, "auto_join")) {
+        reply_not_ready(r, waits_for(e));
+        return true;
+    }
     if (bytes_start_with(r->path, BYTES_LIT("/readyz")))
         return checks_page(e, r, "/readyz", readyz_checks);
     return e->options.facts.own != NULL && e->options.facts.own(e->options.facts.ctx, client, r);

@@ -32,6 +32,8 @@ struct endpoint_facts {
     void (*metrics)(void *ctx, bool client, struct buf *out);
     /* Pages that etcd does not have. False: this is none. NULL: there are none. */
     bool (*own)(void *ctx, bool client, struct http_request *r);
+    /* Why --auto-join keeps the member from being ready; NULL: it does not. The function may be NULL too. */
+    const char *(*waits_for)(void *ctx);
     void *ctx;
 };
 
@@ -50,6 +52,8 @@ void endpoints_free(struct endpoints *e);
 /* The pages of a client listener; of --listen-metrics-urls. */
 struct http_options endpoints_client(struct endpoints *e);
 struct http_options endpoints_metrics(struct endpoints *e);
+/* For a member that serves no clients yet: it is alive, and every other page says what it waits for. */
+struct http_options endpoints_probes(struct endpoints *e);
 
 /* `error`: the text of a failure, or NULL. */
 void endpoint_read_done(struct endpoint_read *r, const char *error);

@@ -625,6 +625,13 @@ err_t peers_open(const struct peers_options *o, char *report, size_t report_size
     return OK;
 }
 
+void peers_serve_unnamed(struct peers *p)
+{
+    for (size_t i = 0; i < p->listener_count; i++)
+        listener_serve(p->listeners[i].l);
+    peers_arm(p);
+}
+
 void peers_start(struct peers *p, uint64_t id, uint64_t cluster_id, uint64_t incarnation, const char *capabilities)
 {
     assert(!p->started && id != 0);
@@ -632,9 +639,7 @@ void peers_start(struct peers *p, uint64_t id, uint64_t cluster_id, uint64_t inc
     p->cluster_id = cluster_id;
     p->started = true;
     build_headers(p, incarnation, capabilities);
-    for (size_t i = 0; i < p->listener_count; i++)
-        listener_serve(p->listeners[i].l);
-    peers_arm(p);
+    peers_serve_unnamed(p);
 }
 
 void peers_close(struct peers *p)

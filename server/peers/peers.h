@@ -55,7 +55,8 @@ struct peer_request {
     struct bytes cluster_id;
     /* X-Server-From; 0: not said. Not proven by anything but TLS */
     uint64_t from;
-    void *handler_state; /* the handler's own */
+    struct bytes peer_urls; /* X-PeerURLs; or empty */
+    void *handler_state;    /* the handler's own */
 };
 /* After peers_callbacks.upload said to wait. */
 void peer_request_resume(struct peer_request *r);
@@ -122,6 +123,8 @@ MUST_CHECK err_t peers_open(const struct peers_options *o, char *report, size_t 
 /* From now on we are `id` of cluster `cluster_id`. `incarnation` 0 and `capabilities` "" are not
  * sent. */
 void peers_start(struct peers *p, uint64_t id, uint64_t cluster_id, uint64_t incarnation, const char *capabilities);
+/* Instead of peers_start(), for a process that is no member yet: the listeners serve, and handle() gets every request. */
+void peers_serve_unnamed(struct peers *p);
 /* For a member that does not know who the others are, and whom they know: whoever calls is dialled
  * back, as one of them. */
 void peers_dial_callers(struct peers *p);

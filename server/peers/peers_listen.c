@@ -346,7 +346,9 @@ static bool on_head(struct http_reader *h)
     }
     if (!check_http(in))
         return false;
-    if (is_or_below(path, BYTES_LIT("/raft/stream"))) {
+    if (!in->p->started) {
+        in->route = ROUTE_OTHER;
+    } else if (is_or_below(path, BYTES_LIT("/raft/stream"))) {
         in->route = ROUTE_STREAM;
         check_stream(in, path);
     } else if (bytes_eq(path, BYTES_LIT("/raft"))) {
@@ -390,6 +392,7 @@ static struct inbound_request *new_request(struct inbound *in)
         r->query = arena_copy(&ir->arena, bytes_of(target.data + path.len + 1, target.len - path.len - 1));
     r->authorization = arena_copy(&ir->arena, http_reader_header(&in->http, "authorization"));
     r->cluster_id = arena_copy(&ir->arena, http_reader_header(&in->http, "x-etcd-cluster-id"));
+    r->peer_urls = arena_copy(&ir->arena, http_reader_header(&in->http, "x-peerurls"));
     r->from = in->from;
     in->request = ir;
     p->handled_count++;

@@ -307,8 +307,13 @@ err_t kv_view_hash_kv(struct kv_view *v, int64_t rev, uint32_t *hash, int64_t *c
     return OK;
 }
 
-static bool is_replicated(uint8_t table)
+static bool is_replicated(struct bytes key)
 {
+    const uint8_t table = key.data[0];
+
+    if (table == KV_META_CLUSTER &&
+        bytes_start_with(bytes_of(key.data + 1, key.len - 1), BYTES_LIT(KV_BARRED_NAME_PREFIX)))
+        return false;
     return table != KV_META_LOCAL && table != KV_META_FENCE;
 }
 
@@ -323,7 +328,7 @@ static err_t hash_meta(struct kv_view *v, uint32_t *crc)
     for (ops->iter_seek(i, bytes_of(&first, 1)); ops->iter_valid(i); ops->iter_next(i)) {
         struct bytes key = ops->iter_key(i), value = ops->iter_value(i);
         kv_walked_add(&walked, key);
-        if (!is_replicated(key.data[0]))
+        if (!is_replicated(key))
             continue;
         *crc = crc32c_update(*crc, key.data, key.len);
         *crc = crc32c_update(*crc, value.data, value.len);

@@ -52,6 +52,9 @@ struct kv_range {
 };
 
 /* The first byte of a key of KV_META; the numbers are on disk. */
+/* In KV_META_CLUSTER, followed by a member's name. Outside of kv_view_hash(), because older releases write no such row. */
+#define KV_BARRED_NAME_PREFIX "removed-name/"
+
 enum kv_meta {
     KV_META_LEASE = 1,     /* lease id BE8 -> leasepb.Lease */
     KV_META_LEASE_KEY = 2, /* lease id BE8 + user key -> empty; kept by put and delete themselves */

@@ -35,6 +35,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/apply": [*CORE, "server/auth"],
     "server/etcd": [*CORE, "server/apply"],
     "server/node": [*CORE, "server/auth", "server/apply", "server/etcd"],
+    "server/join": [*CORE, "server/apply", "server/node"],
     "server/publisher": [*CORE, "server/node"],
     "server/backup": [*CORE, "server/apply"],
     "server/backup/s3": [*BASE, "server/backup"],
@@ -59,7 +60,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/gateway": [*BASE, "proto", *NET],
     "server": [*CORE, *NET, "server/auth", "server/apply", "server/etcd", "server/node", "server/backup", "server/peers", "server/log",
                "server/config", "server/usage", "server/dashboard", "server/metrics", "server/pages", "server/tracing", "server/discovery",
-               "server/publisher", "server/rpc", "server/gateway"],
+               "server/publisher", "server/rpc", "server/gateway", "server/join"],
     "server/utl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server",
                    "server/utl/k3s"],
     "server/utl/k3s": [*CORE, "base/cli", "server/utl", "client/grpc"],
@@ -98,7 +99,7 @@ NODE_WRITE = re.compile(r"\bn->(?!stats\b|times\b)[\w.]+ ?(?:[-+|&]?=(?!=)|\+\+|
 # One module reads the system's clocks, and the core takes time as an argument. The cache uses time only to choose its size.
 CLOCK_READERS = ("base/os/clock.h", "bench/", "tests/")
 CLOCK_READ = re.compile(r"(?<![\w.>])(?:clock_gettime|gettimeofday|timespec_get|uv_hrtime|time)\((?!\))")
-CLOCKLESS = ("raft/", "watch/", "storage/wal/", "storage/kv/", "server/auth/", "server/apply/", "server/node/")
+CLOCKLESS = ("raft/", "watch/", "storage/wal/", "storage/kv/", "server/auth/", "server/apply/", "server/node/", "server/join/")
 CLOCKLESS_EXCEPT = ("storage/kv/kv_cache.c",)
 COMMENT_OR_STRING = re.compile(r'''/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'\\?.'|//[^\n]*''', re.S)
 

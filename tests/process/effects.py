@@ -41,6 +41,7 @@ ELSEWHERE = {
     "continuous/restores.py": "backup-target backup-retention backup-copy-interval backup-verify-interval",
     "recovery/encryption.py": "backup-key-file",
     "continuous/instance_role.py": "backup-s3-instance-role",
+    "join/healing.py": "auto-join",
     "recovery/disk_space.py": "max-wals",
     "etcdctl/cases.go": "auth-token",
     "process/limits.py": "memory-budget-bytes",

@@ -39,6 +39,24 @@ void doctor_tell(struct doctor *d, bool is_problem, const char *who, const char 
     jsonl_print(&out);
 }
 
+bool doctor_tell_waiting(struct doctor *d, const struct patient *p)
+{
+    static const char mark[] = "[-]auto_join failed: ";
+    struct buf page = {0};
+    const bool waits = *p->endpoint != '\0' && http_get_any(d->c, p->endpoint, "/readyz", &page) == NULL &&
+                       bytes_start_with(buf_bytes(&page), BYTES_LIT(mark));
+
+    if (waits) {
+        const char *reason = (const char *)page.data + sizeof mark - 1;
+
+        doctor_tell(d, true, p->name,
+                    ctl_text(d->c, "is waiting (--auto-join): %.*s", (int)strcspn(reason, "\n"), reason),
+                    "It continues by itself once that is resolved. Do not remove it: that bars its name.");
+    }
+    buf_deinit(&page);
+    return waits;
+}
+
 void doctor_praise(struct doctor *d, const char *what)
 {
     buf_printf(&d->good, "%s%s", d->good.len == 0 ? "" : "; ", print_escaped(d->c, what));
@@ -245,7 +263,7 @@ static void check_endpoint(struct doctor *d, const struct patient *a, uint64_t c
 {
     const Etcdserverpb__ResponseHeader *h = a->status == NULL ? NULL : a->status->header;
 
-    if (a->status == NULL && !belongs_to_member(d, a))
+    if (a->status == NULL && !belongs_to_member(d, a) && !doctor_tell_waiting(d, a))
         doctor_tell(d, true, a->name, ctl_text(d->c, "this endpoint does not respond: %s", a->why),
                     doctor_access_advice(a->why) ?: "Start the member at this address, or remove it from --endpoints.");
     if (h == NULL || (h->cluster_id == cluster_id && belongs_to_member(d, a)))

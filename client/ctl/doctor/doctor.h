@@ -49,6 +49,8 @@ bool doctor_has_majority(const struct patient *patients, size_t count); /* of th
 
 /* Something is wrong, or only worth knowing. `who`: a member, or NULL for all of it. */
 void doctor_tell(struct doctor *d, bool is_problem, const char *who, const char *what, const char *todo);
+/* False: its /readyz does not say that it waits for --auto-join, and nothing was reported. */
+bool doctor_tell_waiting(struct doctor *d, const struct patient *p);
 void doctor_praise(struct doctor *d, const char *what); /* it is in order */
 /* What to do if the error `why` is about credentials or TLS, which says nothing about a member's health; else NULL. */
 const char *doctor_access_advice(const char *why);

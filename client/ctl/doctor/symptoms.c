@@ -96,6 +96,8 @@ static void look_at_members(struct doctor *d)
 
     EACH_PATIENT(p, d) {
         reached += p->status != NULL;
+        if ((p->status == NULL || p->is_learner) && doctor_tell_waiting(d, p))
+            continue;
         if (p->status == NULL)
             tell_unreachable(d, p);
         else if (*p->metrics == '\0')

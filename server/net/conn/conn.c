@@ -122,6 +122,8 @@ static void start_tls(struct conn *c)
     net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + HANDSHAKE_TIMEOUT_MS);
     if (c->tls == NULL)
         conn_fail(c);
+    else if (c->port->http1_only)
+        tls_session_prefer_http1(c->tls);
 }
 
 static void read_decrypted(struct conn *c)
@@ -158,6 +160,10 @@ static void receive_encrypted(struct conn *c, struct bytes in)
         break;
     case TLS_STARTS_HTTP1:
     case TLS_STARTS_H2:
+        if (event == TLS_STARTS_H2 && c->port->http1_only) {
+            conn_fail(c);
+            break;
+        }
         conn_mark_dirty(c);
         conn_start(c, event == TLS_STARTS_H2 ? c->port->h2 : c->port->http1);
         read_decrypted(c);
@@ -198,7 +204,7 @@ static void sniff(struct conn *c, struct bytes in)
         return;
     }
     n = seen.len < preface ? seen.len : preface;
-    if (c->port->serve_grpc && memcmp(seen.data, h2_preface, n) == 0) {
+    if (c->port->serve_grpc && !c->port->http1_only && memcmp(seen.data, h2_preface, n) == 0) {
         if (n < preface)
             return;
         conn_start(c, c->port->h2);

@@ -93,6 +93,7 @@ struct conn_port {
     struct tls_context *tls; /* NULL: cleartext */
     bool sniff;              /* cleartext rules come first */
     bool serve_grpc, serve_http, closing;
+    bool http1_only; /* for now: HTTP/2 connections are closed */
     const struct conn_protocol *http1, *h2;
     const struct http_site *http;
     const struct grpc_service *grpc;

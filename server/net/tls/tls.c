@@ -47,6 +47,11 @@ struct tls_session *tls_session_new(struct tls_context *t)
     return s;
 }
 
+void tls_session_prefer_http1(struct tls_session *s)
+{
+    s->prefers_http1 = true;
+}
+
 void tls_session_free(struct tls_session *s)
 {
     if (s == NULL)

@@ -24,6 +24,8 @@ void tls_context_free(struct tls_context *t); /* for one of them; NULL is fine *
 
 /* Starts the handshake of an accepted connection; NULL when OpenSSL refuses. */
 struct tls_session *tls_session_new(struct tls_context *t);
+void tls_session_prefer_http1(
+    struct tls_session *s);                   /* before the handshake: h2 only if the client offers nothing else */
 void tls_session_free(struct tls_session *s); /* NULL is fine */
 
 enum tls_event {

@@ -4,9 +4,9 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/os/unreadable.h"
 #include "base/tls/tls_shown.h"
 #include "base/tls/trust.h"
-#include "base/os/unreadable.h"
 #include "server/net/tls/tls_ciphers.h"
 #include "server/net/tls/tls_private.h"
 
@@ -24,13 +24,16 @@ static int select_alpn(SSL *ssl, const unsigned char **out, unsigned char *out_l
                        unsigned in_len, void *arg)
 {
     static const unsigned char h2[] = {2, 'h', '2'}, http1[] = {8, 'h', 't', 't', 'p', '/', '1', '.', '1'};
+    const struct tls_session *session = SSL_get_app_data(ssl);
     unsigned char *chosen;
 
-    (void)ssl;
     if (arg != NULL) /* peers speak HTTP/1.1, whatever else is offered */
         return SSL_select_next_proto(&chosen, out_len, http1, sizeof http1, in, in_len) == OPENSSL_NPN_NEGOTIATED
                    ? (*out = chosen, SSL_TLSEXT_ERR_OK)
                    : SSL_TLSEXT_ERR_NOACK;
+    if (session->prefers_http1 &&
+        SSL_select_next_proto(&chosen, out_len, http1, sizeof http1, in, in_len) == OPENSSL_NPN_NEGOTIATED)
+        return SSL_TLSEXT_ERR_NOACK;
     if (SSL_select_next_proto(&chosen, out_len, h2, sizeof h2, in, in_len) == OPENSSL_NPN_NEGOTIATED) {
         *out = chosen;
         return SSL_TLSEXT_ERR_OK;

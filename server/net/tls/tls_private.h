@@ -42,6 +42,7 @@ struct tls_session {
     struct buf common_name;            /* of the other side, once it was asked for */
     bool began, established, failed;
     bool dialled;
+    bool prefers_http1;
 };
 
 /* tls_files.c: settings that both sides of a connection share, behind those of tls_trust.c: versions,

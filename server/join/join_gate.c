@@ -1,0 +1,482 @@
+#include "server/join/join_gate.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "base/mutant.h"
+#include "server/node/node_member.h"
+
+enum { MEMBERS_MAX = RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX };
+
+struct silence { /* every look at this member since then, in this term, has found it silent */
+    uint64_t id, term, since_ms;
+};
+
+struct join_gate {
+    struct join_gate_options o;
+    struct silence silences[MEMBERS_MAX];
+    /* the change under way */
+    bool busy, binding;
+    struct member_change change;
+    struct node_request bind;
+    uint64_t proposed_ms, proposed_term, settled_index;
+};
+
+struct visit { /* one request */
+    struct join_gate *g;
+    const struct join_request *q;
+    const struct cluster_info *cluster;
+    struct raft_status raft;
+    uint64_t now_ms;
+    struct join_response r;
+    char text[JOIN_TEXT_MAX];
+};
+
+/* Returns false, for checks that fail with a reason. */
+__attribute__((format(printf, 3, 4))) static bool respond(struct visit *v, enum join_verdict verdict,
+                                                          const char *format, ...)
+{
+    va_list args;
+
+    v->r.verdict = verdict;
+    va_start(args, format);
+    vsnprintf(v->text, sizeof v->text, format, args);
+    va_end(args);
+    return false;
+}
+
+/* --- members --- */
+
+static bool has_url(const struct member_info *m, const char *url)
+{
+    for (size_t i = 0; i < m->peer_url_count; i++)
+        if (strcmp(m->peer_urls[i], url) == 0)
+            return true;
+    return false;
+}
+
+bool join_has_urls(const struct member_info *m, const struct join_request *q)
+{
+    for (size_t i = 0; i < q->url_count; i++)
+        if (!has_url(m, q->urls[i]))
+            return false;
+    return m->peer_url_count == q->url_count;
+}
+
+/* A member other than `except` that has one of the joiner's URLs. */
+static const struct member_info *member_at_urls(const struct visit *v, const struct member_info *except)
+{
+    for (const struct member_info *m = v->cluster->members; m < v->cluster->members + v->cluster->member_count; m++)
+        for (size_t i = 0; m != except && i < v->q->url_count; i++)
+            if (has_url(m, v->q->urls[i]))
+                return m;
+    return NULL;
+}
+
+/* The member of the joiner's name, or else the one that `member add` made for its URL, which has no name yet. */
+static const struct member_info *holder_of_name(const struct visit *v)
+{
+    const struct member_info *added = member_at_urls(v, NULL), *named = NULL;
+
+    for (const struct member_info *m = v->cluster->members; m < v->cluster->members + v->cluster->member_count; m++)
+        if (strcmp(m->name, v->q->from.name) == 0 && (named == NULL || m == added))
+            named = m;
+    return named != NULL ? named : added != NULL && added->name[0] == '\0' ? added : NULL;
+}
+
+static uint64_t incarnation_of(const struct visit *v, const struct member_info *m)
+{
+    return incarnations_expected(v->g->o.met, m->id, m->incarnation);
+}
+
+static bool is_unclaimed(const struct visit *v, const struct member_info *m)
+{
+    return m != NULL && m->name[0] == '\0' && incarnation_of(v, m) == 0;
+}
+
+/* The ID is bound to the joiner's directory, and has not been used. */
+static bool is_reserved_for_joiner(const struct visit *v, const struct member_info *m)
+{
+    const struct join_identity *from = &v->q->from;
+
+    if (m == NULL || from->state != JOIN_STATE_EMPTY)
+        return false;
+    if (MUTANT(JOIN_REUSES_ID))
+        return true;
+    return m->client_url_count == 0 &&
+           (m->id == join_member_id(from->name, from->incarnation) || incarnation_of(v, m) == from->incarnation);
+}
+
+struct contact {
+    size_t voters, connected; /* the second without the member to be replaced */
+};
+
+static struct contact count_voters(const struct node *n, const struct member_info *without)
+{
+    const struct cluster_info *cluster = node_cluster(n);
+    struct contact c = {0};
+
+    for (const struct member_info *m = cluster->members; m < cluster->members + cluster->member_count; m++) {
+        c.voters += !m->is_learner;
+        c.connected += !m->is_learner && m != without && node_connected_ms(n, m->id) > 0;
+    }
+    return c;
+}
+
+void join_gate_explain_no_leader(const struct join_gate *g, char out[JOIN_TEXT_MAX])
+{
+    const struct contact c = count_voters(g->o.node, NULL);
+
+    if (c.voters == 0 || c.connected > c.voters / 2)
+        snprintf(out, JOIN_TEXT_MAX, "%s has not found a leader yet", g->o.self.name);
+    else
+        snprintf(out, JOIN_TEXT_MAX,
+                 "the cluster has no quorum: %s has data and reaches %zu of %zu voters. Start the missing members; if "
+                 "their data is lost for good, start one surviving member once with --force-new-cluster",
+                 g->o.self.name, c.connected, c.voters);
+}
+
+/* --- one change at a time --- */
+
+static void change_done(struct member_change *c, enum status status, const char *text, struct bytes reply)
+{
+    (void)status, (void)text, (void)reply; /* the next request sees the result */
+    LIST_ENTRY(c, struct join_gate, change)->busy = false;
+}
+
+static void bind_done(struct node_request *r, enum status status, struct bytes reply)
+{
+    (void)status, (void)reply;
+    LIST_ENTRY(r, struct join_gate, bind)->busy = false;
+}
+
+static void forget_change(struct join_gate *g)
+{
+    if (g->busy && g->binding)
+        node_forget(g->o.node, &g->bind);
+    else if (g->busy)
+        node_member_forget(&g->change);
+    g->busy = false;
+}
+
+/* Raft drops a change silently while an operator's is pending. It is over once all that was in the log is applied. */
+static bool is_busy(struct visit *v)
+{
+    struct join_gate *g = v->g;
+
+    if (g->busy && g->settled_index == 0 && v->now_ms > g->proposed_ms + g->o.election_ms)
+        g->settled_index = v->raft.last_index;
+    if (v->raft.term != g->proposed_term || (g->settled_index != 0 && v->raft.applied >= g->settled_index) ||
+        MUTANT(JOIN_CHANGES_AT_ONCE))
+        forget_change(g);
+    return g->busy;
+}
+
+static enum status propose_bind(struct visit *v, uint64_t id)
+{
+    Internalpb__ClusterMemberAttrSetRequest q = INTERNALPB__CLUSTER_MEMBER_ATTR_SET_REQUEST__INIT;
+    Internalpb__Attributes attributes = INTERNALPB__ATTRIBUTES__INIT;
+    struct buf body = {0};
+    enum status status;
+
+    attributes.incarnation = v->q->from.incarnation;
+    q.member_id = id;
+    q.member_attributes = &attributes;
+    pb_encode(&q.base, &body);
+    v->g->bind = (struct node_request){.done = bind_done};
+    status = node_propose_as_leader(v->g->o.node, &v->g->bind, REQUEST_MEMBER_ATTR_SET, buf_bytes(&body));
+    buf_deinit(&body);
+    return status;
+}
+
+static enum status propose_change(struct visit *v, enum join_change change, uint64_t id)
+{
+    struct node *n = v->g->o.node;
+    struct member_change *c = &v->g->change;
+
+    *c = (struct member_change){.done = change_done};
+    switch (change) {
+    case JOIN_REMOVE:
+        return node_member_remove_replaced(n, c, id);
+    case JOIN_ADD:
+        return node_member_add_named(n, c, id, v->q->from.name, v->q->urls, v->q->url_count);
+    case JOIN_UPDATE:
+        return node_member_update(n, c, id, v->q->urls, v->q->url_count);
+    case JOIN_PROMOTE:
+        return node_member_promote(n, c, id);
+    case JOIN_BIND:
+        break;
+    }
+    return propose_bind(v, id);
+}
+
+static void propose(struct visit *v, enum join_change change, uint64_t id)
+{
+    static const char *const doing[] = {"removing the old member ID", "adding this member as learner",
+                                        "assigning the member ID", "updating the peer URLs of member",
+                                        "promoting learner"};
+    struct join_gate *g = v->g;
+    const enum status status = propose_change(v, change, id);
+
+    respond(v, JOIN_WAIT, "the leader %s is %s %" PRIx64 "%s%s", g->o.self.name, doing[change], id,
+            status == STATUS_OK ? "" : ": ", status == STATUS_OK ? "" : status_text(status));
+    if (status != STATUS_OK)
+        return;
+    g->busy = true;
+    g->binding = change == JOIN_BIND;
+    g->proposed_ms = v->now_ms;
+    g->proposed_term = v->raft.term;
+    g->settled_index = 0;
+    g->o.proposed(g->o.ctx, change, id, v->q->from.name);
+}
+
+/* --- the leader's conditions --- */
+
+static bool may_change(struct visit *v, const struct member_info *replaced)
+{
+    const struct join_gate *g = v->g;
+    const struct contact c = count_voters(g->o.node, replaced);
+    const bool confirmed = node_is_alone(g->o.node) || v->raft.confirmed_ms + g->o.election_ms > v->now_ms;
+
+    if ((c.connected <= c.voters / 2 || !confirmed) && !MUTANT(JOIN_WITHOUT_QUORUM))
+        return respond(v, JOIN_WAIT, "the leader %s is not in contact with a quorum: it reaches %zu of %zu voters",
+                       g->o.self.name, c.connected, c.voters);
+    if (is_busy(v) || node_term(g->o.node) != v->raft.term || v->raft.transferee != 0)
+        return respond(v, JOIN_WAIT, "the leader %s is completing a membership or leader change", g->o.self.name);
+    return true;
+}
+
+static bool urls_are_free(struct visit *v, const struct member_info *own)
+{
+    const struct member_info *other = member_at_urls(v, own);
+
+    return other == NULL ||
+           respond(v, JOIN_WAIT,
+                   "the peer URL belongs to member %" PRIx64 " (%s); if that member is gone, run `orlopctl member "
+                   "remove %" PRIx64 "`",
+                   other->id, other->name, other->id);
+}
+
+/* Checked before a removal too, so that the cluster shrinks only when it can grow again. */
+static bool has_room(struct visit *v, const struct member_info *replaced)
+{
+    const struct member_info *learner = NULL;
+    int64_t learners = 0;
+
+    for (const struct member_info *m = v->cluster->members; m < v->cluster->members + v->cluster->member_count; m++) {
+        learners += m->is_learner && m != replaced;
+        learner = m->is_learner && m != replaced ? m : learner;
+    }
+    if (replaced == NULL && count_voters(v->g->o.node, NULL).voters + (size_t)learners >= RAFT_VOTERS_MAX)
+        return respond(v, JOIN_WAIT, "the cluster has the maximum of %d members; remove one", RAFT_VOTERS_MAX);
+    if (learners < v->g->o.max_learners && learners < RAFT_LEARNERS_MAX)
+        return true;
+    if (learner == NULL)
+        return respond(v, JOIN_WAIT, "--max-learners is 0 on the leader, and a member joins as a learner; raise it");
+    return respond(v, JOIN_WAIT,
+                   "--max-learners is reached: waiting until learner %" PRIx64 " (%s) is promoted or removed",
+                   learner->id, learner->name);
+}
+
+static struct silence *silence_of(struct visit *v, uint64_t id)
+{
+    struct silence *unused = NULL;
+
+    for (struct silence *s = v->g->silences; s < v->g->silences + MEMBERS_MAX; s++) {
+        if (s->id == id)
+            return s;
+        if (cluster_info_member(v->cluster, s->id) == NULL)
+            unused = s;
+    }
+    *unused = (struct silence){.id = id}; /* there is a slot for every member */
+    return unused;
+}
+
+/* A look that is too old says nothing about the time since: the joiner may have been away. */
+static bool has_been_silent(struct visit *v, const struct member_info *m)
+{
+    const uint64_t election_ms = v->g->o.election_ms;
+    struct silence *s = silence_of(v, m->id);
+    struct raft_peer_status peer;
+
+    if (MUTANT(JOIN_REPLACES_LIVE))
+        return m->id != v->g->o.self.member_id;
+    if (s->term != v->raft.term || v->now_ms > s->since_ms + 10 * election_ms + 10000 ||
+        !node_peer_status(v->g->o.node, m->id, &peer) || peer.recent_active)
+        *s = (struct silence){m->id, v->raft.term, v->now_ms};
+    return v->now_ms >= s->since_ms + election_ms ||
+           respond(v, JOIN_WAIT, "the leader is checking that the old member %" PRIx64 " has stopped", m->id);
+}
+
+static bool is_unopposed(struct visit *v)
+{
+    return v->q->unopposed || respond(v, JOIN_WAIT, "checking that no other process runs as %s", v->q->from.name);
+}
+
+/* --- requests --- */
+
+static void wait_for_leader(struct visit *v)
+{
+    const struct member_info *leader = cluster_info_member(v->cluster, v->raft.leader);
+
+    if (leader == NULL)
+        join_gate_explain_no_leader(v->g, v->text);
+    else
+        respond(v, JOIN_WAIT, "waiting for the leader %s, which must be reachable and run with --auto-join",
+                leader->name);
+}
+
+static void wait_for_operator(struct visit *v, const char *alternative)
+{
+    respond(v, JOIN_WAIT,
+            "%s was removed from the cluster and does not come back by itself; to let it in, run `orlopctl member add "
+            "%s --peer-urls=%s`%s",
+            v->q->from.name, v->q->from.name, v->q->urls[0], alternative);
+}
+
+static void admit(struct visit *v, uint64_t id)
+{
+    silence_of(v, id)->term = 0; /* its process is alive */
+    v->r.admitted_id = id;
+    respond(v, JOIN_ADMITTED, "admitted");
+}
+
+/* `member add` has made a cluster of one into one of two, which has no quorum until the new member runs. Only this
+ * member could have met an earlier directory of that ID. */
+static bool admit_second_voter(struct visit *v, const struct member_info *m)
+{
+    if (v->q->from.state != JOIN_STATE_EMPTY || !is_unclaimed(v, m) || m->is_learner || v->cluster->member_count != 2 ||
+        cluster_info_member(v->cluster, v->g->o.self.member_id) == NULL ||
+        incarnations_add(v->g->o.met, m->id, v->q->from.incarnation) != OK)
+        return false;
+    admit(v, m->id);
+    return true;
+}
+
+static void lead_joiner(struct visit *v, const struct member_info *holder)
+{
+    const struct join_identity *from = &v->q->from;
+    const uint64_t id = join_member_id(from->name, from->incarnation);
+    const bool barred = cluster_info_bars_name(v->cluster, from->name) && !MUTANT(JOIN_REMOVED_RETURNS);
+
+    if (is_unclaimed(v, holder)) {
+        if (may_change(v, holder) && from->state == JOIN_STATE_EMPTY)
+            propose(v, JOIN_BIND, holder->id);
+        else if (may_change(v, holder))
+            respond(v, JOIN_RESET, "an operator has added this member again");
+    } else if (from->state == JOIN_STATE_REMOVED && holder != NULL) {
+        respond(v, JOIN_WAIT,
+                "this data directory belongs to a removed member, and member %" PRIx64 " has replaced it; "
+                "to take its place, stop that member and start with an empty data directory",
+                holder->id);
+    } else if (from->state == JOIN_STATE_REMOVED || (holder == NULL && barred)) {
+        wait_for_operator(v, barred ? "" : ", or start it with an empty data directory");
+    } else if (holder != NULL) {
+        if (has_been_silent(v, holder) && is_unopposed(v) && urls_are_free(v, holder) && has_room(v, holder) &&
+            may_change(v, holder))
+            propose(v, JOIN_REMOVE, holder->id);
+    } else if (urls_are_free(v, NULL) && has_room(v, NULL) && may_change(v, NULL)) {
+        if (from->state == JOIN_STATE_EMPTY && !cluster_info_was_removed(v->cluster, id))
+            propose(v, JOIN_ADD, id);
+        else
+            respond(v, JOIN_RESET, "the cluster runs without this data directory");
+    }
+}
+
+static void judge_joiner(struct visit *v)
+{
+    const struct member_info *holder = holder_of_name(v);
+
+    if (is_reserved_for_joiner(v, holder)) {
+        admit(v, holder->id);
+    } else if (holder != NULL && v->q->from.state != JOIN_STATE_REMOVED &&
+               node_connected_ms(v->g->o.node, holder->id) > 0 && !MUTANT(JOIN_REPLACES_LIVE)) {
+        silence_of(v, holder->id)->term = 0;
+        respond(v, JOIN_NAME_IN_USE, "%s is still connected to member %" PRIx64 ", which has this name",
+                v->g->o.self.name, holder->id);
+    } else if (admit_second_voter(v, holder)) {
+        return;
+    } else if (v->raft.role == RAFT_LEADER) {
+        lead_joiner(v, holder);
+    } else {
+        wait_for_leader(v);
+    }
+}
+
+static void judge_member(struct visit *v)
+{
+    const struct join_identity *from = &v->q->from;
+    const struct member_info *m = cluster_info_member(v->cluster, from->member_id);
+    const uint64_t incarnation = m == NULL ? 0 : incarnation_of(v, m);
+
+    if (v->raft.role != RAFT_LEADER) {
+        wait_for_leader(v);
+    } else if (m == NULL || (incarnation != 0 && incarnation != from->incarnation)) {
+        respond(v, JOIN_WAIT, "the leader %s does not know this data directory as member %" PRIx64, v->g->o.self.name,
+                from->member_id);
+    } else if (v->q->wants_urls && !join_has_urls(m, v->q)) {
+        if (is_unopposed(v) && urls_are_free(v, m) && may_change(v, NULL))
+            propose(v, JOIN_UPDATE, m->id);
+    } else if (v->q->wants_promotion && m->is_learner) {
+        if (may_change(v, NULL))
+            propose(v, JOIN_PROMOTE, m->id);
+    } else {
+        respond(v, JOIN_WAIT, "applying the membership change");
+    }
+}
+
+static void judge(struct visit *v)
+{
+    const struct join_gate_options *o = &v->g->o;
+    const struct join_request *q = v->q;
+
+    if (!o->peers_authenticated && node_auth(o->node)->enabled && !MUTANT(JOIN_UNAUTHORISED))
+        respond(v, JOIN_REFUSED,
+                "client authentication is on, so --auto-join requires peer certificates: use https peer URLs with "
+                "--peer-client-cert-auth on every member");
+    else if (q->from.cluster_id != 0 && q->from.cluster_id != o->self.cluster_id)
+        respond(v, JOIN_WAIT, "this data directory belongs to cluster %" PRIx64 ", but %s is in cluster %" PRIx64,
+                q->from.cluster_id, o->self.name, o->self.cluster_id);
+    else if (q->from.state == JOIN_STATE_RUNNING)
+        judge_member(v);
+    else if (q->token[0] != '\0' && o->token[0] != '\0' && strcmp(q->token, o->token) != 0)
+        respond(v, JOIN_REFUSED, "it has a different --initial-cluster-token, and may belong to another cluster");
+    else
+        judge_joiner(v);
+}
+
+bool join_gate_asked(struct join_gate *g, uint64_t now_ms, struct bytes request, struct buf *response)
+{
+    struct arena arena = {0};
+    struct join_request q;
+    struct visit v = {.g = g, .q = &q, .cluster = node_cluster(g->o.node), .now_ms = now_ms, .r = {.from = g->o.self}};
+    const bool valid = join_request_decode(&arena, request, &q);
+
+    if (valid) {
+        node_raft_status(g->o.node, &v.raft);
+        judge(&v);
+        v.r.text = v.text;
+        v.r.from_leader = v.raft.role == RAFT_LEADER;
+        join_response_encode(&v.r, v.cluster, g->o.met, response);
+    }
+    arena_deinit(&arena);
+    return valid;
+}
+
+struct join_gate *join_gate_new(const struct join_gate_options *o)
+{
+    struct join_gate *g = mem_zalloc(sizeof *g);
+
+    g->o = *o;
+    return g;
+}
+
+void join_gate_free(struct join_gate *g)
+{
+    if (g == NULL)
+        return;
+    forget_change(g);
+    mem_free(g);
+}

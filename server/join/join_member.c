@@ -1,0 +1,106 @@
+#include "server/join/join_member.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+
+enum { LOOK_MS = 100 };
+
+struct join_member {
+    struct join_member_options o;
+    struct joiner *joiner;
+    uint64_t look_at_ms;
+    bool settled;
+    char status[2 * JOIN_TEXT_MAX];
+};
+
+/* A leader that has moved reaches itself at its new URL. */
+static void ask_members(struct join_member *m, uint64_t now_ms)
+{
+    const struct cluster_info *c = node_cluster(m->o.node);
+    const struct join_request *own = &m->o.joiner.request;
+
+    for (size_t i = 0; i < c->member_count; i++)
+        for (size_t k = 0; k < c->members[i].peer_url_count; k++)
+            joiner_add_url(m->joiner, c->members[i].peer_urls[k]);
+    for (size_t i = 0; i < own->url_count; i++)
+        joiner_add_url(m->joiner, own->urls[i]);
+    joiner_timeout(m->joiner, now_ms);
+}
+
+static void describe(struct join_member *m, const struct member_info *moved, bool wants_promotion)
+{
+    const bool has_leader = node_has_leader(m->o.node);
+    char no_leader[JOIN_TEXT_MAX];
+
+    join_gate_explain_no_leader(m->o.gate, no_leader);
+    if (moved != NULL)
+        snprintf(m->status, sizeof m->status, "the peer URL has changed from %s to %s, and %s",
+                 moved->peer_url_count > 0 ? moved->peer_urls[0] : "none", m->o.joiner.request.urls[0],
+                 has_leader ? "the leader has not registered it yet: "
+                            : "only a leader can register it. If all members have moved, start a quorum of them at "
+                              "their old peer URLs, and move one at a time. Otherwise: ");
+    else
+        snprintf(m->status, sizeof m->status, "%s", wants_promotion ? "this learner is waiting for promotion: " : "");
+    snprintf(m->status + strlen(m->status), sizeof m->status - strlen(m->status), "%s",
+             !has_leader                        ? no_leader
+             : moved != NULL || wants_promotion ? joiner_status(m->joiner)
+                                                : "catching up with the leader");
+}
+
+void join_member_timeout(struct join_member *m, uint64_t now_ms)
+{
+    const struct join_request *own = &m->o.joiner.request;
+    const struct member_info *row = cluster_info_member(node_cluster(m->o.node), own->from.member_id);
+    const bool ready = node_is_ready(m->o.node);
+    const bool moved = row != NULL && m->o.registers_urls && !join_has_urls(row, own);
+    const bool wants_promotion = ready && row != NULL && row->is_learner && m->o.has_joined;
+
+    if (now_ms < join_member_deadline_ms(m))
+        return;
+    m->look_at_ms = now_ms + LOOK_MS;
+    m->settled = ready && !moved && !wants_promotion;
+    joiner_want(m->joiner, moved, wants_promotion);
+    if (moved || wants_promotion)
+        ask_members(m, now_ms);
+    describe(m, moved ? row : NULL, wants_promotion);
+}
+
+uint64_t join_member_deadline_ms(const struct join_member *m)
+{
+    return m->settled || join_member_is_duplicate(m) ? UINT64_MAX : m->look_at_ms;
+}
+
+void join_member_answered(struct join_member *m, uint64_t now_ms, uint64_t ask_id, int http_status, struct bytes body)
+{
+    joiner_answered(m->joiner, now_ms, ask_id, http_status, body);
+}
+
+const char *join_member_status(const struct join_member *m)
+{
+    return join_member_is_duplicate(m) ? joiner_status(m->joiner) : m->settled ? NULL : m->status;
+}
+
+bool join_member_is_duplicate(const struct join_member *m)
+{
+    return joiner_outcome(m->joiner)->kind == JOINER_REFUSED;
+}
+
+struct join_member *join_member_new(const struct join_member_options *o)
+{
+    struct join_member *m = mem_zalloc(sizeof *m);
+
+    m->o = *o;
+    m->joiner = joiner_new(&o->joiner);
+    m->look_at_ms = o->joiner.now_ms;
+    describe(m, NULL, false);
+    return m;
+}
+
+void join_member_free(struct join_member *m)
+{
+    if (m == NULL)
+        return;
+    joiner_free(m->joiner);
+    mem_free(m);
+}

@@ -1,0 +1,69 @@
+"""Clusters that run with --auto-join, and what the tests ask of them."""
+import contextlib
+import shutil
+from pathlib import Path
+from typing import Any
+
+from testlib import Cluster, Member, expect, expect_equal, get_text, served, until
+
+FLAGS = ("--auto-join", "--election-timeout=1000")
+
+
+def cluster_with_data(*flags: str, size: int = 3) -> Cluster:
+    cluster = Cluster(*FLAGS, *flags, size=size).start()
+    cluster[0].put("key", "value")
+    return cluster
+
+
+def newcomer(cluster: Cluster, name: str) -> Member:
+    """With the flags of the others, whose --initial-cluster does not list it."""
+    member = Member(*cluster.flags, name=name)
+    member.initial_cluster = cluster[0].initial_cluster
+    return member
+
+
+def lose_disk(member: Member) -> None:
+    member.kill()
+    shutil.rmtree(member.data_dir)
+
+
+def corrupt_wal(wal_dir: str) -> Path:
+    """Flips a byte of the value that cluster_with_data() wrote. Later writes follow it, so it is not a torn tail."""
+    segment = min(Path(wal_dir).glob("*.wal"))
+    content = bytearray(segment.read_bytes())
+    expect(b"value" in content, f"{segment} does not hold the write")
+    content[content.index(b"value")] ^= 1
+    segment.write_bytes(content)
+    return segment
+
+
+def page(url: str) -> str:
+    with contextlib.suppress(OSError):  # the listeners are closed while the member restarts inside its process
+        return get_text(url)
+    return ""
+
+
+def await_reason(member: Member, words: str) -> None:
+    def waits() -> bool:
+        expect(member.running, f"{member.name} exited: {member.server.text()[-1500:]}")
+        return words in page(f"{member.url}/readyz")
+    until(waits, f"{member.name} to wait with {words!r}")
+
+
+def members_of(member: Member, token: str = "") -> dict[str, dict[str, Any]]:
+    return {m.get("name", ""): m for m in served(member.url, "cluster/member/list", {}, token)["members"]}
+
+
+def await_voter(member: Member) -> None:
+    member.server.wait_ready()
+    until(lambda: page(f"{member.url}/readyz") == "ok\n", f"{member.name} to be a voter")
+
+
+def expect_whole(cluster: Cluster) -> None:
+    """All are voters at their present URLs, and have the data."""
+    for member in cluster:
+        await_voter(member)
+    for member in cluster:
+        expect_equal(member.contents()["key"], "value", f"the data of {member.name}")
+        expect_equal({name: (m["peerURLs"], m.get("isLearner", False)) for name, m in members_of(member).items()},
+                     {m.name: ([m.peer_url], False) for m in cluster}, f"the members according to {member.name}")
