@@ -229,6 +229,7 @@ func TestAPIEndpoints(t *testing.T) {
 	defer c.Close()
 	must(c.Put("k", "v"))
 	equal(t, must(s.Get("k")), []byte("v"))
+	expectError(t, "INVALID_ARGUMENT", errorOf(Connect(Options{Endpoints: s.Endpoint(), Token: "a\nb"}).Get("k")))
 	s.Close()
 	equal(t, errorOf(s.TCPEndpoint()) != nil, true)
 }

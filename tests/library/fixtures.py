@@ -2,8 +2,8 @@
 import sys
 from pathlib import Path
 
-from testlib import ETCDCTL, ROOT, attempt, expect, folder, free_port, python_tool, run, test
-from user_programs import INSTALLED, python
+from testlib import ETCDCTL, ROOT, Cluster, attempt, expect, finish, folder, free_port, metrics, python_tool, run, test, until
+from user_programs import INSTALLED, python, spawn_python
 
 
 @test
@@ -37,6 +37,32 @@ def an_embedded_server_listens_only_after_it_is_asked_for_its_endpoint():
                 assert "free port" in fails("FAILED_PRECONDITION", server.endpoint) if url.endswith(":0") else server.endpoint() == url
                 assert len(ports()) == 1
     ''', ETCDCTL, f"http://127.0.0.1:{free_port()}")
+
+
+@test
+def the_endpoint_stays_when_a_snapshot_restarts_the_member():
+    cluster = Cluster("--snapshot-count=10", "--snapshot-catchup-entries=5")
+    embedded = cluster[2]
+    flags = [flag for flag in embedded.arguments() if "client-urls" not in flag]
+    for server in [member.launch() for member in cluster.members[:2]]:
+        server.wait_ready()
+    leader = cluster.leader()
+    for i in range(100):
+        leader.put("k", str(i))
+    for member in cluster.running():  # so that the endpoint exists before the snapshot arrives
+        member.server.pause()
+    host = spawn_python('''
+        with orlop.Server(flags=[*sys.argv[1:], "--log-level=fatal"]) as server:
+            print(server.endpoint(), flush=True)
+            sys.stdin.read()
+    ''', *flags)
+    embedded.url = host.stdout.readline().strip()
+    for member in cluster.running():
+        member.server.resume()
+    until(lambda: embedded.status().get("header", {}).get("revision") == "101", "the member to catch up")
+    received = [count for name, count in metrics(embedded.url).items() if name.startswith("etcd_network_snapshot_receive_success")]
+    expect(sum(received) >= 1, "it received no snapshot")
+    finish(host)
 
 
 @test

@@ -1,8 +1,8 @@
 """Transactions, ranges, leases, watches, locks and elections from Python, blocking and with asyncio, on orlop and on etcd."""
 import textwrap
 
-from testlib import ETCD, ORLOP, Member, add_test, test
-from user_programs import python
+from testlib import ETCD, ORLOP, Authority, Member, add_test, finish, free_port, test, until
+from user_programs import python, spawn_python
 
 # Each scenario is written once: `await do(...)` waits for a result of either client.
 BOTH = '''
@@ -206,7 +206,7 @@ def a_cancelled_task_leaves_no_key_behind():
                             await etcd.put("tick", "")
                         await cancel(task)
                     async with etcd.acquire("l", 600) as held:
-                        task = asyncio.create_task(hold(open_one()))
+                        task = asyncio.create_task(open_one())
                         await asyncio.to_thread(until, lambda: other.count("l/") == 2, "the waiter")
                         await cancel(task)
                         await asyncio.to_thread(until, lambda: [p.key for p in other.pairs("l/")] == [held.key], "its key to go")
@@ -239,6 +239,50 @@ def a_lock_is_lost_when_no_member_renews_its_lease():
                 assert await other.lost(), "its lease expired while the event loop was blocked"
         asyncio.run(main())
     ''', member.url, member.server.process.pid)
+
+
+@test
+def a_lock_outlives_a_restart_and_a_compaction_unless_its_key_was_deleted():
+    member = Member().start()
+    holder = spawn_python('''
+        etcd = orlop.Client(sys.argv[1], timeout=120)
+        kept, deleted = etcd.acquire("kept", 600), etcd.acquire("deleted", 600)
+        etcd.put("ready", "")
+        assert deleted.lost(None)
+        assert etcd.txn([kept.guard]) and not kept.lost(0.1)
+        etcd.delete(kept.key)
+        assert kept.lost(None)
+    ''', member.url)
+    until(lambda: "ready" in member.contents(), "the locks")
+    known, member.url = member.url, f"http://127.0.0.1:{free_port()}"
+    member.restart()
+    member.ctl("del", "--prefix", "deleted/")
+    member.ctl("compaction", member.put("later", ""))
+    member.url = known
+    member.restart()
+    finish(holder)
+
+
+@test
+def both_python_clients_take_tls_files_and_credentials():
+    identity = Authority().issue(names="DNS:member.test")
+    member = Member(*identity.server_flags(), "--bcrypt-cost=4")
+    member.url = member.url.replace("http:", "https:")
+    member.start()
+    for line in "user add root:secret", "user grant-role root root", "auth enable":
+        member.ctl("--insecure-skip-tls-verify", *line.split())
+    python(BOTH + '''
+    kind, tls = type(etcd), {"ca_file": sys.argv[2], "server_name": "member.test", "connect_timeout": 120}
+    for options, code in (({**tls, **root}, None), ({**tls, "token": "wrong"}, "UNAUTHENTICATED"),
+                          ({**tls, **root, "server_name": None}, "UNAVAILABLE")):
+        client = kind(sys.argv[1], **options)
+        assert await code_of(client.acquire, type(etcd).__name__, 600) == code, options
+        client.close()
+
+root = {"user": "root", "password": "secret"}
+other = orlop.Client(sys.argv[1], ca_file=sys.argv[2], server_name="member.test", **root)
+asyncio.run(main())
+    ''', member.url, identity.ca)
 
 
 @test

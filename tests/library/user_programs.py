@@ -3,7 +3,7 @@ import sys
 import textwrap
 from pathlib import Path
 
-from testlib import BUILD, ROOT, attempt, expect, folder, run
+from testlib import BUILD, ROOT, attempt, expect, folder, run, spawn
 
 HERE = Path(__file__).resolve().parent
 
@@ -33,6 +33,11 @@ def python(source, *arguments):
     directory = folder()
     done = attempt(*command, env={**INSTALLED, "TMPDIR": directory}, cwd=directory)
     expect(done.returncode == 0 and not done.stderr, f"exit status {done.returncode}: {done.stderr[-1000:]}")
+
+
+def spawn_python(source, *arguments):
+    directory = folder()
+    return spawn(sys.executable, "-c", PRELUDE + textwrap.dedent(source), *arguments, env={**INSTALLED, "TMPDIR": directory}, cwd=directory)
 
 
 def compiled(name):

@@ -3,8 +3,9 @@ from __future__ import annotations
 
 import asyncio
 import ctypes as c
+import functools
 from collections import deque
-from collections.abc import Awaitable, Callable, Generator
+from collections.abc import Callable, Coroutine, Generator
 from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar
 
 from ._c import Handle, lib
@@ -136,12 +137,12 @@ class _AsyncStream:
         return False
 
 
-class Opening(Generic[_S]):
-    """A stream that starts when it is awaited, or entered with `async with`. Cancelling that wait leaves nothing behind."""
+class Opening(Coroutine[Any, Any, _S]):
+    """A coroutine that starts a stream, and can also be entered with `async with`. Cancelling it leaves nothing behind."""
 
     def __init__(self, create: Callable[[], _S]) -> None:
         self._create = create
-        self._entered: list[_S] = []
+        self._entered: list[tuple[object, _S]] = []  # with the task that entered: tasks may share this, like an asyncio.Lock
 
     async def _open(self) -> _S:
         stream = self._create()
@@ -152,16 +153,30 @@ class Opening(Generic[_S]):
             raise
         return stream
 
+    @functools.cached_property
+    def _coroutine(self) -> Coroutine[Any, Any, _S]:
+        return self._open()
+
     def __await__(self) -> Generator[Any, None, _S]:
-        return self._open().__await__()
+        return self._coroutine.__await__()
+
+    def send(self, value: Any) -> Any:
+        return self._coroutine.send(value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._coroutine.throw(*error)
+
+    def close(self) -> None:
+        self._coroutine.close()
 
     async def __aenter__(self) -> _S:
         stream = await self._open()
-        self._entered.append(stream)
+        self._entered.append((asyncio.current_task(), stream))
         return stream
 
-    def __aexit__(self, *raised: object) -> Awaitable[None]:
-        return self._entered.pop(0).__aexit__(*raised)
+    async def __aexit__(self, *raised: object) -> None:
+        own = [i for i, (task, _) in enumerate(self._entered) if task is asyncio.current_task()]
+        await self._entered.pop(own[-1] if own else 0)[1].__aexit__(*raised)
 
 
 class _AsyncItems(_AsyncStream, Generic[_T]):

@@ -82,9 +82,9 @@ class _Reply:
         return _result(self._reply, operation, self.revision)
 
     def lease_status(self) -> Optional[LeaseStatus]:
-        if self.number("TTL") < 0 and self.number("GRANTED_TTL") == 0:
+        if self.number("TTL") < 0:
             return None
-        return LeaseStatus(max(self.number("TTL"), 0), self.number("GRANTED_TTL"), [p.key for p in self.pairs()])
+        return LeaseStatus(self.number("TTL"), self.number("GRANTED_TTL"), [p.key for p in self.pairs()])
 
 
 class View(_Reply):
