@@ -23,7 +23,7 @@ liborlop_static = custom_target('liborlop.a', output: 'liborlop.a', build_by_def
     input: [liborlop_parts, client_lib, proto_lib, pb_lib, base_lib],
     command: [files('bundle'), find_program('ld'), find_program('objcopy'), find_program('ar'), '@OUTPUT@', '@INPUT@'])
 if get_option('prefer_static')
-    liborlop_dep = declare_dependency(link_with: liborlop_static, include_directories: include_directories('.', 'cpp'),
+    liborlop_dep = declare_dependency(sources: liborlop_static, include_directories: include_directories('.', 'cpp'),
         dependencies: [nghttp2_dep, ssl_dep, crypto_dep, protobuf_c_dep, resolv_dep, thread_dep])
 endif
 

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/os/clock.h"
 #include "base/url.h"
 #include "server/auth/jwt.h"
@@ -290,7 +291,7 @@ static struct grpc_options grpc_of(struct server *s)
     const struct config *c = s->config;
     struct grpc_options o = {
         .ctx = s->rpc,
-        .receive_bytes_max = c->max_request_bytes + 512 * 1024,
+        .receive_bytes_max = clamp_size(c->max_request_bytes + 512 * 1024),
         .concurrent_streams_max = c->max_concurrent_streams,
         .keepalive_min_ms = (uint64_t)c->grpc_keepalive_min_time / 1000000,
         .keepalive_interval_ms = (uint64_t)c->grpc_keepalive_interval / 1000000,
@@ -704,9 +705,9 @@ static err_t start_node(struct server *s)
         .client_url_count = c->advertise_client_urls.count,
         .unix_ms = clock_unix_ms(),
         .now_ms = runtime_now_ms(s->runtime),
-        .request_bytes_max = c->max_request_bytes,
-        .watch_fragment_bytes = c->max_request_bytes + 512 * 1024,
-        .watch_catch_up_bytes = config_memory(c).catch_up / c->io_threads, /* each loop has a hub */
+        .request_bytes_max = clamp_size(c->max_request_bytes),
+        .watch_fragment_bytes = clamp_size(c->max_request_bytes + 512 * 1024),
+        .watch_catch_up_bytes = config_memory(c).catch_up / (size_t)c->io_threads, /* each loop has a hub */
         .inflight_bytes_max = config_memory(c).proposals,
         .quota_bytes = c->quota_backend_bytes < 0 ? INT64_MAX : c->quota_backend_bytes,
         .strict_reconfig_check = c->strict_reconfig_check,
@@ -716,7 +717,7 @@ static err_t start_node(struct server *s)
         .downgrade_check_ms = c->downgrade_check_time < 100000000 ? 100 : (uint64_t)c->downgrade_check_time / 1000000,
         .request_timeout_ms = 5000 + 2 * c->election_timeout_ms,
         .watch_progress_ms = (uint64_t)c->watch_progress_notify_interval / 1000000,
-        .compaction_batch = (size_t)c->compaction_batch_limit,
+        .compaction_batch = clamp_size((uint64_t)c->compaction_batch_limit),
         .compaction_pause_ms = (uint64_t)c->compaction_sleep_interval / 1000000,
         .auto_compact = c->auto_compaction_retention <= 0 ? AUTO_COMPACT_OFF
                         : revisions                       ? AUTO_COMPACT_REVISION
@@ -787,7 +788,7 @@ static void open_publisher(struct server *s)
 static err_t open_loops(struct server *s, const struct rpc_options *rpc)
 {
     const struct io_loops_options o = {
-        .count = s->config->io_threads - 1,
+        .count = (size_t)s->config->io_threads - 1,
         .main_loop = s->runtime,
         .grpc = grpc_of(s),
         .http = server_http_client(s->http),
@@ -812,15 +813,15 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
                                       .turn = turn,
                                       .turn_ctx = s,
                                       .memory = net_memory_of(s, o->config),
-                                      .loops = o->config->io_threads};
-    struct rpc_options rpc = {.txn_ops_max = o->config->max_txn_ops,
+                                      .loops = (size_t)o->config->io_threads};
+    struct rpc_options rpc = {.txn_ops_max = clamp_size(o->config->max_txn_ops),
                               .held_answer_bytes_max = memory.held_answer,
                               /* A large write is its apply batch, so it has that share too. */
                               .write_bytes_max = memory.large_write + memory.run,
                               /* The rest is for writes that do not wait, such as those of locks. */
                               .writes_bytes_max = memory.proposals / 8 * 7,
                               .key_bytes_max = memory.key_bytes,
-                              .request_bytes_max = o->config->max_request_bytes,
+                              .request_bytes_max = clamp_size(o->config->max_request_bytes),
                               .quota_shown = o->config->quota_backend_bytes,
                               .leaderless_ms = 3 * o->config->election_timeout_ms,
                               .unreachable = o->config->listen_peer_urls.count == 0,

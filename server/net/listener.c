@@ -190,7 +190,7 @@ static size_t connections_max(const struct listener *l)
 
     if (clients == NULL)
         return l->loop->connections_max;
-    return min_u64(l->loop->connections_max, (uint64_t)(clients->limit / 4 * 3 / conn_memory_bytes(&l->port)));
+    return min_size(l->loop->connections_max, (uint64_t)(clients->limit / 4 * 3 / conn_memory_bytes(&l->port)));
 }
 
 /* Of all loops together. Members, whose connections are handed on, have a reserve and do not wait for clients. */
