@@ -399,6 +399,20 @@ def embedded_etcd_becomes_a_cluster_of_one():
     expect_keys(plain.start(), keys, revision)
 
 
+def drop_last_commit_record(member):
+    """etcd acknowledges a write before this record is on disk."""
+    segment = max(Path(member.data_dir, "member/wal").glob("*.wal"))
+    with open(segment, "r+b") as file:
+        content, at, end = file.read(1 << 20), 0, 0
+        while length := int.from_bytes(content[at:at + 7], "little"):
+            kind = etcd_files.decode(content[at + 8:at + 8 + length])[1]
+            at += 8 + length + -length % 8
+            end = at if kind == etcd_files.ENTRY else end
+        expect(b"acknowledged" in content[:end], "the write is not in the WAL")
+        file.seek(end)
+        file.write(bytes(at - end))
+
+
 @test
 def embedded_etcd_keeps_the_last_write_of_a_killed_member():
     source = Member(program=ETCD).start()
@@ -406,6 +420,7 @@ def embedded_etcd_keeps_the_last_write_of_a_killed_member():
     source.restart("--backend-batch-interval=1h")  # so the write is only in the WAL
     revision = source.put("last", "acknowledged")
     source.kill()
+    drop_last_commit_record(source)
     lay_out_as_k3s(source)
     member, _ = imported(source.data_dir)
     expect_equal((member.contents(), member.revision()), ({"last": "acknowledged"}, revision + BUMP), "the data")
@@ -441,7 +456,9 @@ def snapshots_zipped_or_not():
     os.truncate(short := zipped([data]), 100_000)
     refused("truncated or corrupt zip", short)
     overwrite(flipped := zipped([data]), 150_000, b"junk")
-    expect("orloputl.part" not in refused(str(flipped), flipped), "the message names a temporary file")
+    refused("truncated or corrupt zip", flipped)
+    wrong_hash = zipped([data[:-1] + bytes([data[-1] ^ 1])])
+    expect("orloputl.part" not in refused(str(wrong_hash), wrong_hash), "the message names a temporary file")
     refused("more than one file", zipped([data, data]))
     refused("not compressed with deflate", zipped([b"text"], zipfile.ZIP_BZIP2))
     refused(".zip", zipped([b"no snapshot"]))

@@ -15,6 +15,8 @@ enum {
     END_BYTES = 22,
     END_ENTRIES_AT = 10,
     FLAG_ENCRYPTED = 1,
+    FLAG_DESCRIPTOR = 8, /* the CRC follows the data */
+    DESCRIPTOR_MAGIC = 0x08074b50,
     METHOD_STORED = 0,
     METHOD_DEFLATE = 8,
 };
@@ -31,6 +33,7 @@ struct archive {
     const char *path;
     int in, out;
     uint64_t size, at;
+    uint32_t crc;
     uint8_t packed[CHUNK_BYTES], plain[CHUNK_BYTES];
 };
 
@@ -63,8 +66,9 @@ static err_t read_chunk(struct archive *a, uint64_t bytes_max, size_t *len)
     return OK;
 }
 
-static err_t write_chunk(const struct archive *a, const uint8_t *data, size_t len)
+static err_t write_chunk(struct archive *a, const uint8_t *data, size_t len)
 {
+    a->crc = (uint32_t)crc32(a->crc, data, (uInt)len);
     for (size_t done = 0; done < len;) {
         const ssize_t written = write(a->out, data + done, len - done);
 
@@ -126,13 +130,26 @@ static err_t copy_deflated(struct archive *a)
         code = inflate(&z, Z_NO_FLUSH);
         err = write_chunk(a, a->plain, CHUNK_BYTES - z.avail_out);
     }
+    a->at -= z.avail_in;
     inflateEnd(&z);
     return err == OK && code != Z_STREAM_END ? corrupt(a) : err;
+}
+
+static err_t check_crc(const struct archive *a, const struct local_header *h)
+{
+    uint32_t descriptor[2]; /* its magic number is optional */
+
+    if (!(h->flags & FLAG_DESCRIPTOR))
+        return h->crc == a->crc ? OK : corrupt(a);
+    if (pread(a->in, descriptor, sizeof descriptor, (off_t)a->at) != sizeof descriptor)
+        return corrupt(a);
+    return descriptor[descriptor[0] == DESCRIPTOR_MAGIC] == a->crc ? OK : corrupt(a);
 }
 
 static err_t extract(struct archive *a)
 {
     struct local_header h;
+    err_t err;
 
     if (pread(a->in, &h, sizeof h, 0) != sizeof h)
         return corrupt(a);
@@ -140,10 +157,12 @@ static err_t extract(struct archive *a)
     if (h.flags & FLAG_ENCRYPTED)
         return unsupported(a, "is encrypted");
     if (h.method == METHOD_DEFLATE)
-        return copy_deflated(a);
-    if (h.method == METHOD_STORED && h.bytes != 0 && h.bytes != UINT32_MAX)
-        return copy_stored(a, h.bytes);
-    return unsupported(a, "is not compressed with deflate");
+        err = copy_deflated(a);
+    else if (h.method == METHOD_STORED && h.bytes != 0 && h.bytes != UINT32_MAX)
+        err = copy_stored(a, h.bytes);
+    else
+        err = unsupported(a, "is not compressed with deflate");
+    return err == OK ? check_crc(a, &h) : err;
 }
 
 err_t zip_extract(struct utl *u, const char *path, int out)

@@ -1,6 +1,4 @@
-/* zip -- extracts the only file of a zip archive, of any size, as k3s and RKE2 write for a snapshot.
- *
- * The CRC of the archive is not checked: the caller verifies the SHA-256 at the end of the snapshot. */
+/* zip -- extracts the only file of a zip archive, of any size, as k3s and RKE2 write for a snapshot. */
 #ifndef ORLOP_SERVER_UTL_K3S_ZIP_H
 #define ORLOP_SERVER_UTL_K3S_ZIP_H
 
@@ -8,7 +6,7 @@
 
 #define ZIP_MAGIC "PK\3\4"
 
-/* Writes to the descriptor `out`, with progress. */
+/* Writes to the descriptor `out`, with progress, and verifies the CRC. */
 MUST_CHECK err_t zip_extract(struct utl *u, const char *path, int out);
 
 #endif
