@@ -13,7 +13,7 @@
 struct data_dir;
 struct joiner;
 
-/* Data for a new cluster. Both functions run on a pool thread. */
+/* Data for a new cluster. The first two functions run on a pool thread. */
 struct auto_join_source {
     /* True: `proposal` must be equal on all initial members; empty means an empty cluster. False: wait, and show `why`.
      * Called again every few seconds until the members agree. */
@@ -21,6 +21,8 @@ struct auto_join_source {
     /* After all have agreed on a proposal that is not empty: fills the open directory, the WAL last. It must keep the
      * incarnation and member/peers. */
     err_t (*restore)(void *ctx, struct bytes proposal, struct data_dir *dir, char *report, size_t report_size);
+    /* When the member stops waiting, whatever the outcome. It runs on the main thread, and `dir` is still locked. */
+    void (*abandon)(void *ctx, struct data_dir *dir);
     void *ctx;
 };
 

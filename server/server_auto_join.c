@@ -464,6 +464,8 @@ void server_auto_join_free(struct server_auto_join *a)
         return;
     if (a->joiner != a->o.state->decided)
         joiner_free(a->joiner);
+    if (a->dir != NULL && a->o.state->source != NULL)
+        a->o.state->source->abandon(a->o.state->source->ctx, a->dir);
     data_dir_close(a->dir);
     buf_deinit(&a->work.proposal);
     mem_free(a);

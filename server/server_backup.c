@@ -8,6 +8,7 @@
 #include "base/min.h"
 #include "base/os/clock.h"
 #include "server/backup/copy.h"
+#include "server/backup/first_start.h"
 #include "server/backup/key_usage.h"
 #include "server/backup/notes.h"
 #include "server/backup/restore.h"
@@ -657,6 +658,8 @@ static void put_copy(void *ctx)
                       (runtime_fresh_ns() / 1000000 - l->frozen_ms);
     if (l->err == OK)
         l->retain_err = put_result(b);
+    if (l->err == OK && l->retain_err == OK)
+        l->retain_err = backup_first_start_end(l->target);
     /* Nothing old goes while what is new is in doubt. */
     if (l->err == OK && l->retain_err == OK && (l->settled || (l->trial != TRIAL_BAD && !l->copy.put_all)))
         l->retain_err = backup_retain(&r);
@@ -740,6 +743,7 @@ static void copy_if_due(struct server_backup *b)
                                    .cluster = b->store->booted.cluster_id,
                                    .writer = backup_writer_id(b->log.writer),
                                    .member = b->store->booted.member_id,
+                                   .token = backup_token_hash(b->config->initial_cluster_token),
                                    .alarms = b->alarms,
                                    .put_all = l->doubted};
     node_call(b->node, freeze, frozen, b);

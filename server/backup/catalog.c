@@ -22,6 +22,7 @@ static const struct {
     [BACKUP_ALARM] = {"alarm-", {AT(member), AT(last)}, 2},
     [BACKUP_VERIFIED] = {"verified-", {AT(last)}, 1},
     [BACKUP_DOUBT] = {"doubt-", {AT(last)}, 1},
+    [BACKUP_TOKEN] = {"token-", {AT(token)}, 1},
 };
 
 static uint64_t *field(struct backup_object *o, size_t at)
@@ -229,6 +230,8 @@ uint64_t backup_catalog_highest_revision(const struct backup_catalog *c)
 
     for (size_t i = 0; i < c->count; i++)
         highest = c->objects[i].revision > highest ? c->objects[i].revision : highest;
+    for (size_t i = 0; i < c->note_count; i++)
+        highest = c->notes[i].revision > highest ? c->notes[i].revision : highest;
     return highest;
 }
 

@@ -10,6 +10,7 @@
  *   <cluster>/<writer>/source-<member>         the member whose data this writer's full copies hold
  *   <cluster>/<writer>/alarm-<member>-<last>   a CORRUPT alarm named this member, up to this entry
  *   <cluster>/<writer>/verified-<last>         the full copy of this entry passed a test restore
+ *   <cluster>/<writer>/token-<token>           backup_token_hash() of this writer's --initial-cluster-token
  *   <cluster>/<writer>/doubt-<last>            the backup needs a full upload and a test restore
  *
  * In an encrypted backup, <sha256> and <hash> are keyed (keys.h).
@@ -39,14 +40,15 @@ struct backup_object {
         BACKUP_SOURCE,
         BACKUP_ALARM,
         BACKUP_VERIFIED,
-        BACKUP_DOUBT
+        BACKUP_DOUBT,
+        BACKUP_TOKEN
     } kind;
     enum backup_trust { /* of a copy */
                         BACKUP_TRUSTED,
                         BACKUP_DISPUTED, /* the members' data differed, and it is not known whether this was the wrong data */
                         BACKUP_DIVERGED, /* a CORRUPT alarm named its source: no restore starts from it */
     } trust;
-    uint64_t member; /* notes only */
+    uint64_t member, token; /* notes only */
     /* entries in a log; the applied one of a copy; `after`: of the parent, up to here */
     uint64_t first, last;
     uint64_t revision, unix_ms; /* of the newest moment in it */

@@ -115,6 +115,10 @@ static err_t put_notes(const struct backup_copy *c)
         .cluster = c->cluster, .writer = c->writer, .kind = BACKUP_SOURCE, .member = c->member, .last = c->last};
     err_t err = backup_note_put(c->target, &note);
 
+    note.kind = BACKUP_TOKEN;
+    note.token = c->token;
+    if (err == OK)
+        err = backup_note_put(c->target, &note);
     note.kind = BACKUP_DOUBT;
     if (err == OK && c->put_all)
         err = backup_note_put(c->target, &note);

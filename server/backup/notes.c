@@ -1,5 +1,15 @@
 #include "server/backup/notes.h"
 
+#include "base/digest.h"
+
+uint64_t backup_token_hash(const char *token)
+{
+    uint8_t sha256[32];
+
+    digest_sha256(bytes_str(token), sha256);
+    return be64_decode(sha256);
+}
+
 err_t backup_note_put(struct backup_target *t, const struct backup_object *note)
 {
     char name[BACKUP_NAME_MAX + 1];

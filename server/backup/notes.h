@@ -5,6 +5,7 @@
 
 #include "server/backup/catalog.h"
 
+uint64_t backup_token_hash(const char *token);
 MUST_CHECK err_t backup_note_put(struct backup_target *t, const struct backup_object *note);
 MUST_CHECK err_t backup_note_remove(struct backup_target *t, const struct backup_object *note);
 

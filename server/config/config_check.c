@@ -623,6 +623,18 @@ bool config_authenticates_peers(const struct config *c)
     return *c->peer_trusted_ca_file != '\0';
 }
 
+static bool check_auto_restore(struct config *c, struct config_exit *exit)
+{
+    if (!c->auto_restore)
+        return true;
+    if (*c->backup_target == '\0')
+        return config_refuse(c, exit, "--auto-restore requires --backup-target");
+    if (!c->auto_join && config_given(c, "auto-join"))
+        return config_refuse(c, exit, "--auto-restore cannot be used with --auto-join=false");
+    c->auto_join = true;
+    return true;
+}
+
 static bool check_auto_join(struct config *c, struct config_exit *exit)
 {
     static const char needs[] = "https peer URLs, --peer-client-cert-auth and --peer-trusted-ca-file";
@@ -655,5 +667,5 @@ bool config_check(struct config *c, struct config_exit *exit)
     drop_empty_prefixes(c);
     derive_numbers(c);
     derive_names(c);
-    return config_check_cluster(c, exit) && check_auto_join(c, exit);
+    return config_check_cluster(c, exit) && check_auto_restore(c, exit) && check_auto_join(c, exit);
 }

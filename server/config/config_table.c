@@ -285,6 +285,9 @@ const struct config_flag config_table[] = {
               "orlop: file of keys for encrypted backups, from `orloputl backup keygen`; the first key encrypts."),
     OPERATION("backup-s3-instance-role", TYPE_BOOL, backup_s3_instance_role, "false", false,
               "orlop: use the credentials of this EC2 instance's role (IMDSv2) for an s3:// backup target."),
+    OPERATION(
+        "auto-restore", TYPE_BOOL, auto_restore, "false", false,
+        "orlop: when all initial members are empty, restore the newest point of --backup-target; implies --auto-join."),
     OPERATION("backup-retention", TYPE_DURATION, backup_retention, "168h", false,
               "orlop: how far back point-in-time recovery is possible."),
     OPERATION("backup-copy-interval", TYPE_DURATION, backup_copy_interval, "1h", false,

@@ -31,6 +31,7 @@
 #include "server/main/subcommand.h"
 #include "server/metrics/snapshot_stats.h"
 #include "server/server.h"
+#include "server/utl/auto_restore.h"
 #include "server/utl/in_place.h"
 #include "server/utl/owner.h"
 
@@ -264,6 +265,7 @@ static int run_member(const struct server_options *o, struct signals *signals)
 static int run(const struct config *c, mode_t given_umask, struct logger *logger, struct signals *signals)
 {
     struct snapshot_stats snapshots = {0};
+    struct auto_restore *auto_restore;
     struct auto_join auto_join = {.notify = on_waiting};
     struct server_options options = {.config = c,
                                      .logger = logger,
@@ -292,7 +294,13 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
                   F_STR("needs", "an unlimited RLIMIT_MEMLOCK (LimitMEMLOCK=infinity, ulimit -l) or CAP_IPC_LOCK"));
         return 1;
     }
+    if (auto_restore_open(c, logger, report, sizeof report, &auto_restore) != OK) {
+        log_fatal(logger, "cannot start", F_STR("error", report));
+        return 1;
+    }
+    auto_join.source = auto_restore_source(auto_restore);
     result = run_member(&options, signals);
+    auto_restore_close(auto_restore);
     auto_join_forget(&auto_join);
     return result == SERVER_FATAL ? 1 : result;
 }

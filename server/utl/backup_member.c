@@ -70,8 +70,8 @@ err_t backup_job_write_file(struct utl *u, struct backup_job *j, const char *scr
     return err != OK || removed == OK ? err : utl_fail(u, removed, "cannot remove %s: %s", scratch, err_text(removed));
 }
 
-static err_t name_cluster(struct utl *u, struct backup_job *j, const struct config *config, struct arena *arena,
-                          struct bootstrap *out)
+err_t backup_job_name_cluster(struct utl *u, const struct backup_job *j, const struct config *config,
+                              struct arena *arena, struct bootstrap *out)
 {
     const struct initial_cluster initial = member_initial_cluster(arena, config);
     const err_t err = bootstrap_new(arena, &initial, config->name, u->report, sizeof u->report, out);
@@ -80,13 +80,12 @@ static err_t name_cluster(struct utl *u, struct backup_job *j, const struct conf
     if (err != OK)
         return err;
     be64_encode(point[0], out->cluster_id);
-    be64_encode(point[1], j->route.copy.cluster);
+    be64_encode(point[1], j->goal.cluster);
     be64_encode(point[2], j->index);
     be64_encode(point[3], (uint64_t)j->revision);
     be64_encode(point[4], (uint64_t)j->bump);
     digest_sha256(bytes_of(point, sizeof point), sha256);
-    j->cluster_id = out->cluster_id = be64_decode(sha256);
-    j->member_id = out->member_id;
+    out->cluster_id = be64_decode(sha256);
     return OK;
 }
 
@@ -98,10 +97,13 @@ static err_t load_file(struct utl *u, struct backup_job *j, const struct config 
     struct etcd_db_load_options load = {
         .disk = disk_posix_new("."), .path = path, .new_cluster = &b, .bump_revision = j->bump};
     struct etcd_db_summary summary;
-    err_t err = name_cluster(u, j, config, &arena, &b);
+    err_t err = backup_job_name_cluster(u, j, config, &arena, &b);
 
-    if (err == OK)
+    if (err == OK) {
+        j->member_id = b.member_id;
+        j->cluster_id = b.cluster_id;
         err = new_member_load(u, m, load, &summary);
+    }
     if (err == OK)
         err = new_cluster_write_log(u, m, &b);
     disk_destroy(load.disk);
@@ -117,6 +119,7 @@ err_t backup_job_fill_member(struct utl *u, struct backup_job *j, const struct c
 
     snprintf(scratch, sizeof scratch, "%s/backup", m->data.part);
     snprintf(path, sizeof path, "%s/backup.db", m->data.part);
+    j->copy_damaged = false;
     if (mkdir(scratch, 0700) != 0)
         return utl_fail(u, err_of_errno(errno), "cannot create %s: %s", scratch, strerror(errno));
     err = backup_job_write_file(u, j, scratch, path);

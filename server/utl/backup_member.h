@@ -32,5 +32,8 @@ MUST_CHECK err_t backup_job_write_file(struct utl *u, struct backup_job *j, cons
 /* Fills `m`, which is then ready for new_member_commit(). `config` gives the name, the members and the token. */
 MUST_CHECK err_t backup_job_fill_member(struct utl *u, struct backup_job *j, const struct config *config,
                                         struct new_member *m);
+/* The identity of that member, once the job has run. */
+MUST_CHECK err_t backup_job_name_cluster(struct utl *u, const struct backup_job *j, const struct config *config,
+                                         struct arena *arena, struct bootstrap *out);
 
 #endif

@@ -132,6 +132,13 @@ static const struct command commands[] = {
      "have that revision or time, add --history. The output's disk needs free space of twice the data size.\n"
      "With --data-dir, the member starts a new cluster. For several members, run it once for each with the same\n"
      "point, --initial-cluster and --initial-cluster-token, before you start any of them.\n"},
+    {"backup init",
+     "",
+     "let --auto-restore form a new cluster on an empty target",
+     {.utl = utl_backup_init},
+     backup_target_flags,
+     "Members with --auto-restore wait while their target holds no backup, because it may not be mounted. Run this\n"
+     "once for a new cluster. Its effect ends with the first base backup.\n"},
     {"backup keygen",
      "FILE",
      "create a key for encrypted backups",

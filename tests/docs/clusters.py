@@ -6,10 +6,11 @@ import shutil
 import signal
 
 from hosts import Site, procedure
-from testlib import BUILD, expect, expect_equal, released, until
+from testlib import BUILD, Clock, expect, expect_equal, released, until
 
 DEPLOY = "docs/deploy/cluster.md"
 ALERTS, BACKUP, RESTORE = "docs/operate/alerts.md", "docs/operate/backup.md", "docs/operate/restore.md"
+AUTO_RESTORE = "docs/operate/auto-restore.md"
 FROM_ETCD, ROLL_BACK = "docs/migrate/from-etcd.md", "docs/migrate/roll-back.md"
 CERTIFICATES = "--cacert ca.crt --cert root.crt --key root.key"
 
@@ -113,6 +114,22 @@ def restore_in_one_command_and_encrypt(site: Site) -> None:
     expect_everywhere(site, {"greeting": "hello"})
     site.follow(BACKUP, "Encrypt the backup")
     site.follow(BACKUP, "Rotate the key")
+
+
+@procedure((AUTO_RESTORE,))
+def restore_automatically(site: Site) -> None:
+    clock = Clock()
+    for host in site.members:
+        host.settings |= clock.env
+    deploy(site)
+    site.follow(AUTO_RESTORE, "Start a new cluster with the flag")
+    site.follow(BACKUP, "Enable continuous backup")
+    site.follow(AUTO_RESTORE, "Enable it", 2)
+    for host in site.members:
+        destroy(site, host.name)
+    clock.set_offset(600)
+    site.follow(AUTO_RESTORE, "After a total loss")
+    expect_everywhere(site, {"greeting": "hello"})
 
 
 @procedure(("docs/operate/lost-quorum.md",))

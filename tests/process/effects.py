@@ -39,6 +39,7 @@ ELSEWHERE = {
     "conformance/cases_wire.go": "max-concurrent-streams grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout",
     "conformance/cases_http.go": "cors metrics",
     "continuous/restores.py": "backup-target backup-retention backup-copy-interval backup-verify-interval",
+    "recovery/auto_restore.py": "auto-restore",
     "recovery/encryption.py": "backup-key-file",
     "continuous/instance_role.py": "backup-s3-instance-role",
     "join/healing.py": "auto-join",

@@ -1,0 +1,29 @@
+/* backup_choice -- the point that --auto-restore may take without asking anybody. Pure.
+ *
+ * It is the end of the history that was written last, among all cluster IDs of the target, because every restore makes
+ * a new ID. It is chosen only if all of these hold:
+ *   1. The history is this cluster's: one of its leaders had this --initial-cluster-token, or it has the cluster ID that
+ *      the flags give. The token outlives membership changes and restores.
+ *   2. Its newest logged revision can be restored, from a base backup that no CORRUPT alarm disputes.
+ *   3. Every other history has a lower or equal revision, and ended before this one began.
+ * A history without a single write, such as that of a cluster that was started empty by mistake, does not count. */
+#ifndef ORLOP_SERVER_BACKUP_CHOICE_H
+#define ORLOP_SERVER_BACKUP_CHOICE_H
+
+#include "server/backup/route.h"
+#include "server/backup/writer.h"
+
+/* A running leader writes to the target at least this often. */
+enum { BACKUP_SILENCE_MS = BACKUP_QUIET_MARK_MS + 15000 };
+
+struct backup_owner {
+    uint64_t token;   /* backup_token_hash() */
+    uint64_t cluster; /* the ID of a new cluster with these flags */
+};
+
+/* Sets the goal's cluster and writer, and finds the route; g->copies_before is respected. ERR_NOT_FOUND: the target
+ * holds no data. Any other error: there is data, and `report` says why it is not chosen. */
+MUST_CHECK err_t backup_choose(const struct backup_catalog *c, const struct backup_owner *owner, struct backup_goal *g,
+                               char *report, size_t report_size, struct backup_route *out);
+
+#endif

@@ -1,0 +1,30 @@
+#include "server/backup/first_start.h"
+
+#define MARKER_DIR "setup/first-start/"
+#define MARKER     MARKER_DIR "allowed"
+
+err_t backup_first_start_allow(struct backup_target *t)
+{
+    return backup_target_put_bytes(t, MARKER, (struct bytes){0});
+}
+
+static void note_marker(void *ctx, const char *name)
+{
+    if (strcmp(name, MARKER) == 0)
+        *(bool *)ctx = true;
+}
+
+err_t backup_first_start_is_allowed(struct backup_target *t, bool *out)
+{
+    *out = false;
+    return t->ops->list(t, MARKER_DIR, note_marker, out);
+}
+
+/* Looks first, because a bucket with versioning keeps a record of every deletion. */
+err_t backup_first_start_end(struct backup_target *t)
+{
+    bool allowed;
+    const err_t err = backup_first_start_is_allowed(t, &allowed);
+
+    return err == OK && allowed ? t->ops->remove(t, MARKER) : err;
+}

@@ -1,0 +1,15 @@
+/* backup_first_start -- tells a target that is new from one that is missing.
+ *
+ * An unmounted directory and a mistyped prefix look just like a target that was never used. So --auto-restore forms an
+ * empty cluster only if `orloputl backup init` has put a marker there. The leader removes the marker after a base
+ * backup, so a target that is emptied later permits nothing. All calls block. */
+#ifndef ORLOP_SERVER_BACKUP_FIRST_START_H
+#define ORLOP_SERVER_BACKUP_FIRST_START_H
+
+#include "server/backup/target.h"
+
+MUST_CHECK err_t backup_first_start_allow(struct backup_target *t);
+MUST_CHECK err_t backup_first_start_is_allowed(struct backup_target *t, bool *out);
+MUST_CHECK err_t backup_first_start_end(struct backup_target *t);
+
+#endif

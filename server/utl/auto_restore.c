@@ -1,0 +1,377 @@
+#include "server/utl/auto_restore.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdarg.h>
+
+#include "base/mem.h"
+#include "base/min.h"
+#include "base/os/clock.h"
+#include "base/os/thread.h"
+#include "server/backup/choice.h"
+#include "server/backup/first_start.h"
+#include "server/backup/notes.h"
+#include "server/server_boot.h"
+#include "server/utl/staged_restore.h"
+
+enum {
+    TEXT_BYTES = 768,
+    ROUND_WAIT_MS = 500, /* most rounds end within one call of propose() */
+    NO_RESPONSE_MS = 30000,
+    WATCH_MS = 5000, /* a cluster that takes writes changes its backup twice in this time */
+    RETRY_MS = 2000, /* after a failed restore; it doubles, because each attempt may download everything */
+    RETRY_MS_MAX = 60000,
+};
+
+struct point {
+    uint64_t cluster, writer, last; /* the end of the chosen route */
+    uint64_t highest, written_ms;   /* revision and time of any object in the target */
+    uint64_t times;                 /* the sum over all objects: it changes with every write */
+};
+
+struct result {
+    bool proposes;
+    char text[TEXT_BYTES]; /* the proposal, or why there is none */
+};
+
+struct auto_restore {
+    struct auto_join_source source;
+    const struct config *config;
+    struct logger *logger;
+    atomic_bool stop;
+    atomic_int stop_signal; /* the same, as utl_progress() wants it */
+
+    pthread_t thread;
+    bool running;
+    uint64_t overdue_ms; /* of the round */
+    struct result shown;
+
+    /* The round's while it runs. */
+    struct result result;
+    struct point point;
+    uint64_t point_since_ms;
+    enum { WATCHING, ANNOUNCED, STAGED } phase;
+    struct backup_job job; /* STAGED: its results */
+    uint64_t retry_ms, retry_at_ms;
+};
+
+__attribute__((format(printf, 2, 3))) static void wait_for(struct auto_restore *a, const char *format, ...)
+{
+    va_list args;
+
+    a->result.proposes = false;
+    va_start(args, format);
+    vsnprintf(a->result.text, sizeof a->result.text, format, args);
+    va_end(args);
+}
+
+static void wait_for_operator(struct auto_restore *a, const char *reason)
+{
+    wait_for(a,
+             "--auto-restore cannot restore the newest point: %s. Correct that, or stop orlop, delete its empty data "
+             "directory and choose a point with `orloputl backup restore --data-dir`",
+             reason);
+}
+
+static void wait_for_target(struct auto_restore *a, const char *reason)
+{
+    a->point = (struct point){0};
+    wait_for(a, "--auto-restore cannot read the backup target: %s", reason);
+}
+
+/* --- a round ------------------------------------------------------------------------------------------------------- */
+
+static struct backup_owner owner_of(const struct config *c)
+{
+    struct arena arena = {0};
+    const struct initial_cluster initial = member_initial_cluster(&arena, c);
+    struct backup_owner owner = {.token = backup_token_hash(c->initial_cluster_token)};
+    struct bootstrap b;
+    char unused[64];
+
+    if (bootstrap_new(&arena, &initial, c->name, unused, sizeof unused, &b) == OK)
+        owner.cluster = b.cluster_id;
+    arena_deinit(&arena);
+    return owner;
+}
+
+static void propose_empty(struct auto_restore *a, struct backup_target *t)
+{
+    bool allowed;
+    const err_t err = backup_first_start_is_allowed(t, &allowed);
+
+    if (err != OK)
+        wait_for_target(a, backup_target_why(t, err));
+    else if (!allowed)
+        wait_for(a, "--auto-restore finds no backup in the target. If there should be one, check --backup-target and "
+                    "its mount. If this cluster is new, run `orloputl backup init --target URL`");
+    else
+        a->result = (struct result){.proposes = true};
+}
+
+static struct point point_of(const struct backup_catalog *c, const struct backup_job *j)
+{
+    struct point p = {
+        .cluster = j->goal.cluster, .writer = j->goal.writer, .last = j->route.last, .highest = j->highest};
+
+    for (size_t i = 0; i < c->count; i++) {
+        p.times += c->objects[i].unix_ms;
+        p.written_ms = c->objects[i].unix_ms > p.written_ms ? c->objects[i].unix_ms : p.written_ms;
+    }
+    return p;
+}
+
+/* The wall clock saves the long wait, but is not needed: a device without a battery starts in 1970. */
+static bool is_silent(struct auto_restore *a, struct point now)
+{
+    const uint64_t now_ms = clock_monotonic_ms();
+
+    if (memcmp(&now, &a->point, sizeof now) != 0) {
+        a->point = now;
+        a->point_since_ms = now_ms;
+        a->phase = WATCHING;
+        a->retry_ms = a->retry_at_ms = 0;
+    }
+    return now_ms - a->point_since_ms >=
+           (clock_unix_ms() > now.written_ms + BACKUP_SILENCE_MS ? WATCH_MS : BACKUP_SILENCE_MS);
+}
+
+/* A corrupt base backup is replaced by an older one, if its log leads to the very same entry. */
+static bool choose_older_copy(struct auto_restore *a, const struct backup_catalog *c, struct backup_job *j)
+{
+    const struct backup_owner owner = owner_of(a->config);
+    char unused[TEXT_BYTES];
+
+    j->goal.copies_before = j->route.copy.last;
+    backup_route_deinit(&j->route);
+    return backup_choose(c, &owner, &j->goal, unused, sizeof unused, &j->route) == OK && j->route.last == a->point.last;
+}
+
+static void stage(struct auto_restore *a, const struct backup_catalog *c, struct backup_job *j)
+{
+    struct utl u = {.logger = a->logger, .told = &a->stop_signal};
+    err_t err;
+
+    utl_progress_begin(&u, "auto-restore: restoring the backup");
+    while ((err = staged_restore_make(&u, j, a->config)) == ERR_CORRUPT && j->copy_damaged &&
+           choose_older_copy(a, c, j))
+        log_warn(a->logger, "auto-restore: trying an older base backup", F_STR("error", u.report));
+    if (err == OK) {
+        a->phase = STAGED;
+        a->job = *j;
+        a->job.target = NULL;
+        a->job.route = (struct backup_route){0};
+    } else {
+        a->retry_ms = min_u64(a->retry_ms == 0 ? RETRY_MS : 2 * a->retry_ms, RETRY_MS_MAX);
+        a->retry_at_ms = clock_monotonic_ms() + a->retry_ms;
+        wait_for_operator(a, u.report[0] != '\0' ? u.report : err_text(err));
+    }
+    arena_deinit(&u.arena);
+}
+
+static void describe_staged(const struct auto_restore *a, char out[TEXT_BYTES])
+{
+    snprintf(out, TEXT_BYTES, "%" PRIx64 " %" PRIu64 " %" PRId64 " %" PRIx64, a->job.goal.writer, a->job.index,
+             a->job.bump, a->job.cluster_id);
+}
+
+static void propose_point(struct auto_restore *a, const struct backup_catalog *c, struct backup_job *j)
+{
+    const bool silent = is_silent(a, point_of(c, j));
+    char when[32];
+
+    backup_time_text(silent ? j->route.unix_ms : a->point.written_ms, when);
+    if (!silent) {
+        a->phase = WATCHING;
+        wait_for(a,
+                 "--auto-restore waits until no cluster has written to the backup for %d s; the last write was at %s. "
+                 "If that time advances, stop the cluster that still uses this target",
+                 BACKUP_SILENCE_MS / 1000, when);
+    } else if (a->phase == WATCHING) {
+        a->phase = ANNOUNCED;
+        wait_for(a, "--auto-restore is restoring revision %" PRIu64 ", as of %s", j->route.revision, when);
+    } else if (a->phase == ANNOUNCED && clock_monotonic_ms() >= a->retry_at_ms) {
+        stage(a, c, j);
+    } else if (a->phase == STAGED) {
+        a->result.proposes = true;
+        describe_staged(a, a->result.text);
+    }
+}
+
+static void look_at(struct auto_restore *a, struct backup_target *t)
+{
+    const struct backup_owner owner = owner_of(a->config);
+    struct backup_job j = {.target = t, .bump = BACKUP_BUMP_AUTO};
+    struct backup_catalog c;
+    char report[TEXT_BYTES];
+    err_t err = backup_catalog_read(t, 0, &c);
+
+    if (err != OK) {
+        wait_for_target(a, backup_target_why(t, err));
+        return;
+    }
+    j.highest = backup_catalog_highest_revision(&c);
+    err = backup_choose(&c, &owner, &j.goal, report, sizeof report, &j.route);
+    if (err != OK)
+        a->point = (struct point){0};
+    if (err == OK)
+        propose_point(a, &c, &j);
+    else if (err == ERR_NOT_FOUND)
+        propose_empty(a, t);
+    else
+        wait_for_operator(a, report);
+    backup_route_deinit(&j.route);
+    backup_catalog_deinit(&c);
+}
+
+/* The key file is read again, so that a corrected one needs no restart. */
+static void *run_round(void *ctx)
+{
+    struct auto_restore *a = ctx;
+    struct backup_access access = {.url = a->config->backup_target,
+                                   .instance_role = a->config->backup_s3_instance_role};
+    struct backup_keys *keys;
+    struct backup_target *t = NULL;
+    char report[TEXT_BYTES];
+    err_t err = backup_keys_load(a->config->backup_key_file, report, sizeof report, &keys);
+
+    access.keys = keys;
+    if (err == OK)
+        err = backup_target_open(&access, &a->stop, report, sizeof report, &t);
+    if (err == OK)
+        look_at(a, t);
+    else
+        wait_for_target(a, report);
+    backup_target_close(t);
+    backup_keys_free(keys);
+    return NULL;
+}
+
+/* --- the source ---------------------------------------------------------------------------------------------------- */
+
+static void start_round(struct auto_restore *a)
+{
+    const bool may_take_long = a->phase == ANNOUNCED;
+    const err_t err = thread_start(&a->thread, run_round, a);
+
+    a->running = err == OK;
+    a->overdue_ms = may_take_long ? UINT64_MAX : clock_monotonic_ms() + NO_RESPONSE_MS;
+    if (err != OK)
+        wait_for(a, "--auto-restore cannot start a thread: %s", err_text(err));
+}
+
+static void stop_round(struct auto_restore *a)
+{
+    if (!a->running)
+        return;
+    atomic_store(&a->stop, true);
+    atomic_store(&a->stop_signal, SIGTERM);
+    pthread_join(a->thread, NULL);
+    atomic_store(&a->stop, false);
+    atomic_store(&a->stop_signal, 0);
+    a->running = false;
+}
+
+static bool propose(void *ctx, struct buf *proposal, char *why, size_t why_size)
+{
+    const struct timespec until = clock_deadline(ROUND_WAIT_MS);
+    struct auto_restore *a = ctx;
+
+    if (!a->running)
+        start_round(a);
+    if (a->running && pthread_clockjoin_np(a->thread, NULL, CLOCK_MONOTONIC, &until) == 0)
+        a->running = false;
+    if (!a->running)
+        a->shown = a->result;
+    else if (clock_monotonic_ms() > a->overdue_ms)
+        a->shown = (struct result){.text = "--auto-restore cannot read the backup target: it is not responding"};
+    if (a->shown.proposes)
+        buf_append_str(proposal, a->shown.text);
+    else
+        snprintf(why, why_size, "%s", a->shown.text);
+    return a->shown.proposes;
+}
+
+static void log_restored(const struct auto_restore *a)
+{
+    char when[32];
+
+    backup_time_text(a->job.unix_ms, when);
+    log_warn(a->logger, "auto-restore: restored the cluster from its backup; later writes are lost",
+             F_STR("as-of", when), F_INT("restored-revision", a->job.revision),
+             F_INT("revision", a->job.revision + a->job.bump), F_ID("old-cluster-id", a->job.goal.cluster),
+             F_ID("cluster-id", a->job.cluster_id));
+}
+
+static err_t restore(void *ctx, struct bytes proposal, struct data_dir *dir, char *report, size_t report_size)
+{
+    struct auto_restore *a = ctx;
+    struct utl u = {.logger = a->logger};
+    char staged[TEXT_BYTES];
+    err_t err;
+
+    stop_round(a);
+    describe_staged(a, staged);
+    if (a->phase == STAGED && bytes_eq(proposal, bytes_str(staged)))
+        err = staged_restore_install(&u, &a->job, a->config, dir);
+    else
+        err = utl_fail(&u, ERR_EXISTS, "the backup changed while the members agreed on it; start this member again");
+    if (err == OK)
+        log_restored(a);
+    else
+        snprintf(report, report_size, "--auto-restore failed: %s", u.report);
+    arena_deinit(&u.arena);
+    return err;
+}
+
+static void forget_rounds(struct auto_restore *a)
+{
+    a->point = (struct point){0};
+    a->phase = WATCHING;
+    wait_for(a, "--auto-restore is reading the backup target");
+    a->shown = a->result;
+}
+
+static void abandon(void *ctx, struct data_dir *dir)
+{
+    struct auto_restore *a = ctx;
+    struct utl u = {.logger = a->logger};
+
+    stop_round(a);
+    forget_rounds(a);
+    if (staged_restore_discard(&u, dir) != OK)
+        log_warn(a->logger, "auto-restore: cannot clean up", F_STR("error", u.report));
+}
+
+err_t auto_restore_open(const struct config *config, struct logger *logger, char *report, size_t report_size,
+                        struct auto_restore **out)
+{
+    struct utl u = {.logger = logger};
+    const err_t err = staged_restore_recover(&u, config);
+    struct auto_restore *a;
+
+    *out = NULL;
+    if (err != OK)
+        snprintf(report, report_size, "%s", u.report);
+    if (err != OK || !config->auto_restore)
+        return err;
+    a = mem_zalloc(sizeof *a);
+    a->source = (struct auto_join_source){.propose = propose, .restore = restore, .abandon = abandon, .ctx = a};
+    a->config = config;
+    a->logger = logger;
+    forget_rounds(a);
+    *out = a;
+    return OK;
+}
+
+const struct auto_join_source *auto_restore_source(const struct auto_restore *a)
+{
+    return a == NULL ? NULL : &a->source;
+}
+
+void auto_restore_close(struct auto_restore *a)
+{
+    if (a != NULL)
+        stop_round(a);
+    mem_free(a);
+}

@@ -1,0 +1,208 @@
+"""--auto-restore. A step of the members' clock stands for the time that it takes to replace a disk."""
+import contextlib
+import os
+import shutil
+from pathlib import Path
+
+from backups import wait_backed_up
+from direct_restore import BUMP
+from encryption import key_flag, new_key
+from testlib import (LONG, ORLOPUTL, Clock, Cluster, Member, attempt, ended, expect, expect_equal, folder, get_text, preloaded, run, test,
+                     until, urls)
+
+# Ends the process once the restored database is in place, before the WAL is written.
+CRASH_IN_INSTALL = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <string.h>
+#include <unistd.h>
+int renameat(int from_dir, const char *from, int to_dir, const char *to)
+{
+    int (*real)(int, const char *, int, const char *) = dlsym(RTLD_NEXT, "renameat");
+    int result = real(from_dir, from, to_dir, to);
+    if (strstr(from, "auto-restore/member/kv") != NULL)
+        _exit(77);
+    return result;
+}
+"""
+
+
+class Site:
+    """Members with --auto-restore, and a target that holds their write of "k"."""
+
+    def __init__(self, *flags, size=1):
+        self.clock, self.place = Clock(), Path(folder(), "target")
+        self.target = f"file://{self.place}"
+        self.cluster = Cluster("--auto-restore", f"--backup-target={self.target}", "--election-timeout=1000", *flags, size=size)
+        self.place.mkdir()
+        for member in self.cluster:
+            member.env = self.clock.env
+
+    def start_new(self):
+        run(ORLOPUTL, "backup", "init", f"--target={self.target}")
+        self.cluster.start()
+        return self.write("first")
+
+    def write(self, value):
+        revision = self.cluster.leader().put("k", value)
+        wait_backed_up(self.target, revision)
+        return revision
+
+    def lose_all(self):
+        for member in self.cluster.running():
+            member.kill()
+        for member in self.cluster:
+            shutil.rmtree(member.data_dir)
+        self.clock.set_offset(self.clock.offset + 600)
+
+    def expect_state(self, value, revision):
+        for member in self.cluster.start():
+            expect_equal((member.contents(), member.revision()), ({"k": value}, revision), f"the state of {member.name}")
+            expect_equal(os.listdir(member.data_dir), ["member"], f"the directory of {member.name}")
+
+
+def await_reason(member, words):
+    def waits():
+        expect(member.running and "READY=1" not in member.server.notifications(), f"it does not wait: {member.server.text()[-1500:]}")
+        with contextlib.suppress(OSError):  # not listening yet
+            return words in get_text(f"{member.url}/readyz")
+    until(waits, f"{member.name} to wait with {words!r}")
+
+
+@test
+def a_single_member_comes_back_from_two_lost_disks():
+    site = Site(key_flag(new_key()[0]))
+    member = site.cluster[0]
+    member.launch()
+    await_reason(member, "orloputl backup init")
+    until(lambda: any("backup init" in line for line in member.server.notifications()), "systemd's status")
+    member.server.wait_log("backup init")
+    until(lambda: "backup init" in member.attempt("--dial-timeout=1s", "--command-timeout=1s", "doctor").stdout, "doctor's report")
+    run(ORLOPUTL, "backup", "init", f"--target={site.target}")
+    member.server.wait_ready()
+    revision = site.write("first")
+    expect(attempt(ORLOPUTL, "backup", "init", f"--target={site.target}").returncode == 1, "a target with a backup is initialized")
+    until(lambda: not (site.place / "setup/first-start/allowed").exists(), "the permission for an empty cluster to end")
+    site.lose_all()
+    site.expect_state("first", revision + BUMP)
+    revision = site.write("second")
+    site.lose_all()
+    member.peer_url = Member().peer_url  # the flags now give another cluster ID
+    member.initial_cluster = ""
+    site.expect_state("second", revision + BUMP)
+
+
+@test
+def a_target_that_cannot_be_restored_means_waiting():
+    keys = key_flag(key := new_key()[0])
+    site = Site(keys)
+    member, revision = site.cluster[0], site.start_new()
+    site.lose_all()
+    key_file, away = Path(keys.partition("=")[2]), site.place.with_name("away")
+    file = max(site.place.glob("*/files/*"), key=lambda path: path.stat().st_size)
+    original = file.read_bytes()
+    file.write_bytes(original[:-1] + bytes([original[-1] ^ 1]))
+    key_file.write_text(new_key()[0])
+    site.place.rename(away)
+
+    member.launch()
+    await_reason(member, "cannot read the backup target")
+    site.place.mkdir()
+    await_reason(member, "finds no backup")
+    away.rename(site.place)
+    await_reason(member, "is not in --backup-key-file")
+    key_file.write_text(key)
+    await_reason(member, "tampered with")
+    member.stop()
+    member.launch("--initial-cluster-token=another")
+    await_reason(member, "was not written with this --initial-cluster-token")
+    member.stop()
+    file.write_bytes(original)
+    site.expect_state("first", revision + BUMP)
+
+
+@test
+def a_target_that_a_cluster_writes_to_is_not_restored():
+    site = Site()
+    site.start_new()
+    live, second = site.cluster[0], Member(*site.cluster.flags, env=site.clock.env)
+    second.launch()
+    await_reason(second, "no cluster has written")
+    until(lambda: live.put("k", "v") and second.server.text().count("no cluster has written") >= 4, "it to see several writes")
+    revision = site.write("last")
+    await_reason(second, "no cluster has written")
+    site.lose_all()
+    second.server.wait_ready()
+    expect_equal((second.contents(), second.revision()), ({"k": "last"}, revision + BUMP), "the restored state")
+
+
+@test
+def three_members_restore_only_what_all_of_them_see():
+    site = Site(size=3)
+    site.start_new()
+    stale = Path(folder(), "stale")
+    until(lambda: attempt("cp", "-aT", site.place, stale).returncode == 0, "a copy that meets no replaced log")
+    revision = site.write("second")
+    site.lose_all()
+    first, second, third = site.cluster
+    first.launch()
+    second.launch()
+    await_reason(first, "does not respond")
+    third.launch(f"--backup-target=file://{stale}")
+    await_reason(third, "different data")
+    third.stop()
+    expect_equal(os.listdir(third.data_dir), ["member"], "what a stopped member leaves")
+    expect(Path(second.data_dir, "auto-restore").exists(), "nothing is staged")
+    second.kill()
+    third.launch()
+    second.launch()
+    for member in site.cluster:
+        member.server.wait_ready()
+    site.expect_state("second", revision + BUMP)
+
+    revision = site.write("third")
+    first.kill()
+    shutil.rmtree(first.data_dir)
+    second.put("k", "not in the backup yet")
+    first.start()
+    until(lambda: get_text(f"{first.url}/readyz") == "ok\n", "the member to be a voter again")
+    expect_equal((first.contents(), first.revision()), ({"k": "not in the backup yet"}, revision + 1), "a member of a live cluster")
+
+
+@test
+def members_that_crash_in_the_restore_get_the_data_of_the_others():
+    site = Site(size=3)
+    revision = site.start_new()
+    site.lose_all()
+    crash = preloaded(CRASH_IN_INSTALL)
+    for member in site.cluster[1], site.cluster[2]:
+        member.env = {**member.env, "LD_PRELOAD": f"{member.env['LD_PRELOAD']}:{crash['LD_PRELOAD']}"}
+    servers = [member.launch() for member in site.cluster]
+    until(lambda: any(not server.running for server in servers), "a crash")
+    for member in site.cluster[1], site.cluster[2]:  # one may have missed the agreement instead
+        member.kill()
+        member.env = site.clock.env
+    expect(77 in [server.wait_exit() for server in servers[1:]], "no member crashed in the restore")
+    for member in site.cluster[1], site.cluster[2]:
+        member.launch()
+    for member in site.cluster:
+        member.server.wait_ready()
+    site.expect_state("first", revision + BUMP)
+
+
+@test
+def flags_that_contradict_auto_restore_are_refused():
+    target = f"--backup-target=file://{folder()}"
+    for flags, reason in ([], "--backup-target"), ([target, "--auto-join=false"], "--auto-join"):
+        status, out, log = ended([*urls(), "--auto-restore", *flags])
+        expect(status != 0 and "--auto-restore" in out + log and reason in out + log, f"{flags}: {log[-500:]}")
+
+
+if LONG:
+    @test
+    def a_device_that_starts_in_1970_is_restored():
+        site = Site()
+        revision = site.start_new()
+        site.lose_all()
+        site.clock.set_offset(1000 - site.clock.now() + site.clock.offset)
+        site.expect_state("first", revision + BUMP)
