@@ -294,7 +294,7 @@ static struct silence *silence_of(struct visit *v, uint64_t id)
     return unused;
 }
 
-/* A look that is too old says nothing about the time since: the joiner may have been away. */
+/* The record expires, because nobody looks while the joiner is away. */
 static bool has_been_silent(struct visit *v, const struct member_info *m)
 {
     const uint64_t election_ms = v->g->o.election_ms;
@@ -347,8 +347,8 @@ static void admit(struct visit *v, uint64_t id)
  * member could have met an earlier directory of that ID. */
 static bool admit_second_voter(struct visit *v, const struct member_info *m)
 {
-    if (v->q->from.state != JOIN_STATE_EMPTY || !is_unclaimed(v, m) || m->is_learner || v->cluster->member_count != 2 ||
-        cluster_info_member(v->cluster, v->g->o.self.member_id) == NULL ||
+    if (v->q->from.state != JOIN_STATE_EMPTY || !v->q->unopposed || !is_unclaimed(v, m) || m->is_learner ||
+        v->cluster->member_count != 2 || cluster_info_member(v->cluster, v->g->o.self.member_id) == NULL ||
         incarnations_add(v->g->o.met, m->id, v->q->from.incarnation) != OK)
         return false;
     admit(v, m->id);
@@ -362,9 +362,11 @@ static void lead_joiner(struct visit *v, const struct member_info *holder)
     const bool barred = cluster_info_bars_name(v->cluster, from->name) && !MUTANT(JOIN_REMOVED_RETURNS);
 
     if (is_unclaimed(v, holder)) {
-        if (may_change(v, holder) && from->state == JOIN_STATE_EMPTY)
+        if (!is_unopposed(v) || !may_change(v, holder))
+            return;
+        if (from->state == JOIN_STATE_EMPTY)
             propose(v, JOIN_BIND, holder->id);
-        else if (may_change(v, holder))
+        else
             respond(v, JOIN_RESET, "an operator has added this member again");
     } else if (from->state == JOIN_STATE_REMOVED && holder != NULL) {
         respond(v, JOIN_WAIT,
@@ -377,7 +379,7 @@ static void lead_joiner(struct visit *v, const struct member_info *holder)
         if (has_been_silent(v, holder) && is_unopposed(v) && urls_are_free(v, holder) && has_room(v, holder) &&
             may_change(v, holder))
             propose(v, JOIN_REMOVE, holder->id);
-    } else if (urls_are_free(v, NULL) && has_room(v, NULL) && may_change(v, NULL)) {
+    } else if (is_unopposed(v) && urls_are_free(v, NULL) && has_room(v, NULL) && may_change(v, NULL)) {
         if (from->state == JOIN_STATE_EMPTY && !cluster_info_was_removed(v->cluster, id))
             propose(v, JOIN_ADD, id);
         else

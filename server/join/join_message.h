@@ -33,7 +33,8 @@ struct join_request {
     char **urls; /* advertised peer URLs */
     size_t url_count;
     const char *token; /* --initial-cluster-token; "": the default */
-    /* The sender has asked every member that it knows, and none is in contact with another process of its name. */
+    /* The sender has asked every member that it knows. They form one cluster, which it wants to join, and none is in
+     * contact with another process of its name. */
     bool unopposed;
     bool wants_urls, wants_promotion; /* of a RUNNING member */
 };

@@ -20,6 +20,7 @@ enum {
 
 struct target {
     char *url;
+    bool hearsay;    /* known only because it dialled: its cluster may just have a stale address */
     bool asked;      /* in this round, and the request has not ended */
     int http_status; /* of this round; 0: no response */
     bool valid;      /* `response` is set */
@@ -33,9 +34,10 @@ struct joiner {
     size_t target_count, round_targets, pending;
     uint64_t round, next_round_ms;
     struct arena round_memory, memory;
-    uint64_t quiet_at_ms;  /* from then on, running members have had time to dial */
-    bool dialled;          /* quiet_at_ms was set by one that did */
-    uint64_t in_use_since; /* 0: the name was free in the last round */
+    uint64_t quiet_at_ms;       /* from then on, running members have had time to dial */
+    bool dialled;               /* quiet_at_ms was set by one that did */
+    uint64_t in_use_since;      /* 0: the name was free in the last round */
+    char caller[URL_BYTES_MAX]; /* its URLs */
     bool sees_cluster;
     struct bootstrap first; /* the IDs of a new cluster */
     uint64_t plan;          /* 0: this member forms none, for the reason in `no_plan` */
@@ -80,13 +82,29 @@ static void append_number(struct buf *out, uint64_t number)
 
 /* --- peer URLs --- */
 
+static void add_target(struct joiner *j, const char *url, bool hearsay)
+{
+    for (struct target *t = j->targets; t < j->targets + j->target_count; t++) {
+        if (strcmp(t->url, url) == 0) {
+            t->hearsay = t->hearsay && hearsay;
+            return;
+        }
+    }
+    if (j->target_count < TARGETS_MAX)
+        j->targets[j->target_count++] = (struct target){.url = mem_strdup(url), .hearsay = hearsay};
+}
+
 void joiner_add_url(struct joiner *j, const char *url)
 {
-    for (size_t i = 0; i < j->target_count; i++)
-        if (strcmp(j->targets[i].url, url) == 0)
-            return;
-    if (j->target_count < TARGETS_MAX)
-        j->targets[j->target_count++] = (struct target){.url = mem_strdup(url)};
+    add_target(j, url, false);
+}
+
+static bool lists_name(const struct existing_cluster *c, const char *name)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (strcmp(c->members[i]->name, name) == 0)
+            return true;
+    return false;
 }
 
 static bool is_own_url(const struct joiner *j, const char *url)
@@ -108,6 +126,8 @@ static void add_members(struct joiner *j, const struct existing_cluster *c)
 void joiner_dialled(struct joiner *j, uint64_t now_ms, struct bytes urls)
 {
     j->dialled = true;
+    if (!bytes_to_str(urls, j->caller, sizeof j->caller))
+        j->caller[0] = '\0';
     j->quiet_at_ms = now_ms + 3 * j->o.election_ms;
     while (urls.len > 0) {
         const uint8_t *comma = memchr(urls.data, ',', urls.len);
@@ -116,7 +136,7 @@ void joiner_dialled(struct joiner *j, uint64_t now_ms, struct bytes urls)
 
         /* A caller may not name a Unix socket of this machine. */
         if (bytes_start_with(urls, BYTES_LIT("http")) && bytes_to_str(bytes_of(urls.data, len), url, sizeof url))
-            joiner_add_url(j, url);
+            add_target(j, url, true);
         urls = comma == NULL ? (struct bytes){0} : bytes_of(comma + 1, urls.len - len - 1);
     }
 }
@@ -178,7 +198,10 @@ static bool nobody_has_data(struct joiner *j, uint64_t now_ms)
                             r->from.name);
     }
     if (j->dialled && now_ms < j->quiet_at_ms)
-        return wait_for(j, "no new cluster forms, because a member of a running cluster dials this peer URL");
+        return wait_for(j,
+                        "no new cluster forms, because %s of a running cluster dials this peer URL; stop it, or remove "
+                        "this URL from its cluster",
+                        j->caller[0] != '\0' ? j->caller : "a member");
     return true;
 }
 
@@ -302,24 +325,29 @@ static void take_verdict(struct joiner *j, const struct target *t, const struct 
 
 static void end_round(struct joiner *j, uint64_t now_ms)
 {
-    const struct join_response *best = NULL, *in_use = NULL;
+    const struct join_response *best = NULL, *in_use = NULL, *foreign = NULL;
 
     for (const struct target *t = j->targets; t < j->targets + j->round_targets; t++) {
         const struct join_response *r = t->valid ? &t->response : NULL;
 
         if (r == NULL || r->from.state != JOIN_STATE_RUNNING)
             continue;
-        if (best == NULL || r->from_leader)
+        if (best != NULL && r->from.cluster_id != best->from.cluster_id)
+            foreign = r;
+        else if (best == NULL || r->from_leader)
             best = r;
         if (r->verdict == JOIN_NAME_IN_USE)
             in_use = r;
     }
     j->next_round_ms = now_ms + ROUND_PAUSE_MS;
     j->sees_cluster = best != NULL;
-    j->o.request.unopposed = best != NULL && in_use == NULL && j->round_targets == j->target_count;
+    j->o.request.unopposed = best != NULL && in_use == NULL && foreign == NULL && j->round_targets == j->target_count;
     j->in_use_since = in_use == NULL ? 0 : j->in_use_since != 0 ? j->in_use_since : now_ms;
     if (in_use != NULL && now_ms > j->in_use_since + NAME_IN_USE_MS + 3 * j->o.election_ms)
         refuse_duplicate(j, "it is connected to", in_use->from.name);
+    else if (foreign != NULL)
+        wait_for(j, "%s and %s belong to different clusters; stop one side, or correct --initial-cluster",
+                 best->from.name, foreign->from.name);
     else if (best != NULL)
         wait_for(j, "%s", MUTANT(JOIN_WAITS_SILENTLY) ? "" : (in_use != NULL ? in_use : best)->text);
     else if (MUTANT(JOIN_RESETS_ALONE) && j->o.request.from.state == JOIN_STATE_CORRUPT)
@@ -333,22 +361,29 @@ uint64_t joiner_deadline_ms(const struct joiner *j)
     return j->outcome.kind != JOINER_WAITING || j->pending > 0 ? UINT64_MAX : j->next_round_ms;
 }
 
-void joiner_timeout(struct joiner *j, uint64_t now_ms)
+static void ask(struct joiner *j, size_t index)
 {
+    struct target *t = &j->targets[index];
+    struct join_request q = j->o.request;
     struct buf body = {0};
 
+    *t = (struct target){.url = t->url, .hearsay = t->hearsay, .asked = true};
+    q.unopposed = q.unopposed && !t->hearsay;
+    join_request_encode(&q, &body);
+    j->o.transport.ask(j->o.transport.ctx, t->url, j->round * TARGETS_MAX + index, buf_bytes(&body),
+                       j->o.election_ms + 1000);
+    buf_deinit(&body);
+}
+
+void joiner_timeout(struct joiner *j, uint64_t now_ms)
+{
     if (now_ms < joiner_deadline_ms(j))
         return;
     j->round++;
     j->pending = j->round_targets = j->target_count;
     arena_reset(&j->round_memory);
-    join_request_encode(&j->o.request, &body);
-    for (size_t i = 0; i < j->round_targets; i++) {
-        j->targets[i] = (struct target){.url = j->targets[i].url, .asked = true};
-        j->o.transport.ask(j->o.transport.ctx, j->targets[i].url, j->round * TARGETS_MAX + i, buf_bytes(&body),
-                           j->o.election_ms + 1000);
-    }
-    buf_deinit(&body);
+    for (size_t i = 0; i < j->round_targets; i++)
+        ask(j, i);
     if (j->round_targets == 0)
         end_round(j, now_ms);
 }
@@ -364,6 +399,12 @@ void joiner_answered(struct joiner *j, uint64_t now_ms, uint64_t ask_id, int htt
     t->http_status = http_status;
     t->valid = http_status == 200 && join_response_decode(&j->round_memory, body, &t->response);
     t->error = "invalid response";
+    if (t->hearsay && t->valid && lists_name(&t->response.cluster, j->o.request.from.name))
+        t->hearsay = false;
+    if (t->hearsay) {
+        t->valid = false;
+        t->http_status = 0;
+    }
     if (http_status == 0) {
         char *error = arena_zalloc(&j->round_memory, body.len + 1);
 

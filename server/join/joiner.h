@@ -1,7 +1,7 @@
 /* joiner -- the requesting side of --auto-join, as a step function without sockets, files or a clock.
  *
  * It works in rounds. A round sends one request to every known peer URL: those of the initial cluster, of members
- * that a response lists, and of members that dial this process. It ends when every request has ended. The leader
+ * that a response lists, and of members that dial this process and list its name. It ends when every request has ended. The leader
  * decides about membership (join_gate.h); the joiner decides only whether a new cluster forms.
  *
  * Forming. A roster is the initial cluster, the incarnation of each member's empty directory, and a proposal, which

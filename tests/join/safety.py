@@ -130,6 +130,19 @@ def member_add_works_as_without_the_flag() -> None:
 
 
 @test
+def a_cluster_with_a_stale_address_is_not_joined() -> None:
+    other = cluster_with_data("--strict-reconfig-check=false")
+    gone, member = other[2], Member(*FLAGS, name="own")
+    gone.kill()
+    member.peer_url = gone.peer_url
+    member.launch()
+    await_reason(member, "of a running cluster dials this peer URL")
+    other.remove(gone)
+    member.server.wait_ready()
+    expect_equal((member.contents(), sorted(members_of(other.leader()))), ({}, ["m0", "m1"]), "its data, and the other cluster")
+
+
+@test
 def the_only_copy_is_never_set_aside() -> None:
     for size in 1, 2:
         cluster = cluster_with_data(size=size)
