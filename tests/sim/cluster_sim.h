@@ -16,7 +16,8 @@
  *
  * Files: cluster_sim_model (reference), cluster_sim_member (boot, stage, crash), cluster_sim_loops (threads beside the member's),
  * cluster_sim_net (messages and questions), cluster_sim_load (clients), cluster_sim_users (their rights), cluster_sim_watch (watchers), cluster_sim_fault (what goes wrong),
- * cluster_sim_conf (members that come and go), cluster_sim_loss (members that lose what they had), cluster_sim_run (one seed
+ * cluster_sim_conf (members that come and go), cluster_sim_loss (members that lose what they had), cluster_sim_join and
+ * cluster_sim_join_fault (--auto-join), cluster_sim_run (one seed
  * from start to verdict), cluster_sim (the program). Decisions come from tape, the command line is that of seeds; the network
  * and the disk of raft_sim carry bare raft messages and a toy state, and are of no use here. */
 #ifndef ORLOP_TESTS_SIM_CLUSTER_SIM_H
@@ -27,6 +28,7 @@
 
 #include "base/heap.h"
 #include "base/mem.h"
+#include "server/join/join_member.h"
 #include "server/node/boot.h"
 #include "server/node/node_member.h"
 #include "tests/sim/cluster_sim_model.h"
@@ -129,6 +131,15 @@ enum {
     X(UPDATED, "members updated")                                                                                      \
     X(REMOVED, "members removed")                                                                                      \
     X(STOPPED_REMOVED, "members that stopped because they were removed")                                               \
+    X(AUTO_FORMED, "auto-join: members that formed a cluster")                                                         \
+    X(AUTO_REMOVED, "auto-join: removals proposed")                                                                    \
+    X(AUTO_ADDED, "auto-join: learners proposed")                                                                      \
+    X(AUTO_BOUND, "auto-join: IDs of `member add` assigned")                                                           \
+    X(AUTO_PROMOTED, "auto-join: promotions proposed")                                                                 \
+    X(AUTO_UPDATED, "auto-join: new URLs proposed")                                                                    \
+    X(AUTO_SET_ASIDE, "auto-join: corrupt directories set aside")                                                      \
+    X(AUTO_REFUSED, "auto-join: processes refused")                                                                    \
+    X(AUTO_WAITING, "auto-join: runs that had to end waiting")                                                         \
     X(HEALED, "runs that healed")
 
 enum cs_cover {
@@ -154,6 +165,8 @@ struct cs_options { /* of one seed. Chances are per million, times are means; 0:
     uint32_t clock_jump_s, clock_resets; /* of the wall clock between two lives */
     uint32_t users;                      /* changes of them */
     uint32_t loops, loop_us, loop_late;  /* beside the member's */
+    uint32_t auto_join_ms;               /* between its faults; 0: the flag is off */
+    bool loses_quorum, peer_certificates;
 };
 
 struct cs;
@@ -171,6 +184,17 @@ struct cs_question { /* of another member, at the one that answers */
 struct cs_ask { /* of ours, until it is answered */
     uint64_t number, ask_id;
     uint32_t from, from_life;
+};
+
+struct cs_join {                                                                /* of a member, with --auto-join */
+    uint32_t origin;                                                            /* the first place that had its name */
+    enum { CS_NAME_UNTOUCHED, CS_NAME_IN_DOUBT, CS_NAME_REMOVED } operator_did; /* kept at that place */
+    struct joiner *joiner;                                                      /* while it runs without a node */
+    enum join_state state;
+    struct initial_cluster initial;
+    struct join_gate *gate; /* while it is up, as is the next */
+    struct join_member *member;
+    uint64_t change_term, change_after, change_ms; /* of its last proposal; the end of its log then */
 };
 
 struct cs_member {
@@ -219,6 +243,7 @@ struct cs_member {
     int64_t answered_rev; /* the newest that it told a client, in this life */
     struct node_transfer transfer;
     bool transferring;
+    struct cs_join join;
 };
 
 enum cs_event_kind {
@@ -242,6 +267,10 @@ enum cs_event_kind {
     CS_CLIENT,
     CS_WATCHER,
     CS_FAULT,
+    CS_JOIN_TICK,
+    CS_JOIN_ASKED,
+    CS_JOIN_ANSWERED,
+    CS_JOIN_FAULT,
     CS_HEAL,
     CS_GOAL,
 };
@@ -340,6 +369,16 @@ struct cs {
     struct cs_conf_change conf;
     struct cs_member *lost; /* an operator must replace it */
     bool replaced;          /* the other one was added */
+    /* with --auto-join */
+    struct initial_member initial[CS_LIVE_MAX];
+    struct {
+        char text[32];
+        const char *list[1];
+    } initial_urls[CS_LIVE_MAX];
+    uint64_t roster[CS_LIVE_MAX]; /* the incarnations that the cluster was formed with */
+    uint32_t disks_lost;
+    bool urls_changed;
+
     uint64_t next_value, next_number;
     struct u64_map asks;        /* number -> struct cs_ask */
     struct u64_map votes;       /* term and place -> id */
@@ -471,11 +510,29 @@ bool cs_conf_is_busy(struct cs *s);
 void cs_conf_forget(struct cs *s, struct cs_member *m);
 
 /* cluster_sim_loss */
-void cs_loss(struct cs *s, struct cs_member *m); /* of promises */
+void cs_loss(struct cs *s, struct cs_member *m);            /* of promises */
+bool cs_loss_damage_wal(struct cs *s, struct cs_member *m); /* false: nothing was hit */
 void cs_loss_of_tables(struct cs *s, struct cs_member *m);
 void cs_loss_found(struct cs_member *m, const char *report); /* it does not start any more */
 void cs_loss_replace(struct cs *s);
 bool cs_loss_of_all_but_one(struct cs *s); /* false: not in this run */
+
+/* cluster_sim_join */
+void cs_join_wait(struct cs_member *m, enum join_state state);
+bool cs_join_decided(struct cs_member *m, struct boot_options *o); /* for an empty place; false: it waits */
+void cs_join_kill(struct cs_member *m);                            /* a process that is not up */
+void cs_join_started(struct cs_member *m);
+void cs_join_forget(struct cs_member *m); /* before its node goes */
+void cs_join_event(struct cs *s, struct cs_event *e);
+
+/* cluster_sim_join_fault */
+void cs_join_set_up(struct cs *s);
+void cs_join_fault(struct cs *s, const struct cs_event *e);
+void cs_join_succeed(struct cs_member *m);       /* an empty place takes over its name and URL */
+void cs_join_removed(struct cs *s, uint64_t id); /* by an operator */
+struct cs_member *cs_join_process_of(struct cs *s, uint32_t origin, const struct cs_member *except);
+const char *cs_join_not_there(struct cs *s, const struct cs_member *leader); /* NULL: every name is a voter */
+bool cs_join_cannot_heal(struct cs *s);
 
 /* cluster_sim_times.c */
 void cs_times_posted(struct cs *s, const struct raft_entries *append);

@@ -29,7 +29,7 @@ static void follow(struct cs *s, const struct cluster_info *c)
 
 void cs_conf_follow(struct cs *s)
 {
-    for (uint32_t i = 0; i < s->member_count; i++)
+    for (uint32_t i = 0; i < s->member_count && s->options.auto_join_ms == 0; i++)
         if (s->members[i].up && !s->members[i].closing)
             follow(s, node_cluster(s->members[i].node));
 }
@@ -64,6 +64,8 @@ static void done(struct member_change *change, enum status status, const char *t
         cs_cover(s, CS_COVER_PROMOTED);
     if (c->kind == CS_REMOVE)
         cs_cover(s, CS_COVER_REMOVED);
+    if (c->kind == CS_REMOVE && s->options.auto_join_ms != 0)
+        cs_join_removed(s, c->id);
     if (c->kind == CS_ADD)
         s->replaced = true;
 }

@@ -98,6 +98,11 @@ static bool is_known_to_all(const struct cs *s, const struct cs_member *m)
     return true;
 }
 
+bool cs_loss_damage_wal(struct cs *s, struct cs_member *m)
+{
+    return damage(s, m, "member/wal");
+}
+
 void cs_loss(struct cs *s, struct cs_member *m)
 {
     if (draw(s, 3) == 0 && is_known_to_all(s, m)) {
@@ -106,7 +111,7 @@ void cs_loss(struct cs *s, struct cs_member *m)
             s->lost = m;
     } else {
         cs_member_crash(m, true);
-        m->damaged = damage(s, m, "member/wal");
+        m->damaged = cs_loss_damage_wal(s, m);
     }
     cs_schedule(s, CS_START, (10 + tape_exponential(&s->tape, TAPE_FAULT, 1000)) * 1000, m);
 }
@@ -149,7 +154,7 @@ bool cs_loss_of_all_but_one(struct cs *s)
     if (draw(s, 6) != 5 || !can_go_on_alone(m))
         return false;
     index = kv_view_applied_index(node_view(m->node));
-    if (m == cs_leader(s) && s->options.conf_ms == 0 && s->acked_index > index)
+    if (m == cs_leader(s) && s->options.conf_ms == 0 && s->options.auto_join_ms == 0 && s->acked_index > index)
         index = s->acked_index < m->written_index ? s->acked_index : m->written_index;
     if (index == 0)
         return false;
@@ -171,6 +176,11 @@ void cs_loss_found(struct cs_member *m, const char *report)
     CS_TRACE(s, "%s is damaged and stays away: %s", m->name, report);
     CS_CHECK(s, "X3 report", report[0] != '\0', "%s does not say what is damaged", m->name);
     cs_cover(s, CS_COVER_DAMAGE_FOUND);
+    if (s->options.auto_join_ms != 0) { /* a member that is still up finds it again at its next start */
+        if (!m->up)
+            cs_join_wait(m, JOIN_STATE_CORRUPT);
+        return;
+    }
     m->gone = true;
     m->rotten = false;
     s->lost = m;

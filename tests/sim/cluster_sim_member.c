@@ -165,7 +165,7 @@ static void make_directories(struct cs_member *m)
 
 void cs_member_init(struct cs *s, struct cs_member *m, uint32_t place)
 {
-    *m = (struct cs_member){.sim = s, .place = place, .slow = 100};
+    *m = (struct cs_member){.sim = s, .place = place, .slow = 100, .join.origin = place};
     snprintf(m->name, sizeof m->name, "m%u", place + 1);
     snprintf(m->url, sizeof m->url, "http://m%u:2380", place + 1);
     m->urls[0] = m->url;
@@ -399,7 +399,13 @@ void cs_member_start(struct cs_member *m)
     m->life++;
     o.initial = &initial;
     m->listed = fresh ? (1u << s->options.members) - 1 : 0;
-    if (fresh && m->place >= s->options.members) {
+    if (fresh && s->options.auto_join_ms != 0) {
+        if (!cs_join_decided(m, &o)) {
+            arena_deinit(&arena);
+            return;
+        }
+        m->listed = o.join == NULL ? 0 : places_of(s, o.join);
+    } else if (fresh && m->place >= s->options.members) {
         if (!existing(s, &arena, m, &there, &initial)) { /* nobody to ask: later */
             arena_deinit(&arena);
             cs_schedule(s, CS_START, 500000, m);
@@ -424,6 +430,8 @@ void cs_member_start(struct cs_member *m)
     m->seen_rev = m->answered_rev = 0;
     memset(m->met, 0, sizeof m->met);
     open_node(m);
+    if (s->options.auto_join_ms != 0)
+        cs_join_started(m);
     cs_loops_open(m);
     check_promises(m);
     check_tables(m);
@@ -455,6 +463,7 @@ static void close_node(struct cs_member *m, bool clean)
     cs_load_forget(s, m);
     cs_watch_forget(s, m);
     cs_conf_forget(s, m);
+    cs_join_forget(m);
     cs_loops_close(m);
     cs_net_forget_questions(m);
     if (m->transferring)
@@ -517,6 +526,7 @@ void cs_member_deinit(struct cs_member *m)
 {
     if (m->up)
         close_node(m, false);
+    cs_join_forget(m);
     if (m->timer != NULL)
         heap_remove(&m->sim->events, &m->timer->at);
     cluster_info_unref(m->cluster);

@@ -87,7 +87,7 @@ static void life_event(struct cs *s, struct cs_member *m, struct cs_event *e)
 {
     switch (e->kind) {
     case CS_START:
-        if (!m->up && !m->gone) {
+        if (!m->up && !m->gone && m->join.joiner == NULL) {
             cs_cover(s, CS_COVER_RESTARTS);
             cs_member_start(m);
         }
@@ -155,6 +155,12 @@ static void dispatch(struct cs *s, struct cs_event *e)
     case CS_FAULT:
         cs_fault_event(s, e);
         break;
+    case CS_JOIN_TICK:
+    case CS_JOIN_ASKED:
+    case CS_JOIN_ANSWERED:
+    case CS_JOIN_FAULT:
+        cs_join_event(s, e);
+        break;
     case CS_HEAL:
         s->finished = cs_loss_of_all_but_one(s);
         if (!s->finished)
@@ -183,6 +189,8 @@ static const char *not_there(struct cs *s)
 
     if (leader == NULL)
         return "nobody leads";
+    if (s->options.auto_join_ms != 0 && cs_join_not_there(s, leader) != NULL)
+        return cs_join_not_there(s, leader);
     if (s->lost != NULL)
         return "a member is lost and not replaced";
     for (uint32_t i = 0; i < s->member_count; i++) {
@@ -239,6 +247,11 @@ static void goal(struct cs *s)
 {
     const char *why = not_there(s);
 
+    if (why != NULL && s->options.auto_join_ms != 0 && cs_join_cannot_heal(s)) {
+        cs_cover(s, CS_COVER_AUTO_WAITING);
+        s->finished = true;
+        return;
+    }
     CS_CHECK(s, "LV1 heals", why == NULL || s->now_us < s->heal_us + GOAL_MS * 1000,
              "%u ms after the last fault, %u ms after the last request: %s", HEAL_MS + GOAL_MS, GOAL_MS, why);
     if (why != NULL) {
@@ -343,6 +356,12 @@ void cs_options_draw(struct cs *s)
     o->loop_us = between(s, 5, 3000);
     o->loop_late = maybe(s, 1000, 50000);
     o->run_bytes = maybe(s, 1, 5000);
+    if (tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3) {
+        o->auto_join_ms = between(s, 300, 5000);
+        o->loses_quorum = tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3;
+        o->peer_certificates = tape_draw(&s->tape, TAPE_OPTIONS, 3) != 2;
+        o->conf_ms = o->loss_ms = o->rot_ms = 0; /* it has its own */
+    }
 }
 
 void cs_options_print(const struct cs *s)
@@ -357,6 +376,9 @@ void cs_options_print(const struct cs *s)
     printf("  partition %u ms (one way %u), crash %u ms (power %u, in sync %u, graceful %u), pause %u ms, full %u ms\n",
            o->partition_ms, o->one_way, o->crash_ms, o->power_loss, o->crash_in_sync, o->stop_gracefully, o->pause_ms,
            o->full_ms);
+    if (o->auto_join_ms != 0)
+        printf("  auto-join %u ms%s%s\n", o->auto_join_ms, o->loses_quorum ? ", may lose quorum" : "",
+               o->peer_certificates ? "" : ", no peer certificates");
     printf("  quota %u, auto compaction %u ms, %u revisions, fragments of %u, wall clock jumps %u s%s\n",
            o->quota_bytes, o->auto_compact_ms, o->auto_compact_revisions, o->fragment_bytes, o->clock_jump_s,
            o->clock_resets ? ", and is reset" : "");
@@ -377,7 +399,9 @@ static void set_up(struct cs *s, uint64_t seconds)
     for (uint32_t i = 0; i < s->member_count; i++)
         cs_member_init(s, &s->members[i], i);
     s->members[tape_draw(&s->tape, TAPE_OPTIONS, s->member_count)].slow = s->options.slow;
-    for (uint32_t i = 0; i < s->member_count; i++)
+    if (s->options.auto_join_ms != 0)
+        cs_join_set_up(s);
+    for (uint32_t i = 0; i < s->member_count && s->options.auto_join_ms == 0; i++)
         cs_member_start(&s->members[i]);
     cs_load_start(s);
     cs_watch_start(s);
