@@ -4,6 +4,7 @@ import random
 import time
 
 import faults
+import healing
 import migration
 import recovery
 from deployment import Deployment
@@ -13,6 +14,7 @@ DAILY = [faults.write, faults.compact, faults.restart_all, faults.kill_all, faul
          faults.clock_behind, faults.lose_target, faults.replace_member, faults.restore_keys, faults.restore_keys]
 RARE = [faults.enable_authentication, recovery.restore_cluster, recovery.restore_different_files, migration.export_and_adopt,
         migration.roll_back_one_and_adopt]
+HEALING = [healing.lose_disk, healing.corrupt_wal, healing.change_address, healing.join_new_name_and_remove_another]
 LONG_SECONDS = 3600
 
 
@@ -34,14 +36,15 @@ def play_for_an_hour() -> None:
     while time.monotonic() < end:
         seed = random.getrandbits(32)
         with cleanups():
-            play(seed, DAILY + RARE)
+            play(seed, DAILY + RARE + HEALING)
         print(f"seed {seed} passed", flush=True)
 
 
 if "SEED" in os.environ:
-    add_test("replay", lambda: play(int(os.environ["SEED"]), DAILY + RARE))
+    add_test("replay", lambda: play(int(os.environ["SEED"]), DAILY + RARE + HEALING))
 elif LONG:
     add_test("new_seeds_for_an_hour", play_for_an_hour)
-else:  # two halves, which run at the same time
+else:  # three parts, which run at the same time
     add_test("daily_operation", lambda: play(1, DAILY))
     add_test("recovery_and_migration", lambda: play(2, [*RARE, faults.restore_keys, faults.compact]))
+    add_test("self_healing", lambda: play(3, [*HEALING, faults.restore_keys]))
