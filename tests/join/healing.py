@@ -6,8 +6,8 @@ import threading
 from pathlib import Path
 
 from joining import FLAGS, await_reason, await_voter, cluster_with_data, corrupt_wal, expect_whole, lose_disk, members_of, newcomer
-from testlib import (ETCD, LONG, ORLOP, Authority, Cluster, at_end, b64, expect, expect_equal, folder, free_port, post, released, served, test,
-                     until)
+from testlib import (ETCD, LONG, ORLOP, Authority, Cluster, at_end, b64, expect, expect_equal, folder, free_port, post, released, served,
+                     test, until)
 
 
 @test
@@ -44,7 +44,8 @@ def a_corrupt_wal_is_set_aside() -> None:
     wal_dirs = [f"{cluster[0].data_dir}/member/wal", folder()]
     cluster[1].flags.append(f"--wal-dir={wal_dirs[1]}")
     cluster.start()[0].put("key", "value")
-    for member, wal_dir, kept in zip(cluster, wal_dirs, [f"{cluster[0].data_dir}/member.aside-1/wal", f"{wal_dirs[1]}/aside-1"], strict=False):
+    kept_dirs = [f"{cluster[0].data_dir}/member.aside-1/wal", f"{wal_dirs[1]}/aside-1"]
+    for member, wal_dir, kept in zip(cluster, wal_dirs, kept_dirs, strict=False):
         for i in range(3):
             member.put(f"later{i}", "x")
         member.kill()
@@ -117,7 +118,8 @@ def peer_certificates_authorise_a_join() -> None:
 
 @test
 def etcd_and_the_last_release_follow_a_replacement() -> None:
-    cluster = Cluster("--election-timeout=1000", "--strict-reconfig-check=false", programs=[ORLOP, ORLOP, ETCD, f"{released('d60e420')}/orlop"])
+    programs = [ORLOP, ORLOP, ETCD, f"{released('d60e420')}/orlop"]
+    cluster = Cluster("--election-timeout=1000", "--strict-reconfig-check=false", programs=programs)
     for member in cluster.members[:2]:
         member.flags.append("--auto-join")
         member.launch("--auto-join=false")
