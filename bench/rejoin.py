@@ -45,5 +45,6 @@ def rejoin(rounds: int, gib: float) -> list[str]:
             seconds.append(rejoin_once(next(m for m in trio.members if m is not leader)))
             say(f"  {seconds[-1]:.1f} s")
     return ["A follower of three idle members is killed, and starts with an empty data directory and `--auto-join`. The time runs "
-            f"until its `/readyz` reports a voter. The database has {keys:,} values of {VALUE_BYTES} bytes, and all members share one disk.", "",
+            f"until its `/readyz` reports a voter. The database has {keys:,} values of {VALUE_BYTES} bytes. The members share one disk.",
+            "",
             *table(["data (GiB)", "empty start to voter, median (s)", "max (s)"], [[f"{gib:g}", statistics.median(seconds), max(seconds)]])]
