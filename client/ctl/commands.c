@@ -301,6 +301,11 @@ static const struct command commands[] = {
     COMMAND("member update", "MEMBER-ID", "change a member's peer URLs", ctl_member_update, member_update_flags),
     PLAIN("member promote", "MEMBER-ID", "promote a learner to a voting member", ctl_member_promote),
     COMMAND("member list", "", "list all members", ctl_member_list, member_list_flags),
+    WITH("member ensure", "PEER-URL ...", "add the members that are missing, as learners", ctl_member_ensure, NULL,
+         "Adds them in order, and waits while the cluster cannot take another learner. A member that runs with\n"
+         "--auto-join is promoted when it has caught up.\n"),
+    WITH("member prune", "NAME ...", "remove all members except the named ones", ctl_member_prune, NULL,
+         "Nothing is removed unless every named member is a healthy voting member.\n"),
     PLAIN("move-leader", "MEMBER-ID", "transfer leadership to another member", ctl_move_leader),
 
     WITH("doctor", "", "diagnose a cluster and suggest fixes", ctl_doctor, NULL,

@@ -65,6 +65,11 @@ void ctl_member_update(struct ctl *c);
 void ctl_member_promote(struct ctl *c);
 void ctl_member_list(struct ctl *c);
 void ctl_move_leader(struct ctl *c);
+/* By a linearizable read; ends the program if that fails. */
+const Etcdserverpb__MemberListResponse *ctl_current_members(struct ctl *c, struct orlop_client *client);
+
+void ctl_member_ensure(struct ctl *c); /* ensure.c */
+void ctl_member_prune(struct ctl *c);  /* prune.c */
 
 /* endpoint.c */
 void ctl_endpoint_health(struct ctl *c);

@@ -32,7 +32,7 @@ const char *adopt_host(struct ctl *c, const struct patient *p)
 struct keeper {                   /* what starts the member there */
     const char *change, *restart; /* NULL: it does so by itself */
     const char *stop, *edit, *start;
-    const char *where, *patience;
+    const char *to_orlop, *to_etcd, *patience;
 };
 
 static bool is_pod(const struct patient *p)
@@ -48,7 +48,8 @@ static const struct keeper *keeper_of(const struct patient *p)
         .stop = "systemctl stop etcd",
         .edit = "systemctl edit --full etcd",
         .start = "systemctl start etcd",
-        .where = "in ExecStart:",
+        .to_orlop = "in ExecStart: orlop instead of etcd",
+        .to_etcd = "in ExecStart: etcd again",
         .patience = "set TimeoutStartSec=infinity in the service",
     };
     static const struct keeper pod = {
@@ -56,7 +57,8 @@ static const struct keeper *keeper_of(const struct patient *p)
         .stop = "mv /etc/kubernetes/manifests/etcd.yaml /root/",
         .edit = "vi /root/etcd.yaml",
         .start = "mv /root/etcd.yaml /etc/kubernetes/manifests/",
-        .where = "in image and command:",
+        .to_orlop = "set image: " ORLOP_IMAGE_REPOSITORY "/etcd:" ORLOP_IMAGE_TAG,
+        .to_etcd = "set etcd's image again",
         .patience = "raise failureThreshold in the pod's startupProbe",
     };
 
@@ -107,8 +109,7 @@ static void explain_import(struct ctl *c, const struct patient *p)
 
     if (!has_wal_dir(c, p)) {
         print_command(k->change, k->restart == NULL,
-                      ctl_text(c, "%s orlop instead of etcd; %s%s", k->where,
-                               *refused == '\0' ? "same flags" : "remove ", refused));
+                      ctl_text(c, "%s; %s%s", k->to_orlop, *refused == '\0' ? "same flags" : "remove ", refused));
         if (k->restart != NULL)
             last(k->restart, NULL);
         return;
@@ -120,8 +121,7 @@ static void explain_import(struct ctl *c, const struct patient *p)
     then(ctl_text(c, "orloputl import . --from-wal-dir %s --data-dir orlop --timeout 2m", wal_dir), NULL);
     then("chown -R --reference=member orlop", NULL);
     then("mv -T member member.etcd && mv orlop/member . && rmdir orlop", NULL);
-    then(k->edit, ctl_text(c, "%s orlop instead of etcd; remove --wal-dir%s%s", k->where, *refused == '\0' ? "" : ", ",
-                           refused));
+    then(k->edit, ctl_text(c, "%s; remove --wal-dir%s%s", k->to_orlop, *refused == '\0' ? "" : ", ", refused));
     last(k->start, NULL);
 }
 
@@ -144,7 +144,7 @@ static void explain_export(struct ctl *c, const struct patient *p)
     then(ctl_text(c, "orloputl export etcd --directory --data-dir .%s --timeout 2m", wal_dir), NULL);
     then("chown -R --reference=member etcd", NULL);
     then("mkdir -p old && mv --backup=t member* old/ && mv etcd/member . && rmdir etcd", NULL);
-    then(k->edit, ctl_text(c, "%s etcd again, %s", k->where, flags_to_drop(c, p)));
+    then(k->edit, ctl_text(c, "%s, %s", k->to_etcd, flags_to_drop(c, p)));
     last(k->start, NULL);
     puts("\n  orlop's files are then in old/; delete them once etcd is serving, and never start\n"
          "  orlop on them. If etcd does not start, start orlop again with the same --data-dir:\n"
@@ -158,7 +158,7 @@ static void explain_empty(struct ctl *c, const struct patient *p, const char *cl
     then(ctl_text(c, "cd %s", path_of(c, p, "data-dir", "DATA-DIR")), NULL);
     then(k->stop, "orlop has already exited");
     then("mkdir -p old && mv --backup=t member* old/", NULL);
-    then(k->edit, ctl_text(c, "%s etcd again, %s, with:", k->where, flags_to_drop(c, p)));
+    then(k->edit, ctl_text(c, "%s, %s, with:", k->to_etcd, flags_to_drop(c, p)));
     printf("    #     --initial-cluster=%s\n", adopt_word(c, cluster));
     puts("    #     --initial-cluster-state=existing");
     last(k->start, NULL);
@@ -209,6 +209,9 @@ void adopt_explain(struct adopt *a, const struct patient *p, enum adopt_step ste
         explain_empty(a->c, p, cluster);
     if (may_have_service)
         explain_own_service(a->c, p, step, cluster);
+    else if (step != ADOPT_IMPORT)
+        puts("\nAlso remove etcd.local.imageRepository and imageTag from kubeadm's ClusterConfiguration,\n"
+             "or `kubeadm upgrade` brings orlop back: kubectl -n kube-system edit configmap kubeadm-config");
     puts("");
 }
 
@@ -219,7 +222,13 @@ void adopt_explain_more(struct adopt *a, const struct patient *p, const char *na
     const char *size =
         p->status == NULL ? "" : ctl_text(a->c, " (%s)", print_size(&a->c->arena, (uint64_t)p->status->dbsize));
 
-    if (!is_pod(p))
+    if (is_pod(p))
+        puts("Load the image on the node first; see \"Use orlop with kubeadm\" in the manual. Also set it in\n"
+             "kubeadm's ClusterConfiguration, or `kubeadm upgrade` starts etcd on orlop's data:\n"
+             "  kubectl -n kube-system edit configmap kubeadm-config\n"
+             "  etcd.local.imageRepository: " ORLOP_IMAGE_REPOSITORY "\n"
+             "  etcd.local.imageTag: " ORLOP_IMAGE_TAG);
+    else
         puts("These commands run orlop in etcd's service. To switch to orlop's own service instead,\n"
              "use the commands in \"Migrate from etcd\" in the manual; adopt accepts either.");
     printf("orlop first imports the data. It needs free disk space of twice the database size%s.\n"

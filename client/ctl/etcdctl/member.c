@@ -135,6 +135,15 @@ void ctl_member_promote(struct ctl *c)
 
 /* --- list ------------------------------------------------------------------------------------- */
 
+const Etcdserverpb__MemberListResponse *ctl_current_members(struct ctl *c, struct orlop_client *client)
+{
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+
+    request.linearizable = true;
+    return ctl_call(c, ctl_raw(client, "/etcdserverpb.Cluster/MemberList", &request.base),
+                    &etcdserverpb__member_list_response__descriptor);
+}
+
 static void fields_members(struct ctl *c, const void *message)
 {
     const Etcdserverpb__MemberListResponse *m = message;
