@@ -415,8 +415,9 @@ def drop_last_commit_record(member):
 
 @test
 def embedded_etcd_keeps_the_last_write_of_a_killed_member():
-    source = Member(program=ETCD).start()
-    etcd_files.wait_for_storage_version(source)
+    source, other = Cluster(programs=[ETCD] * 2)  # a sole voter's WAL is committed in any case
+    other.launch()
+    etcd_files.wait_for_storage_version(source.start())
     source.restart("--backend-batch-interval=1h")  # so the write is only in the WAL
     revision = source.put("last", "acknowledged")
     source.kill()
