@@ -64,6 +64,9 @@ def install_and_embed(site: Site) -> None:
     site.follow("docs/embed/server.md", "A first program")
     for page, language in (("cpp", "C++"), ("python", "Python"), ("go", "Go")):
         site.follow(f"docs/embed/{page}.md", f"Use liborlop from {language}")
+    for page in "python", "go":
+        site.follow(f"docs/embed/{page}.md", "Transactions, watches and locks")
+    site.follow("docs/embed/python.md", "asyncio")
 
 
 @procedure(("docs/embed/rust.md",), needs="cargo")  # ./dev installs Rust only with the part linters
@@ -71,3 +74,4 @@ def embed_in_rust(site: Site) -> None:
     install(site)
     site.start_dev_run()
     site.follow("docs/embed/rust.md", "Use liborlop from Rust")
+    site.follow("docs/embed/rust.md", "Transactions, watches and locks")
