@@ -74,9 +74,11 @@ static_system = get_option('prefer_static') ? files('server/main/static_system.c
 static_sources = get_option('prefer_static') ? static_system + files('server/backup/s3/s3_linked.c') : []
 static_deps = get_option('prefer_static') ? [dependency('libcurl', include_type: 'system')] : []
 
+arm_sources = host_machine.cpu_family() == 'arm' ? files('server/main/readdir32.c') : []
+
 # Here, so that it stands at the top of the build folder.
-executable('orlop', 'server/main/main.c', 'server/main/subcommand.c', static_sources, dependencies: [in_place_dep, static_deps], install: true)
-orloputl = executable('orloputl', utl_sources, static_sources, dependencies: [utl_deps, static_deps], install: true)
+executable('orlop', 'server/main/main.c', 'server/main/subcommand.c', static_sources, arm_sources, dependencies: [in_place_dep, static_deps], install: true)
+orloputl = executable('orloputl', utl_sources, static_sources, arm_sources, dependencies: [utl_deps, static_deps], install: true)
 orlopctl = executable('orlopctl', ctl_sources, static_system, dependencies: ctl_deps, install: true, install_rpath: lib_from_bin)
 install_man('docs/orlop.1')
 
