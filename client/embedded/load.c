@@ -64,12 +64,24 @@ static void *open_library(void)
     return library != NULL ? library : dlopen(EMBEDDED_LIBRARY, RTLD_LAZY | RTLD_LOCAL | RTLD_NODELETE);
 }
 
+/* Defined only in a program that links the server statically (client/install/build). */
+extern const struct embedded orlop_embedded __attribute__((weak, visibility("hidden")));
+
+static const struct embedded *find_server(void)
+{
+    void *library;
+
+    if (&orlop_embedded != NULL)
+        return &orlop_embedded;
+    library = open_library();
+    return library == NULL ? NULL : dlsym(library, EMBEDDED_SYMBOL);
+}
+
 struct orlop_server *orlop_server_start(const struct orlop_server_options *options, char *why, size_t why_size)
 {
     struct orlop_server_options o = {0};
     struct buf wrong = {0};
     const struct embedded *embedded;
-    void *library;
 
     options_read(&o, sizeof o, options, "ORLOP_SERVER_OPTIONS", &wrong);
     if (wrong.len == 0 && engine_is_inherited())
@@ -81,8 +93,7 @@ struct orlop_server *orlop_server_start(const struct orlop_server_options *optio
         buf_deinit(&wrong);
         return NULL;
     }
-    library = open_library();
-    embedded = library == NULL ? NULL : dlsym(library, EMBEDDED_SYMBOL);
+    embedded = find_server();
     if (embedded == NULL) {
         if (why != NULL)
             snprintf(why, why_size, "cannot load the embedded server library: %s", dlerror());

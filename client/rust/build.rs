@@ -1,7 +1,85 @@
-//! Where liborlop.so lies, if it is not installed: ORLOP_LIB_DIR.
+//! Chooses the liborlop to link, in this order:
+//! 1. the one in ORLOP_LIB_DIR;
+//! 2. an installed one that has every function that this crate calls;
+//! 3. one built from the repository around this crate, and linked statically.
+use std::path::{Path, PathBuf};
+use std::process::{exit, Command};
+use std::{env, fs, io};
+
+const NO_SOURCE: &str = "liborlop is not installed, or is older than this crate, and this copy of the crate has no C source to build it from.
+Install the package liborlop-dev, or set ORLOP_LIB_DIR to the directory of liborlop.so, or add the crate with `cargo add orlop --git URL`.";
+
 fn main() {
-    println!("cargo:rerun-if-env-changed=ORLOP_LIB_DIR");
-    if let Ok(folder) = std::env::var("ORLOP_LIB_DIR") {
-        println!("cargo:rustc-link-search=native={folder}");
+    for name in ["ORLOP_LIB_DIR", "PKG_CONFIG_PATH", "LIBRARY_PATH"] {
+        println!("cargo:rerun-if-env-changed={name}");
     }
+    match library_directories() {
+        Ok(directories) => directories.iter().for_each(|d| println!("cargo:rustc-link-search=native={}", d.display())),
+        Err(error) => {
+            eprintln!("{error}");
+            exit(1);
+        }
+    }
+}
+
+fn library_directories() -> io::Result<Vec<PathBuf>> {
+    if let Some(directory) = env::var_os("ORLOP_LIB_DIR") {
+        return Ok(vec![directory.into()]);
+    }
+    if env::var_os("TARGET") != env::var_os("HOST") {
+        println!("cargo:warning=cross-compiling: unless the target's sysroot has liborlop.so, set ORLOP_LIB_DIR to its directory");
+        return Ok(vec![]);
+    }
+    let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR"));
+    let installed = pkg_config_directories();
+    if links_with(&installed, &out)? {
+        return Ok(installed);
+    }
+    build_from_source(&out)?;
+    Ok(vec![out.join("static")])
+}
+
+fn pkg_config_directories() -> Vec<PathBuf> {
+    let flags = Command::new("pkg-config").args(["--libs-only-L", "orlop"]).output().map(|o| o.stdout).unwrap_or_default();
+    String::from_utf8_lossy(&flags).split_whitespace().filter_map(|flag| flag.strip_prefix("-L")).map(PathBuf::from).collect()
+}
+
+/// Links a C program that calls every function of src/sys.rs. Builds of different commits can have the same version.
+fn links_with(directories: &[PathBuf], out: &Path) -> io::Result<bool> {
+    let names = include_str!("src/sys.rs").split("pub fn orlop_").skip(1).filter_map(|rest| rest.split('(').next());
+    let calls: Vec<_> = names.map(|name| format!("void orlop_{name}(void); orlop_{name}();")).collect();
+    fs::write(out.join("probe.c"), format!("int main(void) {{ {} }}\n", calls.join("\n")))?;
+    let mut cc = Command::new("cc");
+    cc.current_dir(out).args(["-o", "probe", "probe.c", "-lorlop"]);
+    for directory in directories {
+        cc.arg("-L").arg(directory);
+    }
+    Ok(cc.output().map(|o| o.status.success()).unwrap_or(false))
+}
+
+fn build_from_source(out: &Path) -> io::Result<()> {
+    let builder = Path::new("../install/build");
+    if !builder.exists() {
+        return Err(io::Error::new(io::ErrorKind::NotFound, NO_SOURCE));
+    }
+    let done = Command::new(builder).arg(out).output()?;
+    if !done.status.success() {
+        let log = String::from_utf8_lossy(&done.stdout) + String::from_utf8_lossy(&done.stderr);
+        return Err(io::Error::new(io::ErrorKind::Other, log.trim_end()));
+    }
+    watch_sources()
+}
+
+/// For a path dependency. This crate's own directory is left out, because it may hold cargo's output.
+fn watch_sources() -> io::Result<()> {
+    for name in ["meson.build", "base", "proto", "raft", "server", "storage", "watch"] {
+        println!("cargo:rerun-if-changed=../../{name}");
+    }
+    for entry in fs::read_dir("..")? {
+        let path = entry?.path();
+        if !path.ends_with("rust") {
+            println!("cargo:rerun-if-changed={}", path.display());
+        }
+    }
+    Ok(())
 }
