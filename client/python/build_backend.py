@@ -62,8 +62,8 @@ def _must_build() -> bool:
 
 def _find_libraries(scratch: Path) -> dict[str, Path]:
     if _must_build():
-        # pip's PYTHONPATH would hide Meson's own modules from it.
-        if subprocess.run([BUILDER, scratch], env=_environment_without("PYTHONPATH"), check=False).returncode != 0:
+        # pip's PYTHONPATH would hide Meson's own modules from it. Python may have set LC_CTYPE, which ccache hashes.
+        if subprocess.run([BUILDER, scratch], env=_environment_without("PYTHONPATH", "LC_CTYPE"), check=False).returncode != 0:
             sys.exit("The build of liborlop failed, see above.")
         return {name: scratch / "lib" / name for name in (CLIENT, SERVER)}
     if given := os.environ.get("ORLOP_LIBRARY"):
