@@ -43,7 +43,8 @@ def served():
     (srv / "orlop").mkdir()
     run("sh", "-ec", 'git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$0"',
         srv / "orlop", cwd=ROOT)
-    run("sh", "-ec", "git init -q -b main; git add -A; git -c user.name=test -c user.email=test@localhost commit -q -m test", cwd=srv / "orlop")
+    run("sh", "-ec", "git init -q -b main; git add -A; git -c user.name=test -c user.email=test@localhost commit -q -m test",
+        cwd=srv / "orlop")
     run(sys.executable, "-m", "venv", srv / "venv")
     run(srv / "venv/bin/pip", "download", "--dest", srv / "wheels", "setuptools", "wheel", seconds=SECONDS)
     shutil.rmtree(srv / "venv")
