@@ -447,12 +447,14 @@ void joiner_propose(struct joiner *j, struct bytes proposal, const char *why_not
         return;
     snprintf(j->no_proposal, sizeof j->no_proposal, "%s", why_not == NULL ? "" : why_not);
     j->proposal_digest = 0;
-    if (why_not != NULL)
+    if (why_not != NULL && !MUTANT(RESTORE_FALLS_BACK))
         return;
     buf_clear(&j->proposal);
     buf_append_bytes(&j->proposal, proposal);
     append_number(&copy, proposal.len);
     buf_append_bytes(&copy, proposal);
+    if (MUTANT(RESTORE_ANY_POINT))
+        buf_clear(&copy);
     j->proposal_digest = digest_of(&copy);
     j->proposed_data = j->proposed_data || proposal.len > 0;
 }

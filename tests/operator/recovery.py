@@ -2,7 +2,7 @@
 import shutil
 
 from deployment import Deployment
-from testlib import ORLOPUTL, expect, post, run, until
+from testlib import ORLOP, ORLOPUTL, expect, folder, post, run, until
 
 BUMP = 1_000_000_000
 
@@ -49,3 +49,46 @@ def restore_different_files(d: Deployment) -> None:
     expect("CORRUPT" in d.doctor("all members have the same data"), "doctor does not name the alarm")
     restore_hosts(d, [files[1]] * 3, one_by_one=False)
     d.model.start_new_history(newer.revision + BUMP, newer.keys)
+
+
+def backed_up_to_the_end(d: Deployment) -> None:
+    """Kills all members and deletes their data, once the backup has every write."""
+    d.backed_up_moment()
+    for member in d.cluster:
+        member.kill()
+        shutil.rmtree(member.data_dir)
+        member.initial_cluster = d.cluster.initial_cluster()
+
+
+def restore_to_directories(d: Deployment) -> None:
+    source = d.cluster_id()
+    backed_up_to_the_end(d)
+    moment = d.random.choice(d.model.backed_up)
+    for member in d.cluster:
+        run(ORLOPUTL, "backup", "restore", f"--target={d.target}", f"--cluster={source}", f"--revision={moment.revision}",
+            *member.identity_flags())
+    start_restored(d, moment.revision, moment.keys)
+
+
+def lose_all_disks(d: Deployment) -> None:
+    """--auto-restore needs no command. It gets a target of its own, whose writes a step of the clock then makes old."""
+    d.cluster.stop()
+    d.target_dir = folder()
+    d.target = f"file://{d.target_dir}"
+    d.clock.set_offset(-600)
+    for member in d.cluster:
+        d.install(member, ORLOP)
+    d.cluster.start()
+    backed_up_to_the_end(d)
+    d.clock.set_offset(0)
+    members = d.random.sample(d.cluster.members, 3)
+    for server in [member.launch("--auto-restore", "--initial-cluster-state=new") for member in members]:
+        server.wait_ready()
+    d.cluster.stop()  # the other steps run without the flag
+    start_restored(d, d.model.revision, d.model.keys)
+
+
+def start_restored(d: Deployment, revision: int, keys: dict[str, str]) -> None:
+    bumped = d.cluster.start().leader().revision(d.cluster.token)
+    expect(bumped > d.model.revision and (bumped - revision) % BUMP == 0, f"revision {bumped} after a restore of {revision}")
+    d.model.start_new_history(bumped, keys)

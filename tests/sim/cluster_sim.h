@@ -17,7 +17,7 @@
  * Files: cluster_sim_model (reference), cluster_sim_member (boot, stage, crash), cluster_sim_loops (threads beside the member's),
  * cluster_sim_net (messages and questions), cluster_sim_load (clients), cluster_sim_users (their rights), cluster_sim_watch (watchers), cluster_sim_fault (what goes wrong),
  * cluster_sim_conf (members that come and go), cluster_sim_loss (members that lose what they had), cluster_sim_join and
- * cluster_sim_join_fault (--auto-join), cluster_sim_run (one seed
+ * cluster_sim_join_fault (--auto-join), cluster_sim_restore (--auto-restore), cluster_sim_run (one seed
  * from start to verdict), cluster_sim (the program). Decisions come from tape, the command line is that of seeds; the network
  * and the disk of raft_sim carry bare raft messages and a toy state, and are of no use here. */
 #ifndef ORLOP_TESTS_SIM_CLUSTER_SIM_H
@@ -132,6 +132,7 @@ enum {
     X(REMOVED, "members removed")                                                                                      \
     X(STOPPED_REMOVED, "members that stopped because they were removed")                                               \
     X(AUTO_FORMED, "auto-join: members that formed a cluster")                                                         \
+    X(AUTO_RESTORED, "auto-restore: members that restored")                                                            \
     X(AUTO_REMOVED, "auto-join: removals proposed")                                                                    \
     X(AUTO_ADDED, "auto-join: learners proposed")                                                                      \
     X(AUTO_BOUND, "auto-join: IDs of `member add` assigned")                                                           \
@@ -165,6 +166,7 @@ struct cs_options { /* of one seed. Chances are per million, times are means; 0:
     uint32_t clock_jump_s, clock_resets; /* of the wall clock between two lives */
     uint32_t users;                      /* changes of them */
     uint32_t loops, loop_us, loop_late;  /* beside the member's */
+    bool auto_restore;                   /* with --auto-join only */
     uint32_t auto_join_ms;               /* between its faults; 0: the flag is off */
     bool loses_quorum, peer_certificates;
 };
@@ -191,6 +193,7 @@ struct cs_join {                                                                
     enum { CS_NAME_UNTOUCHED, CS_NAME_IN_DOUBT, CS_NAME_REMOVED } operator_did; /* kept at that place */
     struct joiner *joiner;                                                      /* while it runs without a node */
     enum join_state state;
+    unsigned points_seen; /* in its backup target, a bit for each */
     struct initial_cluster initial;
     struct join_gate *gate; /* while it is up, as is the next */
     struct join_member *member;
@@ -370,6 +373,7 @@ struct cs {
     struct cs_member *lost; /* an operator must replace it */
     bool replaced;          /* the other one was added */
     /* with --auto-join */
+    uint8_t restored_point; /* 0: none yet */
     struct initial_member initial[CS_LIVE_MAX];
     struct {
         char text[32];
@@ -524,6 +528,10 @@ void cs_join_kill(struct cs_member *m);                            /* a process 
 void cs_join_started(struct cs_member *m);
 void cs_join_forget(struct cs_member *m); /* before its node goes */
 void cs_join_event(struct cs *s, struct cs_event *e);
+
+/* cluster_sim_restore */
+void cs_restore_tick(struct cs_member *m);
+void cs_restore_check(struct cs_member *m, const struct join_outcome *formed);
 
 /* cluster_sim_join_fault */
 void cs_join_set_up(struct cs *s);

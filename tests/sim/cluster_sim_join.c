@@ -174,6 +174,7 @@ void cs_join_wait(struct cs_member *m, enum join_state state)
     o.initial = (struct initial_cluster){s->initial, s->options.members, "sim", NULL};
     if (origin >= s->options.members || strcmp(m->url, s->initial[origin].urls[0]) != 0)
         o.why_not_form = "not listed";
+    o.needs_proposal = s->options.auto_restore;
     m->join.joiner = joiner_new(&o);
     m->join.state = state;
     CS_TRACE(s, "%s (place %u) waits at %s in state %d", m->name, m->place, m->url, state);
@@ -221,6 +222,7 @@ bool cs_join_decided(struct cs_member *m, struct boot_options *o)
     m->listed = 0;
     if (outcome->kind == JOINER_FORM) {
         check_roster(m, &outcome->cluster);
+        cs_restore_check(m, outcome);
     } else {
         o->join = &outcome->cluster;
         o->admitted_id = outcome->member_id;
@@ -270,6 +272,7 @@ static void tick_joiner(struct cs_member *m)
     for (const struct cs_member *o = s->members; o < s->members + s->member_count && s->urls_changed; o++)
         if (o != m && o->up && strcmp(o->url, m->url) != 0) /* as if --initial-cluster were kept up to date */
             joiner_add_url(m->join.joiner, o->url);
+    cs_restore_tick(m);
     joiner_timeout(m->join.joiner, cs_member_ms(m));
     CS_CHECK(s, "J9 reason", joiner_status(m->join.joiner)[0] != '\0', "%s waits without a reason", m->name);
     switch (joiner_outcome(m->join.joiner)->kind) {

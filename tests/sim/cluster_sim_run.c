@@ -358,6 +358,7 @@ void cs_options_draw(struct cs *s)
     o->run_bytes = maybe(s, 1, 5000);
     if (tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3) {
         o->auto_join_ms = between(s, 300, 5000);
+        o->auto_restore = o->auto_join_ms % 3 == 0;
         o->loses_quorum = tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3;
         o->peer_certificates = tape_draw(&s->tape, TAPE_OPTIONS, 3) != 2;
         o->conf_ms = o->loss_ms = o->rot_ms = 0; /* it has its own */
