@@ -15,7 +15,7 @@ struct server_auto_join {
     struct runtime_timer *timer;
     bool stopped;
     /* without a node */
-    struct data_dir *dir;
+    struct data_dir *dir; /* NULL: too corrupt to be opened */
     enum join_state state;
     struct joiner *joiner;
     bool concluding;
@@ -303,7 +303,7 @@ static err_t check_replaceable(struct server_auto_join *a, char *report, size_t 
     const size_t len = strlen(report);
     char why[DATA_DIR_REPORT_MAX];
 
-    if (a->state == JOIN_STATE_CORRUPT && c->initial_member_count < 2 && !has_met_others(a->dir))
+    if (a->state == JOIN_STATE_CORRUPT && c->initial_member_count < 2 && (a->dir == NULL || !has_met_others(a->dir)))
         return ERR_CORRUPT;
     if (set_aside_check(c->data_dir, c->wal_dir, why, sizeof why) != OK) {
         snprintf(report + len, size - len, "; %s", why);
@@ -318,7 +318,7 @@ err_t server_auto_join_wait(struct server_auto_join *a, err_t unusable, char *re
 {
     const struct config *c = a->o.config;
     struct auto_join *state = a->o.state;
-    const struct data_dir_options dir = {.data_dir = c->data_dir, .wal_dir = c->wal_dir};
+    const struct data_dir_options dir = {.data_dir = c->data_dir, .wal_dir = c->wal_dir, .half_is_corrupt = true};
     char why[DATA_DIR_REPORT_MAX];
     struct joiner_options o;
     err_t err = data_dir_open(&dir, why, &a->dir);
@@ -326,6 +326,8 @@ err_t server_auto_join_wait(struct server_auto_join *a, err_t unusable, char *re
     a->state = state->removed_id != 0    ? JOIN_STATE_REMOVED
                : unusable == ERR_CORRUPT ? JOIN_STATE_CORRUPT
                                          : JOIN_STATE_EMPTY;
+    if (err == ERR_CORRUPT && a->state == JOIN_STATE_CORRUPT)
+        err = OK;
     if (err != OK || a->state == JOIN_STATE_REMOVED)
         snprintf(report, report_size, "%s", err != OK ? why : "this member was removed from the cluster");
     if (err == OK && a->state != JOIN_STATE_EMPTY)
@@ -333,10 +335,11 @@ err_t server_auto_join_wait(struct server_auto_join *a, err_t unusable, char *re
     if (err != OK)
         return err;
     auto_join_forget(state);
-    o = joiner_options_of(a, (struct join_identity){.state = a->state,
-                                                    .incarnation = data_dir_incarnation(a->dir),
-                                                    .member_id = state->removed_id,
-                                                    .cluster_id = state->removed_from});
+    o = joiner_options_of(
+        a, (struct join_identity){.state = a->state,
+                                  .incarnation = a->dir == NULL ? state->nonce : data_dir_incarnation(a->dir),
+                                  .member_id = state->removed_id,
+                                  .cluster_id = state->removed_from});
     o.initial = member_initial_cluster(&state->memory, c);
     o.why_not_form = why_not_form(c, why, sizeof why);
     o.needs_proposal = state->source != NULL;

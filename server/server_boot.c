@@ -244,7 +244,10 @@ err_t server_store_open(const struct config *config, const struct server_tls *tl
                         const struct auto_join *auto_join, bool *needs_join, uint64_t (*now_ns)(void), char *report,
                         size_t report_size, struct server_store *out)
 {
-    struct data_dir_options dir = {.data_dir = config->data_dir, .wal_dir = config->wal_dir, .logger = logger};
+    struct data_dir_options dir = {.data_dir = config->data_dir,
+                                   .wal_dir = config->wal_dir,
+                                   .logger = logger,
+                                   .half_is_corrupt = auto_join != NULL};
     struct server_store s = {0};
     char dir_report[DATA_DIR_REPORT_MAX] = "";
     err_t err = data_dir_open(&dir, dir_report, &s.dir);
@@ -252,6 +255,7 @@ err_t server_store_open(const struct config *config, const struct server_tls *tl
     report[0] = '\0';
     if (err != OK) {
         snprintf(report, report_size, "%s", dir_report);
+        *needs_join = auto_join != NULL && err == ERR_CORRUPT && !config->force_new_cluster;
         return err;
     }
     s.tables = tables_new(config, logger, data_dir_disk(s.dir));

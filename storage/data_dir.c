@@ -32,6 +32,7 @@ struct data_dir {
     char *data_dir, *wal, *kv;
     int lock, log_lock; /* the second one only of a log that lies elsewhere */
     uint64_t incarnation;
+    bool half_is_corrupt;
     char *report; /* of the caller, while opening */
 };
 
@@ -364,7 +365,7 @@ static err_t check_incarnation(struct data_dir *m)
         return OK;
     if (data == 0 || log == 0)
         return refuse(
-            m, ERR_CONFIG,
+            m, m->half_is_corrupt ? ERR_CORRUPT : ERR_CONFIG,
             "the WAL in %s and the data directory %s do not belong together: only %s has an incarnation id; pass "
             "the directories this member had, or remove the member and add it again",
             m->wal, m->data_dir, data == 0 ? "the WAL" : "the data directory");
@@ -429,6 +430,7 @@ err_t data_dir_open(const struct data_dir_options *o, char report[DATA_DIR_REPOR
 
     report[0] = 0;
     m->lock = m->log_lock = -1;
+    m->half_is_corrupt = o->half_is_corrupt;
     m->report = report;
     m->data_dir = absolute(o->data_dir);
     m->wal = o->wal_dir == NULL || o->wal_dir[0] == 0 ? mem_strdup(DEFAULT_WAL) : absolute(o->wal_dir);

@@ -116,6 +116,25 @@ static err_t find_outside_wal(const char *data_dir, const char *wal_dir, char *r
     return err;
 }
 
+/* Another member may have been given the same --wal-dir. */
+static err_t check_wal_unused(const char *wal_dir, char *report, size_t size)
+{
+    char path[DIR_PATH_MAX + 32];
+    err_t err = OK;
+    int fd;
+
+    snprintf(path, sizeof path, "%s/" INCARNATION_NAME, wal_dir);
+    fd = wal_dir[0] == '\0' ? -1 : open(path, O_RDWR | O_CLOEXEC);
+    if (fd < 0)
+        return OK;
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        snprintf(report, size, "cannot set the data aside: the WAL in %s is in use by another process", wal_dir);
+        err = ERR_LOCKED;
+    }
+    close(fd);
+    return err;
+}
+
 static bool write_marker(const char *member, unsigned slot)
 {
     char path[DIR_PATH_MAX + 32];
@@ -134,6 +153,8 @@ static err_t move_locked(const char *data_dir, const char *wal_dir, unsigned slo
     snprintf(member, sizeof member, "%s/member", data_dir);
     slot_path(data_dir, slot, kept);
     marker_path(kept, slot, marker);
+    if (err == OK)
+        err = check_wal_unused(wal, report, size);
     if (err == OK && !write_marker(member, slot))
         err = fail("writing to", member, report, size);
     if (err == OK && wal[0] != '\0')

@@ -2,6 +2,7 @@
 import http.client
 import os
 import random
+import shutil
 import threading
 from pathlib import Path
 
@@ -55,6 +56,20 @@ def a_corrupt_wal_is_set_aside() -> None:
         expect_whole(cluster)
         expect(Path(kept, segment.name).read_bytes() == content, f"{kept} does not hold the corrupt WAL")
         expect(Path(member.data_dir, "member.aside-1/kv/CURRENT").exists(), "the database was not kept")
+
+
+@test
+def one_of_two_disks_is_lost() -> None:
+    cluster, wal_dir = Cluster(*FLAGS), f"{folder()}/wal"
+    member = cluster[1]
+    member.flags.append(f"--wal-dir={wal_dir}")
+    cluster.start()[0].put("key", "value")
+    for lost, kept in (wal_dir, f"{member.data_dir}/member.aside-1/kv/CURRENT"), (member.data_dir, f"{wal_dir}/aside-1/orlop.incarnation"):
+        member.kill()
+        shutil.rmtree(lost)
+        member.launch()
+        expect_whole(cluster)
+        expect(os.path.exists(kept), f"{kept} was not kept")
 
 
 @test

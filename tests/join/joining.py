@@ -29,9 +29,10 @@ def lose_disk(member: Member) -> None:
 
 def corrupt_wal(wal_dir: str) -> Path:
     """Flips a byte of the value that cluster_with_data() wrote. Later writes follow it, so it is not a torn tail."""
-    segment = min(Path(wal_dir).glob("*.wal"))
+    segments = [path for path in sorted(Path(wal_dir).glob("*.wal")) if b"value" in path.read_bytes()]
+    expect(segments, f"no segment of {list(Path(wal_dir).iterdir())} holds the write")
+    segment = segments[0]
     content = bytearray(segment.read_bytes())
-    expect(b"value" in content, f"{segment} does not hold the write")
     content[content.index(b"value")] ^= 1
     segment.write_bytes(content)
     return segment
