@@ -132,6 +132,16 @@ def restore_automatically(site: Site) -> None:
     expect_everywhere(site, {"greeting": "hello"})
 
 
+@procedure(("docs/operate/auto-join.md",))
+def replace_a_disk_with_auto_join(site: Site) -> None:
+    deploy(site)
+    before = site.shell("orlopctl member list")
+    site.follow("docs/operate/auto-join.md", "Turn it on")
+    site.follow("docs/operate/auto-join.md", "Replace a disk or a host")
+    expect_everywhere(site, {"greeting": "hello"})
+    expect(site.shell("orlopctl member list") != before, "the member kept its ID")
+
+
 @procedure(("docs/operate/lost-quorum.md",))
 def recover_from_lost_quorum(site: Site) -> None:
     deploy(site)
