@@ -32,6 +32,9 @@ tests:
       - {series: 'etcd_server_has_leader{job="b", instance="1"}', values: 0x240}
       - {series: 'etcd_server_has_leader{job="c", instance="1"}', values: 1x240}
       - {series: 'etcd_server_has_leader{job="c", instance="2"}', values: 0x240}
+      - {series: 'etcd_network_known_peers{job="c", instance="1", Remote="1"}', values: 1x240}
+      - {series: 'etcd_network_known_peers{job="c", instance="1", Remote="2"}', values: 1x240}
+      - {series: 'etcd_network_known_peers{job="c", instance="1", Remote="3"}', values: 1x240}
       - {series: 'etcd_debugging_server_alarms{job="c", instance="1", server_id="7", alarm_type="NOSPACE"}', values: 1x240}
       - {series: 'etcd_debugging_server_alarms{job="c", instance="2", server_id="7", alarm_type="NOSPACE"}', values: 1x240}
       - {series: 'orlop_backup_age_seconds{job="c", instance="1"}', values: 0+60x240}
@@ -58,6 +61,13 @@ tests:
             exp_annotations:
               summary: 2 has no leader, but other members do
               description: Check the member's network, log and disk.
+      - eval_time: 3h
+        alertname: OrlopMemberDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: c}
+            exp_annotations:
+              summary: Not all of the 3 members of c are running
+              description: A missing member still counts towards the quorum. Start it, or remove it from the cluster.
       - eval_time: 3h
         alertname: OrlopAlarm
         exp_alerts:

@@ -52,6 +52,17 @@ def every_alert_has_a_runbook():
 
 
 @test
+def the_image_tag_and_the_chart_follow_the_version():
+    header, chart = Path(ROOT, "base/version.h").read_text(), Path(ROOT, "deploy/helm/orlop/Chart.yaml").read_text()
+    version = re.findall(r'ORLOP_VERSION +"(.*)"', header)[0]
+    major, minor, patch = map(int, version.split("."))
+    expect_equal(re.findall(r"^version: (.*)", chart, re.M), [version], "the chart's version")
+    for name in ["base/version.h", "deploy/helm/orlop/Chart.yaml", *MANUAL]:
+        numbers = set(re.findall(r"-orlop\.(\d+)", Path(ROOT, name).read_text()))
+        expect_equal(numbers - {str(major * 10000 + minor * 100 + patch)}, set(), f"other image tags in {name}")
+
+
+@test
 def named_test_parts_exist():
     named = {part for page in MANUAL for words in re.findall(r"`\./dev test ([a-z ]+)[` ]", prose(page).replace(" --long", "`"))
              for part in words.split()}

@@ -1,0 +1,97 @@
+# Prometheus alerts for orlop, in addition to etcd's alerts, which work unchanged. The rules aggregate by `job`,
+# so use one job per cluster. The runbooks are in docs/operate/alerts.md.
+groups:
+  - name: orlop
+    rules:
+      - alert: OrlopNoLeader
+        expr: max by (job) (etcd_server_has_leader) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has no leader: writes fail"
+          description: A quorum of members must be running and able to reach each other.
+      - alert: OrlopMemberAlone
+        expr: etcd_server_has_leader == 0 and on (job) max by (job) (etcd_server_has_leader) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no leader, but other members do"
+          description: Check the member's network, log and disk.
+      - alert: OrlopMemberDown
+        expr: max by (job) (count by (job, instance) (etcd_network_known_peers)) > count by (job) (etcd_server_has_leader)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Not all of the {{ $value }} members of {{ $labels.job }} are running"
+          description: A missing member still counts towards the quorum. Start it, or remove it from the cluster.
+      - alert: OrlopAlarm
+        expr: max by (job, server_id, alarm_type) (etcd_debugging_server_alarms) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has the alarm {{ $labels.alarm_type }}: writes are rejected"
+          description: "NOSPACE: compact, then `orlopctl alarm disarm`. CORRUPT: replace the member first."
+      - alert: OrlopDiskFull
+        expr: orlop_disk_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} rejects writes because its disk is full"
+          description: Free disk space. Writes then resume automatically.
+      - alert: OrlopDiskFillsUp
+        expr: predict_linear(orlop_disk_free_bytes[6h], 86400) < 0 and orlop_disk_free_bytes < 10e9
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} will be full within a day"
+          description: "Predicted free space in 24 hours: {{ $value | humanize }} bytes."
+      - alert: OrlopQuotaNearlyReached
+        expr: etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota"
+          description: "At 100% writes are rejected. `orlopctl du` shows the usage. Compact, or raise --quota-backend-bytes."
+      - alert: OrlopDiskSlow
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "p99 WAL fsync latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          description: Every write waits for an fsync. The disk is slow, or shared with other processes.
+      - alert: OrlopBackupOld
+        expr: max by (job) (orlop_backup_age_seconds) > 300
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
+          description: Newer writes would be lost with the cluster. The leader's log gives the reason.
+      - alert: OrlopBackupFailing
+        expr: max by (job) (orlop_backup_failing) == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup of {{ $labels.job }} is failing"
+          description: The target cannot be used, or the backup in it cannot be restored. The leader's log says why.
+      - alert: OrlopBackupUnknown
+        # NaN is the only value that differs from itself.
+        expr: count by (job) (orlop_backup_age_seconds != orlop_backup_age_seconds or orlop_backup_age_seconds == Inf) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "No restorable backup of {{ $labels.job }} is known"
+          description: No base backup has completed, or the leader makes no backup.
+      - alert: OrlopBackupNotTried
+        expr: time() - max by (job) (max_over_time(orlop_backup_verified_timestamp_seconds[3d])) > 3 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup of {{ $labels.job }} has not been verified for three days"
+          description: The leader runs a test restore every --backup-verify-interval, if it has enough disk space.
+      - alert: OrlopPrefixGrows
+        expr: |
+          max by (job, prefix) (delta(orlop_usage_bytes[1h]))
+            > on (job) group_left () 0.1 * max by (job) (etcd_server_quota_backend_bytes > 0)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.prefix }} of {{ $labels.job }} has grown by {{ $value | humanize1024 }}B in an hour"
+          description: That is more than 10% of the quota. `orlopctl top` shows the busiest prefixes.

@@ -1,0 +1,16 @@
+{{- /* Refuses values that contradict each other or the running cluster. */}}
+{{- with .Values.backup }}
+{{- if and .target .existingClaim }}{{ fail "set backup.target or backup.existingClaim, not both" }}{{ end }}
+{{- if and (or .autoRestore .keySecret .credentialsSecret) (not (or .target .existingClaim)) }}
+{{- fail "backup.autoRestore, keySecret and credentialsSecret need backup.target or backup.existingClaim" }}
+{{- end }}
+{{- end }}
+{{- if ne (empty .Values.tls.memberSecret) (empty .Values.tls.clientSecret) }}
+{{- fail "set both tls.memberSecret and tls.clientSecret, or neither" }}
+{{- end }}
+{{- if and .Values.tls.memberSecret (not .Values.tls.enabled) }}{{ fail "tls.memberSecret needs tls.enabled" }}{{ end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "orlop.name" .) }}
+{{- if ne (dig "metadata" "annotations" "orlop/identity" "" .) (include "orlop.identity" $) }}
+{{- fail (printf "tls.enabled, clusterDomain and clusterToken cannot change on a running cluster, which has %q; pass the values of the installation again, or --reuse-values" (dig "metadata" "annotations" "orlop/identity" "" .)) }}
+{{- end }}
+{{- end }}

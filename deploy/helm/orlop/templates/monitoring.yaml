@@ -1,0 +1,31 @@
+{{- if .Values.monitoring.enabled }}
+{{- $name := include "orlop.name" . }}
+{{- /* Each metric is limited to this release's job, so that the rules do not fire for other clusters. */}}
+{{- $scoped := printf "${1}{job=\"%s/%s\"}" .Release.Namespace $name }}
+{{- $rules := .Files.Get "files/alerts.yml" | fromYaml }}
+{{- range $rules.groups }}{{ range .rules }}
+{{- $_ := set . "expr" (regexReplaceAll "\\b((?:etcd|orlop)_[a-z_]+)" .expr $scoped | replace "\"}{" "\", ") }}
+{{- end }}{{ end -}}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{ merge (include "orlop.labels" . | fromYaml) .Values.monitoring.labels | toJson }}
+spec:
+  selector:
+    matchLabels: {{- include "orlop.selector" . | nindent 6 }}
+  podMetricsEndpoints:
+    - port: metrics
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: "{{ .Release.Namespace }}/{{ $name }}"}
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{ merge (include "orlop.labels" . | fromYaml) .Values.monitoring.labels | toJson }}
+spec: {{- toYaml $rules | nindent 2 }}
+{{- end }}

@@ -1,0 +1,23 @@
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "orlop.name" . }}
+  {{- include "orlop.metadata" . | nindent 2 }}
+spec:
+  selector: {{- include "orlop.selector" . | nindent 4 }}
+  ports:
+    - {name: client, port: 2379, targetPort: client}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "orlop.name" . }}-peers
+  {{- include "orlop.metadata" . | nindent 2 }}
+spec:
+  clusterIP: None
+  # Members must find each other before they are ready.
+  publishNotReadyAddresses: true
+  selector: {{- include "orlop.selector" . | nindent 4 }}
+  ports:
+    - {name: client, port: 2379, targetPort: client}
+    - {name: peer, port: 2380, targetPort: peer}

@@ -1,0 +1,148 @@
+{{- $name := include "orlop.name" . }}
+{{- $scheme := include "orlop.scheme" . }}
+{{- $domain := include "orlop.domain" . }}
+{{- $backup := .Values.backup -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  {{- include "orlop.metadata" . | nindent 2 }}
+  annotations:
+    orlop/members: {{ quote .Values.replicas }}
+    orlop/identity: {{ include "orlop.identity" . | quote }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ $name }}-peers
+  # No member is ready before a quorum runs.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- include "orlop.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "orlop.selector" . | nindent 8 }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      {{- include "orlop.pod" . | nindent 6 }}
+      priorityClassName: {{ quote .Values.priorityClassName }}
+      serviceAccountName: {{ quote .Values.serviceAccountName }}
+      topologySpreadConstraints: {{ toJson .Values.topologySpreadConstraints }}
+      affinity:
+        podAntiAffinity:
+          {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "orlop.selector" . | fromYaml)) }}
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $term }}]
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ toJson $term }}}]
+          {{- end }}
+      containers:
+        - name: orlop
+          {{- include "orlop.container" . | nindent 10 }}
+          command: [orlop]
+          args:
+            - --auto-join
+            - --name=$(POD_NAME)
+            - --data-dir=/var/lib/etcd/data
+            - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
+            - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
+            - --listen-metrics-urls=http://0.0.0.0:2381
+            - --advertise-client-urls={{ $scheme }}://$(POD_NAME).{{ $domain }}:2379
+            - --initial-advertise-peer-urls={{ $scheme }}://$(POD_NAME).{{ $domain }}:2380
+            {{- /* All members are listed, so that the first three cannot form an empty cluster while later ones have data. */}}
+            - --initial-cluster={{ (include "orlop.members" . | fromJson).initial | join "," }}
+            - {{ printf "--initial-cluster-token=%s" (include "orlop.token" .) | quote }}
+            - --auto-compaction-retention={{ .Values.autoCompactionRetention }}
+            {{- if .Values.tls.enabled }}
+            - --cert-file=/etc/orlop/member/tls.crt
+            - --key-file=/etc/orlop/member/tls.key
+            - --trusted-ca-file=/etc/orlop/member/ca.crt
+            - --client-cert-auth
+            - --peer-cert-file=/etc/orlop/member/tls.crt
+            - --peer-key-file=/etc/orlop/member/tls.key
+            - --peer-trusted-ca-file=/etc/orlop/member/ca.crt
+            - --peer-client-cert-auth
+            # Pod addresses change, so a peer is recognised by the name in its certificate. Client certificates lack it.
+            - --peer-skip-client-san-verification
+            - --peer-cert-allowed-hostname={{ $name }}-0.{{ $domain }}
+            {{- end }}
+            {{- with include "orlop.backupTarget" . }}
+            - {{ printf "--backup-target=%s" . | quote }}
+            - --backup-retention={{ $backup.retention }}
+            {{- end }}
+            {{- if $backup.keySecret }}
+            - --backup-key-file=/etc/orlop/backup/backup.key
+            {{- end }}
+            {{- if $backup.autoRestore }}
+            - --auto-restore
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: ETCDCTL_ENDPOINTS
+              value: {{ $scheme }}://$(POD_NAME).{{ $domain }}:2379
+            {{- include "orlop.clientEnv" . | indent 12 }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
+          {{- with $backup.credentialsSecret }}
+          envFrom:
+            - secretRef: {name: {{ quote . }}}
+          {{- end }}
+          ports:
+            - {name: client, containerPort: 2379}
+            - {name: peer, containerPort: 2380}
+            - {name: metrics, containerPort: 2381}
+          startupProbe:
+            httpGet: {path: /livez, port: metrics}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 900
+          livenessProbe:
+            httpGet: {path: /livez, port: metrics}
+            timeoutSeconds: 10
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 2
+            timeoutSeconds: 5
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/etcd}
+            {{- if .Values.tls.enabled }}
+            - {name: member, mountPath: /etc/orlop/member, readOnly: true}
+            - {name: client, mountPath: /etc/orlop/client, readOnly: true}
+            {{- end }}
+            {{- if $backup.keySecret }}
+            - {name: backup-key, mountPath: /etc/orlop/backup, readOnly: true}
+            {{- end }}
+            {{- if $backup.existingClaim }}
+            - {name: backup, mountPath: /backup}
+            {{- end }}
+      volumes:
+        {{- if .Values.tls.enabled }}
+        - name: member
+          secret: {secretName: {{ .Values.tls.memberSecret | default (printf "%s-member" $name) | quote }}, defaultMode: 288}
+        - name: client
+          secret: {secretName: {{ include "orlop.clientSecret" . | quote }}, defaultMode: 288}
+        {{- end }}
+        {{- with $backup.keySecret }}
+        - name: backup-key
+          secret: {secretName: {{ quote . }}, defaultMode: 288}
+        {{- end }}
+        {{- with $backup.existingClaim }}
+        - name: backup
+          persistentVolumeClaim: {claimName: {{ quote . }}}
+        {{- end }}
+  # Claims are never deleted automatically: with whenScaled=Delete, scaling to 0 would destroy all data.
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .Values.storage.size }}}
