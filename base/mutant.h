@@ -53,6 +53,12 @@
     X(TRANSFER_NEVER_ABORTED, "a transfer that does not end is waited for")                                            \
     X(APPLIED_TWICE, "what is being applied is handed out again")                                                      \
     X(WINDOW_IGNORED, "any number of appends is on its way to a follower")                                             \
+    X(FAILOVER_WITHOUT_GRACE, "followers vote as soon as the leader seems down")                                       \
+    X(FAILOVER_WITHOUT_PROBE, "followers do not probe a leader that seems down")                                       \
+    X(FAILOVER_IN_OUTAGE, "followers that also lost each other hold an early election")                                \
+    X(FAILOVER_UNORDERED, "a voter supports several early candidates at once")                                         \
+    X(SUSPICION_KEPT, "a heartbeat does not end the suspicion of the leader")                                          \
+    X(PROPOSAL_OUTLIVES_TERM, "a later leader appends a proposal that is bound to an earlier term")                    \
     X(STALE_NOT_TOLD, "who has an old term is not told")                                                               \
     X(PROMISE_FORGOTTEN, "what a sole voter's sync committed is forgotten when others join")
 
@@ -73,6 +79,10 @@
     X(READ_NOT_ASKED, "reads are served from the view of any member")                                                  \
     X(READ_JOINS_ANSWERED, "a read that comes late joins the round under way")                                         \
     X(PROPOSED_TWICE, "proposals are sent again when the leader changes")                                              \
+    X(RESUBMITTED_EARLY, "a proposal is resubmitted before an entry of a later term is applied")                       \
+    X(RESUBMITTED_UNBOUND, "a proposal that any leader may append is resubmitted")                                     \
+    X(READ_TRUSTS_TIMEOUT, "a leader serves reads without a round for an election timeout")                            \
+    X(LEASE_TRUSTS_TIMEOUT, "a leader responds about leases without a round for an election timeout")                  \
     X(LEASE_DEPOSED, "a deposed leader goes on revoking leases")                                                       \
     X(LEASE_UNCONFIRMED, "a leader nobody has confirmed renews leases")                                                \
     X(LEASE_NOT_EXTENDED, "a new leader does not start the clocks of the leases anew")                                 \

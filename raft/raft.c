@@ -63,7 +63,7 @@ static err_t on_event(struct raft *r, const struct raft_event *e)
         raft_on_receive(r, e->message);
         return OK;
     case RAFT_PROPOSE:
-        return raft_on_propose(r, e->propose.items, e->propose.count);
+        return raft_on_propose(r, e->propose.items, e->propose.count, e->propose.this_term_only);
     case RAFT_PERSISTED:
         on_persisted(r, e->persisted);
         return OK;
@@ -93,6 +93,9 @@ static err_t on_event(struct raft *r, const struct raft_event *e)
         return OK;
     case RAFT_SNAPSHOT_STATUS:
         raft_on_snapshot_status(r, e->peer, e->ok);
+        return OK;
+    case RAFT_PEER_DOWN:
+        raft_on_peer_down(r, e->peer);
         return OK;
     }
     assert(false && "an event that exists");
@@ -309,6 +312,7 @@ void raft_status(const struct raft *r, struct raft_status *out)
         .confirmed_ms = !leads               ? 0
                         : raft_sole_voter(r) ? r->now_ms
                                              : r->confirmed_ms,
+        .early_campaigns = r->early_campaigns,
         .term_committed = leads && r->commit >= r->term_start,
     };
 }
@@ -398,6 +402,10 @@ void raft_check(const struct raft *r)
         check_leader(r);
     else
         assert(r->leader != r->id && r->reads_waiting_count == 0 && r->transferee == 0);
+    if (r->failover.suspects)
+        assert(r->role == RAFT_FOLLOWER && r->leader != 0);
+    else
+        assert(!r->failover.polling);
     if (r->role == RAFT_CANDIDATE)
         assert(r->vote == r->id);
 }

@@ -39,6 +39,10 @@
  * the round was *sent*: reads wait for a round sent after they arrived, leases look at
  * `confirmed_ms`.
  *
+ * Failover. After RAFT_PEER_DOWN about their leader, followers may elect another one before the
+ * election timeout (raft_failover.c). The event may be false, so a leader can rely on being the
+ * only one for just RAFT_EXCLUSIVE_MS after `confirmed_ms`.
+ *
  * News. A follower learns of a commit with the next append, or by a message of its own where no
  * append follows. To one on which nobody waits for it (no watcher, no proposal or read of its own)
  * that message may be some milliseconds late: with few clients the next append overtakes it, and a
@@ -131,7 +135,13 @@ enum raft_message_type {
     RAFT_MSG_READ_INDEX_RESP = 16,
     RAFT_MSG_PRE_VOTE = 17,
     RAFT_MSG_PRE_VOTE_RESP = 18,
+    /* Not in etcd: a proposal that only the leader of its term appends, and nobody forwards. It has
+     * its own type so that a member which does not know this rule cannot accept it. */
+    RAFT_MSG_TERM_PROP = 64,
 };
+
+/* Part of the protocol, so that members with different timeouts agree on it. */
+enum { RAFT_EXCLUSIVE_MS = 40 };
 
 enum { RAFT_CONTEXT_MAX = 32 };
 struct raft_snapshot {
@@ -179,7 +189,8 @@ struct raft_event {
         /* a configuration entry was applied: `conf` is in force now. Not for a received snapshot:
          * its own is in force since ready.restore. ERR_CONFIG: it cannot be */
         RAFT_CONFIGURE,
-        /* a linearizable read with this id (never used before). ERR_STOPPED: no leader is known.
+        /* a linearizable read with this id (never used before, and not UINT64_MAX).
+         * ERR_STOPPED: no leader is known.
          * May be lost on the way or by a change of leader or term: ask again then, with a new id. A
          * message that was doubled on its way brings an answer twice: ignore ids that nobody waits
          * for */
@@ -194,6 +205,7 @@ struct raft_event {
         RAFT_TRANSFER,
         RAFT_UNREACHABLE,     /* a message to `peer` was lost */
         RAFT_SNAPSHOT_STATUS, /* the snapshot for `peer` arrived (`ok`) or not */
+        RAFT_PEER_DOWN,       /* the process of `peer` seems to have exited; may be false */
     } type;
     uint64_t now_ms; /* monotonic; the only clock raft knows */
     union {
@@ -201,6 +213,7 @@ struct raft_event {
             /* raft takes one block reference of each, on success */
             const struct raft_proposal *items;
             size_t count;
+            bool this_term_only; /* forward as RAFT_MSG_TERM_PROP; the leader must know that type */
         } propose;
         uint64_t persisted;                 /* write number */
         uint64_t applied;                   /* index */
@@ -246,9 +259,10 @@ struct raft_status {
     uint64_t transferee;  /* the lead is being handed to it; 0: no */
     /* Leader: a quorum has echoed a round sent at this time; a sole voter: the time of the last
      * step. 0: not in this term. Whoever needs to know that it still leads compares this with a
-     * fresh clock and the election timeout. */
+     * fresh clock and RAFT_EXCLUSIVE_MS. */
     uint64_t confirmed_ms;
-    bool term_committed; /* leader: an entry of its own term is committed */
+    uint64_t early_campaigns; /* started before the election timeout, since raft_open() */
+    bool term_committed;      /* leader: an entry of its own term is committed */
 };
 struct raft_peer_status {
     enum { RAFT_PROBE, RAFT_REPLICATE, RAFT_SNAPSHOT } state;

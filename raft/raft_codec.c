@@ -227,7 +227,7 @@ static void hold_block(struct entry_list *l, struct bytes in, struct raft_block 
 static bool is_network_type(uint64_t type)
 {
     return (type >= RAFT_MSG_PROP && type <= RAFT_MSG_HEARTBEAT_RESP) ||
-           (type >= RAFT_MSG_TRANSFER_LEADER && type <= RAFT_MSG_PRE_VOTE_RESP);
+           (type >= RAFT_MSG_TRANSFER_LEADER && type <= RAFT_MSG_PRE_VOTE_RESP) || type == RAFT_MSG_TERM_PROP;
 }
 
 static err_t set_context(struct raft_message *m, struct bytes context, const char **why)

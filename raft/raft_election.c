@@ -11,7 +11,8 @@
  * A sole voter skips all of that. Pre-vote keeps a member that was cut off from disturbing the
  * others with a high term (#6624); the lease (a leader was heard within an election timeout) keeps
  * one that cannot hear the leader from deposing it; a hand-over of the lead overrides the lease
- * (#5809). Our own vote counts once it is durable, like anybody else's. */
+ * (#5809), and so does an early election (raft_failover.c).
+ * Our own vote counts once it is durable, like anybody else's. */
 #include "raft/raft_private.h"
 
 static const char campaign_transfer[16] = "CampaignTransfer"; /* on the wire without an end */
@@ -30,7 +31,7 @@ static void draw_timeout(struct raft *r)
     r->election_at_ms = r->now_ms + r->election_timeout_ms;
 }
 
-static void clear_votes(struct raft *r)
+void raft_clear_votes(struct raft *r)
 {
     for (size_t i = 0; i < r->peer_count; i++)
         r->peers[i].vote = VOTE_NONE;
@@ -54,7 +55,8 @@ static void set_vote(struct raft *r, uint64_t id)
 
 static void leave_role(struct raft *r)
 {
-    clear_votes(r);
+    raft_clear_votes(r);
+    raft_failover_end(r);
     raft_drop_reads(r);
     r->transferee = 0;
     r->confirmed_ms = 0;
@@ -81,6 +83,8 @@ void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader)
 
 void raft_heard_leader(struct raft *r)
 {
+    if (!MUTANT(SUSPICION_KEPT))
+        raft_failover_end(r);
     r->heard_ms = r->now_ms;
     r->election_at_ms = r->now_ms + r->election_timeout_ms;
 }
@@ -121,7 +125,7 @@ static bool conf_change_unapplied(const struct raft *r)
     return false;
 }
 
-static bool may_campaign(const struct raft *r)
+bool raft_may_campaign(const struct raft *r)
 {
     if (r->never_campaign || (!raft_conf_votes(&r->conf, r->id) && !MUTANT(LEARNER_CAMPAIGNS)))
         return false;
@@ -136,22 +140,24 @@ static bool may_campaign(const struct raft *r)
     return r->term < RAFT_NUMBER_MAX;
 }
 
+void raft_ask_for_vote(struct raft *r, enum raft_message_type type, uint64_t to, uint64_t term)
+{
+    struct raft_message *m = raft_send(r, type, to);
+
+    m->term = term;
+    m->index = raft_tail_last(r);
+    m->log_term = raft_tail_last_term(r);
+    if (type == RAFT_MSG_VOTE && r->transfer_campaign) {
+        m->context_len = sizeof campaign_transfer;
+        memcpy(m->context, campaign_transfer, sizeof campaign_transfer);
+    }
+}
+
 static void ask_for_votes(struct raft *r, enum raft_message_type type, uint64_t term)
 {
-    for (size_t i = 0; i < r->peer_count; i++) {
-        struct raft_message *m;
-
-        if (r->peers[i].learner)
-            continue;
-        m = raft_send(r, type, r->peers[i].id);
-        m->term = term;
-        m->index = raft_tail_last(r);
-        m->log_term = raft_tail_last_term(r);
-        if (r->transfer_campaign) {
-            m->context_len = sizeof campaign_transfer;
-            memcpy(m->context, campaign_transfer, sizeof campaign_transfer);
-        }
-    }
+    for (size_t i = 0; i < r->peer_count; i++)
+        if (!r->peers[i].learner)
+            raft_ask_for_vote(r, type, r->peers[i].id, term);
 }
 
 /* #8334: the old leader is forgotten, or its lease would make us refuse other candidates. */
@@ -162,7 +168,6 @@ static void become_pre_candidate(struct raft *r)
     r->leader = 0;
     trace(r->tracer, "timeout -> pre-candidate for term %" PRIu64 ", log %" PRIu64 "^%" PRIu64, r->term + 1,
           raft_tail_last_term(r), raft_tail_last(r));
-    r->transfer_campaign = false;
     ask_for_votes(r, RAFT_MSG_PRE_VOTE, r->term + 1);
 }
 
@@ -183,7 +188,7 @@ static void become_candidate(struct raft *r, bool transfer)
  * synced first. */
 void raft_maybe_campaign(struct raft *r)
 {
-    if (!r->started || r->role == RAFT_LEADER || !raft_sole_voter(r) || !may_campaign(r))
+    if (!r->started || r->role == RAFT_LEADER || !raft_sole_voter(r) || !raft_may_campaign(r))
         return;
     set_term(r, r->term + 1);
     set_vote(r, r->id);
@@ -192,11 +197,16 @@ void raft_maybe_campaign(struct raft *r)
           r->term_start);
 }
 
+static bool counts_pre_votes(const struct raft *r)
+{
+    return r->role == RAFT_PRE_CANDIDATE || r->failover.polling;
+}
+
 /* The write of the vote may still be under way; the vote of a step that is not written yet has no
  * number. */
 static bool own_vote_counts(const struct raft *r)
 {
-    if (r->role == RAFT_PRE_CANDIDATE)
+    if (counts_pre_votes(r))
         return true;
     return r->term == r->written.term && r->vote == r->written.vote && r->vote_write <= r->persisted_number;
 }
@@ -205,7 +215,7 @@ void raft_poll(struct raft *r)
 {
     size_t granted = 0, refused = 0, quorum = r->conf.voter_count / 2 + 1;
 
-    if ((r->role != RAFT_PRE_CANDIDATE && r->role != RAFT_CANDIDATE) ||
+    if ((!counts_pre_votes(r) && r->role != RAFT_CANDIDATE) ||
         (!raft_conf_votes(&r->conf, r->id) && !MUTANT(LEARNER_CAMPAIGNS)))
         return;
     for (size_t i = 0; i < r->peer_count; i++) {
@@ -218,7 +228,12 @@ void raft_poll(struct raft *r)
     }
     if (own_vote_counts(r))
         granted++;
-    if (granted >= quorum && r->role == RAFT_PRE_CANDIDATE) {
+    if (r->failover.polling) {
+        if (granted >= quorum) {
+            r->early_campaigns++;
+            become_candidate(r, false);
+        }
+    } else if (granted >= quorum && r->role == RAFT_PRE_CANDIDATE) {
         become_candidate(r, false);
     } else if (granted >= quorum) {
         become_leader(r);
@@ -250,6 +265,8 @@ void raft_on_vote(struct raft *r, const struct raft_message *m)
         set_vote(r, m->from);
         raft_heard_leader(r); /* its timer, not its lease: no leader is known */
     }
+    if (grant && pre)
+        raft_failover_support(r, m->from);
     out = raft_send(r, pre ? RAFT_MSG_PRE_VOTE_RESP : RAFT_MSG_VOTE_RESP, m->from);
     out->reject = !grant;
     if (grant)
@@ -261,7 +278,7 @@ void raft_on_vote_resp(struct raft *r, const struct raft_message *m)
     struct peer *p = raft_peer(r, m->from);
     bool pre = m->type == RAFT_MSG_PRE_VOTE_RESP;
 
-    if (p == NULL || r->role != (pre ? RAFT_PRE_CANDIDATE : RAFT_CANDIDATE))
+    if (p == NULL || !(pre ? counts_pre_votes(r) : r->role == RAFT_CANDIDATE))
         return;
     if (m->term != r->term + (pre && !m->reject ? 1 : 0))
         return; /* of another candidacy */
@@ -334,7 +351,7 @@ void raft_on_transfer_leader(struct raft *r, const struct raft_message *m)
 /* #6815, #10822: a learner or a removed member refuses. A candidate is at it already. */
 void raft_on_timeout_now(struct raft *r, const struct raft_message *m)
 {
-    if (r->role != RAFT_FOLLOWER || (r->leader != 0 && r->leader != m->from) || !may_campaign(r))
+    if (r->role != RAFT_FOLLOWER || (r->leader != 0 && r->leader != m->from) || !raft_may_campaign(r))
         return;
     become_candidate(r, true);
 }
@@ -374,7 +391,7 @@ static void election_timeout(struct raft *r)
 {
     if (r->now_ms < r->election_at_ms || raft_sole_voter(r))
         return;
-    if (!may_campaign(r)) {
+    if (!raft_may_campaign(r)) {
         if (!raft_conf_votes(&r->conf, r->id) || r->never_campaign)
             /* the leader may be dead; who asks for reads should know */
             raft_become_follower(r, r->term, 0);
@@ -402,6 +419,7 @@ void raft_on_timeout(struct raft *r)
         leader_timeout(r);
     else
         election_timeout(r);
+    raft_failover_tick(r);
 }
 
 uint64_t raft_deadline_ms(const struct raft *r)
@@ -419,5 +437,5 @@ uint64_t raft_deadline_ms(const struct raft *r)
     }
     if (r->leader == 0 && (r->never_campaign || !raft_conf_votes(&r->conf, r->id)))
         return UINT64_MAX;
-    return r->election_at_ms;
+    return r->failover.suspects ? min_u64(r->election_at_ms, r->failover.tick_at_ms) : r->election_at_ms;
 }

@@ -4,6 +4,7 @@
  *   raft_tail.c       entries in memory: append, truncate, drop, look up
  *   raft_conf.c       who is a member, quorums
  *   raft_election.c   roles, terms, votes, timers, the hand-over of the lead
+ *   raft_failover.c   early elections, when the leader's process seems to have exited
  *   raft_progress.c   how far each follower is; what is on its way to it
  *   raft_replicate.c  leader: proposals, appends, acknowledgements, commit
  *   raft_follow.c     follower: appends, heartbeats, snapshots, its acknowledgement
@@ -74,7 +75,8 @@ enum vote { VOTE_NONE, VOTE_GRANTED, VOTE_REFUSED };
 struct peer {
     uint64_t id;
     bool learner;
-    enum vote vote; /* in the running candidacy */
+    enum vote vote;   /* in the running candidacy */
+    uint64_t down_ms; /* of the last RAFT_PEER_DOWN; 0: none */
 
     /* What follows is for a leader. */
     int state; /* RAFT_PROBE, .. */
@@ -101,6 +103,13 @@ struct peer {
 struct pending_read {
     uint64_t id, from;     /* from: 0 for our own */
     uint64_t index, round; /* round 0: waits for one */
+};
+
+struct failover {  /* of a follower */
+    bool suspects; /* its leader; the other fields count only then */
+    bool polling;
+    uint64_t since_ms, tick_at_ms;
+    uint64_t supported, supported_until_ms; /* the candidate that got our pre-vote */
 };
 
 struct raft {
@@ -147,6 +156,9 @@ struct raft {
     /* Timers. */
     uint64_t election_timeout_ms; /* drawn anew for each term and role */
     uint64_t election_at_ms, heard_ms, heartbeat_at_ms, quorum_at_ms, transfer_until_ms;
+
+    struct failover failover;
+    uint64_t early_campaigns;
 
     /* Candidate. */
     bool transfer_campaign;
@@ -224,6 +236,9 @@ void raft_heard_leader(struct raft *r);
 bool raft_in_lease(const struct raft *r);
 bool raft_is_transfer(const struct raft_message *m); /* a vote request of a hand-over of the lead */
 void raft_on_timeout(struct raft *r);
+bool raft_may_campaign(const struct raft *r);
+void raft_clear_votes(struct raft *r);
+void raft_ask_for_vote(struct raft *r, enum raft_message_type type, uint64_t to, uint64_t term);
 void raft_maybe_campaign(struct raft *r); /* as the sole voter */
 void raft_poll(struct raft *r);           /* has the candidacy come to an end? */
 void raft_on_vote(struct raft *r, const struct raft_message *m);
@@ -234,6 +249,14 @@ void raft_on_transfer_leader(struct raft *r, const struct raft_message *m);
 void raft_transfer_progress(struct raft *r, const struct peer *p);
 void raft_abort_transfer(struct raft *r, const char *why);
 uint64_t raft_deadline_ms(const struct raft *r);
+
+/* --- raft_failover.c --- */
+void raft_on_peer_down(struct raft *r, uint64_t id);
+void raft_failover_tick(struct raft *r);
+void raft_failover_end(struct raft *r);
+/* Whether to consider a vote or pre-vote request although the leader was heard recently. */
+bool raft_failover_admits(struct raft *r, const struct raft_message *m);
+void raft_failover_support(struct raft *r, uint64_t candidate); /* it got our pre-vote */
 
 /* --- raft_progress.c --- */
 void raft_progress_init(struct peer *p, uint64_t next);
@@ -247,7 +270,7 @@ void raft_progress_free_to(struct peer *p, uint64_t index);
 void raft_progress_check(const struct raft *r, const struct peer *p);
 
 /* --- raft_replicate.c --- */
-err_t raft_on_propose(struct raft *r, const struct raft_proposal *items, size_t count);
+err_t raft_on_propose(struct raft *r, const struct raft_proposal *items, size_t count, bool this_term_only);
 void raft_on_prop(struct raft *r, const struct raft_message *m);
 void raft_on_app_resp(struct raft *r, const struct raft_message *m);
 void raft_on_unreachable(struct raft *r, uint64_t peer);
@@ -265,6 +288,7 @@ void raft_send_ack(struct raft *r); /* if it became true */
 
 /* --- raft_read.c --- */
 err_t raft_on_read(struct raft *r, uint64_t id);
+void raft_probe_leader(struct raft *r); /* makes it send heartbeats at once */
 void raft_on_read_index(struct raft *r, const struct raft_message *m);
 void raft_on_read_index_resp(struct raft *r, const struct raft_message *m);
 void raft_on_heartbeat_resp(struct raft *r, const struct raft_message *m);

@@ -11,6 +11,8 @@
  *   RAFT_READ, ReadIndex --> waits --(term committed)--> has a round --(quorum echoed it)--> ready.reads, ReadIndexResp */
 #include "raft/raft_private.h"
 
+#define PROBE_READ_ID UINT64_MAX /* nobody waits for its result */
+
 static bool term_committed(const struct raft *r)
 {
     return r->role == RAFT_LEADER && r->commit >= r->term_start;
@@ -115,20 +117,29 @@ static struct raft_entries id_entry(uint64_t id)
     return e;
 }
 
+static void ask_leader(struct raft *r, uint64_t id)
+{
+    struct raft_message *m = raft_send(r, RAFT_MSG_READ_INDEX, r->leader);
+
+    m->term = 0; /* #6744 */
+    m->entries = id_entry(id);
+}
+
 err_t raft_on_read(struct raft *r, uint64_t id)
 {
-    struct raft_message *m;
-
     if (r->role == RAFT_LEADER)
         return keep_read(r, id, 0);
     if (r->leader == 0) {
         trace(r->tracer, "read %" PRIu64 ": not the leader -> refuse", id);
         return ERR_STOPPED;
     }
-    m = raft_send(r, RAFT_MSG_READ_INDEX, r->leader);
-    m->term = 0; /* #6744 */
-    m->entries = id_entry(id);
+    ask_leader(r, id);
     return OK;
+}
+
+void raft_probe_leader(struct raft *r)
+{
+    ask_leader(r, PROBE_READ_ID);
 }
 
 /* #10590: a learner's too. */
@@ -146,6 +157,8 @@ void raft_on_read_index(struct raft *r, const struct raft_message *m)
 
 static void push_read(struct raft *r, uint64_t id, uint64_t index)
 {
+    if (id == PROBE_READ_ID)
+        return;
     if (r->read_count == r->read_cap) {
         r->read_cap = r->read_cap == 0 ? 16 : r->read_cap * 2;
         r->reads = mem_realloc_array(r->reads, r->read_cap, sizeof *r->reads);

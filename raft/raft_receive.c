@@ -25,6 +25,7 @@ static bool known_type(enum raft_message_type type)
     case RAFT_MSG_READ_INDEX_RESP:
     case RAFT_MSG_PRE_VOTE:
     case RAFT_MSG_PRE_VOTE_RESP:
+    case RAFT_MSG_TERM_PROP:
         return true;
     }
     return false;
@@ -132,14 +133,14 @@ static bool enter_term(struct raft *r, const struct raft_message *m)
 {
     bool vote = m->type == RAFT_MSG_VOTE || m->type == RAFT_MSG_PRE_VOTE;
 
-    if (m->term < r->term) {
+    if (m->term < r->term && !(MUTANT(PROPOSAL_OUTLIVES_TERM) && m->type == RAFT_MSG_TERM_PROP)) {
         if (!MUTANT(STALE_NOT_TOLD))
             answer_old_term(r, m);
         return false;
     }
-    if (m->term == r->term)
+    if (m->term <= r->term)
         return true;
-    if (vote && raft_in_lease(r) && !raft_is_transfer(m) && !MUTANT(LEASE_IGNORED)) {
+    if (vote && raft_in_lease(r) && !raft_is_transfer(m) && !raft_failover_admits(r, m) && !MUTANT(LEASE_IGNORED)) {
         trace(r->tracer, "vote request from %" PRIx64 " at term %" PRIu64 ": the leader %" PRIx64 " lives -> ignore",
               m->from, m->term, r->leader);
         return false;
@@ -175,6 +176,7 @@ static void dispatch(struct raft *r, const struct raft_message *m)
 {
     switch (m->type) {
     case RAFT_MSG_PROP:
+    case RAFT_MSG_TERM_PROP:
         raft_on_prop(r, m);
         break;
     case RAFT_MSG_APP:

@@ -32,11 +32,12 @@ static void append_proposal(struct raft *r, enum raft_entry_type type, struct by
     r->pending_conf_index = raft_tail_last(r);
 }
 
-static void forward_proposals(struct raft *r, const struct raft_proposal *items, size_t count)
+static void forward_proposals(struct raft *r, const struct raft_proposal *items, size_t count, bool this_term_only)
 {
-    struct raft_message *m = raft_send(r, RAFT_MSG_PROP, r->leader);
+    struct raft_message *m = raft_send(r, this_term_only ? RAFT_MSG_TERM_PROP : RAFT_MSG_PROP, r->leader);
 
-    m->term = 0;
+    if (!this_term_only)
+        m->term = 0;
     m->entries.items = mem_realloc_array(NULL, count, sizeof *m->entries.items);
     m->entries.count = count;
     for (size_t i = 0; i < count; i++)
@@ -44,14 +45,14 @@ static void forward_proposals(struct raft *r, const struct raft_proposal *items,
             (struct raft_entry){.type = items[i].type, .data = items[i].data, .block = items[i].block};
 }
 
-err_t raft_on_propose(struct raft *r, const struct raft_proposal *items, size_t count)
+err_t raft_on_propose(struct raft *r, const struct raft_proposal *items, size_t count, bool this_term_only)
 {
     uint64_t from = raft_tail_last(r) + 1;
 
     if (r->role == RAFT_FOLLOWER && r->leader != 0) {
         trace(r->tracer, "propose %zu -> forward to %" PRIx64, count, r->leader);
         if (count > 0)
-            forward_proposals(r, items, count);
+            forward_proposals(r, items, count, this_term_only);
         return OK;
     }
     if (!takes_proposals(r)) {
@@ -74,7 +75,7 @@ void raft_on_prop(struct raft *r, const struct raft_message *m)
 
     if (m->entries.count == 0)
         return;
-    if (r->role == RAFT_FOLLOWER && r->leader != 0 && r->leader != m->from) {
+    if (m->type == RAFT_MSG_PROP && r->role == RAFT_FOLLOWER && r->leader != 0 && r->leader != m->from) {
         raft_forward(r, m);
         return;
     }

@@ -255,6 +255,8 @@ static void set_node(struct server_http *h)
     set(h, METRIC_IS_LEADER, raft.role == RAFT_LEADER);
     set(h, METRIC_IS_LEARNER, node_is_learner(h->node));
     set(h, METRIC_LEADER_CHANGES, s.leader_changes);
+    set(h, METRIC_EARLY_ELECTIONS, raft.early_campaigns);
+    set(h, METRIC_PROPOSALS_RESUBMITTED, s.proposals_resubmitted);
     set(h, METRIC_LEARNER_PROMOTIONS, s.learner_promotions);
     set(h, METRIC_AUTH_REVISION, node_auth(h->node)->revision);
     set(h, METRIC_PROPOSALS_APPLIED, s.proposals_applied);

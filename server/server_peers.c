@@ -566,6 +566,14 @@ static void unreachable(void *ctx, uint64_t id)
         node_unreachable(p->node, runtime_now_ms(p->runtime), id);
 }
 
+static void peer_down(void *ctx, uint64_t id)
+{
+    struct server_peers *p = ctx;
+
+    if (p->node != NULL)
+        node_peer_down(p->node, runtime_now_ms(p->runtime), id);
+}
+
 /* Callers that never became members, and removed ones, must not keep a new member out. */
 static err_t make_room(struct incarnations *const met, const struct cluster_info *const cluster)
 {
@@ -741,7 +749,8 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
     list_init(&p->databases);
     peers.listen_urls = o->config->listen_peer_urls.items;
     peers.listen_count = o->config->listen_peer_urls.count;
-    peers.on = (struct peers_callbacks){receive, unreachable, removed, identity, expected_incarnation, upload, handle};
+    peers.on = (struct peers_callbacks){receive,  unreachable,          peer_down, removed,
+                                        identity, expected_incarnation, upload,    handle};
     peers.ctx = p;
     err = peers_open(&peers, report, report_size, &p->transport);
     if (err != OK) {
@@ -766,7 +775,8 @@ void server_peers_start(struct server_peers *p, struct node *node, struct rpc_se
     p->store = store;
     p->snapshot_in = snapshot_in_new(p->runtime, data_dir_disk(store->dir), "member", p->snapshots);
     peers_start(p->transport, store->booted.member_id, store->booted.cluster_id, data_dir_incarnation(store->dir),
-                "snapshot-pull," CAPABILITY_USERS "," CAPABILITY_CHECKPOINTS "," KV_QUICK_HASHES);
+                "snapshot-pull," CAPABILITY_USERS "," CAPABILITY_CHECKPOINTS "," CAPABILITY_FAILOVER
+                "," KV_QUICK_HASHES);
     for (size_t i = 0; store->join.found && i < store->join.there.count; i++) {
         const Etcdserverpb__Member *m = store->join.there.members[i];
         err_t err = peers_set(p->transport, m->id, (const char *const *)m->peerurls, m->n_peerurls);

@@ -136,6 +136,10 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "Key reads that missed every cache, including the page cache.")                                                  \
     X(DISK_FREE, "orlop_disk_free_bytes", GAUGE, 0, 0, "Free space on the data directory's disk, in bytes.")           \
     X(DISK_FULL, "orlop_disk_full", GAUGE, 0, 0, "1 while this member rejects writes because its disk is full.")       \
+    X(EARLY_ELECTIONS, "orlop_early_elections_total", COUNTER, 0, 0,                                                   \
+      "Elections that this member started before the election timeout, because the leader seemed down.")               \
+    X(PROPOSALS_RESUBMITTED, "orlop_proposals_resubmitted_total", COUNTER, 0, 0,                                       \
+      "Proposals that were lost in a leader change and submitted again.")                                              \
     X(TRACE_SPANS_SENT, "orlop_trace_spans_sent_total", COUNTER, 0, 0, "Trace spans accepted by the collector.")       \
     X(TRACE_SPANS_DROPPED, "orlop_trace_spans_dropped_total", COUNTER, 0, 0,                                           \
       "Trace spans dropped because the collector was slow or unreachable.")

@@ -131,7 +131,7 @@ static void stamp_forwarded(struct node *n, struct raft_entries *entries)
 void node_receive(struct node *n, uint64_t now_ms, struct raft_message *m)
 {
     n->now_ms = now_ms;
-    if (m->type == RAFT_MSG_PROP) {
+    if (m->type == RAFT_MSG_PROP || m->type == RAFT_MSG_TERM_PROP) {
         node_take_proposals(n, m);
         stamp_forwarded(n, &m->entries);
     }
@@ -155,6 +155,23 @@ void node_unreachable(struct node *n, uint64_t now_ms, uint64_t peer)
 {
     n->now_ms = now_ms;
     node_step(n, &(struct raft_event){.type = RAFT_UNREACHABLE, .now_ms = now_ms, .peer = peer});
+}
+
+/* knows() is true for an etcd member, which publishes no incarnation. */
+bool node_peer_has_failover(const struct node *n, uint64_t peer)
+{
+    const struct member_info *row = cluster_info_member(n->cluster, peer);
+
+    return row != NULL && row->incarnation != 0 &&
+           (n->o.knows == NULL || n->o.knows(n->o.ctx, peer, CAPABILITY_FAILOVER));
+}
+
+/* Other leaders renew leases for a whole election timeout without asking, so they keep that time. */
+void node_peer_down(struct node *n, uint64_t now_ms, uint64_t peer)
+{
+    n->now_ms = now_ms;
+    if (peer != n->status.leader || node_peer_has_failover(n, peer))
+        node_step(n, &(struct raft_event){.type = RAFT_PEER_DOWN, .now_ms = now_ms, .peer = peer});
 }
 
 /* --- life ------------------------------------------------------------------------------------- */

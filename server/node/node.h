@@ -53,6 +53,8 @@ enum node_question {
 /* What a member says of itself that the released version could not. */
 #define CAPABILITY_USERS       "users"       /* the entries of the Auth service, at which others stop */
 #define CAPABILITY_CHECKPOINTS "checkpoints" /* likewise, of leases */
+/* As a leader it accepts RAFT_MSG_TERM_PROP, and expects early elections. etcd does neither. */
+#define CAPABILITY_FAILOVER "failover"
 
 struct node_options {
     uint64_t member_id, cluster_id;
@@ -154,6 +156,11 @@ struct node_request {
     struct list link;
     size_t charged;
     uint64_t arrived_ms, timeout_ms;
+    struct {
+        uint64_t term, leader;    /* when raft took it; term 0: not yet */
+        bool bound;               /* only the leader of that term can append it */
+        struct raft_block *entry; /* to resubmit; NULL: it fails instead */
+    } submitted;
     enum request_op op; /* for the statistics, with the time it came */
     uint64_t started_ns;
     bool only_reply;       /* `done` looks at nothing else, least of all the view */
@@ -199,7 +206,7 @@ struct lease_call {
     enum node_question kind;    /* ASK_LEASE_RENEW or ASK_LEASE_TTL */
     int64_t id;
     bool want_keys; /* ASK_LEASE_TTL */
-    uint64_t deadline_ms, ask_id;
+    uint64_t arrived_ms, deadline_ms, ask_id;
     uint64_t commit; /* must be applied before the leader answers */
     struct node *node;
     /* Never from inside node_lease_call(). `reply` has no header; a renewal sets only ttl, 0: there
@@ -233,6 +240,7 @@ bool node_hand_over(struct node *n);
 void node_receive(struct node *n, uint64_t now_ms, struct raft_message *m); /* takes what m owns */
 void node_trust(struct node *n); /* another member has accepted this one for who it says it is */
 void node_unreachable(struct node *n, uint64_t now_ms, uint64_t peer);
+void node_peer_down(struct node *n, uint64_t now_ms, uint64_t peer); /* its process seems to have exited */
 /* A question of another member. Embed; `done` once, perhaps from inside node_asked(). http_status
  * 200: `body` is the answer, else a text. */
 struct node_asked {
@@ -305,7 +313,7 @@ void node_raft_status(const struct node *n, struct raft_status *out);
 size_t node_request_bytes_max(const struct node *n);
 
 struct node_stats {
-    uint64_t proposals_applied, proposals_committed, proposals_failed, proposals_pending;
+    uint64_t proposals_applied, proposals_committed, proposals_failed, proposals_pending, proposals_resubmitted;
     uint64_t puts, put_bytes, deletes, txns, ranges, leader_changes, learner_promotions;
     uint64_t read_indexes_failed,
         /* rounds of linearizable reads; a sole voter needs none and is never slow */

@@ -25,8 +25,8 @@ uint64_t node_lease_next_ms(const struct node *n)
     return leases_of(n)->promoted ? lessor_next_ms(&leases_of(n)->lessor) : UINT64_MAX;
 }
 
-/* Nobody else can lead yet, and let leases end: a quorum has echoed a round that was sent less
- * than one election timeout ago, and no transfer runs. The time is read anew: this loop may have
+/* No other leader can have expired a lease yet, because a new one adds an election timeout to each:
+ * a quorum has echoed a round that was sent less than that ago, and no transfer runs. The time is read anew: this loop may have
  * been held up since the turn began. */
 bool node_lease_leads(struct node *n)
 {

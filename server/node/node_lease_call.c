@@ -1,6 +1,10 @@
 /* What only the leader can say of a lease: renewals and remaining time. A member that does not
  * lead asks the one that does (docs/etcd/raft-wire.md 8.8); without a leader, or while the
- * leader has not heard a quorum lately, the call waits. */
+ * leader has not heard a quorum lately, the call waits.
+ *
+ * After an early election, another leader may grant and revoke leases that this one does not know
+ * of. So a call needs a confirmed round that was sent less than RAFT_EXCLUSIVE_MS before it arrived,
+ * or later. Calls share such a round, and start one if there is none. */
 #include <assert.h>
 
 #include "base/mem.h"
@@ -13,6 +17,7 @@ struct lease_calls {
     struct list calls;
     struct u64_map asks; /* ask id -> struct lease_call */
     uint64_t ask_again_ms;
+    uint64_t round_ms; /* when a call last started a round */
 };
 
 static struct lease_calls *calls_of(const struct node *n)
@@ -25,17 +30,47 @@ static struct lease_call *call_of(struct list *link)
     return LIST_ENTRY(link, struct lease_call, link);
 }
 
+/* Not the time of the last event: that may be long ago, and a lease would end so much too early. */
+static uint64_t call_ms(const struct node *n)
+{
+    return MUTANT(LEASE_OLD_TIME) ? n->now_ms : node_fresh_ms(n);
+}
+
+static bool round_covers(uint64_t sent_ms, uint64_t arrived_ms)
+{
+    return sent_ms != 0 && arrived_ms < sent_ms + RAFT_EXCLUSIVE_MS;
+}
+
+static bool was_only_leader(const struct node *n, uint64_t at_ms)
+{
+    return n->alone || round_covers(n->status.confirmed_ms, at_ms) || MUTANT(LEASE_TRUSTS_TIMEOUT) ||
+           MUTANT(LEASE_UNCONFIRMED);
+}
+
+/* A read whose result nobody waits for. If raft refuses it, the next heartbeat serves as well. */
+static void start_round(struct node *n, const struct lease_call *c)
+{
+    struct raft_event read = {.type = RAFT_READ, .now_ms = n->now_ms};
+
+    if (was_only_leader(n, c->arrived_ms) || round_covers(calls_of(n)->round_ms, c->arrived_ms))
+        return;
+    read.read_id = id_source_next(&n->ids);
+    if (node_try_step(n, &read) == OK)
+        calls_of(n)->round_ms = n->now_ms;
+}
+
 /* A follower may apply a grant, and answer it, before the leader has applied it: what is
  * committed by now must be applied here first, or its owner hears that there is no such lease. */
 bool node_leases_are_here(struct node *n)
 {
-    return node_lease_leads(n) && (n->alone || kv_view_applied_index(n->view) >= n->status.commit);
+    return node_lease_leads(n) &&
+           (n->alone || (was_only_leader(n, call_ms(n)) && kv_view_applied_index(n->view) >= n->status.commit));
 }
 
 /* The same for one call, which waits for no more than what was committed when it came. */
 static bool is_here(struct node *n, struct lease_call *c)
 {
-    if (!node_lease_leads(n))
+    if (!node_lease_leads(n) || !was_only_leader(n, c->arrived_ms))
         return false;
     if (c->commit == 0)
         c->commit = n->status.commit;
@@ -68,9 +103,7 @@ static void renew(struct node *n, struct lease_call *c)
 {
     int64_t ttl = 0;
 
-    /* Not the time of the last event: that may be long ago, and the lease would end so much too
-     * early. */
-    switch (lessor_renew(node_lessor(n), c->id, MUTANT(LEASE_OLD_TIME) ? n->now_ms : node_fresh_ms(n), &ttl)) {
+    switch (lessor_renew(node_lessor(n), c->id, call_ms(n), &ttl)) {
     case LEASE_RENEWED:
         n->stats.leases_renewed++;
         finish_ttl(c, ttl);
@@ -221,6 +254,7 @@ void node_lease_call(struct node *n, struct lease_call *c)
 {
     c->node = n;
     c->ask_id = c->commit = 0;
+    c->arrived_ms = call_ms(n);
     c->deadline_ms = n->now_ms + n->o.request_timeout_ms;
     list_init(&c->waiter.link);
     list_add_tail(&calls_of(n)->calls, &c->link);
@@ -257,13 +291,18 @@ static void init(struct node *n, const struct applied_run *first)
 
 static void turn(struct node *n)
 {
-    LIST_EACH_SAFE(it, next, &calls_of(n)->calls)
+    struct list *calls = &calls_of(n)->calls;
+
+    LIST_EACH_SAFE(it, next, calls)
         serve(n, call_of(it));
+    if (n->status.role == RAFT_LEADER && !list_empty(calls))
+        start_round(n, call_of(calls->prev));
 }
 
 /* The one that was asked may not lead any more. A renewal is simply asked of the next. */
 static void leader_changed(struct node *n)
 {
+    calls_of(n)->ask_again_ms = calls_of(n)->round_ms = 0;
     LIST_EACH_SAFE(it, next, &calls_of(n)->calls) {
         struct lease_call *c = call_of(it);
 

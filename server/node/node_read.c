@@ -151,6 +151,10 @@ static void turn(struct node *n)
 {
     struct reads *q = reads_of(n);
 
+    if (MUTANT(READ_TRUSTS_TIMEOUT) && node_lease_leads(n) && !list_empty(&q->arrived)) {
+        list_move_all(&q->confirmed, &q->arrived);
+        q->confirmed_index = n->status.commit;
+    }
     serve(n);
     if (list_empty(&q->asked) ? !list_empty(&q->arrived) : n->now_ms >= q->ask_again_ms)
         ask(n);

@@ -2,7 +2,10 @@
  *
  * Until the end of the turn proposals gather here, and as long as no leader can be reached.
  * Requests wait by id; one time limit holds for all, but for changes of the configuration, which
- * end with their client's patience. */
+ * end with their client's patience.
+ *
+ * Terms in the log never decrease. So a proposal that only the leader of term T can append is lost
+ * for good if it has no result when an entry of a later term is applied. Then it is resubmitted. */
 #include <assert.h>
 
 #include "base/mem.h"
@@ -21,7 +24,8 @@ enum {
 
 struct queued { /* beside each proposal */
     uint64_t at_ms;
-    bool leader_only; /* never forwarded */
+    uint64_t request_id;  /* 0: another member's */
+    uint64_t leader_term; /* dropped unless this member leads in that term; 0: may be forwarded */
 };
 
 struct requests {
@@ -33,6 +37,7 @@ struct requests {
     struct raft_proposal *proposals;
     struct queued *queued;
     size_t proposal_count, proposal_cap, proposal_bytes;
+    uint64_t applied_term;
     struct own_request nospace; /* the alarm */
 };
 
@@ -67,6 +72,7 @@ static void await(struct node *n, struct node_request *r, uint64_t id, size_t by
     r->id = id;
     r->charged = bytes + sizeof *r;
     r->held_reply = (struct buf){0};
+    memset(&r->submitted, 0, sizeof r->submitted);
     r->arrived_ms = n->now_ms;
     r->timeout_ms = n->now_ms + n->o.request_timeout_ms;
     q->bytes += r->charged;
@@ -82,6 +88,8 @@ static void unlink_request(struct node *n, struct node_request *r)
     list_remove(&r->link);
     q->bytes -= MUTANT(CHARGED_FOR_EVER) ? 0 : r->charged;
     r->charged = 0;
+    raft_block_unref(r->submitted.entry);
+    memset(&r->submitted, 0, sizeof r->submitted);
 }
 
 static void answer(struct node *n, struct node_request *r, enum status status, struct bytes reply)
@@ -232,7 +240,7 @@ static enum status admit(struct node *n, size_t bytes, int64_t cost, bool reserv
 }
 
 static void enqueue(struct node *n, enum raft_entry_type type, struct bytes data, struct raft_block *block,
-                    bool leader_only)
+                    uint64_t request_id, uint64_t leader_term)
 {
     struct requests *q = requests_of(n);
 
@@ -241,26 +249,28 @@ static void enqueue(struct node *n, enum raft_entry_type type, struct bytes data
         q->proposals = mem_realloc_array(q->proposals, q->proposal_cap, sizeof *q->proposals);
         q->queued = mem_realloc_array(q->queued, q->proposal_cap, sizeof *q->queued);
     }
-    q->queued[q->proposal_count] = (struct queued){n->now_ms, leader_only};
+    q->queued[q->proposal_count] = (struct queued){n->now_ms, request_id, leader_term};
     q->proposals[q->proposal_count++] = (struct raft_proposal){type, data, block};
     q->proposal_bytes += data.len;
 }
 
 /* What a follower has sent here while the lead is handed over would be dropped by raft, and its
  * client would wait in vain: it waits here instead, and goes to whoever leads next. Behind a full backlog
- * it is lost, as on the way. */
+ * it is lost, as on the way. What is bound to this term waits only in case the transfer is aborted: its
+ * member resubmits it to the next leader. */
 void node_take_proposals(struct node *n, struct raft_message *m)
 {
     struct requests *q = requests_of(n);
+    const uint64_t leader_term = m->type == RAFT_MSG_TERM_PROP ? m->term : 0;
 
-    if (has_backlog(n))
+    if (has_backlog(n) || (m->type == RAFT_MSG_TERM_PROP && m->term == 0))
         raft_entries_deinit(&m->entries);
     if (n->status.transferee == 0 || !life_takes_requests(n->life))
         return;
     for (size_t i = 0; i < m->entries.count && q->proposal_count < TAKEN_MAX; i++) {
         const struct raft_entry *e = &m->entries.items[i];
         if (e->block != NULL)
-            enqueue(n, e->type, e->data, raft_block_ref(e->block), false);
+            enqueue(n, e->type, e->data, raft_block_ref(e->block), 0, leader_term);
     }
     raft_entries_deinit(&m->entries);
 }
@@ -278,7 +288,7 @@ enum status node_propose_conf(struct node *n, struct node_request *r, Raftpb__Co
         await(n, r, change->id, data.len, &requests_of(n)->patient);
         block = raft_block_new(data.len);
         memcpy(block->data, data.data, data.len);
-        enqueue(n, RAFT_ENTRY_CONF_CHANGE, bytes_of(block->data, block->len), block, false);
+        enqueue(n, RAFT_ENTRY_CONF_CHANGE, bytes_of(block->data, block->len), block, change->id, 0);
     }
     buf_deinit(&data);
     return s;
@@ -302,7 +312,10 @@ static enum status propose(struct node *n, struct node_request *r, enum request_
     }
     await(n, r, header.id, bytes, &requests_of(n)->by_arrival);
     block = request_encode(&header, kind, body);
-    enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, leader_only);
+    if (!leader_only && !n->alone)
+        r->submitted.entry = raft_block_ref(block);
+    enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, header.id,
+            leader_only ? n->status.term : 0);
     return STATUS_OK;
 }
 
@@ -361,10 +374,9 @@ static void sieve_proposals(struct node *n, bool (*keep)(const struct node *n, c
     q->proposal_count = kept;
 }
 
-static bool may_be_forwarded(const struct node *n, const struct queued *q)
+static bool may_be_submitted(const struct node *n, const struct queued *q)
 {
-    (void)n;
-    return !q->leader_only;
+    return q->leader_term == 0 || (n->status.role == RAFT_LEADER && n->status.term == q->leader_term);
 }
 
 static bool is_awaited(const struct node *n, const struct queued *q)
@@ -392,6 +404,21 @@ static void stamp_proposals(struct node *n)
     }
 }
 
+static void note_submitted(struct node *n, bool bound)
+{
+    struct requests *q = requests_of(n);
+
+    for (size_t i = 0; i < q->proposal_count && !n->alone; i++) {
+        struct node_request *r = q->queued[i].request_id == 0 ? NULL : u64_map_get(&q->by_id, q->queued[i].request_id);
+
+        if (r == NULL)
+            continue;
+        r->submitted.term = n->status.term;
+        r->submitted.leader = n->status.leader;
+        r->submitted.bound = bound;
+    }
+}
+
 /* Without a leader, or while the lead is handed over, they stay for the next turn. */
 static void submit_proposals(struct node *n)
 {
@@ -399,30 +426,84 @@ static void submit_proposals(struct node *n)
     struct raft_event event = {.type = RAFT_PROPOSE, .now_ms = n->now_ms};
     err_t err;
 
-    if (n->life == LIFE_FAILED || n->status.role != RAFT_LEADER)
-        sieve_proposals(n, n->life == LIFE_FAILED ? NULL : may_be_forwarded);
+    sieve_proposals(n, n->life == LIFE_FAILED ? NULL : may_be_submitted);
     if (q->proposal_count == 0 || !leader_can_be_reached(n))
         return;
     stamp_proposals(n);
     event.propose.items = q->proposals;
     event.propose.count = q->proposal_count;
+    event.propose.this_term_only = n->status.role == RAFT_LEADER || node_peer_has_failover(n, n->status.leader);
     for (size_t i = 0; MUTANT(PROPOSED_TWICE) && i < q->proposal_count; i++)
         raft_block_ref(q->proposals[i].block);
     err = node_try_step(n, &event);
     node_stamp_settle(n);
+    if (err == OK)
+        note_submitted(n, event.propose.this_term_only);
     if (err == OK && (!MUTANT(PROPOSED_TWICE) || n->now_ms % 64 != 0))
         q->proposal_count = q->proposal_bytes = 0;
     else if (err != OK && err != ERR_STOPPED)
         node_raft_failed(n, err);
 }
 
+/* --- after a leader change -------------------------------------------------------------------- */
+
+static void resubmit(struct node *n, struct node_request *r)
+{
+    struct raft_block *block = raft_block_ref(r->submitted.entry);
+
+    r->submitted.term = 0;
+    n->stats.proposals_resubmitted++;
+    enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, r->id, 0);
+}
+
+/* An unbound proposal may still be forwarded to the new leader, so it is never resubmitted. If its
+ * leader is gone that is unlikely, and it fails with a status that leaves the outcome open.
+ * Membership changes and expiries fail too, because they were checked against an older state. */
+static void settle_request(struct node *n, struct node_request *r)
+{
+    const bool bound = r->submitted.bound || MUTANT(RESUBMITTED_UNBOUND);
+
+    if (bound && r->submitted.entry != NULL) {
+        resubmit(n, r);
+    } else if (bound || node_connected_ms(n, r->submitted.leader) == 0) {
+        n->stats.proposals_failed++;
+        answer(n, r, STATUS_TIMEOUT_LEADER_LOST, (struct bytes){0});
+    }
+}
+
+/* By ID, because the callback of one request may remove others. */
+static void settle_before(struct node *n, uint64_t term)
+{
+    struct requests *q = requests_of(n);
+    struct list *const lists[] = {&q->by_arrival, &q->patient};
+    uint64_t *ids = mem_realloc_array(NULL, q->by_id.count + 1, sizeof *ids);
+    size_t count = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
+        LIST_EACH(it, lists[i])
+            if (request_of(it)->submitted.term != 0 && request_of(it)->submitted.term < term)
+                ids[count++] = request_of(it)->id;
+    for (size_t i = 0; i < count; i++) {
+        struct node_request *r = u64_map_get(&q->by_id, ids[i]);
+
+        if (r != NULL)
+            settle_request(n, r);
+    }
+    mem_free(ids);
+}
+
 /* --- the part --------------------------------------------------------------------------------- */
 
 static void applied(struct node *n, const struct applied_run *run)
 {
+    const uint64_t term = MUTANT(RESUBMITTED_EARLY) ? n->status.term : node_term(n);
+
     if (run->raise_nospace)
         raise_nospace(n);
     complete(n, run, false);
+    if (term > requests_of(n)->applied_term)
+        settle_before(n, term);
+    requests_of(n)->applied_term = term;
 }
 
 static void timeout(struct node *n)

@@ -122,6 +122,27 @@ static void fail(struct peer_link *l, const char *why)
     peer_link_close(l);
 }
 
+/* ENOENT: a Unix socket whose file is gone. */
+static const char *note_error(struct peer_link *l, int error)
+{
+    l->hung_up = error == ECONNREFUSED || error == ECONNRESET || error == EPIPE || error == ENOENT;
+    return strerror(error);
+}
+
+static void fail_at_end(struct peer_link *l)
+{
+    l->hung_up = true;
+    fail(l, "closed by the peer");
+}
+
+static int socket_error(const struct peer_link *l)
+{
+    int error = 0;
+    socklen_t len = sizeof error;
+
+    return getsockopt(l->fd, SOL_SOCKET, SO_ERROR, &error, &len) == 0 ? error : errno;
+}
+
 /* --- interest in the socket ------------------------------------------------------------------------------------------ */
 
 static bool has_output(const struct peer_link *l)
@@ -254,7 +275,7 @@ static void flush(struct peer_link *l)
         n = write_once(l, &blocked);
     while (n > 0);
     if (n < 0) {
-        fail(l, strerror(errno));
+        fail(l, note_error(l, errno));
         return;
     }
     if (blocked && !is_write_blocked(l))
@@ -374,7 +395,7 @@ static void read_plain(struct peer_link *l)
         int n = tls_peer_read(l->tls, l->links->r->plain_buffer, READ_BYTES);
 
         if (n < 0) {
-            fail(l, "closed by the peer");
+            fail_at_end(l);
             return;
         }
         if (n == 0)
@@ -409,10 +430,12 @@ static bool read_once(struct peer_link *l)
 
     if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR))
         return false;
-    if (n <= 0) {
-        fail(l, n == 0 ? "closed by the peer" : strerror(errno));
+    if (n < 0)
+        fail(l, note_error(l, errno));
+    else if (n == 0)
+        fail_at_end(l);
+    if (n <= 0)
         return false;
-    }
     l->last_read_ms = now_ms(l->links);
     if (l->finishing)
         return true; /* thrown away */
@@ -435,7 +458,9 @@ static void on_poll(uv_poll_t *handle, int status, int events)
         return;
     }
     if (status < 0) {
-        fail(l, uv_strerror(status));
+        const int error = socket_error(l); /* libuv reports every socket error as EBADF */
+
+        fail(l, error != 0 ? note_error(l, error) : uv_strerror(status));
         return;
     }
     if (events & UV_WRITABLE)
@@ -556,7 +581,7 @@ static const char *connect_to(struct peer_link *l, const struct addrinfo *a)
     setsockopt(l->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
     setsockopt(l->fd, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);
     if (connect(l->fd, a->ai_addr, a->ai_addrlen) != 0 && errno != EINPROGRESS)
-        return strerror(errno);
+        return note_error(l, errno);
     update_poll(l, true);
     return NULL;
 }
@@ -569,6 +594,7 @@ static void connect_next(struct peer_link *l, const char *why)
 
     while ((a = peer_addresses_next(&l->addresses)) != NULL) {
         l->deadline_ms = now + left_ms / (l->addresses.left + 1);
+        l->hung_up = false;
         why = connect_to(l, a);
         if (why == NULL)
             return;
@@ -586,13 +612,10 @@ static void connect_first(struct peer_link *l, struct addrinfo *list)
 
 static void connected(struct peer_link *l)
 {
-    int error = 0;
-    socklen_t len = sizeof error;
+    const int error = socket_error(l);
 
-    if (getsockopt(l->fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0)
-        error = errno;
     if (error != 0)
-        connect_next(l, strerror(error));
+        connect_next(l, note_error(l, error));
     else
         begin_handshake(l);
 }
@@ -604,7 +627,7 @@ static void connect_path(struct peer_link *l)
 
     strcpy(a.sun_path, l->url.path);
     if (why == NULL && connect(l->fd, (const struct sockaddr *)&a, sizeof a) != 0)
-        why = strerror(errno);
+        why = note_error(l, errno);
     if (why == NULL)
         begin_handshake(l);
     else

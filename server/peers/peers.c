@@ -288,6 +288,16 @@ void peers_lost(struct peer *peer)
     runtime_wake(peer->p->r);
 }
 
+void peers_down(struct peer *peer, const char *why)
+{
+    if (peer->down)
+        return;
+    log_warn(peer->p->logger, "peers: the process of a peer seems to have exited", F_ID("remote-peer-id", peer->id),
+             F_STR("reason", why));
+    peer->down = peer->down_due = peer->p->any_down = true;
+    runtime_wake(peer->p->r);
+}
+
 void peers_we_are_removed(struct peers *p)
 {
     p->say_removed = true;
@@ -327,6 +337,18 @@ void peers_append_headers(const struct peers *p, uint64_t to, struct buf *out)
         buf_printf(out, "X-Orlop-Expected-Incarnation: %llx\r\n", (unsigned long long)expected);
 }
 
+/* A peer can restart so quickly that no connection to it is ever refused. */
+static void note_run(struct peer *peer, const struct http_reader *h)
+{
+    uint64_t run_id = 0;
+
+    if (!peer_parse_hex(http_reader_header(h, "x-orlop-run"), &run_id))
+        run_id = 0;
+    if (peer->run_id != 0 && run_id != 0 && run_id != peer->run_id)
+        peers_down(peer, "it has restarted");
+    peer->run_id = run_id;
+}
+
 bool peers_note_identity(struct peers *p, uint64_t id, const struct http_reader *h)
 {
     struct bytes incarnation = http_reader_header(h, "x-orlop-incarnation"),
@@ -348,6 +370,7 @@ bool peers_note_identity(struct peers *p, uint64_t id, const struct http_reader 
     if (p->o.on.identity != NULL && !p->o.on.identity(p->o.ctx, id, number, expected))
         return false;
     if (peer != NULL) {
+        note_run(peer, h);
         peer->stats.incarnation = number;
         memcpy(peer->capabilities, capabilities, sizeof capabilities);
     }
@@ -411,6 +434,27 @@ static void report_lost(struct peers *p)
     }
 }
 
+static struct peer *next_down(const struct peers *p)
+{
+    LIST_EACH(it, &p->peers)
+        if (LIST_ENTRY(it, struct peer, link)->down_due)
+            return LIST_ENTRY(it, struct peer, link);
+    return NULL;
+}
+
+static void report_down(struct peers *p)
+{
+    while (p->any_down && p->o.on.down != NULL) {
+        struct peer *peer = next_down(p); /* the callback may change the list */
+
+        if (peer == NULL)
+            break;
+        peer->down_due = false;
+        p->o.on.down(p->o.ctx, peer->id);
+    }
+    p->any_down = false;
+}
+
 static bool on_flush(struct net_flusher *f)
 {
     struct peers *p = LIST_ENTRY(f, struct peers, flusher);
@@ -421,11 +465,12 @@ static bool on_flush(struct net_flusher *f)
         p->o.on.removed(p->o.ctx);
     }
     report_lost(p);
+    report_down(p);
     requests_deliver_failed(p);
     again = requests_pull(p);
     again = peer_links_flush(&p->links) || again;
     empty_graves(p);
-    return again || p->any_lost || !list_empty(&p->failed);
+    return again || p->any_lost || p->any_down || !list_empty(&p->failed);
 }
 
 /* --- time ------------------------------------------------------------------------------------------------------------------ */
@@ -462,6 +507,12 @@ void peers_arm(struct peers *p)
         net_timer_set(p->r, &p->timer, peers_now(p) + TICK_MS);
 }
 
+void peers_tick_by(struct peers *p, uint64_t at_ms)
+{
+    if (p->timer.entry.place == 0 || at_ms < p->timer.entry.key)
+        net_timer_set(p->r, &p->timer, at_ms);
+}
+
 static void on_tick(struct net_timer *t)
 {
     struct peers *p = LIST_ENTRY(t, struct peers, timer);
@@ -476,7 +527,7 @@ static void on_tick(struct net_timer *t)
     endpoints_tick(p);
     if (list_empty(&p->peers) && list_empty(&p->links.all) && list_empty(&p->endpoints))
         return; /* a member alone need not wake up for this */
-    net_timer_set(p->r, t, peers_now(p) + (dialling ? TICK_DIALLING_MS : TICK_MS));
+    peers_tick_by(p, peers_now(p) + (dialling ? TICK_DIALLING_MS : TICK_MS));
 }
 
 /* --- life ------------------------------------------------------------------------------------------------------------------ */
@@ -532,7 +583,8 @@ static void build_headers(struct peers *p, uint64_t incarnation, const char *cap
         buf_printf(&own, "X-Server-From: %llx\r\n", (unsigned long long)p->id);
     buf_printf(&own, "X-Server-Version: %s\r\n", p->o.version);
     if (incarnation != 0)
-        buf_printf(&own, "X-Orlop-Incarnation: %llx\r\n", (unsigned long long)incarnation);
+        buf_printf(&own, "X-Orlop-Incarnation: %llx\r\nX-Orlop-Run: %llx\r\n", (unsigned long long)incarnation,
+                   (unsigned long long)runtime_fresh_ns());
     if (capabilities[0] != '\0')
         buf_printf(&own, "X-Orlop-Capabilities: %s\r\n", capabilities);
     buf_clear(&p->stream_headers);

@@ -79,6 +79,10 @@ struct peers_callbacks {
     bool (*receive)(void *ctx, struct raft_message *m);
     /* A message to this peer was lost. At most once per peer and turn. */
     void (*unreachable)(void *ctx, uint64_t id);
+    /* The peer's process seems to have exited: all four streams are closed and a new connection was
+     * refused or closed without a response, or another process has introduced itself with its ID.
+     * Once per outage. A proxy or a firewall can cause this too. NULL: nobody cares. */
+    void (*down)(void *ctx, uint64_t id);
     /* A peer says that we were removed from the cluster (410 or 403). Once. */
     void (*removed)(void *ctx);
     /* A peer shows who it is: `incarnation` is 0 when it sent none (etcd), and `expected` is the

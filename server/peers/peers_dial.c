@@ -2,10 +2,14 @@
  *
  *   waiting ──redial_at──► dialling ──200──► up
  *      ▲                      │               │
- *      └── any failure ───────┴───────────────┘   100 ms later, at the peer's next URL */
+ *      └── any failure ───────┴───────────────┘   100 ms later, at the peer's next URL
+ *
+ * When the peer closes an established stream, it is dialled again at once, with a backoff from 1 ms.
+ * That shows whether the peer's process is still there. */
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "server/net/tls/tls.h"
 #include "server/peers/peers_private.h"
 
@@ -26,15 +30,33 @@ static void say(struct stream_in *s, const char *why)
              F_ID("remote-peer-id", s->peer->id), F_STR("stream", stream_name(s)), F_STR("error", why));
 }
 
+static void schedule_redial(struct stream_in *s, bool hung_up)
+{
+    const uint64_t now = peers_now(s->peer->p);
+
+    if (s->up) /* a peer that closes each stream at once must not cause a busy loop */
+        s->backoff_ms = hung_up && now >= s->up_since_ms + REDIAL_MS ? 0 : REDIAL_MS;
+    s->redial_at_ms = now + s->backoff_ms;
+    s->backoff_ms = min_u64(2 * s->backoff_ms + 1, REDIAL_MS);
+}
+
+static bool has_streams(const struct peer *peer)
+{
+    for (int kind = 0; kind < PEER_STREAM_KINDS; kind++)
+        if (peer->in[kind].up || peer->out[kind] != NULL)
+            return true;
+    return false;
+}
+
 static void went_down(struct stream_in *s, const char *why)
 {
     struct peer *peer = s->peer;
     struct peer_endpoint *e = &peer->endpoint;
-    bool was_up = s->up;
+    const bool was_up = s->up, hung_up = s->l->hung_up;
 
+    schedule_redial(s, hung_up);
     s->l = NULL;
     s->up = false;
-    s->redial_at_ms = peers_now(peer->p) + REDIAL_MS;
     if (peer->p->closing)
         return; /* nobody is to blame */
     if (was_up) {
@@ -46,9 +68,11 @@ static void went_down(struct stream_in *s, const char *why)
         if (e->url_count > 0)
             e->url_at = (e->url_at + 1) % e->url_count;
         say(s, why);
+        if (hung_up && peer->stats.disconnects > 0 && !has_streams(peer))
+            peers_down(peer, why);
     }
     if (!peer->gone)
-        net_timer_set(peer->p->r, &peer->p->timer, s->redial_at_ms);
+        peers_tick_by(peer->p, s->redial_at_ms);
 }
 
 void stream_in_drop(struct stream_in *s, const char *why)
@@ -126,6 +150,8 @@ static bool on_head(struct http_reader *h)
         return false;
     }
     s->up = true;
+    s->up_since_ms = peers_now(p);
+    peer->down = false;
     s->said[0] = '\0';
     s->decoder =
         (struct peer_stream_decoder){.kind = s->kind, .from = peer->id, .to = p->id, .message = on_message, .ctx = s};
@@ -232,6 +258,7 @@ void stream_in_init(struct stream_in *s, struct peer *peer, enum peer_stream_kin
 {
     s->peer = peer;
     s->kind = kind;
+    s->backoff_ms = REDIAL_MS;
 }
 
 void stream_in_tick(struct stream_in *s)
@@ -242,6 +269,8 @@ void stream_in_tick(struct stream_in *s)
     if (s->l == NULL) {
         if (now >= s->redial_at_ms && s->peer->endpoint.url_count > 0)
             dial(s);
+        else if (now < s->redial_at_ms)
+            peers_tick_by(p, s->redial_at_ms);
     } else if (s->l->state == LINK_OPEN && now - s->l->last_read_ms >= p->o.read_timeout_ms) {
         stream_in_drop(s, "read timed out");
     }

@@ -471,6 +471,7 @@ static void start_stream(struct inbound *in)
     in->peer = peer;
     in->at = (struct peer_stream_position){0};
     peer->out[in->kind] = in;
+    peer->down = false;
     inbound_keep_alive(in); /* so that the other side sees at once that this works */
     log_debug(p->logger, "peers: opened a stream to a peer", F_ID("peer-id", peer->id),
               F_STR("stream", in->kind == PEER_STREAM_MESSAGE ? "message" : "msgapp"));

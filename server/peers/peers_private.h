@@ -64,7 +64,8 @@ struct stream_in {
     struct peer_stream_decoder decoder;
     struct buf refusal; /* body of an answer other than 200 */
     bool up;
-    uint64_t redial_at_ms;
+    uint64_t up_since_ms, redial_at_ms;
+    uint64_t backoff_ms;  /* before the next dial */
     char said[WHY_BYTES]; /* the last trouble that was logged */
 };
 
@@ -77,7 +78,9 @@ struct peer {
     uint64_t id;
     bool remote; /* not of the cluster as far as we know: it asked, so we can answer, by POST */
     bool cut;
-    bool lost; /* to be reported as unreachable */
+    bool lost;           /* to be reported as unreachable */
+    bool down, down_due; /* in this outage: detected; not reported yet */
+    uint64_t run_id;     /* X-Orlop-Run that it sent last; 0: none */
     bool gone;
     struct peer_endpoint endpoint;
     struct stream_in in[PEER_STREAM_KINDS];
@@ -133,6 +136,7 @@ struct peer_call {
     struct peers_request request; /* strings and body in `arena` */
     struct arena arena;
     bool is_post;
+    bool at_most_once; /* not sent again after a connection broke */
     uint64_t tail_left;
     bool urgent; /* a message or a probe: there is always a connection that only these may take */
     size_t tries;
@@ -179,7 +183,7 @@ struct peers {
     struct list graves;
     struct net_flusher flusher;
     struct net_timer timer;
-    bool any_lost, say_removed, removed_said;
+    bool any_lost, any_down, say_removed, removed_said;
 };
 
 /* peers.c */
@@ -187,6 +191,7 @@ uint64_t peers_now(const struct peers *p);
 struct peer *peers_find(const struct peers *p, uint64_t id); /* NULL: unknown */
 void peers_bury(struct peers *p, struct grave *g, void (*release)(struct grave *g));
 void peers_lost(struct peer *peer);
+void peers_down(struct peer *peer, const char *why);
 void peers_we_are_removed(struct peers *p);
 /* Remembers a sender nobody told us about, by its X-PeerURLs. */
 void peers_learn_remote(struct peers *p, uint64_t id, struct bytes urls);
@@ -198,6 +203,7 @@ void peers_received(struct peer *peer, size_t bytes);
 void peers_update_active(struct peer *peer, const char *why);
 /* Makes sure that time is looked at: there is something to look after. */
 void peers_arm(struct peers *p);
+void peers_tick_by(struct peers *p, uint64_t at_ms); /* the next tick is then, or earlier */
 /* "host:port" of a URL. */
 void peers_append_host(struct buf *out, const struct peer_url *url);
 

@@ -154,7 +154,7 @@ static void on_closed(struct peer_link *l, const char *why)
         e->url_at = (e->url_at + 1) % e->url_count;
     if (!opened)
         call->tries++;
-    call_failed(e, call, !answered && (opened ? reused : call->tries < e->url_count), why);
+    call_failed(e, call, !answered && (opened ? reused && !call->at_most_once : call->tries < e->url_count), why);
     pump(e);
 }
 
@@ -556,6 +556,8 @@ void request_post(struct peer *peer, const struct raft_message *m)
     request.ctx = posted;
     call = new_call(p, &request);
     call->is_post = call->urgent = true;
+    /* The leader may have read it, and would append it twice. */
+    call->at_most_once = m->type == RAFT_MSG_PROP || m->type == RAFT_MSG_TERM_PROP;
     buf_deinit(&body);
     submit(e, call);
 }

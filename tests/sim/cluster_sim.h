@@ -103,6 +103,9 @@ enum {
     X(PARTITIONS, "partitions")                                                                                        \
     X(ONE_WAY, "one-way partitions")                                                                                   \
     X(LEADER_ISOLATED, "leaders isolated")                                                                             \
+    X(FALSE_RESETS, "false connection resets")                                                                         \
+    X(EARLY_ELECTIONS, "early elections")                                                                              \
+    X(RESUBMITTED, "proposals resubmitted")                                                                            \
     X(MESSAGES, "messages delivered")                                                                                  \
     X(MESSAGES_LOST, "messages lost")                                                                                  \
     X(MESSAGES_DUPLICATED, "messages duplicated")                                                                      \
@@ -159,6 +162,8 @@ struct cs_options { /* of one seed. Chances are per million, times are means; 0:
     uint32_t turn_us; /* until the loop comes round; 0: it does after each event */
     uint32_t partition_ms, one_way, isolate_leader, crash_ms, power_loss, crash_in_sync, stop_gracefully, pause_ms,
         full_ms;
+    uint32_t reset_ms;        /* false resets */
+    uint32_t no_failover;     /* bits by place: members that do not announce CAPABILITY_FAILOVER */
     uint32_t drift_ppm, slow; /* slow: percent of the normal disk time of one member */
     uint32_t transfer_ms, conf_ms, loss_ms, rot_ms;
     uint32_t think_ms, value_max, lease_ttl_s, compact, watch_block, fragment_bytes;
@@ -264,6 +269,7 @@ enum cs_event_kind {
     CS_REBOOT, /* closes in an orderly way, and starts again */
     CS_STOP_REMOVED,
     CS_UNREACHABLE,
+    CS_PEER_DOWN,
     CS_ASKED,
     CS_ANSWERED,
     CS_REMOVED_TOLD,
@@ -474,6 +480,9 @@ void cs_net_ask(void *ctx, uint64_t to, uint64_t ask_id, enum node_question kind
                 uint64_t timeout_ms);
 void cs_net_members(void *ctx, const struct cluster_info *c);
 uint64_t cs_net_connected_ms(void *ctx, uint64_t peer);
+bool cs_net_knows(void *ctx, uint64_t peer, const char *capability);
+void cs_net_reset(struct cs_member *m, const struct cs_member *peer); /* m will take it for down */
+void cs_net_exited(struct cs_member *m); /* before its node goes; its host resets its connections */
 void cs_net_event(struct cs_member *m, struct cs_event *e);
 void cs_net_void(struct cs *s, const struct cs_event *e); /* it came for a life that is over */
 void cs_net_links(struct cs *s);                          /* a member came or went, or a link was cut or mended */

@@ -6,6 +6,7 @@
 
 enum fault {
     FAULT_PARTITION,
+    FAULT_RESET,
     FAULT_CRASH,
     FAULT_PAUSE,
     FAULT_FULL,
@@ -70,6 +71,28 @@ static void partition(struct cs *s)
     CS_TRACE(s, "partition: side %x%s", side, one_way ? ", one way" : "");
     cs_schedule(s, CS_FAULT, (100 + tape_exponential(&s->tape, TAPE_FAULT, s->options.partition_ms)) * 1000, NULL)
         ->number = FAULT_MEND;
+}
+
+/* Some followers or all of them take a running leader for down. Their links keep working, or fail in one direction
+ * or both, as when a proxy restarts or a firewall rejects. */
+static void false_reset(struct cs *s)
+{
+    const struct cs_member *leader = cs_leader(s);
+    const uint32_t misled = draw(s, 2) == 1 ? UINT32_MAX : draw(s, 1u << s->member_count), directions = draw(s, 6);
+
+    if (leader == NULL)
+        return;
+    for (uint32_t i = 0; i < s->member_count; i++) {
+        if ((misled >> i & 1) == 0 || i == leader->place)
+            continue;
+        s->cut[i][leader->place] = s->cut[i][leader->place] || directions == 1 || directions > 2;
+        s->cut[leader->place][i] = s->cut[leader->place][i] || directions >= 2;
+        cs_net_reset(&s->members[i], leader);
+    }
+    cs_net_links(s);
+    cs_cover(s, CS_COVER_FALSE_RESETS);
+    CS_TRACE(s, "false reset of %s: members %x, directions %u", leader->name, misled, directions);
+    cs_schedule(s, CS_FAULT, (1 + draw(s, 3 * CS_ELECTION_MS / 2)) * 1000, NULL)->number = FAULT_MEND;
 }
 
 /* --- crashes ------------------------------------------------------------------------------------------------------ */
@@ -179,6 +202,10 @@ void cs_fault_event(struct cs *s, struct cs_event *e)
         partition(s);
         again(s, FAULT_PARTITION, 2 * o->partition_ms);
         break;
+    case FAULT_RESET:
+        false_reset(s);
+        again(s, FAULT_RESET, o->reset_ms);
+        break;
     case FAULT_MEND:
         mend(s);
         break;
@@ -242,6 +269,7 @@ void cs_fault_start(struct cs *s)
     again(s, FAULT_FULL, o->full_ms);
     again(s, FAULT_TRANSFER, o->transfer_ms);
     again(s, FAULT_CONF, o->conf_ms);
+    again(s, FAULT_RESET, o->reset_ms);
     again(s, FAULT_FOLLOW, FOLLOW_MS);
     if (o->members >= 3 && o->conf_ms == 0 && o->loss_ms != 0) {
         again(s, FAULT_LOSS, o->loss_ms);

@@ -613,6 +613,15 @@ static void renew(struct cs_client *c, struct cs_member *m)
 
 /* --- calls -------------------------------------------------------------------------------------------------------- */
 
+/* It still takes itself for the leader. */
+static bool is_replaced(struct cs_member *m)
+{
+    struct raft_status st;
+
+    node_raft_status(m->node, &st);
+    return st.role == RAFT_LEADER && cs_leader(m->sim) != m;
+}
+
 static enum cs_op_kind draw_kind(struct cs_client *c)
 {
     struct cs *s = c->sim;
@@ -622,6 +631,11 @@ static enum cs_op_kind draw_kind(struct cs_client *c)
     c->hung = false;
     if (hung && draw(s, 2) == 1 && (c->lease = some_lease(s)) != NULL)
         return CS_OP_RENEW;
+    /* Right after an election, a replaced leader is asked about leases that only its successor knows. */
+    if (is_replaced(member_of(c)) && roll >= 20 && (c->lease = some_lease(s)) != NULL)
+        return CS_OP_RENEW;
+    if (s->now_us < s->led_us + CS_ELECTION_MS * 1000 / 2 && roll >= 70 && s->lease_count < CS_LEASES_MAX)
+        return CS_OP_GRANT;
     if (c->no_space && draw(s, 3) == 0) { /* as an operator would: first make room, then go on */
         c->no_space = draw(s, 2) == 0;
         return c->no_space ? CS_OP_COMPACT : CS_OP_DISARM;

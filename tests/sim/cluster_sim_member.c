@@ -336,6 +336,7 @@ static void open_node(struct cs_member *m)
         .ask = cs_net_ask,
         .connected_ms = cs_net_connected_ms,
         .members = cs_net_members,
+        .knows = cs_net_knows,
         .fresh_ms = fresh_ms,
         .wall_ms = running_wall_ms,
         .restored = restored,
@@ -466,6 +467,7 @@ static void close_node(struct cs_member *m, bool clean)
     cs_join_forget(m);
     cs_loops_close(m);
     cs_net_forget_questions(m);
+    cs_net_exited(m);
     if (m->transferring)
         node_transfer_forget(&m->transfer);
     m->transferring = false;

@@ -48,6 +48,41 @@ uint64_t cs_net_connected_ms(void *ctx, uint64_t peer)
     return since == 0 ? 0 : 1 + (m->sim->now_us + 1 - since) / 1000;
 }
 
+bool cs_net_knows(void *ctx, uint64_t peer, const char *capability)
+{
+    const struct cs_member *m = ctx, *other = cs_member_by_id(m->sim, peer);
+
+    return other == NULL || strcmp(capability, CAPABILITY_FAILOVER) != 0 ||
+           (m->sim->options.no_failover >> other->place & 1) == 0;
+}
+
+/* A reset arrives after what was sent on the connection. */
+void cs_net_reset(struct cs_member *m, const struct cs_member *peer)
+{
+    struct cs *s = m->sim;
+    const uint64_t last_us = s->link_last_us[peer->place][m->place];
+
+    if (m->up && m != peer)
+        cs_schedule(s, CS_PEER_DOWN, (last_us > s->now_us ? last_us - s->now_us : 0) + delay(s), m)->from = peer->place;
+}
+
+void cs_net_exited(struct cs_member *m)
+{
+    struct cs *s = m->sim;
+    struct node_stats stats;
+    struct raft_status raft;
+
+    node_stats(m->node, &stats);
+    node_raft_status(m->node, &raft);
+    s->totals->cover[CS_COVER_RESUBMITTED] += stats.proposals_resubmitted;
+    s->totals->cover[CS_COVER_EARLY_ELECTIONS] += raft.early_campaigns;
+    if (s->finished || tape_draw(&s->tape, TAPE_NET, 3) == 0)
+        return; /* the host went silent too */
+    for (uint32_t i = 0; i < s->member_count; i++)
+        if (!s->cut[m->place][i])
+            cs_net_reset(&s->members[i], m);
+}
+
 static uint64_t published_at(const struct cs_member *m, const struct cs_member *other)
 {
     const struct member_info *row = cluster_info_member(node_cluster(m->node), other->id);
@@ -195,7 +230,8 @@ static void send_one(struct cs_member *from, const struct raft_message *m)
     }
     put_on_wire(from, to, m);
     /* No transport sends a proposal twice: it would be applied twice. */
-    if (lossy(s) && m->type != RAFT_MSG_PROP && tape_chance(&s->tape, TAPE_NET, s->options.duplicate)) {
+    if (lossy(s) && m->type != RAFT_MSG_PROP && m->type != RAFT_MSG_TERM_PROP &&
+        tape_chance(&s->tape, TAPE_NET, s->options.duplicate)) {
         cs_cover(s, CS_COVER_MESSAGES_DUPLICATED);
         put_on_wire(from, to, m);
     }
@@ -350,6 +386,10 @@ void cs_net_event(struct cs_member *m, struct cs_event *e)
         break;
     case CS_UNREACHABLE:
         node_unreachable(m->node, cs_member_ms(m), m->sim->members[e->from].id);
+        break;
+    case CS_PEER_DOWN:
+        CS_TRACE(m->sim, "%s takes %s for down", m->name, m->sim->members[e->from].name);
+        node_peer_down(m->node, cs_member_ms(m), m->sim->members[e->from].id);
         break;
     default: /* CS_REMOVED_TOLD: as the transport's 410 */
         if (!m->gone) {

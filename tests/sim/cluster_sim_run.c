@@ -363,6 +363,8 @@ void cs_options_draw(struct cs *s)
         o->peer_certificates = tape_draw(&s->tape, TAPE_OPTIONS, 3) != 2;
         o->conf_ms = o->loss_ms = o->rot_ms = 0; /* it has its own */
     }
+    o->reset_ms = maybe(s, 1000, 10000);
+    o->no_failover = tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3 ? between(s, 1, UINT16_MAX) : 0;
 }
 
 void cs_options_print(const struct cs *s)
@@ -380,6 +382,7 @@ void cs_options_print(const struct cs *s)
     if (o->auto_join_ms != 0)
         printf("  auto-join %u ms%s%s\n", o->auto_join_ms, o->loses_quorum ? ", may lose quorum" : "",
                o->peer_certificates ? "" : ", no peer certificates");
+    printf("  false reset %u ms, without failover %x\n", o->reset_ms, o->no_failover);
     printf("  quota %u, auto compaction %u ms, %u revisions, fragments of %u, wall clock jumps %u s%s\n",
            o->quota_bytes, o->auto_compact_ms, o->auto_compact_revisions, o->fragment_bytes, o->clock_jump_s,
            o->clock_resets ? ", and is reset" : "");

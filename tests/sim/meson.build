@@ -8,7 +8,7 @@ test('damage_sim_deaf', damage_sim, suite: 'sim', args: ['--seeds', '10', '--dea
 
 raft_sim_sources = files('raft_sim.c', 'raft_sim_check.c', 'raft_sim_check_lead.c',
     'raft_sim_check_message.c', 'raft_sim_disk.c', 'raft_sim_load.c', 'raft_sim_member.c',
-    'raft_sim_net.c', 'raft_sim_run.c', 'seeds.c', 'tape.c')
+    'raft_sim_net.c', 'raft_sim_reset.c', 'raft_sim_run.c', 'seeds.c', 'tape.c')
 raft_sim = executable('raft_sim', raft_sim_sources, dependencies: raft_dep)
 # The same with a copy of raft/ that has deliberate mistakes in it.
 raft_sim_mutants = executable('raft_sim_mutants', raft_sim_sources, raft_sources, c_args: '-DMUTATIONS',

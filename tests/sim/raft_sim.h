@@ -12,7 +12,8 @@
  *
  * Files: tape (decisions), raft_sim_net (messages between members), raft_sim_disk (log and applied
  * state through crashes), raft_sim_member (drives raft by the contract of raft.h), raft_sim_check*
- * (what must hold), raft_sim_load (requests and faults), raft_sim_run (one seed from start to
+ * (what must hold), raft_sim_load (requests and faults), raft_sim_reset (connection resets),
+ * raft_sim_run (one seed from start to
  * verdict), raft_sim (the program), seeds (its command line). */
 #ifndef ORLOP_TESTS_SIM_RAFT_SIM_H
 #define ORLOP_TESTS_SIM_RAFT_SIM_H
@@ -76,6 +77,8 @@ enum {
     X(STALLS, "disk stalls")                                                                                           \
     X(PARTITIONS, "partitions")                                                                                        \
     X(ONE_WAY, "one-way partitions")                                                                                   \
+    X(RESETS, "connection resets")                                                                                     \
+    X(FAILOVERS, "crashed leaders replaced in one early election")                                                     \
     X(MESSAGES, "messages delivered")                                                                                  \
     X(MESSAGES_LOST, "messages lost")                                                                                  \
     X(MESSAGES_DUPLICATED, "messages duplicated")                                                                      \
@@ -102,6 +105,8 @@ struct sim_options {
     uint32_t delay_us, disk_us, apply_us, report_us, apply_report_us;
     uint32_t stall, crash_in_step, keep_write;
     uint32_t partition_ms, crash_ms, pause_ms, slow_ms, replay_ms, flush_ms;
+    uint32_t reset_ms;
+    bool calm; /* resets are the only fault */
     uint32_t drift_ppm, late_timer_us;
     uint32_t propose_us, read_us, conf_ms, transfer_ms;
     uint32_t data_max;
@@ -168,6 +173,8 @@ enum sim_event_kind {
     EVENT_STOP,
     EVENT_SNAPSHOT_STATUS,
     EVENT_UNREACHABLE,
+    EVENT_PEER_DOWN,
+    EVENT_RESET,
     EVENT_LOAD,
     EVENT_FAULT,
     EVENT_GOAL,
@@ -219,6 +226,7 @@ struct sim_member {
     bool timeout_now_received;
     bool restoring;                     /* raft took a snapshot that is not durable yet */
     uint64_t leader_heard_ms;           /* follower: last message of its leader */
+    uint64_t suspects_ms;               /* follower: told since then that its leader is down; 0: not */
     uint64_t heard_ms[SIM_MEMBERS_MAX]; /* leader: last message of its term from whom */
 };
 
@@ -271,6 +279,10 @@ struct sim {
     struct sim_checks checks;
     bool cut[SIM_MEMBERS_MAX][SIM_MEMBERS_MAX]; /* [from][to] */
     uint64_t link_last_us[SIM_MEMBERS_MAX][SIM_MEMBERS_MAX];
+    uint64_t reset_until_us[SIM_MEMBERS_MAX][SIM_MEMBERS_MAX]; /* cut until then */
+    struct {
+        uint64_t term, crashed_us; /* at the last reset; 0: there was none, it was false */
+    } calm;
     struct sim_packet *old[SIM_OLD_PACKETS];
     uint64_t old_count;
     uint64_t next_proposal;
@@ -365,6 +377,7 @@ bool sim_state_apply(struct sim_state *s, const struct raft_entry *e);
 void sim_data_put(uint8_t out[SIM_DATA_BYTES], uint64_t a, uint64_t b);
 
 /* raft_sim_load */
+struct sim_member *sim_leader(struct sim *sim); /* of the highest term; NULL: none */
 void sim_load_start(struct sim *sim);
 void sim_load(struct sim *sim, struct sim_event *e);
 void sim_fault(struct sim *sim, struct sim_event *e);
@@ -373,6 +386,11 @@ void sim_goal(struct sim *sim);
 void sim_stop_removed(struct sim_member *m);
 uint64_t sim_propose(struct sim_member *m, enum raft_entry_type type, uint64_t a, uint64_t b, size_t len);
 uint64_t sim_read(struct sim_member *m); /* its id; 0: refused */
+
+/* raft_sim_reset */
+void sim_reset(struct sim *sim);
+void sim_reset_tell_all(struct sim_member *about);
+void sim_reset_deliver(struct sim_member *m, uint64_t peer);
 
 /* raft_sim_check: after and during the step of a member. */
 void sim_check_message(struct sim_member *m, const struct raft_message *message);

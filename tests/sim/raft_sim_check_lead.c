@@ -89,10 +89,11 @@ static void check_confirmed(struct sim_member *m)
 static void check_lease(struct sim_member *m)
 {
     const struct sim_options *o = &m->sim->options;
+    const uint64_t exclusive_ms = o->reset_ms != 0 ? RAFT_EXCLUSIVE_MS : o->election_ms;
 
     if (o->crash_ms != 0 || o->crash_in_step != 0 || o->transfer_ms != 0 || o->drift_ppm != 0)
         return;
-    if (m->status.confirmed_ms == 0 || m->status.confirmed_ms + o->election_ms <= sim_member_ms(m) + 2)
+    if (m->status.confirmed_ms == 0 || m->status.confirmed_ms + exclusive_ms <= sim_member_ms(m) + 2)
         return;
     for (size_t i = 0; i < SIM_MEMBERS_MAX; i++) {
         const struct sim_member *other = &m->sim->members[i];
@@ -207,12 +208,13 @@ static void check_vote_request(struct sim_member *m, const struct raft_message *
 {
     const struct raft_status *s = &m->status;
     uint64_t election_ms = m->sim->options.election_ms;
+    const bool released = m->suspects_ms != 0 && m->last_ms >= m->suspects_ms + RAFT_EXCLUSIVE_MS;
 
     if (v->type == RAFT_MSG_PRE_VOTE)
         SIM_CHECK(m->sim, "P1 pre-vote", s->term == before->term, "a pre-vote changed the term of member %" PRIu64,
                   m->id);
     if (before->role == RAFT_FOLLOWER && before->leader != 0 && m->last_ms < m->leader_heard_ms + election_ms &&
-        v->context_len == 0)
+        v->context_len == 0 && !released)
         SIM_CHECK(m->sim, "P2 lease", s->term == before->term,
                   "member %" PRIu64 " heard its leader %" PRIu64 " ms ago and listens to a candidate", m->id,
                   m->last_ms - m->leader_heard_ms);
@@ -223,8 +225,18 @@ static void note_leader(struct sim_member *m, const struct raft_message *message
     bool of_leader =
         message->type == RAFT_MSG_APP || message->type == RAFT_MSG_HEARTBEAT || message->type == RAFT_MSG_SNAP;
 
-    if (of_leader && message->from == m->status.leader && message->term == m->status.term)
+    if (of_leader && message->from == m->status.leader && message->term == m->status.term) {
         m->leader_heard_ms = m->last_ms;
+        m->suspects_ms = 0;
+    }
+}
+
+/* Its member resubmits it once a later term has begun. */
+static void check_bound_proposal(struct sim_member *m, const struct raft_message *p, const struct raft_status *before)
+{
+    SIM_CHECK(m->sim, "F3 proposal",
+              before->role != RAFT_LEADER || m->status.last_index == before->last_index || p->term >= before->term,
+              "the leader of term %" PRIu64 " appends a proposal for term %" PRIu64, before->term, p->term);
 }
 
 /* docs/etcd/raft-wire.md 3.4: who has not applied a committed change does not know who votes. */
@@ -250,6 +262,8 @@ void sim_check_role(struct sim_member *m, const struct raft_event *event, const 
     if (event->type == RAFT_RECEIVE &&
         (event->message->type == RAFT_MSG_PRE_VOTE || event->message->type == RAFT_MSG_VOTE))
         check_vote_request(m, event->message, before);
+    if (event->type == RAFT_RECEIVE && event->message->type == RAFT_MSG_TERM_PROP)
+        check_bound_proposal(m, event->message, before);
     if (event->type == RAFT_RECEIVE)
         note_leader(m, event->message);
     if (s->vote == m->id && (s->term != before->term || before->vote != m->id))

@@ -90,6 +90,7 @@ static void count_message(struct sim_member *m, const struct raft_message *messa
 
     switch (message->type) {
     case RAFT_MSG_PROP:
+    case RAFT_MSG_TERM_PROP:
         sim_cover(sim, COVER_PROPOSALS_FORWARDED);
         break;
     case RAFT_MSG_READ_INDEX:

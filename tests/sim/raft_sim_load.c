@@ -25,7 +25,7 @@ static struct sim_member *any_up(struct sim *sim, enum tape_stream s)
     return n == 0 ? NULL : up[tape_draw(&sim->tape, s, n)];
 }
 
-static struct sim_member *leader(struct sim *sim)
+struct sim_member *sim_leader(struct sim *sim)
 {
     struct sim_member *found = NULL;
 
@@ -44,7 +44,7 @@ uint64_t sim_propose(struct sim_member *m, enum raft_entry_type type, uint64_t a
 {
     struct raft_block *block = raft_block_new(len < SIM_DATA_BYTES ? SIM_DATA_BYTES : len);
     struct raft_proposal p = {.type = type, .data = bytes_of(block->data, block->len), .block = block};
-    struct raft_event e = {.type = RAFT_PROPOSE, .propose = {&p, 1}};
+    struct raft_event e = {.type = RAFT_PROPOSE, .propose = {&p, 1, a % 2 == 0}};
     uint64_t last = m->status.last_index;
 
     memset(block->data, 0, block->len);
@@ -111,6 +111,8 @@ static void change_conf(struct sim *sim)
     if (m == NULL)
         return;
     c = &m->state.conf;
+    if (c->voter_count + c->learner_count == 1 && kind != CONF_ADD_VOTER)
+        kind = CONF_ADD_LEARNER; /* there is nobody to promote or remove */
     if (kind == CONF_ADD_VOTER || kind == CONF_ADD_LEARNER)
         id = fresh_id(&m->state);
     else if (kind == CONF_PROMOTE)
@@ -208,7 +210,7 @@ static uint32_t any_place(struct sim *sim)
 
 static void partition(struct sim *sim)
 {
-    const struct sim_member *l = leader(sim);
+    const struct sim_member *l = sim_leader(sim);
     uint32_t kind = tape_draw(&sim->tape, TAPE_FAULT, 8);
     bool both = !sim->options.one_way || tape_draw(&sim->tape, TAPE_FAULT, 2) == 0;
 
@@ -236,12 +238,13 @@ static void crash(struct sim *sim)
 {
     struct sim_member *m = any_up(sim, TAPE_FAULT);
 
-    if (tape_chance(&sim->tape, TAPE_FAULT, 300000) && leader(sim) != NULL)
-        m = leader(sim);
+    if (tape_chance(&sim->tape, TAPE_FAULT, 300000) && sim_leader(sim) != NULL)
+        m = sim_leader(sim);
     if (m == NULL)
         return;
     sim_cover(sim, COVER_CRASHES);
     sim_member_crash(m);
+    sim_reset_tell_all(m);
     sim_schedule(sim, EVENT_START, 1000 + tape_exponential(&sim->tape, TAPE_FAULT, 1000000), m);
     if (tape_chance(&sim->tape, TAPE_FAULT, 50000)) /* power loss: everybody */
         for (size_t i = 0; i < SIM_MEMBERS_MAX; i++)
@@ -456,7 +459,7 @@ static bool stuck_of_two(const struct sim *sim)
 
 void sim_goal(struct sim *sim)
 {
-    struct sim_member *l = leader(sim);
+    struct sim_member *l = sim_leader(sim);
     uint64_t waited = sim->now_us - sim->healed_us;
     const char *what;
 
@@ -489,6 +492,8 @@ void sim_load_start(struct sim *sim)
     for (enum load kind = LOAD_PROPOSE; kind <= LOAD_TRANSFER; kind++)
         if (load_us(sim, kind) > 0)
             sim_schedule(sim, EVENT_LOAD, 1000 + load_us(sim, kind), NULL)->number = kind;
+    if (sim->options.reset_ms != 0)
+        sim_schedule(sim, EVENT_RESET, 1000, NULL);
     for (enum fault kind = FAULT_PARTITION; kind <= FAULT_REPLAY; kind++)
         if (fault_us(sim, kind) > 0)
             sim_schedule(sim, EVENT_FAULT, 1000 + fault_us(sim, kind), NULL)->number = kind;

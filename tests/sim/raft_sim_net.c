@@ -92,7 +92,7 @@ static void tell_lost(struct sim_member *from, const struct raft_message *messag
 
 static bool lost(struct sim *sim, size_t from, size_t to)
 {
-    if (sim->cut[from][to])
+    if (sim->cut[from][to] || sim->now_us < sim->reset_until_us[from][to])
         return true;
     return !sim->healing && tape_chance(&sim->tape, TAPE_NET, sim->options.loss);
 }

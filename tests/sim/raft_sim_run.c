@@ -84,6 +84,29 @@ static void draw_faults(struct sim *sim)
     o->replay_ms = sometimes(sim, 1, 256);
     o->drift_ppm = ONE_OF(sim, 0, 0, 500, 50000, 500000);
     o->late_timer_us = sometimes(sim, 100, o->heartbeat_ms * 500);
+    o->reset_ms = sometimes(sim, 400, 12800);
+}
+
+/* A healthy cluster on a fast network, with the default timeouts. */
+static void draw_calm(struct sim *sim)
+{
+    struct sim_options *o = &sim->options;
+
+    *o = (struct sim_options){.calm = true,
+                              .reset_ms = 1,
+                              .heartbeat_ms = 100,
+                              .election_ms = 1000,
+                              .pre_vote = o->pre_vote,
+                              .keep_entries = 1000,
+                              .keep_bytes = 1 << 20,
+                              .apply_us = 100,
+                              .flush_ms = o->flush_ms,
+                              .propose_us = o->propose_us,
+                              .read_us = o->read_us,
+                              .data_max = o->data_max};
+    o->members = ONE_OF(sim, 3, 3, 5, 5, 4, 7);
+    o->delay_us = ONE_OF(sim, 100, 500, 2000);
+    o->disk_us = ONE_OF(sim, 100, 1000, 5000);
 }
 
 void sim_options_draw(struct sim *sim)
@@ -111,6 +134,8 @@ void sim_options_draw(struct sim *sim)
     o->transfer_ms = sometimes(sim, 200, 12800);
     o->data_max = ONE_OF(sim, 17, 64, 300);
     draw_faults(sim);
+    if (tape_draw(&sim->tape, TAPE_OPTIONS, 8) == 7)
+        draw_calm(sim);
 }
 
 void sim_options_print(const struct sim *sim)
@@ -132,6 +157,7 @@ void sim_options_print(const struct sim *sim)
         o->crash_in_step, o->keep_write, o->restart_restored, o->pause_ms);
     printf("  drift_ppm %u late_timer_us %u | propose_us %u read_us %u conf_ms %u transfer_ms %u data_max %u\n",
            o->drift_ppm, o->late_timer_us, o->propose_us, o->read_us, o->conf_ms, o->transfer_ms, o->data_max);
+    printf("  reset_ms %u calm %d\n", o->reset_ms, o->calm);
 }
 
 /* --- events --- */
@@ -250,6 +276,9 @@ static void member_event(struct sim_member *m, struct sim_event *e)
     case EVENT_SNAPSHOT_STATUS:
         sim_member_step(m, &(struct raft_event){.type = RAFT_SNAPSHOT_STATUS, .peer = e->number, .ok = e->ok});
         break;
+    case EVENT_PEER_DOWN:
+        sim_reset_deliver(m, e->number);
+        break;
     case EVENT_UNREACHABLE:
         sim_member_step(m, &(struct raft_event){.type = RAFT_UNREACHABLE, .peer = e->number});
         break;
@@ -269,6 +298,9 @@ static void dispatch(struct sim *sim, struct sim_event *e)
         break;
     case EVENT_FAULT:
         sim_fault(sim, e);
+        break;
+    case EVENT_RESET:
+        sim_reset(sim);
         break;
     case EVENT_GOAL:
         sim_goal(sim);

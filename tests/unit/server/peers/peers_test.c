@@ -31,7 +31,7 @@ struct server {
     uint64_t id;
     char url[96];
     struct raft_messages got;
-    size_t unreachable, removed;
+    size_t unreachable, down, removed;
     uint64_t refuse_incarnation;
     struct peer_request *held, *all_held[8];
     size_t held_count;
@@ -107,6 +107,12 @@ static void unreachable(void *ctx, uint64_t id)
 
     (void)id;
     me->unreachable++;
+}
+
+static void down(void *ctx, uint64_t id)
+{
+    (void)id;
+    ((struct server *)ctx)->down++;
 }
 
 static void removed(void *ctx)
@@ -185,6 +191,7 @@ static void open_member(struct world *w, uint64_t id, const struct tls_options *
         .election_ms = 1000,
         .on = {.receive = receive,
                .unreachable = unreachable,
+               .down = down,
                .removed = removed,
                .identity = identity,
                .handle = handle},
@@ -476,6 +483,22 @@ Test(peers, a_member_that_dies_is_unreachable_and_found_again)
     cr_expect_eq(stats(w, 1, 2).disconnects, 1u);
     send_one(w, heartbeat(1, 2, 9));
     TURN_UNTIL(w, w->members[2].got.count == 1);
+    world_end(w);
+}
+
+Test(peers, a_member_that_exits_is_reported_down_once_per_outage)
+{
+    struct world *w = cluster_of(2, NULL);
+
+    for (size_t outage = 1; outage <= 2; outage++) {
+        TURN_UNTIL(w, connected(w, 1, 2) && connected(w, 2, 1));
+        cr_expect_eq(w->members[1].down, outage - 1);
+        close_member(w, 2);
+        TURN_UNTIL(w, w->members[1].down == outage);
+        open_member(w, 2, NULL);
+        start_member(w, 2);
+        introduce(w, 2, 1);
+    }
     world_end(w);
 }
 
@@ -1014,6 +1037,45 @@ Test(peers, a_stream_that_breaks_the_rules_is_dropped_and_dialled_again)
     cr_assert_gt(send(f.fd, ACCEPTED "e\r\n\0\0\0\0\0\0\0\6\x08\x08\x10\x01\x18\x07\r\n", sizeof ACCEPTED + 18, 0), 0);
     TURN_UNTIL(w, w->members[1].got.count == 1);
     buf_deinit(&request);
+    close(f.fd);
+    close(f.listener);
+    world_end(w);
+}
+
+/* Reads the next POST on the connection. Responds to it, or closes the connection as a proxy might. */
+static void false_peer_take_post(struct world *w, struct false_peer *f, bool respond)
+{
+    static const char response[] = "HTTP/1.1 204 No Content\r\n\r\n";
+    struct buf request = {0};
+
+    if (respond) {
+        false_peer_accept(w, f, "POST /raft ", &request);
+        cr_assert_gt(send(f->fd, response, sizeof response - 1, MSG_NOSIGNAL), 0);
+    } else {
+        read_raw(w, f->fd, "POST /raft ", &request);
+        shutdown(f->fd, SHUT_RDWR);
+    }
+    buf_deinit(&request);
+}
+
+Test(peers, a_posted_proposal_is_not_sent_again_when_its_connection_breaks)
+{
+    struct world *w = cluster_of(1, NULL);
+    struct false_peer f = false_peer_new();
+    const char *urls[] = {f.url};
+    uint64_t sent;
+
+    cr_assert_eq(peers_set(w->members[1].p, 7, urls, 1), OK);
+    send_one(w, heartbeat(1, 7, 1));
+    false_peer_take_post(w, &f, true);
+    turn(w);
+    sent = stats(w, 1, 7).sent_bytes;
+    send_one(w, (struct raft_message){.type = RAFT_MSG_PROP, .from = 1, .to = 7});
+    cr_assert_gt(stats(w, 1, 7).sent_bytes, sent, "it goes out on the idle connection");
+    sent = stats(w, 1, 7).sent_bytes;
+    false_peer_take_post(w, &f, false);
+    TURN_UNTIL(w, w->members[1].unreachable > 0);
+    cr_expect_eq(stats(w, 1, 7).sent_bytes, sent);
     close(f.fd);
     close(f.listener);
     world_end(w);
