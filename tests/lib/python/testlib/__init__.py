@@ -11,6 +11,7 @@ from .gateway import b64, get_text, metric, metrics, post, post_text, served
 from .network import Room
 from .ports import free_port, free_ports
 from .programs import BUILD, CLIENTS, ETCD, ETCDCTL, ETCDUTL, ORLOP, ORLOPCTL, ORLOPUTL, ROOT, attempt, finish, preloaded, run, spawn
+from .proxy import PeerProxy
 from .releases import CACHE, RELEASES, old_etcd, released
 from .runner import LONG, Failed, add_test, at_end, cleanups, expect, expect_equal, fixture, folder, main, test
 from .server import Server, ended, started

@@ -28,6 +28,7 @@ class Member:
         self.data_dir = f"{folder()}/{name}"
         self.url, self.peer_url = (f"http://127.0.0.1:{port}" for port in free_ports(2))
         self.initial_cluster = ""
+        self.listen_peer_url = ""  # if it differs from peer_url
 
     def identity_flags(self) -> list[str]:
         """The flags that the server and `snapshot restore` have in common."""
@@ -36,7 +37,7 @@ class Member:
 
     def arguments(self) -> list[str]:
         return [*self.identity_flags(), f"--listen-client-urls={self.url}", f"--advertise-client-urls={self.url}",
-                f"--listen-peer-urls={self.peer_url}", *self.flags]
+                f"--listen-peer-urls={self.listen_peer_url or self.peer_url}", *self.flags]
 
     def launch(self, *flags: str, wrap: Sequence[str] = ()) -> Server:
         """Starts the process without waiting for it. `flags` apply to this start only."""
