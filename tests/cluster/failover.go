@@ -146,17 +146,18 @@ func (p *prober) run() {
 			return
 		case <-tick.C:
 		}
-		asked := time.Now()
-		go func() {
-			ctx, cancel := context.WithTimeout(context.Background(), gapMax)
-			defer cancel()
-			if _, err := p.clients[i%len(p.clients)].Put(ctx, "probe", ""); err == nil {
-				p.mu.Lock()
-				p.times = append(p.times, time.Now())
-				p.asked = append(p.asked, asked)
-				p.mu.Unlock()
-			}
-		}()
+		go p.put(p.clients[i%len(p.clients)], time.Now(), gapMax)
+	}
+}
+
+func (p *prober) put(client *clientv3.Client, asked time.Time, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	if _, err := client.Put(ctx, "probe", ""); err == nil {
+		p.mu.Lock()
+		p.times = append(p.times, time.Now())
+		p.asked = append(p.asked, asked)
+		p.mu.Unlock()
 	}
 }
 

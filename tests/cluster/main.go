@@ -13,7 +13,7 @@
 //	mixed                   a member of ours joins etcd's cluster as a learner, is promoted and follows
 //	failover                how long writes wait after kill -9 of the leader and after its graceful stop
 //
-// `doors 5ms door:peer...` keeps doors of network.go open for the benchmarks.
+// `doors 5ms door:peer...` keeps doors of network.go open for the benchmarks, and `gaps url...` runs their failover writers.
 //
 // A member advertises a door of network.go as its peer URL; history.go says what must be true of what clients saw. A run prints
 // its seed; SEED=n repeats the same choices (not the same timing). --long takes the longer forms, --compare shows etcd's failover.
@@ -44,6 +44,13 @@ func main() {
 	if len(os.Args) > 2 && os.Args[1] == "doors" {
 		if err := doors(os.Args[2], os.Args[3:]); err != nil {
 			fmt.Fprintln(os.Stderr, "doors:", err)
+			os.Exit(1)
+		}
+		return
+	}
+	if len(os.Args) > 2 && os.Args[1] == "gaps" {
+		if err := gaps(os.Args[2:]); err != nil {
+			fmt.Fprintln(os.Stderr, "gaps:", err)
 			os.Exit(1)
 		}
 		return
