@@ -322,7 +322,8 @@ static void look(void *ctx)
 
     b->log.err = backup_catalog_read(b->log.target, b->store->booted.cluster_id, &b->log.catalog);
     if (b->log.err == OK)
-        b->log.err = backup_key_usage_take_over(b->log.target, &b->log.catalog);
+        b->log.err = backup_key_usage_take_over(b->log.target, backup_token_hash(b->config->initial_cluster_token),
+                                                &b->log.catalog);
 }
 
 static void looked(void *ctx)

@@ -68,17 +68,55 @@ err_t backup_key_usage_check(struct backup_target *t, const struct backup_object
     return OK;
 }
 
-err_t backup_key_usage_take_over(struct backup_target *t, struct backup_catalog *c)
+/* Reads the keys of the newest writers, back to a base backup or a change of the key. *changed: objects before this
+ * position may have another key than the current one, and no base backup follows them that has it. */
+static err_t read_newest(struct backup_target *t, struct backup_catalog *c, size_t *changed)
 {
-    const err_t err = backup_key_usage_read(t, c);
-    size_t changed = c->count, kept = 0;
+    bool has_copy = false;
 
-    if (err != OK || c->count == 0)
+    *changed = 0;
+    for (size_t end = c->count, first = end; end > 0 && !has_copy && *changed == 0; end = first) {
+        err_t err;
+
+        for (; first > 0 && c->objects[first - 1].writer == c->objects[end - 1].writer; first--)
+            has_copy = has_copy || c->objects[first - 1].kind == BACKUP_COPY;
+        err = read_writer(t, &c->objects[first], end - first);
+        if (err != OK)
+            return err;
+        if (c->objects[first].key_id != backup_keys_current(t->keys))
+            *changed = end;
+    }
+    return OK;
+}
+
+/* A restored cluster has a new ID, and its predecessor is the last writer with the same token. The backups of other
+ * clusters need not be readable. */
+static err_t check_predecessor(struct backup_target *t, uint64_t token)
+{
+    struct backup_object last = {0};
+    struct backup_catalog all;
+
+    if (backup_catalog_read(t, 0, &all) != OK)
+        return OK;
+    for (size_t i = 0; i < all.note_count; i++)
+        if (all.notes[i].kind == BACKUP_TOKEN && all.notes[i].token == token && all.notes[i].writer > last.writer)
+            last = all.notes[i];
+    backup_catalog_deinit(&all);
+    return last.writer != 0 && read_key(t, &last, &last.key_id) == OK ? backup_key_usage_check(t, &last, 1) : OK;
+}
+
+err_t backup_key_usage_take_over(struct backup_target *t, uint64_t token, struct backup_catalog *c)
+{
+    size_t changed, kept = 0;
+    err_t err;
+
+    if (c->count == 0)
+        return t->keys == NULL ? check_predecessor(t, token) : OK;
+    err = read_newest(t, c, &changed);
+    if (err == OK)
+        err = backup_key_usage_check(t, &c->objects[c->count - 1], 1);
+    if (err != OK)
         return err;
-    if (backup_key_usage_check(t, &c->objects[c->count - 1], 1) != OK)
-        return ERR_CONFIG;
-    while (changed > 0 && c->objects[changed - 1].key_id == backup_keys_current(t->keys))
-        changed--;
     for (size_t i = 0; i < c->count; i++)
         if (i >= changed || c->objects[i].kind != BACKUP_COPY)
             c->objects[kept++] = c->objects[i];

@@ -87,6 +87,7 @@ def a_single_member_comes_back_from_two_lost_disks():
     site.expect_state("first", revision + BUMP)
     revision = site.write("second")
     site.lose_all()
+    member.flags.append(f"--wal-dir={folder()}")
     member.peer_url = Member().peer_url  # the flags now give another cluster ID
     member.initial_cluster = ""
     site.expect_state("second", revision + BUMP)

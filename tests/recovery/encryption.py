@@ -75,6 +75,11 @@ def an_encrypted_backup_shows_nothing_and_detects_changes():
             expect_refused(target, keys, reason="tampered with")
         path.write_bytes(original)
 
+    before, forgetful = objects(place), Member(f"--backup-target={target}")
+    run(ORLOPUTL, "backup", "restore", f"--target={target}", keys, *forgetful.identity_flags())
+    forgetful.start().server.wait_log("makes none while it leads")
+    expect(failing(forgetful) and objects(place) == before, "a restored member without the key writes in the clear")
+
 
 def restore_of_release(target):
     return attempt(f"{released('d60e420')}/orloputl", "backup", "restore", f"{folder()}/restored.db", f"--target={target}")
