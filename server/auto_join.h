@@ -16,8 +16,8 @@ struct joiner;
 /* Data for a new cluster. The first two functions run on a pool thread. */
 struct auto_join_source {
     /* True: `proposal` must be equal on all initial members; empty means an empty cluster. False: wait, and show `why`.
-     * Called again every few seconds until the members agree. */
-    bool (*propose)(void *ctx, struct buf *proposal, char *why, size_t why_size);
+     * Called again every few seconds until the members agree. *cluster_id: see joiner_propose(). */
+    bool (*propose)(void *ctx, struct buf *proposal, uint64_t *cluster_id, char *why, size_t why_size);
     /* After all have agreed on a proposal that is not empty: fills the open directory, the WAL last. It must keep the
      * incarnation and member/peers. */
     err_t (*restore)(void *ctx, struct bytes proposal, struct data_dir *dir, char *report, size_t report_size);

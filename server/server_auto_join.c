@@ -23,6 +23,7 @@ struct server_auto_join {
         bool busy, proposed;
         uint64_t again_ms;
         struct buf proposal;
+        uint64_t cluster_id;
         err_t err;
         char report[REPORT_BYTES];
     } work;
@@ -157,7 +158,8 @@ static void propose_work(void *ctx)
     const struct auto_join_source *source = a->o.state->source;
 
     buf_clear(&a->work.proposal);
-    a->work.proposed = source->propose(source->ctx, &a->work.proposal, a->work.report, sizeof a->work.report);
+    a->work.proposed =
+        source->propose(source->ctx, &a->work.proposal, &a->work.cluster_id, a->work.report, sizeof a->work.report);
 }
 
 static void propose_done(void *ctx)
@@ -168,7 +170,8 @@ static void propose_done(void *ctx)
     if (a->stopped || a->joiner == NULL)
         return;
     a->work.again_ms = now_ms(a) + PROPOSE_MS;
-    joiner_propose(a->joiner, buf_bytes(&a->work.proposal), a->work.proposed ? NULL : a->work.report);
+    joiner_propose(a->joiner, buf_bytes(&a->work.proposal), a->work.cluster_id,
+                   a->work.proposed ? NULL : a->work.report);
 }
 
 static void restore_work(void *ctx)

@@ -45,6 +45,7 @@ struct joiner {
     struct buf proposal;
     uint64_t proposal_digest;               /* 0: no proposal yet */
     bool proposed_data;                     /* a proposal of this process was not empty */
+    uint64_t data_cluster_id;               /* of a cluster with the data of `proposal`; 0: not known */
     uint64_t roster;                        /* its digest; 0: none */
     uint64_t incarnations[RAFT_VOTERS_MAX]; /* of the roster, in the order of first.members */
     struct join_outcome outcome;
@@ -207,11 +208,11 @@ static bool nobody_has_data(struct joiner *j, uint64_t now_ms)
 
 static void form(struct joiner *j)
 {
-    j->outcome = (struct join_outcome){
-        .kind = JOINER_FORM,
-        .member_id = j->first.member_id,
-        .cluster = {j->first.cluster_id, j->first.members, j->first.member_count, j->incarnations},
-        .proposal = buf_bytes(&j->proposal)};
+    j->outcome = (struct join_outcome){.kind = JOINER_FORM,
+                                       .member_id = j->first.member_id,
+                                       .cluster = {j->data_cluster_id != 0 ? j->data_cluster_id : j->first.cluster_id,
+                                                   j->first.members, j->first.member_count, j->incarnations},
+                                       .proposal = buf_bytes(&j->proposal)};
 }
 
 /* Adopts the roster of this round. True: it is the one from before the round, and all others have it too. */
@@ -264,11 +265,13 @@ static void try_to_form(struct joiner *j, uint64_t now_ms)
         form(j);
 }
 
-/* Another member has formed the cluster of our roster. With a proposal, only that member's snapshot is certain to
- * hold the agreed data. */
+/* Another member has formed the cluster of our roster. A proposal may have changed since, so the cluster ID must show
+ * that it holds the same data. */
 static bool was_formed_with_us(const struct joiner *j, const struct existing_cluster *c)
 {
-    if (j->roster == 0 || j->proposed_data || c->cluster_id != j->first.cluster_id || c->count != j->first.member_count)
+    const uint64_t cluster_id = j->proposed_data ? j->data_cluster_id : j->first.cluster_id;
+
+    if (j->roster == 0 || cluster_id == 0 || c->cluster_id != cluster_id || c->count != j->first.member_count)
         return false;
     for (size_t i = 0; i < c->count; i++) {
         const bool unknown = c->incarnations[i] == 0; /* the responder's own, until it is published */
@@ -308,6 +311,8 @@ static void take_verdict(struct joiner *j, const struct target *t, const struct 
         refuse_duplicate(j, "it responds at", t->url);
     } else if (state == JOIN_STATE_RUNNING) {
         return;
+    } else if (j->proposed_data && r->from.state == JOIN_STATE_RUNNING && was_formed_with_us(j, &r->cluster)) {
+        form(j); /* it needs no admission, which the users in that data could prevent */
     } else if (r->verdict == JOIN_REFUSED) {
         wait_for(j, "%s refuses this member: %s", r->from.name, r->text);
         j->outcome.kind = JOINER_REFUSED;
@@ -439,7 +444,7 @@ void joiner_want(struct joiner *j, bool urls, bool promotion)
     j->o.request.wants_promotion = promotion;
 }
 
-void joiner_propose(struct joiner *j, struct bytes proposal, const char *why_not)
+void joiner_propose(struct joiner *j, struct bytes proposal, uint64_t cluster_id, const char *why_not)
 {
     struct buf copy = {0};
 
@@ -449,6 +454,7 @@ void joiner_propose(struct joiner *j, struct bytes proposal, const char *why_not
     j->proposal_digest = 0;
     if (why_not != NULL && !MUTANT(RESTORE_FALLS_BACK))
         return;
+    j->data_cluster_id = cluster_id;
     buf_clear(&j->proposal);
     buf_append_bytes(&j->proposal, proposal);
     append_number(&copy, proposal.len);
@@ -557,7 +563,7 @@ struct joiner *joiner_new(const struct joiner_options *o)
     j->next_round_ms = o->now_ms;
     j->quiet_at_ms = o->now_ms + o->election_ms;
     make_plan(j);
-    joiner_propose(j, (struct bytes){0}, o->needs_proposal ? "looking for a backup to restore" : NULL);
+    joiner_propose(j, (struct bytes){0}, 0, o->needs_proposal ? "looking for a backup to restore" : NULL);
     for (size_t i = 0; i < o->initial.count; i++) {
         const struct initial_member *m = &o->initial.members[i];
 

@@ -63,8 +63,9 @@ void joiner_respond(const struct joiner *j, struct buf *out); /* to any request 
 void joiner_dialled(struct joiner *j, uint64_t now_ms, struct bytes urls);
 void joiner_add_url(struct joiner *j, const char *url);
 void joiner_want(struct joiner *j, bool urls, bool promotion);
-/* `why_not` NULL: this is the proposal, which may be empty. Otherwise there is none for now. Copies both. */
-void joiner_propose(struct joiner *j, struct bytes proposal, const char *why_not);
+/* `why_not` NULL: this is the proposal, which may be empty. Otherwise there is none for now. Copies both.
+ * `cluster_id`: the ID that only a cluster with this data has; 0 with an empty proposal. */
+void joiner_propose(struct joiner *j, struct bytes proposal, uint64_t cluster_id, const char *why_not);
 
 /* Borrowed. It does not change once it is not JOINER_WAITING. */
 const struct join_outcome *joiner_outcome(const struct joiner *j);

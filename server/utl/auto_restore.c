@@ -31,6 +31,7 @@ struct point {
 
 struct result {
     bool proposes;
+    uint64_t cluster_id;
     char text[TEXT_BYTES]; /* the proposal, or why there is none */
 };
 
@@ -51,7 +52,7 @@ struct auto_restore {
     struct point point;
     uint64_t point_since_ms;
     enum { WATCHING, ANNOUNCED, STAGED } phase;
-    struct backup_job job; /* STAGED: its results */
+    struct backup_job job; /* the results of what is staged, also once the point has moved on; zeroed: nothing */
     uint64_t retry_ms, retry_at_ms;
 };
 
@@ -152,6 +153,7 @@ static void stage(struct auto_restore *a, const struct backup_catalog *c, struct
     struct utl u = {.logger = a->logger, .told = &a->stop_signal};
     err_t err;
 
+    a->job = (struct backup_job){0};
     utl_progress_begin(&u, "auto-restore: restoring the backup");
     while ((err = staged_restore_make(&u, j, a->config)) == ERR_CORRUPT && j->copy_damaged &&
            choose_older_copy(a, c, j))
@@ -194,6 +196,7 @@ static void propose_point(struct auto_restore *a, const struct backup_catalog *c
         stage(a, c, j);
     } else if (a->phase == STAGED) {
         a->result.proposes = true;
+        a->result.cluster_id = a->job.cluster_id;
         describe_staged(a, a->result.text);
     }
 }
@@ -272,7 +275,7 @@ static void stop_round(struct auto_restore *a)
     a->running = false;
 }
 
-static bool propose(void *ctx, struct buf *proposal, char *why, size_t why_size)
+static bool propose(void *ctx, struct buf *proposal, uint64_t *cluster_id, char *why, size_t why_size)
 {
     const struct timespec until = clock_deadline(ROUND_WAIT_MS);
     struct auto_restore *a = ctx;
@@ -285,6 +288,7 @@ static bool propose(void *ctx, struct buf *proposal, char *why, size_t why_size)
         a->shown = a->result;
     else if (clock_monotonic_ms() > a->overdue_ms)
         a->shown = (struct result){.text = "--auto-restore cannot read the backup target: it is not responding"};
+    *cluster_id = a->shown.cluster_id;
     if (a->shown.proposes)
         buf_append_str(proposal, a->shown.text);
     else
@@ -312,7 +316,7 @@ static err_t restore(void *ctx, struct bytes proposal, struct data_dir *dir, cha
 
     stop_round(a);
     describe_staged(a, staged);
-    if (a->phase == STAGED && bytes_eq(proposal, bytes_str(staged)))
+    if (a->job.cluster_id != 0 && bytes_eq(proposal, bytes_str(staged)))
         err = staged_restore_install(&u, &a->job, a->config, dir);
     else
         err = utl_fail(&u, ERR_EXISTS, "the backup changed while the members agreed on it; start this member again");
@@ -327,6 +331,7 @@ static err_t restore(void *ctx, struct bytes proposal, struct data_dir *dir, cha
 static void forget_rounds(struct auto_restore *a)
 {
     a->point = (struct point){0};
+    a->job = (struct backup_job){0};
     a->phase = WATCHING;
     wait_for(a, "--auto-restore is reading the backup target");
     a->shown = a->result;

@@ -138,39 +138,6 @@ def a_target_that_a_cluster_writes_to_is_not_restored():
 
 
 @test
-def three_members_restore_only_what_all_of_them_see():
-    site = Site(size=3)
-    site.start_new()
-    stale = Path(folder(), "stale")
-    until(lambda: attempt("cp", "-aT", site.place, stale).returncode == 0, "a copy that meets no replaced log")
-    revision = site.write("second")
-    site.lose_all()
-    first, second, third = site.cluster
-    first.launch()
-    second.launch()
-    await_reason(first, "does not respond")
-    third.launch(f"--backup-target=file://{stale}")
-    await_reason(third, "different data")
-    third.stop()
-    expect_equal(os.listdir(third.data_dir), ["member"], "what a stopped member leaves")
-    expect(Path(second.data_dir, "auto-restore").exists(), "nothing is staged")
-    second.kill()
-    third.launch()
-    second.launch()
-    for member in site.cluster:
-        member.server.wait_ready()
-    site.expect_state("second", revision + BUMP)
-
-    revision = site.write("third")
-    first.kill()
-    shutil.rmtree(first.data_dir)
-    second.put("k", "not in the backup yet")
-    first.start()
-    until(lambda: get_text(f"{first.url}/readyz") == "ok\n", "the member to be a voter again")
-    expect_equal((first.contents(), first.revision()), ({"k": "not in the backup yet"}, revision + 1), "a member of a live cluster")
-
-
-@test
 def members_that_crash_in_the_restore_get_the_data_of_the_others():
     site = Site(size=3)
     revision = site.start_new()
@@ -180,7 +147,7 @@ def members_that_crash_in_the_restore_get_the_data_of_the_others():
         member.env = {**member.env, "LD_PRELOAD": f"{member.env['LD_PRELOAD']}:{crash['LD_PRELOAD']}"}
     servers = [member.launch() for member in site.cluster]
     until(lambda: any(not server.running for server in servers), "a crash")
-    for member in site.cluster[1], site.cluster[2]:  # one may have missed the agreement instead
+    for member in site.cluster[1], site.cluster[2]:  # the other one may be left waiting for it
         member.kill()
         member.env = site.clock.env
     expect(77 in [server.wait_exit() for server in servers[1:]], "no member crashed in the restore")
@@ -192,6 +159,23 @@ def members_that_crash_in_the_restore_get_the_data_of_the_others():
 
 
 @test
+def every_member_installs_its_own_restore_with_authentication_on():
+    site = Site("--bcrypt-cost=4", size=3)
+    site.start_new()
+    leader = site.cluster.leader()
+    for command in "user add root:secret", "user grant-role root root", "auth enable":
+        leader.ctl(*command.split())
+    leader.ctl("--user=root:secret", "put", "k", "guarded")
+    wait_backed_up(site.target, 3)
+    site.lose_all()
+    for server in [member.launch() for member in site.cluster]:
+        server.wait_ready()
+        expect("restored the cluster from its backup" in server.text(), "a member did not use what it had restored")
+    expect_equal(site.cluster[0].ctl("--user=root:secret", "get", "k", "--print-value-only"), "guarded\n", "the restored value")
+    expect(site.cluster[0].attempt("get", "k").returncode != 0, "authentication is off")
+
+
+@test
 def flags_that_contradict_auto_restore_are_refused():
     target = f"--backup-target=file://{folder()}"
     for flags, reason in ([], "--backup-target"), ([target, "--auto-join=false"], "--auto-join"):
@@ -200,6 +184,38 @@ def flags_that_contradict_auto_restore_are_refused():
 
 
 if LONG:
+    @test
+    def three_members_restore_only_what_all_of_them_see():
+        site = Site(size=3)
+        site.start_new()
+        stale = Path(folder(), "stale")
+        until(lambda: attempt("cp", "-aT", site.place, stale).returncode == 0, "a copy that meets no replaced log")
+        revision = site.write("second")
+        site.lose_all()
+        first, second, third = site.cluster
+        first.launch()
+        second.launch()
+        await_reason(first, "does not respond")
+        third.launch(f"--backup-target=file://{stale}")
+        await_reason(third, "different data")
+        third.stop()
+        expect_equal(os.listdir(third.data_dir), ["member"], "what a stopped member leaves")
+        expect(Path(second.data_dir, "auto-restore").exists(), "nothing is staged")
+        second.kill()
+        third.launch()
+        second.launch()
+        for member in site.cluster:
+            member.server.wait_ready()
+        site.expect_state("second", revision + BUMP)
+
+        revision = site.write("third")
+        first.kill()
+        shutil.rmtree(first.data_dir)
+        second.put("k", "not in the backup yet")
+        first.start()
+        until(lambda: get_text(f"{first.url}/readyz") == "ok\n", "the member to be a voter again")
+        expect_equal((first.contents(), first.revision()), ({"k": "not in the backup yet"}, revision + 1), "a replaced member")
+
     @test
     def a_device_that_starts_in_1970_is_restored():
         site = Site()

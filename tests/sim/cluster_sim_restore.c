@@ -12,6 +12,16 @@ static uint8_t look_at_target(struct cs *s)
     return s->healing ? NEWEST : views[tape_draw(&s->tape, TAPE_FAULT, ARRAY_LEN(views))];
 }
 
+/* The simulated cluster has the ID of its flags, whichever point it began with. So that ID stands for the point that
+ * was restored, and any other point has another one. */
+static uint64_t id_of_point(const struct cs *s, uint8_t point)
+{
+    for (const struct cs_member *m = s->members; m < s->members + s->member_count && point == s->restored_point; m++)
+        if (m->up)
+            return m->booted.cluster_id;
+    return point;
+}
+
 void cs_restore_tick(struct cs_member *m)
 {
     struct cs *s = m->sim;
@@ -21,7 +31,8 @@ void cs_restore_tick(struct cs_member *m)
         return;
     point = look_at_target(s);
     m->join.points_seen |= 1U << point;
-    joiner_propose(m->join.joiner, bytes_of(&point, 1), point == UNREADABLE ? "cannot read the target" : NULL);
+    joiner_propose(m->join.joiner, bytes_of(&point, 1), id_of_point(s, point),
+                   point == UNREADABLE ? "cannot read the target" : NULL);
 }
 
 void cs_restore_check(struct cs_member *m, const struct join_outcome *formed)
