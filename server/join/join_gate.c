@@ -205,7 +205,7 @@ static enum status propose_change(struct visit *v, enum join_change change, uint
     case JOIN_UPDATE:
         return node_member_update(n, c, id, v->q->urls, v->q->url_count);
     case JOIN_PROMOTE:
-        return node_member_promote(n, c, id);
+        return node_member_promote_now(n, c, id);
     case JOIN_BIND:
         break;
     }

@@ -253,3 +253,10 @@ enum status node_promote_here(struct node *n, struct member_change *c)
     n->stats.learner_promotions += status == STATUS_OK;
     return status;
 }
+
+enum status node_member_promote_now(struct node *n, struct member_change *c, uint64_t id)
+{
+    node_member_change_init(n, c);
+    c->id = id;
+    return node_promote_here(n, c);
+}
