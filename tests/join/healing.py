@@ -34,7 +34,7 @@ def one_member_forms_a_cluster_that_new_names_join_at_once() -> None:
     expect_whole(cluster)
     old = cluster[0].id()
     lose_disk(cluster[0])  # its --initial-cluster lists only itself
-    cluster[0].launch()
+    cluster[0].launch("--election-timeout=5000")  # for so long it waits to be dialled
     expect_whole(cluster)
     expect(cluster[0].id() != old, "the founder kept its ID")
 
@@ -134,7 +134,7 @@ def peer_certificates_authorise_a_join() -> None:
 @test
 def etcd_and_the_last_release_follow_a_replacement() -> None:
     programs = [ORLOP, ORLOP, ETCD, f"{released('d60e420')}/orlop"]
-    cluster = Cluster("--election-timeout=1000", "--strict-reconfig-check=false", programs=programs)
+    cluster = Cluster("--strict-reconfig-check=false", programs=programs)
     for member in cluster.members[:2]:
         member.flags.append("--auto-join")
         member.launch("--auto-join=false")

@@ -6,7 +6,7 @@ from typing import Any
 
 from testlib import Cluster, Member, expect, expect_equal, get_text, served, until
 
-FLAGS = ("--auto-join", "--election-timeout=1000")
+FLAGS = ("--auto-join",)
 
 
 def cluster_with_data(*flags: str, size: int = 3) -> Cluster:

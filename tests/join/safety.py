@@ -132,7 +132,7 @@ def member_add_works_as_without_the_flag() -> None:
 @test
 def a_cluster_with_a_stale_address_is_not_joined() -> None:
     other = cluster_with_data("--strict-reconfig-check=false")
-    gone, member = other[2], Member(*FLAGS, name="own")
+    gone, member = other[2], Member(*FLAGS, "--election-timeout=3000", name="own")
     gone.kill()
     member.peer_url = gone.peer_url
     member.launch()
