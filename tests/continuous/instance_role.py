@@ -53,7 +53,9 @@ def the_instance_role_is_used_only_when_asked_for():
         expect("attach an IAM role" in listed(FLAG, **static).stderr, "other credentials stand in for a missing role")
 
         issue(200)  # within the margin for a refresh, and still accepted by S3
-        member = Member("--backup-target=s3://bucket", FLAG, "--backup-copy-interval=1s", env=env).start(wrap=room.wrap)
+        run(ORLOPUTL, "backup", "keygen", key := f"{folder()}/key")
+        member = Member("--backup-target=s3://bucket", FLAG, "--backup-copy-interval=1s", f"--backup-key-file={key}", env=env)
+        member.start(wrap=room.wrap).server.wait_log("backup verification succeeded")
         until(lambda: base_backups() > 0 and fetches() > 4, "a base backup, and refreshes before the expiry")
         issue(3600)
 
