@@ -14,6 +14,7 @@
 #ifndef ORLOP_HPP
 #define ORLOP_HPP
 
+#include <cstdint>
 #include <initializer_list>
 #include <memory>
 #include <optional>
