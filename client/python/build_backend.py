@@ -24,6 +24,7 @@ CLIENT, SERVER = "liborlop.so.0", "liborlop-server.so.0"
 
 build_sdist = build_meta.build_sdist
 get_requires_for_build_sdist = build_meta.get_requires_for_build_sdist
+get_requires_for_build_editable = build_meta.get_requires_for_build_editable
 
 
 def _environment_without(*names: str) -> dict[str, str]:
@@ -104,10 +105,7 @@ def build_wheel(wheel_directory: str, config_settings: Any = None, metadata_dire
             os.chdir(HERE)
 
 
-def get_requires_for_build_editable(config_settings: Any = None) -> Any:
+def build_editable(wheel_directory: str, config_settings: Any = None, metadata_directory: str | None = None) -> Any:
     if error := _import_error(HERE):
         sys.exit(f"An editable installation contains no library: it needs an installed liborlop, or ORLOP_LIBRARY.\n{error}")
-    return ["wheel"]
-
-
-build_editable = build_meta.build_editable
+    return build_meta.build_editable(wheel_directory, config_settings)

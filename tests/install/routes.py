@@ -51,6 +51,13 @@ def served():
     return srv
 
 
+@fixture
+def wheel():
+    run(f"{ROOT}/dev", "package", "wheel", seconds=SECONDS)
+    (path,) = Path(BUILD, "packages").glob("orlop-*-manylinux_*.whl")
+    return path
+
+
 def python_only():
     return with_packages(bare(), "python3-venv")
 
@@ -106,11 +113,9 @@ def go_project(system):
 
 @test
 def the_wheel_needs_only_python():
-    run(f"{ROOT}/dev", "package", "wheel", seconds=SECONDS)
     system = Debian(python_only())
     expect("rocksdb" not in system.run("ldconfig -p"), "RocksDB is installed")
-    (wheel,) = Path(BUILD, "packages").glob("orlop-*-manylinux_*.whl")
-    shutil.copy(wheel, system.path("."))
+    shutil.copy(wheel(), system.path("."))
     system.run(manual("Python wheel"))
     expect_hello(system, PYTHON)
     licenses = system.run("cat venv/lib/*/site-packages/orlop-*.dist-info/THIRD-PARTY-LICENSES")
@@ -124,6 +129,17 @@ def every_route_lists_the_same_missing_packages():
         system = workstation(toolchains())
         lists.add(apt_packages(system, project(system)))
     expect(len(lists) == 1 and {"meson", "librocksdb-dev"} <= set(min(lists).split()), f"the lists are {lists}")
+
+
+@test
+def an_installed_library_needs_no_build_dependencies():
+    system = workstation(toolchains())
+    shutil.unpack_archive(wheel(), system.path("/opt"), "zip")
+    system.run("echo /opt/orlop >/etc/ld.so.conf.d/orlop.conf; ldconfig; ln -s /opt/orlop/liborlop.so.0 /usr/local/lib/liborlop.so")
+    system.run(manual("Python from git"))
+    expect_hello(system, PYTHON)
+    system.run(rust_project(system))
+    expect_hello(system, "target/debug/hello")
 
 
 @test
