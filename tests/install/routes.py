@@ -135,7 +135,8 @@ def every_route_lists_the_same_missing_packages():
 def an_installed_library_needs_no_build_dependencies():
     system = workstation(toolchains())
     shutil.unpack_archive(wheel(), system.path("/opt"), "zip")
-    system.run("echo /opt/orlop >/etc/ld.so.conf.d/orlop.conf; ldconfig; ln -s /opt/orlop/liborlop.so.0 /usr/local/lib/liborlop.so")
+    system.run("""printf '%s\\n' /opt/orlop /opt/orlop.libs >/etc/ld.so.conf.d/orlop.conf; ldconfig
+                  ln -s /opt/orlop/liborlop.so.0 /usr/local/lib/liborlop.so""")
     system.run(manual("Python from git"))
     expect_hello(system, PYTHON)
     system.run(rust_project(system))
