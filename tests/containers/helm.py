@@ -139,6 +139,18 @@ def an_encrypted_backup_is_restored_after_a_total_loss():
 
 
 @test
+def the_api_server_accepts_every_option():
+    plane = Release().plane
+    for settings in ("tls.enabled=false,scaleGuard=false,replicas=7,antiAffinity=required,autoCompactionRetention=0",
+                     "tls.memberSecret=a,tls.clientSecret=b,backup.target=s3://a/b,backup.credentialsSecret=c,backup.keySecret=d,"
+                     "storage.className=e,image.pullSecrets={f},extraArgs={--log-level=warn},extraEnv[0].name=G,extraEnv[0].value=h,"
+                     "nodeSelector.i=j,tolerations[0].operator=Exists,podAnnotations.k=l,priorityClassName=m,serviceAccountName=n"):
+        rendered = run("helm", "template", "x" * 40, CHART, "--kube-version=1.36.0", f"--set={settings}")
+        done = attempt("kubectl", "create", "--dry-run=server", "--validate=strict", "-f-", stdin=rendered, env=plane.env)
+        expect_equal((done.returncode, done.stderr), (0, ""), settings)
+
+
+@test
 def bad_values_are_refused():
     run("helm", "lint", "--strict", "--kube-version=1.36.0", CHART)
     for settings, reason in (("replicas=2", "replicas"), ("replica=5", "replica"), ("backup.target=file:///x", "target"),
