@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/version.h"
+#include "server/utl/k3s/zip.h"
 #include "server/utl/stored_member.h"
 
 enum { EXIT_BAD_ARGUMENTS = 128 }; /* as etcdutl */
@@ -284,6 +285,11 @@ static int end(const struct utl *u, err_t err)
     return 1;
 }
 
+static bool reads_snapshot(const struct command *c)
+{
+    return c->run.utl == utl_status || c->run.utl == utl_restore || c->run.utl == utl_check || c->run.utl == utl_hashkv;
+}
+
 static err_t run(struct utl *u)
 {
     const struct command *c = u->line.command;
@@ -294,6 +300,9 @@ static err_t run(struct utl *u)
         return utl_misused(u, "%s takes at most one argument", c->name);
     if (!optional && u->line.arg_count != wanted)
         return utl_misused(u, wanted ? "%s requires %s" : "%s takes no arguments", c->name, c->arguments);
+    if (reads_snapshot(c) && u->line.arg_count == 1 && zip_is_archive(u->line.args[0]))
+        return utl_fail(u, ERR_MALFORMED, "%s is a zip archive: extract the snapshot first, or use `orloputl import`",
+                        u->line.args[0]);
     u->lock_timeout_ms = line_ms(&u->line, "timeout");
     sigprocmask(SIG_BLOCK, &u->signals, NULL);
     return c->run.utl(u);

@@ -131,6 +131,7 @@ def sqlite_without_shm_or_after_a_checkpoint():
         before = files_in(database.parent)
         member, warnings = imported(database)
         expect_equal("-wal does not exist" in warnings, database == whole, f"a warning in {warnings!r}")
+        expect_equal("-wal holds no transaction" in warnings, database == empty_wal, f"a warning in {warnings!r}")
         expect(files_in(database.parent) == before, "the source was changed")
         expect_keys(member, keys, revision)
 
@@ -454,6 +455,9 @@ def snapshots_zipped_or_not():
         member, _ = imported(path, member=Member(name="new"))
         expect_keys(member, keys, revision)
         expect_alone(member)
+    for command in ["check"], ["snapshot", "status"], ["snapshot", "restore", f"--data-dir={folder()}/data"]:
+        done = attempt(ORLOPUTL, *command, zipped([data]))
+        expect(done.returncode == 1 and "is a zip archive" in done.stderr, f"an intact archive is not called corrupt: {done}")
     os.truncate(short := zipped([data]), 100_000)
     refused("truncated or corrupt zip", short)
     overwrite(flipped := zipped([data]), 150_000, b"junk")

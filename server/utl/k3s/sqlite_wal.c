@@ -33,7 +33,7 @@ struct scan {
     uint32_t sum[2];
     uint32_t committed_frames; /* what SQLite will use */
     uint32_t lost_commits;     /* commit frames from the first bad frame on */
-    bool torn;                 /* the file ends inside a frame */
+    bool torn;                 /* the file ends inside a frame or a transaction */
 };
 
 static void add_to_sum(struct scan *s, const void *data, size_t len)
@@ -75,13 +75,14 @@ static err_t scan_frames(struct utl *u, FILE *file, struct scan *s)
         add_to_sum(s, frame, offsetof(struct frame_header, salt));
         add_to_sum(s, frame + 1, frame_bytes - sizeof *frame);
         valid = valid && current && sum_is(s, frame->checksum);
+        s->torn = valid ? be32_decode(frame->database_pages) == 0 : s->torn;
         if (valid && be32_decode(frame->database_pages) != 0)
             s->committed_frames = number;
         else if (current && be32_decode(frame->database_pages) != 0)
             s->lost_commits++;
         err = utl_progress(u, 0, 0);
     }
-    s->torn = valid && got > 0;
+    s->torn = s->torn || (valid && got > 0);
     mem_free(frame);
     return err;
 }
@@ -149,11 +150,11 @@ err_t sqlite_wal_check(struct import_job *job, const char *database)
         return lost(job->u, path, "has a corrupt frame before later commits");
     if (shm_counts_more(database, &s))
         return lost(job->u, path, missing ? "is missing" : "is truncated or corrupt");
-    if (missing)
+    if (s.committed_frames == 0)
         buf_printf(&job->warnings,
-                   "Warning: %s does not exist. That is normal after a clean shutdown. If the database was copied "
-                   "without it, the newest writes are missing: copy both files and import again.\n",
-                   path);
+                   "Warning: %s %s. That is normal after a clean shutdown. If the database was copied "
+                   "without all of it, the newest writes are missing: copy both files and import again.\n",
+                   path, missing ? "does not exist" : "holds no transaction");
     else if (s.torn || s.lost_commits == 1)
         buf_printf(&job->warnings,
                    "Warning: %s ends with an incomplete transaction, which was left out. That is normal after a "
