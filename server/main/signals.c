@@ -18,6 +18,10 @@ struct signals {
     void (*idle)(void);
 };
 
+/* QEMU turns raise() into a signal for the whole process, which the waiting thread then receives. That thread must
+ * raise it again, or the process never ends. */
+static atomic_bool exiting;
+
 static sigset_t signals_that_end(void)
 {
     sigset_t set;
@@ -46,6 +50,7 @@ void signals_exit_by(int number)
 {
     if (getpid() == 1)
         _exit(0);
+    atomic_store(&exiting, true);
     signal(number, SIG_DFL); /* a shell has its background programs ignore SIGINT */
     signals_unblock();
     raise(number);
@@ -55,7 +60,7 @@ void signals_exit_by(int number)
 static void take(struct signals *e, int number)
 {
     pthread_mutex_lock(&e->lock);
-    if (e->state == STARTING)
+    if (e->state == STARTING || atomic_load(&exiting))
         signals_exit_by(number);
     atomic_store(&e->signal, number);
     if (e->state == SERVING)

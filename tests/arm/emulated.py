@@ -9,8 +9,6 @@ from testlib import ROOT, Member, add_test, attempt, expect, folder, run
 
 # A Raspberry Pi 3, and a Raspberry Pi 2, which has no CRC instructions.
 PROCESSORS = {"arm64": "cortex-a53", "armhf": "cortex-a7"}
-# A small device. With a larger budget compaction runs at idle priority, and on a busy machine a clean stop waits for it.
-SMALL = "--memory-budget=64MiB"
 
 
 @functools.cache

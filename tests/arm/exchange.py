@@ -1,7 +1,7 @@
 """Data goes both ways between ARM and this machine's build."""
 from pathlib import Path
 
-from emulated import SMALL, Emulated, on_both
+from emulated import Emulated, on_both
 from testlib import ORLOP, ORLOPCTL, ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, metrics, run, served, test, until
 
 
@@ -24,7 +24,7 @@ def snapshots_received(member):
 
 @on_both
 def a_data_directory_goes_both_ways(arm):
-    member, written, last_hash = Member(SMALL), {}, None
+    member, written, last_hash = Member(), {}, None
     for turn, program in enumerate([ORLOP, arm.orlop, ORLOP]):
         member.program = program
         member.start()
@@ -67,7 +67,7 @@ def a_continuous_backup_is_restored_here(arm):
 def three_architectures_form_one_cluster():
     """Each leads in turn, and sends a snapshot to the next."""
     programs = [ORLOP, Emulated("armhf").orlop, Emulated("arm64").orlop]
-    cluster, written = Cluster(SMALL, "--snapshot-count=2", "--snapshot-catchup-entries=1", programs=programs).start(), {}
+    cluster, written = Cluster("--snapshot-count=2", "--snapshot-catchup-entries=1", programs=programs).start(), {}
     for turn, leader in enumerate(cluster):
         behind = cluster[(turn + 1) % 3]
         cluster.transfer_leadership(leader)

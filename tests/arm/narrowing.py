@@ -1,7 +1,7 @@
 """64-bit values in a 32-bit process."""
 import os
 
-from emulated import SMALL, Emulated
+from emulated import Emulated
 from testlib import ETCD, Member, b64, ended, expect, expect_equal, run, served, test
 
 WRAPS_TO_1 = 2**32 + 1
@@ -20,7 +20,7 @@ def limits_do_not_wrap():
 @test
 def a_lease_keeps_a_long_ttl():
     """With 32 bits, this TTL plus one is the value that stands for no lease."""
-    member, ttl = Emulated("armhf").member(SMALL).start(), 2**32 - 1
+    member, ttl = Emulated("armhf").member().start(), 2**32 - 1
     lease = served(member.url, "lease/grant", {"TTL": ttl})["ID"]
     for _ in range(2):
         served(member.url, "kv/put", {"key": b64("k"), "lease": lease})
