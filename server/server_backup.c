@@ -13,6 +13,7 @@
 #include "server/backup/notes.h"
 #include "server/backup/restore.h"
 #include "server/backup/writer.h"
+#include "server/backup_owner.h"
 
 #define TRIAL_DIR "member/backup-trial"
 enum {
@@ -28,6 +29,7 @@ enum {
     COPY_POLL_MS = 1000, /* a copy starts up to this long after it is due */
     HEALTH_BYTES = 17,   /* age in milliseconds BE8, verified_unix_s BE8, failing */
     WRITER_BYTES = 8,    /* may follow: the ID that the leader writes under, or 0 */
+    CHOOSE_AGAIN_MS = 60000,
     PROBE_AGAIN_MS = 2000,
     UNREPORTED_MAX = 3, /* a leader that was just elected reports none either */
     PROBE_MISSES = 2,   /* a network file system may show a new directory late */
@@ -77,6 +79,14 @@ struct probe { /* a follower's look for the leader's objects; it runs on the cop
     unsigned unreported; /* responses in a row in which the leader reported no backup */
 };
 
+struct restorability { /* with --auto-restore: would it work after a total loss? */
+    struct backup_owner owner;
+    uint64_t next_ms; /* of the next look at the whole target */
+    bool due;         /* with this check, on the log line; it writes `found` */
+    char found[768];
+    bool target_refused, voter_unlisted;
+};
+
 struct alarm_file {
     bool outdated, busy;
     struct backup_alarms content; /* being saved */
@@ -94,6 +104,7 @@ struct server_backup {
     struct log_line log;
     struct copy_line copy;
     struct probe probe;
+    struct restorability restorability;
     struct backup_alarms alarms;
     struct alarm_file alarm_file;
     struct server_backup_stats stats;
@@ -204,6 +215,8 @@ static bool is_failing(const struct server_backup *b)
 {
     const bool hangs = b->log.busy && runtime_now_ms(b->runtime) >= b->log.silent_ms;
 
+    if (b->restorability.voter_unlisted || (leads(b) && b->restorability.target_refused))
+        return true;
     if (!leads(b))
         return b->behind || b->probe.misses >= PROBE_MISSES || b->probe.unreported >= UNREPORTED_MAX;
     return b->behind || b->failing || b->unlisted || b->copy.failed || b->copy.doubted || hangs;
@@ -311,6 +324,54 @@ static void ask_leader(struct server_backup *b)
                                                     .ctx = b});
 }
 
+/* --- would --auto-restore work? ----------------------------------------------------------------------------------- */
+
+/* Gaps and missing files are left to the check of the own history. */
+static void try_to_choose(struct server_backup *b)
+{
+    struct restorability *r = &b->restorability;
+    struct backup_route route = {0};
+    struct backup_goal goal = {0};
+    struct backup_catalog all;
+    err_t err = backup_catalog_read(b->log.target, 0, &all);
+
+    if (err != OK) {
+        snprintf(r->found, sizeof r->found, "%s", backup_target_why(b->log.target, err));
+        return;
+    }
+    err = backup_choose(&all, &r->owner, &goal, r->found, sizeof r->found, &route);
+    if (err == OK && goal.cluster != b->store->booted.cluster_id)
+        snprintf(r->found, sizeof r->found, "it would restore cluster %" PRIx64 ", which is not this one",
+                 goal.cluster);
+    else if (err != ERR_EXISTS)
+        r->found[0] = '\0';
+    backup_route_deinit(&route);
+    backup_catalog_deinit(&all);
+}
+
+static void note_choice(struct server_backup *b)
+{
+    struct restorability *r = &b->restorability;
+    const bool refused = r->found[0] != '\0';
+
+    if (refused && !r->target_refused)
+        log_warn(b->logger, "--auto-restore would not restore this cluster; move the other history out of the target",
+                 F_STR("reason", r->found));
+    r->target_refused = refused;
+    r->next_ms = refused ? 0 : runtime_now_ms(b->runtime) + CHOOSE_AGAIN_MS;
+}
+
+static void watch_voters(struct server_backup *b)
+{
+    const struct member_info *m =
+        b->config->auto_restore ? backup_owner_unlisted_voter(b->config, node_cluster(b->node)) : NULL;
+
+    if (m != NULL && !b->restorability.voter_unlisted)
+        log_warn(b->logger, "--auto-restore would not restore this cluster; list every voter in --initial-cluster",
+                 F_STR("unlisted-voter", m->name));
+    b->restorability.voter_unlisted = m != NULL;
+}
+
 /* --- the log --------------------------------------------------------------------------------------------------- */
 
 static void next_step(void *ctx);
@@ -348,6 +409,8 @@ static void check(void *ctx)
     b->log.err = backup_catalog_read(b->log.target, b->store->booted.cluster_id, &b->log.catalog);
     if (b->log.err == OK)
         b->log.err = backup_copies_check(b->log.target, b->log.step.writer, &b->log.catalog);
+    if (b->log.err == OK && b->restorability.due)
+        try_to_choose(b);
 }
 
 static void checked(void *ctx)
@@ -357,6 +420,8 @@ static void checked(void *ctx)
     b->log.busy = false;
     if (!atomic_load(&b->stop)) {
         note_result(b, b->log.target, b->log.err, &b->unlisted);
+        if (b->log.err == OK && b->restorability.due)
+            note_choice(b);
         if (backup_writer_checked(b->log.writer, runtime_now_ms(b->runtime), b->log.err, &b->log.catalog)) {
             b->stats.failures++;
             b->behind = true;
@@ -452,6 +517,7 @@ static void next_step(void *ctx)
         return;
     now = facts(b);
     watch_alarms(b, now.applied);
+    watch_voters(b);
     backup_writer_next(l->writer, &now, &l->step);
     b->behind = b->behind && !backup_writer_is_current(l->writer);
     ask_leader(b);
@@ -467,6 +533,7 @@ static void next_step(void *ctx)
         runtime_offload(b->runtime, look, looked, b);
         break;
     case BACKUP_CHECK:
+        b->restorability.due = b->config->auto_restore && now.now_ms >= b->restorability.next_ms;
         runtime_offload(b->runtime, check, checked, b);
         break;
     case BACKUP_READ:
@@ -745,6 +812,7 @@ static void copy_if_due(struct server_backup *b)
                                    .writer = backup_writer_id(b->log.writer),
                                    .member = b->store->booted.member_id,
                                    .token = backup_token_hash(b->config->initial_cluster_token),
+                                   .identity = b->restorability.owner.token,
                                    .alarms = b->alarms,
                                    .put_all = l->doubted};
     node_call(b->node, freeze, frozen, b);
@@ -766,6 +834,7 @@ err_t server_backup_open(const struct config *config, struct runtime *runtime, s
     b->config = config;
     b->runtime = runtime;
     b->logger = logger;
+    b->restorability.owner = backup_owner_of(config);
     err = backup_keys_load(config->backup_key_file, report, report_size, &b->keys);
     access.keys = b->keys;
     if (err == OK)

@@ -11,6 +11,8 @@
  * duration: it depends on no wall clock, and keeps growing when no leader responds. A follower also
  * checks that its own target shows what the leader writes, and that its keys fit (server/backup/key_usage.h).
  *
+ * With --auto-restore, the backup also counts as failing while that would refuse to restore this cluster.
+ *
  * After a failed trial or a CORRUPT alarm the backup is in doubt: it counts as failing, nothing old is
  * removed, and every full copy uploads all files and is tried, until a trial succeeds. The target
  * holds a note of that (server/backup/notes.h), which the next leader reads. */

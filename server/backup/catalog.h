@@ -10,7 +10,8 @@
  *   <cluster>/<writer>/source-<member>         the member whose data this writer's full copies hold
  *   <cluster>/<writer>/alarm-<member>-<last>   a CORRUPT alarm named this member, up to this entry
  *   <cluster>/<writer>/verified-<last>         the full copy of this entry passed a test restore
- *   <cluster>/<writer>/token-<token>           backup_token_hash() of this writer's --initial-cluster-token
+ *   <cluster>/<writer>/token-<token>           backup_token_hash() of this writer's --initial-cluster-token; with the
+ *                                              default token, a second note has the cluster ID of its flags
  *   <cluster>/<writer>/doubt-<last>            the backup needs a full upload and a test restore
  *
  * In an encrypted backup, <sha256> and <hash> are keyed (keys.h).

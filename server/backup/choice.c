@@ -51,19 +51,22 @@ static uint64_t parted_ms(const struct backup_catalog *c, const struct backup_hi
     return unix_ms;
 }
 
-/* A restored cluster that took no write stands a whole number of bumps above its source. */
-static bool has_writes(const struct backup_object *o, const struct backup_range *end)
-{
-    return o->revision > 1 && (o->revision <= end->revision || (o->revision - end->revision) % BACKUP_BUMP != 0);
-}
-
 static bool is_rival(const struct backup_catalog *c, const struct backup_history *h, const struct backup_range *end,
                      const struct backup_object *o)
 {
-    if (!has_writes(o, end) || is_in(h, end->cluster, o))
+    if (o->revision <= 1 || is_in(h, end->cluster, o))
         return false;
     return o->revision > end->revision || o->unix_ms > end->unix_ms ||
            o->unix_ms - min_u64(o->unix_ms, BACKUP_SILENCE_MS) > parted_ms(c, h, end->cluster, o);
+}
+
+/* A note of a later leader, of whose cluster nothing else is left. */
+static bool is_remnant(const struct backup_catalog *c, const struct backup_range *end, const struct backup_object *note)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (c->objects[i].cluster == note->cluster)
+            return false;
+    return note->writer >> BACKUP_WRITER_RANDOM_BITS > end->unix_ms;
 }
 
 /* Of each writer, only the last object of each kind is looked at. Logs that were cut short are among the notes. */
@@ -77,7 +80,7 @@ static const struct backup_object *find_rival(const struct backup_catalog *c, co
             return o;
     }
     for (size_t i = 0; i < c->note_count; i++)
-        if (is_rival(c, h, end, &c->notes[i]))
+        if (is_rival(c, h, end, &c->notes[i]) || is_remnant(c, end, &c->notes[i]))
             return &c->notes[i];
     return NULL;
 }
@@ -98,14 +101,19 @@ static err_t check_history(const struct backup_catalog *c, const struct backup_o
     if (!owned) {
         snprintf(report, size,
                  "the newest backup in the target (cluster %" PRIx64 ", %s) was not written with this "
-                 "--initial-cluster-token; correct the token, or give each cluster a target of its own",
+                 "--initial-cluster-token, or has the default token and other members; correct the flags, or give each "
+                 "cluster a target of its own",
                  end->cluster, ours);
+    } else if (rival != NULL && rival->revision == 0) {
+        snprintf(report, size, "the backup of cluster %" PRIx64 " is missing, and it ran after cluster %" PRIx64,
+                 rival->cluster, end->cluster);
     } else if (rival != NULL) {
         backup_time_text(rival->unix_ms, theirs);
         snprintf(report, size,
-                 "the backup is ambiguous: history %" PRIx64 " ends at revision %" PRIu64 " (%s), but history %" PRIx64
-                 " reached revision %" PRIu64 " (%s)",
-                 end->writer, end->revision, ours, rival->writer, rival->revision, theirs);
+                 "the backup is ambiguous: history %" PRIx64 " of cluster %" PRIx64 " ends at revision %" PRIu64
+                 " (%s), but history %" PRIx64 " of cluster %" PRIx64 " reached revision %" PRIu64 " (%s)",
+                 end->writer, end->cluster, end->revision, ours, rival->writer, rival->cluster, rival->revision,
+                 theirs);
     }
     return owned && rival == NULL ? OK : ERR_EXISTS;
 }

@@ -3,7 +3,8 @@
  * It is the end of the history that was written last, among all cluster IDs of the target, because every restore makes
  * a new ID. It is chosen only if all of these hold:
  *   1. The history is this cluster's: one of its leaders had this --initial-cluster-token, or it has the cluster ID that
- *      the flags give. The token outlives membership changes and restores.
+ *      the flags give. The token outlives membership changes and restores. The default token does not count
+ *      (server/backup_owner.h).
  *   2. Its newest logged revision can be restored, from a base backup that no CORRUPT alarm disputes.
  *   3. Every other history has a lower or equal revision, and ended before this one began.
  * A history without a single write, such as that of a cluster that was started empty by mistake, does not count. */
@@ -17,7 +18,7 @@
 enum { BACKUP_SILENCE_MS = BACKUP_QUIET_MARK_MS + 15000 };
 
 struct backup_owner {
-    uint64_t token;   /* backup_token_hash() */
+    uint64_t token;   /* as in a token note */
     uint64_t cluster; /* the ID of a new cluster with these flags */
 };
 

@@ -119,6 +119,9 @@ static err_t put_notes(const struct backup_copy *c)
     note.token = c->token;
     if (err == OK)
         err = backup_note_put(c->target, &note);
+    note.token = c->identity;
+    if (err == OK && c->identity != c->token && c->identity != 0)
+        err = backup_note_put(c->target, &note);
     note.kind = BACKUP_DOUBT;
     if (err == OK && c->put_all)
         err = backup_note_put(c->target, &note);

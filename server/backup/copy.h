@@ -11,6 +11,7 @@ struct backup_copy {
     struct backup_target *target;
     uint64_t cluster, writer, member;
     uint64_t token;              /* backup_token_hash() */
+    uint64_t identity;           /* backup_owner.token */
     struct backup_alarms alarms; /* to be noted in the target */
     uint64_t unix_ms;            /* when `send` was frozen */
     struct kv_send *send;        /* borrowed */

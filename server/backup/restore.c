@@ -208,6 +208,10 @@ static err_t open_applier(struct replay *p, int64_t lease_min_ttl)
     p->applier = NULL;
     p->lease_min_ttl = lease_min_ttl;
     err = applier_open(&o, &p->applier, &first);
+    if (err == OK) {
+        cluster_info_unref(p->restore->cluster);
+        p->restore->cluster = cluster_info_ref(first->cluster);
+    }
     applied_run_free(first);
     return err;
 }
@@ -274,6 +278,8 @@ static err_t replay(struct backup_restore *r)
     err = open_applier(p, LEASE_MIN_TTL);
     if (err == OK)
         err = replay_logs(r, p);
+    if (err == OK) /* a new applier reports the members */
+        err = open_applier(p, p->lease_min_ttl);
     applier_close(p->applier);
     mem_free(p);
     return err;
@@ -321,6 +327,8 @@ err_t backup_restore(struct backup_restore *r)
 
 void backup_restore_close(struct backup_restore *r)
 {
+    cluster_info_unref(r->cluster);
+    r->cluster = NULL;
     kv_view_unref(r->view);
     kv_store_close(r->store);
     if (r->tables != NULL)

@@ -8,8 +8,10 @@
 #define ORLOP_SERVER_BACKUP_RESTORE_H
 
 #include "server/backup/route.h"
-#include "storage/snapshot/kv_snapshot.h"
 #include "storage/kv/kv_store.h"
+#include "storage/snapshot/kv_snapshot.h"
+
+struct cluster_info;
 
 struct backup_restore {
     struct backup_target *target;
@@ -24,8 +26,9 @@ struct backup_restore {
     bool copy_damaged; /* out, with ERR_CORRUPT: an older copy and a longer log may do */
     struct kv_backend *tables;
     struct kv_store *store;
-    struct kv_view *view; /* out: the state */
-    uint64_t unix_ms;     /* out: when it was so */
+    struct kv_view *view;         /* out: the state */
+    struct cluster_info *cluster; /* out: its members */
+    uint64_t unix_ms;             /* out: when it was so */
 };
 /* ERR_NOT_FOUND: the entries end before the goal. */
 MUST_CHECK err_t backup_restore(struct backup_restore *r);

@@ -151,7 +151,8 @@ static err_t begin_plain(struct decryption *d)
         return d->pending.len == 0 ? OK : d->take(d->ctx, buf_bytes(&d->pending));
     snprintf(t->report, sizeof t->report,
              "an object of the backup is not encrypted, so it cannot be authenticated: it was written without a key, "
-             "or was tampered with. To restore from it anyway, use `orloputl backup restore --allow-unencrypted`: %s",
+             "or is corrupt or was tampered with. If it predates the key, use `orloputl backup restore "
+             "--allow-unencrypted`: %s",
              d->name);
     return ERR_CONFIG;
 }
@@ -264,7 +265,8 @@ err_t backup_target_lacks_key(struct backup_target *t, uint64_t key_id)
 {
     snprintf(t->report, sizeof t->report, "the backup is encrypted with key %016" PRIx64 ", %s", key_id,
              t->keys == NULL ? "but no key was given: pass --backup-key-file"
-                             : "which is not in --backup-key-file: add that key to the file");
+                             : "which is not in --backup-key-file: add that key to the file. If no such key ever "
+                               "existed, an object's header is corrupt");
     return ERR_CONFIG;
 }
 

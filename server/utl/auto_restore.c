@@ -10,8 +10,7 @@
 #include "base/os/thread.h"
 #include "server/backup/choice.h"
 #include "server/backup/first_start.h"
-#include "server/backup/notes.h"
-#include "server/server_boot.h"
+#include "server/backup_owner.h"
 #include "server/utl/staged_restore.h"
 
 enum {
@@ -70,7 +69,7 @@ static void wait_for_operator(struct auto_restore *a, const char *reason)
 {
     wait_for(a,
              "--auto-restore cannot restore the newest point: %s. Correct that, or stop orlop, delete its empty data "
-             "directory and choose a point with `orloputl backup restore --data-dir`",
+             "directory and choose a point with `orloputl backup restore --data-dir DIR --history ID`",
              reason);
 }
 
@@ -81,20 +80,6 @@ static void wait_for_target(struct auto_restore *a, const char *reason)
 }
 
 /* --- a round ------------------------------------------------------------------------------------------------------- */
-
-static struct backup_owner owner_of(const struct config *c)
-{
-    struct arena arena = {0};
-    const struct initial_cluster initial = member_initial_cluster(&arena, c);
-    struct backup_owner owner = {.token = backup_token_hash(c->initial_cluster_token)};
-    struct bootstrap b;
-    char unused[64];
-
-    if (bootstrap_new(&arena, &initial, c->name, unused, sizeof unused, &b) == OK)
-        owner.cluster = b.cluster_id;
-    arena_deinit(&arena);
-    return owner;
-}
 
 static void propose_empty(struct auto_restore *a, struct backup_target *t)
 {
@@ -140,7 +125,7 @@ static bool is_silent(struct auto_restore *a, struct point now)
 /* A corrupt base backup is replaced by an older one, if its log leads to the very same entry. */
 static bool choose_older_copy(struct auto_restore *a, const struct backup_catalog *c, struct backup_job *j)
 {
-    const struct backup_owner owner = owner_of(a->config);
+    const struct backup_owner owner = backup_owner_of(a->config);
     char unused[TEXT_BYTES];
 
     j->goal.copies_before = j->route.copy.last;
@@ -194,6 +179,13 @@ static void propose_point(struct auto_restore *a, const struct backup_catalog *c
         wait_for(a, "--auto-restore is restoring revision %" PRIu64 ", as of %s", j->route.revision, when);
     } else if (a->phase == ANNOUNCED && clock_monotonic_ms() >= a->retry_at_ms) {
         stage(a, c, j);
+    } else if (a->phase == STAGED && a->job.unlisted_voter[0] != '\0') {
+        wait_for(
+            a,
+            "--auto-restore waits for the voter %s of the backed-up cluster, which --initial-cluster does not list and "
+            "which may still have the data. Start it; if it is empty too, list it on all members. If it is gone "
+            "for good, stop orlop, delete its empty data directory and run `orloputl backup restore --data-dir DIR`",
+            a->job.unlisted_voter);
     } else if (a->phase == STAGED) {
         a->result.proposes = true;
         a->result.cluster_id = a->job.cluster_id;
@@ -203,8 +195,8 @@ static void propose_point(struct auto_restore *a, const struct backup_catalog *c
 
 static void look_at(struct auto_restore *a, struct backup_target *t)
 {
-    const struct backup_owner owner = owner_of(a->config);
-    struct backup_job j = {.target = t, .bump = BACKUP_BUMP_AUTO};
+    const struct backup_owner owner = backup_owner_of(a->config);
+    struct backup_job j = {.target = t, .bump = BACKUP_BUMP_AUTO, .listed = a->config};
     struct backup_catalog c;
     char report[TEXT_BYTES];
     err_t err = backup_catalog_read(t, 0, &c);

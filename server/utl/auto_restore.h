@@ -10,7 +10,8 @@
  *   1. A proposal is made only for a point that this member has restored in full, and that a later round chose again.
  *      So the agreement is followed by a rename, and a corrupt backup means waiting.
  *   2. The proposal names the point, the revision bump and the new cluster ID.
- *   3. Every round that makes no proposal gives the reason. */
+ *   3. Every voter of that point is an initial member, so the agreement shows that none of them has data.
+ *   4. Every round that makes no proposal gives the reason. */
 #ifndef ORLOP_SERVER_UTL_AUTO_RESTORE_H
 #define ORLOP_SERVER_UTL_AUTO_RESTORE_H
 

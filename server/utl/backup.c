@@ -61,6 +61,18 @@ err_t utl_backup_catalog(struct utl *u, struct backup_target *t, struct backup_c
     return err == OK ? OK : utl_fail(u, err, "%s", backup_target_why(t, err));
 }
 
+/* One without a base backup counts too: it may be the successor of the only one that can be restored. */
+static bool has_other_cluster(const struct backup_catalog *c, uint64_t cluster)
+{
+    for (size_t i = 0; i < c->count + c->note_count; i++) {
+        const struct backup_object *o = i < c->count ? &c->objects[i] : &c->notes[i - c->count];
+
+        if (o->cluster != cluster && (o->kind == BACKUP_COPY || o->revision > 1))
+            return true;
+    }
+    return false;
+}
+
 static err_t find_cluster(struct utl *u, const struct backup_catalog *c, uint64_t *out)
 {
     struct backup_ranges all;
@@ -75,8 +87,10 @@ static err_t find_cluster(struct utl *u, const struct backup_catalog *c, uint64_
     backup_ranges_find(c, 0, &all);
     if (all.count == 0)
         err = utl_fail(u, ERR_NOT_FOUND, "there is no complete backup in %s", line_text(&u->line, "target"));
-    else if (all.ranges[0].cluster != all.ranges[all.count - 1].cluster)
-        err = utl_misused(u, "%s contains backups of several clusters: choose one with --cluster",
+    else if (has_other_cluster(c, all.ranges[0].cluster))
+        err = utl_misused(u,
+                          "%s contains backups of several clusters: choose one with --cluster, or with --history, from "
+                          "`orloputl backup list -w table`",
                           line_text(&u->line, "target"));
     else
         *out = all.ranges[0].cluster;

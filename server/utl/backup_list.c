@@ -45,6 +45,31 @@ static bool is_repeated(const struct backup_ranges *all, const struct backup_ran
     return false;
 }
 
+static bool is_listed(const struct backup_ranges *all, const struct backup_object *log)
+{
+    for (size_t i = 0; i < all->count; i++)
+        if (all->ranges[i].cluster == log->cluster && all->ranges[i].writer == log->writer)
+            return true;
+    return false;
+}
+
+static void warn_of_unlisted(const struct backup_catalog *c, const struct backup_ranges *all)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        const struct backup_object *o = &c->objects[i];
+        const bool is_last = i + 1 == c->count || o[1].writer != o->writer || o[1].kind != o->kind;
+        char when[32];
+
+        if (o->kind != BACKUP_LOG || !is_last || o->revision <= 1 || is_listed(all, o) || !backup_history_ends(c, o))
+            continue;
+        backup_time_text(o->unix_ms, when);
+        fprintf(stderr,
+                "Warning: history %" PRIx64 " of cluster %" PRIx64 " reached revision %" PRIu64
+                " (%s), but has no usable base backup and cannot be restored\n",
+                o->writer, o->cluster, o->revision, when);
+    }
+}
+
 static void warn_of_diverged(const struct backup_catalog *c)
 {
     size_t count = 0;
@@ -85,6 +110,7 @@ err_t utl_backup_list(struct utl *u)
             print_range(u, &all.ranges[i], i == 0);
     if (err == OK && all.count == 0)
         fprintf(stderr, "Warning: the target holds nothing that can be restored; check --target\n");
+    warn_of_unlisted(&c, &all);
     warn_of_diverged(&c);
     if (err == OK)
         err = check_keys(u, t, &c);

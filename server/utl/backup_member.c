@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/digest.h"
+#include "server/backup_owner.h"
 #include "server/server_boot.h"
 #include "server/utl/db_file.h"
 #include "server/utl/new_cluster.h"
@@ -42,6 +43,16 @@ static err_t progress(void *ctx, uint64_t done, uint64_t total)
     return utl_progress(ctx, done, total);
 }
 
+static void note_unlisted_voter(struct backup_job *j, const struct cluster_info *cluster)
+{
+    const struct member_info *m = j->listed == NULL ? NULL : backup_owner_unlisted_voter(j->listed, cluster);
+
+    j->unlisted_voter[0] = '\0';
+    if (m != NULL)
+        snprintf(j->unlisted_voter, sizeof j->unlisted_voter, "%s=%s", m->name,
+                 m->peer_url_count > 0 ? m->peer_urls[0] : "");
+}
+
 err_t backup_job_write_file(struct utl *u, struct backup_job *j, const char *scratch, const char *path)
 {
     struct disk *here = disk_posix_new(".");
@@ -62,6 +73,7 @@ err_t backup_job_write_file(struct utl *u, struct backup_job *j, const char *scr
         j->revision = kv_view_revision(r.view);
         j->index = kv_view_applied_index(r.view);
         j->unix_ms = r.unix_ms;
+        note_unlisted_voter(j, r.cluster);
         err = db_file_write(u, here, path, r.view, true);
     }
     backup_restore_close(&r);

@@ -15,10 +15,12 @@ struct backup_job {
     struct backup_target *target;
     struct backup_goal goal;
     struct backup_route route;
-    uint64_t highest; /* revision of any cluster in the target */
-    int64_t bump;     /* of a member; BACKUP_BUMP_AUTO is replaced by backup_job_bump() */
+    uint64_t highest;            /* revision of any cluster in the target */
+    int64_t bump;                /* of a member; BACKUP_BUMP_AUTO is replaced by backup_job_bump() */
+    const struct config *listed; /* NULL, or the flags to compare the old voters with */
 
     /* out */
+    char unlisted_voter[256];       /* its name and peer URL: see backup_owner_unlisted_voter(); "": none */
     bool copy_damaged, log_damaged; /* with ERR_CORRUPT */
     int64_t revision;               /* before the bump */
     uint64_t index, unix_ms;        /* of the last entry */

@@ -77,7 +77,7 @@ def lose_all_disks(d: Deployment) -> None:
     d.target = f"file://{d.target_dir}"
     d.clock.set_offset(-600)
     for member in d.cluster:
-        d.install(member, ORLOP)
+        d.install(member, ORLOP).initial_cluster = d.cluster.initial_cluster()
     d.cluster.start()
     backed_up_to_the_end(d)
     d.clock.set_offset(0)

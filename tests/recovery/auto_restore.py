@@ -4,11 +4,14 @@ import os
 import shutil
 from pathlib import Path
 
+from backup_trust import failing
 from backups import wait_backed_up
 from direct_restore import BUMP
 from encryption import key_flag, new_key
 from testlib import (LONG, ORLOPUTL, Clock, Cluster, Member, attempt, ended, expect, expect_equal, folder, get_text, preloaded, run, test,
                      until, urls)
+
+TOKEN = "--initial-cluster-token=kitchen"
 
 # Ends the process once the restored database is in place, before the WAL is written.
 CRASH_IN_INSTALL = """
@@ -71,7 +74,7 @@ def await_reason(member, words):
 
 @test
 def a_single_member_comes_back_from_two_lost_disks():
-    site = Site(key_flag(new_key()[0]))
+    site = Site(key_flag(new_key()[0]), TOKEN)
     member = site.cluster[0]
     member.launch()
     await_reason(member, "orloputl backup init")
@@ -119,12 +122,16 @@ def a_target_that_cannot_be_restored_means_waiting():
     await_reason(member, "was not written with this --initial-cluster-token")
     member.stop()
     file.write_bytes(original)
+    stranger = Member(*site.cluster.flags, name="other", env=site.clock.env)  # the default token is no identity
+    stranger.launch()
+    await_reason(stranger, "has the default token and other members")
+    stranger.stop()
     site.expect_state("first", revision + BUMP)
 
 
 @test
 def a_target_that_a_cluster_writes_to_is_not_restored():
-    site = Site()
+    site = Site(TOKEN)
     site.start_new()
     live, second = site.cluster[0], Member(*site.cluster.flags, env=site.clock.env)
     second.launch()
@@ -173,6 +180,64 @@ def every_member_installs_its_own_restore_with_authentication_on():
         expect("restored the cluster from its backup" in server.text(), "a member did not use what it had restored")
     expect_equal(site.cluster[0].ctl("--user=root:secret", "get", "k", "--print-value-only"), "guarded\n", "the restored value")
     expect(site.cluster[0].attempt("get", "k").returncode != 0, "authentication is off")
+
+
+@test
+def a_founder_does_not_restore_without_the_voters_that_were_added():
+    site = Site(TOKEN)
+    site.start_new()
+    founder, added = site.cluster[0], site.cluster.add("m1")
+    added.start()
+    revision = site.write("second")
+    until(lambda: failing(founder) and "list every voter" in founder.server.text(), "a warning while the cluster runs")
+    site.lose_all()
+    founder.launch()
+    await_reason(founder, f"waits for the voter m1={added.peer_url}")
+    founder.stop()
+    founder.initial_cluster, added.env = added.initial_cluster, site.clock.env
+    added.flags.remove("--initial-cluster-state=existing")
+    site.expect_state("second", revision + BUMP)
+
+
+@test
+def a_competing_history_is_reported_while_the_cluster_runs_and_never_passed_over():
+    site = Site()
+    member, kept = site.cluster[0], f"{folder()}/kept"
+    revision = site.start_new()
+    original = next(site.place.glob("*/files")).parent
+    member.stop()
+    shutil.copytree(member.data_dir, kept)
+    site.lose_all()
+    site.expect_state("first", revision + BUMP)
+    wait_backed_up(site.target, revision + BUMP)
+    successor = next(path.parent for path in site.place.glob("*/files") if path.parent != original)
+    until(lambda: list(successor.glob("*/log-*[0-9a-f]")), "a log segment of the restored cluster")
+    site.lose_all()
+
+    for manifest in successor.glob("*/copy-*"):
+        manifest.unlink()
+    member.launch()
+    await_reason(member, "ambiguous")
+    member.stop()
+    refused = attempt(ORLOPUTL, "backup", "restore", f"--target={site.target}", f"--data-dir={folder()}/data")
+    expect(refused.returncode != 0 and "several clusters" in refused.stderr, f"the older cluster is restored: {refused}")
+    expect("no usable base backup" in attempt(ORLOPUTL, "backup", "list", f"--target={site.target}").stderr, "the list hides a history")
+
+    logs = {path: path.read_bytes() for path in successor.glob("*/log-*")}
+    for path in logs:
+        path.unlink()
+    member.launch()
+    await_reason(member, "is missing, and it ran after")
+    member.stop()
+    for path, content in logs.items():
+        path.write_bytes(content)
+
+    member.data_dir = kept
+    member.start()
+    until(lambda: member.put("k", "v") and failing(member), "the running cluster to notice")
+    expect("would not restore this cluster" in member.server.text() and "--auto-restore" in member.attempt("doctor").stdout, "no reason")
+    shutil.rmtree(successor)
+    until(lambda: member.put("k", "v") and not failing(member), "the warning to end")
 
 
 @test

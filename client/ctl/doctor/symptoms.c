@@ -503,7 +503,7 @@ static bool look_at_targets(struct doctor *d, const struct backup_health *h)
 static void look_at_backups(struct doctor *d)
 {
     static const char read_log[] = "Read the leader's log for errors of --backup-target or --backup-key-file, a failed "
-                                   "verification or a CORRUPT alarm.";
+                                   "verification, a CORRUPT alarm, or a reason why --auto-restore would refuse.";
     const struct backup_health h = backup_health_of(d);
 
     if (h.configured && look_at_targets(d, &h) && h.age_s <= BACKUP_S)
