@@ -142,7 +142,8 @@ static size_t list_logs(const struct backup_catalog *c, const struct backup_hist
 }
 
 /* A name has the time of the last mark so far. Wanted are the logs in which the time may be crossed, their neighbours,
- * those in which the clock went back, and the first of each later writer, whose clock may differ. */
+ * those in which the clock went back, and the first of each later writer, whose clock may differ. A step back does not
+ * show in the name of the first log, which has no predecessor, and may not in that of a writer's last one. */
 static void choose_logs(struct history_log *logs, size_t count, uint64_t unix_ms)
 {
     for (size_t i = 0; i <= count; i++) {
@@ -150,6 +151,9 @@ static void choose_logs(struct history_log *logs, size_t count, uint64_t unix_ms
         const uint64_t to_ms = i == count ? UINT64_MAX : logs[i].object->unix_ms;
 
         if (to_ms < from_ms || (i < count && from_ms > unix_ms && logs[i].object->writer != logs[i - 1].object->writer))
+            logs[i].wanted = true;
+        if (i < count && from_ms <= unix_ms &&
+            (i == 0 || (i + 1 < count && logs[i].object->writer != logs[i + 1].object->writer)))
             logs[i].wanted = true;
         if (from_ms > unix_ms || to_ms <= unix_ms)
             continue;

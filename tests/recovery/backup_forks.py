@@ -130,6 +130,24 @@ def a_clock_that_was_once_ahead_does_not_claim_the_times_of_a_later_history():
 
 
 @test
+def a_step_back_in_the_first_log_segment_does_not_hide_the_times_before_it():
+    clock, target = Clock(), f"file://{folder()}"
+    member = Member(f"--backup-target={target}", env=clock.env).start()
+    wait_backed_up(target, member.put("k", "VALUE-0"))
+    then = moment()
+    wait_backed_up(target, member.put("k", "VALUE-1"))
+    clock.set_offset(-7200)
+    wait_backed_up(target, member.put("k", "VALUE-2"))
+    member.stop()
+    wait_backed_up(target, member.start().put("k", "VALUE-3"))
+    member.stop()
+    clock.set_offset(0)
+    member.start()
+    until(lambda: ranges(target)[-1]["to"] > time.strftime("%FT%TZ", time.gmtime(then)), "the corrected time in the backup")
+    expect_value(target, f"--time=@{then}", value=b"VALUE-0")
+
+
+@test
 def the_time_before_a_forced_start_is_refused():
     """Only the survivor has a backup, so the target shows no fork."""
     target, cluster = f"file://{folder()}", Cluster()
