@@ -114,6 +114,10 @@
     X(USER_ROW_LOST, "a user is not in the batch")                                                                     \
     X(RIGHTS_IGNORED, "an entry is applied whatever its author may do")                                                \
     X(RIGHTS_AS_ASKED, "an entry is applied although the users have changed since it was proposed")                    \
+    X(FORMAT_NOT_AGREED, "a member changes its storage format without looking at the others")                          \
+    X(FORMAT_ABSENT_AGREES, "a member that is down counts as one that reads the new storage format")                   \
+    X(FORMAT_SENT_UNASKED, "a snapshot in the new storage format is offered to a member that cannot read it")          \
+    X(FORMAT_REFERENCE_STAYS, "the conversion to the old storage format leaves references")                            \
     X(BESIDE_NOT_ASKED, "a loop beside the member's reads without asking whether that is the newest")
 
 /* Those of --auto-join, for cluster_sim too. */

@@ -1,17 +1,19 @@
 /* kv_bench -- CPU per operation of the key space alone: no network, no raft, no log.
  *
- *   kv_bench DIR [keys [puts [write buffer MiB [cache MiB]]]]
+ *   kv_bench DIR [keys [puts [write buffer MiB [cache MiB [storage format [value bytes]]]]]]
  *
- * 48-byte keys and 256-byte values in runs of 100 entries of one put each. CPU time is that of the calling
- * thread, and of the whole process: RocksDB's flushes and compactions are in it. */
+ * 48-byte keys in runs of 100 entries of one put each. Values have 256 bytes that compress well; with a size given they
+ * are random. CPU time is that of the calling thread, and of the whole process: RocksDB's flushes and compactions are in
+ * it. The bytes written are those of these too. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/mem.h"
 #include "base/prng.h"
 #include "storage/kv/kv_store.h"
 
-enum { KEY_BYTES = 48, VALUE_BYTES = 256, RUN = 100 };
+enum { KEY_BYTES = 48, VALUE_BYTES = 256, RUN = 100, LIST = 500, NOISE_BYTES = 16 << 20 };
 
 struct bench {
     struct kv_backend *backend;
@@ -20,6 +22,9 @@ struct bench {
     struct arena arena;
     struct prng prng;
     uint64_t index;
+    unsigned format;
+    size_t value_bytes;
+    uint8_t *noise;  /* random values are slices of it; NULL: they are not random */
     double own, all; /* CPU at the start of the part: this thread's, the process's */
 };
 
@@ -66,6 +71,19 @@ static long resident_kib(void)
     return resident * 4;
 }
 
+static double written_mib(void)
+{
+    unsigned long long bytes = 0;
+    FILE *f = fopen("/proc/self/io", "r");
+
+    if (f != NULL) {
+        if (fscanf(f, "rchar: %*u wchar: %llu", &bytes) != 1)
+            bytes = 0;
+        fclose(f);
+    }
+    return (double)bytes / (1 << 20);
+}
+
 static struct bytes key_of(uint64_t i, char out[KEY_BYTES + 1])
 {
     snprintf(out, KEY_BYTES + 1, "/registry/pods/some-namespace/some-pod-%09llu", (unsigned long long)i);
@@ -83,11 +101,12 @@ static void puts_of(struct bench *b, uint64_t count, uint64_t (*key_number)(stru
         kv_run_begin(b->store);
         for (int r = 0; r < RUN && i < count; r++, i++) {
             char key[KEY_BYTES + 1];
+            const uint8_t *data = b->noise == NULL ? value : b->noise + prng_below(&b->prng, NOISE_BYTES);
             struct kv_txn t;
             memcpy(value, &i, sizeof i);
             kv_txn_begin(b->store, &t);
-            check(kv_txn_put(&t, key_of(key_number(b, i, keys), key), bytes_of(value, sizeof value), 0, &b->arena, NULL,
-                             NULL, NULL),
+            check(kv_txn_put(&t, key_of(key_number(b, i, keys), key), bytes_of(data, b->value_bytes), 0, &b->arena,
+                             NULL, NULL, NULL),
                   "put");
             kv_txn_end(&t);
             b->index++;
@@ -164,8 +183,12 @@ static void reads(struct bench *b, uint64_t keys)
     part_end(b, "scan of everything, per key", n);
     part_begin(b);
     for (n = 0; n < 200000;)
-        n += scan(b, (struct kv_range){key_of(prng_below(&b->prng, keys - keys / 10), key), BYTES_LIT("\0")}, 0, 1000);
-    part_end(b, "scans of 1000, per key", n);
+        n += scan(b, (struct kv_range){key_of(prng_below(&b->prng, keys - keys / 10), key), BYTES_LIT("\0")}, 0, LIST);
+    part_end(b, "scans of 500, per key", n);
+    part_begin(b);
+    for (n = 0; n < 200000;)
+        n += scan(b, all, 0, LIST);
+    part_end(b, "the same scan of 500, per key", n);
     part_begin(b);
     n = scan(b, all, rev - 5000, UINT64_MAX);
     part_end(b, "scan 5000 changes ago, per key", n);
@@ -198,6 +221,26 @@ static void compaction(struct bench *b)
     b->view = kv_store_view(b->store);
 }
 
+static void at_rest(struct bench *b, uint64_t keys)
+{
+    const struct bytes all = {0};
+
+    check(kv_store_flush(b->store), "flush");
+    for (int t = 0; t < KV_TABLE_COUNT; t++)
+        check(b->backend->ops->compact_tables(b->backend, (enum kv_table)t, all, all), "merge");
+    printf("at rest                            %9.1f MiB for %.1f MiB of values\n",
+           (double)b->backend->ops->disk_bytes(b->backend) / (1 << 20), (double)(keys * b->value_bytes) / (1 << 20));
+}
+
+static uint8_t *noise_new(struct prng *prng, size_t bytes)
+{
+    uint8_t *noise = mem_alloc(bytes);
+
+    for (size_t i = 0; i < bytes; i++)
+        noise[i] = (uint8_t)prng_next(prng);
+    return noise;
+}
+
 static void open_all(struct bench *b, const struct rocksdb_backend_options *o)
 {
     struct kv_store_options store = {.heads_bytes_max = 16 << 20};
@@ -206,6 +249,7 @@ static void open_all(struct bench *b, const struct rocksdb_backend_options *o)
     check(rocksdb_backend_open(o, report, sizeof report, &b->backend), report);
     store.backend = b->backend;
     check(kv_store_open(&store, report, sizeof report, &b->store), report);
+    kv_store_set_format(b->store, b->format);
     b->view = kv_store_view(b->store);
 }
 
@@ -224,13 +268,17 @@ int main(int argc, char **argv)
                                         .write_buffer_bytes = (argc > 4 ? strtoull(argv[4], NULL, 10) : 4) << 20,
                                         .cache_bytes = (argc > 5 ? strtoull(argv[5], NULL, 10) : 8) << 20,
                                         .create = true};
-    struct bench b = {0};
+    struct bench b = {.format = argc > 6 ? (unsigned)strtoul(argv[6], NULL, 10) : KV_FORMAT_NEWEST,
+                      .value_bytes = argc > 7 ? strtoul(argv[7], NULL, 10) : VALUE_BYTES};
 
-    if (o.path == NULL || keys == 0) {
-        fprintf(stderr, "usage: kv_bench DIR [keys [puts [write buffer MiB [cache MiB]]]]\n");
+    if (o.path == NULL || keys == 0 || b.format < KV_FORMAT_INLINE || b.format > KV_FORMAT_NEWEST) {
+        fprintf(stderr,
+                "usage: kv_bench DIR [keys [puts [write buffer MiB [cache MiB [storage format [value bytes]]]]]]\n");
         return 1;
     }
     prng_init(&b.prng, 1);
+    if (argc > 7)
+        b.noise = noise_new(&b.prng, NOISE_BYTES + b.value_bytes);
     open_all(&b, &o);
     printf("resident after open                %9ld KiB\n", resident_kib());
     part_begin(&b);
@@ -242,8 +290,10 @@ int main(int argc, char **argv)
     part_begin(&b);
     puts_of(&b, count, among_hot, keys);
     part_end(&b, "put, 10000 hot keys", count);
+    printf("written by the puts                %9.1f MiB\n", written_mib());
     reads(&b, keys);
     compaction(&b);
+    at_rest(&b, keys);
     printf("resident at the end                %9ld KiB\n", resident_kib());
     part_begin(&b);
     close_all(&b);
@@ -251,5 +301,6 @@ int main(int argc, char **argv)
     part_end(&b, "close and open", 1);
     close_all(&b);
     arena_deinit(&b.arena);
+    mem_free(b.noise);
     return 0;
 }

@@ -12,7 +12,7 @@ enum {
     SNAPSHOT_COUNT_USUAL = 10000,  /* the default of --snapshot-count */
     DISK_LOW_BYTES = 16 << 20,     /* of free space: below it writes are refused */
     DISK_RESERVE_BYTES = 64 << 20, /* at most: two write buffers, and what a start writes */
-    /* of the raft log's bytes; a value is in two tables, and each row says more */
+    /* of the raft log's bytes; a value may be in two tables, and each row says more */
     UNFLUSHED_FACTOR = 4,
     START_BYTES_MIN = 1 << 20, /* some 200 KiB of RocksDB's small files */
 };
@@ -175,6 +175,7 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
         .wal_dir = data_dir_wal(s->dir),
         .snap_dir = data_dir_snap(s->dir),
         .unsafe_no_sync = c->unsafe_no_fsync,
+        .storage_format = c->storage_format,
         .peers_path = SERVER_PEERS_PATH,
         .name = c->name,
         .initial = &initial,

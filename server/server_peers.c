@@ -686,7 +686,7 @@ bool server_peers_knows(const struct server_peers *p, uint64_t peer, const char 
 
     if (peers_stats_of(p->transport, peer, &s) && s.incarnation != 0)
         return has_word(s.capabilities, capability);
-    return row == NULL || row->incarnation == 0;
+    return strcmp(capability, CAPABILITY_FORMAT_2) != 0 && (row == NULL || row->incarnation == 0);
 }
 
 bool server_peers_accept_us(const struct server_peers *p)
@@ -767,6 +767,16 @@ static bool knows_nobody(const struct server_store *store)
     return store->booted.raft.hard_state.commit == 0 && !store->join.found;
 }
 
+#define CAPABILITIES                                                                                                   \
+    "snapshot-pull," CAPABILITY_USERS "," CAPABILITY_CHECKPOINTS "," CAPABILITY_FAILOVER "," KV_QUICK_HASHES
+
+static const char *capabilities_of(const struct server_store *store)
+{
+    const bool format_2 = stage_format_plan(store->booted.stage).accepted >= KV_FORMAT_REFERENCES;
+
+    return format_2 ? CAPABILITIES "," CAPABILITY_FORMAT_2 : CAPABILITIES;
+}
+
 void server_peers_start(struct server_peers *p, struct node *node, struct rpc_server *rpc,
                         const struct server_store *store)
 {
@@ -775,8 +785,7 @@ void server_peers_start(struct server_peers *p, struct node *node, struct rpc_se
     p->store = store;
     p->snapshot_in = snapshot_in_new(p->runtime, data_dir_disk(store->dir), "member", p->snapshots);
     peers_start(p->transport, store->booted.member_id, store->booted.cluster_id, data_dir_incarnation(store->dir),
-                "snapshot-pull," CAPABILITY_USERS "," CAPABILITY_CHECKPOINTS "," CAPABILITY_FAILOVER
-                "," KV_QUICK_HASHES);
+                capabilities_of(store));
     for (size_t i = 0; store->join.found && i < store->join.there.count; i++) {
         const Etcdserverpb__Member *m = store->join.there.members[i];
         err_t err = peers_set(p->transport, m->id, (const char *const *)m->peerurls, m->n_peerurls);

@@ -16,15 +16,13 @@
 #include "base/os/folders.h"
 #include "base/os/shell.h"
 #include "storage/disk/dir_files.h"
+#include "storage/format/format_file.h"
 #include "storage/wal/raft_log.h"
 
 #define DEFAULT_WAL      "member/wal"
-#define FORMAT_PATH      "member/orlop.format"
 #define INCARNATION_NAME "orlop.incarnation"
 #define LOG_DIR_PATH     "member/orlop.log-dir"
 
-/* What this program knows. A newer version, or a bit outside of these, is somebody else's. */
-enum { FORMAT_VERSION = 1, READ_ONLY_BITS = 0, INCOMPATIBLE_BITS = 0 };
 enum { FILE_BYTES_MAX = 4096 };
 
 struct data_dir {
@@ -188,7 +186,7 @@ static err_t refuse_etcds_data(struct data_dir *m)
 static err_t refuse_etcd(struct data_dir *m)
 {
     bool ours, db = false;
-    err_t err = exists(m, FORMAT_PATH, &ours);
+    err_t err = exists(m, FORMAT_FILE_PATH, &ours);
 
     if (err == OK && !ours)
         err = exists(m, "member/snap/db", &db);
@@ -201,42 +199,21 @@ static err_t refuse_etcd(struct data_dir *m)
 
 static err_t write_format(struct data_dir *m)
 {
-    char text[128];
+    const err_t err = format_file_write(m->disk, (struct format_file){1, FORMAT_FILE_AUTO_UPGRADE});
 
-    snprintf(text, sizeof text, "version %d\ncompatible 0x0\nread-only 0x0\nincompatible 0x0\n", FORMAT_VERSION);
-    return write_file(m, FORMAT_PATH, text);
+    if (err != OK)
+        return refuse(m, err, "cannot write " FORMAT_FILE_PATH " (under data directory %s): %s", m->data_dir,
+                      err_text(err));
+    return OK;
 }
 
 static err_t check_format(struct data_dir *m, bool *found)
 {
-    char text[FILE_BYTES_MAX];
-    uint64_t version, compatible, read_only, incompatible;
-    int end = -1;
-    err_t err = read_file(m, FORMAT_PATH, text);
+    struct format_file f;
+    const err_t err = format_file_read(m->disk, m->data_dir, m->report, DATA_DIR_REPORT_MAX, &f);
 
     *found = err == OK;
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
-    /* The version line alone decides about the lines that follow it. */
-    if (sscanf(text, "version %" SCNu64 "\n", &version) != 1)
-        return refuse(m, ERR_CORRUPT, "cannot parse %s/" FORMAT_PATH ": it does not begin with a version", m->data_dir);
-    if (version > FORMAT_VERSION)
-        return refuse(m, ERR_VERSION,
-                      "data directory %s has format version %" PRIu64
-                      ", but this orlop supports up to %d: use the newer orlop that wrote it",
-                      m->data_dir, version, FORMAT_VERSION);
-    if (sscanf(text, "version %" SCNu64 "\ncompatible %" SCNx64 "\nread-only %" SCNx64 "\nincompatible %" SCNx64 "\n%n",
-               &version, &compatible, &read_only, &incompatible, &end) != 4 ||
-        end < 0 || text[end] != 0)
-        return refuse(m, ERR_CORRUPT,
-                      "cannot read %s/" FORMAT_PATH ": restore that file, or restore the data directory from a backup",
-                      m->data_dir);
-    if ((incompatible & ~(uint64_t)INCOMPATIBLE_BITS) != 0 || (read_only & ~(uint64_t)READ_ONLY_BITS) != 0)
-        return refuse(m, ERR_VERSION,
-                      "data directory %s uses features that this orlop does not support (incompatible 0x%" PRIx64
-                      ", read-only 0x%" PRIx64 "): use the newer orlop that wrote it",
-                      m->data_dir, incompatible & ~(uint64_t)INCOMPATIBLE_BITS, read_only & ~(uint64_t)READ_ONLY_BITS);
-    return OK;
+    return err == ERR_NOT_FOUND ? OK : err;
 }
 
 /* 0: no such file. */

@@ -1,7 +1,7 @@
 /* data_dir -- the directories of one member: created, locked, and known to be ours.
  *
  *   <data-dir>/member/LOCK                 held exclusively (flock) while the member lives
- *                     orlop.format         version and feature bits, as text
+ *                     orlop.format         version and feature bits (format_file.h)
  *                     orlop.incarnation    random 64-bit id of this life of the member ...
  *                     orlop.reserve        blocks kept for a full disk (disk_space.h)
  *                     orlop.log-dir        where the raft log lies, if not here
@@ -13,11 +13,7 @@
  * it the next time gets the same, but for a copy of the data directory. The two copies of the
  * incarnation id tie it to its data directory: a log under another member's data (or none) must not
  * start, because a member that forgot its votes could vote twice. At creation the copy in the log
- * directory is written first; without a log beside it, it stands for nothing and is replaced.
- *
- * orlop.format holds "version N" and three sets of feature bits in hex. An unknown compatible bit
- * is ignored, an unknown read-only bit means that only readers may open the directory, an unknown
- * incompatible bit that nobody may. */
+ * directory is written first; without a log beside it, it stands for nothing and is replaced. */
 #ifndef ORLOP_STORAGE_DATA_DIR_H
 #define ORLOP_STORAGE_DATA_DIR_H
 

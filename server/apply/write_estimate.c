@@ -186,7 +186,7 @@ err_t write_estimate_add(struct kv_view *view, const struct write_estimate_part 
 
     if (p->lease != 0)
         return add_lease(view, p, sum_max, sum);
-    err = kv_scan_open(view, p->range, is_there ? p->rev : 0, p->value_copies > 0, &scan);
+    err = kv_scan_open(view, p->range, is_there ? p->rev : 0, false, &scan);
     if (err != OK)
         return err;
     for (uint64_t count = 0; *sum + estimate <= sum_max && (p->limit == 0 || p->picks || count < p->limit); count++) {
@@ -195,7 +195,7 @@ err_t write_estimate_add(struct kv_view *view, const struct write_estimate_part 
         err = kv_scan_next(scan, &pair);
         if (err != OK)
             break;
-        one = pair_estimate(p, pair.key.len, pair.value.len);
+        one = pair_estimate(p, pair.key.len, kv_scan_value_bytes(scan));
         all += one;
         largest = one > largest ? one : largest;
         estimate = p->limit == 0 || count < p->limit ? all : min_u64(all, p->limit * largest);

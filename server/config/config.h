@@ -98,6 +98,8 @@ struct config {
     int64_t compaction_sleep_interval; /* > 0 */
     bool force_new_cluster;
     bool auto_join; /* our own */
+    const char *storage_format_text;
+    unsigned storage_format; /* 0: auto */
 
     /* security */
     const char *cert_file, *key_file, *client_cert_file, *client_key_file, *trusted_ca_file, *client_crl_file;

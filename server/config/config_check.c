@@ -623,6 +623,16 @@ bool config_authenticates_peers(const struct config *c)
     return *c->peer_trusted_ca_file != '\0';
 }
 
+static bool check_storage_format(struct config *c, struct config_exit *exit)
+{
+    static const char *const names[] = {"auto", "1", "2"};
+
+    for (c->storage_format = 0; c->storage_format < ARRAY_LEN(names); c->storage_format++)
+        if (strcmp(c->storage_format_text, names[c->storage_format]) == 0)
+            return true;
+    return config_refuse(c, exit, "--storage-format must be auto, 1 or 2, not \"%s\"", c->storage_format_text);
+}
+
 static bool check_auto_restore(struct config *c, struct config_exit *exit)
 {
     if (!c->auto_restore)
@@ -660,7 +670,7 @@ bool config_check(struct config *c, struct config_exit *exit)
 {
     static const char *const star[] = {"*"};
 
-    if (!check_values(c, exit))
+    if (!check_values(c, exit) || !check_storage_format(c, exit))
         return false;
     if (c->host_whitelist.count == 1 && *c->host_whitelist.items[0] == '\0')
         c->host_whitelist = config_value_list(c, star, 1, true);

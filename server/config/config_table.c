@@ -68,6 +68,10 @@ const struct config_flag config_table[] = {
            "limit, or half of the machine's memory."),
     MEMBER("memory-budget-bytes", TYPE_INT, memory_budget_bytes, "0", false,
            "orlop: --memory-budget as a number of bytes."),
+    MEMBER("storage-format", TYPE_STR, storage_format_text, "auto", false,
+           "orlop: 2 stores large values once, as soon as all members accept it; 1 keeps or converts back to the "
+           "format of "
+           "release 0.2.0; auto = 2 for new data directories, and no change for others."),
     MEMBER("io-threads", TYPE_UINT, io_threads, "0", false,
            "orlop: number of I/O threads that serve clients; the first also runs the member. 0 = number of cores minus "
            "one, at most 8."),

@@ -510,6 +510,19 @@ static err_t clean_up(const struct boot_options *o, uint64_t applied)
     return err;
 }
 
+/* Last, because a received snapshot may have replaced the tables. */
+static err_t open_format(const struct boot_options *o, char *report, size_t report_size, struct booted *b)
+{
+    struct format_plan plan;
+    const err_t err = format_change_open(o->disk, b->store, o->storage_format, o->logger, report, report_size, &plan);
+
+    if (err == OK)
+        stage_set_format_plan(b->stage, plan);
+    else
+        boot_close(b, false);
+    return err;
+}
+
 err_t boot_open(const struct boot_options *o, char *report, size_t report_size, struct booted *out)
 {
     struct obstacle found;
@@ -531,7 +544,7 @@ err_t boot_open(const struct boot_options *o, char *report, size_t report_size, 
         if (err != OK)
             boot_close(out, false);
     }
-    return err;
+    return err == OK ? open_format(o, report, report_size, out) : err;
 }
 
 /* A member that somebody tried for a moment is gone at once, and makes no files in a directory that

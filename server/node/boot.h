@@ -42,7 +42,8 @@ struct boot_options {
     const char *wal_dir, *snap_dir;
     uint64_t segment_bytes; /* 0: the default */
     bool unsafe_no_sync;
-    const char *peers_path; /* "member/peers" (incarnations.h); NULL: no such guard */
+    unsigned storage_format; /* --storage-format; 0: auto */
+    const char *peers_path;  /* "member/peers" (incarnations.h); NULL: no such guard */
     /* for an empty place */
     const char *name;
     const struct initial_cluster *initial; /* NULL: an empty place stays empty, and the result is ERR_NOT_FOUND */

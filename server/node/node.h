@@ -53,6 +53,7 @@ enum node_question {
 /* What a member says of itself that the released version could not. */
 #define CAPABILITY_USERS       "users"       /* the entries of the Auth service, at which others stop */
 #define CAPABILITY_CHECKPOINTS "checkpoints" /* likewise, of leases */
+#define CAPABILITY_FORMAT_2    "format-2"    /* it accepts storage format 2; an etcd does not */
 /* As a leader it accepts RAFT_MSG_TERM_PROP, and expects early elections. etcd does neither. */
 #define CAPABILITY_FAILOVER "failover"
 
@@ -104,7 +105,7 @@ struct node_options {
     uint64_t (*connected_ms)(void *ctx, uint64_t peer);
     /* they changed: the transport follows */
     void (*members)(void *ctx, const struct cluster_info *c);
-    /* Whether a member has said that it can do this, or is an etcd, which needs not say it. NULL:
+    /* Whether a member has said that it can do this, or is an etcd that can. NULL:
      * they all can. */
     bool (*knows)(void *ctx, uint64_t peer, const char *capability);
     uint64_t (*fresh_ms)(void *ctx); /* the same clock as now_ms, read anew */

@@ -4,6 +4,7 @@
  * A few chunks are on their way while one is written and what is complete is read back. All that
  * happens beside the stage: a follower takes part in writes meanwhile. */
 #include <assert.h>
+#include <stdio.h>
 
 #include "base/mem.h"
 #include "raft/raft_codec.h"
@@ -35,6 +36,7 @@ struct incoming {
     struct etcd_db_import *database; /* of an etcd; instead of all that is asked for */
     struct node_asked *offer;        /* to be answered; NULL: its connection is gone */
     bool working;                    /* another thread has `incoming`, `chunk` and `data` */
+    bool admitted;                   /* the format file allows its storage format */
     bool more, finished, refused;    /* refused: a chunk that was asked for did not come */
     struct fetch fetches[FETCHES_MAX];
     size_t fetch_count; /* the oldest first */
@@ -111,6 +113,20 @@ static void receive_finish(void *ctx)
     r->finished = r->err == OK;
 }
 
+/* On the stage, which is the only writer of the format file. */
+static void receive_admit(void *ctx)
+{
+    struct incoming *r = ctx;
+    const struct stage *stage = r->node->o.stage;
+    const unsigned format = kv_incoming_format(r->incoming), accepted = stage_format_plan(stage).accepted;
+
+    r->err = format > accepted ? ERR_VERSION : format_change_admit(stage_place(stage)->disk, format, r->node->o.logger);
+    r->admitted = r->err == OK;
+    if (r->err != OK)
+        snprintf(r->report, sizeof r->report, "cannot change to the snapshot's storage format %u: %s", format,
+                 format > accepted ? "this member is held at format 1" : err_text(r->err));
+}
+
 static void receive_called(void *ctx)
 {
     struct incoming *r = ctx;
@@ -162,6 +178,12 @@ static void work(struct incoming *r, void (*call)(void *ctx))
 {
     r->working = true;
     node_call_aside(r->node, call, receive_called, r);
+}
+
+static void admit(struct incoming *r)
+{
+    r->working = true;
+    node_call(r->node, receive_admit, receive_called, r);
 }
 
 static void discard(void *ctx)
@@ -245,6 +267,8 @@ static void receive_next(struct incoming *r)
         return;
     else if (!r->finished)
         work(r, receive_finish);
+    else if (!r->admitted && kv_incoming_format(r->incoming) != KV_FORMAT_INLINE)
+        admit(r);
     else
         give_to_raft(r);
 }

@@ -13,7 +13,7 @@
  *
  * An etcd answers an offer with 404. It gets its backend file instead, made from the newest
  * state by the host (o.send_db), and sends one of its own, which is turned into incoming tables
- * first (etcd_db_import.h).
+ * first (etcd_db_import.h). A member that does not accept this one's storage format gets such a file too.
  *
  * An offer that fails in any way is reported to raft as failed; raft asks again, and the
  * follower goes on with what it has. One checkpoint is sent at a time, to everybody who needs
@@ -21,6 +21,7 @@
 #include <assert.h>
 
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "raft/raft_codec.h"
 #include "server/etcd/v2_members.h"
 #include "server/node/node_private.h"
@@ -152,11 +153,23 @@ static bool names(const struct snapshot_send *s, uint64_t peer)
     return false;
 }
 
-static void fail_unnamed_targets(struct snapshot_send *s)
+static bool accepts_format(const struct node *n, uint64_t peer, unsigned format)
+{
+    return format == KV_FORMAT_INLINE || n->o.knows == NULL || n->o.knows(n->o.ctx, peer, CAPABILITY_FORMAT_2) ||
+           MUTANT(FORMAT_SENT_UNASKED);
+}
+
+/* The format may have changed between raft's request and the checkpoint. */
+static bool suits(const struct snapshot_send *s, uint64_t peer)
+{
+    return names(s, peer) && accepts_format(s->node, peer, kv_send_format(s->send));
+}
+
+static void fail_unsuited_targets(struct snapshot_send *s)
 {
     for (size_t i = s->target_count; i-- > 0;) {
         uint64_t peer = s->targets[i].peer;
-        if (names(s, peer))
+        if (suits(s, peer))
             continue;
         drop_target(s, i);
         tell_raft(s->node, peer, false);
@@ -209,7 +222,7 @@ static void hashed(void *ctx)
         return;
     }
     s->state = SEND_READY;
-    fail_unnamed_targets(s);
+    fail_unsuited_targets(s);
     for (size_t i = 0; i < s->target_count; i++)
         offer(s, &s->targets[i]);
 }
@@ -227,7 +240,7 @@ static void frozen(void *ctx)
 static bool still_of_use(const struct snapshot_send *s, uint64_t peer, uint64_t from)
 {
     uint64_t index = kv_send_at(s->send)->index;
-    return index >= from && raft_term_at(s->node->raft, index) != 0 && names(s, peer);
+    return index >= from && raft_term_at(s->node->raft, index) != 0 && suits(s, peer);
 }
 
 static bool is_stranger(const struct snapshot_send *s, uint64_t peer)
@@ -317,7 +330,7 @@ bool node_snapshot_send(struct node *n, uint64_t peer, uint64_t from)
     struct snapshot_send *s = send_of(n);
     bool usable;
 
-    if (is_stranger(s, peer))
+    if (is_stranger(s, peer) || !accepts_format(n, peer, kv_view_format(n->view)))
         return send_database(s, peer, from);
     usable = s->state == SEND_FREEZING ||
              ((s->state == SEND_HASHING || s->state == SEND_READY) && still_of_use(s, peer, from));

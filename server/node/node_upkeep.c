@@ -1,17 +1,20 @@
 /* Upkeep of log and tables: now and then the stage flushes, writes down how far it is, and
- * trims. */
+ * trims. It also changes to storage format 2, once every member accepts that (format_change.h). */
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "server/node/node_private.h"
 
 enum {
     EVERY_MS = 1000,
     EVERY_ENTRIES = 5000, /* so that a crash never has much more than that to replay */
     RETRY_EVERY_MS = 200,
+    CONVERT_EVERY_MS = 50, /* between two kv_convert_step(): up to 40 MiB/s */
     WORKS_OUT_MAX = 1000,
 };
 
 struct upkeep {
     bool posted;
+    bool hurried;             /* for the change of format */
     uint64_t due_ms, entries; /* applied since the last time */
 };
 
@@ -23,6 +26,24 @@ static struct upkeep *upkeep_of(const struct node *n)
 void node_upkeep_done(struct node *n)
 {
     upkeep_of(n)->posted = false;
+}
+
+/* Before it is ready a member may not know all the others. */
+static bool wants_format_2(const struct node *n)
+{
+    const struct format_plan plan = stage_format_plan(n->o.stage);
+
+    return plan.accepted >= KV_FORMAT_REFERENCES && kv_view_format(n->view) < KV_FORMAT_REFERENCES &&
+           n->life == LIFE_READY && (plan.at_once || kv_view_has_large_values(n->view));
+}
+
+/* Learners too. A member that is down may come back with an older release, whatever it said before. */
+static bool members_accept_format_2(const struct node *n)
+{
+    for (size_t i = 0; i < n->cluster->member_count; i++)
+        if (node_connected_ms(n, n->cluster->members[i].id) == 0 && !MUTANT(FORMAT_ABSENT_AGREES))
+            return false;
+    return node_members_know(n, CAPABILITY_FORMAT_2) || MUTANT(FORMAT_NOT_AGREED);
 }
 
 static void init(struct node *n, const struct applied_run *first)
@@ -38,6 +59,10 @@ static void applied(struct node *n, const struct applied_run *run)
     u->entries += run->entry_count;
     if (u->entries > EVERY_ENTRIES)
         u->due_ms = n->now_ms;
+    if (!u->hurried && wants_format_2(n)) {
+        u->hurried = true;
+        u->due_ms = n->now_ms;
+    }
 }
 
 /* One at a time. But on a full disk works are held, and each new one makes the stage try them
@@ -57,13 +82,14 @@ static void timeout(struct node *n)
 
     if (n->now_ms < u->due_ms || !is_wanted(n))
         return;
-    u->due_ms = n->now_ms + (full ? RETRY_EVERY_MS : EVERY_MS);
+    u->due_ms = n->now_ms + (full ? RETRY_EVERY_MS : kv_view_converting(n->view) ? CONVERT_EVERY_MS : EVERY_MS);
     if ((n->life == LIFE_RESTORING && !full) || node_works_out(n) > WORKS_OUT_MAX)
         return;
     u->entries = 0;
     u->posted = true;
     w = mem_zalloc(sizeof *w);
     w->kind = STAGE_MAINTAIN;
+    w->upgrade_format = wants_format_2(n) && members_accept_format_2(n);
     node_post(n, w);
 }
 

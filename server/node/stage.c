@@ -18,6 +18,7 @@ enum {
     BRIEF_BYTES_MAX = 16 << 10,
     /* A compaction that removed less gives its space back with the next flush that comes by itself. */
     REMOVED_BYTES_MIN = 64 << 20,
+    CONVERTED_BYTES_MIN = 16 << 20, /* the same for the live data of a conversion */
 };
 
 struct term_start { /* entries from `index` on have `term` */
@@ -27,6 +28,7 @@ struct term_start { /* entries from `index` on have `term` */
 struct stage {
     struct stage_options o;
     struct stage_stats stats;
+    struct format_plan format_plan;
     _Atomic bool disk_full;
     _Atomic uint64_t hold;                 /* stage_hold_log() */
     struct list held;                      /* works that wait for disk space, in order */
@@ -143,6 +145,16 @@ void stage_free(struct stage *s)
 void stage_hold_log(struct stage *s, uint64_t index)
 {
     atomic_store_explicit(&s->hold, index, memory_order_relaxed);
+}
+
+void stage_set_format_plan(struct stage *s, struct format_plan plan)
+{
+    s->format_plan = plan;
+}
+
+struct format_plan stage_format_plan(const struct stage *s)
+{
+    return s->format_plan;
 }
 
 struct raft_log *stage_log(struct stage *s)
@@ -534,7 +546,25 @@ static err_t tidy(struct stage *s)
     struct kv_store_status status;
 
     kv_store_status(s->o.store, &status);
-    return s->o.tables->ops->tidy(s->o.tables, (uint64_t)status.db_bytes);
+    return s->o.tables->ops->tidy(s->o.tables, (uint64_t)status.db_bytes, (uint64_t)status.latest_value_bytes);
+}
+
+/* The flush at the end makes the result durable, and lets tidy() see the copies that were dropped. */
+static err_t tend_format(struct stage *s, struct stage_work *w)
+{
+    struct kv_store_status status;
+    bool done;
+    err_t err = w->upgrade_format ? format_change_upgrade(s->o.disk, s->o.store, s->o.logger) : OK;
+
+    kv_store_status(s->o.store, &status);
+    if (err != OK || !status.converting)
+        return err;
+    err = kv_convert_step(s->o.store, &done);
+    if (err != OK || !done)
+        return err;
+    w->compacted = kv_store_view(s->o.store);
+    log_info0(s->o.logger, "converted the database to storage format 2");
+    return status.db_bytes_in_use >= CONVERTED_BYTES_MIN ? s->o.tables->ops->flush_soon(s->o.tables) : OK;
 }
 
 static void maintain(struct stage *s, struct stage_work *w)
@@ -549,6 +579,8 @@ static void maintain(struct stage *s, struct stage_work *w)
         if (err == OK)
             err = kv_store_persisted_index(s->o.store, &persisted);
     }
+    if (err == OK && has_room(s))
+        err = tend_format(s, w);
     if (err == OK && s->o.tables->ops->tidy != NULL && has_room(s))
         err = tidy(s);
     if (err == OK)

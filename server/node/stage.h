@@ -20,6 +20,7 @@
 #include "server/apply/applier.h"
 #include "server/apply/relaxed.h"
 #include "storage/disk/disk_space.h"
+#include "storage/format/format_change.h"
 #include "storage/snapshot/kv_snapshot.h"
 #include "storage/wal/raft_log.h"
 
@@ -39,6 +40,8 @@ struct stage_work {
     bool restore; /* a received snapshot's record, alone in its write: `snapshot` */
     /* STAGE_COMPACT */
     size_t rows_max;
+    /* STAGE_MAINTAIN: every member accepts storage format 2, so change to it */
+    bool upgrade_format;
     /* STAGE_CALL: any other work for the stage's thread; `called` comes on the loop, from
      * node_done() */
     void (*call)(void *ctx);
@@ -49,7 +52,7 @@ struct stage_work {
     struct applied_run *run;
     bool has_rest; /* the run ended among its entries: the others come back in a work of their own */
     bool compact_done;
-    struct kv_view *compacted; /* with compact_done: the newest view, which no longer pins the removed rows */
+    struct kv_view *compacted; /* after a compaction or a conversion: the newest view, which pins no removed rows */
     bool compact_found;        /* there was something to do, if only to say that it is done */
     bool unsynced;             /* the write is in the log, and applied, but not durable: relaxed.h */
     err_t err;                 /* not OK: the member must stop */
@@ -125,6 +128,8 @@ bool stage_disk_full(const struct stage *s);
  * UINT64_MAX: nobody has. */
 enum { STAGE_HOLD_SEGMENTS = 16 };
 void stage_hold_log(struct stage *s, uint64_t index);
+void stage_set_format_plan(struct stage *s, struct format_plan plan); /* before anything runs */
+struct format_plan stage_format_plan(const struct stage *s);          /* any thread */
 struct raft_log *stage_log(struct stage *s);
 const struct kv_place *stage_place(const struct stage *s);
 struct kv_backend *stage_tables(const struct stage *s);

@@ -210,11 +210,10 @@ static bool is_due(struct usage *u)
     return due;
 }
 
-static void count_pair(struct usage *u, const struct kv_pair *p)
+static void count_pair(struct usage *u, struct bytes key, size_t bytes)
 {
     pthread_mutex_lock(&u->lock);
-    usage_table_count(&u->next, p->key, key_prefix(p->key, 0, u->depth, separator),
-                      (int64_t)(p->key.len + p->value.len));
+    usage_table_count(&u->next, key, key_prefix(key, 0, u->depth, separator), (int64_t)bytes);
     pthread_mutex_unlock(&u->lock);
 }
 
@@ -229,7 +228,7 @@ static err_t count_rows(struct usage *u, struct kv_scan *scan, size_t rows_max)
         err = kv_scan_next(scan, &p);
         if (err != OK)
             break;
-        count_pair(u, &p);
+        count_pair(u, p.key, p.key.len + kv_scan_value_bytes(scan));
         bytes += p.key.len + p.value.len;
     }
     if (err != ERR_TOO_LARGE)
@@ -249,7 +248,7 @@ static err_t count_on(struct usage *u, struct kv_store *s, size_t rows_max)
 
     buf_append_bytes(&from, buf_bytes(&u->next.cursor));
     buf_append_byte(&from, 0); /* the next key possible */
-    err = kv_scan_open(view, (struct kv_range){buf_bytes(&from), BYTES_LIT("\0")}, 0, true, &scan);
+    err = kv_scan_open(view, (struct kv_range){buf_bytes(&from), BYTES_LIT("\0")}, 0, false, &scan);
     if (err == OK)
         err = count_rows(u, scan, rows_max);
     kv_scan_close(scan);

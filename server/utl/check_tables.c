@@ -40,7 +40,8 @@ err_t check_tables_agree(struct utl *u, const char *path, struct kv_view *view)
     err_t err = read_keys(view);
 
     if (err != OK)
-        return utl_fail(u, err, "%s: the number of keys differs from the stored count: %s", path, err_text(err));
+        return utl_fail(u, err, "%s: the number of keys differs from the stored count, or a key's value is missing: %s",
+                        path, err_text(err));
     err = read_history(view);
     if (err != OK)
         return utl_fail(u, err, "%s: changes up to revision %" PRId64 " are missing: %s", path, kv_view_revision(view),

@@ -18,6 +18,8 @@
 
 enum kv_table { KV_META, KV_LATEST, KV_HISTORY, KV_KEY_HISTORY, KV_TABLE_COUNT };
 
+enum { KV_GET_MANY_MAX = 32 };
+
 struct kv_backend;
 struct kv_batch;    /* an ordered list of puts and deletes */
 struct kv_snapshot; /* a frozen state of all tables */
@@ -54,6 +56,10 @@ struct kv_backend_ops {
     /* The same, copied into an arena: one copy for values that outlive the call. */
     err_t (*get_arena)(struct kv_backend *b, const struct kv_snapshot *snap, enum kv_table t, struct bytes key,
                        struct arena *arena, struct bytes *value);
+    /* Up to KV_GET_MANY_MAX rows in one lookup, in any order of keys. `found` borrows each value. A row that is missing or
+     * cannot be read is left out: get() tells why. */
+    void (*get_many)(struct kv_backend *b, const struct kv_snapshot *snap, enum kv_table t, const struct bytes *keys,
+                     size_t count, void (*found)(void *ctx, size_t index, struct bytes value), void *ctx);
     err_t (*get_persisted)(struct kv_backend *b, enum kv_table t, struct bytes key,
                            struct buf *value); /* what a crash now keeps */
     struct kv_snapshot *(*snapshot)(struct kv_backend *b);
@@ -88,8 +94,8 @@ struct kv_backend_ops {
     err_t (*flush_soon)(struct kv_backend *b);
     /* Now and then, while the disk has room: begins what makes reading cheaper or frees disk
      * space, if that is worth it. `history_bytes`: keys and values of the rows that KV_HISTORY has
-     * now. Errors as of flush_soon. NULL: nothing does. */
-    err_t (*tidy)(struct kv_backend *b, uint64_t history_bytes);
+     * now. `latest_value_bytes`: an upper bound of the values in KV_LATEST. Errors as of flush_soon. NULL: nothing does. */
+    err_t (*tidy)(struct kv_backend *b, uint64_t history_bytes, uint64_t latest_value_bytes);
     err_t (*compact_tables)(struct kv_backend *b, enum kv_table t, struct bytes lower,
                             /* gives space back; blocking */
                             struct bytes upper);
@@ -117,7 +123,7 @@ struct rocksdb_backend_options {
     size_t cache_bytes;        /* block cache, all tables */
     size_t write_buffer_bytes; /* per table */
     size_t file_bytes;         /* about, of a table file; 0: 64 MiB */
-    uint64_t page_cache_bytes; /* up to so much of `latest` is read ahead: read_ahead.h */
+    uint64_t page_cache_bytes; /* up to so much of the tables is read ahead: read_ahead.h */
     struct logger *logger;
     bool create;    /* false: must exist */
     bool read_only; /* nothing in the directory changes; writes fail */

@@ -122,16 +122,19 @@ static err_t tally_latest(const struct kv_source *from, struct bytes lower, stru
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* Rows of `latest` are one per key, but they carry the values, and each that changed after `rev`
+/* Rows of `latest` are one per key, but in format 1 they carry all values, and each that changed after `rev`
  * costs a seek. A run has its changes beside them. */
 static bool latest_is_cheaper(const struct kv_view *v, int64_t rev)
 {
     int64_t live;
+    bool small_rows;
 
     if (v == NULL)
         return true;
     live = kv_count_total(v->counts);
-    return v->n.live_bytes / LATEST_RECORD_BYTES < live && v->n.revision - rev < live / 8;
+    small_rows =
+        (v->n.format == KV_FORMAT_REFERENCES && !v->n.converting) || v->n.live_bytes / LATEST_RECORD_BYTES < live;
+    return small_rows && v->n.revision - rev < live / 8;
 }
 
 static err_t tally(const struct kv_source *from, struct bytes lower, struct bytes upper, int64_t rev, struct tally *t)

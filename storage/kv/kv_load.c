@@ -55,6 +55,7 @@ err_t kv_load_new(struct kv_backend *tables, struct disk *disk, const char *scra
         return err;
     l = mem_zalloc(sizeof *l);
     l->backend = tables;
+    l->n.format = KV_FORMAT_INLINE;
     l->batch = ops_of(l)->batch_new(tables);
     l->history = ops_of(l)->bulk_new(tables, KV_HISTORY);
     l->versions = kv_sort_new(disk, scratch, SORT_BYTES);
@@ -255,7 +256,7 @@ static err_t put_markers(struct kv_load *l)
 
     if (!kv_numbers_make_sense(&l->n))
         return ERR_CORRUPT;
-    ops_of(l)->batch_put(l->batch, KV_META, (struct bytes){0}, bytes_of(&l->n, sizeof l->n));
+    ops_of(l)->batch_put(l->batch, KV_META, (struct bytes){0}, kv_numbers_marker(&l->n));
     ops_of(l)->batch_put(l->batch, KV_LATEST, (struct bytes){0}, marker);
     ops_of(l)->batch_put(l->batch, KV_KEY_HISTORY, (struct bytes){0}, marker);
     return write_batch(l);

@@ -6,6 +6,8 @@
  * and its lease. Every table is written once, in its order, and ten million keys take no more
  * memory than one.
  *
+ * The result is in format 1, because the loader cannot know who will open it.
+ *
  * The markers are written last: tables that were not finished are refused by kv_store_open(). */
 #ifndef ORLOP_STORAGE_KV_LOAD_H
 #define ORLOP_STORAGE_KV_LOAD_H

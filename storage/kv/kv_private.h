@@ -1,5 +1,5 @@
 /* kv_private -- what the files of the key space share: kv_store.c (open, close, views), kv_run.c and kv_lease.c
- * (writing), kv_scan.c (reading), kv_hash.c and kv_compact.c. Only they include it. */
+ * (writing), kv_scan.c and kv_value.c (reading), kv_hash.c, kv_compact.c and kv_convert.c. Only they include it. */
 #ifndef ORLOP_STORAGE_KV_PRIVATE_H
 #define ORLOP_STORAGE_KV_PRIVATE_H
 
@@ -30,7 +30,15 @@ struct kv_numbers {
     uint64_t chain;      /* over every record ever written, in order (kv_view_mark()) */
     int64_t mark_rev;    /* the newest multiple of KV_MARK_EVERY, 0: none yet, */
     uint64_t mark_chain; /* and the chain when it was complete */
+    /* The marker of format 1 ends here. Releases that know no other format refuse a longer one. */
+    uint32_t format;
+    uint32_t converting; /* 1: rows of `latest` may be of either format */
 };
+
+static inline struct bytes kv_numbers_marker(const struct kv_numbers *n)
+{
+    return bytes_of(n, n->format == KV_FORMAT_INLINE ? offsetof(struct kv_numbers, format) : sizeof *n);
+}
 
 struct kv_pin { /* a snapshot, shared by a view and its copies */
     atomic_uint refs;
@@ -89,6 +97,11 @@ struct kv_store {
     struct kv_cache *cache;
     int64_t chain_from; /* 0: the chain covers every record ever written */
 
+    /* Written by the writer, read by any thread: kv_view_format() and the two next to it. */
+    atomic_uint format;
+    atomic_bool converting, has_large_values;
+    struct buf convert_next; /* the key at which kv_convert_step() goes on; empty: the first */
+
     /* The open run. */
     bool run_open;
     bool hurried;    /* kv_store_hurry() */
@@ -98,7 +111,7 @@ struct kv_store {
     struct kv_overlay overlay, fences; /* fences: changed fence rows, the last value of each */
     struct kv_ending *ending;          /* kv_run_end_leases(); by id, in the overlay's arena */
     size_t ending_count;
-    bool prevs_wanted;                   /* by the last put: a key that is compared first is read once for both */
+    atomic_bool prevs_wanted;            /* by the last put: a key that is compared first is read once for both */
     struct kv_compaction run_compaction; /* begins with the commit */
     struct buf row, version_key, record; /* scratch */
     /* kv_store_tell_changes(); NULL: nobody asks */
@@ -152,6 +165,18 @@ static inline struct kv_source kv_view_source(struct kv_view *v)
     return (struct kv_source){.store = v->store, .view = v, .snapshot = v->snapshot};
 }
 
+/* Records that a scan has read ahead for the references it is about to reach. */
+struct kv_fetched {
+    struct kv_iter *latest; /* NULL: the scan has met no reference */
+    struct {
+        int64_t main;
+        uint32_t sub;
+        size_t at, len; /* in `records`; len 0: it was not found */
+    } items[KV_GET_MANY_MAX];
+    size_t count, next;
+    struct buf records;
+};
+
 struct kv_scan {
     struct kv_source from;
     struct kv_view *view; /* a reference; NULL for the run's own scans */
@@ -165,7 +190,9 @@ struct kv_scan {
     size_t dead, dead_max; /* rows passed that were not alive; 0: any number of them */
     bool checked;          /* it ends only where the fences say that the range ends */
     int64_t alive;         /* keys passed that live now, whatever `rev` is */
+    uint32_t value_len;    /* of the newest pair */
     struct buf version_key, record;
+    struct kv_fetched fetched;
 };
 
 /* The key as [lower, upper) of a range; false: the range is empty. Upper empty means to the end. */
@@ -175,6 +202,19 @@ void kv_scan_deinit(struct kv_scan *c);
 struct kv_iter *kv_versions_iter(const struct kv_source *from, struct bytes lower, struct bytes upper);
 /* <= 0 becomes the newest */
 MUST_CHECK err_t kv_check_rev(const struct kv_numbers *n, int64_t *rev);
+
+/* --- kv_value.c --- */
+
+/* The value of a live version of `key`, from history; it borrows from `record`. ERR_CORRUPT: the record is missing, or is
+ * another one. */
+MUST_CHECK err_t kv_value_read(const struct kv_source *from, struct bytes key, const struct kv_version *v,
+                               struct buf *record, struct bytes *value);
+/* The same with one copy, into an arena. */
+MUST_CHECK err_t kv_value_read_arena(const struct kv_source *from, struct bytes key, const struct kv_version *v,
+                                     struct arena *arena, struct bytes *value);
+/* The same for the reference that a scan stands on; borrowed until the scan goes on. */
+MUST_CHECK err_t kv_value_read_ahead(struct kv_scan *c, struct bytes key, const struct kv_version *v,
+                                     struct bytes *value);
 
 /* --- kv_expect.c --- */
 
@@ -194,6 +234,13 @@ MUST_CHECK err_t kv_expect_same(struct kv_store *s, struct kv_iter *i, struct kv
 MUST_CHECK err_t kv_expect_history(struct kv_view *v, int64_t bytes);
 
 /* --- kv_run.c --- */
+/* The row of `latest`, in the format that the store writes. */
+void kv_latest_put(struct kv_store *s, struct kv_batch *w, struct bytes key, const struct kv_version *v,
+                   struct bytes value);
+static inline bool kv_writes_reference(const struct kv_store *s, const struct kv_version *v)
+{
+    return v->value_len > KV_INLINE_BYTES_MAX && s->format == KV_FORMAT_REFERENCES;
+}
 /* its source is a struct kv_store with an open run */
 extern const struct kv_count_io kv_run_count_io;
 

@@ -28,6 +28,25 @@ void kv_latest_encode(const struct kv_version *v, uint8_t out[KV_LATEST_HEADER_B
     memcpy(out + 32, &v->sub, 4);
 }
 
+struct bytes kv_reference_encode(const struct kv_version *v, uint8_t out[KV_REFERENCE_BYTES])
+{
+    assert(kv_version_alive(v) && v->value_len > 0);
+    kv_latest_encode(v, out);
+    le64_put(out, v->create | INT64_MIN);
+    memcpy(out + KV_LATEST_HEADER_BYTES, &v->value_len, 4);
+    return bytes_of(out, KV_REFERENCE_BYTES);
+}
+
+static err_t decode_reference(struct bytes row, struct kv_version *v, struct bytes *value)
+{
+    if (row.len != KV_REFERENCE_BYTES)
+        return ERR_CORRUPT;
+    v->create &= INT64_MAX;
+    memcpy(&v->value_len, row.data + KV_LATEST_HEADER_BYTES, 4);
+    *value = bytes_of(row.data + row.len, 0);
+    return kv_version_alive(v) && v->value_len > 0 ? OK : ERR_CORRUPT;
+}
+
 err_t kv_latest_decode(struct bytes row, struct kv_version *v, struct bytes *value)
 {
     if (row.len < KV_LATEST_HEADER_BYTES || row.len - KV_LATEST_HEADER_BYTES > UINT32_MAX)
@@ -37,6 +56,8 @@ err_t kv_latest_decode(struct bytes row, struct kv_version *v, struct bytes *val
     v->version = le64_get(row.data + 16);
     v->lease = le64_get(row.data + 24);
     memcpy(&v->sub, row.data + 32, 4);
+    if (v->create < 0)
+        return decode_reference(row, v, value);
     v->value_len = (uint32_t)(row.len - KV_LATEST_HEADER_BYTES);
     *value = bytes_of(row.data + KV_LATEST_HEADER_BYTES, row.len - KV_LATEST_HEADER_BYTES);
     return OK;

@@ -1,6 +1,8 @@
 /* kv_row -- the bytes of the key space's rows.
  *
  * latest        user key -> header of 36 bytes {create 8, main 8, version 8, lease 8, sub 4}, value
+ *               or, in format 2, a reference: the header with the top bit of `create` set, value length 4.
+ *               Its value is in history's record (main, sub).
  * key_history   escaped user key, ~main 8, ~sub 4 (both big-endian, so that newer versions come first)
  *               -> {create 8, version 8, lease 8, value length 4}, or nothing for a tombstone
  * history       main 8, '_', sub 8 (big-endian), 't' for a tombstone -> mvccpb.KeyValue; docs/etcd/etcd-files.md 2.2
@@ -19,6 +21,7 @@
 
 enum {
     KV_LATEST_HEADER_BYTES = 36,
+    KV_REFERENCE_BYTES = KV_LATEST_HEADER_BYTES + 4,
     KV_VERSION_ROW_BYTES = 28,
     KV_VERSION_SUFFIX_BYTES = 12, /* ~main, ~sub behind the escaped key */
     KV_REVISION_BYTES = 17,
@@ -39,8 +42,16 @@ static inline bool kv_version_alive(const struct kv_version *v)
 
 /* latest */
 void kv_latest_encode(const struct kv_version *v, uint8_t out[KV_LATEST_HEADER_BYTES]);
-/* *value borrows from `row`. */
+/* `v` is alive, and its value is not empty. */
+struct bytes kv_reference_encode(const struct kv_version *v, uint8_t out[KV_REFERENCE_BYTES]);
+/* *value borrows from `row`; it is empty for a reference. */
 MUST_CHECK err_t kv_latest_decode(struct bytes row, struct kv_version *v, struct bytes *value);
+
+/* For the results of kv_latest_decode(). */
+static inline bool kv_is_reference(const struct kv_version *v, struct bytes value)
+{
+    return value.len != v->value_len;
+}
 
 /* key_history */
 void kv_key_escape(struct bytes key, struct buf *out);                           /* appends */

@@ -42,20 +42,34 @@ static void meta_key(struct kv_store *s, enum kv_meta table, struct bytes key)
     buf_append_bytes(&s->row, key);
 }
 
+void kv_latest_put(struct kv_store *s, struct kv_batch *w, struct bytes key, const struct kv_version *v,
+                   struct bytes value)
+{
+    uint8_t row[KV_REFERENCE_BYTES];
+
+    if (kv_writes_reference(s, v)) {
+        kv_ops(s)->batch_put(w, KV_LATEST, key, kv_reference_encode(v, row));
+        return;
+    }
+    if (v->value_len > KV_INLINE_BYTES_MAX)
+        s->has_large_values = true;
+    kv_latest_encode(v, row);
+    kv_ops(s)->batch_put2(w, KV_LATEST, key, bytes_of(row, KV_LATEST_HEADER_BYTES), value);
+}
+
 /* The rows of `latest` and `key_history`, by key: neighbours are cheap to insert, and a key that
  * was written many times has one row in `latest`. */
 static void put_entry(struct kv_store *s, const struct overlay_entry *e)
 {
     const struct overlay_version *o = e->newest;
-    uint8_t header[KV_LATEST_HEADER_BYTES], row[KV_VERSION_ROW_BYTES];
+    uint8_t row[KV_VERSION_ROW_BYTES];
     size_t escaped_len;
 
     if (o == NULL || o->v.main <= s->committed.revision)
         return; /* only read */
     if (!MUTANT(CACHE_OUTLIVED))
         kv_cache_changed(s->cache, e->hash, s->run.revision);
-    kv_latest_encode(&o->v, header);
-    kv_ops(s)->batch_put2(s->batch, KV_LATEST, e->key, bytes_of(header, sizeof header), o->value);
+    kv_latest_put(s, s->batch, e->key, &o->v, o->value);
     buf_clear(&s->version_key);
     kv_key_escape(e->key, &s->version_key);
     escaped_len = s->version_key.len;
@@ -273,6 +287,11 @@ void kv_run_meta_delete(struct kv_store *s, enum kv_meta table, struct bytes key
 
 /* --- what the run knows of a key ------------------------------------------------------------------------ */
 
+static struct kv_source run_source(struct kv_store *s)
+{
+    return (struct kv_source){.store = s, .overlay = &s->overlay};
+}
+
 static bool entry_alive(const struct overlay_entry *e)
 {
     return e->newest != NULL && kv_version_alive(&e->newest->v);
@@ -289,6 +308,7 @@ enum value_need {
 static err_t load_committed(struct kv_store *s, struct overlay_entry *e, enum value_need need)
 {
     const bool value_wanted = need == VALUE_WANTED;
+    const struct kv_source from = run_source(s);
     struct overlay_version *o = e->newest;
     struct kv_version v;
     struct bytes row, value;
@@ -305,6 +325,8 @@ static err_t load_committed(struct kv_store *s, struct overlay_entry *e, enum va
         return OK;
     if (err == OK)
         err = kv_latest_decode(row, &v, &value);
+    if (err == OK && value_wanted && kv_is_reference(&v, value))
+        err = kv_value_read_arena(&from, e->key, &v, &s->overlay.arena, &value);
     if (err != OK)
         return err;
     if (o == NULL)
@@ -313,7 +335,8 @@ static err_t load_committed(struct kv_store *s, struct overlay_entry *e, enum va
         return ERR_CORRUPT; /* the tables have lost a write since */
     o->v = v;
     e->existed = kv_version_alive(&v);
-    o->value_known = value_wanted || (need == VALUE_IF_SMALL && v.value_len <= UNASKED_VALUE_BYTES_MAX);
+    o->value_known = value_wanted ||
+                     (need == VALUE_IF_SMALL && v.value_len <= UNASKED_VALUE_BYTES_MAX && !kv_is_reference(&v, value));
     if (o->value_known)
         o->value = value_wanted ? value : arena_copy(&s->overlay.arena, value);
     return OK;
@@ -490,7 +513,7 @@ err_t kv_txn_put(struct kv_txn *t, struct bytes key, struct bytes value, int64_t
 
     (void)arena; /* the pair lives in the overlay until the commit */
     assert(key.len > 0 && value.len <= UINT32_MAX);
-    t->store->prevs_wanted = prev != NULL;
+    atomic_store_explicit(&t->store->prevs_wanted, prev != NULL, memory_order_relaxed);
     err = run_entry(t->store, key, prev != NULL ? VALUE_WANTED : VALUE_IF_SMALL, &e);
     if (err != OK)
         return err;
@@ -535,11 +558,6 @@ err_t kv_txn_delete(struct kv_txn *t, struct bytes key, struct arena *arena, str
 }
 
 /* --- ranges -------------------------------------------------------------------------------------------- */
-
-static struct kv_source run_source(struct kv_store *s)
-{
-    return (struct kv_source){.store = s, .overlay = &s->overlay};
-}
 
 /* One key as the transaction sees it now: what a failed compare of an API server is answered
  * with. */

@@ -2,7 +2,8 @@
  *
  * Everything walks `latest`: a row whose revision is at or below the wanted one is the answer,
  * whatever the wanted revision is. Only for keys that changed later does a read turn to
- * `key_history` (which version) and then to `history` (its value). Inside a run the walk is merged
+ * `key_history` (which version) and then to `history` (its value). A row that is a reference has
+ * its value in `history` too (kv_value.c). Inside a run the walk is merged
  * with the overlay, which wins.
  *
  * A scan that read files ends only when it has passed as many living keys as there are
@@ -42,26 +43,6 @@ bool kv_range_bounds(struct kv_range range, struct buf *bounds, struct bytes *lo
 
 /* --- old versions -------------------------------------------------------------------------------------- */
 
-/* Fills `out` except key; the value is borrowed from `record`. */
-static err_t read_record(const struct kv_source *from, const struct kv_version *v, struct buf *record,
-                         struct kv_pair *out)
-{
-    uint8_t revision[KV_TOMBSTONE_REVISION_BYTES];
-    struct kv_version stored;
-    struct bytes key;
-    err_t err;
-
-    buf_clear(record);
-    err = kv_ops(from->store)
-              ->get(from->store->backend, from->snapshot, KV_HISTORY,
-                    kv_revision_encode(v->main, v->sub, false, revision), record);
-    if (err == ERR_NOT_FOUND)
-        return ERR_CORRUPT; /* key_history says it is there */
-    if (err == OK)
-        err = kv_record_decode(buf_bytes(record), &key, &stored, &out->value);
-    return err;
-}
-
 static void pair_numbers(struct kv_pair *out, const struct kv_version *v)
 {
     out->create_rev = v->create;
@@ -70,13 +51,11 @@ static void pair_numbers(struct kv_pair *out, const struct kv_version *v)
     out->lease = v->lease;
 }
 
-/* The version of `key` at `rev` from key_history and history. `versions` stands anywhere. Not
- * alive: ERR_NOT_FOUND. */
-static err_t read_version(const struct kv_source *from, struct kv_iter *versions, struct bytes key, int64_t rev,
-                          bool values, struct buf *version_key, struct buf *record, struct kv_pair *out)
+/* The version of `key` at `rev` from key_history. `versions` stands anywhere. Not alive: ERR_NOT_FOUND. */
+static err_t find_version(const struct kv_source *from, struct kv_iter *versions, struct bytes key, int64_t rev,
+                          struct buf *version_key, struct kv_version *v)
 {
     const struct kv_backend_ops *ops = kv_ops(from->store);
-    struct kv_version v;
     struct bytes escaped;
     size_t escaped_len;
     err_t err;
@@ -90,20 +69,13 @@ static err_t read_version(const struct kv_source *from, struct kv_iter *versions
         err = ops->iter_error(versions);
         return err != OK ? err : ERR_NOT_FOUND;
     }
-    err = kv_version_key_decode(ops->iter_key(versions), &escaped, &v.main, &v.sub);
+    err = kv_version_key_decode(ops->iter_key(versions), &escaped, &v->main, &v->sub);
     if (err != OK)
         return err;
     if (!bytes_eq(escaped, bytes_of(version_key->data, escaped_len)))
         return ERR_NOT_FOUND;
-    err = kv_version_row_decode(ops->iter_value(versions), &v);
-    if (err != OK)
-        return err;
-    if (!kv_version_alive(&v))
-        return ERR_NOT_FOUND;
-    out->key = key;
-    out->value = (struct bytes){0};
-    pair_numbers(out, &v);
-    return values ? read_record(from, &v, record, out) : OK;
+    err = kv_version_row_decode(ops->iter_value(versions), v);
+    return err == OK && !kv_version_alive(v) ? ERR_NOT_FOUND : err;
 }
 
 struct kv_iter *kv_versions_iter(const struct kv_source *from, struct bytes lower, struct bytes upper)
@@ -142,16 +114,34 @@ void kv_scan_deinit(struct kv_scan *c)
 
     ops->iter_free(c->latest);
     ops->iter_free(c->versions);
+    ops->iter_free(c->fetched.latest);
+    buf_deinit(&c->fetched.records);
     buf_deinit(&c->bounds);
     buf_deinit(&c->version_key);
     buf_deinit(&c->record);
 }
 
+/* Everything but the value. */
+static void scan_pair(struct kv_scan *c, struct bytes key, const struct kv_version *v, struct kv_pair *out)
+{
+    out->key = key;
+    pair_numbers(out, v);
+    c->value_len = v->value_len;
+}
+
 static err_t scan_version(struct kv_scan *c, struct bytes key, struct kv_pair *out)
 {
+    struct kv_version v;
+    err_t err;
+
     if (c->versions == NULL)
         c->versions = kv_versions_iter(&c->from, c->lower, c->upper);
-    return read_version(&c->from, c->versions, key, c->rev, c->values, &c->version_key, &c->record, out);
+    err = find_version(&c->from, c->versions, key, c->rev, &c->version_key, &v);
+    if (err != OK)
+        return err;
+    scan_pair(c, key, &v, out);
+    out->value = (struct bytes){0};
+    return c->values ? kv_value_read(&c->from, key, &v, &c->record, &out->value) : OK;
 }
 
 /* `v` is a later version of the key. If the key was made before the wanted revision, a version of that time exists. */
@@ -177,9 +167,8 @@ static err_t scan_row(struct kv_scan *c, struct kv_pair *out)
         return check_missing(&c->from, scan_version(c, ops->iter_key(c->latest), out), &v, c->rev);
     if (!kv_version_alive(&v))
         return ERR_NOT_FOUND;
-    out->key = ops->iter_key(c->latest);
-    pair_numbers(out, &v);
-    return OK;
+    scan_pair(c, ops->iter_key(c->latest), &v, out);
+    return c->values && kv_is_reference(&v, out->value) ? kv_value_read_ahead(c, out->key, &v, &out->value) : OK;
 }
 
 static err_t scan_overlay(struct kv_scan *c, const struct overlay_entry *e, struct kv_pair *out)
@@ -195,10 +184,9 @@ static err_t scan_overlay(struct kv_scan *c, const struct overlay_entry *e, stru
         return scan_version(c, e->key, out);
     if (!kv_version_alive(&o->v))
         return ERR_NOT_FOUND;
-    out->key = e->key;
+    scan_pair(c, e->key, &o->v, out);
     out->value = o->value;
-    pair_numbers(out, &o->v);
-    return c->values && !o->value_known ? read_record(&c->from, &o->v, &c->record, out) : OK;
+    return c->values && !o->value_known ? kv_value_read(&c->from, e->key, &o->v, &c->record, &out->value) : OK;
 }
 
 static err_t check_passed(struct kv_scan *c, struct bytes upper)
@@ -266,6 +254,11 @@ err_t kv_scan_next(struct kv_scan *c, struct kv_pair *out)
     }
 }
 
+size_t kv_scan_value_bytes(const struct kv_scan *c)
+{
+    return c->value_len;
+}
+
 struct bytes kv_scan_passed(const struct kv_scan *c)
 {
     return kv_ops(c->from.store)->iter_key(c->latest);
@@ -308,19 +301,34 @@ void kv_scan_close(struct kv_scan *c)
 
 static err_t get_old(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena, struct kv_pair *out)
 {
-    struct kv_source from = kv_view_source(v);
-    struct buf version_key = {0}, record = {0};
+    const struct kv_source from = kv_view_source(v);
     struct kv_iter *versions = kv_versions_iter(&from, key, (struct bytes){0});
-    err_t err = read_version(&from, versions, key, rev, true, &version_key, &record, out);
+    struct buf version_key = {0};
+    struct kv_version version;
+    err_t err = find_version(&from, versions, key, rev, &version_key, &version);
 
+    if (err == OK)
+        err = kv_value_read_arena(&from, key, &version, arena, &out->value);
     if (err == OK) {
         out->key = arena_copy(arena, key);
-        out->value = arena_copy(arena, out->value);
+        pair_numbers(out, &version);
     }
     kv_ops(v->store)->iter_free(versions);
     buf_deinit(&version_key);
-    buf_deinit(&record);
     return err;
+}
+
+void kv_view_prefetch_for_write(struct kv_view *v, struct bytes key)
+{
+    struct arena arena = {0};
+    struct kv_pair pair;
+    struct bytes row;
+
+    if (v->store->prevs_wanted)
+        (void)!kv_view_get(v, key, 0, &arena, &pair);
+    else
+        (void)kv_ops(v->store)->get_arena(v->store->backend, v->snapshot, KV_LATEST, key, &arena, &row);
+    arena_deinit(&arena);
 }
 
 bool kv_view_has_cached(struct kv_view *v, struct bytes key, struct arena *arena)
@@ -332,6 +340,7 @@ bool kv_view_has_cached(struct kv_view *v, struct bytes key, struct arena *arena
 
 err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena, struct kv_pair *out)
 {
+    const struct kv_source from = kv_view_source(v);
     struct kv_version version;
     struct kv_pair pair;
     struct bytes row;
@@ -349,12 +358,14 @@ err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena
     err = kv_latest_decode(row, &version, &pair.value);
     if (err != OK)
         return err;
-    if (version.main > rev) {
-        struct kv_source from = kv_view_source(v);
+    if (version.main > rev)
         return check_missing(&from, get_old(v, key, rev, arena, out), &version, rev);
-    }
     if (!kv_version_alive(&version))
         return ERR_NOT_FOUND;
+    if (kv_is_reference(&version, pair.value))
+        err = kv_value_read_arena(&from, key, &version, arena, &pair.value);
+    if (err != OK)
+        return err;
     pair.key = arena_copy(arena, key);
     pair_numbers(&pair, &version);
     kv_cache_put(v->store->cache, v->n.revision, &pair);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "storage/kv/kv_private.h"
 
 /* --- markers -------------------------------------------------------------------------------------------
@@ -11,23 +12,23 @@
  * meta         0 applied index, 8 term, then the rest of struct kv_numbers in its order
  * others       0 applied index, 8 term */
 
-enum { MARKER_BYTES = 16, NUMBERS_BYTES = 88 };
+enum { MARKER_BYTES = 16, FORMAT_1_NUMBERS_BYTES = 88, NUMBERS_BYTES = 96 };
 
 static_assert(sizeof(struct kv_numbers) == NUMBERS_BYTES, "the meta marker is the struct, little-endian");
+static_assert(offsetof(struct kv_numbers, format) == FORMAT_1_NUMBERS_BYTES, "format 1 has a shorter marker");
 
 void kv_numbers_put(struct kv_store *s, struct kv_batch *w, const struct kv_numbers *n)
 {
-    kv_ops(s)->batch_put(w, KV_META, (struct bytes){0}, bytes_of(n, sizeof *n));
+    kv_ops(s)->batch_put(w, KV_META, (struct bytes){0}, kv_numbers_marker(n));
 }
 
-static err_t marker_read(struct kv_store *s, enum kv_table t, size_t want_len, struct buf *out, char *report,
-                         size_t report_size)
+static err_t marker_read(struct kv_store *s, enum kv_table t, struct buf *out, char *report, size_t report_size)
 {
     err_t err = kv_ops(s)->get(s->backend, NULL, t, (struct bytes){0}, out);
 
-    if (err == OK && out->len != want_len) {
-        snprintf(report, report_size, "the marker of column family %d has %zu bytes instead of %zu", (int)t, out->len,
-                 want_len);
+    if (err == OK && out->len != MARKER_BYTES) {
+        snprintf(report, report_size, "the marker of column family %d has %zu bytes instead of %d", (int)t, out->len,
+                 MARKER_BYTES);
         return ERR_CORRUPT;
     }
     return err;
@@ -59,14 +60,14 @@ static err_t check_fresh(struct kv_store *s, char *report, size_t report_size)
             return ERR_CORRUPT;
         }
     }
-    s->committed = (struct kv_numbers){.revision = 1, .compact_rev = -1, .removed_rev = -1};
+    s->committed = (struct kv_numbers){.revision = 1, .compact_rev = -1, .removed_rev = -1, .format = KV_FORMAT_INLINE};
     return OK;
 }
 
 static err_t check_marker(struct kv_store *s, enum kv_table t, char *report, size_t report_size)
 {
     struct buf marker = {0};
-    err_t err = marker_read(s, t, MARKER_BYTES, &marker, report, report_size);
+    err_t err = marker_read(s, t, &marker, report, report_size);
 
     if (err == ERR_NOT_FOUND) {
         snprintf(report, report_size, "column family %d has no marker, but meta is at index %llu", (int)t,
@@ -120,13 +121,35 @@ bool kv_numbers_make_sense(const struct kv_numbers *n)
            n->live_bytes >= 0 && n->live_bytes <= n->db_bytes;
 }
 
+/* A later format may have a longer marker, with its number in the same place. */
+static err_t decode_numbers(struct bytes marker, char *report, size_t report_size, struct kv_numbers *out)
+{
+    struct kv_numbers n = {.format = KV_FORMAT_INLINE};
+
+    if (marker.len >= FORMAT_1_NUMBERS_BYTES)
+        memcpy(&n, marker.data, min_size(marker.len, sizeof n));
+    if (marker.len >= NUMBERS_BYTES && n.format > KV_FORMAT_NEWEST) {
+        snprintf(
+            report, report_size,
+            "the database has storage format %u, but this orlop supports up to %d: use the newer orlop that wrote it",
+            n.format, KV_FORMAT_NEWEST);
+        return ERR_VERSION;
+    }
+    if (n.format == 0 || marker.len != kv_numbers_marker(&n).len) {
+        snprintf(report, report_size, "meta's marker has %zu bytes, which fits no storage format", marker.len);
+        return ERR_CORRUPT;
+    }
+    *out = n;
+    return OK;
+}
+
 static err_t load_numbers(struct kv_store *s, char *report, size_t report_size)
 {
     struct buf marker = {0};
-    err_t err = marker_read(s, KV_META, NUMBERS_BYTES, &marker, report, report_size);
+    err_t err = kv_ops(s)->get(s->backend, NULL, KV_META, (struct bytes){0}, &marker);
 
     if (err == OK)
-        memcpy(&s->committed, marker.data, NUMBERS_BYTES);
+        err = decode_numbers(buf_bytes(&marker), report, report_size, &s->committed);
     buf_deinit(&marker);
     if (err == ERR_NOT_FOUND)
         return check_fresh(s, report, report_size);
@@ -218,6 +241,9 @@ err_t kv_store_open(const struct kv_store_options *o, char *report, size_t repor
     if (err != OK)
         goto fail;
     kv_store_publish(s);
+    s->format = s->committed.format;
+    s->converting = s->committed.converting != 0;
+    s->has_large_values = s->committed.live_bytes > kv_count_total(s->view->counts) * KV_INLINE_BYTES_MAX;
     kv_compaction_begin(s);
     kv_store_check(s);
     *out = s;
@@ -244,6 +270,7 @@ void kv_store_close(struct kv_store *s)
     kv_heads_deinit(&s->heads);
     kv_cache_free(s->cache);
     kv_count_free(s->counts);
+    buf_deinit(&s->convert_next);
     buf_deinit(&s->walk_next);
     buf_deinit(&s->walk_key);
     buf_deinit(&s->row);
@@ -251,6 +278,14 @@ void kv_store_close(struct kv_store *s)
     buf_deinit(&s->record);
     pthread_mutex_destroy(&s->lock);
     mem_free(s);
+}
+
+static int64_t latest_value_bytes(const struct kv_store *s)
+{
+    const int64_t inline_max = kv_count_total(s->view->counts) * KV_INLINE_BYTES_MAX;
+    const bool converted = s->committed.format == KV_FORMAT_REFERENCES && !s->committed.converting;
+
+    return converted && inline_max < s->committed.db_bytes ? inline_max : s->committed.db_bytes;
 }
 
 void kv_store_status(const struct kv_store *s, struct kv_store_status *out)
@@ -262,7 +297,9 @@ void kv_store_status(const struct kv_store *s, struct kv_store_status *out)
         .compact_rev = s->committed.compact_rev,
         .db_bytes = s->committed.db_bytes,
         .db_bytes_in_use = s->committed.live_bytes,
+        .latest_value_bytes = latest_value_bytes(s),
         .compacting = s->compaction.active,
+        .converting = s->converting,
         .removed_count = s->removed_count,
     };
 }
@@ -305,7 +342,7 @@ err_t kv_store_persisted_index(struct kv_store *s, uint64_t *index)
     if (err == ERR_NOT_FOUND) {
         *index = 0;
         err = OK;
-    } else if (err == OK && marker.len != NUMBERS_BYTES) {
+    } else if (err == OK && marker.len != FORMAT_1_NUMBERS_BYTES && marker.len != NUMBERS_BYTES) {
         err = ERR_CORRUPT;
     } else if (err == OK) {
         memcpy(index, marker.data, sizeof *index);
@@ -405,6 +442,21 @@ void kv_view_unref(struct kv_view *v)
 struct kv_cache *kv_view_cache(const struct kv_view *v)
 {
     return v->store->cache;
+}
+
+unsigned kv_view_format(const struct kv_view *v)
+{
+    return v->store->format;
+}
+
+bool kv_view_converting(const struct kv_view *v)
+{
+    return v->store->converting;
+}
+
+bool kv_view_has_large_values(const struct kv_view *v)
+{
+    return v->store->has_large_values;
 }
 
 uint64_t kv_view_applied_index(const struct kv_view *v)

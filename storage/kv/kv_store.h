@@ -11,14 +11,15 @@
  * one view.
  *
  * Tables (kv_backend.h)
- *   latest       user key -> row {create, mod (main, sub), version, lease, value}, tombstones until compacted
+ *   latest       user key -> row {create, mod (main, sub), version, lease, value}, tombstones until compacted. In format 2
+ *                a large value is left out, and read from its record in history
  *   history      17/18-byte revision key -> KeyValue in protobuf, byte for byte etcd's records (a tombstone's value holds
  *                only the key)
  *   key_history  escaped user key + ~(main, sub) -> kind, sizes: finds a key's version at an old revision without values.
  *                The escape keeps order and makes no key a prefix of another (0x00 -> 00 ff, end -> 00 01).
  *   meta         one byte of table id + key -> value (enum kv_meta): leases, (lease, key) rows, alarms, members, ...
  * The empty key of every table but history holds the marker {applied index, term}; meta's also
- * {revision, compact revision, byte counters, last history main}. At open they must agree, else
+ * {revision, compact revision, byte counters, last history main} and, from format 2 on, the format. At open they must agree, else
  * ERR_CORRUPT.
  *
  * Compaction. kv_run_compact() moves the compact revision at once; kv_compact_step() removes in the
@@ -29,7 +30,10 @@
  * Invariants, checked by kv_store_check():
  *   1. compact_rev <= current_rev, and neither ever decreases.
  *   2. A transaction is visible whole or not at all, also after a crash.
- *   3. The applied index moves in the same batch as the changes it stands for. */
+ *   3. The applied index moves in the same batch as the changes it stands for.
+ *
+ * A row of `latest` is the newest version of its key, and compaction never removes that record while the key lives. So
+ * every reference has its value, in every view; one without is reported as corruption. */
 #ifndef ORLOP_STORAGE_KV_STORE_H
 #define ORLOP_STORAGE_KV_STORE_H
 
@@ -68,6 +72,14 @@ enum kv_meta {
     KV_META_LOCAL = 9, /* hash cache and the like */
 };
 
+enum {
+    KV_FORMAT_INLINE = 1,     /* `latest` holds a copy of every live value */
+    KV_FORMAT_REFERENCES = 2, /* its rows may be references instead, and new ones are above KV_INLINE_BYTES_MAX */
+    KV_FORMAT_NEWEST = KV_FORMAT_REFERENCES,
+    /* Up to here a second copy costs less than a second lookup (kv_bench). Readers do not depend on it. */
+    KV_INLINE_BYTES_MAX = 2047,
+};
+
 struct kv_store_options {
     struct kv_backend *backend; /* outlives the store */
     struct logger *logger;
@@ -84,12 +96,14 @@ struct kv_store_status { /* of the newest committed run */
     int64_t db_bytes; /* keys and values of all rows of history: what the quota checks */
     /* of them, the newest records of living keys: what a compaction to the newest revision leaves */
     int64_t db_bytes_in_use;
-    bool compacting;        /* kv_compact_step() has work */
-    uint64_t removed_count; /* records of history that compactions removed since the open */
+    int64_t latest_value_bytes; /* an upper bound of the values in `latest` */
+    bool compacting;            /* kv_compact_step() has work */
+    bool converting;            /* kv_convert_step() has work */
+    uint64_t removed_count;     /* records of history that compactions removed since the open */
 };
 
 /* A fresh backend gives revision 1, compact revision -1, applied index 0. report: what disagrees,
- * on ERR_CORRUPT. */
+ * on ERR_CORRUPT; ERR_VERSION: the format is newer than this program. */
 MUST_CHECK err_t kv_store_open(const struct kv_store_options *o, char *report, size_t report_size,
                                struct kv_store **out);
 void kv_store_close(struct kv_store *s); /* all views must be released; NULL is fine */
@@ -204,6 +218,12 @@ void kv_store_tell_changes(struct kv_store *s, void (*changed)(void *ctx, const 
  * revision; then steps do nothing and are not done. */
 MUST_CHECK err_t kv_compact_step(struct kv_store *s, size_t rows_max, bool *done);
 
+/* Outside runs only. Later runs write this format, and kv_convert_step() rewrites the rows that exist. The tables are in
+ * format 2 from the next write on, and in format 1 again when the conversion is done. */
+void kv_store_set_format(struct kv_store *s, unsigned format);
+/* Rewrites a bounded amount (milliseconds); outside runs only. Makes a new newest view, as kv_compact_step() does. */
+MUST_CHECK err_t kv_convert_step(struct kv_store *s, bool *done);
+
 /* --- reading ------------------------------------------------------------------------------------------- */
 
 /* the newest, a new reference (apply thread only) */
@@ -216,6 +236,11 @@ void kv_view_unref(struct kv_view *v); /* NULL is fine; any thread */
 struct kv_view *kv_view_copy(struct kv_view *v);
 /* What readers share (kv_cache.h), as long as the store is open. */
 struct kv_cache *kv_view_cache(const struct kv_view *v);
+/* These three describe the view's store as it is now. */
+unsigned kv_view_format(const struct kv_view *v); /* that it writes */
+bool kv_view_converting(const struct kv_view *v); /* kv_convert_step() has work */
+/* Format 2 would save space: a large value was written since the open, or the mean value was large then. */
+bool kv_view_has_large_values(const struct kv_view *v);
 uint64_t kv_view_applied_index(const struct kv_view *v);
 uint64_t kv_view_term(const struct kv_view *v);
 int64_t kv_view_revision(const struct kv_view *v);
@@ -238,6 +263,8 @@ int64_t kv_view_db_bytes_in_use(const struct kv_view *v);
 
 /* Whether its newest version is known without a look into the tables. `arena` is for scratch. */
 bool kv_view_has_cached(struct kv_view *v, struct bytes key, struct arena *arena);
+/* Reads into the caches what a write of the key needs. Errors are left to that write. */
+void kv_view_prefetch_for_write(struct kv_view *v, struct bytes key);
 /* One key at `rev` (0 = the view's). Copied into arena. ERR_NOT_FOUND, ERR_COMPACTED,
  * ERR_FUTURE_REV. */
 MUST_CHECK err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena,
@@ -245,11 +272,13 @@ MUST_CHECK err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, s
 /* Number of keys in the range at `rev`, without scanning it (kv_count.h). */
 MUST_CHECK err_t kv_view_count(struct kv_view *v, struct kv_range range, int64_t rev, int64_t *count);
 
-/* A scan of keys in order at `rev`. `values` false leaves value and lease unset where that is
+/* A scan of keys in order at `rev`. `values` false leaves the value unset where that is
  * cheaper. The scan holds a reference to the view. */
 MUST_CHECK err_t kv_scan_open(struct kv_view *v, struct kv_range range, int64_t rev, bool values, struct kv_scan **out);
 /* The next pair, borrowed until the next call. ERR_NOT_FOUND: the end. */
 MUST_CHECK err_t kv_scan_next(struct kv_scan *s, struct kv_pair *out);
+/* The length of that pair's value, also where `values` is false. */
+size_t kv_scan_value_bytes(const struct kv_scan *s);
 /* For one who stops after the key `last`, which was the newest pair's, because he wants no more:
  * whether all keys up to there were among the pairs. A scan that ended says so by itself. */
 MUST_CHECK err_t kv_scan_check(struct kv_scan *s, struct bytes last);

@@ -22,6 +22,7 @@
  * until a fault of the disk is over or known to be damage. */
 #include "storage/rocksdb/rocksdb_private.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -340,6 +341,31 @@ static err_t get_arena(struct kv_backend *base, const struct kv_snapshot *snap, 
     return OK;
 }
 
+static void get_many(struct kv_backend *base, const struct kv_snapshot *snap, enum kv_table t, const struct bytes *keys,
+                     size_t count, void (*found)(void *ctx, size_t index, struct bytes value), void *ctx)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    rocksdb_pinnableslice_t *values[KV_GET_MANY_MAX];
+    const char *key_data[KV_GET_MANY_MAX];
+    size_t key_lens[KV_GET_MANY_MAX];
+    char *errors[KV_GET_MANY_MAX];
+
+    assert(count <= KV_GET_MANY_MAX);
+    for (size_t i = 0; i < count; i++) {
+        key_data[i] = (const char *)keys[i].data;
+        key_lens[i] = keys[i].len;
+    }
+    rocksdb_batched_multi_get_cf(b->db, options_of(b, snap), b->families[t], count, key_data, key_lens, values, errors,
+                                 false);
+    for (size_t i = 0; i < count; i++) {
+        rocksdb_free(errors[i]);
+        if (values[i] == NULL)
+            continue;
+        found(ctx, i, slice_bytes(values[i]));
+        rocksdb_pinnableslice_destroy(values[i]);
+    }
+}
+
 static err_t get_persisted(struct kv_backend *base, enum kv_table t, struct bytes key, struct buf *value)
 {
     struct rocksdb_backend *b = kv_rocksdb_self(base);
@@ -427,6 +453,7 @@ static const struct kv_backend_ops rocksdb_ops = {
     .bulk_free = kv_rocksdb_bulk_free,
     .get = get,
     .get_arena = get_arena,
+    .get_many = get_many,
     .get_persisted = get_persisted,
     .snapshot = snapshot,
     .snapshot_free = snapshot_free,

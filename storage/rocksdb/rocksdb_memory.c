@@ -182,21 +182,37 @@ void kv_rocksdb_tend_memory(struct rocksdb_backend *b)
 
 /* --- the kernel's cache -------------------------------------------------------------------------------- */
 
-/* Of `latest` alone: gets and puts look there in no order, while history is read as it lies. */
-void kv_rocksdb_read_ahead(struct rocksdb_backend *b, uint64_t bytes_max)
+/* Returns the bytes of the table's files. */
+static uint64_t append_paths(const struct rocksdb_backend *b, const rocksdb_livefiles_t *files, enum kv_table t,
+                             struct buf *paths)
 {
-    const rocksdb_livefiles_t *const files = rocksdb_livefiles(b->db);
-    struct buf paths = {0};
     uint64_t bytes = 0;
 
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
-        if (strcmp(rocksdb_livefiles_column_family_name(files, i), kv_rocksdb_families[KV_LATEST]) != 0)
+        if (strcmp(rocksdb_livefiles_column_family_name(files, i), kv_rocksdb_families[t]) != 0)
             continue;
-        buf_printf(&paths, "%s%s", b->path, rocksdb_livefiles_name(files, i));
-        buf_append_byte(&paths, 0);
+        buf_printf(paths, "%s%s", b->path, rocksdb_livefiles_name(files, i));
+        buf_append_byte(paths, 0);
         bytes += rocksdb_livefiles_size(files, i);
     }
+    return bytes;
+}
+
+/* Gets and puts read `latest` in no order. History is read so only where it alone holds the values, which shows in its size. */
+void kv_rocksdb_read_ahead(struct rocksdb_backend *b, uint64_t bytes_max)
+{
+    enum { HISTORY_PER_LATEST_MIN = 4 };
+    const rocksdb_livefiles_t *const files = rocksdb_livefiles(b->db);
+    struct buf paths = {0};
+    uint64_t bytes = append_paths(b, files, KV_LATEST, &paths);
+    const size_t latest_len = paths.len;
+    const uint64_t history_bytes = append_paths(b, files, KV_HISTORY, &paths);
+
     rocksdb_livefiles_destroy(files);
+    if (history_bytes >= HISTORY_PER_LATEST_MIN * bytes)
+        bytes += history_bytes;
+    else
+        paths.len = latest_len;
     if (bytes >= READ_AHEAD_BYTES_MIN)
         b->read_ahead = read_ahead_start(buf_bytes(&paths), bytes_max);
     buf_deinit(&paths);

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/kv/kv_row.h"
+
 enum {
     /* Of deleted rows in a table, from which on it is written anew: a part of its bytes, and so many at least. */
     GARBAGE_PART = 4,
@@ -67,34 +69,37 @@ static uint64_t number_after(const char *text, const char *name)
     return at == NULL ? 0 : strtoull(at + strlen(name), NULL, 10);
 }
 
-/* For KV_HISTORY and KV_LATEST: every row of either stands for a record of history. */
-static bool exceeds_history(const struct rocksdb_backend *b, enum kv_table t, uint64_t history_bytes)
+/* `bytes` is an upper bound of the values in use, or of keys and values, without the overhead of each row. */
+static bool exceeds(const struct rocksdb_backend *b, enum kv_table t, uint64_t bytes, bool with_keys)
 {
     char *const text = rocksdb_property_value_cf(b->db, b->families[t], "rocksdb.aggregated-table-properties");
-    const uint64_t stored = number_after(text, "raw key size=") + number_after(text, "raw value size=");
-    const uint64_t needed = history_bytes + number_after(text, "# entries=") * ROW_OVERHEAD_BYTES;
+    const uint64_t stored =
+        (with_keys ? number_after(text, "raw key size=") : 0) + number_after(text, "raw value size=");
+    const uint64_t needed =
+        bytes + number_after(text, "# entries=") * (with_keys ? ROW_OVERHEAD_BYTES : KV_REFERENCE_BYTES);
 
     rocksdb_free(text);
     return stored >= needed + MEASURED_BYTES_MIN && stored - needed >= stored / GARBAGE_PART;
 }
 
-/* Measures after a start and after history has shrunk, with exponential backoff until the garbage is gone. */
-static bool finds_garbage(struct rocksdb_backend *b, uint64_t history_bytes)
+/* Measures after a start and after the tables have shrunk, with exponential backoff until the garbage is gone. */
+static bool finds_garbage(struct rocksdb_backend *b, uint64_t history_bytes, uint64_t latest_value_bytes)
 {
     unsigned tables;
 
-    if (history_bytes < b->garbage.history_bytes) {
+    if (history_bytes + latest_value_bytes < b->garbage.needed_bytes) {
         b->garbage.clean = false;
         b->garbage.pause = 0;
     }
-    b->garbage.history_bytes = history_bytes;
+    b->garbage.needed_bytes = history_bytes + latest_value_bytes;
     if (b->garbage.clean || b->garbage.waited++ < b->garbage.pause)
         return false;
     b->garbage.waited = 0;
     if (b->garbage.pause < PAUSE_CALLS_MAX)
         b->garbage.pause = 2 * b->garbage.pause + 1;
-    tables = (unsigned)exceeds_history(b, KV_HISTORY, history_bytes) << KV_HISTORY |
-             (unsigned)exceeds_history(b, KV_LATEST, history_bytes) << KV_LATEST;
+    tables = (unsigned)exceeds(b, KV_HISTORY, history_bytes, true) << KV_HISTORY |
+             (unsigned)(exceeds(b, KV_LATEST, history_bytes, true) || exceeds(b, KV_LATEST, latest_value_bytes, false))
+                 << KV_LATEST;
     atomic_store(&b->garbage.tables, tables);
     /* Garbage that is still in a memtable is not measured. */
     b->garbage.clean = tables == 0 && kv_rocksdb_sum(b, "rocksdb.cur-size-all-mem-tables") < MEASURED_BYTES_MIN;
@@ -147,9 +152,9 @@ void kv_rocksdb_merge(struct rocksdb_backend *b)
     rocksdb_livefiles_destroy(files);
 }
 
-err_t kv_rocksdb_tidy(struct kv_backend *base, uint64_t history_bytes)
+err_t kv_rocksdb_tidy(struct kv_backend *base, uint64_t history_bytes, uint64_t latest_value_bytes)
 {
     struct rocksdb_backend *const b = kv_rocksdb_self(base);
 
-    return finds_garbage(b, history_bytes) || slows_lists(b) ? kv_rocksdb_flush_soon(base) : OK;
+    return finds_garbage(b, history_bytes, latest_value_bytes) || slows_lists(b) ? kv_rocksdb_flush_soon(base) : OK;
 }

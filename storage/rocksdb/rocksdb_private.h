@@ -15,9 +15,9 @@
 #include <stdatomic.h>
 
 #include "base/list.h"
+#include "storage/disk/read_ahead.h"
 #include "storage/kv/kv_backend.h"
 #include "storage/rocksdb/kv_fault.h"
-#include "storage/disk/read_ahead.h"
 #include "storage/rocksdb/rocksdb_memory.h"
 
 enum {
@@ -50,7 +50,7 @@ struct rocksdb_backend {
     /* of readers of `latest`, over older and deleted rows, since it was merged for that */
     _Atomic uint64_t stale_steps;
     struct {                     /* kv_rocksdb_tidy(); of the writer's thread, but for `tables` */
-        uint64_t history_bytes;  /* at the last call */
+        uint64_t needed_bytes;   /* the sum of its two arguments at the last call */
         bool clean;              /* the last measurement found no garbage, and nothing was removed since */
         unsigned pause, waited;  /* calls between two measurements */
         _Atomic unsigned tables; /* bit set of those to merge after the next flush */
@@ -132,7 +132,7 @@ MUST_CHECK err_t kv_rocksdb_checkpoint(struct kv_backend *base, const char *name
 
 /* rocksdb_merge.c */
 void kv_rocksdb_merge(struct rocksdb_backend *b); /* what is worth it, after a flush; may take a second */
-MUST_CHECK err_t kv_rocksdb_tidy(struct kv_backend *base, uint64_t history_bytes);
+MUST_CHECK err_t kv_rocksdb_tidy(struct kv_backend *base, uint64_t history_bytes, uint64_t latest_value_bytes);
 
 /* rocksdb_tables.c */
 /* `large`: see kv_blocks_hold_indexes(). */

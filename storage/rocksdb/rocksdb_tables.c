@@ -52,13 +52,18 @@ void kv_rocksdb_set_table_options(rocksdb_options_t *o, int family, rocksdb_cach
         rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(t, 1);
     }
     if (family == KV_LATEST) {
-        /* Every get and every put looks one key up here, and half of the time it is new. The other
-         * tables are only searched for what is there. */
+        /* Every get and every put looks one key up here, and half of the time it is new. */
         rocksdb_block_based_options_set_filter_policy(t, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS));
         rocksdb_block_based_options_set_block_restart_interval(t, RESTART_INTERVAL);
         rocksdb_block_based_options_set_data_block_index_type(t, BINARY_AND_HASH);
         rocksdb_options_set_memtable_whole_key_filtering(o, 1);
         rocksdb_options_set_memtable_prefix_bloom_size_ratio(o, MEMTABLE_BLOOM_RATIO);
+    }
+    if (family == KV_HISTORY) {
+        /* A reference is looked up in every newer file first, and the deletions of a compaction make their ranges wide. What
+         * reaches the last level is there, so that level needs no filter. */
+        rocksdb_block_based_options_set_filter_policy(t, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS));
+        rocksdb_options_set_optimize_filters_for_hits(o, 1);
     }
     rocksdb_options_set_block_based_table_factory(o, t);
     rocksdb_block_based_options_destroy(t);

@@ -41,6 +41,7 @@ struct kv_incoming {
     uint64_t part_bytes;
     struct kv_hashing hashing; /* of file `hash_file` */
     uint32_t hash_file;
+    unsigned format; /* known after kv_incoming_finish() */
 };
 
 static struct disk *disk_of(const struct kv_incoming *s)
@@ -436,6 +437,11 @@ static void forget_all(struct kv_incoming *s)
     s->good_bytes = 0;
 }
 
+unsigned kv_incoming_format(const struct kv_incoming *s)
+{
+    return s->format;
+}
+
 err_t kv_incoming_finish(struct kv_incoming *s, char *report, size_t report_size)
 {
     char path[DIR_PATH_MAX];
@@ -447,7 +453,7 @@ err_t kv_incoming_finish(struct kv_incoming *s, char *report, size_t report_size
         err = disk_of(s)->ops->sync_dir(disk_of(s), path);
     if (err != OK)
         return err;
-    err = kv_tables_compare(s->place, KV_INCOMING_NAME, &s->manifest, report, report_size);
+    err = kv_tables_compare(s->place, KV_INCOMING_NAME, &s->manifest, &s->format, report, report_size);
     if (err == OK || err == ERR_IO || err == ERR_NO_SPACE)
         return err;
     gone = kv_incoming_discard(s->place);

@@ -10,8 +10,8 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "storage/snapshot/kv_snapshot_private.h"
 #include "storage/kv/kv_store.h"
+#include "storage/snapshot/kv_snapshot_private.h"
 #include "storage/wal/raft_log_frame.h"
 
 static const struct bytes magic = {(const uint8_t *)"orlopsn1", 8}, quick_magic = {(const uint8_t *)"orlopsn2", 8};
@@ -204,8 +204,8 @@ static bool each_conf(void *ctx, struct bytes key, struct bytes value)
     return !c->damaged;
 }
 
-static err_t read_store(struct kv_store *s, struct raft_log_snapshot *at, int64_t *revision, char *report,
-                        size_t report_size)
+static err_t read_store(struct kv_store *s, struct raft_log_snapshot *at, int64_t *revision, unsigned *format,
+                        char *report, size_t report_size)
 {
     struct kv_view *v = kv_store_view(s);
     struct raft_log_snapshot found = {.index = kv_view_applied_index(v), .term = kv_view_term(v)};
@@ -221,13 +221,14 @@ static err_t read_store(struct kv_store *s, struct raft_log_snapshot *at, int64_
     if (err == OK) {
         *at = found;
         *revision = kv_view_revision(v);
+        *format = kv_view_format(v);
     }
     kv_view_unref(v);
     return err;
 }
 
 err_t kv_tables_read(const struct kv_place *p, const char *name, struct raft_log_snapshot *at, int64_t *revision,
-                     char *report, size_t report_size)
+                     unsigned *format, char *report, size_t report_size)
 {
     struct kv_store_options o = {0};
     struct kv_store *s = NULL;
@@ -237,7 +238,7 @@ err_t kv_tables_read(const struct kv_place *p, const char *name, struct raft_log
         return err;
     err = kv_store_open(&o, report, report_size, &s);
     if (err == OK)
-        err = read_store(s, at, revision, report, report_size);
+        err = read_store(s, at, revision, format, report, report_size);
     kv_store_close(s);
     o.backend->ops->close(o.backend);
     return err;
@@ -250,12 +251,12 @@ static bool conf_eq(const struct raft_conf *a, const struct raft_conf *b)
            memcmp(a->learners, b->learners, a->learner_count * sizeof *a->learners) == 0;
 }
 
-err_t kv_tables_compare(const struct kv_place *p, const char *name, const struct kv_manifest *m, char *report,
-                        size_t report_size)
+err_t kv_tables_compare(const struct kv_place *p, const char *name, const struct kv_manifest *m, unsigned *format,
+                        char *report, size_t report_size)
 {
     struct raft_log_snapshot at;
     int64_t revision;
-    err_t err = kv_tables_read(p, name, &at, &revision, report, report_size);
+    err_t err = kv_tables_read(p, name, &at, &revision, format, report, report_size);
 
     if (err != OK)
         return err;

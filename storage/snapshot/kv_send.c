@@ -12,6 +12,7 @@ struct kv_send {
     char name[64];
     bool stays; /* the copy is an incoming set */
     struct kv_manifest manifest;
+    unsigned format;
     struct kv_backend *tables;
     struct kv_iter *rows[KV_TABLE_COUNT]; /* of the tables at that moment; NULL: read to the end, or no need */
     size_t hashed;                        /* files whose hash is known */
@@ -108,7 +109,7 @@ static err_t copy_tables(struct kv_send *s, struct kv_backend *tables, char *rep
     snprintf(report, report_size, "cannot copy the database");
     err = tables->ops->checkpoint(tables, s->name, false);
     if (err == OK)
-        err = kv_tables_read(p, s->name, &s->manifest.at, &s->manifest.revision, report, report_size);
+        err = kv_tables_read(p, s->name, &s->manifest.at, &s->manifest.revision, &s->format, report, report_size);
     if (MUTANT(SNAPSHOT_INDEX))
         s->manifest.at.index++;
     if (err == OK && s->manifest.at.index == 0) {
@@ -222,6 +223,11 @@ void kv_send_hash_quickly(struct kv_send *s)
 {
     assert(s->hashed == 0 && s->hashing.file == NULL);
     s->manifest.quick = true;
+}
+
+unsigned kv_send_format(const struct kv_send *s)
+{
+    return s->format;
 }
 
 const struct raft_log_snapshot *kv_send_at(const struct kv_send *s)

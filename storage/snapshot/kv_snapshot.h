@@ -105,6 +105,7 @@ MUST_CHECK err_t kv_send_step(struct kv_send *s, size_t bytes_max, bool *more);
 void kv_send_hash_quickly(struct kv_send *s);
 /* What it holds, before the hashes are there. */
 const struct raft_log_snapshot *kv_send_at(const struct kv_send *s);
+unsigned kv_send_format(const struct kv_send *s); /* its storage format: kv_store.h */
 /* Borrowed until kv_send_free(); NULL while kv_send_step() has work. */
 const struct kv_manifest *kv_send_manifest(const struct kv_send *s);
 /* Reads `len` bytes of a file of the manifest; several threads may at once. ERR_NOT_FOUND: no such
@@ -162,6 +163,7 @@ uint64_t kv_incoming_progress(const struct kv_incoming *s);
  * ERR_CORRUPT: `report` says what; the incoming set was removed. On OK it is durable and may be
  * swapped in, now or after any crash. */
 MUST_CHECK err_t kv_incoming_finish(struct kv_incoming *s, char *report, size_t report_size);
+unsigned kv_incoming_format(const struct kv_incoming *s); /* its storage format, after that */
 /* Removes whatever came in. No kv_incoming may be open. */
 MUST_CHECK err_t kv_incoming_discard(const struct kv_place *p);
 

@@ -7,8 +7,8 @@
 #include "base/digest.h"
 #include "base/xxh3.h"
 #include "storage/disk/dir_files.h"
-#include "storage/snapshot/kv_snapshot.h"
 #include "storage/rocksdb/kv_table_blocks.h"
+#include "storage/snapshot/kv_snapshot.h"
 
 /* Names in `place.dir`. */
 #define KV_NAME          "kv"
@@ -32,10 +32,10 @@ MUST_CHECK err_t kv_place_file(const struct kv_place *p, const char *name, const
 /* Opens the tables in `<dir>/<name>` read-only and tells what they are. Their markers must agree
  * (kv_store.h). */
 MUST_CHECK err_t kv_tables_read(const struct kv_place *p, const char *name, struct raft_log_snapshot *at,
-                                int64_t *revision, char *report, size_t report_size);
+                                int64_t *revision, unsigned *format, char *report, size_t report_size);
 /* The same, and ERR_CORRUPT when that is not what the manifest says. */
 MUST_CHECK err_t kv_tables_compare(const struct kv_place *p, const char *name, const struct kv_manifest *m,
-                                   char *report, size_t report_size);
+                                   unsigned *format, char *report, size_t report_size);
 
 /* The hash of a file on disk, in steps. A zeroed struct is one at rest. */
 struct kv_hashing {

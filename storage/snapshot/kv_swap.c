@@ -177,7 +177,7 @@ static err_t check_set(const struct kv_place *p, const struct raft_log_snapshot 
     for (size_t i = 0; err == OK && i < m.file_count; i++)
         err = check_file(p, &m.files[i], m.quick, what, size);
     if (err == OK)
-        err = kv_tables_compare(p, KV_INCOMING_NAME, &m, what, size);
+        err = kv_tables_compare(p, KV_INCOMING_NAME, &m, &(unsigned){0}, what, size);
     kv_manifest_deinit(&m);
     return err;
 }

@@ -7,6 +7,7 @@ from testlib import ORLOPCTL, Member
 
 FILES = Path(__file__).resolve().parent / "format-1"
 ENCRYPTED_FILES = FILES.with_name("format-2")
+FORMAT_2_FILES = ENCRYPTED_FILES / "storage"
 REVISIONS_BACK = 40
 APP = "--user=app:app-secret"
 

@@ -600,6 +600,19 @@ static err_t get_arena(struct kv_backend *base, const struct kv_snapshot *snap, 
     return OK;
 }
 
+static void get_many(struct kv_backend *base, const struct kv_snapshot *snap, enum kv_table t, const struct bytes *keys,
+                     size_t count, void (*found)(void *ctx, size_t index, struct bytes value), void *ctx)
+{
+    for (size_t i = count; i-- > 0;) {
+        struct mem_row *r = find_row(self(base), snap, t, keys[i]);
+
+        if (r == NULL)
+            continue;
+        found(ctx, i, row_value(r));
+        row_unref(r);
+    }
+}
+
 static err_t get_persisted(struct kv_backend *base, enum kv_table t, struct bytes key, struct buf *value)
 {
     return self(base)->damaged ? ERR_CORRUPT : get(base, &self(base)->flushed, t, key, value);
@@ -914,6 +927,7 @@ static const struct kv_backend_ops memory_ops = {
     .bulk_free = bulk_free,
     .get = get,
     .get_arena = get_arena,
+    .get_many = get_many,
     .get_persisted = get_persisted,
     .snapshot = snapshot,
     .snapshot_free = snapshot_free,

@@ -12,7 +12,7 @@ FILES_MAX = 50  # .c and .h files in one directory
 # What each layer may include, besides itself. The longest matching prefix is a file's layer, so a subdirectory without a row
 # belongs to its parent's layer.
 BASE = ["base", "base/json", "base/os", "base/tls"]
-STORAGE = ["storage", "storage/disk", "storage/wal", "storage/kv", "storage/rocksdb", "storage/snapshot"]
+STORAGE = ["storage", "storage/disk", "storage/wal", "storage/kv", "storage/rocksdb", "storage/snapshot", "storage/format"]
 NET = ["server/net", *(f"server/net/{name}" for name in ("loop", "codec", "tls", "conn", "http", "grpc", "relay"))]
 NET_CONN = ["server/net/loop", "server/net/tls", "server/net/conn"]
 CORE = [*BASE, "proto", "raft", *STORAGE, "watch"]
@@ -30,7 +30,8 @@ ALLOWED: dict[str, list[str]] = {
     "storage/kv": ["base", "base/os", "proto", "storage/disk"],
     "storage/rocksdb": ["base", "base/os", "proto", "storage/disk", "storage/kv"],
     "storage/snapshot": ["base", "base/os", "proto", "storage/disk", "storage/wal", "storage/kv", "storage/rocksdb"],
-    "storage": ["base", "base/os", "storage/disk", "storage/wal"],
+    "storage/format": ["base", "storage/disk", "storage/kv"],
+    "storage": ["base", "base/os", "storage/disk", "storage/wal", "storage/format"],
     "server/auth": [*BASE, "proto"],
     "server/apply": [*CORE, "server/auth"],
     "server/etcd": [*CORE, "server/apply"],

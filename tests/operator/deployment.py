@@ -47,7 +47,8 @@ class Deployment:
                 del keys[key]
                 route, body = "kv/deleterange", {"key": b64(key)}
             else:
-                keys[key] = f"{self.random.getrandbits(32):x}"
+                bits = self.random.getrandbits(32)
+                keys[key] = f"{bits:x}" * (300 if bits % 2 else 1)  # storage format 2 treats large values differently
                 route, body = "kv/put", {"key": b64(key), "value": b64(keys[key])}
             revision = int(served(self.any_member().url, route, body, self.cluster.token)["header"]["revision"])
             expect_equal(revision, self.model.revision + 1, "the revision of a write")

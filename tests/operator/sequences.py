@@ -11,7 +11,8 @@ from deployment import Deployment
 from testlib import LONG, Failed, add_test, cleanups
 
 DAILY = [faults.write, faults.compact, faults.restart_all, faults.kill_all, faults.kill_one, faults.transfer_leadership, faults.clock_ahead,
-         faults.clock_behind, faults.lose_target, faults.replace_member, faults.restore_keys, faults.restore_keys]
+         faults.clock_behind, faults.lose_target, faults.replace_member, faults.restore_keys, faults.restore_keys,
+         faults.change_storage_format]
 RARE = [faults.enable_authentication, recovery.restore_cluster, recovery.restore_different_files, migration.export_and_adopt,
         migration.roll_back_one_and_adopt, recovery.restore_to_directories, recovery.lose_all_disks]
 HEALING = [healing.lose_disk, healing.corrupt_wal, healing.change_address, healing.join_new_name_and_remove_another]

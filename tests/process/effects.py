@@ -43,6 +43,7 @@ ELSEWHERE = {
     "recovery/encryption.py": "backup-key-file",
     "continuous/instance_role.py": "backup-s3-instance-role",
     "join/healing.py": "auto-join",
+    "compat/storage_format.py": "storage-format",
     "recovery/disk_space.py": "max-wals",
     "etcdctl/cases.go": "auth-token",
     "process/limits.py": "memory-budget-bytes",

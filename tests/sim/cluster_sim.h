@@ -17,7 +17,7 @@
  * Files: cluster_sim_model (reference), cluster_sim_member (boot, stage, crash), cluster_sim_loops (threads beside the member's),
  * cluster_sim_net (messages and questions), cluster_sim_load (clients), cluster_sim_users (their rights), cluster_sim_watch (watchers), cluster_sim_fault (what goes wrong),
  * cluster_sim_conf (members that come and go), cluster_sim_loss (members that lose what they had), cluster_sim_join and
- * cluster_sim_join_fault (--auto-join), cluster_sim_restore (--auto-restore), cluster_sim_run (one seed
+ * cluster_sim_join_fault (--auto-join), cluster_sim_restore (--auto-restore), cluster_sim_format (storage formats), cluster_sim_run (one seed
  * from start to verdict), cluster_sim (the program). Decisions come from tape, the command line is that of seeds; the network
  * and the disk of raft_sim carry bare raft messages and a toy state, and are of no use here. */
 #ifndef ORLOP_TESTS_SIM_CLUSTER_SIM_H
@@ -68,6 +68,8 @@ enum {
     X(LEASE_KEYS_GONE, "keys that went with their lease")                                                              \
     X(PREVIOUS, "previous pairs in answers checked")                                                                   \
     X(TXN_LEASES, "transactions that attached keys to leases")                                                         \
+    X(FORMAT_UPGRADES, "changes to storage format 2")                                                                  \
+    X(FORMAT_FALLBACKS, "snapshots for a member that is held at format 1")                                             \
     X(OVER_QUOTA, "writes refused over the quota")                                                                     \
     X(ALARMS, "alarms raised for want of space")                                                                       \
     X(DISARMED, "of them disarmed")                                                                                    \
@@ -173,6 +175,7 @@ struct cs_options { /* of one seed. Chances are per million, times are means; 0:
     uint32_t loops, loop_us, loop_late;  /* beside the member's */
     bool auto_restore;                   /* with --auto-join only */
     uint32_t auto_join_ms;               /* between its faults; 0: the flag is off */
+    uint32_t format_held;                /* chance that a start has --storage-format=1, not 2; 0: no flag */
     bool loses_quorum, peer_certificates;
 };
 
@@ -219,8 +222,10 @@ struct cs_member {
     bool damaged;          /* some bytes of its log are not what it wrote */
     bool rotten;           /* some of its tables, and they are not replaced yet */
     bool met[CS_MEMBERS_MAX];
-    uint32_t listed;   /* bits: whom it was told of when it began */
-    uint32_t met_ever; /* bits */
+    uint32_t listed;         /* bits: whom it was told of when it began */
+    uint32_t met_ever;       /* bits */
+    uint32_t format_heard;   /* bits: who accepts format 2, as it last said */
+    uint64_t format_2_index; /* its tables are in format 2 behind this applied index; UINT64_MAX: not yet */
 
     struct disk *disk;
     struct kv_place tables;
@@ -550,6 +555,15 @@ void cs_join_removed(struct cs *s, uint64_t id); /* by an operator */
 struct cs_member *cs_join_process_of(struct cs *s, uint32_t origin, const struct cs_member *except);
 const char *cs_join_not_there(struct cs *s, const struct cs_member *leader); /* NULL: every name is a voter */
 bool cs_join_cannot_heal(struct cs *s);
+
+/* cluster_sim_format.c */
+unsigned cs_format_draw(struct cs_member *m);
+void cs_format_started(struct cs_member *m);
+void cs_format_meet(struct cs_member *m, const struct cs_member *peer);
+bool cs_format_knows(void *ctx, uint64_t peer, const char *capability);
+void cs_format_posted(struct cs_member *m, const struct stage_work *w);
+void cs_format_offered(struct cs_member *m, const struct cs_member *to, struct bytes offer);
+void cs_format_send_db(void *ctx, uint64_t to_id, uint64_t ask_id, struct kv_view *view, struct bytes message);
 
 /* cluster_sim_times.c */
 void cs_times_posted(struct cs *s, const struct raft_entries *append);

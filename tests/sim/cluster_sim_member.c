@@ -63,6 +63,7 @@ static void post(void *ctx, struct stage_work *w)
     struct cs_member *m = ctx;
 
     cs_times_posted(m->sim, &w->append);
+    cs_format_posted(m, w);
     list_add_tail(&m->posted, &w->link);
     schedule_run(m);
 }
@@ -334,9 +335,10 @@ static void open_node(struct cs_member *m)
         .post = post,
         .send = cs_net_send,
         .ask = cs_net_ask,
+        .send_db = cs_format_send_db,
+        .knows = cs_format_knows,
         .connected_ms = cs_net_connected_ms,
         .members = cs_net_members,
-        .knows = cs_net_knows,
         .fresh_ms = fresh_ms,
         .wall_ms = running_wall_ms,
         .restored = restored,
@@ -415,6 +417,7 @@ void cs_member_start(struct cs_member *m)
         o.join = &there;
         m->listed = places_of(s, &there);
     }
+    o.storage_format = cs_format_draw(m);
     err = boot_open(&o, report, sizeof report, &m->booted);
     arena_deinit(&arena);
     /* Nobody can give others for damaged tables to a member that has met nobody. */
@@ -431,6 +434,7 @@ void cs_member_start(struct cs_member *m)
     m->seen_rev = m->answered_rev = 0;
     memset(m->met, 0, sizeof m->met);
     open_node(m);
+    cs_format_started(m);
     if (s->options.auto_join_ms != 0)
         cs_join_started(m);
     cs_loops_open(m);

@@ -141,6 +141,8 @@ static void meet(struct cs_member *m, struct cs_member *from)
         return;
     }
     m->met[from->place] = from->met[m->place] = m->known = from->known = true;
+    cs_format_meet(m, from);
+    cs_format_meet(from, m);
     m->met_ever |= 1u << from->place;
     from->met_ever |= 1u << m->place;
     CS_TRACE(s, "%s and %s meet", m->name, from->name);
@@ -291,6 +293,8 @@ void cs_net_ask(void *ctx, uint64_t to_id, uint64_t ask_id, enum node_question k
     *a = (struct cs_ask){++s->next_number, ask_id, m->place, m->life};
     u64_map_set(&s->asks, a->number, a);
     CS_TRACE(s, "%s asks %s: kind %d, %zu bytes", m->name, to == NULL ? "nobody" : to->name, kind, body.len);
+    if (kind == ASK_SNAPSHOT_OFFER && to != NULL)
+        cs_format_offered(m, to, body);
     if (kind == ASK_SNAPSHOT_CHUNK)
         cs_cover(s, CS_COVER_SNAPSHOT_CHUNKS);
     if (to == NULL || !to->up || s->link_since_us[m->place][to->place] == 0 || !m->met[to->place] ||

@@ -365,6 +365,11 @@ void cs_options_draw(struct cs *s)
     }
     o->reset_ms = maybe(s, 1000, 10000);
     o->no_failover = tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3 ? between(s, 1, UINT16_MAX) : 0;
+    if (tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3) {
+        o->format_held = between(s, 200000, 700000);
+        o->keep_entries = between(s, 5, 50); /* so that members need snapshots */
+        o->value_max = KV_INLINE_BYTES_MAX * 3 / 2;
+    }
 }
 
 void cs_options_print(const struct cs *s)
@@ -383,6 +388,8 @@ void cs_options_print(const struct cs *s)
         printf("  auto-join %u ms%s%s\n", o->auto_join_ms, o->loses_quorum ? ", may lose quorum" : "",
                o->peer_certificates ? "" : ", no peer certificates");
     printf("  false reset %u ms, without failover %x\n", o->reset_ms, o->no_failover);
+    if (o->format_held != 0)
+        printf("  storage format held %u\n", o->format_held);
     printf("  quota %u, auto compaction %u ms, %u revisions, fragments of %u, wall clock jumps %u s%s\n",
            o->quota_bytes, o->auto_compact_ms, o->auto_compact_revisions, o->fragment_bytes, o->clock_jump_s,
            o->clock_resets ? ", and is reset" : "");

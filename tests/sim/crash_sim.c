@@ -14,6 +14,9 @@
  * newest may be lost with the power, but none that anything else was acknowledged behind, and none
  * when only the process dies. What is lost stays lost.
  *
+ * Each life draws a --storage-format, and some starts are cut short by a failed sync, also in the middle of a
+ * conversion. After every crash a release that knows only format 1 must refuse the directory, or find no reference.
+ *
  * Usage: crash_sim [--seeds N] [--seed ONE] [--verbose] [--no-sync] [--all-relaxed]. Prints the seed
  * of a failure; that seed alone shows it again. --no-sync runs a member that acknowledges without a
  * sync, --all-relaxed one that takes every key for relaxed: the checks must catch both. */
@@ -28,6 +31,7 @@
 #include "server/node/boot.h"
 #include "tests/fake/disk_memory.h"
 #include "tests/fake/memory_backend.h"
+#include "tests/fake/old_release.h"
 
 enum { KEYS = 12, RELAXED_KEYS = 6, OPS_MAX = 4000, LEASES_MAX = 200, LIVES = 4, STEPS = 250, INFLIGHT_MAX = 40 };
 
@@ -51,7 +55,9 @@ struct sim {
     uint64_t seed;
     bool verbose, no_sync, all_relaxed;
     bool relaxes;
-    bool powerless; /* the last life ended with the power, not with the process alone */
+    unsigned storage_format; /* of this life; 0: auto */
+    unsigned stored_format;  /* in the format file, after the last crash */
+    bool powerless;          /* the last life ended with the power, not with the process alone */
     struct disk *disk;
     struct kv_place place;
     struct disk_space space;
@@ -74,6 +80,7 @@ struct sim {
 
 struct totals {
     uint64_t acked, seen, lost, lives, failed_syncs, full_disks;
+    uint64_t format_2_lives, downgrades;
 };
 
 #define CHECK(s, condition, ...)                                                                                       \
@@ -122,6 +129,36 @@ static err_t open_tables(void *ctx, const char *name, bool read_only, char *repo
     return memory_backend_open(s->disk, dir, prng_next(&s->random), read_only, report, report_size, out);
 }
 
+static void check_rollback(struct sim *s)
+{
+    struct format_file file = {.version = KV_FORMAT_INLINE};
+    struct kv_backend *tables;
+    char report[512] = "";
+    err_t err = format_file_read(s->disk, "", report, sizeof report, &file);
+
+    CHECK(s, err == OK || err == ERR_NOT_FOUND, "format file: %s", report);
+    s->stored_format = file.version;
+    if (file.version > KV_FORMAT_INLINE)
+        return;
+    CHECK(s, open_tables(s, "kv", false, report, sizeof report, &tables) == OK, "tables: %s", report);
+    CHECK(s, old_release_opens(tables) && old_release_misreads(tables) == 0, "format 2 in a directory of format 1");
+    tables->ops->close(tables);
+}
+
+/* The power fails during a start that converts to format 1, or right after it. */
+static void interrupt_conversion(struct sim *s, const struct boot_options *o)
+{
+    char report[512];
+
+    disk_memory_faults(s->disk)->fail_sync = chance(s, 50);
+    if (boot_open(o, report, sizeof report, &s->booted) == OK)
+        boot_close(&s->booted, false);
+    *disk_memory_faults(s->disk) = (struct disk_memory_faults){0};
+    disk_memory_crash(s->disk);
+    s->powerless = true;
+    check_rollback(s);
+}
+
 static void boot(struct sim *s)
 {
     static const char *const urls[] = {"http://localhost:2380"};
@@ -136,6 +173,7 @@ static void boot(struct sim *s)
         .snap_dir = "member/snap",
         .segment_bytes = 16 * 1024,
         .unsafe_no_sync = s->no_sync,
+        .storage_format = s->storage_format,
         .name = "default",
         .initial = &initial,
         .raft = {.seed = s->seed, .heartbeat_ms = 100, .election_ms = 1000},
@@ -170,6 +208,8 @@ static void boot(struct sim *s)
     char report[512];
     err_t err = disk_space_init(&s->space, s->disk, "member/orlop.reserve", 1000, 8000);
 
+    if (s->storage_format == KV_FORMAT_INLINE && s->stored_format > KV_FORMAT_INLINE && chance(s, 50))
+        interrupt_conversion(s, &o);
     if (err == OK)
         err = boot_open(&o, report, sizeof report, &s->booted);
     CHECK(s, err == OK, "start: %s (%s)", report, err_text(err));
@@ -290,7 +330,7 @@ static ProtobufCBinaryData key_name(struct arena *a, int key, const char *suffix
 /* The value is the op's number and some ballast, so that frames have all sizes. */
 static ProtobufCBinaryData value_of(struct sim *s, struct arena *a, const struct op *op)
 {
-    size_t len = 8 + prng_below(&s->random, 10) * prng_below(&s->random, 200);
+    size_t len = 8 + prng_below(&s->random, 10) * prng_below(&s->random, 400);
     uint8_t *value = arena_alloc(a, len);
 
     memset(value, (uint8_t)op->id, len);
@@ -543,11 +583,31 @@ static void forget_lost(struct sim *s)
         s->acked_rev = end;
 }
 
+/* Every live key has its value, whatever was compacted. */
+static void check_list(struct sim *s)
+{
+    struct kv_view *v = node_view(s->node);
+    struct kv_scan *scan;
+    struct kv_pair p;
+    err_t err = kv_scan_open(v, (struct kv_range){BYTES_LIT("k"), BYTES_LIT("l")}, 0, true, &scan);
+
+    CHECK(s, err == OK, "list: %s", err_text(err));
+    while ((err = kv_scan_next(scan, &p)) == OK) {
+        const struct op *op = op_of_value(s, p.value, p.mod_rev);
+
+        CHECK(s, op->rev == 0 || op->rev == p.mod_rev, "a list has op %d at revision %lld", op->id,
+              (long long)p.mod_rev);
+    }
+    CHECK(s, err == ERR_NOT_FOUND, "list: %s", err_text(err));
+    kv_scan_close(scan);
+}
+
 static void check_state(struct sim *s)
 {
     forget_lost(s);
     check_history(s);
     check_acknowledged(s);
+    check_list(s);
     check_leases(s);
     kv_store_check(s->booted.store);
 }
@@ -631,6 +691,7 @@ static void crash(struct sim *s)
     s->powerless = !s->relaxes || s->sync_failed || chance(s, 75);
     if (s->powerless)
         disk_memory_crash(s->disk);
+    check_rollback(s);
     s->now_ms += prng_below(&s->random, 10000);
 }
 
@@ -638,12 +699,15 @@ static void live(struct sim *s, struct totals *t)
 {
     uint64_t steps = prng_below(&s->random, 2 * STEPS);
 
+    s->storage_format = (unsigned)prng_below(&s->random, KV_FORMAT_NEWEST + 1);
+    t->downgrades += s->storage_format == KV_FORMAT_INLINE && s->stored_format > KV_FORMAT_INLINE;
     boot(s);
     until_ready(s);
     check_state(s);
     for (uint64_t i = 0; i < steps && !s->fatal; i++)
         step(s, t);
     t->lives++;
+    t->format_2_lives += kv_view_format(node_view(s->node)) == KV_FORMAT_REFERENCES;
     if (s->verbose)
         printf("seed %llu: revision %lld acknowledged, %d ops, %d in flight%s\n", (unsigned long long)s->seed,
                (long long)s->acked_rev, s->op_count, s->in_flight, s->fatal ? ", stopped by a failed sync" : "");
@@ -656,6 +720,8 @@ static void make_directories(struct sim *s)
 
     for (size_t i = 0; i < ARRAY_LEN(paths); i++)
         CHECK(s, s->disk->ops->mkdir(s->disk, paths[i]) == OK, "mkdir %s", paths[i]);
+    CHECK(s, format_file_write(s->disk, (struct format_file){KV_FORMAT_INLINE, FORMAT_FILE_AUTO_UPGRADE}) == OK,
+          "format file");
     CHECK(s, s->disk->ops->sync_dir(s->disk, "member") == OK, "sync");
     CHECK(s, s->disk->ops->sync_dir(s->disk, ".") == OK, "sync");
 }
@@ -716,9 +782,10 @@ int main(int argc, char **argv)
     for (uint64_t i = 0; i < seeds; i++)
         run_seed(first + i, &how, &t);
     printf("%llu seeds, %llu lives, %llu acknowledged, %llu writes found, %llu relaxed ones lost, %llu failed syncs, "
-           "%llu full disks, %.1f s\n",
+           "%llu full disks, %llu lives in format 2, %llu conversions to format 1, %.1f s\n",
            (unsigned long long)seeds, (unsigned long long)t.lives, (unsigned long long)t.acked,
            (unsigned long long)t.seen, (unsigned long long)t.lost, (unsigned long long)t.failed_syncs,
-           (unsigned long long)t.full_disks, (double)(clock() - start) / CLOCKS_PER_SEC);
+           (unsigned long long)t.full_disks, (unsigned long long)t.format_2_lives, (unsigned long long)t.downgrades,
+           (double)(clock() - start) / CLOCKS_PER_SEC);
     return t.acked > 0 ? 0 : 1;
 }

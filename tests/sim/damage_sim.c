@@ -6,7 +6,8 @@
  * made once and asked for everything. Then each seed takes a copy and flips one bit in it, or lets
  * one read fail, and asks again. After a read that failed once all answers are right, and nothing
  * is called damaged. With an odd seed indexes and filters of the files are in pieces, as those of
- * large stores are.
+ * large stores are. The seed also chooses the storage format: 1, 2, or a change to 2 that has
+ * converted no old row yet. The last question converts the rest, and then everything back.
  *
  * RocksDB 7.8.3 had a fault that let iterators end early without an error. With --deaf the tables
  * have it, everywhere: no iterator tells of an error. The readers must notice by themselves. Only
@@ -25,20 +26,25 @@
 #include "base/crc32c.h"
 #include "base/prng.h"
 #include "storage/kv/kv_store.h"
+#include "tests/fake/old_release.h"
 
 enum {
     KEYS = 1200,
     ROUNDS = 3,
     RUN = 40,
     LEASE = 77,
-    VALUE_BYTES_MAX = 900,
+    VALUE_BYTES_MAX = 900, /* but one value in ten is large enough for a reference */
     FILE_BYTES = 48 << 10,
     PAGE = 100,
     FILES_MAX = 400,
     READS_MAX = 400, /* about as many as all questions need */
 };
 
+enum history { ALL_FORMAT_1, ALL_FORMAT_2, CHANGED_LATE, HISTORY_COUNT };
+enum { STORES = 2 * HISTORY_COUNT }; /* each with both sizes of cache */
+
 static bool deaf, blind;
+static enum history history;
 static char root[64];
 static size_t cache_bytes; /* every store is large beside a cache of nothing */
 
@@ -343,6 +349,22 @@ static err_t delete_range(struct kv_store *s, struct kv_range range, struct answ
     return err;
 }
 
+static void convert(struct kv_store *s, unsigned format, struct answer *a)
+{
+    struct kv_view *view;
+    bool done = false;
+
+    if (a->err == OK)
+        kv_store_set_format(s, format);
+    while (a->err == OK && !done)
+        a->err = kv_convert_step(s, &done);
+    if (a->err != OK)
+        return;
+    view = kv_store_view(s);
+    list_all(view, a);
+    kv_view_unref(view);
+}
+
 static void change(struct tables *t, struct answer *a)
 {
     struct arena arena = {0};
@@ -373,23 +395,28 @@ static void change(struct tables *t, struct answer *a)
             copy(view, a);
         kv_view_unref(view);
     }
+    convert(t->store, KV_FORMAT_REFERENCES, a);
+    convert(t->store, KV_FORMAT_INLINE, a);
+    if (a->err == OK && old_release_misreads(t->backend) > 0)
+        a->digest++;
     arena_deinit(&arena);
 }
 
 /* --- the store ------------------------------------------------------------------------------------------- */
 
-static void write_runs(struct kv_store *s, struct prng *random, uint64_t *index)
+static void write_runs(struct kv_store *s, struct prng *random, uint64_t *index, int first_key)
 {
-    uint8_t value[VALUE_BYTES_MAX];
+    uint8_t value[KV_INLINE_BYTES_MAX + 1 + VALUE_BYTES_MAX];
     struct arena arena = {0};
 
-    for (int i = 0; i < KEYS; i += RUN) {
+    for (int i = first_key; i < KEYS; i += RUN) {
         struct kv_view *view;
         kv_run_begin(s);
         for (int k = i; k < i + RUN; k++) {
             struct kv_txn t;
             char key[32];
-            size_t len = prng_below(random, sizeof value);
+            size_t len =
+                prng_below(random, VALUE_BYTES_MAX) + (prng_below(random, 10) == 0 ? KV_INLINE_BYTES_MAX + 1 : 0);
             for (size_t b = 0; b < len; b++)
                 value[b] = (uint8_t)prng_next(random);
             kv_txn_begin(s, &t);
@@ -422,7 +449,9 @@ static void make_store(void)
     for (int round = 0; round < ROUNDS; round++) {
         struct kv_view *view;
         bool done = false;
-        write_runs(t.store, &random, &index);
+        if (history == ALL_FORMAT_2 || (history == CHANGED_LATE && round == ROUNDS - 1))
+            kv_store_set_format(t.store, KV_FORMAT_REFERENCES);
+        write_runs(t.store, &random, &index, history == CHANGED_LATE && round == ROUNDS - 1 ? KEYS / 2 : 0);
         if (round == 1) {
             kv_run_begin(t.store);
             must(kv_run_compact(t.store, kv_run_revision(t.store) - KEYS / 2), "compact");
@@ -610,7 +639,7 @@ static void run_seeds(uint64_t first, uint64_t end, struct totals *n)
         must(ERR_IO, root);
     make_store();
     answers_wanted(want);
-    for (uint64_t seed = first; seed < end; seed += 2)
+    for (uint64_t seed = first; seed < end; seed += STORES)
         run_seed(seed, want, n);
     snprintf(command, sizeof command, "rm -rf %s", root);
     must(system(command) == 0 ? OK : ERR_IO, command);
@@ -632,7 +661,8 @@ int main(int argc, char **argv)
         }
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
-    for (uint64_t seed = first; seed < first + seeds && seed < first + 2; seed++) {
+    for (uint64_t seed = first; seed < first + seeds && seed < first + STORES; seed++) {
+        history = (enum history)(seed / 2 % HISTORY_COUNT);
         cache_bytes = seed % 2 != 0 ? 0 : 1 << 20;
         run_seeds(seed, first + seeds, &n);
     }

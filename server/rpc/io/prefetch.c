@@ -62,7 +62,10 @@ static void prefetch_run(void *ctx)
     struct arena arena = {0};
     struct kv_pair pair;
 
-    (void)!kv_view_get(f->get.view, bytes_of(f->key, f->key_len), f->rev, &arena, &pair);
+    if (f->get.q == NULL)
+        kv_view_prefetch_for_write(f->get.view, bytes_of(f->key, f->key_len));
+    else
+        (void)!kv_view_get(f->get.view, bytes_of(f->key, f->key_len), f->rev, &arena, &pair);
     arena_deinit(&arena);
     f->read_disk = blocks_of_thread() != before;
 }

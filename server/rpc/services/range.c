@@ -14,9 +14,10 @@
 
 enum {
     SMALL_BYTES = 1024 * 1024,
+    PROBE_BYTES = 64 * 1024,    /* of a list, after which the size of its values decides how it goes on */
     DEAD_KEYS_MAX = 500,        /* passed before a list asks the counts where its last key is */
     SIZING_KEYS = 2000,         /* looked at per slice of the first pass: about a millisecond, */
-    SIZING_BYTES = 1024 * 1024, /* also where values are large: they are read with their rows */
+    SIZING_BYTES = 1024 * 1024, /* also where values are large: format 1 reads them with their rows */
     STREAM_FIRST_KEYS = 10,
     SORTED_CHUNK_KEYS_MAX = 20000,
     CHUNK_BYTES_MAX = 8 * 1024 * 1024, /* whatever the rhythm says */
@@ -39,7 +40,7 @@ struct list_job {
     uint64_t keys_max; /* UINT64_MAX: no limit */
     uint64_t keys;     /* given out by the running pass */
     uint64_t size;     /* of all kvs, encoded */
-    enum { LIST_SIZING, LIST_SIZED, LIST_SENDING, LIST_DONE } phase;
+    enum { LIST_FIRST, LIST_SIZING, LIST_SIZED, LIST_SENDING, LIST_DONE } phase;
     struct buf chunk;
     struct buf last; /* key where the last slice ended; empty: at the start */
     uint64_t started_ms, started_ns;
@@ -52,7 +53,7 @@ struct list_job {
 static err_t reopen_scan(struct list_job *l)
 {
     struct kv_range range = range_of(l->q->key, l->q->range_end);
-    bool values = !l->q->keys_only || l->q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    const bool values = range_reads_values(l->q) && l->phase != LIST_SIZING;
     struct buf next = {0};
     err_t err;
 
@@ -245,6 +246,7 @@ static bool slice_sizing(struct list_job *l)
         err = kv_scan_next(l->scan, &p);
         if (err != OK)
             return list_finish(l, err);
+        p.value = (struct bytes){.len = kv_scan_value_bytes(l->scan)}; /* only measured */
         kv = range_wire_kv(l->q, &p);
         bytes = wire_kv_bytes(&kv);
         l->size += 1 + wire_varint_bytes(bytes) + bytes;
@@ -321,6 +323,7 @@ static void start_large(struct grpc_call *call, const struct list_job *small)
     l->job = (struct rpc_job){.call = call, .slice = list_slice, .deinit = list_deinit};
     l->chunk = (struct buf){0};
     l->last = (struct buf){0};
+    l->phase = LIST_SIZING;
     l->size = 0;
     l->scan = NULL;
     l->keys = 0;
@@ -336,6 +339,20 @@ static size_t at_once_bytes(const struct grpc_call *call)
     return room < GRPC_QUEUE_HIGH && !grpc_call_gzip(call) ? room : SMALL_BYTES;
 }
 
+/* A list that outgrows at_once_bytes() starts over. Values that cost a lookup each are too dear to be read twice, and adding up
+ * their sizes is cheap, so such a list becomes a job early. */
+static err_t fill_at_once(struct list_job *l)
+{
+    const size_t bytes = at_once_bytes(l->job.call);
+    const bool probes =
+        kv_view_format(l->view) == KV_FORMAT_REFERENCES && !grpc_call_gzip(l->job.call) && bytes > PROBE_BYTES;
+    const err_t err = fill(l, probes ? PROBE_BYTES : bytes);
+
+    if (err != OK || !probes || l->keys == l->keys_max || l->chunk.len > l->keys * KV_INLINE_BYTES_MAX)
+        return err;
+    return fill(l, bytes);
+}
+
 /* One scan for everything, the count too if its end comes before the limit. ERR_TOO_LARGE: it passed more than `dead_max`
  * deleted keys, and nothing was done; 0: the keys are counted already, and it may pass any number. */
 static err_t list_scan_once(struct list_job *l, size_t dead_max)
@@ -346,7 +363,7 @@ static err_t list_scan_once(struct list_job *l, size_t dead_max)
     if (err != OK)
         return err;
     kv_scan_limit_dead(l->scan, dead_max);
-    err = fill(l, at_once_bytes(l->job.call));
+    err = fill_at_once(l);
     kv_scan_close(l->scan);
     l->scan = NULL;
     if (err == ERR_TOO_LARGE)

@@ -84,6 +84,10 @@ class Member:
         found = served(self.url, "kv/range", {"key": b64("\0"), "range_end": b64("\0"), "revision": revision}, token)
         return {_text(kv["key"]): _text(kv.get("value", "")) for kv in found.get("kvs", [])}
 
+    def storage_format(self) -> int:
+        with open(f"{self.data_dir}/member/orlop.format") as file:
+            return int(file.read().split()[1])
+
     def revision(self, token: str = "") -> int:
         return int(served(self.url, "kv/range", {"key": b64("\0")}, token)["header"]["revision"])
 

@@ -13,6 +13,7 @@
 #include "storage/kv/kv_load.h"
 #include "storage/kv/kv_store.h"
 #include "tests/fake/memory_backend.h"
+#include "tests/fake/old_release.h"
 #include "tests/lib/c/temp_dir.h"
 #include "tests/unit/support/leak_check.h"
 
@@ -66,7 +67,10 @@ static struct bytes value_at(uint32_t number)
     static uint8_t space[16][6000];
     static int turn;
     uint8_t *out = space[turn++ % 16];
-    size_t len = number % 11 == 0 ? 0 : number % 97 == 0 ? 6000 : 1 + number % 40;
+    size_t len = number % 11 == 0   ? 0
+                 : number % 97 == 0 ? 6000
+                 : number % 3 == 0  ? KV_INLINE_BYTES_MAX - 1 + number % 4
+                                    : 1 + number % 40;
 
     for (size_t i = 0; i < len; i++)
         out[i] = (uint8_t)(number + i);
@@ -599,6 +603,18 @@ static void compact_some(struct bench *b, size_t rows_max)
     kv_store_check(b->store);
 }
 
+/* The format must never show: it changes in both directions, also in the middle of a conversion. */
+static void change_format(struct bench *b)
+{
+    bool done;
+
+    if (prng_below(&b->prng, 10) == 0)
+        kv_store_set_format(b->store, prng_below(&b->prng, 3) == 0 ? KV_FORMAT_INLINE : KV_FORMAT_REFERENCES);
+    if (prng_below(&b->prng, 4) == 0)
+        cr_assert_eq(kv_convert_step(b->store, &done), OK);
+    cr_assert(!old_release_opens(b->backend) || old_release_misreads(b->backend) == 0);
+}
+
 static void race(struct bench *b, uint64_t seed, int runs, size_t entries_max)
 {
     struct kv_view *old = NULL;
@@ -620,6 +636,7 @@ static void race(struct bench *b, uint64_t seed, int runs, size_t entries_max)
         if (prng_below(&b->prng, 8) == 0)
             check_hash(b, b->view);
         check_refusals(b);
+        change_format(b);
         for (size_t steps = prng_below(&b->prng, 4); steps > 0; steps--)
             compact_some(b, 1 + prng_below(&b->prng, 50));
         if (prng_below(&b->prng, 20) == 0)
@@ -1381,4 +1398,154 @@ Test(kv_store, open_refuses_tables_that_disagree)
         arena_deinit(&b->arena);
         mem_free(b);
     }
+}
+
+/* --- storage formats ----------------------------------------------------------------------------------- */
+
+enum { LARGE_KEYS = 1000, LARGE_VALUE = 97 }; /* 6000 bytes each: a conversion takes several steps */
+
+static void put_large(struct bench *b)
+{
+    struct kv_txn t;
+
+    kv_run_begin(b->store);
+    kv_txn_begin(b->store, &t);
+    for (int key = 0; key < LARGE_KEYS; key++)
+        cr_assert_eq(kv_txn_put(&t, key_at(key), value_at(LARGE_VALUE), 0, &b->arena, NULL, NULL, NULL), OK);
+    kv_txn_end(&t);
+    kv_view_unref(b->view);
+    cr_assert_eq(kv_run_commit(b->store, ++b->twin->entries, 3, &b->view), OK);
+}
+
+/* Returns the number of steps. */
+static int convert(struct bench *b, unsigned format)
+{
+    int steps = 0;
+
+    kv_store_set_format(b->store, format);
+    for (bool done = false; !done; steps++)
+        cr_assert_eq(kv_convert_step(b->store, &done), OK);
+    kv_view_unref(b->view);
+    b->view = kv_store_view(b->store);
+    return steps;
+}
+
+Test(kv_store, a_conversion_keeps_hashes_and_sizes_and_the_way_back_restores_every_row)
+{
+    struct bench *b = bench_new(5, LARGE_KEYS, false);
+    struct buf before = {0}, after = {0};
+    uint32_t hash, converted_hash;
+    int64_t bytes;
+
+    put_large(b);
+    dump_tables(b->backend, &before);
+    bytes = kv_view_db_bytes(b->view);
+    cr_assert_eq(kv_view_hash(b->view, &hash), OK);
+    cr_assert_gt(convert(b, KV_FORMAT_REFERENCES), 1);
+    cr_assert(!old_release_opens(b->backend));
+    cr_assert_eq(old_release_misreads(b->backend), LARGE_KEYS);
+    cr_assert_eq(kv_view_hash(b->view, &converted_hash), OK);
+    cr_assert_eq(converted_hash, hash);
+    cr_assert_eq(kv_view_db_bytes(b->view), bytes);
+    convert(b, KV_FORMAT_INLINE);
+    dump_tables(b->backend, &after);
+    cr_assert(bytes_eq(buf_bytes(&before), buf_bytes(&after)));
+    buf_deinit(&before);
+    buf_deinit(&after);
+    bench_free(b);
+}
+
+static err_t read_by_get(struct bench *b, struct bytes key)
+{
+    struct kv_pair pair;
+
+    return kv_view_get(b->view, key, 0, &b->arena, &pair);
+}
+
+static err_t read_by_list(struct bench *b, struct bytes key)
+{
+    struct kv_scan *scan;
+    struct kv_pair pair;
+    err_t err;
+
+    cr_assert_eq(kv_scan_open(b->view, (struct kv_range){key_at(0), BYTES_LIT("\0")}, 0, true, &scan), OK);
+    while ((err = kv_scan_next(scan, &pair)) == OK)
+        cr_assert_lt(bytes_cmp(pair.key, key), 0);
+    kv_scan_close(scan);
+    return err;
+}
+
+static err_t read_by_write(struct bench *b, struct bytes key)
+{
+    struct kv_pair prev;
+    struct kv_txn t;
+
+    kv_run_begin(b->store);
+    kv_txn_begin(b->store, &t);
+    return kv_txn_delete(&t, key, &b->arena, &prev);
+}
+
+static err_t read_by_conversion(struct bench *b, struct bytes key)
+{
+    bool done;
+
+    (void)key;
+    kv_store_set_format(b->store, KV_FORMAT_INLINE);
+    return kv_convert_step(b->store, &done);
+}
+
+/* Deletes the record of a key, or replaces it by that of the first key. */
+static void damage_record(struct bench *b, uint32_t key, bool replace)
+{
+    const struct kv_backend_ops *ops = b->backend->ops;
+    struct kv_batch *w = ops->batch_new(b->backend);
+    uint8_t revision[KV_TOMBSTONE_REVISION_BYTES];
+    struct buf other = {0};
+
+    cr_assert_eq(ops->get(b->backend, NULL, KV_HISTORY, kv_revision_encode(2, 0, false, revision), &other), OK);
+    if (replace)
+        ops->batch_put(w, KV_HISTORY, kv_revision_encode(2, key, false, revision), buf_bytes(&other));
+    else
+        ops->batch_delete(w, KV_HISTORY, kv_revision_encode(2, key, false, revision));
+    cr_assert_eq(ops->write(b->backend, w), OK);
+    ops->batch_free(w);
+    buf_deinit(&other);
+}
+
+Test(kv_store, a_reference_without_its_value_is_corruption)
+{
+    static err_t (*const readers[])(struct bench *, struct bytes) = {read_by_get, read_by_list, read_by_write,
+                                                                     read_by_conversion};
+    enum { KEY = 20 };
+
+    for (size_t i = 0; i < 2 * ARRAY_LEN(readers); i++) {
+        struct bench *b = bench_new(5, LARGE_KEYS, i % 2 == 0);
+
+        convert(b, KV_FORMAT_REFERENCES);
+        put_large(b);
+        bench_close_store(b);
+        damage_record(b, KEY, i % 2 != 0);
+        bench_open_store(b);
+        cr_expect_eq(readers[i / 2](b, key_at(KEY)), ERR_CORRUPT, "case %zu", i);
+        cr_expect(b->backend->ops->is_damaged(b->backend), "case %zu starts no repair", i);
+        bench_free(b);
+    }
+}
+
+Test(kv_store, a_later_format_is_refused_by_its_number)
+{
+    struct bench *b = bench_new(5, LARGE_KEYS, false);
+    const struct kv_backend_ops *ops = b->backend->ops;
+    struct kv_batch *w = ops->batch_new(b->backend);
+    const uint8_t marker[104] = {[88] = KV_FORMAT_NEWEST + 1};
+    struct kv_store *store = NULL;
+    char report[200];
+
+    ops->batch_put(w, KV_META, (struct bytes){0}, bytes_of(marker, sizeof marker));
+    cr_assert_eq(ops->write(b->backend, w), OK);
+    ops->batch_free(w);
+    cr_assert_eq(kv_store_open(&(struct kv_store_options){.backend = b->backend}, report, sizeof report, &store),
+                 ERR_VERSION);
+    cr_assert_not_null(strstr(report, "storage format 3"), "%s", report);
+    bench_free(b);
 }

@@ -784,7 +784,7 @@ static void list_twice(struct kv_backend *b)
 static void list_and_tidy(struct kv_backend *b)
 {
     list_twice(b);
-    cr_assert_eq(b->ops->tidy(b, 0), OK);
+    cr_assert_eq(b->ops->tidy(b, 0, 0), OK);
     let_pass_ms(10);
 }
 
@@ -797,7 +797,7 @@ Test(kv_backend, rocksdb_merges_for_lists_that_step_over_much, .init = make_dire
     write_listed(b, 1);
     for (int i = 0; i < LISTS; i++)
         list_twice(b);
-    cr_assert_eq(b->ops->tidy(b, 0), OK);
+    cr_assert_eq(b->ops->tidy(b, 0, 0), OK);
     let_pass_ms(200); /* for a flush that must not come */
     cr_expect_eq(b->ops->disk_bytes(b), 0, "there is nothing to step over");
     cr_assert_eq(b->ops->flush(b), OK);
