@@ -132,6 +132,8 @@
     X(JOIN_REPLACED_BARRED, "an automatic removal bars the name as an operator's does")                                \
     X(JOIN_RESETS_ALONE, "a corrupt directory is set aside without a leader's consent")                                \
     X(JOIN_UNAUTHORISED, "an unauthenticated peer joins while client authentication is on")                            \
+    X(JOIN_DEFAULT_TOKEN_FITS, "a process with the default token joins a cluster that has another")                    \
+    X(JOIN_URL_UNCHECKED, "a peer URL is registered although it does not lead to the process")                         \
     X(RESTORE_ANY_POINT, "members form a cluster although they would restore different points")                        \
     X(RESTORE_FALLS_BACK, "a member that cannot read its backup target proposes an empty cluster")                     \
     X(JOIN_WAITS_SILENTLY, "a member that waits gives no reason")

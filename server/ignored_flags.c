@@ -16,6 +16,8 @@ void ignored_flags_warn(const struct config *c, const struct cluster_info *clust
 {
     const struct member_info *self = cluster_info_member(cluster, member_id);
 
+    if (c->auto_join) /* it uses both flags */
+        return;
     if (cluster->member_count == 1 && c->initial_member_count > 1)
         log_warn(logger, "ignoring --initial-cluster: the data directory holds a cluster of one member",
                  F_STR("initial-cluster", c->initial_cluster), F_STR("data-dir", c->data_dir),

@@ -701,6 +701,7 @@ static err_t start_node(struct server *s)
         .cluster_id = s->store.booted.cluster_id,
         .incarnation = data_dir_incarnation(s->store.dir),
         .name = c->name,
+        .unique_name = c->auto_join,
         .client_urls = c->advertise_client_urls.items,
         .client_url_count = c->advertise_client_urls.count,
         .unix_ms = clock_unix_ms(),

@@ -9,6 +9,7 @@
 #include "storage/set_aside.h"
 
 enum { TICK_MS = 50, PROPOSE_MS = 2000, REPORT_CHANGE_MS = 500, REPORT_AGAIN_MS = 30000, REPORT_BYTES = 2048 };
+enum { SETTLED_TICK_MS = 1000, SPLIT_WARN_AGAIN_MS = 600000 };
 
 struct server_auto_join {
     struct server_auto_join_options o;
@@ -31,6 +32,8 @@ struct server_auto_join {
     struct node *node;
     struct join_gate *gate;
     struct join_member *member;
+    bool may_form, settled;
+    uint64_t split_warn_at_ms;
     /* the status */
     uint64_t quiet_until_ms, reported_ms;
     char reported[REPORT_BYTES];
@@ -70,6 +73,8 @@ static void answered(void *ctx, const struct peers_response *r)
 
     mem_free(ctx);
     if (a->stopped)
+        return;
+    if (a->gate != NULL && join_gate_answered(a->gate, now_ms(a), asked.id, r->status, body))
         return;
     if (a->member != NULL)
         join_member_answered(a->member, now_ms(a), asked.id, r->status, body);
@@ -133,6 +138,42 @@ const char *server_auto_join_status(const struct server_auto_join *a)
     if (a == NULL || a->stopped || (a->node != NULL && node_is_ready(a->node) && !node_is_learner(a->node)))
         return NULL;
     return waits_for(a);
+}
+
+bool server_auto_join_urls_pending(const struct server_auto_join *a)
+{
+    return !a->stopped && a->member != NULL && join_member_urls_pending(a->member);
+}
+
+static bool lists_name(const struct config *c, const char *name)
+{
+    for (size_t i = 0; i < c->initial_member_count; i++)
+        if (strcmp(c->initial_members[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+size_t server_auto_join_split_members(const struct server_auto_join *a)
+{
+    const struct cluster_info *c = a->may_form && !a->stopped ? node_cluster(a->node) : NULL;
+
+    for (size_t i = 0; c != NULL && i < c->member_count; i++)
+        if (!c->members[i].is_learner && c->members[i].name[0] != '\0' && !lists_name(a->o.config, c->members[i].name))
+            return a->o.config->initial_member_count;
+    return 0;
+}
+
+static void warn_of_split(struct server_auto_join *a)
+{
+    const size_t count = server_auto_join_split_members(a);
+
+    if (count == 0 || now_ms(a) < a->split_warn_at_ms)
+        return;
+    a->split_warn_at_ms = now_ms(a) + SPLIT_WARN_AGAIN_MS;
+    LOG_AT(a->o.logger, count == 1 ? LOG_ERROR : LOG_WARN,
+           "auto-join: --initial-cluster omits voters; if the listed members start empty, they form a second cluster",
+           F_STR("initial-cluster", a->o.config->initial_cluster),
+           F_STR("advice", "list all members, or set --initial-cluster-state=existing, and restart this member"));
 }
 
 static void report_status(struct server_auto_join *a)
@@ -274,7 +315,8 @@ static struct joiner_options joiner_options_of(struct server_auto_join *a, struc
         .request = {.from = self,
                     .urls = (char **)(uintptr_t)c->initial_advertise_peer_urls.items,
                     .url_count = c->initial_advertise_peer_urls.count,
-                    .token = strcmp(c->initial_cluster_token, "etcd-cluster") == 0 ? "" : c->initial_cluster_token},
+                    .token = strcmp(c->initial_cluster_token, "etcd-cluster") == 0 ? "" : c->initial_cluster_token,
+                    .is_listed = lists_name(c, c->name)},
         .election_ms = c->election_timeout_ms,
         .now_ms = runtime_fresh_ns() / 1000000,
         .transport = {ask, a}};
@@ -369,6 +411,13 @@ static void proposed(void *ctx, enum join_change change, uint64_t id, const char
            F_ID("member-id", id));
 }
 
+static size_t strangers(void *ctx)
+{
+    const struct server_auto_join *a = ctx;
+
+    return peers_strangers(a->o.peers);
+}
+
 static void tick_member(struct server_auto_join *a)
 {
     join_member_timeout(a->member, now_ms(a));
@@ -377,7 +426,7 @@ static void tick_member(struct server_auto_join *a)
     } else if (join_member_status(a->member) != NULL) {
         report_status(a);
     } else {
-        runtime_timer_set(a->timer, UINT64_MAX);
+        a->settled = true;
         a->o.state->notify(a->o.state->ctx, NULL);
         if (a->reported[0] != '\0')
             log_info0(a->o.logger, "auto-join: the member has joined");
@@ -388,6 +437,7 @@ void server_auto_join_start(struct server_auto_join *a, struct node *node, const
 {
     const struct config *c;
     struct joiner_options o;
+    char why[DATA_DIR_REPORT_MAX];
 
     if (a == NULL)
         return;
@@ -397,14 +447,17 @@ void server_auto_join_start(struct server_auto_join *a, struct node *node, const
                                                     .member_id = store->booted.member_id,
                                                     .cluster_id = store->booted.cluster_id});
     a->node = node;
+    a->may_form = why_not_form(c, why, sizeof why) == NULL;
     a->gate = join_gate_new(&(struct join_gate_options){.node = node,
                                                         .met = store->booted.incarnations,
-                                                        .self = o.request.from,
-                                                        .token = o.request.token,
+                                                        .own = o.request,
+                                                        .transport = o.transport,
+                                                        .forms_alone = a->may_form && c->initial_member_count == 1,
                                                         .peers_authenticated = config_authenticates_peers(c),
                                                         .election_ms = c->election_timeout_ms,
                                                         .max_learners = c->max_learners,
                                                         .proposed = proposed,
+                                                        .strangers = strangers,
                                                         .ctx = a});
     a->member =
         join_member_new(&(struct join_member_options){node, a->gate, o, joiner_has_joined(data_dir_disk(store->dir)),
@@ -423,8 +476,10 @@ static void tick(void *ctx)
 {
     struct server_auto_join *a = ctx;
 
-    runtime_timer_set(a->timer, now_ms(a) + TICK_MS);
-    if (a->member != NULL)
+    runtime_timer_set(a->timer, now_ms(a) + (a->settled ? SETTLED_TICK_MS : TICK_MS));
+    if (a->settled)
+        warn_of_split(a);
+    else if (a->member != NULL)
         tick_member(a);
     else
         tick_joiner(a);

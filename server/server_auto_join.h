@@ -34,6 +34,9 @@ void server_auto_join_start(struct server_auto_join *a, struct node *node, const
 bool server_auto_join_handle(struct server_auto_join *a, struct peer_request *r);
 /* What keeps the member from serving as a voter; NULL: nothing that --auto-join knows of. */
 const char *server_auto_join_status(const struct server_auto_join *a);
+bool server_auto_join_urls_pending(const struct server_auto_join *a); /* a ready member may wait for this too */
+/* How many members would form a second cluster by this member's flags if they all started empty; 0: none can. */
+size_t server_auto_join_split_members(const struct server_auto_join *a);
 
 void server_auto_join_stop(struct server_auto_join *a); /* before the transport and the loop close */
 void server_auto_join_free(struct server_auto_join *a); /* after them */

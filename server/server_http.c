@@ -421,6 +421,11 @@ static void set_peers(struct server_http *h)
 
     metrics_set_peers(h->metrics, h->store->booted.member_id, stats, count < PEERS_MAX ? count : PEERS_MAX);
     metrics_set_snapshots(h->metrics, h->o.snapshots);
+    set(h, METRIC_OTHER_HISTORY, peers_strangers(h->peers));
+    if (h->auto_join != NULL) {
+        set(h, METRIC_AUTO_JOIN_SPLIT, server_auto_join_split_members(h->auto_join));
+        set(h, METRIC_AUTO_JOIN_URLS_PENDING, server_auto_join_urls_pending(h->auto_join));
+    }
 }
 
 static bool auth_enabled(void *ctx)

@@ -618,6 +618,17 @@ static bool identity(void *ctx, uint64_t id, uint64_t incarnation, uint64_t expe
     return true;
 }
 
+static bool leads(void *ctx)
+{
+    const struct server_peers *p = ctx;
+    struct raft_status status;
+
+    if (p->node == NULL)
+        return false;
+    node_raft_status(p->node, &status);
+    return status.role == RAFT_LEADER;
+}
+
 static void removed(void *ctx)
 {
     struct server_peers *p = ctx;
@@ -749,8 +760,8 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
     list_init(&p->databases);
     peers.listen_urls = o->config->listen_peer_urls.items;
     peers.listen_count = o->config->listen_peer_urls.count;
-    peers.on = (struct peers_callbacks){receive,  unreachable,          peer_down, removed,
-                                        identity, expected_incarnation, upload,    handle};
+    peers.on = (struct peers_callbacks){receive, unreachable, peer_down, removed, identity, expected_incarnation,
+                                        upload,  handle,      leads};
     peers.ctx = p;
     err = peers_open(&peers, report, report_size, &p->transport);
     if (err != OK) {

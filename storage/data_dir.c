@@ -340,6 +340,9 @@ static err_t check_incarnation(struct data_dir *m)
     m->incarnation = data;
     if (data == log)
         return OK;
+    err = log != 0 && m->half_is_corrupt ? lock_log(m) : OK; /* a running member's WAL is never set aside */
+    if (err != OK)
+        return err;
     if (data == 0 || log == 0)
         return refuse(
             m, m->half_is_corrupt ? ERR_CORRUPT : ERR_CONFIG,
@@ -348,7 +351,7 @@ static err_t check_incarnation(struct data_dir *m)
             "both away and restore a backup, or let --auto-restore do so",
             m->wal, m->data_dir, data == 0 ? "the WAL" : "the data directory");
     return refuse(
-        m, ERR_CONFIG,
+        m, m->half_is_corrupt ? ERR_CORRUPT : ERR_CONFIG,
         "the WAL in %s and the data directory %s do not belong together: their incarnation ids are %016" PRIx64
         " and %016" PRIx64 "; pass the directories this member had, or remove the member and add it again",
         m->wal, m->data_dir, log, data);

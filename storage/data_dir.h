@@ -27,7 +27,7 @@ struct data_dir_options {
     /* NULL or "": <data-dir>/member/wal, or where the log was the last time */
     const char *wal_dir;
     struct logger *logger; /* borrowed; warns about a data directory that others may enter */
-    /* ERR_CORRUPT instead of ERR_CONFIG if only one of the data directory and the WAL has an incarnation. */
+    /* ERR_CORRUPT instead of ERR_CONFIG if the data directory and the WAL do not have the same incarnation. */
     bool half_is_corrupt;
 };
 

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "server/join/url_check.h"
 #include "server/node/node_member.h"
 
 enum { MEMBERS_MAX = RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX };
@@ -16,6 +17,7 @@ struct silence { /* every look at this member since then, in this term, has foun
 
 struct join_gate {
     struct join_gate_options o;
+    struct url_checks *url_checks;
     struct silence silences[MEMBERS_MAX];
     /* the change under way */
     bool busy, binding;
@@ -86,6 +88,15 @@ static const struct member_info *holder_of_name(const struct visit *v)
     return named != NULL ? named : added != NULL && added->name[0] == '\0' ? added : NULL;
 }
 
+/* A second member of the joiner's name. */
+static const struct member_info *namesake_of(const struct visit *v, const struct member_info *holder)
+{
+    for (const struct member_info *m = v->cluster->members; m < v->cluster->members + v->cluster->member_count; m++)
+        if (m != holder && strcmp(m->name, v->q->from.name) == 0)
+            return m;
+    return NULL;
+}
+
 static uint64_t incarnation_of(const struct visit *v, const struct member_info *m)
 {
     return incarnations_expected(v->g->o.met, m->id, m->incarnation);
@@ -130,12 +141,19 @@ void join_gate_explain_no_leader(const struct join_gate *g, char out[JOIN_TEXT_M
     const struct contact c = count_voters(g->o.node, NULL);
 
     if (c.voters == 0 || c.connected > c.voters / 2)
-        snprintf(out, JOIN_TEXT_MAX, "%s has not found a leader yet", g->o.self.name);
+        snprintf(out, JOIN_TEXT_MAX, "%s has not found a leader yet", g->o.own.from.name);
+    else if (g->o.strangers != NULL && g->o.strangers(g->o.ctx) > 0)
+        snprintf(out, JOIN_TEXT_MAX,
+                 "there are two histories: %s has data and no quorum, and other members run with the same cluster ID "
+                 "but different data, as after a start with empty disks. To keep the data of %s, stop those members "
+                 "and start them on their old disks; if these are lost, start %s once with --force-new-cluster and the "
+                 "others empty. To keep their data, start %s with an empty data directory",
+                 g->o.own.from.name, g->o.own.from.name, g->o.own.from.name, g->o.own.from.name);
     else
         snprintf(out, JOIN_TEXT_MAX,
                  "the cluster has no quorum: %s has data and reaches %zu of %zu voters. Start the missing members; if "
                  "their data is lost for good, start one surviving member once with --force-new-cluster",
-                 g->o.self.name, c.connected, c.voters);
+                 g->o.own.from.name, c.connected, c.voters);
 }
 
 /* --- one change at a time --- */
@@ -220,7 +238,7 @@ static void propose(struct visit *v, enum join_change change, uint64_t id)
     struct join_gate *g = v->g;
     const enum status status = propose_change(v, change, id);
 
-    respond(v, JOIN_WAIT, "the leader %s is %s %" PRIx64 "%s%s", g->o.self.name, doing[change], id,
+    respond(v, JOIN_WAIT, "the leader %s is %s %" PRIx64 "%s%s", g->o.own.from.name, doing[change], id,
             status == STATUS_OK ? "" : ": ", status == STATUS_OK ? "" : status_text(status));
     if (status != STATUS_OK)
         return;
@@ -242,9 +260,9 @@ static bool may_change(struct visit *v, const struct member_info *replaced)
 
     if ((c.connected <= c.voters / 2 || !confirmed) && !MUTANT(JOIN_WITHOUT_QUORUM))
         return respond(v, JOIN_WAIT, "the leader %s is not in contact with a quorum: it reaches %zu of %zu voters",
-                       g->o.self.name, c.connected, c.voters);
+                       g->o.own.from.name, c.connected, c.voters);
     if (is_busy(v) || node_term(g->o.node) != v->raft.term || v->raft.transferee != 0)
-        return respond(v, JOIN_WAIT, "the leader %s is completing a membership or leader change", g->o.self.name);
+        return respond(v, JOIN_WAIT, "the leader %s is completing a membership or leader change", g->o.own.from.name);
     return true;
 }
 
@@ -302,7 +320,7 @@ static bool has_been_silent(struct visit *v, const struct member_info *m)
     struct raft_peer_status peer;
 
     if (MUTANT(JOIN_REPLACES_LIVE))
-        return m->id != v->g->o.self.member_id;
+        return m->id != v->g->o.own.from.member_id;
     if (s->term != v->raft.term || v->now_ms > s->since_ms + 10 * election_ms + 10000 ||
         !node_peer_status(v->g->o.node, m->id, &peer) || peer.recent_active)
         *s = (struct silence){m->id, v->raft.term, v->now_ms};
@@ -313,6 +331,34 @@ static bool has_been_silent(struct visit *v, const struct member_info *m)
 static bool is_unopposed(struct visit *v)
 {
     return v->q->unopposed || respond(v, JOIN_WAIT, "checking that no other process runs as %s", v->q->from.name);
+}
+
+static bool is_reachable(struct visit *v)
+{
+    const char *leader = v->g->o.own.from.name, *error = "";
+    const char *url = url_checks_first_failure(v->g->url_checks, v->now_ms, v->q, &error);
+
+    if (url == NULL || MUTANT(JOIN_URL_UNCHECKED))
+        return true;
+    if (error[0] == '\0')
+        return respond(v, JOIN_WAIT, "the leader %s is checking the peer URL %s", leader, url);
+    return respond(v, JOIN_WAIT,
+                   "the leader %s cannot reach this process at %s (%s); check --initial-advertise-peer-urls, "
+                   "--listen-peer-urls, the firewall and the peer certificate",
+                   leader, url, error);
+}
+
+/* A joiner that lists itself comes from a configuration that has grown, which an orchestrator gives to the founder only
+ * after the joiner is ready. Until then the founder warns (server_auto_join_split_members()). */
+static bool may_grow(struct visit *v)
+{
+    const char *founder = v->g->o.own.from.name;
+
+    return !v->g->o.forms_alone || v->cluster->member_count > 1 || v->q->is_listed ||
+           respond(v, JOIN_WAIT,
+                   "the --initial-cluster of %s lists only itself, so it would form a second cluster after losing its "
+                   "disk; restart %s with all members in --initial-cluster, or with --initial-cluster-state=existing",
+                   founder, founder);
 }
 
 /* --- requests --- */
@@ -348,7 +394,7 @@ static void admit(struct visit *v, uint64_t id)
 static bool admit_second_voter(struct visit *v, const struct member_info *m)
 {
     if (v->q->from.state != JOIN_STATE_EMPTY || !v->q->unopposed || !is_unclaimed(v, m) || m->is_learner ||
-        v->cluster->member_count != 2 || cluster_info_member(v->cluster, v->g->o.self.member_id) == NULL ||
+        v->cluster->member_count != 2 || cluster_info_member(v->cluster, v->g->o.own.from.member_id) == NULL ||
         incarnations_add(v->g->o.met, m->id, v->q->from.incarnation) != OK)
         return false;
     admit(v, m->id);
@@ -362,7 +408,7 @@ static void lead_joiner(struct visit *v, const struct member_info *holder)
     const bool barred = cluster_info_bars_name(v->cluster, from->name) && !MUTANT(JOIN_REMOVED_RETURNS);
 
     if (is_unclaimed(v, holder)) {
-        if (!is_unopposed(v) || !may_change(v, holder))
+        if (!is_reachable(v) || !is_unopposed(v) || !may_change(v, holder))
             return;
         if (from->state == JOIN_STATE_EMPTY)
             propose(v, JOIN_BIND, holder->id);
@@ -371,15 +417,16 @@ static void lead_joiner(struct visit *v, const struct member_info *holder)
     } else if (from->state == JOIN_STATE_REMOVED && holder != NULL) {
         respond(v, JOIN_WAIT,
                 "this data directory belongs to a removed member, and member %" PRIx64 " has replaced it; "
-                "to take its place, stop that member and start with an empty data directory",
+                "stop this process, and if that member is gone, start it again with an empty data directory",
                 holder->id);
     } else if (from->state == JOIN_STATE_REMOVED || (holder == NULL && barred)) {
         wait_for_operator(v, barred ? "" : ", or start it with an empty data directory");
     } else if (holder != NULL) {
         if (has_been_silent(v, holder) && is_unopposed(v) && urls_are_free(v, holder) && has_room(v, holder) &&
-            may_change(v, holder))
+            is_reachable(v) && may_change(v, holder))
             propose(v, JOIN_REMOVE, holder->id);
-    } else if (is_unopposed(v) && urls_are_free(v, NULL) && has_room(v, NULL) && may_change(v, NULL)) {
+    } else if (may_grow(v) && urls_are_free(v, NULL) && is_reachable(v) && is_unopposed(v) && has_room(v, NULL) &&
+               may_change(v, NULL)) {
         if (from->state == JOIN_STATE_EMPTY && !cluster_info_was_removed(v->cluster, id))
             propose(v, JOIN_ADD, id);
         else
@@ -389,15 +436,20 @@ static void lead_joiner(struct visit *v, const struct member_info *holder)
 
 static void judge_joiner(struct visit *v)
 {
-    const struct member_info *holder = holder_of_name(v);
+    const struct member_info *holder = holder_of_name(v), *namesake = namesake_of(v, holder);
 
     if (is_reserved_for_joiner(v, holder)) {
         admit(v, holder->id);
+    } else if (namesake != NULL) {
+        respond(v, JOIN_WAIT,
+                "members %" PRIx64 " and %" PRIx64 " are both named %s, so it is unclear which one to replace; restart "
+                "the misnamed one with its own --name, or remove the lost one with `orlopctl member remove`",
+                holder->id, namesake->id, holder->name);
     } else if (holder != NULL && v->q->from.state != JOIN_STATE_REMOVED &&
                node_connected_ms(v->g->o.node, holder->id) > 0 && !MUTANT(JOIN_REPLACES_LIVE)) {
         silence_of(v, holder->id)->term = 0;
         respond(v, JOIN_NAME_IN_USE, "%s is still connected to member %" PRIx64 ", which has this name",
-                v->g->o.self.name, holder->id);
+                v->g->o.own.from.name, holder->id);
     } else if (admit_second_voter(v, holder)) {
         return;
     } else if (v->raft.role == RAFT_LEADER) {
@@ -416,13 +468,13 @@ static void judge_member(struct visit *v)
     if (v->raft.role != RAFT_LEADER) {
         wait_for_leader(v);
     } else if (m == NULL || (incarnation != 0 && incarnation != from->incarnation)) {
-        respond(v, JOIN_WAIT, "the leader %s does not know this data directory as member %" PRIx64, v->g->o.self.name,
-                from->member_id);
+        respond(v, JOIN_WAIT, "the leader %s does not know this data directory as member %" PRIx64,
+                v->g->o.own.from.name, from->member_id);
     } else if (v->q->wants_urls && !join_has_urls(m, v->q)) {
-        if (is_unopposed(v) && urls_are_free(v, m) && may_change(v, NULL))
+        if (urls_are_free(v, m) && is_reachable(v) && is_unopposed(v) && may_change(v, NULL))
             propose(v, JOIN_UPDATE, m->id);
     } else if (v->q->wants_promotion && m->is_learner) {
-        if (may_change(v, NULL))
+        if (is_reachable(v) && may_change(v, NULL))
             propose(v, JOIN_PROMOTE, m->id);
     } else {
         respond(v, JOIN_WAIT, "applying the membership change");
@@ -438,13 +490,15 @@ static void judge(struct visit *v)
         respond(v, JOIN_REFUSED,
                 "client authentication is on, so --auto-join requires peer certificates: use https peer URLs with "
                 "--peer-client-cert-auth on every member");
-    else if (q->from.cluster_id != 0 && q->from.cluster_id != o->self.cluster_id)
+    else if (q->from.cluster_id != 0 && q->from.cluster_id != o->own.from.cluster_id)
         respond(v, JOIN_WAIT, "this data directory belongs to cluster %" PRIx64 ", but %s is in cluster %" PRIx64,
-                q->from.cluster_id, o->self.name, o->self.cluster_id);
+                q->from.cluster_id, o->own.from.name, o->own.from.cluster_id);
     else if (q->from.state == JOIN_STATE_RUNNING)
         judge_member(v);
-    else if (q->token[0] != '\0' && o->token[0] != '\0' && strcmp(q->token, o->token) != 0)
-        respond(v, JOIN_REFUSED, "it has a different --initial-cluster-token, and may belong to another cluster");
+    else if (strcmp(q->token, o->own.token) != 0 && !(MUTANT(JOIN_DEFAULT_TOKEN_FITS) && q->token[0] == '\0'))
+        respond(v, JOIN_REFUSED,
+                "it has a different --initial-cluster-token, and may belong to another cluster; "
+                "all members of a cluster need the same token");
     else
         judge_joiner(v);
 }
@@ -453,7 +507,8 @@ bool join_gate_asked(struct join_gate *g, uint64_t now_ms, struct bytes request,
 {
     struct arena arena = {0};
     struct join_request q;
-    struct visit v = {.g = g, .q = &q, .cluster = node_cluster(g->o.node), .now_ms = now_ms, .r = {.from = g->o.self}};
+    struct visit v = {
+        .g = g, .q = &q, .cluster = node_cluster(g->o.node), .now_ms = now_ms, .r = {.from = g->o.own.from}};
     const bool valid = join_request_decode(&arena, request, &q);
 
     if (valid) {
@@ -467,11 +522,17 @@ bool join_gate_asked(struct join_gate *g, uint64_t now_ms, struct bytes request,
     return valid;
 }
 
+bool join_gate_answered(struct join_gate *g, uint64_t now_ms, uint64_t ask_id, int http_status, struct bytes body)
+{
+    return url_checks_answered(g->url_checks, now_ms, ask_id, http_status, body);
+}
+
 struct join_gate *join_gate_new(const struct join_gate_options *o)
 {
     struct join_gate *g = mem_zalloc(sizeof *g);
 
     g->o = *o;
+    g->url_checks = url_checks_new(&o->own, o->transport, o->election_ms + 1000);
     return g;
 }
 
@@ -480,5 +541,6 @@ void join_gate_free(struct join_gate *g)
     if (g == NULL)
         return;
     forget_change(g);
+    url_checks_free(g->url_checks);
     mem_free(g);
 }

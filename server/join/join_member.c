@@ -1,5 +1,6 @@
 #include "server/join/join_member.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -48,18 +49,38 @@ static void describe(struct join_member *m, const struct member_info *moved, boo
                                                 : "catching up with the leader");
 }
 
+static void describe_taken_name(struct join_member *m, const struct member_info *row, const struct member_info *owner)
+{
+    snprintf(m->status, sizeof m->status,
+             "the name %s belongs to member %" PRIx64 ", and this is the data directory of member %" PRIx64
+             " (%s); correct --name or --data-dir, and restart",
+             owner->name, owner->id, row->id, row->name);
+}
+
+bool join_member_urls_pending(const struct join_member *m)
+{
+    const struct join_request *own = &m->o.joiner.request;
+    const struct member_info *row = cluster_info_member(node_cluster(m->o.node), own->from.member_id);
+
+    return !m->settled && row != NULL && m->o.registers_urls && !join_has_urls(row, own);
+}
+
 void join_member_timeout(struct join_member *m, uint64_t now_ms)
 {
     const struct join_request *own = &m->o.joiner.request;
     const struct member_info *row = cluster_info_member(node_cluster(m->o.node), own->from.member_id);
     const bool ready = node_is_ready(m->o.node);
-    const bool moved = row != NULL && m->o.registers_urls && !join_has_urls(row, own);
+    const bool moved = join_member_urls_pending(m);
     const bool wants_promotion = ready && row != NULL && row->is_learner && m->o.has_joined;
 
     if (now_ms < join_member_deadline_ms(m))
         return;
     m->look_at_ms = now_ms + LOOK_MS;
     m->settled = ready && !moved && !wants_promotion;
+    if (!ready && row != NULL && node_name_owner(m->o.node) != NULL) {
+        describe_taken_name(m, row, node_name_owner(m->o.node));
+        return;
+    }
     joiner_want(m->joiner, moved, wants_promotion);
     if (moved || wants_promotion)
         ask_members(m, now_ms);

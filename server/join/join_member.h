@@ -27,6 +27,7 @@ void join_member_timeout(struct join_member *m, uint64_t now_ms);
 void join_member_answered(struct join_member *m, uint64_t now_ms, uint64_t ask_id, int http_status, struct bytes body);
 
 const char *join_member_status(const struct join_member *m); /* what it waits for; NULL: it has settled */
+bool join_member_urls_pending(const struct join_member *m);  /* the cluster has other peer URLs for it */
 bool join_member_is_duplicate(const struct join_member *m);  /* a copy of its directory runs; it must stop */
 
 #endif

@@ -40,6 +40,7 @@ void join_request_encode(const struct join_request *q, struct buf *out)
     json_write_texts(out, "peerURLs", q->urls, q->url_count);
     json_write_text(out, "token", q->token);
     json_write_bool(out, "unopposed", q->unopposed);
+    json_write_bool(out, "listed", q->is_listed);
     json_write_bool(out, "wantsURLs", q->wants_urls);
     json_write_bool(out, "wantsPromotion", q->wants_promotion);
     json_end_object(out);
@@ -118,6 +119,7 @@ bool join_request_decode(struct arena *arena, struct bytes json, struct join_req
     struct json_object *root = json.len <= JOIN_MESSAGE_BYTES_MAX ? json_read(json) : NULL;
     struct join_request q = {.token = read_text(arena, json_get(root, "token")),
                              .unopposed = json_is_true(json_get(root, "unopposed")),
+                             .is_listed = json_is_true(json_get(root, "listed")),
                              .wants_urls = json_is_true(json_get(root, "wantsURLs")),
                              .wants_promotion = json_is_true(json_get(root, "wantsPromotion"))};
     const bool ok =

@@ -36,6 +36,7 @@ struct join_request {
     /* The sender has asked every member that it knows. They form one cluster, which it wants to join, and none is in
      * contact with another process of its name. */
     bool unopposed;
+    bool is_listed;                   /* its own --initial-cluster has its name */
     bool wants_urls, wants_promotion; /* of a RUNNING member */
 };
 

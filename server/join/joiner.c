@@ -284,15 +284,24 @@ static bool was_formed_with_us(const struct joiner *j, const struct existing_clu
 
 /* --- responses of running members --- */
 
-static bool holds_our_name(const struct joiner *j, const struct join_identity *other)
+/* The member list gives the responder's name to another member, so the responder may be the misnamed one. */
+static bool is_name_disputed(const struct join_response *r)
 {
-    const struct join_identity *own = &j->o.request.from;
+    for (size_t i = 0; i < r->cluster.count; i++)
+        if (r->cluster.members[i]->id != r->from.member_id && strcmp(r->cluster.members[i]->name, r->from.name) == 0)
+            return true;
+    return false;
+}
+
+static bool holds_our_name(const struct joiner *j, const struct join_response *r)
+{
+    const struct join_identity *own = &j->o.request.from, *other = &r->from;
 
     if (MUTANT(JOIN_REPLACES_LIVE) || other->state != JOIN_STATE_RUNNING || own->state == JOIN_STATE_REMOVED)
         return false;
     if (own->state == JOIN_STATE_RUNNING)
         return other->cluster_id == own->cluster_id && other->member_id == own->member_id;
-    return strcmp(other->name, own->name) == 0;
+    return strcmp(other->name, own->name) == 0 && !is_name_disputed(r);
 }
 
 static void refuse_duplicate(struct joiner *j, const char *evidence, const char *where)
@@ -307,7 +316,7 @@ static void take_verdict(struct joiner *j, const struct target *t, const struct 
 {
     const enum join_state state = j->o.request.from.state;
 
-    if (holds_our_name(j, &r->from)) {
+    if (holds_our_name(j, r)) {
         refuse_duplicate(j, "it responds at", t->url);
     } else if (state == JOIN_STATE_RUNNING) {
         return;

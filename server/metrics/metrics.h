@@ -126,6 +126,10 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
     X(BACKUP_FAILING, "orlop_backup_failing", GAUGE, 0, 0,                                                             \
       "1 while the backup target is unavailable or the backup cannot be restored.")                                    \
     X(BACKUP_COPIES, "orlop_backup_copies_total", COUNTER, 0, 0, "Base backups completed.")                            \
+    X(AUTO_JOIN_SPLIT, "orlop_auto_join_split_members", GAUGE, 0, 0,                                                   \
+      "Size of this member's --initial-cluster if it omits voters and could form a second cluster, else 0.")           \
+    X(AUTO_JOIN_URLS_PENDING, "orlop_auto_join_urls_pending", GAUGE, 0, 0,                                             \
+      "1 while this member waits for the leader to register its peer URLs.")                                           \
     X(BACKUP_FAILURES, "orlop_backup_failures_total", COUNTER, 0, 0, "Failed backup operations.")                      \
     X(BACKUP_PUT_BYTES, "orlop_backup_put_bytes_total", COUNTER, 0, 0, "Bytes written to the backup target.")          \
     X(BACKUP_VERIFIED, "orlop_backup_verified_timestamp_seconds", GAUGE, 0, 0,                                         \
@@ -138,6 +142,8 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
     X(DISK_FULL, "orlop_disk_full", GAUGE, 0, 0, "1 while this member rejects writes because its disk is full.")       \
     X(EARLY_ELECTIONS, "orlop_early_elections_total", COUNTER, 0, 0,                                                   \
       "Elections that this member started before the election timeout, because the leader seemed down.")               \
+    X(OTHER_HISTORY, "orlop_other_history_peers", GAUGE, 0, 0,                                                         \
+      "Members that dial this one with the same cluster ID but another history.")                                      \
     X(PROPOSALS_RESUBMITTED, "orlop_proposals_resubmitted_total", COUNTER, 0, 0,                                       \
       "Proposals that were lost in a leader change and submitted again.")                                              \
     X(TRACE_SPANS_SENT, "orlop_trace_spans_sent_total", COUNTER, 0, 0, "Trace spans accepted by the collector.")       \

@@ -87,6 +87,7 @@ struct node_options {
     struct raft_options raft;       /* what was booted; entries are taken */
     /* boot.h: hears, votes and acknowledges nothing before node_trust() */
     bool untrusted;
+    bool unique_name;                              /* it does not become ready while node_name_owner() finds a member */
     bool repairing;                                /* boot.h: the tables are lost, and the log does without them */
     struct stage *stage;                           /* borrowed: only stage_disk_full() is asked */
     void (*post)(void *ctx, struct stage_work *w); /* hands work to the stage */
@@ -310,6 +311,8 @@ uint64_t node_connected_ms(const struct node *n, uint64_t peer); /* itself: for 
 /* asked for, and the cluster's version is still the old one */
 bool node_awaits_downgrade(const struct node *n);
 bool node_is_ready(const struct node *n);
+/* Another member that has this member's configured name, unless this one has published it too; NULL: none. */
+const struct member_info *node_name_owner(const struct node *n);
 void node_raft_status(const struct node *n, struct raft_status *out);
 size_t node_request_bytes_max(const struct node *n);
 

@@ -1,5 +1,7 @@
 /* What a member says of itself once it takes part: its name and URLs. With that, and with a
  * version of the cluster, it is ready. */
+#include <string.h>
+
 #include "base/mem.h"
 #include "server/node/node_private.h"
 
@@ -37,6 +39,20 @@ static bool is_member(const struct node *n)
     return false;
 }
 
+const struct member_info *node_name_owner(const struct node *n)
+{
+    const struct member_info *owner = NULL;
+
+    for (const struct member_info *m = n->cluster->members; m < n->cluster->members + n->cluster->member_count; m++) {
+        if (strcmp(m->name, publish_of(n)->name) != 0)
+            continue;
+        if (m->id == n->o.member_id)
+            return NULL;
+        owner = m;
+    }
+    return owner;
+}
+
 /* A leader first applies its own entry (so is everything older), another member waits to hear of
  * one. Then our name and URLs; a proposal that got lost is made again. */
 static void go_on(struct node *n)
@@ -48,7 +64,8 @@ static void go_on(struct node *n)
         !is_member(n))
         return;
     if (!p->attributes.done) {
-        publish(n);
+        if (!n->o.unique_name || node_name_owner(n) == NULL)
+            publish(n);
         return;
     }
     if (n->cluster->cluster_version[0] == '\0')

@@ -97,6 +97,8 @@ struct peers_callbacks {
     bool (*upload)(void *ctx, struct peer_request *r, struct bytes part);
     /* A request outside of /raft/stream, /raft and /raft/probing. Must be answered. */
     void (*handle)(void *ctx, struct peer_request *r);
+    /* Whether this member is the leader, and therefore knows all members. NULL: never. */
+    bool (*leads)(void *ctx);
 };
 
 struct peers_options {
@@ -206,6 +208,8 @@ size_t peers_stats(const struct peers *p, struct peer_stats *out, size_t max);
 bool peers_stats_of(const struct peers *p, uint64_t id, struct peer_stats *out);
 /* How many peers have a stream to us up. */
 size_t peers_active(const struct peers *p);
+/* How many members of another history, with this cluster's ID, have been refused in the last seconds. */
+size_t peers_strangers(const struct peers *p);
 bool peers_is_removed(const struct peers *p, uint64_t id);
 
 #endif

@@ -266,10 +266,12 @@ static void check_stream(struct inbound *in, struct bytes path)
         refuse(in, 410, "the member was removed\n");
     } else if (peer == NULL || peer->remote) {
         peers_learn_remote(p, id, http_reader_header(&in->http, "x-peerurls"));
+        peers_note_stranger(p, id, true, http_reader_header(&in->http, "x-peerurls"));
         refuse(in, 404, "unknown member\n");
     } else if (!peer_parse_hex(http_reader_header(&in->http, "x-raft-to"), &to) || to != p->id) {
         refuse(in, 412, "to field mismatch\n");
     } else if (!peers_note_identity(p, id, &in->http)) {
+        peers_note_stranger(p, id, false, http_reader_header(&in->http, "x-peerurls"));
         refuse(in, 412, "incarnation mismatch\n");
     }
 }

@@ -157,6 +157,11 @@ struct request_conn {
     uint64_t idle_since_ms;
 };
 
+struct stranger { /* peers_strangers.c */
+    uint64_t id, first_ms, last_ms;
+    uint64_t log_at_ms; /* 0: not reported yet */
+};
+
 struct peers {
     struct peers_options o; /* strings in `memory` */
     struct arena memory;
@@ -177,6 +182,7 @@ struct peers {
     struct u64_map round_trips;
     size_t remote_count;
     bool dial_callers;
+    struct stranger strangers[16];
     struct list inbounds, endpoints;
     size_t inbound_count, handled_count, body_bytes; /* of requests that are not answered yet */
     struct list failed;                              /* struct peer_call whose `done` is due */
@@ -185,6 +191,9 @@ struct peers {
     struct net_timer timer;
     bool any_lost, any_down, say_removed, removed_said;
 };
+
+/* peers_strangers.c: a stream was refused, as that of an unknown member or of another incarnation. */
+void peers_note_stranger(struct peers *p, uint64_t id, bool is_unknown, struct bytes urls);
 
 /* peers.c */
 uint64_t peers_now(const struct peers *p);

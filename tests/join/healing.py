@@ -30,6 +30,7 @@ def one_member_forms_a_cluster_that_new_names_join_at_once() -> None:
     cluster = cluster_with_data(size=1)
     cluster.members += [newcomer(cluster, name) for name in ("b", "c")]
     for member in cluster.members[1:]:
+        member.initial_cluster = cluster.initial_cluster()
         member.launch()
     expect_whole(cluster)
     old = cluster[0].id()

@@ -1,10 +1,11 @@
 """Clusters that run with --auto-join, and what the tests ask of them."""
 import contextlib
 import shutil
+import subprocess
 from pathlib import Path
 from typing import Any
 
-from testlib import Cluster, Member, expect, expect_equal, get_text, served, until
+from testlib import ORLOPCTL, Cluster, Member, attempt, expect, expect_equal, get_text, served, until
 
 FLAGS = ("--auto-join",)
 
@@ -49,6 +50,20 @@ def await_reason(member: Member, words: str) -> None:
         expect(member.running, f"{member.name} exited: {member.server.text()[-1500:]}")
         return words in page(f"{member.url}/readyz")
     until(waits, f"{member.name} to wait with {words!r}")
+
+
+def expect_refusal(member: Member, words: str, *flags: str) -> None:
+    expect_equal(member.launch(*flags).wait_exit(), 1, f"the exit status of {member.name}")
+    expect(words in member.server.text(), f"{member.name} does not say {words!r}: {member.server.text()[-800:]}")
+
+
+def doctor(member: Member) -> subprocess.CompletedProcess[str]:
+    return attempt(ORLOPCTL, f"--endpoints={member.url}", "doctor")
+
+
+def await_problem(member: Member, words: str) -> None:
+    until(lambda: any(line.startswith("problem") and words in line for line in doctor(member).stdout.splitlines()),
+          f"doctor to report {words!r}")
 
 
 def members_of(member: Member, token: str = "") -> dict[str, dict[str, Any]]:

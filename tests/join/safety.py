@@ -4,13 +4,9 @@ import shutil
 import signal
 from pathlib import Path
 
-from joining import FLAGS, await_reason, await_voter, cluster_with_data, corrupt_wal, expect_whole, lose_disk, members_of, newcomer, page
+from joining import (FLAGS, await_reason, await_voter, cluster_with_data, corrupt_wal, expect_refusal, expect_whole, lose_disk, members_of,
+                     newcomer, page)
 from testlib import ORLOPCTL, Cluster, Member, attempt, certificate, expect, expect_equal, free_port, run, test, until
-
-
-def expect_refusal(member: Member, words: str, *flags: str) -> None:
-    expect_equal(member.launch(*flags).wait_exit(), 1, f"the exit status of {member.name}")
-    expect(words in member.server.text(), f"{member.name} does not say {words!r}: {member.server.text()[-800:]}")
 
 
 @test
@@ -85,7 +81,9 @@ def a_paused_member_that_was_replaced_stops() -> None:
     old.server.resume()
     old.server.wait_exit()
     old.launch()
-    await_reason(old, "has replaced it")
+    await_reason(old, "has replaced it; stop this process")
+    report = attempt(ORLOPCTL, f"--endpoints={old.url}", "doctor").stdout
+    expect("stop this process" in report and "by itself" not in report, f"doctor: {report}")
     expect_whole(cluster)
 
 

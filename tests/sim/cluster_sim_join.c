@@ -9,6 +9,19 @@
 
 enum { TICK_US = 50000, RESTART_US = 2000000, LEARNERS_MAX = 2 };
 
+static char *const mistyped_urls[] = {(char *)"http://typo:2380"};
+
+/* The first start in some of the later places has a wrong flag, which the operator corrects for the next. */
+static bool lacks_token(const struct cs_member *m)
+{
+    return m->place >= m->sim->options.members && m->life == 1 && m->place % 5 == 0;
+}
+
+static bool has_mistyped_url(const struct cs_member *m)
+{
+    return m->place >= m->sim->options.members && m->life == 1 && m->place % 5 == 1;
+}
+
 static bool runs(const struct cs_member *m)
 {
     return m->up ? !m->closing : m->join.joiner != NULL;
@@ -57,6 +70,18 @@ static void ask(void *ctx, const char *url, uint64_t ask_id, struct bytes body, 
     buf_append_bytes(&e->bytes, body);
 }
 
+static void check_token(struct cs *s, const struct cs_member *m, struct bytes request, struct bytes response)
+{
+    struct arena arena = {0};
+    struct join_request q;
+    struct join_response r;
+    const bool accepted = join_request_decode(&arena, request, &q) && q.token[0] == '\0' &&
+                          join_response_decode(&arena, response, &r) && r.verdict != JOIN_REFUSED;
+
+    arena_deinit(&arena);
+    CS_CHECK(s, "J10 token", !accepted, "%s does not refuse a process with another token", m->name);
+}
+
 static void asked(struct cs *s, const struct cs_event *request)
 {
     struct cs_member *m = &s->members[request->status];
@@ -70,6 +95,8 @@ static void asked(struct cs *s, const struct cs_event *request)
                  "%s cannot decode a join request", m->name);
     else
         joiner_respond(m->join.joiner, &body);
+    if (m->up && lacks_token(&s->members[request->from]))
+        check_token(s, m, buf_bytes(&request->bytes), buf_bytes(&body));
     cs_member_touch(m);
     if (!is_lost(s, m->place, request->from)) {
         e = send_later(s, CS_JOIN_ANSWERED, &s->members[request->from], request->number, delay(s));
@@ -85,6 +112,8 @@ static void answered(struct cs *s, const struct cs_event *e)
     struct cs_member *m = &s->members[e->from];
 
     if (e->life != m->life || !runs(m))
+        return;
+    if (m->up && join_gate_answered(m->join.gate, cs_member_ms(m), e->number, e->status, buf_bytes(&e->bytes)))
         return;
     if (m->up)
         join_member_answered(m->join.member, cs_member_ms(m), e->number, e->status, buf_bytes(&e->bytes));
@@ -174,6 +203,10 @@ void cs_join_wait(struct cs_member *m, enum join_state state)
     o.initial = (struct initial_cluster){s->initial, s->options.members, "sim", NULL};
     if (origin >= s->options.members || strcmp(m->url, s->initial[origin].urls[0]) != 0)
         o.why_not_form = "not listed";
+    if (lacks_token(m))
+        o.request.token = "";
+    if (has_mistyped_url(m))
+        o.request.urls = (char **)(uintptr_t)mistyped_urls;
     o.needs_proposal = s->options.auto_restore;
     m->join.joiner = joiner_new(&o);
     m->join.state = state;
@@ -277,6 +310,10 @@ static void tick_joiner(struct cs_member *m)
     CS_CHECK(s, "J9 reason", joiner_status(m->join.joiner)[0] != '\0', "%s waits without a reason", m->name);
     switch (joiner_outcome(m->join.joiner)->kind) {
     case JOINER_WAITING:
+        if (has_mistyped_url(m) && (s->healing || strstr(joiner_status(m->join.joiner), "cannot reach") != NULL)) {
+            cs_join_kill(m);
+            cs_schedule(s, CS_START, TICK_US, m);
+        }
         break;
     case JOINER_FORM:
     case JOINER_JOIN:
@@ -307,8 +344,8 @@ void cs_join_started(struct cs_member *m)
     j->change_term = 0;
     j->gate = join_gate_new(&(struct join_gate_options){.node = m->node,
                                                         .met = m->booted.incarnations,
-                                                        .self = o.request.from,
-                                                        .token = o.request.token,
+                                                        .own = o.request,
+                                                        .transport = o.transport,
                                                         .peers_authenticated = m->sim->options.peer_certificates,
                                                         .election_ms = CS_ELECTION_MS,
                                                         .max_learners = LEARNERS_MAX,
@@ -327,6 +364,15 @@ void cs_join_forget(struct cs_member *m)
     m->join.gate = NULL;
 }
 
+static void check_urls(struct cs_member *m)
+{
+    const struct cluster_info *c = node_cluster(m->node);
+
+    for (const struct member_info *row = c->members; row < c->members + c->member_count; row++)
+        CS_CHECK(m->sim, "J11 reachable", row->peer_url_count == 0 || strcmp(row->peer_urls[0], mistyped_urls[0]) != 0,
+                 "%s is registered at a URL where nothing listens", row->name);
+}
+
 static void tick(struct cs *s)
 {
     for (struct cs_member *m = s->members; m < s->members + s->member_count; m++) {
@@ -336,6 +382,7 @@ static void tick(struct cs *s)
             tick_joiner(m);
             continue;
         }
+        check_urls(m);
         join_member_timeout(m->join.member, cs_member_ms(m));
         CS_CHECK(s, "J6 alive", !join_member_is_duplicate(m->join.member), "%s takes itself for a copy", m->name);
     }

@@ -51,7 +51,7 @@ bool doctor_tell_waiting(struct doctor *d, const struct patient *p)
 
         doctor_tell(d, true, p->name,
                     ctl_text(d->c, "is waiting (--auto-join): %.*s", (int)strcspn(reason, "\n"), reason),
-                    "It continues by itself once that is resolved.");
+                    "Do what the reason says. The manual lists the action for each one under \"When a member waits\".");
     }
     buf_deinit(&page);
     return waits;

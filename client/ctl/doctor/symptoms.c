@@ -112,6 +112,54 @@ static void look_at_members(struct doctor *d)
                                       : ctl_text(d->c, "all %zu members are reachable", reached));
 }
 
+static void look_at_names(struct doctor *d)
+{
+    EACH_PATIENT(p, d) {
+        for (const struct patient *other = d->patients; other < p; other++)
+            if (strcmp(other->name, p->name) == 0)
+                doctor_tell(d, true, p->name,
+                            ctl_text(d->c, "members %" PRIx64 " and %" PRIx64 " have the same name", other->member->id,
+                                     p->member->id),
+                            "Restart one of them with its own --name. Until then --auto-join replaces neither.");
+    }
+}
+
+static void look_at_histories(struct doctor *d)
+{
+    EACH_PATIENT(p, d) {
+        const double strangers = metric(p, "orlop_other_history_peers");
+
+        if (strangers <= 0)
+            continue;
+        d->is_split = true;
+        doctor_tell(d, true, p->name,
+                    ctl_text(d->c,
+                             "there are two histories: %.0f member(s) with the same cluster ID but other data dial it",
+                             strangers),
+                    "One side started with empty or restored data; this member's log names the callers. Stop the side "
+                    "that you do not want now, because clients may write to either.");
+    }
+}
+
+static void look_at_auto_join(struct doctor *d)
+{
+    EACH_PATIENT(p, d) {
+        const double listed = metric(p, "orlop_auto_join_split_members");
+
+        if (listed > 0)
+            doctor_tell(
+                d, listed < 2, p->name,
+                listed < 2 ? "its --initial-cluster lists only itself: if it starts empty, it forms a second cluster"
+                           : "its --initial-cluster omits voters: if all listed members start empty, they form a "
+                             "second cluster",
+                "List all members in --initial-cluster, or set --initial-cluster-state=existing, and restart it.");
+        if (metric(p, "orlop_auto_join_urls_pending") > 0)
+            doctor_tell(
+                d, true, p->name, "the cluster has not registered its --initial-advertise-peer-urls",
+                "Its log gives the reason, under \"auto-join: waiting\". The leader must reach it at these URLs.");
+    }
+}
+
 static void look_at_quorum(struct doctor *d)
 {
     size_t voters = 0, reached = 0;
@@ -531,8 +579,12 @@ void symptoms_look(struct doctor *d)
     EACH_PATIENT(p, d)
         any |= p->status != NULL;
     if (any) { /* of who does not answer nothing more is known */
-        if (d->knows_members)
+        look_at_histories(d);
+        if (d->knows_members) {
+            look_at_names(d);
             look_at_quorum(d);
+        }
+        look_at_auto_join(d);
         look_at_progress(d);
         look_at_versions(d);
         look_at_alarms(d);

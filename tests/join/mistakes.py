@@ -1,0 +1,141 @@
+"""Wrong flags and disks that come back: nothing is evicted or split, and the cause is reported."""
+import os
+import shutil
+
+from joining import (FLAGS, await_problem, await_reason, cluster_with_data, doctor, expect_refusal, expect_whole, lose_disk, members_of,
+                     newcomer, page)
+from testlib import Cluster, Member, expect, expect_equal, folder, free_port, test, until
+
+
+@test
+def a_founder_that_lists_only_itself_is_not_joined() -> None:
+    cluster = cluster_with_data(size=1)
+    founder, joiner = cluster[0], newcomer(cluster, "b")
+    expect_equal(doctor(founder).returncode, 0, "doctor's status for a cluster of one")
+    joiner.launch()
+    await_reason(joiner, "the --initial-cluster of m0 lists only itself")
+    expect_equal(list(members_of(founder)), ["m0"], "the members")
+    founder.restart("--initial-cluster-state=existing")
+    cluster.members.append(joiner)
+    expect_whole(cluster)
+    expect("second cluster" not in doctor(founder).stdout, "doctor warns of a founder that cannot form a cluster")
+
+
+@test
+def a_founder_with_a_stale_list_and_its_second_cluster_are_reported() -> None:
+    cluster = cluster_with_data(size=1)
+    founder = cluster[0]
+    cluster.members += [newcomer(cluster, name) for name in ("b", "c")]
+    for member in cluster.members[1:]:
+        member.initial_cluster = cluster.initial_cluster()
+        member.launch()
+    expect_whole(cluster)
+    founder.server.wait_log("--initial-cluster omits voters")
+    await_problem(cluster[1], "m0: its --initial-cluster lists only itself")
+    cluster.stop()
+    lose_disk(founder)
+    founder.start()
+    for member in cluster.members[1:]:
+        member.launch()
+    founder.server.wait_log("a member of another history dials this one")
+    await_problem(founder, "m0: there are two histories")
+    for member in cluster.members[1:]:
+        member.stop()
+    until(lambda: "\norlop_other_history_peers 0\n" in page(f"{founder.url}/metrics"), "the report to end")
+
+
+@test
+def the_default_token_is_a_token_like_any_other() -> None:
+    for ours, theirs in ("prod", "etcd-cluster"), ("etcd-cluster", "staging"):
+        cluster = cluster_with_data(f"--initial-cluster-token={ours}")
+        before = members_of(cluster[0])
+        cluster[2].stop()
+        for name in "m2", "new":
+            expect_refusal(newcomer(cluster, name), "different --initial-cluster-token", f"--initial-cluster-token={theirs}")
+        expect_equal(members_of(cluster[0]), before, "the members")
+        cluster.stop()
+
+
+@test
+def a_name_is_neither_taken_nor_replaced_twice() -> None:
+    cluster = cluster_with_data(size=5)
+    real, misnamed = cluster[1], cluster[2]
+    ids = {m["ID"] for m in members_of(cluster[0]).values()}
+    misnamed.stop()
+    misnamed.launch("--name=m1")
+    await_reason(misnamed, "the name m1 belongs to member")
+    expect_equal(sorted(members_of(cluster[0])), [m.name for m in cluster], "the names")
+    misnamed.restart("--name=m1", "--auto-join=false")
+    await_problem(cluster[0], "have the same name")
+    misnamed.restart("--name=m1")
+    lose_disk(real)
+    real.launch()
+    await_reason(real, "are both named m1")
+    misnamed.stop()
+    await_reason(real, "are both named m1")
+    misnamed.start()
+    expect_whole(cluster)
+    expect_equal(len(ids - {m["ID"] for m in members_of(cluster[0]).values()}), 1, "the number of IDs that were removed")
+
+
+@test
+def a_peer_url_that_leads_elsewhere_is_not_registered() -> None:
+    cluster = cluster_with_data()
+    before, member, other = members_of(cluster[0]), cluster[2], Member(*FLAGS, "--initial-cluster-state=existing", name="other")
+    nowhere = f"http://127.0.0.1:{free_port()}"
+    other.launch()
+    joiner = newcomer(cluster, "new")
+    joiner.launch(f"--initial-advertise-peer-urls={other.peer_url}")
+    await_reason(joiner, "another process, named other, responds there")
+    joiner.stop()
+    member.restart(f"--initial-advertise-peer-urls={nowhere}")
+    member.server.wait_log(f"cannot reach this process at {nowhere}")
+    await_problem(cluster[0], "m2: the cluster has not registered its --initial-advertise-peer-urls")
+    expect("ignoring --initial-advertise-peer-urls" not in member.server.text(), "the log calls the flag ignored")
+    lose_disk(member)
+    member.launch(f"--initial-advertise-peer-urls={nowhere}")
+    await_reason(member, f"cannot reach this process at {nowhere}")
+    expect_equal(members_of(cluster[0]), before, "the members")
+    member.restart()
+    expect_whole(cluster)
+
+
+@test
+def one_of_two_disks_is_absent_for_one_start() -> None:
+    cluster, wal_dir = Cluster(*FLAGS), f"{folder()}/wal"
+    member = cluster[1]
+    member.flags.append(f"--wal-dir={wal_dir}")
+    cluster.start()[0].put("key", "value")
+    for disk in wal_dir, member.data_dir:
+        member.kill()
+        os.rename(disk, f"{disk}.away")
+        member.launch()
+        expect_whole(cluster)
+        member.kill()
+        shutil.rmtree(disk)
+        os.rename(f"{disk}.away", disk)
+        member.launch()
+        expect_whole(cluster)
+    cluster[2].stop()
+    expect_refusal(cluster[2], "is in use by another process", f"--wal-dir={wal_dir}")
+
+
+@test
+def a_disk_that_returns_to_a_new_cluster_reports_two_histories() -> None:
+    cluster = cluster_with_data()
+    cluster.stop()
+    for member in cluster:
+        os.rename(member.data_dir, f"{member.data_dir}.away")
+    cluster.start()
+
+    def return_disk(member: Member) -> None:
+        lose_disk(member)
+        os.rename(f"{member.data_dir}.away", member.data_dir)
+
+    return_disk(cluster[0])
+    cluster[0].launch()
+    await_reason(cluster[0], "there are two histories")
+    await_problem(cluster[1], "m1: there are two histories")
+    for member in cluster.members[1:]:  # as the reason advises
+        return_disk(member)
+    expect_whole(cluster.start())
