@@ -109,6 +109,22 @@ void options_check(const struct orlop_options *o, struct buf *wrong)
         check_endpoints(o, wrong);
 }
 
+/* Programs rely on the scheme deciding, as in etcdctl, so this is not an error. */
+void options_warn_of_plaintext(struct orlop_client *c, const struct orlop_options *o)
+{
+    char **urls;
+
+    if (o->ca_file == NULL && o->cert_file == NULL && o->key_file == NULL && !o->insecure_skip_verify &&
+        (o->server_name == NULL || *o->server_name == 0))
+        return;
+    urls = options_urls(o);
+    for (size_t i = 0; urls[i] != NULL; i++) {
+        if (strncmp(urls[i], "http://", 7) == 0 || strncmp(urls[i], "unix://", 7) == 0)
+            handle_log(c, ORLOP_WARN, "TLS options are set, but this endpoint does not use TLS", "endpoint", urls[i]);
+    }
+    options_free_urls(urls);
+}
+
 void options_refuse(struct orlop_client *c, struct buf *wrong)
 {
     if (wrong->len == 0)

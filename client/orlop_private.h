@@ -46,6 +46,7 @@ bool options_fit_header(const char *text);
 void options_refuse(struct orlop_client *c, struct buf *wrong);
 char **options_urls(const struct orlop_options *o); /* ends with NULL */
 void options_free_urls(char **urls);
+void options_warn_of_plaintext(struct orlop_client *c, const struct orlop_options *o);
 
 /* --- requests --------------------------------------------------------------------------------- */
 

@@ -129,7 +129,7 @@ inline orlop_request *with(orlop_request *r, std::initializer_list<option> optio
 class stream
 {
   public:
-    // Returns when the server has a watch: it reports every later write.
+    // Waits until the server has created a watch, which then reports every later write. If that fails, next() throws.
     explicit stream(orlop_request *r) : s_(orlop_retain(orlop_open(r, nullptr, nullptr))) { orlop_wait_ready(s_.get(), -1); }
     // Also wakes the threads that wait for it.
     void close() noexcept { orlop_cancel(s_.get()); }
@@ -236,8 +236,11 @@ class server
         orlop_server_options o{};
         char why[512];
 
-        for (const std::string &flag : flags)
+        for (const std::string &flag : flags) {
+            if (flag.find('\0') != std::string::npos)
+                throw error(ORLOP_INVALID_ARGUMENT, "a flag contains a zero byte");
             list.push_back(flag.c_str());
+        }
         list.push_back(nullptr);
         o.struct_size = sizeof o;
         o.data_dir = data_dir;

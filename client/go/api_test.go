@@ -150,7 +150,14 @@ func TestAPIWatches(t *testing.T) {
 	span := c.WatchContext(background, Between("a", "c"), WatchOptions{Revision: last, Previous: true})
 	equal(t, string(must(span.Next(-1))[0].Previous.Value), "2")
 	is(t, c.CompactContext(background, last), nil)
-	is(t, errorOf(c.WatchContext(ctx, Key("b"), WatchOptions{Revision: first}).Next(-1)), ErrCompacted)
+	late := c.WatchContext(ctx, Key("b"), WatchOptions{Revision: first})
+	is(t, errorOf(late.Next(-1)), ErrCompacted)
+	equal(t, late.CompactRevision(), last)
+	is(t, errorOf(c.GetAt("b", first)), ErrCompacted)
+	for _, err := range []error{errorOf(c.GetAt("b", last+1000)), errorOf(c.Session(1 << 62))} {
+		equal(t, err.(*Error).Name, "OUT_OF_RANGE")
+		equal(t, errors.Is(err, ErrCompacted), false)
+	}
 	idle := c.WatchContext(ctx, Key("idle"), WatchOptions{})
 	time.AfterFunc(time.Millisecond, cancel)
 	is(t, errorOf(idle.Next(-1)), context.Canceled)
@@ -232,4 +239,20 @@ func TestAPIEndpoints(t *testing.T) {
 	expectError(t, "INVALID_ARGUMENT", errorOf(Connect(Options{Endpoints: s.Endpoint(), Token: "a\nb"}).Get("k")))
 	s.Close()
 	equal(t, errorOf(s.TCPEndpoint()) != nil, true)
+}
+
+func TestAPIRefusesTruncatedAndUnusedOptions(t *testing.T) {
+	errs := []error{errorOf(Start("--data-dir=" + t.TempDir() + "\x00x"))}
+	url := must(started(t).TCPEndpoint())
+	for _, o := range []Options{{Endpoints: url + "\x00x"}, {Endpoints: strings.TrimPrefix(url, "http://"), ServerName: "db"}} {
+		c := Connect(o)
+		errs = append(errs, errorOf(c.Put("k", "v")), errorOf(c.Watch("k", 0).Next(0)), errorOf(c.Follow("k").View(0, -1)),
+			errorOf(c.Session(600)))
+		c.Close()
+	}
+	for i, err := range errs {
+		if e, ok := err.(*Error); !ok || e.Name != "INVALID_ARGUMENT" {
+			t.Errorf("call %d: %v", i, err)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import "C"
 import (
 	"context"
 	"runtime"
+	"strings"
 	"time"
 	"unsafe"
 )
@@ -23,6 +24,23 @@ type Options struct {
 	ConnectTimeout            time.Duration // 0: 2 seconds
 	ServerName                string        // that certificates must be valid for; empty: each endpoint's host
 	Token                     string        // instead of User and Password
+}
+
+func (o Options) check() error {
+	if strings.Contains(o.Endpoints+o.CAFile+o.CertFile+o.KeyFile+o.User+o.Password+o.ServerName+o.Token, "\x00") {
+		return invalid("an option contains a zero byte")
+	}
+	if o.ServerName == "" {
+		return nil
+	}
+	implied := o.Endpoints == ""
+	for _, url := range strings.Split(o.Endpoints, ",") {
+		implied = implied || o.CAFile+o.CertFile == "" && strings.TrimSpace(url) != "" && !strings.Contains(url, "://")
+	}
+	if implied {
+		return invalid("ServerName is set, but an endpoint would not use TLS: begin it with https://")
+	}
+	return nil
 }
 
 // Client may be used by any goroutine.
@@ -50,7 +68,11 @@ func Connect(o Options) *Client {
 	for _, t := range texts {
 		C.free(unsafe.Pointer(t))
 	}
-	return &Client{ownClient(c)}
+	h := ownClient(c)
+	if h.refused = o.check(); h.refused != nil {
+		C.orlop_client_shutdown(c) // so that nothing is sent
+	}
+	return &Client{h}
 }
 
 // Close also ends its calls, sessions, watches and followed prefixes.

@@ -61,6 +61,9 @@ func call(ctx context.Context, request *C.struct_orlop_request) (reply, error) {
 func ask[T any](ctx context.Context, client *clientHandle, request *C.struct_orlop_request, read func(reply) T) (answer T, err error) {
 	r, err := call(ctx, request)
 	runtime.KeepAlive(client)
+	if client.refused != nil {
+		return answer, client.refused
+	}
 	if err == nil {
 		answer = read(r)
 		r.free()

@@ -5,7 +5,10 @@ package orlop
 */
 import "C"
 
-import "errors"
+import (
+	"errors"
+	"strings"
+)
 
 // Errors for errors.Is.
 var (
@@ -14,7 +17,7 @@ var (
 	ErrLost      = errors.New("the lease, lock or leadership has ended")    // matches an Error named NOT_FOUND
 	ErrLocked    = errors.New("the lock has another holder")                // ALREADY_EXISTS
 	ErrClosed    = errors.New("the client, server or stream was closed")    // CANCELLED
-	ErrCompacted = errors.New("the revision is compacted or not available") // OUT_OF_RANGE
+	ErrCompacted = errors.New("the revision is compacted or not available") // OUT_OF_RANGE, after a compaction or a restore
 )
 
 // Error has gRPC's number, its name, such as "OUT_OF_RANGE", and etcd's text.
@@ -30,7 +33,12 @@ func (e *Error) Error() string {
 // Is matches the errors of this package by their status code.
 func (e *Error) Is(target error) bool {
 	return target == ErrLost && e.Code == C.ORLOP_NOT_FOUND || target == ErrLocked && e.Code == C.ORLOP_ALREADY_EXISTS ||
-		target == ErrClosed && e.Code == C.ORLOP_CANCELLED || target == ErrCompacted && e.Code == C.ORLOP_OUT_OF_RANGE
+		target == ErrClosed && e.Code == C.ORLOP_CANCELLED || target == ErrCompacted && e.historyIsGone()
+}
+
+// historyIsGone tells a compaction or a restore from a future revision or a TTL that is too large, which have the same code.
+func (e *Error) historyIsGone() bool {
+	return e.Code == C.ORLOP_OUT_OF_RANGE && (strings.Contains(e.Text, "compacted") || strings.Contains(e.Text, "restored or replaced"))
 }
 
 func newError(code C.enum_orlop_code, text string) error {

@@ -8,6 +8,7 @@ import "C"
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 // Close shuts a handle down, which releases everything but its memory. A finalizer frees the memory, so it is never freed
@@ -28,14 +29,16 @@ func (s *signal) set() {
 }
 
 type clientHandle struct {
-	c      *C.struct_orlop_client
-	closed *signal
+	c       *C.struct_orlop_client
+	refused error // invalid options: the result of every request
+	closed  *signal
 }
 
 type streamHandle struct {
-	s      *C.struct_orlop_stream
-	client *clientHandle
-	closed *signal
+	s         *C.struct_orlop_stream
+	client    *clientHandle
+	compacted atomic.Int64 // the compact revision of the error that ended it
+	closed    *signal
 }
 
 type serverHandle struct {
@@ -47,13 +50,13 @@ type serverHandle struct {
 var pinned sync.Map
 
 func ownClient(c *C.struct_orlop_client) *clientHandle {
-	h := &clientHandle{c, newSignal()}
+	h := &clientHandle{c: c, closed: newSignal()}
 	runtime.SetFinalizer(h, func(h *clientHandle) { C.orlop_client_free(h.c) })
 	return h
 }
 
 func ownStream(client *clientHandle, s *C.struct_orlop_stream) *streamHandle {
-	h := &streamHandle{C.orlop_retain(s), client, newSignal()}
+	h := &streamHandle{s: C.orlop_retain(s), client: client, closed: newSignal()}
 	runtime.SetFinalizer(h, func(h *streamHandle) { C.orlop_close(h.s) })
 	return h
 }

@@ -38,6 +38,9 @@ type Store struct {
 
 // Start takes etcd's flags. Without --data-dir the data is temporary.
 func Start(flags ...string) (*Store, error) {
+	if strings.Contains(strings.Join(flags, ""), "\x00") {
+		return nil, invalid("a flag contains a zero byte")
+	}
 	folder, err := os.MkdirTemp("", "orlop-socket-")
 	if err != nil {
 		return nil, err

@@ -55,10 +55,16 @@ func (s *stream) next(wait time.Duration) (reply, error) {
 	if err := s.ctx.Err(); err != nil {
 		return reply{}, err
 	}
+	if err := s.h.client.refused; err != nil {
+		return reply{}, err
+	}
 	r := C.orlop_read(s.h.s, milliseconds(wait))
 	runtime.KeepAlive(s.h)
 	if r == nil {
 		return reply{}, nil
+	}
+	if revision := (reply{r}).number(C.ORLOP_COMPACT_REVISION); revision != 0 {
+		s.h.compacted.Store(revision)
 	}
 	read, err := checked(r)
 	return read, cause(s.ctx, err)
@@ -79,6 +85,7 @@ type Watch struct {
 }
 
 // Watch tells every change below a prefix from a revision on; 0: every write after Watch has returned.
+// If the watch could not be created, Next returns the error at once.
 func (c *Client) Watch(prefix string, revision int64) *Watch {
 	return c.WatchContext(context.Background(), Prefix(prefix), WatchOptions{Revision: revision})
 }
@@ -89,7 +96,8 @@ type WatchOptions struct {
 	Previous bool  // set Event.Previous
 }
 
-// WatchContext watches a key or range until ctx ends or the watch is closed. Next reports any error.
+// WatchContext watches a key or range until ctx ends or the watch is closed.
+// If the watch could not be created, Next returns the error at once.
 func (c *Client) WatchContext(ctx context.Context, keys Keys, o WatchOptions) *Watch {
 	request := with(keys.bound(C.watch(c.h.c, keys.key)), C.ORLOP_REVISION, o.Revision)
 	s := openUntil(ctx, c.h, withFlag(request, C.ORLOP_PREV_KV, o.Previous))
@@ -97,9 +105,14 @@ func (c *Client) WatchContext(ctx context.Context, keys Keys, o WatchOptions) *W
 	return &Watch{s}
 }
 
-// Next returns the events of one revision; none: nothing came in time. A negative time is for ever.
+// Next returns the events of one or more whole revisions, in order; none: nothing came in time. A negative time is for ever.
 func (w *Watch) Next(wait time.Duration) ([]Event, error) {
 	return w.events(wait)
+}
+
+// CompactRevision is the oldest revision from which a new watch can start, after Next has reported a compaction. Otherwise it is 0.
+func (w *Watch) CompactRevision() int64 {
+	return w.h.compacted.Load()
 }
 
 // Follow is a prefix that is kept in memory and always current.
@@ -124,6 +137,9 @@ func (f *Follow) Changes(wait time.Duration) ([]Event, error) {
 
 // View is everything, as of this revision, such as that of a put, or a later one; 0: whatever is there.
 func (f *Follow) View(revision int64, wait time.Duration) (*View, error) {
+	if err := f.h.client.refused; err != nil {
+		return nil, err
+	}
 	r, err := checked(C.orlop_view(f.h.s, C.int64_t(revision), milliseconds(wait)))
 	runtime.KeepAlive(f.h)
 	if err != nil {

@@ -13,13 +13,29 @@ fn main() {
     for name in ["ORLOP_LIB_DIR", "PKG_CONFIG_PATH", "LIBRARY_PATH"] {
         println!("cargo:rerun-if-env-changed={name}");
     }
-    match library_directories() {
+    match library_directories().and_then(with_run_directory) {
         Ok(directories) => directories.iter().for_each(|d| println!("cargo:rustc-link-search=native={}", d.display())),
         Err(error) => {
             eprintln!("{error}");
             exit(1);
         }
     }
+}
+
+/// `cargo run` and `cargo test` load libraries only from those search paths that are inside the target directory.
+fn with_run_directory(mut directories: Vec<PathBuf>) -> io::Result<Vec<PathBuf>> {
+    let links = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR")).join("run");
+    if links.exists() {
+        fs::remove_dir_all(&links)?;
+    }
+    fs::create_dir(&links)?;
+    for name in ["liborlop.so.0", "liborlop-server.so.0"] {
+        if let Some(library) = directories.iter().find_map(|directory| directory.join(name).canonicalize().ok()) {
+            std::os::unix::fs::symlink(library, links.join(name))?;
+        }
+    }
+    directories.push(links);
+    Ok(directories)
 }
 
 fn library_directories() -> io::Result<Vec<PathBuf>> {

@@ -23,6 +23,13 @@ int main()
     orlop::session session = client->session(600);
     std::string seen;
 
+    try {
+        orlop::server truncated(nullptr, {std::string("--name=a\0b", 10)});
+        assert(false);
+    } catch (const orlop::error &e) {
+        assert(e.code() == ORLOP_INVALID_ARGUMENT);
+    }
+
     orlop::client(server->endpoint().c_str()).put("k", "v");
     for (const orlop_kv &kv : client->list("k").pairs()) // the replies are temporaries
         seen += orlop::view(kv.value);

@@ -27,8 +27,9 @@ def go(program):
 
 
 def rust(program):
+    """Without LD_LIBRARY_PATH: cargo must find the library in ORLOP_LIB_DIR."""
     done = attempt("cargo", "test", "--quiet", "--offline", "--tests", cwd=f"{ROOT}/client/rust",
-                   env=BUILDING | secured(program), seconds=600)
+                   env=BUILDING | secured(program) | {"LD_LIBRARY_PATH": ""}, seconds=600)
     expect(done.returncode == 0, done.stdout[-1500:] + done.stderr[-1500:])
 
 

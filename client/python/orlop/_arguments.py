@@ -5,7 +5,7 @@ import math
 import operator
 import os
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sized
 from typing import Any, Optional, Union
 
 Text = Union[str, bytes, bytearray, memoryview]
@@ -37,6 +37,14 @@ def _int64(name: str, number: int) -> int:
     return number
 
 
+def _flag(name: str, value: object) -> bool:
+    """A key in the place of a flag would count as true: delete("a", "b") must not delete the prefix "a"."""
+    if isinstance(value, (Sized, os.PathLike)):
+        advice = "; for a range, pass end=..." if name == "prefix" else ""
+        raise TypeError(f"{name} must be True or False, not {type(value).__name__}{advice}")
+    return bool(value)
+
+
 def _key_and_value(pair: tuple[Text, Text]) -> tuple[bytes, bytes]:
     if isinstance(pair, (str, bytes, bytearray, memoryview)):
         raise TypeError(f"put_all() takes a mapping or (key, value) pairs, not items of type {type(pair).__name__}")
@@ -44,14 +52,21 @@ def _key_and_value(pair: tuple[Text, Text]) -> tuple[bytes, bytes]:
     return _bytes(key), _bytes(value)
 
 
-def _milliseconds(seconds: float) -> int:
-    """Rounded up, because 0 means no timeout. So does a negative number."""
+def _milliseconds(seconds: Optional[float]) -> int:
+    """Rounded up, because 0 means no timeout. So do None and a negative number."""
+    if seconds is None:
+        return 0
     return math.ceil(min(max(seconds * 1000, 0), _FOREVER_MS))
 
 
+def _wait_seconds(timeout: Optional[float]) -> float:
+    """None and -1 are for ever, as in threading. Any other negative timeout is a deadline that has passed."""
+    return math.inf if timeout is None or timeout == -1 else max(timeout, 0)
+
+
 def _slices(timeout: Optional[float]) -> Iterator[int]:
-    """Waits in milliseconds that add up to the timeout; None or a negative one is for ever."""
-    deadline = math.inf if timeout is None or timeout < 0 else time.monotonic() + timeout
+    """Waits in milliseconds that add up to the timeout."""
+    deadline = time.monotonic() + _wait_seconds(timeout)
     while (left := _milliseconds(deadline - time.monotonic())) > _SLICE_MS:
         yield _SLICE_MS
     yield left
@@ -59,6 +74,7 @@ def _slices(timeout: Optional[float]) -> Iterator[int]:
 
 def _range(key: Text, end: Optional[Text], prefix: bool) -> tuple[bytes, bytes]:
     """The key and the explicit range end, which is empty for one key or a prefix."""
+    _flag("prefix", prefix)
     if end is None:
         return _bytes(key), b""
     if prefix:

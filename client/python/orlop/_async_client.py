@@ -7,7 +7,7 @@ from typing import Optional
 
 from ._arguments import Pairs, Text, _bytes
 from ._async_locks import AsyncLeadership, AsyncLock
-from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening, _Answers, _AsyncStream
+from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening, _Answers, _AsyncStream, _Changes
 from ._c import lib
 from ._operations import Compare, Get, Operation, Order, Txn
 from ._reply import _Reply
@@ -23,7 +23,7 @@ def _running_loop() -> Optional[asyncio.AbstractEventLoop]:
 
 
 class AsyncClient(_Requests):
-    """For asyncio: no thread, the loop waits for the library's descriptor. Made and used inside a running loop."""
+    """For asyncio: no thread, the loop waits for the library's descriptor. Made and used inside one running loop."""
     _own_loop = True
 
     def _begin(self) -> None:
@@ -33,6 +33,10 @@ class AsyncClient(_Requests):
         self._timer: Optional[asyncio.TimerHandle] = None
         self._streams: set[_AsyncStream] = set()  # the library calls back into them, so they must not be collected
         self._loop.add_reader(self._fd, self._step)
+
+    def _check_loop(self) -> None:
+        if _running_loop() is not self._loop and not self._closed:
+            raise Error(Code.FAILED_PRECONDITION, "this AsyncClient belongs to another event loop: create one in each asyncio.run()")
 
     def _deferred(self, close: Callable[[], None]) -> bool:
         """True if `close` must not run here: on another thread, which hands it to the loop, or in a forked child."""
@@ -94,15 +98,9 @@ class AsyncClient(_Requests):
     async def replace(self, key: Text, old: Optional[Text], new: Text) -> bool:
         return (await self.execute(self._replace(key, old, new))).succeeded
 
-    async def changes(self, prefix: Text) -> AsyncGenerator[Event, None]:
+    def changes(self, prefix: Text) -> AsyncGenerator[Event, None]:
         """Everything below a prefix, then every change, also over compactions. A slow reader gets the latest change of each key."""
-        answers = _Answers(self, self._follow(prefix))
-        try:
-            while True:
-                for event in (await answers.next()).events():
-                    yield event
-        finally:
-            answers.close()
+        return _Changes(self, lambda: self._follow(prefix))
 
     async def pairs(self, prefix: Text) -> list[Pair]:
         return (await self._call(self._get(prefix, PREFIX=1))).pairs()
@@ -159,7 +157,7 @@ class AsyncClient(_Requests):
 
     def watch(self, key: Text, prefix: bool = False, revision: int = 0, *, end: Optional[Text] = None,
               previous: bool = False) -> Opening[AsyncWatch]:
-        """Once it has been awaited or entered, the watch reports every later write."""
+        """Once it has been awaited or entered, the watch reports every later write. Raises an Error if it cannot be created."""
         return Opening(lambda: AsyncWatch(self, self._watch(key, prefix, revision, end, previous)))
 
     def session(self, ttl: int) -> Opening[AsyncSession]:

@@ -23,14 +23,26 @@ class AsyncLock(_AsyncStream, _Ownership):
         return ended
 
     async def release(self) -> None:
-        """Returns when it is released. Raises an Error if it had been lost and lost() has not reported that."""
-        settled, self._settled = self._settled or self._closed, True
+        """Returns when it is released. Raises an Error if it had been lost and lost() has not reported that.
+
+        If the request fails, the lease is no longer renewed, and another call sends the request again.
+        """
+        settled, repeated, self._settled = self._settled or self._closed, self._unconfirmed, True
         try:
             if not settled:
                 self._answers.poll()
-                await self._owner._call(self._release())
+            if repeated or not settled:
+                await self._delete_key(repeated)
         finally:
             self.close()
+
+    async def _delete_key(self, repeated: bool) -> None:
+        self._unconfirmed = True
+        try:
+            await self._owner._call(self._release())
+            self._unconfirmed = False
+        except Error as error:
+            self._release_failed(error, repeated)
 
     async def __aexit__(self, raised: object = None, *_: object) -> None:
         try:

@@ -4,11 +4,13 @@ from __future__ import annotations
 import asyncio
 import ctypes as c
 import functools
+import math
 from collections import deque
-from collections.abc import Callable, Coroutine, Generator
+from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
 from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar
 
-from ._c import Handle, lib
+from ._arguments import _wait_seconds
+from ._c import Handle, lib, open_stream
 from ._reply import _Reply
 from ._types import Code, Error, Event, Pair
 
@@ -26,13 +28,18 @@ class _Answers:
     """The replies to one request. The library hands them over inside its steps, one for each call of next()."""
 
     def __init__(self, client: AsyncClient, request: int) -> None:
+        try:
+            client._check_loop()
+        except Error:
+            lib.orlop_request_free(request)
+            raise
         self._client = client
         self._replies: deque[int] = deque()
         self._error: Optional[Error] = None  # ended the stream
         self._came = asyncio.Event()
         self._stream: Optional[Handle] = None
         self._each = _EACH(self._take)  # as long as the stream lives
-        self._stream = Handle(lib.orlop_retain(lib.orlop_open(request, c.cast(self._each, c.c_void_p), None)), lib.orlop_close)
+        self._stream = open_stream(request, c.cast(self._each, c.c_void_p))
 
     def _take(self, _ctx: Optional[int], reply: int) -> None:
         self._replies.append(reply)
@@ -53,6 +60,7 @@ class _Answers:
         while (reply := self._pop()) is None:
             if self._client._closed:
                 raise Error(Code.CANCELLED, "the client was closed")
+            self._client._check_loop()
             self._came.clear()
             lib.orlop_pause(self._stream, False)
             self._client._arm()
@@ -75,6 +83,14 @@ class _Answers:
             await asyncio.sleep(pause)
             pause = min(2 * pause, _READY_POLL_SECONDS)
         self._client._arm()
+
+    def check_created(self) -> None:
+        """Raises the error of a watch that was not created. A compaction is reported after the creation, by next()."""
+        if self._stream is not None and not self._replies and (reply := lib.orlop_read(self._stream, 0)):
+            self._take(None, reply)
+        self._client._arm()
+        if self._replies and lib.orlop_code(self._replies[0]) not in (Code.OK, Code.OUT_OF_RANGE):
+            self._pop()
 
     def close(self) -> None:
         stream, self._stream = self._stream, None
@@ -124,9 +140,9 @@ class _AsyncStream:
             except Error:
                 return
 
-        if timeout != 0:
+        if seconds := _wait_seconds(timeout):
             try:
-                await asyncio.wait_for(drain(), None if timeout is None or timeout < 0 else timeout)
+                await asyncio.wait_for(drain(), None if seconds == math.inf else seconds)
             except asyncio.TimeoutError:
                 pass
         try:
@@ -207,9 +223,45 @@ class AsyncWatch(_AsyncItems[Event]):
 
     async def _start(self) -> None:
         await self._answers.ready()
+        self._answers.check_created()
 
     def _read(self, reply: _Reply) -> list[Event]:
         return reply.events()
+
+
+async def _until_dropped(client: AsyncClient, request: Callable[[], int]) -> AsyncGenerator[_Answers, None]:
+    """The event loop closes a generator that was dropped, and with it these answers."""
+    answers = _Answers(client, request())
+    try:
+        yield answers
+    finally:
+        answers.close()
+
+
+class _Changes(AsyncGenerator[Event, None]):
+    """A generator that continues after a cancelled wait or an error, which would silently end a native one."""
+
+    def __init__(self, client: AsyncClient, request: Callable[[], int]) -> None:
+        self._open = functools.partial(_until_dropped, client, request)
+        self._owner: Optional[AsyncGenerator[_Answers, None]] = None
+        self._events: deque[Event] = deque()
+        self._closed = False
+
+    async def asend(self, value: None) -> Event:
+        if self._owner is None and not self._closed:
+            owner = self._open()
+            self._answers, self._owner = await owner.__anext__(), owner
+        while not self._closed:
+            if self._events:
+                return self._events.popleft()
+            self._events.extend((await self._answers.next()).events())
+        raise StopAsyncIteration
+
+    async def athrow(self, error: Any, value: Any = None, traceback: Any = None) -> Event:
+        self._closed = True
+        if self._owner is not None:
+            await self._owner.aclose()
+        raise error if value is None else value
 
 
 class AsyncObserver(_AsyncItems[Pair]):

@@ -1,9 +1,13 @@
 """liborlop by ctypes. What it has is read from its own header, so nothing is declared twice."""
 import ctypes as c
+import operator
 import re
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from itertools import compress, starmap
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, NoReturn
 
 from ._loader import ADVICE, open_library
@@ -65,24 +69,46 @@ Bytes = structs["orlop_bytes"]
 Kv = structs["orlop_kv"]
 
 
+def deferred(function: Callable[..., int], *arguments: object) -> Iterator[int]:
+    """Calls a function of the library when it is iterated, and yields the pointer unless that is null.
+
+    Python runs signal handlers between bytecodes. A built-in such as deque.extend() makes the call and stores its result without
+    any, so KeyboardInterrupt cannot drop the pointer.
+    """
+    return filter(None, starmap(function, [arguments]))
+
+
+_POINTER = ("_as_parameter_",)
+_NOT_EXITING = map(operator.not_, iter(sys.is_finalizing, None))
+
+
 class Handle:
     """Owns a pointer of the library, and is passed to functions in its place.
 
     A call holds a reference to its arguments, so the pointer is never freed under a thread that uses it.
     The library allows handles to be freed in any order.
     """
+    # Only built-ins run in the finalizer: in Python code, it would swallow a KeyboardInterrupt.
+    _finalize: Callable[[], object] = tuple
+    __del__ = property(operator.attrgetter("_finalize"))
 
-    def __init__(self, pointer: int, free: Callable[[int], None]) -> None:
-        self._free = free
-        self._as_parameter_ = c.c_void_p(pointer)
+    def __init__(self, pointer: Iterable[int], free: Callable[[int], None]) -> None:
+        """`pointer` yields one pointer or none: see deferred()."""
+        self._as_parameter_ = SimpleNamespace()
+        slot = vars(self._as_parameter_)
+        taken = map(slot.pop, compress(_POINTER, _NOT_EXITING), [None])  # removed, because another finalizer may still reach this object
+        self._finalize = partial(list, map(free, filter(None, taken)))
+        slot.update(zip(_POINTER, pointer))  # noqa: B905 (the pointer may be missing)
 
-    def __del__(self, exiting: Callable[[], bool] = sys.is_finalizing) -> None:
-        pointer = self.__dict__.pop("_as_parameter_", None)  # another finalizer may still reach this object
-        if pointer is not None and not exiting():
-            self._free(pointer)
+    def is_null(self) -> bool:
+        return not vars(self._as_parameter_)
 
     def __reduce__(self) -> NoReturn:
         raise TypeError("a handle of liborlop cannot be copied or pickled")
+
+
+def open_stream(request: int, each: object = None) -> Handle:
+    return Handle(map(lib.orlop_retain, deferred(lib.orlop_open, request, each, None)), lib.orlop_close)
 
 
 def borrow(data: bytes) -> Any:

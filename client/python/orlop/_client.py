@@ -5,7 +5,7 @@ import ctypes as c
 from collections.abc import Sequence
 from typing import Optional
 
-from ._arguments import _SLICE_MS, Pairs, Text, _bytes, _milliseconds
+from ._arguments import _SLICE_MS, Pairs, Text, _bytes, _flag
 from ._c import borrow, lib
 from ._locks import Leadership, Lock
 from ._operations import Compare, Get, Operation, Order, Txn
@@ -64,7 +64,7 @@ class Client(_Requests):
         return self._call(self._put_all(pairs)).revision
 
     def delete(self, key: Text, prefix: bool = False, *, end: Optional[Text] = None) -> int:
-        """How many there were."""
+        """Returns the number of deleted keys. For a range, pass `end` by name."""
         return self._call(self._delete(key, prefix, end)).count
 
     def replace(self, key: Text, old: Optional[Text], new: Text) -> bool:
@@ -77,17 +77,26 @@ class Client(_Requests):
     def revoke(self, lease: int) -> None:
         self._call(self._revoke(lease))
 
-    def lock(self, name: Text, session: Session, timeout: float = 0) -> bytes:
-        """Waits for it; the key that stands for it is there until it is deleted or the session ends."""
+    def lock(self, name: Text, session: Session, timeout: Optional[float] = 0) -> bytes:
+        """Waits for it; the key that stands for it is there until it is deleted or the session ends.
+
+        Unlike in acquire(), a timeout of 0 waits for ever.
+        """
+        wait = self._lock_wait(timeout or None)
         request = lib.orlop_lock(self._client, borrow(_bytes(name)), session.lease)
-        return self._call(self._with(request, TIMEOUT_MS=_milliseconds(timeout))).pairs()[0].key
+        return self._call(self._with(request, **{"TIMEOUT_MS": 0, **wait})).pairs()[0].key
 
     def session(self, ttl: int) -> Session:
-        return Session(self._client, self._session(ttl))
+        return Session(self._client, self._session(ttl))._start()
 
-    def watch(self, key: Text, prefix: bool = False, revision: int = 0, *, end: Optional[Text] = None, previous: bool = False) -> Watch:
-        """Returns when the server has the watch: it reports every later write."""
-        return Watch(self._client, self._watch(key, prefix, revision, end, previous))
+    def watch(self, key: Text, prefix: bool = False, revision: int = 0, *, end: Optional[Text] = None, previous: bool = False,
+              check: bool = False) -> Watch:
+        """Waits until the server has created the watch, which then reports every later write, or until that has failed.
+
+        With `check`, this call raises the failure. Otherwise every read of the watch raises it.
+        """
+        check = _flag("check", check)
+        return Watch(self._client, self._watch(key, prefix, revision, end, previous))._created(check)
 
     def follow(self, prefix: Text) -> Follow:
         return Follow(self._client, self._follow(prefix))
@@ -132,15 +141,15 @@ class Client(_Requests):
 
     def keep_alive(self, lease: int) -> Session:
         """Renews a lease in the background until the result is closed."""
-        return Session(self._client, self._keep(lease, once=False))
+        return Session(self._client, self._keep(lease, once=False))._start()
 
     def acquire(self, name: Text, ttl: int = 10, timeout: Optional[float] = None) -> Lock:
         """Waits for a lock with its own lease. A timeout raises Code.DEADLINE_EXCEEDED; with 0, a held lock raises ALREADY_EXISTS."""
-        return Lock(self, self._hold(name, None, ttl, timeout))
+        return Lock(self, self._hold(name, None, ttl, timeout))._start()
 
     def campaign(self, name: Text, value: Text, ttl: int = 10, timeout: Optional[float] = None) -> Leadership:
         """Waits until this candidate leads the election. `ttl` and `timeout` are those of acquire()."""
-        return Leadership(self, self._hold(name, _bytes(value), ttl, timeout))
+        return Leadership(self, self._hold(name, _bytes(value), ttl, timeout))._start()
 
     def observe(self, name: Text) -> Observer:
         return Observer(self._client, self._leader(name, once=False))

@@ -1,16 +1,19 @@
 """Locks and leaderships that release themselves."""
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Optional
+from typing import TYPE_CHECKING, Optional, TypeVar
 
 from ._arguments import Text, _bytes
 from ._c import Handle, borrow, lib
 from ._operations import Compare
-from ._streams import _Stream
-from ._types import Error, Pair
+from ._reply import _Reply
+from ._streams import _pinned, _Stream
+from ._types import Code, Error, Pair
 
 if TYPE_CHECKING:
     from ._client import Client
+
+_L = TypeVar("_L", bound="Lock")
 
 
 class _Ownership:
@@ -20,6 +23,7 @@ class _Ownership:
     lease: int  # keys that are put with this lease are deleted after the release
     _client: Handle
     _settled = False  # it was released, or the program was told that it is lost
+    _unconfirmed = False  # a release was sent, but the key may still exist
 
     def _own(self, pair: Pair) -> None:
         self.key, self.revision, self.lease = pair.key, pair.create_revision, pair.lease
@@ -32,6 +36,12 @@ class _Ownership:
     def _release(self) -> int:
         return int(lib.orlop_release(self._client, borrow(self.key), self.revision))
 
+    def _release_failed(self, error: Error, repeated: bool) -> None:
+        """NOT_FOUND confirms that the key is gone, which for a repeated release is success."""
+        self._unconfirmed = error.code != Code.NOT_FOUND
+        if self._unconfirmed or not repeated:
+            raise error
+
     def _proclaim(self, value: Text) -> int:
         return int(lib.orlop_proclaim(self._client, borrow(self.key), self.revision, borrow(_bytes(value))))
 
@@ -42,7 +52,13 @@ class Lock(_Stream, _Ownership):
     def __init__(self, owner: Client, request: int) -> None:
         super().__init__(owner._client, request)
         self._owner = owner
-        self._own(self._start().pairs()[0])
+
+    def _begin(self, first: _Reply) -> None:
+        self._own(first.pairs()[0])
+
+    def __enter__(self: _L) -> _L:
+        _pinned.pop(self._stream, None)  # if __exit__ is interrupted, dropping the lock releases it
+        return self
 
     def lost(self, timeout: Optional[float] = 0) -> bool:
         """True as soon as it may no longer be held. Waits up to `timeout` seconds for that; None waits for ever."""
@@ -54,14 +70,26 @@ class Lock(_Stream, _Ownership):
         return False
 
     def release(self) -> None:
-        """Returns when it is released. Raises an Error if it had been lost and lost() has not reported that."""
-        settled, self._settled = self._settled or self._closed, True
+        """Returns when it is released. Raises an Error if it had been lost and lost() has not reported that.
+
+        If the request fails, the lease is no longer renewed, and another call sends the request again.
+        """
+        settled, repeated, self._settled = self._settled or self._closed, self._unconfirmed, True
         try:
             if not settled:
                 self._next(0)
-                self._owner._call(self._release())
+            if repeated or not settled:
+                self._delete_key(repeated)
         finally:
             self.close()
+
+    def _delete_key(self, repeated: bool) -> None:
+        self._unconfirmed = True
+        try:
+            self._owner._call(self._release())
+            self._unconfirmed = False
+        except Error as error:
+            self._release_failed(error, repeated)
 
     def __exit__(self, raised: object = None, *_: object) -> None:
         try:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal, Optional, Union
 
-from ._arguments import Text, _bytes, _int64, _range
+from ._arguments import Text, _bytes, _flag, _int64, _range
 
 Order = Literal["key", "version", "create_revision", "mod_revision", "value"]
 Target = Literal["version", "create_revision", "mod_revision", "value", "lease"]
@@ -60,6 +60,8 @@ class Get:
     def __post_init__(self) -> None:
         _range(self.key, self.end, self.prefix)
         _check_choice("order", self.order, _ORDERS)
+        for name in "descending", "keys_only", "count_only", "serializable":
+            _flag(name, getattr(self, name))
         if min(_int64("limit", self.limit), _int64("revision", self.revision)) < 0:
             raise ValueError("limit and revision must not be negative")
 
@@ -72,7 +74,7 @@ class Put:
     previous: bool = False  # return the previous pair
 
     def __post_init__(self) -> None:
-        _bytes(self.key), _bytes(self.value), _int64("lease", self.lease)
+        _bytes(self.key), _bytes(self.value), _int64("lease", self.lease), _flag("previous", self.previous)
 
 
 @dataclass(frozen=True)
@@ -83,6 +85,7 @@ class Delete:
     previous: bool = False  # return the deleted pairs
 
     def __post_init__(self) -> None:
+        _flag("previous", self.previous)
         _range(self.key, self.end, self.prefix)
 
 

@@ -31,6 +31,19 @@ def _event(raw: Any) -> Event:
     return event
 
 
+def _events(reply: Any) -> list[Event]:
+    count = c.c_size_t()
+    events = lib.orlop_events(reply, c.byref(count))
+    return [_event(events[i]) for i in range(count.value)]
+
+
+def _check(reply: Any) -> None:
+    if lib.orlop_code(reply) != 0:
+        error = Error(lib.orlop_code(reply), lib.orlop_text(reply).decode(errors="replace"))
+        error.compact_revision = lib.orlop_number(reply, constants["ORLOP_COMPACT_REVISION"])
+        raise error
+
+
 def _result(reply: Any, operation: Operation, revision: int) -> Result:
     if not isinstance(operation, Txn):
         return Result(revision, _pairs(reply), lib.orlop_count(reply), lib.orlop_more(reply), True, [])
@@ -47,11 +60,8 @@ class _Reply:
     """An answer of the library's. Raises what went wrong."""
 
     def __init__(self, reply: int) -> None:
-        self._reply = Handle(reply, lib.orlop_reply_free)
-        if lib.orlop_code(reply) != 0:
-            error = Error(lib.orlop_code(reply), lib.orlop_text(reply).decode(errors="replace"))
-            error.compact_revision = self.number("COMPACT_REVISION")
-            raise error
+        self._reply = Handle([reply], lib.orlop_reply_free)
+        _check(reply)
 
     @property
     def revision(self) -> int:
@@ -71,9 +81,7 @@ class _Reply:
         return next((p.value for p in self.pairs()), None)
 
     def events(self) -> list[Event]:
-        count = c.c_size_t()
-        events = lib.orlop_events(self._reply, c.byref(count))
-        return [_event(events[i]) for i in range(count.value)]
+        return _events(self._reply)
 
     def first(self) -> Optional[Pair]:
         return next(iter(self.pairs()), None)

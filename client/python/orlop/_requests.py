@@ -2,30 +2,38 @@
 from __future__ import annotations
 
 import ctypes as c
+import math
 import os
 from collections.abc import Mapping
 from typing import Optional
 
-from ._arguments import Pairs, Path, Text, _bytes, _c_string, _int64, _key_and_value, _milliseconds, _range
-from ._c import Handle, Kv, borrow, constants, lib, structs
+from ._arguments import Pairs, Path, Text, _bytes, _c_string, _flag, _int64, _key_and_value, _milliseconds, _range, _wait_seconds
+from ._c import Handle, Kv, borrow, constants, deferred, lib, structs
 from ._operations import _RELATIONS, Compare, Delete, Get, Operation, Put, Txn
+from ._options import Endpoints, _check_tls, _endpoint_list
 
 
 class _Requests:
-    """What both kinds of clients are given, and what they ask for: requests of the library's. `timeout` in seconds; 0: none."""
+    """What both kinds of clients are given, and what they ask for: requests of the library's. `timeout` in seconds; 0 or None: none."""
     _own_loop = False
 
-    def __init__(self, endpoints: Optional[str] = None, *, user: Optional[str] = None, password: Optional[str] = None, timeout: float = 0,
-                 ca_file: Optional[Path] = None, cert_file: Optional[Path] = None, key_file: Optional[Path] = None,
-                 server_name: Optional[str] = None, token: Optional[str] = None, connect_timeout: float = 0) -> None:
+    def __init__(self, endpoints: Optional[Endpoints] = None, *, user: Optional[str] = None, password: Optional[str] = None,
+                 timeout: Optional[float] = 0, ca_file: Optional[Path] = None, cert_file: Optional[Path] = None,
+                 key_file: Optional[Path] = None, server_name: Optional[str] = None, token: Optional[str] = None,
+                 connect_timeout: Optional[float] = 0) -> None:
+        endpoints = _endpoint_list(endpoints)
         given = {"endpoints": endpoints, "user": user, "password": password, "server_name": server_name, "token": token}
+        for name, text in given.items():
+            if not (text is None or isinstance(text, str)):
+                raise TypeError(f"{name} must be a str, not {type(text).__name__}")
         texts = {k: v.encode() for k, v in given.items() if v is not None}
         files = {k: os.fsencode(v) for k, v in {"ca_file": ca_file, "cert_file": cert_file, "key_file": key_file}.items() if v is not None}
+        _check_tls(endpoints, {**texts, **files})
         options = structs["orlop_options"](own_loop=self._own_loop, call_timeout_ms=_milliseconds(timeout),
                                            connect_timeout_ms=_milliseconds(connect_timeout),
                                            **{k: _c_string(k, v) for k, v in {**texts, **files}.items()})
         options.struct_size = c.sizeof(options)
-        self._client = Handle(lib.orlop_connect(c.byref(options)), lib.orlop_client_free)
+        self._client = Handle(deferred(lib.orlop_connect, c.byref(options)), lib.orlop_client_free)
         self._begin()
 
     def _begin(self) -> None:
@@ -51,20 +59,20 @@ class _Requests:
         return int(lib.orlop_put_all(self._client, (Kv * len(given))(*((borrow(k), borrow(v)) for k, v in given)), len(given)))
 
     def _delete(self, key: Text, prefix: bool, end: Optional[Text]) -> int:
-        return self._ranged("orlop_delete", key, end, bool(prefix))
+        return self._ranged("orlop_delete", key, end, prefix)
 
     def _replace(self, key: Text, old: Optional[Text], new: Text) -> Txn:
         return Txn([Compare(key, "version", "==", 0) if old is None else Compare(key, "value", "==", old)], [Put(key, new)])
 
     def _watch(self, key: Text, prefix: bool, revision: int, end: Optional[Text], previous: bool) -> int:
-        return self._ranged("orlop_watch", key, end, prefix, REVISION=revision, PREV_KV=previous)
+        return self._ranged("orlop_watch", key, end, prefix, REVISION=revision, PREV_KV=_flag("previous", previous))
 
     def _follow(self, prefix: Text) -> int:
         return self._with(lib.orlop_follow(self._client, borrow(_bytes(prefix))), PREFIX=1)
 
     def _ranged(self, build: str, key: Text, end: Optional[Text], prefix: bool, **options: int) -> int:
         first, last = _range(key, end, prefix)
-        request = self._with(getattr(lib, build)(self._client, borrow(first)), PREFIX=prefix, **options)
+        request = self._with(getattr(lib, build)(self._client, borrow(first)), PREFIX=bool(prefix), **options)
         return int(lib.orlop_until(request, borrow(last))) if last else request
 
     def _operation(self, op: Operation) -> int:
@@ -115,6 +123,7 @@ class _Requests:
         return self._with(lib.orlop_lease_keep(self._client, _int64("lease", lease)), UNARY=once)
 
     def _time_to_live(self, lease: int, keys: bool) -> int:
+        keys = _flag("keys", keys)
         return self._with(lib.orlop_lease_ttl(self._client, _int64("lease", lease)), KEYS=keys)
 
     def _revoke(self, lease: int) -> int:
@@ -123,9 +132,13 @@ class _Requests:
     def _session(self, ttl: int) -> int:
         return int(lib.orlop_session(self._client, _int64("ttl", ttl)))
 
+    def _lock_wait(self, timeout: Optional[float]) -> dict[str, int]:
+        seconds = _wait_seconds(timeout)
+        return {} if seconds == math.inf else {"TIMEOUT_MS": _milliseconds(seconds), "NO_WAIT": seconds == 0}
+
     def _hold(self, name: Text, value: Optional[Text], ttl: int, timeout: Optional[float]) -> int:
         """A lock, or with a value a leadership."""
-        wait = {} if timeout is None else {"TIMEOUT_MS": _milliseconds(timeout), "NO_WAIT": timeout <= 0}
+        wait = self._lock_wait(timeout)
         given = self._client, borrow(_bytes(name)), _int64("ttl", ttl)
         request = lib.orlop_hold_lock(*given) if value is None else lib.orlop_hold_leadership(*given, borrow(_bytes(value)))
         return self._with(request, **wait)

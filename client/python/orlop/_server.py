@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from typing import Optional
 
 from ._arguments import Path, _c_string
-from ._c import Handle, lib, structs
+from ._c import Handle, deferred, lib, structs
 from ._client import Client
 from ._streams import _pinned
 from ._types import Code, Error
@@ -30,15 +30,14 @@ class Server:
         listed = (c.c_char_p * (len(given) + 1))(*given, None)
         options.flags = c.cast(listed, c.c_void_p)
         why = c.create_string_buffer(512)
-        server = lib.orlop_server_start(c.byref(options), c.cast(why, c.c_void_p), len(why))
-        if not server:
+        self._server = Handle(deferred(lib.orlop_server_start, c.byref(options), c.cast(why, c.c_void_p), len(why)), lib.orlop_server_stop)
+        if self._server.is_null():
             raise Error(Code["FAILED_PRECONDITION"], why.value.decode(errors="replace"))
-        self._server = Handle(server, lib.orlop_server_stop)
         _pinned[self._server] = None
 
     def client(self) -> Client:
         client = Client.__new__(Client)
-        client._client = Handle(lib.orlop_server_client(self._server), lib.orlop_client_free)
+        client._client = Handle(deferred(lib.orlop_server_client, self._server), lib.orlop_client_free)
         return client
 
     def endpoint(self) -> str:

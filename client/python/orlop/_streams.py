@@ -1,17 +1,18 @@
 """The streams of the blocking client: watches, watch caches, leases and election observers."""
 from __future__ import annotations
 
+import threading
 import time
 from collections import deque
-from collections.abc import Iterator
-from typing import Optional, TypeVar
+from typing import Generic, Optional, TypeVar, Union
 
-from ._arguments import _SLICE_MS, _int64, _slices
-from ._c import Handle, lib
-from ._reply import View, _Reply
-from ._types import Error, Event, Pair
+from ._arguments import _SLICE_MS, _int64, _slices, _wait_seconds
+from ._c import Handle, deferred, lib, open_stream
+from ._reply import View, _check, _events, _pairs, _Reply
+from ._types import Code, Error, Event, Pair
 
 _S = TypeVar("_S", bound="_Stream")
+_T = TypeVar("_T")
 
 # Open sessions, locks and servers, each with the client that it needs. Dropping the last reference to one must not release its locks
 # or stop it: only close() does.
@@ -22,7 +23,7 @@ class _Stream:
     def __init__(self, client: Handle, request: int) -> None:
         self._client = client
         self._closed = False
-        self._stream = Handle(lib.orlop_retain(lib.orlop_open(request, None, None)), lib.orlop_close)
+        self._stream = open_stream(request)
 
     def close(self) -> None:
         """Also wakes the threads that wait for it."""
@@ -42,58 +43,135 @@ class _Stream:
                 return _Reply(reply)
         return None
 
-    def _wait(self) -> Optional[_Reply]:
-        """The next reply; None if this stream was closed."""
-        try:
-            return self._next(None)
-        except Error:
-            if not self._closed:
-                raise
-        return None
+    def _begin(self, first: _Reply) -> None:
+        """Reads the first reply of a stream that is started with _start()."""
 
-    def _start(self) -> _Reply:
-        """Waits for the first reply of a stream that then lives until it is closed. Whatever interrupts the wait closes it."""
+    def _start(self: _S) -> _S:
+        """Waits for the first reply of a stream that then lives until it is closed. Whatever interrupts this closes it."""
         try:
             while (reply := self._next(None)) is None:
                 pass
+            self._begin(reply)
             _pinned[self._stream] = self._client
+            return self
         except BaseException:
             self.close()
             raise
-        return reply
 
 
-class Watch(_Stream):
-    """Events, one after the other. The iteration ends when the watch is closed."""
+class _Queue(_Stream, Generic[_T]):
+    """A stream that loses no item when a signal handler raises an exception.
+
+    A reply is queued by the call that reads it, and is replaced by its items in one assignment. An item is removed last, by
+    the public method itself and without a call, because Python runs signal handlers after calls.
+    """
 
     def __init__(self, client: Handle, request: int) -> None:
+        self._queue: deque[Union[int, deque[_T]]] = deque()
+        self._decoding = threading.RLock()
         super().__init__(client, request)
-        self._events: deque[Event] = deque()  # kept here, so that a loop that is left and entered again loses none
-        while not lib.orlop_wait_ready(self._stream, _SLICE_MS):
-            pass
 
-    def __iter__(self) -> Iterator[Event]:
+    def _decode(self, reply: int) -> list[_T]:
+        raise NotImplementedError
+
+    def _head(self) -> Optional[deque[_T]]:
+        with self._decoding:
+            while self._queue:
+                head = self._queue[0]
+                if isinstance(head, int):
+                    self._replace_head(head)
+                elif head:
+                    return head
+                else:
+                    del self._queue[0]
+        return None
+
+    def _replace_head(self, reply: int) -> None:
+        try:
+            _check(reply)
+            self._queue[0] = deque(self._decode(reply))
+        except Error:  # the library repeats it for the next read
+            del self._queue[0]
+            lib.orlop_reply_free(reply)
+            raise
+        lib.orlop_reply_free(reply)
+
+    def _items(self, timeout: Optional[float]) -> Optional[deque[_T]]:
+        """The oldest unread items, of which the caller removes the first; None if none arrived in time."""
+        for wait in _slices(timeout):
+            if (items := self._head()) is None:
+                self._queue.extend(deferred(lib.orlop_read, self._stream, wait))
+                items = self._head()
+            if items is not None:
+                return items
+        return None
+
+
+class _Items(_Queue[_T]):
+    def __iter__(self: _S) -> _S:
+        return self
+
+    def __next__(self) -> _T:
         while not self._closed:
-            if self._events:
-                yield self._events.popleft()
-                continue
-            if reply := self._wait():
-                self._events.extend(reply.events())
+            try:
+                items = self._items(None)
+            except Error:
+                if not self._closed:
+                    raise
+                break
+            if items:
+                item = items[0]
+                del items[0]
+                return item
+        raise StopIteration
 
-    def next(self, timeout: Optional[float] = None) -> Optional[Event]:
-        """The next event; None if none arrived in time."""
-        if not self._events and (reply := self._next(timeout)):
-            self._events.extend(reply.events())
-        return self._events.popleft() if self._events else None
+    def next(self, timeout: Optional[float] = None) -> Optional[_T]:
+        """The next item; None if none arrived in time."""
+        while (items := self._items(timeout)) is not None:
+            if items:  # unless another thread took it
+                item = items[0]
+                del items[0]
+                return item
+        return None
 
 
-class Follow(_Stream):
+class Watch(_Items[Event]):
+    """Events, one after the other. The iteration ends when the watch is closed."""
+
+    def _decode(self, reply: int) -> list[Event]:
+        return _events(reply)
+
+    def _created(self, check: bool) -> Watch:
+        try:
+            while not lib.orlop_wait_ready(self._stream, _SLICE_MS):
+                pass
+            if check:
+                self._check_created()
+            return self
+        except BaseException:
+            self.close()
+            raise
+
+    def _check_created(self) -> None:
+        self._queue.extend(deferred(lib.orlop_read, self._stream, 0))
+        first = self._queue[0] if self._queue else None
+        if isinstance(first, int) and lib.orlop_code(first) != Code.OUT_OF_RANGE:  # a compaction is reported after the creation
+            self._head()
+
+
+class Follow(_Queue[list[Event]]):
     """A prefix that is kept in memory and always current."""
+
+    def _decode(self, reply: int) -> list[list[Event]]:
+        return [_events(reply)]
 
     def changes(self, timeout: Optional[float] = None) -> list[Event]:
         """What has changed since the last time, at first everything; [] when nothing has, in time, or what had was undone."""
-        reply = self._next(timeout)
-        return [] if reply is None else reply.events()
+        if not (items := self._items(timeout)):
+            return []
+        events = items[0]
+        del items[0]
+        return events
 
     def view(self, revision: int = 0, timeout: Optional[float] = None) -> View:
         """As of this revision, such as that of a put, or a later one."""
@@ -106,31 +184,25 @@ class Follow(_Stream):
         return View(lib.orlop_view(self._stream, revision, 0))
 
 
-class Observer(_Stream):
+class Observer(_Items[Pair]):
     """Yields the leader of an election, then every new leader or value. The iteration ends when the observer is closed."""
 
-    def __iter__(self) -> Iterator[Pair]:
-        while not self._closed and (reply := self._wait()):
-            yield reply.pairs()[0]
-
-    def next(self, timeout: Optional[float] = None) -> Optional[Pair]:
-        """The next leader or value; None if none arrived in time."""
-        reply = self._next(timeout)
-        return None if reply is None else reply.first()
+    def _decode(self, reply: int) -> list[Pair]:
+        return _pairs(reply)
 
 
 class Session(_Stream):
     """A lease, renewed until this is closed. Closing revokes a lease from session(), but not one passed to keep_alive()."""
+    lease: int
 
-    def __init__(self, client: Handle, request: int) -> None:
-        super().__init__(client, request)
-        self.lease = self._start().number("LEASE_ID")
+    def _begin(self, first: _Reply) -> None:
+        self.lease = first.number("LEASE_ID")
 
     def lost(self, timeout: Optional[float] = 0) -> bool:
         """True as soon as the lease may have expired. Waits up to `timeout` seconds for that; None waits for ever."""
-        deadline = None if timeout is None or timeout < 0 else time.monotonic() + timeout
+        deadline = time.monotonic() + _wait_seconds(timeout)
         try:
-            while self._next(None if deadline is None else max(deadline - time.monotonic(), 0)):
+            while self._next(max(deadline - time.monotonic(), 0)):
                 pass  # a renewal
         except Error:
             return True

@@ -85,8 +85,17 @@ impl Options {
     pub fn connect(&self) -> Result<Client<'static>> {
         match self.invalid {
             Some(name) => Err(error(sys::INVALID_ARGUMENT, format!("{name} contains a zero byte"))),
+            None if self.server_name_without_tls() => {
+                Err(error(sys::INVALID_ARGUMENT, "server_name is set, but an endpoint would not use TLS: begin it with https://"))
+            }
             None => Ok(self.client()),
         }
+    }
+    fn server_name_without_tls(&self) -> bool {
+        let has_certificate = self.ca_file.is_some() || self.cert_file.is_some();
+        let implies_http = |url: &str| !has_certificate && !url.trim().is_empty() && !url.contains("://");
+        self.server_name.as_ref().map_or(false, |name| !name.as_bytes().is_empty())
+            && self.endpoints.as_ref().map_or(true, |urls| urls.to_string_lossy().split(',').any(implies_http))
     }
     pub(crate) fn client(&self) -> Client<'static> {
         let text = |text: &Option<CString>| text.as_ref().map_or(ptr::null(), |text| text.as_ptr());

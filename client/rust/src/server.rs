@@ -25,7 +25,8 @@ impl Drop for Server {
 impl Server {
     /// `flags` are etcd's, such as `--data-dir=store`; without that one the data is temporary.
     pub fn start(flags: &[&str]) -> Result<Server> {
-        let flags: Vec<_> = flags.iter().map(|f| CString::new(*f).unwrap_or_default()).collect();
+        let flag = |f: &&str| CString::new(*f).map_err(|_| error(sys::INVALID_ARGUMENT, "a flag contains a zero byte"));
+        let flags = flags.iter().map(flag).collect::<Result<Vec<_>>>()?;
         let mut list: Vec<_> = flags.iter().map(|f| f.as_ptr()).collect();
         let mut why = [0; 512];
         let mut o: sys::server_options = unsafe { std::mem::zeroed() };

@@ -28,7 +28,8 @@ impl Canceller {
     }
 }
 
-pub(crate) struct Stream<'c>(Canceller, PhantomData<(&'c (), *mut sys::stream)>);
+/// The number is the compact revision of the error that ended it, or 0.
+pub(crate) struct Stream<'c>(Canceller, i64, PhantomData<(&'c (), *mut sys::stream)>);
 unsafe impl Send for Stream<'_> {}
 
 impl Drop for Stream<'_> {
@@ -40,7 +41,7 @@ impl Drop for Stream<'_> {
 impl Stream<'_> {
     pub(crate) fn of(request: *mut sys::request) -> Self {
         let stream = unsafe { sys::orlop_retain(sys::orlop_open(request, ptr::null(), ptr::null_mut())) };
-        Stream(Canceller(Arc::new(Handle(stream))), PhantomData)
+        Stream(Canceller(Arc::new(Handle(stream))), 0, PhantomData)
     }
     fn raw(&self) -> *mut sys::stream {
         self.0 .0 .0
@@ -50,7 +51,11 @@ impl Stream<'_> {
     }
     pub(crate) fn next(&mut self, wait: Option<Duration>) -> Result<Option<Reply>> {
         let r = unsafe { sys::orlop_read(self.raw(), milliseconds(wait)) };
-        if r.is_null() { Ok(None) } else { Reply::checked(r).map(Some) }
+        if r.is_null() {
+            return Ok(None);
+        }
+        self.1 = self.1.max(unsafe { sys::orlop_number(r, sys::COMPACT_REVISION) });
+        Reply::checked(r).map(Some)
     }
     /// Waits for the next reply of a stream that ends only with an error.
     pub(crate) fn wait(&mut self) -> Result<Reply> {
@@ -83,6 +88,10 @@ impl WatchOptions {
 pub struct Watch<'c>(Stream<'c>);
 
 impl Watch<'_> {
+    /// After [`Watch::next`] has reported a compaction: the oldest revision from which a new watch can start.
+    pub fn compact_revision(&self) -> Option<i64> {
+        (self.0 .1 != 0).then_some(self.0 .1)
+    }
     /// None: nothing came in time. After an error, every call returns that error.
     pub fn next(&mut self, wait: Option<Duration>) -> Result<Option<Reply>> {
         self.0.next(wait)
@@ -111,6 +120,7 @@ impl Follow<'_> {
 
 impl Client<'_> {
     /// Everything below a prefix from a revision on; 0: every write after this call has returned.
+    /// If the watch could not be created, [`Watch::next`] returns the error at once.
     pub fn watch(&self, prefix: impl AsRef<[u8]>, revision: i64) -> Watch<'_> {
         self.watch_keys(Keys::prefix(prefix), WatchOptions::new().revision(revision))
     }

@@ -95,6 +95,7 @@ pub const HEADER_REVISION: c_int = 0;
 pub const LEASE_ID: c_int = 4;
 pub const TTL: c_int = 5;
 pub const GRANTED_TTL: c_int = 6;
+pub const COMPACT_REVISION: c_int = 7;
 pub const INVALID_ARGUMENT: c_int = 3;
 pub const NOT_FOUND: c_int = 5;
 pub const FAILED_PRECONDITION: c_int = 9;

@@ -14,6 +14,7 @@ fn a_watch_has_later_writes_and_repeats_its_error() -> orlop::Result<()> {
     for _ in 0..2 {
         assert_eq!(compacted.next(None).err().map(|e| e.name), Some("OUT_OF_RANGE"));
     }
+    assert_eq!((watch.compact_revision(), compacted.compact_revision()), (None, Some(3)));
     Ok(())
 }
 
@@ -27,4 +28,11 @@ fn a_lock_with_a_tiny_timeout_gives_up() -> orlop::Result<()> {
         assert!(client.lock("l", &waiter, Some(wait)).is_err());
     }
     Ok(())
+}
+
+#[test]
+fn truncated_and_unused_options_are_refused() {
+    assert_eq!(orlop::Server::start(&["--name=a\0b"]).err().map(|e| e.name), Some("INVALID_ARGUMENT"));
+    let connect = |url| orlop::Options::new(url).server_name("db").connect().err().map(|e| e.name);
+    assert_eq!((connect("127.0.0.1:1"), connect("https://127.0.0.1:1")), (Some("INVALID_ARGUMENT"), None));
 }

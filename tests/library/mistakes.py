@@ -1,0 +1,132 @@
+"""A mistaken argument or a failed call in Python gives an error, not a wrong result or a hang."""
+from testlib import Member, free_port, test
+from user_programs import python
+
+
+@test
+def a_string_is_not_a_boolean():
+    python('''
+        from orlop import Compare, Delete, Get, Put
+        async def main(server, etcd):
+            async with orlop.AsyncClient(server.endpoint()) as concurrent:
+                wrong = [lambda: Delete("a", None, "b"), lambda: Delete("a", previous="no"), lambda: Put("a", "", previous="no"),
+                         lambda: Compare("a", "version", "==", 1, None, "b"), lambda: etcd.watch("a", check="no"),
+                         *(lambda n=name: Get("a", **{n: "no"}) for name in ("descending", "keys_only", "count_only", "serializable"))]
+                for client in etcd, concurrent:
+                    wrong += [lambda c=client, e=end: c.delete("a", e) for end in ("a/2", b"a/2", "", ["a/2"])]
+                    wrong += [lambda c=client: c.watch("a", "b"), lambda c=client: c.watch("a", previous="no"),
+                              lambda c=client: c.range("a", prefix="no"), lambda c=client: c.time_to_live(1, "no")]
+                for call in wrong:
+                    try:
+                        await call()
+                        raise AssertionError("it was accepted")
+                    except TypeError as error:
+                        assert "must be True or False" in str(error), error
+        with orlop.Server() as server, orlop.Client([server.endpoint()], timeout=None) as etcd:
+            etcd.put_all({"a": "", "ab": ""})
+            asyncio.run(main(server, etcd))
+            assert (etcd.delete("a", None), etcd.delete("a", 1)) == (1, 1)
+    ''')
+
+
+@test
+def unused_tls_options_are_reported():
+    python('''
+        import warnings
+        url = sys.argv[1]
+        bare = url.removeprefix("http://")
+        for endpoint, options in (url, {"ca_file": "ca"}), (url, {"server_name": "db"}), (bare, {"key_file": "key"}):
+            with warnings.catch_warnings(record=True) as seen:
+                warnings.simplefilter("always", RuntimeWarning)
+                orlop.Client(endpoint, **options).put("k", "v")
+            assert "does not use TLS" in str(seen[0].message)
+        try:
+            orlop.Client(bare, server_name="db")
+            raise AssertionError("it was accepted")
+        except ValueError as error:
+            assert "https://" in str(error)
+    ''', Member().start().url)
+
+
+@test
+def a_checked_or_awaited_watch_raises_if_it_was_not_created():
+    python('''
+        import socket
+        async def watch(url):
+            async with orlop.AsyncClient(url, timeout=0.05) as etcd:
+                await etcd.watch("k")
+        silent = socket.create_server(("127.0.0.1", 0))
+        for port in silent.getsockname()[1], sys.argv[1]:
+            url = f"127.0.0.1:{port}"
+            for call in lambda: orlop.Client(url, timeout=0.05).watch("k", check=True), lambda: asyncio.run(watch(url)):
+                try:
+                    call()
+                    raise AssertionError("it has returned")
+                except orlop.Error as error:
+                    assert error.code.name in ("UNAVAILABLE", "DEADLINE_EXCEEDED"), error
+        with orlop.Server() as server, server.client() as etcd:
+            revision = etcd.put("k", "v")
+            assert etcd.watch("k", revision=revision, check=True).next().value == b"v"
+    ''', free_port())
+
+
+@test
+def a_repeated_release_succeeds_only_when_the_key_is_gone():
+    member = Member().start()
+    python('''
+        async def main():
+            etcd, concurrent = orlop.Client(sys.argv[1]), orlop.AsyncClient(sys.argv[1])
+            first, second = etcd.acquire("a", 600), await concurrent.acquire("b", 600)
+            os.kill(int(sys.argv[2]), signal.SIGKILL)
+            for _ in range(2):
+                errors = await asyncio.gather(asyncio.to_thread(first.release), second.release(), return_exceptions=True)
+                assert all(error and error.code.name in ("UNAVAILABLE", "DEADLINE_EXCEEDED") for error in errors), errors
+            until(lambda: "State:\\tZ" in open(f"/proc/{sys.argv[2]}/status").read(), "the member to die")
+            with orlop.Server(sys.argv[3], [*sys.argv[4:], "--log-level=fatal"]) as server:
+                assert server.client().revision() >= second.revision
+                first.release(), await second.release()
+                assert server.client().count("") == 0
+        asyncio.run(main())
+    ''', member.url, member.server.process.pid, member.data_dir, *member.arguments())
+
+
+@test
+def a_negative_timeout_has_expired_except_minus_one():
+    python('''
+        async def lost(url):
+            async with orlop.AsyncClient(url) as etcd, etcd.session(600) as session:
+                return await session.lost(-0.01)
+        with orlop.Server() as server, server.client() as etcd:
+            lock, watch, session = etcd.acquire("l", 600), etcd.watch("k"), etcd.session(600)
+            assert watch.next(-0.01) is None and not lock.lost(-0.01) and not session.lost(-5) and not asyncio.run(lost(server.endpoint()))
+            fails("DEADLINE_EXCEEDED", etcd.follow("k").view, 10**9, -0.01)
+            fails("ALREADY_EXISTS", etcd.lock, "l", session, -0.01)
+            threading.Timer(0.05, etcd.put, ("k", "v")).start()
+            assert watch.next(-1).value == b"v"
+            threading.Timer(0.05, lock.release).start()
+            etcd.lock("l", session, timeout=0)
+    ''')
+
+
+@test
+def changes_continue_after_a_timeout_and_a_second_loop_is_refused():
+    python('''
+        async def main(url):
+            etcd = orlop.AsyncClient(url)
+            changes = etcd.changes("k")
+            for value in b"1", b"2":
+                try:
+                    await asyncio.wait_for(changes.__anext__(), 0.01)
+                    raise AssertionError("it has returned")
+                except asyncio.TimeoutError:
+                    await etcd.put("k", value)
+                assert (await changes.__anext__()).value == value
+            await changes.aclose()
+            assert [event async for event in changes] == []
+            return etcd
+        with orlop.Server() as server:
+            etcd = asyncio.run(main(server.endpoint()))
+            assert "another event loop" in fails("FAILED_PRECONDITION", asyncio.run, etcd.put("k", "3"))
+            etcd.close()
+            assert server.client().get("k") == b"2"
+    ''')
