@@ -223,7 +223,7 @@ static void touch(struct cs_watcher *w)
 
 static void create(struct cs_watcher *w)
 {
-    uint8_t key[CS_KEY_BYTES], end[CS_KEY_BYTES];
+    uint8_t key[CS_KEY_BYTES] = {0}, end[CS_KEY_BYTES];
     struct watch_create create = {.key = bytes_of(key, sizeof key),
                                   .start_rev = w->next_rev,
                                   .progress_notify = true,
