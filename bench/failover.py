@@ -19,6 +19,7 @@ def one_round(kind: str, kills: int) -> list[dict[str, float]]:
     found = []
     with Trio(kind) as trio, subprocess.Popen([os.path.join(ROOT, "tests/cluster/run"), "gaps", *(m.url for m in trio.members)],
                                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as writers:
+        assert writers.stdout is not None
         for _ in range(kills):
             leader = trio.find_leader()
             print(leader.pid, leader.url, file=writers.stdin, flush=True)
@@ -34,7 +35,7 @@ def failover(rounds: int) -> list[str]:
         for kind in list(found)[::1 if n % 2 == 0 else -1]:
             found[kind] += one_round(kind, KILLS_PER_ROUND)
             say(f"  {kind}: {len(found[kind])} kills")
-    rows = []
+    rows: list[list[float | str]] = []
     for key, writer in WRITERS.items():
         base = statistics.median(gaps[key] for gaps in found["etcd"])
         for kind, results in found.items():

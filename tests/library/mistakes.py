@@ -91,14 +91,14 @@ def a_repeated_release_succeeds_only_when_the_key_is_gone():
 
 
 @test
-def a_negative_timeout_has_expired_except_minus_one():
+def a_timeout_just_below_zero_has_expired():
     python('''
         async def lost(url):
             async with orlop.AsyncClient(url) as etcd, etcd.session(600) as session:
                 return await session.lost(-0.01)
         with orlop.Server() as server, server.client() as etcd:
             lock, watch, session = etcd.acquire("l", 600), etcd.watch("k"), etcd.session(600)
-            assert watch.next(-0.01) is None and not lock.lost(-0.01) and not session.lost(-5) and not asyncio.run(lost(server.endpoint()))
+            assert watch.next(-0.01) is None and not lock.lost(-0.01) and not session.lost(-0.5) and not asyncio.run(lost(server.endpoint()))
             fails("DEADLINE_EXCEEDED", etcd.follow("k").view, 10**9, -0.01)
             fails("ALREADY_EXISTS", etcd.lock, "l", session, -0.01)
             threading.Timer(0.05, etcd.put, ("k", "v")).start()

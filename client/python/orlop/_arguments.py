@@ -60,8 +60,8 @@ def _milliseconds(seconds: Optional[float]) -> int:
 
 
 def _wait_seconds(timeout: Optional[float]) -> float:
-    """None and -1 are for ever, as in threading. Any other negative timeout is a deadline that has passed."""
-    return math.inf if timeout is None or timeout == -1 else max(timeout, 0)
+    """None, -1 and less are for ever, as in earlier releases. Between -1 and 0, a deadline has just passed."""
+    return math.inf if timeout is None or timeout <= -1 else max(timeout, 0)
 
 
 def _slices(timeout: Optional[float]) -> Iterator[int]:
