@@ -98,7 +98,8 @@ def a_timeout_just_below_zero_has_expired():
                 return await session.lost(-0.01)
         with orlop.Server() as server, server.client() as etcd:
             lock, watch, session = etcd.acquire("l", 600), etcd.watch("k"), etcd.session(600)
-            assert watch.next(-0.01) is None and not lock.lost(-0.01) and not session.lost(-0.5) and not asyncio.run(lost(server.endpoint()))
+            assert watch.next(-0.01) is None and not lock.lost(-0.01) and not session.lost(-0.5)
+            assert not asyncio.run(lost(server.endpoint()))
             fails("DEADLINE_EXCEEDED", etcd.follow("k").view, 10**9, -0.01)
             fails("ALREADY_EXISTS", etcd.lock, "l", session, -0.01)
             threading.Timer(0.05, etcd.put, ("k", "v")).start()
