@@ -848,6 +848,18 @@ err_t server_backup_open(const struct config *config, struct runtime *runtime, s
     return err;
 }
 
+static void log_settings(const struct server_backup *b)
+{
+    char key_id[17];
+
+    snprintf(key_id, sizeof key_id, "%016" PRIx64, backup_keys_current(b->keys));
+    if (backup_keys_current(b->keys) != 0)
+        log_info(b->logger, "backups are encrypted", F_STR("key-id", key_id));
+    if (b->config->backup_retention == 0)
+        log_warn0(b->logger, "--backup-retention is 0, so each base backup deletes all earlier restore points; give a "
+                             "long period to keep them");
+}
+
 void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store, struct peers *peers)
 {
     if (b == NULL)
@@ -856,8 +868,7 @@ void server_backup_start(struct server_backup *b, struct node *node, struct serv
     b->store = store;
     b->peers = peers;
     b->started_ms = runtime_now_ms(b->runtime);
-    if (backup_keys_current(b->keys) != 0)
-        log_info(b->logger, "backups are encrypted", F_ID("key-id", backup_keys_current(b->keys)));
+    log_settings(b);
     load_alarms(b);
     b->log.writer =
         backup_writer_new(store->booted.cluster_id, (uint64_t)b->config->backup_copy_interval / 1000000,

@@ -28,12 +28,15 @@ struct file_source {
 static err_t read_file(void *ctx, uint64_t at, size_t len, struct buf *out)
 {
     const struct file_source *f = ctx;
-    err_t err;
+    err_t err = OK;
 
     rest();
-    err = kv_send_read(f->send, f->file, at, len, buf_reserve(out, len));
-    if (err == OK)
-        buf_advance(out, len);
+    for (size_t done = 0, part; err == OK && done < len; done += part) { /* encryption rounds a read up */
+        part = (size_t)min_u64(len - done, KV_CHUNK_BYTES_MAX);
+        err = kv_send_read(f->send, f->file, at + done, part, buf_reserve(out, part));
+        if (err == OK)
+            buf_advance(out, part);
+    }
     return err;
 }
 

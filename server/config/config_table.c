@@ -293,7 +293,7 @@ const struct config_flag config_table[] = {
         "auto-restore", TYPE_BOOL, auto_restore, "false", false,
         "orlop: when all initial members are empty, restore the newest point of --backup-target; implies --auto-join."),
     OPERATION("backup-retention", TYPE_DURATION, backup_retention, "168h", false,
-              "orlop: how far back point-in-time recovery is possible."),
+              "orlop: how far back point-in-time recovery is possible. 0 keeps only the newest base backup."),
     OPERATION("backup-copy-interval", TYPE_DURATION, backup_copy_interval, "1h", false,
               "orlop: interval between base backups (full copies of the database)."),
     OPERATION("backup-verify-interval", TYPE_DURATION, backup_verify_interval, "24h", false,

@@ -365,9 +365,11 @@ static err_t fill(struct utl *u, const struct etcd_member_options *o, struct sou
     err_t err = choose_file(u, s, m, &summary);
 
     if (err == OK && summary.at.term == 0)
-        err = utl_fail(u, ERR_VERSION,
-                       "%s was written by etcd 3.4 or older: upgrade the member to etcd 3.5, stop it, and try again",
-                       s->db);
+        err = utl_fail(
+            u, ERR_VERSION,
+            "%s was written by etcd 3.4 or older, or by an etcd that was killed before its first commit: start "
+            "etcd 3.5 or later on it, stop it cleanly, and try again",
+            s->db);
     if (err == OK && is_of_3_5(&summary)) {
         err = read_v2_store(u, o, s, summary.at.index);
         load.membership = &s->v2.membership;

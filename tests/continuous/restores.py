@@ -193,6 +193,19 @@ def a_truncated_object_in_a_bucket_is_noticed_and_replaced():
 
 
 @test
+def files_of_many_megabytes_are_encrypted_for_either_target():
+    _, env = start_s3()
+    run(ORLOPUTL, "backup", "keygen", key := Path(folder(), "key"))
+    member = Member(env=env).start()
+    for i in range(24):
+        last = member.put(f"k{i}", os.urandom(500_000))
+    for target in f"file://{folder()}", "s3://bucket/p":
+        member.restart(f"--backup-target={target}", f"--backup-key-file={key}")
+        until(lambda: metric(member.url, "orlop_backup_verified_timestamp_seconds") > 0, "a verified base backup")
+        expect_equal(restore(target, f"--backup-key-file={key}", env=env)[1], last, "the restored revision")
+
+
+@test
 def a_bucket():
     place, env = start_s3()
     target = "s3://bucket/some/prefix of ~100% +é&=;"  # a signature must survive it
