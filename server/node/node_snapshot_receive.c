@@ -322,7 +322,7 @@ void node_snapshot_db_received(struct node *n, struct node_asked *a, struct byte
         r->manifest.at.index = m.snapshot.index;
         r->manifest.at.term = m.snapshot.term;
         r->database = etcd_db_import_new(stage_place(n->o.stage));
-        log_info(n->o.logger, "received a database snapshot from an etcd member", F_ID("remote-peer-id", m.from),
+        log_info(n->o.logger, "received a database snapshot in etcd's format", F_ID("remote-peer-id", m.from),
                  F_UINT("snapshot-index", m.snapshot.index));
         node_call(n, convert, converted, r);
     }

@@ -103,7 +103,7 @@ def gets_the_database_of_an_etcd_and_sends_its_own():
     write_load(cluster)
     cluster[0].etcdctl("lease", "grant", 6000)
     theirs, ours = joined(cluster)
-    expect("received a database snapshot from an etcd member" in ours.server.messages(), "it got no snapshot")
+    expect("received a database snapshot in etcd's format" in ours.server.messages(), "it got no snapshot")
     expect_same_hash(cluster)
     expect_equal(ours.etcdctl("lease", "list"), theirs.etcdctl("lease", "list"), "the leases")
 
