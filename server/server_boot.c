@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "server/discovery/discovery.h"
+#include "server/join/force_once.h"
 #include "server/join/joiner.h"
 
 enum {
@@ -205,6 +206,8 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
     bool fresh;
     err_t err = boot_is_fresh(&o, &fresh);
 
+    if (err == OK)
+        err = force_once_check(&o, auto_join != NULL, fresh, report, size);
     if (err == OK && fresh && discovery_wanted(c)) {
         err = discovery_run(c, logger, report, size, &discovered);
         c = &discovered;
@@ -218,6 +221,8 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
         o.join = &s->join.there;
     if (err == OK)
         err = boot_open(&o, report, size, &s->booted);
+    if (err == OK && o.force_new_cluster && auto_join != NULL)
+        err = force_once_record(o.disk);
     config_forget_cluster(&discovered);
     arena_deinit(&arena);
     return err;

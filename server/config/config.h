@@ -96,7 +96,8 @@ struct config {
     int64_t auto_compaction_retention; /* periodic: ns; revision: revisions; <= 0: off */
     int64_t compaction_batch_limit;    /* > 0 */
     int64_t compaction_sleep_interval; /* > 0 */
-    bool force_new_cluster;
+    bool force_new_cluster;            /* also if force_new_cluster_on is this member's name */
+    const char *force_new_cluster_on;
     bool auto_join; /* our own */
     const char *storage_format_text;
     unsigned storage_format; /* 0: auto */

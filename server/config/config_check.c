@@ -677,5 +677,6 @@ bool config_check(struct config *c, struct config_exit *exit)
     drop_empty_prefixes(c);
     derive_numbers(c);
     derive_names(c);
+    c->force_new_cluster |= *c->force_new_cluster_on != '\0' && strcmp(c->force_new_cluster_on, c->name) == 0;
     return config_check_cluster(c, exit) && check_auto_restore(c, exit) && check_auto_join(c, exit);
 }

@@ -290,7 +290,7 @@ const struct config_flag config_table[] = {
     OPERATION("backup-s3-instance-role", TYPE_BOOL, backup_s3_instance_role, "false", false,
               "orlop: use the credentials of this EC2 instance's role (IMDSv2) for an s3:// backup target."),
     OPERATION(
-        "auto-restore", TYPE_BOOL, auto_restore, "false", false,
+        "auto-restore", TYPE_BOOL, auto_restore, "false", true,
         "orlop: when all initial members are empty, restore the newest point of --backup-target; implies --auto-join."),
     OPERATION("backup-retention", TYPE_DURATION, backup_retention, "168h", false,
               "orlop: how far back point-in-time recovery is possible. 0 keeps only the newest base backup."),
@@ -303,6 +303,8 @@ const struct config_flag config_table[] = {
            "Disable fsync. Unsafe: a machine crash loses data."),
     UNSAFE("force-new-cluster", TYPE_BOOL, force_new_cluster, "false", false,
            "Force a new single-member cluster from this member's data."),
+    UNSAFE("force-new-cluster-on", TYPE_STR, force_new_cluster_on, "", false,
+           "orlop: --force-new-cluster only for the member of this name, where all members share their settings."),
 
     IGNORED("cluster-active-size"),
     IGNORED("cluster-remove-delay"),

@@ -40,6 +40,7 @@ ELSEWHERE = {
     "conformance/cases_http.go": "cors metrics",
     "continuous/restores.py": "backup-target backup-retention backup-copy-interval backup-verify-interval",
     "recovery/auto_restore.py": "auto-restore",
+    "join/forcing.py": "force-new-cluster-on",
     "recovery/encryption.py": "backup-key-file",
     "continuous/instance_role.py": "backup-s3-instance-role",
     "join/healing.py": "auto-join",

@@ -495,6 +495,9 @@ static void look_at_settings(struct doctor *d)
             if (has_flag(p, rows[i].flag))
                 doctor_tell(d, rows[i].is_problem, p->name, rows[i].what, rows[i].todo);
         }
+        if (has_flag(p, ctl_text(d->c, "--force-new-cluster-on=%s", p->name)))
+            doctor_tell(d, true, p->name, "--force-new-cluster-on still names this member",
+                        "Remove this flag from its settings, then restart it.");
         if (strncmp(p->endpoint, "http://", 7) == 0 && strncmp(p->endpoint, "http://127.", 11) != 0 &&
             strncmp(p->endpoint, "http://localhost", 16) != 0 && strncmp(p->endpoint, "http://[::1]", 12) != 0)
             doctor_tell(d, false, p->name, "client traffic is not encrypted",

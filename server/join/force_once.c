@@ -1,0 +1,46 @@
+#include "server/join/force_once.h"
+
+#include <stdio.h>
+
+#include "storage/disk/dir_files.h"
+
+#define FORCED_PATH "member/orlop.forced"
+
+static err_t forget(struct disk *disk)
+{
+    const err_t err = disk->ops->unlink(disk, FORCED_PATH);
+
+    return err != OK ? err : disk->ops->sync_dir(disk, "member");
+}
+
+err_t force_once_check(struct boot_options *o, bool auto_join, bool fresh, char *report, size_t size)
+{
+    struct disk_file *f;
+    err_t err;
+
+    if (auto_join && fresh && o->force_new_cluster) {
+        snprintf(report, size,
+                 "--force-new-cluster needs the data of a surviving member, but this data directory is empty. Set the "
+                 "flag on one survivor only, and start this member without it: --auto-join then adds it");
+        return ERR_CONFIG;
+    }
+    err = o->disk->ops->open(o->disk, FORCED_PATH, DISK_READ_ONLY, &f);
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    o->disk->ops->close(o->disk, f);
+    if (!o->force_new_cluster)
+        return forget(o->disk);
+    if (auto_join) {
+        log_warn(o->logger, "ignoring --force-new-cluster: an earlier start has already forced a new cluster",
+                 F_STR("advice", "remove the flag and restart; only after that does it act again"));
+        o->force_new_cluster = false;
+    }
+    return OK;
+}
+
+err_t force_once_record(struct disk *disk)
+{
+    const err_t err = dir_file_write(disk, FORCED_PATH, (struct bytes){0});
+
+    return err != OK ? err : disk->ops->sync_dir(disk, "member");
+}

@@ -1,0 +1,28 @@
+"""--force-new-cluster must not split a cluster whose members join by themselves."""
+from joining import await_problem, cluster_with_data, expect_refusal, expect_whole, lose_disk, members_of
+from testlib import expect_equal, test
+
+
+@test
+def one_named_survivor_is_forced_once() -> None:
+    cluster, flag = cluster_with_data(), "--force-new-cluster-on=m0"
+    survivor, *lost = cluster.members
+    for member in lost:
+        lose_disk(member)
+    survivor.restart(flag)
+    expect_refusal(lost[0], "this data directory is empty", "--force-new-cluster")
+    for member in lost:
+        member.launch(flag)
+    expect_whole(cluster)
+    before = members_of(survivor)
+    survivor.restart(flag)
+    survivor.server.wait_log("ignoring --force-new-cluster")
+    expect_whole(cluster)
+    expect_equal(members_of(survivor), before, "the members after a restart with the flag")
+    await_problem(survivor, "--force-new-cluster")
+
+    survivor.restart()
+    for member in lost:
+        lose_disk(member)
+    survivor.restart(flag)
+    expect_equal(list(members_of(survivor)), ["m0"], "the members after a second loss")
