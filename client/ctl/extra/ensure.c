@@ -25,10 +25,20 @@ static bool is_status(const char *why, enum status status)
     return strstr(why, status_text(status)) != NULL;
 }
 
-/* A cluster takes one learner at a time, and none while a voter is unreachable. */
-static void add_learner(struct ctl *c, const char *url)
+/* Someone who removes members meanwhile no longer wants the later ones. */
+static void check_still_members(struct ctl *c, size_t count)
 {
-    const char *why, *reported = "";
+    for (size_t i = 0; i < count; i++) {
+        if (!has_member_at(c, c->line.args[i]))
+            ctl_fail(CTL_ERROR, "%s was removed meanwhile; run this command again if you still want all members",
+                     c->line.args[i]);
+    }
+}
+
+/* A cluster takes one learner at a time, and none while a voter is unreachable. */
+static void add_learner(struct ctl *c, size_t index)
+{
+    const char *url = c->line.args[index], *why, *reported = "";
 
     while (ctl_try(c, orlop_with(orlop_member_add(ctl_client(c), url), ORLOP_LEARNER, 1),
                    &etcdserverpb__member_add_response__descriptor, &why) == NULL) {
@@ -40,6 +50,7 @@ static void add_learner(struct ctl *c, const char *url)
             fprintf(stderr, "Waiting to add %s: %s\n", url, why);
         reported = why;
         (void)ctl_next(c, NULL, NULL, PAUSE_MS);
+        check_still_members(c, index);
     }
     printf("%s was added\n", url);
 }
@@ -60,7 +71,7 @@ void ctl_member_ensure(struct ctl *c)
         if (has_member_at(c, c->line.args[i]))
             printf("%s is a member\n", c->line.args[i]);
         else
-            add_learner(c, c->line.args[i]);
+            add_learner(c, i);
         fflush(stdout);
     }
 }
