@@ -104,6 +104,53 @@ def the_cluster_survives_a_lost_volume_and_scaling():
 
 
 @test
+def a_lost_quorum_is_recovered_from_one_pod():
+    release = Release()
+    release.upgrade("replicas=3")
+    release.settle(3)
+    release.kubelet.pending = {"orlop-0", "orlop-2"}
+    for pod in "orlop-0", "orlop-2":
+        release.plane.kubectl("delete", "pvc", f"data-{pod}", "--wait=false")
+    release.kubelet.wait(lambda: len(release.kubelet.get("persistentvolumeclaims")["items"]) == 1, "the claims to go")
+    release.plane.kubectl("delete", "pod", "orlop-0", "orlop-2")
+    release.kubelet.pending = set()
+    release.plane.kubectl("create", "configmap", "orlop-force-new-cluster", "--from-literal=pod=orlop-1")
+    release.plane.kubectl("delete", "pod", "orlop-1")
+    ids = release.settle(3)
+    release.plane.kubectl("delete", "pod", "orlop-0", "orlop-1", "orlop-2")  # with the ConfigMap still there
+    expect_equal(release.settle(3), ids, "the members after a restart")
+    release.plane.kubectl("delete", "configmap", "orlop-force-new-cluster")
+    release.plane.kubectl("delete", "pod", "orlop-1")
+    expect_equal(release.settle(3), ids, "the members at the end")
+
+
+@test
+def interrupted_scaling_and_a_reinstallation_leave_a_whole_cluster():
+    release = Release()
+    release.upgrade("replicas=3")
+    release.settle(3)
+    expect("storage cannot change" in release.upgrade("replicas=1,storage.size=20Gi", fails=True), "the storage was changed")
+    release.kubelet.wait(lambda: "Succeeded" in str(release.kubelet.get("pods")), "the job to finish")
+    release.ctl("member", "prune", "orlop-0")  # as the hook of a scale-down that then fails
+    release.helm("rollback", "orlop", "1")
+    release.kubelet.wait(lambda: release.ctl("member", "list").count(", false") == 3, "the members to return")
+    release.settle(3)
+
+    release.kubelet.pending = {"orlop-3", "orlop-4"}
+    release.upgrade("replicas=5")
+    release.kubelet.wait(lambda: "unstarted" in release.ctl("member", "list"), "a learner without a pod")
+    release.helm("rollback", "orlop")
+    release.settle(3)
+
+    authority = release.kubelet.get("secrets", "orlop-ca")["data"]
+    release.helm("uninstall", "orlop")
+    release.kubelet.wait(lambda: not release.kubelet.pods, "the pods to go")
+    release.upgrade("replicas=3")
+    release.settle(3)
+    expect_equal(release.kubelet.get("secrets", "orlop-ca")["data"], authority, "the CA after a reinstallation")
+
+
+@test
 def an_encrypted_backup_is_restored_after_a_total_loss():
     release = Release()
     release.plane.kubectl("create", "-f-", stdin=CLAIM)
@@ -155,6 +202,8 @@ def bad_values_are_refused():
     run("helm", "lint", "--strict", "--kube-version=1.36.0", CHART)
     for settings, reason in (("replicas=2", "replicas"), ("replica=5", "replica"), ("backup.target=file:///x", "target"),
                              ("backup.autoRestore=true", "need backup.target"), ("tls.memberSecret=a", "or neither"),
-                             ("backup.target=s3://a,backup.existingClaim=b", "not both")):
+                             ("backup.target=s3://a,backup.existingClaim=b", "not both"),
+                             ("extraArgs={--force-new-cluster}", "would split"),
+                             ("extraEnv[0].name=ETCD_FORCE_NEW_CLUSTER", "would split")):
         done = attempt("helm", "template", "orlop", CHART, "--kube-version=1.36.0", f"--set={settings}")
         expect(done.returncode != 0 and reason in done.stderr, f"{settings}: {done.stderr}")

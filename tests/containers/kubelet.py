@@ -46,6 +46,11 @@ class Pod:
         def expand(text):
             return re.sub(r"\$\((\w+)\)", lambda name: env[name[1]], text)
         for variable in container["env"]:
+            if source := variable.get("valueFrom", {}).get("configMapKeyRef"):
+                found = self.kubelet.get("configmaps", source["name"])
+                expect(found or source.get("optional"), f"there is no ConfigMap {source['name']}")
+                env.update({variable["name"]: found["data"][source["key"]]} if found else {})
+                continue
             field = variable.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath")
             env[variable["name"]] = self.name if field == "metadata.name" else expand(variable["value"])
         mounts = [f"--volume={self._volume(m['name'])}:{m['mountPath']}:{'ro' if m.get('readOnly') else 'rw'}"
@@ -80,6 +85,7 @@ class Kubelet:
 
     def __init__(self, plane, namespace):
         self.plane, self.namespace, self.pods, self.volumes = plane, namespace, {}, Path(folder())
+        self.pending = set()  # the names of pods that no node takes
         self.hosts = self.volumes / "hosts"
         self.hosts.touch()
 
@@ -106,7 +112,8 @@ class Kubelet:
             file.write("".join(lines).ljust(4096, "\n"))
 
     def _sync(self):
-        wanted = {p["metadata"]["uid"]: p for p in self.get("pods")["items"] if "deletionTimestamp" not in p["metadata"]}
+        wanted = {p["metadata"]["uid"]: p for p in self.get("pods")["items"]
+                  if "deletionTimestamp" not in p["metadata"] and p["metadata"]["name"] not in self.pending}
         if wanted.keys() != self.pods.keys():
             for uid in self.pods.keys() - wanted.keys():
                 self.pods.pop(uid).remove()

@@ -88,6 +88,7 @@ metadata:
 spec:
   {{- include "orlop.pod" $root | nindent 2 }}
   restartPolicy: Never
+  terminationGracePeriodSeconds: 1
   containers:
     - name: orlopctl
       {{- include "orlop.container" $root | nindent 6 }}
@@ -115,3 +116,5 @@ spec:
 {{- define "orlop.identity" -}}
 tls.enabled={{ .Values.tls.enabled }} clusterDomain={{ .Values.clusterDomain }} clusterToken={{ include "orlop.token" . }}
 {{- end }}
+
+{{- define "orlop.storage" }}storage.size={{ .Values.storage.size }} storage.className={{ .Values.storage.className }}{{ end }}

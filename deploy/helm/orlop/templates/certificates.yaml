@@ -28,6 +28,8 @@ kind: Secret
 metadata:
   name: {{ $name }}-{{ $role }}
   {{- include "orlop.metadata" $ | nindent 2 }}
+  annotations:
+    helm.sh/resource-policy: keep  # like the claims, so that clients still connect after a reinstallation
 type: kubernetes.io/tls
 data: {{- toYaml $files | nindent 2 }}
 {{- end }}

@@ -9,8 +9,16 @@
 {{- fail "set both tls.memberSecret and tls.clientSecret, or neither" }}
 {{- end }}
 {{- if and .Values.tls.memberSecret (not .Values.tls.enabled) }}{{ fail "tls.memberSecret needs tls.enabled" }}{{ end }}
+{{- if regexMatch "--force-new-cluster|ETCD_FORCE_NEW_CLUSTER" (toJson (list .Values.extraArgs .Values.extraEnv)) }}
+{{- fail "extraArgs and extraEnv reach every pod, so --force-new-cluster there would split the cluster; see \"Recover from lost quorum\" in docs/deploy/helm.md" }}
+{{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "orlop.name" .) }}
 {{- if ne (dig "metadata" "annotations" "orlop/identity" "" .) (include "orlop.identity" $) }}
 {{- fail (printf "tls.enabled, clusterDomain and clusterToken cannot change on a running cluster, which has %q; pass the values of the installation again, or --reuse-values" (dig "metadata" "annotations" "orlop/identity" "" .)) }}
+{{- end }}
+{{- /* Kubernetes would refuse this too, but only after the hook has removed members. */}}
+{{- $storage := dig "metadata" "annotations" "orlop/storage" (include "orlop.storage" $) . }}
+{{- if ne $storage (include "orlop.storage" $) }}
+{{- fail (printf "storage cannot change on a running cluster, which has %q" $storage) }}
 {{- end }}
 {{- end }}

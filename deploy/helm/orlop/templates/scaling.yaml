@@ -15,17 +15,33 @@ spec:
   backoffLimit: 1
   activeDeadlineSeconds: 240
   template: {{- include "orlop.jobTemplate" (list . (concat (list "member" "prune") $members.names)) | nindent 4 }}
-{{- if gt (int .Values.replicas) 1 }}
-{{- $template := include "orlop.jobTemplate" (list . (concat (list "member" "ensure") $members.peerURLs)) }}
 ---
-# A member that was removed does not join by itself, so this job adds it when the cluster grows again.
-# A Job cannot be changed, so its name follows its template.
+# Helm deletes an object that has a hook's name. So this hook, which runs no pod, deletes the Job below, finished or
+# not. That Job then adds no member while members are being removed, and every upgrade and rollback creates it again.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-add-members-{{ sha256sum $template | trunc 4 }}
+  name: {{ $name }}-add-members
   {{- include "orlop.metadata" . | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-rollback{{ if $running }},pre-upgrade{{ end }}
+    helm.sh/hook-weight: "-1"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+spec:
+  completions: 0
+  template: {{- include "orlop.jobTemplate" (list . (list "version")) | nindent 4 }}
+{{- if gt (int .Values.replicas) 1 }}
+---
+# A member that was removed does not join by itself, so this job adds it when the cluster grows again.
+# It waits for pods, so it cannot be a hook.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-add-members
+  {{- include "orlop.metadata" . | nindent 2 }}
+  annotations:
+    argocd.argoproj.io/sync-options: Force=true,Replace=true
 spec:
   backoffLimit: 20
-  template: {{- $template | nindent 4 }}
+  template: {{- include "orlop.jobTemplate" (list . (concat (list "member" "ensure") $members.peerURLs)) | nindent 4 }}
 {{- end }}

@@ -10,6 +10,7 @@ metadata:
   annotations:
     orlop/members: {{ quote .Values.replicas }}
     orlop/identity: {{ include "orlop.identity" . | quote }}
+    orlop/storage: {{ include "orlop.storage" . | quote }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-peers
@@ -80,6 +81,9 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # Not a value, because a rollback would bring it back.
+            - name: ETCD_FORCE_NEW_CLUSTER_ON
+              valueFrom: {configMapKeyRef: {name: {{ $name }}-force-new-cluster, key: pod, optional: true}}
             - name: ETCDCTL_ENDPOINTS
               value: {{ $scheme }}://$(POD_NAME).{{ $domain }}:2379
             {{- include "orlop.clientEnv" . | indent 12 }}
