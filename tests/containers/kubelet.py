@@ -75,7 +75,9 @@ class Pod:
         return self._probe("startupProbe") == self._probe("livenessProbe") == 200
 
     def remove(self):
-        if self.container is not None:
+        if self.container is not None and self.spec["restartPolicy"] == "Never":  # as PID 1, orlopctl ignores SIGTERM
+            self.container.terminate(self.spec["terminationGracePeriodSeconds"])
+        elif self.container is not None:
             self.container.terminate()
         run("sh", "-ec", "ip link delete $0; ip netns delete $0", self.network)
 
