@@ -426,8 +426,8 @@ uint64_t raft_deadline_ms(const struct raft *r)
 {
     uint64_t at;
 
-    if (raft_alone(r) && (r->role == RAFT_LEADER || raft_sole_voter(r)))
-        return UINT64_MAX; /* nobody to wait for */
+    if (r->role == RAFT_LEADER ? raft_alone(r) : raft_sole_voter(r))
+        return UINT64_MAX; /* nobody to wait for; a sole voter campaigns as soon as it may, without a timer */
     if (r->role == RAFT_LEADER) {
         at = min_u64(r->heartbeat_at_ms, r->quorum_at_ms);
         for (size_t i = 0; i < r->peer_count; i++)
