@@ -19,6 +19,22 @@ static const struct patient *heir(const struct adopt *a, const struct patient *f
     return best;
 }
 
+/* A new leader drops membership changes without an answer until it has applied an entry of its own term. A
+ * linearizable read waits for that entry. */
+static bool has_settled(struct adopt *a, const struct patient *leader)
+{
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    struct orlop_client *client = ctl_client_of(a->c, leader->endpoint);
+    const char *why;
+    bool settled;
+
+    request.linearizable = true;
+    settled = ctl_try(a->c, ctl_raw(client, "/etcdserverpb.Cluster/MemberList", &request.base),
+                      &etcdserverpb__member_list_response__descriptor, &why) != NULL;
+    orlop_client_free(client);
+    return settled;
+}
+
 void adopt_move_lead(struct adopt *a, const struct patient *from)
 {
     const struct patient *to = heir(a, from);
@@ -35,11 +51,13 @@ void adopt_move_lead(struct adopt *a, const struct patient *from)
     orlop_client_free(client);
     do {
         doctor_ask(a->c, a->members, a->count);
-        if (to->status != NULL && to->status->leader != 0 && to->status->leader != from->member->id) {
+        if (to->status != NULL && to->status->leader != 0 && to->status->leader != from->member->id &&
+            has_settled(a, to)) {
             printf("Leadership was transferred from %s to %s.\n", from->name, to->name);
             return;
         }
         (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
     } while (ctl_now_ms() < until_ms);
-    ctl_fail(CTL_ERROR, "%s is still the leader, so its step was not started; run this command again", from->name);
+    ctl_fail(CTL_ERROR, "%s has not taken over from %s, so that step was not started; run this command again", to->name,
+             from->name);
 }
