@@ -131,3 +131,20 @@ def changes_continue_after_a_timeout_and_a_second_loop_is_refused():
             etcd.close()
             assert server.client().get("k") == b"2"
     ''')
+
+
+@test
+def a_released_lock_cannot_be_entered_again():
+    python('''
+        async def main(url):
+            async with orlop.AsyncClient(url) as etcd:
+                async with await etcd.acquire("l", 600) as lock:
+                    pass
+                async with lock:
+                    raise AssertionError("it was entered")
+        with orlop.Server() as server, server.client() as etcd:
+            with etcd.acquire("l", 600) as lock:
+                pass
+            fails("CANCELLED", lock.__enter__)
+            fails("CANCELLED", asyncio.run, main(server.endpoint()))
+    ''')

@@ -1,12 +1,14 @@
 """Locks and leaderships for asyncio."""
 from __future__ import annotations
 
-from typing import Optional
+from typing import Optional, TypeVar
 
 from ._arguments import Text
 from ._async_streams import _AsyncStream
 from ._locks import _Ownership
 from ._types import Error
+
+_L = TypeVar("_L", bound="AsyncLock")
 
 
 class AsyncLock(_AsyncStream, _Ownership):
@@ -15,6 +17,10 @@ class AsyncLock(_AsyncStream, _Ownership):
     async def _start(self) -> None:
         self._client = self._owner._client
         self._own((await self._answers.next()).pairs()[0])
+
+    async def __aenter__(self: _L) -> _L:
+        self._check_held(self._closed)
+        return self
 
     async def lost(self, timeout: Optional[float] = 0) -> bool:
         """True as soon as it may no longer be held. Waits up to `timeout` seconds for that; None waits for ever."""

@@ -279,5 +279,8 @@ class AsyncSession(_AsyncStream):
         self.lease = (await self._answers.next()).number("LEASE_ID")
 
     async def lost(self, timeout: Optional[float] = 0) -> bool:
-        """True as soon as the lease may have expired. Waits up to `timeout` seconds for that; None waits for ever."""
+        """True as soon as the lease may have expired. Waits up to `timeout` seconds for that; None waits for ever.
+
+        A revoked lease is noticed at the next renewal, within a third of its TTL.
+        """
         return await self._ended(timeout)

@@ -60,7 +60,7 @@ class Client(_Requests):
         return self._call(self._put(key, value, lease)).revision
 
     def put_all(self, pairs: Pairs) -> int:
-        """Many at a time, the same key in order."""
+        """Many at a time, the same key in order. Not atomic: after an error, any of the pairs may be written."""
         return self._call(self._put_all(pairs)).revision
 
     def delete(self, key: Text, prefix: bool = False, *, end: Optional[Text] = None) -> int:

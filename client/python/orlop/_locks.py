@@ -33,6 +33,10 @@ class _Ownership:
         """A comparison for transactions that is true only while this is held."""
         return Compare(self.key, "create_revision", "==", self.revision)
 
+    def _check_held(self, closed: bool) -> None:
+        if closed or self._settled:
+            raise Error(Code.CANCELLED, "it was released or lost: acquire it again")
+
     def _release(self) -> int:
         return int(lib.orlop_release(self._client, borrow(self.key), self.revision))
 
@@ -57,6 +61,7 @@ class Lock(_Stream, _Ownership):
         self._own(first.pairs()[0])
 
     def __enter__(self: _L) -> _L:
+        self._check_held(self._closed)
         _pinned.pop(self._stream, None)  # if __exit__ is interrupted, dropping the lock releases it
         return self
 

@@ -199,7 +199,10 @@ class Session(_Stream):
         self.lease = first.number("LEASE_ID")
 
     def lost(self, timeout: Optional[float] = 0) -> bool:
-        """True as soon as the lease may have expired. Waits up to `timeout` seconds for that; None waits for ever."""
+        """True as soon as the lease may have expired. Waits up to `timeout` seconds for that; None waits for ever.
+
+        A revoked lease is noticed at the next renewal, within a third of its TTL.
+        """
         deadline = time.monotonic() + _wait_seconds(timeout)
         try:
             while self._next(max(deadline - time.monotonic(), 0)):
