@@ -151,9 +151,11 @@ void join_gate_explain_no_leader(const struct join_gate *g, char out[JOIN_TEXT_M
                  g->o.own.from.name, g->o.own.from.name, g->o.own.from.name, g->o.own.from.name);
     else
         snprintf(out, JOIN_TEXT_MAX,
-                 "the cluster has no quorum: %s has data and reaches %zu of %zu voters. Start the missing members; if "
-                 "their data is lost for good, start one surviving member once with --force-new-cluster",
-                 g->o.own.from.name, c.connected, c.voters);
+                 "the cluster has no quorum: %s has data and reaches %zu of %zu voters. Start the missing members. If "
+                 "they run, and this log says \"cluster ID mismatch\", %s has another cluster's data, as after a "
+                 "restore: start it with an empty data directory. Only if no other member serves and their data is "
+                 "lost for good, start one surviving member once with --force-new-cluster",
+                 g->o.own.from.name, c.connected, c.voters, g->o.own.from.name);
 }
 
 /* --- one change at a time --- */
@@ -378,7 +380,7 @@ static void wait_for_operator(struct visit *v, const char *alternative)
 {
     respond(v, JOIN_WAIT,
             "%s was removed from the cluster and does not come back by itself; to let it in, run `orlopctl member add "
-            "%s --peer-urls=%s`%s",
+            "%s --learner --peer-urls=%s`%s",
             v->q->from.name, v->q->from.name, v->q->urls[0], alternative);
 }
 

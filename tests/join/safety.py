@@ -99,7 +99,7 @@ def a_removed_member_returns_only_after_member_add() -> None:
     cluster[1].launch()
     expect_whole(cluster)
     cluster.transfer_leadership(cluster[1])
-    advice = f"run `orlopctl member add m3 --peer-urls={removed.peer_url}`"
+    advice = f"run `orlopctl member add m3 --learner --peer-urls={removed.peer_url}`"
     empty = newcomer(cluster, "m3")
     empty.launch()
     await_reason(empty, "m3 was removed from the cluster and does not come back by itself")
