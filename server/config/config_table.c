@@ -47,7 +47,7 @@ const struct config_flag config_table[] = {
            "Milliseconds without a leader before a member starts an election; at least five heartbeat intervals."),
     MEMBER("initial-election-tick-advance", TYPE_BOOL, initial_election_tick_advance, "true", false,
            "Shorten the first election timeout after startup.", NONE("the first election is fast without it")),
-    MEMBER("snapshot-count", TYPE_UINT, snapshot_count, "10000", true,
+    MEMBER("snapshot-count", TYPE_UINT, snapshot_count, "10000", false,
            "Number of applied entries after which the Raft log is compacted."),
     MEMBER("snapshot-catchup-entries", TYPE_UINT, snapshot_catchup_entries, "5000", false,
            "Number of Raft log entries kept after a snapshot so that slow followers can catch up."),
@@ -61,7 +61,7 @@ const struct config_flag config_table[] = {
     MEMBER("max-txn-ops", TYPE_UINT, max_txn_ops, "128", true, "Maximum number of operations in a transaction."),
     MEMBER("max-request-bytes", TYPE_UINT, max_request_bytes, "1572864", true,
            "Maximum size of a write request, in bytes."),
-    MEMBER("max-concurrent-streams", TYPE_UINT32, max_concurrent_streams, "4294967295", true,
+    MEMBER("max-concurrent-streams", TYPE_UINT32, max_concurrent_streams, "4294967295", false,
            "Maximum number of concurrent streams per client connection."),
     MEMBER("memory-budget", TYPE_SIZE, memory_budget_bytes, "0", true,
            "orlop: limit for the memory of the whole process, such as 512MiB; 0 = three quarters of the cgroup's "
