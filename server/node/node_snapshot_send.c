@@ -488,7 +488,9 @@ static uint64_t deadline_ms(const struct node *n)
 {
     const struct snapshot_send *s = send_of(n);
 
-    return s->state == SEND_READY && s->target_count == 0 ? s->last_used_ms + IDLE_KEEP_MS : UINT64_MAX;
+    if (s->state != SEND_READY || s->target_count != 0 || !list_empty(&s->reads))
+        return UINT64_MAX;
+    return s->last_used_ms + IDLE_KEEP_MS;
 }
 
 /* Who asked for a chunk does not wait any more. */
