@@ -2,7 +2,7 @@
 from pathlib import Path
 
 from emulated import Emulated, on_both
-from testlib import ORLOP, ORLOPCTL, ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, metrics, run, served, test, until
+from testlib import (ORLOP, ORLOPCTL, ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, metrics, run, served, test, until)
 
 
 def write(member, prefix):
@@ -65,14 +65,21 @@ def a_continuous_backup_is_restored_here(arm):
 
 @test
 def three_architectures_form_one_cluster():
-    """Each leads in turn, and sends a snapshot to the next."""
+    """Each leads in turn, and sends a snapshot to the next.
+
+    A leader that has sent a snapshot keeps its whole log for a while. The log tail is therefore long enough that a member which
+    starts late needs none.
+    """
     programs = [ORLOP, Emulated("armhf").orlop, Emulated("arm64").orlop]
-    cluster, written = Cluster("--snapshot-count=2", "--snapshot-catchup-entries=1", programs=programs).start(), {}
+    cluster, written = Cluster("--snapshot-count=30", "--snapshot-catchup-entries=10", programs=programs).start(), {}
     for turn, leader in enumerate(cluster):
         behind = cluster[(turn + 1) % 3]
         cluster.transfer_leadership(leader)
         behind.stop()
-        written |= write(leader, f"a{turn}") | write(leader, f"b{turn}")
+        written |= write(leader, f"a{turn}")
+        for _ in range(40):
+            leader.put("filler", "x")
+        written["filler"] = "x"
         expect_equal(behind.start().contents(), written, f"the keys of {behind.name}")
         until(lambda behind=behind: snapshots_received(behind), f"{behind.name} to count a received snapshot")
     expect_equal(len({history_hash(member) for member in cluster}), 1, "the number of different hashes")
