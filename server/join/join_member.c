@@ -11,6 +11,7 @@ struct join_member {
     struct join_member_options o;
     struct joiner *joiner;
     uint64_t look_at_ms;
+    bool was_ready; /* at the last look */
     bool settled;
     char status[2 * JOIN_TEXT_MAX];
 };
@@ -77,6 +78,7 @@ void join_member_timeout(struct join_member *m, uint64_t now_ms)
     if (now_ms < join_member_deadline_ms(m))
         return;
     m->look_at_ms = now_ms + LOOK_MS;
+    m->was_ready = ready;
     m->settled = ready && !moved && !wants_promotion;
     if (!ready && row != NULL && node_name_owner(m->o.node) != NULL) {
         describe_taken_name(m, row, node_name_owner(m->o.node));
@@ -90,7 +92,10 @@ void join_member_timeout(struct join_member *m, uint64_t now_ms)
 
 uint64_t join_member_deadline_ms(const struct join_member *m)
 {
-    return m->settled || join_member_is_duplicate(m) ? UINT64_MAX : m->look_at_ms;
+    if (m->settled || join_member_is_duplicate(m))
+        return UINT64_MAX;
+    /* The status of a member that was not ready must not outlast that state. */
+    return node_is_ready(m->o.node) && !m->was_ready ? 0 : m->look_at_ms;
 }
 
 void join_member_answered(struct join_member *m, uint64_t now_ms, uint64_t ask_id, int http_status, struct bytes body)
