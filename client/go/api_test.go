@@ -3,6 +3,7 @@ package orlop
 import (
 	"context"
 	"errors"
+	"log"
 	"net"
 	"os"
 	"reflect"
@@ -13,17 +14,18 @@ import (
 
 var background = context.Background()
 
-// options are for the server that tests/library has started, or else for an embedded one.
-func options(t *testing.T) Options {
+// connected is a client of the server that tests/library has started, or else of an embedded one.
+func connected(t *testing.T) *Client {
 	if endpoint := os.Getenv("TEST_ENDPOINT"); endpoint != "" {
-		return Options{Endpoints: endpoint, CAFile: os.Getenv("TEST_CA"), CertFile: os.Getenv("TEST_CERT"), KeyFile: os.Getenv("TEST_KEY"),
-			ServerName: "member.test", User: "root", Password: "secret", Timeout: 2 * time.Minute, ConnectTimeout: time.Minute}
+		o := Options{Endpoints: endpoint, CAFile: os.Getenv("TEST_CA"), CertFile: os.Getenv("TEST_CERT"), KeyFile: os.Getenv("TEST_KEY"),
+			User: "root", Password: "secret", Timeout: 2 * time.Minute}
+		return ConnectWith(o, WithServerName("member.test"), WithConnectTimeout(time.Minute))
 	}
-	return Options{Endpoints: must(started(t).TCPEndpoint())}
+	return Connect(Options{Endpoints: must(started(t).TCPEndpoint())})
 }
 
 func emptied(t *testing.T) *Client {
-	c := Connect(options(t))
+	c := connected(t)
 	t.Cleanup(c.Close)
 	must(c.Do(background, Delete{Keys: Prefix("")}))
 	return c
@@ -148,7 +150,7 @@ func TestAPIWatches(t *testing.T) {
 	equal(t, string(must(one.Next(-1))[0].Value), "2")
 	equal(t, must(follow.View(last, -1)).Len(), 1)
 	span := c.WatchContext(background, Between("a", "c"), WatchOptions{Revision: last, Previous: true})
-	equal(t, string(must(span.Next(-1))[0].Previous.Value), "2")
+	equal(t, string(must(span.NextWithPrevious(-1))[0].Previous.Value), "2")
 	is(t, c.CompactContext(background, last), nil)
 	late := c.WatchContext(ctx, Key("b"), WatchOptions{Revision: first})
 	is(t, errorOf(late.Next(-1)), ErrCompacted)
@@ -236,7 +238,7 @@ func TestAPIEndpoints(t *testing.T) {
 	defer c.Close()
 	must(c.Put("k", "v"))
 	equal(t, must(s.Get("k")), []byte("v"))
-	expectError(t, "INVALID_ARGUMENT", errorOf(Connect(Options{Endpoints: s.Endpoint(), Token: "a\nb"}).Get("k")))
+	expectError(t, "INVALID_ARGUMENT", errorOf(ConnectWith(Options{Endpoints: s.Endpoint()}, WithToken("a\nb")).Get("k")))
 	s.Close()
 	equal(t, errorOf(s.TCPEndpoint()) != nil, true)
 }
@@ -244,8 +246,8 @@ func TestAPIEndpoints(t *testing.T) {
 func TestAPIRefusesTruncatedAndUnusedOptions(t *testing.T) {
 	errs := []error{errorOf(Start("--data-dir=" + t.TempDir() + "\x00x"))}
 	url := must(started(t).TCPEndpoint())
-	for _, o := range []Options{{Endpoints: url + "\x00x"}, {Endpoints: strings.TrimPrefix(url, "http://"), ServerName: "db"}} {
-		c := Connect(o)
+	for endpoint, name := range map[string]string{url + "\x00x": "", strings.TrimPrefix(url, "http://"): "db"} {
+		c := ConnectWith(Options{Endpoints: endpoint}, WithServerName(name))
 		errs = append(errs, errorOf(c.Put("k", "v")), errorOf(c.Watch("k", 0).Next(0)), errorOf(c.Follow("k").View(0, -1)),
 			errorOf(c.Session(600)))
 		c.Close()
@@ -255,4 +257,36 @@ func TestAPIRefusesTruncatedAndUnusedOptions(t *testing.T) {
 			t.Errorf("call %d: %v", i, err)
 		}
 	}
+}
+
+func TestAPIWarnsOfUnusedTLSOptions(t *testing.T) {
+	defer log.SetOutput(log.Writer())
+	warnings := func(o Options, more ...ConnectOption) int {
+		var output strings.Builder
+		log.SetOutput(&output)
+		ConnectWith(o, more...).Close()
+		return strings.Count(output.String(), "does not use TLS")
+	}
+	for o, wanted := range map[Options]int{
+		{Endpoints: "http://127.0.0.1:1", CAFile: "ca"}:                               1,
+		{Endpoints: "https://127.0.0.1:1, http://127.0.0.1:2,unix://s", CAFile: "ca"}: 2,
+		{Endpoints: "127.0.0.1:1", KeyFile: "key"}:                                    1,
+		{Endpoints: "127.0.0.1:1", CertFile: "cert"}:                                  0,
+		{Endpoints: "http://127.0.0.1:1"}:                                             0,
+	} {
+		equal(t, warnings(o), wanted)
+	}
+	equal(t, warnings(Options{Endpoints: "http://127.0.0.1:1"}, WithServerName("db")), 1)
+}
+
+// Programs for release 0.2.0 may use unkeyed literals, Connect as a value, and Close on a zero value.
+func TestAPIOfEarlierReleasesCompiles(t *testing.T) {
+	var connect func(Options) *Client = Connect
+	c := connect(Options{started(t).Endpoint(), "", "", "", "", "", time.Hour})
+	defer c.Close()
+	watch, revision := c.Watch("k", 0), must(c.Put("k", "v"))
+	equal(t, must(watch.Next(-1)), []Event{{Pair{[]byte("k"), []byte("v"), revision, revision, 1, 0}, false}})
+	equal(t, (&Error{5, "NOT_FOUND", "gone"}).Error(), "NOT_FOUND: gone")
+	new(Client).Close()
+	new(Watch).Close()
 }

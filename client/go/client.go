@@ -10,38 +10,8 @@ import "C"
 import (
 	"context"
 	"runtime"
-	"strings"
-	"time"
 	"unsafe"
 )
-
-// Options of a client. What is not set has etcd's default.
-type Options struct {
-	Endpoints                 string // separated by commas
-	CAFile, CertFile, KeyFile string
-	User, Password            string
-	Timeout                   time.Duration // of a request, which is retried until then; 0: none, and each endpoint is tried once
-	ConnectTimeout            time.Duration // 0: 2 seconds
-	ServerName                string        // that certificates must be valid for; empty: each endpoint's host
-	Token                     string        // instead of User and Password
-}
-
-func (o Options) check() error {
-	if strings.Contains(o.Endpoints+o.CAFile+o.CertFile+o.KeyFile+o.User+o.Password+o.ServerName+o.Token, "\x00") {
-		return invalid("an option contains a zero byte")
-	}
-	if o.ServerName == "" {
-		return nil
-	}
-	implied := o.Endpoints == ""
-	for _, url := range strings.Split(o.Endpoints, ",") {
-		implied = implied || o.CAFile+o.CertFile == "" && strings.TrimSpace(url) != "" && !strings.Contains(url, "://")
-	}
-	if implied {
-		return invalid("ServerName is set, but an endpoint would not use TLS: begin it with https://")
-	}
-	return nil
-}
 
 // Client may be used by any goroutine.
 type Client struct {
@@ -50,6 +20,15 @@ type Client struct {
 
 // Connect never waits: endpoints that cannot be reached are the answer to the first request.
 func Connect(o Options) *Client {
+	return ConnectWith(o)
+}
+
+// ConnectWith is Connect with more options, such as WithServerName.
+func ConnectWith(basic Options, more ...ConnectOption) *Client {
+	o := settings{Options: basic}
+	for _, set := range more {
+		set(&o)
+	}
 	var texts []*C.char
 	text := func(s string) *C.char {
 		if s == "" {
@@ -61,7 +40,7 @@ func Connect(o Options) *Client {
 	options := C.struct_orlop_options{
 		endpoints: text(o.Endpoints), ca_file: text(o.CAFile), cert_file: text(o.CertFile), key_file: text(o.KeyFile),
 		user: text(o.User), password: text(o.Password), call_timeout_ms: C.uint64_t(timeout(o.Timeout)),
-		server_name: text(o.ServerName), token: text(o.Token), connect_timeout_ms: C.uint64_t(timeout(o.ConnectTimeout)),
+		server_name: text(o.serverName), token: text(o.token), connect_timeout_ms: C.uint64_t(timeout(o.connectTimeout)),
 	}
 	options.struct_size = C.size_t(unsafe.Sizeof(options))
 	c := C.orlop_connect(&options)
@@ -71,12 +50,17 @@ func Connect(o Options) *Client {
 	h := ownClient(c)
 	if h.refused = o.check(); h.refused != nil {
 		C.orlop_client_shutdown(c) // so that nothing is sent
+	} else {
+		o.warnOfPlaintext()
 	}
 	return &Client{h}
 }
 
 // Close also ends its calls, sessions, watches and followed prefixes.
 func (c *Client) Close() {
+	if c.h == nil {
+		return
+	}
 	C.orlop_client_shutdown(c.h.c)
 	runtime.KeepAlive(c.h)
 	c.h.closed.set()

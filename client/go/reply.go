@@ -13,11 +13,16 @@ type Pair struct {
 	CreateRevision, ModRevision, Version, Lease int64
 }
 
-// Event is a pair that was put, or a key that was deleted.
+// Event is a pair that was put, or a key that was deleted. It never gains a field, so unkeyed literals keep compiling.
 type Event struct {
 	Pair
-	Deleted  bool
-	Previous *Pair // for a watch with Previous, if the key existed
+	Deleted bool
+}
+
+// Change is an event with the key's previous pair.
+type Change struct {
+	Event
+	Previous *Pair // for a watch with WatchOptions.Previous, if the key existed
 }
 
 func take(b C.struct_orlop_bytes) []byte {
@@ -62,16 +67,24 @@ func (r reply) pairs() []Pair {
 	return pairs
 }
 
-func (r reply) events() []Event {
+func eventOf(e *C.struct_orlop_event) Event {
+	return Event{pairOf(&e.kv), e._type == C.ORLOP_DELETE}
+}
+
+func changeOf(e *C.struct_orlop_event) Change {
+	if e.prev.version == 0 {
+		return Change{eventOf(e), nil}
+	}
+	previous := pairOf(&e.prev)
+	return Change{eventOf(e), &previous}
+}
+
+func eventsOf[T any](r reply, convert func(*C.struct_orlop_event) T) []T {
 	var count C.size_t
 	first := C.orlop_events(r.r, &count)
-	events := make([]Event, int(count))
-	for i, e := range unsafe.Slice(first, int(count)) {
-		events[i] = Event{pairOf(&e.kv), e._type == C.ORLOP_DELETE, nil}
-		if e.prev.version != 0 {
-			previous := pairOf(&e.prev)
-			events[i].Previous = &previous
-		}
+	raw, events := unsafe.Slice(first, int(count)), make([]T, int(count))
+	for i := range raw {
+		events[i] = convert(&raw[i])
 	}
 	return events
 }

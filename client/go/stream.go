@@ -30,6 +30,9 @@ func open(client *clientHandle, request *C.struct_orlop_request) stream {
 
 // Close ends it, and wakes the goroutines that wait for it.
 func (s *stream) Close() {
+	if s.h == nil {
+		return
+	}
 	C.orlop_cancel(s.h.s)
 	s.h.closed.set()
 	pinned.Delete(s.h)
@@ -70,13 +73,13 @@ func (s *stream) next(wait time.Duration) (reply, error) {
 	return read, cause(s.ctx, err)
 }
 
-func (s *stream) events(wait time.Duration) ([]Event, error) {
+func nextEvents[T any](s *stream, wait time.Duration, convert func(*C.struct_orlop_event) T) ([]T, error) {
 	r, err := s.next(wait)
 	if err != nil || r.r == nil {
 		return nil, err
 	}
 	defer r.free()
-	return r.events(), nil
+	return eventsOf(r, convert), nil
 }
 
 // Watch has changes, in order. It goes on over lost connections.
@@ -93,7 +96,7 @@ func (c *Client) Watch(prefix string, revision int64) *Watch {
 // WatchOptions are the options of WatchContext.
 type WatchOptions struct {
 	Revision int64 // the first revision to report; 0: every write after WatchContext has returned
-	Previous bool  // set Event.Previous
+	Previous bool  // request the previous pairs, which NextWithPrevious returns
 }
 
 // WatchContext watches a key or range until ctx ends or the watch is closed.
@@ -107,7 +110,12 @@ func (c *Client) WatchContext(ctx context.Context, keys Keys, o WatchOptions) *W
 
 // Next returns the events of one or more whole revisions, in order; none: nothing came in time. A negative time is for ever.
 func (w *Watch) Next(wait time.Duration) ([]Event, error) {
-	return w.events(wait)
+	return nextEvents(&w.stream, wait, eventOf)
+}
+
+// NextWithPrevious is Next for a watch with WatchOptions.Previous.
+func (w *Watch) NextWithPrevious(wait time.Duration) ([]Change, error) {
+	return nextEvents(&w.stream, wait, changeOf)
 }
 
 // CompactRevision is the oldest revision from which a new watch can start, after Next has reported a compaction. Otherwise it is 0.
@@ -132,7 +140,7 @@ func (c *Client) FollowContext(ctx context.Context, keys Keys) *Follow {
 
 // Changes returns what has changed since the last time, at first everything; none: nothing has, in time, or what had was undone. A negative time is for ever.
 func (f *Follow) Changes(wait time.Duration) ([]Event, error) {
-	return f.events(wait)
+	return nextEvents(&f.stream, wait, eventOf)
 }
 
 // View is everything, as of this revision, such as that of a put, or a later one; 0: whatever is there.
