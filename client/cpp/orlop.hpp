@@ -78,7 +78,7 @@ template <class T, class Free> T *not_moved(const std::unique_ptr<T, Free> &hand
 class reply
 {
   public:
-    explicit reply(orlop_reply *r) : r_(r, orlop_reply_free) {}
+    explicit reply(orlop_reply *r) noexcept : r_(r, orlop_reply_free) {}
     reply(reply &&) noexcept = default;
     reply &operator=(reply &&) noexcept = default;
     operator const orlop_reply *() const noexcept { return r_.get(); }
@@ -89,7 +89,7 @@ class reply
     {
         if (code() != ORLOP_OK)
             throw error(code(), orlop_text(r_.get()));
-        return std::move(*this);
+        return reply(*this); // a copy: `std::move(r).checked();` leaves r usable
     }
     list<orlop_kv> pairs() const { return get<orlop_kv>(orlop_kvs); }
     list<orlop_event> events() const { return get<orlop_event>(orlop_events); }
@@ -100,6 +100,7 @@ class reply
     std::int64_t revision() const noexcept { return number(ORLOP_HEADER_REVISION); }
 
   private:
+    reply(const reply &) = default;
     template <class T> list<T> get(const T *(*from)(const orlop_reply *, std::size_t *)) const
     {
         std::size_t count = 0;

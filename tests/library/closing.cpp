@@ -37,6 +37,12 @@ int main()
         seen += orlop::view(e.kv.value);
     assert(seen == "vv");
 
+    static_assert(std::is_nothrow_constructible_v<orlop::reply, orlop_reply *>);
+    orlop::reply listed = client->list("k");
+    std::move(listed).checked();
+    // NOLINTNEXTLINE(bugprone-use-after-move): programs for release 0.2.0 may rely on this
+    assert(listed.count() == 1);
+
     std::thread waiter([&] { assert(cancelled([&] { quiet.next(); })); });
     quiet.close();
     waiter.join();
