@@ -98,14 +98,36 @@ def a_timeout_just_below_zero_has_expired():
                 return await session.lost(-0.01)
         with orlop.Server() as server, server.client() as etcd:
             lock, watch, session = etcd.acquire("l", 600), etcd.watch("k"), etcd.session(600)
-            assert watch.next(-0.01) is None and not lock.lost(-0.01) and not session.lost(-0.5)
+            assert watch.next(-0.01) is None and not lock.lost(-0.01) and not session.lost(-0.0005)
             assert not asyncio.run(lost(server.endpoint()))
-            fails("DEADLINE_EXCEEDED", etcd.follow("k").view, 10**9, -0.01)
-            fails("ALREADY_EXISTS", etcd.lock, "l", session, -0.01)
+            fails("ALREADY_EXISTS", etcd.acquire, "l", 600, -0.01)
             threading.Timer(0.05, etcd.put, ("k", "v")).start()
             assert watch.next(-1).value == b"v"
             threading.Timer(0.05, lock.release).start()
             etcd.lock("l", session, timeout=0)
+    ''')
+
+
+@test
+def a_negative_timeout_waits_for_ever_in_the_methods_of_earlier_releases():
+    python('''
+        import warnings
+        def later(function, *arguments):
+            threading.Timer(0.05, function, arguments).start()
+        with orlop.Server() as server, server.client() as etcd, warnings.catch_warnings(record=True) as seen:
+            warnings.simplefilter("always", RuntimeWarning)
+            follow, session, first = etcd.follow("k"), etcd.session(600), etcd.put("k", "0")
+            while not follow.changes():
+                pass
+            later(etcd.put, "k", "1")
+            assert follow.changes(-0.5)[0].value == b"1"
+            later(etcd.put, "k", "2")
+            assert follow.view(first + 2, -0.5).get("k").value == b"2"
+            later(etcd.acquire("l", 600).close)
+            etcd.lock("l", session, -0.5)
+            later(session.close)
+            assert session.lost(-0.5)
+            assert ["waits for ever" in str(warning.message) for warning in seen] == [True] * 3, seen
     ''')
 
 

@@ -80,9 +80,9 @@ class Client(_Requests):
     def lock(self, name: Text, session: Session, timeout: Optional[float] = 0) -> bytes:
         """Waits for it; the key that stands for it is there until it is deleted or the session ends.
 
-        Unlike in acquire(), a timeout of 0 waits for ever.
+        Unlike in acquire(), a timeout of 0 or less waits for ever.
         """
-        wait = self._lock_wait(timeout or None)
+        wait = self._lock_wait(timeout if timeout and timeout > 0 else None)
         request = lib.orlop_lock(self._client, borrow(_bytes(name)), session.lease)
         return self._call(self._with(request, **{"TIMEOUT_MS": 0, **wait})).pairs()[0].key
 

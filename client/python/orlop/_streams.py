@@ -6,7 +6,7 @@ import time
 from collections import deque
 from typing import Generic, Optional, TypeVar, Union
 
-from ._arguments import _SLICE_MS, _int64, _slices, _wait_seconds
+from ._arguments import _SLICE_MS, _int64, _legacy_wait, _slices, _wait_seconds
 from ._c import Handle, deferred, lib, open_stream
 from ._reply import View, _check, _events, _pairs, _Reply
 from ._types import Code, Error, Event, Pair
@@ -167,7 +167,7 @@ class Follow(_Queue[list[Event]]):
 
     def changes(self, timeout: Optional[float] = None) -> list[Event]:
         """What has changed since the last time, at first everything; [] when nothing has, in time, or what had was undone."""
-        if not (items := self._items(timeout)):
+        if not (items := self._items(_legacy_wait(timeout))):
             return []
         events = items[0]
         del items[0]
@@ -175,7 +175,7 @@ class Follow(_Queue[list[Event]]):
 
     def view(self, revision: int = 0, timeout: Optional[float] = None) -> View:
         """As of this revision, such as that of a put, or a later one."""
-        for wait in _slices(timeout):
+        for wait in _slices(_legacy_wait(timeout)):
             try:
                 return View(lib.orlop_view(self._stream, _int64("revision", revision), wait))
             except Error as error:
@@ -203,7 +203,7 @@ class Session(_Stream):
 
         A revoked lease is noticed at the next renewal, within a third of its TTL.
         """
-        deadline = time.monotonic() + _wait_seconds(timeout)
+        deadline = time.monotonic() + _wait_seconds(_legacy_wait(timeout))
         try:
             while self._next(max(deadline - time.monotonic(), 0)):
                 pass  # a renewal
