@@ -16,7 +16,7 @@
 struct disk;
 struct disk_file;
 
-enum { DISK_CREATE = 1, DISK_EXCLUSIVE = 2, DISK_READ_ONLY = 4 };
+enum { DISK_CREATE = 1, DISK_EXCLUSIVE = 2, DISK_READ_ONLY = 4, DISK_NO_READ_AHEAD = 8 };
 
 struct disk_ops {
     /* Regular files only: ERR_IS_DIRECTORY, ERR_NOT_REGULAR. */
@@ -31,6 +31,8 @@ struct disk_ops {
     /* Begins to bring what was written in a range to the device, so that a later sync has less to
      * wait for. Promises nothing. NULL: there is no such call. */
     void (*write_back)(struct disk *d, struct disk_file *f, uint64_t at, uint64_t len);
+    /* Drops the file's synced pages from the page cache. A hint. NULL: there is no such call. */
+    void (*uncache)(struct disk *d, struct disk_file *f);
     err_t (*truncate)(struct disk *d, struct disk_file *f, uint64_t bytes);
     err_t (*allocate)(struct disk *d, struct disk_file *f,
                       uint64_t bytes); /* grows to `bytes`, every block of them there */

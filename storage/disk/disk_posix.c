@@ -121,6 +121,8 @@ static err_t open_file(struct disk *d, const char *path, int flags, struct disk_
         errno = wrong;
         return failed(d, "open", path);
     }
+    if ((flags & DISK_NO_READ_AHEAD) != 0)
+        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
     *out = mem_zalloc(sizeof **out);
     (*out)->fd = fd;
     return OK;
@@ -220,6 +222,12 @@ static void write_back(struct disk *d, struct disk_file *f, uint64_t at, uint64_
 {
     (void)d;
     (void)!sync_file_range(f->fd, (off_t)at, (off_t)len, SYNC_FILE_RANGE_WRITE); /* the sync will tell */
+}
+
+static void uncache(struct disk *d, struct disk_file *f)
+{
+    (void)d;
+    (void)posix_fadvise(f->fd, 0, 0, POSIX_FADV_DONTNEED);
 }
 
 static err_t truncate_file(struct disk *d, struct disk_file *f, uint64_t bytes)
@@ -372,6 +380,7 @@ static const struct disk_ops posix_ops = {
     .write = write_file,
     .sync = sync_file,
     .write_back = write_back,
+    .uncache = uncache,
     .truncate = truncate_file,
     .allocate = allocate,
     .rename = rename_file,

@@ -10,7 +10,10 @@
  * last one can be torn. The head of a segment goes out together with its first write.
  *
  * A zeroed segment has exactly one of the sizes of raft_log_zeroed_bytes() and is never written
- * beyond it; a file of any other size was never zeroed. Recovery relies on it. */
+ * beyond it; a file of any other size was never zeroed. Recovery relies on it.
+ *
+ * The zeros are kept out of the page cache. Large reads and writes leave them there in large folios, and a small append
+ * would dirty a whole folio. An append that enters a new page fills it with zeros, so the kernel need not read it first. */
 #include "storage/wal/raft_log.h"
 
 #include <assert.h>
@@ -18,10 +21,12 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/min.h"
 #include "storage/wal/raft_log_private.h"
 
 enum {
     GATHER_BYTES_MIN = 4096, /* larger data is written from where it is */
+    PAGE_BYTES = 4096,
     KEEP_BYTES = 256 * 1024, /* of a buffer: what some hundred clients write at once */
 };
 
@@ -191,6 +196,15 @@ err_t raft_log_write_zeros(struct disk *d, struct disk_file *f, uint64_t from, u
     return OK;
 }
 
+err_t raft_log_sync_zeros(struct disk *d, struct disk_file *f)
+{
+    const err_t err = d->ops->sync(d, f);
+
+    if (err == OK && d->ops->uncache != NULL)
+        d->ops->uncache(d, f);
+    return err;
+}
+
 /* --- building one gathered write --- */
 
 /* The frames go to `scratch`, which was made large enough before, so that parts may point into
@@ -287,7 +301,7 @@ static uint64_t write_bytes_max(const struct raft_log_write *w)
 static void batch_begin(struct batch *b, struct raft_log *l, const struct raft_log_write *w)
 {
     size_t small = 4 * FRAME_EXTRA_MAX + METADATA_BYTES_MAX + 2 * STATE_BYTES_MAX + 2 * SNAPSHOT_BYTES_MAX;
-    size_t parts = 1;
+    size_t parts = 2; /* the last frames, and batch_fill_page() */
 
     for (size_t i = 0; i < w->entry_count; i++) {
         small += FRAME_EXTRA_MAX + ENTRY_HEAD_MAX;
@@ -320,6 +334,15 @@ static void batch_write(struct batch *b, const struct raft_log_write *w)
     }
     batch_state(b, &w->state, (struct state_mark){w->number, b->log->mark.synced});
     batch_close_part(b);
+}
+
+static void batch_fill_page(struct batch *b)
+{
+    const struct raft_log *l = b->log;
+    const uint64_t page = b->at / PAGE_BYTES * PAGE_BYTES;
+
+    if (l->zeroed && page >= l->at && page < b->at)
+        l->parts[b->part_count++] = bytes_of(zeros, (size_t)(min_u64(page + PAGE_BYTES, l->limit) - b->at));
 }
 
 /* A member that has caught up, or was loaded, may have nothing to do for days. */
@@ -683,6 +706,7 @@ err_t raft_log_append(struct raft_log *l, const struct raft_log_write *w)
 
     batch_begin(&b, l, w);
     batch_write(&b, w);
+    batch_fill_page(&b);
     start = now_ns(l);
     err = l->disk->ops->write(l->disk, l->file, l->at, l->parts, b.part_count);
     l->write_ns += now_ns(l) - start;

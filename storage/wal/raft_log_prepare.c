@@ -119,7 +119,7 @@ static err_t zero_some(struct raft_log *l, size_t bytes_max)
     /* Synced also under unsafe_no_sync: it is what keeps a power loss readable, and nobody waits
      * for it. */
     if (err == OK)
-        err = l->disk->ops->sync(l->disk, p->file);
+        err = raft_log_sync_zeros(l->disk, p->file);
     if (err == OK)
         p->zeroed_to += step;
     return err;

@@ -125,6 +125,8 @@ void raft_log_reset(struct raft_log *l, const struct raft_log_snapshot *s);
 void raft_log_note_fill(struct raft_log *l);
 /* Overwrites [from, to) with zeros. */
 err_t raft_log_write_zeros(struct disk *d, struct disk_file *f, uint64_t from, uint64_t to);
+/* Syncs a segment with such zeros, and drops it from the page cache (see raft_log.c). */
+err_t raft_log_sync_zeros(struct disk *d, struct disk_file *f);
 /* Gives a segment that is no longer part of the log to raft_log_prepare(). */
 void raft_log_retire(struct raft_log *l, struct segment s);
 

@@ -4,24 +4,30 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "base/min.h"
 #include "storage/wal/raft_log_private.h"
 #include "storage/wal/raft_log_reader.h"
 
 enum { WINDOW_BYTES = 256 * 1024 };
 
-err_t raft_log_reader_open(struct raft_log_reader *r, const struct raft_log *l, struct segment s)
+static err_t open_reader(struct raft_log_reader *r, const struct raft_log *l, struct segment s, int flags)
 {
     char path[LOG_PATH_MAX];
     err_t err = raft_log_segment_path(l, s, path);
 
     *r = (struct raft_log_reader){.disk = l->disk, .segment = s};
     if (err == OK)
-        err = r->disk->ops->open(r->disk, path, DISK_READ_ONLY, &r->file);
+        err = r->disk->ops->open(r->disk, path, DISK_READ_ONLY | flags, &r->file);
     if (err == OK)
         err = r->disk->ops->size(r->disk, r->file, &r->bytes);
     if (err != OK)
         raft_log_reader_close(r);
     return err;
+}
+
+err_t raft_log_reader_open(struct raft_log_reader *r, const struct raft_log *l, struct segment s)
+{
+    return open_reader(r, l, s, 0);
 }
 
 void raft_log_reader_close(struct raft_log_reader *r)
@@ -34,7 +40,7 @@ void raft_log_reader_close(struct raft_log_reader *r)
 
 err_t raft_log_reader_view(struct raft_log_reader *r, uint64_t at, size_t len, const uint8_t **out)
 {
-    size_t want = len > WINDOW_BYTES ? len : WINDOW_BYTES, got;
+    size_t want = len > WINDOW_BYTES ? len : (size_t)min_u64(WINDOW_BYTES, r->bytes - at), got;
     err_t err;
 
     assert(at + len <= r->bytes);
@@ -179,6 +185,17 @@ static const struct segment *segment_of(const struct raft_log *l, uint64_t seque
     return &l->segments[sequence - l->segments[0].sequence];
 }
 
+/* In the last segment it stops before the zeros, which must stay out of the page cache (see raft_log.c). */
+static err_t open_frames(struct raft_log_reader *r, const struct raft_log *l, uint64_t sequence)
+{
+    const bool last = sequence == l->segments[l->segment_count - 1].sequence;
+    const err_t err = open_reader(r, l, *segment_of(l, sequence), last ? DISK_NO_READ_AHEAD : 0);
+
+    if (err == OK && last)
+        r->bytes = min_u64(r->bytes, l->at);
+    return err;
+}
+
 /* The last run that begins at or below `index`. */
 static size_t run_of(const struct raft_log *l, uint64_t index)
 {
@@ -211,7 +228,7 @@ err_t raft_log_read(struct raft_log *l, uint64_t from, uint64_t to, size_t bytes
 
         if (r.file == NULL || r.segment.sequence != l->runs[i].sequence) {
             raft_log_reader_close(&r);
-            err = raft_log_reader_open(&r, l, *segment_of(l, l->runs[i].sequence));
+            err = open_frames(&r, l, l->runs[i].sequence);
         }
         if (err == OK)
             err = read_run(&r, &l->runs[i], end, &job);

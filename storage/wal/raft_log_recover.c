@@ -572,7 +572,7 @@ static err_t settle_last(struct scan *s, uint64_t at)
         err = zero_behind(l, s->write_end, s->reader.bytes, dirty || s->write_end < at);
     if (err == OK)
         /* also under unsafe_no_sync: once, and then it is known */
-        err = l->disk->ops->sync(l->disk, l->file);
+        err = raft_log_sync_zeros(l->disk, l->file);
     if (err != OK)
         return err;
     l->zeroed = !never_zeroed(s);

@@ -457,6 +457,76 @@ Test(raft_log, segments_grow_with_the_log_and_shrink_again)
     rig_free(g);
 }
 
+/* A model of the page cache for the segment that is written to. */
+static struct {
+    const struct disk_ops *below;
+    uint64_t cached_to; /* the pages from here on are not cached */
+    unsigned pages_read;
+} cache;
+
+enum { PAGE = 4096 };
+
+static void cache_up_to(uint64_t end)
+{
+    if (end > cache.cached_to)
+        cache.cached_to = (end + PAGE - 1) / PAGE * PAGE;
+}
+
+static err_t cache_write(struct disk *d, struct disk_file *f, uint64_t at, const struct bytes *parts, size_t count)
+{
+    uint64_t end = at;
+
+    for (size_t i = 0; i < count; i++)
+        end += parts[i].len;
+    cache.pages_read += end > cache.cached_to && end % PAGE != 0;
+    cache_up_to(end);
+    return cache.below->write(d, f, at, parts, count);
+}
+
+static err_t cache_read(struct disk *d, struct disk_file *f, uint64_t at, void *out, size_t len, size_t *got)
+{
+    cache_up_to(at + len);
+    return cache.below->read(d, f, at, out, len, got);
+}
+
+static void cache_drop(struct disk *d, struct disk_file *f)
+{
+    (void)d, (void)f;
+    cache.cached_to = 0;
+}
+
+Test(raft_log, zeros_stay_out_of_the_page_cache_and_are_not_read_back)
+{
+    struct rig *g = rig_new(1);
+    struct disk_ops ops = *g->disk->ops;
+    struct raft_log_stats stats;
+    struct raft_log_entry *entries;
+    struct buf storage;
+    size_t count;
+
+    cache.below = g->disk->ops;
+    ops.write = cache_write;
+    ops.read = cache_read;
+    ops.uncache = cache_drop;
+    g->disk->ops = &ops;
+    g->options.segment_bytes = 64 * PAGE;
+    cr_assert_eq(raft_log_create(&g->options, &g->log), OK);
+    zero_a_segment(g);
+    cr_expect_eq(cache.cached_to, 0u);
+    cache.pages_read = 0;
+    for (size_t i = 0; i < 60; i++)
+        append(g, 1, i % 10 == 0 ? 5000 : 300);
+    cr_expect_eq(cache.pages_read, 0u);
+    cr_assert_eq(raft_log_read(g->log, 60, 61, 1000, &storage, &entries, &count), OK);
+    raft_log_stats(g->log, &stats);
+    cr_expect_lt(cache.cached_to, stats.bytes_written + PAGE);
+    expect_reopened(g, 60);
+    cr_expect_eq(cache.cached_to, 0u);
+    buf_deinit(&storage);
+    mem_free(entries);
+    rig_free(g);
+}
+
 /* What an earlier version, which knows one size only, makes of such a log, and the other way
  * round. */
 Test(raft_log, a_log_with_small_segments_opens_without_them)
