@@ -4,7 +4,7 @@ import subprocess
 import tempfile
 import time
 
-from servers import BUILD, LOADGEN, Server, say
+from servers import LOADGEN, Server, say, scratch
 from sizes import await_read_ahead, await_rest, both, compared, snapshot_file
 from slices import own_group, write
 
@@ -51,7 +51,7 @@ def cold(rounds: int, seconds: float) -> list[str]:
     if home is None:
         return ["Not run: this needs the memory controller of cgroup v1."]
     group, found = os.path.join(home, f"orlop-bench-{os.getpid()}"), {}
-    with tempfile.TemporaryDirectory(prefix="bench-", dir=os.environ.get("BENCH_DIR", BUILD)) as folder:
+    with scratch() as folder:
         file = os.path.join(folder, "snapshot.db")
         snapshot_file(KEYS, VALUE_BYTES, file)
         os.mkdir(group)

@@ -7,7 +7,7 @@ import tempfile
 import time
 
 from report import comparison, medians, table
-from servers import BUILD, Run, median, say
+from servers import BUILD, Run, median, say, scratch
 from sizes import certificates
 from slices import Slices, own_group
 
@@ -122,7 +122,7 @@ def further(found):
 
 def embedded(processes, seconds):
     """What each of so many members finds in a process of its own, all at the same time."""
-    with tempfile.TemporaryDirectory(prefix="bench-", dir=os.environ.get("BENCH_DIR", BUILD)) as folder:
+    with scratch() as folder:
         running = [subprocess.Popen([os.path.join(BUILD, "bench/embed_bench"), os.path.join(folder, f"data{i}"), str(seconds)],
                                     stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) for i in range(processes)]
         return [json.loads(process.communicate()[0]) for process in running]

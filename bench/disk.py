@@ -1,40 +1,19 @@
-"""Bytes to disk over minutes, with compaction of revisions going on. Each server has a file system of its own, in a file: its device
-counts what this server writes, whatever else the machine does, and both run at once."""
+"""Bytes to disk, counted at a loop device of each server's own: over minutes with compaction of revisions, and for single puts."""
 import json
-import os
-import shutil
 import subprocess
-import tempfile
-import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
-from servers import BUILD, LOADGEN, Server, say
+from device import Device, own_device
+from report import beside_etcd
+from servers import LOADGEN, Run, Server, say
+from sizes import await_rest, both
 
 KEYS = 100000
 # A transaction writes where nobody has written since the last one of the key: over fewer keys that is nearly always.
 LOADS = [f"put --uniform --keys {KEYS} --rate 300 --seed 1", "txn --keys 10000 --rate 300 --seed 2"]
 FLAGS = ["--auto-compaction-mode", "periodic", "--auto-compaction-retention", "1m"]
 SECONDS_MIN = 10
-
-
-class OwnDisk:
-    """A folder on a device that nobody else writes to. Needs root."""
-
-    def __init__(self):
-        self.folder = tempfile.mkdtemp(prefix="bench-", dir=os.environ.get("BENCH_DIR", BUILD))
-
-    def __enter__(self):
-        image, self.mounted = os.path.join(self.folder, "image"), os.path.join(self.folder, "mounted")
-        os.mkdir(self.mounted)
-        with open(image, "w") as f:
-            f.truncate(8 << 30)
-        subprocess.run(["mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", image], check=True)
-        subprocess.run(["mount", "-o", "loop", image, self.mounted], check=True)
-        return self.mounted
-
-    def __exit__(self, *_):
-        subprocess.run(["umount", self.mounted], check=True)
-        shutil.rmtree(self.folder)
 
 
 def load(server, seconds):
@@ -44,31 +23,53 @@ def load(server, seconds):
     return sum(json.loads(p.communicate()[0])["ops"] for p in started)
 
 
-def measure(kind, seconds, found):
-    with OwnDisk() as folder:
-        s = Server(kind, folder, flags=FLAGS)
+def measure(kind, seconds):
+    with own_device() as device, Run(kind, flags=FLAGS, parent=device.directory) as s:
         s.load(f"fill --varied --conns 10 --clients 100 --keys {KEYS}", 0)
-        os.sync()
-        written, cpu, began = s.written(), s.cpu_us(), time.monotonic()
+        written, cpu, began = device.written(), s.cpu_us(), time.monotonic()
         ops = load(s, seconds)
-        os.sync()
-        found[kind] = {"ops": ops, "bytes": (s.written() - written) / ops, "cpu_us": (s.cpu_us() - cpu) / ops,
-                       "per_second": ops / (time.monotonic() - began), "mib": s.rss_kib() / 1024}
-        say(f"  {kind}: {found[kind]}")
-        s.stop()
+        found = {"ops": ops, "bytes": (device.written() - written) / ops, "cpu_us": (s.cpu_us() - cpu) / ops,
+                 "per_second": ops / (time.monotonic() - began), "mib": s.rss_kib() / 1024}
+        say(f"  {kind}: {found}")
+        return found
 
 
 def disk(seconds):
-    if os.getuid() != 0:
-        return ["Not run: file systems of their own need root."]
-    found = {}
-    threads = [threading.Thread(target=measure, args=(kind, max(SECONDS_MIN, seconds), found)) for kind in ("etcd", "orlop")]
-    for t in threads:
-        t.start()
-    for t in threads:
-        t.join()
+    with ThreadPoolExecutor() as pool:
+        found = dict(zip(both(0), pool.map(lambda kind: measure(kind, max(SECONDS_MIN, seconds)), both(0)), strict=True))
     rows = ["| equal numbers of puts and transactions | ops/s | disk bytes per op | CPU per op (µs) | memory (MiB) |", "| --- | --- | --- | --- | --- |"]
     for kind in ("etcd", "orlop"):
         rows.append("| {} | {per_second:,.0f} | {bytes:,.0f} | {cpu_us:,.0f} | {mib:,.0f} |".format(kind, **found[kind]))
     return rows + [f"| orlop / etcd | | {found['orlop']['bytes'] / found['etcd']['bytes']:.2f}x | | |", "",
                    f"Both servers run at once, at a fixed rate over {KEYS:,} keys. Revisions older than a minute are compacted every minute."]
+
+
+def bytes_per_put(s: Server, device: Device, name: str, arguments: str) -> dict[str, float]:
+    written, charged = device.written(), s.io_bytes("write_bytes")
+    ops = s.load(f"put --uniform --varied {arguments}", 0)["ops"]
+    await_rest(s)
+    return {f"{name}: bytes at the device": (device.written() - written) / ops,
+            f"{name}: bytes charged to the process": (s.io_bytes("write_bytes") - charged) / ops}
+
+
+def small_writes(rounds: int, keys: int) -> list[str]:
+    many = f"--conns 10 --clients 100 --keys {keys}"
+    puts = {"256 bytes, 1 client": f"--keys {keys} --total {keys // 50}",
+            "256 bytes, 100 clients": f"{many} --total {keys // 5} --seed 2",
+            "4 KiB, 100 clients": f"{many} --value 4096 --total {keys // 10} --seed 3"}
+    found: dict[str, list[dict[str, float]]] = {}
+    for n in range(rounds):
+        for kind in both(n):
+            with own_device() as device, Run(kind, parent=device.directory) as s:
+                s.load(f"fill --varied --conns 10 --clients 1000 --keys {keys}", 0)
+                await_rest(s)
+                figures = {}
+                for name, arguments in puts.items():
+                    figures |= bytes_per_put(s, device, name, arguments)
+            found.setdefault(kind, []).append(figures)
+            say(f"  {kind}: {figures}")
+    return [*beside_etcd(found), "",
+            f"Puts go to random keys among {keys:,}, and values do not compress."
+            " The device is a loop device with ext4 that only the server uses."
+            " The charge is `write_bytes` of `/proc/PID/io`, which `iotop` shows."
+            " The runs are too short to include all compactions of SST files."]

@@ -7,7 +7,8 @@
  * `run` begins as an API server does: it lists every kind in pages of 500 and watches it from there on. Then each kind is
  * updated at its rate, by a transaction that compares the revision; events come with a lease of an hour, one lease for a
  * thousand of them; some objects are read, some kinds listed or counted, and what is older than five minutes is compacted. --speed
- * makes all of that N times as often. Rates are kept whatever the server needs, so that the processor time of two servers compares.
+ * makes all of that N times as often, and leases N times as short.
+ * Rates are kept whatever the server needs, so that the processor time of two servers compares.
  * --nodes scales objects and rates down from 1000 nodes. The number of watches and the compaction interval stay the same.
  * Prints one line of JSON: operations, seconds, errors, events watched, latencies of the operations in microseconds. */
 #include <stdarg.h>
@@ -19,6 +20,7 @@
 #include "bench/calls.h"
 #include "bench/die.h"
 #include "bench/latency.h"
+#include "bench/values.h"
 
 /* A cluster of 1000 nodes, each of which renews its lease every ten seconds; 14,000 objects. */
 static const struct kind {
@@ -55,6 +57,7 @@ enum {
     SLOTS = 1024,
     CONNECTIONS = 4,
     KEY_BYTES_MAX = 128,
+    VALUE_BYTES_MAX = 8192,
 };
 
 struct load;
@@ -75,7 +78,7 @@ struct load {
     struct latency latency;
     int64_t mod_revs[OBJECTS_MAX], revision, compact_next, lease;
     uint64_t done, errors, running, watched, events, lagging;
-    uint8_t value[8192];
+    struct values values;
     const char *url;
     double seconds, speed;
     uint32_t nodes;
@@ -210,7 +213,7 @@ static void write_object(struct load *l, ProtobufCBinaryData key, uint32_t objec
     c.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
     c.mod_revision = object < OBJECTS_MAX ? l->mod_revs[object] : 0;
     c.key = put.key = range.key = key;
-    put.value = (ProtobufCBinaryData){.len = bytes, .data = l->value};
+    put.value = values_next(&l->values, bytes, &l->random);
     put.lease = lease;
     put_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     put_op.request_put = &put;
@@ -236,7 +239,7 @@ static void grant_lease(struct load *l)
     Etcdserverpb__LeaseGrantResponse *r;
     struct buf reply = {0};
 
-    q.ttl = EVENT_LEASE_S;
+    q.ttl = (int64_t)(EVENT_LEASE_S / l->speed);
     unary(l, "/etcdserverpb.Lease/LeaseGrant", &q.base, &reply);
     r = (Etcdserverpb__LeaseGrantResponse *)pb_decode(&etcdserverpb__lease_grant_response__descriptor, &l->arena,
                                                       buf_bytes(&reply));
@@ -480,9 +483,7 @@ int main(int argc, char **argv)
     if (argc < 2 || (strcmp(argv[1], "fill") != 0 && strcmp(argv[1], "run") != 0))
         die("usage", "kube_load fill|run [--url U] [--nodes N] [--seconds S] [--speed N]");
     prng_init(&l.random, 1);
-    for (size_t i = 0; i < sizeof l.value; i++)
-        l.value[i] =
-            (uint8_t)("{\"metadata\":"[i % 12] + (prng_below(&l.random, 4) == 0)); /* half as random as bytes can be */
+    values_init(&l.values, VALUES_COMPRESSIBLE, VALUE_BYTES_MAX, &l.random);
     connect_all(&l);
     start_ns = now_ns();
     if (strcmp(argv[1], "fill") == 0)

@@ -5,12 +5,12 @@
  * Prints one line of JSON: operations, seconds, errors, latencies in microseconds. Cheap enough
  * (about 2 us per call) not to be the bottleneck.
  *
- *   fill      puts --keys keys once, 1000 under way
+ *   fill      puts --keys keys once; --scatter: not in the order of the keys
  *   put       sequential keys; --uniform: over --keys keys; --rate N: so many a second, txn too; --leased: each key on the
  *             lease that `grant --leased` made for it
  *   txn       what kube-apiserver sends: compare the mod revision, then put, else range
  *   get       linearizable, uniform over --keys
- *   list      1000 keys each, from a random place
+ *   list      --span keys each (1000), from a random place
  *   count     count_only over all keys
  *   limit     limit=10 over all keys; --rev N: at that revision
  *   page      limit=500, from a random place
@@ -28,6 +28,7 @@
  *
  * --within: seconds until it gives up with an error, whatever it waits for; ten minutes more than --seconds unless given.
  * --varied: each value is another one, and does not compress; without it a store of any size is a small one.
+ * --compressible: each value is another one, and compresses to about a third.
  * --pid: "cpu_s" is that process' processor time from the first request on, without connecting. */
 #include <dirent.h>
 #include <signal.h>
@@ -41,6 +42,7 @@
 #include "bench/calls.h"
 #include "bench/die.h"
 #include "bench/latency.h"
+#include "bench/values.h"
 
 enum {
     KEY_BYTES = 48,
@@ -48,7 +50,7 @@ enum {
     WRITERS_MAX = 64,
     URLS_MAX = 16,
     TIMEOUT_MS = 0,
-    VARIED_STARTS = 1 << 20,
+    SCATTER = 1000000007, /* a prime, so that multiplying by it permutes the keys */
     PATIENCE_S = 600
 };
 
@@ -67,14 +69,15 @@ struct bench {
     const char *workload, *ca, *cert, *key_file;
     const char *urls[URLS_MAX]; /* connections take them in turn */
     int url_count, conns, clients, writers;
-    uint64_t keys, total, rate, put_ns;
+    uint64_t keys, span, total, rate, put_ns;
     int64_t ttl;
     const char *pid; /* NULL: nobody's processor time is asked for */
     double cpu_s;
-    size_t value_bytes, value_starts; /* in `value`, at random; 1: always the same value */
+    size_t value_bytes;
+    enum values_kind values_kind;
     double seconds;
     unsigned within_s;
-    bool uniform, own, resume, leased;
+    bool uniform, scatter, own, resume, leased;
     int64_t rev;
     char *user;                 /* "name:password"; NULL: none */
     struct client_header token; /* of that user */
@@ -88,7 +91,7 @@ struct bench {
     uint64_t start_ns, stop_ns;
     int64_t *mod_revs; /* of txn's keys */
     struct arena arena;
-    uint8_t *value;
+    struct values values;
     void (*begin)(struct slot *s);
     bool stopping;
 };
@@ -102,9 +105,7 @@ static ProtobufCBinaryData key_of(struct bench *b, uint64_t n)
 
 static ProtobufCBinaryData value_of(struct bench *b)
 {
-    size_t start = b->value_starts == 1 ? 0 : prng_below(&b->random, b->value_starts);
-
-    return (ProtobufCBinaryData){.len = b->value_bytes, .data = b->value + start};
+    return values_next(&b->values, b->value_bytes, &b->random);
 }
 
 /* --- calls --------------------------------------------------------------------------------------------------------- */
@@ -173,7 +174,7 @@ static void begin_put(struct slot *s)
     struct bench *b = s->b;
     uint64_t n = b->uniform ? prng_below(&b->random, b->keys) : b->next_key++;
 
-    q.key = key_of(b, n);
+    q.key = key_of(b, b->scatter ? n * SCATTER % b->keys : n);
     q.value = value_of(b);
     q.lease = b->leased ? (int64_t)n + 1 : 0;
     start(s, "/etcdserverpb.KV/Put", &q.base);
@@ -249,10 +250,10 @@ static void begin_grant(struct slot *s)
 static void begin_list(struct slot *s)
 {
     Etcdserverpb__RangeRequest q = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    uint64_t from = prng_below(&s->b->random, s->b->keys > 1000 ? s->b->keys - 1000 : 1);
+    uint64_t from = prng_below(&s->b->random, s->b->keys > s->b->span ? s->b->keys - s->b->span : 1);
 
     q.key = key_of(s->b, from);
-    q.range_end = key_of(s->b, from + 1000);
+    q.range_end = key_of(s->b, from + s->b->span);
     start(s, "/etcdserverpb.KV/Range", &q.base);
 }
 
@@ -838,7 +839,7 @@ static const char usage[] =
     "usage: loadgen WORKLOAD [--url U]... [--ca F] [--cert F] [--key F] [--conns N] [--clients N] [--writers N]\n"
     "               [--keys N] [--value BYTES] [--seconds S | --total N] [--rate N] [--rev N] [--ttl S] [--within S]\n"
     "               [--pid SERVER] [--uniform] [--own] [--resume] [--leased] [--varied] [--seed N] [--first N]\n"
-    "               [--user NAME:PASSWORD]\n";
+    "               [--compressible] [--scatter] [--span N] [--user NAME:PASSWORD]\n";
 
 static void parse(struct bench *b, int argc, char **argv)
 {
@@ -863,7 +864,15 @@ static void parse(struct bench *b, int argc, char **argv)
             continue;
         }
         if (strcmp(flag, "--varied") == 0) {
-            b->value_starts = VARIED_STARTS;
+            b->values_kind = VALUES_RANDOM;
+            continue;
+        }
+        if (strcmp(flag, "--compressible") == 0) {
+            b->values_kind = VALUES_COMPRESSIBLE;
+            continue;
+        }
+        if (strcmp(flag, "--scatter") == 0) {
+            b->scatter = true;
             continue;
         }
         i++;
@@ -885,6 +894,8 @@ static void parse(struct bench *b, int argc, char **argv)
             b->writers = atoi(value);
         else if (strcmp(flag, "--keys") == 0)
             b->keys = strtoull(value, NULL, 10);
+        else if (strcmp(flag, "--span") == 0)
+            b->span = strtoull(value, NULL, 10);
         else if (strcmp(flag, "--value") == 0)
             b->value_bytes = strtoull(value, NULL, 10);
         else if (strcmp(flag, "--seconds") == 0)
@@ -925,7 +936,7 @@ int main(int argc, char **argv)
                              .writers = 1,
                              .keys = 100000,
                              .value_bytes = 256,
-                             .value_starts = 1,
+                             .span = 1000,
                              .seconds = 5,
                              .ttl = 60};
     size_t w;
@@ -945,9 +956,7 @@ int main(int argc, char **argv)
         b.total = b.keys;
     if (strcmp(b.workload, "txn") == 0)
         b.mod_revs = mem_zalloc(b.keys * sizeof *b.mod_revs);
-    b.value = mem_alloc(b.value_bytes + b.value_starts);
-    for (size_t i = 0; i < b.value_bytes + b.value_starts; i++)
-        b.value[i] = (uint8_t)prng_next(&b.random);
+    values_init(&b.values, b.values_kind, b.value_bytes, &b.random);
     connect_all(&b);
     if (b.user != NULL)
         log_in(&b);

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from servers import ROOT, median
 
 PAGE = os.path.join(ROOT, "docs/reference/benchmarks.md")
-COLUMNS = {"per_second": "ops/s", "p50_us": "p50 (µs)", "p99_us": "p99 (µs)", "cpu_us": "CPU per op (µs)", "disk": "disk bytes per op"}
+COLUMNS = {"per_second": "ops/s", "p50_us": "p50 (µs)", "p99_us": "p99 (µs)", "cpu_us": "CPU per op (µs)"}
 TIMING = ("per_second", "p50_us", "p99_us", "cpu_us")
 SUMMARY_WORKLOADS = ("put, 1 client", "put, 100 clients", "txn-put, 100 clients", "get, 1 client", "get, 100 clients", "list of 1000 keys",
                      "limit=10 over 100k keys", "watch: 1000 watchers on one key")
@@ -14,7 +14,8 @@ METHOD = """## Method
 
 - The summary is taken from one run on one machine: [{core}](#{anchor}).
 - The load generator, `bench/loadgen.c`, shares the CPUs with the server.
-- etcd is version 3.7.1. Both servers sync every write, use the same disk, and run in turn on empty data directories.
+- etcd is version 3.7.1, unless a section names another. Its tools and the embedded etcd are always 3.7.1.
+- Both servers sync every write, use the same disk, and run in turn on empty data directories.
 - Keys have 48 bytes and values 256 bytes, unless a section says otherwise. Figures are medians over the rounds.
 - CPU per op is the user and system time of the whole server process, divided by the operations. Memory is the resident set size (RSS).
 - A relative figure is that row divided by the row above it. Higher throughput and lower CPU are better.
@@ -52,6 +53,12 @@ def comparison(results: Mapping[str, Mapping[str, Mapping[str, float]]], variant
             cells = ["" if key in ("p50_us", "p99_us") and not m.get(key) else m[key] for key in keys]  # not every load has latencies
             rows.append([workload, name, *cells, *("" if m is base else ratio(m[key], base[key]) for key in relative)])
     return table(["workload", variant, *(COLUMNS[key] for key in keys), *relative.values()], rows)
+
+
+def beside_etcd(results: Mapping[str, Sequence[Mapping[str, float]]]) -> list[str]:
+    """A row of medians for each measure. `results` has the rounds of "etcd" and of "orlop"."""
+    pairs = {name: [median(results[kind], name) for kind in ("etcd", "orlop")] for name in results["etcd"][0]}
+    return table(["measure", "etcd", "orlop", "orlop / etcd"], ([name, a, b, ratio(b, a)] for name, (a, b) in pairs.items()))
 
 
 def summary(core: str) -> list[str]:

@@ -15,9 +15,15 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BUILD = os.environ.get("BUILD", os.path.join(ROOT, "build"))
 ORLOP = os.environ.get("ORLOP", os.path.join(BUILD, "orlop"))
 CLIENTS = os.environ.get("CLIENTS", os.path.join(ROOT, ".cache/clients/bin"))
+BENCH_DIR = os.environ.get("BENCH_DIR", BUILD)
 LOADGEN = os.path.join(BUILD, "bench/loadgen")
-PROGRAMS = {"orlop": ORLOP, "static": os.path.join(ROOT, "build-static/orlop"), "etcd": os.path.join(CLIENTS, "etcd")}
-TICKS = os.sysconf("SC_CLK_TCK")
+PROGRAMS = {"orlop": ORLOP, "static": os.path.join(ROOT, "build-static/orlop"),
+            "etcd": os.environ.get("BENCH_ETCD", os.path.join(CLIENTS, "etcd"))}
+
+
+def scratch() -> tempfile.TemporaryDirectory[str]:
+    """A directory on the disk that is measured."""
+    return tempfile.TemporaryDirectory(prefix="bench-", dir=BENCH_DIR)
 
 
 def free_port():
@@ -94,9 +100,8 @@ class Server:
             return int([*f.read().split(), self.process.pid][0])
 
     def cpu_us(self):
-        with open(f"/proc/{self.pid}/stat") as f:
-            fields = f.read().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) * 1e6 / TICKS
+        """From the CPU-time clock of the process (clock_getcpuclockid): the ticks in /proc are too coarse for an idle server."""
+        return time.clock_gettime_ns(~self.pid << 3 | 2) / 1000
 
     def rss_kib(self, high=False):
         with open(f"/proc/{self.pid}/status") as f:
@@ -106,25 +111,32 @@ class Server:
         with open(f"/proc/{self.pid}/clear_refs", "w") as f:
             f.write("5")
 
-    def written(self):
-        """Bytes written to the device the data is on, by anybody: the kernel's count per process takes a dirtied page of a
-        large folio for the whole folio."""
-        device = os.stat(self.directory).st_dev
-        with open(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat") as f:
-            return int(f.read().split()[6]) * 512
+    def io_bytes(self, counter: str) -> int:
+        """read_bytes or write_bytes, as iotop shows them. A write is charged with each whole folio that it dirties."""
+        with open(f"/proc/{self.pid}/io") as f:
+            return int(dict(line.split(": ") for line in f)[counter])
 
     def load(self, arguments, seconds, program=LOADGEN, too_much=False):
         """`too_much`: what it did counts, also when it did not do all that was asked for."""
         arguments = arguments.split()
-        cpu, disk = self.cpu_us(), self.written()
+        cpu = self.cpu_us()
         done = subprocess.run([program, *arguments, "--url", self.url, "--seconds", str(seconds)], capture_output=True,
                               text=True)
         if done.returncode != 0 and not (too_much and done.stdout):
             sys.exit(f"bench: {self.kind}: loadgen {' '.join(arguments)}: {done.stderr}{done.stdout}")
         result = json.loads(done.stdout)
         result["cpu_us"] = (self.cpu_us() - cpu) / max(1, result["ops"])
-        result["disk"] = (self.written() - disk) / max(1, result["ops"])
         return result
+
+    def benchmark_tool(self, clients: int, conns: int, total: int, what: list[str]) -> dict[str, float]:
+        """A load from etcd's `benchmark` tool, with its figures in the form of load()."""
+        cpu = self.cpu_us()
+        done = subprocess.run([os.path.join(CLIENTS, "benchmark"), "--endpoints", self.url, "--conns", str(conns), "--clients",
+                               str(clients), *what, "--total", str(total)], capture_output=True, text=True)
+        rate, half = (re.search(p, done.stdout) for p in (r"Requests/sec:\s*([\d.]+)", r"50% in ([\d.]+) secs"))
+        if done.returncode != 0 or rate is None or half is None or "Error distribution" in done.stdout:
+            sys.exit(f"bench: etcd's benchmark: {done.stderr}{done.stdout}")
+        return {"per_second": float(rate.group(1)), "p50_us": float(half.group(1)) * 1e6, "cpu_us": (self.cpu_us() - cpu) / total}
 
     def revision(self):
         out = subprocess.run([os.path.join(CLIENTS, "etcdctl"), "--endpoints", self.url, "get", "x", "-w", "json"],
@@ -137,8 +149,8 @@ class Server:
 
 
 class Run:
-    def __init__(self, kind, prefix=(), flags=(), tls=None, snapshot=None):
-        self.directory = tempfile.mkdtemp(prefix="bench-", dir=os.environ.get("BENCH_DIR", BUILD))
+    def __init__(self, kind, prefix=(), flags=(), tls=None, snapshot=None, parent=BENCH_DIR):
+        self.directory = tempfile.mkdtemp(prefix="bench-", dir=parent)
         self.server = Server(kind, self.directory, prefix, flags, tls, start=False)
         if snapshot:
             self.server.restore(snapshot)
@@ -177,11 +189,12 @@ class Member(Server):
 
 
 class Trio:
-    """Three members; `slow` is put in front of the third. `apart_ms`: what a message and its answer take between two of them."""
+    """Three members; `slow` is put in front of the third. `apart_ms`: what a message and its answer take between two of them.
+    `disks`: a directory for each member's data, which the caller removes."""
 
-    def __init__(self, kind, slow=(), apart_ms=0, flags=()):
-        self.directory = tempfile.mkdtemp(prefix="bench-", dir=os.environ.get("BENCH_DIR", BUILD))
-        self.members = [Member(kind, self.directory, f"m{i}", slow if i == 3 else (), flags) for i in (1, 2, 3)]
+    def __init__(self, kind, slow=(), apart_ms=0, flags=(), disks=()):
+        self.directory = tempfile.mkdtemp(prefix="bench-", dir=BENCH_DIR)
+        self.members = [Member(kind, disks[i - 1] if disks else self.directory, f"m{i}", slow if i == 3 else (), flags) for i in (1, 2, 3)]
         self.doors = self.open_doors(apart_ms) if apart_ms else None
         for m in self.members:
             m.initial = ",".join(f"{n.name}=http://127.0.0.1:{n.door}" for n in self.members)

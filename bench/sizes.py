@@ -1,5 +1,4 @@
 """Groups that ask what becomes of a store that is large, has many watchers or leases, or is far from its other members."""
-import json
 import os
 import signal
 import ssl
@@ -10,7 +9,7 @@ import time
 import urllib.request
 
 from report import comparison, medians, table
-from servers import BUILD, CLIENTS, Run, Server, Trio, median, say
+from servers import BUILD, CLIENTS, Run, Server, Trio, median, say, scratch
 
 KUBE_LOAD = os.path.join(BUILD, "bench/kube_load")
 
@@ -33,14 +32,13 @@ def control_plane(rounds, seconds, speed=10):
             with Run(kind.split(",")[0], flags=flags) as s:
                 s.load("fill", 0, KUBE_LOAD)
                 s.forget_high()
-                cpu, disk = s.cpu_us(), s.written()
+                cpu = s.cpu_us()
                 r = s.load(f"run --speed {speed}", max(10, seconds), KUBE_LOAD)
-                r |= {"cpu_s": (s.cpu_us() - cpu) / 1e6, "disk_mib": (s.written() - disk) / (1 << 20), "mib": s.rss_kib() / 1024,
-                      "high_mib": s.rss_kib(high=True) / 1024}
+                r |= {"cpu_s": (s.cpu_us() - cpu) / 1e6, "mib": s.rss_kib() / 1024, "high_mib": s.rss_kib(high=True) / 1024}
                 found.setdefault(kind, []).append(r)
                 say(f"  {kind}: {r}")
     columns = {"ops": "requests", "watched": "events", "cpu_s": "CPU seconds", "mib": "memory (MiB)", "high_mib": "peak memory (MiB)",
-               "disk_mib": "written to disk (MiB)", "p50_us": "p50 (µs)", "p99_us": "p99 (µs)"}
+               "p50_us": "p50 (µs)", "p99_us": "p99 (µs)"}
     return [*table(["server", *columns.values()], ([kind, *medians(found[kind], list(columns)).values()] for kind in STORES)), "",
             f"`bench/kube_load.c` models a cluster of 1,000 nodes with 14,000 objects and 50 watches. It runs at {speed} times the real rate."]
 
@@ -48,7 +46,8 @@ def control_plane(rounds, seconds, speed=10):
 # ---------------------------------------------------------------------------------------------- TLS
 
 TLS = [(f"{what}, {n} connections", f"{load} --keys 10000 --conns {n} --clients {min(n, most)}") for n in (1, 100, 1000) for what, load, most in (
-    ("put", "put --uniform", n), ("get", "get", n), ("list of 1000 keys", "list", 10), ("event", "watch", n))] + [
+    ("put", "put --uniform", n), ("get", "get", n), ("list of 1000 keys", "list", 10), ("event", "watch", n))]
+HANDSHAKES = [
     (f"handshake, {how}, {what}", f"connect --clients {n}{flag}") for how, flag in (("full", ""), ("resumed", " --resume"))
     for what, n in (("sequential", 1), ("50 at a time", 50))]
 
@@ -68,7 +67,7 @@ def certificates(folder):
     return [os.path.join(folder, name) for name in ("ca.crt", "cert.crt", "cert.key")]
 
 
-def tls(rounds, seconds):
+def tls(workloads, rounds, seconds):
     found = {}
     with tempfile.TemporaryDirectory() as folder:
         ca, cert, key = certificates(folder)
@@ -82,11 +81,11 @@ def tls(rounds, seconds):
                         r = server.load(f"{arguments} --ca {ca} --cert {cert} --key {key} --pid {server.pid}", seconds)
                         return r | {"cpu_us": r["cpu_s"] * 1e6 / max(1, r["ops"])}  # without connecting
                     load("fill --conns 10 --clients 100 --keys 10000")
-                    for name, arguments in TLS:
+                    for name, arguments in workloads:
                         r = load(arguments)
                         found.setdefault((name, kind), []).append(r)
                         say(f"  {kind:5} {name}: {r['per_second']:.0f}/s, {r['cpu_us']:.1f} us CPU")
-    return [*compared([name for name, _ in TLS], found), "", "Clients present a certificate."]
+    return [*compared([name for name, _ in workloads], found), "", "Clients present a certificate."]
 
 
 def compared(names, found):
@@ -266,9 +265,11 @@ def space_back(directory):
 
 
 def shown_revision(server):
-    """0 while it does not answer."""
-    out = subprocess.run([os.path.join(CLIENTS, "etcdctl"), "--endpoints", server.url, "endpoint", "status", "-w", "json"], capture_output=True, text=True)
-    return json.loads(out.stdout)[0]["Status"]["header"]["revision"] if out.returncode == 0 else 0
+    """0 while it does not answer. Not from etcdctl, which waits for seconds after a refused connection."""
+    try:
+        return metric(server, "etcd_debugging_mvcc_current_revision")
+    except OSError:
+        return 0
 
 
 def catch_up(server, directory):
@@ -305,19 +306,19 @@ def await_read_ahead(server: Server) -> None:
         time.sleep(0.1)
 
 
-def await_rest(server: Server) -> None:
+def await_rest(*servers: Server) -> None:
     """What one load leaves to be done in the background is not the next one's."""
-    for _ in range(4 * REST_S):
-        cpu = server.cpu_us()
-        time.sleep(0.25)
-        if server.cpu_us() - cpu <= 20000:
+    for _ in range(10 * REST_S):
+        before = [s.cpu_us() for s in servers]
+        time.sleep(0.1)
+        if all(s.cpu_us() - cpu <= 8000 for s, cpu in zip(servers, before, strict=True)):
             return
 
 
 def large_store(kind: str, keys: int, seconds: float, whole: bool = True, value_bytes: int = VALUE_BYTES) -> tuple[dict, dict]:
     """Rows by name, as text, and the figures of the loads. Not `whole`: without what takes the longer the more there is."""
     loads, others = {}, {}
-    with tempfile.TemporaryDirectory(prefix="bench-", dir=os.environ.get("BENCH_DIR", BUILD)) as folder:
+    with scratch() as folder:
         file = os.path.join(folder, "snapshot.db")
         snapshot_file(keys, value_bytes, file)
         run = Run(kind, snapshot=file, flags=["--quota-backend-bytes", str(LARGE_QUOTA)])
