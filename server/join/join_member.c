@@ -92,10 +92,7 @@ void join_member_timeout(struct join_member *m, uint64_t now_ms)
 
 uint64_t join_member_deadline_ms(const struct join_member *m)
 {
-    if (m->settled || join_member_is_duplicate(m))
-        return UINT64_MAX;
-    /* The status of a member that was not ready must not outlast that state. */
-    return node_is_ready(m->o.node) && !m->was_ready ? 0 : m->look_at_ms;
+    return m->settled || join_member_is_duplicate(m) ? UINT64_MAX : m->look_at_ms;
 }
 
 void join_member_answered(struct join_member *m, uint64_t now_ms, uint64_t ask_id, int http_status, struct bytes body)
@@ -105,7 +102,12 @@ void join_member_answered(struct join_member *m, uint64_t now_ms, uint64_t ask_i
 
 const char *join_member_status(const struct join_member *m)
 {
-    return join_member_is_duplicate(m) ? joiner_status(m->joiner) : m->settled ? NULL : m->status;
+    if (join_member_is_duplicate(m))
+        return joiner_status(m->joiner);
+    if (m->settled)
+        return NULL;
+    /* Advice for a member that is not ready must not outlast that state. */
+    return node_is_ready(m->o.node) && !m->was_ready ? "checking its membership" : m->status;
 }
 
 bool join_member_is_duplicate(const struct join_member *m)

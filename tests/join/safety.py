@@ -121,7 +121,7 @@ def member_add_works_as_without_the_flag() -> None:
     cluster.add("voter").start()
     learner = cluster.add("learner", learner=True).start("--auto-join=false")
     learner.restart()
-    expect("non_learner failed" in page(f"{learner.url}/readyz"), "an operator's learner did not stay one")
+    await_reason(learner, "non_learner failed")  # one that asks for promotion reports auto_join instead
     cluster.promote(learner)
     cluster.add("promoted", learner=True).start()
     expect_whole(cluster)
