@@ -5,7 +5,7 @@ import signal
 from pathlib import Path
 
 from joining import (FLAGS, await_reason, await_voter, cluster_with_data, corrupt_wal, expect_refusal, expect_whole, lose_disk, members_of,
-                     newcomer, page)
+                     newcomer)
 from testlib import ORLOPCTL, Cluster, Member, attempt, certificate, expect, expect_equal, free_port, run, test, until
 
 
