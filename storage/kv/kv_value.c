@@ -60,6 +60,15 @@ static void add_item(struct kv_fetched *f, const struct kv_version *v)
     f->items[f->count++].len = 0;
 }
 
+/* The last search mostly ended on the row before `key`, and a step costs a tenth of a seek. */
+static void move_to(const struct kv_backend_ops *ops, struct kv_iter *latest, struct bytes key)
+{
+    if (ops->iter_valid(latest) && bytes_cmp(ops->iter_key(latest), key) < 0)
+        ops->iter_next(latest);
+    if (!ops->iter_valid(latest) || !bytes_eq(ops->iter_key(latest), key))
+        ops->iter_seek(latest, key);
+}
+
 /* Adds the references behind `key`. A row that cannot be read ends the search: the scan reports it when it gets there. */
 static void add_following(struct kv_scan *c, struct bytes key, size_t count_max, size_t bytes)
 {
@@ -68,7 +77,7 @@ static void add_following(struct kv_scan *c, struct bytes key, size_t count_max,
 
     if (f->latest == NULL)
         f->latest = ops->iter_new(c->from.store->backend, c->from.snapshot, KV_LATEST, c->lower, c->upper);
-    ops->iter_seek(f->latest, key);
+    move_to(ops, f->latest, key);
     for (size_t rows = 0;
          rows < FETCH_ROWS_MAX && f->count < count_max && bytes < FETCH_BYTES_MAX && ops->iter_valid(f->latest);
          rows++) {

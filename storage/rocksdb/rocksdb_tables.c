@@ -8,6 +8,10 @@
 
 enum {
     BLOCK_BYTES = 16 << 10, /* an index, which lies in memory, four times smaller than with 4 KiB */
+    /* A list reads one block of history for each reference, because neighbouring keys have distant revisions. A block ends
+     * before the record that would overfill it, so a value of 4 KiB or more is read and decompressed alone. */
+    HISTORY_BLOCK_BYTES = 8 << 10,
+    HISTORY_BLOCK_UNUSED_PERCENT_MAX = 75,
     BLOOM_BITS = 10,
     RESTART_INTERVAL = 4, /* in blocks of latest: less to decode per lookup */
     /* An index is three times smaller than with 1; what a get then takes longer there, it saves by
@@ -64,6 +68,8 @@ void kv_rocksdb_set_table_options(rocksdb_options_t *o, int family, rocksdb_cach
          * reaches the last level is there, so that level needs no filter. */
         rocksdb_block_based_options_set_filter_policy(t, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS));
         rocksdb_options_set_optimize_filters_for_hits(o, 1);
+        rocksdb_block_based_options_set_block_size(t, HISTORY_BLOCK_BYTES);
+        rocksdb_block_based_options_set_block_size_deviation(t, HISTORY_BLOCK_UNUSED_PERCENT_MAX);
     }
     rocksdb_options_set_block_based_table_factory(o, t);
     rocksdb_block_based_options_destroy(t);

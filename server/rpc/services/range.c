@@ -258,7 +258,6 @@ static bool slice_sizing(struct list_job *l)
     if (err != OK)
         return list_finish(l, err);
     rewind_scan(l);
-    wire_append_header(&l->chunk, WIRE_TAG(1), &l->header);
     l->phase = LIST_SIZED;
     return true;
 }
@@ -268,14 +267,34 @@ static bool slice_beginning(struct list_job *l)
     struct buf ends = {0};
     uint64_t bytes;
 
+    wire_append_header(&ends, WIRE_TAG(1), &l->header);
     range_append_end(&ends, list_more(l), l->count);
-    bytes = l->chunk.len + l->size + ends.len;
+    bytes = l->size + ends.len;
     buf_deinit(&ends);
     if (!grpc_call_may_begin(l->job.call, bytes))
         return false;
     grpc_call_send_begin(l->job.call, bytes);
     l->phase = LIST_SENDING;
     return true;
+}
+
+/* Uses a spare buffer of the loop: a new one of this size costs a page fault for every 4 KiB. */
+static err_t send_part(struct list_job *l, size_t room)
+{
+    size_t start;
+    err_t err;
+
+    l->chunk = grpc_call_take_buf(l->job.call);
+    start = l->chunk.len;
+    if (l->keys == 0)
+        wire_append_header(&l->chunk, WIRE_TAG(1), &l->header);
+    err = fill(l, l->chunk.len + room);
+    if (err == OK && l->keys == l->keys_max)
+        range_append_end(&l->chunk, list_more(l), l->count);
+    if (err == OK)
+        grpc_call_send_part(l->job.call, bytes_of(l->chunk.data + start, l->chunk.len - start));
+    grpc_call_give_buf(l->job.call, &l->chunk);
+    return err;
 }
 
 static bool slice_sending(struct list_job *l)
@@ -287,21 +306,13 @@ static bool slice_sending(struct list_job *l)
         if (grpc_call_queued(l->job.call) <= GRPC_QUEUE_HIGH) {
             kv_scan_close(l->scan);
             l->scan = NULL;
-            if (l->chunk.len == 0)
-                buf_deinit(&l->chunk);
         }
         return false;
     }
     err = have_scan(l);
     if (err == OK)
-        err = fill(l, room);
-    if (err != OK)
-        return list_finish(l, err);
-    if (l->keys == l->keys_max)
-        range_append_end(&l->chunk, list_more(l), l->count);
-    grpc_call_send_part(l->job.call, buf_bytes(&l->chunk));
-    buf_clear(&l->chunk);
-    return l->keys < l->keys_max ? true : list_finish(l, OK);
+        err = send_part(l, room);
+    return err == OK && l->keys < l->keys_max ? true : list_finish(l, err);
 }
 
 static bool list_slice(struct rpc_job *job)
