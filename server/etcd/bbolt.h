@@ -17,7 +17,7 @@
  *
  * Writing needs sorted input, and no file: pages leave strictly in their order. As the metas come
  * first, and must say where the root is, the same input goes through twice: the first pass finds
- * out the shape, the second one gives the bytes. Memory: one page per level and one record. */
+ * out the shape, the second one gives the bytes. Memory: one page per level, 64 KiB for the leaf, and one record. */
 #ifndef ORLOP_SERVER_ETCD_BBOLT_H
 #define ORLOP_SERVER_ETCD_BBOLT_H
 
@@ -80,7 +80,7 @@ static inline uint64_t bbolt_shape_bytes(const struct bbolt_shape *s)
 }
 
 /* `shape` NULL: the first pass, which writes nothing. Otherwise what the first pass gave, and pages are appended to
- * `out` (borrowed) as they are complete: at most about one record and one page per level with each call. The caller
+ * `out` (borrowed) as they are complete: at most about one leaf and one page per level with each call. The caller
  * takes them away whenever it likes. */
 struct bbolt_writer *bbolt_writer_new(const struct bbolt_shape *shape, struct buf *out);
 void bbolt_writer_free(struct bbolt_writer *w); /* NULL is fine */

@@ -3,6 +3,12 @@
 #include "base/mem.h"
 #include "server/etcd/bbolt_page.h"
 
+enum {
+    /* A leaf may end with this much unused space, or with this part of its length. */
+    LEAF_UNUSED_BYTES_MAX = 512,
+    LEAF_UNUSED_PART = 16,
+};
+
 struct open_page {
     uint16_t count;
     size_t data_len; /* keys and values */
@@ -88,10 +94,19 @@ static void add_item(struct bbolt_writer *w, size_t level, const void *element, 
     buf_append_bytes(&p->data, value);
 }
 
-static bool has_room(const struct open_page *p, size_t len)
+static bool branch_takes(const struct open_page *p, size_t len)
 {
-    return p->count < FREELIST_COUNT_ELSEWHERE - 1 &&
-           page_len(p) + sizeof(struct leaf_element) + len <= BBOLT_PAGE_BYTES;
+    return p->count <= 2 || page_len(p) + sizeof(struct branch_element) + len <= BBOLT_PAGE_BYTES;
+}
+
+/* A leaf grows into overflow pages until little of its last one is unused, which is certain at 64 KiB. With one leaf for each
+ * record, values of 4 KiB would double the file. */
+static bool leaf_takes(const struct open_page *p, size_t len)
+{
+    const size_t unused = -page_len(p) % BBOLT_PAGE_BYTES;
+
+    return p->count == 0 || sizeof(struct leaf_element) + len <= unused ||
+           (unused > LEAF_UNUSED_BYTES_MAX && unused > page_len(p) / LEAF_UNUSED_PART);
 }
 
 /* --- levels -------------------------------------------------------------------------------------------- */
@@ -156,7 +171,7 @@ static void add_child(struct bbolt_writer *w, size_t level, struct bytes key, ui
     assert(level < BBOLT_LEVELS_MAX);
     if (level == w->level_count)
         w->level_count++;
-    if (p->count > 2 && !has_room(p, key.len))
+    if (!branch_takes(p, key.len))
         close_branch(w, level);
     element.pos = (uint32_t)p->data_len;
     add_item(w, level, &element, key, (struct bytes){0});
@@ -168,7 +183,7 @@ static void add_record(struct bbolt_writer *w, struct bytes key, struct bytes va
     struct leaf_element element = {
         .is_bucket = w->is_bucket, .key_len = (uint32_t)key.len, .value_len = (uint32_t)value.len};
 
-    if (p->count > 0 && !has_room(p, key.len + value.len))
+    if (!leaf_takes(p, key.len + value.len))
         close_page(w, 0);
     element.pos = (uint32_t)p->data_len;
     add_item(w, 0, &element, key, value);

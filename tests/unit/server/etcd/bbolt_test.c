@@ -155,6 +155,26 @@ Test(bbolt, what_is_written_reads_back)
     disk_destroy(d);
 }
 
+Test(bbolt, records_of_any_size_leave_little_space_unused)
+{
+    enum { RECORDS = 1000 };
+
+    for (size_t len = 300; len < 100000; len += len / 16) {
+        struct bbolt_writer *w = bbolt_writer_new(NULL, NULL);
+        struct bbolt_shape shape;
+        uint8_t key[8];
+
+        bbolt_writer_bucket(w, BYTES_LIT("key"));
+        for (uint64_t i = 0; i < RECORDS; i++) {
+            be64_encode(key, i);
+            bbolt_writer_put(w, bytes_of(key, sizeof key), (struct bytes){.len = len});
+        }
+        cr_assert_eq(bbolt_writer_finish(w, &shape), OK);
+        cr_expect_lt(bbolt_shape_bytes(&shape), RECORDS * (len + 64) * 8 / 7, "values of %zu bytes", len);
+        bbolt_writer_free(w);
+    }
+}
+
 Test(bbolt, one_bucket_can_be_looked_up)
 {
     struct disk *d = disk_memory_new(1);
