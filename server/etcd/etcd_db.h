@@ -21,7 +21,8 @@
  * thread or a tool drives them, with progress and a way to stop.
  *
  * A file is foreign bytes: it is checked whole while it is read, down to each record, and tables
- * made of a file that turned out to be damaged are of no use: remove them. */
+ * made of a file that turned out to be damaged are of no use: remove them. The SHA-256 behind a
+ * snapshot file is the caller's to check (etcd_db_hash.h). */
 #ifndef ORLOP_SERVER_ETCD_ETCD_DB_H
 #define ORLOP_SERVER_ETCD_ETCD_DB_H
 
@@ -64,12 +65,7 @@ struct etcd_db_load_options {
     struct kv_backend *tables; /* empty ones */
     struct disk *scratch_disk; /* for what does not fit into memory, */
     const char *scratch;       /* at this path, where nothing stays */
-    /* How a snapshot file ends: with the SHA-256 of what stands before it. The file of a data
-     * directory has none. */
-    enum {
-        ETCD_DB_HASH_NEEDED, /* there must be a right one */
-        ETCD_DB_HASH_SKIPPED /* not looked at, there or not */
-    } hash;
+    bool references;           /* the tables may be in storage format 2: kv_load_allow_references() */
     /* NULL: the tables stand where the file does. Otherwise the state is for a new cluster of these
      * members: the old ones and the position in their raft log stay behind, and the tables stand at
      * bootstrap_restored(). */
@@ -100,6 +96,7 @@ void etcd_db_loader_free(struct etcd_db_loader *l); /* the tables stay the calle
 MUST_CHECK err_t etcd_db_load(struct etcd_db_loader *l, size_t bytes_max, bool *more);
 /* in bytes of work */
 void etcd_db_loader_progress(const struct etcd_db_loader *l, uint64_t *done, uint64_t *total);
+unsigned etcd_db_loader_format(const struct etcd_db_loader *l); /* of the tables, once there is no more */
 const char *etcd_db_loader_report(const struct etcd_db_loader *l);
 const struct etcd_db_summary *
 /* once there is no more; `at` without conf: at once */

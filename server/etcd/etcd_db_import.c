@@ -56,11 +56,8 @@ static void clean_up(struct etcd_db_import *s)
 
 static err_t begin(struct etcd_db_import *s, char *report, size_t size)
 {
-    struct etcd_db_load_options o = {.disk = s->place->disk,
-                                     .path = s->path,
-                                     .scratch_disk = s->place->disk,
-                                     .scratch = s->scratch,
-                                     .hash = ETCD_DB_HASH_SKIPPED};
+    struct etcd_db_load_options o = {
+        .disk = s->place->disk, .path = s->path, .scratch_disk = s->place->disk, .scratch = s->scratch};
     err_t err = kv_load_discard(s->place, false);
 
     snprintf(report, size, "cannot remove the files of an earlier snapshot");

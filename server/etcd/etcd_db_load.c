@@ -1,7 +1,7 @@
 /* etcd's buckets as our tables. `meta` is read first, because it says whether the rest can be
  * understood; then the file is walked once from its beginning to its end, which also checks it.
  *
- *   HASH --> WALK --> INDEX (kv_load_finish) --> LOADED */
+ *   WALK --> INDEX (kv_load_finish) --> LOADED */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +12,6 @@
 #include "server/apply/member_json.h"
 #include "server/etcd/bbolt.h"
 #include "server/etcd/etcd_db.h"
-#include "server/etcd/etcd_db_hash.h"
 #include "storage/kv/kv_load.h"
 #include "storage/kv/kv_row.h"
 
@@ -31,9 +30,8 @@ struct etcd_db_loader {
     struct bbolt_reader *file;
     struct kv_load *load;
     struct kv_load_position position;
-    enum { HASH, WALK, INDEX, LOADED } phase;
-    struct etcd_db_hash *hash; /* NULL: not asked for */
-    uint64_t indexed;          /* records */
+    enum { WALK, INDEX, LOADED } phase;
+    uint64_t indexed; /* records */
     char report[REPORT_MAX];
 };
 
@@ -340,20 +338,6 @@ static err_t read_meta(struct etcd_db_loader *l)
     return err == OK ? OK : file_error(l, err);
 }
 
-/* --- the hash behind the file -------------------------------------------------------------------------- */
-
-static err_t hash_some(struct etcd_db_loader *l, size_t bytes_max)
-{
-    bool more;
-    err_t err = etcd_db_hash_step(l->hash, bytes_max, &more);
-
-    if (err != OK)
-        return refuse(l, err, "%s", etcd_db_hash_report(l->hash));
-    if (!more)
-        l->phase = WALK;
-    return OK;
-}
-
 /* --- the walk ------------------------------------------------------------------------------------------ */
 
 static const struct {
@@ -497,11 +481,6 @@ static err_t open_file(struct etcd_db_loader *l)
         err = read_meta(l);
     if (err == OK)
         l->summary.bytes = bbolt_info(l->file)->pages * bbolt_info(l->file)->page_bytes;
-    if (err == OK && l->o.hash == ETCD_DB_HASH_NEEDED) {
-        err = etcd_db_hash_new(l->o.disk, l->o.path, &l->hash);
-        if (err != OK)
-            refuse(l, err, "%s", etcd_db_hash_report(l->hash));
-    }
     return err;
 }
 
@@ -513,7 +492,6 @@ err_t etcd_db_loader_new(const struct etcd_db_load_options *o, char *report, siz
 
     l->o = *o;
     l->scheduled_rev = l->finished_rev = -1;
-    l->phase = o->hash == ETCD_DB_HASH_NEEDED ? HASH : WALK;
     err = open_file(l);
     if (err == OK) {
         err = kv_load_new(o->tables, o->scratch_disk, o->scratch, &l->load);
@@ -525,6 +503,8 @@ err_t etcd_db_loader_new(const struct etcd_db_load_options *o, char *report, siz
         etcd_db_loader_free(l);
         return err;
     }
+    if (o->references)
+        kv_load_allow_references(l->load);
     *out = l;
     return OK;
 }
@@ -533,7 +513,6 @@ void etcd_db_loader_free(struct etcd_db_loader *l)
 {
     if (l == NULL)
         return;
-    etcd_db_hash_free(l->hash);
     kv_load_free(l->load);
     bbolt_close(l->file);
     mem_free(l);
@@ -543,9 +522,7 @@ err_t etcd_db_load(struct etcd_db_loader *l, size_t bytes_max, bool *more)
 {
     err_t err = OK;
 
-    if (l->phase == HASH)
-        err = hash_some(l, bytes_max);
-    else if (l->phase == WALK)
+    if (l->phase == WALK)
         err = walk_some(l, bytes_max);
     else if (l->phase == INDEX)
         err = index_some(l, bytes_max);
@@ -558,14 +535,18 @@ void etcd_db_loader_progress(const struct etcd_db_loader *l, uint64_t *done, uin
 {
     uint64_t bytes = l->summary.bytes;
 
-    etcd_db_hash_progress(l->hash, done, total);
-    *total += 2 * bytes;
+    *total = 2 * bytes;
     if (l->phase == WALK)
-        *done += bbolt_pages_seen(l->file) * bbolt_info(l->file)->page_bytes;
+        *done = bbolt_pages_seen(l->file) * bbolt_info(l->file)->page_bytes;
     else if (l->phase == INDEX && l->indexed < l->summary.records)
-        *done += bytes + bytes / l->summary.records * l->indexed;
-    else if (l->phase != HASH)
+        *done = bytes + bytes / l->summary.records * l->indexed;
+    else
         *done = *total;
+}
+
+unsigned etcd_db_loader_format(const struct etcd_db_loader *l)
+{
+    return kv_load_format(l->load);
 }
 
 const char *etcd_db_loader_report(const struct etcd_db_loader *l)

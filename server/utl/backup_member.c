@@ -114,7 +114,7 @@ static err_t load_file(struct utl *u, struct backup_job *j, const struct config 
     if (err == OK) {
         j->member_id = b.member_id;
         j->cluster_id = b.cluster_id;
-        err = new_member_load(u, m, load, &summary);
+        err = new_member_load_snapshot(u, m, load, &summary);
     }
     if (err == OK)
         err = new_cluster_write_log(u, m, &b);

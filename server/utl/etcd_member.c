@@ -255,7 +255,7 @@ static err_t copy_log(struct utl *u, const struct source *s, const struct new_me
 static err_t read_summary(struct utl *u, const struct source *s, const struct new_member *m,
                           struct etcd_db_summary *out)
 {
-    struct etcd_db_load_options o = {.disk = s->disk, .path = s->db, .tables = m->tables, .hash = ETCD_DB_HASH_SKIPPED};
+    struct etcd_db_load_options o = {.disk = s->disk, .path = s->db, .tables = m->tables};
     struct etcd_db_loader *l;
     err_t err = etcd_db_loader_new(&o, u->report, sizeof u->report, &l);
 
@@ -360,7 +360,7 @@ static err_t check_space(struct utl *u, const struct source *s, const char *data
 
 static err_t fill(struct utl *u, const struct etcd_member_options *o, struct source *s, struct new_member *m)
 {
-    struct etcd_db_load_options load = {.disk = s->disk, .path = s->db, .hash = ETCD_DB_HASH_SKIPPED};
+    struct etcd_db_load_options load = {.disk = s->disk, .path = s->db};
     struct etcd_db_summary summary;
     err_t err = choose_file(u, s, m, &summary);
 

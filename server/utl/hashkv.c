@@ -62,7 +62,7 @@ static err_t hash_tables(struct utl *u, struct kv_backend *tables)
 static err_t hash_file(struct utl *u, const char *path)
 {
     const char *where = getenv("TMPDIR");
-    struct etcd_db_load_options load = {.disk = disk_posix_new("."), .path = path, .hash = ETCD_DB_HASH_SKIPPED};
+    struct etcd_db_load_options load = {.disk = disk_posix_new("."), .path = path};
     struct new_member m = {0};
     struct etcd_db_summary s;
     char scratch[4096];

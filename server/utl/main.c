@@ -28,6 +28,8 @@ static const struct flag restore_flags[] = {
     {"bump-revision", 0, FLAG_INT, "1000000000", "how much to add to the revision; 0: keep it"},
     {"mark-compacted", 0, FLAG_SWITCH, "true", "compact at the new revision, so that watchers and caches resync"},
     {"skip-hash-check", 0, FLAG_SWITCH, NULL, "accept a file whose checksum is missing or wrong"},
+    {"storage-format", 0, FLAG_TEXT, "auto",
+     "2 stores large values once, and needs 0.3.0 on every member; auto: 2 for a single member, else 1"},
     {"initial-memory-map-size", 0, FLAG_INT, NULL, "ignored; accepted for compatibility with etcdutl"},
     {0},
 };

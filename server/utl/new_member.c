@@ -1,6 +1,8 @@
 #include "server/utl/new_member.h"
 
+#include "server/utl/hash_check.h"
 #include "server/utl/stored_member.h"
+#include "storage/format/format_change.h"
 
 enum { STEP_BYTES = 4 << 20 };
 
@@ -35,19 +37,12 @@ err_t new_member_begin(struct utl *u, const char *data_dir, const char *wal_dir,
     return err;
 }
 
-err_t new_member_load(struct utl *u, struct new_member *m, struct etcd_db_load_options o, struct etcd_db_summary *out)
+static err_t load_all(struct utl *u, struct new_member *m, struct etcd_db_loader *l)
 {
-    struct etcd_db_loader *l;
     uint64_t done, total;
     bool more = true;
-    err_t err;
+    err_t err = OK;
 
-    o.tables = m->tables;
-    o.scratch_disk = m->disk;
-    o.scratch = "member/rows";
-    err = etcd_db_loader_new(&o, u->report, sizeof u->report, &l);
-    if (err != OK)
-        return err;
     while (err == OK && more) {
         err = etcd_db_load(l, STEP_BYTES, &more);
         etcd_db_loader_progress(l, &done, &total);
@@ -56,10 +51,50 @@ err_t new_member_load(struct utl *u, struct new_member *m, struct etcd_db_load_o
         else
             err = utl_progress(u, done, total);
     }
+    if (err == OK && (err = format_change_admit(m->disk, etcd_db_loader_format(l), NULL)) != OK)
+        utl_fail(u, err, "cannot write " FORMAT_FILE_PATH ": %s", err_text(err));
+    return err;
+}
+
+static err_t load(struct utl *u, struct new_member *m, struct etcd_db_load_options o, bool hashed,
+                  struct etcd_db_summary *out)
+{
+    struct hash_check *check = NULL;
+    struct etcd_db_loader *l;
+    err_t err;
+
+    o.tables = m->tables;
+    o.scratch_disk = m->disk;
+    o.scratch = "member/rows";
+    err = etcd_db_loader_new(&o, u->report, sizeof u->report, &l);
+    if (err != OK)
+        return err;
+    if (hashed)
+        err = hash_check_start(u, o.disk, o.path, &check);
+    if (err == OK)
+        err = load_all(u, m, l);
+    /* A wrong hash explains whatever else is wrong with the file. */
+    if (check != NULL && err != ERR_STOPPED) {
+        const err_t checked = hash_check_finish(u, check);
+
+        err = checked != OK ? checked : err;
+    }
     if (err == OK)
         *out = *etcd_db_loader_summary(l);
+    hash_check_free(check);
     etcd_db_loader_free(l);
     return err;
+}
+
+err_t new_member_load(struct utl *u, struct new_member *m, struct etcd_db_load_options o, struct etcd_db_summary *out)
+{
+    return load(u, m, o, false, out);
+}
+
+err_t new_member_load_snapshot(struct utl *u, struct new_member *m, struct etcd_db_load_options o,
+                               struct etcd_db_summary *out)
+{
+    return load(u, m, o, true, out);
 }
 
 void new_member_close(struct new_member *m)

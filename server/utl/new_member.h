@@ -25,6 +25,9 @@ MUST_CHECK err_t new_member_begin(struct utl *u, const char *data_dir, const cha
 /* With progress. o->disk and o->path name the file; its tables and scratch are set here. */
 MUST_CHECK err_t new_member_load(struct utl *u, struct new_member *m, struct etcd_db_load_options o,
                                  struct etcd_db_summary *out);
+/* The same for a snapshot file, which must end with its SHA-256. */
+MUST_CHECK err_t new_member_load_snapshot(struct utl *u, struct new_member *m, struct etcd_db_load_options o,
+                                          struct etcd_db_summary *out);
 /* Lets go of everything that is open inside. */
 void new_member_close(struct new_member *m);
 /* Closes the member, recovers it as the server will, and reports its state. */

@@ -2,6 +2,7 @@
  * restored from the same file, each with its own name, and they find each other as those of any new
  * cluster do. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "server/utl/new_cluster.h"
 #include "server/utl/stored_member.h"
@@ -20,21 +21,33 @@ static err_t check_revision_flags(struct utl *u)
     return OK;
 }
 
+static bool format_is(const struct utl *u, const char *value)
+{
+    return strcmp(line_text(&u->line, "storage-format"), value) == 0;
+}
+
+/* Other members may run an older release or etcd. Only the operator knows. */
+static bool allows_format_2(const struct utl *u, const struct bootstrap *b)
+{
+    return format_is(u, "2") || (format_is(u, "auto") && b->member_count == 1);
+}
+
 static err_t restore(struct utl *u, const struct bootstrap *b, const char *data_dir)
 {
     struct new_member m = {0};
     struct etcd_db_load_options load = {.disk = disk_posix_new("."),
                                         .path = u->line.args[0],
-                                        .hash = line_has(&u->line, "skip-hash-check") ? ETCD_DB_HASH_SKIPPED
-                                                                                      : ETCD_DB_HASH_NEEDED,
+                                        .references = allows_format_2(u, b),
                                         .new_cluster = b,
                                         .bump_revision = line_int(&u->line, "bump-revision")};
     struct etcd_db_summary s;
     err_t err = new_member_begin(u, data_dir, line_text(&u->line, "wal-dir"), NULL, &m);
 
     utl_progress_begin(u, "restoring");
-    if (err == OK)
+    if (err == OK && line_has(&u->line, "skip-hash-check"))
         err = new_member_load(u, &m, load, &s);
+    else if (err == OK)
+        err = new_member_load_snapshot(u, &m, load, &s);
     utl_progress_end(u);
     if (err == OK)
         err = new_cluster_write_log(u, &m, b);
@@ -56,6 +69,9 @@ err_t utl_restore(struct utl *u)
 
     if (err != OK)
         return err;
+    if (!format_is(u, "auto") && !format_is(u, "1") && !format_is(u, "2"))
+        return utl_misused(u, "--storage-format must be auto, 1 or 2, not \"%s\"",
+                           line_text(&u->line, "storage-format"));
     if (line_has(&u->line, "data-dir"))
         snprintf(data_dir, sizeof data_dir, "%s", line_text(&u->line, "data-dir"));
     else

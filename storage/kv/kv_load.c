@@ -15,6 +15,7 @@ struct kv_load {
     struct kv_batch *batch; /* of KV_META */
     size_t batch_bytes;
     struct kv_numbers n;
+    bool references; /* kv_load_allow_references() */
     struct kv_bulk *history;
     int64_t last_main;
     uint32_t last_sub;
@@ -79,6 +80,16 @@ void kv_load_free(struct kv_load *l)
     mem_free(l);
 }
 
+void kv_load_allow_references(struct kv_load *l)
+{
+    l->references = true;
+}
+
+unsigned kv_load_format(const struct kv_load *l)
+{
+    return l->n.format;
+}
+
 int64_t kv_load_revision(const struct kv_load *l)
 {
     return l->last_main;
@@ -136,7 +147,7 @@ static bool is_canonical(struct kv_load *l, struct bytes record, struct bytes ke
 /* Everything but the phantom has a key. */
 static err_t take_record(struct kv_load *l, struct bytes record, struct kv_version at, bool tombstone)
 {
-    uint8_t header[KV_LATEST_HEADER_BYTES];
+    uint8_t row[KV_REFERENCE_BYTES];
     struct bytes key, value;
     struct kv_version v;
     err_t err = kv_record_decode(record, &key, &v, &value);
@@ -147,8 +158,12 @@ static err_t take_record(struct kv_load *l, struct bytes record, struct kv_versi
         return ERR_CORRUPT;
     v.main = at.main;
     v.sub = at.sub;
-    kv_latest_encode(&v, header);
-    return kv_sort_put(l->versions, key, bytes_of(header, sizeof header), value);
+    if (l->references && v.value_len > KV_INLINE_BYTES_MAX) {
+        l->n.format = KV_FORMAT_REFERENCES;
+        return kv_sort_put(l->versions, key, kv_reference_encode(&v, row), (struct bytes){0});
+    }
+    kv_latest_encode(&v, row);
+    return kv_sort_put(l->versions, key, bytes_of(row, KV_LATEST_HEADER_BYTES), value);
 }
 
 err_t kv_load_record(struct kv_load *l, struct bytes revision, struct bytes record)

@@ -6,7 +6,7 @@
  * and its lease. Every table is written once, in its order, and ten million keys take no more
  * memory than one.
  *
- * The result is in format 1, because the loader cannot know who will open it.
+ * The result is in format 1, unless the caller knows that whoever opens it reads format 2.
  *
  * The markers are written last: tables that were not finished are refused by kv_store_open(). */
 #ifndef ORLOP_STORAGE_KV_LOAD_H
@@ -26,6 +26,9 @@ struct kv_load_position { /* where the store stands */
  * does not fit into memory. */
 MUST_CHECK err_t kv_load_new(struct kv_backend *tables, struct disk *disk, const char *scratch, struct kv_load **out);
 void kv_load_free(struct kv_load *l); /* NULL is fine */
+/* Before the first record. Large values are then neither sorted nor written twice, and the first one makes it format 2. */
+void kv_load_allow_references(struct kv_load *l);
+unsigned kv_load_format(const struct kv_load *l); /* of the records so far */
 
 /* ERR_CORRUPT: not a record, or not in the one form that etcd writes, or not above the one before.
  * An empty record under a revision that is no tombstone's is the phantom of etcdutl's

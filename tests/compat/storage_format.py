@@ -151,6 +151,25 @@ def a_snapshot_in_format_2_changes_the_format_file() -> None:
     expect_refused_by_old(second)
 
 
+@test
+def a_snapshot_is_restored_in_format_2_only_where_every_member_reads_it() -> None:
+    source, file = Member().start(), f"{folder()}/snapshot.db"
+    keys = write(source, "k")
+    source.ctl("snapshot", "save", file)
+    for others, flags, number in ((False, [], 2), (False, ["--storage-format=1"], 1), (True, [], 1), (True, ["--storage-format=2"], 2)):
+        member = Member(program=old() if number == 1 else ORLOP)
+        if others:
+            member.initial_cluster = f"{member.name}={member.peer_url},other={source.peer_url}"
+        run(ORLOPUTL, "snapshot", "restore", file, *member.identity_flags(), *flags)
+        expect_equal(member.storage_format(), number, f"the format with {flags}, other members: {others}")
+        if number == 2:
+            expect_refused_by_old(member)
+        if not others:
+            expect_same([member.start()], keys)
+    done = attempt(ORLOPUTL, "snapshot", "restore", file, *Member().identity_flags(), "--storage-format=3")
+    expect(done.returncode != 0 and "must be auto, 1 or 2" in done.stderr, f"an unknown format: {done}")
+
+
 def unpacked(name: str) -> Path:
     there = folder()
     run("tar", "-C", there, "-x", "-J", "-f", FORMAT_2_FILES / f"{name}.tar.xz")

@@ -168,13 +168,8 @@ static void put_file(struct disk *d, struct bytes content)
 static bool load(struct bytes file, int64_t bump, struct kv_backend *tables)
 {
     struct disk *d = disk_memory_new(1);
-    struct etcd_db_load_options o = {.disk = d,
-                                     .path = "db",
-                                     .tables = tables,
-                                     .scratch_disk = d,
-                                     .scratch = "rows",
-                                     .hash = ETCD_DB_HASH_SKIPPED,
-                                     .bump_revision = bump};
+    struct etcd_db_load_options o = {
+        .disk = d, .path = "db", .tables = tables, .scratch_disk = d, .scratch = "rows", .bump_revision = bump};
     struct etcd_db_loader *l = NULL;
     char report[512] = "";
     bool more = true;

@@ -36,13 +36,10 @@ static void report_as_source(const struct import_job *job, const char *path)
 
 static err_t load_snapshot(struct import_job *job, const char *path)
 {
-    const struct etcd_db_load_options o = {.disk = disk_posix_new("."),
-                                           .path = path,
-                                           .hash = ETCD_DB_HASH_NEEDED,
-                                           .new_cluster = job->cluster,
-                                           .bump_revision = job->bump_revision};
+    const struct etcd_db_load_options o = {
+        .disk = disk_posix_new("."), .path = path, .new_cluster = job->cluster, .bump_revision = job->bump_revision};
     struct etcd_db_summary summary;
-    const err_t err = new_member_load(job->u, &job->member, o, &summary);
+    const err_t err = new_member_load_snapshot(job->u, &job->member, o, &summary);
 
     if (err != OK)
         report_as_source(job, path);

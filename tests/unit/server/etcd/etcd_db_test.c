@@ -10,6 +10,7 @@
 #include "proto/pb.h"
 #include "server/etcd/bbolt.h"
 #include "server/etcd/etcd_db.h"
+#include "server/etcd/etcd_db_hash.h"
 #include "tests/fake/disk_memory.h"
 #include "tests/fake/memory_backend.h"
 #include "tests/lib/c/temp_dir.h"
@@ -272,6 +273,7 @@ static void expect_same(const struct place *a, const struct place *b)
     kv_store_status(b->store, &of_b);
     cr_expect_eq(of_a.applied_index, of_b.applied_index);
     cr_expect_eq(of_a.term, of_b.term);
+    cr_expect_eq(kv_view_format(a->view), kv_view_format(b->view));
     cr_expect_eq(of_a.revision, of_b.revision);
     cr_expect_eq(of_a.compact_rev, of_b.compact_rev);
     cr_expect_eq(of_a.compacting, of_b.compacting);
@@ -295,10 +297,16 @@ static const struct {
     uint64_t keys;
     int txns;
     enum { NO_COMPACTION, COMPACTED, COMPACTING } compaction;
+    bool references;
 } stores[] = {
-    {"nothing was written", 1, 0, NO_COMPACTION},    {"one key", 1, 30, NO_COMPACTION},
-    {"many keys", 5000, 3000, NO_COMPACTION},        {"hot keys", 20, 1000, COMPACTED},
-    {"many keys, compacted", 3000, 3000, COMPACTED}, {"while it is compacted", 3000, 3000, COMPACTING},
+    {"nothing was written", 1, 0, NO_COMPACTION, false},
+    {"one key", 1, 30, NO_COMPACTION, false},
+    {"many keys", 5000, 3000, NO_COMPACTION, false},
+    {"hot keys", 20, 1000, COMPACTED, false},
+    {"many keys, compacted", 3000, 3000, COMPACTED, false},
+    {"while it is compacted", 3000, 3000, COMPACTING, false},
+    {"format 2", 500, 500, NO_COMPACTION, true},
+    {"format 2, while it is compacted", 500, 500, COMPACTING, true},
 };
 
 Test(etcd_db, a_store_comes_back_as_it_was)
@@ -307,14 +315,20 @@ Test(etcd_db, a_store_comes_back_as_it_was)
 
     for (size_t i = 0; i < ARRAY_LEN(stores); i++) {
         struct place a = {.backend = memory_backend_new(1)}, b = {.backend = memory_backend_new(2)};
-        struct etcd_db_load_options o = {
-            .disk = d, .path = "db", .tables = b.backend, .scratch_disk = d, .scratch = "rows"};
+        struct etcd_db_load_options o = {.disk = d,
+                                         .path = "db",
+                                         .tables = b.backend,
+                                         .scratch_disk = d,
+                                         .scratch = "rows",
+                                         .references = stores[i].references};
         struct prng random, again;
         struct buf file;
         char report[512];
 
         prng_init(&random, i);
         open_store(&a);
+        if (stores[i].references)
+            kv_store_set_format(a.store, KV_FORMAT_REFERENCES);
         kv_run_begin(a.store);
         put_cluster(&a);
         put_leases(&a);
@@ -477,16 +491,11 @@ static struct buf file_with(const struct row *extra)
     return out;
 }
 
-static err_t load_file(struct bytes content, bool hashed, char report[512])
+static err_t load_file(struct bytes content, char report[512])
 {
     struct kv_backend *tables = memory_backend_new(1);
     struct disk *d = disk_memory_new(1);
-    struct etcd_db_load_options o = {.disk = d,
-                                     .path = "db",
-                                     .tables = tables,
-                                     .scratch_disk = d,
-                                     .scratch = "rows",
-                                     .hash = hashed ? ETCD_DB_HASH_NEEDED : ETCD_DB_HASH_SKIPPED};
+    struct etcd_db_load_options o = {.disk = d, .path = "db", .tables = tables, .scratch_disk = d, .scratch = "rows"};
     err_t err;
 
     put_file(d, content);
@@ -496,21 +505,51 @@ static err_t load_file(struct bytes content, bool hashed, char report[512])
     return err;
 }
 
+static err_t check_hash(struct bytes content, char report[512])
+{
+    struct disk *d = disk_memory_new(1);
+    struct etcd_db_hash *h;
+    bool more = true;
+    err_t err;
+
+    put_file(d, content);
+    err = etcd_db_hash_new(d, "db", &h);
+    while (err == OK && more)
+        err = etcd_db_hash_step(h, 1000, &more);
+    snprintf(report, 512, "%s", etcd_db_hash_report(h));
+    etcd_db_hash_free(h);
+    disk_destroy(d);
+    return err;
+}
+
+Test(etcd_db, a_missing_or_wrong_hash_is_refused)
+{
+    static const struct row good = {"cluster", BYTES_LIT("clusterVersion"), BYTES_LIT("3.5.0")};
+    struct buf file = file_with(&good);
+    uint8_t sha256[32];
+    char report[512];
+
+    cr_expect_eq(check_hash(buf_bytes(&file), report), ERR_CORRUPT, "it has no hash");
+    digest_sha256(buf_bytes(&file), sha256);
+    buf_append(&file, sha256, sizeof sha256);
+    cr_expect_eq(check_hash(buf_bytes(&file), report), OK, "%s", report);
+    file.data[file.len - 1] ^= 1;
+    cr_expect_eq(check_hash(buf_bytes(&file), report), ERR_CORRUPT, "it has a wrong hash");
+    cr_expect(strstr(report, "SHA-256") != NULL, "%s", report);
+    buf_deinit(&file);
+}
+
 Test(etcd_db, files_that_make_no_sense_are_refused_with_a_reason)
 {
     static const struct row good = {"cluster", BYTES_LIT("clusterVersion"), BYTES_LIT("3.5.0")};
     struct buf file = file_with(&good);
     char report[512];
 
-    cr_expect_eq(load_file(buf_bytes(&file), false, report), OK, "%s", report);
-    cr_expect_eq(load_file(buf_bytes(&file), true, report), ERR_CORRUPT, "it has no hash");
-    buf_append(&file, "0123456789abcdef0123456789abcdef", 32);
-    cr_expect_eq(load_file(buf_bytes(&file), true, report), ERR_CORRUPT, "it has a wrong hash");
-    cr_expect(strstr(report, "SHA-256") != NULL, "%s", report);
+    cr_expect_eq(load_file(buf_bytes(&file), report), OK, "%s", report);
     buf_deinit(&file);
     for (size_t i = 0; i < ARRAY_LEN(bad_rows); i++) {
         file = file_with(&bad_rows[i].row);
-        cr_expect_eq(load_file(buf_bytes(&file), false, report), bad_rows[i].want, "%s: %s", bad_rows[i].name, report);
+        cr_expect_eq(load_file(buf_bytes(&file), report), bad_rows[i].want, "%s: %s", bad_rows[i].name, report);
         cr_expect(strstr(report, bad_rows[i].words) != NULL, "%s: %s", bad_rows[i].name, report);
         buf_deinit(&file);
     }
