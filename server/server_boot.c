@@ -11,6 +11,7 @@
 enum {
     FLUSH_ENTRIES = 25000,         /* replayed in about 250 ms */
     SNAPSHOT_COUNT_USUAL = 10000,  /* the default of --snapshot-count */
+    TRIM_BYTES = 4 << 20,          /* one small memtable, so at most one WAL snapshot record per flush */
     DISK_LOW_BYTES = 16 << 20,     /* of free space: below it writes are refused */
     DISK_RESERVE_BYTES = 64 << 20, /* at most: two write buffers, and what a start writes */
     /* of the raft log's bytes; a value may be in two tables, and each row says more */
@@ -151,13 +152,20 @@ static size_t segments_kept(const struct config *c)
     return c->max_wals == 0 ? SIZE_MAX : clamp_size(c->max_wals);
 }
 
-/* What the tables hold in memory is in the log, too. */
+/* A --snapshot-count above the default asks for a long WAL. */
+static uint64_t trim_bytes(const struct config *c)
+{
+    return c->snapshot_count > SNAPSHOT_COUNT_USUAL ? 0 : TRIM_BYTES;
+}
+
+/* Both are upper bounds: whatever the memtables hold is also in the WAL. */
 static uint64_t unflushed_bytes(void *ctx)
 {
+    struct kv_backend *const tables = stage_tables(ctx);
     struct raft_log_stats stats;
 
-    raft_log_stats(ctx, &stats);
-    return UNFLUSHED_FACTOR * stats.live_bytes;
+    raft_log_stats(stage_log(ctx), &stats);
+    return min_u64(UNFLUSHED_FACTOR * stats.live_bytes, tables->ops->flush_bytes_max(tables));
 }
 
 static err_t boot(const struct config *c, const struct server_tls *tls, struct logger *logger,
@@ -193,6 +201,7 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
                  .inflight_bytes_max = memory.log_tail},
         .limits = {.snapshot_count = c->snapshot_count,
                    .catchup_entries = c->snapshot_catchup_entries,
+                   .trim_bytes = trim_bytes(c),
                    .segments_kept = segments_kept(c),
                    .flush_entries = flush_entries(c),
                    .slow_apply_ns = (uint64_t)c->warning_apply_duration,
@@ -275,7 +284,7 @@ err_t server_store_open(const struct config *config, const struct server_tls *tl
     if (err == OK) {
         tell_of_relaxed(config, &s.booted, logger);
         s.space->data_bytes = unflushed_bytes;
-        s.space->ctx = stage_log(s.booted.stage);
+        s.space->ctx = s.booted.stage;
         *out = s;
         return OK;
     }

@@ -5,6 +5,7 @@
 
 #include "base/failpoint.h"
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/mutant.h"
 #include "server/apply/request.h"
 #include "server/etcd/v2_members.h"
@@ -504,31 +505,43 @@ static err_t write_snapshot_record(struct stage *s, const struct applied_run *st
     return err;
 }
 
-static err_t trim_log(struct stage *s, uint64_t index)
+/* Entries up to this one are needed neither for recovery, nor by a slow follower, nor by the backup. */
+static uint64_t trim_index(const struct stage *s, uint64_t persisted)
 {
-    uint64_t hold = atomic_load_explicit(&s->hold, memory_order_relaxed);
+    const uint64_t hold = atomic_load_explicit(&s->hold, memory_order_relaxed);
+    const uint64_t index = persisted - min_u64(persisted, s->o.limits.catchup_entries);
     struct raft_log_stats stats;
 
     raft_log_stats(s->o.log, &stats);
-    return raft_log_trim(s->o.log, hold < index && stats.segment_count <= STAGE_HOLD_SEGMENTS ? hold : index);
+    return stats.live_bytes <= STAGE_HOLD_SEGMENTS * stats.segment_bytes_max ? min_u64(hold, index) : index;
+}
+
+static bool is_trim_due(const struct stage *s, uint64_t persisted, uint64_t index)
+{
+    const struct stage_limits *const limits = &s->o.limits;
+
+    if (persisted >= s->snapshot_index + limits->snapshot_count)
+        return true;
+    return limits->trim_bytes != 0 && persisted > s->snapshot_index &&
+           raft_log_trimmable_bytes(s->o.log, index) >= limits->trim_bytes;
 }
 
 static err_t trim(struct stage *s, uint64_t persisted)
 {
+    const uint64_t index = trim_index(s, persisted);
     struct applied_run *state;
     err_t err;
 
     /* The record carries the configuration as of its index; the one at hand is the newest applied
      * one. */
-    if (persisted < s->snapshot_index + s->o.limits.snapshot_count || term_of(s, persisted) == 0 ||
-        persisted < s->conf_index)
+    if (!is_trim_due(s, persisted, index) || term_of(s, persisted) == 0 || persisted < s->conf_index)
         return OK;
     state = applier_state(s->o.applier);
     err = write_snapshot_record(s, state, persisted);
     applied_run_free(state);
     if (err != OK || persisted <= s->o.limits.catchup_entries)
         return err;
-    err = trim_log(s, persisted - s->o.limits.catchup_entries);
+    err = raft_log_trim(s->o.log, index);
     FAILPOINT(afterWALTrim);
     return err;
 }

@@ -73,6 +73,7 @@ struct stage_limits {
     /* entries behind the newest snapshot record, after which there is another and the log is
      * trimmed */
     uint64_t snapshot_count;
+    uint64_t trim_bytes;      /* the same happens earlier if it frees this much; 0: never */
     uint64_t catchup_entries; /* that stay in it even so */
     size_t segments_kept;     /* WAL segments that stay even so (--max-wals) */
     uint64_t flush_entries;   /* flush the tables when a crash would replay more than this */
@@ -123,8 +124,8 @@ bool stage_run_brief(struct stage *s, const struct stage_listener *l, struct lis
                      bool *more);
 /* Any thread: the disk is (almost) full, new proposals should be refused. */
 bool stage_disk_full(const struct stage *s);
-/* Any thread: keep the log's entries behind this one as long as it has no more than
- * STAGE_HOLD_SEGMENTS segments (1 GB by default), for somebody who still has to read them.
+/* Any thread: keep the log's entries behind this one as long as it is no larger than
+ * STAGE_HOLD_SEGMENTS of its largest segments (1 GB by default), for somebody who still has to read them.
  * UINT64_MAX: nobody has. */
 enum { STAGE_HOLD_SEGMENTS = 16 };
 void stage_hold_log(struct stage *s, uint64_t index);

@@ -101,6 +101,6 @@ void disk_space_tend(struct disk_space *s)
     s->full = false;
     s->given_up = 0;
     want = min_u64(wanted, bytes / 8 + s->held / 8);
-    if ((is_small(s, want, wanted) && bytes >= s->low_bytes + want) || s->held / 4 > wanted)
+    if ((is_small(s, want, wanted) && bytes >= s->low_bytes + want) || s->held > wanted + wanted / 2)
         make_reserve(s, wanted < s->held ? wanted : want);
 }

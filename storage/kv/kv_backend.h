@@ -99,8 +99,9 @@ struct kv_backend_ops {
     err_t (*compact_tables)(struct kv_backend *b, enum kv_table t, struct bytes lower,
                             /* gives space back; blocking */
                             struct bytes upper);
-    uint64_t (*disk_bytes)(struct kv_backend *b);     /* physical size */
-    uint64_t (*memtable_bytes)(struct kv_backend *b); /* not yet flushed */
+    uint64_t (*disk_bytes)(struct kv_backend *b); /* physical size */
+    /* The disk space that flushes may need once the memtables have filled. On the writer's thread. */
+    uint64_t (*flush_bytes_max)(struct kv_backend *b);
     /* all checksums of the tables on disk */
     err_t (*verify)(struct kv_backend *b, char *report, size_t report_size);
     /* Whether anybody has read something damaged since the open: then write and get_persisted fail,

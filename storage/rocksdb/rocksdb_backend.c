@@ -195,6 +195,14 @@ static uint64_t memtable_bytes(struct kv_backend *base)
     return kv_rocksdb_sum(kv_rocksdb_self(base), "rocksdb.cur-size-all-mem-tables");
 }
 
+static uint64_t flush_bytes_max(struct kv_backend *base)
+{
+    enum { BUFFERS = 4 }; /* two tables hold values, each with a memtable that fills and one that is being flushed */
+    const uint64_t full = (uint64_t)BUFFERS * kv_rocksdb_self(base)->buffers.bytes, now = memtable_bytes(base);
+
+    return now > full ? now : full;
+}
+
 /* --- writing ------------------------------------------------------------------------------------------- */
 
 /* Whether a table file could be written now, as far as one can tell without a large one. */
@@ -475,7 +483,7 @@ static const struct kv_backend_ops rocksdb_ops = {
     .tidy = kv_rocksdb_tidy,
     .compact_tables = kv_rocksdb_compact_tables,
     .disk_bytes = disk_bytes,
-    .memtable_bytes = memtable_bytes,
+    .flush_bytes_max = flush_bytes_max,
     .verify = kv_rocksdb_verify,
     .is_damaged = is_damaged,
     .note_damage = note_damage,

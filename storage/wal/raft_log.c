@@ -379,7 +379,7 @@ static void check_write(const struct raft_log *l, const struct raft_log_write *w
 /* What a successful write changes in memory. */
 static void note_write(struct raft_log *l, const struct raft_log_write *w, const struct batch *b)
 {
-    l->bytes_written += b->at - l->at;
+    atomic_fetch_add_explicit(&l->bytes_written, b->at - l->at, memory_order_relaxed);
     l->at = b->at;
     atomic_store_explicit(&l->live_bytes, l->inner_bytes + l->at, memory_order_relaxed);
     l->crc = b->crc;
@@ -727,10 +727,29 @@ err_t raft_log_sync(struct raft_log *l)
 
 /* --- trim --- */
 
+/* Readers start at the last file whose name is at or below their snapshot: that one stays, too. */
+static size_t trimmable_segments(const struct raft_log *l, uint64_t index)
+{
+    size_t count = 0;
+
+    while (count + 1 < l->segment_count && l->segment_count - count > l->segments_kept &&
+           l->segments[count + 1].first_index <= index)
+        count++;
+    return count;
+}
+
+uint64_t raft_log_trimmable_bytes(const struct raft_log *l, uint64_t index)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = trimmable_segments(l, index); i > 0; i--)
+        bytes += l->segments[i - 1].bytes;
+    return bytes;
+}
+
 err_t raft_log_trim(struct raft_log *l, uint64_t index)
 {
-    uint64_t limit = index < l->snapshot_index ? index : l->snapshot_index;
-    size_t gone = 0;
+    const size_t gone = trimmable_segments(l, min_u64(index, l->snapshot_index));
     err_t err;
 
     if (l->failed)
@@ -738,11 +757,6 @@ err_t raft_log_trim(struct raft_log *l, uint64_t index)
     err = sync_current(l); /* the snapshot record that makes them needless may be in there */
     if (err != OK)
         return err;
-    /* Readers start at the last file whose name is at or below their snapshot: that one stays,
-     * too. */
-    while (gone + 1 < l->segment_count && l->segment_count - gone > l->segments_kept &&
-           l->segments[gone + 1].first_index <= limit)
-        gone++;
     if (gone == 0)
         return OK;
     for (size_t i = 0; i < gone; i++) {
@@ -772,10 +786,11 @@ void raft_log_stats(const struct raft_log *l, struct raft_log_stats *out)
     *out = (struct raft_log_stats){
         .first_index = l->run_count > 0 ? l->runs[0].first_index : l->last_index + 1,
         .last_index = l->last_index,
-        .bytes_written = l->bytes_written,
+        .bytes_written = atomic_load_explicit(&l->bytes_written, memory_order_relaxed),
         .write_ns = l->write_ns,
         .sync_ns = l->sync_ns,
         .segment_count = l->segment_count,
+        .segment_bytes_max = l->segment_bytes,
         .live_bytes = atomic_load_explicit(&l->live_bytes, memory_order_relaxed),
     };
 }

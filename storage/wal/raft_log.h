@@ -3,8 +3,8 @@
  * Segments `%016x-%016x.wal` under `dir` (member/wal), zero-filled ahead and recycled: overwriting
  * written blocks costs one flush, growing a file costs a journal commit more. The first segment of
  * a new log is not pre-zeroed, so that a start is quick. raft_log_prepare() does the zeroing in
- * small steps, off the write path. A segment is as large as half of what the log holds when it is
- * begun, within limits, so that a small store stays small.
+ * small steps, off the write path. A segment is sized by the write rate and by what the log holds, so
+ * that a small store stays small.
  *
  * One raft_log_append() = one gathered write that ends with a state record (all three HardState
  * fields, and in an extra field that etcd skips the number of the write and a CRC-32C of its own) =
@@ -63,7 +63,7 @@ struct raft_log_options {
     /* open: the log need only reach this index, though the tables are further: what is missing was
      * never synced. 0: the applied index */
     uint64_t sure_index;
-    uint64_t (*now_ns)(void); /* for the statistics only; NULL: no times in them */
+    uint64_t (*now_ns)(void); /* for the statistics and the write rate; NULL: no times, and a high rate */
     /* create: the log comes into being with this write in it; or NULL */
     const struct raft_log_write *first;
     struct logger *logger;
@@ -127,6 +127,8 @@ MUST_CHECK err_t raft_log_sync(struct raft_log *l);
 /* Gives back whole segments that hold only entries at or below `index` (and a newer snapshot record
  * exists), except the newest `segments_kept`: they are queued for recycling. */
 MUST_CHECK err_t raft_log_trim(struct raft_log *l, uint64_t index);
+/* What that would give back after a snapshot record at or above `index`. */
+uint64_t raft_log_trimmable_bytes(const struct raft_log *l, uint64_t index);
 
 /* Zeroes ahead or recycles, at most about `bytes_max` bytes of writing per call; *more tells
  * whether work is left. ERR_NO_SPACE: the disk is (nearly) full, the log goes on without; try again
@@ -141,7 +143,7 @@ struct raft_log_stats {
     uint64_t first_index, last_index; /* readable range */
     uint64_t bytes_written;           /* by append, since open */
     uint64_t write_ns, sync_ns;       /* what append took for writing and for syncing, since open */
-    uint64_t segment_count;
+    uint64_t segment_count, segment_bytes_max;
     uint64_t live_bytes; /* written to the segments that are there */
 };
 void raft_log_stats(const struct raft_log *l, struct raft_log_stats *out);

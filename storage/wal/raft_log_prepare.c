@@ -7,14 +7,20 @@
  * A new file is begun only while the disk has room for two: speed must not be what fills it.
  *
  * The next one is begun when the current one is half full, or is not a zeroed one; a small one
- * earlier. Its size follows what the log holds.
+ * earlier.
  *
  * Each step syncs what it wrote, so that the sync of an append beside it never waits for 64 MiB of
  * zeros. */
 #include <assert.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "storage/wal/raft_log_private.h"
+
+enum {
+    SEGMENT_MS = 2000,   /* a segment lasts long enough for the next one to be zeroed in time */
+    SEGMENTS_USUAL = 16, /* a longer log gets larger segments instead of many more */
+};
 
 void raft_log_retire(struct raft_log *l, struct segment s)
 {
@@ -76,13 +82,27 @@ static err_t check_room(struct raft_log *l, uint64_t wanted)
     return err;
 }
 
-/* The smallest that has half of what the log holds: it is trimmed by whole segments. */
-static uint64_t next_bytes(const struct raft_log *l)
+/* What is appended in SEGMENT_MS at the rate since the last call. */
+static uint64_t measure_rate(struct raft_log *l)
 {
-    uint64_t live = atomic_load_explicit(&l->live_bytes, memory_order_relaxed);
+    struct spare *p = &l->spare;
+    const uint64_t now_ns = l->now_ns == NULL ? 0 : l->now_ns();
+    const uint64_t written = atomic_load_explicit(&l->bytes_written, memory_order_relaxed);
+    const uint64_t ms = (now_ns - p->begun_ns) / 1000000, bytes = written - p->begun_written;
+
+    p->begun_ns = now_ns;
+    p->begun_written = written;
+    return ms == 0 ? UINT64_MAX : bytes * SEGMENT_MS / ms;
+}
+
+/* Small segments save space, because the log is trimmed by whole segments and up to two lie ahead of its end. */
+static uint64_t next_bytes(struct raft_log *l)
+{
+    const uint64_t live = atomic_load_explicit(&l->live_bytes, memory_order_relaxed);
+    const uint64_t wanted = min_u64(measure_rate(l), live / 2);
     unsigned i = l->halvings;
 
-    while (i > 0 && raft_log_zeroed_bytes(l, i) < live / 2)
+    while (i > 0 && (raft_log_zeroed_bytes(l, i) < wanted || raft_log_zeroed_bytes(l, i) < live / SEGMENTS_USUAL))
         i--;
     return raft_log_zeroed_bytes(l, i);
 }

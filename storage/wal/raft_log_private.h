@@ -46,7 +46,7 @@ struct raft_log_span {
 /* The spare segment. raft_log_prepare() works on it, maybe on its own thread; append takes it when
  * it is ready. */
 struct spare {
-    /* guards all but `file` and `zeroed_to`, which belong to the preparing thread */
+    /* guards all above `file`; the rest belongs to the preparing thread */
     pthread_mutex_t lock;
     enum { SPARE_NONE, SPARE_ZEROING, SPARE_READY } state;
     struct segment *retired; /* trimmed segments, oldest first, to be recycled or removed */
@@ -55,6 +55,7 @@ struct spare {
     uint64_t bytes; /* of the file, when it is ready */
     struct disk_file *file;
     uint64_t zeroed_to;
+    uint64_t begun_ns, begun_written; /* the time and the log's bytes_written when the last one was begun */
 };
 
 struct raft_log {
@@ -87,9 +88,10 @@ struct raft_log {
     size_t run_count, run_cap;
     struct raft_log_span *spans; /* ascending; empty: no term is known yet */
     size_t span_count, span_cap;
-    uint64_t bytes_written, write_ns, sync_ns;
-    uint64_t inner_bytes;        /* of all segments but the last one */
-    _Atomic uint64_t live_bytes; /* of all; the preparing thread reads it */
+    uint64_t write_ns, sync_ns;
+    uint64_t inner_bytes;           /* of all segments but the last one */
+    _Atomic uint64_t live_bytes;    /* of all; the preparing thread reads it */
+    _Atomic uint64_t bytes_written; /* likewise */
 
     struct buf scratch;  /* the frames of one append, but for large data */
     struct bytes *parts; /* the gathered write */

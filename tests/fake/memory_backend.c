@@ -875,7 +875,7 @@ static uint64_t disk_bytes(struct kv_backend *base)
     return sum;
 }
 
-static uint64_t memtable_bytes(struct kv_backend *base)
+static uint64_t flush_bytes_max(struct kv_backend *base)
 {
     struct memory_backend *b = self(base);
     uint64_t bytes;
@@ -948,7 +948,7 @@ static const struct kv_backend_ops memory_ops = {
     .flush_soon = flush,
     .compact_tables = compact_tables,
     .disk_bytes = disk_bytes,
-    .memtable_bytes = memtable_bytes,
+    .flush_bytes_max = flush_bytes_max,
     .verify = verify,
     .is_damaged = is_damaged,
     .note_damage = memory_backend_damage,

@@ -66,21 +66,24 @@ static inline err_t boot(struct place *p, struct how how)
 {
     static const char *const relaxed[] = {"/relaxed/"};
     struct initial_cluster initial = cluster_of(how.initial_count);
-    struct boot_options o = {
-        .disk = p->disk,
-        .place = &p->tables,
-        .wal_dir = "member/wal",
-        .snap_dir = "member/snap",
-        .segment_bytes = 1 << 20,
-        .peers_path = "member/peers",
-        .name = how.name,
-        .initial = &initial,
-        .join = how.join,
-        .force_new_cluster = how.force,
-        .raft = {.heartbeat_ms = 100, .election_ms = 1000, .pre_vote = true},
-        .quota_bytes = INT64_MAX,
-        .max_learners = 1,
-        .limits = {.snapshot_count = 100, .catchup_entries = 100, .flush_entries = 100, .relaxed = {relaxed, 1}}};
+    struct boot_options o = {.disk = p->disk,
+                             .place = &p->tables,
+                             .wal_dir = "member/wal",
+                             .snap_dir = "member/snap",
+                             .segment_bytes = 1 << 20,
+                             .peers_path = "member/peers",
+                             .name = how.name,
+                             .initial = &initial,
+                             .join = how.join,
+                             .force_new_cluster = how.force,
+                             .raft = {.heartbeat_ms = 100, .election_ms = 1000, .pre_vote = true},
+                             .quota_bytes = INT64_MAX,
+                             .max_learners = 1,
+                             .limits = {.snapshot_count = 100,
+                                        .trim_bytes = 2 << 20,
+                                        .catchup_entries = 100,
+                                        .flush_entries = 100,
+                                        .relaxed = {relaxed, 1}}};
 
     boot_close(&p->b, true);
     return boot_open(&o, p->report, sizeof p->report, &p->b);

@@ -104,6 +104,12 @@ Test(disk_space, the_reserve_follows_what_would_have_to_be_written)
     data = 1000 * megabyte;
     disk_space_tend(&s);
     cr_expect_eq(s.held, 64 * megabyte);
+    data = 48 * megabyte;
+    disk_space_tend(&s);
+    cr_expect_eq(s.held, 64 * megabyte, "not yet worth shrinking");
+    data = 32 * megabyte;
+    disk_space_tend(&s);
+    cr_expect_eq(s.held, least + data);
     data = 0;
     disk_space_tend(&s);
     cr_expect_eq(s.held, least);

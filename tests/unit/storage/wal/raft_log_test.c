@@ -457,6 +457,38 @@ Test(raft_log, segments_grow_with_the_log_and_shrink_again)
     rig_free(g);
 }
 
+static uint64_t test_ns;
+
+static uint64_t test_now_ns(void)
+{
+    return test_ns;
+}
+
+/* Returns the size of the newest segment. */
+static uint64_t append_every(struct rig *g, uint64_t ms, int count)
+{
+    for (int i = 0; i < count; i++) {
+        test_ns += ms * 1000000;
+        append(g, 1, 1000);
+        zero_a_segment(g);
+    }
+    return file_bytes(g, newest_segment(g));
+}
+
+Test(raft_log, segments_are_small_unless_they_fill_quickly_or_the_log_is_long)
+{
+    struct rig *g = rig_new(1);
+
+    g->options.segment_bytes = 65536;
+    g->options.halvings = 3;
+    g->options.now_ns = test_now_ns;
+    cr_assert_eq(raft_log_create(&g->options, &g->log), OK);
+    cr_expect_eq(append_every(g, 1000, 100), 8200u);
+    cr_expect_eq(append_every(g, 1, 100), 65536u);
+    cr_expect_eq(append_every(g, 1000, 200), 32776u, "a sixteenth of the log");
+    rig_free(g);
+}
+
 /* A model of the page cache for the segment that is written to. */
 static struct {
     const struct disk_ops *below;

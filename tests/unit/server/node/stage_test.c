@@ -1,0 +1,67 @@
+/* How much of the WAL the stage keeps. The limits are those of boot_place.h. */
+#include <criterion/criterion.h>
+
+#include "proto/pb.h"
+#include "tests/unit/support/leak_check.h"
+#include "tests/unit/support/node_rig.h"
+
+TestSuite(stage, .fini = leak_check);
+
+enum { CATCHUP_ENTRIES = 100, MIB = 1 << 20 };
+
+static struct raft_log_stats log_of(const struct rig *g)
+{
+    struct raft_log_stats stats;
+
+    raft_log_stats(stage_log(g->place.b.stage), &stats);
+    return stats;
+}
+
+/* Puts values of an eighth of a segment, flushes them, and runs background maintenance. */
+static void put_and_maintain(struct rig *g, int count)
+{
+    static uint8_t key[] = "k", value[MIB / 8];
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    static uint8_t body[sizeof value + 16];
+    size_t len;
+
+    put.key = (ProtobufCBinaryData){1, key};
+    put.value = (ProtobufCBinaryData){sizeof value, value};
+    len = protobuf_c_message_pack(&put.base, body);
+    for (int i = 0; i < count; i++) {
+        struct node_request r = {0};
+
+        cr_assert_eq(node_propose(g->n, &r, REQUEST_PUT, bytes_of(body, len), 0, false), STATUS_OK);
+        node_turn(g->n, g->n->now_ms);
+        node_forget(g->n, &r);
+        rig_settle(g);
+    }
+    cr_assert_eq(g->place.b.tables->ops->flush(g->place.b.tables), OK);
+    rig_pass(g, 1000);
+}
+
+Test(stage, large_entries_are_trimmed_before_the_snapshot_count_but_for_those_of_slow_followers)
+{
+    struct rig *const g = rig_new(1);
+
+    put_and_maintain(g, CATCHUP_ENTRIES);
+    put_and_maintain(g, 5);
+    cr_expect_eq(log_of(g).first_index, 1u, "too little to be worth a snapshot record");
+    put_and_maintain(g, 25);
+    cr_expect_gt(log_of(g).first_index, 1u);
+    cr_expect_geq(log_of(g).last_index - log_of(g).first_index, (uint64_t)CATCHUP_ENTRIES);
+    rig_free(g);
+}
+
+Test(stage, the_backup_holds_the_wal_up_to_a_size)
+{
+    struct rig *const g = rig_new(1);
+
+    stage_hold_log(g->place.b.stage, 0);
+    put_and_maintain(g, 8 * STAGE_HOLD_SEGMENTS - 1);
+    cr_expect_gt(log_of(g).segment_count, (uint64_t)STAGE_HOLD_SEGMENTS);
+    cr_expect_eq(log_of(g).first_index, 1u);
+    put_and_maintain(g, 2);
+    cr_expect_gt(log_of(g).first_index, 1u);
+    rig_free(g);
+}
