@@ -85,7 +85,8 @@ def tls(workloads, rounds, seconds):
                         r = load(arguments)
                         found.setdefault((name, kind), []).append(r)
                         say(f"  {kind:5} {name}: {r['per_second']:.0f}/s, {r['cpu_us']:.1f} us CPU")
-    return [*compared([name for name, _ in workloads], found), "", "Clients present a certificate."]
+    return [*compared([name for name, _ in workloads], found), "", "Clients present a certificate."
+            " A handshake costs the load generator's one thread more than it costs orlop, so compare the servers by their CPU per op."]
 
 
 def compared(names, found):
