@@ -134,6 +134,8 @@ uint64_t raft_log_trimmable_bytes(const struct raft_log *l, uint64_t index);
  * whether work is left. ERR_NO_SPACE: the disk is (nearly) full, the log goes on without; try again
  * later. Any other error is final. May run on another thread than append, one call at a time. */
 MUST_CHECK err_t raft_log_prepare(struct raft_log *l, size_t bytes_max, bool *more);
+/* Whether raft_log_prepare() has anything to do. Any thread may ask, and never waits for the disk. */
+bool raft_log_needs_prepare(struct raft_log *l);
 
 /* Reads entries [from, to) back, at most bytes_max of data but at least one; for the backup. */
 MUST_CHECK err_t raft_log_read(struct raft_log *l, uint64_t from, uint64_t to, size_t bytes_max, struct buf *storage,

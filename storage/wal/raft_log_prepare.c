@@ -185,6 +185,24 @@ static void give_up(struct raft_log *l)
     set_state(p, SPARE_NONE);
 }
 
+/* Needs the lock. */
+static bool has_work(const struct spare *p)
+{
+    if (p->state == SPARE_READY)
+        return p->retired_count > 0;
+    return p->state == SPARE_ZEROING || !p->early || p->retired_count > 1;
+}
+
+bool raft_log_needs_prepare(struct raft_log *l)
+{
+    bool needs;
+
+    pthread_mutex_lock(&l->spare.lock);
+    needs = has_work(&l->spare);
+    pthread_mutex_unlock(&l->spare.lock);
+    return needs;
+}
+
 err_t raft_log_prepare(struct raft_log *l, size_t bytes_max, bool *more)
 {
     struct spare *p = &l->spare;
@@ -195,7 +213,7 @@ err_t raft_log_prepare(struct raft_log *l, size_t bytes_max, bool *more)
     assert(bytes_max > 0);
     pthread_mutex_lock(&p->lock);
     state = p->state;
-    *more = !(state == SPARE_NONE && p->early && p->retired_count <= 1);
+    *more = has_work(p);
     pthread_mutex_unlock(&p->lock);
 
     if (!*more)

@@ -79,10 +79,11 @@ static void append(struct rig *g, size_t count, size_t bytes)
 
 static void zero_a_segment(struct rig *g)
 {
-    bool more = true;
+    bool more = raft_log_needs_prepare(g->log);
 
     while (more)
         cr_assert_eq(raft_log_prepare(g->log, 3000, &more), OK);
+    cr_expect_not(raft_log_needs_prepare(g->log), "nothing is left to wake a thread for");
 }
 
 static err_t reopen(struct rig *g, uint64_t applied, struct raft_log_recovered *rec)
