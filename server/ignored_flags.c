@@ -33,3 +33,23 @@ void ignored_flags_warn(const struct config *c, const struct cluster_info *clust
                      F_STR("ignored-url", url), F_STR("advice", "change them with `orlopctl member update`"));
     }
 }
+
+bool ignored_flags_force_names_nobody(const struct config *c, const struct cluster_info *cluster)
+{
+    const char *name = c->force_new_cluster_on;
+    bool known = *name == '\0' || strcmp(name, c->name) == 0;
+
+    for (size_t i = 0; !known && i < cluster->member_count; i++)
+        known = strcmp(cluster->members[i].name, name) == 0;
+    for (size_t i = 0; !known && i < c->initial_member_count; i++)
+        known = strcmp(c->initial_members[i].name, name) == 0;
+    return !known;
+}
+
+void ignored_flags_warn_of_force(const struct config *c, const struct cluster_info *cluster, struct logger *logger)
+{
+    if (ignored_flags_force_names_nobody(c, cluster))
+        log_error(logger, "ignoring --force-new-cluster-on: no member has this name",
+                  F_STR("force-new-cluster-on", c->force_new_cluster_on), F_STR("local-member-name", c->name),
+                  F_STR("advice", "set it to the --name of the surviving member, and restart that member"));
+}

@@ -909,6 +909,7 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
         struct grpc_options grpc = grpc_of(s);
         embedded_calls_attach(o->embedded, s->runtime, &grpc);
     }
+    ignored_flags_warn_of_force(s->config, node_cluster(s->node), s->o.logger);
     server_auto_join_start(s->auto_join, s->node, &s->store);
     serve_metrics(s);
     set_timer(s);

@@ -7,6 +7,7 @@
 #include "base/os/clock.h"
 #include "base/version.h"
 #include "server/gateway/gateway.h"
+#include "server/ignored_flags.h"
 #include "server/io_loops.h"
 #include "server/metrics/metrics_peers.h"
 #include "server/node/node_compare.h"
@@ -421,6 +422,8 @@ static void set_peers(struct server_http *h)
 
     metrics_set_peers(h->metrics, h->store->booted.member_id, stats, count < PEERS_MAX ? count : PEERS_MAX);
     metrics_set_snapshots(h->metrics, h->o.snapshots);
+    set(h, METRIC_FORCE_SET, h->o.config->force_new_cluster);
+    set(h, METRIC_FORCE_UNKNOWN, ignored_flags_force_names_nobody(h->o.config, node_cluster(h->node)));
     set(h, METRIC_OTHER_HISTORY, peers_strangers(h->peers));
     if (h->auto_join != NULL) {
         set(h, METRIC_AUTO_JOIN_SPLIT, server_auto_join_split_members(h->auto_join));

@@ -142,6 +142,10 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
     X(DISK_FULL, "orlop_disk_full", GAUGE, 0, 0, "1 while this member rejects writes because its disk is full.")       \
     X(EARLY_ELECTIONS, "orlop_early_elections_total", COUNTER, 0, 0,                                                   \
       "Elections that this member started before the election timeout, because the leader seemed down.")               \
+    X(FORCE_SET, "orlop_force_new_cluster_set", GAUGE, 0, 0,                                                           \
+      "1 if this member runs with --force-new-cluster, or is named by --force-new-cluster-on.")                        \
+    X(FORCE_UNKNOWN, "orlop_force_new_cluster_unknown_name", GAUGE, 0, 0,                                              \
+      "1 if this member's --force-new-cluster-on names no member.")                                                    \
     X(OTHER_HISTORY, "orlop_other_history_peers", GAUGE, 0, 0,                                                         \
       "Members that dial this one with the same cluster ID but another history.")                                      \
     X(PROPOSALS_RESUBMITTED, "orlop_proposals_resubmitted_total", COUNTER, 0, 0,                                       \

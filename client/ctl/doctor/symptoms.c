@@ -476,6 +476,25 @@ static bool has_flag(const struct patient *p, const char *flag)
     return found;
 }
 
+/* The metrics also cover the environment and the configuration file. etcd and older releases lack them. */
+static void look_at_forcing(struct doctor *d, const struct patient *p)
+{
+    static const char todo[] = "Remove this flag from its settings, then restart it.";
+
+    if (has_flag(p, "--force-new-cluster"))
+        doctor_tell(d, true, p->name, "--force-new-cluster: its next start removes all other members", todo);
+    else if (has_flag(p, ctl_text(d->c, "--force-new-cluster-on=%s", p->name)))
+        doctor_tell(d, true, p->name, "--force-new-cluster-on still names this member", todo);
+    else if (metric(p, "orlop_force_new_cluster_set") > 0)
+        doctor_tell(
+            d, true, p->name, "--force-new-cluster is still set: a later start can remove all other members",
+            "Remove ETCD_FORCE_NEW_CLUSTER or ETCD_FORCE_NEW_CLUSTER_ON from its environment, or the same setting "
+            "from its flags or configuration file, then restart it.");
+    if (metric(p, "orlop_force_new_cluster_unknown_name") > 0)
+        doctor_tell(d, true, p->name, "--force-new-cluster-on names no member, so it has no effect",
+                    "Correct the name or remove the setting, then restart it.");
+}
+
 static void look_at_settings(struct doctor *d)
 {
     static const struct {
@@ -484,8 +503,6 @@ static void look_at_settings(struct doctor *d)
     } rows[] = {
         {"--unsafe-no-fsync", "--unsafe-no-fsync: a power failure can lose acknowledged writes",
          "Restart it without this flag.", true},
-        {"--force-new-cluster", "--force-new-cluster: its next start removes all other members",
-         "Remove this flag from its settings, then restart it.", true},
         {"--log-level=debug", "debug logging is on, which costs CPU time and disk space",
          "Restart it with --log-level info.", false},
     };
@@ -495,9 +512,7 @@ static void look_at_settings(struct doctor *d)
             if (has_flag(p, rows[i].flag))
                 doctor_tell(d, rows[i].is_problem, p->name, rows[i].what, rows[i].todo);
         }
-        if (has_flag(p, ctl_text(d->c, "--force-new-cluster-on=%s", p->name)))
-            doctor_tell(d, true, p->name, "--force-new-cluster-on still names this member",
-                        "Remove this flag from its settings, then restart it.");
+        look_at_forcing(d, p);
         if (strncmp(p->endpoint, "http://", 7) == 0 && strncmp(p->endpoint, "http://127.", 11) != 0 &&
             strncmp(p->endpoint, "http://localhost", 16) != 0 && strncmp(p->endpoint, "http://[::1]", 12) != 0)
             doctor_tell(d, false, p->name, "client traffic is not encrypted",
