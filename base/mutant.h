@@ -8,7 +8,12 @@
 
 #include <stdbool.h>
 
-/* raft_sim must catch these, */
+/* Both simulators must catch these, */
+#define RESET_MUTANTS(X)                                                                                               \
+    X(FAILOVER_WITHOUT_GRACE, "followers vote as soon as the leader seems down")                                       \
+    X(FAILOVER_WITHOUT_PROBE, "followers do not probe a leader that seems down")
+
+/* raft_sim these, */
 #define RAFT_MUTANTS(X)                                                                                                \
     X(TERM_NOT_WRITTEN, "term and vote alone are not written")                                                         \
     X(VOTE_NOT_WRITTEN, "a vote at an unchanged term is not written")                                                  \
@@ -53,8 +58,7 @@
     X(TRANSFER_NEVER_ABORTED, "a transfer that does not end is waited for")                                            \
     X(APPLIED_TWICE, "what is being applied is handed out again")                                                      \
     X(WINDOW_IGNORED, "any number of appends is on its way to a follower")                                             \
-    X(FAILOVER_WITHOUT_GRACE, "followers vote as soon as the leader seems down")                                       \
-    X(FAILOVER_WITHOUT_PROBE, "followers do not probe a leader that seems down")                                       \
+    RESET_MUTANTS(X)                                                                                                   \
     X(FAILOVER_IN_OUTAGE, "followers that also lost each other hold an early election")                                \
     X(FAILOVER_UNORDERED, "a voter supports several early candidates at once")                                         \
     X(SUSPICION_KEPT, "a heartbeat does not end the suspicion of the leader")                                          \
@@ -81,6 +85,7 @@
     X(PROPOSED_TWICE, "proposals are sent again when the leader changes")                                              \
     X(RESUBMITTED_EARLY, "a proposal is resubmitted before an entry of a later term is applied")                       \
     X(RESUBMITTED_UNBOUND, "a proposal that any leader may append is resubmitted")                                     \
+    X(CONF_NOT_HELD, "a new leader passes a membership change to raft, which drops it")                                \
     X(READ_TRUSTS_TIMEOUT, "a leader serves reads without a round for an election timeout")                            \
     X(LEASE_TRUSTS_TIMEOUT, "a leader responds about leases without a round for an election timeout")                  \
     X(LEASE_DEPOSED, "a deposed leader goes on revoking leases")                                                       \
@@ -123,9 +128,16 @@
 /* Those of --auto-join, for cluster_sim too. */
 #define JOIN_MUTANTS(X)                                                                                                \
     X(JOIN_QUORUM_FORMS, "a quorum of empty members forms a new cluster")                                              \
+    X(JOIN_OUTVOTES_DATA, "empty members form a new cluster beside one that has data and no quorum")                   \
+    X(JOIN_FOUNDER_DEAF, "an empty member forms a cluster of one although its old cluster dials it")                   \
+    X(JOIN_FOUNDER_FORGETS, "an empty member forms a cluster of one although it has found its old cluster before")     \
+    X(JOIN_FORCED_AGAIN, "--force-new-cluster acts at every start")                                                    \
+    X(JOIN_FORCED_UNSYNCED, "the record that --force-new-cluster has acted is not synced")                             \
     X(JOIN_ROSTER_LOST, "a new cluster's members do not record each other's incarnations")                             \
     X(JOIN_REUSES_ID, "a member that lost its directory is admitted under its old ID")                                 \
     X(JOIN_REPLACES_LIVE, "a second process replaces a member that is alive")                                          \
+    X(JOIN_DUPLICATE_WAITS, "a second process with the name of a live member is not refused")                          \
+    X(JOIN_NAME_TAKEN, "a member with data takes the name of another member")                                          \
     X(JOIN_WITHOUT_QUORUM, "a leader that reaches no quorum proposes a membership change")                             \
     X(JOIN_CHANGES_AT_ONCE, "a leader proposes a membership change while its last one is pending")                     \
     X(JOIN_REMOVED_RETURNS, "a name that an operator removed joins again")                                             \

@@ -1,15 +1,18 @@
 #include "server/server_auto_join.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <sys/random.h>
 
 #include "base/mem.h"
 #include "base/min.h"
+#include "base/url.h"
+#include "server/ignored_flags.h"
 #include "server/join/join_member.h"
 #include "storage/set_aside.h"
 
 enum { TICK_MS = 50, PROPOSE_MS = 2000, REPORT_CHANGE_MS = 500, REPORT_AGAIN_MS = 30000, REPORT_BYTES = 2048 };
-enum { SETTLED_TICK_MS = 1000, SPLIT_WARN_AGAIN_MS = 600000 };
+enum { SETTLED_TICK_MS = 1000, SPLIT_WARN_AGAIN_MS = 600000, REDIAL_EXTRA_MS = 2000 };
 
 struct server_auto_join {
     struct server_auto_join_options o;
@@ -17,6 +20,7 @@ struct server_auto_join {
     bool stopped;
     /* without a node */
     struct data_dir *dir; /* NULL: too corrupt to be opened */
+    struct disk *disk;    /* of the data directory, also then */
     enum join_state state;
     struct joiner *joiner;
     bool concluding;
@@ -128,6 +132,9 @@ bool server_auto_join_handle(struct server_auto_join *a, struct peer_request *r)
 
 static const char *waits_for(const struct server_auto_join *a)
 {
+    if (a->member != NULL && join_member_status(a->member) != NULL && !node_has_leader(a->node) &&
+        ignored_flags_force_names_nobody(a->o.config, node_cluster(a->node)))
+        return "there is no leader, and --force-new-cluster-on names no member; correct the name, and restart";
     if (a->member != NULL)
         return join_member_status(a->member);
     return a->concluding && a->work.busy ? "restoring the new cluster's data" : joiner_status(a->joiner);
@@ -294,6 +301,7 @@ static void tick_joiner(struct server_auto_join *a)
 {
     const bool decided = joiner_outcome(a->joiner)->kind != JOINER_WAITING;
 
+    joiner_remember(a->joiner, a->disk);
     joiner_timeout(a->joiner, now_ms(a));
     report_status(a);
     if (a->work.busy || a->concluding)
@@ -328,6 +336,27 @@ static const char *why_not_form(const struct config *c, char *text, size_t size)
     if (strcmp(c->initial_cluster_state, "new") != 0)
         return "--initial-cluster-state is \"existing\"";
     return config_check_bootstrap(c, text, size) == OK ? NULL : text;
+}
+
+static bool is_local(const char *text)
+{
+    struct bytes host, port;
+    struct url url;
+
+    return url_parse(text, &url) &&
+           (url.is_unix || (url_split(bytes_str(url.rest), &host, &port) &&
+                            (bytes_eq(host, BYTES_LIT("localhost")) || bytes_start_with(host, BYTES_LIT("127.")) ||
+                             bytes_start_with(bytes_str(url.rest), BYTES_LIT("[::1]")))));
+}
+
+/* After a host has vanished, a member first waits for its read timeout, and then perhaps for a dial that got no
+ * response. On the same host, connections fail at once. */
+static uint64_t redial_ms(const struct config *c)
+{
+    for (size_t i = 0; i < c->initial_advertise_peer_urls.count; i++)
+        if (!is_local(c->initial_advertise_peer_urls.items[i]))
+            return (uint64_t)c->raft_read_timeout / 1000000 + REDIAL_EXTRA_MS;
+    return 0;
 }
 
 static bool has_met_others(struct data_dir *dir)
@@ -379,6 +408,11 @@ err_t server_auto_join_wait(struct server_auto_join *a, err_t unusable, char *re
         err = check_replaceable(a, report, report_size);
     if (err != OK)
         return err;
+    a->disk = disk_posix_new(c->data_dir);
+    if (a->disk == NULL) {
+        snprintf(report, report_size, "cannot open the data directory %s: %s", c->data_dir, strerror(errno));
+        return ERR_IO;
+    }
     auto_join_forget(state);
     o = joiner_options_of(
         a, (struct join_identity){.state = a->state,
@@ -388,7 +422,9 @@ err_t server_auto_join_wait(struct server_auto_join *a, err_t unusable, char *re
     o.initial = member_initial_cluster(&state->memory, c);
     o.why_not_form = why_not_form(c, why, sizeof why);
     o.needs_proposal = state->source != NULL;
+    o.redial_ms = redial_ms(c);
     a->joiner = joiner_new(&o);
+    joiner_recall(a->joiner, a->disk);
     peers_serve_unnamed(a->o.peers);
     runtime_timer_set(a->timer, now_ms(a));
     return OK;
@@ -528,6 +564,7 @@ void server_auto_join_free(struct server_auto_join *a)
     if (a->dir != NULL && a->o.state->source != NULL)
         a->o.state->source->abandon(a->o.state->source->ctx, a->dir);
     data_dir_close(a->dir);
+    disk_destroy(a->disk);
     buf_deinit(&a->work.proposal);
     mem_free(a);
 }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/mutant.h"
 #include "storage/disk/dir_files.h"
 
 #define FORCED_PATH "member/orlop.forced"
@@ -30,7 +31,7 @@ err_t force_once_check(struct boot_options *o, bool auto_join, bool fresh, char 
     o->disk->ops->close(o->disk, f);
     if (!o->force_new_cluster)
         return forget(o->disk);
-    if (auto_join) {
+    if (auto_join && !MUTANT(JOIN_FORCED_AGAIN)) {
         log_warn(o->logger, "ignoring --force-new-cluster: an earlier start has already forced a new cluster",
                  F_STR("advice", "remove the flag and restart; only after that does it act again"));
         o->force_new_cluster = false;
@@ -42,5 +43,5 @@ err_t force_once_record(struct disk *disk)
 {
     const err_t err = dir_file_write(disk, FORCED_PATH, (struct bytes){0});
 
-    return err != OK ? err : disk->ops->sync_dir(disk, "member");
+    return err != OK || MUTANT(JOIN_FORCED_UNSYNCED) ? err : disk->ops->sync_dir(disk, "member");
 }

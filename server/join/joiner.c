@@ -8,7 +8,8 @@
 #include "base/mutant.h"
 #include "storage/disk/dir_files.h"
 
-#define JOINED_PATH "member/orlop.joined"
+#define JOINED_PATH  "member/orlop.joined"
+#define CLUSTER_PATH "orlop.cluster" /* peer URLs, each followed by a comma */
 
 enum {
     TARGETS_MAX = 128, /* several URLs for each of at most 32 members */
@@ -39,8 +40,9 @@ struct joiner {
     uint64_t in_use_since;      /* 0: the name was free in the last round */
     char caller[URL_BYTES_MAX]; /* its URLs */
     bool sees_cluster;
-    struct bootstrap first; /* the IDs of a new cluster */
-    uint64_t plan;          /* 0: this member forms none, for the reason in `no_plan` */
+    bool found_cluster, remembered; /* of a sole founder; the second: CLUSTER_PATH exists */
+    struct bootstrap first;         /* the IDs of a new cluster */
+    uint64_t plan;                  /* 0: this member forms none, for the reason in `no_plan` */
     char no_plan[JOIN_TEXT_MAX], no_proposal[JOIN_TEXT_MAX];
     struct buf proposal;
     uint64_t proposal_digest;               /* 0: no proposal yet */
@@ -79,6 +81,11 @@ static void append_number(struct buf *out, uint64_t number)
 
     be64_encode(encoded, number);
     buf_append(out, encoded, sizeof encoded);
+}
+
+static bool is_sole_founder(const struct joiner *j)
+{
+    return j->o.initial.count == 1 && j->o.why_not_form == NULL;
 }
 
 /* --- peer URLs --- */
@@ -124,12 +131,8 @@ static void add_members(struct joiner *j, const struct existing_cluster *c)
                 joiner_add_url(j, c->members[i]->peerurls[k]);
 }
 
-void joiner_dialled(struct joiner *j, uint64_t now_ms, struct bytes urls)
+static void add_url_list(struct joiner *j, struct bytes urls, bool hearsay)
 {
-    j->dialled = true;
-    if (!bytes_to_str(urls, j->caller, sizeof j->caller))
-        j->caller[0] = '\0';
-    j->quiet_at_ms = now_ms + 3 * j->o.election_ms;
     while (urls.len > 0) {
         const uint8_t *comma = memchr(urls.data, ',', urls.len);
         const size_t len = comma == NULL ? urls.len : (size_t)(comma - urls.data);
@@ -137,9 +140,20 @@ void joiner_dialled(struct joiner *j, uint64_t now_ms, struct bytes urls)
 
         /* A caller may not name a Unix socket of this machine. */
         if (bytes_start_with(urls, BYTES_LIT("http")) && bytes_to_str(bytes_of(urls.data, len), url, sizeof url))
-            add_target(j, url, true);
+            add_target(j, url, hearsay);
         urls = comma == NULL ? (struct bytes){0} : bytes_of(comma + 1, urls.len - len - 1);
     }
+}
+
+void joiner_dialled(struct joiner *j, uint64_t now_ms, struct bytes urls)
+{
+    if (MUTANT(JOIN_FOUNDER_DEAF))
+        return;
+    j->dialled = true;
+    if (!bytes_to_str(urls, j->caller, sizeof j->caller))
+        j->caller[0] = '\0';
+    j->quiet_at_ms = now_ms + 3 * j->o.election_ms + (is_sole_founder(j) ? j->o.redial_ms : 0);
+    add_url_list(j, urls, true);
 }
 
 /* A valid response of another process. */
@@ -194,7 +208,7 @@ static bool nobody_has_data(struct joiner *j, uint64_t now_ms)
         if (t->http_status != 0 && !t->valid)
             return wait_for(j, "the member at %s does not run with --auto-join (HTTP %d); set the flag on every member",
                             t->url, t->http_status);
-        if (r != NULL && r->from.state != JOIN_STATE_EMPTY)
+        if (r != NULL && r->from.state != JOIN_STATE_EMPTY && !MUTANT(JOIN_OUTVOTES_DATA))
             return wait_for(j, "no new cluster forms, because %s has data that it cannot use; read its log",
                             r->from.name);
     }
@@ -203,6 +217,12 @@ static bool nobody_has_data(struct joiner *j, uint64_t now_ms)
                         "no new cluster forms, because %s of a running cluster dials this peer URL; stop it, or remove "
                         "this URL from its cluster",
                         j->caller[0] != '\0' ? j->caller : "a member");
+    if (j->found_cluster && j->plan != 0)
+        return wait_for(j,
+                        "no new cluster forms, because this member has found its cluster before (%s): start that "
+                        "cluster's members. If it is gone for good, delete " CLUSTER_PATH
+                        " in the data directory and restart",
+                        j->target_count > 0 ? j->targets[0].url : "at an unknown URL");
     return true;
 }
 
@@ -232,7 +252,8 @@ static bool agree_on_roster(struct joiner *j)
         } else if (is_empty_like_us(j, m, t)) {
             incarnations[i] = t->response.from.incarnation;
             agreed = agreed && t->response.roster == j->roster;
-        } else if (!MUTANT(JOIN_QUORUM_FORMS) || ++absent > (j->first.member_count - 1) / 2) {
+        } else if (!(MUTANT(JOIN_QUORUM_FORMS) || (MUTANT(JOIN_OUTVOTES_DATA) && t->valid && t->response.plan == 0)) ||
+                   ++absent > (j->first.member_count - 1) / 2) {
             return false;
         }
     }
@@ -244,7 +265,9 @@ static bool agree_on_roster(struct joiner *j)
     agreed = agreed && roster == j->roster;
     j->roster = roster;
     memcpy(j->incarnations, incarnations, sizeof incarnations);
-    wait_for(j, "all initial members are present and empty: forming a new cluster");
+    wait_for(j, is_sole_founder(j) ? "--initial-cluster lists only this member: it forms a new cluster unless a member "
+                                     "of an earlier one dials it within seconds"
+                                   : "all initial members are present and empty: forming a new cluster");
     return agreed;
 }
 
@@ -309,7 +332,8 @@ static void refuse_duplicate(struct joiner *j, const char *evidence, const char 
     wait_for(j,
              "a member named %s is already running (%s %s): stop that process, or start this one with another --name",
              j->o.request.from.name, evidence, where);
-    j->outcome.kind = JOINER_REFUSED;
+    if (!MUTANT(JOIN_DUPLICATE_WAITS))
+        j->outcome.kind = JOINER_REFUSED;
 }
 
 static void take_verdict(struct joiner *j, const struct target *t, const struct join_response *r)
@@ -355,6 +379,7 @@ static void end_round(struct joiner *j, uint64_t now_ms)
     }
     j->next_round_ms = now_ms + ROUND_PAUSE_MS;
     j->sees_cluster = best != NULL;
+    j->found_cluster = j->found_cluster || (best != NULL && is_sole_founder(j));
     j->o.request.unopposed = best != NULL && in_use == NULL && foreign == NULL && j->round_targets == j->target_count;
     j->in_use_since = in_use == NULL ? 0 : j->in_use_since != 0 ? j->in_use_since : now_ms;
     if (in_use != NULL && now_ms > j->in_use_since + NAME_IN_USE_MS + 3 * j->o.election_ms)
@@ -362,7 +387,7 @@ static void end_round(struct joiner *j, uint64_t now_ms)
     else if (foreign != NULL)
         wait_for(j, "%s and %s belong to different clusters; stop one side, or correct --initial-cluster",
                  best->from.name, foreign->from.name);
-    else if (best != NULL)
+    else if (best != NULL && !(MUTANT(JOIN_OUTVOTES_DATA) && !best->from_leader))
         wait_for(j, "%s", MUTANT(JOIN_WAITS_SILENTLY) ? "" : (in_use != NULL ? in_use : best)->text);
     else if (MUTANT(JOIN_RESETS_ALONE) && j->o.request.from.state == JOIN_STATE_CORRUPT)
         j->outcome.kind = JOINER_RESET;
@@ -382,7 +407,7 @@ static void ask(struct joiner *j, size_t index)
     struct buf body = {0};
 
     *t = (struct target){.url = t->url, .hearsay = t->hearsay, .asked = true};
-    q.unopposed = q.unopposed && !t->hearsay;
+    q.unopposed = q.unopposed && !t->hearsay && j->remembered == j->found_cluster;
     join_request_encode(&q, &body);
     j->o.transport.ask(j->o.transport.ctx, t->url, j->round * TARGETS_MAX + index, buf_bytes(&body),
                        j->o.election_ms + 1000);
@@ -472,6 +497,40 @@ void joiner_propose(struct joiner *j, struct bytes proposal, uint64_t cluster_id
         buf_clear(&copy);
     j->proposal_digest = digest_of(&copy);
     j->proposed_data = j->proposed_data || proposal.len > 0;
+}
+
+/* --- a sole founder's cluster --- */
+
+/* A file that cannot be read counts too. */
+void joiner_recall(struct joiner *j, struct disk *disk)
+{
+    struct buf urls = {0};
+
+    if (!is_sole_founder(j) || MUTANT(JOIN_FOUNDER_FORGETS))
+        return;
+    j->found_cluster = j->remembered =
+        dir_file_read(disk, CLUSTER_PATH, (size_t)TARGETS_MAX * URL_BYTES_MAX, &urls) != ERR_NOT_FOUND;
+    add_url_list(j, buf_bytes(&urls), false);
+    buf_deinit(&urls);
+}
+
+void joiner_remember(struct joiner *j, struct disk *disk)
+{
+    struct buf urls = {0};
+    err_t err;
+
+    if (!j->found_cluster || j->remembered)
+        return;
+    for (const struct target *t = j->targets; t < j->targets + j->target_count; t++)
+        if (!t->hearsay)
+            buf_printf(&urls, "%s,", t->url);
+    err = dir_file_write(disk, CLUSTER_PATH, buf_bytes(&urls));
+    buf_deinit(&urls);
+    if (err == OK)
+        err = disk->ops->sync_dir(disk, ".");
+    j->remembered = err == OK;
+    if (err != OK && j->outcome.kind == JOINER_WAITING)
+        wait_for(j, "cannot write " CLUSTER_PATH " in the data directory: %s", err_text(err));
 }
 
 /* --- results --- */
@@ -570,7 +629,7 @@ struct joiner *joiner_new(const struct joiner_options *o)
     j->o = *o;
     j->o.request.unopposed = false;
     j->next_round_ms = o->now_ms;
-    j->quiet_at_ms = o->now_ms + o->election_ms;
+    j->quiet_at_ms = o->now_ms + o->election_ms + (is_sole_founder(j) ? o->redial_ms : 0);
     make_plan(j);
     joiner_propose(j, (struct bytes){0}, 0, o->needs_proposal ? "looking for a backup to restore" : NULL);
     for (size_t i = 0; i < o->initial.count; i++) {

@@ -15,7 +15,10 @@
  *   2. The roster is durable before the WAL (joiner_record()). So every member knows the directory of every other from
  *      its first moment, and a directory that replaces a lost one never votes under the old ID.
  *   3. A joiner with data reports that, and gives its data up only when a leader with a quorum says so.
- *   4. While it waits, joiner_status() says for what. */
+ *   4. While it waits, joiner_status() says for what.
+ *   5. A sole founder, whose initial cluster lists only itself, learns of an earlier cluster only by being dialled. The
+ *      dialling stops when its old ID is removed. So it permits no change before that cluster's URLs are durable in its
+ *      data directory (joiner_remember()), and with that file it never forms a cluster. */
 #ifndef ORLOP_SERVER_JOIN_JOINER_H
 #define ORLOP_SERVER_JOIN_JOINER_H
 
@@ -35,6 +38,7 @@ struct joiner_options {          /* borrowed for the joiner's life */
     const char *why_not_form; /* copied; NULL: the flags allow forming a cluster */
     bool needs_proposal;      /* nothing forms before joiner_propose() */
     uint64_t election_ms, now_ms;
+    uint64_t redial_ms; /* a sole founder listens for this much longer than election_ms before it forms a cluster */
     struct join_transport transport;
 };
 
@@ -66,6 +70,11 @@ void joiner_want(struct joiner *j, bool urls, bool promotion);
 /* `why_not` NULL: this is the proposal, which may be empty. Otherwise there is none for now. Copies both.
  * `cluster_id`: the ID that only a cluster with this data has; 0 with an empty proposal. */
 void joiner_propose(struct joiner *j, struct bytes proposal, uint64_t cluster_id, const char *why_not);
+
+/* The file orlop.cluster, which outlasts `member` in the data directory. Call the first once after joiner_new(), and
+ * the second before each joiner_timeout(). If the file cannot be written, the joiner waits and says so. */
+void joiner_recall(struct joiner *j, struct disk *disk);
+void joiner_remember(struct joiner *j, struct disk *disk);
 
 /* Borrowed. It does not change once it is not JOINER_WAITING. */
 const struct join_outcome *joiner_outcome(const struct joiner *j);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "server/node/node_private.h"
 
 struct publish {
@@ -64,7 +65,7 @@ static void go_on(struct node *n)
         !is_member(n))
         return;
     if (!p->attributes.done) {
-        if (!n->o.unique_name || node_name_owner(n) == NULL)
+        if (!n->o.unique_name || node_name_owner(n) == NULL || MUTANT(JOIN_NAME_TAKEN))
             publish(n);
         return;
     }

@@ -254,10 +254,24 @@ static void enqueue(struct node *n, enum raft_entry_type type, struct bytes data
     q->proposal_bytes += data.len;
 }
 
+/* Until a leader has applied an entry of its term, raft replaces a membership change with an empty entry, and its client would wait in vain. */
+static bool awaits_own_term(const struct node *n)
+{
+    return n->status.role == RAFT_LEADER && node_term(n) != n->status.term && !MUTANT(CONF_NOT_HELD);
+}
+
+static bool has_conf_change(const struct raft_entries *entries)
+{
+    for (size_t i = 0; i < entries->count; i++)
+        if (entries->items[i].type != RAFT_ENTRY_NORMAL)
+            return true;
+    return false;
+}
+
 /* What a follower has sent here while the lead is handed over would be dropped by raft, and its
  * client would wait in vain: it waits here instead, and goes to whoever leads next. Behind a full backlog
  * it is lost, as on the way. What is bound to this term waits only in case the transfer is aborted: its
- * member resubmits it to the next leader. */
+ * member resubmits it to the next leader. A membership change also waits for a new leader's first entry. */
 void node_take_proposals(struct node *n, struct raft_message *m)
 {
     struct requests *q = requests_of(n);
@@ -265,7 +279,8 @@ void node_take_proposals(struct node *n, struct raft_message *m)
 
     if (has_backlog(n) || (m->type == RAFT_MSG_TERM_PROP && m->term == 0))
         raft_entries_deinit(&m->entries);
-    if (n->status.transferee == 0 || !life_takes_requests(n->life))
+    if (!life_takes_requests(n->life) ||
+        (n->status.transferee == 0 && !(awaits_own_term(n) && has_conf_change(&m->entries))))
         return;
     for (size_t i = 0; i < m->entries.count && q->proposal_count < TAKEN_MAX; i++) {
         const struct raft_entry *e = &m->entries.items[i];
@@ -419,7 +434,18 @@ static void note_submitted(struct node *n, bool bound)
     }
 }
 
-/* Without a leader, or while the lead is handed over, they stay for the next turn. */
+static bool holds_conf_change(const struct node *n)
+{
+    const struct requests *q = requests_of(n);
+
+    for (size_t i = 0; i < q->proposal_count && awaits_own_term(n); i++)
+        if (q->proposals[i].type != RAFT_ENTRY_NORMAL)
+            return true;
+    return false;
+}
+
+/* They stay for the next turn without a leader, during a leader transfer, and with a membership change that a new
+ * leader cannot append yet. */
 static void submit_proposals(struct node *n)
 {
     struct requests *q = requests_of(n);
@@ -427,7 +453,7 @@ static void submit_proposals(struct node *n)
     err_t err;
 
     sieve_proposals(n, n->life == LIFE_FAILED ? NULL : may_be_submitted);
-    if (q->proposal_count == 0 || !leader_can_be_reached(n))
+    if (q->proposal_count == 0 || !leader_can_be_reached(n) || holds_conf_change(n))
         return;
     stamp_proposals(n);
     event.propose.items = q->proposals;

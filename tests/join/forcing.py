@@ -9,19 +9,27 @@ def one_named_survivor_is_forced_once() -> None:
     survivor, *lost = cluster.members
     for member in lost:
         lose_disk(member)
+    survivor.stop()
+    survivor.launch("--force-new-cluster-on=mO").wait_log("no member has this name")
+    await_problem(survivor, "--force-new-cluster-on names no member")
     survivor.restart(flag)
     expect_refusal(lost[0], "this data directory is empty", "--force-new-cluster")
     for member in lost:
         member.launch(flag)
     expect_whole(cluster)
     before = members_of(survivor)
+    survivor.env["ETCD_FORCE_NEW_CLUSTER"] = "true"
+    survivor.restart()
+    del survivor.env["ETCD_FORCE_NEW_CLUSTER"]
+    await_problem(survivor, "--force-new-cluster is still set")
     survivor.restart(flag)
     survivor.server.wait_log("ignoring --force-new-cluster")
     expect_whole(cluster)
     expect_equal(members_of(survivor), before, "the members after a restart with the flag")
     await_problem(survivor, "--force-new-cluster")
 
-    survivor.restart()
+    survivor.restart("--force-new-cluster-on=mO")
+    await_problem(survivor, "names no member, so it has no effect")
     for member in lost:
         lose_disk(member)
     survivor.restart(flag)

@@ -38,6 +38,10 @@ def one_member_forms_a_cluster_that_new_names_join_at_once() -> None:
     cluster[0].launch("--election-timeout=5000")  # for so long it waits to be dialled
     expect_whole(cluster)
     expect(cluster[0].id() != old, "the founder kept its ID")
+    cluster.stop()
+    shutil.rmtree(f"{cluster[0].data_dir}/member")  # as when it is set aside; now nobody dials it
+    cluster[0].launch()
+    await_reason(cluster[0], "has found its cluster before")
 
 
 @test

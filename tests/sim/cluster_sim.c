@@ -16,11 +16,13 @@ enum mutant mutant_on;
 static const struct seeds_mutant mutants[] = {{"NONE", "the members as they are"},
 #define MUTANT_ROW(name, text) {#name, text},
                                               MEMBER_MUTANTS(MUTANT_ROW) JOIN_MUTANTS(MUTANT_ROW)
+                                                  RESET_MUTANTS(MUTANT_ROW)
 #undef MUTANT_ROW
 };
 static const enum mutant numbers[] = {MUTANT_NONE,
 #define MUTANT_NUMBER(name, text) MUTANT_##name,
                                       MEMBER_MUTANTS(MUTANT_NUMBER) JOIN_MUTANTS(MUTANT_NUMBER)
+                                          RESET_MUTANTS(MUTANT_NUMBER)
 #undef MUTANT_NUMBER
 };
 

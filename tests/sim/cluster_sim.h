@@ -17,7 +17,8 @@
  * Files: cluster_sim_model (reference), cluster_sim_member (boot, stage, crash), cluster_sim_loops (threads beside the member's),
  * cluster_sim_net (messages and questions), cluster_sim_load (clients), cluster_sim_users (their rights), cluster_sim_watch (watchers), cluster_sim_fault (what goes wrong),
  * cluster_sim_conf (members that come and go), cluster_sim_loss (members that lose what they had), cluster_sim_join and
- * cluster_sim_join_fault (--auto-join), cluster_sim_restore (--auto-restore), cluster_sim_format (storage formats), cluster_sim_run (one seed
+ * cluster_sim_join_fault (--auto-join), cluster_sim_restore (--auto-restore), cluster_sim_format (storage formats),
+ * cluster_sim_calm (single faults after healing), cluster_sim_run (one seed
  * from start to verdict), cluster_sim (the program). Decisions come from tape, the command line is that of seeds; the network
  * and the disk of raft_sim carry bare raft messages and a toy state, and are of no use here. */
 #ifndef ORLOP_TESTS_SIM_CLUSTER_SIM_H
@@ -145,6 +146,9 @@ enum {
     X(AUTO_UPDATED, "auto-join: new URLs proposed")                                                                    \
     X(AUTO_SET_ASIDE, "auto-join: corrupt directories set aside")                                                      \
     X(AUTO_REFUSED, "auto-join: processes refused")                                                                    \
+    X(AUTO_MISNAMED, "auto-join: starts under another member's name")                                                  \
+    X(AUTO_FOUNDER_BACK, "auto-join: sole founders that rejoined")                                                     \
+    X(AUTO_FOUNDER_ALONE, "auto-join: runs that ended with a sole founder cut off")                                    \
     X(AUTO_WAITING, "auto-join: runs that had to end waiting")                                                         \
     X(HEALED, "runs that healed")
 
@@ -205,6 +209,10 @@ struct cs_join {                                                                
     struct initial_cluster initial;
     struct join_gate *gate; /* while it is up, as is the next */
     struct join_member *member;
+    const char *wrong_name; /* NULL: it starts under its own */
+    bool served;            /* a leader has proposed a change for this data directory, or one that it set aside */
+    bool crashes;           /* at its next tick, between the removal of its old ID and the addition of the new one */
+    uint64_t dialled_us;    /* when a member last dialled it while it waited; 0: never */
     uint64_t change_term, change_after, change_ms; /* of its last proposal; the end of its log then */
 };
 
@@ -248,10 +256,11 @@ struct cs_member {
 
     uint64_t seen_index; /* compared with the model, in this life */
     int64_t seen_rev;
-    uint64_t leader_term;           /* in which it was last seen leading */
-    uint64_t voted_term, voted_for; /* the newest vote that left */
-    uint64_t written_index;         /* the end of its log, when it was synced last */
-    struct cluster_info *cluster;   /* the one that members_hash is of */
+    uint64_t leader_term;             /* in which it was last seen leading */
+    uint64_t empty_term, empty_index; /* of the first empty entry of a term that it appended */
+    uint64_t voted_term, voted_for;   /* the newest vote that left */
+    uint64_t written_index;           /* the end of its log, when it was synced last */
+    struct cluster_info *cluster;     /* the one that members_hash is of */
     uint64_t members_hash;
     int64_t answered_rev; /* the newest that it told a client, in this life */
     struct node_transfer transfer;
@@ -287,6 +296,7 @@ enum cs_event_kind {
     CS_JOIN_FAULT,
     CS_HEAL,
     CS_GOAL,
+    CS_CALM,
 };
 
 struct cs_event {
@@ -393,6 +403,7 @@ struct cs {
     uint64_t roster[CS_LIVE_MAX]; /* the incarnations that the cluster was formed with */
     uint32_t disks_lost;
     bool urls_changed;
+    struct cs_member *asker; /* of the join request that a gate is judging */
 
     uint64_t next_value, next_number;
     struct u64_map asks;        /* number -> struct cs_ask */
@@ -520,7 +531,12 @@ void cs_fault_event(struct cs *s, struct cs_event *e);
 void cs_fault_operator(struct cs *s); /* somebody looks after lost members from now on */
 void cs_heal(struct cs *s);
 
+/* cluster_sim_calm */
+void cs_calm_start(struct cs *s); /* the cluster has healed; it ends the run */
+void cs_calm_event(struct cs *s, const struct cs_event *e);
+
 /* cluster_sim_conf */
+void cs_conf_posted(struct cs_member *m, const struct raft_entries *append);
 void cs_conf_follow(struct cs *s);
 void cs_conf_change(struct cs *s, struct cs_member *m); /* some change, asked of m */
 void cs_conf_ask(struct cs *s, struct cs_member *m, enum cs_conf_kind kind, uint64_t id);
@@ -550,7 +566,8 @@ void cs_restore_check(struct cs_member *m, const struct join_outcome *formed);
 /* cluster_sim_join_fault */
 void cs_join_set_up(struct cs *s);
 void cs_join_fault(struct cs *s, const struct cs_event *e);
-void cs_join_succeed(struct cs_member *m);       /* an empty place takes over its name and URL */
+struct cs_member *
+cs_join_succeed(struct cs_member *m);            /* an empty place takes over its name and URL; NULL: none is left */
 void cs_join_removed(struct cs *s, uint64_t id); /* by an operator */
 struct cs_member *cs_join_process_of(struct cs *s, uint32_t origin, const struct cs_member *except);
 const char *cs_join_not_there(struct cs *s, const struct cs_member *leader); /* NULL: every name is a voter */

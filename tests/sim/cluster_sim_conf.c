@@ -176,3 +176,20 @@ void cs_conf_change(struct cs *s, struct cs_member *m)
             row = &info->members[i];
     cs_conf_ask(s, m, kind, row->id);
 }
+
+/* A leader's first entry is empty. Any other empty entry is a membership change that raft has dropped, which may
+ * happen only because another one is pending. */
+void cs_conf_posted(struct cs_member *m, const struct raft_entries *append)
+{
+    for (const struct raft_entry *e = append->items; e != NULL && e < append->items + append->count; e++) {
+        if (e->type != RAFT_ENTRY_NORMAL || e->data.len > 0)
+            continue;
+        if (e->term != m->empty_term) {
+            m->empty_term = e->term;
+            m->empty_index = e->index;
+        }
+        CS_CHECK(m->sim, "R15 dropped change",
+                 e->index == m->empty_index || e->term != m->leader_term || node_term(m->node) >= e->term,
+                 "%s drops a membership change at index %" PRIu64 ", right after its election", m->name, e->index);
+    }
+}

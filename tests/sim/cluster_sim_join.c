@@ -4,10 +4,11 @@
  * cluster_sim_join_fault.c decides what is lost, and whether the cluster has healed. */
 #include <string.h>
 
+#include "storage/disk/dir_files.h"
 #include "tests/fake/disk_memory.h"
 #include "tests/sim/cluster_sim.h"
 
-enum { TICK_US = 50000, RESTART_US = 2000000, LEARNERS_MAX = 2 };
+enum { TICK_US = 50000, RESTART_US = 2000000, LEARNERS_MAX = 2, REDIAL_MS = 2000 };
 
 static char *const mistyped_urls[] = {(char *)"http://typo:2380"};
 
@@ -90,6 +91,7 @@ static void asked(struct cs *s, const struct cs_event *request)
 
     if (!runs(m) || m->paused_until_us > s->now_us)
         return;
+    s->asker = &s->members[request->from];
     if (m->up)
         CS_CHECK(s, "codec", join_gate_asked(m->join.gate, cs_member_ms(m), buf_bytes(&request->bytes), &body),
                  "%s cannot decode a join request", m->name);
@@ -164,6 +166,9 @@ static void proposed(void *ctx, enum join_change change, uint64_t id, const char
 
     CS_TRACE(s, "%s proposes change %d of %" PRIx64 " for %s", leader->name, change, id, name);
     cs_cover(s, covers[change]);
+    s->asker->join.served = true;
+    s->asker->join.crashes =
+        change == JOIN_REMOVE && s->options.members == 1 && tape_draw(&s->tape, TAPE_FAULT, 3) != 0;
     check_quorum(leader, change == JOIN_REMOVE ? id : 0);
     check_one_at_a_time(leader);
     CS_CHECK(s, "J6 alive", change != JOIN_REMOVE || (id != leader->id && cs_net_connected_ms(leader, id) == 0),
@@ -194,21 +199,34 @@ static struct joiner_options options_of(struct cs_member *m, enum join_state sta
         .transport = {ask, m}};
 }
 
+static bool is_listed(const struct cs_member *m)
+{
+    return m->join.origin < m->sim->options.members && strcmp(m->url, m->sim->initial[m->join.origin].urls[0]) == 0;
+}
+
+static bool is_sole_founder(const struct cs_member *m)
+{
+    return m->sim->options.members == 1 && is_listed(m);
+}
+
 void cs_join_wait(struct cs_member *m, enum join_state state)
 {
     struct cs *s = m->sim;
     struct joiner_options o = options_of(m, state);
-    const uint32_t origin = m->join.origin;
 
     o.initial = (struct initial_cluster){s->initial, s->options.members, "sim", NULL};
-    if (origin >= s->options.members || strcmp(m->url, s->initial[origin].urls[0]) != 0)
+    if (!is_listed(m))
         o.why_not_form = "not listed";
     if (lacks_token(m))
         o.request.token = "";
     if (has_mistyped_url(m))
         o.request.urls = (char **)(uintptr_t)mistyped_urls;
     o.needs_proposal = s->options.auto_restore;
+    o.redial_ms = REDIAL_MS;
     m->join.joiner = joiner_new(&o);
+    joiner_recall(m->join.joiner, m->disk);
+    m->join.dialled_us = 0;
+    m->join.crashes = false;
     m->join.state = state;
     CS_TRACE(s, "%s (place %u) waits at %s in state %d", m->name, m->place, m->url, state);
 }
@@ -257,15 +275,33 @@ bool cs_join_decided(struct cs_member *m, struct boot_options *o)
         check_roster(m, &outcome->cluster);
         cs_restore_check(m, outcome);
     } else {
+        if (is_sole_founder(m))
+            cs_cover(s, CS_COVER_AUTO_FOUNDER_BACK);
         o->join = &outcome->cluster;
         o->admitted_id = outcome->member_id;
     }
     return true;
 }
 
+/* What lies beside `member` stays in the data directory. */
+static void keep_beside_member(const struct cs_member *m, struct cs_member *next)
+{
+    static const char path[] = "orlop.cluster";
+    struct buf content = {0};
+
+    next->join.served = m->join.served;
+    if (dir_file_read(m->disk, path, SIZE_MAX, &content) == OK)
+        CS_CHECK(m->sim, "setup",
+                 dir_file_write(next->disk, path, buf_bytes(&content)) == OK &&
+                     next->disk->ops->sync_dir(next->disk, ".") == OK,
+                 "cannot copy %s", path);
+    buf_deinit(&content);
+}
+
 static void reset(struct cs_member *m)
 {
     struct cs *s = m->sim;
+    struct cs_member *next;
     bool removed = false;
 
     cs_join_kill(m);
@@ -278,7 +314,53 @@ static void reset(struct cs_member *m)
         removed = removed || (o->cluster != NULL && cluster_info_was_removed(o->cluster, m->id));
     CS_CHECK(s, "J3 only copy", removed, "%s sets its data aside while it is a member", m->name);
     cs_cover(s, CS_COVER_AUTO_SET_ASIDE);
-    cs_join_succeed(m);
+    next = cs_join_succeed(m);
+    if (next != NULL)
+        keep_beside_member(m, next);
+}
+
+/* The documented limit: a sole founder that nobody reaches forms a second cluster. The model cannot follow that. */
+static void end_with_second_cluster(struct cs_member *m)
+{
+    struct cs *s = m->sim;
+
+    CS_CHECK(s, "J12 founder", m->join.dialled_us == 0 || s->now_us > m->join.dialled_us + CS_ELECTION_MS * 1000,
+             "%s forms a second cluster while the first dials it", m->name);
+    CS_CHECK(s, "J12 founder", !m->join.served, "%s forms a second cluster while it rejoins the first", m->name);
+    cs_cover(s, CS_COVER_AUTO_FOUNDER_ALONE);
+    s->finished = true;
+}
+
+static void dial(const struct cs_member *caller, struct cs_member *m)
+{
+    struct cs *s = m->sim;
+    const struct cluster_info *c = node_cluster(caller->node);
+
+    if (caller->paused_until_us > s->now_us || s->cut[caller->place][m->place] || s->cut[m->place][caller->place])
+        return;
+    for (const struct member_info *row = c->members; row < c->members + c->member_count; row++) {
+        if (row->id == caller->id || row->peer_url_count == 0 || strcmp(row->peer_urls[0], m->url) != 0)
+            continue;
+        joiner_dialled(m->join.joiner, cs_member_ms(m), bytes_str(caller->url));
+        m->join.dialled_us = s->now_us;
+    }
+}
+
+/* A sole founder depends on being dialled. Others find the members as if --initial-cluster were kept up to date. */
+static void tell_of_members(struct cs_member *m)
+{
+    struct cs *s = m->sim;
+
+    for (const struct cs_member *o = s->members; o < s->members + s->member_count; o++) {
+        if (o == m || !o->up || strcmp(o->url, m->url) == 0)
+            continue;
+        if (is_sole_founder(m))
+            dial(o, m);
+        if (s->options.members == 1
+                ? !is_sole_founder(m) || strstr(joiner_status(m->join.joiner), "found its cluster") != NULL
+                : s->urls_changed)
+            joiner_add_url(m->join.joiner, o->url);
+    }
 }
 
 /* At times the power fails between the decision and the WAL. */
@@ -302,20 +384,25 @@ static void tick_joiner(struct cs_member *m)
 {
     struct cs *s = m->sim;
 
-    for (const struct cs_member *o = s->members; o < s->members + s->member_count && s->urls_changed; o++)
-        if (o != m && o->up && strcmp(o->url, m->url) != 0) /* as if --initial-cluster were kept up to date */
-            joiner_add_url(m->join.joiner, o->url);
+    tell_of_members(m);
     cs_restore_tick(m);
+    joiner_remember(m->join.joiner, m->disk);
     joiner_timeout(m->join.joiner, cs_member_ms(m));
     CS_CHECK(s, "J9 reason", joiner_status(m->join.joiner)[0] != '\0', "%s waits without a reason", m->name);
     switch (joiner_outcome(m->join.joiner)->kind) {
     case JOINER_WAITING:
-        if (has_mistyped_url(m) && (s->healing || strstr(joiner_status(m->join.joiner), "cannot reach") != NULL)) {
+        if (m->join.crashes ||
+            (has_mistyped_url(m) && (s->healing || strstr(joiner_status(m->join.joiner), "cannot reach") != NULL))) {
             cs_join_kill(m);
             cs_schedule(s, CS_START, TICK_US, m);
         }
         break;
     case JOINER_FORM:
+        if (is_sole_founder(m) && s->roster[0] != 0)
+            end_with_second_cluster(m);
+        else
+            start_decided(m);
+        break;
     case JOINER_JOIN:
         start_decided(m);
         break;

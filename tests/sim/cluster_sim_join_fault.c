@@ -6,8 +6,8 @@
 
 #include "tests/sim/cluster_sim.h"
 
-enum { SUPERVISE_US = 700000, SPARE_PLACES = 4 };
-enum { RANDOM_FAULT, SUPERVISE };
+enum { SUPERVISE_US = 700000, LOSE_FOUNDER_US = 3000000, SPARE_PLACES = 4 };
+enum { RANDOM_FAULT, SUPERVISE, LOSE_FOUNDER };
 
 static uint32_t draw(struct cs *s, uint32_t bound)
 {
@@ -57,13 +57,14 @@ static void kill_process(struct cs_member *m)
         cs_join_kill(m);
 }
 
-void cs_join_succeed(struct cs_member *m)
+struct cs_member *cs_join_succeed(struct cs_member *m)
 {
     struct cs_member *next = spawn(m->sim, m);
 
     m->gone = true;
     if (next != NULL)
         memcpy(next->url, m->url, sizeof next->url);
+    return next;
 }
 
 /* --- faults ------------------------------------------------------------------------------------------------------- */
@@ -100,9 +101,11 @@ static bool has_quorum(struct cs *s, const struct cluster_info *c, const struct 
 static bool may_lose(struct cs *s, const struct cs_member *m)
 {
     const struct cs_member *leader = cs_leader(s);
+    const bool keeps_quorum = leader != NULL && has_quorum(s, node_cluster(leader->node), m);
 
-    return may_lose_data(s, m) && (s->options.loses_quorum || s->roster[0] == 0 ||
-                                   (leader != NULL && has_quorum(s, node_cluster(leader->node), m)));
+    if (s->options.members == 1 && keeps_quorum) /* a sole founder too must find its way back */
+        return true;
+    return may_lose_data(s, m) && (s->options.loses_quorum || s->roster[0] == 0 || keeps_quorum);
 }
 
 static void lose_disk(struct cs *s, struct cs_member *m)
@@ -112,7 +115,7 @@ static void lose_disk(struct cs *s, struct cs_member *m)
     CS_TRACE(s, "%s (place %u) loses its disk", m->name, m->place);
     s->disks_lost++;
     kill_process(m);
-    if (m->id != 0 && !m->damaged && draw(s, 4) == 3) {
+    if (m->id != 0 && !m->damaged && draw(s, 4) >= (s->options.members == 1 ? 1 : 3)) {
         m->damaged = cs_loss_damage_wal(s, m);
         start_soon(m);
     } else {
@@ -171,11 +174,16 @@ static void random_fault(struct cs *s)
     struct cs_member *m = &s->members[draw(s, s->member_count)];
     const uint32_t roll = draw(s, 14);
 
+    if (s->options.members == 1 && roll < 8)
+        m = &s->members[0];
     if (m->gone)
         m = cs_join_process_of(s, m->join.origin, NULL);
     if (m == NULL || m->closing || m->paused_until_us > s->now_us || s->member_count + SPARE_PLACES >= CS_MEMBERS_MAX)
         return;
-    if (roll < 3 && m->join.joiner != NULL) {
+    if (s->options.members == 1 && count_names(s) < 3 && roll < 8) {
+        spawn(s, NULL);
+        spawn(s, NULL);
+    } else if (roll < 3 && m->join.joiner != NULL) {
         kill_process(m);
         start_soon(m);
     } else if (roll >= 3 && roll < 8) {
@@ -208,11 +216,22 @@ static void supervise(struct cs *s)
     }
 }
 
+/* After the other faults, which seldom leave a grown cluster enough time to take its founder back. */
+static void lose_founder(struct cs *s)
+{
+    struct cs_member *m = cs_join_process_of(s, 0, NULL);
+
+    if (m != NULL && m->up && !m->closing && s->member_count + 2 < CS_MEMBERS_MAX)
+        lose_disk(s, m);
+}
+
 void cs_join_fault(struct cs *s, const struct cs_event *e)
 {
     if (e->number == SUPERVISE) {
         supervise(s);
         cs_schedule(s, CS_JOIN_FAULT, SUPERVISE_US, NULL)->number = SUPERVISE;
+    } else if (e->number == LOSE_FOUNDER) {
+        lose_founder(s);
     } else if (!s->healing) {
         random_fault(s);
         cs_schedule(s, CS_JOIN_FAULT, (1 + tape_exponential(&s->tape, TAPE_FAULT, s->options.auto_join_ms)) * 1000,
@@ -228,6 +247,8 @@ void cs_join_set_up(struct cs *s)
         s->initial[i] = (struct initial_member){s->members[i].name, s->initial_urls[i].list, 1};
         start_soon(&s->members[i]);
     }
+    if (s->options.members == 1)
+        cs_schedule(s, CS_JOIN_FAULT, s->faults_end_us + LOSE_FOUNDER_US - s->now_us, NULL)->number = LOSE_FOUNDER;
     cs_schedule(s, CS_JOIN_TICK, 0, NULL);
     cs_schedule(s, CS_JOIN_FAULT, 0, NULL)->number = SUPERVISE;
     cs_schedule(s, CS_JOIN_FAULT, (1 + draw(s, 4000)) * 1000, NULL);
@@ -262,6 +283,13 @@ const char *cs_join_not_there(struct cs *s, const struct cs_member *leader)
                  m != NULL && m->join.joiner != NULL ? joiner_status(m->join.joiner)
                  : m != NULL && m->up                ? join_member_status(m->join.member) ?: "settled"
                                                      : "it does not run");
+        return text;
+    }
+    for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++) {
+        if (m->join.joiner == NULL || s->members[m->join.origin].join.operator_did != CS_NAME_UNTOUCHED)
+            continue;
+        snprintf(text, sizeof text, "a second process named %s is not refused: %s", m->name,
+                 joiner_status(m->join.joiner));
         return text;
     }
     return NULL;

@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "server/join/force_once.h"
 #include "tests/fake/disk_memory.h"
 #include "tests/fake/memory_backend.h"
 #include "tests/sim/cluster_sim.h"
@@ -64,6 +65,7 @@ static void post(void *ctx, struct stage_work *w)
 
     cs_times_posted(m->sim, &w->append);
     cs_format_posted(m, w);
+    cs_conf_posted(m, &w->append);
     list_add_tail(&m->posted, &w->link);
     schedule_run(m);
 }
@@ -310,7 +312,8 @@ static void open_node(struct cs_member *m)
         .member_id = m->booted.member_id,
         .cluster_id = m->booted.cluster_id,
         .incarnation = m->incarnation,
-        .name = m->name,
+        .name = m->join.wrong_name != NULL ? m->join.wrong_name : m->name,
+        .unique_name = s->options.auto_join_ms != 0,
         .client_urls = m->urls,
         .client_url_count = 1,
         .unix_ms = wall_ms(m),
@@ -708,16 +711,25 @@ static void check_kept(struct cs_member *m, uint64_t index)
         compare_history(m, first->view, from, to);
 }
 
-/* Twice; the power goes after each start. */
+/* Twice; the power goes after each start. With --auto-join others may have joined in between, so only the first acts. */
 void cs_member_force(struct cs_member *m, uint64_t index)
 {
+    const bool auto_join = m->sim->options.auto_join_ms != 0;
+
     for (int start = 0; start < 2; start++) {
         struct boot_options o = boot_options_of(m);
-        char report[512];
+        char report[512] = "";
         err_t err;
 
         o.force_new_cluster = true;
-        err = boot_open(&o, report, sizeof report, &m->booted);
+        err = force_once_check(&o, auto_join, false, report, sizeof report);
+        CS_CHECK(m->sim, "F3 forced once", o.force_new_cluster == (start == 0 || !auto_join),
+                 "%s is %sforced at start %d", m->name, o.force_new_cluster ? "" : "not ", start + 1);
+        o.catch_up = !o.force_new_cluster;
+        if (err == OK)
+            err = boot_open(&o, report, sizeof report, &m->booted);
+        if (err == OK && o.force_new_cluster && auto_join)
+            err = force_once_record(m->disk);
         CS_CHECK(m->sim, "F1 alone", err == OK, "%s is not forced: %s (%s)", m->name, report, err_text(err));
         check_kept(m, index);
         check_alone(m);

@@ -161,6 +161,9 @@ static void dispatch(struct cs *s, struct cs_event *e)
     case CS_JOIN_FAULT:
         cs_join_event(s, e);
         break;
+    case CS_CALM:
+        cs_calm_event(s, e);
+        break;
     case CS_HEAL:
         s->finished = cs_loss_of_all_but_one(s);
         if (!s->finished)
@@ -261,7 +264,7 @@ static void goal(struct cs *s)
     compare_stores(s);
     cs_leases_end(s);
     cs_cover(s, CS_COVER_HEALED);
-    s->finished = true;
+    cs_calm_start(s);
 }
 
 /* --- one seed ----------------------------------------------------------------------------------------------------- */
@@ -359,6 +362,8 @@ void cs_options_draw(struct cs *s)
     if (tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3) {
         o->auto_join_ms = between(s, 300, 5000);
         o->auto_restore = o->auto_join_ms % 3 == 0;
+        if (o->auto_join_ms % 7 == 0) /* more sole founders, whose cluster grows */
+            o->members = 1;
         o->loses_quorum = tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3;
         o->peer_certificates = tape_draw(&s->tape, TAPE_OPTIONS, 3) != 2;
         o->conf_ms = o->loss_ms = o->rot_ms = 0; /* it has its own */

@@ -19,8 +19,8 @@ static const struct patient *heir(const struct adopt *a, const struct patient *f
     return best;
 }
 
-/* A new leader drops membership changes without an answer until it has applied an entry of its own term. A
- * linearizable read waits for that entry. */
+/* A new leader that is etcd or an older release drops membership changes without an answer until it has applied an
+ * entry of its own term. A linearizable read waits for that entry. */
 static bool has_settled(struct adopt *a, const struct patient *leader)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
