@@ -46,8 +46,11 @@ enum {
      * heap full of holes, as large as the tables were. */
     ARENA_BLOCK_BYTES = 256 << 10,
     ARENA_BLOCKS_MIN = 8,         /* of a write buffer; it is full one block before its end */
-    BATCH_BYTES_KEPT = 512 << 10, /* more is given back after the run */
-    JOIN_BYTES_MAX = 8 << 10,     /* up to here one memcpy is cheaper than RocksDB's gathered put */
+    BATCH_BYTES_KEPT = 512 << 10, /* more is kept only while batches are large */
+    SMALL_BATCHES_MAX = 16,       /* in a row, before that ends */
+    /* RocksDB's default of 1 MiB is mapped, faulted in and unmapped for every file. */
+    FILE_BUFFER_BYTES = 128 << 10,
+    JOIN_BYTES_MAX = 8 << 10, /* up to here one memcpy is cheaper than RocksDB's gathered put */
     READ_TIER_PERSISTED = 2,
     /* RocksDB's own log (member/kv/LOG) says how it was opened and no more. It is the one file
      * whose failed write RocksDB does not survive: the line after it trips an assertion in
@@ -66,6 +69,8 @@ struct kv_batch {
     struct rocksdb_backend *backend;
     rocksdb_writebatch_t *writes;
     struct buf joined;
+    size_t largest_bytes; /* that `writes` has held */
+    unsigned small_count; /* batches since the last large one */
 };
 
 /* --- errors -------------------------------------------------------------------------------------------- */
@@ -148,18 +153,24 @@ static void batch_delete(struct kv_batch *w, enum kv_table t, struct bytes key)
     rocksdb_writebatch_delete_cf(w->writes, w->backend->families[t], (const char *)key.data, key.len);
 }
 
-/* RocksDB's clear keeps as much memory as the largest run took. */
+/* RocksDB's clear keeps as much memory as the largest run took. Growing it again for every run would take a tenth of the CPU
+ * time of a large put, so a batch of up to half a write buffer stays while the next ones need it. */
 static void batch_clear(struct kv_batch *w)
 {
     size_t bytes;
 
     (void)rocksdb_writebatch_data(w->writes, &bytes);
-    if (bytes <= BATCH_BYTES_KEPT) {
+    if (bytes > w->largest_bytes)
+        w->largest_bytes = bytes;
+    w->small_count = bytes < w->largest_bytes / 4 ? w->small_count + 1 : 0;
+    if (w->largest_bytes <= BATCH_BYTES_KEPT ||
+        (w->largest_bytes <= w->backend->buffers.bytes_max / 2 && w->small_count < SMALL_BATCHES_MAX)) {
         rocksdb_writebatch_clear(w->writes);
         return;
     }
     rocksdb_writebatch_destroy(w->writes);
     w->writes = rocksdb_writebatch_create();
+    w->largest_bytes = 0;
 }
 
 static void batch_free(struct kv_batch *w)
@@ -530,6 +541,7 @@ static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const st
     rocksdb_options_set_atomic_flush(o, 1);
     rocksdb_options_set_max_background_jobs(o, BACKGROUND_JOBS);
     rocksdb_options_set_bytes_per_sync(o, BYTES_PER_SYNC);
+    rocksdb_options_set_writable_file_max_buffer_size(o, FILE_BUFFER_BYTES);
     rocksdb_options_set_write_buffer_size(o, b->buffers.bytes);
     rocksdb_options_set_target_file_size_base(o, file_bytes(from));
     rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
