@@ -368,6 +368,8 @@ static void get_many(struct kv_backend *base, const struct kv_snapshot *snap, en
     const char *key_data[KV_GET_MANY_MAX];
     size_t key_lens[KV_GET_MANY_MAX];
     char *errors[KV_GET_MANY_MAX];
+    struct kv_block_count before;
+    const bool counted = kv_blocks_begin_get(&before);
 
     assert(count <= KV_GET_MANY_MAX);
     for (size_t i = 0; i < count; i++) {
@@ -376,6 +378,8 @@ static void get_many(struct kv_backend *base, const struct kv_snapshot *snap, en
     }
     rocksdb_batched_multi_get_cf(b->db, options_of(b, snap), b->families[t], count, key_data, key_lens, values, errors,
                                  false);
+    if (counted)
+        kv_blocks_end_get(&b->blocks, before);
     for (size_t i = 0; i < count; i++) {
         rocksdb_free(errors[i]);
         if (values[i] == NULL)
