@@ -57,7 +57,8 @@ struct stage_work *node_raft_work(const struct node *n);
 uint64_t node_next_ask(struct node *n);
 /* every other one has said so, or is an etcd */
 bool node_members_know(const struct node *n, const char *capability);
-bool node_peer_has_failover(const struct node *n, uint64_t peer); /* CAPABILITY_FAILOVER */
+bool node_member_knows(const struct node *n, uint64_t id, const char *capability); /* the same for one */
+bool node_peer_has_failover(const struct node *n, uint64_t peer);                  /* CAPABILITY_FAILOVER */
 
 void node_times_init(struct node *n);
 void node_request_note(struct node *n, const struct node_request *r, bool applied);

@@ -37,12 +37,15 @@ void node_answered(struct node *n, uint64_t ask_id, int http_status, struct byte
             return;
 }
 
+bool node_member_knows(const struct node *n, uint64_t id, const char *capability)
+{
+    return id == n->o.member_id || n->o.knows == NULL || n->o.knows(n->o.ctx, id, capability);
+}
+
 bool node_members_know(const struct node *n, const char *capability)
 {
-    for (size_t i = 0; i < n->cluster->member_count && n->o.knows != NULL; i++) {
-        uint64_t id = n->cluster->members[i].id;
-        if (id != n->o.member_id && !n->o.knows(n->o.ctx, id, capability))
+    for (size_t i = 0; i < n->cluster->member_count; i++)
+        if (!node_member_knows(n, n->cluster->members[i].id, capability))
             return false;
-    }
     return true;
 }

@@ -12,10 +12,16 @@ enum {
     WORKS_OUT_MAX = 1000,
 };
 
+struct holdout { /* a member that holds back format 2 */
+    uint64_t id; /* 0: none */
+    bool connected;
+};
+
 struct upkeep {
     bool posted;
     bool hurried;             /* for the change of format */
     uint64_t due_ms, entries; /* applied since the last time */
+    struct holdout logged;
 };
 
 static struct upkeep *upkeep_of(const struct node *n)
@@ -38,12 +44,34 @@ static bool wants_format_2(const struct node *n)
 }
 
 /* Learners too. A member that is down may come back with an older release, whatever it said before. */
+static struct holdout find_holdout(const struct node *n)
+{
+    for (size_t i = 0; i < n->cluster->member_count; i++) {
+        const uint64_t id = n->cluster->members[i].id;
+
+        if (node_connected_ms(n, id) == 0 && !MUTANT(FORMAT_ABSENT_AGREES))
+            return (struct holdout){.id = id};
+        if (!node_member_knows(n, id, CAPABILITY_FORMAT_2) && !MUTANT(FORMAT_NOT_AGREED))
+            return (struct holdout){.id = id, .connected = true};
+    }
+    return (struct holdout){0};
+}
+
+/* Logs the first member that does not, whenever that is another one or has another reason. */
 static bool members_accept_format_2(const struct node *n)
 {
-    for (size_t i = 0; i < n->cluster->member_count; i++)
-        if (node_connected_ms(n, n->cluster->members[i].id) == 0 && !MUTANT(FORMAT_ABSENT_AGREES))
-            return false;
-    return node_members_know(n, CAPABILITY_FORMAT_2) || MUTANT(FORMAT_NOT_AGREED);
+    struct upkeep *u = upkeep_of(n);
+    const struct holdout h = find_holdout(n);
+
+    if (h.id != 0 && (h.id != u->logged.id || h.connected != u->logged.connected))
+        log_info(
+            n->o.logger, "a member holds back storage format 2", F_ID("member-id", h.id),
+            F_STR("member-name", cluster_info_member(n->cluster, h.id)->name),
+            F_STR("reason", h.connected
+                                ? "it does not accept format 2: run orlop 0.3.0 or later on it, with --storage-format=2"
+                                : "it is not connected: start it, or remove it from the cluster"));
+    u->logged = h;
+    return h.id == 0;
 }
 
 static void init(struct node *n, const struct applied_run *first)

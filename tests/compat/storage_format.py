@@ -38,6 +38,11 @@ def expect_same(members: Cluster | list[Member], keys: dict[str, str]) -> None:
     expect_equal(len({served(m.url, "maintenance/hashkv", {})["hash"] for m in members}), 1, "the number of different hashes")
 
 
+def wait_holdout(member: Member, holdout: Member, reason: str) -> None:
+    until(lambda: any("holds back storage format 2" in line and f'"member-name":"{holdout.name}"' in line and reason in line
+                      for line in member.server.text().splitlines()), f"{member.name} to name {holdout.name}")
+
+
 def expect_refused_by_old(member: Member) -> None:
     done = attempt(old(), *member.arguments())
     expect(done.returncode != 0 and "format version 2" in done.stderr, f"the last release on format 2: {done}")
@@ -105,6 +110,7 @@ def the_format_waits_for_old_members_learners_and_members_that_are_down() -> Non
     first, second, third = cluster
     keys = write(first, "a")
     expect_format_1(first)
+    wait_holdout(first, third, "does not accept format 2")
     learner = cluster.add("m3", program=ETCD, learner=True).start()
     third.program = ORLOP
     third.restart("--storage-format=2")
@@ -115,6 +121,7 @@ def the_format_waits_for_old_members_learners_and_members_that_are_down() -> Non
     first.restart()
     cluster.leader()
     expect_format_1(first)
+    wait_holdout(first, second, "not connected")
     second.start()
     wait_format([first, second, third], 2)
     expect_same([first, second, third], keys | write(first, "b"))
