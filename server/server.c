@@ -280,6 +280,10 @@ static void prepare_next(void *ctx)
 
     if (s->preparing || s->stopping)
         return;
+    if (!raft_log_needs_prepare(stage_log(s->store.booted.stage))) { /* an idle member wakes no other thread */
+        runtime_timer_set(s->prepare_timer, runtime_now_ms(s->runtime) + PREPARE_EVERY_MS);
+        return;
+    }
     s->preparing = true;
     runtime_offload(s->runtime, prepare_work, prepare_after, s);
 }
