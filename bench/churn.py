@@ -32,7 +32,7 @@ def sample(minutes: float) -> list[dict[str, float]]:
         while not samples or not load.done():
             time.sleep(60 / SPEED)
             samples.append(mib_of_parts(os.path.join(s.directory, "data")))
-        say(f"  {load.result()}: {samples[-1]}")
+        say(f"  {minutes * 60 / load.result()['seconds']:.0f} times the real rate: {samples[-1]}")
         return samples
 
 
@@ -42,6 +42,6 @@ def churn(rounds: int, minutes: float) -> list[str]:
     return [*table(["orlop, in the last third of the run", *(f"{how} (MiB)" for how in SUMMARIES)],
                    ([name, *(median(column, name) for column in columns)] for name in PARTS)), "",
             f"`bench/kube_load.c` models {NODES} nodes, which is about 25 MB of objects and events."
-            f" It sends {minutes:g} minutes of load at {SPEED} times the real rate."
+            f" It sends {minutes:g} minutes of load at up to {SPEED} times the real rate."
             " Compactions, the TTL of events and base backups are accelerated too, but the member's own timers are not."
             " The data directory includes the reserved disk space. etcd has no continuous backup to compare with."]

@@ -436,7 +436,10 @@ static void run(struct load *l)
         updates[kind] = (struct flow){update, kind, kinds[kind].updates};
     start_ns = now_ns();
     do { /* however long it takes: the last round has all that was due by the end */
-        passed = (double)(now_ns() - start_ns) / 1e9;
+        const double elapsed = (double)(now_ns() - start_ns) / 1e9, step_end = passed + 1 / l->speed;
+
+        /* One simulated second at most, so that a server that lags still gets the requests in their order. */
+        passed = elapsed < step_end ? elapsed : step_end;
         if (passed > l->seconds)
             passed = l->seconds;
         for (size_t i = 0; i < KINDS; i++)
