@@ -84,6 +84,7 @@ struct restorability { /* with --auto-restore: would it work after a total loss?
     uint64_t next_ms; /* of the next look at the whole target */
     bool due;         /* with this check, on the log line; it writes `found` */
     char found[768];
+    uint64_t writer; /* of the history that would be restored */
     bool target_refused, voter_unlisted;
 };
 
@@ -340,6 +341,7 @@ static void try_to_choose(struct server_backup *b)
         return;
     }
     err = backup_choose(&all, &r->owner, &goal, r->found, sizeof r->found, &route);
+    r->writer = goal.writer;
     if (err == OK && goal.cluster != b->store->booted.cluster_id)
         snprintf(r->found, sizeof r->found, "it would restore cluster %" PRIx64 ", which is not this one",
                  goal.cluster);
@@ -349,16 +351,19 @@ static void try_to_choose(struct server_backup *b)
     backup_catalog_deinit(&all);
 }
 
+/* A verdict lasts only if it is about this leader's history, which may not be in the target yet. */
 static void note_choice(struct server_backup *b)
 {
     struct restorability *r = &b->restorability;
     const bool refused = r->found[0] != '\0';
+    const bool lasts = !refused && r->writer == backup_writer_id(b->log.writer);
 
     if (refused && !r->target_refused)
-        log_warn(b->logger, "--auto-restore would not restore this cluster; move the other history out of the target",
-                 F_STR("reason", r->found));
+        log_warn(b->logger, "--auto-restore would not restore this cluster", F_STR("reason", r->found),
+                 F_STR("advice", "compare the histories in `orloputl backup list`. If another one has writes that you "
+                                 "need, restore it. Otherwise give this cluster a new, empty --backup-target"));
     r->target_refused = refused;
-    r->next_ms = refused ? 0 : runtime_now_ms(b->runtime) + CHOOSE_AGAIN_MS;
+    r->next_ms = lasts ? runtime_now_ms(b->runtime) + CHOOSE_AGAIN_MS : 0;
 }
 
 static void watch_voters(struct server_backup *b)
@@ -530,6 +535,7 @@ static void next_step(void *ctx)
         runtime_timer_set(l->timer, l->step.at_ms);
         break;
     case BACKUP_LOOK:
+        b->restorability.next_ms = 0;
         runtime_offload(b->runtime, look, looked, b);
         break;
     case BACKUP_CHECK:

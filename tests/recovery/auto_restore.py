@@ -288,3 +288,24 @@ if LONG:
         site.lose_all()
         site.clock.set_offset(1000 - site.clock.now() + site.clock.offset)
         site.expect_state("first", revision + BUMP)
+
+
+@test
+def a_start_on_an_old_copy_is_reported_with_advice_that_works():
+    site = Site()
+    member, image = site.cluster[0], f"{folder()}/image"
+    site.start_new()
+    member.stop()
+    shutil.copytree(member.data_dir, image)
+    member.start()
+    site.write("second")
+    member.kill()
+    member.data_dir = image
+    member.start()
+    member.server.wait_log("give this cluster a new, empty --backup-target")
+    site.target = f"file://{folder()}"
+    member.flags = [f"--backup-target={site.target}" if flag.startswith("--backup-target") else flag for flag in member.flags]
+    member.restart()
+    revision = site.write("third")
+    site.lose_all()
+    site.expect_state("third", revision + BUMP)
