@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "server/join/force_once.h"
 #include "server/server_boot.h"
 
 static const char *const flags[] = {"--name", "--initial-cluster", "--initial-cluster-token",
@@ -61,5 +62,6 @@ err_t new_cluster_write_log(struct utl *u, const struct new_member *m, const str
     if (err != OK)
         return utl_fail(u, err, "cannot write the new WAL: %s", err_text(err));
     raft_log_close(log);
-    return OK;
+    err = force_once_record(m->disk);
+    return err == OK ? OK : utl_fail(u, err, "cannot write to the new data directory: %s", err_text(err));
 }

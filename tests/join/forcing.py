@@ -1,6 +1,6 @@
 """--force-new-cluster must not split a cluster whose members join by themselves."""
 from joining import await_problem, cluster_with_data, expect_refusal, expect_whole, lose_disk, members_of
-from testlib import expect_equal, test
+from testlib import ORLOPUTL, expect_equal, folder, run, test
 
 
 @test
@@ -34,3 +34,16 @@ def one_named_survivor_is_forced_once() -> None:
         lose_disk(member)
     survivor.restart(flag)
     expect_equal(list(members_of(survivor)), ["m0"], "the members after a second loss")
+
+
+@test
+def a_forgotten_flag_does_not_force_a_restored_member() -> None:
+    cluster, file = cluster_with_data(), f"{folder()}/snapshot.db"
+    cluster[0].ctl("snapshot", "save", file)
+    for member in cluster:
+        lose_disk(member)
+        run(ORLOPUTL, "snapshot", "restore", file, *member.identity_flags())
+    for member in cluster:
+        member.launch("--force-new-cluster-on=m0")
+    cluster[0].server.wait_log("ignoring --force-new-cluster")
+    expect_whole(cluster)

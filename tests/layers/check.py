@@ -63,7 +63,7 @@ ALLOWED: dict[str, list[str]] = {
                "server/config", "server/usage", "server/dashboard", "server/metrics", "server/pages", "server/tracing", "server/discovery",
                "server/publisher", "server/rpc", "server/gateway", "server/join"],
     "server/utl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server",
-                   "server/utl/k3s"],
+                   "server/join", "server/utl/k3s"],
     "server/utl/k3s": [*CORE, "base/cli", "server/utl", "client/grpc"],
     # The program around the member also imports what etcd left, before there is one.
     "server/main": [*BASE, "base/cli", *NET, "server/config", "server/metrics", "server", "server/utl", "client/grpc"],
