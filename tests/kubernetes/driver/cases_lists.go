@@ -269,10 +269,6 @@ func testLeaderElection(t *T) {
 }
 
 func (t *T) startCandidate(name string) (*testlib.Server, error) {
-	duration, deadline := "6s", "4s"
-	if len(t.store.members) > 1 {
-		duration, deadline = "15s", "10s" // Kubernetes' own: an election of the datastore falls into it
-	}
 	config := t.file(name + ".yaml")
 	if err := writeFile(config, fmt.Sprintf(`apiVersion: kubescheduler.config.k8s.io/v1
 kind: KubeSchedulerConfiguration
@@ -280,13 +276,11 @@ clientConnection: {kubeconfig: %q}
 profiles: [{schedulerName: elected}]
 leaderElection:
   leaderElect: true
-  leaseDuration: %s
-  renewDeadline: %s
   retryPeriod: 1s
   resourceLock: leases
   resourceNamespace: %s
   resourceName: elected
-`, t.file("kubeconfig"), duration, deadline, t.namespace)); err != nil {
+`, t.file("kubeconfig"), t.namespace)); err != nil {
 		return nil, err
 	}
 	return startProcess(name, t.dir, nil, t.bin+"/kube-scheduler", "--config="+config,
