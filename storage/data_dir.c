@@ -347,8 +347,8 @@ static err_t check_incarnation(struct data_dir *m)
         return refuse(
             m, m->half_is_corrupt ? ERR_CORRUPT : ERR_CONFIG,
             "the WAL in %s and the data directory %s do not belong together: only %s has an incarnation id; pass "
-            "the directories this member had, or remove the member and add it again. If it is the only member, move "
-            "both away and restore a backup, or let --auto-restore do so",
+            "the directories this member had. To use a new --wal-dir, first move the WAL there. If one of them is "
+            "lost, remove the member and add it again; if it is the only member, move both away and restore a backup",
             m->wal, m->data_dir, data == 0 ? "the WAL" : "the data directory");
     return refuse(
         m, m->half_is_corrupt ? ERR_CORRUPT : ERR_CONFIG,

@@ -150,12 +150,14 @@ void join_gate_explain_no_leader(const struct join_gate *g, char out[JOIN_TEXT_M
                  "others empty. To keep their data, start %s with an empty data directory",
                  g->o.own.from.name, g->o.own.from.name, g->o.own.from.name, g->o.own.from.name);
     else
-        snprintf(out, JOIN_TEXT_MAX,
-                 "the cluster has no quorum: %s has data and reaches %zu of %zu voters. Start the missing members. If "
-                 "they run, and this log says \"cluster ID mismatch\", %s has another cluster's data, as after a "
-                 "restore: start it with an empty data directory. Only if no other member serves and their data is "
-                 "lost for good, start one surviving member once with --force-new-cluster",
-                 g->o.own.from.name, c.connected, c.voters, g->o.own.from.name);
+        snprintf(
+            out, JOIN_TEXT_MAX,
+            "the cluster has no quorum: %s has data and reaches %zu of %zu voters. Start the missing members. If "
+            "they run, and this log says \"cluster ID mismatch\", %s has another cluster's data, as after a "
+            "restore: start it with an empty data directory. Only if no other member serves and their data is "
+            "lost for good: restore the backup if `orloputl backup list` has a higher revision than the survivors, "
+            "or else start one survivor once with --force-new-cluster",
+            g->o.own.from.name, c.connected, c.voters, g->o.own.from.name);
 }
 
 /* --- one change at a time --- */

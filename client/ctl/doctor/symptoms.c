@@ -171,7 +171,8 @@ static void look_at_quorum(struct doctor *d)
     /* Reading the alarms needs quorum, so it proves that there is one, however few members this host reaches. */
     if (d->alarms == NULL && reached <= voters / 2 && doctor_access_advice(d->alarms_why) == NULL)
         doctor_tell(d, true, NULL, ctl_text(d->c, "quorum lost: %zu of %zu voting members reachable", reached, voters),
-                    "Start the other members. If they are permanently lost, restart one surviving member with "
+                    "Start the other members. If they are permanently lost and `orloputl backup list` has a higher "
+                    "revision than the survivors, restore the backup. Otherwise restart one survivor with "
                     "--force-new-cluster.");
     if (voters == 1)
         doctor_tell(d, false, NULL, "the cluster has one voting member and tolerates no failure",
@@ -368,7 +369,8 @@ static void look_at_disks(struct doctor *d)
         slow = s > slow ? s : slow;
         if (s > 0.016)
             doctor_tell(d, s > 0.064, p->name, ctl_text(d->c, "p99 WAL fsync latency is above %.0f ms", s / 2 * 1000),
-                        "Use a dedicated SSD for the data directory, or move the WAL to one with --wal-dir.");
+                        "Use a dedicated SSD for the data directory, or only for the WAL: stop the member, move "
+                        "member/wal from its data directory to the SSD, and start it with that path as --wal-dir.");
     }
     if (slow > 0 && slow <= 0.016)
         doctor_praise(d, ctl_text(d->c, "p99 WAL fsync latency is at most %.0f ms", slow * 1000));

@@ -77,8 +77,8 @@ static err_t save_snapshot(struct import_job *job, const char *data_dir, const c
     if (m.booted.first->cluster->member_count > 1)
         buf_printf(
             &job->warnings,
-            "Warning: %s is one of %zu members, and lacks whatever the others wrote after it stopped. Import the "
-            "member that stopped last, and keep all of them stopped.\n",
+            "Warning: %s is one of %zu members, and may lack writes that the others have, even if it stopped last. "
+            "Keep all of them stopped, import each, and use the result with the highest revision.\n",
             job->source, m.booted.first->cluster->member_count);
     here = disk_posix_new(".");
     err = db_file_write(job->u, here, path, m.booted.first->view, true);
