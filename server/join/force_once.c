@@ -32,7 +32,7 @@ err_t force_once_check(struct boot_options *o, bool auto_join, bool fresh, char 
     if (!o->force_new_cluster)
         return forget(o->disk);
     if (auto_join && !MUTANT(JOIN_FORCED_AGAIN)) {
-        log_warn(o->logger, "ignoring --force-new-cluster: an earlier start has already forced a new cluster",
+        log_warn(o->logger, "ignoring --force-new-cluster: this member has just been forced or restored",
                  F_STR("advice", "remove the flag and restart; only after that does it act again"));
         o->force_new_cluster = false;
     }
