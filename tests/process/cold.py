@@ -8,7 +8,7 @@ import resource
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
-from testlib import Failed, client_url, expect, metric, served, started, test, urls
+from testlib import Failed, client_url, expect, metric, served, started, test, until, urls
 from testlib.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, Connection, frame, message, request
 
 KEYS, VALUE_BYTES, PER_BLOCK = 1500, 6000, 3  # too little to be read ahead
@@ -66,6 +66,17 @@ def get_on_many_connections(url: str) -> None:
         c.__exit__()
 
 
+def list_with_fetches(url: str, data: str) -> None:
+    """The first client reads nothing. That stops the loop after a few parts, and leaves the next values to the pool."""
+    has_disk = forget_files(data)
+    with Connection(int(url.rsplit(":", 1)[1])) as c:
+        c.send(frame(HEADERS, END_HEADERS, 1, request("/etcdserverpb.KV/Range")) +
+               frame(DATA, END_STREAM, 1, message(b"\x0a\x01k\x12\x01l")))
+        until(lambda: metric(url, FETCHES) > 0 or not has_disk, "a fetch for the list")
+    listed = served(url, "kv/range", {"key": base64.b64encode(key(0)).decode(), "range_end": base64.b64encode(key(600)).decode()})
+    expect([base64.b64decode(kv["value"]) for kv in listed["kvs"]] == [value(n) for n in range(600)], "the list has other values")
+
+
 def write_until_fetched(url: str, data: str) -> None:
     """The thread that writes may be quicker than a sample, now and then."""
     before = metric(url, FETCHES)
@@ -82,7 +93,7 @@ def write_until_fetched(url: str, data: str) -> None:
 @test
 def keys_on_the_disk_alone_are_fetched_beside_the_loop() -> None:
     with tempfile.TemporaryDirectory(prefix="orlop-cold-", dir="/var/tmp") as data:  # /tmp may be memory
-        arguments = [*urls(), f"--data-dir={data}", "--io-threads=2"]
+        arguments = [*urls(), f"--data-dir={data}", "--io-threads=2", "--storage-format=2"]
         url = client_url(arguments)
         with started(arguments) as server:
             for first in range(0, KEYS, 50):
@@ -95,6 +106,9 @@ def keys_on_the_disk_alone_are_fetched_beside_the_loop() -> None:
             expect(fetched > 0 or not has_disk, "no get was fetched")
             get_on_many_connections(url)
             expect(metric(url, FETCHES) == fetched, "what is in memory was fetched from the disk")
+            server.stop()
+        with started(arguments) as server:
+            list_with_fetches(url, data)
             server.stop()
         with started(arguments) as server:
             if has_disk:

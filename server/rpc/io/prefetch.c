@@ -3,14 +3,19 @@
 #include <sys/resource.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "server/rpc/rpc_private.h"
 
 enum {
-    IN_A_ROW = 16,           /* this many handoffs cost as much as one read from a fast disk */
-    OUT_MAX = 256,           /* beyond this the loop reads directly, which is backpressure */
-    KEY_BYTES_MAX = 4096,    /* longer keys are not prefetched */
-    WRITES_PER_SAMPLE = 256, /* the loop cannot see the stage's disk reads, so it samples */
-    DISK_NS_MIN = 50000,     /* a faster get did not use the disk, so skip getrusage() */
+    IN_A_ROW = 16,              /* this many handoffs cost as much as one read from a fast disk */
+    OUT_MAX = 256,              /* beyond this the loop reads directly, which is backpressure */
+    KEY_BYTES_MAX = 4096,       /* longer keys are not prefetched */
+    WRITES_PER_SAMPLE = 256,    /* the loop cannot see the stage's disk reads, so it samples */
+    DISK_NS_MIN = 50000,        /* a faster get did not use the disk, so skip getrusage() */
+    SEGMENTS = 10,              /* of what is read ahead of a list; one thread reads each */
+    LIST_AHEAD_KEYS = 320,      /* more than two parts of a list have */
+    LIST_AHEAD_BYTES = 2 << 20, /* half of the smallest block cache */
+    DEAD_KEYS_MAX = 2000,       /* passed in search of a segment */
 };
 
 struct prefetch {
@@ -28,6 +33,15 @@ static long blocks_of_thread(void)
 
     (void)getrusage(RUSAGE_THREAD, &used); /* cannot fail */
     return used.ru_inblock;
+}
+
+/* Since the last call. */
+static bool loop_read_disk(struct rpc_server *s)
+{
+    const long before = s->prefetcher.blocks;
+
+    s->prefetcher.blocks = blocks_of_thread();
+    return s->prefetcher.blocks != before;
 }
 
 static void note_disk(struct rpc_server *s)
@@ -103,13 +117,9 @@ static void answer_prefetched(struct rpc_offload *o)
 
 static void answer_here(struct grpc_call *call, struct rpc_server *s, const struct prefetch_get *g)
 {
-    const long before = s->prefetcher.blocks;
-
     g->answer(call, s, g);
-    if (node_clock_ns(s->node) - g->started_ns < DISK_NS_MIN)
-        return;
-    s->prefetcher.blocks = blocks_of_thread();
-    if (s->prefetcher.blocks != before) /* possibly a list's reads; the prefetches will show */
+    /* possibly a list's reads; the prefetches will show */
+    if (node_clock_ns(s->node) - g->started_ns >= DISK_NS_MIN && loop_read_disk(s))
         s->prefetcher.left = IN_A_ROW;
 }
 
@@ -137,4 +147,106 @@ void prefetch_for_write(struct grpc_call *call, struct rpc_server *s, struct byt
     f = prefetch_new(call, s, &(struct prefetch_get){.view = rpc_view(s)}, key, 0);
     if (f != NULL)
         runtime_offload(s->o.runtime, prefetch_run, prefetch_end, f);
+}
+
+/* --- lists ---------------------------------------------------------------------------------------------------------- */
+
+struct segment {
+    struct rpc_server *server;
+    struct kv_view *view;
+    struct buf from, end; /* the rest of the list; then the segment itself */
+    int64_t rev;
+    uint64_t skip, count; /* of keys */
+    bool read_disk;
+};
+
+static err_t segment_scan(const struct segment *g, bool values, struct kv_scan **out)
+{
+    const err_t err =
+        kv_scan_open(g->view, (struct kv_range){buf_bytes(&g->from), buf_bytes(&g->end)}, g->rev, values, out);
+
+    if (err == OK)
+        kv_scan_limit_dead(*out, DEAD_KEYS_MAX);
+    return err;
+}
+
+/* Narrows the range to the segment, by keys alone. Returns the number of its keys; fewer where the values are far above
+ * the list's mean. */
+static uint64_t segment_find(struct segment *g)
+{
+    struct kv_scan *scan = NULL;
+    struct kv_pair pair;
+    uint64_t bytes = 0, found = 0;
+
+    if (segment_scan(g, false, &scan) != OK)
+        return 0;
+    for (uint64_t i = 0; found < g->count && bytes < 2 * LIST_AHEAD_BYTES && kv_scan_next(scan, &pair) == OK; i++) {
+        bytes += kv_scan_value_bytes(scan);
+        if (i < g->skip)
+            continue;
+        if (found++ == 0) {
+            buf_clear(&g->from);
+            buf_append_bytes(&g->from, pair.key);
+        }
+        buf_clear(&g->end);
+        buf_append_bytes(&g->end, pair.key);
+        buf_append_byte(&g->end, 0);
+    }
+    kv_scan_close(scan);
+    return found;
+}
+
+static void segment_run(void *ctx)
+{
+    struct segment *const g = ctx;
+    const long before = blocks_of_thread();
+    uint64_t left = segment_find(g);
+    struct kv_scan *scan = NULL;
+    struct kv_pair pair;
+
+    if (left > 0 && segment_scan(g, true, &scan) == OK)
+        while (left > 0 && kv_scan_next(scan, &pair) == OK)
+            left--;
+    kv_scan_close(scan);
+    g->read_disk = blocks_of_thread() != before;
+}
+
+static void segment_end(void *ctx)
+{
+    struct segment *const g = ctx;
+
+    g->server->prefetcher.out--;
+    if (g->read_disk)
+        note_disk(g->server);
+    kv_view_unref(g->view);
+    buf_deinit(&g->from);
+    buf_deinit(&g->end);
+    mem_free(g);
+}
+
+static void segment_start(struct rpc_server *s, const struct prefetch_list *l, uint64_t first, uint64_t count)
+{
+    struct segment *const g = mem_alloc(sizeof *g);
+
+    *g = (struct segment){
+        .server = s, .view = kv_view_ref(l->view), .rev = l->rev, .skip = first - l->sent_count, .count = count};
+    buf_append_bytes(&g->from, l->rest.key);
+    buf_append_bytes(&g->end, l->rest.end);
+    s->prefetcher.out++;
+    runtime_offload(s->o.runtime, segment_run, segment_end, g);
+}
+
+void prefetch_for_list(struct rpc_server *s, const struct prefetch_list *l, uint64_t *until)
+{
+    const uint64_t mean_bytes = l->bytes / l->count;
+    const uint64_t ahead = min_u64(LIST_AHEAD_KEYS, LIST_AHEAD_BYTES / mean_bytes);
+    const uint64_t each = ahead / SEGMENTS, end = min_u64(l->count, l->sent_count + ahead);
+
+    if (mean_bytes <= KV_INLINE_BYTES_MAX || each == 0 || kv_view_format(l->view) != KV_FORMAT_REFERENCES ||
+        l->rest.key.len + l->rest.end.len > KEY_BYTES_MAX || (*until == 0 && !loop_read_disk(s)))
+        return;
+    if (*until < l->sent_count + each) /* the loop reads these itself */
+        *until = l->sent_count + each;
+    for (; *until < end && s->prefetcher.out < OUT_MAX; *until += each)
+        segment_start(s, l, *until, min_u64(each, l->count - *until));
 }

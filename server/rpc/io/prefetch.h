@@ -6,15 +6,18 @@
  *     read directly ──── a get, or a sampled write, read from disk ────► prefetch first
  *                   ◄─── several prefetches in a row did not ───────────
  *
+ * A list of large values needs one random read for each. Once its loop has read from disk, the pool reads the next values in
+ * segments, while the loop goes on with the first ones.
+ *
  * A prefetch has no result and no error. The request reads the key afterwards in the normal way. */
 #ifndef ORLOP_SERVER_RPC_PREFETCH_H
 #define ORLOP_SERVER_RPC_PREFETCH_H
 
 #include "proto/pb.h"
 #include "proto/wire.h"
+#include "storage/kv/kv_store.h"
 
 struct grpc_call;
-struct kv_view;
 struct rpc_server;
 
 struct prefetcher {  /* one per loop; starts zeroed */
@@ -35,9 +38,20 @@ struct prefetch_get {
     void (*again)(struct grpc_call *call, struct rpc_server *s, void *q);
 };
 
+/* Where a list stands. */
+struct prefetch_list {
+    struct kv_view *view;
+    struct kv_range rest; /* the keys that it has not sent */
+    int64_t rev;
+    uint64_t sent_count, count; /* of keys; `count` is not 0 */
+    uint64_t bytes;             /* of all its pairs, encoded */
+};
+
 /* Calls answer(): at once, or after the prefetch unless the call was canceled. */
 void prefetch_for_get(struct grpc_call *call, struct rpc_server *s, const struct prefetch_get *g);
 /* Prefetches a key that a proposed write will read. The write does not wait for it. */
 void prefetch_for_write(struct grpc_call *call, struct rpc_server *s, struct bytes key);
+/* Before each part of a list. *until, at first 0, is the caller's: so many keys were sent or are being prefetched. */
+void prefetch_for_list(struct rpc_server *s, const struct prefetch_list *l, uint64_t *until);
 
 #endif

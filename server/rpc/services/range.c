@@ -35,11 +35,12 @@ struct list_job {
     struct kv_view *view;
     struct kv_scan *scan;
     struct wire_header header;
-    int64_t rev;       /* 0: the view's */
-    int64_t count;     /* of the whole range */
-    uint64_t keys_max; /* UINT64_MAX: no limit */
-    uint64_t keys;     /* given out by the running pass */
-    uint64_t size;     /* of all kvs, encoded */
+    int64_t rev;         /* 0: the view's */
+    int64_t count;       /* of the whole range */
+    uint64_t keys_max;   /* UINT64_MAX: no limit */
+    uint64_t keys;       /* given out by the running pass */
+    uint64_t size;       /* of all kvs, encoded */
+    uint64_t prefetched; /* prefetch_for_list() */
     enum { LIST_FIRST, LIST_SIZING, LIST_SIZED, LIST_SENDING, LIST_DONE } phase;
     struct buf chunk;
     struct buf last; /* key where the last slice ended; empty: at the start */
@@ -49,22 +50,28 @@ struct list_job {
     uint64_t chunk_keys; /* how many the next chunk may have */
 };
 
-/* Goes on behind `last`. */
-static err_t reopen_scan(struct list_job *l)
+/* What is behind `last`. It may borrow from `next`. */
+static struct kv_range rest_of(const struct list_job *l, struct buf *next)
 {
     struct kv_range range = range_of(l->q->key, l->q->range_end);
+
+    if (l->last.len > 0) { /* the next key possible */
+        buf_append_bytes(next, buf_bytes(&l->last));
+        buf_append_byte(next, 0);
+        range.key = buf_bytes(next);
+    }
+    return range;
+}
+
+static err_t reopen_scan(struct list_job *l)
+{
     const bool values = range_reads_values(l->q) && l->phase != LIST_SIZING;
     struct buf next = {0};
     err_t err;
 
     kv_scan_close(l->scan);
     l->scan = NULL;
-    if (l->last.len > 0) { /* the next key possible */
-        buf_append_bytes(&next, buf_bytes(&l->last));
-        buf_append_byte(&next, 0);
-        range.key = buf_bytes(&next);
-    }
-    err = kv_scan_open(l->view, range, l->rev, values, &l->scan);
+    err = kv_scan_open(l->view, rest_of(l, &next), l->rev, values, &l->scan);
     buf_deinit(&next);
     return err;
 }
@@ -278,6 +285,20 @@ static bool slice_beginning(struct list_job *l)
     return true;
 }
 
+static void prefetch_values(struct list_job *l)
+{
+    struct buf next = {0};
+    const struct prefetch_list where = {.view = l->view,
+                                        .rest = rest_of(l, &next),
+                                        .rev = l->rev,
+                                        .sent_count = l->keys,
+                                        .count = l->keys_max,
+                                        .bytes = l->size};
+
+    prefetch_for_list(l->server, &where, &l->prefetched);
+    buf_deinit(&next);
+}
+
 /* Uses a spare buffer of the loop: a new one of this size costs a page fault for every 4 KiB. */
 static err_t send_part(struct list_job *l, size_t room)
 {
@@ -309,6 +330,8 @@ static bool slice_sending(struct list_job *l)
         }
         return false;
     }
+    if (range_reads_values(l->q))
+        prefetch_values(l);
     err = have_scan(l);
     if (err == OK)
         err = send_part(l, room);

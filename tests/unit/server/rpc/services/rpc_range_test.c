@@ -149,6 +149,12 @@ void prefetch_for_get(struct grpc_call *c, struct rpc_server *s, const struct pr
     g->answer(c, s, g);
 }
 
+void prefetch_for_list(struct rpc_server *s, const struct prefetch_list *l, uint64_t *until)
+{
+    (void)s, (void)until;
+    cr_assert(l->sent_count < l->count && l->bytes >= l->count);
+}
+
 ProtobufCMessage *rpc_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *kind, struct bytes message)
 {
     return pb_decode(kind, &c->arena, message);
