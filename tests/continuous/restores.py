@@ -7,8 +7,8 @@ import subprocess
 import time
 from pathlib import Path
 
-from testlib import (CLIENTS, ORLOPUTL, Cluster, Member, Server, attempt, expect, expect_equal, folder, free_port, metric, run, served,
-                     test, until)
+from testlib import (CLIENTS, ORLOPUTL, Cluster, Member, Server, attempt, backup_ranges, expect, expect_equal, folder, free_port, metric,
+                     run, served, test, until, wait_backed_up)
 
 ENDLESS = 1000000
 
@@ -59,14 +59,6 @@ def expect_same_history(member, target, wanted, env=None):
                  served(member.url, "maintenance/hashkv", {"revision": wanted})["hash"], f"the hash up to revision {wanted}")
 
 
-def ranges(target, env=None):
-    return [json.loads(line) for line in run(ORLOPUTL, "backup", "list", f"--target={target}", "-w", "json", env=env).splitlines()]
-
-
-def wait_backed_up(target, wanted, env=None):
-    until(lambda: any(r["toRevision"] >= wanted for r in ranges(target, env)), f"revision {wanted} in the backup")
-
-
 def wait_copies(member, count):
     until(lambda: metric(member.url, "orlop_backup_copies_total") >= count, f"{count} base backups")
 
@@ -106,7 +98,7 @@ def any_moment_after_kills_and_without_a_target():
     last = member.put("phase", "three")
     wait_backed_up(target, last)
     until(lambda: metric(member.url, "orlop_backup_age_seconds") < 20, "a low age")
-    until(lambda: len(ranges(target)) == 1, "a backup without gaps")
+    until(lambda: len(backup_ranges(target)) == 1, "a backup without gaps")
     for wanted in killed, second, (first + killed) // 2, (second + last) // 2:
         expect_same_history(member, target, wanted)
     expect_equal(restore(target, f"--time=@{then}")[1], killed, "the revision of that time")
@@ -124,7 +116,7 @@ def the_next_leader_goes_on():
     leader = cluster.leader()
     last = leader.put("leader", "second")
     wait_backed_up(target, last)
-    until(lambda: len(ranges(target)) == 1, "a backup without gaps")
+    until(lambda: len(backup_ranges(target)) == 1, "a backup without gaps")
     for wanted in last, (first + last) // 2:
         expect_same_history(leader, target, wanted)
 
@@ -136,7 +128,7 @@ def retention_and_trials():
     member = member_of(target, "--backup-copy-interval=1s", "--backup-retention=2s", "--backup-verify-interval=1s")
     first = member.put("old", os.urandom(400000))  # small files are uploaded again with every base backup
     until(lambda: metric(member.url, "orlop_backup_verified_timestamp_seconds") > 0, "a test restore")
-    until(lambda: member.put("new", "1") and ranges(target)[0]["fromRevision"] > first, "old base backups to be removed")
+    until(lambda: member.put("new", "1") and backup_ranges(target)[0]["fromRevision"] > first, "old base backups to be removed")
     expect(metric(member.url, "orlop_backup_failures_total") == 0, member.server.text()[-1000:])
     until(lambda: "backup verification failed" in member.server.text() or corrupt(data_files(place)) == 0, "a failed verification")
     expect("backup verification failed" in member.server.text(), "there is no file to corrupt")
@@ -212,7 +204,7 @@ def a_bucket():
     member = member_of(target, env=env)
     wait_copies(member, 1)
     load(member, 5000)
-    junk = Path(place, target.removeprefix("s3://"), ranges(target, env)[0]["cluster"].zfill(16), "0")
+    junk = Path(place, target.removeprefix("s3://"), backup_ranges(target, env)[0]["cluster"].zfill(16), "0")
     junk.mkdir()
     for i in range(1100):  # more than one page of names, which a signature must survive
         (junk / f"{i:04} a+b").touch()

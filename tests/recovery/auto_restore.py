@@ -5,11 +5,10 @@ import shutil
 from pathlib import Path
 
 from backup_trust import failing
-from backups import wait_backed_up
 from direct_restore import BUMP
 from encryption import key_flag, new_key
 from testlib import (LONG, ORLOPUTL, Clock, Cluster, Member, attempt, ended, expect, expect_equal, folder, get_text, preloaded, run, test,
-                     until, urls)
+                     until, urls, wait_backed_up)
 
 TOKEN = "--initial-cluster-token=kitchen"
 

@@ -5,12 +5,12 @@ import shutil
 import time
 from pathlib import Path
 
-from backup_trust import expect_refused, ranges, restore, restore_member, verified
-from backups import copies, restored_revision, wait_backed_up
+from backup_trust import expect_refused, restore, restore_member, verified
+from backups import copies, restored_revision
 from consistency import alarms, snapshot_after
 from moments import moment
 from revision_times import lookup
-from testlib import ORLOPUTL, Clock, Cluster, Member, expect, expect_equal, folder, run, test, until
+from testlib import ORLOPUTL, Clock, Cluster, Member, backup_ranges, expect, expect_equal, folder, run, test, until, wait_backed_up
 
 
 def expect_value(target, *goal, value):
@@ -35,7 +35,7 @@ def both_histories_of_a_fork_can_be_restored():
     shutil.move(cold, member.data_dir)
     member.start()
     wait_backed_up(target, max(member.put("k", f"VALUE-{i}") for i in (3, 4, 5)))
-    old, new = (f"--history={listed['history']}" for listed in ranges(target))
+    old, new = (f"--history={listed['history']}" for listed in backup_ranges(target))
     piped = run(ORLOPUTL, "backup", "list", f"--target={target}").splitlines()
     expect_equal([len(line.split(", ")) for line in piped], [6, 6], "the fields that scripts get")
     for goal in [], [f"--revision={contested}"]:
@@ -61,12 +61,13 @@ def retention_keeps_the_beginning_that_another_history_needs():
     member.stop()
     shutil.copytree(member.data_dir, cold)
     wait_backed_up(target, member.start().put("k", "VALUE-1"))
-    old = ranges(target)[0]["history"]
+    old = backup_ranges(target)[0]["history"]
     member.kill()
     shutil.rmtree(member.data_dir)
     shutil.move(cold, member.data_dir)
     member.start("--backup-copy-interval=1s", "--backup-retention=1s")
-    until(lambda: member.put("k", "VALUE-2") and any(r["fromRevision"] > 2 for r in ranges(target)), "retention to shorten a history")
+    until(lambda: member.put("k", "VALUE-2") and any(r["fromRevision"] > 2 for r in backup_ranges(target)),
+          "retention to shorten a history")
     expect_value(target, f"--history={old}", value=b"VALUE-1")
 
 
@@ -143,7 +144,7 @@ def a_step_back_in_the_first_log_segment_does_not_hide_the_times_before_it():
     member.stop()
     clock.set_offset(0)
     member.start()
-    until(lambda: ranges(target)[-1]["to"] > time.strftime("%FT%TZ", time.gmtime(then)), "the corrected time in the backup")
+    until(lambda: backup_ranges(target)[-1]["to"] > time.strftime("%FT%TZ", time.gmtime(then)), "the corrected time in the backup")
     expect_value(target, f"--time=@{then}", value=b"VALUE-0")
 
 
@@ -215,7 +216,7 @@ def an_alarm_outlives_a_restart_while_the_target_is_away():
     for server in second.launch(), third.launch():
         server.wait_ready()
     until(lambda: verified(cluster.leader()), "a verified base backup of good data")
-    for listed in ranges(target):
+    for listed in backup_ranges(target):
         done, data = restore(target, f"--history={listed['history']}", f"--revision={revision}")
         expect(b"EVIL-VALUE" not in data or "CORRUPT alarm" in done.stderr, f"diverged data without a warning: {done}")
     expect(list(Path(place).glob("*/*/alarm-*")), "the target has no note of the alarm")

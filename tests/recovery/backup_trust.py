@@ -1,15 +1,15 @@
 """A restore gives what was asked or fails, and a backup that was not verified is not shown as good."""
 import contextlib
-import json
 import os
 import re
 import shutil
 from pathlib import Path
 
-from backups import copies, restored_revision, wait_backed_up
+from backups import copies, restored_revision
 from consistency import alarms, snapshot_after
 from moments import moment
-from testlib import ORLOPUTL, Clock, Cluster, Member, attempt, expect, expect_equal, folder, metric, released, run, test, until
+from testlib import (ORLOPUTL, Clock, Cluster, Member, attempt, backup_ranges, expect, expect_equal, folder, metric, released, run, test,
+                     until, wait_backed_up)
 
 
 def restore(target, *goal):
@@ -22,10 +22,6 @@ def restore(target, *goal):
 def expect_refused(target, *goal, reason):
     done, _ = restore(target, *goal)
     expect(done.returncode == 1 and reason in done.stderr, f"{goal}: a refusal with {reason!r}: {done}")
-
-
-def ranges(target):
-    return [json.loads(line) for line in run(ORLOPUTL, "backup", "list", f"--target={target}", "-w", "json").splitlines()]
 
 
 def failing(member):
@@ -184,7 +180,7 @@ def a_lost_log_segment_does_not_shorten_the_newest_state():
             damage(path)
         for goal in [], ["--time=now"]:
             expect_refused(f"file://{damaged}", *goal, reason=f"the cluster reached revision {last}")
-        (listed,) = ranges(f"file://{damaged}")
+        (listed,) = backup_ranges(f"file://{damaged}")
         expect_equal(restored_revision(f"file://{damaged}", f"--revision={listed['toRevision']}"), listed["toRevision"], "the listed end")
 
 
@@ -197,7 +193,7 @@ def now_is_not_an_empty_history_and_a_second_restore_skips_the_first():
     member.kill()
     shutil.rmtree(member.data_dir)
     member.start()
-    until(lambda: len(ranges(target)) == 2, "a backup of the empty member")
+    until(lambda: len(backup_ranges(target)) == 2, "a backup of the empty member")
     member.kill()
     expect_refused(target, "--time=now", reason="Available: revision")
     seen = 0

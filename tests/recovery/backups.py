@@ -6,7 +6,7 @@ from pathlib import Path
 
 from moments import moment
 from testlib import (ORLOPUTL, Clock, Cluster, Member, attempt, expect, expect_equal, folder, free_port, get_text, metric, released, run,
-                     served, test, until)
+                     served, test, until, wait_backed_up)
 
 
 def age(member):
@@ -15,13 +15,6 @@ def age(member):
 
 def copies(member):
     return metric(member.url, "orlop_backup_copies_total")
-
-
-def wait_backed_up(target, revision):
-    def listed():
-        lines = run(ORLOPUTL, "backup", "list", f"--target={target}", "-w", "json").splitlines()
-        return any(json.loads(line)["toRevision"] >= revision for line in lines)
-    until(listed, f"revision {revision} in the backup")
 
 
 def restored_revision(target, *goal, program=ORLOPUTL):

@@ -4,9 +4,9 @@ import re
 import shutil
 from pathlib import Path
 
-from backups import copies, wait_backed_up
+from backups import copies
 from moments import moment
-from testlib import ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, run, test, until
+from testlib import ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, run, test, until, wait_backed_up
 
 BUMP = 10**9
 

@@ -5,8 +5,9 @@ import shutil
 from pathlib import Path
 
 from backup_trust import expect_refused, failing, restore, verified
-from backups import copies, wait_backed_up
-from testlib import ORLOPUTL, Cluster, Member, attempt, ended, expect, expect_equal, folder, metric, released, run, test, until, urls
+from backups import copies
+from testlib import (ORLOPUTL, Cluster, Member, attempt, ended, expect, expect_equal, folder, metric, released, run, test, until, urls,
+                     wait_backed_up)
 
 
 def new_key():

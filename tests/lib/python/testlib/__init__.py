@@ -4,6 +4,7 @@ A part is a directory with a `run` script that calls main(), and modules with @t
 Processes and directories that a test creates through this library are removed when the test ends.
 """
 # ruff: noqa: F401
+from .backups import backup_ranges, wait_backed_up
 from .certificates import Authority, Identity, certificate
 from .clock import Clock
 from .cluster import Cluster, Member

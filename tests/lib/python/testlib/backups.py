@@ -1,0 +1,16 @@
+"""What a continuous backup's target holds."""
+import json
+from collections.abc import Mapping
+from typing import Any
+
+from .programs import ORLOPUTL, run
+from .wait import until
+
+
+def backup_ranges(target: str, env: Mapping[str, str] | None = None) -> list[dict[str, Any]]:
+    """The rows of `orloputl backup list`."""
+    return [json.loads(line) for line in run(ORLOPUTL, "backup", "list", f"--target={target}", "-w", "json", env=env).splitlines()]
+
+
+def wait_backed_up(target: str, revision: int, env: Mapping[str, str] | None = None) -> None:
+    until(lambda: any(r["toRevision"] >= revision for r in backup_ranges(target, env)), f"revision {revision} in the backup")
