@@ -27,6 +27,8 @@
 enum {
     GATHER_BYTES_MIN = 4096, /* larger data is written from where it is */
     PAGE_BYTES = 4096,
+    /* Of an average append: writing this many zeros costs more than the journal commit of a growing file. */
+    LARGE_APPEND_BYTES = 128 * 1024,
     KEEP_BYTES = 256 * 1024, /* of a buffer: what some hundred clients write at once */
 };
 
@@ -380,6 +382,7 @@ static void check_write(const struct raft_log *l, const struct raft_log_write *w
 static void note_write(struct raft_log *l, const struct raft_log_write *w, const struct batch *b)
 {
     atomic_fetch_add_explicit(&l->bytes_written, b->at - l->at, memory_order_relaxed);
+    l->append_bytes = (7 * l->append_bytes + b->at - l->at) / 8;
     l->at = b->at;
     atomic_store_explicit(&l->live_bytes, l->inner_bytes + l->at, memory_order_relaxed);
     l->crc = b->crc;
@@ -603,10 +606,11 @@ static uint64_t spare_ready(struct raft_log *l)
 }
 
 /* Zeroing beside the writes of a lightly used log would only be in their way. A small segment is
- * soon full: there the next one is begun early. */
+ * soon full: there the next one is begun early. Large appends need none. */
 void raft_log_note_fill(struct raft_log *l)
 {
-    bool early = l->zeroed && (l->at < l->limit / 8 || l->limit - l->at > l->segment_bytes / 2);
+    const bool has_room = l->zeroed && (l->at < l->limit / 8 || l->limit - l->at > l->segment_bytes / 2);
+    const bool early = has_room || l->append_bytes >= LARGE_APPEND_BYTES;
 
     if (early == l->filled_early)
         return;

@@ -7,7 +7,7 @@
  * A new file is begun only while the disk has room for two: speed must not be what fills it.
  *
  * The next one is begun when the current one is half full, or is not a zeroed one; a small one
- * earlier.
+ * earlier. While appends are large none is begun, and the segments grow instead.
  *
  * Each step syncs what it wrote, so that the sync of an append beside it never waits for 64 MiB of
  * zeros. */
@@ -208,17 +208,19 @@ err_t raft_log_prepare(struct raft_log *l, size_t bytes_max, bool *more)
     struct spare *p = &l->spare;
     struct segment old;
     int state;
+    bool can_wait;
     err_t err = OK;
 
     assert(bytes_max > 0);
     pthread_mutex_lock(&p->lock);
     state = p->state;
+    can_wait = state == SPARE_NONE && p->early;
     *more = has_work(p);
     pthread_mutex_unlock(&p->lock);
 
     if (!*more)
         return OK;
-    if (state == SPARE_READY) {
+    if (state == SPARE_READY || can_wait) {
         if (take_retired(p, &old))
             err = unlink_retired(l, old);
     } else {
@@ -242,7 +244,7 @@ err_t raft_log_prepare(struct raft_log *l, size_t bytes_max, bool *more)
     if (err != OK)
         return err;
     pthread_mutex_lock(&p->lock);
-    *more = p->state != SPARE_READY || p->retired_count > 0;
+    *more = has_work(p);
     pthread_mutex_unlock(&p->lock);
     return OK;
 }

@@ -51,7 +51,7 @@ struct spare {
     enum { SPARE_NONE, SPARE_ZEROING, SPARE_READY } state;
     struct segment *retired; /* trimmed segments, oldest first, to be recycled or removed */
     size_t retired_count, retired_cap;
-    bool early;     /* the current segment is zeroed and has room enough: the next one can wait */
+    bool early;     /* the next segment can wait: raft_log_note_fill() */
     uint64_t bytes; /* of the file, when it is ready */
     struct disk_file *file;
     uint64_t zeroed_to;
@@ -89,6 +89,7 @@ struct raft_log {
     struct raft_log_span *spans; /* ascending; empty: no term is known yet */
     size_t span_count, span_cap;
     uint64_t write_ns, sync_ns;
+    uint64_t append_bytes;          /* a moving average */
     uint64_t inner_bytes;           /* of all segments but the last one */
     _Atomic uint64_t live_bytes;    /* of all; the preparing thread reads it */
     _Atomic uint64_t bytes_written; /* likewise */

@@ -674,6 +674,48 @@ Test(raft_log, trimming_keeps_what_a_reader_starts_from_and_recycles_the_rest)
     rig_free(g);
 }
 
+static size_t count_files(struct rig *g)
+{
+    struct buf names = {0};
+    size_t count = 0;
+
+    cr_assert_eq(g->disk->ops->list(g->disk, "wal", &names), OK);
+    for (size_t at = 0; at < names.len; at++)
+        count += names.data[at] == 0;
+    buf_deinit(&names);
+    return count;
+}
+
+Test(raft_log, nothing_is_zeroed_for_large_appends_and_trimmed_segments_are_still_removed)
+{
+    static uint8_t data[500000];
+    struct rig *g = rig_new(1);
+    struct raft_log_stats stats;
+
+    g->options.segment_bytes = 1 << 20;
+    cr_assert_eq(raft_log_create(&g->options, &g->log), OK);
+    for (int i = 0; i < 10; i++) {
+        const struct raft_log_entry e = {.term = 1, .index = ++g->last, .data = {data, sizeof data}};
+        const struct raft_log_write w = {.entries = &e, .entry_count = 1, .state = {1, 7, 0}, .number = ++g->number};
+
+        cr_assert_eq(raft_log_append(g->log, &w), OK);
+    }
+    zero_a_segment(g);
+    cr_expect_eq(count_files(g), 5u, "no spare");
+    snapshot_at(g, g->last);
+    cr_assert_eq(raft_log_trim(g->log, g->last), OK);
+    zero_a_segment(g);
+    raft_log_stats(g->log, &stats);
+    cr_expect_eq(stats.segment_count, 1u);
+    cr_expect_eq(count_files(g), 2u, "one is kept for recycling");
+    for (int i = 0; i < 10; i++) {
+        append(g, 1, 100);
+        zero_a_segment(g);
+    }
+    cr_expect_eq(file_bytes(g, newest_segment(g)), g->options.segment_bytes, "small appends get a zeroed segment");
+    rig_free(g);
+}
+
 Test(raft_log, reads_entries_back)
 {
     struct rig *g = rig_with_log(1);
