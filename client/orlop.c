@@ -135,12 +135,16 @@ void handle_enter(struct orlop_client *c)
     c->entered_from = mem_use(c->allocator);
 }
 
+/* Wakes after the unlock, or the woken thread would block on the lock. The loop outlives the transport's `stop`, which
+ * waits for this call. */
 void handle_leave(struct orlop_client *c)
 {
-    if (c->stepping || c->own_loop)
-        client_loop_wake(c->loop); /* whoever steps, or waits to, may be whose answer came */
+    const bool wakes = c->stepping || c->own_loop; /* whoever steps, or waits to, may be whose answer came */
+
     mem_use(c->entered_from);
     pthread_mutex_unlock(&c->lock);
+    if (wakes)
+        client_loop_wake(c->loop);
 }
 
 /* Sends what was started, and makes the thread that steps look at its stream and its timers again. */

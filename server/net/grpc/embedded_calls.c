@@ -35,6 +35,7 @@ struct embedded_calls {
     bool released;
     pthread_cond_t changed; /* while r is NULL: `requests` or `released` */
     struct runtime_task take;
+    pthread_mutex_t posting; /* keeps `r` alive while `take` is posted; taken under `lock` */
 
     /* The loop's. */
     struct runtime *serving;
@@ -368,13 +369,21 @@ void embedded_caller_free(struct embedded_caller *c)
     caller_unref(c);
 }
 
-static void wake(struct embedded_calls *p)
+/* The loop is woken after the unlock, because the lock is the first thing that it takes. */
+static void unlock_and_wake(struct embedded_calls *p)
 {
+    struct runtime *const r = p->posted ? NULL : p->r;
+
     if (p->r == NULL)
         pthread_cond_signal(&p->changed);
-    else if (!p->posted)
-        runtime_post(p->r, &p->take);
     p->posted = p->r != NULL;
+    if (r != NULL)
+        pthread_mutex_lock(&p->posting);
+    pthread_mutex_unlock(&p->lock);
+    if (r != NULL) {
+        runtime_post(r, &p->take);
+        pthread_mutex_unlock(&p->posting);
+    }
 }
 
 static void submit(struct embedded_call *c, enum request_kind kind, struct bytes message, bool last)
@@ -388,9 +397,10 @@ static void submit(struct embedded_call *c, enum request_kind kind, struct bytes
     atomic_fetch_add(&c->refs, 1);
     pthread_mutex_lock(&p->lock);
     list_add_tail(&p->requests, &q->link);
-    if (kind != REQUEST_START) /* which travels with what is sent first */
-        wake(p);
-    pthread_mutex_unlock(&p->lock);
+    if (kind == REQUEST_START) /* it travels with what is sent first */
+        pthread_mutex_unlock(&p->lock);
+    else
+        unlock_and_wake(p);
 }
 
 struct embedded_call *embedded_call_start(struct embedded_caller *caller, const struct embedded_call_options *o)
@@ -437,6 +447,7 @@ struct embedded_calls *embedded_calls_new(void)
     struct embedded_calls *p = mem_zalloc(sizeof *p);
 
     pthread_mutex_init(&p->lock, NULL);
+    pthread_mutex_init(&p->posting, NULL);
     pthread_cond_init(&p->changed, NULL);
     list_init(&p->requests);
     list_init(&p->held);
@@ -454,6 +465,7 @@ void embedded_calls_free(struct embedded_calls *p)
     assert(p->serving == NULL);
     forget(&p->requests); /* cancellations that came late */
     pthread_cond_destroy(&p->changed);
+    pthread_mutex_destroy(&p->posting);
     pthread_mutex_destroy(&p->lock);
     mem_free(p);
 }
@@ -490,7 +502,9 @@ void embedded_calls_detach(struct embedded_calls *p)
     if (p->serving == NULL)
         return;
     pthread_mutex_lock(&p->lock);
+    pthread_mutex_lock(&p->posting);
     p->r = NULL;
+    pthread_mutex_unlock(&p->posting);
     pthread_mutex_unlock(&p->lock);
     LIST_EACH(it, &p->calls) {
         struct embedded_call *c = LIST_ENTRY(it, struct embedded_call, link);
