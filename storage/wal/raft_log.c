@@ -676,6 +676,16 @@ static err_t next_segment(struct raft_log *l, uint64_t spare_bytes)
     return OK;
 }
 
+/* No zeroed segment will replace one that grows by large appends. It ends early, so that the log can be trimmed. */
+static uint64_t current_limit(const struct raft_log *l)
+{
+    const uint64_t least = l->segment_bytes / SEGMENTS_USUAL, part = l->inner_bytes / SEGMENTS_USUAL;
+
+    if (l->zeroed || l->append_bytes < LARGE_APPEND_BYTES)
+        return l->limit;
+    return min_u64(l->limit, part > least ? part : least);
+}
+
 /* The next segment is begun when the write does not fit, and as soon as a zeroed one can replace
  * one that grows: a sync costs a third less there. A write larger than the zeroed one gets a file
  * of its own, which grows. */
@@ -685,7 +695,7 @@ static err_t make_room(struct raft_log *l, uint64_t bytes)
 
     if (bytes > ready)
         ready = 0;
-    if (l->at + bytes <= l->limit && (l->zeroed || ready == 0))
+    if (l->at + bytes <= current_limit(l) && (l->zeroed || ready == 0))
         return OK;
     if (l->at == 0 && !l->zeroed && ready == 0)
         return OK; /* empty already: nothing better to be had */

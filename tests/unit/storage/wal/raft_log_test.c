@@ -692,7 +692,8 @@ Test(raft_log, nothing_is_zeroed_for_large_appends_and_trimmed_segments_are_stil
     struct rig *g = rig_new(1);
     struct raft_log_stats stats;
 
-    g->options.segment_bytes = 1 << 20;
+    g->options.segment_bytes = 16 << 20;
+    g->options.halvings = 4;
     cr_assert_eq(raft_log_create(&g->options, &g->log), OK);
     for (int i = 0; i < 10; i++) {
         const struct raft_log_entry e = {.term = 1, .index = ++g->last, .data = {data, sizeof data}};
@@ -701,7 +702,7 @@ Test(raft_log, nothing_is_zeroed_for_large_appends_and_trimmed_segments_are_stil
         cr_assert_eq(raft_log_append(g->log, &w), OK);
     }
     zero_a_segment(g);
-    cr_expect_eq(count_files(g), 5u, "no spare");
+    cr_expect_eq(count_files(g), 5u, "short segments, and no spare");
     snapshot_at(g, g->last);
     cr_assert_eq(raft_log_trim(g->log, g->last), OK);
     zero_a_segment(g);
@@ -712,7 +713,7 @@ Test(raft_log, nothing_is_zeroed_for_large_appends_and_trimmed_segments_are_stil
         append(g, 1, 100);
         zero_a_segment(g);
     }
-    cr_expect_eq(file_bytes(g, newest_segment(g)), g->options.segment_bytes, "small appends get a zeroed segment");
+    cr_expect_eq(file_bytes(g, newest_segment(g)), (1u << 20) + 8, "small appends get a zeroed segment");
     rig_free(g);
 }
 
