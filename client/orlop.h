@@ -135,7 +135,7 @@ struct orlop_options {
     uint64_t connect_timeout_ms;
     /* Timeout of a request without ORLOP_TIMEOUT_MS; 0: none. It also limits a whole
      * orlop_put_all(), the start of a session and orlop_wait_ready(), but not streams, locks or
-     * campaigns. */
+     * campaigns. Those are retried for this long if they cannot start. */
     uint64_t call_timeout_ms;
     /* Keepalive pings detect a hung member. A ping is sent when responses are pending and nothing
      * has arrived for keepalive_ms (0: 30 s; at least 10 s; doubled if a server reports too many

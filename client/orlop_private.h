@@ -242,6 +242,7 @@ struct orlop_stream {
     bool heard;                  /* it has brought a message */
     struct client_timer timer;   /* for the runner, and to try again */
     uint64_t deadline_ms;        /* 0: none */
+    uint64_t retry_until_ms;     /* without a deadline: the client's call timeout, for the start of a stream */
     uint64_t attempt_ms;         /* for one attempt; 0: as long as the deadline allows */
     unsigned failures;           /* in a row */
     unsigned refusals;           /* those of them with a rejected token or at a learner */

@@ -144,7 +144,8 @@ static bool has_a_try_left(const struct orlop_stream *s, const struct client_sta
         return s->refusals < round + mending;
     if (status->foreign && status->code != GRPC_UNAVAILABLE)
         return s->failures < round;
-    return s->deadline_ms != 0 || s->failures < round + (status->refused ? REFUSALS_MAX : 0);
+    return s->deadline_ms != 0 || client_now_ms() < s->retry_until_ms ||
+           s->failures < round + (status->refused ? REFUSALS_MAX : 0);
 }
 
 /* For how long a server that may be starting is still waited for. UINT64_MAX: that is no question
@@ -359,6 +360,8 @@ struct orlop_stream *run_new(struct orlop_request *r, const struct runner *runne
     list_init(&s->waits_for_token);
     list_init(&s->starting);
     list_add_tail(&c->streams, &s->link);
+    if (r->timeout_ms < 0 && !runner->timed && c->call_timeout_ms != 0)
+        s->retry_until_ms = client_now_ms() + c->call_timeout_ms;
     if (r->timeout_ms < 0)
         r->timeout_ms = runner->timed ? (int64_t)c->call_timeout_ms : 0;
     if (r->timeout_ms > 0)
@@ -440,6 +443,7 @@ struct orlop_stream *run_part(struct orlop_stream *s, struct orlop_request *r, c
     r->timeout_ms = 0;
     part = run_new(r, runner);
     part->deadline_ms = s->deadline_ms;
+    part->retry_until_ms = s->retry_until_ms;
     part->lasting = s->lasting;
     part->sink = sink;
     part->ctx = s;

@@ -106,18 +106,20 @@ static struct client_context describe(const struct client_options *o)
     return new;
 }
 
-/* That of the connection before, unless something has changed. */
+/* That of the connection before, unless something has changed. Files that cannot be loaded again, as in the middle of a
+ * rotation, must not end the streams that reconnect: the old context stays in use. */
 static SSL_CTX *find_context(struct client_loop *loop, const struct client_options *o, char *why, size_t size)
 {
     struct client_context *known = &loop->context, new = describe(o);
+    const bool same_options = known->ssl != NULL && bytes_eq(buf_bytes(&known->options), buf_bytes(&new.options));
 
-    if (known->ssl != NULL && bytes_eq(buf_bytes(&known->options), buf_bytes(&new.options)) &&
-        file_stamps_eq(known->stamps, new.stamps, CLIENT_TLS_FILES)) {
+    if (!same_options || !file_stamps_eq(known->stamps, new.stamps, CLIENT_TLS_FILES))
+        new.ssl = make_context(o, why, size);
+    if (same_options && new.ssl == NULL) {
         buf_deinit(&new.options);
         return known->ssl;
     }
     client_tls_forget(loop);
-    new.ssl = make_context(o, why, size);
     *known = new;
     return new.ssl;
 }

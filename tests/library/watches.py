@@ -2,7 +2,7 @@
 import os
 from concurrent.futures import ThreadPoolExecutor
 
-from testlib import ETCD, Member, folder, test, until
+from testlib import ETCD, Authority, Member, folder, test, until
 from user_programs import python
 
 
@@ -28,6 +28,38 @@ def a_watch_that_cannot_start_in_time_ends_with_an_error():
         for _ in range(2):
             fails("DEADLINE_EXCEEDED", list, watch)
     ''')
+
+
+@test
+def streams_wait_for_a_server_that_is_down_and_survive_an_unreadable_ca_file():
+    identity, signals = Authority().issue(), folder()
+    member = Member(*identity.server_flags())
+    member.url = member.url.replace("http:", "https:")
+    with ThreadPoolExecutor(1) as pool:
+        program = pool.submit(python, '''
+            def ask_for(step):
+                open(f"{sys.argv[3]}/{step}", "w").close()
+
+            etcd = orlop.Client(sys.argv[1], ca_file=sys.argv[2], timeout=120)
+            follow = etcd.follow("k")
+            fails("UNAVAILABLE", orlop.Client(sys.argv[1], ca_file=sys.argv[2]).get, "k")
+            ask_for("start")
+            watch = etcd.watch("k", check=True)
+            follow.view(etcd.put("k", "first"))
+            assert watch.next().value == b"first"
+            os.remove(sys.argv[2])
+            ask_for("restart")
+            until(lambda: os.path.exists(sys.argv[3] + "/restarted"), "the restart")
+            assert etcd.get("k") == b"first"
+            follow.view(etcd.put("k", "second"))
+            assert watch.next().value == b"second"
+        ''', member.url, identity.ca, signals)
+        until(lambda: os.path.exists(f"{signals}/start") or program.done(), "the program")
+        member.start()
+        until(lambda: os.path.exists(f"{signals}/restart") or program.done(), "the first event")
+        member.restart()
+        open(f"{signals}/restarted", "w").close()
+        program.result()
 
 
 def across_a_restart(writes_before, replacement, checks):
