@@ -50,6 +50,10 @@ def debian_packages(architecture):
         run("dpkg-deb", "--extract", package, here)
     depends = run("dpkg-deb", "--field", packages[-1], "Depends")
     expect(all(name in depends for name in ("libc6", "librocksdb", "libssl")), f"orlop-server depends on {depends}")
+    installed = run("dpkg-query", "--show", "--showformat=${source:Upstream-Version}", "libssl-dev")
+    expect(f"(>= {installed})" not in depends, f"orlop-server needs the build machine's OpenSSL {installed}, although older ones work")
+    version, depends = (run("dpkg-deb", "--field", packages[2], field).strip() for field in ("Version", "Depends"))
+    expect(f"liborlop0 (>= {version})" in depends, f"orlop-client accepts a library that lacks its options: {depends}")
     for pattern in "usr/bin/orlop", "usr/bin/orlopctl", "usr/lib/*/liborlop.so.0", "usr/lib/*/liborlop.a":
         (file,) = here.glob(pattern)
         header = run("readelf", "--file-header", "--dynamic", file)
