@@ -36,28 +36,47 @@ static bool is_owned(const struct backup_catalog *c, const struct backup_history
     return cluster == owner->cluster;
 }
 
-/* The earliest time in the part of a history that the history of `other` does not share. */
-static uint64_t parted_ms(const struct backup_catalog *c, const struct backup_history *h, uint64_t cluster,
-                          const struct backup_object *other)
+struct parting {
+    uint64_t unix_ms;  /* the earliest time in the part of a history that the other does not share */
+    uint64_t revision; /* the last one that they share or, if they share nothing, the first one of the history */
+};
+
+static struct parting find_parting(const struct backup_catalog *c, const struct backup_history *h, uint64_t cluster,
+                                   const struct backup_object *other)
 {
     struct backup_history theirs;
-    uint64_t unix_ms = UINT64_MAX;
+    uint64_t unix_ms = UINT64_MAX, first = UINT64_MAX, shared = 0;
 
     backup_history_find(c, other->cluster, other->writer, &theirs);
-    for (const struct backup_object *o = c->objects; o < c->objects + c->count; o++)
-        if (o->unix_ms != 0 && o->unix_ms < unix_ms && is_in(h, cluster, o) && !is_in(&theirs, other->cluster, o))
-            unix_ms = o->unix_ms;
+    for (const struct backup_object *o = c->objects; o < c->objects + c->count; o++) {
+        if (o->unix_ms == 0 || !is_in(h, cluster, o))
+            continue;
+        if (is_in(&theirs, other->cluster, o)) {
+            shared = o->revision > shared ? o->revision : shared;
+        } else {
+            unix_ms = min_u64(unix_ms, o->unix_ms);
+            first = o->kind == BACKUP_COPY ? min_u64(first, o->revision) : first;
+        }
+    }
     backup_history_deinit(&theirs);
-    return unix_ms;
+    return (struct parting){unix_ms, shared != 0 ? shared : first};
 }
 
+/* A deposed leader may write for a while after its successor has begun. A history that nobody continued and that has
+ * writes of its own gets no such allowance. */
 static bool is_rival(const struct backup_catalog *c, const struct backup_history *h, const struct backup_range *end,
                      const struct backup_object *o)
 {
+    struct parting parting;
+
     if (o->revision <= 1 || is_in(h, end->cluster, o))
         return false;
-    return o->revision > end->revision || o->unix_ms > end->unix_ms ||
-           o->unix_ms - min_u64(o->unix_ms, BACKUP_SILENCE_MS) > parted_ms(c, h, end->cluster, o);
+    if (o->revision > end->revision || o->unix_ms > end->unix_ms)
+        return true;
+    parting = find_parting(c, h, end->cluster, o);
+    if (o->revision > parting.revision && backup_history_ends(c, o))
+        return o->unix_ms > parting.unix_ms;
+    return o->unix_ms - min_u64(o->unix_ms, BACKUP_SILENCE_MS) > parting.unix_ms;
 }
 
 /* A note of a later leader, of whose cluster nothing else is left. */
