@@ -1,4 +1,6 @@
 """orlopctl doctor examines the members that it can reach, and its advice fits the finding."""
+import shutil
+
 from common import has, lacks
 from testlib import ORLOPCTL, Authority, Cluster, Member, attempt, expect_equal, free_port, metrics, test, until
 
@@ -78,6 +80,17 @@ def doctor_reports_endpoints_that_are_dead_or_of_another_cluster():
     expect_equal(done.returncode, 1, "the exit status")
     has(member.attempt("doctor", f"--endpoints={dead}", "--dial-timeout=3s").stdout, f"{dead}: this endpoint does not respond")
     lacks(member.attempt("doctor", f"--endpoints={member.url.removeprefix('http://')}").stdout, "this endpoint")
+
+
+@test
+def doctor_reports_two_processes_on_copies_of_one_directory():
+    member, twin = Member().start(), Member(name="twin")
+    member.stop()
+    shutil.copytree(member.data_dir, twin.data_dir)
+    for first, second in (member.start(), twin.start()), (twin, member):
+        done = first.attempt("doctor", f"--endpoints={second.url}")
+        has(done.stdout, "a second process with the IDs of")
+        expect_equal(done.returncode, 1, "the exit status")
 
 
 @test

@@ -258,6 +258,45 @@ static bool belongs_to_member(const struct doctor *d, const struct patient *addr
     return false;
 }
 
+static bool same_names(const Etcdserverpb__Member *a, const Etcdserverpb__Member *b)
+{
+    return a->n_clienturls == 0 || b->n_clienturls == 0 || /* not registered yet */
+           (strcmp(a->name, b->name) == 0 && strcmp(a->clienturls[0], b->clienturls[0]) == 0);
+}
+
+static const Etcdserverpb__MemberListResponse *list_members(struct ctl *c, struct orlop_client *client,
+                                                            const char **why)
+{
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+
+    return ctl_try(c, ctl_raw(client, "/etcdserverpb.Cluster/MemberList", &request.base),
+                   &etcdserverpb__member_list_response__descriptor, why);
+}
+
+/* Processes that run on copies of one data directory have the same IDs, but each registers its own name and URLs. */
+static void check_twin(struct doctor *d, const struct patient *a)
+{
+    const struct patient *p = d->patients;
+    const Etcdserverpb__MemberListResponse *m;
+    const char *why;
+
+    while (p->member->id != a->status->header->member_id)
+        p++;
+    if (p->status == a->status)
+        return;
+    m = list_members(d->c, ctl_client_of(d->c, a->endpoint), &why);
+    for (size_t i = 0; m != NULL && i < m->n_members; i++) {
+        if (m->members[i]->id != p->member->id || same_names(m->members[i], p->member))
+            continue;
+        d->is_split = true;
+        doctor_tell(d, true, a->name,
+                    ctl_text(d->c,
+                             "this endpoint leads to a different cluster: it is a second process with the IDs of %s",
+                             p->name),
+                    split_advice);
+    }
+}
+
 /* Clients use every address in --endpoints, so each must lead to a member of this cluster. */
 static void check_endpoint(struct doctor *d, const struct patient *a, uint64_t cluster_id)
 {
@@ -266,8 +305,12 @@ static void check_endpoint(struct doctor *d, const struct patient *a, uint64_t c
     if (a->status == NULL && !belongs_to_member(d, a) && !doctor_tell_waiting(d, a))
         doctor_tell(d, true, a->name, ctl_text(d->c, "this endpoint does not respond: %s", a->why),
                     doctor_access_advice(a->why) ?: "Start the member at this address, or remove it from --endpoints.");
-    if (h == NULL || (h->cluster_id == cluster_id && belongs_to_member(d, a)))
+    if (h == NULL)
         return;
+    if (h->cluster_id == cluster_id && belongs_to_member(d, a)) {
+        check_twin(d, a);
+        return;
+    }
     d->is_split = true;
     doctor_tell(d, true, a->name,
                 ctl_text(d->c,
@@ -304,11 +347,8 @@ static void check_leaders(struct doctor *d)
 static void find_patients(struct doctor *d)
 {
     struct ctl *c = d->c;
-    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     const char *why;
-    const Etcdserverpb__MemberListResponse *m =
-        ctl_try(c, ctl_raw(ctl_client(c), "/etcdserverpb.Cluster/MemberList", &request.base),
-                &etcdserverpb__member_list_response__descriptor, &why);
+    const Etcdserverpb__MemberListResponse *m = list_members(c, ctl_client(c), &why);
     size_t count;
     struct patient *addresses = ask_addresses(c, m, &count);
 
