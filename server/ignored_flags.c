@@ -41,9 +41,7 @@ bool ignored_flags_force_names_nobody(const struct config *c, const struct clust
 
     for (size_t i = 0; !known && i < cluster->member_count; i++)
         known = strcmp(cluster->members[i].name, name) == 0;
-    for (size_t i = 0; !known && i < c->initial_member_count; i++)
-        known = strcmp(c->initial_members[i].name, name) == 0;
-    return !known;
+    return !known && !config_lists_member(c, name);
 }
 
 void ignored_flags_warn_of_force(const struct config *c, const struct cluster_info *cluster, struct logger *logger)

@@ -152,20 +152,13 @@ bool server_auto_join_urls_pending(const struct server_auto_join *a)
     return !a->stopped && a->member != NULL && join_member_urls_pending(a->member);
 }
 
-static bool lists_name(const struct config *c, const char *name)
-{
-    for (size_t i = 0; i < c->initial_member_count; i++)
-        if (strcmp(c->initial_members[i].name, name) == 0)
-            return true;
-    return false;
-}
-
 size_t server_auto_join_split_members(const struct server_auto_join *a)
 {
     const struct cluster_info *c = a->may_form && !a->stopped ? node_cluster(a->node) : NULL;
 
     for (size_t i = 0; c != NULL && i < c->member_count; i++)
-        if (!c->members[i].is_learner && c->members[i].name[0] != '\0' && !lists_name(a->o.config, c->members[i].name))
+        if (!c->members[i].is_learner && c->members[i].name[0] != '\0' &&
+            !config_lists_member(a->o.config, c->members[i].name))
             return a->o.config->initial_member_count;
     return 0;
 }
@@ -324,7 +317,7 @@ static struct joiner_options joiner_options_of(struct server_auto_join *a, struc
                     .urls = (char **)(uintptr_t)c->initial_advertise_peer_urls.items,
                     .url_count = c->initial_advertise_peer_urls.count,
                     .token = strcmp(c->initial_cluster_token, "etcd-cluster") == 0 ? "" : c->initial_cluster_token,
-                    .is_listed = lists_name(c, c->name)},
+                    .is_listed = config_lists_member(c, c->name)},
         .election_ms = c->election_timeout_ms,
         .now_ms = runtime_fresh_ns() / 1000000,
         .transport = {ask, a}};

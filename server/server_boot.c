@@ -168,6 +168,23 @@ static uint64_t unflushed_bytes(void *ctx)
     return min_u64(UNFLUSHED_FACTOR * stats.live_bytes, tables->ops->flush_bytes_max(tables));
 }
 
+/* Members that were each restored without their identity flags would each lead a cluster of one. */
+static err_t check_sole_member(const struct config *c, const struct booted *b, char *report, size_t size)
+{
+    const struct cluster_info *cluster = b->first->cluster;
+    const struct member_info *self = cluster_info_member(cluster, b->member_id);
+
+    if (c->initial_member_count < 2 || cluster->member_count != 1 || self == NULL || self->name[0] == '\0' ||
+        config_lists_member(c, self->name))
+        return OK;
+    snprintf(report, size,
+             "the data directory holds a cluster of one member named %s, which --initial-cluster does not list. If it "
+             "was restored, restore it again with this member's --name, --initial-cluster and "
+             "--initial-advertise-peer-urls. To rename the member, start it once with a list of only itself",
+             self->name);
+    return ERR_CONFIG;
+}
+
 static err_t boot(const struct config *c, const struct server_tls *tls, struct logger *logger,
                   const struct auto_join *auto_join, uint64_t (*now_ns)(void), struct server_store *s, char *report,
                   size_t size)
@@ -232,6 +249,8 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
         err = boot_open(&o, report, size, &s->booted);
     if (err == OK && o.force_new_cluster && auto_join != NULL)
         err = force_once_record(o.disk);
+    if (err == OK && auto_join != NULL)
+        err = check_sole_member(c, &s->booted, report, size);
     config_forget_cluster(&discovered);
     arena_deinit(&arena);
     return err;

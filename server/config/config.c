@@ -92,6 +92,14 @@ bool config_given(const struct config *c, const char *flag)
     return c->given[config_table_index(f)];
 }
 
+bool config_lists_member(const struct config *c, const char *name)
+{
+    for (size_t i = 0; i < c->initial_member_count; i++)
+        if (strcmp(c->initial_members[i].name, name) == 0)
+            return true;
+    return false;
+}
+
 struct memory_shares config_memory(const struct config *c)
 {
     return memory_budget_shares((struct memory_budget){(uint64_t)c->memory_budget_bytes, c->cache_basis_bytes},

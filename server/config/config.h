@@ -181,6 +181,7 @@ MUST_CHECK err_t config_close_listeners(struct config *c, char *report, size_t r
 
 /* Was the flag of this name set by flag, variable or file? */
 bool config_given(const struct config *c, const char *flag);
+bool config_lists_member(const struct config *c, const char *name); /* in --initial-cluster */
 
 /* Every peer listener demands a certificate of a trusted CA. */
 bool config_authenticates_peers(const struct config *c);

@@ -69,7 +69,8 @@ static void wait_for_operator(struct auto_restore *a, const char *reason)
 {
     wait_for(a,
              "--auto-restore cannot restore the newest point: %s. Correct that, or stop orlop, delete its empty data "
-             "directory and choose a point with `orloputl backup restore --data-dir DIR --history ID`",
+             "directory and choose a point with `orloputl backup restore --data-dir DIR --history ID`, adding this "
+             "member's --name, --initial-cluster, --initial-cluster-token and --initial-advertise-peer-urls",
              reason);
 }
 

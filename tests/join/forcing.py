@@ -1,6 +1,6 @@
 """--force-new-cluster must not split a cluster whose members join by themselves."""
 from joining import await_problem, cluster_with_data, expect_refusal, expect_whole, lose_disk, members_of
-from testlib import ORLOPUTL, expect_equal, folder, run, test
+from testlib import ORLOPUTL, Cluster, Member, expect_equal, folder, run, test
 
 
 @test
@@ -47,3 +47,13 @@ def a_forgotten_flag_does_not_force_a_restored_member() -> None:
         member.launch("--force-new-cluster-on=m0")
     cluster[0].server.wait_log("ignoring --force-new-cluster")
     expect_whole(cluster)
+
+
+@test
+def members_restored_without_their_identity_do_not_start() -> None:
+    source, file = Member().start(), f"{folder()}/snapshot.db"
+    source.ctl("snapshot", "save", file)
+    member = Cluster("--auto-join")[0]
+    run(ORLOPUTL, "snapshot", "restore", file, f"--data-dir={member.data_dir}", f"--initial-cluster=default={member.peer_url}",
+        f"--initial-advertise-peer-urls={member.peer_url}")
+    expect_refusal(member, "a cluster of one member named default")
