@@ -676,10 +676,11 @@ static err_t next_segment(struct raft_log *l, uint64_t spare_bytes)
     return OK;
 }
 
-/* No zeroed segment will replace one that grows by large appends. It ends early, so that the log can be trimmed. */
+/* No zeroed segment will replace one that grows by large appends. It ends at a quarter of the log, so that the log can be
+ * trimmed. */
 static uint64_t current_limit(const struct raft_log *l)
 {
-    const uint64_t least = l->segment_bytes / SEGMENTS_USUAL, part = l->inner_bytes / SEGMENTS_USUAL;
+    const uint64_t least = l->segment_bytes / 16, part = l->inner_bytes / 4;
 
     if (l->zeroed || l->append_bytes < LARGE_APPEND_BYTES)
         return l->limit;

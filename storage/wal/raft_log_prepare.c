@@ -17,7 +17,10 @@
 #include "base/min.h"
 #include "storage/wal/raft_log_private.h"
 
-enum { SEGMENT_MS = 2000 }; /* a segment lasts long enough for the next one to be zeroed in time */
+enum {
+    SEGMENT_MS = 2000,   /* a segment lasts long enough for the next one to be zeroed in time */
+    SEGMENTS_USUAL = 16, /* a longer log gets larger segments instead of many more */
+};
 
 void raft_log_retire(struct raft_log *l, struct segment s)
 {

@@ -19,7 +19,6 @@
 #include "storage/wal/raft_log_frame.h"
 
 enum { SEGMENT_BYTES_DEFAULT = 64000000, HALVINGS_DEFAULT = 7, LOG_PATH_MAX = 4096, SEGMENT_NAME_BYTES = 38 };
-enum { SEGMENTS_USUAL = 16 }; /* a longer log gets larger segments instead of many more */
 
 /* Names beside the segments; etcd's tools ignore *.tmp. */
 #define NEW_NAME     "new.tmp"     /* a log under creation */
