@@ -38,10 +38,9 @@ int main()
     assert(seen == "vv");
 
     static_assert(std::is_nothrow_constructible_v<orlop::reply, orlop_reply *>);
-    orlop::reply listed = client->list("k");
-    std::move(listed).checked();
-    // NOLINTNEXTLINE(bugprone-use-after-move): programs for release 0.2.0 may rely on this
-    assert(listed.count() == 1);
+    orlop::reply listed(orlop_call(orlop_get(*client, orlop::bytes("k"))));
+    assert(!cancelled([&] { std::move(listed).checked(); }));
+    assert(listed.count() == 1); // programs for release 0.2.0 may rely on this
 
     std::thread waiter([&] { assert(cancelled([&] { quiet.next(); })); });
     quiet.close();
