@@ -40,9 +40,10 @@ struct joiner {
     uint64_t in_use_since;      /* 0: the name was free in the last round */
     char caller[URL_BYTES_MAX]; /* its URLs */
     bool sees_cluster;
-    bool found_cluster, remembered; /* of a sole founder; the second: CLUSTER_PATH exists */
-    struct bootstrap first;         /* the IDs of a new cluster */
-    uint64_t plan;                  /* 0: this member forms none, for the reason in `no_plan` */
+    bool found_cluster;     /* as a sole founder */
+    size_t stored_urls;     /* in CLUSTER_PATH */
+    struct bootstrap first; /* the IDs of a new cluster */
+    uint64_t plan;          /* 0: this member forms none, for the reason in `no_plan` */
     char no_plan[JOIN_TEXT_MAX], no_proposal[JOIN_TEXT_MAX];
     struct buf proposal;
     uint64_t proposal_digest;               /* 0: no proposal yet */
@@ -100,6 +101,21 @@ static void add_target(struct joiner *j, const char *url, bool hearsay)
     }
     if (j->target_count < TARGETS_MAX)
         j->targets[j->target_count++] = (struct target){.url = mem_strdup(url), .hearsay = hearsay};
+}
+
+static size_t count_member_urls(const struct joiner *j)
+{
+    size_t count = 0;
+
+    for (const struct target *t = j->targets; t < j->targets + j->target_count; t++)
+        count += !t->hearsay;
+    return count;
+}
+
+/* Members come and move, so a file from an earlier loss may lack every current URL. */
+static bool has_urls_to_store(const struct joiner *j)
+{
+    return j->found_cluster && j->stored_urls != count_member_urls(j);
 }
 
 void joiner_add_url(struct joiner *j, const char *url)
@@ -407,7 +423,7 @@ static void ask(struct joiner *j, size_t index)
     struct buf body = {0};
 
     *t = (struct target){.url = t->url, .hearsay = t->hearsay, .asked = true};
-    q.unopposed = q.unopposed && !t->hearsay && j->remembered == j->found_cluster;
+    q.unopposed = q.unopposed && !t->hearsay && !has_urls_to_store(j);
     join_request_encode(&q, &body);
     j->o.transport.ask(j->o.transport.ctx, t->url, j->round * TARGETS_MAX + index, buf_bytes(&body),
                        j->o.election_ms + 1000);
@@ -508,9 +524,9 @@ void joiner_recall(struct joiner *j, struct disk *disk)
 
     if (!is_sole_founder(j) || MUTANT(JOIN_FOUNDER_FORGETS))
         return;
-    j->found_cluster = j->remembered =
-        dir_file_read(disk, CLUSTER_PATH, (size_t)TARGETS_MAX * URL_BYTES_MAX, &urls) != ERR_NOT_FOUND;
+    j->found_cluster = dir_file_read(disk, CLUSTER_PATH, (size_t)TARGETS_MAX * URL_BYTES_MAX, &urls) != ERR_NOT_FOUND;
     add_url_list(j, buf_bytes(&urls), false);
+    j->stored_urls = j->found_cluster ? count_member_urls(j) : 0;
     buf_deinit(&urls);
 }
 
@@ -519,7 +535,7 @@ void joiner_remember(struct joiner *j, struct disk *disk)
     struct buf urls = {0};
     err_t err;
 
-    if (!j->found_cluster || j->remembered)
+    if (!has_urls_to_store(j))
         return;
     for (const struct target *t = j->targets; t < j->targets + j->target_count; t++)
         if (!t->hearsay)
@@ -528,8 +544,9 @@ void joiner_remember(struct joiner *j, struct disk *disk)
     buf_deinit(&urls);
     if (err == OK)
         err = disk->ops->sync_dir(disk, ".");
-    j->remembered = err == OK;
-    if (err != OK && j->outcome.kind == JOINER_WAITING)
+    if (err == OK)
+        j->stored_urls = count_member_urls(j);
+    else if (j->outcome.kind == JOINER_WAITING)
         wait_for(j, "cannot write " CLUSTER_PATH " in the data directory: %s", err_text(err));
 }
 
