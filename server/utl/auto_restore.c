@@ -22,6 +22,9 @@ enum {
     RETRY_MS_MAX = 60000,
 };
 
+#define WITH_IDENTITY                                                                                                  \
+    ", adding this member's --name, --initial-cluster, --initial-cluster-token and --initial-advertise-peer-urls"
+
 struct point {
     uint64_t cluster, writer, last; /* the end of the chosen route */
     uint64_t highest, written_ms;   /* revision and time of any object in the target */
@@ -69,8 +72,7 @@ static void wait_for_operator(struct auto_restore *a, const char *reason)
 {
     wait_for(a,
              "--auto-restore cannot restore the newest point: %s. Correct that, or stop orlop, delete its empty data "
-             "directory and choose a point with `orloputl backup restore --data-dir DIR --history ID`, adding this "
-             "member's --name, --initial-cluster, --initial-cluster-token and --initial-advertise-peer-urls",
+             "directory and choose a point with `orloputl backup restore --data-dir DIR --history ID`" WITH_IDENTITY,
              reason);
 }
 
@@ -185,7 +187,8 @@ static void propose_point(struct auto_restore *a, const struct backup_catalog *c
             a,
             "--auto-restore waits for the voter %s of the backed-up cluster, which --initial-cluster does not list and "
             "which may still have the data. Start it; if it is empty too, list it on all members. If it is gone "
-            "for good, stop orlop, delete its empty data directory and run `orloputl backup restore --data-dir DIR`",
+            "for good, stop orlop, delete its empty data directory and run `orloputl backup restore --data-dir "
+            "DIR`" WITH_IDENTITY,
             a->job.unlisted_voter);
     } else if (a->phase == STAGED) {
         a->result.proposes = true;
