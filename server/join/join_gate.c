@@ -497,7 +497,9 @@ static void judge(struct visit *v)
                 "client authentication is on, so --auto-join requires peer certificates: use https peer URLs with "
                 "--peer-client-cert-auth on every member");
     else if (q->from.cluster_id != 0 && q->from.cluster_id != o->own.from.cluster_id)
-        respond(v, JOIN_WAIT, "this data directory belongs to cluster %" PRIx64 ", but %s is in cluster %" PRIx64,
+        respond(v, JOIN_WAIT,
+                "this data directory belongs to cluster %" PRIx64 ", but %s is in cluster %" PRIx64
+                "; check which side has your keys, and move the other side's data away",
                 q->from.cluster_id, o->own.from.name, o->own.from.cluster_id);
     else if (q->from.state == JOIN_STATE_RUNNING)
         judge_member(v);

@@ -23,7 +23,8 @@ enum {
 };
 
 #define WITH_IDENTITY                                                                                                  \
-    ", adding this member's --name, --initial-cluster, --initial-cluster-token and --initial-advertise-peer-urls"
+    ", adding --target, any --backup-key-file, and this member's --name, --initial-cluster, "                          \
+    "--initial-cluster-token and --initial-advertise-peer-urls"
 
 struct point {
     uint64_t cluster, writer, last; /* the end of the chosen route */

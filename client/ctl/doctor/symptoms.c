@@ -176,7 +176,8 @@ static void look_at_quorum(struct doctor *d)
                     "--force-new-cluster.");
     if (voters == 1)
         doctor_tell(d, false, NULL, "the cluster has one voting member and tolerates no failure",
-                    "Three members tolerate one failure. Add members with orlopctl member add.");
+                    "Three members tolerate one failure. Add each with orlopctl member add --learner, start it, and "
+                    "promote it.");
     else if (voters % 2 == 0)
         doctor_tell(d, false, NULL,
                     ctl_text(d->c, "%zu voting members tolerate no more failures than %zu", voters, voters - 1),
