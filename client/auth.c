@@ -100,7 +100,8 @@ bool run_token_refused(struct orlop_stream *s, struct bytes why)
 
     while (i < ARRAY_LEN(texts) && !bytes_eq(why, texts[i]))
         i++;
-    if (i == ARRAY_LEN(texts))
+    /* Without a token, the server takes the client certificate's name for the user. */
+    if (i == ARRAY_LEN(texts) && !(s->skipped_login && bytes_eq(why, BYTES_LIT("etcdserver: permission denied"))))
         return false;
     if (s->token_number != c->token_number)
         return true; /* there is another one since */

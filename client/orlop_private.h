@@ -248,6 +248,7 @@ struct orlop_stream {
     unsigned refusals;           /* those of them with a rejected token or at a learner */
     uint64_t absent_ms;          /* since when nobody listens anywhere; 0: somebody did */
     uint64_t denied_ms;          /* since when its logins fail; 0: they do not */
+    bool skipped_login;          /* its call went without a token, because authentication was off */
     bool lasting;                /* it was there once: without a deadline it is tried for ever */
     struct list waits_for_token; /* in the client's list */
     uint64_t token_number;       /* of the client's, when the call was sent */

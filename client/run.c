@@ -234,6 +234,7 @@ void run_begin_call(struct orlop_stream *s, const char *path, struct bytes messa
         left = s->attempt_ms;
     s->heard = false;
     s->token_number = c->token_number;
+    s->skipped_login = c->no_auth;
     s->call =
         c->transport->start(c->transport, &(struct transport_call_options){.path = path,
                                                                            .timeout_ms = left == UINT64_MAX ? 0

@@ -1,5 +1,5 @@
 """A client with a user and password logs in again whenever its token is rejected."""
-from testlib import Member, test
+from testlib import ORLOPCTL, Authority, Member, test
 from user_programs import python
 
 
@@ -39,3 +39,21 @@ def a_request_that_waited_through_an_outage_logs_in_again():
         connections[0].shutdown(socket.SHUT_RDWR)
         assert etcd.get("filler") == b"9"
     ''', *(member.url for member in members))
+
+
+@test
+def a_client_with_a_certificate_logs_in_when_authentication_is_enabled():
+    identity = Authority().issue("nobody")
+    member = Member("--bcrypt-cost=4", *identity.server_flags(), f"--trusted-ca-file={identity.ca}", "--client-cert-auth")
+    member.url = member.url.replace("http:", "https:")
+    python('''
+        import subprocess
+        url, cert, key, ca, ctl = sys.argv[1:]
+        etcd = orlop.Client(url, cert_file=cert, key_file=key, ca_file=ca, user="root", password="secret", timeout=120)
+        watch = etcd.watch("k", check=True)
+        for words in "user add root:secret", "auth enable":
+            subprocess.run([ctl, f"--endpoints={url}", f"--cert={cert}", f"--key={key}", f"--cacert={ca}", "--dial-timeout=120s",
+                            "--command-timeout=120s", *words.split()], check=True, capture_output=True)
+        etcd.put("k", "v")
+        assert watch.next().value == b"v"
+    ''', member.start().url, *identity, ORLOPCTL)
