@@ -25,9 +25,10 @@ static struct reads *reads_of(const struct node *n)
     return n->parts[PART_READS];
 }
 
+/* A learner can apply a committed entry, and show it to a client, before the sole voter has. */
 bool node_reads_now(const struct node *n)
 {
-    return (n->alone || MUTANT(READ_NOT_ASKED)) && n->life == LIFE_READY;
+    return ((n->alone && n->conf.learner_count == 0) || MUTANT(READ_NOT_ASKED)) && n->life == LIFE_READY;
 }
 
 void node_read(struct node *n, struct node_read *r)
