@@ -396,10 +396,11 @@ Test(node_member, a_learner_joins_and_is_promoted_only_when_it_has_caught_up)
 
     play_init(&p, 1, true);
     pass(&p, 200);
-    cr_assert(node_is_ready(p.node));
+    cr_assert(node_reads_now(p.node));
     cr_assert_eq(node_member_add(p.node, &add.member, &url, 1, true), STATUS_OK);
     settle(&p);
     cr_assert(add.done);
+    cr_expect_not(node_reads_now(p.node), "the learner may be ahead of the voter's view");
     cr_expect_eq(add.status, STATUS_OK);
     cr_expect_eq(add.members, 2);
     /* SHA-1 of the URL and the second: 1700000000 and what passed since */
