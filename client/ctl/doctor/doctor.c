@@ -278,13 +278,16 @@ static void check_twin(struct doctor *d, const struct patient *a)
 {
     const struct patient *p = d->patients;
     const Etcdserverpb__MemberListResponse *m;
+    struct orlop_client *client;
     const char *why;
 
     while (p->member->id != a->status->header->member_id)
         p++;
     if (p->status == a->status)
         return;
-    m = list_members(d->c, ctl_client_of(d->c, a->endpoint), &why);
+    client = ctl_client_of(d->c, a->endpoint);
+    m = list_members(d->c, client, &why);
+    orlop_client_free(client);
     for (size_t i = 0; m != NULL && i < m->n_members; i++) {
         if (m->members[i]->id != p->member->id || same_names(m->members[i], p->member))
             continue;
