@@ -348,8 +348,11 @@ static void enter(struct place *p);
 
 static void said(struct place *p, const Etcdserverpb__TxnResponse *reply)
 {
+    const bool made = p->made;
+
     p->made = false; /* its version is no longer 1 */
     if (is_abandoned(p)) {
+        p->contested = p->contested || made; /* nobody else would delete it */
         abandon(p);
     } else if (reply->succeeded) {
         look(p);

@@ -473,6 +473,32 @@ Test(lock_waiters, who_comes_again_takes_over)
     world_free(w);
 }
 
+Test(lock_waiters, a_successor_that_goes_away_while_it_writes_its_value_leaves_no_key)
+{
+    struct world *w = world_new();
+    struct grpc_call *holder, *call = mem_zalloc(sizeof *call);
+
+    grant(w, 1);
+    grant(w, 2);
+    holder = lock(w, 1);
+    apply_all(w);
+    close_call(lock(w, 2));
+    lock_waiters_enter(call, &w->server,
+                       &(struct lock_request){.name = BYTES_LIT("l"),
+                                              .value = BYTES_LIT("v"),
+                                              .news = true,
+                                              .lease = 2,
+                                              .lost = "expired",
+                                              .told = told});
+    apply_one(w);
+    apply_one(w);
+    close_call(call);
+    apply_all(w);
+    cr_expect_eq(keys(w), 1);
+    close_call(holder);
+    world_free(w);
+}
+
 Test(lock_waiters, repeats_that_go_away_do_not_release_a_lock_that_is_held)
 {
     struct world *const w = world_new();
