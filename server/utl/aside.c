@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/os/folders.h"
 #include "base/mem.h"
+#include "base/os/folders.h"
 
 #define PART_IN_DIR   "orloputl.part"
 #define PART_IN_PLACE "orlop.part" /* of its own: it may hold the old member for a moment */
@@ -258,6 +258,15 @@ static err_t change_places(struct utl *u, struct aside *a)
         return replace(u, a);
     a->committed = true; /* what is in a->part is the old one from here on */
     return rename(a->from, a->old) == 0 ? OK : failed(u, "move the result to", a->old);
+}
+
+err_t aside_vacate(struct utl *u, struct aside *a)
+{
+    if (rename(a->to, a->old) != 0 && errno != ENOENT)
+        return failed(u, "rename", a->to);
+    mem_free(a->old);
+    a->old = NULL;
+    return OK;
 }
 
 err_t aside_commit(struct utl *u, struct aside *a)

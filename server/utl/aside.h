@@ -32,6 +32,8 @@ MUST_CHECK err_t aside_settle(struct utl *u, const char *path, const char *keep_
 MUST_CHECK err_t aside_dir(struct utl *u, const char *path, struct aside *out);
 /* `path` must not exist. The descriptor is a->lock. */
 MUST_CHECK err_t aside_file(struct utl *u, const char *path, struct aside *out);
+/* With `keep_as`: renames the old member now, if there is one. No crash can then leave it under a name that is removed. */
+MUST_CHECK err_t aside_vacate(struct utl *u, struct aside *a);
 /* The contents are synced: gives it its name, durably. */
 MUST_CHECK err_t aside_commit(struct utl *u, struct aside *a);
 /* Takes the name back: another output that belongs to this one did not get its own. */

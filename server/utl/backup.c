@@ -10,6 +10,7 @@
 #include "server/utl/backup.h"
 #include "server/utl/backup_member.h"
 #include "server/utl/new_cluster.h"
+#include "server/utl/old_member.h"
 #include "server/utl/stored_member.h"
 
 static atomic_bool stop;
@@ -300,14 +301,21 @@ static void print_member(const char *data_dir, const struct backup_job *j, const
 static err_t restore_member(struct utl *u, struct backup_job *j, const struct config *config)
 {
     const char *data_dir = line_text(&u->line, "data-dir");
+    const bool replaces = line_has(&u->line, "set-aside");
+    struct old_member old = {.lock = -1};
     struct new_member m = {0};
-    err_t err = new_member_begin(u, data_dir, line_text(&u->line, "wal-dir"), NULL, &m);
+    err_t err = replaces ? old_member_open(u, data_dir, &old) : OK;
 
     if (err == OK)
+        err = new_member_begin(u, data_dir, line_text(&u->line, "wal-dir"), replaces ? old.keep_as : NULL, &m);
+    if (err == OK)
         err = backup_job_fill_member(u, j, config, &m);
+    if (err == OK && replaces)
+        err = old_member_set_aside(u, &old, &m.data);
     if (err == OK)
         err = new_member_commit(u, &m);
     new_member_deinit(&m);
+    old_member_close(&old);
     if (err == OK)
         print_member(data_dir, j, config);
     return err;
@@ -317,7 +325,8 @@ static err_t restore_member(struct utl *u, struct backup_job *j, const struct co
 static err_t read_output(struct utl *u, struct backup_job *j, struct new_cluster *cluster)
 {
     static const char *const of_member[] = {
-        "wal-dir", "name", "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls", "bump-revision"};
+        "wal-dir",       "name",     "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls",
+        "bump-revision", "set-aside"};
     const bool to_member = line_has(&u->line, "data-dir");
     err_t err;
 
@@ -328,6 +337,8 @@ static err_t read_output(struct utl *u, struct backup_job *j, struct new_cluster
             return utl_misused(u, "--%s requires --data-dir", of_member[i]);
     if (!to_member)
         return OK;
+    if (line_has(&u->line, "set-aside") && line_has(&u->line, "wal-dir"))
+        return utl_misused(u, "--set-aside does not work with --wal-dir: move both directories away yourself");
     if (line_int(&u->line, "bump-revision") < 0)
         return utl_misused(u, "--bump-revision must not be negative");
     j->bump = line_given(&u->line, "bump-revision") ? line_int(&u->line, "bump-revision") : BACKUP_BUMP_AUTO;

@@ -49,6 +49,7 @@ static const struct flag backup_restore_flags[] = {
     {"allow-diverged", 0, FLAG_SWITCH, NULL, "also use base backups from a member that had a CORRUPT alarm"},
     {"allow-unencrypted", 0, FLAG_SWITCH, NULL, "with --backup-key-file, also use objects that are not encrypted"},
     {"data-dir", 0, FLAG_TEXT, NULL, "create this data directory instead of FILE"},
+    {"set-aside", 0, FLAG_SWITCH, NULL, "accept a --data-dir with data, and keep that in member.before-restore-N"},
     {"wal-dir", 0, FLAG_TEXT, NULL, "a separate directory for the new WAL"},
     {"name", 0, FLAG_TEXT, NULL, "the member's name; this and the next three flags default as in the server"},
     {"initial-cluster", 0, FLAG_TEXT, NULL, "all members of the new cluster, as NAME=URL,NAME=URL"},

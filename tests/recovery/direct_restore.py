@@ -50,6 +50,36 @@ def a_backup_becomes_a_cluster_in_one_command():
 
 
 @test
+def old_data_is_set_aside_only_for_a_complete_restore():
+    target = f"file://{folder()}"
+    member = Member(f"--backup-target={target}").start()
+    until(lambda: copies(member) > 0, "the first base backup")
+    first = member.put("k", "first")
+    wait_backed_up(target, member.put("k", "last"))
+
+    def refused(*flags):
+        before = sorted(os.listdir(member.data_dir))
+        done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", *member.identity_flags(), "--set-aside", *flags)
+        expect(done.returncode != 0 and sorted(os.listdir(member.data_dir)) == before, f"{flags}: {done}")
+        return done.stderr
+    expect("is in use" in refused(), "a running member")
+    member.kill()
+    expect("ends at revision" in refused("--revision=999"), "a revision that the backup lacks")
+    expect("--wal-dir" in refused(f"--wal-dir={folder()}"), "a separate WAL")
+
+    restore(target, new := Member(), "--set-aside")
+    expect_equal(os.listdir(new.data_dir), ["member"], "a directory that had no data")
+    for _ in range(2):
+        restore(target, member, "--set-aside", f"--revision={first}")
+    expect_equal(sorted(os.listdir(member.data_dir)), ["member", "member.before-restore-1", "member.before-restore-2"], "the directory")
+    expect_equal(member.start().contents(), {"k": "first"}, "the restored keys")
+    member.kill()
+    shutil.rmtree(f"{member.data_dir}/member")
+    os.rename(f"{member.data_dir}/member.before-restore-1", f"{member.data_dir}/member")
+    expect_equal(member.start().contents(), {"k": "last"}, "the keys that were set aside")
+
+
+@test
 def a_failed_restore_leaves_no_directory():
     place, data_dir = Path(folder()), Path(folder(), "new", "data")
     target = f"file://{place}"

@@ -1,0 +1,20 @@
+/* old_member -- the data that a restore with --set-aside replaces. It is renamed, never read or deleted, so it may be
+ * corrupt or missing. */
+#ifndef ORLOP_SERVER_UTL_OLD_MEMBER_H
+#define ORLOP_SERVER_UTL_OLD_MEMBER_H
+
+#include "server/utl/aside.h"
+
+struct old_member {
+    const char *data_dir;
+    char keep_as[48]; /* a name that is free in the data directory */
+    int lock;         /* -1: there is no member */
+};
+
+/* Refuses a member that runs, and keeps it from starting. */
+MUST_CHECK err_t old_member_open(struct utl *u, const char *data_dir, struct old_member *out);
+/* `successor` was begun with m->keep_as, and is complete. */
+MUST_CHECK err_t old_member_set_aside(struct utl *u, struct old_member *m, struct aside *successor);
+void old_member_close(struct old_member *m); /* also after a failed open */
+
+#endif
