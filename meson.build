@@ -71,14 +71,21 @@ endif
 
 # A static program loads nothing while it runs.
 static_system = get_option('prefer_static') ? files('server/main/static_system.c') : []
-static_sources = get_option('prefer_static') ? static_system + files('server/backup/s3/s3_linked.c') : []
-static_deps = get_option('prefer_static') ? [dependency('libcurl', include_type: 'system')] : []
 
 arm_sources = host_machine.cpu_family() == 'arm' ? files('server/main/readdir32.c') : []
+server_sources = files('server/main/main.c', 'server/main/subcommand.c') + arm_sources
 
-# Here, so that it stands at the top of the build folder.
-executable('orlop', 'server/main/main.c', 'server/main/subcommand.c', static_sources, arm_sources, dependencies: [in_place_dep, static_deps], install: true)
-orloputl = executable('orloputl', utl_sources, static_sources, arm_sources, dependencies: [utl_deps, static_deps], install: true)
+# Here, so that they stand at the top of the build folder.
+if get_option('prefer_static')
+    # One file with two names, because each would carry its own RocksDB and OpenSSL.
+    orlop = executable('orlop', server_sources, utl_sources, static_system, 'server/backup/s3/s3_linked.c',
+        c_args: '-DORLOP_WITH_UTL', dependencies: [utl_deps, dependency('libcurl', include_type: 'system')], install: true)
+    orloputl = custom_target('orloputl', input: orlop, output: 'orloputl', command: ['ln', '-f', '@INPUT@', '@OUTPUT@'],
+        install: true, install_dir: get_option('bindir'))
+else
+    executable('orlop', server_sources, dependencies: in_place_dep, install: true)
+    orloputl = executable('orloputl', 'server/utl/orloputl.c', utl_sources, arm_sources, dependencies: utl_deps, install: true)
+endif
 orlopctl = executable('orlopctl', ctl_sources, static_system, dependencies: ctl_deps, install: true, install_rpath: lib_from_bin)
 install_man('docs/orlop.1')
 

@@ -54,8 +54,8 @@ struct command {
         NULL, NULL, NULL, {NULL}, NULL, NULL                                                                           \
     }
 
-/* The one of this executable. */
-extern const struct program {
+/* The one of this process. It does not change once the command line is read. */
+extern struct program {
     const char *name;               /* "orlopctl" */
     const char *purpose;            /* "talk to an orlop or etcd cluster" */
     const char *about;              /* the first things to know, in lines */

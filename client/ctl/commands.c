@@ -397,7 +397,7 @@ static const char *const of_files[] = {"orloputl snapshot restore",
                                        "orloputl backup",
                                        NULL};
 
-const struct program program = {
+struct program program = {
     .name = "orlopctl",
     .purpose = "command-line client for orlop and etcd",
     .about = "It has etcdctl's commands, flags, output and exit status, and adds its own.\n",

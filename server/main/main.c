@@ -34,6 +34,7 @@
 #include "server/utl/auto_restore.h"
 #include "server/utl/in_place.h"
 #include "server/utl/owner.h"
+#include "server/utl/utl.h"
 
 enum { GIVE_BACK_S = 5 };
 
@@ -331,7 +332,7 @@ static int run_subcommand(int argc, char **argv)
     return end_with(status);
 }
 
-int main(int argc, char **argv)
+static int run_server(int argc, char **argv)
 {
     struct config *config;
     struct config_exit exit_with;
@@ -378,4 +379,14 @@ int main(int argc, char **argv)
     log_close(log);
     config_free(config);
     return end_with(status);
+}
+
+int main(int argc, char **argv)
+{
+#ifdef ORLOP_WITH_UTL
+    /* Not an exact match, so that etcdutl and a copy such as orloputl-0.3.0 do not start a server. */
+    if (argc > 0 && strstr(basename(argv[0]), "utl") != NULL)
+        return utl_main(argc, argv);
+#endif
+    return run_server(argc, argv);
 }

@@ -37,7 +37,7 @@ static const struct command commands[] = {
     {NULL, NULL, NULL, {NULL}, NULL, NULL},
 };
 
-const struct program program = {
+struct program program = {
     .name = "orlop",
     .purpose = "run a cluster member, or a gateway to a cluster",
     .about = "Without a command, orlop runs a member: see orlop --help.\n",

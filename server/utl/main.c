@@ -196,7 +196,7 @@ static const char *const etcdutls[] = {"completion", "defrag",   "hashkv",  "hel
 
 static const char *const of_servers[] = {"orlopctl snapshot save", "orlopctl adopt", NULL};
 
-const struct program program = {
+static const struct program orloputl = {
     .name = "orloputl",
     .purpose = "work on backup files and on the data directories of stopped members",
     .about = "It needs no running server. A command that fails or is interrupted leaves no partial output.\n",
@@ -311,12 +311,13 @@ static err_t run(struct utl *u)
     return c->run.utl(u);
 }
 
-int main(int argc, char **argv)
+int utl_main(int argc, char **argv)
 {
     struct utl u = {0};
     err_t err;
     int status;
 
+    program = orloputl;
     umask(077); /* data is nobody else's business */
     sigemptyset(&u.signals);
     sigaddset(&u.signals, SIGINT);

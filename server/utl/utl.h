@@ -12,7 +12,7 @@
  *   k3s/            reads the datastores of k3s for import.c
  *   status.c, restore.c, ...    one file per command
  *
- * The server links what it needs for the last of these, and none of the commands.
+ * The server links what it needs for the last of these. Only the static one has the commands too.
  *
  * A command reads everything it is given as foreign bytes. What it makes appears whole or not at
  * all: whoever interrupts it, and every error, finds the names as they were before. */
@@ -44,6 +44,8 @@ struct utl {
     struct logger *logger; /* of a server, which hears of the progress in place of the terminal, or NULL */
     int64_t told_s;        /* when it last did */
 };
+
+int utl_main(int argc, char **argv); /* returns the exit status */
 
 /* Notes what went wrong, for people, and returns `err`. */
 err_t utl_fail(struct utl *u, err_t err, const char *format, ...) __attribute__((format(printf, 3, 4)));

@@ -36,7 +36,7 @@ def the_archives_are_small_reproducible_and_without_a_shell():
         layer.extractall(root := folder())
         with open(f"{root}/etc/ssl/certs/ca-certificates.crt") as file:
             expect(file.read().count("BEGIN CERTIFICATE") > 100, "too few CA certificates")
-        for command in "etcd --version", "etcdctl version", "etcdutl version":
+        for command in "etcd --version", "etcdctl version", "etcdutl version", "orloputl version":
             expect("3.7" in run(f"qemu-{cpu}", *f"{root}/usr/local/bin/{command}".split()), f"{arch}: {command}")
 
 

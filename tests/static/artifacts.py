@@ -24,6 +24,7 @@ def tarball(architecture):
     run("tar", "-xzf", archive, "--strip-components=1", cwd=here)
     names = sorted(file.name for file in here.iterdir())
     expect_equal(names, ["LICENSE", "THIRD-PARTY-LICENSES", "orlop", "orlopctl", "orloputl"], "the files")
+    expect((here / "orloputl").samefile(here / "orlop"), "orloputl is a second copy")
     licenses = (here / "THIRD-PARTY-LICENSES").read_text()
     for name in "rocksdb", "openssl", "glibc", "curl", "sqlite3":
         expect(re.search(rf"^{name} +\d\S+ +\S", licenses, re.M) and f"== {name} ==" in licenses, f"the license of {name} is missing")

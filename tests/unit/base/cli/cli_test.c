@@ -30,12 +30,12 @@ static const struct command commands[] = {
 static const char *const etcds[] = {"get",    "del",   "defrag", "txn",     "watch", "compaction",
                                     "member", "lease", "help",   "version", NULL};
 static const char *const elsewhere[] = {"other restore", "other member add-many", NULL};
-const struct program program = {.elsewhere = elsewhere,
-                                .name = "tool",
-                                .commands = commands,
-                                .flags = global_flags,
-                                .environment = {"TOOL_"},
-                                .etcds = etcds};
+struct program program = {.elsewhere = elsewhere,
+                          .name = "tool",
+                          .commands = commands,
+                          .flags = global_flags,
+                          .environment = {"TOOL_"},
+                          .etcds = etcds};
 
 static struct arena arena;
 
