@@ -3,12 +3,14 @@ import json
 import re
 import secrets
 import shlex
+import textwrap
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from control_plane import ControlPlane
 from engine import CHART
 from kubelet import Kubelet
-from testlib import ORLOP, ROOT, Server, attempt, expect, expect_equal, run, test
+from testlib import ORLOP, ROOT, Failed, Server, attempt, backup_ranges, expect, expect_equal, run, test, until
 
 CONTROLLERS = "statefulset,job,garbagecollector,disruption,serviceaccount,pvc-protection"
 CLAIM = """{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backup},
@@ -16,6 +18,12 @@ CLAIM = """{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backup
 CRD = """{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: PLURAL.monitoring.coreos.com},
           spec: {group: monitoring.coreos.com, scope: Namespaced, names: {kind: KIND, plural: PLURAL}, versions: [{name: v1, served: true,
           storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}"""
+
+
+def manual(section):
+    """The `sh` blocks of a section of the manual, each as a list of commands."""
+    text = Path(ROOT, "docs/deploy/helm.md").read_text().split(f"\n## {section}\n")[1].split("\n## ")[0]
+    return [textwrap.dedent(block).replace("\\\n", "").splitlines() for block in re.findall(r"```sh\n(.*?) *```", text, re.S)]
 
 
 class Release:
@@ -30,11 +38,49 @@ class Release:
         self.plane.kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")
         self.kubelet = Kubelet(self.plane, "default")
 
-    def helm(self, *words, fails=False):
-        process = Server(words, program="helm", env=self.plane.env)
-        self.kubelet.wait(lambda: not process.running, f"helm {words}")
+    def run(self, *words, fails=False):
+        process = Server(words[1:], program=words[0], env=self.plane.env, cwd=ROOT)
+        self.kubelet.wait(lambda: not process.running, str(words))
         said = process.output() + process.text()
-        expect(bool(process.wait_exit()) == fails, f"helm {words}: exit status {process.wait_exit()}: {said}")
+        logs = [pod.container.text()[-500:] for pod in self.kubelet.pods.values() if pod.reported[0] == "Failed"]
+        expect(bool(process.wait_exit()) == fails, f"{words}: exit status {process.wait_exit()}: {said} {logs}")
+        return said
+
+    def helm(self, *words, **options):
+        return self.run("helm", *words, **options)
+
+    def _logs(self, words):
+        jobs = words[:2] if words[0] == "-l" else [words[0].removeprefix("job/")]
+        uids = re.findall(r"controller-uid: (\S+)", self.plane.kubectl("get", "jobs", *jobs, "-o=yaml"))
+        containers = [pod.container for pod in self.kubelet.pods.values() if pod.labels.get("controller-uid") in uids]
+        return "".join(container.output() + container.text() for container in containers)
+
+    def _exec(self, pod, command):
+        """Waits for success, as the manual does for `doctor`."""
+        results = []
+
+        def succeeds():
+            results.extend(p.container.exec(*command) for p in self.kubelet.pods.values() if p.name == pod)
+            return results and results[-1].returncode == 0
+        try:
+            self.kubelet.wait(succeeds, str(command))
+        except Failed as failure:
+            raise Failed(f"{results[-1:]}: {failure}") from None
+        return results[-1].stdout
+
+    def follow(self, commands, fails=False):
+        """Runs a block of the manual, and returns the output. `fails`: its first command must fail.
+
+        `kubectl logs` and `kubectl exec` need a real kubelet, so podman does their work."""
+        said = ""
+        for command in commands:
+            words = shlex.split(command)
+            if words[:2] == ["kubectl", "logs"]:
+                said += self._logs(words[2:])
+            elif words[:2] == ["kubectl", "exec"]:
+                said += self._exec(words[2], words[4:])
+            else:
+                said += self.run(*words, fails=fails and command == commands[0])
         return said
 
     def upgrade(self, settings, **options):
@@ -114,13 +160,12 @@ def a_lost_quorum_is_recovered_from_one_pod():
     release.kubelet.wait(lambda: len(release.kubelet.get("persistentvolumeclaims")["items"]) == 1, "the claims to go")
     release.plane.kubectl("delete", "pod", "orlop-0", "orlop-2")
     release.kubelet.pending = set()
-    release.plane.kubectl("create", "configmap", "orlop-force-new-cluster", "--from-literal=pod=orlop-1")
-    release.plane.kubectl("delete", "pod", "orlop-1")
+    force, finish = manual("Recover from lost quorum")
+    release.follow(force)
     ids = release.settle(3)
     release.plane.kubectl("delete", "pod", "orlop-0", "orlop-1", "orlop-2")  # with the ConfigMap still there
     expect_equal(release.settle(3), ids, "the members after a restart")
-    release.plane.kubectl("delete", "configmap", "orlop-force-new-cluster")
-    release.plane.kubectl("delete", "pod", "orlop-1")
+    release.follow(finish)
     expect_equal(release.settle(3), ids, "the members at the end")
 
 
@@ -185,6 +230,127 @@ def an_encrypted_backup_is_restored_after_a_total_loss():
         expect_equal(set(re.findall(r'\b(?:etcd|orlop)_\w+(\{job="default/orlop")?', rule["expr"])), {'{job="default/orlop"'}, rule["expr"])
 
 
+class BackedUpRelease(Release):
+    """With an encrypted backup in a claim, and the steps of "Restore" in the manual."""
+    SETTINGS = "backup.existingClaim=backup,backup.keySecret=backup-key"
+
+    def __init__(self):
+        super().__init__()
+        self.list_step, self.stop_step, self.restore_step, self.start_step = manual("Restore")
+        self.key = secrets.token_hex(32)
+        self.plane.kubectl("create", "-f-", stdin=CLAIM)
+        self.set_key(self.key)
+        self.upgrade(self.SETTINGS)
+        self.settle(3)
+
+    def set_key(self, key):
+        self.plane.kubectl("delete", "secret", "backup-key", "--ignore-not-found")
+        self.plane.kubectl("create", "secret", "generic", "backup-key", f"--from-literal=backup.key={key}")
+
+    def backed_up_revision(self):
+        """Waits until the backup has the cluster's revision."""
+        revision = json.loads(self.ctl("get", "key0", "-w=json"))["header"]["revision"]
+        target = f"file://{self.kubelet.claim('backup')}"
+        self.kubelet.wait(lambda: any(r["toRevision"] == revision for r in backup_ranges(target)), f"revision {revision} in the backup")
+        return revision
+
+    def history_of(self, revision):
+        rows = re.findall(r"(\d+) │ +\S+ │ +(\d+) │ +\d+ │ +(\w+) │$", said := self.follow(self.list_step), re.M)
+        found = [history for first, last, history in rows if int(first) <= revision <= int(last)]
+        expect(len(found) == 1, f"the history of revision {revision}: {said}")
+        return found[0]
+
+    def restore(self, history, point="", **options):
+        first, *others = self.restore_step
+        return self.follow([first.replace("HISTORY", history) + (point and f" --set {point}"), *others], **options)
+
+    def data(self):
+        """The entries of the three data directories."""
+        return [sorted(path.name for path in self.kubelet.claim(f"data-orlop-{i}").glob("data/*")) for i in range(3)]
+
+    def lose_everything(self):
+        """Leaves only the backup and its key."""
+        self.helm("uninstall", "orlop")
+        self.kubelet.wait(lambda: not self.kubelet.pods, "the pods to go")
+        self.run("kubectl", "delete", "pvc,secret", "-l", "app.kubernetes.io/instance=orlop")
+
+
+@test
+def the_manual_restores_earlier_and_newest_points():
+    release = BackedUpRelease()
+    early, early_keys = release.backed_up_revision(), dict(release.keys)
+    then = datetime.now(UTC) + timedelta(seconds=0.5)  # a point may lack the writes of its last 250 ms
+    until(lambda: datetime.now(UTC) > then, "that time to pass")
+    release.settle(3)
+    last, last_keys = release.backed_up_revision(), dict(release.keys)
+    history = release.history_of(early)
+    expect("stopped=true first" in release.restore(history, fails=True), "a restore began under running members")
+
+    release.follow(release.stop_step)
+    before = release.data()
+    expect("a date and a zone" in release.restore(history, "time=10m", fails=True), "a relative time was accepted")
+    expect("ends at revision" in release.restore(history, "revision=999999", fails=True), "a revision that the backup lacks")
+    release.set_key(secrets.token_hex(32))
+    expect("encrypted with key" in release.restore(history, fails=True), "a wrong key")
+    release.set_key(release.key)
+    expect_equal(release.data(), before, "the volumes after the failures")
+
+    (obstacle := release.kubelet.claim("data-orlop-1") / "data/member/LOCK").chmod(0)
+    expect_equal(release.restore(history, fails=True).count("Restored revision"), 2, "the Jobs that succeeded")
+    obstacle.chmod(0o600)
+    expect("has not succeeded" in release.follow(release.start_step[:1], fails=True), "the members started after a partial restore")
+
+    release.run("kubectl", "delete", "job", "-l", "app.kubernetes.io/instance=orlop-restore")
+    release.run("kubectl", "delete", "pvc", "data-orlop-2")
+    said = release.restore(history, f"time={then.isoformat(timespec='milliseconds')}")
+    expect_equal(re.findall(r"Restored revision (\d+)", said), [str(early)] * 3, "the restored revisions")
+    expect_equal([sum("before-restore" in name for name in names) for names in release.data()], [2, 1, 0], "the copies of old data")
+    release.follow(release.start_step)
+    release.keys = early_keys
+    release.settle(3)
+    served = release.backed_up_revision()
+    expect(served > last, f"the revision went back from {last} to {served}")
+
+    release.lose_everything()
+    release.upgrade(f"{release.SETTINGS},backup.autoRestore=true,stopped=true")
+    history = release.history_of(last)
+    release.follow(release.stop_step)
+    release.restore(history)
+    release.follow(release.start_step)
+    release.keys = last_keys
+    release.settle(3)
+    expect(release.backed_up_revision() > served + 1000, "the second restore reused revisions of the first")
+
+    release.lose_volume("orlop-1")
+    release.settle(3)
+    release.upgrade("replicas=5")
+    release.settle(5)
+    release.backed_up_revision()
+    release.lose_everything()
+    release.upgrade(f"{release.SETTINGS},backup.autoRestore=true,replicas=5")
+    release.settle(5)
+
+
+@test
+def no_member_starts_after_a_failed_restore():
+    """Not even without Helm. On empty volumes they would form an empty cluster."""
+    release = BackedUpRelease()
+    revision = release.backed_up_revision()
+    release.set_key(secrets.token_hex(32))
+    expect("encrypted with key" in release.follow(release.list_step, fails=True), "the list did not check the key")
+    release.set_key(release.key)
+    history = release.history_of(revision)
+    release.follow(release.stop_step)
+    release.restore(history, f"revision={revision + 1}", fails=True)
+    release.run("kubectl", "scale", "statefulset/orlop", "--replicas=3")
+    members = release.kubelet.wait(lambda: [p.container for p in release.kubelet.pods.values() if p.name == "orlop-0"], "a pod")
+    expect(members[0].wait_exit() != 0 and "has not succeeded" in members[0].text(), members[0].text()[:500])
+
+    release.run("kubectl", "delete", "job,configmap", "-l", "app.kubernetes.io/instance=orlop-restore")
+    release.follow(release.start_step)
+    release.settle(3)
+
+
 @test
 def the_api_server_accepts_every_option():
     plane = Release().plane
@@ -192,13 +358,15 @@ def the_api_server_accepts_every_option():
                      "tls.memberSecret=a,tls.clientSecret=b,backup.target=s3://a/b,backup.credentialsSecret=c,backup.keySecret=d,"
                      "storage.className=e,image.pullSecrets={f},extraArgs={--log-level=warn},extraEnv[0].name=G,extraEnv[0].value=h,"
                      "nodeSelector.i=j,tolerations[0].operator=Exists,podAnnotations.k=l,priorityClassName=m,serviceAccountName=n"):
-        rendered = run("helm", "template", "x" * 40, CHART, "--kube-version=1.36.0", f"--set={settings}")
+        rendered = run("helm", "template", "x" * 39, CHART, "--kube-version=1.36.0", f"--set={settings}")
         done = attempt("kubectl", "create", "--dry-run=server", "--validate=strict", "-f-", stdin=rendered, env=plane.env)
         expect_equal((done.returncode, done.stderr), (0, ""), settings)
 
 
 @test
 def bad_values_are_refused():
+    done = attempt("helm", "template", "orlop", f"{CHART}-restore", "--kube-version=1.36.0")
+    expect("with the suffix -restore" in done.stderr, f"the restore could replace the cluster's release: {done.stderr}")
     run("helm", "lint", "--strict", "--kube-version=1.36.0", CHART)
     for settings, reason in (("replicas=2", "replicas"), ("replica=5", "replica"), ("backup.target=file:///x", "target"),
                              ("backup.autoRestore=true", "need backup.target"), ("tls.memberSecret=a", "or neither"),

@@ -33,6 +33,8 @@ class Pod:
                 (directory / key).write_bytes(base64.b64decode(value))
                 os.chown(directory / key, 0, group)
                 os.chmod(directory / key, volume["secret"]["defaultMode"])
+        elif "emptyDir" in volume:
+            directory = Path(folder())
         else:
             directory = self.kubelet.claim(volume["persistentVolumeClaim"]["claimName"])
         os.chown(directory, 0, group)
@@ -49,7 +51,8 @@ class Pod:
             if source := variable.get("valueFrom", {}).get("configMapKeyRef"):
                 found = self.kubelet.get("configmaps", source["name"])
                 expect(found or source.get("optional"), f"there is no ConfigMap {source['name']}")
-                env.update({variable["name"]: found["data"][source["key"]]} if found else {})
+                if found and source["key"] in found.get("data", {}):
+                    env[variable["name"]] = found["data"][source["key"]]
                 continue
             field = variable.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath")
             env[variable["name"]] = self.name if field == "metadata.name" else expand(variable["value"])

@@ -53,10 +53,11 @@ def every_alert_has_a_runbook():
 
 @test
 def the_image_tag_and_the_chart_follow_the_version():
-    header, chart = Path(ROOT, "base/version.h").read_text(), Path(ROOT, "deploy/helm/orlop/Chart.yaml").read_text()
+    header = Path(ROOT, "base/version.h").read_text()
     version = re.findall(r'ORLOP_VERSION +"(.*)"', header)[0]
     major, minor, patch = map(int, version.split("."))
-    expect_equal(re.findall(r"^version: (.*)", chart, re.M), [version], "the chart's version")
+    for chart in Path(ROOT, "deploy/helm").glob("*/Chart.yaml"):
+        expect_equal(re.findall(r"^version: (.*)", chart.read_text(), re.M), [version], f"the version in {chart}")
     for name in ["base/version.h", "deploy/helm/orlop/Chart.yaml", *MANUAL]:
         numbers = set(re.findall(r"-orlop\.(\d+)", Path(ROOT, name).read_text()))
         expect_equal(numbers - {str(major * 10000 + minor * 100 + patch)}, set(), f"other image tags in {name}")

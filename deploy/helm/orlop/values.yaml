@@ -1,5 +1,6 @@
 # The number of members: 1, 3, 5 or 7. Change it with `helm upgrade`, never with `kubectl scale`.
 replicas: 3
+stopped: false  # true: no pod runs, and the members keep their volumes
 
 image:
   repository: localhost/orlop/etcd

@@ -1,6 +1,6 @@
 {{- define "orlop.name" -}}
 {{- $name := ternary .Release.Name (printf "%s-orlop" .Release.Name) (contains "orlop" .Release.Name) -}}
-{{- if gt (len $name) 46 }}{{ fail "the release name is too long for the names of the pods and jobs; use at most 40 characters" }}{{ end -}}
+{{- if gt (len $name) 45 }}{{ fail "the release name is too long for the names of the pods and jobs; use at most 39 characters" }}{{ end -}}
 {{- $name -}}
 {{- end }}
 

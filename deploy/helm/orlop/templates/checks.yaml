@@ -12,6 +12,9 @@
 {{- if regexMatch "--force-new-cluster|ETCD_FORCE_NEW_CLUSTER" (toJson (list .Values.extraArgs .Values.extraEnv)) }}
 {{- fail "extraArgs and extraEnv reach every pod, so --force-new-cluster there would split the cluster; see \"Recover from lost quorum\" in docs/deploy/helm.md" }}
 {{- end }}
+{{- with dig "data" "unfinished" "" (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-restore" (include "orlop.name" .))) }}
+{{- if not $.Values.stopped }}{{ fail . }}{{ end }}
+{{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "orlop.name" .) }}
 {{- if ne (dig "metadata" "annotations" "orlop/identity" "" .) (include "orlop.identity" $) }}
 {{- fail (printf "tls.enabled, clusterDomain and clusterToken cannot change on a running cluster, which has %q; pass the values of the installation again, or --reuse-values" (dig "metadata" "annotations" "orlop/identity" "" .)) }}

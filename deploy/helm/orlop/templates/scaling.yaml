@@ -30,7 +30,7 @@ metadata:
 spec:
   completions: 0
   template: {{- include "orlop.jobTemplate" (list . (list "version")) | nindent 4 }}
-{{- if gt (int .Values.replicas) 1 }}
+{{- if and (gt (int .Values.replicas) 1) (not .Values.stopped) }}
 ---
 # A member that was removed does not join by itself, so this job adds it when the cluster grows again.
 # It waits for pods, so it cannot be a hook.

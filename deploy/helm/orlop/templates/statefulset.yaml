@@ -12,7 +12,7 @@ metadata:
     orlop/identity: {{ include "orlop.identity" . | quote }}
     orlop/storage: {{ include "orlop.storage" . | quote }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ if .Values.stopped }}0{{ else }}{{ .Values.replicas }}{{ end }}
   serviceName: {{ $name }}-peers
   # No member is ready before a quorum runs.
   podManagementPolicy: Parallel
@@ -84,6 +84,9 @@ spec:
             # Not a value, because a rollback would bring it back.
             - name: ETCD_FORCE_NEW_CLUSTER_ON
               valueFrom: {configMapKeyRef: {name: {{ $name }}-force-new-cluster, key: pod, optional: true}}
+            # The chart orlop-restore keeps a message here until it has succeeded. orlop prints the invalid value, and exits.
+            - name: ETCD_INITIAL_CLUSTER_STATE
+              valueFrom: {configMapKeyRef: {name: {{ $name }}-restore, key: unfinished, optional: true}}
             - name: ETCDCTL_ENDPOINTS
               value: {{ $scheme }}://$(POD_NAME).{{ $domain }}:2379
             {{- include "orlop.clientEnv" . | indent 12 }}
