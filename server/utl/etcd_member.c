@@ -13,6 +13,7 @@
 #include "base/os/shell.h"
 #include "server/etcd/etcd_db_peek.h"
 #include "server/utl/etcd_v2_state.h"
+#include "server/utl/etcd_wal_match.h"
 #include "server/utl/new_member.h"
 #include "server/utl/stored_member.h"
 #include "storage/wal/raft_log_walk.h"
@@ -237,8 +238,9 @@ static err_t copy_log(struct utl *u, const struct source *s, const struct new_me
         err = copy_entries(c, s);
     if (err == OK && c->last_index < last.commit)
         err = utl_fail(u, ERR_CORRUPT,
-                       "etcd's WAL is incomplete: it ends at entry %" PRIu64 ", but entry %" PRIu64 " was committed",
-                       c->last_index, last.commit);
+                       "etcd's WAL is incomplete, or belongs to another database: %s ends at entry %" PRIu64
+                       ", but entry %" PRIu64 " was committed",
+                       s->wal, c->last_index, last.commit);
     if (commit_all)
         last.commit = c->last_index;
     if (err == OK)
@@ -279,11 +281,12 @@ static err_t choose_file(struct utl *u, struct source *s, const struct new_membe
         return read_summary(u, s, m, out);
     if (errno != ENOENT)
         return utl_fail(u, err_of_errno(errno), "cannot open %s: %s", s->db, strerror(errno));
-    return utl_fail(
-        u, ERR_CORRUPT,
-        "etcd's data is incomplete: the WAL starts after entry %" PRIu64 ", the database ends at entry %" PRIu64
-        ", and the snapshot between them (%s) is missing. Restore a backup, or remove the member and add it again",
-        s->snapshot.index, out->at.index, s->db);
+    return utl_fail(u, ERR_CORRUPT,
+                    "etcd's data is incomplete: the WAL starts after entry %" PRIu64
+                    ", the database ends at entry %" PRIu64
+                    ", and the snapshot between them (%s) is missing. Check that this WAL belongs to this database. If "
+                    "it does, restore a backup, or remove the member and add it again",
+                    s->snapshot.index, out->at.index, s->db);
 }
 
 /* --- the v2 store of etcd 3.5 --------------------------------------------------------------------------------- */
@@ -358,6 +361,20 @@ static err_t check_space(struct utl *u, const struct source *s, const char *data
         (needed >> 20) + 1, there >> 20, shell_word(&u->arena, s->dir));
 }
 
+static err_t check_wal_matches(struct utl *u, const struct source *s, const struct new_member *m,
+                               const struct etcd_db_summary *summary)
+{
+    const struct etcd_wal_match match = {.disk = s->disk,
+                                         .wal = s->wal,
+                                         .db = s->db,
+                                         .tables = m->tables,
+                                         .summary = summary,
+                                         .snapshot = &s->snapshot,
+                                         .trusts_members = !is_of_3_5(summary)};
+
+    return etcd_wal_match_check(u, &match);
+}
+
 static err_t fill(struct utl *u, const struct etcd_member_options *o, struct source *s, struct new_member *m)
 {
     struct etcd_db_load_options load = {.disk = s->disk, .path = s->db};
@@ -376,7 +393,9 @@ static err_t fill(struct utl *u, const struct etcd_member_options *o, struct sou
     }
     if (err == OK)
         err = new_member_load(u, m, load, &summary);
-    return err == OK ? copy_log(u, s, m, summary.at.index, o->commit_all) : err;
+    if (err == OK)
+        err = copy_log(u, s, m, summary.at.index, o->commit_all);
+    return err == OK ? check_wal_matches(u, s, m, &summary) : err;
 }
 
 err_t etcd_member_import(struct utl *u, const struct etcd_member_options *o, struct etcd_member_result *out)

@@ -6,8 +6,8 @@ import re
 import shlex
 import shutil
 
-from testlib import (ETCD, ORLOP, ORLOPUTL, Member, attempt, expect, expect_equal, folder, free_port, get_text, post, run, served, test,
-                     until)
+from testlib import (ETCD, ORLOP, ORLOPUTL, Cluster, Member, attempt, b64, expect, expect_equal, folder, free_port, get_text, post, run,
+                     served, test, until)
 from testlib import etcd_files
 
 
@@ -121,3 +121,71 @@ def v2_keys_in_the_wal_are_not_dropped_silently():
 @test
 def v2_keys_in_the_snap_file_are_not_dropped_silently():
     v2_data_is_refused_until_it_is_dropped(lambda m: etcd_files.add_v2_key_to_snap_file(m, "service"), "--snapshot-count=1")
+
+
+def etcd_with(requests, *flags, like=None):
+    """A stopped etcd with a WAL directory of its own. With `like` it is another cluster that has the same IDs."""
+    member = Member(*flags, program=ETCD)
+    member.wal_dir = f"{folder()}/wal"
+    member.flags.append(f"--wal-dir={member.wal_dir}")
+    if like:
+        member.peer_url = like.peer_url
+    member.start()
+    for path, request in requests:
+        served(member.url, path, request)
+    etcd_files.wait_for_storage_version(member)
+    member.stop()
+    return member
+
+
+def puts(value, count):
+    return [("kv/txn", {"success": [{"request_put": {"key": b64(f"key{i}"), "value": b64(value)}}]}) for i in range(count)]
+
+
+def import_with_wal_of(member, other):
+    target = f"{folder()}/new"
+    done = attempt(ORLOPUTL, "import", member.data_dir, "--from-wal-dir", other.wal_dir, "--data-dir", target)
+    expect_equal(os.path.exists(f"{target}/member"), done.returncode == 0, f"whether there is a result after {done}")
+    return done
+
+
+@test
+def the_wal_of_another_cluster_is_refused():
+    filled = etcd_with(puts("ours", 3) + [("kv/deleterange", {"key": b64("key2")})])
+    empty = etcd_with([("lease/grant", {"TTL": 9000})] * 3, like=filled)
+    compacted = etcd_with(puts("ours", 12) + [("kv/deleterange", {"key": b64("key1")}), ("kv/compaction", {"revision": 14, "physical": True})])
+    same_ids = etcd_with(puts("theirs", 20), like=filled)
+    other_ids = etcd_with(puts("theirs", 20), "--snapshot-count=15")
+    for member, other, evidence in ((filled, same_ids, "last put, at revision 4"), (empty, same_ids, "never had a key"),
+                                    (compacted, other_ids, "no member in common"), (same_ids, filled, "belongs to another database")):
+        done = import_with_wal_of(member, other)
+        expect(done.returncode == 1 and evidence in done.stderr, f"{evidence}: {done}")
+    for member in filled, empty, compacted, other_ids:
+        expect_equal(import_with_wal_of(member, member).returncode, 0, "the import with the right WAL")
+
+
+@test
+def a_member_that_received_a_snapshot_is_imported():
+    """Its WAL has puts, but the last one came with the snapshot."""
+    cluster = Cluster("--snapshot-count=5", "--snapshot-catchup-entries=1", programs=[ETCD] * 3).start()
+    leader, behind = cluster.leader(), cluster.followers()[0]
+    behind.put("early", "value")
+    behind.stop()
+    for i in range(20):
+        leader.put(f"key{i}", "value")
+    expected = behind.start().contents()
+    behind.server.wait_log("applied snapshot")
+    etcd_files.wait_for_storage_version(behind)
+    behind.stop()
+    behind.program = ORLOP
+    expect_equal(behind.start().contents(), expected, "the keys")
+
+
+@test
+def a_snapshot_with_a_corrupt_alarm_is_saved_and_restored_with_a_warning():
+    member, file = Member().start(), f"{folder()}/snapshot.db"
+    expect_equal(member.attempt("snapshot", "save", file).stderr, "", "the warnings without an alarm")
+    served(member.url, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": member.id()})
+    for done in (member.attempt("snapshot", "save", file), attempt(ORLOPUTL, "snapshot", "restore", file, "--data-dir", folder()),
+                 attempt(ORLOPUTL, "import", file, "--data-dir", folder())):
+        expect(done.returncode == 0 and "Warning" in done.stderr and "CORRUPT" in done.stderr, str(done))
