@@ -140,6 +140,44 @@ def adopt_fails_when_orlop_starts_on_other_data():
     expect_end(adopt_after(fill_again), 1, "does not have the data", "hash at revision 4")
 
 
+def adopt_on_an_older_copy(change):
+    """The copy has all keys, but not what `change` does."""
+    member, copy = etcd_alone(), f"{folder()}/copy"
+    for words in ["user", "add", "root:secret"], ["role", "add", "root"], ["user", "grant-role", "root", "root"]:
+        member.ctl(*words)
+    member.stop()
+    shutil.copytree(member.data_dir, copy)
+    change(member.start())
+    process = adopt(member, "--user=root:secret")
+    commands_of(process)
+    member.stop()
+    member.program, member.data_dir = ORLOP, copy
+    member.start()
+    return process
+
+
+@test
+def adopt_notices_lost_users_authentication_and_leases():
+    expect_end(adopt_on_an_older_copy(lambda m: m.ctl("role", "grant-permission", "root", "read", "a")), 1, "lacks changes to users or roles")
+    expect_end(adopt_on_an_older_copy(lambda m: m.ctl("auth", "enable")), 1, "does not have the data", "authentication is disabled")
+    expect_end(adopt_on_an_older_copy(lambda m: m.ctl("lease", "grant", "9000")), 0, "1 of its 1 leases are gone")
+
+
+@test
+def adopt_stops_at_a_member_with_other_users():
+    cluster = Cluster(programs=[ETCD] * 3).start()
+    cluster[0].ctl("user", "add", "right-name:secret")
+    wait_for_cluster_version(*cluster)
+    odd = cluster.followers()[0]
+    odd.ctl("user", "list")
+    odd.stop()
+    etcd_files.replace_in_database(odd, b"right-name", b"wrong-name")
+    odd.program = ORLOP
+    odd.start()
+    expect_end(adopt(cluster[0], "--yes", "--run=false"), 1, "its users differ", f"adopt --back {odd.name}")
+    expect("added again as a new member, because its users differ" in odd.ctl("adopt", "--back", odd.name, "--dry-run"), "the way back")
+
+
 @test
 def adopt_fails_when_orlop_starts_another_cluster():
     def start_another(member):
@@ -175,6 +213,7 @@ def adopt_verifies_a_member_that_was_compacted_at_its_newest_revision():
 def adopt_does_not_start_when_the_etcd_members_differ():
     cluster = Cluster(programs=[ETCD] * 3).start()
     cluster[0].put("key", "the right value")
+    cluster[0].put("last", "is compared with the WAL by the import")
     odd = cluster.followers()[0]
     odd.contents()
     odd.stop()

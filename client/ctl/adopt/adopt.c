@@ -99,6 +99,9 @@ static void expect_agreement(struct adopt *a)
     const enum adopt_verdict verdict = adopt_note_hash(a, &why);
 
     adopt_expect_agreement(a, verdict, why);
+    for (const struct patient *p = a->members; p < a->members + a->count; p++)
+        if (p->kind == PATIENT_ORLOP && !p->is_learner)
+            adopt_expect_same_auth(a, p);
 }
 
 static void print_result(struct adopt *a)

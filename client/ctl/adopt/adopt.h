@@ -15,6 +15,7 @@
  *   adopt_look.c    how the cluster is, and what forbids a step
  *   adopt_lead.c    another one leads
  *   adopt_hash.c    whether members have the same data
+ *   adopt_auth.c    whether they have the same users, roles and leases
  *   adopt_work.c    while somebody works on a host
  *   adopt_flags.c   the flags that a member was started with
  *   adopt_words.c   what is to be typed there */
@@ -28,14 +29,22 @@ struct adopt_hash { /* of the data at a revision */
     uint32_t hash;
 };
 
+struct adopt_auth { /* what the hash does not cover */
+    const Etcdserverpb__AuthStatusResponse *status;
+    const Etcdserverpb__AuthUserListResponse *users;
+    const Etcdserverpb__AuthRoleListResponse *roles;
+    const Etcdserverpb__LeaseLeasesResponse *leases;
+};
+
 struct adopt {
     struct ctl *c;
     struct patient *members;
     size_t count;
     bool goes_back;
-    struct adopt_hash before; /* of the cluster, before the current step */
-    int64_t refresh_at_ms;    /* see adopt_refresh_hash() */
-    size_t moved;             /* members, by this run */
+    struct adopt_hash before;      /* of the cluster, before the current step */
+    struct adopt_auth auth_before; /* of the only voter */
+    int64_t refresh_at_ms;         /* see adopt_refresh_hash() */
+    size_t moved;                  /* members, by this run */
 };
 
 enum adopt_step {
@@ -76,9 +85,20 @@ void adopt_refresh_hash(struct adopt *a, const struct patient *p);
 /* Ends the program unless `p` is verified to have the data of the others or, as the only voter, the data that it
  * had before. A learner cannot be verified; that is printed. */
 void adopt_compare(struct adopt *a, const struct patient *p);
+/* Ends the program unless `p` has the users and roles of another voter. */
+void adopt_expect_same_auth(struct adopt *a, const struct patient *p);
 /* For a run without a step: says that the only voter cannot be verified. False: there are several voters. */
 bool adopt_warn_if_alone(const struct adopt *a);
 _Noreturn void adopt_fail_lost(struct adopt *a, const struct patient *p, const char *evidence);
+
+/* --- adopt_auth.c */
+bool adopt_read_auth(struct adopt *a, const struct patient *p, struct adopt_auth *out, const char **why);
+/* What a member has lost between two readings; NULL: nothing that can be proven. */
+const char *adopt_auth_loss(struct adopt *a, const struct adopt_auth *before, const struct adopt_auth *now);
+/* Prints the differences that clients may have caused. */
+void adopt_warn_of_changes(const struct adopt_auth *before, const struct adopt_auth *now);
+/* ADOPT_SAME if `p` agrees with another voter, or is the only one. `why` explains both other verdicts. */
+enum adopt_verdict adopt_compare_auth(struct adopt *a, const struct patient *p, const char **why);
 
 /* --- adopt_flags.c */
 /* The last value of the flag ("data-dir") on the member's command line; NULL: it is not there. */

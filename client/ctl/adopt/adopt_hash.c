@@ -142,27 +142,44 @@ static enum adopt_verdict compare_voters(struct adopt *a, const struct patient *
 
 /* --- one voter: it is compared with what it had before ----------------------------------------- */
 
+static const struct patient *only_voter(const struct adopt *a)
+{
+    const struct patient *p = a->members;
+
+    while (p->is_learner)
+        p++;
+    return p;
+}
+
 static bool note_only_voter(struct adopt *a, const char **why)
 {
     const int64_t began_ms = ctl_now_ms();
     const struct adopt_hash *hash = ask(a, NULL, 0, why);
+    struct adopt_auth auth;
+    const bool ok = hash != NULL && adopt_read_auth(a, only_voter(a), &auth, why);
 
-    if (hash != NULL)
+    if (ok) {
         a->before = *hash;
+        a->auth_before = auth;
+    }
     a->refresh_at_ms = ctl_now_ms() + REFRESH_MIN_MS + REFRESH_IDLE_RATIO * (ctl_now_ms() - began_ms);
-    return hash != NULL;
+    return ok;
 }
 
 void adopt_refresh_hash(struct adopt *a, const struct patient *p)
 {
     const struct adopt_hash noted = a->before;
+    const struct adopt_auth noted_auth = a->auth_before;
     const char *why;
 
     if (voters(a, NULL) > 1 || p->is_learner || ctl_now_ms() < a->refresh_at_ms)
         return;
     /* The hash counts only if it is of the old server, with all of its data. */
-    if (note_only_voter(a, &why) && (doctor_kind(a->c, p) != p->kind || a->before.revision < noted.revision))
+    if (note_only_voter(a, &why) && (doctor_kind(a->c, p) != p->kind || a->before.revision < noted.revision ||
+                                     adopt_auth_loss(a, &noted_auth, &a->auth_before) != NULL)) {
         a->before = noted;
+        a->auth_before = noted_auth;
+    }
 }
 
 static enum adopt_verdict compare_with_before(struct adopt *a, const struct patient *p, const char **why)
@@ -243,14 +260,41 @@ static void compare_only_voter(struct adopt *a, const struct patient *p)
 {
     const char *why = "";
     const enum adopt_verdict verdict = compare_with_before(a, p, &why);
+    struct adopt_auth auth;
 
     if (verdict == ADOPT_DIFFERENT)
         adopt_fail_lost(a, p, ctl_text(a->c, "its hash at revision %" PRId64 " has changed", a->before.revision));
-    if (verdict == ADOPT_UNKNOWN)
-        ctl_fail(CTL_ERROR, "%s is serving, but its data was not verified: %s. Check your keys before you delete %s",
+    if (verdict == ADOPT_UNKNOWN || !adopt_read_auth(a, p, &auth, &why))
+        ctl_fail(CTL_ERROR,
+                 "%s is serving, but its data was not verified: %s. Check your keys and users before you delete %s",
                  p->name, why, a->goes_back ? "old/" : "etcd's old files");
+    why = adopt_auth_loss(a, &a->auth_before, &auth);
+    if (why != NULL)
+        adopt_fail_lost(a, p, why);
     printf("%s has the same data as before: hash %" PRIu32 " at revision %" PRId64 ".\n", p->name, a->before.hash,
            a->before.revision);
+    adopt_warn_of_changes(&a->auth_before, &auth);
+}
+
+static const char *replacement_advice(struct adopt *a, const struct patient *p)
+{
+    return a->goes_back ? "Remove it and add it again with an empty data directory"
+                        : ctl_text(a->c, "Replace it with a new etcd member: orlopctl adopt --back %s", p->name);
+}
+
+void adopt_expect_same_auth(struct adopt *a, const struct patient *p)
+{
+    const char *why = "";
+    const enum adopt_verdict verdict = adopt_compare_auth(a, p, &why);
+
+    if (verdict == ADOPT_UNKNOWN)
+        ctl_fail(CTL_ERROR,
+                 "%s is serving, but its users and roles were not verified: %s. Compare `orlopctl user list` and "
+                 "`orlopctl role list` on all members before you go on",
+                 p->name, why);
+    if (verdict == ADOPT_DIFFERENT)
+        ctl_fail(CTL_ERROR, "%s has different data than the other members: %s. %s", p->name, why,
+                 replacement_advice(a, p));
 }
 
 static void compare_with_others(struct adopt *a, const struct patient *p)
@@ -271,9 +315,8 @@ static void compare_with_others(struct adopt *a, const struct patient *p)
                  agreed.revision, p->name, agreed.revision);
     if (verdict == ADOPT_DIFFERENT)
         ctl_fail(CTL_ERROR, "%s has different data than the other members at revision %" PRId64 ". %s", p->name,
-                 agreed.revision,
-                 a->goes_back ? "Remove it and add it again with an empty data directory"
-                              : ctl_text(a->c, "Replace it with a new etcd member: orlopctl adopt --back %s", p->name));
+                 agreed.revision, replacement_advice(a, p));
+    adopt_expect_same_auth(a, p);
     printf("%s has the same data as the others: hash %" PRIu32 " at revision %" PRId64 ".\n", p->name, agreed.hash,
            agreed.revision);
 }
