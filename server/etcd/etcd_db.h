@@ -83,6 +83,7 @@ struct etcd_db_summary {           /* of the file as it stands */
     char storage_version[16];      /* "" before 3.6 */
     uint64_t records;              /* of the bucket `key` */
     uint64_t bytes;                /* without what lies behind it */
+    bool has_corrupt_alarm;
 };
 
 /* ERR_NOT_FOUND: no such file. ERR_CORRUPT: damaged. ERR_VERSION: from a newer etcd than this

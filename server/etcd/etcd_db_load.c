@@ -89,6 +89,7 @@ static err_t take_alarm(struct etcd_db_loader *l, const struct bbolt_item *i)
     if (ok) {
         be64_encode(key, m->memberid);
         be32_encode(key + 8, (uint32_t)m->alarm);
+        l->summary.has_corrupt_alarm |= m->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT;
     }
     /* The members of a new cluster all start from this file, so they do not differ. */
     if (ok && l->o.new_cluster != NULL && m->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT)

@@ -19,6 +19,12 @@ struct new_member { /* zeroed: none */
     struct kv_backend *tables;
 };
 
+/* For a file with has_corrupt_alarm that founds a new cluster, which starts without the alarm. */
+#define NEW_MEMBER_CORRUPT_WARNING                                                                                     \
+    "Warning: the source has a CORRUPT alarm: the data of its cluster's members differed, and this copy may be the "   \
+    "wrong "                                                                                                           \
+    "one. The new cluster starts without the alarm.\n"
+
 /* `wal_dir` "": inside. `keep_as`: see aside_data_dir(). */
 MUST_CHECK err_t new_member_begin(struct utl *u, const char *data_dir, const char *wal_dir, const char *keep_as,
                                   struct new_member *out);

@@ -58,6 +58,8 @@ static err_t restore(struct utl *u, const struct bootstrap *b, const char *data_
     if (err == OK)
         printf("Restored %s to %s: member %s (%" PRIx64 ") of cluster %" PRIx64 ", revision %" PRId64 "\n", load.path,
                data_dir, line_text(&u->line, "name"), b->member_id, b->cluster_id, s.revision + load.bump_revision);
+    if (err == OK && s.has_corrupt_alarm)
+        fputs(NEW_MEMBER_CORRUPT_WARNING, stderr);
     return err;
 }
 

@@ -1,4 +1,5 @@
 /* snapshot -- a member's data as a file of etcd's. */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/cli/progress.h"
@@ -38,6 +39,23 @@ static const char *receive(struct ctl *c, struct orlop_stream *s, const struct o
     return version;
 }
 
+/* The snapshot is saved all the same: it may be the best copy. */
+static void warn_of_corrupt_alarm(struct ctl *c)
+{
+    const char *why;
+    const Etcdserverpb__StatusResponse *m =
+        ctl_try(c, orlop_status(ctl_client(c)), &etcdserverpb__status_response__descriptor, &why);
+
+    if (m == NULL)
+        fprintf(stderr, "Warning: cannot check for a CORRUPT alarm: %s\n", why);
+    for (size_t i = 0; m != NULL && i < m->n_errors; i++)
+        if (strstr(m->errors[i], "alarm:CORRUPT") != NULL)
+            fprintf(stderr,
+                    "Warning: the members' data differs (%s), and this snapshot is from member %" PRIu64
+                    ". Run `orlopctl doctor` before you rely on it.\n",
+                    m->errors[i], m->header->member_id);
+}
+
 void ctl_snapshot_save(struct ctl *c)
 {
     const char **endpoints = ctl_endpoints(c), *version;
@@ -63,4 +81,5 @@ void ctl_snapshot_save(struct ctl *c)
     fprintf(output_messages(&o), "Snapshot saved at %s\n", o.path);
     if (*version != '\0')
         fprintf(output_messages(&o), "Server version %s\n", version);
+    warn_of_corrupt_alarm(c);
 }

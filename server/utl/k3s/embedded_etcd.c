@@ -43,6 +43,8 @@ static err_t load_snapshot(struct import_job *job, const char *path)
 
     if (err != OK)
         report_as_source(job, path);
+    else if (summary.has_corrupt_alarm)
+        buf_printf(&job->warnings, NEW_MEMBER_CORRUPT_WARNING);
     disk_destroy(o.disk);
     return err;
 }
