@@ -288,6 +288,10 @@ static void check_twin(struct doctor *d, const struct patient *a)
     client = ctl_client_of(d->c, a->endpoint);
     m = list_members(d->c, client, &why);
     orlop_client_free(client);
+    if (m == NULL)
+        doctor_tell(d, true, a->name,
+                    ctl_text(d->c, "cannot check that this endpoint is the same process as %s: %s", p->name, why),
+                    doctor_access_advice(why) ?: "Run doctor again, or remove this address from --endpoints.");
     for (size_t i = 0; m != NULL && i < m->n_members; i++) {
         if (m->members[i]->id != p->member->id || same_names(m->members[i], p->member))
             continue;
