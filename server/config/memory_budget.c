@@ -41,9 +41,9 @@ uint64_t memory_budget_page_cache(const struct memory_limit *limit, struct memor
 
 uint64_t memory_shares_total(const struct memory_shares *s)
 {
-    return PROGRAM_BYTES + s->block_cache + WRITE_BUFFERS * s->write_buffer + s->heads + s->heads / 2 + s->log_tail +
-           PROPOSAL_COPIES * s->proposals + s->requests + s->responses + s->held_answer + 2 * s->catch_up +
-           s->peer_bodies + s->clients + s->large_write;
+    return PROGRAM_BYTES + s->block_cache + WRITE_BUFFERS * s->write_buffer + s->heads + s->heads / 8 * 5 +
+           s->log_tail + PROPOSAL_COPIES * s->proposals + s->requests + s->responses + s->held_answer +
+           2 * s->catch_up + s->peer_bodies + s->clients + s->large_write;
 }
 
 /* RocksDB keeps the first and the last key of every SST file in memory, several times. A smaller budget has both less room

@@ -95,6 +95,9 @@ struct kv_store {
     struct kv_count *counts;
     struct kv_heads heads; /* as of the newest committed run */
     struct kv_cache *cache;
+    /* The same for rows of `latest` that are references, with the row as the value. Many more of them fit than of their
+     * values, and each saves a get one of its two lookups. */
+    struct kv_cache *references;
     int64_t chain_from; /* 0: the chain covers every record ever written */
 
     /* Written by the writer, read by any thread: kv_view_format() and the two next to it. */

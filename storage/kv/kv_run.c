@@ -69,6 +69,7 @@ static void put_entry(struct kv_store *s, const struct overlay_entry *e)
         return; /* only read */
     if (!MUTANT(CACHE_OUTLIVED))
         kv_cache_changed(s->cache, e->hash, s->run.revision);
+    kv_cache_changed(s->references, e->hash, s->run.revision);
     kv_latest_put(s, s->batch, e->key, &o->v, o->value);
     buf_clear(&s->version_key);
     kv_key_escape(e->key, &s->version_key);

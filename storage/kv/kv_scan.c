@@ -338,12 +338,31 @@ bool kv_view_has_cached(struct kv_view *v, struct bytes key, struct arena *arena
     return kv_cache_get(v->store->cache, key, v->n.revision, arena, &pair);
 }
 
+/* The key's row of `latest`, decoded. */
+static err_t get_latest(struct kv_view *v, struct bytes key, struct arena *arena, struct kv_version *version,
+                        struct bytes *value)
+{
+    struct kv_pair row;
+    err_t err;
+
+    if (kv_cache_get(v->store->references, key, v->n.revision, arena, &row))
+        return kv_latest_decode(row.value, version, value);
+    row = (struct kv_pair){.key = key};
+    err = kv_ops(v->store)->get_arena(v->store->backend, v->snapshot, KV_LATEST, key, arena, &row.value);
+    if (err == OK)
+        err = kv_latest_decode(row.value, version, value);
+    if (err == OK && kv_is_reference(version, *value)) {
+        row.mod_rev = version->main;
+        kv_cache_put(v->store->references, v->n.revision, &row);
+    }
+    return err;
+}
+
 err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena, struct kv_pair *out)
 {
     const struct kv_source from = kv_view_source(v);
     struct kv_version version;
     struct kv_pair pair;
-    struct bytes row;
     err_t err = kv_check_rev(&v->n, &rev);
 
     if (err != OK)
@@ -352,10 +371,7 @@ err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena
         return ERR_NOT_FOUND;
     if (kv_cache_get(v->store->cache, key, rev, arena, out))
         return OK;
-    err = kv_ops(v->store)->get_arena(v->store->backend, v->snapshot, KV_LATEST, key, arena, &row);
-    if (err != OK)
-        return err;
-    err = kv_latest_decode(row, &version, &pair.value);
+    err = get_latest(v, key, arena, &version, &pair.value);
     if (err != OK)
         return err;
     if (version.main > rev)

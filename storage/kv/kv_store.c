@@ -225,6 +225,7 @@ err_t kv_store_open(const struct kv_store_options *o, char *report, size_t repor
     s->hashes_large = o->hashes_large;
     s->heads.bytes_max = o->heads_bytes_max;
     s->cache = kv_cache_new(o->heads_bytes_max / 2);
+    s->references = kv_cache_new(o->heads_bytes_max / 8);
     pthread_mutex_init(&s->lock, NULL);
     list_init(&s->views);
     list_init(&s->copies);
@@ -269,6 +270,7 @@ void kv_store_close(struct kv_store *s)
     kv_overlay_deinit(&s->fences);
     kv_heads_deinit(&s->heads);
     kv_cache_free(s->cache);
+    kv_cache_free(s->references);
     kv_count_free(s->counts);
     buf_deinit(&s->convert_next);
     buf_deinit(&s->walk_next);

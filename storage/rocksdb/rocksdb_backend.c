@@ -360,6 +360,16 @@ static err_t get_arena(struct kv_backend *base, const struct kv_snapshot *snap, 
     return OK;
 }
 
+/* Inserting a block into the cache and evicting another costs more than reading it from the page cache, and most lists
+ * read a value once. So only a random part of their lookups fill the cache: what is listed often still ends up there. */
+static const rocksdb_readoptions_t *list_options_of(const struct rocksdb_backend *b, const struct kv_snapshot *snap)
+{
+    enum { LOOKUPS_PER_FILL = 8 };
+    static _Thread_local unsigned seed;
+
+    return snap == NULL || rand_r(&seed) % LOOKUPS_PER_FILL == 0 ? options_of(b, snap) : snap->uncached_options;
+}
+
 static void get_many(struct kv_backend *base, const struct kv_snapshot *snap, enum kv_table t, const struct bytes *keys,
                      size_t count, void (*found)(void *ctx, size_t index, struct bytes value), void *ctx)
 {
@@ -376,8 +386,8 @@ static void get_many(struct kv_backend *base, const struct kv_snapshot *snap, en
         key_data[i] = (const char *)keys[i].data;
         key_lens[i] = keys[i].len;
     }
-    rocksdb_batched_multi_get_cf(b->db, options_of(b, snap), b->families[t], count, key_data, key_lens, values, errors,
-                                 false);
+    rocksdb_batched_multi_get_cf(b->db, list_options_of(b, snap), b->families[t], count, key_data, key_lens, values,
+                                 errors, false);
     if (counted)
         kv_blocks_end_get(&b->blocks, before);
     for (size_t i = 0; i < count; i++) {
@@ -409,9 +419,12 @@ static struct kv_snapshot *snapshot(struct kv_backend *base)
     if (s == NULL) {
         s = mem_zalloc(sizeof *s);
         s->read_options = kv_rocksdb_read_options_new();
+        s->uncached_options = kv_rocksdb_read_options_new();
+        rocksdb_readoptions_set_fill_cache(s->uncached_options, 0);
     }
     s->snapshot = rocksdb_create_snapshot(b->db);
     rocksdb_readoptions_set_snapshot(s->read_options, s->snapshot);
+    rocksdb_readoptions_set_snapshot(s->uncached_options, s->snapshot);
     return s;
 }
 
@@ -420,6 +433,7 @@ static void snapshot_destroy(struct kv_snapshot *s)
     if (s == NULL)
         return;
     rocksdb_readoptions_destroy(s->read_options);
+    rocksdb_readoptions_destroy(s->uncached_options);
     mem_free(s);
 }
 
@@ -520,15 +534,17 @@ static size_t arena_block_bytes(size_t write_buffer_bytes)
  *   hint    A new row is looked for from the place of the last one on, which in history is the one
  *           before it. Without an own place for the marker, whose key is empty, the two would take
  *           turns, and each insert begin anew.
+ *   allow   RocksDB would preallocate 70 MB for each file that a compaction writes, however small.
  *   avoid   kv_backend.h: close_as_is */
 static rocksdb_options_t *options_by_name(bool close_as_is)
 {
-    static const char hint[] = "memtable_insert_with_hint_prefix_extractor=fixed:1";
-    static const char both[] = "memtable_insert_with_hint_prefix_extractor=fixed:1;avoid_flush_during_shutdown=true";
     rocksdb_options_t *defaults = rocksdb_options_create(), *o = rocksdb_options_create();
-    char *refusal = NULL;
+    char text[128], *refusal = NULL;
 
-    rocksdb_get_options_from_string(defaults, close_as_is ? both : hint, o, &refusal);
+    snprintf(text, sizeof text,
+             "memtable_insert_with_hint_prefix_extractor=fixed:1;allow_fallocate=false;avoid_flush_during_shutdown=%s",
+             close_as_is ? "true" : "false");
+    rocksdb_get_options_from_string(defaults, text, o, &refusal);
     rocksdb_free(refusal);
     rocksdb_options_destroy(defaults);
     return o;
@@ -562,7 +578,6 @@ static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const st
     rocksdb_options_set_info_log_level(o, LOG_LEVEL_HEADER);
     rocksdb_options_set_keep_log_file_num(o, 2);
     rocksdb_options_set_max_manifest_file_size(o, 4 << 20);
-    rocksdb_options_set_manifest_preallocation_size(o, 64 << 10);
     if (kv_rocksdb_compaction_may_lag(b->buffers.bytes_max)) {
         rocksdb_env_lower_thread_pool_cpu_priority(env);
         rocksdb_env_lower_thread_pool_io_priority(env);

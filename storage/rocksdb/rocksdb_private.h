@@ -69,6 +69,7 @@ struct rocksdb_backend {
 struct kv_snapshot {
     const rocksdb_snapshot_t *snapshot;
     rocksdb_readoptions_t *read_options;
+    rocksdb_readoptions_t *uncached_options; /* the same, but blocks that are read stay out of the cache */
 };
 
 static inline struct rocksdb_backend *kv_rocksdb_self(struct kv_backend *b)

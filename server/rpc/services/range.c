@@ -457,15 +457,14 @@ static void answer_list(struct grpc_call *call, struct rpc_server *s, Etcdserver
 /* A single key: the everyday get. */
 static void answer_get(struct grpc_call *call, struct rpc_server *s, const struct prefetch_get *g)
 {
-    struct buf out = {0};
+    struct buf out = grpc_call_take_buf(call);
     err_t err = range_get(g->view, &g->header, g->q, grpc_call_arena(call), &out);
 
     node_note_range(s->node, g->started_ns, true, err == OK);
     if (err == OK)
-        rpc_reply(call, buf_bytes(&out));
-    else
-        rpc_finish(call, status_of_err(err));
-    buf_deinit(&out);
+        grpc_call_send_buf(call, &out);
+    rpc_finish(call, status_of_err(err));
+    grpc_call_give_buf(call, &out);
 }
 
 /* Decodes and validates; NULL: the call is ended. */

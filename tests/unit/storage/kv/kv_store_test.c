@@ -1455,6 +1455,47 @@ Test(kv_store, a_conversion_keeps_hashes_and_sizes_and_the_way_back_restores_eve
     bench_free(b);
 }
 
+static int lookups;
+
+static err_t counted_get_arena(struct kv_backend *b, const struct kv_snapshot *snap, enum kv_table t, struct bytes key,
+                               struct arena *arena, struct bytes *value)
+{
+    lookups++;
+    return counted_ops->get_arena(b, snap, t, key, arena, value);
+}
+
+static int lookups_to_get_large(struct bench *b, int keys, int64_t mod_rev)
+{
+    struct kv_pair pair;
+
+    lookups = 0;
+    for (int key = 0; key < keys; key++) {
+        cr_assert_eq(kv_view_get(b->view, key_at(key), 0, &b->arena, &pair), OK);
+        cr_assert(bytes_eq(pair.value, value_at(LARGE_VALUE)));
+        cr_assert_eq(pair.mod_rev, mod_rev);
+    }
+    return lookups;
+}
+
+Test(kv_store, a_repeated_get_of_a_large_value_takes_one_lookup_until_the_key_changes)
+{
+    enum { READ = 200 }; /* twice as many values as the cache holds */
+    struct bench *b = bench_new(5, LARGE_KEYS, false);
+    struct kv_backend_ops ops = *b->backend->ops;
+
+    counted_ops = b->backend->ops;
+    ops.get_arena = counted_get_arena;
+    b->backend->ops = &ops;
+    convert(b, KV_FORMAT_REFERENCES);
+    for (int64_t rev = 2; rev <= 3; rev++) {
+        put_large(b);
+        cr_expect_eq(lookups_to_get_large(b, READ, rev), 2 * READ);
+        cr_expect_eq(lookups_to_get_large(b, READ, rev), READ);
+    }
+    b->backend->ops = counted_ops;
+    bench_free(b);
+}
+
 static err_t read_by_get(struct bench *b, struct bytes key)
 {
     struct kv_pair pair;
