@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/os/shell.h"
-#include "server/utl/etcd_member.h"
+#include "server/utl/etcd/etcd_member.h"
 #include "server/utl/k3s/import_job.h"
 #include "server/utl/k3s/zip.h"
 #include "server/utl/new_cluster.h"

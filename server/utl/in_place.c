@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 
 #include "server/utl/aside.h"
-#include "server/utl/etcd_member.h"
+#include "server/utl/etcd/etcd_member.h"
 #include "server/utl/stored_member.h"
 
 #define KEPT_AS "member.etcd"

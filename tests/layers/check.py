@@ -63,8 +63,9 @@ ALLOWED: dict[str, list[str]] = {
                "server/config", "server/usage", "server/dashboard", "server/metrics", "server/pages", "server/tracing", "server/discovery",
                "server/publisher", "server/rpc", "server/gateway", "server/join"],
     "server/utl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server",
-                   "server/join", "server/utl/k3s"],
-    "server/utl/k3s": [*CORE, "base/cli", "server/utl", "client/grpc"],
+                   "server/join", "server/utl/etcd", "server/utl/k3s"],
+    "server/utl/etcd": [*CORE, "server/etcd", "server/utl"],
+    "server/utl/k3s": [*CORE, "base/cli", "server/utl", "server/utl/etcd", "client/grpc"],
     # The program around the member also imports what etcd left, before there is one.
     "server/main": [*BASE, "base/cli", *NET, "server/config", "server/metrics", "server", "server/utl", "client/grpc"],
     "client/grpc": BASE,

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "server/utl/db_file.h"
-#include "server/utl/etcd_member.h"
+#include "server/utl/etcd/etcd_member.h"
 #include "server/utl/k3s/import_job.h"
 #include "server/utl/k3s/zip.h"
 #include "server/utl/stored_member.h"

@@ -1,4 +1,4 @@
-#include "server/utl/etcd_wal_match.h"
+#include "server/utl/etcd/etcd_wal_match.h"
 
 #include <inttypes.h>
 

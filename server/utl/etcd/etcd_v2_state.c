@@ -1,4 +1,4 @@
-#include "server/utl/etcd_v2_state.h"
+#include "server/utl/etcd/etcd_v2_state.h"
 
 #include <inttypes.h>
 

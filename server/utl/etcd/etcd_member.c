@@ -1,4 +1,4 @@
-#include "server/utl/etcd_member.h"
+#include "server/utl/etcd/etcd_member.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,8 +12,8 @@
 #include "base/mem.h"
 #include "base/os/shell.h"
 #include "server/etcd/etcd_db_peek.h"
-#include "server/utl/etcd_v2_state.h"
-#include "server/utl/etcd_wal_match.h"
+#include "server/utl/etcd/etcd_v2_state.h"
+#include "server/utl/etcd/etcd_wal_match.h"
 #include "server/utl/new_member.h"
 #include "server/utl/stored_member.h"
 #include "storage/wal/raft_log_walk.h"
