@@ -341,6 +341,11 @@ def no_member_starts_after_a_failed_restore():
     release.set_key(release.key)
     history = release.history_of(revision)
     release.follow(release.stop_step)
+    release.plane.kubectl("create", "configmap", "orlop-force-new-cluster", "--from-literal=pod=orlop-1")
+    release.plane.kubectl("create", "-f-", stdin=CLAIM.replace("backup", "data-orlop-3"))
+    for leftover in "configmap orlop-force-new-cluster", "pvc data-orlop-3":
+        expect((remedy := f"kubectl delete {leftover}") in release.restore(history, fails=True), f"the {leftover} was overlooked")
+        release.follow([remedy])
     release.restore(history, f"revision={revision + 1}", fails=True)
     release.run("kubectl", "scale", "statefulset/orlop", "--replicas=3")
     members = release.kubelet.wait(lambda: [p.container for p in release.kubelet.pods.values() if p.name == "orlop-0"], "a pod")
