@@ -69,8 +69,8 @@ static void print_start_command(struct utl *u)
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
         if (line_has(&u->line, flags[i]))
             printf(" --%s=%s", flags[i], shell_word(&u->arena, line_text(&u->line, flags[i])));
-    printf("\nThen start k3s with --datastore-endpoint. k3s ignores that flag while server/db/etcd exists: move that\n"
-           "directory away first.\n");
+    printf("\nIf the data is from k3s, then start k3s with --datastore-endpoint. k3s ignores that flag while\n"
+           "server/db/etcd exists: move that directory away first.\n");
 }
 
 static void print_result(struct import_job *job, const struct config *config, const struct kv_store_status *status)

@@ -7,7 +7,7 @@
  *   progress.c      how far long work is, and whether somebody wants it to end
  *   aside.c         an output grows under another name and gets its own when it is complete
  *   new_member.c    makes a data directory: tables from a file of etcd's, and a raft log
- *   etcd_member.c   makes one of a stopped etcd's
+ *   etcd/           makes one of a stopped etcd's
  *   in_place.c      the same for a server that is started on it
  *   k3s/            reads the datastores of k3s for import.c
  *   status.c, restore.c, ...    one file per command

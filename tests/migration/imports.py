@@ -6,8 +6,8 @@ import re
 import shlex
 import shutil
 
-from testlib import (ETCD, ORLOP, ORLOPUTL, Cluster, Member, attempt, b64, expect, expect_equal, folder, free_port, get_text, post, run,
-                     served, test, until)
+from testlib import (ETCD, ETCDUTL, ORLOP, ORLOPUTL, Cluster, Member, attempt, b64, expect, expect_equal, folder, free_port, get_text, post,
+                     run, served, test, until)
 from testlib import etcd_files
 
 
@@ -177,7 +177,8 @@ def a_member_that_received_a_snapshot_is_imported():
     behind.server.wait_log("applied snapshot")
     etcd_files.wait_for_storage_version(behind)
     behind.stop()
-    behind.program = ORLOP
+    old, behind.data_dir, behind.program = behind.data_dir, folder(), ORLOP
+    run(ORLOPUTL, "import", old, "--from-wal-dir", f"{old}/member/wal", "--data-dir", behind.data_dir)
     expect_equal(behind.start().contents(), expected, "the keys")
 
 
@@ -189,3 +190,18 @@ def a_snapshot_with_a_corrupt_alarm_is_saved_and_restored_with_a_warning():
     for done in (member.attempt("snapshot", "save", file), attempt(ORLOPUTL, "snapshot", "restore", file, "--data-dir", folder()),
                  attempt(ORLOPUTL, "import", file, "--data-dir", folder())):
         expect(done.returncode == 0 and "Warning" in done.stderr and "CORRUPT" in done.stderr, str(done))
+
+
+@test
+def a_restored_member_whose_puts_all_failed_is_imported():
+    source, member, file = Member().start(), Member(program=ETCD), f"{folder()}/snapshot.db"
+    source.put("key", "value")
+    source.ctl("snapshot", "save", file)
+    run(ETCDUTL, "snapshot", "restore", file, *member.identity_flags())
+    served(member.start().url, "kv/txn", {"compare": [{"key": b64("key"), "target": "CREATE", "create_revision": 0}],
+                                          "success": [{"request_put": {"key": b64("key"), "value": b64("other")}}]})
+    member.stop()
+    named = attempt(ORLOPUTL, "import", member.data_dir, "--from-wal-dir", f"{member.data_dir}/member/wal", "--data-dir", folder())
+    expect(named.returncode == 1 and "import without that flag" in named.stderr, str(named))
+    member.program = ORLOP
+    expect_equal(member.start().contents(), {"key": "value"}, "the keys")

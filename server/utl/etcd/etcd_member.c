@@ -361,8 +361,8 @@ static err_t check_space(struct utl *u, const struct source *s, const char *data
         (needed >> 20) + 1, there >> 20, shell_word(&u->arena, s->dir));
 }
 
-static err_t check_wal_matches(struct utl *u, const struct source *s, const struct new_member *m,
-                               const struct etcd_db_summary *summary)
+static err_t check_wal_matches(struct utl *u, const struct etcd_member_options *o, const struct source *s,
+                               const struct new_member *m, const struct etcd_db_summary *summary)
 {
     const struct etcd_wal_match match = {.disk = s->disk,
                                          .wal = s->wal,
@@ -370,6 +370,7 @@ static err_t check_wal_matches(struct utl *u, const struct source *s, const stru
                                          .tables = m->tables,
                                          .summary = summary,
                                          .snapshot = &s->snapshot,
+                                         .is_named = o->from_wal_dir[0] != '\0',
                                          .trusts_members = !is_of_3_5(summary)};
 
     return etcd_wal_match_check(u, &match);
@@ -395,7 +396,7 @@ static err_t fill(struct utl *u, const struct etcd_member_options *o, struct sou
         err = new_member_load(u, m, load, &summary);
     if (err == OK)
         err = copy_log(u, s, m, summary.at.index, o->commit_all);
-    return err == OK ? check_wal_matches(u, s, m, &summary) : err;
+    return err == OK ? check_wal_matches(u, o, s, m, &summary) : err;
 }
 
 err_t etcd_member_import(struct utl *u, const struct etcd_member_options *o, struct etcd_member_result *out)

@@ -129,31 +129,38 @@ static bool lists_a_voter(const struct etcd_wal_match *m)
     return conf->voter_count == 0;
 }
 
-/* `is_certain` false: all puts in the WAL may have failed, and the database's last put may be older than the WAL. */
-static err_t refuse(struct utl *u, const struct etcd_wal_match *m, const char *evidence, bool is_certain)
+static err_t refuse(struct utl *u, const struct etcd_wal_match *m, const char *evidence)
+{
+    return utl_fail(
+        u, ERR_CONFIG,
+        "the WAL in %s does not match the database %s: %s. Pass the WAL directory that etcd used with this "
+        "database to `orloputl import` as --from-wal-dir. If etcd did use this one, the database is corrupt",
+        m->wal, m->db, evidence);
+}
+
+/* The WAL does not say whether a put succeeded. If all failed, the database's last put may be older than the WAL. */
+static err_t doubt(struct utl *u, const struct etcd_wal_match *m, const char *evidence)
 {
     return utl_fail(u, ERR_CONFIG,
-                    "the WAL in %s does not match the database %s: %s. Pass the WAL directory that etcd used with this "
-                    "database to `orloputl import` as --from-wal-dir%s",
-                    m->wal, m->db, evidence,
-                    is_certain ? ". If etcd did use this one, the database is corrupt"
-                               : ". If etcd did use this one, start etcd, put any key, stop it, and try again");
+                    "the WAL in %s may belong to another database than %s: %s. Check --from-wal-dir. It is the right "
+                    "one only if every put has failed since the member was created or received a snapshot; then copy "
+                    "it to member/wal in etcd's data directory, and import without that flag",
+                    m->wal, m->db, evidence);
 }
 
 static err_t check_last_put(struct utl *u, const struct etcd_wal_match *m, const struct last_put *put)
 {
-    const bool is_whole_log = m->snapshot->index == 0;
+    const bool is_provable = m->snapshot->index == 0 && put->revision != 0; /* the WAL has every entry */
     struct scan s = {.wanted = put};
-    char evidence[128];
-    const err_t err = scan_wal(u, m, &s);
+    char evidence[128] = "the WAL has puts, and the database has never had a key";
+    const err_t err = is_provable || m->is_named ? scan_wal(u, m, &s) : OK;
 
     if (err != OK || s.found)
         return err;
-    if (put->revision == 0)
-        return s.first_put == 0 ? OK : refuse(u, m, "the WAL has puts, and the database has never had a key", false);
-    snprintf(evidence, sizeof evidence, "the database's last put, at revision %" PRId64 ", is not in the WAL",
-             put->revision);
-    return is_whole_log || s.first_put != 0 ? refuse(u, m, evidence, is_whole_log) : OK;
+    if (put->revision != 0)
+        snprintf(evidence, sizeof evidence, "the database's last put, at revision %" PRId64 ", is not in the WAL",
+                 put->revision);
+    return is_provable ? refuse(u, m, evidence) : s.first_put != 0 ? doubt(u, m, evidence) : OK;
 }
 
 err_t etcd_wal_match_check(struct utl *u, const struct etcd_wal_match *m)
@@ -163,7 +170,7 @@ err_t etcd_wal_match_check(struct utl *u, const struct etcd_wal_match *m)
     err_t err;
 
     if (m->trusts_members && !lists_a_voter(m))
-        return refuse(u, m, "they have no member in common", true);
+        return refuse(u, m, "they have no member in common");
     err = find_last_put(m, &arena, &put);
     if (err != OK)
         utl_fail(u, err, "cannot read the new database: %s", err_text(err));

@@ -15,7 +15,8 @@ struct etcd_wal_match {
     struct kv_backend *tables; /* loaded from `db` */
     const struct etcd_db_summary *summary;
     const struct raft_log_snapshot *snapshot; /* the newest valid one in the WAL; index 0: none */
-    bool trusts_members;                      /* the bucket `members` of etcd 3.5 may be stale */
+    bool is_named;       /* by the user, not found beside the database: a probable mismatch is refused too */
+    bool trusts_members; /* the bucket `members` of etcd 3.5 may be stale */
 };
 
 /* ERR_CONFIG: they are not of one cluster. */
