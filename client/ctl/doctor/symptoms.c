@@ -284,6 +284,7 @@ static void look_at_consistency(struct doctor *d)
     }
     if (partial && d->count > 1)
         doctor_tell(d, false, NULL, "consistency check: not all data could be compared between the members",
+                    "doctor does not compare etcd members: use `orlopctl endpoint hashkv --cluster` for their keys. "
                     "Leases and users are compared only between orlop members of this version. If all are, look for "
                     "\"consistency check\" in their logs, and make sure that /metrics can be read.");
     else if (verified == d->count && d->count > 1)
