@@ -22,6 +22,8 @@ static err_t lock(struct utl *u, struct old_member *m)
     /* A running etcd does not hold this lock. */
     if (has(m, "member/snap/db") && !has(m, "member/orlop.format"))
         return utl_fail(u, ERR_EXISTS, "%s holds etcd's data: stop etcd, and move it away yourself", m->data_dir);
+    if (has(m, "member/orlop.log-dir") && !has(m, "member/wal/orlop.incarnation"))
+        return utl_fail(u, ERR_EXISTS, "%s was used with --wal-dir: move both directories away yourself", m->data_dir);
     snprintf(path, sizeof path, "%s/member/LOCK", m->data_dir);
     m->lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (m->lock < 0 ? errno == ENOENT : flock(m->lock, LOCK_EX | LOCK_NB) == 0)

@@ -66,6 +66,9 @@ def old_data_is_set_aside_only_for_a_complete_restore():
     member.kill()
     expect("ends at revision" in refused("--revision=999"), "a revision that the backup lacks")
     expect("--wal-dir" in refused(f"--wal-dir={folder()}"), "a separate WAL")
+    (split := Member(f"--wal-dir={folder()}/wal")).start().stop()
+    done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", *split.identity_flags(), "--set-aside")
+    expect(done.returncode != 0 and "was used with --wal-dir" in done.stderr, f"a member that had a separate WAL: {done}")
 
     restore(target, new := Member(), "--set-aside")
     expect_equal(os.listdir(new.data_dir), ["member"], "a directory that had no data")
