@@ -129,6 +129,19 @@ def a_member_with_a_corrupt_alarm_is_rolled_back():
 
 
 @test
+def a_rollback_does_not_promote_a_member_with_another_name():
+    member, late = Member().start(), Member("--initial-cluster-state=existing", name="late", program=ETCD)
+    wait_for_cluster_version(member)
+    served(member.url, "cluster/member/add", {"peerURLs": [late.peer_url], "isLearner": True})
+    process = adopt(member, "--back=typo", "--yes", "--run=true")
+    until(lambda: "Running true" in process.output() or not process.running, "the step")
+    late.initial_cluster = f"m0={member.peer_url},late={late.peer_url}"
+    late.launch()
+    expect_end(process, 1, "No member is named typo", late.peer_url, "started as late, not as typo")
+    expect_equal(member.ctl("member", "list").count(", true"), 1, "the learners")
+
+
+@test
 def adopt_fails_when_orlop_starts_on_other_data():
     def fill_again(member):
         shutil.rmtree(member.data_dir)
@@ -220,6 +233,7 @@ def adopt_does_not_start_when_the_etcd_members_differ():
     etcd_files.replace_in_database(odd, b"the right value", b"the wrong value")
     odd.start()
     ran = f"{folder()}/ran"
+    expect_end(adopt(cluster[0], "--dry-run"), 1, "already have different data")
     expect_end(adopt(cluster[0], "--yes", "--run", f"touch {ran}"), 1, "already have different data")
     expect(not os.path.exists(ran), "a step was started")
     odd.stop()

@@ -1,6 +1,5 @@
 #include "client/ctl/adopt/adopt.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "client/ctl/commands.h"
@@ -72,24 +71,13 @@ static void print_plan(struct adopt *a)
 
 /* --- the way there ---------------------------------------------------------------------------- */
 
-static struct patient *by_id(const struct adopt *a, uint64_t id)
-{
-    struct patient *p = a->members;
-
-    while (p < a->members + a->count && p->member->id != id)
-        p++;
-    if (p == a->members + a->count)
-        ctl_fail(CTL_ERROR, "member %" PRIx64 " is no longer in the cluster; check `orlopctl member list`", id);
-    return p;
-}
-
 static void move(struct adopt *a, struct patient *p)
 {
     uint64_t id = p->member->id;
 
     adopt_work(a, p, ADOPT_IMPORT, NULL);
     adopt_settle(a);
-    adopt_compare(a, by_id(a, id));
+    adopt_compare(a, adopt_member(a, id));
     a->moved++;
 }
 
@@ -189,6 +177,7 @@ void ctl_adopt(struct ctl *c)
     if (!adopt_is_well(&a, NULL))
         go_on_or_end(&a);
     if (line_has(l, "dry-run")) {
+        expect_agreement(&a);
         print_plan(&a);
         return;
     }

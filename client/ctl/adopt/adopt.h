@@ -62,6 +62,7 @@ void adopt_tell_trouble(struct adopt *a, const struct patient *but);
 void adopt_settle(struct adopt *a);
 /* It has a CORRUPT alarm, and there are other members to take the data from. */
 bool adopt_is_corrupt(const struct adopt *a, const struct patient *p);
+struct patient *adopt_member(const struct adopt *a, uint64_t id); /* ends the program if it is gone */
 bool adopt_leads(const struct patient *p);
 uint64_t adopt_behind(const struct adopt *a, const struct patient *p); /* in entries */
 

@@ -46,16 +46,16 @@ static const char *cluster_of(const struct adopt *a, const char *name)
 
 static void go_back(struct adopt *a, struct patient *p)
 {
-    const char *name = p->member->name;
+    const uint64_t id = p->member->id;
 
     if (adopt_leads(p) && a->count > 1) {
         adopt_move_lead(a, p);
         adopt_settle(a);
-        p = find(a, name);
+        p = adopt_member(a, id);
     }
     adopt_work(a, p, ADOPT_EXPORT, NULL);
     adopt_settle(a);
-    adopt_compare(a, find(a, name));
+    adopt_compare(a, adopt_member(a, id));
 }
 
 /* --- as a new one ----------------------------------------------------------------------------- */
@@ -149,6 +149,22 @@ static struct patient *newcomer(const struct adopt *a)
     return NULL;
 }
 
+static void expect_name(struct ctl *c, uint64_t id, const char *name)
+{
+    const Etcdserverpb__MemberListResponse *m =
+        ctl_call(c, orlop_members(ctl_client(c)), &etcdserverpb__member_list_response__descriptor);
+
+    for (size_t i = 0; i < m->n_members; i++) {
+        const char *got = m->members[i]->name;
+
+        if (m->members[i]->id == id && *got != '\0' && strcmp(got, name) != 0)
+            ctl_fail(CTL_ERROR,
+                     "the new member has started as %s, not as %s, so it was neither promoted nor verified. If that is "
+                     "intended, run: orlopctl member promote %" PRIx64 " && orlopctl adopt --back %s",
+                     adopt_word(c, got), adopt_word(c, name), id, adopt_word(c, got));
+    }
+}
+
 static void take_in(struct adopt *a, struct patient *p, const char *name, bool votes)
 {
     uint64_t id = p->member->id;
@@ -160,11 +176,12 @@ static void take_in(struct adopt *a, struct patient *p, const char *name, bool v
     p->member = named;
     p->name = adopt_word(a->c, name);
     adopt_work(a, p, ADOPT_EMPTY, cluster);
+    expect_name(a->c, id, name);
     if (votes)
         insist(a, promotion, &id, &etcdserverpb__member_promote_response__descriptor, STATUS_MEMBER_NOT_LEARNER,
                ctl_text(a->c, "orlopctl member promote %" PRIx64, id));
     adopt_settle(a);
-    adopt_compare(a, find(a, name));
+    adopt_compare(a, adopt_member(a, id));
 }
 
 static void replace(struct adopt *a, struct patient *p)
@@ -258,6 +275,23 @@ static void recheck(struct adopt *a, const struct patient *p)
         adopt_compare(a, p);
 }
 
+/* An interrupted run leaves a learner that has no name yet. NULL: there is none. */
+static struct patient *find_interrupted(struct adopt *a, const char *name)
+{
+    struct patient *p = newcomer(a);
+
+    if (p == NULL)
+        return NULL;
+    printf("No member is named %s. Assuming that an interrupted rollback has left it as the unstarted\nmember %" PRIx64
+           " at %s.\n",
+           adopt_word(a->c, name), p->member->id,
+           adopt_word(a->c, p->member->n_peerurls > 0 ? p->member->peerurls[0] : ""));
+    if (ctl_can_ask() && !line_has(&a->c->line, "yes") && !line_has(&a->c->line, "dry-run") &&
+        !ctl_confirm(a->c, "Is that right?"))
+        ctl_fail(CTL_INTERRUPTED, "cancelled; nothing was changed");
+    return p;
+}
+
 void adopt_back(struct adopt *a, const char *name)
 {
     struct patient *p;
@@ -266,7 +300,7 @@ void adopt_back(struct adopt *a, const char *name)
     adopt_look(a);
     p = find(a, name);
     if (p == NULL)
-        p = newcomer(a);
+        p = find_interrupted(a, name);
     if (p == NULL)
         ctl_fail(CTL_BAD_ARGUMENTS, "no member is named %s; see `orlopctl member list`", adopt_word(a->c, name));
     if (!adopt_is_well(a, p)) {

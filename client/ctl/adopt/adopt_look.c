@@ -48,6 +48,17 @@ void adopt_look(struct adopt *a)
     }
 }
 
+struct patient *adopt_member(const struct adopt *a, uint64_t id)
+{
+    struct patient *p = a->members;
+
+    while (p < a->members + a->count && p->member->id != id)
+        p++;
+    if (p == a->members + a->count)
+        ctl_fail(CTL_ERROR, "member %" PRIx64 " is no longer in the cluster; check `orlopctl member list`", id);
+    return p;
+}
+
 bool adopt_leads(const struct patient *p)
 {
     return p->status != NULL && p->status->leader == p->member->id;
