@@ -260,13 +260,24 @@ static err_t change_places(struct utl *u, struct aside *a)
     return rename(a->from, a->old) == 0 ? OK : failed(u, "move the result to", a->old);
 }
 
-err_t aside_vacate(struct utl *u, struct aside *a)
+/* Neither member is ever under a->part, which the next run removes. A kill leaves at worst the new one as a->old. */
+static err_t change_places_outside(struct utl *u, struct aside *a)
 {
-    if (rename(a->to, a->old) != 0 && errno != ENOENT)
-        return failed(u, "rename", a->to);
+    if (rename(a->from, a->old) != 0)
+        return failed(u, "move the result to", a->old);
+    a->committed = renameat2(AT_FDCWD, a->old, AT_FDCWD, a->to, RENAME_EXCHANGE) == 0;
+    if (a->committed)
+        return OK;
+    return rename(a->old, a->from) == 0 ? replace(u, a) : failed(u, "rename", a->old);
+}
+
+void aside_forgo_settling(struct aside *a, bool has_old)
+{
+    a->is_never_settled = true;
+    if (has_old)
+        return;
     mem_free(a->old);
     a->old = NULL;
-    return OK;
 }
 
 err_t aside_commit(struct utl *u, struct aside *a)
@@ -274,7 +285,7 @@ err_t aside_commit(struct utl *u, struct aside *a)
     err_t err = OK;
 
     if (a->old != NULL)
-        err = change_places(u, a);
+        err = a->is_never_settled ? change_places_outside(u, a) : change_places(u, a);
     else if (rename(a->from, a->to) != 0)
         err = failed(u, "move the result to", a->to);
     else

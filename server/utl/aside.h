@@ -20,6 +20,7 @@ struct aside {  /* zeroed: none */
     size_t kept; /* ... that are longer than this; or NULL */
     int lock;
     bool committed;
+    bool is_never_settled; /* see aside_forgo_settling() */
 };
 
 /* `path` must not exist, or be an empty directory. With `keep_as` it holds a
@@ -32,8 +33,8 @@ MUST_CHECK err_t aside_settle(struct utl *u, const char *path, const char *keep_
 MUST_CHECK err_t aside_dir(struct utl *u, const char *path, struct aside *out);
 /* `path` must not exist. The descriptor is a->lock. */
 MUST_CHECK err_t aside_file(struct utl *u, const char *path, struct aside *out);
-/* With `keep_as`: renames the old member now, if there is one. No crash can then leave it under a name that is removed. */
-MUST_CHECK err_t aside_vacate(struct utl *u, struct aside *a);
+/* With `keep_as`, where no aside_settle() follows a crash: the commit then keeps the old member out of a->part. */
+void aside_forgo_settling(struct aside *a, bool has_old);
 /* The contents are synced: gives it its name, durably. */
 MUST_CHECK err_t aside_commit(struct utl *u, struct aside *a);
 /* Takes the name back: another output that belongs to this one did not get its own. */

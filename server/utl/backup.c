@@ -310,10 +310,8 @@ static err_t restore_member(struct utl *u, struct backup_job *j, const struct co
         err = new_member_begin(u, data_dir, line_text(&u->line, "wal-dir"), replaces ? old.keep_as : NULL, &m);
     if (err == OK)
         err = backup_job_fill_member(u, j, config, &m);
-    if (err == OK && replaces)
-        err = old_member_set_aside(u, &old, &m.data);
     if (err == OK)
-        err = new_member_commit(u, &m);
+        err = replaces ? old_member_replace(u, &old, &m) : new_member_commit(u, &m);
     new_member_deinit(&m);
     old_member_close(&old);
     if (err == OK)

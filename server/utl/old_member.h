@@ -3,7 +3,7 @@
 #ifndef ORLOP_SERVER_UTL_OLD_MEMBER_H
 #define ORLOP_SERVER_UTL_OLD_MEMBER_H
 
-#include "server/utl/aside.h"
+#include "server/utl/new_member.h"
 
 struct old_member {
     const char *data_dir;
@@ -13,8 +13,8 @@ struct old_member {
 
 /* Refuses a member that runs, and keeps it from starting. */
 MUST_CHECK err_t old_member_open(struct utl *u, const char *data_dir, struct old_member *out);
-/* `successor` was begun with m->keep_as, and is complete. */
-MUST_CHECK err_t old_member_set_aside(struct utl *u, struct old_member *m, struct aside *successor);
+/* Commits `successor`, which was begun with m->keep_as. */
+MUST_CHECK err_t old_member_replace(struct utl *u, struct old_member *m, struct new_member *successor);
 void old_member_close(struct old_member *m); /* also after a failed open */
 
 #endif

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from backups import copies
 from moments import moment
-from testlib import ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, run, test, until, wait_backed_up
+from testlib import ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, preloaded, run, test, until, wait_backed_up
 
 BUMP = 10**9
 
@@ -66,6 +66,8 @@ def old_data_is_set_aside_only_for_a_complete_restore():
     member.kill()
     expect("ends at revision" in refused("--revision=999"), "a revision that the backup lacks")
     expect("--wal-dir" in refused(f"--wal-dir={folder()}"), "a separate WAL")
+    for wrong in os.path.dirname(member.data_dir), f"{member.data_dir}/member":
+        expect("is not a data directory" in refused(f"--data-dir={wrong}") and not os.path.exists(f"{wrong}/member"), wrong)
     (split := Member(f"--wal-dir={folder()}/wal")).start().stop()
     done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", *split.identity_flags(), "--set-aside")
     expect(done.returncode != 0 and "was used with --wal-dir" in done.stderr, f"a member that had a separate WAL: {done}")
@@ -80,6 +82,11 @@ def old_data_is_set_aside_only_for_a_complete_restore():
     shutil.rmtree(f"{member.data_dir}/member")
     os.rename(f"{member.data_dir}/member.before-restore-1", f"{member.data_dir}/member")
     expect_equal(member.start().contents(), {"k": "last"}, "the keys that were set aside")
+    member.kill()
+    killer = preloaded("#include <signal.h>\nint renameat2(void) { return raise(SIGKILL); }")
+    done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", *member.identity_flags(), "--set-aside", f"--revision={first}", env=killer)
+    expect_equal(done.returncode, -9, "the status of a restore that is killed between its two renames")
+    expect_equal(member.start().contents(), {"k": "last"}, "the keys after the kill")
 
 
 @test
