@@ -139,6 +139,7 @@ def a_rollback_does_not_promote_a_member_with_another_name():
     late.launch()
     expect_end(process, 1, "No member is named typo", late.peer_url, "started as late, not as typo")
     expect_equal(member.ctl("member", "list").count(", true"), 1, "the learners")
+    expect_end(adopt(member, "--back=late"), 1, "cannot be verified", "orlopctl member promote")
 
 
 @test
@@ -174,6 +175,14 @@ def adopt_notices_lost_users_authentication_and_leases():
     expect_end(adopt_on_an_older_copy(lambda m: m.ctl("role", "grant-permission", "root", "read", "a")), 1, "lacks changes to users or roles")
     expect_end(adopt_on_an_older_copy(lambda m: m.ctl("auth", "enable")), 1, "does not have the data", "authentication is disabled")
     expect_end(adopt_on_an_older_copy(lambda m: m.ctl("lease", "grant", "9000")), 0, "1 of its 1 leases are gone")
+
+
+@test
+def adopt_says_that_it_needs_root():
+    member = etcd_alone()
+    for words in ["user", "add", "app:secret"], ["user", "add", "root:secret"], ["user", "grant-role", "root", "root"], ["auth", "enable"]:
+        member.ctl(*words)
+    expect_end(adopt(member, "--user=app:secret", "--dry-run"), 1, "--user root")
 
 
 @test

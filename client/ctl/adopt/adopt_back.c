@@ -266,10 +266,14 @@ static void roll_back(struct adopt *a, struct patient *p, const char *name)
 /* An earlier run may have ended because the member's data was wrong. */
 static void recheck(struct adopt *a, const struct patient *p)
 {
-    printf("%s already runs etcd%s.\n", p->name,
-           p->is_learner
-               ? ctl_text(a->c, ", as a learner. To promote it, run: orlopctl member promote %" PRIx64, p->member->id)
-               : "");
+    if (p->is_learner)
+        ctl_fail(
+            CTL_ERROR,
+            "%s already runs etcd, but as a learner, so its data cannot be verified. If a rollback was interrupted, "
+            "run: orlopctl member promote %" PRIx64 " && orlopctl adopt --back %s. A member that is meant to be a "
+            "learner needs no further step",
+            p->name, p->member->id, p->name);
+    printf("%s already runs etcd.\n", p->name);
     adopt_skip_snapshot(a);
     if (!adopt_warn_if_alone(a))
         adopt_compare(a, p);

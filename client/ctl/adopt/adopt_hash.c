@@ -49,6 +49,7 @@ static const struct adopt_hash *ask(struct adopt *a, const struct patient *but, 
     struct adopt_hash *hashes = arena_zalloc(&a->c->arena, (a->count + 1) * sizeof *hashes);
     const char *patience = line_text(&a->c->line, "command-timeout");
     size_t count = 0, good = 0;
+    bool is_denied = false;
 
     for (const struct patient *p = a->members; p < a->members + a->count; p++) {
         if (is_asked(p, but))
@@ -66,8 +67,13 @@ static const struct adopt_hash *ask(struct adopt *a, const struct patient *but, 
             hashes[good++] = hash_of(m, revision);
         else
             *why = m == NULL ? all[i].why : "a response has no header";
+        is_denied |= m == NULL && strcmp(all[i].why, status_text(STATUS_AUTH_DENIED)) == 0;
         orlop_client_free(all[i].client);
     }
+    if (is_denied)
+        ctl_fail(CTL_ERROR,
+                 "cannot verify the members' data: %s. Run adopt with --user root, or with root's certificate",
+                 status_text(STATUS_AUTH_DENIED));
     return good == count ? hashes : NULL;
 }
 

@@ -244,7 +244,7 @@ static void look_at_versions(struct doctor *d)
     }
     if (has_etcd && has_orlop)
         doctor_tell(d, false, NULL, "the cluster mixes etcd and orlop members",
-                    "Migrate the remaining etcd members with orlopctl adopt.");
+                    "Finish the migration with orlopctl adopt, or the rollback with orlopctl adopt --back.");
     if (first != NULL && !differ)
         doctor_praise(d, ctl_text(d->c, "version %s", first->status->version));
 }
