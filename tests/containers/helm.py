@@ -21,9 +21,9 @@ CRD = """{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, m
 
 
 def manual(section):
-    """The `sh` blocks of a section of the manual, each as a list of commands."""
+    """The `sh` blocks of a section of the manual, each as a list of commands, of which none may fail."""
     text = Path(ROOT, "docs/deploy/helm.md").read_text().split(f"\n## {section}\n")[1].split("\n## ")[0]
-    return [textwrap.dedent(block).replace("\\\n", "").splitlines() for block in re.findall(r"```sh\n(.*?) *```", text, re.S)]
+    return [textwrap.dedent(block).replace("\\\n", "").replace(" &&\n", "\n").splitlines() for block in re.findall(r"```sh\n(.*?) *```", text, re.S)]
 
 
 class Release:
@@ -261,8 +261,9 @@ class BackedUpRelease(Release):
         return found[0]
 
     def restore(self, history, point="", **options):
-        first, *others = self.restore_step
-        return self.follow([first.replace("HISTORY", history) + (point and f" --set {point}"), *others], **options)
+        *reset, install, logs = self.restore_step
+        self.follow(reset)
+        return self.follow([install.replace("HISTORY", history) + (point and f" --set {point}"), logs], **options)
 
     def data(self):
         """The entries of the three data directories."""
@@ -289,6 +290,7 @@ def the_manual_restores_earlier_and_newest_points():
     release.follow(release.stop_step)
     before = release.data()
     expect("a date and a zone" in release.restore(history, "time=10m", fails=True), "a relative time was accepted")
+    release.follow(release.start_step[:1], fails=True)
     expect("ends at revision" in release.restore(history, "revision=999999", fails=True), "a revision that the backup lacks")
     release.set_key(secrets.token_hex(32))
     expect("encrypted with key" in release.restore(history, fails=True), "a wrong key")
@@ -298,7 +300,8 @@ def the_manual_restores_earlier_and_newest_points():
     (obstacle := release.kubelet.claim("data-orlop-1") / "data/member/LOCK").chmod(0)
     expect_equal(release.restore(history, fails=True).count("Restored revision"), 2, "the Jobs that succeeded")
     obstacle.chmod(0o600)
-    expect("has not succeeded" in release.follow(release.start_step[:1], fails=True), "the members started after a partial restore")
+    release.follow(release.start_step[:1], fails=True)
+    expect("has not succeeded" in release.follow(release.start_step[1:2], fails=True), "the members started after a partial restore")
 
     release.run("kubectl", "delete", "job", "-l", "app.kubernetes.io/instance=orlop-restore")
     release.run("kubectl", "delete", "pvc", "data-orlop-2")
@@ -352,7 +355,7 @@ def no_member_starts_after_a_failed_restore():
     expect(members[0].wait_exit() != 0 and "has not succeeded" in members[0].text(), members[0].text()[:500])
 
     release.run("kubectl", "delete", "job,configmap", "-l", "app.kubernetes.io/instance=orlop-restore")
-    release.follow(release.start_step)
+    release.follow(release.start_step[1:])
     release.settle(3)
 
 
