@@ -279,8 +279,7 @@ static int run_once(struct orlop_server *s)
 /* As `orlop` does it; the first start may take as long as there is data. */
 static bool take_over_etcds_data(struct orlop_server *s)
 {
-    return import_in_place(s->config->data_dir, s->config->wal_dir, log_logger(s->log), s->why, sizeof s->why, NULL) ==
-           OK;
+    return import_in_place(s->config, log_logger(s->log), s->why, sizeof s->why, NULL) == OK;
 }
 
 static void *run(void *arg)

@@ -283,7 +283,7 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
                  "the data directory belongs to another user, who will not be able to open the files that root creates",
                  F_STR("data-dir", c->data_dir), F_STR("error", strerror(errno)));
     signals_hold(signals); /* what was begun is to be removed */
-    if (import_in_place(c->data_dir, c->wal_dir, logger, report, sizeof report, signals_received(signals)) != OK &&
+    if (import_in_place(c, logger, report, sizeof report, signals_received(signals)) != OK &&
         *signals_received(signals) == 0) {
         log_fatal(logger, "cannot start", F_STR("error", report));
         return 1;

@@ -1,9 +1,12 @@
 #include "server/utl/in_place.h"
 
+#include <dirent.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "server/utl/aside.h"
 #include "server/utl/etcd/etcd_member.h"
+#include "server/utl/old_member.h"
 #include "server/utl/stored_member.h"
 
 #define KEPT_AS "member.etcd"
@@ -58,17 +61,42 @@ static err_t import(struct utl *u, const char *data_dir)
     return err;
 }
 
-err_t import_in_place(const char *data_dir, const char *wal_dir, struct logger *logger, char *report,
-                      size_t report_size, const atomic_int *signal)
+/* A directory with kept data and no member is in the middle of a manual step. Joining a cluster from there is harmless. */
+static err_t refuse_empty_start(struct utl *u, const struct config *c)
 {
+    struct stat member;
+    const struct dirent *e;
+    DIR *dir = c->auto_join || strcmp(c->initial_cluster_state, "new") != 0 || look_at(c->data_dir, "member", &member)
+                   ? NULL
+                   : opendir(c->data_dir);
+    err_t err = OK;
+
+    if (dir == NULL)
+        return OK;
+    while (err == OK && (e = readdir(dir)) != NULL)
+        if (strcmp(e->d_name, KEPT_AS) == 0 || strncmp(e->d_name, OLD_MEMBER_PREFIX, strlen(OLD_MEMBER_PREFIX)) == 0)
+            err = utl_fail(u, ERR_CONFIG,
+                           "data directory %s has no member, but it has the older data %s, so no empty cluster is "
+                           "started. Put the right data back as member. To start empty, move %s out of the directory",
+                           c->data_dir, e->d_name, e->d_name);
+    closedir(dir);
+    return err;
+}
+
+err_t import_in_place(const struct config *c, struct logger *logger, char *report, size_t report_size,
+                      const atomic_int *signal)
+{
+    const char *data_dir = c->data_dir;
     struct utl u = {.logger = logger, .lock_timeout_ms = LOCK_TIMEOUT_MS, .told = signal};
     err_t err = aside_settle(&u, data_dir, KEPT_AS, "snap/db");
 
+    if (err == OK)
+        err = refuse_empty_start(&u, c);
     if (err == OK && is_orlops(data_dir))
         err = stored_member_check_current(&u, data_dir);
     if (err != OK)
         snprintf(report, report_size, "%s", u.report);
-    if (err == OK && is_for_us(data_dir, wal_dir)) {
+    if (err == OK && is_for_us(data_dir, c->wal_dir)) {
         err = import(&u, data_dir);
         if (err != OK)
             snprintf(report, report_size, "cannot import etcd's data directory %s: %s", data_dir,

@@ -16,10 +16,11 @@
 
 #include "base/err.h"
 #include "base/logger.h"
+#include "server/config/config.h"
 
 /* OK: also when there is nothing to do. ERR_STOPPED: *signal is not 0 any more, and what was begun is
  * removed; NULL: nobody stops it. On any other error `report` says what and what to do. */
-MUST_CHECK err_t import_in_place(const char *data_dir, const char *wal_dir, struct logger *logger, char *report,
-                                 size_t report_size, const atomic_int *signal);
+MUST_CHECK err_t import_in_place(const struct config *c, struct logger *logger, char *report, size_t report_size,
+                                 const atomic_int *signal);
 
 #endif

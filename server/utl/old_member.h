@@ -5,6 +5,8 @@
 
 #include "server/utl/new_member.h"
 
+#define OLD_MEMBER_PREFIX "member.before-restore-"
+
 struct old_member {
     const char *data_dir;
     char keep_as[48]; /* a name that is free in the data directory */
