@@ -5,6 +5,9 @@
  *   data directory   member/snap/db, a raft log that begins behind it with what is not committed yet, and the .snap file of
  *                    the same index, which etcd 3.6 and older read */
 #include <inttypes.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -169,6 +172,21 @@ static err_t export_member(struct utl *u, const char *dir, const char *target)
     return err != OK ? err : closing;
 }
 
+/* A file of etcd's in there would make the source look as if etcd had run on it. */
+static bool is_in_member(const char *data_dir, const char *target)
+{
+    char path[PATH_MAX], member[PATH_MAX], parent[PATH_MAX];
+    size_t len;
+
+    snprintf(path, sizeof path, "%s/member", data_dir);
+    if (realpath(path, member) == NULL)
+        return false;
+    len = strlen(member);
+    snprintf(path, sizeof path, "%s", target);
+    return realpath(dirname(path), parent) != NULL && strncmp(parent, member, len) == 0 &&
+           (parent[len] == '\0' || parent[len] == '/');
+}
+
 err_t utl_export(struct utl *u)
 {
     char version[16];
@@ -177,6 +195,8 @@ err_t utl_export(struct utl *u)
 
     if (!line_has(&u->line, "data-dir"))
         return utl_misused(u, "export requires --data-dir, the directory to read");
+    if (is_in_member(line_text(&u->line, "data-dir"), u->line.args[0]))
+        return utl_misused(u, "%s is among the files that export reads: choose another place", u->line.args[0]);
     if (line_given(&u->line, "etcd-version")) {
         err = utl_version_flag(u, "etcd-version", &minor);
         if (err != OK)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static bool has(const struct old_member *m, const char *name)
@@ -20,7 +21,13 @@ static bool has(const struct old_member *m, const char *name)
 static err_t lock(struct utl *u, struct old_member *m)
 {
     char path[PATH_MAX];
+    struct stat member;
 
+    snprintf(path, sizeof path, "%s/member", m->data_dir);
+    if (lstat(path, &member) == 0 && S_ISLNK(member.st_mode))
+        return utl_fail(
+            u, ERR_EXISTS,
+            "%s is a symbolic link, and the new data would be on another disk: move the old data away yourself", path);
     /* A running etcd does not hold this lock. */
     if (has(m, "member/snap/db") && !has(m, "member/orlop.format"))
         return utl_fail(u, ERR_EXISTS, "%s holds etcd's data: stop etcd, and move it away yourself", m->data_dir);
@@ -69,7 +76,7 @@ err_t old_member_open(struct utl *u, const char *data_dir, struct old_member *ou
 
     *out = (struct old_member){.data_dir = data_dir, .lock = -1};
     do
-        snprintf(out->keep_as, sizeof out->keep_as, "member.before-restore-%u", ++number);
+        snprintf(out->keep_as, sizeof out->keep_as, OLD_MEMBER_PREFIX "%u", ++number);
     while (has(out, out->keep_as));
     err = check_is_data_dir(u, out);
     return err == OK ? lock(u, out) : err;

@@ -205,3 +205,24 @@ def a_restored_member_whose_puts_all_failed_is_imported():
     expect(named.returncode == 1 and "import without that flag" in named.stderr, str(named))
     member.program = ORLOP
     expect_equal(member.start().contents(), {"key": "value"}, "the keys")
+
+
+@test
+def no_empty_cluster_starts_beside_kept_data():
+    for kept in "member.etcd", "member.before-restore-2":
+        member = Member()
+        os.makedirs(f"{member.data_dir}/{kept}")
+        expect(member.launch().wait_exit() == 1 and f"has the older data {kept}" in member.server.text(), member.server.text()[-500:])
+        expect_equal(os.listdir(member.data_dir), [kept], "the directory")
+
+
+@test
+def arguments_that_would_do_something_else_are_refused():
+    member = Member().start()
+    revision = member.put("b", "value")
+    for words, reason in (["adopt", "--back="], "--back is empty"), (["restore", "c", "a", f"--rev={revision - 1}", "--yes"], "range is empty"):
+        expect(reason in (done := member.attempt(*words)).stderr and done.returncode != 0, str(done))
+    member.stop()
+    done = attempt(ORLOPUTL, "export", f"{member.data_dir}/member/snap/db", "--data-dir", member.data_dir)
+    expect(done.returncode != 0 and "choose another place" in done.stderr, str(done))
+    expect_equal(member.start().contents(), {"b": "value"}, "the keys")

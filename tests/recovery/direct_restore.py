@@ -68,6 +68,8 @@ def old_data_is_set_aside_only_for_a_complete_restore():
     expect("--wal-dir" in refused(f"--wal-dir={folder()}"), "a separate WAL")
     for wrong in os.path.dirname(member.data_dir), f"{member.data_dir}/member":
         expect("is not a data directory" in refused(f"--data-dir={wrong}") and not os.path.exists(f"{wrong}/member"), wrong)
+    os.symlink(f"{member.data_dir}/member", f"{(linked := folder())}/member")
+    expect("symbolic link" in refused(f"--data-dir={linked}"), "a member on another disk")
     (split := Member(f"--wal-dir={folder()}/wal")).start().stop()
     done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", *split.identity_flags(), "--set-aside")
     expect(done.returncode != 0 and "was used with --wal-dir" in done.stderr, f"a member that had a separate WAL: {done}")

@@ -168,6 +168,8 @@ void ctl_adopt(struct ctl *c)
         print_refuse(c);
     if (l->arg_count == 1)
         (void)line_set(&c->line, "endpoints", l->args[0]);
+    if (line_given(l, "back") && !line_has(l, "back"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--back is empty: give the name of the member to roll back");
     if (line_has(l, "back")) {
         adopt_back(&a, line_text(l, "back"));
         return;

@@ -158,6 +158,8 @@ void ctl_restore(struct ctl *c)
     if (l->arg_count == 0 || l->arg_count > 2)
         ctl_fail(CTL_BAD_ARGUMENTS, "restore takes a KEY, or KEY and END, or --prefix KEY");
     ctl_check_range(l);
+    if (l->arg_count == 2 && *l->args[1] != '\0' && strcmp(l->args[0], l->args[1]) >= 0)
+        ctl_fail(CTL_BAD_ARGUMENTS, "the range is empty: END must sort after KEY");
     r.then = wanted_revision(c);
     r.now = ctl_revision_now(c);
     if (r.then <= 0 || r.then > r.now)
