@@ -110,6 +110,9 @@ err_t utl_backup_list(struct utl *u)
             print_range(u, &all.ranges[i], i == 0);
     if (err == OK && all.count == 0)
         fprintf(stderr, "Warning: the target holds nothing that can be restored; check --target\n");
+    if (all.count > 0)
+        fprintf(stderr, "Note: these ranges come from file names. Only `orloputl backup restore` shows that the files "
+                        "are complete and intact\n");
     warn_of_unlisted(&c, &all);
     warn_of_diverged(&c);
     if (err == OK)

@@ -258,8 +258,10 @@ void adopt_fail_lost(struct adopt *a, const struct patient *p, const char *evide
 {
     ctl_fail(CTL_ERROR,
              "%s does not have the data that it had before: %s. Stop it now, so that clients do not use it, and check "
-             "its --data-dir. Delete nothing: the old data is in the old data directory, as %s",
-             p->name, evidence, a->goes_back ? "member or below old/" : "member or member.etcd");
+             "its --data-dir. Delete nothing: the old data is %s",
+             p->name, evidence,
+             a->goes_back ? "in orlop's data directory, or where the step moved that"
+                          : "in the old data directory, as member or member.etcd");
 }
 
 static void compare_only_voter(struct adopt *a, const struct patient *p)
@@ -273,7 +275,7 @@ static void compare_only_voter(struct adopt *a, const struct patient *p)
     if (verdict == ADOPT_UNKNOWN || !adopt_read_auth(a, p, &auth, &why))
         ctl_fail(CTL_ERROR,
                  "%s is serving, but its data was not verified: %s. Check your keys and users before you delete %s",
-                 p->name, why, a->goes_back ? "old/" : "etcd's old files");
+                 p->name, why, a->goes_back ? "orlop's old files" : "etcd's old files");
     why = adopt_auth_loss(a, &a->auth_before, &auth);
     if (why != NULL)
         adopt_fail_lost(a, p, why);

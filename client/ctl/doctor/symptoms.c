@@ -81,7 +81,8 @@ static void tell_unreachable(struct doctor *d, const struct patient *p)
     else if (is_seen_by_peers(d, p))
         doctor_tell(d, true, p->name,
                     ctl_text(d->c, "not checked: connected to its peers, but unreachable from this host: %s", p->why),
-                    "Add an address that reaches it to --endpoints, or correct its --advertise-client-urls.");
+                    "If it has only just stopped responding, run doctor again in a minute. Otherwise add an address "
+                    "that reaches it to --endpoints, or correct its --advertise-client-urls.");
     else if (!doctor_has_majority(d->patients, d->count)) /* a membership change needs quorum */
         doctor_tell(d, true, p->name, ctl_text(d->c, "unreachable: %s", p->why), "Start it, or read its log.");
     else

@@ -178,7 +178,7 @@ void ctl_restore(struct ctl *c)
         return;
     if (!line_has(l, "yes")) {
         if (!ctl_can_ask())
-            ctl_fail(CTL_ERROR, "nothing was changed: --yes says that this is meant");
+            ctl_fail(CTL_ERROR, "nothing was changed: there is no terminal to confirm on, so pass --yes");
         if (!ctl_confirm(c, "Write %" PRIu64 " keys and delete %" PRIu64 "?", r.puts, r.deletes))
             ctl_fail(CTL_INTERRUPTED, "nothing was changed");
     }
