@@ -15,8 +15,6 @@
 #include "base/mem.h"
 #include "base/os/folders.h"
 
-#define PART_IN_DIR   "orloputl.part"
-#define PART_IN_PLACE "orlop.part" /* of its own: it may hold the old member for a moment */
 enum { OPEN_DIRS_MAX = 16 };
 
 static err_t failed(struct utl *u, const char *what, const char *path)
@@ -69,8 +67,8 @@ static err_t check_empty(struct utl *u, const char *path)
     if (dir == NULL)
         return errno == ENOENT ? OK : failed(u, "open the directory", path);
     while (errno = 0, empty && (e = readdir(dir)) != NULL)
-        empty = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 || strcmp(e->d_name, PART_IN_DIR) == 0 ||
-                strcmp(e->d_name, "lost+found") == 0;
+        empty = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
+                strcmp(e->d_name, ASIDE_PART_IN_DIR) == 0 || strcmp(e->d_name, "lost+found") == 0;
     if (errno != 0)
         err = failed(u, "list the directory", path);
     closedir(dir);
@@ -173,7 +171,8 @@ static err_t begin(struct utl *u, struct aside a, err_t err, bool directory, str
 static struct aside name_member(const char *path, const char *keep_as)
 {
     char *dir = plain(path);
-    struct aside a = {.part = text("%s/%s", dir, keep_as != NULL ? PART_IN_PLACE : PART_IN_DIR), .lock = -1};
+    struct aside a = {.part = text("%s/%s", dir, keep_as != NULL ? ASIDE_PART_IN_PLACE : ASIDE_PART_IN_DIR),
+                      .lock = -1};
 
     a.from = text("%s/member", a.part);
     a.to = text("%s/member", dir);

@@ -12,6 +12,9 @@
 
 #include "server/utl/utl.h"
 
+#define ASIDE_PART_IN_DIR   "orloputl.part"
+#define ASIDE_PART_IN_PLACE "orlop.part" /* of its own: it may hold the old member for a moment */
+
 struct aside {  /* zeroed: none */
     char *part; /* where to write */
     char *from, *to;

@@ -61,7 +61,23 @@ static err_t import(struct utl *u, const char *data_dir)
     return err;
 }
 
-/* A directory with kept data and no member is in the middle of a manual step. Joining a cluster from there is harmless. */
+static err_t refuse_leftover(struct utl *u, const char *data_dir, const char *name)
+{
+    if (strcmp(name, ASIDE_PART_IN_DIR) == 0 || strcmp(name, ASIDE_PART_IN_PLACE) == 0)
+        return utl_fail(
+            u, ERR_CONFIG,
+            "data directory %s has no member, but it has %s, so no empty cluster is started: a restore or an "
+            "import is running or was killed. Let it finish, or run it again. To start empty, delete %s",
+            data_dir, name, name);
+    if (strcmp(name, KEPT_AS) == 0 || strncmp(name, OLD_MEMBER_PREFIX, strlen(OLD_MEMBER_PREFIX)) == 0)
+        return utl_fail(u, ERR_CONFIG,
+                        "data directory %s has no member, but it has the older data %s, so no empty cluster is "
+                        "started. Put the right data back as member. To start empty, move %s out of the directory",
+                        data_dir, name, name);
+    return OK;
+}
+
+/* A directory with such leftovers and no member is in the middle of a manual step. Joining a cluster from there is harmless. */
 static err_t refuse_empty_start(struct utl *u, const struct config *c)
 {
     struct stat member;
@@ -74,11 +90,7 @@ static err_t refuse_empty_start(struct utl *u, const struct config *c)
     if (dir == NULL)
         return OK;
     while (err == OK && (e = readdir(dir)) != NULL)
-        if (strcmp(e->d_name, KEPT_AS) == 0 || strncmp(e->d_name, OLD_MEMBER_PREFIX, strlen(OLD_MEMBER_PREFIX)) == 0)
-            err = utl_fail(u, ERR_CONFIG,
-                           "data directory %s has no member, but it has the older data %s, so no empty cluster is "
-                           "started. Put the right data back as member. To start empty, move %s out of the directory",
-                           c->data_dir, e->d_name, e->d_name);
+        err = refuse_leftover(u, c->data_dir, e->d_name);
     closedir(dir);
     return err;
 }

@@ -44,7 +44,8 @@ static err_t lock(struct utl *u, struct old_member *m)
 
 static int is_foreign(const struct dirent *e)
 {
-    static const char *const own[] = {".", "lost+found", "member.", "orlop.part", "orloputl.part", "auto-restore"};
+    static const char *const own[] = {".",           "lost+found", "member.", ASIDE_PART_IN_PLACE, ASIDE_PART_IN_DIR,
+                                      "auto-restore"};
 
     for (size_t i = 0; i < ARRAY_LEN(own); i++)
         if (strncmp(e->d_name, own[i], strlen(own[i])) == 0)

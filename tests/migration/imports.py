@@ -209,10 +209,10 @@ def a_restored_member_whose_puts_all_failed_is_imported():
 
 @test
 def no_empty_cluster_starts_beside_kept_data():
-    for kept in "member.etcd", "member.before-restore-2":
+    for kept in "member.etcd", "member.before-restore-2", "orloputl.part", "orlop.part":
         member = Member()
-        os.makedirs(f"{member.data_dir}/{kept}")
-        expect(member.launch().wait_exit() == 1 and f"has the older data {kept}" in member.server.text(), member.server.text()[-500:])
+        os.makedirs(f"{member.data_dir}/{kept}/member")
+        expect(member.launch().wait_exit() == 1 and f"{kept}, so no empty cluster" in member.server.text(), member.server.text()[-500:])
         expect_equal(os.listdir(member.data_dir), [kept], "the directory")
 
 
