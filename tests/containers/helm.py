@@ -23,7 +23,8 @@ CRD = """{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, m
 def manual(section):
     """The `sh` blocks of a section of the manual, each as a list of commands, of which none may fail."""
     text = Path(ROOT, "docs/deploy/helm.md").read_text().split(f"\n## {section}\n")[1].split("\n## ")[0]
-    return [textwrap.dedent(block).replace("\\\n", "").replace(" &&\n", "\n").splitlines() for block in re.findall(r"```sh\n(.*?) *```", text, re.S)]
+    return [textwrap.dedent(block).replace("\\\n", "").replace(" &&\n", "\n").splitlines()
+            for block in re.findall(r"```sh\n(.*?) *```", text, re.S)]
 
 
 class Release:

@@ -87,7 +87,8 @@ def old_data_is_set_aside_only_for_a_complete_restore():
     expect_equal(member.start().contents(), {"k": "last"}, "the keys that were set aside")
     member.kill()
     killer = preloaded("#include <signal.h>\nint renameat2(void) { return raise(SIGKILL); }")
-    done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", *member.identity_flags(), "--set-aside", f"--revision={first}", env=killer)
+    done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", *member.identity_flags(), "--set-aside", f"--revision={first}",
+                   env=killer)
     expect_equal(done.returncode, -9, "the status of a restore that is killed between its two renames")
     expect_equal(member.start().contents(), {"k": "last"}, "the keys after the kill")
 
