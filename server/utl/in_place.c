@@ -69,6 +69,11 @@ static err_t refuse_leftover(struct utl *u, const char *data_dir, const char *na
             "data directory %s has no member, but it has %s, so no empty cluster is started: a restore or an "
             "import is running or was killed. Let it finish, or run it again. To start empty, delete %s",
             data_dir, name, name);
+    if (strcmp(name, "orlop.format") == 0)
+        return utl_fail(u, ERR_CONFIG,
+                        "%s holds the files of a member, such as %s, so no empty cluster is started. Name it member, "
+                        "and pass its parent as --data-dir",
+                        data_dir, name);
     if (strcmp(name, KEPT_AS) == 0 || strncmp(name, OLD_MEMBER_PREFIX, strlen(OLD_MEMBER_PREFIX)) == 0)
         return utl_fail(u, ERR_CONFIG,
                         "data directory %s has no member, but it has the older data %s, so no empty cluster is "

@@ -153,7 +153,8 @@ def import_with_wal_of(member, other):
 def the_wal_of_another_cluster_is_refused():
     filled = etcd_with(puts("ours", 3) + [("kv/deleterange", {"key": b64("key2")})])
     empty = etcd_with([("lease/grant", {"TTL": 9000})] * 3, like=filled)
-    compacted = etcd_with(puts("ours", 12) + [("kv/deleterange", {"key": b64("key1")}), ("kv/compaction", {"revision": 14, "physical": True})])
+    compacted = etcd_with(puts("ours", 12) + [("kv/deleterange", {"key": b64("key1")}),
+                                              ("kv/compaction", {"revision": 14, "physical": True})])
     same_ids = etcd_with(puts("theirs", 20), like=filled)
     other_ids = etcd_with(puts("theirs", 20), "--snapshot-count=15")
     for member, other, evidence in ((filled, same_ids, "last put, at revision 4"), (empty, same_ids, "never had a key"),
@@ -209,7 +210,7 @@ def a_restored_member_whose_puts_all_failed_is_imported():
 
 @test
 def no_empty_cluster_starts_beside_kept_data():
-    for kept in "member.etcd", "member.before-restore-2", "orloputl.part", "orlop.part":
+    for kept in "member.etcd", "member.before-restore-2", "orloputl.part", "orlop.part", "orlop.format":
         member = Member()
         os.makedirs(f"{member.data_dir}/{kept}/member")
         expect(member.launch().wait_exit() == 1 and f"{kept}, so no empty cluster" in member.server.text(), member.server.text()[-500:])
@@ -220,7 +221,8 @@ def no_empty_cluster_starts_beside_kept_data():
 def arguments_that_would_do_something_else_are_refused():
     member = Member().start()
     revision = member.put("b", "value")
-    for words, reason in (["adopt", "--back="], "--back is empty"), (["restore", "c", "a", f"--rev={revision - 1}", "--yes"], "range is empty"):
+    for words, reason in ((["adopt", "--back="], "--back is empty"),
+                          (["restore", "c", "a", f"--rev={revision - 1}", "--yes"], "range is empty")):
         expect(reason in (done := member.attempt(*words)).stderr and done.returncode != 0, str(done))
     member.stop()
     done = attempt(ORLOPUTL, "export", f"{member.data_dir}/member/snap/db", "--data-dir", member.data_dir)
