@@ -345,6 +345,10 @@ def no_member_starts_after_a_failed_restore():
     release.set_key(release.key)
     history = release.history_of(revision)
     release.follow(release.stop_step)
+    release.helm("rollback", "orlop", fails=True)
+    expect("another operation is in progress" in release.upgrade("stopped=false", fails=True), "an upgrade after a failed rollback")
+    deployed, = [row["revision"] for row in json.loads(release.helm("history", "orlop", "-o=json")) if row["status"] == "deployed"]
+    release.helm("rollback", "orlop", str(deployed), "--no-hooks")
     release.plane.kubectl("create", "configmap", "orlop-force-new-cluster", "--from-literal=pod=orlop-1")
     release.plane.kubectl("create", "-f-", stdin=CLAIM.replace("backup", "data-orlop-3"))
     for leftover in "configmap orlop-force-new-cluster", "pvc data-orlop-3":
