@@ -175,7 +175,7 @@ def adopt_notices_lost_users_authentication_and_leases():
     expect_end(adopt_on_an_older_copy(lambda m: m.ctl("role", "grant-permission", "root", "read", "a")), 1,
                "lacks changes to users or roles")
     expect_end(adopt_on_an_older_copy(lambda m: m.ctl("auth", "enable")), 1, "does not have the data", "authentication is disabled")
-    expect_end(adopt_on_an_older_copy(lambda m: m.ctl("lease", "grant", "9000")), 0, "1 of its 1 leases are gone")
+    expect_end(adopt_on_an_older_copy(lambda m: m.ctl("lease", "grant", "9000")), 0, "1 of its 1 leases are gone", "same keys")
 
 
 @test

@@ -96,8 +96,8 @@ _Noreturn void adopt_fail_lost(struct adopt *a, const struct patient *p, const c
 bool adopt_read_auth(struct adopt *a, const struct patient *p, struct adopt_auth *out, const char **why);
 /* What a member has lost between two readings; NULL: nothing that can be proven. */
 const char *adopt_auth_loss(struct adopt *a, const struct adopt_auth *before, const struct adopt_auth *now);
-/* Prints the differences that clients may have caused. */
-void adopt_warn_of_changes(const struct adopt_auth *before, const struct adopt_auth *now);
+/* Prints the differences that clients may have caused, and returns whether there are any. */
+bool adopt_warn_of_changes(const struct adopt_auth *before, const struct adopt_auth *now);
 /* ADOPT_SAME if `p` agrees with another voter, or is the only one. `why` explains both other verdicts. */
 enum adopt_verdict adopt_compare_auth(struct adopt *a, const struct patient *p, const char **why);
 

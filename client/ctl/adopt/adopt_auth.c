@@ -100,16 +100,18 @@ static size_t leases_gone(const Etcdserverpb__LeaseLeasesResponse *before, const
     return gone;
 }
 
-void adopt_warn_of_changes(const struct adopt_auth *before, const struct adopt_auth *now)
+bool adopt_warn_of_changes(const struct adopt_auth *before, const struct adopt_auth *now)
 {
     const size_t gone = leases_gone(before->leases, now->leases);
+    const bool auth_changed = now->status->authrevision > before->status->authrevision;
 
-    if (now->status->authrevision > before->status->authrevision)
+    if (auth_changed)
         puts("Warning: users or roles were changed during the step, so they were not verified.");
     if (gone > 0)
         printf("Warning: %zu of its %zu leases are gone. That is normal only if they expired or were\n"
                "revoked during the step.\n",
                gone, before->leases->n_leases);
+    return auth_changed || gone > 0;
 }
 
 static enum adopt_verdict compare_once(struct adopt *a, const struct patient *p, const char **why)

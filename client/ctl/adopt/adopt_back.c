@@ -233,8 +233,10 @@ static const char *reason_to_replace(struct adopt *a, const struct patient *p)
     if (verdict == ADOPT_DIFFERENT && !p->is_learner && adopt_others_agree(a, p))
         return "its data differs from that of the other members";
     adopt_expect_agreement(a, verdict, why);
-    if (!p->is_learner && adopt_compare_auth(a, p, &why) == ADOPT_DIFFERENT)
+    verdict = p->is_learner ? ADOPT_SAME : adopt_compare_auth(a, p, &why);
+    if (verdict == ADOPT_DIFFERENT)
         return why;
+    adopt_expect_agreement(a, verdict, why);
     return NULL;
 }
 

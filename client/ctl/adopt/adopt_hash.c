@@ -266,7 +266,7 @@ void adopt_fail_lost(struct adopt *a, const struct patient *p, const char *evide
 
 static void compare_only_voter(struct adopt *a, const struct patient *p)
 {
-    const char *why = "";
+    const char *why = "", *same;
     const enum adopt_verdict verdict = compare_with_before(a, p, &why);
     struct adopt_auth auth;
 
@@ -279,9 +279,9 @@ static void compare_only_voter(struct adopt *a, const struct patient *p)
     why = adopt_auth_loss(a, &a->auth_before, &auth);
     if (why != NULL)
         adopt_fail_lost(a, p, why);
-    printf("%s has the same data as before: hash %" PRIu32 " at revision %" PRId64 ".\n", p->name, a->before.hash,
+    same = adopt_warn_of_changes(&a->auth_before, &auth) ? "keys" : "data";
+    printf("%s has the same %s as before: hash %" PRIu32 " at revision %" PRId64 ".\n", p->name, same, a->before.hash,
            a->before.revision);
-    adopt_warn_of_changes(&a->auth_before, &auth);
 }
 
 static const char *replacement_advice(struct adopt *a, const struct patient *p)

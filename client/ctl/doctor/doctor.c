@@ -13,7 +13,7 @@
 #include "client/ctl/etcdctl/endpoint.h"
 #include "client/ctl/print/print.h"
 
-static const char never_started[] = "it was added but has never been started";
+static const char never_started[] = "it has never joined: it was not started, or belongs to another cluster";
 
 /* --- telling ---------------------------------------------------------------------------------- */
 
