@@ -450,6 +450,24 @@ static size_t find_all(const struct backup_catalog *c, const struct backup_goal 
     return found;
 }
 
+/* Whether another history may have used the goal's revision for other writes, which the target does not hold. */
+static bool may_be_reused(const struct backup_catalog *c, const struct backup_goal *g, const struct backup_ranges *all)
+{
+    const uint64_t revision = (uint64_t)g->revision;
+    struct backup_route r;
+
+    if (revision == 0 || g->writer != 0 || g->unix_ms != 0)
+        return false;
+    for (const struct backup_range *other = all->ranges; other < all->ranges + all->count; other++) {
+        if (other->revision < revision || other->from_revision >= revision + BACKUP_BUMP / 2)
+            continue;
+        if (!find_both(c, other->writer, g, &r))
+            return true;
+        backup_route_deinit(&r);
+    }
+    return false;
+}
+
 err_t backup_route_find(const struct backup_catalog *c, const struct backup_goal *g, char *report, size_t report_size,
                         struct backup_route *out)
 {
@@ -475,7 +493,7 @@ err_t backup_route_find(const struct backup_catalog *c, const struct backup_goal
         err = tell_choice(&text, g, &all);
     else if (any)
         err = check_end(&text, c, &r);
-    r.passes_over = passes_over;
+    r.passes_over = passes_over || (err == OK && may_be_reused(c, g, &all));
     if (err == OK)
         *out = r;
     else

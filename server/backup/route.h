@@ -50,7 +50,7 @@ struct backup_route {
     struct backup_object *links; /* the `after` objects between the copy and the last log */
     size_t link_count;
     uint64_t last, revision, unix_ms; /* where it ends, at least */
-    bool passes_over;                 /* it is the newest state, and another history may hold data that it lacks */
+    bool passes_over;                 /* the goal may also mean another history, with other data */
 };
 
 /* ERR_NOT_FOUND, ERR_EXISTS (there are several): `report` says what there is instead. */

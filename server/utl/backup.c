@@ -205,18 +205,29 @@ static bool admit_diverged(const struct utl *u, struct backup_catalog *c)
     return excluded;
 }
 
-static void warn_about(const struct backup_catalog *c, const struct backup_route *route)
+static void warn_of_other_histories(const struct backup_catalog *c, const struct backup_goal *goal,
+                                    const struct backup_route *route)
 {
-    char text[768] = "the cluster was re-created, and this is the newest state of its newest history";
+    char text[896] = "the cluster was re-created or resumed from older data, and this is the newest state of its "
+                     "newest history";
 
+    if (goal->revision != 0)
+        snprintf(text, sizeof text,
+                 "this is revision %" PRId64 " of history %" PRIx64 ". Another history may have used that revision for "
+                 "other writes, and the backup does not hold those",
+                 goal->revision, route->writer);
+    backup_ranges_tell(c, route->copy.cluster, text, sizeof text);
+    fprintf(stderr, "Warning: %s\n", text);
+}
+
+static void warn_about(const struct backup_catalog *c, const struct backup_goal *goal, const struct backup_route *route)
+{
     if (route->copy.trust == BACKUP_DISPUTED)
         fprintf(stderr,
                 "Warning: the members' data differed (CORRUPT alarm), and this base backup may be from a member "
                 "with wrong data; check the restored data\n");
-    if (route->passes_over) {
-        backup_ranges_tell(c, route->copy.cluster, text, sizeof text);
-        fprintf(stderr, "Warning: %s\n", text);
-    }
+    if (route->passes_over)
+        warn_of_other_histories(c, goal, route);
 }
 
 static err_t find_route(struct utl *u, struct backup_target *t, struct backup_goal *goal, struct backup_route *out,
@@ -234,7 +245,7 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
     if (err == OK && backup_goal_is_time(goal) && first_try)
         err = refine_route(u, t, &c, goal, out);
     if (err == OK)
-        warn_about(&c, out);
+        warn_about(&c, goal, out);
     if (err == ERR_NOT_FOUND && excluded)
         snprintf(u->report + strlen(u->report), sizeof u->report - strlen(u->report),
                  ". Base backups from a member with a CORRUPT alarm were left out; --allow-diverged uses them");

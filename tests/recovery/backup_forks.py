@@ -60,15 +60,17 @@ def retention_keeps_the_beginning_that_another_history_needs():
     wait_backed_up(target, member.put("k", "VALUE-0"))
     member.stop()
     shutil.copytree(member.data_dir, cold)
-    wait_backed_up(target, member.start().put("k", "VALUE-1"))
+    wait_backed_up(target, contested := member.start().put("k", "VALUE-1"))
     old = backup_ranges(target)[0]["history"]
     member.kill()
     shutil.rmtree(member.data_dir)
     shutil.move(cold, member.data_dir)
     member.start("--backup-copy-interval=1s", "--backup-retention=1s")
-    until(lambda: member.put("k", "VALUE-2") and any(r["fromRevision"] > 2 for r in backup_ranges(target)),
+    until(lambda: member.put("k", "VALUE-2") and any(r["fromRevision"] > contested for r in backup_ranges(target)),
           "retention to shorten a history")
     expect_value(target, f"--history={old}", value=b"VALUE-1")
+    done, _ = restore(target, f"--revision={contested}")
+    expect(done.returncode == 0 and f"of history {old}. Another history may have used" in done.stderr, f"a warning: {done}")
 
 
 @test
