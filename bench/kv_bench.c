@@ -243,7 +243,7 @@ static uint8_t *noise_new(struct prng *prng, size_t bytes)
 
 static void open_all(struct bench *b, const struct rocksdb_backend_options *o)
 {
-    struct kv_store_options store = {.heads_bytes_max = 16 << 20};
+    struct kv_store_options store = {.heads_bytes_max = 16 << 20, .listed_bytes_max = 32 << 20};
     char report[256];
 
     check(rocksdb_backend_open(o, report, sizeof report, &b->backend), report);

@@ -8,7 +8,7 @@ from report import beside_etcd, comparison, medians
 from servers import Run, Server, say
 from sizes import await_read_ahead, await_rest, both, disk_bytes, etcdctl
 
-VALUE_BYTES, SPAN, COLD_LISTS = 4000, 500, 10
+VALUE_BYTES, SPAN, COLD_LISTS, HOT_KEYS = 4000, 500, 10, 5000
 DATABASES = {"etcd": "data/member/snap", "orlop": "data/member/kv"}
 TOOL_PUT = ["put", "--key-size", "48", "--val-size", "10240", "--sequential-keys", "--key-space-size", "1000000000"]
 SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
@@ -48,6 +48,12 @@ def at_rest(s: Server, keys: int) -> dict[str, float]:
             "data directory (MiB)": disk_bytes(s.directory) / MIB}
 
 
+def warm_lists(s: Server, name: str, keys: int, seconds: float) -> dict[str, dict[str, float]]:
+    lists = f"list --span {SPAN} --keys {keys}"
+    return {f"list of {SPAN}, {name}, 1 client": s.load(f"{lists} --seed 2", seconds),
+            f"list of {SPAN}, {name}, 10 clients": s.load(f"{lists} --conns 10 --clients 10 --seed 3", seconds)}
+
+
 def one_round(kind: str, seconds: float, keys: int) -> tuple[dict[str, float], dict[str, dict[str, float]]]:
     """Sizes, and the results of the loads."""
     lists = f"list --span {SPAN} --keys {keys}"
@@ -58,8 +64,9 @@ def one_round(kind: str, seconds: float, keys: int) -> tuple[dict[str, float], d
         loads = {f"list of {SPAN}, cold cache, 1 client": s.load(f"{lists} --total {COLD_LISTS}", 0)}
         sizes["read from disk per cold list (MiB)"] = (s.io_bytes("read_bytes") - read) / COLD_LISTS / MIB
         s.load("pages", 0)
-        loads[f"list of {SPAN}, warm cache, 1 client"] = s.load(f"{lists} --seed 2", seconds / 2)
-        loads[f"list of {SPAN}, warm cache, 10 clients"] = s.load(f"{lists} --conns 10 --clients 10 --seed 3", seconds / 2)
+        loads |= warm_lists(s, "page cache", keys, seconds / 2)
+        s.load(f"list --span {SPAN} --keys {HOT_KEYS} --total {HOT_KEYS // 10}", 0)
+        loads |= warm_lists(s, "warm cache", HOT_KEYS, seconds / 2)
     os.sync()
     with Run(kind) as s:
         loads["put of 10 KiB, 100 clients, etcd's `benchmark` tool"] = s.benchmark_tool(100, 10, keys // 5, TOOL_PUT)
@@ -82,4 +89,5 @@ def objects(rounds: int, seconds: float, keys: int) -> list[str]:
             f"The database has {keys * VALUE_BYTES / MIB:.0f} MiB in values of {VALUE_BYTES} bytes that do not compress,"
             " each written once and not in key order."
             " Cold lists follow a restart and the eviction of the server's files from the page cache."
+            f" Page cache: lists all over the database. Warm cache: lists among {HOT_KEYS:,} keys, which fit orlop's own cache."
             " The puts of 10 KiB go to an empty server."]

@@ -9,9 +9,8 @@
 
 enum {
     UNIT_BYTES = 16,
-    PLACES = 7,                /* with `changed`, a bucket is a cache line */
-    BYTES_PER_BUCKET = 1024,   /* of the ring: full of entries of 256 bytes, a bucket has four */
-    ENTRY_BYTES_MAX = 8 << 10, /* for larger ones the lookup is the smaller part */
+    PLACES = 7,              /* with `changed`, a bucket is a cache line */
+    BYTES_PER_BUCKET = 1024, /* of the ring: full of entries of 256 bytes, a bucket has four */
     HEAD_WORDS = 6,
     UNITS_FIRST = (1 << 20) / UNIT_BYTES,
     /* Each costs a lookup: a fiftieth of a processor. Up to here more room is not worth it. */
@@ -25,7 +24,7 @@ struct bucket {
 };
 
 struct kv_cache {
-    size_t units_max;
+    size_t units_max, entry_bytes_max;
     _Atomic uint64_t units; /* of the ring, a power of two */
     _Atomic uint64_t first; /* what lies before was placed in a smaller ring */
     size_t bucket_count;
@@ -39,7 +38,7 @@ struct kv_cache {
     _Atomic uint64_t lost; /* gets of what was overwritten, ditto; not beside what gets read */
 };
 
-struct kv_cache *kv_cache_new(size_t bytes_max)
+struct kv_cache *kv_cache_new(size_t bytes_max, size_t entry_bytes_max)
 {
     struct kv_cache *c = mem_zalloc(sizeof *c);
     size_t bytes = BYTES_PER_BUCKET;
@@ -49,6 +48,7 @@ struct kv_cache *kv_cache_new(size_t bytes_max)
         return c;
     while (2 * bytes <= bytes_max)
         bytes *= 2;
+    c->entry_bytes_max = entry_bytes_max;
     c->units_max = bytes / UNIT_BYTES;
     atomic_init(&c->units, c->units_max < UNITS_FIRST ? c->units_max : UNITS_FIRST);
     c->bucket_count = bytes / BYTES_PER_BUCKET;
@@ -124,6 +124,7 @@ static void load_words(const _Atomic uint64_t *from, uint8_t *to, size_t len)
 {
     uint64_t word;
 
+#pragma GCC unroll 8
     for (; len >= 8; to += 8, len -= 8) {
         word = load(from++);
         memcpy(to, &word, 8);
@@ -264,7 +265,8 @@ void kv_cache_put(struct kv_cache *c, int64_t seen, const struct kv_pair *pair)
 {
     size_t bytes = pair->key.len + pair->value.len;
 
-    if (bytes > ENTRY_BYTES_MAX || bytes > load(&c->units) * UNIT_BYTES / 4 || pthread_mutex_trylock(&c->putting) != 0)
+    if (bytes > c->entry_bytes_max || bytes > load(&c->units) * UNIT_BYTES / 4 ||
+        pthread_mutex_trylock(&c->putting) != 0)
         return;
     put(c, kv_overlay_hash(pair->key), seen, pair);
     pthread_mutex_unlock(&c->putting);

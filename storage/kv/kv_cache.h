@@ -22,8 +22,9 @@
 
 #include "storage/kv/kv_store.h"
 
-struct kv_cache *kv_cache_new(size_t bytes_max); /* below 1 KiB: it keeps nothing */
-void kv_cache_free(struct kv_cache *c);          /* NULL is fine */
+/* Below 1 KiB it keeps nothing. `entry_bytes_max` is for key and value together. */
+struct kv_cache *kv_cache_new(size_t bytes_max, size_t entry_bytes_max);
+void kv_cache_free(struct kv_cache *c); /* NULL is fine */
 
 /* The key with this kv_overlay_hash() changes in a run that ends with revision `rev`. By one
  * thread, in the order of runs, and before a view shows it. */

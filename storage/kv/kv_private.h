@@ -98,6 +98,8 @@ struct kv_store {
     /* The same for rows of `latest` that are references, with the row as the value. Many more of them fit than of their
      * values, and each saves a get one of its two lookups. */
     struct kv_cache *references;
+    /* The values that scans of views found by reference, with their revision as the key. These never change. */
+    struct kv_cache *listed_values;
     int64_t chain_from; /* 0: the chain covers every record ever written */
 
     /* Written by the writer, read by any thread: kv_view_format() and the two next to it. */
@@ -178,6 +180,7 @@ struct kv_fetched {
     } items[KV_GET_MANY_MAX];
     size_t count, next;
     struct buf records;
+    struct arena cached; /* the last value, if it came from the store's listed_values */
 };
 
 struct kv_scan {

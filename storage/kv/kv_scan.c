@@ -116,6 +116,7 @@ void kv_scan_deinit(struct kv_scan *c)
     ops->iter_free(c->versions);
     ops->iter_free(c->fetched.latest);
     buf_deinit(&c->fetched.records);
+    arena_deinit(&c->fetched.cached);
     buf_deinit(&c->bounds);
     buf_deinit(&c->version_key);
     buf_deinit(&c->record);

@@ -7,6 +7,11 @@
 #include "base/min.h"
 #include "storage/kv/kv_private.h"
 
+enum {
+    CACHED_PAIR_BYTES_MAX = 8 << 10,   /* for larger ones the lookup is the smaller part of a get */
+    LISTED_VALUE_BYTES_MAX = 64 << 10, /* and of a list */
+};
+
 /* --- markers -------------------------------------------------------------------------------------------
  *
  * meta         0 applied index, 8 term, then the rest of struct kv_numbers in its order
@@ -224,8 +229,9 @@ err_t kv_store_open(const struct kv_store_options *o, char *report, size_t repor
     s->logger = o->logger;
     s->hashes_large = o->hashes_large;
     s->heads.bytes_max = o->heads_bytes_max;
-    s->cache = kv_cache_new(o->heads_bytes_max / 2);
-    s->references = kv_cache_new(o->heads_bytes_max / 8);
+    s->cache = kv_cache_new(o->heads_bytes_max / 2, CACHED_PAIR_BYTES_MAX);
+    s->references = kv_cache_new(o->heads_bytes_max / 8, CACHED_PAIR_BYTES_MAX);
+    s->listed_values = kv_cache_new(o->listed_bytes_max, LISTED_VALUE_BYTES_MAX);
     pthread_mutex_init(&s->lock, NULL);
     list_init(&s->views);
     list_init(&s->copies);
@@ -271,6 +277,7 @@ void kv_store_close(struct kv_store *s)
     kv_heads_deinit(&s->heads);
     kv_cache_free(s->cache);
     kv_cache_free(s->references);
+    kv_cache_free(s->listed_values);
     kv_count_free(s->counts);
     buf_deinit(&s->convert_next);
     buf_deinit(&s->walk_next);

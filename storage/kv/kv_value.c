@@ -1,7 +1,8 @@
 /* Values from their records in `history`: those of old versions, and those that `latest` only refers to.
  *
  * A scan reads the records of the next references in one lookup. The batches double in size, so a scan that stops
- * early has read at most twice what it used. */
+ * early has read at most twice what it used. Scans of views also cache the values: a hit in RocksDB's block cache
+ * costs several times as much as a copy of 4 KiB. */
 #include "base/min.h"
 #include "storage/kv/kv_private.h"
 
@@ -123,17 +124,60 @@ static void fetch(struct kv_scan *c, struct bytes key, const struct kv_version *
     kv_ops(s)->get_many(s->backend, c->from.snapshot, KV_HISTORY, keys, f->count, keep_record, f);
 }
 
-err_t kv_value_read_ahead(struct kv_scan *c, struct bytes key, const struct kv_version *v, struct bytes *value)
+/* Inside a run the scan skips the rows that the overlay replaces. */
+static bool is_fetched(struct kv_fetched *f, const struct kv_version *v)
 {
-    struct kv_fetched *f = &c->fetched;
-
-    /* Inside a run the scan skips the rows that the overlay replaces. */
     while (f->next < f->count && (f->items[f->next].main != v->main || f->items[f->next].sub != v->sub))
         f->next++;
-    if (f->next == f->count)
-        fetch(c, key, v);
+    return f->next < f->count;
+}
+
+static err_t read_fetched(struct kv_scan *c, struct bytes key, const struct kv_version *v, struct bytes *value)
+{
+    const struct kv_fetched *f = &c->fetched;
+
     if (f->items[f->next].len == 0)
         return kv_value_read(&c->from, key, v, &c->record, value);
     return value_of(&c->from, OK, bytes_of(f->records.data + f->items[f->next].at, f->items[f->next].len), key, v,
                     value);
+}
+
+/* --- the cache ----------------------------------------------------------------------------------------- */
+
+static bool read_cached(struct kv_scan *c, const struct kv_version *v, struct bytes *value)
+{
+    uint8_t revision[KV_TOMBSTONE_REVISION_BYTES];
+    struct kv_pair found;
+
+    arena_reset(&c->fetched.cached);
+    if (!kv_cache_get(c->from.store->listed_values, kv_revision_encode(v->main, v->sub, false, revision), v->main,
+                      &c->fetched.cached, &found))
+        return false;
+    *value = found.value;
+    return true;
+}
+
+static void cache_value(struct kv_scan *c, const struct kv_version *v, struct bytes value)
+{
+    uint8_t revision[KV_TOMBSTONE_REVISION_BYTES];
+    const struct kv_pair pair = {
+        .key = kv_revision_encode(v->main, v->sub, false, revision), .value = value, .mod_rev = v->main};
+
+    kv_cache_put(c->from.store->listed_values, v->main, &pair);
+}
+
+err_t kv_value_read_ahead(struct kv_scan *c, struct bytes key, const struct kv_version *v, struct bytes *value)
+{
+    const bool caches = c->view != NULL; /* a write is applied from the tables alone */
+    err_t err;
+
+    if (!is_fetched(&c->fetched, v)) {
+        if (caches && read_cached(c, v, value))
+            return OK;
+        fetch(c, key, v);
+    }
+    err = read_fetched(c, key, v, value);
+    if (err == OK && caches)
+        cache_value(c, v, *value);
+    return err;
 }

@@ -360,14 +360,11 @@ static err_t get_arena(struct kv_backend *base, const struct kv_snapshot *snap, 
     return OK;
 }
 
-/* Inserting a block into the cache and evicting another costs more than reading it from the page cache, and most lists
- * read a value once. So only a random part of their lookups fill the cache: what is listed often still ends up there. */
+/* Inserting a block into the cache and evicting another costs more than reading it from the page cache, and lists have a
+ * cache of their own (kv_value.c). */
 static const rocksdb_readoptions_t *list_options_of(const struct rocksdb_backend *b, const struct kv_snapshot *snap)
 {
-    enum { LOOKUPS_PER_FILL = 8 };
-    static _Thread_local unsigned seed;
-
-    return snap == NULL || rand_r(&seed) % LOOKUPS_PER_FILL == 0 ? options_of(b, snap) : snap->uncached_options;
+    return snap != NULL ? snap->uncached_options : b->read_options;
 }
 
 static void get_many(struct kv_backend *base, const struct kv_snapshot *snap, enum kv_table t, const struct bytes *keys,

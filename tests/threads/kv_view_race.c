@@ -202,7 +202,7 @@ static void write_run(struct shared *s, struct kv_store *store, int run)
 /* `known_bytes`: what is remembered of keys must never show, also when it goes all the time. */
 static void race(struct kv_backend *backend, size_t known_bytes)
 {
-    struct kv_store_options o = {.backend = backend, .heads_bytes_max = known_bytes};
+    struct kv_store_options o = {.backend = backend, .heads_bytes_max = known_bytes, .listed_bytes_max = known_bytes};
     struct shared s = {.lock = PTHREAD_MUTEX_INITIALIZER};
     struct kv_store *store;
     pthread_t threads[READERS];

@@ -42,7 +42,7 @@ static bool same(const struct kv_pair *a, const struct kv_pair *b)
 static int race(size_t bytes_max)
 {
     struct twin *twin = calloc(1, sizeof *twin);
-    struct kv_cache *c = kv_cache_new(bytes_max);
+    struct kv_cache *c = kv_cache_new(bytes_max, 8 << 10);
     struct arena arena = {0};
     struct kv_pair want, got;
     uint8_t space[2 * VALUE_BYTES_MAX];
@@ -89,7 +89,7 @@ Test(kv_cache, what_is_known_is_what_the_view_has)
 /* More keys than the ring has room for at first. How soon it grows depends on the machine. */
 Test(kv_cache, what_is_known_stays_right_while_the_ring_grows)
 {
-    struct kv_cache *c = kv_cache_new(8 << 20);
+    struct kv_cache *c = kv_cache_new(8 << 20, 8 << 10);
     struct arena arena = {0};
     uint8_t space[2 * VALUE_BYTES_MAX];
     struct kv_pair got;
@@ -114,7 +114,7 @@ Test(kv_cache, what_is_known_stays_right_while_the_ring_grows)
 
 Test(kv_cache, keeps_no_large_values)
 {
-    struct kv_cache *c = kv_cache_new(1 << 20);
+    struct kv_cache *c = kv_cache_new(1 << 20, 8 << 10);
     struct arena arena = {0};
     uint8_t *value = arena_zalloc(&arena, 20000);
     struct kv_pair small = {.key = BYTES_LIT("small"), .value = bytes_of(value, 8000), .mod_rev = 2};

@@ -192,7 +192,8 @@ static size_t next_heads_bytes(void)
 
 static void bench_open_store(struct bench *b)
 {
-    struct kv_store_options o = {.backend = b->backend, .heads_bytes_max = next_heads_bytes()};
+    const size_t bytes = next_heads_bytes();
+    struct kv_store_options o = {.backend = b->backend, .heads_bytes_max = bytes, .listed_bytes_max = 16 * bytes};
     char report[256] = "";
 
     cr_assert_eq(kv_store_open(&o, report, sizeof report, &b->store), OK, "%s", report);
@@ -1491,6 +1492,49 @@ Test(kv_store, a_repeated_get_of_a_large_value_takes_one_lookup_until_the_key_ch
         put_large(b);
         cr_expect_eq(lookups_to_get_large(b, READ, rev), 2 * READ);
         cr_expect_eq(lookups_to_get_large(b, READ, rev), READ);
+    }
+    b->backend->ops = counted_ops;
+    bench_free(b);
+}
+
+static void counted_get_many(struct kv_backend *b, const struct kv_snapshot *snap, enum kv_table t,
+                             const struct bytes *keys, size_t count,
+                             void (*found)(void *ctx, size_t index, struct bytes value), void *ctx)
+{
+    lookups += (int)count;
+    counted_ops->get_many(b, snap, t, keys, count, found, ctx);
+}
+
+static int lookups_to_list_large(struct bench *b, int keys, int64_t mod_rev)
+{
+    struct kv_scan *scan;
+    struct kv_pair pair;
+
+    lookups = 0;
+    cr_assert_eq(kv_scan_open(b->view, (struct kv_range){key_at(0), key_at(keys)}, 0, true, &scan), OK);
+    for (int key = 0; key < keys; key++) {
+        cr_assert_eq(kv_scan_next(scan, &pair), OK);
+        cr_assert(bytes_eq(pair.key, key_at(key)) && bytes_eq(pair.value, value_at(LARGE_VALUE)));
+        cr_assert_eq(pair.mod_rev, mod_rev);
+    }
+    kv_scan_close(scan);
+    return lookups;
+}
+
+Test(kv_store, a_repeated_list_of_large_values_takes_no_lookup_until_they_change)
+{
+    enum { READ = 100 };
+    struct bench *b = bench_new(5, LARGE_KEYS, false);
+    struct kv_backend_ops ops = *b->backend->ops;
+
+    counted_ops = b->backend->ops;
+    ops.get_many = counted_get_many;
+    b->backend->ops = &ops;
+    convert(b, KV_FORMAT_REFERENCES);
+    for (int64_t rev = 2; rev <= 3; rev++) {
+        put_large(b);
+        cr_expect_eq(lookups_to_list_large(b, READ, rev), READ);
+        cr_expect_eq(lookups_to_list_large(b, READ, rev), 0);
     }
     b->backend->ops = counted_ops;
     bench_free(b);
