@@ -360,7 +360,9 @@ def no_member_starts_after_a_failed_restore():
     expect(members[0].wait_exit() != 0 and "has not succeeded" in members[0].text(), members[0].text()[:500])
 
     release.run("kubectl", "delete", "job,configmap", "-l", "app.kubernetes.io/instance=orlop-restore")
+    expect("orlop-remove-members" in release.plane.kubectl("get", "jobs"), "the rollback has left no Job")
     release.follow(release.start_step[1:])
+    expect("orlop-remove-members" not in release.plane.kubectl("get", "jobs"), "the Job of a failed rollback outlives an upgrade")
     release.settle(3)
 
 

@@ -15,9 +15,25 @@ spec:
   backoffLimit: 1
   activeDeadlineSeconds: 240
   template: {{- include "orlop.jobTemplate" (list . (concat (list "member" "prune") $members.names)) | nindent 4 }}
+{{- if and $running (le $running (int .Values.replicas)) }}
 ---
-# Helm deletes an object that has a hook's name. So this hook, which runs no pod, deletes the Job below, finished or
-# not. That Job then adds no member while members are being removed, and every upgrade and rollback creates it again.
+# Helm deletes an object that has a hook's name. So this hook, which runs no pod, deletes the Job above, which would go
+# on after an interrupted scale-down or rollback, and remove members that this upgrade keeps.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-remove-members
+  {{- include "orlop.metadata" . | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+spec:
+  completions: 0
+  template: {{- include "orlop.jobTemplate" (list . (list "version")) | nindent 4 }}
+{{- end }}
+---
+# In the same way, this hook deletes the Job below, finished or not. That Job then adds no member while members are
+# being removed, and every upgrade and rollback creates it again.
 apiVersion: batch/v1
 kind: Job
 metadata:
