@@ -193,13 +193,21 @@ static void came(struct server_check *c)
 
 /* --- a round ---------------------------------------------------------------------------------- */
 
+/* A removed member may still run at the URL of its successor. etcd and older releases do not say who responds. */
+static bool is_from(struct json_object *root, uint64_t member)
+{
+    uint64_t id;
+
+    return !json_as_uint(json_get(json_get(root, "header"), "member_id"), &id) || id == member;
+}
+
 static void answered(void *ctx, const struct peers_response *r)
 {
     struct answer *a = ctx;
     struct json_object *root = r->status == 200 ? json_read(r->body) : NULL;
     int64_t hash = 0;
 
-    a->is.known = json_as_int(json_get(root, "hash"), &hash) &&
+    a->is.known = is_from(root, a->member) && json_as_int(json_get(root, "hash"), &hash) &&
                   json_as_int(json_get(root, "compact_revision"), &a->is.compact_revision) &&
                   json_as_int(json_get(root, "hash_revision"), &a->is.revision);
     a->is.hash = (uint32_t)hash;
@@ -212,12 +220,12 @@ static uint64_t store_bytes(const struct server_check *c)
     return (uint64_t)kv_view_db_bytes(node_view(c->o.node));
 }
 
-static void ask(struct server_check *c, uint64_t member)
+static void ask(struct server_check *c, const struct member_info *member)
 {
     struct answer *a = &c->answers[c->answer_count++];
     struct buf body = {0};
     struct peers_request q = {
-        .peer = member,
+        .peer = member->id,
         .method = "GET",
         .path = "/members/hashkv",
         .content_type = "application/json",
@@ -226,7 +234,9 @@ static void ask(struct server_check *c, uint64_t member)
         .ctx = a,
     };
 
-    *a = (struct answer){.check = c, .member = member};
+    *a = (struct answer){.check = c, .member = member->id};
+    if (member->name[0] == '\0') /* it has never started, so a response would come from someone else */
+        return;
     json_begin_object(&body, NULL);
     json_write_int(&body, "revision", c->answers[0].is.revision);
     json_end_object(&body);
@@ -265,7 +275,7 @@ static void begin(struct server_check *c, enum occasion occasion, int64_t revisi
     c->view = kv_view_ref(node_view(c->o.node));
     for (size_t i = 0; i < cluster->member_count && c->answer_count <= MEMBERS_MAX; i++)
         if (cluster->members[i].id != own)
-            ask(c, cluster->members[i].id);
+            ask(c, &cluster->members[i]);
     runtime_offload(c->o.runtime, hash_work, hash_after, c);
 }
 

@@ -321,6 +321,7 @@ static void hash_after(void *ctx)
     } else {
         json_begin_object(&json, NULL);
         json_begin_object(&json, "header");
+        json_write_uint(&json, "member_id", node_header(h->p->node).member_id);
         json_write_int(&json, "revision", node_header(h->p->node).revision);
         json_end_object(&json);
         json_write_uint(&json, "hash", h->hash);

@@ -1,7 +1,10 @@
 """The consistency check finds members whose data differs, however the data got there, and raises no false alarm."""
+import json
+import threading
 from collections.abc import Callable
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from testlib import ETCD, ORLOP, ORLOPUTL, Cluster, Member, expect, expect_equal, folder, metric, released, run, served, test, until
+from testlib import ETCD, ORLOP, ORLOPUTL, Cluster, Member, at_end, expect, expect_equal, folder, metric, released, run, served, test, until
 
 
 def compared(member: Member, result: str) -> float:
@@ -110,6 +113,52 @@ def a_member_that_is_down_is_not_verified() -> None:
     until(lambda: (compared(cluster[0], "verified"), compared(cluster[0], "unknown")) == (1, 1), "one unknown member")
     report = cluster[0].attempt("doctor", "--dial-timeout=5s", "--command-timeout=5s").stdout
     expect("m0: consistency check: its data could not be compared with 1" in report, report)
+
+
+class WrongHashes(ThreadingHTTPServer):
+    """Takes the peer port of a member that does not run."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            if self.path != "/members/hashkv":
+                self.send_error(404)
+                return
+            revision = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["revision"]
+            body = json.dumps({"header": self.server.header, "hash": 1, "compact_revision": -1, "hash_revision": revision}).encode()
+            self.send_response(200)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+        def log_message(self, *_: object) -> None:
+            pass
+
+    def handle_error(self, *_: object) -> None:
+        """Members hang up on it."""
+
+    def __init__(self, member: Member, header: dict[str, int]) -> None:
+        super().__init__(("127.0.0.1", int(member.peer_url.rpartition(":")[2])), self.Handler)
+        self.header = header
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+        at_end(lambda: (self.shutdown(), self.server_close()))
+
+
+@test
+def another_process_at_the_url_of_a_member_raises_no_alarm() -> None:
+    cluster = Cluster("--corrupt-check-time=100ms").start()
+    voter, other, gone = cluster
+    gone_id = gone.id()
+    WrongHashes(cluster.add("m3", learner=True), {})
+    gone.stop()
+    impostor = WrongHashes(gone, {"member_id": gone_id ^ 1})
+
+    def checks() -> int:
+        return sum(m.server.messages().count("finished peer corruption check") for m in (voter, other))
+    before = checks()
+    until(lambda: checks() >= before + 4, "four checks")
+    expect_equal(alarms(voter), [], "the alarms")
+    impostor.header = {"member_id": gone_id}
+    until(lambda: alarms(voter), "an alarm once the hash comes from the member")
 
 
 @test
