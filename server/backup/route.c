@@ -298,6 +298,8 @@ static err_t tell_missing(struct report *r, const struct backup_catalog *c, cons
         tell_ranges(r, all);
     } else if (all->count == 1) {
         early = g->revision != 0 ? (uint64_t)g->revision < only->from_revision : g->unix_ms < only->from_unix_ms;
+        if (!early && backup_range_ends_at_gap(c, only, r->text, r->size))
+            return ERR_NOT_FOUND;
         backup_time_text(early ? only->from_unix_ms : only->unix_ms, when);
         tell(r, "the backup %s at revision %" PRIu64 ", %s%s", early ? "begins" : "ends",
              early ? only->from_revision : only->revision, when,
@@ -391,8 +393,8 @@ static bool is_beyond(const struct backup_catalog *c, const struct backup_histor
     return beyond;
 }
 
-/* ERR_NOT_FOUND: the route to the newest state stops at a gap. */
-static err_t check_end(struct report *text, const struct backup_catalog *c, const struct backup_route *r)
+/* The highest revision that the target shows after the end of the route; 0: none. */
+static uint64_t revision_beyond(const struct backup_catalog *c, const struct backup_route *r)
 {
     struct backup_history h;
     uint64_t revision = 0;
@@ -405,6 +407,14 @@ static err_t check_end(struct report *text, const struct backup_catalog *c, cons
             revision = o->revision;
     }
     backup_history_deinit(&h);
+    return revision;
+}
+
+/* ERR_NOT_FOUND: the route to the newest state stops at a gap. */
+static err_t check_end(struct report *text, const struct backup_catalog *c, const struct backup_route *r)
+{
+    const uint64_t revision = revision_beyond(c, r);
+
     if (revision == 0)
         return OK;
     tell(text,
@@ -413,6 +423,22 @@ static err_t check_end(struct report *text, const struct backup_catalog *c, cons
          " to restore up to the gap",
          revision, r->revision, r->revision, r->writer);
     return ERR_NOT_FOUND;
+}
+
+bool backup_range_ends_at_gap(const struct backup_catalog *c, const struct backup_range *range, char *report,
+                              size_t report_size)
+{
+    const struct backup_goal newest = {.cluster = range->cluster};
+    struct report text = {report, report_size, 0};
+    struct backup_route r;
+    bool gap;
+
+    if (!find_both(c, range->writer, &newest, &r))
+        return false;
+    r.writer = range->writer;
+    gap = r.revision == range->revision && check_end(&text, c, &r) != OK;
+    backup_route_deinit(&r);
+    return gap;
 }
 
 static uint64_t newest_history(const struct backup_ranges *all, uint64_t wanted)

@@ -74,6 +74,9 @@ struct backup_ranges { /* each history by itself, oldest first */
 /* cluster 0: all. */
 void backup_ranges_find(const struct backup_catalog *c, uint64_t cluster, struct backup_ranges *out);
 void backup_ranges_deinit(struct backup_ranges *r);
+/* Whether the range is the last of its history, although the cluster had later revisions. `report` then says so. */
+bool backup_range_ends_at_gap(const struct backup_catalog *c, const struct backup_range *range, char *report,
+                              size_t report_size);
 /* Appends ". Available: " and the ranges to the text in `report`. */
 void backup_ranges_tell(const struct backup_catalog *c, uint64_t cluster, char *report, size_t report_size);
 

@@ -70,6 +70,15 @@ static void warn_of_unlisted(const struct backup_catalog *c, const struct backup
     }
 }
 
+static void warn_of_gaps(const struct backup_catalog *c, const struct backup_ranges *all)
+{
+    char text[512];
+
+    for (size_t i = 0; i < all->count; i++)
+        if (backup_range_ends_at_gap(c, &all->ranges[i], text, sizeof text))
+            fprintf(stderr, "Warning: %s\n", text);
+}
+
 static void warn_of_diverged(const struct backup_catalog *c)
 {
     size_t count = 0;
@@ -114,6 +123,7 @@ err_t utl_backup_list(struct utl *u)
         fprintf(stderr, "Note: these ranges come from file names. Only `orloputl backup restore` shows that the files "
                         "are complete and intact\n");
     warn_of_unlisted(&c, &all);
+    warn_of_gaps(&c, &all);
     warn_of_diverged(&c);
     if (err == OK)
         err = check_keys(u, t, &c);

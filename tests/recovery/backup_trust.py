@@ -178,8 +178,10 @@ def a_lost_log_segment_does_not_shorten_the_newest_state():
         expect(paths, f"there is no {pattern}")
         for path in paths:
             damage(path)
-        for goal in [], ["--time=now"]:
+        for goal in [], ["--time=now"], [f"--revision={last}"]:
             expect_refused(f"file://{damaged}", *goal, reason=f"the cluster reached revision {last}")
+        warnings = attempt(ORLOPUTL, "backup", "list", f"--target=file://{damaged}").stderr
+        expect(f"reached revision {last}" in warnings, f"the list hides the gap: {warnings}")
         (listed,) = backup_ranges(f"file://{damaged}")
         expect_equal(restored_revision(f"file://{damaged}", f"--revision={listed['toRevision']}"), listed["toRevision"], "the listed end")
 
