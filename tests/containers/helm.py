@@ -237,7 +237,8 @@ class BackedUpRelease(Release):
 
     def __init__(self):
         super().__init__()
-        self.list_step, self.stop_step, self.restore_step, self.start_step = manual("Restore")
+        self.list_step, self.stop_step, self.restore_step, self.start_step, check_step = manual("Restore")
+        self.start_step += check_step
         self.key = secrets.token_hex(32)
         self.plane.kubectl("create", "-f-", stdin=CLAIM)
         self.set_key(self.key)

@@ -14,7 +14,7 @@
 {{- end }}
 {{- $args = concat $args .Values.extraArgs }}
 
-{{- if $set.spec.replicas }}{{ fail (printf "%s runs: upgrade its release with --reuse-values --set stopped=true first" $name) }}{{ end }}
+{{- if $set.spec.replicas }}{{ fail (printf "%s runs. If you have just restored it, you are done: another restore discards every write since. To restore anyway, upgrade its release with --reuse-values --set stopped=true first" $name) }}{{ end }}
 {{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
 {{- if regexMatch (printf "^%s-\\d$" $name) .metadata.name }}
 {{- fail (printf "the pod %s still exists: wait until it is gone" .metadata.name) }}
