@@ -69,7 +69,7 @@ struct initial_cluster member_initial_cluster(struct arena *arena, const struct 
     return (struct initial_cluster){members, c->initial_member_count, c->initial_cluster_token, config_same_urls};
 }
 
-enum { JOIN_TIMEOUT_MS = 10000, NEW_TIMEOUT_MS = 300 };
+enum { JOIN_TIMEOUT_MS = 10000, NEW_TIMEOUT_MS = 300, FORCE_TIMEOUT_MS = 5000 };
 
 static err_t ask_others(const struct config *c, const struct server_tls *tls, const struct initial_cluster *initial,
                         struct logger *logger, struct arena *arena, bool joins, char *report, size_t size,
@@ -106,6 +106,21 @@ static err_t check_fresh(const struct config *c, const struct server_tls *tls, c
         err = ask_others(c, tls, initial, logger, arena, joins, report, size, join);
     join->found = join->found && joins;
     return err;
+}
+
+/* Forcing a cluster that has quorum would split it. */
+static err_t check_quorum_is_lost(const struct config *c, const struct server_tls *tls, struct arena *arena,
+                                  char *report, size_t size, struct boot_options *o)
+{
+    struct server_join others;
+    const err_t err = server_join_ask(c, tls, o->logger, FORCE_TIMEOUT_MS, arena, report, size, &others);
+
+    if (err != OK || !server_join_has_quorum(&others, c->name))
+        return err;
+    log_error(o->logger, "ignoring --force-new-cluster: enough members are running for a quorum",
+              F_STR("advice", "remove the flag and restart; to force this member anyway, stop the others first"));
+    o->force_new_cluster = false;
+    return OK;
 }
 
 /* The decision is void if the directory was replaced since. */
@@ -235,6 +250,8 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
 
     if (err == OK)
         err = force_once_check(&o, auto_join != NULL, fresh, report, size);
+    if (err == OK && o.force_new_cluster && auto_join != NULL)
+        err = check_quorum_is_lost(c, tls, &arena, report, size, &o);
     if (err == OK && fresh && discovery_wanted(c)) {
         err = discovery_run(c, logger, report, size, &discovered);
         c = &discovered;

@@ -110,6 +110,7 @@ static void list_urls(struct asking *a, const struct config *c)
     }
     qsort(a->urls, a->url_count, sizeof *a->urls, by_text);
     a->out->versions = arena_zalloc(a->arena, (a->url_count + 1) * sizeof *a->out->versions);
+    a->out->urls = a->urls;
     a->out->version_count = a->url_count;
 }
 
@@ -151,4 +152,26 @@ err_t server_join_ask(const struct config *c, const struct server_tls *tls, stru
     }
     runtime_free(a.runtime);
     return err;
+}
+
+static bool has_responded(const struct server_join *join, const Etcdserverpb__Member *m)
+{
+    for (size_t i = 0; i < join->version_count; i++)
+        for (size_t u = 0; u < m->n_peerurls; u++)
+            if (join->versions[i] != NULL && strcmp(join->urls[i], m->peerurls[u]) == 0)
+                return true;
+    return false;
+}
+
+bool server_join_has_quorum(const struct server_join *join, const char *name)
+{
+    size_t voters = 0, running = 0;
+
+    for (size_t i = 0; join->found && i < join->there.count; i++) {
+        const Etcdserverpb__Member *m = join->there.members[i];
+
+        voters += !m->islearner;
+        running += !m->islearner && (strcmp(m->name, name) == 0 || has_responded(join, m));
+    }
+    return 2 * running > voters;
 }

@@ -1,8 +1,8 @@
 /* server_join -- what the other members say before this one has a log: who they are, what they
  * speak.
  *
- * Only an empty data directory asks. It runs a loop of its own, for as long as the answers take:
- * nothing of the member exists yet. */
+ * An empty data directory asks, and a member with --auto-join before it is forced. It runs a loop of its
+ * own, for as long as the answers take: nothing of the member exists yet. */
 #ifndef ORLOP_SERVER_SERVER_JOIN_H
 #define ORLOP_SERVER_SERVER_JOIN_H
 
@@ -15,6 +15,7 @@ struct server_join {
     struct existing_cluster there; /* the first answer, in the order of their URLs */
     /* the cluster version each of the others said; NULL: no answer */
     const char **versions;
+    const char **urls; /* of the versions */
     size_t version_count;
     bool downgrading;
 };
@@ -24,5 +25,7 @@ struct server_join {
 MUST_CHECK err_t server_join_ask(const struct config *c, const struct server_tls *tls, struct logger *logger,
                                  uint32_t timeout_ms, struct arena *arena, char *report, size_t report_size,
                                  struct server_join *out);
+/* Whether the voters that responded form a quorum, counting the member called `name` as running. */
+bool server_join_has_quorum(const struct server_join *join, const char *name);
 
 #endif

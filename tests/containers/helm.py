@@ -166,6 +166,7 @@ def a_lost_quorum_is_recovered_from_one_pod():
     ids = release.settle(3)
     release.plane.kubectl("delete", "pod", "orlop-0", "orlop-1", "orlop-2")  # with the ConfigMap still there
     expect_equal(release.settle(3), ids, "the members after a restart")
+    expect("kubectl delete configmap" in release.upgrade("podAnnotations.a=b", fails=True), "an upgrade with the ConfigMap")
     release.follow(finish)
     expect_equal(release.settle(3), ids, "the members at the end")
 

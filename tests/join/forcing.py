@@ -57,3 +57,16 @@ def members_restored_without_their_identity_do_not_start() -> None:
     run(ORLOPUTL, "snapshot", "restore", file, f"--data-dir={member.data_dir}", f"--initial-cluster=default={member.peer_url}",
         f"--initial-advertise-peer-urls={member.peer_url}")
     expect_refusal(member, "a cluster of one member named default")
+
+
+@test
+def a_member_is_not_forced_while_a_quorum_runs() -> None:
+    cluster = cluster_with_data()
+    before = cluster[0].ctl("member", "list")
+    for other in cluster[2], cluster[1]:  # the second time, the quorum needs the member itself
+        cluster[0].restart("--force-new-cluster-on=m0")
+        cluster[0].server.wait_log("enough members are running for a quorum")
+        expect_equal(cluster[0].ctl("member", "list"), before, "the members")
+        other.kill()
+    cluster[0].restart("--force-new-cluster-on=m0")
+    expect_equal(len(cluster[0].ctl("member", "list").splitlines()), 1, "the members once quorum is lost")

@@ -15,6 +15,10 @@
 {{- with dig "data" "unfinished" "" (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-restore" (include "orlop.name" .))) }}
 {{- if not $.Values.stopped }}{{ fail . }}{{ end }}
 {{- end }}
+{{- /* The pods restart in an upgrade, and the named one would be forced if the others happened to be down. */}}
+{{- with lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-force-new-cluster" (include "orlop.name" .)) }}
+{{- if not $.Values.stopped }}{{ fail (printf "a recovery from lost quorum is unfinished: kubectl delete configmap %s" .metadata.name) }}{{ end }}
+{{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "orlop.name" .) }}
 {{- if ne (dig "metadata" "annotations" "orlop/identity" "" .) (include "orlop.identity" $) }}
 {{- fail (printf "tls.enabled, clusterDomain and clusterToken cannot change on a running cluster, which has %q; pass the values of the installation again, or --reuse-values" (dig "metadata" "annotations" "orlop/identity" "" .)) }}
