@@ -101,6 +101,12 @@ static err_t check_keys(struct utl *u, struct backup_target *t, struct backup_ca
     return err == OK || t->keys == NULL ? OK : utl_fail(u, err, "%s", backup_target_why(t, err));
 }
 
+/* Scripts that read both outputs take every line for a range. */
+static bool is_for_people(const struct utl *u)
+{
+    return isatty(STDOUT_FILENO) || strcmp(line_text(&u->line, "write-out"), "table") == 0;
+}
+
 err_t utl_backup_list(struct utl *u)
 {
     struct backup_catalog c = {0};
@@ -117,9 +123,10 @@ err_t utl_backup_list(struct utl *u)
     for (size_t i = 0; i < all.count; i++)
         if (!is_repeated(&all, &all.ranges[i]))
             print_range(u, &all.ranges[i], i == 0);
+    fflush(stdout); /* before the warnings, where both go to one file */
     if (err == OK && all.count == 0)
         fprintf(stderr, "Warning: the target holds nothing that can be restored; check --target\n");
-    if (all.count > 0)
+    if (all.count > 0 && is_for_people(u))
         fprintf(stderr, "Note: these ranges come from file names. Only `orloputl backup restore` shows that the files "
                         "are complete and intact\n");
     warn_of_unlisted(&c, &all);

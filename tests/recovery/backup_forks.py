@@ -36,7 +36,7 @@ def both_histories_of_a_fork_can_be_restored():
     member.start()
     wait_backed_up(target, max(member.put("k", f"VALUE-{i}") for i in (3, 4, 5)))
     old, new = (f"--history={listed['history']}" for listed in backup_ranges(target))
-    piped = run(ORLOPUTL, "backup", "list", f"--target={target}").splitlines()
+    piped = run("sh", "-c", '"$@" 2>&1', "sh", ORLOPUTL, "backup", "list", f"--target={target}").splitlines()
     expect_equal([len(line.split(", ")) for line in piped], [6, 6], "the fields that scripts get")
     for goal in [], [f"--revision={contested}"]:
         expect_refused(target, *goal, reason=old.replace("=", " "))

@@ -41,7 +41,8 @@ def a_backup_becomes_a_cluster_in_one_command():
     refused = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", *old.identity_flags())
     expect(refused.returncode == 1 and "not empty" in refused.stderr, f"a directory with data: {refused}")
     shutil.rmtree(old.data_dir)
-    expect("come from file names" in attempt(ORLOPUTL, "backup", "list", f"--target={target}").stderr, "the list does not name its limit")
+    table = attempt(ORLOPUTL, "backup", "list", f"--target={target}", "-w=table")
+    expect("come from file names" in table.stderr, "the list does not name its limit")
     source = re.search(r"^\w+", run(ORLOPUTL, "backup", "list", f"--target={target}"))[0]
     restore(target, old)
     wait_backed_up(target, old.start().revision())
