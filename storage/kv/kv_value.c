@@ -171,11 +171,10 @@ err_t kv_value_read_ahead(struct kv_scan *c, struct bytes key, const struct kv_v
     const bool caches = c->view != NULL; /* a write is applied from the tables alone */
     err_t err;
 
-    if (!is_fetched(&c->fetched, v)) {
-        if (caches && read_cached(c, v, value))
-            return OK;
+    if (caches && read_cached(c, v, value)) /* even if it was fetched: a second copy would evict another value */
+        return OK;
+    if (!is_fetched(&c->fetched, v))
         fetch(c, key, v);
-    }
     err = read_fetched(c, key, v, value);
     if (err == OK && caches)
         cache_value(c, v, *value);

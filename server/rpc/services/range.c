@@ -334,7 +334,7 @@ static bool slice_sending(struct list_job *l)
         prefetch_values(l);
     err = have_scan(l);
     if (err == OK)
-        err = send_part(l, room);
+        err = send_part(l, room - room / 16); /* the last pair exceeds it, which must not cost another write */
     return err == OK && l->keys < l->keys_max ? true : list_finish(l, err);
 }
 
