@@ -359,6 +359,7 @@ void lease_keep_alive_message(struct grpc_call *call, struct bytes message)
 
     if (k == NULL || grpc_call_finished(call))
         return;
+    arena_reserve(&arena, 2 * sizeof *q); /* malloc() of a whole block would take a tenth of a keep-alive */
     q = (Etcdserverpb__LeaseKeepAliveRequest *)pb_decode_request(&etcdserverpb__lease_keep_alive_request__descriptor,
                                                                  &(struct pb_place){&arena, false}, &message, NULL);
     if (q == NULL) {
