@@ -157,9 +157,9 @@ void join_gate_explain_no_leader(const struct join_gate *g, char out[JOIN_TEXT_M
             "missing members. If they run, and this log says \"cluster ID mismatch\", there are two clusters, as "
             "after a restore or a start with empty disks. Check whether the running one has your keys. If so, move "
             "the data directory of %s away and restart it; if not, stop the others and start them on their old "
-            "disks. Only if no other member serves and their data is lost for good: restore the backup if "
-            "`orloputl backup list` has a higher revision than the survivors, or else start one survivor once "
-            "with --force-new-cluster",
+            "disks. Only if no other member serves and their data is lost for good, follow \"Lost quorum\" in the "
+            "manual before you restore or use --force-new-cluster: another survivor or the backup may have newer "
+            "writes",
             g->o.own.from.name, c.connected, c.voters, kv_view_revision(node_view(g->o.node)), g->o.own.from.name);
 }
 

@@ -208,6 +208,16 @@ static void fill_raft_options(const struct boot_options *o, struct booted *b, co
     r->entries = entries_of(rec);
 }
 
+/* The operator compares these to choose among the survivors of a lost quorum, as an election would. */
+static void log_last_entry(struct logger *logger, const struct raft_options *r)
+{
+    const size_t count = r->entries.count;
+
+    log_info(logger, "recovered the WAL",
+             F_UINT("last-entry-term", count > 0 ? r->entries.items[count - 1].term : r->snapshot_term),
+             F_UINT("last-entry-index", r->snapshot_index + count));
+}
+
 /* Nobody is asked for a vote, and nobody is counted: who the others are will be in the snapshot. */
 static void run_on_log_alone(struct booted *b, const struct raft_log_snapshot *from)
 {
@@ -400,6 +410,8 @@ static err_t open_once(const struct boot_options *o, const struct raft_log_snaps
         fill_raft_options(o, &b, &rec);
         if (repair != NULL)
             run_on_log_alone(&b, repair);
+        else if (!b.fresh && !o->catch_up)
+            log_last_entry(o->logger, &b.raft);
         *out = b;
     } else {
         applier_close(applier);

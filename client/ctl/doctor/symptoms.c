@@ -171,10 +171,10 @@ static void look_at_quorum(struct doctor *d)
     }
     /* Reading the alarms needs quorum, so it proves that there is one, however few members this host reaches. */
     if (d->alarms == NULL && reached <= voters / 2 && doctor_access_advice(d->alarms_why) == NULL)
-        doctor_tell(d, true, NULL, ctl_text(d->c, "quorum lost: %zu of %zu voting members reachable", reached, voters),
-                    "Start the other members. If they are permanently lost and `orloputl backup list` has a higher "
-                    "revision than the survivors, restore the backup. Otherwise restart one survivor with "
-                    "--force-new-cluster.");
+        doctor_tell(
+            d, true, NULL, ctl_text(d->c, "quorum lost: %zu of %zu voting members reachable", reached, voters),
+            "Start the other members. If they are permanently lost, follow \"Lost quorum\" in the manual before "
+            "you restore or use --force-new-cluster: another survivor or the backup may have newer writes.");
     if (voters == 1)
         doctor_tell(d, false, NULL, "the cluster has one voting member and tolerates no failure",
                     "Three members tolerate one failure. Add each with orlopctl member add --learner, start it, and "
@@ -487,7 +487,7 @@ static void look_at_forcing(struct doctor *d, const struct patient *p)
     static const char todo[] = "Remove this flag from its settings, then restart it.";
 
     if (has_flag(p, "--force-new-cluster"))
-        doctor_tell(d, true, p->name, "--force-new-cluster: its next start removes all other members", todo);
+        doctor_tell(d, true, p->name, "--force-new-cluster: its next start can remove all other members", todo);
     else if (has_flag(p, ctl_text(d->c, "--force-new-cluster-on=%s", p->name)))
         doctor_tell(d, true, p->name, "--force-new-cluster-on still names this member", todo);
     else if (metric(p, "orlop_force_new_cluster_set") > 0)

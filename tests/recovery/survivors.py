@@ -1,0 +1,30 @@
+"""The choice among the survivors of a lost quorum, as in docs/operate/lost-quorum.md."""
+from testlib import Cluster, Member, expect, expect_equal, test
+
+
+def last_entry(member: Member) -> tuple[int, int]:
+    """Restarts the member, and returns the term and the index that it logs."""
+    member.kill()
+    member.launch().wait_log("recovered the WAL")
+    line = next(line for line in member.server.lines() if line["msg"] == "recovered the WAL")
+    return line["last-entry-term"], line["last-entry-index"]
+
+
+@test
+def the_survivor_with_the_newest_entry_has_the_writes() -> None:
+    cluster = Cluster(size=5).start()
+    away, current, successor, _ = cluster.followers()
+    away.kill()
+    cluster.transfer_leadership(successor)
+    for n in range(20):
+        current.put(f"key-{n}", "value")
+    status, contents = current.status(), current.contents()
+    for member in current, *cluster.running():
+        member.kill()
+    older, newer = last_entry(away), last_entry(current)
+    expect(newer >= (int(status["raftTerm"]), int(status["raftIndex"])), f"{newer} is behind {status}")
+    expect(older[0] < newer[0] and older[1] + 20 <= newer[1], f"{older} of the member that was away, against {newer}")
+    expect_equal(last_entry(away), older, "the last entry after running beside a member with a higher term")
+    away.kill()
+    current.restart("--force-new-cluster")
+    expect_equal(current.contents(), contents, "the keys of the forced member")
