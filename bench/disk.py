@@ -54,9 +54,10 @@ def bytes_per_put(s: Server, device: Device, name: str, arguments: str) -> dict[
 
 def small_writes(rounds: int, keys: int) -> list[str]:
     many = f"--conns 10 --clients 100 --keys {keys}"
-    puts = {"256 bytes, 1 client": f"--keys {keys} --total {keys // 50}",
-            "256 bytes, 100 clients": f"{many} --total {keys // 5} --seed 2",
-            "4 KiB, 100 clients": f"{many} --value 4096 --total {keys // 10} --seed 3"}
+    # Each load spans several memtable flushes, because the first one also writes what the load before it has left.
+    puts = {"256 bytes, 1 client": f"--keys {keys} --total {keys // 2}",
+            "256 bytes, 100 clients": f"{many} --total {keys} --seed 2",
+            "4 KiB, 100 clients": f"{many} --value 4096 --total {keys // 5} --seed 3"}
     found: dict[str, list[dict[str, float]]] = {}
     for n in range(rounds):
         for kind in both(n):
