@@ -128,7 +128,8 @@ def the_cluster_survives_a_lost_volume_and_scaling():
     release.upgrade("replicas=3")
     first = release.settle(3)
     certificates = release.kubelet.get("secrets", "orlop-member")["data"]
-    release.lose_volume("orlop-2")
+    release.follow(*manual("Replace a lost volume"))
+    expect("isLearner" not in release.ctl("member", "list", "-w=json"), "the procedure ended before the member was a voter")
     second = release.settle(3)
     expect_equal([name for name in first if first[name] != second[name]], ["orlop-2"], "the members with a new ID")
 

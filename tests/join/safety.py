@@ -5,7 +5,7 @@ import signal
 from pathlib import Path
 
 from joining import (FLAGS, await_reason, await_voter, cluster_with_data, corrupt_wal, expect_refusal, expect_whole, lose_disk, members_of,
-                     newcomer)
+                     newcomer, page)
 from testlib import ORLOPCTL, Cluster, Member, attempt, certificate, expect, expect_equal, free_port, run, test, until
 
 
@@ -52,8 +52,11 @@ def two_empty_members_never_outvote_the_third() -> None:
     survivor.launch()
     for member in cluster:
         await_reason(member, "no quorum: m0 has data and reaches 1 of 3 voters")
-    survivor.restart("--force-new-cluster")  # as the reason advises
+    reason = page(f"{survivor.url}/readyz")
+    survivor.restart("--force-new-cluster")
     expect_whole(cluster)
+    named = f"in cluster {int(survivor.status()['header']['cluster_id']):x}."
+    expect(named in reason, f"{reason!r} lacks {named!r}")
 
 
 @test
