@@ -146,9 +146,10 @@ void join_gate_explain_no_leader(const struct join_gate *g, char out[JOIN_TEXT_M
         snprintf(out, JOIN_TEXT_MAX,
                  "there are two histories: %s has data and no quorum, and other members run with the same cluster ID "
                  "but different data, as after a start with empty disks. To keep the data of %s, stop those members "
-                 "and start them on their old disks; if these are lost, start %s once with --force-new-cluster and the "
-                 "others empty. To keep their data, start %s with an empty data directory",
-                 g->o.own.from.name, g->o.own.from.name, g->o.own.from.name, g->o.own.from.name);
+                 "and start them on their old disks; if these are lost, follow \"Lost quorum\" in the manual. To keep "
+                 "their data, start %s with an empty data directory. Its revision is %" PRId64 ", in cluster %" PRIx64,
+                 g->o.own.from.name, g->o.own.from.name, g->o.own.from.name, kv_view_revision(node_view(g->o.node)),
+                 g->o.own.from.cluster_id);
     else
         snprintf(
             out, JOIN_TEXT_MAX,

@@ -311,7 +311,9 @@ static void check_endpoint(struct doctor *d, const struct patient *a, uint64_t c
 
     if (a->status == NULL && !belongs_to_member(d, a) && !doctor_tell_waiting(d, a))
         doctor_tell(d, true, a->name, ctl_text(d->c, "this endpoint does not respond: %s", a->why),
-                    doctor_access_advice(a->why) ?: "Start the member at this address, or remove it from --endpoints.");
+                    doctor_access_advice(a->why)
+                        ?: "Remove it from --endpoints, or start the member there. A removed member must not start "
+                           "on its old data.");
     if (h == NULL)
         return;
     if (h->cluster_id == cluster_id && belongs_to_member(d, a)) {

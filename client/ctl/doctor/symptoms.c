@@ -77,7 +77,8 @@ static void tell_unreachable(struct doctor *d, const struct patient *p)
         doctor_tell(d, true, p->name, ctl_text(d->c, "not checked: %s", p->why), todo);
     else if (p->member == NULL)
         doctor_tell(d, true, p->name, ctl_text(d->c, "unreachable: %s", p->why),
-                    "Check that a member is running and listens on this address.");
+                    "Check that a member is running and listens on this address. A member that has just started "
+                    "does not respond until a quorum runs.");
     else if (is_seen_by_peers(d, p))
         doctor_tell(d, true, p->name,
                     ctl_text(d->c, "not checked: connected to its peers, but unreachable from this host: %s", p->why),
@@ -88,7 +89,7 @@ static void tell_unreachable(struct doctor *d, const struct patient *p)
     else
         doctor_tell(d, true, p->name, ctl_text(d->c, "unreachable: %s", p->why),
                     "Start it, or read its log. If it is permanently lost, replace it: orlopctl member remove, then "
-                    "orlopctl member add.");
+                    "orlopctl member add. With --auto-join, only start it with an empty data directory.");
 }
 
 static void look_at_members(struct doctor *d)
@@ -329,7 +330,7 @@ static void look_at_alarms(struct doctor *d)
         else
             doctor_tell(d, true, who, "alarm CORRUPT: its data differs from that of the other members",
                         "Replace it: orlopctl member remove, orlopctl member add, start it with an empty data "
-                        "directory. Then run orlopctl alarm disarm.");
+                        "directory. With --auto-join, skip the two commands. Then run orlopctl alarm disarm.");
     }
 }
 
