@@ -209,11 +209,12 @@ static void fill_raft_options(const struct boot_options *o, struct booted *b, co
 }
 
 /* The operator compares these to choose among the survivors of a lost quorum, as an election would. */
-static void log_last_entry(struct logger *logger, const struct raft_options *r)
+static void log_last_entry(struct logger *logger, const struct booted *b)
 {
+    const struct raft_options *r = &b->raft;
     const size_t count = r->entries.count;
 
-    log_info(logger, "recovered the WAL",
+    log_info(logger, "recovered the WAL", F_ID("cluster-id", b->cluster_id),
              F_UINT("last-entry-term", count > 0 ? r->entries.items[count - 1].term : r->snapshot_term),
              F_UINT("last-entry-index", r->snapshot_index + count));
 }
@@ -411,7 +412,7 @@ static err_t open_once(const struct boot_options *o, const struct raft_log_snaps
         if (repair != NULL)
             run_on_log_alone(&b, repair);
         else if (!b.fresh && !o->catch_up)
-            log_last_entry(o->logger, &b.raft);
+            log_last_entry(o->logger, &b);
         *out = b;
     } else {
         applier_close(applier);

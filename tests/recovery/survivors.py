@@ -1,12 +1,18 @@
 """The choice among the survivors of a lost quorum, as in docs/operate/lost-quorum.md."""
+from typing import Any
+
 from testlib import Cluster, Member, expect, expect_equal, test
+
+
+def recovery_line(member: Member) -> dict[str, Any]:
+    return next(line for line in member.server.lines() if line["msg"] == "recovered the WAL")
 
 
 def last_entry(member: Member) -> tuple[int, int]:
     """Restarts the member, and returns the term and the index that it logs."""
     member.kill()
     member.launch().wait_log("recovered the WAL")
-    line = next(line for line in member.server.lines() if line["msg"] == "recovered the WAL")
+    line = recovery_line(member)
     return line["last-entry-term"], line["last-entry-index"]
 
 
@@ -22,6 +28,8 @@ def the_survivor_with_the_newest_entry_has_the_writes() -> None:
     for member in current, *cluster.running():
         member.kill()
     older, newer = last_entry(away), last_entry(current)
+    cluster_id = f"{int(status['header']['cluster_id']):x}"
+    expect_equal(recovery_line(current)["cluster-id"], cluster_id, "the cluster ID")
     expect(newer >= (int(status["raftTerm"]), int(status["raftIndex"])), f"{newer} is behind {status}")
     expect(older[0] < newer[0] and older[1] + 20 <= newer[1], f"{older} of the member that was away, against {newer}")
     expect_equal(last_entry(away), older, "the last entry after running beside a member with a higher term")
