@@ -194,6 +194,7 @@ static err_t check_sole_member(const struct config *c, const struct booted *b, c
         return OK;
     snprintf(report, size,
              "the data directory holds a cluster of one member named %s, which --initial-cluster does not list. If it "
+             "is the survivor of a forced cluster, add it to --initial-cluster on all members. If it "
              "was restored, restore it again with this member's --name, --initial-cluster and "
              "--initial-advertise-peer-urls. To rename the member, start it once with a list of only itself",
              self->name);
