@@ -349,7 +349,8 @@ def no_member_starts_after_a_failed_restore():
     history = release.history_of(revision)
     release.follow(release.stop_step)
     release.helm("rollback", "orlop", fails=True)
-    expect("another operation is in progress" in release.upgrade("stopped=false", fails=True), "an upgrade after a failed rollback")
+    refusal = release.upgrade("stopped=false", fails=True)
+    expect("another operation (install/upgrade/rollback) is in progress" in refusal, f"an upgrade after a failed rollback: {refusal}")
     deployed, = [row["revision"] for row in json.loads(release.helm("history", "orlop", "-o=json")) if row["status"] == "deployed"]
     release.helm("rollback", "orlop", str(deployed), "--no-hooks")
     release.plane.kubectl("create", "configmap", "orlop-force-new-cluster", "--from-literal=pod=orlop-1")
