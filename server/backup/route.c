@@ -319,8 +319,9 @@ static err_t tell_choice(struct report *r, const struct backup_goal *g, const st
     else if (g->unix_ms != 0)
         tell(r, "several histories cover that time: pass --history as well. Available:");
     else
-        tell(r, "the cluster was re-created or resumed from older data, so its newest backup may lack earlier data: "
-                "choose a history with --history. Available:");
+        tell(r, "the backup has several histories. The newest has all data if a new leader only began a new base "
+                "backup. It may lack earlier data if the cluster was re-created or resumed from older data. Choose a "
+                "history with --history. Available:");
     tell_ranges(r, all);
     return ERR_EXISTS;
 }

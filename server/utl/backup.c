@@ -208,8 +208,8 @@ static bool admit_diverged(const struct utl *u, struct backup_catalog *c)
 static void warn_of_other_histories(const struct backup_catalog *c, const struct backup_goal *goal,
                                     const struct backup_route *route)
 {
-    char text[896] = "the cluster was re-created or resumed from older data, and this is the newest state of its "
-                     "newest history";
+    char text[896] = "this is the end of the newest of several histories. It may lack earlier data if the cluster "
+                     "was re-created or resumed from older data";
 
     if (goal->revision != 0)
         snprintf(text, sizeof text,
