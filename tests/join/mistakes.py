@@ -139,3 +139,23 @@ def a_disk_that_returns_to_a_new_cluster_reports_two_histories() -> None:
     for member in cluster.members[1:]:  # as the reason advises
         return_disk(member)
     expect_whole(cluster.start())
+
+
+@test
+def doctor_does_not_blame_the_address_of_a_member_that_waits() -> None:
+    cluster = Cluster(*FLAGS)
+    cluster[0].launch()
+    await_problem(cluster[0], "is waiting (--auto-join)")
+    said = doctor(cluster[0]).stdout
+    expect("members are waiting" in said and "http or https" not in said, said)
+
+
+@test
+def doctor_reports_a_member_that_cannot_finish_joining() -> None:
+    cluster = Cluster().start()
+    learner = cluster.add("m3", learner=True)
+    cluster[0].put("after", "the addition")
+    for member in cluster.members[1:3]:
+        member.kill()
+    learner.launch()
+    await_problem(cluster[0], "connected to its peers, but has not finished joining")

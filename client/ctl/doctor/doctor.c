@@ -39,22 +39,31 @@ void doctor_tell(struct doctor *d, bool is_problem, const char *who, const char 
     jsonl_print(&out);
 }
 
-bool doctor_tell_waiting(struct doctor *d, const struct patient *p)
+/* NULL: the member does not wait. */
+static const char *waiting_reason(struct ctl *c, const struct patient *p)
 {
     static const char mark[] = "[-]auto_join failed: ";
     struct buf page = {0};
-    const bool waits = *p->endpoint != '\0' && http_get_any(d->c, p->endpoint, "/readyz", &page) == NULL &&
-                       bytes_start_with(buf_bytes(&page), BYTES_LIT(mark));
+    const char *reason = NULL;
 
-    if (waits) {
-        const char *reason = (const char *)page.data + sizeof mark - 1;
+    if (*p->endpoint != '\0' && http_get_any(c, p->endpoint, "/readyz", &page) == NULL &&
+        bytes_start_with(buf_bytes(&page), BYTES_LIT(mark))) {
+        const char *text = (const char *)page.data + sizeof mark - 1;
 
-        doctor_tell(d, true, p->name,
-                    ctl_text(d->c, "is waiting (--auto-join): %.*s", (int)strcspn(reason, "\n"), reason),
-                    "Do what the reason says. The manual lists the action for each one under \"When a member waits\".");
+        reason = ctl_text(c, "%.*s", (int)strcspn(text, "\n"), text);
     }
     buf_deinit(&page);
-    return waits;
+    return reason;
+}
+
+bool doctor_tell_waiting(struct doctor *d, const struct patient *p)
+{
+    const char *reason = waiting_reason(d->c, p);
+
+    if (reason != NULL)
+        doctor_tell(d, true, p->name, ctl_text(d->c, "is waiting (--auto-join): %s", reason),
+                    "Do what the reason says. The manual lists the action for each one under \"When a member waits\".");
+    return reason != NULL;
 }
 
 void doctor_praise(struct doctor *d, const char *what)
@@ -312,8 +321,8 @@ static void check_endpoint(struct doctor *d, const struct patient *a, uint64_t c
     if (a->status == NULL && !belongs_to_member(d, a) && !doctor_tell_waiting(d, a))
         doctor_tell(d, true, a->name, ctl_text(d->c, "this endpoint does not respond: %s", a->why),
                     doctor_access_advice(a->why)
-                        ?: "Remove it from --endpoints, or start the member there. A removed member must not start "
-                           "on its old data.");
+                        ?: "If a member runs there, read its log. Otherwise start it, or remove it from --endpoints. "
+                           "A removed member must not start on its old data.");
     if (h == NULL)
         return;
     if (h->cluster_id == cluster_id && belongs_to_member(d, a)) {
@@ -353,6 +362,21 @@ static void check_leaders(struct doctor *d)
 
 /* All members, or the addresses in --endpoints when the member list cannot be read. The list is read without
  * consensus, because a cluster that has lost quorum must be examined too. */
+/* A waiting member closes gRPC connections, and the client takes that for a wrong scheme. */
+static void tell_no_list(struct doctor *d, const struct patient *addresses, size_t count, const char *why)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (waiting_reason(d->c, &addresses[i]) != NULL) {
+            doctor_tell(d, true, NULL, "cannot read the member list: members are waiting",
+                        "See below what they wait for.");
+            return;
+        }
+    }
+    doctor_tell(d, true, NULL, ctl_text(d->c, "cannot read the member list: %s", why),
+                doctor_cluster_advice(why)
+                    ?: "Check that --endpoints names a running, voting member, and read its log.");
+}
+
 static void find_patients(struct doctor *d)
 {
     struct ctl *c = d->c;
@@ -365,9 +389,7 @@ static void find_patients(struct doctor *d)
     d->count = m == NULL ? count : m->n_members;
     d->patients = m == NULL ? addresses : arena_zalloc(&c->arena, (d->count + 1) * sizeof *d->patients);
     if (m == NULL)
-        doctor_tell(d, true, NULL, ctl_text(c, "cannot read the member list: %s", why),
-                    doctor_cluster_advice(why)
-                        ?: "Check that --endpoints names a running, voting member, and read its log.");
+        tell_no_list(d, addresses, count, why);
     for (size_t i = 0; m != NULL && i < d->count; i++) {
         doctor_admit(c, m->members[i], &d->patients[i]);
         locate(c, &d->patients[i], m->header == NULL ? 0 : m->header->cluster_id, addresses, count);

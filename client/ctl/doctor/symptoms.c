@@ -79,6 +79,9 @@ static void tell_unreachable(struct doctor *d, const struct patient *p)
         doctor_tell(d, true, p->name, ctl_text(d->c, "unreachable: %s", p->why),
                     "Check that a member is running and listens on this address. A member that has just started "
                     "does not respond until a quorum runs.");
+    else if (is_seen_by_peers(d, p) && p->member->n_clienturls == 0)
+        doctor_tell(d, true, p->name, "connected to its peers, but has not finished joining",
+                    "It needs a leader, and time to catch up. If this lasts, read its log.");
     else if (is_seen_by_peers(d, p))
         doctor_tell(d, true, p->name,
                     ctl_text(d->c, "not checked: connected to its peers, but unreachable from this host: %s", p->why),
