@@ -109,15 +109,18 @@ static err_t check_fresh(const struct config *c, const struct server_tls *tls, c
 }
 
 /* Forcing a cluster that has quorum would split it. */
-static err_t check_quorum_is_lost(const struct config *c, const struct server_tls *tls, struct arena *arena,
-                                  char *report, size_t size, struct boot_options *o)
+static err_t check_quorum_is_lost(const struct config *c, const struct server_tls *tls, char *report, size_t size,
+                                  struct boot_options *o)
 {
-    struct server_join others;
-    const err_t err = server_join_ask(c, tls, o->logger, FORCE_TIMEOUT_MS, arena, report, size, &others);
+    bool found;
+    err_t err;
 
-    if (err != OK || !server_join_has_quorum(&others, c->name))
+    log_info(o->logger, "--force-new-cluster: waiting to see whether a majority of the members runs",
+             F_UINT("timeout-ms", FORCE_TIMEOUT_MS));
+    err = server_join_await_majority(c, tls, o->logger, FORCE_TIMEOUT_MS, report, size, &found);
+    if (err != OK || !found)
         return err;
-    log_error(o->logger, "ignoring --force-new-cluster: enough members are running for a quorum",
+    log_error(o->logger, "ignoring --force-new-cluster: a majority of the members is running",
               F_STR("advice", "remove the flag and restart; to force this member anyway, stop the others first"));
     o->force_new_cluster = false;
     return OK;
@@ -252,7 +255,7 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
     if (err == OK)
         err = force_once_check(&o, auto_join != NULL, fresh, report, size);
     if (err == OK && o.force_new_cluster && auto_join != NULL)
-        err = check_quorum_is_lost(c, tls, &arena, report, size, &o);
+        err = check_quorum_is_lost(c, tls, report, size, &o);
     if (err == OK && fresh && discovery_wanted(c)) {
         err = discovery_run(c, logger, report, size, &discovered);
         c = &discovered;

@@ -2,12 +2,16 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/json/read.h"
+#include "base/os/clock.h"
 #include "base/version.h"
 #include "server/apply/member_json.h"
 #include "server/peers/peers.h"
 #include "server/server_peers.h"
+
+enum { RETRY_US = 200000 };
 
 /* One question at a time: the members page of each, then the version of each, then whether a
  * downgrade runs. */
@@ -163,7 +167,7 @@ static bool has_responded(const struct server_join *join, const Etcdserverpb__Me
     return false;
 }
 
-bool server_join_has_quorum(const struct server_join *join, const char *name)
+static bool has_majority(const struct server_join *join, const char *name)
 {
     size_t voters = 0, running = 0;
 
@@ -174,4 +178,23 @@ bool server_join_has_quorum(const struct server_join *join, const char *name)
         running += !m->islearner && (strcmp(m->name, name) == 0 || has_responded(join, m));
     }
     return 2 * running > voters;
+}
+
+err_t server_join_await_majority(const struct config *c, const struct server_tls *tls, struct logger *logger,
+                                 uint32_t timeout_ms, char *report, size_t report_size, bool *found)
+{
+    const uint64_t deadline_ms = clock_monotonic_ms() + timeout_ms;
+
+    for (;;) {
+        const bool last = clock_monotonic_ms() >= deadline_ms;
+        struct arena arena = {0};
+        struct server_join others;
+        const err_t err = server_join_ask(c, tls, logger, timeout_ms / 2, &arena, report, report_size, &others);
+
+        *found = err == OK && has_majority(&others, c->name);
+        arena_deinit(&arena);
+        if (err != OK || *found || others.version_count == 0 || last)
+            return err;
+        usleep(RETRY_US);
+    }
 }

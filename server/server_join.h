@@ -25,7 +25,9 @@ struct server_join {
 MUST_CHECK err_t server_join_ask(const struct config *c, const struct server_tls *tls, struct logger *logger,
                                  uint32_t timeout_ms, struct arena *arena, char *report, size_t report_size,
                                  struct server_join *out);
-/* Whether the voters that responded form a quorum, counting the member called `name` as running. */
-bool server_join_has_quorum(const struct server_join *join, const char *name);
+/* Asks until the voters that respond form a majority with this member, or until the timeout. A refused connection is
+ * tried again, because members start together after a power cut. */
+MUST_CHECK err_t server_join_await_majority(const struct config *c, const struct server_tls *tls, struct logger *logger,
+                                            uint32_t timeout_ms, char *report, size_t report_size, bool *found);
 
 #endif

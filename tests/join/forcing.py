@@ -65,8 +65,25 @@ def a_member_is_not_forced_while_a_quorum_runs() -> None:
     before = cluster[0].ctl("member", "list")
     for other in cluster[2], cluster[1]:  # the second time, the quorum needs the member itself
         cluster[0].restart("--force-new-cluster-on=m0")
-        cluster[0].server.wait_log("enough members are running for a quorum")
+        cluster[0].server.wait_log("a majority of the members is running")
         expect_equal(cluster[0].ctl("member", "list"), before, "the members")
         other.kill()
     cluster[0].restart("--force-new-cluster-on=m0")
     expect_equal(len(cluster[0].ctl("member", "list").splitlines()), 1, "the members once quorum is lost")
+
+
+@test
+def a_leftover_flag_waits_for_members_that_start_later() -> None:
+    cluster = cluster_with_data()
+    first, *later = cluster.members
+    for member in cluster:
+        member.kill()
+    first.launch("--force-new-cluster").wait_log("waiting to see whether a majority")
+    first.server.pause()  # the result must not depend on how fast the others start
+    for member in later:
+        member.launch()
+    for member in later:
+        member.server.wait_ready()
+    first.server.resume()
+    first.server.wait_log("a majority of the members is running")
+    expect_whole(cluster)
