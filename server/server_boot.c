@@ -126,6 +126,17 @@ static err_t check_quorum_is_lost(const struct config *c, const struct server_tl
     return OK;
 }
 
+/* The other members, started empty, would not find the survivor, and would form a second cluster. */
+static err_t check_survivor_is_listed(const struct config *c, char *report, size_t size)
+{
+    if (c->initial_member_count < 2 || config_lists_member(c, c->name))
+        return OK;
+    snprintf(report, size,
+             "cannot force a new cluster: --initial-cluster does not list %s. Add it to the list on all members",
+             c->name);
+    return ERR_CONFIG;
+}
+
 /* The decision is void if the directory was replaced since. */
 static void follow_decision(const struct auto_join *a, struct server_store *s, struct boot_options *o)
 {
@@ -256,6 +267,8 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
         err = force_once_check(&o, auto_join != NULL, fresh, report, size);
     if (err == OK && o.force_new_cluster && auto_join != NULL)
         err = check_quorum_is_lost(c, tls, report, size, &o);
+    if (err == OK && o.force_new_cluster && auto_join != NULL)
+        err = check_survivor_is_listed(c, report, size);
     if (err == OK && fresh && discovery_wanted(c)) {
         err = discovery_run(c, logger, report, size, &discovered);
         c = &discovered;

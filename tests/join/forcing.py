@@ -1,6 +1,6 @@
 """--force-new-cluster must not split a cluster whose members join by themselves."""
-from joining import await_problem, cluster_with_data, expect_refusal, expect_whole, lose_disk, members_of
-from testlib import ORLOPUTL, Cluster, Member, expect_equal, folder, run, test
+from joining import await_problem, await_voter, cluster_with_data, expect_refusal, expect_whole, lose_disk, members_of, newcomer
+from testlib import ORLOPUTL, Cluster, Member, expect, expect_equal, folder, run, test
 
 
 @test
@@ -87,3 +87,18 @@ def a_leftover_flag_waits_for_members_that_start_later() -> None:
     first.server.resume()
     first.server.wait_log("a majority of the members is running")
     expect_whole(cluster)
+
+
+@test
+def a_survivor_that_no_list_names_is_not_forced() -> None:
+    cluster = cluster_with_data()
+    survivor = newcomer(cluster, "m3")
+    survivor.launch()
+    await_voter(survivor)
+    for member in survivor, *cluster:
+        member.kill()
+    expect_refusal(survivor, "cannot force a new cluster: --initial-cluster does not list m3", "--force-new-cluster")
+    expect("forced a new cluster" not in survivor.server.text(), "it was forced before the refusal")
+    survivor.initial_cluster += f",m3={survivor.peer_url}"
+    survivor.start("--force-new-cluster")
+    expect_equal(survivor.contents(), {"key": "value"}, "the keys")
