@@ -31,7 +31,9 @@ def figure(value: float | str) -> str:
 
 
 def ratio(value: float, base: float) -> str:
-    return f"{figure(value / base)}x" if base else ""
+    if not base:
+        return ""
+    return "under 0.001x" if 0 < value / base < 0.001 else f"{figure(value / base)}x"
 
 
 def table(header: Sequence[str], rows: Iterable[Sequence[float | str]]) -> list[str]:
