@@ -1,10 +1,13 @@
 """Wrong flags and disks that come back: nothing is evicted or split, and the cause is reported."""
 import os
+import select
 import shutil
+import socket
+from concurrent.futures import ThreadPoolExecutor
 
-from joining import (FLAGS, await_problem, await_reason, cluster_with_data, doctor, expect_refusal, expect_whole, lose_disk, members_of,
-                     newcomer, page)
-from testlib import Cluster, Member, expect, expect_equal, folder, free_port, test, until
+from joining import (FLAGS, await_problem, await_reason, await_voter, cluster_with_data, doctor, expect_refusal, expect_whole, lose_disk,
+                     members_of, newcomer, page)
+from testlib import ORLOPCTL, PATIENCE, Cluster, Member, attempt, expect, expect_equal, folder, free_port, test, until
 
 
 @test
@@ -159,3 +162,21 @@ def doctor_reports_a_member_that_cannot_finish_joining() -> None:
         member.kill()
     learner.launch()
     await_problem(cluster[0], "connected to its peers, but has not finished joining")
+
+
+@test
+def doctor_takes_a_member_that_has_just_joined_for_no_split() -> None:
+    cluster = cluster_with_data()
+    late = newcomer(cluster, "m3")
+    with socket.create_server(("127.0.0.1", 0)) as door, ThreadPoolExecutor() as pool:
+        endpoints = f"--endpoints={cluster[0].url},http://127.0.0.1:{door.getsockname()[1]}"
+        done = pool.submit(attempt, ORLOPCTL, endpoints, "--dial-timeout=100s", "--command-timeout=100s", "doctor")
+        door.settimeout(PATIENCE)
+        caller, _ = door.accept()  # doctor has read the member list
+        late.launch()
+        await_voter(late)
+        with caller, socket.create_connection(("127.0.0.1", int(late.url.rpartition(":")[2]))) as member:
+            while data := (source := select.select([caller, member], [], [])[0][0]).recv(65536):
+                (member if source is caller else caller).sendall(data)
+    said = done.result().stdout
+    expect("joined while doctor was running" in said and "different cluster" not in said, said)

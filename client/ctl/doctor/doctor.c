@@ -313,6 +313,17 @@ static void check_twin(struct doctor *d, const struct patient *a)
     }
 }
 
+static bool is_listed_now(struct ctl *c, uint64_t member_id)
+{
+    const char *why;
+    const Etcdserverpb__MemberListResponse *m = list_members(c, ctl_client(c), &why);
+
+    for (size_t i = 0; m != NULL && i < m->n_members; i++)
+        if (m->members[i]->id == member_id)
+            return true;
+    return false;
+}
+
 /* Clients use every address in --endpoints, so each must lead to a member of this cluster. */
 static void check_endpoint(struct doctor *d, const struct patient *a, uint64_t cluster_id)
 {
@@ -327,6 +338,10 @@ static void check_endpoint(struct doctor *d, const struct patient *a, uint64_t c
         return;
     if (h->cluster_id == cluster_id && belongs_to_member(d, a)) {
         check_twin(d, a);
+        return;
+    }
+    if (h->cluster_id == cluster_id && is_listed_now(d->c, h->member_id)) {
+        doctor_tell(d, true, a->name, "not checked: this member joined while doctor was running", "Run doctor again.");
         return;
     }
     d->is_split = true;
@@ -360,8 +375,6 @@ static void check_leaders(struct doctor *d)
     }
 }
 
-/* All members, or the addresses in --endpoints when the member list cannot be read. The list is read without
- * consensus, because a cluster that has lost quorum must be examined too. */
 /* A waiting member closes gRPC connections, and the client takes that for a wrong scheme. */
 static void tell_no_list(struct doctor *d, const struct patient *addresses, size_t count, const char *why)
 {
@@ -377,6 +390,8 @@ static void tell_no_list(struct doctor *d, const struct patient *addresses, size
                     ?: "Check that --endpoints names a running, voting member, and read its log.");
 }
 
+/* All members, or the addresses in --endpoints when the member list cannot be read. The list is read without
+ * consensus, because a cluster that has lost quorum must be examined too. */
 static void find_patients(struct doctor *d)
 {
     struct ctl *c = d->c;
