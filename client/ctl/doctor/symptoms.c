@@ -176,7 +176,8 @@ static void look_at_quorum(struct doctor *d)
     /* Reading the alarms needs quorum, so it proves that there is one, however few members this host reaches. */
     if (d->alarms == NULL && reached <= voters / 2 && doctor_access_advice(d->alarms_why) == NULL)
         doctor_tell(
-            d, true, NULL, ctl_text(d->c, "quorum lost: %zu of %zu voting members reachable", reached, voters),
+            d, true, NULL,
+            ctl_text(d->c, "quorum lost: %zu of %zu voting members reachable by clients", reached, voters),
             "Start the other members. If they are permanently lost, follow \"Lost quorum\" in the manual before "
             "you restore or use --force-new-cluster: another survivor or the backup may have newer writes.");
     if (voters == 1)
