@@ -155,6 +155,7 @@ struct replay {
     int64_t lease_min_ttl; /* of the applier */
     uint64_t applied, last;
     int64_t revision;
+    bool dated; /* the time of the goal's revision is known */
     struct raft_entry batch[BATCH_ENTRIES];
     size_t count;
 };
@@ -216,6 +217,17 @@ static err_t open_applier(struct replay *p, int64_t lease_min_ttl)
     return err;
 }
 
+/* A revision is dated by the first mark that includes it. The mark before it can be from before an outage. */
+static void note_time(struct replay *p, const struct backup_stretch *s, const struct backup_mark *mark)
+{
+    const int64_t goal = p->restore->goal.revision;
+
+    if (p->dated || mark->index > (goal == 0 ? p->applied : s->last))
+        return;
+    p->restore->unix_ms = mark->unix_ms;
+    p->dated = goal != 0 && mark->revision >= goal;
+}
+
 static err_t replay_item(struct replay *p, const struct backup_stretch *s, const struct backup_log_item *item)
 {
     if (item->is_setting) /* the first record of a log: no entry waits in the batch */
@@ -224,8 +236,8 @@ static err_t replay_item(struct replay *p, const struct backup_stretch *s, const
                    : open_applier(p, item->lease_min_ttl);
     if (!item->is_mark)
         return item->entry.index <= s->last ? replay_entry(p, &item->entry) : OK;
-    if (item->mark.index <= p->applied && !backup_goal_is_time(&p->restore->goal) && batch_max(p) > 0)
-        p->restore->unix_ms = item->mark.unix_ms;
+    if (!backup_goal_is_time(&p->restore->goal))
+        note_time(p, s, &item->mark);
     return OK;
 }
 
@@ -270,6 +282,7 @@ static err_t replay(struct backup_restore *r)
     *p =
         (struct replay){.restore = r, .applied = status.applied_index, .last = UINT64_MAX, .revision = status.revision};
     r->unix_ms = r->route->copy.unix_ms;
+    p->dated = r->goal.revision == status.revision;
     if (backup_goal_is_time(&r->goal)) {
         p->last = r->goal.point.index;
         if (p->last > p->applied || (p->last == p->applied && r->goal.point.unix_ms != 0))

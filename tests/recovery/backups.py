@@ -2,6 +2,8 @@
 import json
 import math
 import os
+import re
+from datetime import datetime
 from pathlib import Path
 
 from moments import moment
@@ -143,3 +145,17 @@ def a_clock_step_expires_no_log_file_and_no_upload():
     until(log_some_lines, "a rotation to delete the expired file")
     until(lambda: copies(member) >= count + 2, "two base backups")
     expect(rotated.exists() and upload.exists(), f"the log file exists: {rotated.exists()}, the upload: {upload.exists()}")
+
+
+@test
+def a_revision_after_an_outage_is_not_dated_before_it():
+    target, clock = f"file://{folder()}", Clock()
+    member = Member(f"--backup-target={target}", env=clock.env).start()
+    wait_backed_up(target, before := member.put("k", "before"))
+    member.stop()
+    clock.set_offset(3600)
+    after = member.start().put("k", "after")
+    wait_backed_up(target, member.put("k", "later"))
+    said = [run(ORLOPUTL, "backup", "restore", f"{folder()}/restored.db", f"--target={target}", f"--revision={n}") for n in (before, after)]
+    first, second = (datetime.fromisoformat(re.search(r"as of (\S+)", text)[1]) for text in said)
+    expect((second - first).total_seconds() > 3000, f"an hour passed between {said}")
