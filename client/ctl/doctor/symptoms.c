@@ -92,7 +92,7 @@ static void tell_unreachable(struct doctor *d, const struct patient *p)
     else
         doctor_tell(d, true, p->name, ctl_text(d->c, "unreachable: %s", p->why),
                     "Start it, or read its log. If it is permanently lost, replace it: orlopctl member remove, then "
-                    "orlopctl member add. With --auto-join, only start it with an empty data directory.");
+                    "orlopctl member add. With --auto-join, skip both, and start it with an empty data directory.");
 }
 
 static void look_at_members(struct doctor *d)
