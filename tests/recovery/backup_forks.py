@@ -19,6 +19,11 @@ def expect_value(target, *goal, value):
     expect(done.returncode == 0 and max(written) == value, f"{goal}: {written}, not {value}: {done}")
 
 
+def histories_with(target, revision):
+    """A history has several rows while a base backup is ahead of its log, so one row says nothing about the whole."""
+    return {row["history"] for row in backup_ranges(target) if row["fromRevision"] <= revision <= row["toRevision"]}
+
+
 @test
 def both_histories_of_a_fork_can_be_restored():
     target, cold = f"file://{folder()}", f"{folder()}/cold"
@@ -65,9 +70,12 @@ def retention_keeps_the_beginning_that_another_history_needs():
     member.kill()
     shutil.rmtree(member.data_dir)
     shutil.move(cold, member.data_dir)
+    member.start().put("k", "VALUE-2")
+    until(lambda: len(histories_with(target, contested)) == 2, "both histories to have the revision")
+    member.stop()
     member.start("--backup-copy-interval=1s", "--backup-retention=1s")
-    until(lambda: member.put("k", "VALUE-2") and any(r["fromRevision"] > contested for r in backup_ranges(target)),
-          "retention to shorten a history")
+    until(lambda: member.put("k", "VALUE-2") and histories_with(target, contested) == {old}, "retention to shorten the new history")
+    member.stop()
     expect_value(target, f"--history={old}", value=b"VALUE-1")
     done, _ = restore(target, f"--revision={contested}")
     expect(done.returncode == 0 and f"of history {old}. Another history may have used" in done.stderr, f"a warning: {done}")
