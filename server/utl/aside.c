@@ -7,6 +7,7 @@
 #include <libgen.h>
 #include <limits.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -136,13 +137,58 @@ static err_t lock(struct utl *u, struct aside *a, int flags)
     return utl_fail(u, ERR_LOCKED, "%s is being written by another process", a->part);
 }
 
-static err_t remove_left(struct utl *u, struct aside *a)
+/* Whether `word` is a path or file URL that leads to `root` or below it. */
+static bool leads_into(const char *word, const char *root)
 {
+    static const char scheme[] = "file://";
+    const size_t len = strlen(root);
+    char path[PATH_MAX];
+
+    if (strncmp(word, scheme, strlen(scheme)) == 0)
+        word += strlen(scheme);
+    return realpath(word, path) != NULL && strncmp(path, root, len) == 0 && (path[len] == '\0' || path[len] == '/');
+}
+
+/* An argument or flag value that lies in `part`; NULL: none. */
+static const char *input_within(const struct line *l, const char *part)
+{
+    char root[PATH_MAX];
+
+    if (realpath(part, root) == NULL)
+        return NULL;
+    for (size_t i = 0; i < l->arg_count + LINE_FLAGS_MAX; i++) {
+        const char *word = i < l->arg_count ? l->args[i] : l->values[i - l->arg_count];
+
+        if (word != NULL && leads_into(word, root))
+            return word;
+    }
+    return NULL;
+}
+
+static err_t check_is_leftover(struct utl *u, const char *part, bool kind_matches)
+{
+    const char *input = input_within(&u->line, part);
+
+    if (input != NULL)
+        return utl_fail(u, ERR_EXISTS,
+                        "cannot use %s: the output is built in %s, which is deleted first. Move it elsewhere", input,
+                        part);
+    if (!kind_matches)
+        return utl_fail(u, ERR_EXISTS, "cannot build the output in %s: something else has that name. Move it elsewhere",
+                        part);
+    return OK;
+}
+
+static err_t remove_left(struct utl *u, struct aside *a, bool directory)
+{
+    struct stat st;
     err_t err;
 
-    if (access(a->part, F_OK) != 0)
+    if (stat(a->part, &st) != 0)
         return OK;
-    err = lock(u, a, O_RDONLY);
+    err = check_is_leftover(u, a->part, S_ISDIR(st.st_mode) == directory);
+    if (err == OK)
+        err = lock(u, a, O_RDONLY);
     if (err == OK && remove_tree(a->part) != 0)
         err = failed(u, "remove", a->part);
     if (a->lock >= 0)
@@ -156,7 +202,7 @@ static err_t begin(struct utl *u, struct aside a, err_t err, bool directory, str
 {
     a.lock = -1;
     if (err == OK)
-        err = remove_left(u, &a);
+        err = remove_left(u, &a, directory);
     if (err == OK && directory && mkdir(a.part, 0700) != 0)
         err = failed(u, "create", a.part);
     if (err == OK)

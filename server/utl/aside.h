@@ -6,7 +6,8 @@
  *   directory or file F   F.part becomes F
  *
  * Missing directories above are made. What an earlier run left there, because it was killed, is
- * removed; while another one is at work there, it is refused. */
+ * removed; while another one is at work there, it is refused. So is a temporary name that holds a path of the command
+ * line, or that is a directory where a file is expected, or the reverse. */
 #ifndef ORLOP_SERVER_UTL_ASIDE_H
 #define ORLOP_SERVER_UTL_ASIDE_H
 

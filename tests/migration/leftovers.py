@@ -4,7 +4,7 @@ import re
 import shlex
 from pathlib import Path
 
-from testlib import ETCD, ORLOP, ORLOPUTL, Member, attempt, expect, expect_equal, folder, run, test
+from testlib import ETCD, ORLOP, ORLOPUTL, Member, attempt, backup_ranges, expect, expect_equal, folder, run, test, wait_backed_up
 
 SERVICE_USER = 65534
 
@@ -77,3 +77,36 @@ def root_leaves_a_users_directory_to_that_user():
     expect_equal(os.stat(f"{output}/file").st_uid, 0, "the owner of the export")
     run(ORLOPUTL, "import", f"{output}/etcd", "--data-dir", imported)
     expect_owner(imported, "an import")
+
+
+@test
+def a_source_under_the_temporary_name_is_not_deleted():
+    snapshot, member = Path(snapshot_of_one_key()), Member()
+    scratch, link = Path(member.data_dir, "orloputl.part"), Path(folder(), "link.db")
+    scratch.mkdir(parents=True)
+    source = snapshot.rename(scratch / "snapshot.db")
+    link.symlink_to(source)
+    for path in source, link:
+        done = attempt(ORLOPUTL, "snapshot", "restore", path, *member.identity_flags())
+        expect(done.returncode == 1 and f"cannot use {path}" in done.stderr and source.exists(), f"{done}")
+    run(ORLOPUTL, "snapshot", "restore", source.rename(snapshot), *member.identity_flags())
+    expect_equal(member.start().contents(), {"key": "value"}, "the keys after the source was moved")
+
+
+@test
+def a_backup_target_under_the_temporary_name_is_not_deleted():
+    member, place = Member(), Path(folder())
+    wait_backed_up(f"file://{place}", member.start(f"--backup-target=file://{place}").put("key", "value"))
+    member.stop()
+    target = f"file://{place.rename(Path(member.data_dir, 'orlop.part'))}"
+    done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", "--set-aside", *member.identity_flags())
+    expect(done.returncode == 1 and f"cannot use {target}" in done.stderr and backup_ranges(target), f"{done}")
+
+
+@test
+def a_directory_under_the_temporary_name_of_a_file_is_not_deleted():
+    output = Path(folder(), "key")
+    kept = Path(f"{output}.part", "kept")
+    kept.mkdir(parents=True)
+    done = attempt(ORLOPUTL, "backup", "keygen", output)
+    expect(done.returncode == 1 and "something else has that name" in done.stderr and kept.exists(), f"{done}")
