@@ -35,8 +35,8 @@ static void decrypt(struct client *c)
 static const char *why_closed(const struct client *c)
 {
     return c->state == CLIENT_UP ? "the server closed the connection"
-                                 : "the server closed the connection immediately: check the address, and whether it "
-                                   "expects http or https";
+                                 : "the server closed the connection immediately: check the address, whether it "
+                                   "expects http or https, and whether the member is still waiting to join a cluster";
 }
 
 void client_read(struct client *c)
