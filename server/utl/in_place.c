@@ -74,12 +74,21 @@ static err_t refuse_leftover(struct utl *u, const char *data_dir, const char *na
                         "%s holds the files of a member, such as %s, so no empty cluster is started. Name it member, "
                         "and pass its parent as --data-dir",
                         data_dir, name);
-    if (strcmp(name, KEPT_AS) == 0 || strncmp(name, OLD_MEMBER_PREFIX, strlen(OLD_MEMBER_PREFIX)) == 0)
-        return utl_fail(u, ERR_CONFIG,
-                        "data directory %s has no member, but it has the older data %s, so no empty cluster is "
-                        "started. Put the right data back as member. To start empty, move %s out of the directory",
-                        data_dir, name, name);
     return OK;
+}
+
+static bool is_kept_data(const char *name)
+{
+    return strcmp(name, KEPT_AS) == 0 || strncmp(name, OLD_MEMBER_PREFIX, strlen(OLD_MEMBER_PREFIX)) == 0;
+}
+
+static err_t refuse_kept_data(struct utl *u, const char *data_dir, const struct buf *names)
+{
+    return utl_fail(u, ERR_CONFIG,
+                    "data directory %s has no member, but it has %.*s, so no empty cluster is started. Put the right "
+                    "data back as member: a restore that completed has printed where it kept the old data. To start "
+                    "empty, move that data out of the directory",
+                    data_dir, (int)names->len, (const char *)names->data);
 }
 
 /* A directory with such leftovers and no member is in the middle of a manual step. Joining a cluster from there is harmless. */
@@ -90,13 +99,20 @@ static err_t refuse_empty_start(struct utl *u, const struct config *c)
     DIR *dir = c->auto_join || strcmp(c->initial_cluster_state, "new") != 0 || look_at(c->data_dir, "member", &member)
                    ? NULL
                    : opendir(c->data_dir);
+    struct buf kept = {0};
     err_t err = OK;
 
     if (dir == NULL)
         return OK;
-    while (err == OK && (e = readdir(dir)) != NULL)
+    while (err == OK && (e = readdir(dir)) != NULL) {
         err = refuse_leftover(u, c->data_dir, e->d_name);
+        if (is_kept_data(e->d_name))
+            buf_printf(&kept, "%s%s", kept.len > 0 ? " and " : "", e->d_name);
+    }
     closedir(dir);
+    if (err == OK && kept.len > 0)
+        err = refuse_kept_data(u, c->data_dir, &kept);
+    buf_deinit(&kept);
     return err;
 }
 
