@@ -19,9 +19,8 @@
 #include "storage/format/format_file.h"
 #include "storage/wal/raft_log.h"
 
-#define DEFAULT_WAL      "member/wal"
-#define INCARNATION_NAME "orlop.incarnation"
-#define LOG_DIR_PATH     "member/orlop.log-dir"
+#define DEFAULT_WAL  "member/wal"
+#define LOG_DIR_PATH "member/orlop.log-dir"
 
 enum { FILE_BYTES_MAX = 4096 };
 
@@ -475,6 +474,22 @@ err_t data_dir_find_log(const char *data_dir, char report[DATA_DIR_REPORT_MAX], 
     mem_free(m.data_dir);
     mem_free(m.wal);
     return err;
+}
+
+bool data_dir_owns_wal(const char *data_dir, const char *wal_dir)
+{
+    char report[DATA_DIR_REPORT_MAX], in_wal[DIR_PATH_MAX];
+    struct data_dir m = {.disk = disk_posix_new(data_dir), .data_dir = absolute(data_dir), .report = report};
+    char *wal = absolute(wal_dir);
+    uint64_t of_data = 0, of_wal = 0;
+    const bool read = m.disk != NULL && dir_path(wal, INCARNATION_NAME, in_wal) == OK &&
+                      read_incarnation(&m, "member/" INCARNATION_NAME, &of_data) == OK &&
+                      read_incarnation(&m, in_wal, &of_wal) == OK;
+
+    disk_destroy(m.disk);
+    mem_free(m.data_dir);
+    mem_free(wal);
+    return read && of_data != 0 && of_data == of_wal;
 }
 
 /* close() alone keeps the lock while a child of an embedding program has not yet started its own program. */

@@ -31,6 +31,7 @@ struct data_dir_options {
     bool half_is_corrupt;
 };
 
+#define INCARNATION_NAME "orlop.incarnation"
 #define DATA_DIR_RESERVE "member/orlop.reserve" /* for the disk, below */
 enum { DATA_DIR_REPORT_MAX = 512, DATA_DIR_PATH_MAX = 4096 };
 
@@ -44,6 +45,8 @@ MUST_CHECK err_t data_dir_will_be(struct data_dir *m, const char *data_dir, cons
                                   char report[DATA_DIR_REPORT_MAX]);
 /* Where the raft log lies when nobody names its directory, for one who only reads. */
 MUST_CHECK err_t data_dir_find_log(const char *data_dir, char report[DATA_DIR_REPORT_MAX], char out[DATA_DIR_PATH_MAX]);
+/* Whether both have the same incarnation; false if one cannot be read. Changes nothing. */
+bool data_dir_owns_wal(const char *data_dir, const char *wal_dir);
 /* For a directory without a WAL: the next data_dir_open() gives it a new incarnation. */
 MUST_CHECK err_t data_dir_drop_incarnation(struct data_dir *m, char report[DATA_DIR_REPORT_MAX]);
 void data_dir_close(struct data_dir *m); /* gives up the lock; NULL is fine */

@@ -11,8 +11,6 @@
 #include "base/os/folders.h"
 #include "storage/disk/dir_files.h"
 
-#define INCARNATION_NAME "orlop.incarnation"
-
 static err_t fail(const char *what, const char *path, char *report, size_t size)
 {
     const int error = errno;

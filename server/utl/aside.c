@@ -57,8 +57,18 @@ static int remove_tree(const char *path)
     return nftw(path, remove_one, OPEN_DIRS_MAX, FTW_DEPTH | FTW_PHYS);
 }
 
-/* A missing one is empty. A new file system has a directory of its own in its root. */
-static err_t check_empty(struct utl *u, const char *path)
+/* A new file system has lost+found in its root. */
+static bool is_ignored(const char *name)
+{
+    static const char *const names[] = {".", "..", "lost+found", ASIDE_PART_IN_DIR, ASIDE_PART_OF_WAL};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (strcmp(name, names[i]) == 0)
+            return true;
+    return false;
+}
+
+err_t aside_check_empty(struct utl *u, const char *path)
 {
     DIR *dir = opendir(path);
     const struct dirent *e;
@@ -68,8 +78,7 @@ static err_t check_empty(struct utl *u, const char *path)
     if (dir == NULL)
         return errno == ENOENT ? OK : failed(u, "open the directory", path);
     while (errno = 0, empty && (e = readdir(dir)) != NULL)
-        empty = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
-                strcmp(e->d_name, ASIDE_PART_IN_DIR) == 0 || strcmp(e->d_name, "lost+found") == 0;
+        empty = is_ignored(e->d_name);
     if (errno != 0)
         err = failed(u, "list the directory", path);
     closedir(dir);
@@ -230,7 +239,7 @@ static struct aside name_member(const char *path, const char *keep_as)
 err_t aside_data_dir(struct utl *u, const char *path, const char *keep_as, struct aside *out)
 {
     struct aside a;
-    err_t err = keep_as == NULL ? check_empty(u, path) : OK;
+    err_t err = keep_as == NULL ? aside_check_empty(u, path) : OK;
 
     if (err != OK)
         return err;
@@ -242,10 +251,19 @@ err_t aside_data_dir(struct utl *u, const char *path, const char *keep_as, struc
     return begin(u, a, err, true, out);
 }
 
+err_t aside_wal_dir(struct utl *u, const char *path, struct aside *out)
+{
+    struct aside a = {.to = plain(path)};
+    const err_t err = make_dir(u, &a, plain(path));
+
+    a.part = text("%s/" ASIDE_PART_OF_WAL, a.to);
+    return begin(u, a, err, true, out);
+}
+
 err_t aside_dir(struct utl *u, const char *path, struct aside *out)
 {
     struct aside a = {0};
-    err_t err = check_empty(u, path);
+    err_t err = aside_check_empty(u, path);
 
     if (err != OK)
         return err;
@@ -259,9 +277,10 @@ err_t aside_dir(struct utl *u, const char *path, struct aside *out)
 err_t aside_file(struct utl *u, const char *path, struct aside *out)
 {
     struct aside a = {0};
+    struct stat st;
     err_t err;
 
-    if (access(path, F_OK) == 0)
+    if (lstat(path, &st) == 0)
         return utl_fail(u, ERR_EXISTS, "%s already exists: choose another file name", path);
     a.to = plain(path);
     a.part = text("%s.part", a.to);
@@ -358,12 +377,6 @@ err_t aside_settle(struct utl *u, const char *path, const char *keep_as, const c
     mem_free(sign);
     aside_deinit(&a);
     return err;
-}
-
-void aside_undo(struct aside *a)
-{
-    if (a->committed && rename(a->to, a->from) == 0)
-        a->committed = false;
 }
 
 void aside_deinit(struct aside *a)

@@ -1,6 +1,7 @@
 #include "server/utl/new_member.h"
 
 #include "server/utl/hash_check.h"
+#include "server/utl/staged_wal.h"
 #include "server/utl/stored_member.h"
 #include "storage/format/format_change.h"
 
@@ -12,10 +13,12 @@ err_t new_member_begin(struct utl *u, const char *data_dir, const char *wal_dir,
     struct new_member m = {0};
     struct data_dir_options dir = {0};
     char report[DATA_DIR_REPORT_MAX];
-    err_t err = aside_data_dir(u, data_dir, keep_as, &m.data);
+    err_t err = wal_dir[0] != '\0' ? staged_wal_check(u, data_dir, wal_dir) : OK;
 
+    if (err == OK)
+        err = aside_data_dir(u, data_dir, keep_as, &m.data);
     if (err == OK && wal_dir[0] != '\0')
-        err = aside_dir(u, wal_dir, &m.log);
+        err = aside_wal_dir(u, wal_dir, &m.log);
     if (err == OK) {
         dir.data_dir = m.data.part;
         dir.wal_dir = m.log.part;
@@ -122,16 +125,8 @@ err_t new_member_verify(struct utl *u, struct new_member *m, struct kv_store_sta
 
 err_t new_member_commit(struct utl *u, struct new_member *m)
 {
-    err_t err = OK;
-
     new_member_close(m);
-    if (m->log.part != NULL)
-        err = aside_commit(u, &m->log);
-    if (err == OK)
-        err = aside_commit(u, &m->data);
-    if (err != OK)
-        aside_undo(&m->log);
-    return err;
+    return m->log.part != NULL ? staged_wal_commit(u, &m->log, &m->data) : aside_commit(u, &m->data);
 }
 
 void new_member_deinit(struct new_member *m)

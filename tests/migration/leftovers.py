@@ -110,3 +110,19 @@ def a_directory_under_the_temporary_name_of_a_file_is_not_deleted():
     kept.mkdir(parents=True)
     done = attempt(ORLOPUTL, "backup", "keygen", output)
     expect(done.returncode == 1 and "something else has that name" in done.stderr and kept.exists(), f"{done}")
+
+
+@test
+def a_dangling_link_is_not_replaced_by_an_output():
+    link = Path(folder(), "key")
+    link.symlink_to(f"{folder()}/unmounted/key")
+    done = attempt(ORLOPUTL, "backup", "keygen", link)
+    expect(done.returncode == 1 and "already exists" in done.stderr and link.is_symlink(), f"{done}")
+
+
+@test
+def a_refused_empty_start_names_all_kept_data():
+    member, names = Member(), ["member.before-restore-1", "member.before-restore-2"]
+    for name in names:
+        os.makedirs(f"{member.data_dir}/{name}")
+    expect(member.launch().wait_exit() == 1 and all(name in member.server.text() for name in names), member.server.text()[-600:])

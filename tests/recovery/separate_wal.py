@@ -1,0 +1,109 @@
+"""A restore or an import into a --wal-dir."""
+import os
+from pathlib import Path
+
+from consistency import snapshot_after
+from testlib import ORLOPUTL, Member, attempt, expect, expect_equal, folder, preloaded, run, test
+
+# Lets $ALLOWED renames out of the WAL's temporary directory pass. The next one, or else the rename of the member, runs $ACTION.
+INTERRUPTER = r"""
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static int interrupt(void)
+{
+    if (strcmp(getenv("ACTION"), "kill") == 0)
+        raise(SIGKILL);
+    errno = EIO;
+    return -1;
+}
+
+int renameat(int from_dir, const char *from, int to_dir, const char *to)
+{
+    static int count;
+
+    if (from_dir != to_dir && count++ == atoi(getenv("ALLOWED")))
+        return interrupt();
+    return (int)syscall(SYS_renameat2, from_dir, from, to_dir, to, 0);
+}
+
+int rename(const char *from, const char *to)
+{
+    const char *name = strrchr(from, '/');
+
+    if (name != NULL && strcmp(name, "/member") == 0)
+        return interrupt();
+    return (int)syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, 0);
+}
+"""
+
+
+def restore_command(member, snapshot, wal_dir):
+    return ORLOPUTL, "snapshot", "restore", snapshot, *member.identity_flags(), f"--wal-dir={wal_dir}"
+
+
+def expect_restored(member, wal_dir):
+    expect_equal(list(Path(wal_dir).glob("*.part")), [], "temporary names")
+    member.start(f"--wal-dir={wal_dir}").put("later", "write")
+    member.kill()
+    expect_equal(member.start().contents(), {"common": "v", "key": "value", "later": "write"}, f"the keys with {wal_dir}")
+    member.stop()
+
+
+@test
+def the_wal_directory_itself_is_kept():
+    """A mount point cannot be replaced."""
+    snapshot = snapshot_after(lambda m: m.put("key", "value"))
+    disk, link = Path(folder()), Path(folder(), "link")
+    (disk / "lost+found").mkdir()
+    link.symlink_to(folder())
+    neighbour = Path(f"{link}.part")
+    neighbour.mkdir()
+    for wal_dir in disk, link:
+        member, inode = Member(), wal_dir.stat().st_ino
+        run(*restore_command(member, snapshot, wal_dir))
+        expect_equal(wal_dir.stat().st_ino, inode, f"the inode of {wal_dir}")
+        expect_restored(member, wal_dir)
+    expect(link.is_symlink() and neighbour.exists(), "the link or its neighbour is gone")
+
+
+@test
+def the_wal_directory_may_be_the_data_directory_or_lie_in_it():
+    snapshot = snapshot_after(lambda m: m.put("key", "value"))
+    for suffix in "", "/wal":
+        member = Member()
+        run(*restore_command(member, snapshot, member.data_dir + suffix))
+        expect_restored(member, member.data_dir + suffix)
+
+
+@test
+def a_failed_commit_takes_the_wal_back():
+    snapshot, interrupter = snapshot_after(lambda m: m.put("key", "value")), preloaded(INTERRUPTER)
+    for allowed in 0, 1, 99:
+        member, wal_dir = Member(), folder()
+        done = attempt(*restore_command(member, snapshot, wal_dir), env=interrupter | {"ACTION": "fail", "ALLOWED": str(allowed)})
+        expect(done.returncode == 1 and "Input/output error" in done.stderr, f"{done}")
+        expect(os.listdir(wal_dir) == [] and not os.path.exists(member.data_dir), f"leftovers after {allowed} renames")
+
+
+@test
+def a_killed_commit_is_repeated_as_advised():
+    snapshot, interrupter = snapshot_after(lambda m: m.put("key", "value")), preloaded(INTERRUPTER)
+    for allowed in 0, 1, 99:
+        member, wal_dir = Member(), Path(folder())
+        command = restore_command(member, snapshot, wal_dir)
+        expect_equal(attempt(*command, env=interrupter | {"ACTION": "kill", "ALLOWED": str(allowed)}).returncode, -9, "the status")
+        if allowed > 0:
+            expect("Delete orlop.incarnation and the .wal files" in attempt(*command).stderr, f"no advice after {allowed} renames")
+            expect_equal(member.launch(f"--wal-dir={wal_dir}").wait_exit(), 1, "the status of a start on the unfinished restore")
+            for path in wal_dir / "orlop.incarnation", *wal_dir.glob("*.wal"):
+                path.unlink()
+        run(*command)
+        expect_restored(member, wal_dir)
+        refusal = attempt(*restore_command(Member(), snapshot, wal_dir)).stderr
+        expect("is not empty" in refusal and "Delete" not in refusal, f"the WAL of a member: {refusal}")
