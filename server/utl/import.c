@@ -55,6 +55,9 @@ static err_t import_same_member(struct utl *u)
            o.wal_dir[0] != '\0'        ? " and --wal-dir to the new WAL"
            : o.from_wal_dir[0] != '\0' ? " and without --wal-dir"
                                        : "");
+    fflush(stdout);
+    if (r.has_short_wal)
+        fputs(ETCD_SHORT_WAL_WARNING, stderr);
     return OK;
 }
 

@@ -15,6 +15,7 @@ struct raft_log_walk {
     uint64_t at;
     uint32_t crc;
     bool any_record;
+    bool ran_out; /* the last read wanted bytes beyond the end of the segment */
     uint64_t member_id, cluster_id;
     char report[512];
 };
@@ -96,7 +97,8 @@ static err_t read_frame(struct raft_log_walk *w, struct record *out)
     bool torn;
     err_t err;
 
-    if (left < FRAME_LENGTH_BYTES)
+    w->ran_out = left < FRAME_LENGTH_BYTES;
+    if (w->ran_out)
         return ERR_NOT_FOUND;
     err = view(w, w->at, FRAME_LENGTH_BYTES, &p);
     if (err != OK)
@@ -105,7 +107,8 @@ static err_t read_frame(struct raft_log_walk *w, struct record *out)
         return ERR_NOT_FOUND;
     if (!frame_length_decode(p, &len, &padding) || len == 0)
         return damaged(w, "invalid frame length");
-    if (len + padding > left - FRAME_LENGTH_BYTES)
+    w->ran_out = len + padding > left - FRAME_LENGTH_BYTES;
+    if (w->ran_out)
         return end_torn(w, "a truncated frame");
     err = view(w, w->at, FRAME_LENGTH_BYTES + len + padding, &p);
     if (err != OK)
@@ -208,6 +211,11 @@ void raft_log_walk_free(struct raft_log_walk *w)
 const char *raft_log_walk_report(const struct raft_log_walk *w)
 {
     return w->report;
+}
+
+bool raft_log_walk_is_short(const struct raft_log_walk *w)
+{
+    return w->ran_out && w->reader.bytes < SEGMENT_BYTES_DEFAULT;
 }
 
 void raft_log_walk_ids(const struct raft_log_walk *w, uint64_t *member_id, uint64_t *cluster_id)

@@ -31,6 +31,8 @@ void raft_log_walk_free(struct raft_log_walk *w); /* NULL is fine */
  * offset. */
 MUST_CHECK err_t raft_log_walk_next(struct raft_log_walk *w, struct raft_log_item *out);
 const char *raft_log_walk_report(const struct raft_log_walk *w);
+/* After the end: whether the last segment lacks the zeros with which etcd preallocates it. */
+bool raft_log_walk_is_short(const struct raft_log_walk *w);
 /* Whose log it is: known once there was a record. */
 void raft_log_walk_ids(const struct raft_log_walk *w, uint64_t *member_id, uint64_t *cluster_id);
 /* in segments' bytes */

@@ -5,6 +5,7 @@ import os
 import re
 import shlex
 import shutil
+from pathlib import Path
 
 from testlib import (ETCD, ETCDUTL, ORLOP, ORLOPUTL, Cluster, Member, attempt, b64, expect, expect_equal, folder, free_port, get_text, post,
                      run, served, test, until)
@@ -228,3 +229,15 @@ def arguments_that_would_do_something_else_are_refused():
     done = attempt(ORLOPUTL, "export", f"{member.data_dir}/member/snap/db", "--data-dir", member.data_dir)
     expect(done.returncode != 0 and "choose another place" in done.stderr, str(done))
     expect_equal(member.start().contents(), {"b": "value"}, "the keys")
+
+
+@test
+def a_wal_segment_that_was_cut_short_causes_a_warning():
+    member = etcd_with(puts("value", 3))
+    (segment,) = Path(member.wal_dir).glob("*.wal")
+    used = len(segment.read_bytes().rstrip(b"\0"))
+    for size, warns in (segment.stat().st_size, False), (used + 100, False), (used - 1, True):
+        os.truncate(segment, size)
+        for flags in [], ["--name=new"]:
+            done = attempt(ORLOPUTL, "import", member.data_dir, "--from-wal-dir", member.wal_dir, "--data-dir", folder(), *flags)
+            expect(done.returncode == 0 and ("shorter than usual" in done.stderr) == warns, f"{size} bytes: {done}")

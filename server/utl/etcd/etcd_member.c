@@ -29,6 +29,7 @@ struct source {
     struct raft_hard_state state;
     struct raft_log_snapshot snapshot; /* newest one that counts */
     uint64_t last_index, entry_bytes;
+    bool has_short_wal;
     struct v2_store v2; /* empty unless the data is of etcd 3.5 */
 };
 
@@ -122,6 +123,7 @@ static err_t survey(struct utl *u, struct source *s)
     if (err == ERR_NOT_FOUND) {
         err = OK;
         raft_log_walk_ids(w, &s->member_id, &s->cluster_id);
+        s->has_short_wal = raft_log_walk_is_short(w);
         for (size_t k = 0; k < all.count; k++)
             if (all.items[k].index <= s->state.commit && all.items[k].index >= s->snapshot.index)
                 s->snapshot = all.items[k];
@@ -420,7 +422,8 @@ err_t etcd_member_import(struct utl *u, const struct etcd_member_options *o, str
     if (err == OK)
         err = new_member_commit(u, &m);
     if (err == OK)
-        *out = (struct etcd_member_result){s.member_id, s.cluster_id, status.revision, s.v2.client_key[0] != '\0'};
+        *out = (struct etcd_member_result){s.member_id, s.cluster_id, status.revision, s.v2.client_key[0] != '\0',
+                                           s.has_short_wal};
     new_member_deinit(&m);
     close_source(&s);
     return err;

@@ -27,7 +27,14 @@ struct etcd_member_result {
     uint64_t member_id, cluster_id;
     int64_t revision;
     bool dropped_v2_data;
+    bool has_short_wal;
 };
+
+/* No error: etcd itself shortens a segment when it repairs a torn write. */
+#define ETCD_SHORT_WAL_WARNING                                                                                         \
+    "Warning: etcd's last WAL segment is shorter than usual. If the source is a copy, it may be incomplete and lack "  \
+    "the "                                                                                                             \
+    "newest writes: compare its file sizes with the original.\n"
 
 MUST_CHECK err_t etcd_member_import(struct utl *u, const struct etcd_member_options *o, struct etcd_member_result *out);
 

@@ -109,6 +109,8 @@ static err_t recover_to_snapshot(struct import_job *job, const char *snapshot)
         utl_fail(job->u, err, "%s is in use: stop k3s, RKE2 or etcd first", job->source);
     if (err == OK && result.dropped_v2_data)
         buf_printf(&job->warnings, "Warning: the data of the v2 API was not imported (--drop-v2-data).\n");
+    if (err == OK && result.has_short_wal)
+        buf_printf(&job->warnings, ETCD_SHORT_WAL_WARNING);
     if (err == OK)
         err = save_snapshot(job, recovered.part, snapshot);
     aside_deinit(&recovered);
