@@ -179,6 +179,7 @@ static void explain_own_service(struct ctl *c, const struct patient *p, enum ado
     then("systemctl disable --now orlop", NULL);
     then("{ [ ! -d /var/lib/etcd/default ] || mv -T --backup=t /var/lib/etcd/default /var/lib/etcd/before-orlop; }",
          NULL);
+    then("sed -i '/^ETCD_WAL_DIR=/d' /etc/default/etcd", NULL);
     if (step == ADOPT_EXPORT) {
         then(ctl_text(c, "orloputl export /var/lib/etcd/default --directory --data-dir %s%s", dir, wal_dir), NULL);
         then("chown -R etcd: /var/lib/etcd/default", NULL);
