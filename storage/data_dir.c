@@ -18,6 +18,7 @@
 #include "storage/disk/dir_files.h"
 #include "storage/format/format_file.h"
 #include "storage/wal/raft_log.h"
+#include "storage/wal_generation.h"
 
 #define DEFAULT_WAL  "member/wal"
 #define LOG_DIR_PATH "member/orlop.log-dir"
@@ -29,6 +30,7 @@ struct data_dir {
     char *data_dir, *wal, *kv;
     int lock, log_lock; /* the second one only of a log that lies elsewhere */
     uint64_t incarnation;
+    struct wal_generation generation;
     bool half_is_corrupt;
     char *report; /* of the caller, while opening */
 };
@@ -303,10 +305,12 @@ static err_t note_log(struct data_dir *m)
     return err == OK && strcmp(before, now) == 0 ? OK : write_file(m, LOG_DIR_PATH, now);
 }
 
-static err_t new_incarnation(struct data_dir *m, const char *in_log)
+static err_t new_incarnation(struct data_dir *m)
 {
+    char in_log[DIR_PATH_MAX];
     err_t err;
 
+    snprintf(in_log, sizeof in_log, "%s/" INCARNATION_NAME, m->wal);
     do
         if (getrandom(&m->incarnation, sizeof m->incarnation, 0) != sizeof m->incarnation)
             return refuse(m, ERR_IO, "cannot get random numbers: %s", strerror(errno));
@@ -319,41 +323,73 @@ static err_t new_incarnation(struct data_dir *m, const char *in_log)
     return err;
 }
 
-static err_t check_incarnation(struct data_dir *m)
+static err_t read_incarnations(struct data_dir *m, uint64_t *of_wal)
 {
     char in_log[DIR_PATH_MAX];
-    uint64_t data, log;
-    bool any_log = false;
-    err_t err;
+    const err_t err = read_incarnation(m, "member/" INCARNATION_NAME, &m->incarnation);
 
     snprintf(in_log, sizeof in_log, "%s/" INCARNATION_NAME, m->wal);
-    err = read_incarnation(m, "member/" INCARNATION_NAME, &data);
-    if (err == OK)
-        err = read_incarnation(m, in_log, &log);
+    return err == OK ? read_incarnation(m, in_log, of_wal) : err;
+}
+
+static err_t check_generation(struct data_dir *m)
+{
+    const err_t err = wal_generation_read(m->disk, m->wal, m->incarnation, &m->generation);
+
+    if (err != OK)
+        return refuse(m, err,
+                      "cannot read " WAL_GENERATION_NAME " in %s/member or in %s: %s. If these directories belong "
+                      "together, delete both files",
+                      m->data_dir, m->wal, err_text(err));
+    if (m->generation.of_wal >= m->generation.of_data)
+        return OK;
+    return refuse(
+        m, ERR_CONFIG,
+        "the WAL in %s is an outdated copy: %s has run on a newer one. Mount that disk, or pass that "
+        "directory as --wal-dir. If it is lost, remove the member and add it again; if it is the only member, "
+        "restore a backup, or accept the loss of writes and delete member/" WAL_GENERATION_NAME,
+        m->wal, m->data_dir);
+}
+
+/* ERR_CONFIG: the WAL, whose incarnation is `log`, is not the one that the data directory last had. */
+static err_t check_pair(struct data_dir *m, uint64_t log)
+{
+    const uint64_t data = m->incarnation;
+
+    if (data == 0 || log == 0)
+        return refuse(
+            m, ERR_CONFIG,
+            "the WAL in %s and the data directory %s do not belong together: only %s has an incarnation id; pass the "
+            "directories this member had, with their disks mounted. A new --wal-dir must hold the files of the old "
+            "WAL directory. If one of them is lost, remove the member and add it again; if it is the only member, "
+            "move both away and restore a backup",
+            m->wal, m->data_dir, data == 0 ? "the WAL" : "the data directory");
+    if (data == log)
+        return check_generation(m);
+    return refuse(
+        m, ERR_CONFIG,
+        "the WAL in %s and the data directory %s do not belong together: their incarnation ids are %016" PRIx64
+        " and %016" PRIx64 "; pass the directories this member had, or remove the member and add it again",
+        m->wal, m->data_dir, log, data);
+}
+
+static err_t check_incarnation(struct data_dir *m)
+{
+    uint64_t log;
+    bool any_log = false;
+    err_t err = read_incarnations(m, &log);
+
     if (err == OK)
         err = raft_log_exists(m->disk, m->wal, &any_log);
     if (err != OK)
         return err;
-    if (data == 0 && !any_log)
-        return new_incarnation(m, in_log);
-    m->incarnation = data;
-    if (data == log)
-        return OK;
-    err = log != 0 && m->half_is_corrupt ? lock_log(m) : OK; /* a running member's WAL is never set aside */
-    if (err != OK)
+    if (m->incarnation == 0 && !any_log)
+        return new_incarnation(m);
+    err = check_pair(m, log);
+    if (err == OK || !m->half_is_corrupt || (err != ERR_CONFIG && err != ERR_CORRUPT))
         return err;
-    if (data == 0 || log == 0)
-        return refuse(
-            m, m->half_is_corrupt ? ERR_CORRUPT : ERR_CONFIG,
-            "the WAL in %s and the data directory %s do not belong together: only %s has an incarnation id; pass "
-            "the directories this member had. To use a new --wal-dir, first move the WAL there. If one of them is "
-            "lost, remove the member and add it again; if it is the only member, move both away and restore a backup",
-            m->wal, m->data_dir, data == 0 ? "the WAL" : "the data directory");
-    return refuse(
-        m, m->half_is_corrupt ? ERR_CORRUPT : ERR_CONFIG,
-        "the WAL in %s and the data directory %s do not belong together: their incarnation ids are %016" PRIx64
-        " and %016" PRIx64 "; pass the directories this member had, or remove the member and add it again",
-        m->wal, m->data_dir, log, data);
+    err = log != 0 ? lock_log(m) : OK; /* a running member's WAL is never set aside */
+    return err == OK ? ERR_CORRUPT : err;
 }
 
 /* --- open, close --- */
@@ -476,20 +512,30 @@ err_t data_dir_find_log(const char *data_dir, char report[DATA_DIR_REPORT_MAX], 
     return err;
 }
 
-bool data_dir_owns_wal(const char *data_dir, const char *wal_dir)
+err_t data_dir_check_wal(const char *data_dir, const char *wal_dir, char report[DATA_DIR_REPORT_MAX])
 {
-    char report[DATA_DIR_REPORT_MAX], in_wal[DIR_PATH_MAX];
-    struct data_dir m = {.disk = disk_posix_new(data_dir), .data_dir = absolute(data_dir), .report = report};
-    char *wal = absolute(wal_dir);
-    uint64_t of_data = 0, of_wal = 0;
-    const bool read = m.disk != NULL && dir_path(wal, INCARNATION_NAME, in_wal) == OK &&
-                      read_incarnation(&m, "member/" INCARNATION_NAME, &of_data) == OK &&
-                      read_incarnation(&m, in_wal, &of_wal) == OK;
+    struct data_dir m = {.disk = disk_posix_new(data_dir), .report = report};
+    uint64_t log;
+    err_t err;
 
+    if (m.disk == NULL)
+        return refuse(&m, err_of_errno(errno), "cannot open data directory %s: %s", data_dir, strerror(errno));
+    m.data_dir = absolute(data_dir);
+    m.wal = absolute(wal_dir);
+    err = read_incarnations(&m, &log);
+    if (err == OK)
+        err = check_pair(&m, log);
     disk_destroy(m.disk);
     mem_free(m.data_dir);
-    mem_free(wal);
-    return read && of_data != 0 && of_data == of_wal;
+    mem_free(m.wal);
+    return err;
+}
+
+err_t data_dir_record_start(struct data_dir *m)
+{
+    if (m->wal[0] != '/' && m->generation.of_data == 0) /* the WAL has never left `member` */
+        return OK;
+    return wal_generation_raise(m->disk, m->wal, m->incarnation, &m->generation);
 }
 
 /* close() alone keeps the lock while a child of an embedding program has not yet started its own program. */

@@ -27,13 +27,13 @@ struct data_dir_options {
     /* NULL or "": <data-dir>/member/wal, or where the log was the last time */
     const char *wal_dir;
     struct logger *logger; /* borrowed; warns about a data directory that others may enter */
-    /* ERR_CORRUPT instead of ERR_CONFIG if the data directory and the WAL do not have the same incarnation. */
+    /* ERR_CORRUPT instead of ERR_CONFIG if the data directory and the WAL do not belong together. */
     bool half_is_corrupt;
 };
 
 #define INCARNATION_NAME "orlop.incarnation"
 #define DATA_DIR_RESERVE "member/orlop.reserve" /* for the disk, below */
-enum { DATA_DIR_REPORT_MAX = 512, DATA_DIR_PATH_MAX = 4096 };
+enum { DATA_DIR_REPORT_MAX = 1024, DATA_DIR_PATH_MAX = 4096 };
 
 /* ERR_LOCKED, ERR_VERSION, ERR_CONFIG (not a directory of ours, or two that do not belong
  * together), ERR_CORRUPT, and what the system says no with (ERR_DENIED, ERR_NO_SPACE, ...):
@@ -45,8 +45,10 @@ MUST_CHECK err_t data_dir_will_be(struct data_dir *m, const char *data_dir, cons
                                   char report[DATA_DIR_REPORT_MAX]);
 /* Where the raft log lies when nobody names its directory, for one who only reads. */
 MUST_CHECK err_t data_dir_find_log(const char *data_dir, char report[DATA_DIR_REPORT_MAX], char out[DATA_DIR_PATH_MAX]);
-/* Whether both have the same incarnation; false if one cannot be read. Changes nothing. */
-bool data_dir_owns_wal(const char *data_dir, const char *wal_dir);
+/* ERR_CONFIG: the WAL is another member's, or an outdated copy. Changes nothing. */
+MUST_CHECK err_t data_dir_check_wal(const char *data_dir, const char *wal_dir, char report[DATA_DIR_REPORT_MAX]);
+/* Before a server writes to the WAL: earlier copies of it are outdated from now on (wal_generation.h). */
+MUST_CHECK err_t data_dir_record_start(struct data_dir *m);
 /* For a directory without a WAL: the next data_dir_open() gives it a new incarnation. */
 MUST_CHECK err_t data_dir_drop_incarnation(struct data_dir *m, char report[DATA_DIR_REPORT_MAX]);
 void data_dir_close(struct data_dir *m); /* gives up the lock; NULL is fine */

@@ -68,7 +68,15 @@ static bool is_ignored(const char *name)
     return false;
 }
 
-err_t aside_check_empty(struct utl *u, const char *path)
+static bool is_same_file(int dir, const char *name, const char *path)
+{
+    struct stat a, b;
+
+    return fstatat(dir, name, &a, 0) == 0 && stat(path, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+/* `allowed` may be an entry of the directory; "": none. */
+static err_t check_empty_but(struct utl *u, const char *path, const char *allowed)
 {
     DIR *dir = opendir(path);
     const struct dirent *e;
@@ -78,13 +86,18 @@ err_t aside_check_empty(struct utl *u, const char *path)
     if (dir == NULL)
         return errno == ENOENT ? OK : failed(u, "open the directory", path);
     while (errno = 0, empty && (e = readdir(dir)) != NULL)
-        empty = is_ignored(e->d_name);
+        empty = is_ignored(e->d_name) || is_same_file(dirfd(dir), e->d_name, allowed);
     if (errno != 0)
         err = failed(u, "list the directory", path);
     closedir(dir);
     if (err != OK)
         return err;
     return empty ? OK : utl_fail(u, ERR_EXISTS, "%s already exists and is not empty: choose another directory", path);
+}
+
+err_t aside_check_empty(struct utl *u, const char *path)
+{
+    return check_empty_but(u, path, "");
 }
 
 /* How much of `path` names something that is there. */
@@ -236,10 +249,10 @@ static struct aside name_member(const char *path, const char *keep_as)
     return a;
 }
 
-err_t aside_data_dir(struct utl *u, const char *path, const char *keep_as, struct aside *out)
+err_t aside_data_dir(struct utl *u, const char *path, const char *wal_dir, const char *keep_as, struct aside *out)
 {
     struct aside a;
-    err_t err = keep_as == NULL ? aside_check_empty(u, path) : OK;
+    err_t err = keep_as == NULL ? check_empty_but(u, path, wal_dir) : OK;
 
     if (err != OK)
         return err;

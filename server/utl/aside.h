@@ -31,9 +31,10 @@ struct aside {  /* zeroed: none */
 
 /* ERR_EXISTS: the directory has more than the temporary names. A missing one is empty. */
 MUST_CHECK err_t aside_check_empty(struct utl *u, const char *path);
-/* `path` must not exist, or be an empty directory. With `keep_as` it holds a
+/* `path` must not exist, or be a directory with nothing but `wal_dir`, which may be "". With `keep_as` it holds a
  * member, which gets that name, and whoever was killed in between is helped by aside_settle(). */
-MUST_CHECK err_t aside_data_dir(struct utl *u, const char *path, const char *keep_as, struct aside *out);
+MUST_CHECK err_t aside_data_dir(struct utl *u, const char *path, const char *wal_dir, const char *keep_as,
+                                struct aside *out);
 /* Completes the names, or takes them back. `in_old`: a file of the old member that the new one has
  * not. */
 MUST_CHECK err_t aside_settle(struct utl *u, const char *path, const char *keep_as, const char *in_old);

@@ -189,6 +189,18 @@ static err_t lock(struct utl *u, const char *path, int *out)
                                                : utl_fail(u, ERR_LOCKED, "%s is in use: stop the member first", path);
 }
 
+/* Another member's WAL says nothing about this one, so that ends the check. */
+static err_t check_pair(struct check *c, const char *dir, const char *wal)
+{
+    char report[DATA_DIR_REPORT_MAX];
+    const err_t err = data_dir_check_wal(dir, wal, report);
+
+    if (err == OK)
+        return OK;
+    utl_fail(c->u, err, "%s", report);
+    return err == ERR_CONFIG ? err : found(c, err);
+}
+
 static err_t check_dir(struct check *c, const char *dir)
 {
     char wal[DATA_DIR_PATH_MAX], path[4096], report[DATA_DIR_REPORT_MAX];
@@ -213,6 +225,8 @@ static err_t check_dir(struct check *c, const char *dir)
         utl_fail(c->u, err, "%s", report);
     if (err == OK)
         err = found(c, check_log(c, wal));
+    if (err == OK && ours && c->unread == OK)
+        err = check_pair(c, dir, wal);
     if (err == OK)
         err = found(c, ours ? check_tables(c, dir) : check_database(c, dir));
     if (fd >= 0)

@@ -109,7 +109,7 @@ static err_t write_aside(struct utl *u, const char *target, const struct booted 
     struct aside a = {0};
     struct disk *here = disk_posix_new(".");
     bool directory = line_has(&u->line, "directory");
-    err_t err = directory ? aside_data_dir(u, target, NULL, &a) : aside_file(u, target, &a);
+    err_t err = directory ? aside_data_dir(u, target, "", NULL, &a) : aside_file(u, target, &a);
 
     if (err == OK)
         err = directory ? write_dir(u, a.part, b) : db_file_write(u, here, a.part, b->first->view, true);

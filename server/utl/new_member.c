@@ -16,8 +16,8 @@ err_t new_member_begin(struct utl *u, const char *data_dir, const char *wal_dir,
     err_t err = wal_dir[0] != '\0' ? staged_wal_check(u, data_dir, wal_dir) : OK;
 
     if (err == OK)
-        err = aside_data_dir(u, data_dir, keep_as, &m.data);
-    if (err == OK && wal_dir[0] != '\0')
+        err = aside_data_dir(u, data_dir, wal_dir, keep_as, &m.data);
+    if (err == OK && staged_wal_is_separate(data_dir, wal_dir))
         err = aside_wal_dir(u, wal_dir, &m.log);
     if (err == OK) {
         dir.data_dir = m.data.part;

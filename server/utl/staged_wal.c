@@ -14,15 +14,30 @@
 err_t staged_wal_check(struct utl *u, const char *data_dir, const char *wal_dir)
 {
     const err_t err = aside_check_empty(u, wal_dir);
-    char unfinished[PATH_MAX];
+    char unfinished[PATH_MAX], report[DATA_DIR_REPORT_MAX];
 
     snprintf(unfinished, sizeof unfinished, "%s/" ASIDE_PART_IN_DIR, data_dir);
-    if (err != ERR_EXISTS || !data_dir_owns_wal(unfinished, wal_dir))
+    if (err != ERR_EXISTS || data_dir_check_wal(unfinished, wal_dir, report) != OK)
         return err;
     return utl_fail(u, err,
                     "%s holds the WAL of a run that was killed before it finished. Delete " INCARNATION_NAME
                     " and the .wal files there, and run this command again",
                     wal_dir);
+}
+
+bool staged_wal_is_separate(const char *data_dir, const char *wal_dir)
+{
+    static const char usual[] = "member/wal";
+    char parent[PATH_MAX];
+    struct stat a, b;
+    size_t len = strlen(wal_dir);
+
+    while (len > 1 && wal_dir[len - 1] == '/')
+        len--;
+    if (len < strlen(usual) || strncmp(wal_dir + len - strlen(usual), usual, strlen(usual)) != 0)
+        return len > 0;
+    snprintf(parent, sizeof parent, "%.*s.", (int)(len - strlen(usual)), wal_dir);
+    return stat(parent, &a) != 0 || stat(data_dir, &b) != 0 || a.st_dev != b.st_dev || a.st_ino != b.st_ino;
 }
 
 struct wal_move {

@@ -10,6 +10,8 @@
 
 /* `wal_dir` must be missing or empty. Changes nothing; call it before a leftover in `data_dir` is removed. */
 MUST_CHECK err_t staged_wal_check(struct utl *u, const char *data_dir, const char *wal_dir);
+/* False for "" and for <data-dir>/member/wal. The data directory exists. */
+bool staged_wal_is_separate(const char *data_dir, const char *wal_dir);
 /* Commits both or neither. `wal` is from aside_wal_dir(). */
 MUST_CHECK err_t staged_wal_commit(struct utl *u, struct aside *wal, struct aside *data);
 

@@ -1,9 +1,10 @@
-"""A restore or an import into a --wal-dir."""
+"""A member with a --wal-dir: restores into it, and copies of it."""
 import os
+import shutil
 from pathlib import Path
 
 from consistency import snapshot_after
-from testlib import ORLOPUTL, Member, attempt, expect, expect_equal, folder, preloaded, run, test
+from testlib import ORLOPUTL, Member, attempt, expect, expect_equal, folder, preloaded, released, run, test
 
 # Lets $ALLOWED renames out of the WAL's temporary directory pass. The next one, or else the rename of the member, runs $ACTION.
 INTERRUPTER = r"""
@@ -75,8 +76,10 @@ def the_wal_directory_itself_is_kept():
 @test
 def the_wal_directory_may_be_the_data_directory_or_lie_in_it():
     snapshot = snapshot_after(lambda m: m.put("key", "value"))
-    for suffix in "", "/wal":
+    for suffix, exists in ("", False), ("/wal", False), ("/wal", True), ("/member/wal/", False):
         member = Member()
+        if exists:
+            os.makedirs(member.data_dir + suffix)
         run(*restore_command(member, snapshot, member.data_dir + suffix))
         expect_restored(member, member.data_dir + suffix)
 
@@ -107,3 +110,70 @@ def a_killed_commit_is_repeated_as_advised():
         expect_restored(member, wal_dir)
         refusal = attempt(*restore_command(Member(), snapshot, wal_dir)).stderr
         expect("is not empty" in refusal and "Delete" not in refusal, f"the WAL of a member: {refusal}")
+
+
+def expect_outdated(member, *flags):
+    expect(member.launch(*flags).wait_exit() == 1 and "outdated copy" in member.server.text(), member.server.text()[-600:])
+    for command in "check", "hashkv":
+        done = attempt(ORLOPUTL, command, member.data_dir, *flags)
+        expect(done.returncode == 1 and "outdated copy" in done.stderr and "corrupt" not in done.stderr, f"{done}")
+
+
+@test
+def an_outdated_copy_of_the_wal_is_refused():
+    """After a kill the database is behind, and fits the old WAL too."""
+    member, first, second = Member(), f"{folder()}/wal", f"{folder()}/wal"
+    member.start().put("inside", "v")
+    member.stop()
+    shutil.copytree(f"{member.data_dir}/member/wal", first)
+    member.start(f"--wal-dir={first}").put("first", "v")
+    member.kill()
+    expect_outdated(member)
+    shutil.copytree(first, second)
+    member.start(f"--wal-dir={second}").put("second", "v")
+    member.kill()
+    expect_outdated(member, f"--wal-dir={first}")
+    expect_equal(sorted(member.start(f"--wal-dir={second}").contents()), ["first", "inside", "second"], "the keys on the right WAL")
+
+
+@test
+def an_old_data_directory_and_the_last_release_use_the_current_wal():
+    member, old = Member(f"--wal-dir={folder()}", "--max-wals=0"), f"{folder()}/data"
+    member.start().put("first", "v")
+    member.stop()
+    shutil.copytree(member.data_dir, old)
+    member.start().put("second", "v")
+    member.stop()
+    shutil.rmtree(member.data_dir)
+    shutil.move(old, member.data_dir)
+    for program in member.program, f"{released('d60e420')}/orlop", member.program:
+        member.program = program
+        expect_equal(sorted(member.start().contents()), ["first", "second"], f"the keys under {program}")
+        member.stop()
+
+
+@test
+def a_lost_wal_is_replaced_by_its_copy_as_advised():
+    wal_dir, copy = folder(), f"{folder()}/wal"
+    member = Member(f"--wal-dir={wal_dir}")
+    member.start().put("kept", "v")
+    member.stop()
+    shutil.copytree(wal_dir, copy)
+    member.start().kill()
+    expect_outdated(member, f"--wal-dir={copy}")
+    expect("delete member/orlop.generation" in member.server.text(), "no advice")
+    Path(member.data_dir, "member/orlop.generation").unlink()
+    expect_equal(member.start(f"--wal-dir={copy}").contents(), {"kept": "v"}, "the keys")
+
+
+@test
+def check_does_not_judge_by_the_wal_of_another_member():
+    wal_dirs = folder(), folder()
+    members = [Member(f"--wal-dir={wal_dir}").start() for wal_dir in wal_dirs]
+    for number in range(10):
+        members[0].put(f"key-{number}", "v")
+    for member in members:
+        member.stop()
+    for member, wal_dir in zip(members, reversed(wal_dirs), strict=True):
+        done = attempt(ORLOPUTL, "check", member.data_dir, f"--wal-dir={wal_dir}")
+        expect(done.returncode == 1 and "do not belong together" in done.stderr and done.stdout == "", f"{done}")

@@ -378,7 +378,7 @@ static void look_at_disks(struct doctor *d)
         if (s > 0.016)
             doctor_tell(d, s > 0.064, p->name, ctl_text(d->c, "p99 WAL fsync latency is above %.0f ms", s / 2 * 1000),
                         "Use a dedicated SSD for the data directory, or only for the WAL: stop the member, move "
-                        "member/wal from its data directory to the SSD, and start it with that path as --wal-dir.");
+                        "the files in member/wal to a directory on the SSD, and start it with that as --wal-dir.");
     }
     if (slow > 0 && slow <= 0.016)
         doctor_praise(d, ctl_text(d->c, "p99 WAL fsync latency is at most %.0f ms", slow * 1000));
