@@ -169,11 +169,17 @@ def the_wal_of_another_cluster_is_refused():
 @test
 def a_member_that_received_a_snapshot_is_imported():
     """Its WAL has puts, but the last one came with the snapshot."""
-    cluster = Cluster("--snapshot-count=5", "--snapshot-catchup-entries=1", programs=[ETCD] * 3).start()
-    leader, behind = cluster.leader(), cluster.followers()[0]
+    cluster = Cluster(programs=[ETCD] * 3).start()
+    behind = cluster.followers()[0]
     behind.put("early", "value")
-    behind.stop()
-    for i in range(20):
+    for member in cluster:
+        expect_equal(member.contents(), {"early": "value"}, f"the keys of {member.name}")
+    cluster.stop()
+    # Not from the start: a slow member could get a snapshot then, and after sending one etcd keeps its log for a while.
+    for server in [m.launch("--snapshot-count=5", "--snapshot-catchup-entries=10") for m in cluster if m is not behind]:
+        server.wait_ready()
+    leader = cluster.leader()
+    for i in range(30):
         leader.put(f"key{i}", "value")
     expected = behind.start().contents()
     behind.server.wait_log("applied snapshot")
