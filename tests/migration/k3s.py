@@ -208,6 +208,15 @@ def sqlite_that_lost_writes_is_refused():
 
 
 @test
+def sqlite_with_the_wal_of_an_earlier_copy_is_refused():
+    newer = checkpointed("INSERT INTO kine (name, created, deleted, create_revision, lease, value) VALUES ('/new', 1, 0, 0, 0, 'v')")
+    earlier = copy_of_crashed()
+    shutil.copyfile(newer, earlier)
+    refused("left from an earlier copy", earlier)
+    expect(b"/new" in keys_of(imported(newer)[0]), "the copy in an empty directory lacks the new key")
+
+
+@test
 def corrupt_sqlite_is_refused():
     def root_of(database, name):
         with contextlib.closing(sqlite3.connect(database)) as connection:

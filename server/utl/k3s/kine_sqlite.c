@@ -6,6 +6,7 @@
  *   lease             a TTL in seconds
  *
  * kine's own rows are `gap-<id>`, for an id that no write used, and `compact_rev_key`. */
+#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -58,6 +59,25 @@ static err_t read_revision(struct sqlite_file *f, int64_t *out)
     if (assigned > *out)
         *out = assigned;
     return err;
+}
+
+/* SQLite lays any -wal file over the database, also one that an earlier copy has left beside it. */
+static err_t check_wal_is_current(struct sqlite_file *f, int64_t revision)
+{
+    int64_t alone = 0;
+    err_t err = sqlite_file_reopen(f, false);
+
+    if (err == OK)
+        err = read_revision(f, &alone);
+    if (err == OK && alone > revision)
+        return utl_fail(
+            f->job->u, ERR_CORRUPT,
+            "%s ends at revision %" PRId64 ", but the database has revision %" PRId64 ", so the newest writes "
+            "would be lost. It is left from an earlier copy: stop k3s and copy its db directory again, into "
+            "an empty directory",
+            f->wal, revision, alone);
+    /* Any other error says nothing: the database alone may have no table yet, or half of a checkpoint. */
+    return err == ERR_STOPPED ? err : sqlite_file_reopen(f, true);
 }
 
 static struct bytes column_bytes(sqlite3_stmt *s, int column)
@@ -133,6 +153,8 @@ err_t import_kine_sqlite(struct import_job *job)
         err = check_table(&f);
     if (err == OK)
         err = read_revision(&f, &revision);
+    if (err == OK && f.wal_before.st_size > 0)
+        err = check_wal_is_current(&f, revision);
     if (err == OK)
         err = kine_keys_new(job, &keys);
     if (err == OK)

@@ -22,10 +22,11 @@ static err_t unreadable(const struct sqlite_file *f, const char *path)
 
 static err_t corrupt(const struct sqlite_file *f, const char *why)
 {
-    return utl_fail(f->job->u, ERR_CORRUPT,
-                    "%s is corrupt (%s). If it is a copy, stop k3s and copy it again with its -wal file. Otherwise "
-                    "import a backup",
-                    f->job->source, why);
+    return utl_fail(
+        f->job->u, ERR_CORRUPT,
+        "%s is corrupt (%s). If it is a copy, stop k3s and copy the whole db directory again, into an empty "
+        "directory. Otherwise import a backup",
+        f->job->source, why);
 }
 
 err_t sqlite_file_fail(struct sqlite_file *f)
@@ -207,6 +208,12 @@ err_t sqlite_file_open(struct import_job *job, struct sqlite_file *f)
     if (err == OK)
         err = open_connection(f, wal_mode && f->wal_before.st_size == 0);
     return err == OK ? check_integrity(f) : err;
+}
+
+err_t sqlite_file_reopen(struct sqlite_file *f, bool with_wal)
+{
+    sqlite_file_close(f);
+    return open_connection(f, !with_wal);
 }
 
 void sqlite_file_close(struct sqlite_file *f)

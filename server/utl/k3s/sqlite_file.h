@@ -24,6 +24,8 @@ struct sqlite_file {
 
 /* Opens job->source and checks its integrity. Call sqlite_file_close() also after an error. */
 MUST_CHECK err_t sqlite_file_open(struct import_job *job, struct sqlite_file *f);
+/* Only if there is a -wal file. Without it, the database may be inconsistent. */
+MUST_CHECK err_t sqlite_file_reopen(struct sqlite_file *f, bool with_wal);
 /* Reports the connection's last error. */
 err_t sqlite_file_fail(struct sqlite_file *f);
 /* ERR_LOCKED: another process has opened or changed the database since sqlite_file_open(). */

@@ -91,7 +91,8 @@ static err_t lost(struct utl *u, const char *wal, const char *why)
 {
     return utl_fail(u, ERR_CORRUPT,
                     "%s %s, so the newest writes would be lost. If this is a copy, stop k3s and copy its db directory "
-                    "again. To accept the loss, import a copy of the database without its -wal and -shm files",
+                    "again, into an empty directory. To accept the loss, import a copy of the database without its "
+                    "-wal and -shm files",
                     wal, why);
 }
 
@@ -153,7 +154,7 @@ err_t sqlite_wal_check(struct import_job *job, const char *database)
     if (s.committed_frames == 0)
         buf_printf(&job->warnings,
                    "Warning: %s %s. That is normal after a clean shutdown. If the database was copied "
-                   "without all of it, the newest writes are missing: copy both files and import again.\n",
+                   "without all of it, the newest writes are missing: copy the whole db directory and import again.\n",
                    path, missing ? "does not exist" : "holds no transaction");
     else if (s.torn || s.lost_commits == 1)
         buf_printf(&job->warnings,
