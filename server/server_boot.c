@@ -330,9 +330,9 @@ err_t server_store_open(const struct config *config, const struct server_tls *tl
     s.tables = tables_new(config, logger, data_dir_disk(s.dir));
     err = look_at_disk(config, &s, report, report_size);
     if (err == OK)
-        err = data_dir_record_start(s.dir);
-    if (err == OK)
         err = boot(config, tls, logger, auto_join, now_ns, &s, report, report_size);
+    if (err == OK)
+        err = data_dir_record_start(s.dir);
     *needs_join = auto_join != NULL &&
                   ((err == ERR_NOT_FOUND && is_empty(s.dir)) || (err == ERR_CORRUPT && !config->force_new_cluster));
     if (err == OK && config->bootstrap_defrag_threshold_megabytes > 0)

@@ -345,14 +345,13 @@ static err_t check_generation(struct data_dir *m)
         return OK;
     return refuse(
         m, ERR_CONFIG,
-        "the WAL in %s is an outdated copy: %s has run on a newer one. Mount that disk, or pass that "
-        "directory as --wal-dir. If it is lost, remove the member and add it again; if it is the only member, "
-        "restore a backup, or accept the loss of writes and delete member/" WAL_GENERATION_NAME,
+        "the WAL in %s is an outdated copy: it has missed a start of %s. Mount the disk of the WAL that was used "
+        "then, or pass that as --wal-dir. If it is lost, remove the member and add it again, or restore a backup. "
+        "To try this WAL anyway, without any writes that it lacks, delete member/" WAL_GENERATION_NAME,
         m->wal, m->data_dir);
 }
 
-/* ERR_CONFIG: the WAL, whose incarnation is `log`, is not the one that the data directory last had. */
-static err_t check_pair(struct data_dir *m, uint64_t log)
+static err_t refuse_foreign(struct data_dir *m, uint64_t log)
 {
     const uint64_t data = m->incarnation;
 
@@ -364,13 +363,37 @@ static err_t check_pair(struct data_dir *m, uint64_t log)
             "WAL directory. If one of them is lost, remove the member and add it again; if it is the only member, "
             "move both away and restore a backup",
             m->wal, m->data_dir, data == 0 ? "the WAL" : "the data directory");
-    if (data == log)
-        return check_generation(m);
     return refuse(
         m, ERR_CONFIG,
         "the WAL in %s and the data directory %s do not belong together: their incarnation ids are %016" PRIx64
         " and %016" PRIx64 "; pass the directories this member had, or remove the member and add it again",
         m->wal, m->data_dir, log, data);
+}
+
+/* Adds to a refusal where else the WAL may be. */
+static void name_last_wal_dir(struct data_dir *m)
+{
+    const size_t len = strlen(m->report);
+    struct buf noted = {0};
+
+    if (dir_file_read(m->disk, LOG_DIR_PATH, FILE_BYTES_MAX, &noted) == OK) {
+        buf_append_byte(&noted, 0);
+        noted.data[strcspn((const char *)noted.data, "\n")] = 0;
+        if (strcmp((const char *)noted.data, m->wal) != 0)
+            snprintf(m->report + len, DATA_DIR_REPORT_MAX - len, ". The last --wal-dir was %s",
+                     (const char *)noted.data);
+    }
+    buf_deinit(&noted);
+}
+
+/* ERR_CONFIG: the WAL, whose incarnation is `log`, is not the one that the data directory last had. */
+static err_t check_pair(struct data_dir *m, uint64_t log)
+{
+    const err_t err = m->incarnation != 0 && m->incarnation == log ? check_generation(m) : refuse_foreign(m, log);
+
+    if (err == ERR_CONFIG)
+        name_last_wal_dir(m);
+    return err;
 }
 
 static err_t check_incarnation(struct data_dir *m)

@@ -87,8 +87,9 @@ static void set_disk_full(struct stage *s, bool full)
         return;
     atomic_store_explicit(&s->disk_full, full, memory_order_relaxed);
     if (full)
-        log_warn0(s->o.logger,
-                  "no space left on the disk of the data directory: rejecting writes, still serving reads");
+        log_warn0(
+            s->o.logger,
+            "no space left on the disk of the data directory or of --wal-dir: rejecting writes, still serving reads");
     else
         log_info0(s->o.logger, "disk space is available again: accepting writes");
 }

@@ -129,6 +129,7 @@ def an_outdated_copy_of_the_wal_is_refused():
     member.start(f"--wal-dir={first}").put("first", "v")
     member.kill()
     expect_outdated(member)
+    expect(f"The last --wal-dir was {first}" in member.server.text(), "the right WAL is not named")
     shutil.copytree(first, second)
     member.start(f"--wal-dir={second}").put("second", "v")
     member.kill()
@@ -164,6 +165,20 @@ def a_lost_wal_is_replaced_by_its_copy_as_advised():
     expect("delete member/orlop.generation" in member.server.text(), "no advice")
     Path(member.data_dir, "member/orlop.generation").unlink()
     expect_equal(member.start(f"--wal-dir={copy}").contents(), {"kept": "v"}, "the keys")
+
+
+@test
+def a_failed_start_on_an_old_copy_does_not_outdate_the_right_wal():
+    """The last release counts no starts, so only the recovery can refuse the copy."""
+    member, right, copy = Member(), folder(), f"{folder()}/wal"
+    current, member.program = member.program, f"{released('d60e420')}/orlop"
+    member.start(f"--wal-dir={right}").stop()
+    shutil.copytree(right, copy)
+    member.start(f"--wal-dir={right}").put("key", "v")
+    member.stop()
+    member.program = current
+    expect_equal(member.launch(f"--wal-dir={copy}").wait_exit(), 1, "the status on the copy")
+    expect_equal(member.start(f"--wal-dir={right}").contents(), {"key": "v"}, "the keys")
 
 
 @test
