@@ -213,6 +213,8 @@ def sqlite_with_the_wal_of_an_earlier_copy_is_refused():
     earlier = copy_of_crashed()
     shutil.copyfile(newer, earlier)
     refused("left from an earlier copy", earlier)
+    shutil.copyfile(checkpointed(), earlier)
+    expect("holds no write that the database lacks" in imported(earlier)[1], "no warning if both end at one revision")
     expect(b"/new" in keys_of(imported(newer)[0]), "the copy in an empty directory lacks the new key")
 
 

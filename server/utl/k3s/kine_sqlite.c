@@ -76,6 +76,11 @@ static err_t check_wal_is_current(struct sqlite_file *f, int64_t revision)
             "would be lost. It is left from an earlier copy: stop k3s and copy its db directory again, into "
             "an empty directory",
             f->wal, revision, alone);
+    if (err == OK && alone == revision)
+        buf_printf(&f->job->warnings,
+                   "Warning: %s holds no write that the database lacks. If it is left from an earlier copy, the newest "
+                   "writes are missing: copy the whole db directory into an empty one, and import again.\n",
+                   f->wal);
     /* Any other error says nothing: the database alone may have no table yet, or half of a checkpoint. */
     return err == ERR_STOPPED ? err : sqlite_file_reopen(f, true);
 }
