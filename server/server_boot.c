@@ -7,6 +7,7 @@
 #include "server/discovery/discovery.h"
 #include "server/join/force_once.h"
 #include "server/join/joiner.h"
+#include "storage/wal_starts.h"
 
 enum {
     FLUSH_ENTRIES = 25000,         /* replayed in about 250 ms */
@@ -332,7 +333,7 @@ err_t server_store_open(const struct config *config, const struct server_tls *tl
     if (err == OK)
         err = boot(config, tls, logger, auto_join, now_ns, &s, report, report_size);
     if (err == OK)
-        err = data_dir_record_start(s.dir);
+        err = wal_starts_add(data_dir_disk(s.dir), data_dir_wal(s.dir));
     *needs_join = auto_join != NULL &&
                   ((err == ERR_NOT_FOUND && is_empty(s.dir)) || (err == ERR_CORRUPT && !config->force_new_cluster));
     if (err == OK && config->bootstrap_defrag_threshold_megabytes > 0)

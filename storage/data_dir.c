@@ -18,7 +18,7 @@
 #include "storage/disk/dir_files.h"
 #include "storage/format/format_file.h"
 #include "storage/wal/raft_log.h"
-#include "storage/wal_generation.h"
+#include "storage/wal_starts.h"
 
 #define DEFAULT_WAL  "member/wal"
 #define LOG_DIR_PATH "member/orlop.log-dir"
@@ -30,7 +30,6 @@ struct data_dir {
     char *data_dir, *wal, *kv;
     int lock, log_lock; /* the second one only of a log that lies elsewhere */
     uint64_t incarnation;
-    struct wal_generation generation;
     bool half_is_corrupt;
     char *report; /* of the caller, while opening */
 };
@@ -315,7 +314,9 @@ static err_t new_incarnation(struct data_dir *m)
         if (getrandom(&m->incarnation, sizeof m->incarnation, 0) != sizeof m->incarnation)
             return refuse(m, ERR_IO, "cannot get random numbers: %s", strerror(errno));
     while (m->incarnation == 0);
-    err = write_incarnation(m, in_log);
+    err = m->disk->ops->unlink(m->disk, WAL_STARTS_PATH); /* it names a start on the previous WAL */
+    if (err == OK || err == ERR_NOT_FOUND)
+        err = write_incarnation(m, in_log);
     if (err == OK)
         err = sync_dir(m, m->wal);
     if (err == OK)
@@ -332,22 +333,22 @@ static err_t read_incarnations(struct data_dir *m, uint64_t *of_wal)
     return err == OK ? read_incarnation(m, in_log, of_wal) : err;
 }
 
-static err_t check_generation(struct data_dir *m)
+static err_t check_starts(struct data_dir *m)
 {
-    const err_t err = wal_generation_read(m->disk, m->wal, m->incarnation, &m->generation);
+    bool fits;
+    const err_t err = wal_starts_check(m->disk, m->wal, &fits);
 
     if (err != OK)
-        return refuse(m, err,
-                      "cannot read " WAL_GENERATION_NAME " in %s/member or in %s: %s. If these directories belong "
-                      "together, delete both files",
-                      m->data_dir, m->wal, err_text(err));
-    if (m->generation.of_wal >= m->generation.of_data)
+        return refuse(m, err, "cannot read " WAL_STARTS_NAME " in %s/member or in %s: %s", m->data_dir, m->wal,
+                      err_text(err));
+    if (fits)
         return OK;
     return refuse(
         m, ERR_CONFIG,
-        "the WAL in %s is an outdated copy: it has missed a start of %s. Mount the disk of the WAL that was used "
+        "the WAL in %s is an outdated copy: it does not list the last start of %s. Mount the disk of the WAL that was "
+        "used "
         "then, or pass that as --wal-dir. If it is lost, remove the member and add it again, or restore a backup. "
-        "To try this WAL anyway, without any writes that it lacks, delete member/" WAL_GENERATION_NAME,
+        "To try this WAL anyway, without any writes that it lacks, delete " WAL_STARTS_PATH,
         m->wal, m->data_dir);
 }
 
@@ -366,7 +367,8 @@ static err_t refuse_foreign(struct data_dir *m, uint64_t log)
     return refuse(
         m, ERR_CONFIG,
         "the WAL in %s and the data directory %s do not belong together: their incarnation ids are %016" PRIx64
-        " and %016" PRIx64 "; pass the directories this member had, or remove the member and add it again",
+        " and %016" PRIx64
+        "; pass the directories this member had, with their disks mounted, or remove the member and add it again",
         m->wal, m->data_dir, log, data);
 }
 
@@ -389,7 +391,7 @@ static void name_last_wal_dir(struct data_dir *m)
 /* ERR_CONFIG: the WAL, whose incarnation is `log`, is not the one that the data directory last had. */
 static err_t check_pair(struct data_dir *m, uint64_t log)
 {
-    const err_t err = m->incarnation != 0 && m->incarnation == log ? check_generation(m) : refuse_foreign(m, log);
+    const err_t err = m->incarnation != 0 && m->incarnation == log ? check_starts(m) : refuse_foreign(m, log);
 
     if (err == ERR_CONFIG)
         name_last_wal_dir(m);
@@ -409,7 +411,7 @@ static err_t check_incarnation(struct data_dir *m)
     if (m->incarnation == 0 && !any_log)
         return new_incarnation(m);
     err = check_pair(m, log);
-    if (err == OK || !m->half_is_corrupt || (err != ERR_CONFIG && err != ERR_CORRUPT))
+    if (err != ERR_CONFIG || !m->half_is_corrupt)
         return err;
     err = log != 0 ? lock_log(m) : OK; /* a running member's WAL is never set aside */
     return err == OK ? ERR_CORRUPT : err;
@@ -552,13 +554,6 @@ err_t data_dir_check_wal(const char *data_dir, const char *wal_dir, char report[
     mem_free(m.data_dir);
     mem_free(m.wal);
     return err;
-}
-
-err_t data_dir_record_start(struct data_dir *m)
-{
-    if (m->wal[0] != '/' && m->generation.of_data == 0) /* the WAL has never left `member` */
-        return OK;
-    return wal_generation_raise(m->disk, m->wal, m->incarnation, &m->generation);
 }
 
 /* close() alone keeps the lock while a child of an embedding program has not yet started its own program. */

@@ -47,8 +47,6 @@ MUST_CHECK err_t data_dir_will_be(struct data_dir *m, const char *data_dir, cons
 MUST_CHECK err_t data_dir_find_log(const char *data_dir, char report[DATA_DIR_REPORT_MAX], char out[DATA_DIR_PATH_MAX]);
 /* ERR_CONFIG: the WAL is another member's, or an outdated copy. Changes nothing. */
 MUST_CHECK err_t data_dir_check_wal(const char *data_dir, const char *wal_dir, char report[DATA_DIR_REPORT_MAX]);
-/* When a server has accepted the WAL, and before it serves: earlier copies of it are outdated from now on (wal_generation.h). */
-MUST_CHECK err_t data_dir_record_start(struct data_dir *m);
 /* For a directory without a WAL: the next data_dir_open() gives it a new incarnation. */
 MUST_CHECK err_t data_dir_drop_incarnation(struct data_dir *m, char report[DATA_DIR_REPORT_MAX]);
 void data_dir_close(struct data_dir *m); /* gives up the lock; NULL is fine */

@@ -5,7 +5,7 @@ storage_sources = files(
     'disk/disk_space.c',
     'data_dir.c',
     'set_aside.c',
-    'wal_generation.c',
+    'wal_starts.c',
     'format/format_change.c',
     'format/format_file.c',
     'wal/raft_log.c',

@@ -162,14 +162,14 @@ def a_lost_wal_is_replaced_by_its_copy_as_advised():
     shutil.copytree(wal_dir, copy)
     member.start().kill()
     expect_outdated(member, f"--wal-dir={copy}")
-    expect("delete member/orlop.generation" in member.server.text(), "no advice")
-    Path(member.data_dir, "member/orlop.generation").unlink()
+    expect("delete member/orlop.starts" in member.server.text(), "no advice")
+    Path(member.data_dir, "member/orlop.starts").unlink()
     expect_equal(member.start(f"--wal-dir={copy}").contents(), {"kept": "v"}, "the keys")
 
 
 @test
 def a_failed_start_on_an_old_copy_does_not_outdate_the_right_wal():
-    """The last release counts no starts, so only the recovery can refuse the copy."""
+    """The last release records no starts, so only the recovery can refuse the copy."""
     member, right, copy = Member(), folder(), f"{folder()}/wal"
     current, member.program = member.program, f"{released('d60e420')}/orlop"
     member.start(f"--wal-dir={right}").stop()
@@ -179,6 +179,33 @@ def a_failed_start_on_an_old_copy_does_not_outdate_the_right_wal():
     member.program = current
     expect_equal(member.launch(f"--wal-dir={copy}").wait_exit(), 1, "the status on the copy")
     expect_equal(member.start(f"--wal-dir={right}").contents(), {"key": "v"}, "the keys")
+
+
+@test
+def the_wal_of_a_rehearsal_is_refused():
+    own, copied = folder(), f"{folder()}/wal"
+    member, rehearsal = Member(), f"{folder()}/data"
+    member.start(f"--wal-dir={own}").stop()
+    shutil.copytree(member.data_dir, rehearsal)
+    shutil.copytree(own, copied)
+    for data_dir, wal_dir in (rehearsal, copied), (rehearsal, copied), (member.data_dir, own):
+        member.data_dir = data_dir
+        member.start(f"--wal-dir={wal_dir}").put("wal", wal_dir)
+        member.kill()
+    expect_outdated(member, f"--wal-dir={copied}")
+    expect_equal(member.start(f"--wal-dir={own}").contents(), {"wal": own}, "the keys")
+
+
+@test
+def the_list_of_starts_is_bounded_and_keeps_the_last_one():
+    wal_dir = folder()
+    member, starts = Member(f"--wal-dir={wal_dir}"), Path(wal_dir, "orlop.starts")
+    member.start().stop()
+    last = starts.read_text()
+    starts.write_text("".join(f"{number:016x}\n" for number in range(99)) + last)  # starts with a full data disk
+    member.start().stop()
+    expect(len(starts.read_text().splitlines()) == 100 and last in starts.read_text(), starts.read_text())
+    member.start()
 
 
 @test

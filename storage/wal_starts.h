@@ -1,0 +1,25 @@
+/* wal_starts -- detects an outdated copy of a WAL that lies outside its data directory.
+ *
+ * After a crash the database is behind the WAL, so an old copy of the WAL may fit it. A member that ran on that copy
+ * would lack acknowledged writes, and reuse their indexes. So every start gets a random ID, a line of 16 hexadecimal
+ * digits. It is added to the list in <wal-dir>/orlop.starts, and then replaces the one in member/orlop.starts.
+ * A WAL whose list lacks the data directory's ID has missed a start.
+ *
+ * An old copy of the data directory is accepted as long as its ID is among the newest 100: the WAL brings it up to date,
+ * or the start fails on the gap. Older releases ignore both files. In all functions, the disk's root is the data
+ * directory. */
+#ifndef ORLOP_STORAGE_WAL_STARTS_H
+#define ORLOP_STORAGE_WAL_STARTS_H
+
+#include "storage/disk/disk.h"
+
+#define WAL_STARTS_NAME "orlop.starts"
+#define WAL_STARTS_PATH "member/" WAL_STARTS_NAME
+
+/* Any WAL fits a data directory without an ID. */
+MUST_CHECK err_t wal_starts_check(struct disk *d, const char *wal, bool *fits);
+/* Does nothing for a relative `wal` that has never been elsewhere. Durable when it returns. On a full disk it is
+ * skipped, because a member must start to free space. */
+MUST_CHECK err_t wal_starts_add(struct disk *d, const char *wal);
+
+#endif
