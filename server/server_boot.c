@@ -7,7 +7,6 @@
 #include "server/discovery/discovery.h"
 #include "server/join/force_once.h"
 #include "server/join/joiner.h"
-#include "storage/wal_starts.h"
 
 enum {
     FLUSH_ENTRIES = 25000,         /* replayed in about 250 ms */
@@ -332,8 +331,8 @@ err_t server_store_open(const struct config *config, const struct server_tls *tl
     err = look_at_disk(config, &s, report, report_size);
     if (err == OK)
         err = boot(config, tls, logger, auto_join, now_ns, &s, report, report_size);
-    if (err == OK)
-        err = wal_starts_add(data_dir_disk(s.dir), data_dir_wal(s.dir));
+    if (err == OK && (err = data_dir_record_use(s.dir, dir_report)) != OK)
+        snprintf(report, report_size, "%s", dir_report);
     *needs_join = auto_join != NULL &&
                   ((err == ERR_NOT_FOUND && is_empty(s.dir)) || (err == ERR_CORRUPT && !config->force_new_cluster));
     if (err == OK && config->bootstrap_defrag_threshold_megabytes > 0)
@@ -353,7 +352,12 @@ err_t server_store_open(const struct config *config, const struct server_tls *tl
 
 void server_store_close(struct server_store *s, bool clean)
 {
+    const bool has_run = s->booted.stage != NULL;
+    char report[DATA_DIR_REPORT_MAX];
+
     boot_close(&s->booted, clean);
+    if (clean && has_run)
+        (void)!data_dir_record_use(s->dir, report); /* on failure the record of the start still holds */
     arena_deinit(&s->join_arena);
     mem_free(s->tables);
     mem_free(s->space);

@@ -320,6 +320,8 @@ static err_t new_incarnation(struct data_dir *m)
     if (err == OK)
         err = sync_dir(m, m->wal);
     if (err == OK)
+        err = note_log(m);
+    if (err == OK)
         err = write_incarnation(m, "member/" INCARNATION_NAME);
     return err;
 }
@@ -345,7 +347,8 @@ static err_t check_starts(struct data_dir *m)
         return OK;
     return refuse(
         m, ERR_CONFIG,
-        "the WAL in %s is an outdated copy: it does not list the last start of %s. Mount the disk of the WAL that was "
+        "the WAL in %s is an outdated copy: it does not list the last start or stop of %s. Mount the disk of the WAL "
+        "that was "
         "used "
         "then, or pass that as --wal-dir. If it is lost, remove the member and add it again, or restore a backup. "
         "To try this WAL anyway, without any writes that it lacks, delete " WAL_STARTS_PATH,
@@ -359,7 +362,8 @@ static err_t refuse_foreign(struct data_dir *m, uint64_t log)
     if (data == 0 || log == 0)
         return refuse(
             m, ERR_CONFIG,
-            "the WAL in %s and the data directory %s do not belong together: only %s has an incarnation id; pass the "
+            "the WAL in %s and the data directory %s do not belong together: only %s has an incarnation id (the "
+            "file " INCARNATION_NAME "); pass the "
             "directories this member had, with their disks mounted. A new --wal-dir must hold the files of the old "
             "WAL directory. If one of them is lost, remove the member and add it again; if it is the only member, "
             "move both away and restore a backup",
@@ -441,8 +445,6 @@ static err_t open_in_order(struct data_dir *m, struct logger *logger)
         err = check_incarnation(m);
     if (err == OK)
         err = lock_log(m);
-    if (err == OK)
-        err = note_log(m);
     if (err == OK && !known)
         err = write_format(m);
     if (err == OK)
@@ -553,6 +555,19 @@ err_t data_dir_check_wal(const char *data_dir, const char *wal_dir, char report[
     disk_destroy(m.disk);
     mem_free(m.data_dir);
     mem_free(m.wal);
+    return err;
+}
+
+err_t data_dir_record_use(struct data_dir *m, char report[DATA_DIR_REPORT_MAX])
+{
+    err_t err;
+
+    m->report = report;
+    err = note_log(m);
+    if (err == OK && (err = wal_starts_add(m->disk, m->wal)) != OK)
+        refuse(m, err, "cannot update " WAL_STARTS_NAME " in %s/member or in %s: %s", m->data_dir, m->wal,
+               err_text(err));
+    m->report = NULL;
     return err;
 }
 

@@ -47,6 +47,9 @@ MUST_CHECK err_t data_dir_will_be(struct data_dir *m, const char *data_dir, cons
 MUST_CHECK err_t data_dir_find_log(const char *data_dir, char report[DATA_DIR_REPORT_MAX], char out[DATA_DIR_PATH_MAX]);
 /* ERR_CONFIG: the WAL is another member's, or an outdated copy. Changes nothing. */
 MUST_CHECK err_t data_dir_check_wal(const char *data_dir, const char *wal_dir, char report[DATA_DIR_REPORT_MAX]);
+/* For a server, once it has recovered the WAL and again at a clean stop. Records where the WAL is, and marks earlier
+ * copies of it as outdated (wal_starts.h). Tools do not call it, because they may be given a copy. */
+MUST_CHECK err_t data_dir_record_use(struct data_dir *m, char report[DATA_DIR_REPORT_MAX]);
 /* For a directory without a WAL: the next data_dir_open() gives it a new incarnation. */
 MUST_CHECK err_t data_dir_drop_incarnation(struct data_dir *m, char report[DATA_DIR_REPORT_MAX]);
 void data_dir_close(struct data_dir *m); /* gives up the lock; NULL is fine */

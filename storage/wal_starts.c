@@ -19,6 +19,11 @@ static err_t read_starts(struct disk *d, const char *dir, struct buf *out)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+static bool lists(const struct buf *all, const struct buf *last)
+{
+    return last->len == 0 || (all->len > 0 && memmem(all->data, all->len, last->data, last->len) != NULL);
+}
+
 err_t wal_starts_check(struct disk *d, const char *wal, bool *fits)
 {
     struct buf last = {0}, all = {0};
@@ -26,7 +31,7 @@ err_t wal_starts_check(struct disk *d, const char *wal, bool *fits)
 
     if (err == OK && last.len > 0)
         err = read_starts(d, wal, &all);
-    *fits = last.len == 0 || (all.len > 0 && memmem(all.data, all.len, last.data, last.len) != NULL);
+    *fits = lists(&all, &last);
     buf_deinit(&last);
     buf_deinit(&all);
     return err;
@@ -72,7 +77,7 @@ err_t wal_starts_add(struct disk *d, const char *wal)
 
     if (err == OK && is_tracked)
         err = read_starts(d, wal, &all);
-    if (err == OK && is_tracked)
+    if (err == OK && is_tracked && lists(&all, &last)) /* the disk may have been unmounted since the start */
         err = add_start(d, wal, buf_bytes(&last), buf_bytes(&all));
     buf_deinit(&last);
     buf_deinit(&all);

@@ -1,9 +1,9 @@
 /* wal_starts -- detects an outdated copy of a WAL that lies outside its data directory.
  *
  * After a crash the database is behind the WAL, so an old copy of the WAL may fit it. A member that ran on that copy
- * would lack acknowledged writes, and reuse their indexes. So every start gets a random ID, a line of 16 hexadecimal
- * digits. It is added to the list in <wal-dir>/orlop.starts, and then replaces the one in member/orlop.starts.
- * A WAL whose list lacks the data directory's ID has missed a start.
+ * would lack acknowledged writes, and reuse their indexes. So every start and clean stop gets a random ID, a line of 16
+ * hexadecimal digits. It is added to the list in <wal-dir>/orlop.starts, and then replaces the one in member/orlop.starts.
+ * A WAL whose list lacks the data directory's ID was copied before that.
  *
  * An old copy of the data directory is accepted as long as its ID is among the newest 100: the WAL brings it up to date,
  * or the start fails on the gap. Older releases ignore both files. In all functions, the disk's root is the data

@@ -182,6 +182,30 @@ def a_failed_start_on_an_old_copy_does_not_outdate_the_right_wal():
 
 
 @test
+def a_copy_from_before_a_clean_stop_is_refused():
+    own, copied = folder(), f"{folder()}/wal"
+    member = Member().start(f"--wal-dir={own}")
+    member.server.pause()
+    shutil.copytree(own, copied)
+    member.server.resume()
+    member.put("late", "v")
+    member.stop()
+    expect_outdated(member, f"--wal-dir={copied}")
+
+
+@test
+def a_tool_does_not_point_the_member_to_a_copy_of_its_wal():
+    own, copied = folder(), f"{folder()}/wal"
+    member = Member().start(f"--wal-dir={own}")
+    member.stop()
+    shutil.copytree(own, copied)
+    run(ORLOPUTL, "hashkv", member.data_dir, f"--wal-dir={copied}")
+    member.start().put("key", "v")
+    member.stop()
+    expect_equal(member.start(f"--wal-dir={own}").contents(), {"key": "v"}, "the keys")
+
+
+@test
 def the_wal_of_a_rehearsal_is_refused():
     own, copied = folder(), f"{folder()}/wal"
     member, rehearsal = Member(), f"{folder()}/data"
@@ -201,9 +225,9 @@ def the_list_of_starts_is_bounded_and_keeps_the_last_one():
     wal_dir = folder()
     member, starts = Member(f"--wal-dir={wal_dir}"), Path(wal_dir, "orlop.starts")
     member.start().stop()
-    last = starts.read_text()
+    last = Path(member.data_dir, "member/orlop.starts").read_text()
     starts.write_text("".join(f"{number:016x}\n" for number in range(99)) + last)  # starts with a full data disk
-    member.start().stop()
+    member.start().kill()
     expect(len(starts.read_text().splitlines()) == 100 and last in starts.read_text(), starts.read_text())
     member.start()
 
