@@ -16,6 +16,7 @@
 #include "server/utl/check_tables.h"
 #include "server/utl/status.h"
 #include "server/utl/stored_member.h"
+#include "storage/snapshot/kv_snapshot.h"
 #include "storage/wal/raft_log_walk.h"
 
 enum { STEP_BYTES = 4 << 20 };
@@ -24,8 +25,9 @@ struct check {
     struct utl *u;
     struct disk *disk; /* at the working directory */
     unsigned damages;
-    err_t unread;        /* why something could not be looked at: that is no damage */
-    uint64_t last_index; /* of the raft log */
+    err_t unread;         /* why something could not be looked at: that is no damage */
+    uint64_t last_index;  /* of the raft log */
+    uint64_t first_index; /* of its entries; 0: none */
 };
 
 /* Everything else says why something could not be looked at, or is not known here. */
@@ -93,6 +95,8 @@ static err_t check_item(struct check *c, const char *dir, const struct raft_log_
         return utl_fail(c->u, ERR_CORRUPT, "%s: entry %" PRIu64 " follows entry %" PRIu64, dir, i->entry.index,
                         c->last_index);
     c->last_index = i->entry.index;
+    if (c->first_index == 0)
+        c->first_index = i->entry.index;
     return OK;
 }
 
@@ -132,6 +136,21 @@ static err_t check_position(struct check *c, const char *tables, uint64_t applie
                     applied, c->last_index);
 }
 
+/* A member that was killed while it installed a snapshot closes the gap at its next start. */
+static err_t check_no_gap(struct check *c, const char *tables, uint64_t applied)
+{
+    const uint64_t before_wal = c->first_index != 0 ? c->first_index - 1 : c->last_index;
+    char incoming[4096];
+
+    snprintf(incoming, sizeof incoming, "%s/../" KV_INCOMING_NAME, tables);
+    if (applied >= before_wal || access(incoming, F_OK) == 0)
+        return OK;
+    return utl_fail(c->u, ERR_CORRUPT,
+                    "%s: the database ends at entry %" PRIu64 ", but the WAL starts after entry %" PRIu64
+                    ". If the data directory has its own disk, first check that it is mounted",
+                    tables, applied, before_wal);
+}
+
 /* --- directories ---------------------------------------------------------------------------------------------------- */
 
 static err_t check_store(struct check *c, const char *path, struct kv_backend *tables)
@@ -153,6 +172,8 @@ static err_t check_store(struct check *c, const char *path, struct kv_backend *t
     err = check_tables_agree(c->u, path, view);
     kv_view_unref(view);
     kv_store_close(store);
+    if (err == OK)
+        err = check_no_gap(c, path, status.applied_index);
     return err != OK ? err : check_position(c, path, status.applied_index);
 }
 

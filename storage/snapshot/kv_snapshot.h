@@ -43,6 +43,8 @@
 #include "storage/kv/kv_backend.h"
 #include "storage/wal/raft_log.h"
 
+#define KV_INCOMING_NAME "kv-stage"
+
 enum {
     KV_CHUNK_BYTES_MAX = 1 << 20, /* of one answer */
     KV_FILE_NAME_MAX = 63,

@@ -14,7 +14,6 @@
 #define KV_NAME          "kv"
 #define KV_OLD_NAME      "kv-old"
 #define KV_DAMAGED_NAME  "kv-damaged"
-#define KV_INCOMING_NAME "kv-stage"
 #define KV_MANIFEST_NAME "kv-stage.manifest"
 #define KV_SEND_PREFIX   "kv-send-"
 #define KV_PART_SUFFIX   ".part"

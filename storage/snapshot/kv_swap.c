@@ -195,8 +195,9 @@ err_t kv_swap_recover(const struct kv_place *p, const struct raft_log_snapshot *
         snprintf(report, report_size,
                  "the WAL continues from index %llu of term %llu, but the database ends earlier, and no received "
                  "snapshot in %s/" KV_INCOMING_NAME
-                 " can replace it: %s; this member cannot start: restore a backup, or in a cluster remove the member "
-                 "and add it again with empty directories",
+                 " can replace it: %s; this member cannot start. If the data directory has its own disk, check that it "
+                 "is mounted. Otherwise restore a backup, or in a cluster remove the member and add it again with "
+                 "empty directories",
                  (unsigned long long)want->index, (unsigned long long)want->term, p->dir, what);
     mem_free(what);
     return err == OK || err == ERR_IO || err == ERR_NO_SPACE ? err : ERR_CORRUPT;

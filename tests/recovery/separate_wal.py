@@ -4,7 +4,7 @@ import shutil
 from pathlib import Path
 
 from consistency import snapshot_after
-from testlib import ORLOPUTL, Member, attempt, expect, expect_equal, folder, preloaded, released, run, test
+from testlib import ORLOPUTL, Member, attempt, expect, expect_equal, folder, preloaded, released, run, test, until
 
 # Lets $ALLOWED renames out of the WAL's temporary directory pass. The next one, or else the rename of the member, runs $ACTION.
 INTERRUPTER = r"""
@@ -230,6 +230,23 @@ def the_list_of_starts_is_bounded_and_keeps_the_last_one():
     member.start().kill()
     expect(len(starts.read_text().splitlines()) == 100 and last in starts.read_text(), starts.read_text())
     member.start()
+
+
+@test
+def a_data_directory_from_before_the_trimmed_wal_is_not_intact():
+    wal_dir, old = Path(folder()), f"{folder()}/data"
+    member = Member(f"--wal-dir={wal_dir}", "--snapshot-count=5", "--snapshot-catchup-entries=2")
+    member.start().stop()
+    shutil.copytree(member.data_dir, old)
+    segments = list(wal_dir.glob("*.wal"))
+    member.start()
+    until(lambda: member.put("key", os.urandom(100000)) and not any(path.exists() for path in segments), "the WAL to be trimmed")
+    member.stop()
+    run(ORLOPUTL, "check", member.data_dir)
+    member.data_dir = old
+    done = attempt(ORLOPUTL, "check", old, f"--wal-dir={wal_dir}")
+    expect(done.returncode == 1 and "check that it is mounted" in done.stdout, f"{done}")
+    expect(member.launch().wait_exit() == 1 and "check that it is mounted" in member.server.text(), member.server.text()[-600:])
 
 
 @test
