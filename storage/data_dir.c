@@ -359,6 +359,12 @@ static err_t refuse_foreign(struct data_dir *m, uint64_t log)
 {
     const uint64_t data = m->incarnation;
 
+    if (data == 0 && log == 0)
+        return refuse(
+            m, ERR_CONFIG,
+            "neither the data directory %s nor the WAL in %s has an incarnation id (the file " INCARNATION_NAME
+            "); pass the directories this member had, with their disks mounted",
+            m->data_dir, m->wal);
     if (data == 0 || log == 0)
         return refuse(
             m, ERR_CONFIG,
@@ -402,6 +408,21 @@ static err_t check_pair(struct data_dir *m, uint64_t log)
     return err;
 }
 
+/* The database of a young member is still empty on disk, so without its WAL the member would look new. */
+static err_t check_never_started(struct data_dir *m)
+{
+    bool started;
+    const err_t err = wal_starts_exist(m->disk, &started);
+
+    if (err != OK || !started)
+        return err;
+    return refuse(
+        m, ERR_CONFIG,
+        "the WAL in %s is missing, but this member has run; put its .wal files back, or remove the whole data "
+        "directory to start empty",
+        m->wal);
+}
+
 static err_t check_incarnation(struct data_dir *m)
 {
     uint64_t log;
@@ -415,6 +436,8 @@ static err_t check_incarnation(struct data_dir *m)
     if (m->incarnation == 0 && !any_log)
         return new_incarnation(m);
     err = check_pair(m, log);
+    if (err == OK && !any_log)
+        err = check_never_started(m);
     if (err != ERR_CONFIG || !m->half_is_corrupt)
         return err;
     err = log != 0 ? lock_log(m) : OK; /* a running member's WAL is never set aside */

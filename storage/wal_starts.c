@@ -66,7 +66,26 @@ static err_t add_start(struct disk *d, const char *wal, struct bytes last, struc
     if (err == OK)
         err = write_starts(d, "member", bytes_of(lines.data, LINE_BYTES));
     buf_deinit(&lines);
-    return err == ERR_NO_SPACE ? OK : err;
+    return err;
+}
+
+err_t wal_starts_exist(struct disk *d, bool *exist)
+{
+    struct disk_file *f;
+    const err_t err = d->ops->open(d, WAL_STARTS_PATH, DISK_READ_ONLY, &f);
+
+    *exist = err == OK;
+    if (err == OK)
+        d->ops->close(d, f);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static err_t mark_started(struct disk *d)
+{
+    bool exist;
+    const err_t err = wal_starts_exist(d, &exist);
+
+    return err != OK || exist ? err : write_starts(d, "member", (struct bytes){0});
 }
 
 err_t wal_starts_add(struct disk *d, const char *wal)
@@ -75,11 +94,11 @@ err_t wal_starts_add(struct disk *d, const char *wal)
     err_t err = read_starts(d, "member", &last);
     const bool is_tracked = wal[0] == '/' || last.len > 0;
 
-    if (err == OK && is_tracked)
-        err = read_starts(d, wal, &all);
+    if (err == OK)
+        err = is_tracked ? read_starts(d, wal, &all) : mark_started(d);
     if (err == OK && is_tracked && lists(&all, &last)) /* the disk may have been unmounted since the start */
         err = add_start(d, wal, buf_bytes(&last), buf_bytes(&all));
     buf_deinit(&last);
     buf_deinit(&all);
-    return err;
+    return err == ERR_NO_SPACE ? OK : err;
 }

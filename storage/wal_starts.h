@@ -1,4 +1,4 @@
-/* wal_starts -- detects an outdated copy of a WAL that lies outside its data directory.
+/* wal_starts -- detects a missing WAL, and an outdated copy of one that lies outside its data directory.
  *
  * After a crash the database is behind the WAL, so an old copy of the WAL may fit it. A member that ran on that copy
  * would lack acknowledged writes, and reuse their indexes. So every start and clean stop gets a random ID, a line of 16
@@ -18,8 +18,10 @@
 
 /* Any WAL fits a data directory without an ID. */
 MUST_CHECK err_t wal_starts_check(struct disk *d, const char *wal, bool *fits);
-/* Does nothing for a relative `wal` that has never been elsewhere. Durable when it returns. On a full disk it is
- * skipped, because a member must start to free space. */
+/* Whether a server has started on this data directory, which therefore had a WAL. */
+MUST_CHECK err_t wal_starts_exist(struct disk *d, bool *exist);
+/* For a relative `wal` that has never been elsewhere, it only creates an empty member/orlop.starts. Durable when it
+ * returns. On a full disk it is skipped, because a member must start to free space. */
 MUST_CHECK err_t wal_starts_add(struct disk *d, const char *wal);
 
 #endif

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "server/etcd/etcd_db_hash.h"
+#include "server/etcd/etcd_db_peek.h"
 #include "server/utl/check_tables.h"
 #include "server/utl/status.h"
 #include "server/utl/stored_member.h"
@@ -140,7 +141,7 @@ static err_t check_position(struct check *c, const char *tables, uint64_t applie
 static err_t check_no_gap(struct check *c, const char *tables, uint64_t applied)
 {
     const uint64_t before_wal = c->first_index != 0 ? c->first_index - 1 : c->last_index;
-    char incoming[4096];
+    char incoming[4096 + sizeof "/../" KV_INCOMING_NAME];
 
     snprintf(incoming, sizeof incoming, "%s/../" KV_INCOMING_NAME, tables);
     if (applied >= before_wal || access(incoming, F_OK) == 0)
@@ -195,9 +196,11 @@ static err_t check_tables(struct check *c, const char *dir)
 static err_t check_database(struct check *c, const char *dir)
 {
     char path[4096];
+    err_t err;
 
     snprintf(path, sizeof path, "%s/member/snap/db", dir);
-    return check_file(c, path, false);
+    err = check_file(c, path, false);
+    return err != OK || c->damages > 0 ? err : check_position(c, path, etcd_db_applied_index(c->disk, path));
 }
 
 /* Shared: a running member holds it exclusively, whichever of the two it is. */
@@ -246,7 +249,7 @@ static err_t check_dir(struct check *c, const char *dir)
         utl_fail(c->u, err, "%s", report);
     if (err == OK)
         err = found(c, check_log(c, wal));
-    if (err == OK && ours && c->unread == OK)
+    if (err == OK && ours && (c->unread == OK || c->unread == ERR_NOT_FOUND))
         err = check_pair(c, dir, wal);
     if (err == OK)
         err = found(c, ours ? check_tables(c, dir) : check_database(c, dir));

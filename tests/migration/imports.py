@@ -238,6 +238,14 @@ def arguments_that_would_do_something_else_are_refused():
 
 
 @test
+def check_finds_that_the_wal_of_etcd_ends_before_its_database():
+    member, other = etcd_with(puts("value", 20)), etcd_with([])
+    run(ORLOPUTL, "check", member.data_dir, "--wal-dir", member.wal_dir)
+    done = attempt(ORLOPUTL, "check", member.data_dir, "--wal-dir", other.wal_dir)
+    expect(done.returncode == 1 and "but the WAL ends at entry" in done.stdout, f"{done}")
+
+
+@test
 def a_wal_segment_that_was_cut_short_causes_a_warning():
     member = etcd_with(puts("value", 3))
     (segment,) = Path(member.wal_dir).glob("*.wal")

@@ -250,6 +250,30 @@ def a_data_directory_from_before_the_trimmed_wal_is_not_intact():
 
 
 @test
+def a_young_member_without_its_segments_does_not_start_empty():
+    member, away = Member().start(), folder()
+    member.put("key", "v")
+    member.kill()
+    segments = list(Path(member.data_dir, "member/wal").glob("*.wal"))
+    for path in segments:
+        shutil.move(path, away)
+    expect(member.launch().wait_exit() == 1 and "put its .wal files back" in member.server.text(), member.server.text()[-600:])
+    for path in segments:
+        shutil.move(Path(away, path.name), path)
+    expect_equal(member.start().contents(), {"key": "v"}, "the keys")
+
+
+@test
+def check_names_the_mount_for_an_unmounted_data_disk():
+    member = Member(f"--wal-dir={folder()}")
+    member.start().stop()
+    shutil.rmtree(member.data_dir)
+    expect_equal(member.launch().wait_exit(), 1, "the status without the data directory")
+    done = attempt(ORLOPUTL, "check", member.data_dir)
+    expect(done.returncode == 1 and "disks mounted" in done.stderr and "corrupt" not in done.stderr, f"{done}")
+
+
+@test
 def check_does_not_judge_by_the_wal_of_another_member():
     wal_dirs = folder(), folder()
     members = [Member(f"--wal-dir={wal_dir}").start() for wal_dir in wal_dirs]
