@@ -44,6 +44,13 @@ __attribute__((format(printf, 3, 4))) static err_t refuse(struct data_dir *m, er
     return err;
 }
 
+static err_t refuse_path(struct data_dir *m, err_t err, const char *action, const char *path)
+{
+    if (path[0] == '/')
+        return refuse(m, err, "cannot %s %s: %s", action, path, err_text(err));
+    return refuse(m, err, "cannot %s %s (under data directory %s): %s", action, path, m->data_dir, err_text(err));
+}
+
 /* --- directories and the lock --- */
 
 static err_t make_data_dir(struct data_dir *m, struct logger *logger)
@@ -85,7 +92,7 @@ static err_t make_dir(struct data_dir *m, const char *path)
 
     if (err == OK)
         return check_usable(m, path);
-    return refuse(m, err, "cannot create directory %s (under data directory %s): %s", path, m->data_dir, err_text(err));
+    return refuse_path(m, err, "create directory", path);
 }
 
 static err_t make_wal_dir(struct data_dir *m)
@@ -102,7 +109,7 @@ static err_t sync_dir(struct data_dir *m, const char *path)
 
     if (err == OK)
         return OK;
-    return refuse(m, err, "cannot sync directory %s (under data directory %s): %s", path, m->data_dir, err_text(err));
+    return refuse_path(m, err, "sync directory", path);
 }
 
 static err_t take_lock(struct data_dir *m)
@@ -138,7 +145,7 @@ static err_t read_file(struct data_dir *m, const char *path, char out[FILE_BYTES
         m->disk->ops->close(m->disk, f);
     }
     if (err != OK)
-        return refuse(m, err, "cannot read %s (under data directory %s): %s", path, m->data_dir, err_text(err));
+        return refuse_path(m, err, "read", path);
     out[got] = 0;
     return OK;
 }
@@ -149,7 +156,7 @@ static err_t write_file(struct data_dir *m, const char *path, const char *text)
     err_t err = dir_file_write(m->disk, path, bytes_str(text));
 
     if (err != OK)
-        return refuse(m, err, "cannot write %s (under data directory %s): %s", path, m->data_dir, err_text(err));
+        return refuse_path(m, err, "write", path);
     return OK;
 }
 
@@ -163,7 +170,7 @@ static err_t exists(struct data_dir *m, const char *path, bool *out)
         m->disk->ops->close(m->disk, f);
     if (err == OK || err == ERR_NOT_FOUND)
         return OK;
-    return refuse(m, err, "cannot open %s (under data directory %s): %s", path, m->data_dir, err_text(err));
+    return refuse_path(m, err, "open", path);
 }
 
 static err_t refuse_etcds_data(struct data_dir *m)
@@ -227,7 +234,7 @@ static err_t read_incarnation(struct data_dir *m, const char *path, uint64_t *ou
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     if (sscanf(text, "%16" SCNx64 "\n%n", out, &end) != 1 || end != 17 || text[end] != 0 || *out == 0)
-        return refuse(m, ERR_CORRUPT, "%s (under data directory %s) does not contain a valid incarnation id", path,
+        return refuse(m, ERR_CORRUPT, "%s (of data directory %s) does not contain a valid incarnation id", path,
                       m->data_dir);
     return OK;
 }

@@ -225,6 +225,18 @@ static err_t check_pair(struct check *c, const char *dir, const char *wal)
     return err == ERR_CONFIG ? err : found(c, err);
 }
 
+/* For a directory without a WAL. */
+static err_t check_has_database(struct utl *u, const char *dir)
+{
+    char path[4096];
+
+    snprintf(path, sizeof path, "%s/member/kv/CURRENT", dir);
+    if (access(path, F_OK) == 0 || errno != ENOENT)
+        return OK;
+    return utl_fail(u, ERR_NOT_FOUND,
+                    "%s has no WAL and no database: its first start did not complete, or its files were removed", dir);
+}
+
 static err_t check_dir(struct check *c, const char *dir)
 {
     char wal[DATA_DIR_PATH_MAX], path[4096], report[DATA_DIR_REPORT_MAX];
@@ -251,6 +263,8 @@ static err_t check_dir(struct check *c, const char *dir)
         err = found(c, check_log(c, wal));
     if (err == OK && ours && (c->unread == OK || c->unread == ERR_NOT_FOUND))
         err = check_pair(c, dir, wal);
+    if (err == OK && ours && c->unread == ERR_NOT_FOUND)
+        err = check_has_database(c->u, dir);
     if (err == OK)
         err = found(c, ours ? check_tables(c, dir) : check_database(c, dir));
     if (fd >= 0)

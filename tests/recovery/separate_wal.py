@@ -274,6 +274,18 @@ def check_names_the_mount_for_an_unmounted_data_disk():
 
 
 @test
+def check_does_not_call_an_unfinished_first_start_corrupt():
+    member = Member()
+    member.start().stop()
+    shutil.rmtree(f"{member.data_dir}/member/kv")
+    for path in Path(member.data_dir, "member/orlop.starts"), *Path(member.data_dir, "member/wal").glob("*.wal"):
+        path.unlink()
+    done = attempt(ORLOPUTL, "check", member.data_dir)
+    expect(done.returncode == 1 and "first start did not complete" in done.stderr, f"{done}")
+    member.start()
+
+
+@test
 def check_does_not_judge_by_the_wal_of_another_member():
     wal_dirs = folder(), folder()
     members = [Member(f"--wal-dir={wal_dir}").start() for wal_dir in wal_dirs]
