@@ -10,14 +10,16 @@
 #include <unistd.h>
 
 #include "storage/data_dir.h"
+#include "storage/wal_starts.h"
 
 err_t staged_wal_check(struct utl *u, const char *data_dir, const char *wal_dir)
 {
     const err_t err = aside_check_empty(u, wal_dir);
-    char unfinished[PATH_MAX], report[DATA_DIR_REPORT_MAX];
+    char unfinished[PATH_MAX], starts[PATH_MAX], report[DATA_DIR_REPORT_MAX];
 
     snprintf(unfinished, sizeof unfinished, "%s/" ASIDE_PART_IN_DIR, data_dir);
-    if (err != ERR_EXISTS || data_dir_check_wal(unfinished, wal_dir, report) != OK)
+    snprintf(starts, sizeof starts, "%s/" WAL_STARTS_NAME, wal_dir); /* exists once a server has run on that WAL */
+    if (err != ERR_EXISTS || access(starts, F_OK) == 0 || data_dir_check_wal(unfinished, wal_dir, report) != OK)
         return err;
     return utl_fail(u, err,
                     "%s holds the WAL of a run that was killed before it finished. Delete " INCARNATION_NAME

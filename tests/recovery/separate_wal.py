@@ -112,6 +112,17 @@ def a_killed_commit_is_repeated_as_advised():
         expect("is not empty" in refusal and "Delete" not in refusal, f"the WAL of a member: {refusal}")
 
 
+@test
+def a_wal_that_a_server_has_used_is_never_called_a_leftover():
+    member, wal_dir = Member(), folder()
+    command = restore_command(member, snapshot_after(lambda m: m.put("key", "value")), wal_dir)
+    attempt(*command, env=preloaded(INTERRUPTER) | {"ACTION": "kill", "ALLOWED": "99"})
+    shutil.copytree(f"{member.data_dir}/orloputl.part/member", f"{member.data_dir}/member")
+    member.start(f"--wal-dir={wal_dir}").stop()
+    refusal = attempt(*command).stderr
+    expect("is not empty" in refusal and "Delete" not in refusal, refusal)
+
+
 def expect_outdated(member, *flags):
     expect(member.launch(*flags).wait_exit() == 1 and "outdated copy" in member.server.text(), member.server.text()[-600:])
     for command in "check", "hashkv":
