@@ -162,15 +162,9 @@ static err_t write_file(struct data_dir *m, const char *path, const char *text)
 
 static err_t exists(struct data_dir *m, const char *path, bool *out)
 {
-    struct disk_file *f;
-    err_t err = m->disk->ops->open(m->disk, path, DISK_READ_ONLY, &f);
+    const err_t err = dir_file_exists(m->disk, path, out);
 
-    *out = err == OK;
-    if (err == OK)
-        m->disk->ops->close(m->disk, f);
-    if (err == OK || err == ERR_NOT_FOUND)
-        return OK;
-    return refuse_path(m, err, "open", path);
+    return err == OK ? OK : refuse_path(m, err, "open", path);
 }
 
 static err_t refuse_etcds_data(struct data_dir *m)
@@ -355,10 +349,8 @@ static err_t check_starts(struct data_dir *m)
     return refuse(
         m, ERR_CONFIG,
         "the WAL in %s is an outdated copy: it does not list the last start or stop of %s. Mount the disk of the WAL "
-        "that was "
-        "used "
-        "then, or pass that as --wal-dir. If it is lost, remove the member and add it again, or restore a backup. "
-        "To try this WAL anyway, without any writes that it lacks, delete " WAL_STARTS_PATH,
+        "that was used then, or pass that as --wal-dir. If it is lost, remove the member and add it again, or restore "
+        "a backup. To try this WAL anyway, without any writes that it lacks, delete " WAL_STARTS_PATH,
         m->wal, m->data_dir);
 }
 
@@ -376,10 +368,9 @@ static err_t refuse_foreign(struct data_dir *m, uint64_t log)
         return refuse(
             m, ERR_CONFIG,
             "the WAL in %s and the data directory %s do not belong together: only %s has an incarnation id (the "
-            "file " INCARNATION_NAME "); pass the "
-            "directories this member had, with their disks mounted. A new --wal-dir must hold the files of the old "
-            "WAL directory. If one of them is lost, remove the member and add it again; if it is the only member, "
-            "move both away and restore a backup",
+            "file " INCARNATION_NAME "); pass the directories this member had, with their disks mounted. A new "
+            "--wal-dir must hold the files of the old WAL directory. If one of them is lost, remove the member and add "
+            "it again; if it is the only member, move both away and restore a backup",
             m->wal, m->data_dir, data == 0 ? "the WAL" : "the data directory");
     return refuse(
         m, ERR_CONFIG,
@@ -419,7 +410,7 @@ static err_t check_pair(struct data_dir *m, uint64_t log)
 static err_t check_never_started(struct data_dir *m)
 {
     bool started;
-    const err_t err = wal_starts_exist(m->disk, &started);
+    const err_t err = exists(m, WAL_STARTS_PATH, &started);
 
     if (err != OK || !started)
         return err;

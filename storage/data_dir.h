@@ -5,6 +5,7 @@
  *                     orlop.incarnation    random 64-bit id of this life of the member ...
  *                     orlop.reserve        blocks kept for a full disk (disk_space.h)
  *                     orlop.log-dir        where the raft log lies, if not here
+ *                     orlop.starts         the last start or clean stop (wal_starts.h)
  *                     snap/ kv/ wal/       snapshot files, key space, raft log
  *                     kv-*                 only while a snapshot travels (kv_snapshot.h)
  *   <log dir>/orlop.incarnation            ... and the same again, beside the raft log

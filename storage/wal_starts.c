@@ -69,21 +69,10 @@ static err_t add_start(struct disk *d, const char *wal, struct bytes last, struc
     return err;
 }
 
-err_t wal_starts_exist(struct disk *d, bool *exist)
-{
-    struct disk_file *f;
-    const err_t err = d->ops->open(d, WAL_STARTS_PATH, DISK_READ_ONLY, &f);
-
-    *exist = err == OK;
-    if (err == OK)
-        d->ops->close(d, f);
-    return err == ERR_NOT_FOUND ? OK : err;
-}
-
 static err_t mark_started(struct disk *d)
 {
     bool exist;
-    const err_t err = wal_starts_exist(d, &exist);
+    const err_t err = dir_file_exists(d, WAL_STARTS_PATH, &exist);
 
     return err != OK || exist ? err : write_starts(d, "member", (struct bytes){0});
 }

@@ -14,12 +14,10 @@
 #include "storage/disk/disk.h"
 
 #define WAL_STARTS_NAME "orlop.starts"
-#define WAL_STARTS_PATH "member/" WAL_STARTS_NAME
+#define WAL_STARTS_PATH "member/" WAL_STARTS_NAME /* exists once a server has started */
 
 /* Any WAL fits a data directory without an ID. */
 MUST_CHECK err_t wal_starts_check(struct disk *d, const char *wal, bool *fits);
-/* Whether a server has started on this data directory, which therefore had a WAL. */
-MUST_CHECK err_t wal_starts_exist(struct disk *d, bool *exist);
 /* For a relative `wal` that has never been elsewhere, it only creates an empty member/orlop.starts. Durable when it
  * returns. On a full disk it is skipped, because a member must start to free space. */
 MUST_CHECK err_t wal_starts_add(struct disk *d, const char *wal);

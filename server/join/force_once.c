@@ -16,7 +16,7 @@ static err_t forget(struct disk *disk)
 
 err_t force_once_check(struct boot_options *o, bool auto_join, bool fresh, char *report, size_t size)
 {
-    struct disk_file *f;
+    bool was_forced;
     err_t err;
 
     if (auto_join && fresh && o->force_new_cluster) {
@@ -25,10 +25,9 @@ err_t force_once_check(struct boot_options *o, bool auto_join, bool fresh, char 
                  "flag on one survivor only, and start this member without it: --auto-join then adds it");
         return ERR_CONFIG;
     }
-    err = o->disk->ops->open(o->disk, FORCED_PATH, DISK_READ_ONLY, &f);
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
-    o->disk->ops->close(o->disk, f);
+    err = dir_file_exists(o->disk, FORCED_PATH, &was_forced);
+    if (err != OK || !was_forced)
+        return err;
     if (!o->force_new_cluster)
         return forget(o->disk);
     if (auto_join && !MUTANT(JOIN_FORCED_AGAIN)) {

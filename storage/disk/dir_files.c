@@ -75,6 +75,17 @@ static err_t read_all(struct disk *d, struct disk_file *f, size_t bytes_max, str
     return err == OK && got < bytes ? ERR_IO : err;
 }
 
+err_t dir_file_exists(struct disk *d, const char *path, bool *exists)
+{
+    struct disk_file *f;
+    const err_t err = d->ops->open(d, path, DISK_READ_ONLY, &f);
+
+    *exists = err == OK;
+    if (err == OK)
+        d->ops->close(d, f);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 err_t dir_file_read(struct disk *d, const char *path, size_t bytes_max, struct buf *out)
 {
     struct disk_file *f;

@@ -15,6 +15,7 @@ MUST_CHECK err_t dir_remove(struct disk *d, const char *path);
 /* Removes all directories in `parent` whose names begin so. */
 MUST_CHECK err_t dir_remove_all(struct disk *d, const char *parent, const char *prefix);
 
+MUST_CHECK err_t dir_file_exists(struct disk *d, const char *path, bool *exists);
 /* The whole content of a small file, appended; ERR_TOO_LARGE above `bytes_max`. */
 MUST_CHECK err_t dir_file_read(struct disk *d, const char *path, size_t bytes_max, struct buf *out);
 /* Replaces a file: written aside (`<path>.tmp`), synced, renamed. The caller syncs the directory.
