@@ -26,6 +26,15 @@ def scratch() -> tempfile.TemporaryDirectory[str]:
     return tempfile.TemporaryDirectory(prefix="bench-", dir=BENCH_DIR)
 
 
+def go_program(name: str) -> str:
+    """Our program on etcd's Go packages, without its debug information."""
+    program = os.path.join(ROOT, ".cache/bench", name)
+    os.makedirs(os.path.dirname(program), exist_ok=True)
+    subprocess.run([os.environ.get("GO", "go"), "build", "-trimpath", "-ldflags", "-s -w", "-o", program, "./" + name],
+                   cwd=os.path.join(ROOT, "tests/tools/clients"), check=True)
+    return program
+
+
 def free_port():
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))

@@ -1,0 +1,112 @@
+"""The stores of the search: their shape, drawn from a seed, and the writes that produce it."""
+import base64
+import random
+from dataclasses import dataclass
+from typing import Any
+
+Request = dict[str, Any]  # in protobuf's JSON form
+Call = tuple[str, Request]  # a method, such as "KV.Range", and its request
+
+ALL, OBJECTS, QUIET, QUIET_PREFIXES = "/registry/", "/registry/objects/", "/registry/quiet/", 50
+WRITES_MAX, BYTES_MAX, SMALL_BUDGET, LEASE_TTL_S = 30000, 48 << 20, "128MiB", 100000
+
+
+def encoded(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
+def one(key: str) -> Request:
+    return {"key": encoded(key)}
+
+
+def under(prefix: str) -> Request:
+    return {"key": encoded(prefix), "range_end": encoded(prefix[:-1] + chr(ord(prefix[-1]) + 1))}
+
+
+def quiet_prefix(n: int) -> str:
+    return f"{QUIET}{n % QUIET_PREFIXES:02}/"
+
+
+@dataclass(frozen=True)
+class Store:
+    """One key under each quiet prefix is written first. Then come the objects, their updates, and the deletes, each in a revision."""
+    keys: int
+    value_bytes: int
+    updates: int = 0  # of random keys
+    groups: int = 10  # prefixes, each with a run of the keys
+    values: str = "compressible"
+    shuffled: bool = False  # the order in which the keys are created
+    deleted: float = 0  # share of the keys
+    deleted_where: str = "first"
+    compacted: float = 0  # share of the revisions
+    leases: int = 0  # every second key has one of them
+    small_budget: bool = False  # orlop's caches are much smaller than the store
+    reopened: bool = False  # orlop has restarted since the writes, so nothing is in its memtables
+
+    def __str__(self) -> str:
+        facts = {f"{self.keys:,} keys of {self.value_bytes:,} {self.values} bytes in {self.groups} prefixes": True,
+                 "created in random order": self.shuffled, f"{self.updates:,} updates": self.updates,
+                 f"{self.deleted:.0%} deleted ({self.deleted_where})": self.deleted, f"{self.compacted:.0%} compacted": self.compacted,
+                 f"{self.leases} leases": self.leases, f"--memory-budget {SMALL_BUDGET}": self.small_budget, "reopened": self.reopened}
+        return ", ".join(text for text, holds in facts.items() if holds)
+
+    @property
+    def deletes(self) -> int:
+        return min(int(self.keys * self.deleted), self.keys - 1)
+
+    @property
+    def revision(self) -> int:
+        return 1 + QUIET_PREFIXES + self.keys + self.updates + self.deletes
+
+    @property
+    def compact_revision(self) -> int:
+        return int(self.revision * self.compacted)
+
+    def old_revision(self, share: float) -> int:
+        """This far from the oldest revision that can be read to the newest."""
+        oldest = self.compact_revision + 1
+        return oldest + int((self.revision - oldest) * share)
+
+    def group(self, n: int) -> str:
+        return f"{OBJECTS}{n:03}/"
+
+    def key(self, n: int) -> str:
+        return f"{self.group(n * self.groups // self.keys)}default/object-{n:08}"
+
+    def by_deletion(self) -> list[int]:
+        """All keys, beginning with the deleted ones."""
+        order = list(range(self.keys))
+        if self.deleted_where == "scattered":
+            random.Random(0).shuffle(order)
+        return order[::-1] if self.deleted_where == "last" else order
+
+    def put(self, key: str, rng: random.Random) -> Request:
+        """The value is a description, which the driver replaces."""
+        return one(key) | {"value": encoded(f"{self.values} {self.value_bytes} {rng.randrange(1 << 30)}")}
+
+    def put_object(self, n: int, rng: random.Random) -> Request:
+        return self.put(self.key(n), rng) | ({"lease": 1 + n // 2 % self.leases} if self.leases and n % 2 == 0 else {})
+
+    def writes(self) -> list[list[Call]]:
+        """Steps, each of which must end before the next one begins."""
+        rng, created = random.Random(0), list(range(self.keys))
+        if self.shuffled:
+            rng.shuffle(created)
+        return [[("Lease.LeaseGrant", {"ID": n + 1, "TTL": LEASE_TTL_S}) for n in range(self.leases)],
+                [("KV.Put", one(quiet_prefix(n) + "object") | {"value": encoded("random 100 0")}) for n in range(QUIET_PREFIXES)],
+                [("KV.Put", self.put_object(n, rng)) for n in created],
+                [("KV.Put", self.put_object(rng.randrange(self.keys), rng)) for _ in range(self.updates)],
+                [("KV.DeleteRange", one(self.key(n))) for n in self.by_deletion()[:self.deletes]],
+                [("KV.Compact", {"revision": self.compact_revision, "physical": True})] if self.compacted else []]
+
+
+def draw_store(seed: int) -> Store:
+    rng = random.Random(f"store {seed}")
+    value_bytes = rng.choice((16, 256, 1000, 2000, 4096, 4096, 16 << 10, 128 << 10, 1000000))
+    writes = min(WRITES_MAX, BYTES_MAX // value_bytes)
+    keys = max(10, writes // rng.choice((1, 2, 2, 5, 20, 200)))
+    return Store(keys, value_bytes, updates=writes - keys, groups=min(keys // 5, rng.choice((2, 10, 100))),
+                 values=rng.choice(("compressible", "compressible", "random")), shuffled=rng.random() < 0.5,
+                 deleted=rng.choice((0, 0, 0.1, 0.5, 0.95)), deleted_where=rng.choice(("first", "last", "scattered")),
+                 compacted=rng.choice((0, 0, 0.5, 0.9)), leases=min(keys // 2, rng.choice((1, 10, 1000))),
+                 small_budget=rng.random() < 0.35, reopened=rng.random() < 0.5)
