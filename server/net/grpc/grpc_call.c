@@ -17,6 +17,7 @@ enum {
     CROWDED_PIECE_BYTES = 12 * 1024, /* with the row that ends it, mostly in a buffer of 16 KiB */
     SMALL_ANSWER_BYTES = 1024,       /* no more than its call costs anyway */
     REQUEST_END_MS = 10,             /* for the end of a request that was refused by its headers */
+    TIMEOUT_PER_DRIFT = 1000,        /* NTP slews each of two clocks by up to 500 ppm */
     CLOSE_LIMIT_NS = 10 * 1000 * 1000,
 };
 
@@ -292,13 +293,13 @@ void grpc_call_receive_end(struct grpc_call *call)
 
 /* --- the deadline -------------------------------------------------------------------------------------------- */
 
+/* etcd's client repeats any call, even a write, that is cancelled or expires while its own deadline has not passed. So this
+ * does not use the loop's cached time, which may be older than the request, and adds a margin for rounding and clock drift. */
 void grpc_call_set_deadline(struct grpc_call *call, uint64_t timeout_ms)
 {
-    /* The loop's time is that of the last poll and whole milliseconds: a client whose clock says it is not over yet must not
-     * be told so by a reset. */
-    uint64_t now = uv_now(&call->r->loop) + 2;
+    const uint64_t start_ms = runtime_fresh_ns() / 1000000 + 2 + timeout_ms / TIMEOUT_PER_DRIFT;
 
-    if (__builtin_add_overflow(now, timeout_ms, &call->deadline_ms))
+    if (__builtin_add_overflow(start_ms, timeout_ms, &call->deadline_ms))
         call->deadline_ms = UINT64_MAX;
     net_timer_set(call->r, &call->deadline, call->deadline_ms);
 }

@@ -12,17 +12,25 @@
 #include "server/net/grpc/grpc_private.h"
 #include "server/net/grpc/h2.h"
 
-/* A stream keeps its small window: each of its messages needs a reservation of its own. */
+/* A bidirectional stream keeps its small window: each of its messages needs a reservation of its own. No window is reduced:
+ * until the client acknowledges our SETTINGS it has HTTP/2's default size, and nghttp2 would withhold the difference for good. */
+void grpc_call_fit_window(struct grpc_call *call)
+{
+    nghttp2_session *session = call->c->h2->session;
+    const int32_t bytes = (int32_t)min_u64(call->reservation.bytes + reservation_threshold(call->r), INT32_MAX / 2);
+
+    if (call->reservation.state != RESERVATION_RECEIVING || (call->method != NULL && call->method->kind == GRPC_BIDI))
+        return;
+    if (bytes > nghttp2_session_get_stream_effective_local_window_size(session, call->stream_id))
+        nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, call->stream_id, bytes);
+}
+
 static void open_window(struct reservation *v)
 {
     struct grpc_call *call = LIST_ENTRY(v, struct grpc_call, reservation);
-    nghttp2_session *session = call->c->h2->session;
 
-    if (call->http != NULL || call->method->kind != GRPC_BIDI)
-        nghttp2_session_set_local_window_size(
-            session, NGHTTP2_FLAG_NONE, call->stream_id,
-            (int32_t)min_u64(v->bytes + reservation_threshold(call->r), INT32_MAX / 2));
-    nghttp2_session_consume_stream(session, call->stream_id, call->withheld_bytes);
+    grpc_call_fit_window(call);
+    nghttp2_session_consume_stream(call->c->h2->session, call->stream_id, call->withheld_bytes);
     call->withheld_bytes = 0;
     grpc_call_recharge(call);
     conn_mark_dirty(call->c);

@@ -163,6 +163,8 @@ void grpc_call_input_ended(struct grpc_call *call);
 void grpc_call_drop_input(struct grpc_call *call);
 /* The request being received is large, and takes at most `bytes`. */
 void grpc_call_reserve_input(struct grpc_call *call, size_t bytes);
+/* Opens the stream's window for the whole request, if that has its reservation. */
+void grpc_call_fit_window(struct grpc_call *call);
 /* Accounts for `bytes` that were added to its input. False: the client holds too much memory. */
 bool grpc_call_input_grew(struct grpc_call *call, size_t bytes);
 

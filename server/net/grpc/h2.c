@@ -78,13 +78,21 @@ static void charge_idle_frame(struct h2 *h, uint32_t weight)
         h2_terminate(h, NGHTTP2_ENHANCE_YOUR_CALM);
 }
 
+/* The client sends later streams again elsewhere. nghttp2 accepts them until the frame is written, so on_begin_headers()
+ * must refuse them. */
+static void submit_final_goaway(struct h2 *h, uint32_t error_code, struct bytes text)
+{
+    h->phase = H2_GOING;
+    nghttp2_submit_goaway(h->session, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(h->session),
+                          error_code, text.data, text.len);
+}
+
 /* Counts strikes the way clients' authors tested against: the first PING is free, and any answer of ours forgives. */
 static void police_ping(struct h2 *h)
 {
     const struct grpc_options *o = &h->c->port->grpc->options;
     uint64_t now = uv_now(&h->c->r->loop);
     uint64_t min = h->call_count == 0 ? PING_WITHOUT_STREAMS_MS : o->keepalive_min_ms;
-    static const char text[] = "too_many_pings";
 
     if (h->answered)
         h->ping_strikes = 0;
@@ -95,8 +103,7 @@ static void police_ping(struct h2 *h)
     h->last_ping_ms = now;
     if (h->ping_strikes <= PING_STRIKES_MAX)
         return;
-    nghttp2_submit_goaway(h->session, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(h->session),
-                          NGHTTP2_ENHANCE_YOUR_CALM, (const uint8_t *)text, sizeof text - 1);
+    submit_final_goaway(h, NGHTTP2_ENHANCE_YOUR_CALM, BYTES_LIT("too_many_pings"));
     conn_finish(h->c);
 }
 
@@ -158,11 +165,16 @@ static void resume_input(struct net_timer *t)
     conn_update_poll(h->c);
 }
 
-/* nghttp2 sends no WINDOW_UPDATE when a smaller initial window takes effect, and a client may have used up more than that. */
+/* A smaller initial window shrinks those of open streams, also the ones opened for a reservation. nghttp2 sends no
+ * WINDOW_UPDATE then, although a client may have used up more than is left. */
 static void refresh_windows(struct h2 *h)
 {
-    LIST_EACH(it, &h->calls)
-        nghttp2_session_consume_stream(h->session, LIST_ENTRY(it, struct grpc_call, link)->stream_id, 0);
+    LIST_EACH(it, &h->calls) {
+        struct grpc_call *call = LIST_ENTRY(it, struct grpc_call, link);
+
+        grpc_call_fit_window(call);
+        nghttp2_session_consume_stream(h->session, call->stream_id, 0);
+    }
 }
 
 /* --- nghttp2's callbacks ------------------------------------------------------------------------------------- */
@@ -214,7 +226,8 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     h->head = (struct request_head){0};
     if (frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0; /* trailers: read and forgotten */
-    if (h->call_count >= streams_max(h) || h->c->port->grpc->loop->call_count >= h->c->port->grpc->loop->calls_max) {
+    if (h->phase == H2_GOING || h->call_count >= streams_max(h) ||
+        h->c->port->grpc->loop->call_count >= h->c->port->grpc->loop->calls_max) {
         nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_REFUSED_STREAM);
         return 0;
     }
@@ -662,10 +675,8 @@ static void h2_shutdown(struct conn *c)
         nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, shutdown_ping);
         net_timer_set(c->r, &c->timer, uv_now(&c->r->loop) + SHUTDOWN_ACK_MS);
     } else if (h->phase == H2_NOTICED) {
-        h->phase = H2_GOING;
         net_timer_off(c->r, &c->timer);
-        nghttp2_submit_goaway(h->session, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(h->session),
-                              NGHTTP2_NO_ERROR, NULL, 0);
+        submit_final_goaway(h, NGHTTP2_NO_ERROR, (struct bytes){0});
     }
     conn_mark_dirty(c);
 }

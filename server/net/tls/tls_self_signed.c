@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/buf.h"
-#include "base/os/folders.h"
 #include "base/mem.h"
+#include "base/os/folders.h"
 #include "server/net/tls/tls_peer.h"
 
 enum { SERIAL_BYTES = 16 };

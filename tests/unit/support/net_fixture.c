@@ -854,6 +854,10 @@ static void note_frame(struct peer *p, uint8_t type, uint8_t flags, int32_t stre
         else if ((flags & NGHTTP2_FLAG_ACK) == 0)
             peer_frame(p, NGHTTP2_PING, NGHTTP2_FLAG_ACK, 0, b);
         break;
+    case NGHTTP2_WINDOW_UPDATE:
+        if (stream != 0)
+            p->granted_bytes += be32_decode(b.data);
+        break;
     case NGHTTP2_SETTINGS:
         for (size_t i = 0; p->show_all && i + 6 <= b.len; i += 6)
             buf_printf(&p->text, "SETTING %u=%u\n", b.data[i + 1], be32_decode(b.data + i + 2));

@@ -68,6 +68,7 @@ struct peer {
     struct buf in, text, block; /* block: of headers that go on in the next frame */
     bool block_ends_stream;
     bool show_all, closed; /* show_all: SETTINGS, WINDOW_UPDATE and PING too */
+    size_t granted_bytes;  /* by the WINDOW_UPDATEs of all streams */
     unsigned pause_us;     /* after every 64 KiB at most that are read */
 };
 

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "storage/rocksdb/kv_fault.h"
 #include "storage/kv/kv_store.h"
+#include "storage/rocksdb/kv_fault.h"
 #include "tests/fake/memory_backend.h"
 #include "tests/unit/support/leak_check.h"
 

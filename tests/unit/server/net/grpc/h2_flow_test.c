@@ -261,3 +261,84 @@ Test(h2_flow, a_reader_that_has_died_loses_its_connection)
     peer_close(&p);
     net_fixture_stop(f);
 }
+
+/* Until it has read the server's SETTINGS, a client assumes a stream window of 65,535 bytes. */
+Test(h2_flow, a_request_that_began_before_the_settings_gets_the_window_to_finish)
+{
+    enum { WINDOW_BYTES = 16384, PREFIX_BYTES = 5 };
+    static const uint32_t sizes[] = {17000, 25000, 40000, 49000, 60000, 70000, 90000};
+    static uint8_t first_frame[WINDOW_BYTES];
+
+    for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
+        struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){.memory.request_bytes = 1 << 20});
+        struct peer p;
+
+        peer_open(&p, net_fixture_dial(f));
+        p.show_all = true;
+        be32_encode(first_frame + 1, sizes[i]);
+        peer_request(&p, 1, UNARY, NULL, false);
+        peer_frame(&p, NGHTTP2_DATA, 0, 1, bytes_of(first_frame, sizeof first_frame));
+        cr_assert(strstr(peer_await(&p, "SETTING 4="), "SETTING 4=16384\n") != NULL);
+        peer_frame(&p, NGHTTP2_SETTINGS, NGHTTP2_FLAG_ACK, 0, (struct bytes){0});
+        for (int round = 0; round < 2; round++) { /* the first PING may overtake a WINDOW_UPDATE */
+            peer_forget(&p);
+            peer_frame(&p, NGHTTP2_PING, 0, 0, BYTES_LIT("12345678"));
+            peer_await(&p, "PING ack");
+        }
+        cr_expect_geq(WINDOW_BYTES + p.granted_bytes, PREFIX_BYTES + sizes[i], "%u bytes: %zu granted", sizes[i],
+                      p.granted_bytes);
+        peer_close(&p);
+        net_fixture_stop(f);
+    }
+}
+
+/* A client sends every stream above the GOAWAY's ID again, on another connection. */
+Test(h2_flow, a_call_that_a_goaway_leaves_out_is_not_carried_out)
+{
+    for (int shutdown = 0; shutdown < 2; shutdown++) {
+        struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){0});
+        struct buf out = {0};
+        struct peer p;
+
+        peer_open(&p, net_fixture_dial(f));
+        p.show_all = true;
+        peer_await(&p, "SETTING");
+        if (shutdown) {
+            net_fixture_close(f, 30000);
+            peer_await(&p, "PING");
+            peer_encode_frame(&out, NGHTTP2_PING, NGHTTP2_FLAG_ACK, 0, BYTES_LIT("\1\6\1\10\0\3\3\11"));
+        }
+        for (int i = 0; i < 4 && !shutdown; i++)
+            peer_encode_frame(&out, NGHTTP2_PING, 0, 0, BYTES_LIT("12345678"));
+        peer_encode_request(&p, &out, 1, UNARY, NULL, false);
+        peer_encode_frame(&out, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, 1, BYTES_LIT("\0\0\0\0\1x"));
+        peer_send(&p, buf_bytes(&out));
+        cr_expect(strstr(peer_await(&p, "CLOSED"), "GOAWAY 0 ") != NULL, "%s", p.text.data);
+        cr_expect_eq(net_fixture_counters(f).messages, 0, "%s", shutdown ? "shutdown" : "too many pings");
+        buf_deinit(&out);
+        peer_close(&p);
+        net_fixture_stop(f);
+    }
+}
+
+/* The loop's cached time is older than a request that it reads late. */
+Test(h2_flow, a_deadline_counts_from_when_the_call_was_read)
+{
+    enum { NAP_MS = 100, TIMEOUT_MS = 200 };
+    struct net_fixture *f = net_fixture_start(&(struct net_fixture_options){0});
+    struct buf out = {0};
+    struct peer p;
+    uint64_t sent_ns;
+
+    peer_open(&p, net_fixture_dial(f));
+    peer_encode_request(&p, &out, 1, UNARY, NULL, false);
+    peer_encode_frame(&out, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, 1, BYTES_LIT("\0\0\0\0\10nap00100"));
+    peer_encode_request(&p, &out, 3, UNARY, (struct header[]){{"grpc-timeout", "200m"}, {0}}, false);
+    sent_ns = runtime_fresh_ns();
+    peer_send(&p, buf_bytes(&out));
+    cr_expect(strstr(peer_await(&p, "RST 3"), "RST 3 8") != NULL);
+    cr_expect_geq((runtime_fresh_ns() - sent_ns) / 1000000, NAP_MS + TIMEOUT_MS);
+    buf_deinit(&out);
+    peer_close(&p);
+    net_fixture_stop(f);
+}
