@@ -193,7 +193,7 @@ void node_await_late(struct node *n, struct node_request *r);
  * node_read_forget(). */
 struct node_read {
     struct list link;
-    uint64_t arrived_ms;
+    uint64_t deadline_ms;
     void (*done)(struct node_read *r, enum status status); /* OK: the newest view is fresh enough */
 };
 /* Whether a read may be served at once; else node_read(). */

@@ -255,7 +255,7 @@ void node_lease_call(struct node *n, struct lease_call *c)
     c->node = n;
     c->ask_id = c->commit = 0;
     c->arrived_ms = call_ms(n);
-    c->deadline_ms = n->now_ms + n->o.request_timeout_ms;
+    c->deadline_ms = node_request_deadline_ms(n);
     list_init(&c->waiter.link);
     list_add_tail(&calls_of(n)->calls, &c->link);
 }

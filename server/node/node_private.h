@@ -53,6 +53,9 @@ void node_raft_failed(struct node *n, err_t err);
 void node_tell_raft(struct node *n, const struct applied_run *run);
 struct stage_work *node_raft_work(const struct node *n);
 
+/* For a request that arrives now. now_ms will not do: the process may have been paused since the last event. */
+uint64_t node_request_deadline_ms(const struct node *n);
+
 /* the id of a question to another member */
 uint64_t node_next_ask(struct node *n);
 /* every other one has said so, or is an etcd */

@@ -135,7 +135,7 @@ enum status node_member_promote(struct node *n, struct member_change *c, uint64_
     c->after_index = n->status.commit;
     if (n->status.role == RAFT_LEADER && n->status.applied >= c->after_index)
         return node_promote_here(n, c);
-    c->deadline_ms = n->now_ms + n->o.request_timeout_ms;
+    c->deadline_ms = node_request_deadline_ms(n);
     list_add_tail(&promotions_of(n)->changes, &c->link);
     return STATUS_OK;
 }

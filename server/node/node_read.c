@@ -35,7 +35,7 @@ void node_read(struct node *n, struct node_read *r)
 {
     struct reads *q = reads_of(n);
 
-    r->arrived_ms = n->now_ms;
+    r->deadline_ms = node_request_deadline_ms(n);
     list_add_tail(MUTANT(READ_JOINS_ANSWERED) && q->ask_id != 0 ? &q->asked : &q->arrived, &r->link);
 }
 
@@ -122,7 +122,7 @@ static void time_out(struct node *n, struct list *reads)
     while (!list_empty(reads)) {
         struct node_read *r = LIST_ENTRY(reads->next, struct node_read, link);
 
-        if (n->now_ms < r->arrived_ms + n->o.request_timeout_ms)
+        if (n->now_ms < r->deadline_ms)
             return;
         list_remove(&r->link);
         r->done(r, STATUS_TIMEOUT);
@@ -171,20 +171,20 @@ static void timeout(struct node *n)
     turn(n);
 }
 
-static uint64_t first_deadline(const struct node *n, const struct list *reads)
+static uint64_t first_deadline(const struct list *reads)
 {
     if (list_empty(reads))
         return UINT64_MAX;
-    return LIST_ENTRY(reads->next, struct node_read, link)->arrived_ms + n->o.request_timeout_ms;
+    return LIST_ENTRY(reads->next, struct node_read, link)->deadline_ms;
 }
 
 static uint64_t deadline_ms(const struct node *n)
 {
     const struct reads *q = reads_of(n);
-    uint64_t at = first_deadline(n, &q->arrived), next = first_deadline(n, &q->asked);
+    uint64_t at = first_deadline(&q->arrived), next = first_deadline(&q->asked);
 
     at = next < at ? next : at;
-    next = first_deadline(n, &q->confirmed);
+    next = first_deadline(&q->confirmed);
     at = next < at ? next : at;
     return list_empty(&q->asked) || q->ask_again_ms > at ? at : q->ask_again_ms;
 }
@@ -199,15 +199,15 @@ static void stop(struct node *n)
 }
 
 /* Each list is in the order of arrival: only its first can be late. */
-static void check_list(const struct node *n, const struct list *reads)
+static void check_list(const struct list *reads)
 {
     uint64_t before = 0;
 
     LIST_EACH(it, reads) {
         const struct node_read *r = LIST_ENTRY(it, struct node_read, link);
         assert(it->next->prev == it);
-        assert(r->arrived_ms >= before && r->arrived_ms <= n->now_ms);
-        before = r->arrived_ms;
+        assert(r->deadline_ms >= before);
+        before = r->deadline_ms;
     }
 }
 
@@ -215,9 +215,9 @@ static void check(const struct node *n)
 {
     const struct reads *q = reads_of(n);
 
-    check_list(n, &q->arrived);
-    check_list(n, &q->asked);
-    check_list(n, &q->confirmed);
+    check_list(&q->arrived);
+    check_list(&q->asked);
+    check_list(&q->confirmed);
     if (q->ask_id != 0)
         assert(n->status.leader != 0);
 }

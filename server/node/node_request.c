@@ -74,7 +74,7 @@ static void await(struct node *n, struct node_request *r, uint64_t id, size_t by
     r->held_reply = (struct buf){0};
     memset(&r->submitted, 0, sizeof r->submitted);
     r->arrived_ms = n->now_ms;
-    r->timeout_ms = n->now_ms + n->o.request_timeout_ms;
+    r->timeout_ms = node_request_deadline_ms(n);
     q->bytes += r->charged;
     u64_map_set(&q->by_id, id, r);
     list_add_tail(with, &r->link);
@@ -143,14 +143,15 @@ void node_forget(struct node *n, struct node_request *r)
     buf_deinit(&r->held_reply);
 }
 
-/* What etcd says depends on what it knows of the leader: docs/etcd/errors.md 2. */
+/* What etcd says depends on what it knows of the leader: docs/etcd/errors.md 2. Its client repeats a write after
+ * STATUS_DEADLINE, so that is only for a proposal that Raft never took, and that timeout() has dropped. */
 static enum status timeout_status(const struct node *n, const struct node_request *r)
 {
     uint64_t elections_ms = 2 * (uint64_t)n->o.raft.election_ms;
     uint64_t leader = n->status.leader;
 
     if (leader == 0)
-        return n->leader_lost_ms <= r->arrived_ms ? STATUS_DEADLINE : STATUS_TIMEOUT;
+        return r->submitted.leader == 0 && n->leader_lost_ms <= r->arrived_ms ? STATUS_DEADLINE : STATUS_TIMEOUT;
     if (r->arrived_ms < n->leader_since_ms && r->arrived_ms + elections_ms > n->leader_since_ms)
         return STATUS_TIMEOUT_LEADER_LOST;
     if (leader == n->o.member_id ? !n->alone && n->status.confirmed_ms < r->arrived_ms
@@ -396,7 +397,9 @@ static bool may_be_submitted(const struct node *n, const struct queued *q)
 
 static bool is_awaited(const struct node *n, const struct queued *q)
 {
-    return n->now_ms < q->at_ms + n->o.request_timeout_ms;
+    const struct node_request *r = q->request_id == 0 ? NULL : u64_map_get(&requests_of(n)->by_id, q->request_id);
+
+    return n->now_ms < (r != NULL ? r->timeout_ms : q->at_ms + n->o.request_timeout_ms);
 }
 
 /* What is sent to a leader that is not there is lost, and its client waits for nothing. */
@@ -534,8 +537,8 @@ static void applied(struct node *n, const struct applied_run *run)
 
 static void timeout(struct node *n)
 {
+    sieve_proposals(n, is_awaited); /* first: it looks up the requests */
     time_out_requests(n);
-    sieve_proposals(n, is_awaited);
 }
 
 static void deinit(struct node *n)

@@ -16,6 +16,11 @@ uint64_t node_fresh_ms(const struct node *n)
     return n->o.fresh_ms == NULL ? n->now_ms : n->o.fresh_ms(n->o.ctx);
 }
 
+uint64_t node_request_deadline_ms(const struct node *n)
+{
+    return node_fresh_ms(n) + n->o.request_timeout_ms;
+}
+
 uint64_t node_term(const struct node *n)
 {
     return kv_view_term(n->view);

@@ -33,7 +33,7 @@ enum status node_move_leader(struct node *n, struct node_transfer *t, uint64_t t
     if (target != n->o.member_id && node_try_step(n, &event) != OK)
         return STATUS_BAD_TRANSFEREE;
     t->target = target;
-    t->deadline_ms = n->now_ms + n->o.request_timeout_ms;
+    t->deadline_ms = node_request_deadline_ms(n);
     list_add_tail(transfers_of(n), &t->link);
     return STATUS_OK;
 }
