@@ -10,6 +10,7 @@
 #include "base/mem.h"
 
 enum { ANSWER_BYTES_MAX = 65535, SRV_FIXED_BYTES = 6 /* priority, weight and port, before the host */ };
+enum { RCODE_AT = 3, RCODE_MASK = 0x0f }; /* in the header of a response */
 
 static bool is_host(const char *name)
 {
@@ -65,31 +66,80 @@ err_t srv_decode(struct arena *arena, struct bytes answer, const struct srv_reco
     return OK;
 }
 
+struct search {
+    struct __res_state resolver;
+    uint8_t answer[ANSWER_BYTES_MAX];
+    int len;     /* of the answer; -1: none yet */
+    int failure; /* h_errno of a query that gave no verdict; 0: none */
+};
+
+/* A server without an upstream refuses every name that it does not know. The resolver reports that like a timeout, but leaves
+ * the response in the buffer. */
+static void note_miss(struct search *s)
+{
+    const int why = s->resolver.res_h_errno;
+
+    if (why != HOST_NOT_FOUND && why != NO_DATA && (s->answer[RCODE_AT] & RCODE_MASK) != ns_r_refused)
+        s->failure = why;
+}
+
+/* `domain` may be NULL. */
+static void query(struct search *s, const char *name, const char *domain)
+{
+    if (s->len >= 0)
+        return;
+    s->answer[RCODE_AT] = 0;
+    s->len = res_nquerydomain(&s->resolver, name, domain, ns_c_in, ns_t_srv, s->answer, sizeof s->answer);
+    if (s->len < 0)
+        note_miss(s);
+}
+
+/* In the order of res_nsearch(), which would give up at the first refusal or timeout. */
+static void search(struct search *s, const char *name)
+{
+    const bool is_absolute = name[strlen(name) - 1] == '.';
+    char *const *domains = s->resolver.dnsrch;
+    size_t dots = 0, count = 0;
+
+    for (const char *p = name; *p != '\0'; p++)
+        dots += *p == '.';
+    if (is_absolute || dots >= s->resolver.ndots)
+        query(s, name, NULL);
+    if (is_absolute)
+        return;
+    for (; count < MAXDNSRCH && domains[count] != NULL; count++)
+        query(s, name, domains[count]);
+    if (dots < s->resolver.ndots)
+        query(s, name, NULL);
+    if (s->len < 0 && count == MAXDNSRCH) /* only the resolver knows the rest of a longer list */
+        s->len = res_nsearch(&s->resolver, name, ns_c_in, ns_t_srv, s->answer, sizeof s->answer);
+}
+
 err_t srv_look_up(struct arena *arena, const char *service, const char *domain, char *report, size_t report_size,
                   const struct srv_record **out, size_t *count)
 {
-    uint8_t *answer = mem_alloc(ANSWER_BYTES_MAX);
-    struct __res_state resolver = {0};
+    struct search *s = mem_zalloc(sizeof *s);
     char name[NS_MAXDNAME];
-    int len = -1, why = NETDB_INTERNAL;
     err_t err = OK;
 
-    if (snprintf(name, sizeof name, "_%s._tcp.%s", service, domain) >= (int)sizeof name)
-        why = NO_RECOVERY;
-    else if (res_ninit(&resolver) == 0) {
-        len = res_nsearch(&resolver, name, ns_c_in, ns_t_srv, answer, ANSWER_BYTES_MAX);
-        why = resolver.res_h_errno;
-        res_nclose(&resolver);
+    s->len = -1;
+    if (snprintf(name, sizeof name, "_%s._tcp.%s", service, domain) >= (int)sizeof name) {
+        s->failure = NO_RECOVERY;
+    } else if (res_ninit(&s->resolver) != 0) {
+        s->failure = NETDB_INTERNAL;
+    } else {
+        search(s, name);
+        res_nclose(&s->resolver);
     }
-    if (len >= 0)
-        err = srv_decode(arena, bytes_of(answer, (size_t)len), out, count);
-    else if (why == HOST_NOT_FOUND || why == NO_DATA)
+    if (s->len >= 0)
+        err = srv_decode(arena, bytes_of(s->answer, (size_t)s->len), out, count);
+    else if (s->failure == 0)
         *count = 0;
     else
         err = ERR_IO;
-    mem_free(answer);
     if (err != OK)
         snprintf(report, report_size, "looking up the SRV records of %s: %s", name,
-                 err == ERR_IO ? hstrerror(why) : err_text(err));
+                 err == ERR_IO ? hstrerror(s->failure) : err_text(err));
+    mem_free(s);
     return err;
 }

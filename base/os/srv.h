@@ -16,7 +16,7 @@ struct srv_record {
     uint16_t port;
 };
 
-/* Those of _SERVICE._tcp.DOMAIN, in the order of the answer; none is no error. They live in
+/* Those of _SERVICE._tcp.DOMAIN, in the order of the answer; none is no error, and neither is a refusal. They live in
  * `arena`. Waits for DNS. `report` says what went wrong. */
 MUST_CHECK err_t srv_look_up(struct arena *arena, const char *service, const char *domain, char *report,
                              size_t report_size, const struct srv_record **out, size_t *count);

@@ -3,8 +3,8 @@
 #include <openssl/err.h>
 #include <stdio.h>
 
-#include "base/tls/trust.h"
 #include "base/os/unreadable.h"
+#include "base/tls/trust.h"
 
 /* OpenSSL would look for the chain in every handshake, check its signatures, and send the root, too. */
 static void set_chain(SSL_CTX *ssl)

@@ -15,8 +15,8 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include "base/os/file_stamp.h"
 #include "base/list.h"
+#include "base/os/file_stamp.h"
 #include "base/tls/tls_wire.h"
 #include "base/tls/trust.h"
 #include "base/url.h"

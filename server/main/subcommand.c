@@ -114,8 +114,10 @@ static err_t find_endpoints(const struct line *l, struct logger *logger, struct 
 
     if (line_has(l, "discovery-srv")) {
         err = discover(l, "etcd-client-ssl", "https://", logger, e, report, size);
-        if (err == OK && line_has(l, "insecure-discovery"))
-            err = discover(l, "etcd-client", "http://", logger, e, report, size);
+        if (line_has(l, "insecure-discovery") && discover(l, "etcd-client", "http://", logger, e, report, size) != OK)
+            err = ERR_IO;
+        if (e->count > 0) /* as with etcd, either lookup may fail if the other finds endpoints */
+            err = OK;
     } else {
         for (const char *p = line_text(l, "endpoints"); *p != '\0'; p += strcspn(p, ","), p += *p == ',')
             add_endpoint(e, p, strcspn(p, ","));

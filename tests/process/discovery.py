@@ -13,6 +13,10 @@ _etcd-server._tcp.pair.test SRV 0 0 {0} one.test
 _etcd-server._tcp.pair.test SRV 0 0 {1} two.test
 _etcd-server-ssl._tcp.tls.test SRV 0 0 {0} one.test
 _etcd-server-blue._tcp.named.test SRV 0 0 {0} one.test
+_etcd-server-ssl-blue._tcp.named.test RCODE 5
+_etcd-server-blue._tcp.named.other.test RCODE 5
+_etcd-server-ssl._tcp.failing.test RCODE 2
+_etcd-server._tcp.failing.test SRV 0 0 {0} one.test
 _etcd-server._tcp.away.test SRV 0 0 {1} two.test
 _etcd-server._tcp.homeless.test SRV 0 0 {0} one.test
 _etcd-server._tcp.homeless.test SRV 0 0 {1} nowhere.test
@@ -62,7 +66,8 @@ def members_from_dns():
 
 REFUSED = {"tls": "--initial-advertise-peer-urls has http://one.test", "none": "has no SRV records", "away": "couldn't find local name",
            "homeless": "nowhere.test", "comma": "malformed", "port": "malformed", "silent": "_etcd-server", "short": "_etcd-server",
-           "loop": "_etcd-server._tcp.loop.test", "crowd": "couldn't find local name"}
+           "loop": "_etcd-server._tcp.loop.test", "crowd": "couldn't find local name",
+           "failing": "_etcd-server-ssl._tcp.failing.test"}  # the records that it did find may be a part of the cluster
 
 
 @test

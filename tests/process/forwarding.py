@@ -5,7 +5,7 @@ import signal
 import socket
 import threading
 
-from testlib import ETCD, ORLOP, PATIENCE, Room, Server, ended, etcdctl, expect, free_ports, started, test, urls
+from testlib import ETCD, ORLOP, ORLOPCTL, PATIENCE, Room, Server, attempt, ended, etcdctl, expect, free_ports, started, test, urls
 from listener import Listener
 
 
@@ -111,11 +111,15 @@ def what_a_gateway_refuses():
 
 @test
 def a_gateway_finds_members_by_dns():
-    with Room("_etcd-client._tcp.pair.test SRV 0 0 7 one.test\none.test A 127.0.0.1\n") as room:
+    with Room("_etcd-client._tcp.pair.test SRV 0 0 7 one.test\none.test A 127.0.0.1\n"
+              "_etcd-client._tcp.half.test SRV 0 0 7 one.test\n_etcd-client-ssl._tcp.half.test RCODE 2\n") as room:
         if not room.there:
             print("no namespaces here: not tried")
             return
-        with Server(["gateway", "start", "--discovery-srv=pair.test", "--insecure-discovery"], wrap=room.wrap) as s:
-            expect(s.becomes_ready() and '"endpoints":["one.test:7"]' in s.text(), s.text())
+        for domain in "pair.test", "half.test":
+            with Server(["gateway", "start", f"--discovery-srv={domain}", "--insecure-discovery"], wrap=room.wrap) as s:
+                expect(s.becomes_ready() and '"endpoints":["one.test:7"]' in s.text(), s.text())
+        tried = attempt(*room.wrap, ORLOPCTL, "--discovery-srv=half.test", "--dial-timeout=100ms", "endpoint", "health")
+        expect("one.test:7" in tried.stdout + tried.stderr, f"orlopctl: {tried.stderr}")
         status, _, err = ended(["gateway", "start", "--discovery-srv=pair.test"], wrap=room.wrap)
         expect(status == 1 and "no endpoints found" in err, err)

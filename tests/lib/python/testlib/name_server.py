@@ -1,6 +1,6 @@
 """A name server on 127.0.0.1:53 of the caller's own network namespace: python3 dns.py FILE, with lines of NAME TYPE VALUE.
 
-Types: `A 127.0.0.1`; `SRV 0 0 2380 host`; `RAW hex`, sent instead of any answer; `SILENT`. A name that is not there does not exist."""
+Types: `A 127.0.0.1`; `SRV 0 0 2380 host`; `RAW hex`, sent instead of any answer; `SILENT`; `RCODE 5`, an error. A name that is not there does not exist."""
 import re
 import socket
 import struct
@@ -36,6 +36,8 @@ def answer(packet: bytes, rows: list[list[str]]) -> bytes | None:
     for row in mine:
         if row[1] == "RAW":
             return packet[:2] + bytes.fromhex(row[2])
+        if row[1] == "RCODE":
+            return packet[:2] + struct.pack(">HHHHH", 0x8180 | int(row[2]), 1, 0, 0, 0) + asked
     found = [data(row[1], row[2:]) for row in mine if CODES[row[1]] == code]
     head = packet[:2] + struct.pack(">HHHHH", 0x8180 if mine else 0x8183, 1, len(found), 0, 0)
     return head + asked + b"".join(b"\xc0\x0c" + struct.pack(">HHIH", code, 1, 1, len(d)) + d for d in found)
