@@ -69,5 +69,6 @@ def the_service_does_not_start_empty_beside_misplaced_data():
 def the_unit_neither_gives_up_nor_blocks_its_caller():
     unit = Machine().unit()
     expect_equal((unit["Restart"], unit["StartLimitIntervalSec"], unit["TimeoutStartSec"]), ("on-failure", "0", "infinity"), "restarts")
+    expect_equal(unit["RestartForceExitStatus"].split(), ["SIGHUP", "SIGINT", "SIGTERM"], "signals after which it restarts")
     job, stop = (int(unit[name].removesuffix("s")) for name in ("JobRunningTimeoutSec", "TimeoutStopSec"))
     expect(stop < job, "a restart job that times out while the service stops would never start it")
