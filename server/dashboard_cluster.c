@@ -6,8 +6,8 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "server/dashboard_state.h"
-#include "server/node/node_compare.h"
 #include "server/metrics/process_stats.h"
+#include "server/node/node_compare.h"
 #include "server/server_backup.h"
 
 enum { POLL_TIMEOUT_MS = 5000, REPORT_AGE_MS_MAX = 10000 };

@@ -9,9 +9,9 @@
 #ifndef ORLOP_SERVER_SERVER_SNAPSHOT_H
 #define ORLOP_SERVER_SERVER_SNAPSHOT_H
 
+#include "server/metrics/snapshot_stats.h"
 #include "server/node/node.h"
 #include "server/peers/peers.h"
-#include "server/metrics/snapshot_stats.h"
 
 /* --- out --- */
 

@@ -47,8 +47,7 @@ static void describe(struct join_member *m, const struct member_info *moved, boo
     snprintf(m->status + strlen(m->status), sizeof m->status - strlen(m->status), "%s",
              !has_leader                        ? no_leader
              : moved != NULL || wants_promotion ? joiner_status(m->joiner)
-                                                : "catching up with the leader; if its data directory is an older "
-                                                  "copy, it never will: start it with an empty one");
+                                                : "catching up with the leader");
 }
 
 static void describe_taken_name(struct join_member *m, const struct member_info *row, const struct member_info *owner)

@@ -4,8 +4,8 @@
 #define ORLOP_SERVER_METRICS_PEERS_H
 
 #include "server/metrics/metrics.h"
-#include "server/peers/peers.h"
 #include "server/metrics/snapshot_stats.h"
+#include "server/peers/peers.h"
 
 /* Just before rendering. The histograms stay borrowed as long as `m` lives. */
 void metrics_set_peers(struct metrics *m, uint64_t local_id, const struct peer_stats *peers, size_t count);

@@ -2,8 +2,8 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "server/rpc/services/db_stream.h"
 #include "server/rpc/rpc_private.h"
+#include "server/rpc/services/db_stream.h"
 
 enum {
     SNAPSHOTS_MAX = 4,
