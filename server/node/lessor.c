@@ -8,14 +8,19 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 
+struct lease_waiters {
+    struct list end, renewals; /* for its end; for a renewal to be possible */
+    bool is_stale;             /* the lease is in lessor.stale, or was taken from there */
+};
+
+/* There may be millions, so it is kept small. */
 struct lease {
-    /* key: when to look at it next = the end, or the next try of a revocation */
+    /* key: when to look at it next = the end, or the next try of a revocation; tie: its ID */
     struct heap_entry entry;
-    int64_t id, ttl;
+    int64_t ttl;
     int64_t checkpoint; /* seconds that a next leader would give it; 0: the TTL */
     uint64_t expires_ms;
-    struct list waiters, renewals; /* for its end; for a renewal to be possible */
-    bool is_stale;                 /* in lessor.stale, or taken from there */
+    struct lease_waiters *waiters; /* NULL: there never was one */
 };
 
 /* A million are gone within a minute, and there is time for others. */
@@ -25,6 +30,29 @@ enum { SPREAD_FROM = 1000 };
 static struct lease *lease_of(struct heap_entry *e)
 {
     return LIST_ENTRY(e, struct lease, entry);
+}
+
+static int64_t id_of(const struct lease *lease)
+{
+    return (int64_t)lease->entry.tie;
+}
+
+static struct lease_waiters *waiters_of(struct lease *lease)
+{
+    assert(lease != NULL);
+    if (lease->waiters == NULL) {
+        lease->waiters = mem_alloc(sizeof *lease->waiters);
+        lease->waiters->is_stale = false;
+        list_init(&lease->waiters->end);
+        list_init(&lease->waiters->renewals);
+    }
+    return lease->waiters;
+}
+
+static void lease_free(struct lease *lease)
+{
+    mem_free(lease->waiters);
+    mem_free(lease);
 }
 
 static struct lease *find(const struct lessor *l, int64_t id)
@@ -44,7 +72,7 @@ void lessor_deinit(struct lessor *l)
 
     while ((e = heap_min(&l->by_expiry)) != NULL) {
         heap_remove(&l->by_expiry, e);
-        mem_free(lease_of(e));
+        lease_free(lease_of(e));
     }
     heap_deinit(&l->by_expiry);
     mem_free(l->stale);
@@ -56,11 +84,8 @@ void lessor_grant(struct lessor *l, int64_t id, int64_t ttl, uint64_t now_ms)
     struct lease *lease = mem_zalloc(sizeof *lease);
 
     assert(find(l, id) == NULL);
-    lease->id = id;
     lease->ttl = ttl;
     lease->entry.tie = (uint64_t)id;
-    list_init(&lease->waiters);
-    list_init(&lease->renewals);
     u64_map_set(&l->leases, (uint64_t)id, lease);
     set_end(l, lease, now_ms + (uint64_t)ttl * 1000);
 }
@@ -78,6 +103,12 @@ static void wake(struct list *waiters)
     }
 }
 
+static void wake_renewals(struct lease *lease)
+{
+    if (lease->waiters != NULL)
+        wake(&lease->waiters->renewals);
+}
+
 void lessor_revoked(struct lessor *l, int64_t id)
 {
     struct lease *lease = u64_map_remove(&l->leases, (uint64_t)id);
@@ -85,9 +116,10 @@ void lessor_revoked(struct lessor *l, int64_t id)
     if (lease == NULL)
         return;
     heap_remove(&l->by_expiry, &lease->entry);
-    wake(&lease->waiters);
-    wake(&lease->renewals);
-    mem_free(lease);
+    if (lease->waiters != NULL)
+        wake(&lease->waiters->end);
+    wake_renewals(lease);
+    lease_free(lease);
 }
 
 static int by_key(const void *a, const void *b)
@@ -142,7 +174,7 @@ enum lease_renewal lessor_renew(struct lessor *l, int64_t id, uint64_t now_ms, i
     if (lease->expires_ms <= now_ms)
         return LEASE_NOT_NOW;
     if (lease->checkpoint != 0) {
-        if (!lease->is_stale)
+        if (!waiters_of(lease)->is_stale)
             lessor_give_stale(l, &id, 1);
         return LEASE_NOT_NOW;
     }
@@ -153,24 +185,18 @@ enum lease_renewal lessor_renew(struct lessor *l, int64_t id, uint64_t now_ms, i
 
 void lessor_wait(struct lessor *l, int64_t id, struct lease_waiter *w)
 {
-    struct lease *lease = find(l, id);
-
-    assert(lease != NULL);
-    list_add_tail(&lease->waiters, &w->link);
+    list_add_tail(&waiters_of(find(l, id))->end, &w->link);
 }
 
 void lessor_wait_renewal(struct lessor *l, int64_t id, struct lease_waiter *w)
 {
-    struct lease *lease = find(l, id);
-
-    assert(lease != NULL);
-    list_add_tail(&lease->renewals, &w->link);
+    list_add_tail(&waiters_of(find(l, id))->renewals, &w->link);
 }
 
 void lessor_wake_renewals(struct lessor *l)
 {
     for (size_t i = 0; i < l->by_expiry.count; i++)
-        wake(&lease_of(l->by_expiry.slots[i])->renewals);
+        wake_renewals(lease_of(l->by_expiry.slots[i]));
 }
 
 /* --- checkpoints ------------------------------------------------------------------------------ */
@@ -182,9 +208,10 @@ void lessor_checkpoint(struct lessor *l, int64_t id, int64_t seconds)
     if (lease == NULL)
         return;
     lease->checkpoint = seconds;
-    lease->is_stale = false;
+    if (lease->waiters != NULL)
+        lease->waiters->is_stale = false;
     if (seconds == 0)
-        wake(&lease->renewals);
+        wake_renewals(lease);
 }
 
 void lessor_give_stale(struct lessor *l, const int64_t *ids, size_t count)
@@ -198,7 +225,7 @@ void lessor_give_stale(struct lessor *l, const int64_t *ids, size_t count)
             l->stale_cap = l->stale_cap == 0 ? 16 : 2 * l->stale_cap;
             l->stale = mem_realloc_array(l->stale, l->stale_cap, sizeof *l->stale);
         }
-        lease->is_stale = true;
+        waiters_of(lease)->is_stale = true;
         l->stale[l->stale_count++] = ids[i];
     }
 }
@@ -228,7 +255,7 @@ size_t lessor_drifted(const struct lessor *l, uint64_t now_ms, int64_t drift_s, 
         int64_t left = lease->expires_ms > now_ms ? (int64_t)((lease->expires_ms - now_ms + 999) / 1000) : 0;
 
         if (left > drift_s && agreed(lease) - left >= drift_s)
-            out[count++] = (struct lease_left){lease->id, left};
+            out[count++] = (struct lease_left){id_of(lease), left};
     }
     return count;
 }
@@ -250,8 +277,8 @@ size_t lessor_take_expired(struct lessor *l, uint64_t now_ms, int64_t *ids, size
     size_t n = 0;
 
     while (n < max && (e = heap_min(&l->by_expiry)) != NULL && e->key <= now_ms) {
-        if (!MUTANT(LEASE_FORGOTTEN) || lease_of(e)->id % 8 != 0)
-            ids[n++] = lease_of(e)->id;
+        if (!MUTANT(LEASE_FORGOTTEN) || id_of(lease_of(e)) % 8 != 0)
+            ids[n++] = id_of(lease_of(e));
         heap_set(&l->by_expiry, e, now_ms + LEASE_REVOKE_RETRY_MS);
     }
     return n;
@@ -289,7 +316,7 @@ void lessor_list(const struct lessor *l, int64_t *ids)
 
     for (size_t i = 0; i < count; i++) {
         const struct lease *lease = lease_of(l->by_expiry.slots[i]);
-        all[i] = (struct id_and_end){lease->expires_ms, lease->id};
+        all[i] = (struct id_and_end){lease->expires_ms, id_of(lease)};
     }
     if (count > 1)
         qsort(all, count, sizeof *all, by_end);

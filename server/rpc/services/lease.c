@@ -159,32 +159,38 @@ void lease_time_to_live(struct grpc_call *call, struct rpc_server *s, struct byt
     node_lease_call(s->node, &t->ask);
 }
 
+/* Encoded by hand, because a struct for each lease would take five times the memory of the response. */
+static void reply_leases(struct grpc_call *call, struct rpc_server *s)
+{
+    const struct wire_header header = node_header(s->node);
+    const struct lessor *lessor = node_lessor(s->node);
+    const size_t count = lessor_count(lessor);
+    int64_t *ids = mem_realloc_array(NULL, count + 1, sizeof *ids);
+    struct buf reply = {0}, one = {0};
+
+    lessor_list(lessor, ids);
+    wire_append_header(&reply, WIRE_TAG(1), &header);
+    for (size_t i = 0; i < count; i++) {
+        buf_clear(&one);
+        wire_append_uint(&one, 1, (uint64_t)ids[i]);
+        wire_append_bytes(&reply, WIRE_TAG(2), buf_bytes(&one));
+    }
+    mem_free(ids);
+    rpc_reply(call, buf_bytes(&reply));
+    buf_deinit(&one);
+    buf_deinit(&reply);
+}
+
 void lease_leases(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
-    Etcdserverpb__LeaseLeasesResponse reply = ETCDSERVERPB__LEASE_LEASES_RESPONSE__INIT;
-    const struct lessor *lessor = node_lessor(s->node);
-    struct arena *arena = grpc_call_arena(call);
-    size_t count = lessor_count(lessor);
-    enum status status = may_read_all_keys(call, s);
-    int64_t *ids;
+    const enum status status = may_read_all_keys(call, s);
 
     if (rpc_decode(call, &etcdserverpb__lease_leases_request__descriptor, message) == NULL)
         return;
-    if (status != STATUS_OK) {
+    if (status == STATUS_OK)
+        reply_leases(call, s);
+    else
         rpc_finish(call, status);
-        return;
-    }
-    ids = arena_alloc(arena, (count + 1) * sizeof *ids);
-    lessor_list(lessor, ids);
-    reply.header = rpc_header(call, s);
-    reply.n_leases = count;
-    reply.leases = arena_alloc(arena, (count + 1) * sizeof *reply.leases);
-    for (size_t i = 0; i < count; i++) {
-        reply.leases[i] = arena_alloc(arena, sizeof **reply.leases);
-        etcdserverpb__lease_status__init(reply.leases[i]);
-        reply.leases[i]->id = ids[i];
-    }
-    rpc_reply_pb(call, &reply.base);
 }
 
 /* --- LeaseKeepAlive -------------------------------------------------------------------------------------------------
