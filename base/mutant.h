@@ -106,6 +106,10 @@
     X(IDS_BEGIN_ANEW, "request ids begin at the same place in each life")                                              \
     X(ALARM_ROW_LOST, "an alarm is not in the batch")                                                                  \
     X(ALARM_IGNORED, "writes are applied although there is no space")                                                  \
+    X(ALARM_ORIGIN_LOST, "the row of an alarm does not say that the quota raised it")                                  \
+    X(ALARM_OF_OPERATOR_CLEARED, "the leader disarms an operator's alarm")                                             \
+    X(ALARM_NEVER_CLEARED, "the quota's alarm stays although the quota has room")                                      \
+    X(QUOTA_COMPACTS_EARLY, "history is compacted although the quota is far away")                                     \
     X(COMPACTS_YOUNG, "the leader compacts what was written last")                                                     \
     X(LEASE_UNCHECKED, "keys are attached to leases that are not there")                                               \
     X(LEASE_FORGOTTEN, "one lease of eight never ends")                                                                \

@@ -88,9 +88,12 @@
     X(STATUS_ANSWER_TOO_LARGE, 8,                                                                                      \
       "orlop: a sorted, filtered or compressed answer this large is refused; use limit and pages")                     \
     X(STATUS_WRITE_TOO_LARGE, 8,                                                                                       \
-      "orlop: this write needs more memory than this member has for one; delete or read fewer keys at a time")         \
+      "orlop: this write needs more memory than this member has for one; touch fewer keys at a time, as orlopctl del " \
+      "--in-parts does, or raise --memory-budget")                                                                     \
     X(STATUS_LEASE_TOO_LARGE, 8,                                                                                       \
       "orlop: this lease has too many keys to expire within --memory-budget; use another lease or raise the budget")   \
+    X(STATUS_TOO_MANY_LEASES, 8,                                                                                       \
+      "orlop: too many leases for this member's --memory-budget; reuse or revoke leases, or raise the budget")         \
     X(STATUS_KEY_TOO_LONG, 8,                                                                                          \
       "orlop: this key is too long for the member's --memory-budget; use a shorter key or raise the budget")           \
     X(STATUS_STORAGE, 13, "orlop: the storage of this member failed; see its log for the cause")                       \

@@ -715,6 +715,9 @@ static err_t start_node(struct server *s)
         .watch_catch_up_bytes = config_memory(c).catch_up / (size_t)c->io_threads, /* each loop has a hub */
         .inflight_bytes_max = config_memory(c).proposals,
         .quota_bytes = c->quota_backend_bytes < 0 ? INT64_MAX : c->quota_backend_bytes,
+        .compact_at_quota = c->auto_compaction_at_quota,
+        .lease_bytes_max = config_memory(c).leases,
+        .clients = &s->clients,
         .strict_reconfig_check = c->strict_reconfig_check,
         .max_learners = c->max_learners,
         .token_ttl_ms = token_ttl_ms(c),

@@ -255,6 +255,7 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
                    .slow_apply_ns = (uint64_t)c->warning_apply_duration,
                    .relaxed = {c->relaxed_prefix.items, c->relaxed_prefix.count}},
         .quota_bytes = c->quota_backend_bytes < 0 ? INT64_MAX : c->quota_backend_bytes,
+        .quota_counts_live_data = c->auto_compaction_at_quota,
         .space = s->space,
         .now_ns = now_ns,
         .logger = logger,

@@ -317,17 +317,23 @@ static void alarm_add(struct applier *a, struct alarm alarm)
     a->alarms[a->alarm_count++] = alarm;
 }
 
+/* An operator's request takes over the quota's alarm, but not the other way round. */
 static void alarm_activate(struct applier *a, struct alarm alarm)
 {
+    const size_t at = alarm_find(a, alarm);
+    const bool marked = alarm.by_quota && !MUTANT(ALARM_ORIGIN_LOST);
     uint8_t key[12];
 
-    if (alarm_find(a, alarm) == a->alarm_count) {
-        alarm_add(a, alarm);
-        if (!MUTANT(ALARM_ROW_LOST))
-            kv_run_meta_put(a->o.store, KV_META_ALARM, alarm_key(key, alarm), (struct bytes){0});
-        a->cluster_changed = true;
-    }
     reply_alarm(a, alarm);
+    if (at == a->alarm_count)
+        alarm_add(a, alarm);
+    else if (a->alarms[at].by_quota && !alarm.by_quota)
+        a->alarms[at] = alarm;
+    else
+        return;
+    if (!MUTANT(ALARM_ROW_LOST))
+        kv_run_meta_put(a->o.store, KV_META_ALARM, alarm_key(key, alarm), bytes_str(marked ? KV_ALARM_BY_QUOTA : ""));
+    a->cluster_changed = true;
 }
 
 static void alarm_deactivate(struct applier *a, struct alarm alarm)
@@ -343,9 +349,9 @@ static void alarm_deactivate(struct applier *a, struct alarm alarm)
     reply_alarm(a, alarm);
 }
 
-static struct txn_outcome apply_alarm(struct applier *a, const Etcdserverpb__AlarmRequest *q)
+static struct txn_outcome apply_alarm(struct applier *a, const Etcdserverpb__AlarmRequest *q, bool by_quota)
 {
-    struct alarm alarm = {q->memberid, (uint32_t)q->alarm};
+    struct alarm alarm = {q->memberid, (uint32_t)q->alarm, by_quota};
 
     applier_reply_header(a, kv_run_revision(a->o.store));
     switch (q->action) {
@@ -401,7 +407,7 @@ static struct txn_outcome dispatch(struct applier *a, const Internalpb__Internal
     if (q->lease_checkpoint != NULL)
         return apply_lease_checkpoint(a, q->lease_checkpoint);
     if (q->alarm != NULL)
-        return apply_alarm(a, q->alarm);
+        return apply_alarm(a, q->alarm, q->by_quota);
     if (q->cluster_version_set != NULL)
         return (struct txn_outcome){applier_cluster_version(a, q->cluster_version_set), STATUS_OK};
     if (q->cluster_member_attr_set != NULL)
@@ -415,6 +421,14 @@ static struct txn_outcome dispatch(struct applier *a, const Internalpb__Internal
     if (q->range != NULL || q->downgrade_version_test != NULL)
         return (struct txn_outcome){OK, STATUS_OK}; /* nobody here waits for it, and it changes nothing */
     return (struct txn_outcome){ERR_VERSION, STATUS_OK};
+}
+
+/* After a request of that cost was applied. */
+static bool is_over_quota(const struct applier *a, int64_t cost)
+{
+    if (a->o.quota_counts_live_data)
+        return kv_run_db_bytes_in_use(a->o.store) >= a->o.quota_bytes;
+    return a->db_bytes + a->run_cost + cost >= a->o.quota_bytes;
 }
 
 static struct txn_outcome filter_and_dispatch(struct applier *a, const Internalpb__InternalRaftRequest *q)
@@ -432,7 +446,7 @@ static struct txn_outcome filter_and_dispatch(struct applier *a, const Internalp
     o = dispatch(a, q);
     if (cost > 0) {
         /* Applied all the same: the quota is local and must not decide what members apply. */
-        if (a->db_bytes + a->run_cost + cost >= a->o.quota_bytes) {
+        if (is_over_quota(a, cost)) {
             a->run->raise_nospace = true;
             if (o.status == STATUS_OK)
                 o.status = STATUS_NO_SPACE;

@@ -28,12 +28,13 @@ struct applier;
 struct applier_options {
     struct kv_store *store; /* outlives the applier */
     uint64_t member_id, cluster_id;
-    int64_t quota_bytes;      /* effective; INT64_MAX: none */
-    int64_t lease_min_ttl;    /* seconds */
-    int64_t max_learners;     /* for entries that do not carry their proposer's limit */
-    uint64_t replay_index;    /* entries up to here were in the log at the start */
-    size_t run_bytes_max;     /* a run ends with the entry that takes it beyond so much memory; 0: a default */
-    uint64_t (*now_ns)(void); /* for statistics only; NULL: none */
+    int64_t quota_bytes;         /* effective; INT64_MAX: none */
+    bool quota_counts_live_data; /* and not the history, which is compacted to make room */
+    int64_t lease_min_ttl;       /* seconds */
+    int64_t max_learners;        /* for entries that do not carry their proposer's limit */
+    uint64_t replay_index;       /* entries up to here were in the log at the start */
+    size_t run_bytes_max;        /* a run ends with the entry that takes it beyond so much memory; 0: a default */
+    uint64_t (*now_ns)(void);    /* for statistics only; NULL: none */
     struct logger *logger;
 };
 
@@ -54,6 +55,9 @@ enum { ALARM_NOSPACE = 1, ALARM_CORRUPT = 2 };
 struct alarm {
     uint64_t member_id;
     uint32_t type;
+    /* A quota raised it, so it clears itself (server/node/node_alarms.h). No entry's result depends on this: etcd and
+     * older releases do not record it. */
+    bool by_quota;
 };
 
 /* A member as the loop shows it; strings are owned. */

@@ -106,13 +106,13 @@ static bool load_alarm(void *ctx, struct bytes key, struct bytes value)
     struct load *l = ctx;
     struct applier *a = l->a;
 
-    (void)value;
     if (key.len != 12) {
         l->damaged = true;
         return false;
     }
     a->alarms = mem_realloc_array(a->alarms, a->alarm_count + 1, sizeof *a->alarms);
-    a->alarms[a->alarm_count++] = (struct alarm){be64_decode(key.data), be32_decode(key.data + 8)};
+    a->alarms[a->alarm_count++] =
+        (struct alarm){be64_decode(key.data), be32_decode(key.data + 8), bytes_eq(value, BYTES_LIT(KV_ALARM_BY_QUOTA))};
     return true;
 }
 

@@ -7,6 +7,7 @@
 #include "proto/wire.h"
 
 static const uint32_t header_field = 100;
+static const uint8_t by_quota_field[] = {0x90, 0x7d, 1}; /* 2002: true */
 
 enum request_kind request_kind_of(const Internalpb__InternalRaftRequest *q)
 {
@@ -43,7 +44,8 @@ static size_t header_bytes(const struct request_header *h)
 
 size_t request_bytes(const struct request_header *h, enum request_kind kind, struct bytes body)
 {
-    return header_bytes(h) + wire_varint_bytes(WIRE_TAG(kind)) + wire_varint_bytes(body.len) + body.len;
+    return header_bytes(h) + wire_varint_bytes(WIRE_TAG(kind)) + wire_varint_bytes(body.len) + body.len +
+           (h->by_quota ? sizeof by_quota_field : 0);
 }
 
 static uint8_t *put_header(uint8_t *p, const struct request_header *h)
@@ -84,6 +86,8 @@ struct raft_block *request_encode(const struct request_header *h, enum request_k
     p = put_header(p, h);
     if ((uint32_t)kind > header_field)
         p = put_body(p, kind, body);
+    if (h->by_quota)
+        p = mempcpy(p, by_quota_field, sizeof by_quota_field);
     assert(p == block->data + block->len);
     return block;
 }
@@ -96,6 +100,11 @@ static bool begins_with(struct bytes envelope, enum request_kind kind)
 bool request_writes_keys(struct bytes envelope)
 {
     return begins_with(envelope, REQUEST_PUT) || begins_with(envelope, REQUEST_TXN);
+}
+
+bool request_is_alarm(struct bytes envelope)
+{
+    return begins_with(envelope, REQUEST_ALARM);
 }
 
 int64_t request_ended_lease(struct bytes envelope)

@@ -57,6 +57,7 @@ static inline bool request_is_auth(enum request_kind kind)
 struct request_header {
     uint64_t id;
     struct auth_caller by; /* while authentication is on */
+    bool by_quota;         /* an alarm request of the quota, not of an operator; no client can set it */
 };
 
 size_t request_bytes(const struct request_header *h, enum request_kind kind, struct bytes body);
@@ -65,6 +66,7 @@ struct raft_block *request_encode(const struct request_header *h, enum request_k
 /* Is this the envelope of a put or a transaction, as orlop and etcd encode it? By its first
  * byte. */
 bool request_writes_keys(struct bytes envelope);
+bool request_is_alarm(struct bytes envelope); /* likewise */
 /* The lease that it revokes, as far as its first bytes say so; 0: none. */
 int64_t request_ended_lease(struct bytes envelope);
 /* An envelope of a request that touches no more keys than it names: a put, a compaction, or a

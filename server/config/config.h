@@ -92,6 +92,7 @@ struct config {
     int64_t discovery_dial_timeout, discovery_request_timeout, discovery_keepalive_time, discovery_keepalive_timeout;
     bool discovery_insecure_transport, discovery_insecure_skip_tls_verify;
     const char *auto_compaction_mode; /* "periodic" or "revision" */
+    bool auto_compaction_at_quota;
     const char *auto_compaction_retention_text;
     int64_t auto_compaction_retention; /* periodic: ns; revision: revisions; <= 0: off */
     int64_t compaction_batch_limit;    /* > 0 */

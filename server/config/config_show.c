@@ -67,6 +67,7 @@ void config_log(const struct config *c, struct logger *logger, bool member_initi
         F_NS("corrupt-check-time-interval", c->corrupt_check_time),
         F_NS("compact-check-time-interval", c->compact_hash_check_time),
         F_STR("auto-compaction-mode", c->auto_compaction_mode),
+        F_BOOL("auto-compaction-at-quota", c->auto_compaction_at_quota),
         F_NS("auto-compaction-retention", c->auto_compaction_retention),
         F_NS("auto-compaction-interval", c->auto_compaction_retention), F_STR("discovery-token", c->discovery_token),
         REDACTED(&scratch, "discovery-endpoints", joined(&scratch, &c->discovery_endpoints)),

@@ -78,5 +78,6 @@ struct memory_shares memory_budget_shares(struct memory_budget budget, size_t re
     const uint64_t taken = min_u64(memory_shares_total(&s), budget.bytes);
 
     s.clients = s.large_write = within(budget.bytes - taken, clamp_size(budget.bytes / 4), SIZE_MAX) / 2;
+    s.leases = s.clients;
     return s;
 }

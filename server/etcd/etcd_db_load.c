@@ -95,7 +95,7 @@ static err_t take_alarm(struct etcd_db_loader *l, const struct bbolt_item *i)
     if (ok && l->o.new_cluster != NULL && m->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT)
         err = OK;
     else
-        err = !ok ? bad_row(l, i) : put(l, KV_META_ALARM, bytes_of(key, sizeof key), (struct bytes){0});
+        err = !ok ? bad_row(l, i) : put(l, KV_META_ALARM, bytes_of(key, sizeof key), i->value);
     arena_deinit(&arena);
     return err;
 }

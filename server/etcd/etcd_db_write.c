@@ -83,13 +83,12 @@ static bool each_alarm(void *ctx, struct bytes key, struct bytes value)
     Etcdserverpb__AlarmMember alarm = ETCDSERVERPB__ALARM_MEMBER__INIT;
     struct pairs *p = ctx;
 
-    (void)value;
     p->damaged = key.len != 12;
     if (p->damaged)
         return false;
     alarm.memberid = be64_decode(key.data);
     alarm.alarm = (Etcdserverpb__AlarmType)be32_decode(key.data + 8);
-    add(p, pb_encode_arena(&alarm.base, &p->arena), (struct bytes){0});
+    add(p, pb_encode_arena(&alarm.base, &p->arena), arena_copy(&p->arena, value));
     return true;
 }
 

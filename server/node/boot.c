@@ -241,6 +241,7 @@ static err_t open_applier(const struct boot_options *o, struct booted *b, const 
                                       .member_id = b->member_id,
                                       .cluster_id = b->cluster_id,
                                       .quota_bytes = o->quota_bytes,
+                                      .quota_counts_live_data = o->quota_counts_live_data,
                                       .lease_min_ttl = lease_min_ttl(o),
                                       .max_learners = o->max_learners,
                                       .replay_index = rec->last_index,

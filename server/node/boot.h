@@ -59,6 +59,7 @@ struct boot_options {
     struct raft_options raft;
     /* apply and upkeep */
     int64_t quota_bytes; /* INT64_MAX: none */
+    bool quota_counts_live_data;
     int64_t max_learners;
     struct stage_limits limits;
     struct disk_space *space; /* of the disk; NULL: nobody looks after it */

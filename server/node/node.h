@@ -16,6 +16,7 @@
 #ifndef ORLOP_SERVER_NODE_NODE_H
 #define ORLOP_SERVER_NODE_NODE_H
 
+#include "base/memory_account.h"
 #include "proto/pb.h"
 #include "proto/wire.h"
 #include "server/apply/ids.h"
@@ -66,10 +67,13 @@ struct node_options {
     uint64_t unix_ms; /* of the start; the id of a new member is made of the time */
     uint64_t seed;    /* another one at each start */
     uint64_t now_ms;
-    size_t request_bytes_max;   /* --max-request-bytes */
-    size_t inflight_bytes_max;  /* budget of proposals that are not answered yet */
-    int64_t quota_bytes;        /* effective; INT64_MAX: none */
-    bool strict_reconfig_check; /* node_member.h */
+    size_t request_bytes_max;       /* --max-request-bytes */
+    size_t inflight_bytes_max;      /* budget of proposals that are not answered yet */
+    int64_t quota_bytes;            /* effective; INT64_MAX: none */
+    bool compact_at_quota;          /* node_quota.c; the applier must have quota_counts_live_data too */
+    size_t lease_bytes_max;         /* grants are rejected once the leases take so much memory; 0: never */
+    struct memory_account *clients; /* charged with half of node_lease_bytes(); NULL: none */
+    bool strict_reconfig_check;     /* node_member.h */
     int64_t max_learners;
     uint64_t token_ttl_ms; /* of who has logged in */
     uint64_t downgrade_check_ms;
@@ -163,6 +167,12 @@ struct node_request {
         bool bound;               /* only the leader of that term can append it */
         struct raft_block *entry; /* to resubmit; NULL: it fails instead */
     } submitted;
+    struct {
+        struct list link;
+        int64_t cost;
+        bool held; /* it waits for a compaction, and is not proposed yet */
+    } quota;
+    bool by_quota;      /* as in request_header */
     enum request_op op; /* for the statistics, with the time it came */
     uint64_t started_ns;
     bool only_reply;       /* `done` looks at nothing else, least of all the view */
@@ -267,6 +277,7 @@ uint64_t node_term(const struct node *n);               /* of the last applied e
 struct wire_header node_header(const struct node *n);   /* ids, current revision, term */
 struct time_stamp node_stamp_now(const struct node *n); /* for revision_times_find(); needs wall_ms */
 struct lessor *node_lessor(struct node *n);
+size_t node_lease_bytes(const struct node *n); /* the memory of all leases, up to lease_bytes_max */
 struct watch_hub *node_watch_hub(struct node *n);
 int64_t node_next_lease_id(struct node *n);
 const struct cluster_info *node_cluster(const struct node *n); /* borrowed for this turn */
@@ -323,7 +334,7 @@ struct node_stats {
         /* rounds of linearizable reads; a sole voter needs none and is never slow */
         slow_read_indexes;
     uint64_t leases_granted, leases_revoked, leases_renewed, leases_expired;
-    uint64_t compactions, compactions_finished;
+    uint64_t compactions, compactions_finished, compacted_bytes;
     uint64_t compaction_finished_ms; /* when the last one was */
 };
 void node_stats(const struct node *n, struct node_stats *out);

@@ -8,6 +8,7 @@
 /* Until the others have applied it, too: who got the answer may go on at another member, and a
  * watch there must not begin with what is compacted. */
 enum { SPREAD_MS = 10 };
+enum { PRESSED_PAUSE_MS = 1 }; /* between two steps, while the quota is nearly reached */
 
 struct compaction {
     bool running; /* something is left to remove, or may be */
@@ -21,6 +22,11 @@ struct compaction {
 static struct compaction *compaction_of(const struct node *n)
 {
     return n->parts[PART_COMPACTION];
+}
+
+bool node_compact_runs(const struct node *n)
+{
+    return compaction_of(n)->running;
 }
 
 /* From the entry that asked for it, or after a restart from the first step that goes on with it. */
@@ -106,7 +112,8 @@ void node_compact_done(struct node *n, const struct stage_work *w)
     struct compaction *c = compaction_of(n);
 
     c->posted = false;
-    c->step_ms = n->now_ms + n->o.compaction_pause_ms;
+    c->step_ms = n->now_ms + (node_quota_presses(n) ? PRESSED_PAUSE_MS : n->o.compaction_pause_ms);
+    n->stats.compacted_bytes += (uint64_t)w->removed_bytes;
     if (w->compact_found && c->goal == 0) /* from before the start */
         c->goal = kv_view_compact_rev(n->view);
     if (!w->compact_done)

@@ -2,12 +2,17 @@
  * left, and only as long as a quorum has confirmed it. */
 #include <assert.h>
 
+#include "base/min.h"
 #include "base/mutant.h"
 #include "server/node/node_private.h"
 
+/* Of one lease: its clock, its slots in the lessor's and the applier's tables, and its place in a list of all leases. */
+enum { LEASE_BYTES = 176 };
+
 struct leases {
     struct lessor lessor;
-    bool promoted; /* the clocks run */
+    bool promoted;   /* the clocks run */
+    int64_t charged; /* to the clients' account */
 };
 
 static struct leases *leases_of(const struct node *n)
@@ -38,6 +43,29 @@ bool node_lease_leads(struct node *n)
            node_fresh_ms(n) < n->status.confirmed_ms + n->o.raft.election_ms;
 }
 
+/* --- their memory ----------------------------------------------------------------------------- */
+
+/* Leases beyond the limit came through other members, or under a larger budget. They must not lock all clients out. */
+size_t node_lease_bytes(const struct node *n)
+{
+    return min_size(lessor_count(&leases_of(n)->lessor) * LEASE_BYTES, n->o.lease_bytes_max);
+}
+
+bool node_leases_are_full(const struct node *n)
+{
+    return n->o.lease_bytes_max > 0 && node_lease_bytes(n) == n->o.lease_bytes_max;
+}
+
+static void set_charge(struct node *n, size_t lease_bytes)
+{
+    struct leases *l = leases_of(n);
+    const int64_t charge = (int64_t)(lease_bytes / 2);
+
+    if (n->o.clients != NULL && charge != l->charged)
+        memory_charge_shared(n->o.clients, charge - l->charged);
+    l->charged = charge;
+}
+
 /* --- the part --------------------------------------------------------------------------------- */
 
 /* Those from before the start are not counted. */
@@ -47,6 +75,7 @@ static void init(struct node *n, const struct applied_run *first)
         lessor_grant(node_lessor(n), first->leases[i].id, first->leases[i].ttl, n->now_ms);
         lessor_checkpoint(node_lessor(n), first->leases[i].id, first->leases[i].checkpoint);
     }
+    set_charge(n, node_lease_bytes(n));
 }
 
 static void take_change(struct node *n, const struct lease_change *c)
@@ -80,6 +109,7 @@ static void applied(struct node *n, const struct applied_run *run)
 {
     for (size_t i = 0; i < run->lease_count; i++)
         take_change(n, &run->leases[i]);
+    set_charge(n, node_lease_bytes(n));
     promote(n);
 }
 
@@ -94,6 +124,7 @@ static void leader_changed(struct node *n)
 
 static void deinit(struct node *n)
 {
+    set_charge(n, 0);
     lessor_deinit(node_lessor(n));
 }
 

@@ -20,6 +20,8 @@
     X(PROMOTIONS, promotions)   /* before requests: what it proposes leaves in the same turn */                        \
     X(CHECKPOINTS, checkpoints) /* likewise */                                                                         \
     X(STAMPS, stamps)           /* likewise */                                                                         \
+    X(ALARMS, alarms)           /* likewise */                                                                         \
+    X(QUOTA, quota)             /* likewise */                                                                         \
     X(REQUESTS, requests)       /* before reads: raft hears of a write before a read that came after it */             \
     X(READS, reads)                                                                                                    \
     X(LEASE_CALLS, lease_calls)                                                                                        \
@@ -94,6 +96,7 @@ bool node_sync_due(const struct node *n);                      /* what was appli
 /* leases */
 /* its clocks run, and a quorum has confirmed it recently enough */
 bool node_lease_leads(struct node *n);
+bool node_leases_are_full(const struct node *n); /* they have reached lease_bytes_max */
 /* when the next ends; UINT64_MAX: none, or the clocks stand still */
 uint64_t node_lease_next_ms(const struct node *n);
 
@@ -107,6 +110,7 @@ bool node_watch_raft_told(const struct node *n);
 struct own_request { /* a proposal of the member's own; one at a time */
     struct node_request request;
     bool in_flight, done;
+    bool as_leader; /* dropped unless this member still leads */
 };
 void node_propose_own(struct node *n, struct own_request *r, enum request_kind kind, const ProtobufCMessage *body);
 /* Proposes a configuration entry; `change->id` becomes the request's. Travels to the leader like
@@ -114,6 +118,20 @@ void node_propose_own(struct node *n, struct own_request *r, enum request_kind k
 enum status node_propose_conf(struct node *n, struct node_request *r, Raftpb__ConfChange *change);
 size_t node_request_count(const struct node *n);
 void node_take_proposals(struct node *n, struct raft_message *m);
+void node_request_submit(struct node *n, struct node_request *r); /* its kept entry */
+
+/* alarms */
+bool node_alarm_active(const struct node *n, uint32_t type);
+void node_raise_nospace(struct node *n);
+void node_alarms_see_proposal(struct node *n, struct bytes entry); /* every one, before it enters this member's log */
+
+/* quota */
+enum status node_quota_admit(struct node *n, int64_t cost); /* raises the alarm when it rejects */
+/* True: the write waits for a compaction, and comes back through node_request_submit(). */
+bool node_quota_holds(struct node *n, struct node_request *r, int64_t cost);
+void node_quota_forget(struct node *n, struct node_request *r);
+bool node_quota_has_room(const struct node *n); /* enough to disarm its alarm */
+bool node_quota_presses(const struct node *n);  /* history must be removed quickly */
 
 /* stamps */
 /* For the entries of a proposal, in order, until it returns true: replaces the entry by a stamped copy if a stamp is due. */
@@ -149,6 +167,7 @@ uint64_t node_repair_skip(struct raft_entries *apply);
 void node_version_again(struct node *n); /* an entry that changes nothing */
 
 /* compaction */
+bool node_compact_runs(const struct node *n); /* rows are being removed */
 bool node_compact_holds(const struct node *n, const struct applied_run *run, const struct applied_result *result);
 void node_compact_wait(struct node *n, struct node_request *r, const struct applied_result *result, struct bytes reply);
 void node_compact_done(struct node *n, const struct stage_work *w);

@@ -38,7 +38,6 @@ struct requests {
     struct queued *queued;
     size_t proposal_count, proposal_cap, proposal_bytes;
     uint64_t applied_term;
-    struct own_request nospace; /* the alarm */
 };
 
 static struct requests *requests_of(const struct node *n)
@@ -73,6 +72,7 @@ static void await(struct node *n, struct node_request *r, uint64_t id, size_t by
     r->charged = bytes + sizeof *r;
     r->held_reply = (struct buf){0};
     memset(&r->submitted, 0, sizeof r->submitted);
+    memset(&r->quota, 0, sizeof r->quota);
     r->arrived_ms = n->now_ms;
     r->timeout_ms = node_request_deadline_ms(n);
     q->bytes += r->charged;
@@ -88,6 +88,7 @@ static void unlink_request(struct node *n, struct node_request *r)
     list_remove(&r->link);
     q->bytes -= MUTANT(CHARGED_FOR_EVER) ? 0 : r->charged;
     r->charged = 0;
+    node_quota_forget(n, r);
     raft_block_unref(r->submitted.entry);
     memset(&r->submitted, 0, sizeof r->submitted);
 }
@@ -192,24 +193,6 @@ static void stop(struct node *n)
 
 /* --- who may propose -------------------------------------------------------------------------- */
 
-static bool alarm_active(const struct node *n, uint32_t type)
-{
-    for (size_t i = 0; i < n->cluster->alarm_count; i++)
-        if (n->cluster->alarms[i].type == type)
-            return true;
-    return false;
-}
-
-static void raise_nospace(struct node *n)
-{
-    Etcdserverpb__AlarmRequest q = ETCDSERVERPB__ALARM_REQUEST__INIT;
-
-    q.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
-    q.memberid = n->o.member_id;
-    q.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
-    node_propose_own(n, &requests_of(n)->nospace, REQUEST_ALARM, &q.base);
-}
-
 /* A request gives its budget back when its client leaves or its time is over, but its entry stays. */
 static bool has_backlog(const struct node *const n)
 {
@@ -232,12 +215,7 @@ static enum status admit(struct node *n, size_t bytes, int64_t cost, bool reserv
         return STATUS_NO_DISK_SPACE;
     if (requests_of(n)->bytes + bytes > n->o.inflight_bytes_max)
         return STATUS_TOO_MANY_REQUESTS;
-    if (cost > 0 && kv_view_db_bytes(n->view) + cost >= n->o.quota_bytes && !alarm_active(n, ALARM_CORRUPT)) {
-        if (!alarm_active(n, ALARM_NOSPACE))
-            raise_nospace(n);
-        return STATUS_NO_SPACE;
-    }
-    return STATUS_OK;
+    return node_quota_admit(n, cost);
 }
 
 static void enqueue(struct node *n, enum raft_entry_type type, struct bytes data, struct raft_block *block,
@@ -250,6 +228,7 @@ static void enqueue(struct node *n, enum raft_entry_type type, struct bytes data
         q->proposals = mem_realloc_array(q->proposals, q->proposal_cap, sizeof *q->proposals);
         q->queued = mem_realloc_array(q->queued, q->proposal_cap, sizeof *q->queued);
     }
+    node_alarms_see_proposal(n, data);
     q->queued[q->proposal_count] = (struct queued){n->now_ms, request_id, leader_term};
     q->proposals[q->proposal_count++] = (struct raft_proposal){type, data, block};
     q->proposal_bytes += data.len;
@@ -280,6 +259,8 @@ void node_take_proposals(struct node *n, struct raft_message *m)
 
     if (has_backlog(n) || (m->type == RAFT_MSG_TERM_PROP && m->term == 0))
         raft_entries_deinit(&m->entries);
+    for (size_t i = 0; i < m->entries.count; i++)
+        node_alarms_see_proposal(n, m->entries.items[i].data);
     if (!life_takes_requests(n->life) ||
         (n->status.transferee == 0 && !(awaits_own_term(n) && has_conf_change(&m->entries))))
         return;
@@ -310,24 +291,44 @@ enum status node_propose_conf(struct node *n, struct node_request *r, Raftpb__Co
     return s;
 }
 
+static enum status admit_request(struct node *n, const struct node_request *r, enum request_kind kind, size_t bytes,
+                                 int64_t cost, bool reserve)
+{
+    /* No member could read an entry with such a name, which a token signed elsewhere may hold. */
+    if (!utf8_is_valid(r->by.name))
+        return STATUS_AUTH_DENIED;
+    if (kind == REQUEST_LEASE_GRANT && node_leases_are_full(n))
+        return STATUS_TOO_MANY_LEASES;
+    return admit(n, bytes, cost, reserve);
+}
+
+void node_request_submit(struct node *n, struct node_request *r)
+{
+    struct raft_block *block = raft_block_ref(r->submitted.entry);
+
+    enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, r->id, 0);
+}
+
 static enum status propose(struct node *n, struct node_request *r, enum request_kind kind, struct bytes body,
                            int64_t cost, bool reserve, bool leader_only)
 {
-    const struct request_header header = {id_source_next(&n->ids), r->by};
+    const struct request_header header = {id_source_next(&n->ids), r->by, r->by_quota};
     size_t bytes = request_bytes(&header, kind, body);
-    /* No member could read an entry with such a name, which a token signed elsewhere may hold. */
-    const enum status s = utf8_is_valid(r->by.name) ? admit(n, bytes, cost, reserve) : STATUS_AUTH_DENIED;
+    const enum status s = admit_request(n, r, kind, bytes, cost, reserve);
     struct raft_block *block;
 
     r->op = request_op_of(kind);
     r->started_ns = node_clock_ns(n);
     if (s != STATUS_OK) {
         node_request_note(n, r, false);
-        n->stats.proposals_failed++;
         return s;
     }
     await(n, r, header.id, bytes, &requests_of(n)->by_arrival);
     block = request_encode(&header, kind, body);
+    if (!reserve && node_quota_holds(n, r, cost)) {
+        r->submitted.entry = block;
+        return STATUS_OK;
+    }
     if (!leader_only && !n->alone)
         r->submitted.entry = raft_block_ref(block);
     enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, header.id,
@@ -366,7 +367,7 @@ void node_propose_own(struct node *n, struct own_request *r, enum request_kind k
     r->request.done = own_done;
     pb_encode(body, &encoded);
     r->done = false;
-    r->in_flight = node_propose(n, &r->request, kind, buf_bytes(&encoded), 0, true) == STATUS_OK;
+    r->in_flight = propose(n, &r->request, kind, buf_bytes(&encoded), 0, true, r->as_leader) == STATUS_OK;
     buf_deinit(&encoded);
 }
 
@@ -478,11 +479,9 @@ static void submit_proposals(struct node *n)
 
 static void resubmit(struct node *n, struct node_request *r)
 {
-    struct raft_block *block = raft_block_ref(r->submitted.entry);
-
     r->submitted.term = 0;
     n->stats.proposals_resubmitted++;
-    enqueue(n, RAFT_ENTRY_NORMAL, bytes_of(block->data, block->len), block, r->id, 0);
+    node_request_submit(n, r);
 }
 
 /* An unbound proposal may still be forwarded to the new leader, so it is never resubmitted. If its
@@ -527,8 +526,6 @@ static void applied(struct node *n, const struct applied_run *run)
 {
     const uint64_t term = MUTANT(RESUBMITTED_EARLY) ? n->status.term : node_term(n);
 
-    if (run->raise_nospace)
-        raise_nospace(n);
     complete(n, run, false);
     if (term > requests_of(n)->applied_term)
         settle_before(n, term);

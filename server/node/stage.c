@@ -632,11 +632,10 @@ static err_t compact(struct stage *s, struct stage_work *w)
     histogram_observe(&s->stats.compaction_step_ms, now_ns(s) - start);
     atomic_fetch_add_explicit(&s->stats.compacted_keys, after.removed_count - before.removed_count,
                               memory_order_relaxed);
-    s->removed_bytes += before.db_bytes - after.db_bytes;
-    if (!w->compact_done)
-        return OK;
+    w->removed_bytes = before.db_bytes - after.db_bytes;
+    s->removed_bytes += w->removed_bytes;
     w->compacted = kv_store_view(s->o.store);
-    return end_compaction(s);
+    return w->compact_done ? end_compaction(s) : OK;
 }
 
 static void run_upkeep(struct stage *s, struct stage_work *w)

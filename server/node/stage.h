@@ -52,7 +52,8 @@ struct stage_work {
     struct applied_run *run;
     bool has_rest; /* the run ended among its entries: the others come back in a work of their own */
     bool compact_done;
-    struct kv_view *compacted; /* after a compaction or a conversion: the newest view, which pins no removed rows */
+    int64_t removed_bytes;     /* by this compaction step */
+    struct kv_view *compacted; /* after that step, or a conversion: the newest view, which pins no removed rows */
     bool compact_found;        /* there was something to do, if only to say that it is done */
     bool unsynced;             /* the write is in the log, and applied, but not durable: relaxed.h */
     err_t err;                 /* not OK: the member must stop */

@@ -331,7 +331,8 @@ static err_t hash_meta(struct kv_view *v, uint32_t *crc)
         if (!is_replicated(key))
             continue;
         *crc = crc32c_update(*crc, key.data, key.len);
-        *crc = crc32c_update(*crc, value.data, value.len);
+        if (key.data[0] != KV_META_ALARM)
+            *crc = crc32c_update(*crc, value.data, value.len);
     }
     err = ops->iter_error(i);
     if (err == OK)

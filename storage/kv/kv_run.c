@@ -237,6 +237,11 @@ size_t kv_run_bytes(const struct kv_store *const s)
     return s->overlay.arena.bytes + ROWS * (size_t)(s->run.db_bytes - s->committed.db_bytes);
 }
 
+int64_t kv_run_db_bytes_in_use(const struct kv_store *s)
+{
+    return s->run.live_bytes;
+}
+
 uint64_t kv_run_chain(const struct kv_store *s)
 {
     return s->run.chain;

@@ -58,11 +58,13 @@ struct kv_range {
 /* The first byte of a key of KV_META; the numbers are on disk. */
 /* In KV_META_CLUSTER, followed by a member's name. Outside of kv_view_hash(), because older releases write no such row. */
 #define KV_BARRED_NAME_PREFIX "removed-name/"
+/* The value of an alarm that a quota raised, here and in etcd's file. Outside of kv_view_hash() for the same reason. */
+#define KV_ALARM_BY_QUOTA "quota"
 
 enum kv_meta {
     KV_META_LEASE = 1,     /* lease id BE8 -> leasepb.Lease */
     KV_META_LEASE_KEY = 2, /* lease id BE8 + user key -> empty; kept by put and delete themselves */
-    KV_META_ALARM = 3,     /* member id BE8 + type BE4 -> empty */
+    KV_META_ALARM = 3,     /* member id BE8 + type BE4 -> empty, or KV_ALARM_BY_QUOTA */
     KV_META_MEMBER = 4,    /* member id BE8 -> member record */
     KV_META_REMOVED = 5,   /* member id BE8 -> empty */
     KV_META_CLUSTER = 6,   /* name -> value: cluster version, downgrade, conf state */
@@ -193,6 +195,7 @@ void kv_run_meta_delete(struct kv_store *s, enum kv_meta table, struct bytes key
 /* Current state as the run sees it. */
 int64_t kv_run_revision(const struct kv_store *s);
 int64_t kv_run_compact_rev(const struct kv_store *s);
+int64_t kv_run_db_bytes_in_use(const struct kv_store *s);
 uint64_t kv_run_chain(const struct kv_store *s); /* as kv_view_chain() */
 /* About so much memory its changes take until the commit. */
 size_t kv_run_bytes(const struct kv_store *s);

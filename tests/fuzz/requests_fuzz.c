@@ -182,7 +182,7 @@ static void propose(struct input *in, enum request_kind kind, struct bytes body)
     const struct auth_caller by =
         request_is_auth(kind) ? auth_member : (struct auth_caller){BYTES_LIT("u"), UINT64_MAX};
 
-    apply(in, RAFT_ENTRY_NORMAL, request_encode(&(struct request_header){id, by}, kind, body), false);
+    apply(in, RAFT_ENTRY_NORMAL, request_encode(&(struct request_header){.id = id, .by = by}, kind, body), false);
 }
 
 static void answer_range(struct input *in, const Etcdserverpb__RangeRequest *q)

@@ -7,6 +7,7 @@ import socket
 import subprocess
 
 from testlib import CLIENTS, client_url, etcdctl, ended, expect, folder, port_of, post_text, served, started, test, urls
+from testlib.channel import Channel
 from testlib.http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RESET, WINDOW, Connection, call, field, frame, literal, message, request, varint
 from memory import next_end, open_calls, text64
 
@@ -93,6 +94,11 @@ def fill_lease(url: str) -> str:
     return answer
 
 
+def many_leases(port: int) -> str:
+    with Channel(port) as c:
+        return c.call_all("/etcdserverpb.Lease/LeaseGrant", [b"\x08" + varint(3600)] * 13000, at_once=50)[-1].error
+
+
 def many_snapshots(port):
     """Of 20 MB, which nobody reads."""
     opened = []
@@ -165,6 +171,7 @@ def limits_are_kept():
         tries["partly received requests"] = lambda: many_halves(port_of(small))
         tries["a key"] = lambda: post_text(client_url(small.process.args), "kv/put", {"key": text64("k" * 5000)})
         tries["keys on one lease"] = lambda: fill_lease(client_url(small.process.args))
+        tries["leases"] = lambda: many_leases(port_of(small))
         documented = rows()
         expect(tries.keys() == documented.keys(), f"only in one: {tries.keys() ^ documented.keys()}")
         for what, says in documented.items():

@@ -77,6 +77,8 @@ enum {
     X(USERS_CHANGED, "changes of users and roles")                                                                     \
     X(USERS_DENIED, "requests refused for want of a right")                                                            \
     X(USERS_MOVED, "requests refused because the users changed on the way")                                            \
+    X(ALARMS_CLEARED, "alarms that cleared themselves")                                                                \
+    X(QUOTA_COMPACTIONS, "compactions near the quota")                                                                 \
     X(AUTO_COMPACTIONS, "compactions by the leader itself")                                                            \
     X(COMPACTIONS, "compactions")                                                                                      \
     X(WATCH_EVENTS, "watch events checked")                                                                            \
@@ -222,6 +224,9 @@ struct cs_member {
     char name[8], url[32];
     const char *urls[1];
     uint64_t id, incarnation;
+    struct {
+        uint64_t turn_us, room_us; /* its last turn; how long it has led with room and an alarm */
+    } quota;
     int64_t wall_offset_ms; /* its wall clock minus virtual time, in this life */
     bool up, gone, wiped;   /* gone: removed, and stopped for good; wiped: its promises are lost */
     bool fatal, sync_failed, closing, ready, trusted;
@@ -581,6 +586,15 @@ bool cs_format_knows(void *ctx, uint64_t peer, const char *capability);
 void cs_format_posted(struct cs_member *m, const struct stage_work *w);
 void cs_format_offered(struct cs_member *m, const struct cs_member *to, struct bytes offer);
 void cs_format_send_db(void *ctx, uint64_t to_id, uint64_t ask_id, struct kv_view *view, struct bytes message);
+
+/* cluster_sim_quota.c */
+bool cs_quota_compacts(const struct cs *s); /* --auto-compaction-at-quota */
+bool cs_quota_operator_acts(struct cs *s, const struct cluster_info *c);
+struct bytes cs_quota_alarm_request(struct cs *s, const struct cluster_info *c, struct arena *arena);
+void cs_quota_alarm_entry(struct cs *s, const Etcdserverpb__AlarmRequest *q, bool by_quota);
+bool cs_quota_explains_compaction(struct cs *s);
+void cs_quota_compare(const struct cs_member *m, const struct cs_commit *commit);
+void cs_quota_turn(struct cs_member *m);
 
 /* cluster_sim_times.c */
 void cs_times_posted(struct cs *s, const struct raft_entries *append);

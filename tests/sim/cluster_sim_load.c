@@ -346,13 +346,7 @@ static struct bytes compact_body(struct cs_client *c, struct arena *a)
 
 static struct bytes disarm_body(struct cs_client *c, struct arena *a)
 {
-    const struct cluster_info *info = node_cluster(member_of(c)->node);
-    Etcdserverpb__AlarmRequest q = ETCDSERVERPB__ALARM_REQUEST__INIT;
-
-    q.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
-    q.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
-    q.memberid = info->alarm_count == 0 ? 1 : info->alarms[draw(c->sim, (uint32_t)info->alarm_count)].member_id;
-    return pb_encode_arena(&q.base, a);
+    return cs_quota_alarm_request(c->sim, node_cluster(member_of(c)->node), a);
 }
 
 static void write_something(struct cs_client *c, struct cs_member *m)
@@ -638,7 +632,8 @@ static enum cs_op_kind draw_kind(struct cs_client *c)
         return CS_OP_GRANT;
     if (c->no_space && draw(s, 3) == 0) { /* as an operator would: first make room, then go on */
         c->no_space = draw(s, 2) == 0;
-        return c->no_space ? CS_OP_COMPACT : CS_OP_DISARM;
+        return c->no_space || !cs_quota_operator_acts(s, node_cluster(member_of(c)->node)) ? CS_OP_COMPACT
+                                                                                           : CS_OP_DISARM;
     }
     if (roll >= 94 && s->lease_count < CS_LEASES_MAX)
         return CS_OP_GRANT;

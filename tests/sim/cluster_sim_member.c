@@ -280,6 +280,7 @@ static struct boot_options boot_options_of(struct cs_member *m)
                  .pre_vote = o->pre_vote,
                  .keep_entries = o->keep_entries},
         .quota_bytes = quota_of(m->sim),
+        .quota_counts_live_data = cs_quota_compacts(m->sim),
         .max_learners = 2,
         .run_bytes_max = o->run_bytes,
         .limits = {.snapshot_count = o->snapshot_count,
@@ -323,6 +324,7 @@ static void open_node(struct cs_member *m)
         .request_bytes_max = 1 << 20,
         .inflight_bytes_max = 1 << 20,
         .quota_bytes = quota_of(s),
+        .compact_at_quota = cs_quota_compacts(s),
         .strict_reconfig_check = true,
         .max_learners = 2,
         .request_timeout_ms = 5000 + 2 * CS_ELECTION_MS,
@@ -638,8 +640,7 @@ void cs_member_observe(struct cs_member *m)
              "%s shows index %" PRIu64 " after %" PRIu64 "; %zu are committed", m->name, index, m->seen_index,
              s->model.commit_count);
     c = &s->model.commits[index - 1];
-    CS_CHECK(s, "S3 alarm", node_cluster(m->node)->alarm_count == c->alarms, "%s shows %zu alarms, not %u", m->name,
-             node_cluster(m->node)->alarm_count, c->alarms);
+    cs_quota_compare(m, c);
     compare_members(m, c, index);
     cs_users_compare(m, &c->users, index);
     CS_CHECK(s, "S1 revision", rev == c->rev && kv_view_term(view) == c->term,
@@ -799,6 +800,7 @@ static void turn(struct cs_member *m)
     cs_loops_publish(m);
     cs_loops_settle(m);
     note_leader(m);
+    cs_quota_turn(m);
     if (m->closing)
         return;
     if (more)

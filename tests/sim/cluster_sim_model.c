@@ -58,6 +58,7 @@ void cs_model_deinit(struct cs_model *m)
     u64_map_deinit(&m->requests);
     u64_map_deinit(&m->leases);
     u64_map_deinit(&m->alarms);
+    u64_map_deinit(&m->quota_alarms);
     arena_deinit(&m->arena);
 }
 
@@ -258,25 +259,13 @@ static void revoke(struct step *t, int64_t id)
     }
 }
 
-static void alarm_request(struct step *t, const Etcdserverpb__AlarmRequest *q)
-{
-    CS_CHECK(t->sim, "S3 alarm", q->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE, "somebody raises alarm %d",
-             (int)q->alarm);
-    if (q->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE) {
-        u64_map_set(&t->m->alarms, q->memberid, t->m);
-        cs_cover(t->sim, CS_COVER_ALARMS);
-    } else if (u64_map_remove(&t->m->alarms, q->memberid) != NULL) {
-        cs_cover(t->sim, CS_COVER_DISARMED);
-    }
-}
-
 /* The leader's own compaction keeps what is young. */
 static void check_retention(struct step *t, int64_t rev)
 {
     const struct cs *s = t->sim;
     uint64_t age_us = rev > 1 && rev <= t->m->rev ? s->now_us - t->m->made_us[rev] : 0;
 
-    if (cs_asked_compaction(s, t->commit->request_id))
+    if (cs_asked_compaction(s, t->commit->request_id) || cs_quota_explains_compaction(t->sim))
         return;
     cs_cover(t->sim, CS_COVER_AUTO_COMPACTIONS);
     if (s->options.auto_compact_ms == 0)
@@ -345,7 +334,7 @@ static void request(struct step *t, const Internalpb__InternalRaftRequest *q)
     } else if (q->compaction != NULL) {
         compact(t, q->compaction->revision);
     } else if (q->alarm != NULL) {
-        alarm_request(t, q->alarm);
+        cs_quota_alarm_entry(t->sim, q->alarm, q->by_quota);
     }
 }
 
@@ -393,6 +382,7 @@ void cs_model_entry(struct cs *s, const struct raft_entry *e)
         decode(&t, e);
     t.commit->rev = m->rev;
     t.commit->alarms = (uint32_t)m->alarms.count;
+    t.commit->quota_alarms = (uint32_t)m->quota_alarms.count;
     t.commit->users = m->users;
     cs_note(s, hash + e->index);
 }

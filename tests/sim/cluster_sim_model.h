@@ -39,6 +39,7 @@ struct cs_commit { /* [index - 1] */
     uint64_t term, hash, request_id;
     int64_t rev;           /* after it */
     uint32_t alarms;       /* that are active, after it */
+    uint32_t quota_alarms; /* of them, those that the quota raised */
     uint64_t members;      /* a hash of what a member shows for them after it; 0: none has */
     struct cs_users users; /* after it */
     bool changed;
@@ -63,10 +64,13 @@ struct cs_model {
     uint64_t *made_us;    /* [rev], in virtual time */
     size_t rev_cap;
     int64_t rev, compact_rev;
-    struct u64_map appended; /* term and index -> virtual milliseconds + 1 when its leader appended it */
-    struct u64_map requests; /* id -> index */
-    struct u64_map leases;   /* id -> model itself: it is granted */
-    struct u64_map alarms;   /* id of the member without space -> model itself */
+    struct u64_map appended;              /* term and index -> virtual milliseconds + 1 when its leader appended it */
+    struct u64_map requests;              /* id -> index */
+    struct u64_map leases;                /* id -> model itself: it is granted */
+    struct u64_map alarms;                /* id of the member without space -> model itself */
+    struct u64_map quota_alarms;          /* of them, those that the quota raised */
+    uint64_t operator_alarm_us;           /* when an operator last raised one */
+    int64_t db_bytes_max, live_bytes_max; /* that any member has had */
     struct cs_users users;
     struct arena arena;
 };

@@ -61,6 +61,7 @@ unit_tests = [
     ['server/node/node_compare_test.c', [node_dep, fake_dep]],
     ['server/node/node_life_test.c', [node_dep]],
     ['server/node/node_member_test.c', [node_dep, fake_dep]],
+    ['server/node/node_quota_test.c', [node_dep, fake_dep]],
     ['server/node/node_request_test.c', [node_dep, fake_dep]],
     ['server/node/stage_test.c', [node_dep, fake_dep]],
     ['server/node/node_users_test.c', [node_dep, fake_dep]],

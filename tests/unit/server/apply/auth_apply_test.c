@@ -58,7 +58,7 @@ static void machine_deinit(struct machine *m)
 
 static enum status apply(struct machine *m, struct auth_caller by, enum request_kind kind, const ProtobufCMessage *q)
 {
-    const struct request_header header = {(uint64_t)OWN << 48 | ++m->index, by};
+    const struct request_header header = {.id = (uint64_t)OWN << 48 | ++m->index, .by = by};
     struct arena arena = {0};
     struct raft_block *block = request_encode(&header, kind, pb_encode_arena(q, &arena));
     struct raft_entry e = {.term = 1, .index = m->index, .data = bytes_of(block->data, block->len)};

@@ -313,7 +313,7 @@ Test(node_apply, brief_is_what_touches_no_more_keys_than_it_names)
 
 Test(node_apply, a_revocation_names_its_lease_and_nothing_else_does)
 {
-    const struct request_header header = {7, auth_member};
+    const struct request_header header = {.id = 7, .by = auth_member};
     const struct {
         enum request_kind kind;
         struct bytes body;

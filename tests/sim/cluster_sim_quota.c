@@ -1,0 +1,135 @@
+/* The quota: its alarm clears itself, an operator's alarm stays, and history makes room only near the quota. */
+#include <inttypes.h>
+
+#include "server/node/node_alarms.h"
+#include "tests/sim/cluster_sim.h"
+
+enum {
+    OPERATOR_WAITS_US = (NOSPACE_CLEARS_AFTER_MS + 3000) * 1000, /* before an operator's alarm is disarmed */
+    CLEARED_WITHIN_US = 2 * NOSPACE_CLEARS_AFTER_MS * 1000,
+    TURN_US_MAX = 100000, /* that counts between two turns: a longer gap is a pause */
+};
+
+bool cs_quota_compacts(const struct cs *s)
+{
+    return s->options.quota_bytes != 0 && s->options.quota_bytes % 3 == 0;
+}
+
+/* Otherwise clients disarm every alarm as soon as they meet it. */
+static bool is_unattended(const struct cs *s)
+{
+    return s->options.quota_bytes % 4 != 0;
+}
+
+/* --- the operator ----------------------------------------------------------------------------- */
+
+static const struct alarm *find_alarm(const struct cluster_info *c, bool by_quota)
+{
+    for (size_t i = 0; i < c->alarm_count; i++)
+        if (c->alarms[i].by_quota == by_quota)
+            return &c->alarms[i];
+    return NULL;
+}
+
+bool cs_quota_operator_acts(struct cs *s, const struct cluster_info *c)
+{
+    if (!is_unattended(s))
+        return true;
+    if (find_alarm(c, false) != NULL)
+        return s->now_us > s->model.operator_alarm_us + OPERATOR_WAITS_US;
+    return tape_draw(&s->tape, TAPE_LOAD, 200) == 199;
+}
+
+/* Where alarms are unattended, the operator sets one, under the ID of the quota's if there is one, and disarms it later. */
+struct bytes cs_quota_alarm_request(struct cs *s, const struct cluster_info *c, struct arena *arena)
+{
+    Etcdserverpb__AlarmRequest q = ETCDSERVERPB__ALARM_REQUEST__INIT;
+    const struct alarm *own = find_alarm(c, false), *alarm = own != NULL ? own : find_alarm(c, true);
+
+    q.action = is_unattended(s) && own == NULL ? ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE
+                                               : ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
+    q.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+    q.memberid = alarm == NULL ? 1 : alarm->member_id;
+    return pb_encode_arena(&q.base, arena);
+}
+
+/* --- the model -------------------------------------------------------------------------------- */
+
+static void activate(struct cs *s, uint64_t member_id, bool by_quota)
+{
+    struct cs_model *m = &s->model;
+
+    if (!by_quota) {
+        u64_map_remove(&m->quota_alarms, member_id);
+        m->operator_alarm_us = s->now_us;
+    } else if (u64_map_get(&m->alarms, member_id) == NULL) {
+        CS_CHECK(s, "S7 quota", !cs_quota_compacts(s) || m->live_bytes_max > s->options.quota_bytes / 2,
+                 "history raises an alarm although it could be compacted");
+        u64_map_set(&m->quota_alarms, member_id, m);
+    }
+    u64_map_set(&m->alarms, member_id, m);
+    cs_cover(s, CS_COVER_ALARMS);
+}
+
+static void deactivate(struct cs *s, uint64_t member_id, bool by_quota)
+{
+    const bool was_quotas = u64_map_remove(&s->model.quota_alarms, member_id) != NULL;
+
+    if (u64_map_remove(&s->model.alarms, member_id) == NULL)
+        return;
+    CS_CHECK(s, "S7 quota", was_quotas || !by_quota, "the leader disarms the operator's alarm of %" PRIx64, member_id);
+    cs_cover(s, by_quota ? CS_COVER_ALARMS_CLEARED : CS_COVER_DISARMED);
+}
+
+void cs_quota_alarm_entry(struct cs *s, const Etcdserverpb__AlarmRequest *q, bool by_quota)
+{
+    CS_CHECK(s, "S3 alarm", q->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE, "somebody raises alarm %d", (int)q->alarm);
+    if (q->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE)
+        activate(s, q->memberid, by_quota);
+    else
+        deactivate(s, q->memberid, by_quota);
+}
+
+bool cs_quota_explains_compaction(struct cs *s)
+{
+    if (!cs_quota_compacts(s) || s->model.db_bytes_max <= s->options.quota_bytes / 2)
+        return false;
+    cs_cover(s, CS_COVER_QUOTA_COMPACTIONS);
+    return true;
+}
+
+/* --- the members ------------------------------------------------------------------------------ */
+
+void cs_quota_compare(const struct cs_member *m, const struct cs_commit *commit)
+{
+    const struct cluster_info *c = node_cluster(m->node);
+    uint32_t by_quota = 0;
+
+    for (size_t i = 0; i < c->alarm_count; i++)
+        by_quota += c->alarms[i].by_quota;
+    CS_CHECK(m->sim, "S3 alarm", c->alarm_count == commit->alarms && by_quota == commit->quota_alarms,
+             "%s shows %zu alarms, %u of them the quota's, not %u and %u", m->name, c->alarm_count, by_quota,
+             commit->alarms, commit->quota_alarms);
+}
+
+/* Only time counts in which the member leads, runs, and has applied its whole log. */
+void cs_quota_turn(struct cs_member *m)
+{
+    struct cs *s = m->sim;
+    const struct kv_view *view = node_view(m->node);
+    const int64_t db_bytes = kv_view_db_bytes(view), live_bytes = kv_view_db_bytes_in_use(view);
+    const uint64_t gap_us = s->now_us - m->quota.turn_us;
+    struct raft_status raft;
+
+    s->model.db_bytes_max = db_bytes > s->model.db_bytes_max ? db_bytes : s->model.db_bytes_max;
+    s->model.live_bytes_max = live_bytes > s->model.live_bytes_max ? live_bytes : s->model.live_bytes_max;
+    m->quota.turn_us = s->now_us;
+    node_raft_status(m->node, &raft);
+    if (raft.role != RAFT_LEADER || raft.transferee != 0 || !node_is_ready(m->node) ||
+        db_bytes > s->options.quota_bytes / 2 || find_alarm(node_cluster(m->node), true) == NULL)
+        m->quota.room_us = 0;
+    else if (kv_view_applied_index(view) == raft.last_index)
+        m->quota.room_us += gap_us < TURN_US_MAX ? gap_us : TURN_US_MAX;
+    CS_CHECK(s, "LV quota", m->quota.room_us < CLEARED_WITHIN_US, "%s leaves the alarm although the quota has room",
+             m->name);
+}
