@@ -20,18 +20,15 @@ static void tell(const struct write_estimate_walk *w, const enum auth_right righ
 }
 
 /* Of the pair that a change replaces. */
-static uint32_t prev_copies(const struct write_estimate_walk *w, const bool prev_kv)
+static uint32_t prev_copies(const bool prev_events, const bool prev_kv)
 {
-    const uint32_t sent = (uint32_t)prev_kv + (uint32_t)w->prev_events;
+    const uint32_t sent = (uint32_t)prev_kv + (uint32_t)prev_events;
 
     return sent == 0 ? 0 : 1 + sent * SENT_COPIES;
 }
 
-static struct write_estimate_part deletion(const struct write_estimate_walk *w, const struct kv_range range,
-                                           const bool prev_kv)
+static struct write_estimate_part deletion(const struct kv_range range, const uint32_t copies)
 {
-    const uint32_t copies = prev_copies(w, prev_kv);
-
     return (struct write_estimate_part){
         .range = range, .each_bytes = DELETED_BYTES, .key_copies = DELETED_KEY_COPIES + copies, .value_copies = copies};
 }
@@ -43,7 +40,8 @@ static uint64_t pair_estimate(const struct write_estimate_part *p, const size_t 
 
 void write_estimate_walk_delete(const struct write_estimate_walk *w, const Etcdserverpb__DeleteRangeRequest *q)
 {
-    const struct write_estimate_part p = deletion(w, range_of(q->key, q->range_end), q->prev_kv);
+    const struct write_estimate_part p =
+        deletion(range_of(q->key, q->range_end), prev_copies(w->prev_events, q->prev_kv));
 
     tell(w, AUTH_WRITE, &p);
 }
@@ -54,7 +52,8 @@ void write_estimate_walk_put(const struct write_estimate_walk *w, const Etcdserv
 
     if (q->lease == 0)
         return;
-    p = deletion(w, (struct kv_range){.key = pb_bytes(q->key)}, false);
+    /* By the time that the lease expires, a watcher on any member may want previous values. */
+    p = deletion((struct kv_range){.key = pb_bytes(q->key)}, prev_copies(true, false));
     p.lease = q->lease;
     p.added_bytes = pair_estimate(&p, q->key.len, q->value.len);
     tell(w, AUTH_WRITE, &p);
@@ -63,7 +62,7 @@ void write_estimate_walk_put(const struct write_estimate_walk *w, const Etcdserv
 /* One previous value always fits, but a transaction may have many. */
 static void walk_put(const struct write_estimate_walk *w, const Etcdserverpb__PutRequest *q)
 {
-    const uint32_t copies = prev_copies(w, q->prev_kv || q->ignore_value);
+    const uint32_t copies = prev_copies(w->prev_events, q->prev_kv || q->ignore_value);
 
     if (copies > 0)
         tell(w, AUTH_WRITE, &(struct write_estimate_part){.range.key = pb_bytes(q->key), .value_copies = copies});

@@ -16,7 +16,7 @@
 enum { LEASE_BUCKETS = 256 };
 struct lease_estimates {
     uint64_t added[LEASE_BUCKETS]; /* bytes added to a hash bucket's leases since one of them was checked */
-    struct u64_map full;           /* ids of the leases that were over the limit at their last check */
+    struct u64_map full;           /* leases that were over the limit at their last check -> its epoch */
 };
 
 struct rpc_server {

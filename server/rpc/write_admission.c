@@ -3,13 +3,15 @@
  * For nearly every write an upper bound from the size of the store is enough. For the others a pool thread reads the keys first.
  *
  * The expiry of a lease deletes all its keys and cannot be rejected, so the puts on a lease are limited instead. A lease is checked
- * whenever its hash bucket has grown by 1/LEASE_STEPS of the limit, and on every put once it was found full. */
+ * whenever its hash bucket has grown by 1/LEASE_STEPS of the limit, and on every put once it was found full. That
+ * verdict is reused for up to a second, until something is deleted, because a check reads all keys of the lease. */
 #include "base/mem.h"
 #include "base/min.h"
 #include "server/apply/write_estimate.h"
 #include "server/rpc/caller.h"
 
 enum { LEASE_STEPS = 16 }; /* in write_bytes_max */
+enum { EPOCH_NONE = 1 };   /* of a verdict that is not reused */
 
 struct estimated_lease {
     struct write_estimate_part part; /* .added_bytes: by all puts of the write */
@@ -24,6 +26,7 @@ struct admission {
     struct u64_map by_lease;
     struct buf leases; /* pointers to struct estimated_lease, which are in the arena */
     uint64_t bytes, bytes_max;
+    uint64_t epoch; /* of the view that is read */
 };
 
 static void walk(const struct key_write *w, const struct write_estimate_walk *by)
@@ -36,6 +39,12 @@ static void walk(const struct key_write *w, const struct write_estimate_walk *by
         write_estimate_walk_delete(by, (const Etcdserverpb__DeleteRangeRequest *)w->decoded);
 }
 
+/* Leases take half of their memory from this share. */
+static uint64_t write_bytes_max(const struct rpc_server *s)
+{
+    return s->o.write_bytes_max - node_lease_bytes(s->node) / 2;
+}
+
 static uint64_t *bucket_of(struct rpc_server *s, int64_t lease)
 {
     return &s->leases.added[((uint64_t)lease * 0x9e3779b97f4a7c15 >> 32) % LEASE_BUCKETS];
@@ -44,7 +53,16 @@ static uint64_t *bucket_of(struct rpc_server *s, int64_t lease)
 static bool lease_is_due(struct rpc_server *s, int64_t lease)
 {
     return *bucket_of(s, lease) > s->o.write_bytes_max / LEASE_STEPS ||
-           u64_map_get(&s->leases.full, (uint64_t)lease) != NULL;
+           u64_map_get_number(&s->leases.full, (uint64_t)lease) != 0;
+}
+
+/* Grows every second, and with every delete. Above EPOCH_NONE. */
+static uint64_t epoch_of(const struct rpc_server *s)
+{
+    struct node_stats stats;
+
+    node_stats(s->node, &stats);
+    return EPOCH_NONE + 1 + stats.deletes + stats.leases_revoked + node_now_ms(s->node) / 1000;
 }
 
 static bool wants_prev_events(struct rpc_server *s)
@@ -80,7 +98,7 @@ bool write_admission_is_small(struct grpc_call *call, struct rpc_server *s, cons
     walk(w, &(struct write_estimate_walk){.prev_events = wants_prev_events(s), .each = add_bound, .ctx = &g});
     grpc_call_charge(call, &s->writes,
                      clamp_size(g.leased_bytes)); /* bounds the keys in flight, which no estimate includes */
-    return g.bytes <= s->o.write_bytes_max && !g.lease_is_due;
+    return g.bytes <= write_bytes_max(s) && !g.lease_is_due;
 }
 
 /* --- key by key ------------------------------------------------------------------------------------------------ */
@@ -143,14 +161,23 @@ static bool note_leases(struct rpc_server *s, const struct admission *w)
 
     for (size_t i = 0; i < w->by_lease.count; i++) {
         const struct estimated_lease *const l = lease_at(w, i);
+        const bool for_all = l->part.added_bytes <= w->bytes_max / LEASE_STEPS; /* else a smaller put may fit */
 
         if (l->is_full)
-            u64_map_set(&s->leases.full, (uint64_t)l->part.lease, s); /* any pointer but NULL */
+            u64_map_set_number(&s->leases.full, (uint64_t)l->part.lease, for_all ? w->epoch : EPOCH_NONE);
         else
-            u64_map_remove(&s->leases.full, (uint64_t)l->part.lease);
+            u64_map_remove_number(&s->leases.full, (uint64_t)l->part.lease);
         any = any || l->is_full;
     }
     return any;
+}
+
+static bool has_full_lease(const struct admission *w)
+{
+    for (size_t i = 0; i < w->by_lease.count; i++)
+        if (u64_map_get_number(&w->server->leases.full, (uint64_t)lease_at(w, i)->part.lease) == w->epoch)
+            return true;
+    return false;
 }
 
 static void judge(struct rpc_offload *o)
@@ -197,11 +224,17 @@ void write_admission_check_and_propose(struct grpc_call *call, struct rpc_server
     w->server = s;
     w->write =
         (struct key_write){.kind = write->kind, .message = arena_copy(&w->arena, write->message), .cost = write->cost};
-    w->bytes_max = s->o.write_bytes_max;
+    w->bytes_max = write_bytes_max(s);
+    w->epoch = epoch_of(s);
     walk(write, &by);
     for (size_t i = 0; i < w->by_lease.count; i++)
         *bucket_of(s, lease_at(w, i)->part.lease) = 0;
     memory_charge(&s->writes, held_bytes(w));
+    if (has_full_lease(w)) {
+        admission_free(w);
+        rpc_finish(call, STATUS_LEASE_TOO_LARGE);
+        return;
+    }
     rpc_offload(
         call, s,
         &(struct rpc_offload){

@@ -38,6 +38,16 @@ def a_lease_takes_only_as_many_keys_as_can_expire_within_the_budget():
 
 
 @test
+def a_lease_leaves_room_for_the_previous_values_of_a_later_watcher():
+    member = small_member()
+    with channel(member) as c:
+        grant(c, 7)
+        calls = c.call_all(PUT, (put(f"k{i}", bytes(100_000), lease=7) for i in range(100)), at_once=1)
+        expect_ok(calls[:20])
+        expect("this lease has too many keys" in calls[-1].error, calls[-1].error)
+
+
+@test
 def overwriting_the_keys_of_a_lease_does_not_fill_it():
     member = small_member()
     with channel(member) as c:
