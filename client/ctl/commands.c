@@ -80,6 +80,7 @@ static const struct flag del_flags[] = {
     SWITCH("from-key", "all keys greater than or equal to KEY"),
     SWITCH("range", "delete from KEY to END without the 2-second delay"),
     SWITCH("prev-kv", "also print the previous key and value"),
+    SWITCH("in-parts", "delete a range of any size in several writes, not atomically"),
     SWITCH("yes", "do not ask before deleting more than 100 keys"),
     END,
 };
@@ -120,7 +121,7 @@ static const struct flag watch_flags[] = {
     END,
 };
 static const struct flag compaction_flags[] = {
-    SWITCH("physical", "wait until the old revisions are removed from the database"),
+    SWITCH("physical", "wait until the old revisions are removed; without --command-timeout, however long it takes"),
     END,
 };
 static const struct flag ttl_flags[] = {

@@ -17,6 +17,9 @@ struct orlop_request *ctl_del_request(struct ctl *c, const struct line *l);
 struct orlop_request *ctl_with_range(struct orlop_request *r, const struct line *l);
 void ctl_check_range(const struct line *l); /* ends the program when they exclude each other */
 
+/* delete_parts.c. For the range that the line of del names; the response sums up all parts. */
+const Etcdserverpb__DeleteRangeResponse *ctl_delete_in_parts(struct ctl *c);
+
 void ctl_txn(struct ctl *c);   /* txn.c */
 void ctl_watch(struct ctl *c); /* watch.c */
 

@@ -294,13 +294,19 @@ void *ctl_try(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDesc
     return m;
 }
 
+void ctl_fail_call(const char *why)
+{
+    /* without a login there is no connection */
+    ctl_fail(strstr(why, "authentication failed") != NULL ? CTL_BAD_CONNECTION : CTL_ERROR, "%s", why);
+}
+
 void *ctl_call(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDescriptor *kind)
 {
     const char *why;
     void *m = ctl_try(c, r, kind, &why);
 
-    if (m == NULL) /* without a login there is no connection */
-        ctl_fail(strstr(why, "authentication failed") != NULL ? CTL_BAD_CONNECTION : CTL_ERROR, "%s", why);
+    if (m == NULL)
+        ctl_fail_call(why);
     return m;
 }
 

@@ -91,7 +91,8 @@ struct orlop_request *ctl_raw(struct orlop_client *client, const char *path, con
 /* Runs it within --command-timeout, ends the program if it fails, and decodes the answer into the
  * arena. */
 void *ctl_call(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDescriptor *kind);
-/* The same, but it returns NULL when it fails, and why. */
+_Noreturn void ctl_fail_call(const char *why); /* as ctl_call() does, with orlop_text() */
+/* The same as ctl_call(), but it returns NULL when it fails, and why. */
 void *ctl_try(struct ctl *c, struct orlop_request *r, const ProtobufCMessageDescriptor *kind, const char **why);
 /* The message of an answer that is there already; ends the program if it is an error. Never
  * NULL. */

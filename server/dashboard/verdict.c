@@ -21,7 +21,7 @@ enum {
     X(member_leaderless, WARN, "It cannot serve writes. If this lasts, read its log.")                                 \
     X(member_lags, WARN, "If it does not catch up, check its disk and network.")                                       \
     X(no_report, UNKNOWN, "Its disk, memory and load are unknown. etcd and older orlop versions do not report them.")  \
-    X(alarm_nospace, BAD, "Compact or delete keys, then run orlopctl alarm disarm.")                                   \
+    X(alarm_nospace, BAD, "Delete keys and compact. If the alarm stays, run orlopctl alarm disarm.")                   \
     X(alarm_corrupt, BAD, "Replace the member, then run orlopctl alarm disarm.")                                       \
     X(alarm, BAD, "Run orlopctl alarm list.")                                                                          \
     X(disk_full, BAD, "It cannot store writes until you free disk space.")                                             \

@@ -321,8 +321,8 @@ static void look_at_alarms(struct doctor *d)
         }
         if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE)
             doctor_tell(d, true, who, "alarm NOSPACE: writes are rejected",
-                        "Find large prefixes with orlopctl du, free space with orlopctl compaction and orlopctl "
-                        "defrag, then run orlopctl alarm disarm.");
+                        "Find large prefixes with orlopctl du, and free space with orlopctl del and orlopctl "
+                        "compaction. If the alarm is still there ten seconds later, run orlopctl alarm disarm.");
         else if (alarm->memberid == 0)
             doctor_tell(
                 d, true, NULL, "alarm CORRUPT: the members' data differs, and no majority agrees",
@@ -351,8 +351,8 @@ static void look_at_room(struct doctor *d)
         fullest = percent > fullest ? percent : fullest;
         if (percent >= 80)
             doctor_tell(d, true, p->name, ctl_text(d->c, "%" PRId64 " %% of the storage quota is used", percent),
-                        "Find large prefixes with orlopctl du, free space with orlopctl compaction and orlopctl "
-                        "defrag, or raise --quota-backend-bytes.");
+                        "Find large prefixes with orlopctl du, and free space with orlopctl del and orlopctl "
+                        "compaction. Or set --auto-compaction-at-quota, or raise --quota-backend-bytes.");
         if (room >= 0 && room < 1e9)
             doctor_tell(d, true, p->name,
                         ctl_text(d->c, "only %s of disk space is free", print_size(&d->c->arena, (uint64_t)room)),

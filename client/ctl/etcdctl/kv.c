@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/json/write.h"
+#include "base/status.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
 #include "client/ctl/print/view.h"
@@ -228,13 +229,24 @@ void ctl_put(struct ctl *c)
 
 /* --- del -------------------------------------------------------------------------------------- */
 
+static void check_del(const struct line *l)
+{
+    if (l->arg_count == 0 || l->arg_count > 2)
+        ctl_fail(CTL_BAD_ARGUMENTS, "del command needs one argument as key and an optional argument as range_end");
+    ctl_check_range(l);
+    if (line_has(l, "in-parts") && line_has(l, "prev-kv"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--in-parts cannot print previous values; save them with orlopctl dump first");
+    if (line_has(l, "in-parts") && l->arg_count == 1 && !line_has(l, "prefix") && !line_has(l, "from-key"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--in-parts needs a range: --prefix, --from-key or END");
+}
+
 struct orlop_request *ctl_del_request(struct ctl *c, const struct line *l)
 {
     struct orlop_request *r;
 
-    if (l->arg_count == 0 || l->arg_count > 2)
-        ctl_fail(CTL_BAD_ARGUMENTS, "del command needs one argument as key and an optional argument as range_end");
-    ctl_check_range(l);
+    check_del(l);
+    if (line_has(l, "in-parts"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--in-parts cannot be used in a transaction, which is one write");
     r = ctl_with_range(orlop_delete(ctl_client(c), arg(l, 0)), l);
     return line_has(l, "prev-kv") ? orlop_with(r, ORLOP_PREV_KV, 1) : r;
 }
@@ -261,9 +273,9 @@ static void ask_about_many(struct ctl *c)
 void ctl_del(struct ctl *c)
 {
     const struct line *l = &c->line;
-    struct orlop_request *r = ctl_del_request(c, l);
     const Etcdserverpb__DeleteRangeResponse *m;
 
+    check_del(l);
     ask_about_many(c);
     /* Two names mean two keys to many, and a range here. */
     if (l->arg_count == 2 && !line_has(l, "range")) {
@@ -273,7 +285,8 @@ void ctl_del(struct ctl *c)
                 l->args[0], l->args[1]);
         sleep(2);
     }
-    m = ctl_call(c, r, &etcdserverpb__delete_range_response__descriptor);
+    m = line_has(l, "in-parts") ? ctl_delete_in_parts(c)
+                                : ctl_call(c, ctl_del_request(c, l), &etcdserverpb__delete_range_response__descriptor);
     if (print_reply(c, &m->base, fields_delete))
         return;
     printf("%" PRId64 "\n", m->deleted);
@@ -283,10 +296,47 @@ void ctl_del(struct ctl *c)
 
 /* --- compaction ------------------------------------------------------------------------------- */
 
+static struct orlop_reply *compact(struct ctl *c, int64_t revision, bool physical)
+{
+    struct orlop_request *r = orlop_with(orlop_compact(ctl_client(c), revision), ORLOP_PHYSICAL, physical);
+
+    return orlop_call(orlop_with(r, ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
+}
+
+/* Frees the reply. Ends the program unless the revision is compacted, by this request or by an earlier one. */
+static void expect_compacted(struct orlop_reply *reply)
+{
+    if (orlop_code(reply) != ORLOP_OK && strstr(orlop_text(reply), status_text(STATUS_COMPACTED)) == NULL)
+        ctl_fail_call(orlop_text(reply));
+    orlop_reply_free(reply);
+}
+
+/* After a physical compaction has timed out. A repeated request also waits for the removal. A plain one in between
+ * shows that the cluster works, and that only the removal takes long. */
+static void await_removal(struct ctl *c, int64_t revision)
+{
+    for (bool told = false;; told = true) {
+        struct orlop_reply *reply;
+
+        expect_compacted(compact(c, revision, false));
+        if (line_given(&c->line, "command-timeout"))
+            ctl_fail(CTL_ERROR, "context deadline exceeded: the revision is compacted, and the old revisions are "
+                                "still being removed in the background");
+        if (!told)
+            fprintf(stderr, "Waiting until the old revisions are removed. That goes on if you interrupt this.\n");
+        reply = compact(c, revision, true);
+        if (orlop_code(reply) != ORLOP_DEADLINE_EXCEEDED) {
+            expect_compacted(reply);
+            return;
+        }
+        orlop_reply_free(reply);
+    }
+}
+
 void ctl_compaction(struct ctl *c)
 {
     const struct line *l = &c->line;
-    struct orlop_request *r;
+    struct orlop_reply *reply;
     int64_t revision;
 
     if (l->arg_count != 1)
@@ -296,9 +346,11 @@ void ctl_compaction(struct ctl *c)
             ctl_fail(CTL_ERROR, "\"%s\" is not a number", l->args[0]);
         revision = ctl_revision_of(c, l->args[0]);
     }
-    r = orlop_compact(ctl_client(c), revision);
-    if (line_has(l, "physical"))
-        orlop_with(r, ORLOP_PHYSICAL, 1);
-    ctl_call(c, r, &etcdserverpb__compaction_response__descriptor);
+    reply = compact(c, revision, line_has(l, "physical"));
+    if (line_has(l, "physical") && orlop_code(reply) == ORLOP_DEADLINE_EXCEEDED)
+        await_removal(c, revision);
+    else if (orlop_code(reply) != ORLOP_OK)
+        ctl_fail_call(orlop_text(reply));
+    orlop_reply_free(reply);
     printf("compacted revision %" PRId64 "\n", revision);
 }
