@@ -279,7 +279,8 @@ static void set_node(struct server_http *h)
     set(h, METRIC_CURRENT_REVISION, (uint64_t)kv_view_revision(view));
     set(h, METRIC_COMPACT_REVISION, (uint64_t)kv_view_compact_rev(view));
     set(h, METRIC_DB_SIZE, (uint64_t)kv_view_db_bytes(view));
-    set(h, METRIC_DB_SIZE_IN_USE, (uint64_t)kv_view_db_bytes_in_use(view));
+    set(h, METRIC_DB_SIZE_IN_USE, (uint64_t)kv_view_db_bytes(view));
+    set(h, METRIC_DB_LIVE_SIZE, (uint64_t)kv_view_db_bytes_in_use(view));
     set(h, METRIC_QUOTA, (uint64_t)h->o.config->quota_backend_bytes);
     set(h, METRIC_WATCH_STREAMS, hub.streams);
     set(h, METRIC_WATCHERS, hub.watchers);
@@ -335,6 +336,7 @@ static void set_backup(struct server_http *h)
     set(h, METRIC_BACKUP_FAILURES, s.failures);
     set(h, METRIC_BACKUP_PUT_BYTES, s.put_bytes);
     set(h, METRIC_BACKUP_VERIFIED, s.verified_unix_s);
+    set(h, METRIC_BACKUP_VERIFY_INTERVAL, ((uint64_t)h->o.config->backup_verify_interval + 999999999) / 1000000000);
 }
 
 static void set_alarm(struct server_http *h, uint64_t member_id, const char *type, int64_t value)

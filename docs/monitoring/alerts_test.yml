@@ -26,6 +26,33 @@ tests:
       - {eval_time: 3h, alertname: OrlopBackupFailing}
       - {eval_time: 3h, alertname: OrlopBackupUnknown}
       - {eval_time: 3h, alertname: OrlopPrefixGrows}
+  - name: a removed member and an alarm that clears itself are no faults
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_has_leader{job="a", instance="1"}', values: 1x30}
+      - {series: 'etcd_network_known_peers{job="a", instance="1", Remote="1"}', values: 1x30}
+      - {series: 'etcd_network_known_peers{job="a", instance="1", Remote="2"}', values: 0x30}
+      - {series: 'etcd_debugging_server_alarms{job="a", instance="1", server_id="1", alarm_type="NOSPACE"}', values: 0 0 1 0x27}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: OrlopMemberDown}
+      - {eval_time: 2m, alertname: OrlopAlarm}
+  - name: a verification is missed only where one is due
+    interval: 5m
+    input_series:
+      - {series: 'orlop_backup_verified_timestamp_seconds{job="off"}', values: -4e5x36}
+      - {series: 'orlop_backup_verify_interval_seconds{job="off"}', values: 0x36}
+      - {series: 'orlop_backup_verified_timestamp_seconds{job="weekly"}', values: -4e5x36}
+      - {series: 'orlop_backup_verify_interval_seconds{job="weekly"}', values: 604800x36}
+      - {series: 'orlop_backup_verified_timestamp_seconds{job="daily"}', values: -4e5x36}
+      - {series: 'orlop_backup_verify_interval_seconds{job="daily"}', values: 86400x36}
+    alert_rule_test:
+      - eval_time: 2h
+        alertname: OrlopBackupNotTried
+        exp_alerts:
+          - exp_labels: {severity: warning, job: daily}
+            exp_annotations:
+              summary: The backup of daily has not been verified for three days
+              description: The leader runs a test restore every --backup-verify-interval, if it has enough disk space.
   - name: each fault fires its alert with the right labels
     interval: 1m
     input_series:
@@ -74,7 +101,7 @@ tests:
           - exp_labels: {severity: critical, job: c, server_id: "7", alarm_type: NOSPACE}
             exp_annotations:
               summary: "c has the alarm NOSPACE: writes are rejected"
-              description: "NOSPACE: compact, then `orlopctl alarm disarm`. CORRUPT: replace the member first."
+              description: "NOSPACE: delete keys and compact. CORRUPT: replace the member first."
       - eval_time: 3h
         alertname: OrlopBackupOld
         exp_alerts:

@@ -54,7 +54,8 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
     X(WAL_WRITE_BYTES, "etcd_disk_wal_write_bytes_total", GAUGE, 0, 0, "Bytes written to the WAL.")                    \
     X(WAL_WRITE, "etcd_disk_wal_write_duration_seconds", HISTOGRAM, 0.001, 14, "WAL write latency, in seconds.")       \
     X(DB_SIZE, "etcd_mvcc_db_total_size_in_bytes", GAUGE, 0, 0, "Database size counted against the quota, in bytes.")  \
-    X(DB_SIZE_IN_USE, "etcd_mvcc_db_total_size_in_use_in_bytes", GAUGE, 0, 0, "Bytes of live data.")                   \
+    X(DB_SIZE_IN_USE, "etcd_mvcc_db_total_size_in_use_in_bytes", GAUGE, 0, 0,                                          \
+      "Database size without free space, in bytes. Equals the total size, because there is no fragmentation.")         \
     X(DELETES, "etcd_mvcc_delete_total", COUNTER, 0, 0, "Delete operations applied.")                                  \
     X(HASH, "etcd_mvcc_hash_duration_seconds", HISTOGRAM, .01, 15, "Duration of Hash, in seconds.")                    \
     X(HASH_REV, "etcd_mvcc_hash_rev_duration_seconds", HISTOGRAM, .01, 15, "Duration of HashKV, in seconds.")          \
@@ -132,9 +133,12 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "1 while this member waits for the leader to register its peer URLs.")                                           \
     X(BACKUP_FAILURES, "orlop_backup_failures_total", COUNTER, 0, 0, "Failed backup operations.")                      \
     X(BACKUP_PUT_BYTES, "orlop_backup_put_bytes_total", COUNTER, 0, 0, "Bytes written to the backup target.")          \
+    X(BACKUP_VERIFY_INTERVAL, "orlop_backup_verify_interval_seconds", GAUGE, 0, 0,                                     \
+      "The value of --backup-verify-interval; 0 = never.")                                                             \
     X(BACKUP_VERIFIED, "orlop_backup_verified_timestamp_seconds", GAUGE, 0, 0,                                         \
       "Unix time of the last successful backup verification (test restore).")                                          \
     X(CONSISTENCY, "orlop_consistency_members", GAUGE, 0, 0, "Other members, by the result of the consistency check.") \
+    X(DB_LIVE_SIZE, "orlop_db_live_size_bytes", GAUGE, 0, 0, "Database size without the history, in bytes.")           \
     X(DB_PHYSICAL_SIZE, "orlop_db_physical_size_bytes", GAUGE, 0, 0, "Size of the database files on disk, in bytes.")  \
     X(DISK_FETCHES, "orlop_disk_fetches_total", COUNTER, 0, 0,                                                         \
       "Key reads that missed every cache, including the page cache.")                                                  \

@@ -25,7 +25,7 @@ function tiles(s) {
 
   return el("dl", { class: "tiles" },
     tile("Leader", (!quorumIsLost(s) && leader?.name) || "none", `term ${count(s.term)}`),
-    tile("Keys", s.keys === undefined ? "unknown" : count(s.keys), `${size(s.db_bytes_in_use)} in use`),
+    tile("Keys", s.keys === undefined ? "unknown" : count(s.keys), `${size(s.db_bytes_in_use)} of live data`),
     tile("Revision", count(s.revision), s.compact_revision > 0 ? `compacted at ${count(s.compact_revision)}` : "never compacted"),
     tile("Database", size(s.db_bytes), s.quota_bytes > 0 ? `of ${size(s.quota_bytes)} quota` : "no quota", meter(full, QUOTA_FULL)),
     tile("Watchers", `${complete ? "" : "≥ "}${count(watchers)}`, complete ? "on all members" : "on reporting members"),

@@ -87,7 +87,7 @@ void maintenance_status(struct grpc_call *call, struct rpc_server *s, struct byt
     reply.header = rpc_header(call, s);
     reply.version = (char *)(uintptr_t)ETCD_VERSION;
     reply.dbsize = SIZE_OF_NOTHING + kv_view_db_bytes(view);
-    reply.dbsizeinuse = SIZE_OF_NOTHING + kv_view_db_bytes_in_use(view);
+    reply.dbsizeinuse = reply.dbsize; /* as in etcd, all that a defragmentation would leave */
     reply.dbsizequota = s->o.quota_shown;
     reply.leader = raft.leader;
     reply.raftindex = raft.commit;

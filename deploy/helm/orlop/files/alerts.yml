@@ -18,7 +18,8 @@ groups:
           summary: "{{ $labels.instance }} has no leader, but other members do"
           description: Check the member's network, log and disk.
       - alert: OrlopMemberDown
-        expr: max by (job) (count by (job, instance) (etcd_network_known_peers)) > count by (job) (etcd_server_has_leader)
+        # The series of a removed member stays, at 0.
+        expr: max by (job) (count by (job, instance) (etcd_network_known_peers == 1)) > count by (job) (etcd_server_has_leader)
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -26,10 +27,11 @@ groups:
           description: A missing member still counts towards the quorum. Start it, or remove it from the cluster.
       - alert: OrlopAlarm
         expr: max by (job, server_id, alarm_type) (etcd_debugging_server_alarms) == 1
+        for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has the alarm {{ $labels.alarm_type }}: writes are rejected"
-          description: "NOSPACE: compact, then `orlopctl alarm disarm`. CORRUPT: replace the member first."
+          description: "NOSPACE: delete keys and compact. CORRUPT: replace the member first."
       - alert: OrlopDiskFull
         expr: orlop_disk_full == 1
         labels: {severity: critical}
@@ -80,7 +82,12 @@ groups:
           summary: "No restorable backup of {{ $labels.job }} is known"
           description: No base backup has completed, or the leader makes no backup.
       - alert: OrlopBackupNotTried
-        expr: time() - max by (job) (max_over_time(orlop_backup_verified_timestamp_seconds[3d])) > 3 * 86400
+        # Not where verification is off, or where a long interval has not passed twice.
+        expr: |
+          time() - max by (job) (max_over_time(orlop_backup_verified_timestamp_seconds[3d])) > 3 * 86400
+            unless max by (job) (orlop_backup_verify_interval_seconds) == 0
+            unless time() - max by (job) (max_over_time(orlop_backup_verified_timestamp_seconds[3d]))
+              < 2 * max by (job) (orlop_backup_verify_interval_seconds)
         for: 1h
         labels: {severity: warning}
         annotations:
