@@ -47,6 +47,7 @@ ELSEWHERE = {
     "compat/storage_format.py": "storage-format",
     "recovery/disk_space.py": "max-wals",
     "etcdctl/cases.go": "auth-token",
+    "resources/quota.py": "auto-compaction-at-quota",
     "process/limits.py": "memory-budget-bytes",
 }
 WORDS = {"downgrade-check-time": ("unit/server/node/node_version_test.c", "downgrade_check_ms"),
