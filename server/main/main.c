@@ -36,7 +36,10 @@
 #include "server/utl/owner.h"
 #include "server/utl/utl.h"
 
-enum { GIVE_BACK_S = 5 };
+enum {
+    GIVE_BACK_S = 5,
+    STOP_LIMIT_MS = 6000, /* after the leadership transfer, for open calls and the last flush */
+};
 
 /* --- the process --- */
 
@@ -243,6 +246,13 @@ static void stop(void *ctx, int signal)
     server_stop(l->server);
 }
 
+static void stop_overdue(void *logger)
+{
+    log_warn0(
+        logger,
+        "the shutdown is taking too long, probably because of the disk: exiting now; the next start replays the WAL");
+}
+
 /* One life of the member after the other. Returns what server_run() did, or the signal that ended it. */
 static int run_member(const struct server_options *o, struct signals *signals)
 {
@@ -300,7 +310,9 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
         return 1;
     }
     auto_join.source = auto_restore_source(auto_restore);
+    signals_set_limit(signals, (struct signals_limit){c->election_timeout_ms + STOP_LIMIT_MS, stop_overdue, logger});
     result = run_member(&options, signals);
+    signals_set_limit(signals, (struct signals_limit){0});
     auto_restore_close(auto_restore);
     auto_join_forget(&auto_join);
     return result == SERVER_FATAL ? 1 : result;

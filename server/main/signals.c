@@ -8,6 +8,8 @@
 #include "base/mem.h"
 #include "base/os/thread.h"
 
+enum { STEP_MS = 100, OVERDUE_MS = 500 };
+
 struct signals {
     pthread_mutex_t lock;
     enum { STARTING, SERVING, HELD } state;
@@ -16,6 +18,8 @@ struct signals {
     atomic_int signal;
     unsigned idle_s;
     void (*idle)(void);
+    struct signals_limit limit;
+    uint64_t stop_ms; /* limit.ms at the first signal; constant from then on */
 };
 
 /* QEMU turns raise() into a signal for the whole process, which the waiting thread then receives. That thread must
@@ -57,12 +61,52 @@ void signals_exit_by(int number)
     _exit(128 + number);
 }
 
+/* In steps, so that a pause of the process does not count. */
+static void sleep_running(uint64_t ms)
+{
+    for (uint64_t slept = 0; slept < ms; slept += STEP_MS)
+        nanosleep(&(struct timespec){.tv_nsec = STEP_MS * 1000000L}, NULL);
+}
+
+static void start_detached(void *(*run)(void *), void *arg)
+{
+    pthread_t thread;
+
+    if (thread_start(&thread, run, arg) == OK)
+        pthread_detach(thread);
+}
+
+static void *report_overdue(void *arg)
+{
+    struct signals *e = arg;
+
+    pthread_mutex_lock(&e->lock);
+    if (e->limit.overdue != NULL)
+        e->limit.overdue(e->limit.ctx);
+    pthread_mutex_unlock(&e->lock);
+    return NULL;
+}
+
+/* Takes no lock and writes nothing: the log may be on the disk that hangs. */
+static void *enforce_limit(void *arg)
+{
+    struct signals *e = arg;
+
+    sleep_running(e->stop_ms);
+    start_detached(report_overdue, e);
+    sleep_running(OVERDUE_MS);
+    signals_exit_by(atomic_load(&e->signal));
+}
+
 static void take(struct signals *e, int number)
 {
     pthread_mutex_lock(&e->lock);
     if (e->state == STARTING || atomic_load(&exiting))
         signals_exit_by(number);
-    atomic_store(&e->signal, number);
+    if (atomic_exchange(&e->signal, number) == 0 && e->limit.ms > 0) {
+        e->stop_ms = e->limit.ms;
+        start_detached(enforce_limit, e);
+    }
     if (e->state == SERVING)
         e->stop(e->ctx, number);
     pthread_mutex_unlock(&e->lock);
@@ -117,6 +161,13 @@ static void change(struct signals *e, int state, void (*stop)(void *ctx, int sig
 void signals_serve(struct signals *e, void (*stop)(void *ctx, int signal), void *ctx)
 {
     change(e, SERVING, stop, ctx);
+}
+
+void signals_set_limit(struct signals *e, struct signals_limit limit)
+{
+    pthread_mutex_lock(&e->lock);
+    e->limit = limit;
+    pthread_mutex_unlock(&e->lock);
 }
 
 void signals_hold(struct signals *e)

@@ -14,6 +14,7 @@
 
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/err.h"
 
@@ -31,6 +32,15 @@ MUST_CHECK err_t signals_new(unsigned idle_s, void (*idle)(void), struct signals
 void signals_serve(struct signals *e, void (*stop)(void *ctx, int signal), void *ctx);
 void signals_hold(struct signals *e);   /* stop() is not called afterwards */
 bool signals_resume(struct signals *e); /* false: a signal arrived, and the process must exit */
+
+/* If the process still runs `ms` after the first signal, overdue() is called on another thread, and the process exits by that
+ * signal. A zeroed limit: none, and overdue() is not called any more. */
+struct signals_limit {
+    uint64_t ms;
+    void (*overdue)(void *ctx);
+    void *ctx;
+};
+void signals_set_limit(struct signals *e, struct signals_limit limit);
 
 /* The last signal received while SERVING or HELD; 0: none. Valid as long as the process lives. */
 const atomic_int *signals_received(const struct signals *e);

@@ -86,6 +86,29 @@ static void while_it_serves(void)
         pause();
 }
 
+static void hang(void *ctx)
+{
+    (void)ctx;
+    for (;;)
+        pause();
+}
+
+static void stop_never(void *ctx, int signal)
+{
+    (void)signal;
+    hang(ctx);
+}
+
+static void while_the_disk_hangs(void)
+{
+    struct signals *e = begin();
+
+    signals_set_limit(e, (struct signals_limit){.ms = 1, .overdue = hang});
+    signals_serve(e, stop_never, NULL);
+    kill(getpid(), SIGTERM);
+    hang(NULL);
+}
+
 static int status_of(void (*life)(void))
 {
     int status = 0;
@@ -106,7 +129,7 @@ static const struct {
 } cases[] = {
     {"before anybody waits", before_anybody_waits, true}, {"while it starts", while_it_starts, true},
     {"between two lives", between_two_lives, false},      {"in the second life", in_the_second_life, true},
-    {"while it serves", while_it_serves, false},
+    {"while it serves", while_it_serves, false},          {"while the disk hangs", while_the_disk_hangs, true},
 };
 
 Test(signals, no_signal_is_lost)
