@@ -599,7 +599,8 @@ static bool find_time(struct bytes body, int64_t *ns)
 
 static void note_clock(struct peer *peer, int64_t difference)
 {
-    const int64_t max = (int64_t)CLOCK_DIFFERENCE_MAX_MS * 1000000;
+    /* The peer read its clock at some time during the round trip, which a pause makes long. */
+    const int64_t max = (int64_t)CLOCK_DIFFERENCE_MAX_MS * 1000000 + (int64_t)peer->stats.round_trip_ns / 2;
     bool far = difference > max || difference < -max;
 
     peer->stats.clock_difference_ns = difference;
