@@ -27,7 +27,6 @@
 enum {
     ACCEPTS_PER_TURN = 64, /* then the connections there are have their turn */
     ACCEPT_RETRY_MS = 100,
-    FULL_QUIET_MS = 60 * 1000,
     TCP_KEEPALIVE_SECONDS = 30,
     TCP_KEEPALIVE_PROBES = 9,
     KEEPALIVE_MIN_MS = 5 * 60 * 1000,
@@ -235,9 +234,8 @@ static void warn_of_waiting(const struct listener *const l)
 {
     struct runtime *const r = l->r;
 
-    if (uv_now(&r->loop) < l->loop->full_quiet_until_ms)
+    if (!log_limit_take(&l->loop->full_log, uv_now(&r->loop)))
         return;
-    l->loop->full_quiet_until_ms = uv_now(&r->loop) + FULL_QUIET_MS;
     log_warn(r->options.logger, "net: connection limit reached; new connections wait until others close",
              F_UINT("connections", connections_max(l)),
              F_STR("remedy", connections_max(l) < l->loop->connections_max
@@ -264,8 +262,8 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
             continue;
         }
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-            log_warn(r->options.logger, "net: cannot accept a connection; retrying in 100 ms",
-                     F_STR("error", strerror(errno)));
+            log_warn_limited(r->options.logger, &l->loop->accept_log, uv_now(&r->loop),
+                             "net: cannot accept a connection; retrying in 100 ms", F_STR("error", strerror(errno)));
             net_timer_set(r, &l->retry, uv_now(&r->loop) + ACCEPT_RETRY_MS);
         }
         if (errno != ECONNABORTED && errno != EINTR)

@@ -6,6 +6,7 @@
 #ifndef ORLOP_SERVER_NET_LISTENER_PRIVATE_H
 #define ORLOP_SERVER_NET_LISTENER_PRIVATE_H
 
+#include "base/log_limit.h"
 #include "server/net/conn/conn.h"
 #include "server/net/grpc/grpc_loop.h"
 #include "server/net/http/http_private.h"
@@ -18,8 +19,8 @@ struct listener_loop {
     struct runtime_part part;
     struct list listeners;
     size_t connections_max;
-    uint64_t full_quiet_until_ms; /* until then, reaching the limit is not logged again */
-    struct spread_lately {        /* spread.c */
+    struct log_limit full_log, accept_log;
+    struct spread_lately { /* spread.c */
         uint64_t at_ns, used_ns;
         uint32_t busy; /* in tenths of a processor's time */
     } lately;

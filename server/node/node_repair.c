@@ -8,17 +8,18 @@
  * for the log has it. */
 #include <stdio.h>
 
+#include "base/log_limit.h"
 #include "server/node/node_private.h"
 
 enum {
     ASK_EVERY_MS = 1000,
     SAY_FIRST_MS = 5000,
-    SAY_EVERY_MS = 30000,
     QUESTION_BYTES = 16,
 };
 
 struct repair {
-    uint64_t ask_id, ask_ms, say_ms;
+    uint64_t ask_id, ask_ms;
+    struct log_limit waiting_log;
 };
 
 static struct repair *repair_of(const struct node *n)
@@ -71,16 +72,15 @@ static void begin(struct node *n)
              "the database is corrupt but the WAL is intact: this member votes, but serves no clients until the leader "
              "sends a snapshot",
              F_UINT("log-from", n->o.raft.snapshot_index));
-    repair_of(n)->say_ms = n->now_ms + SAY_FIRST_MS;
+    repair_of(n)->waiting_log.quiet_until_ms = n->now_ms + SAY_FIRST_MS;
 }
 
 static void say_what_it_waits_for(struct node *n, struct bytes why)
 {
     char text[128];
 
-    if (n->now_ms < repair_of(n)->say_ms)
+    if (!log_limit_take(&repair_of(n)->waiting_log, n->now_ms))
         return;
-    repair_of(n)->say_ms = n->now_ms + SAY_EVERY_MS;
     snprintf(text, sizeof text, "%.*s", (int)why.len, (const char *)why.data);
     log_warn(n->o.logger,
              "still waiting for a snapshot to replace the corrupt database; if the leader cannot send one, remove this "

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/failpoint.h"
+#include "base/log_limit.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/mutant.h"
@@ -47,6 +48,7 @@ struct stage {
     /* entries were written and not synced: those behind this index */
     bool unsynced;
     uint64_t synced_index;
+    struct log_limit slow_sync_log;
     struct arena arena;    /* scratch */
     int64_t removed_bytes; /* by the compaction under way */
     uint64_t applied_index;
@@ -280,6 +282,16 @@ static err_t write_log(struct stage *s, const struct raft_log_write *write)
     return err;
 }
 
+static void note_sync_time(struct stage *s, uint64_t took_ns)
+{
+    enum { SLOW_SYNC_NS = 1000 * 1000 * 1000 }; /* etcd's threshold */
+
+    histogram_observe(&s->stats.fsync_seconds, took_ns);
+    if (took_ns > SLOW_SYNC_NS)
+        log_warn_limited(s->o.logger, &s->slow_sync_log, now_ns(s) / 1000000, "slow fdatasync",
+                         F_NS("took", (int64_t)took_ns), F_NS("expected-duration", SLOW_SYNC_NS));
+}
+
 static void note_sync(struct stage *s, bool synced, uint64_t last_index)
 {
     s->unsynced = !synced;
@@ -322,7 +334,7 @@ static err_t append_some(struct stage *s, struct list *items, bool *any)
     atomic_fetch_add_explicit(&s->stats.wal_bytes, after.bytes_written - before.bytes_written, memory_order_relaxed);
     histogram_observe(&s->stats.wal_write_seconds, after.write_ns - before.write_ns);
     if (write.sync)
-        histogram_observe(&s->stats.fsync_seconds, after.sync_ns - before.sync_ns);
+        note_sync_time(s, after.sync_ns - before.sync_ns);
     return OK;
 }
 
@@ -339,7 +351,7 @@ static err_t sync_log(struct stage *s)
     if (err != OK)
         return err;
     raft_log_stats(s->o.log, &after);
-    histogram_observe(&s->stats.fsync_seconds, after.sync_ns - before.sync_ns);
+    note_sync_time(s, after.sync_ns - before.sync_ns);
     note_sync(s, true, after.last_index);
     return OK;
 }
