@@ -9,6 +9,7 @@
  * What is no member and says something else than "unavailable" will say it again: there, too, every
  * one is tried once. */
 #include "base/mem.h"
+#include "base/status.h"
 #include "client/orlop_private.h"
 
 enum {
@@ -18,7 +19,7 @@ enum {
     AGAIN_MAX_MS = 1000,
     /* a connection may be at its end, or a token, and the next one, too, but not the member */
     REFUSALS_MAX = 8,
-    LEARNER_TRIES = 2, /* beyond one for each member */
+    ELSEWHERE_TRIES = 2, /* beyond one for each member */
     FAREWELL_MS = 5000,
     NEW_PASSWORD_MS = 30000, /* for the program to call orlop_client_set_user() after a password change */
 };
@@ -177,12 +178,14 @@ bool run_again(struct orlop_stream *s, const struct client_status *status, bool 
 {
     struct orlop_client *c = s->client;
     bool refused = run_token_refused(s, status->text);
-    bool learner = says(status, "etcdserver: rpc not supported for learner");
-    size_t mending = refused ? REFUSALS_MAX : learner ? LEARNER_TRIES : 0;
+    /* The member has not begun it, and another one may. */
+    bool elsewhere =
+        says(status, "etcdserver: rpc not supported for learner") || says(status, status_text(STATUS_STALLED));
+    size_t mending = refused ? REFUSALS_MAX : elsewhere ? ELSEWHERE_TRIES : 0;
     uint64_t left = run_left_ms(s), start_left = start_wait_left_ms(s, status), wait = 0;
     size_t round = c->transport->choices;
 
-    if (!awaits_new_password(s, status) && !refused && !learner && !unsent(status) &&
+    if (!awaits_new_password(s, status) && !refused && !elsewhere && !unsent(status) &&
         !(repeatable && (status->code == GRPC_UNAVAILABLE || status->foreign)))
         return false;
     /* Counted apart: the attempts during an outage must not use up those for the login after it. */

@@ -165,6 +165,7 @@ struct raft_messages { /* owns the array and the entries */
 };
 void raft_message_deinit(struct raft_message *m);
 void raft_messages_deinit(struct raft_messages *m);
+bool raft_is_transfer(const struct raft_message *m); /* a vote request that a leadership transfer caused */
 
 enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
 

@@ -234,7 +234,6 @@ err_t raft_on_configure(struct raft *r, const struct raft_conf *c);
 void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader);
 void raft_heard_leader(struct raft *r);
 bool raft_in_lease(const struct raft *r);
-bool raft_is_transfer(const struct raft_message *m); /* a vote request of a hand-over of the lead */
 void raft_on_timeout(struct raft *r);
 bool raft_may_campaign(const struct raft *r);
 void raft_clear_votes(struct raft *r);

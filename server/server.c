@@ -210,6 +210,14 @@ static void turn(void *ctx)
         runtime_wake(s->runtime);
 }
 
+static void paused(void *ctx, uint64_t late_ms)
+{
+    struct server *s = ctx;
+
+    if (s->node != NULL)
+        node_log_pause(s->node, runtime_now_ms(s->runtime), late_ms);
+}
+
 static void timer_fired(void *ctx)
 {
     struct server *s = ctx;
@@ -819,6 +827,7 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
     struct runtime_options runtime = {.logger = o->logger,
                                       .worker = {stage_batch, stage_brief, works_done, s},
                                       .turn = turn,
+                                      .paused = paused,
                                       .turn_ctx = s,
                                       .memory = net_memory_of(s, o->config),
                                       .loops = (size_t)o->config->io_threads};

@@ -135,7 +135,7 @@ static void read_key(void *ctx, bool serializable, struct endpoint_read *page)
         return;
     }
     /* A sole voter reads on, and nothing else would tell that every write times out. */
-    if (!serializable && node_log_hangs(h->node, runtime_now_ms(h->o.runtime))) {
+    if (!serializable && node_log_hangs(h->node)) {
         endpoint_read_done(page, "orlop: writes wait for the disk of this member, which is not responding");
         return;
     }

@@ -89,8 +89,10 @@ static void take_compacted_view(struct node *n, struct stage_work *w)
 
 static void take_results(struct node *n, struct stage_work *w)
 {
-    if (w->write_number != 0)
+    if (w->write_number != 0) {
+        node_stall_written(n, w);
         node_written(n, w);
+    }
     if (w->run != NULL)
         take_run(n, w->run);
     if (w->compacted != NULL)

@@ -148,6 +148,8 @@ void node_timeout(struct node *n, uint64_t now_ms);
 uint64_t node_deadline_ms(const struct node *n);
 /* Serves watchers that are behind; true: more to do now. */
 bool node_idle(struct node *n, uint64_t now_ms);
+/* The loop has not run for at least `paused_ms`. */
+void node_log_pause(struct node *n, uint64_t now_ms, uint64_t paused_ms);
 /* Refuses new proposals, answers waiting ones `server stopped`. */
 void node_stop(struct node *n);
 /* asserts what holds between two events: node_part.h, node_life.h */
@@ -310,7 +312,9 @@ void node_call_aside(struct node *n, void (*call)(void *ctx), void (*called)(voi
  * nothing there, nor while somebody watches. True: somebody was answered. */
 bool node_answer_early(struct node *n, const struct applied_run *run);
 /* The disk has taken no write of the log for as long as a request may take, and is not merely full. */
-bool node_log_hangs(const struct node *n, uint64_t now_ms);
+bool node_log_hangs(const struct node *n);
+/* For as long, and meanwhile a quorum went on without this member: clients should use another one (node_stall.c). */
+bool node_is_stalled(const struct node *n);
 size_t node_works_out(const struct node *n); /* posted and not back yet */
 bool node_has_leader(const struct node *n);
 /* how long no leader has been known; 0: one is */

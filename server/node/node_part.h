@@ -13,6 +13,8 @@
 
 #define NODE_PARTS(X)                                                                                                  \
     X(WORKS, works)             /* posted to the stage, and not back yet */                                            \
+    X(STALL, stall)             /* before reads, which it fails */                                                     \
+    X(EVENTS, events)           /* logs them */                                                                        \
     X(SYNC, sync)               /* writes that are not durable yet */                                                  \
     X(USERS, users)             /* as of the view; before whoever is answered */                                       \
     X(LEASES, leases)           /* their clocks; before whoever speaks of leases */                                    \
@@ -88,6 +90,14 @@ extern const struct node_part *const node_parts[PART_COUNT];
 /* works */
 void node_post(struct node *n, struct stage_work *w);
 void node_work_back(struct node *n, const struct stage_work *w);
+/* When the oldest pending WAL write was posted, or the last one came back if that is later. 0: none is pending. */
+uint64_t node_write_progress_ms(const struct node *n);
+
+/* stall */
+void node_stall_written(struct node *n, const struct stage_work *w); /* has come back */
+
+/* events */
+void node_events_stepped(struct node *n, const struct raft_event *event); /* n->status is that after the step */
 
 /* sync */
 void node_written(struct node *n, const struct stage_work *w); /* has come back */

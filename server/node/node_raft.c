@@ -136,6 +136,7 @@ err_t node_try_step(struct node *n, const struct raft_event *event)
     if (err != OK)
         return err;
     do_ready(n, &ready);
+    node_events_stepped(n, event);
     if (n->status.leader != leader || n->status.term != term)
         leader_changed(n, leader);
     return OK;

@@ -70,6 +70,13 @@ static void finish(struct list *reads, enum status status)
     }
 }
 
+static void finish_all(struct reads *q, enum status status)
+{
+    finish(&q->arrived, status);
+    finish(&q->asked, status);
+    finish(&q->confirmed, status);
+}
+
 /* A new leader may not know of the round: the reads of it fail, those that wait for a round
  * stay. */
 static void leader_changed(struct node *n)
@@ -157,6 +164,8 @@ static void turn(struct node *n)
         q->confirmed_index = n->status.commit;
     }
     serve(n);
+    if (node_is_stalled(n))
+        finish_all(q, STATUS_STALLED);
     if (list_empty(&q->asked) ? !list_empty(&q->arrived) : n->now_ms >= q->ask_again_ms)
         ask(n);
 }
@@ -191,11 +200,7 @@ static uint64_t deadline_ms(const struct node *n)
 
 static void stop(struct node *n)
 {
-    struct reads *q = reads_of(n);
-
-    finish(&q->arrived, STATUS_STOPPED);
-    finish(&q->asked, STATUS_STOPPED);
-    finish(&q->confirmed, STATUS_STOPPED);
+    finish_all(reads_of(n), STATUS_STOPPED);
 }
 
 /* Each list is in the order of arrival: only its first can be late. */

@@ -213,6 +213,8 @@ static enum status admit(struct node *n, size_t bytes, int64_t cost, bool reserv
         return STATUS_OK;
     if (stage_disk_full(n->o.stage))
         return STATUS_NO_DISK_SPACE;
+    if (node_is_stalled(n))
+        return STATUS_STALLED;
     if (requests_of(n)->bytes + bytes > n->o.inflight_bytes_max)
         return STATUS_TOO_MANY_REQUESTS;
     return node_quota_admit(n, cost);

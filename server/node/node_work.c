@@ -70,11 +70,11 @@ size_t node_works_out(const struct node *n)
     return works_of(n)->out;
 }
 
-bool node_log_hangs(const struct node *n, const uint64_t now_ms)
+uint64_t node_write_progress_ms(const struct node *n)
 {
     const struct works *const o = works_of(n);
 
-    return o->writes_out > 0 && now_ms >= o->progress_ms + n->o.request_timeout_ms && !stage_disk_full(n->o.stage);
+    return o->writes_out > 0 ? o->progress_ms : 0;
 }
 
 /* At most one try per election timeout. */

@@ -21,6 +21,7 @@ struct read_state {
     struct wire_header header;
     bool reads_now; /* node_reads_now(); false: the main loop must confirm a linearizable read */
     bool has_leader;
+    bool stalled;    /* node_is_stalled() */
     bool leaderless; /* without a leader past the timeout: close streams that set require-leader */
 };
 

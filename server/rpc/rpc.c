@@ -48,11 +48,6 @@ bool rpc_reads_now(const struct rpc_server *s)
     return rpc_on_io_loop(s) ? s->io_loop.read_state->reads_now : node_reads_now(s->node);
 }
 
-static bool has_leader(const struct rpc_server *s)
-{
-    return rpc_on_io_loop(s) ? s->io_loop.read_state->has_leader : node_has_leader(s->node);
-}
-
 /* A learner publishes nothing. */
 static bool is_learner(const struct rpc_server *s)
 {
@@ -75,6 +70,8 @@ struct rpc_server *rpc_server_new(const struct rpc_options *o)
     s->writes.limit = (int64_t)o->writes_bytes_max;
     list_init(&s->jobs);
     list_init(&s->leader_wishes);
+    list_init(&s->change_waiters);
+    list_init(&s->health_watches);
     list_init(&s->crowded);
     list_init(&s->entering);
     list_init(&s->leaving);
@@ -410,29 +407,6 @@ void rpc_job_start(struct rpc_server *s, struct grpc_call *call, struct rpc_job 
     runtime_wake(s->o.runtime);
 }
 
-static bool wants_leader(const struct grpc_call *call)
-{
-    return bytes_eq(grpc_call_metadata(call, "hasleader"), BYTES_LIT("true"));
-}
-
-void rpc_wish_leader(struct grpc_call *call, struct rpc_leader_wish *w)
-{
-    w->call = call;
-    list_init(&w->link);
-    if (wants_leader(call))
-        list_add_tail(&server_of(call)->leader_wishes, &w->link);
-}
-
-static void end_leaderless_streams(struct rpc_server *s)
-{
-    while (!list_empty(&s->leader_wishes)) {
-        struct rpc_leader_wish *w = LIST_ENTRY(s->leader_wishes.next, struct rpc_leader_wish, link);
-        list_remove(&w->link);
-        if (!grpc_call_finished(w->call))
-            rpc_finish(w->call, STATUS_NO_LEADER);
-    }
-}
-
 /* Some in each turn: hundreds of long lists must not keep a put waiting. */
 enum { SLICES_PER_TURN = 4 };
 
@@ -458,8 +432,8 @@ static bool step_on_io_loop(struct rpc_server *s)
 
     if (!list_empty(&s->jobs) || !list_empty(&s->watches))
         rpc_io_loop_refresh(s);
-    if (s->io_loop.read_state != NULL && s->io_loop.read_state->leaderless)
-        end_leaderless_streams(s);
+    if (s->io_loop.read_state != NULL)
+        rpc_waiters_turn(s);
     more = rpc_watch_turn(s);
     more = step_jobs(s) || more;
     more = rpc_io_loop_turn(s) || more;
@@ -478,8 +452,8 @@ bool rpc_server_step(struct rpc_server *s)
 
     if (rpc_on_io_loop(s))
         return step_on_io_loop(s);
-    if (node_leaderless_ms(s->node) > s->o.leaderless_ms)
-        end_leaderless_streams(s);
+    rpc_waiters_turn(s);
+    health_turn(s);
     more = rpc_watch_turn(s);
     return step_jobs(s) || more;
 }
@@ -548,7 +522,7 @@ static bool metadata_allows(struct grpc_call *call, struct rpc_server *s)
         rpc_finish(call, STATUS_BAD_CLIENT_API_VERSION);
         return false;
     }
-    if (wants_leader(call) && !has_leader(s)) {
+    if (rpc_lacks_leader(call, s)) {
         rpc_finish(call, STATUS_NO_LEADER);
         return false;
     }

@@ -87,14 +87,15 @@ struct rpc_times { /* of maintenance; any thread */
 };
 struct rpc_times *rpc_server_times(struct rpc_server *s);
 
-/* A stream whose client wants to know when this member has no leader (`hasleader`). Embed; removed
- * from its list when the call is closed. */
-struct rpc_leader_wish {
+/* A long-lived call that is ended when this member cannot serve it. Embed; remove `link` when the call is closed. */
+struct rpc_waiter {
     struct list link;
     struct grpc_call *call;
 };
-void rpc_wish_leader(struct grpc_call *call,
-                     struct rpc_leader_wish *w); /* initialises it; a no-op without the metadata */
+/* Both initialise `w`. The first ends the call when no leader is known, if its client asks for that (`hasleader`). The second
+ * is for a call that waits for changes of keys, and ends it when the member is stalled, perhaps at once. */
+void rpc_wish_leader(struct grpc_call *call, struct rpc_waiter *w);
+void rpc_await_changes(struct grpc_call *call, struct rpc_waiter *w);
 
 /* For pages that are no calls: whose token this is, with "Bearer " before it or without. While
  * authentication is off everybody's is good. `reads_all`: he may read every key. */

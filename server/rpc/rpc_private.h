@@ -22,11 +22,14 @@ struct lease_estimates {
 struct rpc_server {
     struct rpc_options o;
     struct node *node;
-    struct list jobs;          /* struct rpc_job, served in turn */
-    struct list leader_wishes; /* struct rpc_leader_wish */
-    struct list entering;      /* lock_waiters.c: places whose key is on its way */
-    struct list leaving;       /* lock_waiters.c: places of callers that went away */
-    int64_t told[64];          /* lock_waiters.c: a ring of the create revisions of the last keys that got their turn */
+    struct list jobs;           /* struct rpc_job, served in turn */
+    struct list leader_wishes;  /* struct rpc_waiter */
+    struct list change_waiters; /* likewise */
+    struct list health_watches; /* struct rpc_job */
+    bool told_not_serving;      /* to those */
+    struct list entering;       /* lock_waiters.c: places whose key is on its way */
+    struct list leaving;        /* lock_waiters.c: places of callers that went away */
+    int64_t told[64]; /* lock_waiters.c: a ring of the create revisions of the last keys that got their turn */
     size_t told_count;
     struct { /* who makes the call that is at its handler; .call NULL: none is */
         const struct grpc_call *call;
@@ -98,6 +101,10 @@ void rpc_propose(struct grpc_call *call, struct rpc_server *s, enum request_kind
 /* Calls `handle` once there is memory for one more write and its response. */
 void rpc_admit_write(struct grpc_call *call, struct rpc_server *s, struct bytes message,
                      void (*handle)(struct grpc_call *call, struct rpc_server *s, struct bytes message));
+
+/* waiters.c. On an I/O loop both need a read_state. */
+bool rpc_lacks_leader(const struct grpc_call *call, const struct rpc_server *s); /* and its client requires one */
+void rpc_waiters_turn(struct rpc_server *s);
 
 /* held_read.c: answers a Range or a read-only Txn from the newest view. */
 struct held_request {
@@ -227,6 +234,7 @@ void election_resign(struct grpc_call *call, struct rpc_server *s, struct bytes 
 void health_check(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void health_list(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void health_watch(struct grpc_call *call, struct rpc_server *s, struct bytes message);
+void health_turn(struct rpc_server *s); /* tells health watches of a change */
 
 /* LeaseKeepAlive, a stream with a state of its own. */
 void lease_keep_alive_start(struct grpc_call *call);

@@ -59,6 +59,8 @@ unit_tests = [
     ['server/node/node_apply_test.c', [node_dep, fake_dep]],
     ['server/apply/relaxed_test.c', [node_dep, fake_dep]],
     ['server/node/node_compare_test.c', [node_dep, fake_dep]],
+    ['server/node/node_events_test.c', [node_dep, fake_dep]],
+    ['server/node/node_stall_test.c', [node_dep, fake_dep]],
     ['server/node/node_life_test.c', [node_dep]],
     ['server/node/node_member_test.c', [node_dep, fake_dep]],
     ['server/node/node_quota_test.c', [node_dep, fake_dep]],

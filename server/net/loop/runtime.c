@@ -192,6 +192,8 @@ static void on_alarm(uv_timer_t *handle)
     /* What came in while the loop stood still is read first, or timers would take it for the others' silence. */
     r->alarm_put_off = !r->alarm_put_off && now > r->alarm_at_ms + STOOD_STILL_MS;
     if (r->alarm_put_off) {
+        if (r->options.paused != NULL)
+            r->options.paused(r->options.turn_ctx, now - r->alarm_at_ms);
         uv_timer_start(&r->alarm, on_alarm, 1, 0);
         return;
     }

@@ -50,6 +50,8 @@ struct runtime_options {
     /* On the loop, once per turn after all I/O of the turn was handled and before answers are written: the place where the
      * member steps raft for all proposals of the turn together. */
     void (*turn)(void *ctx);
+    /* On the loop, with turn_ctx: a timer is late because the loop has not run. May be NULL. */
+    void (*paused)(void *ctx, uint64_t late_ms);
     void *turn_ctx;
     struct net_memory memory;
     size_t loops; /* that serve the same listeners, and so share that memory; 0: this one alone */

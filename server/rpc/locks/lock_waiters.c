@@ -29,6 +29,7 @@ struct place {
     struct watch_stream *watch;  /* WAIT */
     uint64_t heard;              /* responses of the watch; the first one says that it began */
     struct lease_waiter lease_ended;
+    struct rpc_waiter changes;
 };
 
 /* --- its life --------------------------------------------------------------------------------- */
@@ -479,6 +480,7 @@ static void caller_left(struct rpc_job *job)
     enum phase phase = p->phase;
 
     p->call = NULL;
+    list_remove(&p->changes.link);
     list_add_tail(&p->server->leaving, &p->link);
     if (phase == DONE) {
         end(p);
@@ -527,6 +529,11 @@ void lock_waiters_enter(struct grpc_call *call, struct rpc_server *s, const stru
     buf_append_bytes(&p->value, want->value);
     rpc_job_start(s, call, &p->job);
     list_remove(&p->job.link);
+    rpc_await_changes(call, &p->changes);
+    if (grpc_call_finished(call)) {
+        end(p);
+        return;
+    }
     if (want->lease != 0) {
         take_over(p);
         enter(p);

@@ -16,7 +16,7 @@
 
 struct observer {       /* in the call's arena */
     struct rpc_job job; /* listed while there is something to do */
-    struct rpc_leader_wish wish;
+    struct rpc_waiter wish, changes;
     struct rpc_server *server;
     struct buf prefix;
     struct stream_user user; /* who was allowed to look */
@@ -259,6 +259,7 @@ static void closed(struct rpc_job *job)
     if (o->reading)
         node_read_forget(&o->read);
     list_remove(&o->wish.link);
+    list_remove(&o->changes.link);
     stop_watching(o);
     oldest_deinit(&o->oldest);
     buf_deinit(&o->prefix);
@@ -295,6 +296,7 @@ void election_leader(struct grpc_call *call, struct rpc_server *s, struct bytes 
     rpc_job_start(s, call, &o->job);
     list_remove(&o->job.link);
     rpc_wish_leader(call, &o->wish);
+    rpc_await_changes(call, &o->changes);
     if (node_reads_now(s->node)) {
         find(o);
         return;

@@ -201,7 +201,7 @@ void lease_leases(struct grpc_call *call, struct rpc_server *s, struct bytes mes
 enum { WAITING_MAX = 10000 }; /* ids on one stream; a client with more is not listening */
 
 struct keep_alive {
-    struct rpc_leader_wish wish;
+    struct rpc_waiter wish;
     struct lease_waiter waiter; /* linked while the first of `ids` is an expired lease */
     struct lease_call ask;      /* linked while it is asked of the leader */
     struct grpc_call *call;

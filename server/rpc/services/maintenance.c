@@ -64,9 +64,11 @@ static void add_errors(struct rpc_server *s, struct arena *arena, Etcdserverpb__
     size_t count;
     const struct alarm *alarms = node_alarms(s->node, arena, &count);
 
-    reply->errors = arena_alloc(arena, (count + 1) * sizeof *reply->errors);
+    reply->errors = arena_alloc(arena, (count + 2) * sizeof *reply->errors);
     if (!node_has_leader(s->node))
         reply->errors[reply->n_errors++] = (char *)(uintptr_t)status_text(STATUS_NO_LEADER);
+    if (node_is_stalled(s->node))
+        reply->errors[reply->n_errors++] = (char *)(uintptr_t)status_text(STATUS_STALLED);
     for (size_t i = 0; i < count; i++)
         reply->errors[reply->n_errors++] = alarm_text(arena, &alarms[i]);
 }

@@ -15,7 +15,7 @@ enum knowledge { KNOWN_HERE, KNOWN_TO_MEMBER, KNOWN_TO_ALL };
 struct rpc_watch {
     struct grpc_call *call;
     struct watch_rights rights;
-    struct rpc_leader_wish wish;
+    struct rpc_waiter wish, changes;
     struct watch_stream *stream;
     struct arena arena;       /* one message; the call's own lives as long as the stream */
     uint32_t unread_requests; /* since the queue was full */
@@ -94,6 +94,7 @@ void rpc_watch_start(struct grpc_call *call)
     watch_rights_init(&w->rights, call, w->stream);
     grpc_call_set_state(call, w);
     rpc_wish_leader(call, &w->wish);
+    rpc_await_changes(call, &w->changes);
 }
 
 static void create(struct watch_stream *stream, const Etcdserverpb__WatchCreateRequest *r, const char *denied)
@@ -277,6 +278,7 @@ void rpc_watch_closed(struct grpc_call *call)
     if (w == NULL) /* refused before it began */
         return;
     list_remove(&w->wish.link);
+    list_remove(&w->changes.link);
     list_remove(&w->crowded);
     watch_rights_deinit(&w->rights);
     node_read_forget(&w->read);

@@ -17,6 +17,8 @@ struct rig {
     enum node_question asked_kind;
     size_t ask_count;
     bool ready;
+    struct logger logger;
+    struct buf log; /* a line per message, with its text fields */
 };
 
 static inline void rig_post(void *ctx, struct stage_work *w)
@@ -50,6 +52,46 @@ static inline void rig_fatal(void *ctx, const char *report)
 {
     (void)ctx;
     cr_assert(false, "%s", report);
+}
+
+static inline void rig_write_log(struct logger *l, enum log_level level, const char *caller, const char *msg,
+                                 const struct log_field *fields, size_t count)
+{
+    struct buf *log = &LIST_ENTRY(l, struct rig, logger)->log;
+
+    (void)level, (void)caller;
+    buf_append_str(log, msg);
+    for (size_t i = 0; i < count; i++) {
+        if (fields[i].kind == LOG_STR)
+            buf_printf(log, " %s=%s", fields[i].key, fields[i].str);
+        else if (fields[i].kind == LOG_DURATION_NS)
+            buf_printf(log, " %s=%lldms", fields[i].key, (long long)fields[i].i / 1000000);
+    }
+    buf_append_byte(log, '\n');
+}
+
+/* How often the log has this text. */
+static inline size_t rig_logged(const struct rig *g, const char *text)
+{
+    size_t count = 0;
+
+    for (size_t at = 0; at + strlen(text) <= g->log.len; at++)
+        count += memcmp(g->log.data + at, text, strlen(text)) == 0;
+    return count;
+}
+
+/* The other members, from 0. */
+static inline uint64_t rig_peer(const struct rig *g, size_t i)
+{
+    const struct member_info *members = g->n->cluster->members;
+
+    return members[i].id < g->n->o.member_id ? members[i].id : members[i + 1].id;
+}
+
+static inline void rig_receive(struct rig *g, struct raft_message m)
+{
+    m.to = g->n->o.member_id;
+    node_receive(g->n, g->n->now_ms, &m);
 }
 
 static inline void rig_drop_works(struct list *works)
@@ -109,8 +151,10 @@ static inline struct rig *rig_new(size_t members)
                              .ask = rig_ask,
                              .ready = rig_ready,
                              .fatal = rig_fatal,
+                             .logger = &g->logger,
                              .ctx = g};
 
+    g->logger = (struct logger){LOG_INFO, rig_write_log};
     list_init(&g->posted);
     list_init(&g->finished);
     place_init(&g->place);
@@ -132,6 +176,7 @@ static inline void rig_free(struct rig *g)
     rig_drop_works(&g->posted);
     node_free(g->n);
     place_deinit(&g->place);
+    buf_deinit(&g->log);
     mem_free(g);
 }
 

@@ -56,3 +56,56 @@ Test(node_request, of_the_reserve_only_what_is_small_passes_a_full_backlog)
     cr_expect_eq(propose(g, "", 10, true), STATUS_OK);
     rig_free(g);
 }
+
+static enum status outcome;
+static uint64_t clock_ms;
+
+static void note_outcome(struct node_request *r, enum status status, struct bytes reply)
+{
+    (void)r, (void)reply;
+    outcome = status;
+}
+
+static uint64_t read_clock(void *ctx)
+{
+    (void)ctx;
+    return clock_ms;
+}
+
+static uint64_t always_connected(void *ctx, uint64_t peer)
+{
+    (void)ctx, (void)peer;
+    return 1;
+}
+
+Test(node_request, a_write_that_arrives_after_a_pause_has_its_whole_timeout)
+{
+    struct rig *const g = rig_new(3);
+    struct node_request r = {.done = note_outcome};
+
+    clock_ms = g->n->now_ms + 60000;
+    g->n->o.fresh_ms = read_clock;
+    cr_assert_eq(node_propose(g->n, &r, REQUEST_PUT, BYTES_LIT("\n\1k"), 0, false), STATUS_OK);
+    node_timeout(g->n, clock_ms + 6999);
+    cr_expect_eq(outcome, STATUS_OK, "no outcome yet");
+    node_timeout(g->n, clock_ms + 7000);
+    cr_expect_eq(outcome, STATUS_DEADLINE);
+    rig_free(g);
+}
+
+/* etcd's client would repeat it after STATUS_DEADLINE. */
+Test(node_request, a_write_that_was_forwarded_just_before_the_leader_was_lost_has_an_unknown_outcome)
+{
+    struct rig *const g = rig_new(3);
+    struct node_request r = {.done = note_outcome};
+
+    g->n->o.connected_ms = always_connected;
+    rig_receive(g, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = rig_peer(g, 0), .term = 2});
+    cr_assert_eq(node_propose(g->n, &r, REQUEST_PUT, BYTES_LIT("\n\1k"), 0, false), STATUS_OK);
+    rig_settle(g);
+    rig_receive(g, (struct raft_message){.type = RAFT_MSG_TIMEOUT_NOW, .from = rig_peer(g, 0), .term = 2});
+    cr_assert(!node_has_leader(g->n));
+    rig_pass(g, 7000);
+    cr_expect_eq(outcome, STATUS_TIMEOUT);
+    rig_free(g);
+}

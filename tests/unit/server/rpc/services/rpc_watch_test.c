@@ -34,7 +34,12 @@ struct watch_hub *rpc_server_watch_hub(struct rpc_server *s)
     return ((struct grpc_call *)(void *)s)->hub;
 }
 
-void rpc_wish_leader(struct grpc_call *call, struct rpc_leader_wish *w)
+void rpc_await_changes(struct grpc_call *call, struct rpc_waiter *w)
+{
+    rpc_wish_leader(call, w);
+}
+
+void rpc_wish_leader(struct grpc_call *call, struct rpc_waiter *w)
 {
     w->call = call;
     list_init(&w->link);

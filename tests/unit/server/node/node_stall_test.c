@@ -1,0 +1,159 @@
+/* When a member whose disk completes no writes sends its clients away. */
+#include <criterion/criterion.h>
+
+#include "tests/unit/support/leak_check.h"
+#include "tests/unit/support/node_rig.h"
+
+TestSuite(node_stall, .fini = leak_check);
+
+enum { TERM = 2 };
+
+/* An empty entry from the leader. */
+static void append(struct rig *g, bool committed)
+{
+    const uint64_t last = g->n->status.last_index;
+    const struct raft_entry entry = {.term = TERM, .index = last + 1};
+
+    rig_receive(g, (struct raft_message){.type = RAFT_MSG_APP,
+                                         .from = rig_peer(g, 0),
+                                         .term = TERM,
+                                         .index = last,
+                                         .log_term = raft_term_at(g->n->raft, last),
+                                         .commit = last + committed,
+                                         .entries = raft_entries_share(&entry, 1)});
+}
+
+static struct rig *follower(void)
+{
+    struct rig *g = rig_new(3);
+
+    append(g, true);
+    rig_settle(g);
+    rig_pass(g, 100);
+    cr_assert_eq(node_term(g->n), TERM);
+    return g;
+}
+
+/* The leader's heartbeats arrive, and the storage thread does nothing. */
+static void hang(struct rig *g, uint64_t ms, uint64_t step_ms)
+{
+    for (const uint64_t end = g->n->now_ms + ms; g->n->now_ms < end;) {
+        node_turn(g->n, g->n->now_ms);
+        node_turn(g->n, g->n->now_ms + step_ms);
+        if (!g->n->alone)
+            rig_receive(g, (struct raft_message){
+                               .type = RAFT_MSG_HEARTBEAT, .from = g->n->status.leader, .term = g->n->status.term});
+        if (g->n->now_ms >= node_deadline_ms(g->n))
+            node_timeout(g->n, g->n->now_ms);
+        node_check(g->n);
+    }
+}
+
+static enum status read_status;
+
+static void read_done(struct node_read *r, enum status status)
+{
+    (void)r;
+    read_status = status;
+}
+
+Test(node_stall, a_member_that_the_others_leave_behind_refuses_requests_until_its_disk_returns)
+{
+    struct rig *g = follower();
+    struct node_read read = {.done = read_done};
+    struct node_request put = {0};
+
+    append(g, true);
+    hang(g, 6900, 50);
+    cr_expect(!node_is_stalled(g->n));
+    node_read(g->n, &read);
+    hang(g, 200, 50);
+    cr_assert(node_is_stalled(g->n));
+    cr_expect_eq(read_status, STATUS_STALLED);
+    cr_expect_eq(node_propose(g->n, &put, REQUEST_PUT, BYTES_LIT("\n\1k"), 0, false), STATUS_STALLED);
+    hang(g, 60000, 50);
+    cr_expect_eq(rig_logged(g, "sending clients to other members"), 1);
+    cr_expect_eq(rig_logged(g, "the disk is not responding"), 3);
+    rig_settle(g);
+    node_turn(g->n, g->n->now_ms);
+    cr_expect(!node_is_stalled(g->n) && !node_log_hangs(g->n));
+    cr_expect_eq(rig_logged(g, "serving clients waited=67100ms"), 1);
+    rig_free(g);
+}
+
+Test(node_stall, a_new_leader_shows_that_the_others_go_on)
+{
+    struct rig *g = follower();
+
+    rig_receive(g, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = rig_peer(g, 1), .term = TERM + 1});
+    hang(g, 7100, 50);
+    cr_expect(node_is_stalled(g->n));
+    rig_free(g);
+}
+
+Test(node_stall, not_while_the_others_commit_nothing_either)
+{
+    struct rig *g = follower();
+
+    append(g, false);
+    hang(g, 60000, 50);
+    cr_expect(node_log_hangs(g->n) && !node_is_stalled(g->n));
+    append(g, true); /* their disks return a little earlier */
+    hang(g, 2000, 50);
+    cr_expect(!node_is_stalled(g->n));
+    rig_free(g);
+}
+
+Test(node_stall, not_while_a_new_leader_waits_for_its_first_commit)
+{
+    struct rig *g = rig_new(3);
+
+    rig_receive(g, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = rig_peer(g, 0), .term = TERM});
+    rig_settle(g);
+    append(g, false);
+    hang(g, 20000, 50);
+    cr_expect(node_log_hangs(g->n) && !node_is_stalled(g->n));
+    rig_free(g);
+}
+
+Test(node_stall, not_on_a_slow_disk)
+{
+    struct rig *g = follower();
+
+    for (int i = 0; i < 10; i++) {
+        append(g, true);
+        hang(g, 6000, 50);
+        rig_settle(g);
+    }
+    cr_expect_eq(rig_logged(g, "disk"), 0);
+    rig_free(g);
+}
+
+Test(node_stall, not_after_a_pause_of_the_process)
+{
+    struct rig *g = follower();
+
+    append(g, true);
+    hang(g, 60000, 60000);
+    hang(g, 1000, 50);
+    cr_expect(!node_is_stalled(g->n) && !node_log_hangs(g->n));
+    rig_free(g);
+}
+
+static void put_done(struct node_request *r, enum status status, struct bytes reply)
+{
+    (void)r, (void)reply;
+    cr_expect_eq(status, STATUS_TIMEOUT);
+}
+
+Test(node_stall, never_a_sole_voter)
+{
+    struct rig *g = rig_new(1);
+    struct node_request put = {.done = put_done};
+
+    rig_pass(g, 1000);
+    cr_assert_eq(node_propose(g->n, &put, REQUEST_PUT, BYTES_LIT("\n\1k"), 0, false), STATUS_OK);
+    hang(g, 60000, 50);
+    cr_expect(node_log_hangs(g->n) && !node_is_stalled(g->n) && node_reads_now(g->n));
+    rig_free(g);
+}
