@@ -6,7 +6,6 @@
 #ifndef ORLOP_SERVER_NET_LISTENER_PRIVATE_H
 #define ORLOP_SERVER_NET_LISTENER_PRIVATE_H
 
-#include "base/log_limit.h"
 #include "server/net/conn/conn.h"
 #include "server/net/grpc/grpc_loop.h"
 #include "server/net/http/http_private.h"

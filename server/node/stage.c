@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/failpoint.h"
-#include "base/log_limit.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/mutant.h"

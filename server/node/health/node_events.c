@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/log_limit.h"
 #include "server/node/node_private.h"
 
 enum {

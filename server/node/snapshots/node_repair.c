@@ -8,7 +8,6 @@
  * for the log has it. */
 #include <stdio.h>
 
-#include "base/log_limit.h"
 #include "server/node/node_private.h"
 
 enum {

@@ -5,7 +5,6 @@
  * write that completes.
  *
  * Time is counted in ticks, so that a pause of the process counts as one tick. */
-#include "base/log_limit.h"
 #include "server/node/node_private.h"
 
 enum { TICK_MS = 250 };
