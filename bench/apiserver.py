@@ -8,7 +8,7 @@ import ssl
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -79,28 +79,47 @@ def await_ready(process: subprocess.Popen[bytes], port: int, trust: ssl.SSLConte
         sys.exit(f"bench: kube-apiserver did not become ready; the end of its log:\n{''.join(f.readlines()[-5:])}")
 
 
-@contextlib.contextmanager
-def api_server(program: str, store: Server) -> Iterator[list[Client]]:
-    with scratch() as directory, open(os.path.join(directory, "log"), "w") as log:
+class ApiServer:
+    def __init__(self, stores: Sequence[Server], directory: str) -> None:
+        built = subprocess.check_output([os.path.join(ROOT, "tests/kubernetes/build"), "controlplane"], text=True)
         ca, cert, key = certificates(directory)
-        port, trust = free_port(), ssl.create_default_context(cafile=ca)
-        trust.load_cert_chain(cert, key)
-        process = subprocess.Popen(
-            [program, f"--etcd-servers={store.url}", "--etcd-compaction-interval=5s", "--bind-address=127.0.0.1", f"--secure-port={port}",
-             "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.0.0.0/24",
-             f"--tls-cert-file={cert}", f"--tls-private-key-file={key}", f"--client-ca-file={ca}", "--authorization-mode=AlwaysAllow",
-             "--service-account-issuer=bench", f"--service-account-signing-key-file={key}", f"--service-account-key-file={key}",
-             "--disable-admission-plugins=ServiceAccount"], stdout=log, stderr=log)
+        self.port, self.trust, self.log = free_port(), ssl.create_default_context(cafile=ca), os.path.join(directory, "log")
+        self.trust.load_cert_chain(cert, key)
+        self.command = [
+            os.path.join(built.strip(), "kube-apiserver"), f"--etcd-servers={','.join(s.url for s in stores)}",
+            "--bind-address=127.0.0.1", f"--secure-port={self.port}", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
+            "--service-cluster-ip-range=10.0.0.0/24", f"--tls-cert-file={cert}", f"--tls-private-key-file={key}", f"--client-ca-file={ca}",
+            "--authorization-mode=AlwaysAllow", "--service-account-issuer=bench", f"--service-account-signing-key-file={key}",
+            f"--service-account-key-file={key}", "--disable-admission-plugins=ServiceAccount"]
+
+    def start(self) -> None:
+        with open(self.log, "w") as log:
+            self.process = subprocess.Popen(self.command, stdout=log, stderr=log)
+        await_ready(self.process, self.port, self.trust, self.log)
+
+    def stop(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def client(self) -> Client:
+        return Client(self.port, self.trust)
+
+
+@contextlib.contextmanager
+def api_server(stores: Sequence[Server], *flags: str) -> Iterator[ApiServer]:
+    with scratch() as directory:
+        api = ApiServer(stores, directory)
+        api.command += flags
         try:
-            await_ready(process, port, trust, log.name)
-            yield [Client(port, trust) for _ in range(CLIENTS)]
+            api.start()
+            yield api
         finally:
-            process.kill()
-            process.wait()
+            api.stop()
 
 
-def measure(kind: str, program: str, pods: int) -> dict[str, float]:
-    with Run(kind) as store, api_server(program, store) as clients, ThreadPoolExecutor(CLIENTS) as pool:
+def measure(kind: str, pods: int) -> dict[str, float]:
+    with Run(kind) as store, api_server([store], "--etcd-compaction-interval=5s") as api, ThreadPoolExecutor(CLIENTS) as pool:
+        clients = [api.client() for _ in range(CLIENTS)]
         cpu, revision, began = store.cpu_us(), store.revision(), time.monotonic()
         list(pool.map(play_node, clients, range(CLIENTS), [pods] * CLIENTS))
         return {"CPU seconds of the store under the load": (store.cpu_us() - cpu) / 1e6,
@@ -111,12 +130,10 @@ def measure(kind: str, program: str, pods: int) -> dict[str, float]:
 
 
 def apiserver(rounds: int, pods: int) -> list[str]:
-    built = subprocess.run([os.path.join(ROOT, "tests/kubernetes/build"), "controlplane"], stdout=subprocess.PIPE, text=True, check=True)
-    program = os.path.join(built.stdout.strip(), "kube-apiserver")
     found: dict[str, list[dict[str, float]]] = {}
     for n in range(rounds):
         for kind in both(n):
-            found.setdefault(kind, []).append(measure(kind, program, pods))
+            found.setdefault(kind, []).append(measure(kind, pods))
             say(f"  {kind}: {found[kind][-1]}")
     return [*beside_etcd(found), "",
             f"{CLIENTS} clients of kube-apiserver create, bind and update {pods:,} pods and delete half of them,"

@@ -4,22 +4,20 @@ orlop gets the store's writes, and etcd restores a snapshot of the result. So bo
 unfragmented file. A cost is the CPU time of the whole process until it is idle again, less that of idling and of the concurrent puts.
 """
 import contextlib
-import json
 import os
 import random
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
-from typing import Any
 
+from driver import Driver, Job
 from scenarios import Effect, Scenario, Work
 from servers import CLIENTS, Server, scratch
 from stores import SMALL_BUDGET, Store
 
-Job = dict[str, Any]  # see tests/tools/clients/replay
+Observer = Callable[[Server], contextlib.AbstractContextManager[None]]  # of orlop, during a measurement
 CALIBRATION_S, REST_S_MAX, REST_CPU_SHARE, CALLS_MAX = 0.4, 60, 0.03, 4000
 # How long a server must be idle. etcd commits 100 ms after a write, and both servers pause between the steps of a compaction.
 REST_S = {Effect.READS: 0.02, Effect.WRITES: 0.11, Effect.DELETES: 0.2, Effect.COMPACTS: 0.6, Effect.REWRITES: 0.3}
@@ -38,33 +36,28 @@ class Cost:
 class Side:
     """A server, and the program that sends it requests."""
 
-    def __init__(self, kind: str, directory: str, flags: list[str], driver: str) -> None:
+    def __init__(self, kind: str, directory: str, flags: list[str]) -> None:
         os.mkdir(directory)
-        self.server, self.program = Server(kind, directory, flags=flags, start=False), driver
-        self.driver: subprocess.Popen[str] | None = None
+        self.server, self.started = Server(kind, directory, flags=flags, start=False), contextlib.ExitStack()
         self.idle_share = self.probe_cpu_s = 0.0
 
     def start(self) -> None:
         self.server.start()
-        self.driver = subprocess.Popen([self.program, f"127.0.0.1:{self.server.port}"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        self.run({})
+        self.started.callback(lambda: self.server.process.poll() is None and self.server.stop())
+        self.driver = self.started.enter_context(contextlib.closing(Driver(self.server)))
 
     def stop(self) -> None:
-        if self.driver:
-            self.driver.kill()
-            self.driver.communicate()
-            self.driver = None
-            if self.server.process.poll() is None:
-                self.server.stop()
+        self.started.close()
 
     def restart(self) -> None:
         self.stop()
         self.start()
 
-    def run(self, job: Job) -> dict[str, Any]:
-        assert self.driver and self.driver.stdin and self.driver.stdout
-        print(json.dumps(job), file=self.driver.stdin, flush=True)
-        return dict(json.loads(self.driver.stdout.readline() or sys.exit(f"bench: the driver of {self.server.kind} failed")))
+    def fill(self, store: Store) -> None:
+        """Starts the server, and writes the store."""
+        self.start()
+        for calls in store.writes():
+            self.driver.require({"clients": [calls], "pipelined": True})
 
     def cpu_s(self) -> float:
         return float(self.server.cpu_us()) / 1e6
@@ -89,7 +82,7 @@ class Side:
         """Takes the lower of two readings, since a garbage collection may fall into one."""
         def cost(probe: bool) -> float:
             before = self.cpu_s()
-            probes = len(self.run({"probe": probe, "idle": CALIBRATION_S / 2})["probes"])
+            probes = len(self.driver.run({"probe": probe, "idle": CALIBRATION_S / 2})["probes"])
             return (self.cpu_s() - before) / (max(1, probes) if probe else CALIBRATION_S / 2)
 
         self.await_rest(REST_S[Effect.DELETES])
@@ -105,7 +98,7 @@ class Meter:
         self.side, self.cost, self.began, self.cpu_s = side, Cost(), time.monotonic(), side.cpu_s()
 
     def run(self, job: Job, rounds: int) -> None:
-        result, cost = self.side.run(job), self.cost
+        result, cost = self.side.driver.run(job), self.cost
         cost.seconds += result["seconds"]
         cost.rounds += rounds
         cost.probes += result["probes"]
@@ -124,9 +117,9 @@ def job_of(work: Work, rounds: int, rng: random.Random) -> Job:
 
 
 class Pair:
-    def __init__(self, store: Store, directory: str, driver: str) -> None:
-        self.orlop = Side("orlop", os.path.join(directory, "orlop"), ["--memory-budget", SMALL_BUDGET] if store.small_budget else [], driver)
-        self.etcd = Side("etcd", os.path.join(directory, "etcd"), [], driver)
+    def __init__(self, store: Store, directory: str) -> None:
+        self.orlop = Side("orlop", os.path.join(directory, "orlop"), ["--memory-budget", SMALL_BUDGET] if store.small_budget else [])
+        self.etcd = Side("etcd", os.path.join(directory, "etcd"), [])
         self.store, self.snapshot = store, os.path.join(directory, "snapshot.db")
 
     def on_both(self, action: Callable[[Side], None]) -> None:
@@ -134,20 +127,18 @@ class Pair:
             list(pool.map(action, (self.etcd, self.orlop)))
 
     def load(self) -> None:
-        self.orlop.start()
-        for calls in self.store.writes():
-            if error := self.orlop.run({"clients": [calls], "pipelined": True})["error"]:
-                sys.exit(f"bench: cannot load a store of {self.store}: {error}")
+        self.orlop.fill(self.store)
         subprocess.run([os.path.join(CLIENTS, "etcdctl"), "--endpoints", self.orlop.server.url, "snapshot", "save", self.snapshot],
                        check=True, capture_output=True)
         self.etcd.server.restore(self.snapshot)
         os.remove(self.snapshot)
         self.on_both(lambda side: side.restart() if side is self.etcd or self.store.reopened else None)
+        self.etcd.driver.require({"clients": [[("Maintenance.Hash", {})]]})  # maps all pages of its file, as the writes would have
         self.on_both(Side.calibrate)
 
     def measure(self, scenario: Scenario, enough_s: float, attempt: int = 0,
-                during: Callable[[Server], contextlib.AbstractContextManager[None]] = lambda _: contextlib.nullcontext()) -> tuple[Cost, Cost]:
-        """Returns the costs of etcd and of orlop. They take turns, until one has used `enough_s` of CPU time. `during` gets orlop's server."""
+                during: Observer = lambda _: contextlib.nullcontext()) -> tuple[Cost, Cost]:
+        """Returns the costs of etcd and of orlop. They take turns, until one has used `enough_s` of CPU time."""
         work, rng = scenario.work, random.Random(f"{scenario.id} {attempt}")
         if scenario.restarted:
             self.on_both(Side.restart)
@@ -173,9 +164,9 @@ def next_rounds(scenario: Scenario, costs: list[Cost], enough_s: float) -> int:
 
 
 @contextlib.contextmanager
-def loaded(store: Store, driver: str) -> Iterator[Pair]:
+def loaded(store: Store) -> Iterator[Pair]:
     with scratch() as directory:
-        pair = Pair(store, directory, driver)
+        pair = Pair(store, directory)
         try:
             pair.load()
             yield pair

@@ -1,28 +1,13 @@
-"""The tables and the page of results. Every cell holds one figure."""
+"""The tables of results. Every cell holds one figure."""
 import os
 import re
+import subprocess
 from collections.abc import Iterable, Mapping, Sequence
 
-from servers import ROOT, median
+from servers import PROGRAMS, median
 
-PAGE = os.path.join(ROOT, "docs/reference/benchmarks.md")
 COLUMNS = {"per_second": "ops/s", "p50_us": "p50 (µs)", "p99_us": "p99 (µs)", "cpu_us": "CPU per op (µs)"}
 TIMING = ("per_second", "p50_us", "p99_us", "cpu_us")
-SUMMARY_WORKLOADS = ("put, 1 client", "put, 100 clients", "txn-put, 100 clients", "get, 1 client", "get, 100 clients", "list of 1000 keys",
-                     "limit=10 over 100k keys", "watch: 1000 watchers on one key")
-METHOD = """## Method
-
-- The summary is taken from one run on one machine: [{core}](#{anchor}).
-- The load generator, `bench/loadgen.c`, shares the CPUs with the server.
-- etcd is version 3.7.1, unless a section names another. Its tools and the embedded etcd are always 3.7.1.
-- Both servers sync every write, use the same disk, and run in turn on empty data directories.
-- Keys have 48 bytes and values 256 bytes, unless a section says otherwise. Figures are medians over the rounds.
-- CPU per op is the user and system time of the whole server process, divided by the operations. Memory is the resident set size (RSS).
-- A relative figure is that row divided by the row above it. Higher throughput and lower CPU are better.
-- Each section below is a separate run, and names its command and machine. Compare figures only within a section.
-- Over TLS, each program uses its library's default algorithms, whatever the machine's OpenSSL configuration says.
-
-`./dev bench` generates this page, and replaces the sections that it runs."""
 
 
 def figure(value: float | str) -> str:
@@ -63,29 +48,11 @@ def beside_etcd(results: Mapping[str, Sequence[Mapping[str, float]]]) -> list[st
     return table(["measure", "etcd", "orlop", "orlop / etcd"], ([name, a, b, ratio(b, a)] for name, (a, b) in pairs.items()))
 
 
-def summary(core: str) -> list[str]:
-    """From the text of the section that compares one member with etcd."""
-    cells = [[cell.strip() for cell in line.split("|")[1:-1]] for line in core.splitlines() if line.startswith("|")]
-    rows = {(row[0], row[1]): dict(zip(cells[0], row, strict=False)) for row in cells}
-    columns = [(server, COLUMNS[key]) for key in ("per_second", "p99_us", "cpu_us") for server in ("etcd", "orlop")]
-    return table(["workload, one member", *(f"{server} {column}" for server, column in columns)],
-                 ([name, *(rows[name, server][column] for server, column in columns)] for name in SUMMARY_WORKLOADS))
-
-
-def read_sections() -> dict[str, str]:
-    """The text of each section of the page, by title."""
-    with open(PAGE, encoding="utf-8") as f:
-        parts = re.split(r"^## (.*)\n", f.read(), flags=re.MULTILINE)
-    return dict(zip(parts[1::2], (p.strip() for p in parts[2::2]), strict=True))
-
-
-def write_page(sections: Mapping[str, str], titles: Sequence[str]) -> None:
-    """The summary comes from the first of `titles`."""
-    core = sections[titles[0]]
-    method = METHOD.format(core=titles[0], anchor=titles[0].lower().replace(" ", "-"))
-    text = ["# Benchmarks", "", *summary(core), "", core.splitlines()[0], "", method, ""]
-    for title in titles:
-        if title in sections:
-            text += [f"## {title}", "", sections[title], ""]
-    with open(PAGE, "w", encoding="utf-8") as f:
-        f.write("\n".join(text))
+def measured_on() -> str:
+    with open("/proc/cpuinfo") as f:
+        model = re.search(r"model name\s*: (.*)", f.read())
+    with open("/proc/meminfo") as f:
+        memory = int(f.read().split()[1]) // (1 << 20)
+    etcd = subprocess.run([PROGRAMS["etcd"], "--version"], capture_output=True, text=True, check=True).stdout.split()[2]
+    return (f"Measured on {os.cpu_count()} CPUs ({model.group(1) if model else 'unknown'}) with {memory} GiB,"
+            f" Linux {'.'.join(os.uname().release.split('.')[:2])} and etcd {etcd}.")

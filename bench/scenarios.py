@@ -79,7 +79,8 @@ def read_options(rng: random.Random, s: Store) -> Request:
 
 def range_options(rng: random.Random, s: Store) -> Request:
     filters = {f"{bound}_{target}_revision": (0.1, rng.randint(1, s.revision)) for bound in ("min", "max") for target in ("mod", "create")}
-    order = {"sort_order": rng.choice(("ASCEND", "DESCEND")), "sort_target": rng.choice(("KEY", "KEY", "VERSION", "CREATE", "MOD", "VALUE"))}
+    order = {"sort_order": rng.choice(("ASCEND", "DESCEND")),
+             "sort_target": rng.choice(("KEY", "KEY", "VERSION", "CREATE", "MOD", "VALUE"))}
     return (read_options(rng, s) | some(rng, limit=(0.65, rng.choice((1, 10, 500))), count_only=(0.1, True), **filters)
             | (order if rng.random() < 0.5 else {}))
 
@@ -128,7 +129,8 @@ def txn_read(rng: random.Random, s: Store) -> Work:
     def calls(r: random.Random) -> list[Call]:
         reads = [one(s.key(r.randrange(s.keys))) for _ in range(gets)] or [span.request | options]
         ops = [{"request_range": read} for read in reads]
-        return [("KV.Txn", {"compare": [one(s.key(r.randrange(s.keys))) | how], "success": ops, "failure": [{"request_txn": {"success": ops}}]})]
+        nested = [{"request_txn": {"success": ops}}]
+        return [("KV.Txn", {"compare": [one(s.key(r.randrange(s.keys))) | how], "success": ops, "failure": nested})]
 
     what = f"{gets} gets" if gets else f"a Range of {span.name}{shown(options)}"
     return Work(f"Txn with {what}, if {how['target']} {how['result']}", calls, draw_clients(rng, s, gets or span.keys))
@@ -171,9 +173,11 @@ def churn(rng: random.Random, s: Store) -> Work:
     def calls(r: random.Random) -> list[Call]:
         key = f"{s.key(r.randrange(s.keys))}-{r.getrandbits(64):016x}"
         delete = one(key) | options
-        return [("KV.Put", s.put(key, r)), ("KV.Txn", {"success": [{"request_delete_range": delete}]}) if in_txn else ("KV.DeleteRange", delete)]
+        return [("KV.Put", s.put(key, r)),
+                ("KV.Txn", {"success": [{"request_delete_range": delete}]}) if in_txn else ("KV.DeleteRange", delete)]
 
-    return Work(f"Put of a new key, then DeleteRange{shown(options)}{' in a Txn' * in_txn}", calls, draw_clients(rng, s), effect=Effect.WRITES)
+    return Work(f"Put of a new key, then DeleteRange{shown(options)}{' in a Txn' * in_txn}", calls, draw_clients(rng, s),
+                effect=Effect.WRITES)
 
 
 def delete(rng: random.Random, s: Store) -> Work:
@@ -196,7 +200,8 @@ def draw_watches(rng: random.Random, s: Store, events: int, options: Request) ->
         "quiet prefixes": (lambda n: under(quiet_prefix(n)), 0), "single keys": (lambda _: one(s.key(rng.randrange(s.keys))), 1 / s.keys)}
     name, (target, share) = rng.choice(list(targets.items()))
     each = max(1, int(events * share))
-    count = max(1, min(rng.choice((1, 10, 50, 500)), EVENTS_MAX // each, RESPONSE_BYTES_MAX // (2 * each * s.value_bytes) if share else 500))
+    most = min(EVENTS_MAX // each, RESPONSE_BYTES_MAX // (2 * each * s.value_bytes)) if share else EVENTS_MAX
+    count = max(1, min(rng.choice((1, 10, 50, 500)), most))
     streams = min(count, rng.choice((1, 50)))
     watches = [target(n) | options for n in range(count)]
     return f"{count} watches of {name} on {streams} streams{shown(options)}", [watches[n::streams] for n in range(streams)]
@@ -212,7 +217,8 @@ def watched(rng: random.Random, s: Store) -> Work:
     clients, puts = rng.choice((1, 10)), update(s, {})
     each = max(1, min(100, (8 << 20) // s.value_bytes) // clients)
     text, streams = draw_watches(rng, s, clients * each, {})
-    return Work(f"{clients * each} Put under {text}", lambda r: [("KV.Put", puts(r, 1)[0]) for _ in range(each)], clients, streams, Effect.WRITES)
+    return Work(f"{clients * each} Put under {text}", lambda r: [("KV.Put", puts(r, 1)[0]) for _ in range(each)],
+                clients, streams, Effect.WRITES)
 
 
 # ---------------------------------------------------------------------------------------------- leases and maintenance
@@ -221,7 +227,8 @@ def lease_read(rng: random.Random, s: Store) -> Work:
     methods: Sequence[Call] = (("LeaseTimeToLive", {}), ("LeaseTimeToLive", {"keys": True}), ("LeaseKeepAlive", {}), ("LeaseLeases", {}))
     method, options = rng.choice(methods)
     return Work(method + shown(options),
-                lambda r: [(f"Lease.{method}", {} if method == "LeaseLeases" else options | {"ID": r.randint(1, s.leases)})], rng.choice((1, 10)))
+                lambda r: [(f"Lease.{method}", {} if method == "LeaseLeases" else options | {"ID": r.randint(1, s.leases)})],
+                rng.choice((1, 10)))
 
 
 def lease_write(rng: random.Random, s: Store) -> Work:
@@ -260,7 +267,8 @@ def defragment(_: random.Random, __: Store) -> Work:
 # Each kind, and how often it is drawn.
 KINDS: dict[str, tuple[Callable[[random.Random, Store], Work], float]] = {
     "get": (get, 2), "range": (ranged, 7), "pages": (pages, 2), "stream": (stream, 1), "compare": (compare, 1), "txnread": (txn_read, 1.5),
-    "put": (put, 1), "txnwrite": (txn_write, 1), "churn": (churn, 0.7), "delete": (delete, 1), "resume": (resume, 3.5), "watched": (watched, 1.5),
+    "put": (put, 1), "txnwrite": (txn_write, 1), "churn": (churn, 0.7), "delete": (delete, 1),
+    "resume": (resume, 3.5), "watched": (watched, 1.5),
     "leaseread": (lease_read, 1), "leasewrite": (lease_write, 0.5), "revoke": (revoke, 0.5), "maintenance": (maintenance, 2),
     "compact": (compact, 0.8), "defragment": (defragment, 0.4)}
 
@@ -285,13 +293,33 @@ def draw_scenarios(seed: int, kinds: Sequence[str], count: int) -> list[Scenario
 
 # ---------------------------------------------------------------------------------------------- named scenarios
 
+OF_4_KIB = Store(20000, 4096, updates=20000, shuffled=True)
+
+
 def named(store: Store, **works: Work) -> dict[str, Scenario]:
     return {name.replace("_", "-"): Scenario(name.replace("_", "-"), store, work) for name, work in works.items()}
 
 
+def kubernetes() -> dict[str, Scenario]:
+    """An API server has a prefix and a watch stream for each resource. Most resources are quiet."""
+    s, puts = OF_4_KIB, update(OF_4_KIB, {})
+    busy, quiet = [under(s.group(n)) for n in range(s.groups)], [under(quiet_prefix(n)) for n in range(QUIET_PREFIXES)]
+    watches = [[span | {"prev_kv": True, "progress_notify": True}] for span in busy + quiet]
+    behind = [100] * len(busy) + [400 * (n + 1) for n in range(len(quiet))]
+    unchanged = {"target": "MOD", "result": "LESS", "mod_revision": 1 << 40}
+    found = named(
+        s, kube_writes=Work("1,000 conditional writes of 4 KiB under 60 watches",
+                            lambda r: [conditional([put], unchanged) for put in puts(r, 100)], 10, watches, Effect.WRITES),
+        kube_lists=Work("the lists of an API server's start, 20,000 objects",
+                        lambda _: [("pages", span | {"limit": 10000}) for span in busy + quiet]),
+        kube_resume=Work("60 watches resume after a restart, up to 20,000 changes behind",
+                         streams=[[w | {"start_revision": s.revision - n}] for (w,), n in zip(watches, behind, strict=True)]))
+    return found | {"kube-resume": replace(found["kube-resume"], restarted=True)}
+
+
 def known_losses() -> dict[str, Scenario]:
     """Requests that once cost orlop more than etcd."""
-    s, queue = Store(20000, 4096, updates=20000, shuffled=True), Store(51000, 4096, groups=1, deleted=50 / 51)
+    s, queue = OF_4_KIB, Store(51000, 4096, groups=1, deleted=50 / 51)
     behind = [[under(quiet_prefix(n)) | {"prev_kv": True, "start_revision": s.revision - 400 * (n + 1)}] for n in range(QUIET_PREFIXES)]
     listing = fixed("list everything in pages of 500", "pages", under(ALL) | {"limit": 500})
     return named(
@@ -306,7 +334,8 @@ def known_losses() -> dict[str, Scenario]:
     ) | named(queue, queue_first=fixed("the first key of a queue, after 50,000 deletes", "KV.Range", under(OBJECTS) | {"limit": 1}))
 
 
-NAMED = known_losses()
+KUBERNETES = kubernetes()
+NAMED = KUBERNETES | known_losses()
 
 
 def scenario_of(name: str) -> Scenario:

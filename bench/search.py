@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from pair import Cost, Pair, loaded
 from report import figure, table
 from scenarios import KINDS, NAMED, Effect, Scenario, draw_scenarios, scenario_of
-from servers import BUILD, Server, go_program, say
+from servers import BUILD, Server, say
 
-PER_STORE, WORST_ROWS, NAMED_KIND = 25, 15, "named"
+SCENARIOS, PER_STORE, WORST_ROWS, NAMED_KIND = 300, 25, 15, "named"
 ENOUGH_S, AGAIN_S, PROFILE_S = 0.1, 0.25, 3  # of CPU time: for a first measurement, a further one, and a profile
 
 
@@ -78,15 +78,15 @@ def needs_repeat(row: Row, above: float) -> bool:
     return not row.fault and (above == 0 or above < ratios[0] < 3 and (len(ratios) == 1 or ratios[1] <= above))
 
 
-def run_store(scenarios: Sequence[Scenario], driver: str, repeat_above: float) -> list[Row]:
+def run_store(scenarios: Sequence[Scenario], repeat_above: float) -> list[Row]:
     """The scenarios share a store. A scenario that changed it for good is repeated on a new one."""
     store = scenarios[0].store
     say(f"store: {store}")
-    with loaded(store, driver) as pair:
-        rows = [measured(pair, s, repeat_above) for s in sorted(scenarios, key=lambda s: s.work.effect)]
+    with loaded(store) as pair:
+        rows = [measured(pair, s, repeat_above) for s in sorted(scenarios, key=lambda s: (s.work.effect, s.restarted))]
     destructive = [row for row in rows if row.scenario.work.effect >= Effect.DELETES]
     if any(needs_repeat(row, repeat_above) for row in destructive):
-        with loaded(store, driver) as pair:
+        with loaded(store) as pair:
             for row in destructive:
                 row.costs.append(pair.measure(row.scenario, AGAIN_S))
                 say(f"{row} (both measurements)")
@@ -95,8 +95,7 @@ def run_store(scenarios: Sequence[Scenario], driver: str, repeat_above: float) -
 
 def run_all(scenarios: Sequence[Scenario], repeat_above: float = 1) -> list[Row]:
     """With `repeat_above` 0, every scenario is repeated."""
-    driver = go_program("replay")
-    return [row for _, group in itertools.groupby(scenarios, lambda s: s.store) for row in run_store(list(group), driver, repeat_above)]
+    return [row for _, group in itertools.groupby(scenarios, lambda s: s.store) for row in run_store(list(group), repeat_above)]
 
 
 def worst(rows: Sequence[Row], title: str, key: Callable[[Row], float], count: int) -> list[str]:
@@ -106,11 +105,18 @@ def worst(rows: Sequence[Row], title: str, key: Callable[[Row], float], count: i
                              r.time_ratio(), r.put_ms(0), r.put_ms(1)] for r in sorted(rows, key=key, reverse=True)[:count])), ""]
 
 
+def require_sound(rows: Sequence[Row]) -> None:
+    for row in rows:
+        if row.fault:
+            raise SystemExit(f"bench: {row.scenario.id}: {row.fault}")
+
+
 def verdict(rows: Sequence[Row]) -> str:
     good = [row for row in rows if not row.fault]
     lost = sum(min(row.ratios()) > 1 for row in good)
-    return (f"Of {len(rows)} scenarios, {lost} cost orlop more CPU than etcd in every measurement, and {len(rows) - len(good)} failed or gave"
-            f" different amounts of data. The median ratio of CPU is {statistics.median([row.cpu_ratio() for row in good] or [0]):.2f}.")
+    median = statistics.median([row.cpu_ratio() for row in good] or [0])
+    return (f"{lost} of {len(rows)} scenarios cost orlop more CPU than etcd in every measurement, and {len(rows) - len(good)} failed"
+            f" or gave different amounts of data. The median ratio of CPU time is {median:.2f}.")
 
 
 def report(rows: Sequence[Row]) -> list[str]:
@@ -134,11 +140,12 @@ def recording(server: Server, file: str) -> Iterator[None]:
 def profile(scenario: Scenario) -> list[str]:
     file = os.path.join(BUILD, f"perf-{scenario.id}.data")
     say(f"store: {scenario.store}")
-    with loaded(scenario.store, go_program("replay")) as pair:
+    with loaded(scenario.store) as pair:
         row = Row(scenario, [pair.measure(scenario, PROFILE_S, during=lambda server: recording(server, file))])
     text = subprocess.run(["perf", "report", "-i", file, "--stdio", "--no-children", "-g", "none", "--sort", "dso,symbol"],
                           capture_output=True, text=True, check=True).stdout
-    return [str(row), *[line[:140].rstrip() for line in text.splitlines() if line and not line.startswith("#")][:30], f"The profile is {file}."]
+    functions = [line[:140].rstrip() for line in text.splitlines() if line and not line.startswith("#")]
+    return [str(row), *functions[:30], f"The profile is {file}."]
 
 
 def chosen(seed: int, count: int, kinds: Sequence[str]) -> list[Scenario]:
@@ -166,7 +173,7 @@ def scenarios_of(text: str) -> list[Scenario]:
 def add_options(parser: argparse.ArgumentParser) -> None:
     group = parser.add_argument_group("search")
     group.add_argument("--seed", type=int, default=random.randrange(1, 10000), help="by default a random one")
-    group.add_argument("--scenarios", type=int, default=300, help="how many to draw")
+    group.add_argument("--scenarios", type=int, help=f"how many to draw; by default {SCENARIOS}")
     group.add_argument("--kinds", type=kinds_of, default=[NAMED_KIND, *KINDS], help=f"some of {', '.join((NAMED_KIND, *KINDS))}")
     group.add_argument("--id", type=scenarios_of, help="only these scenarios, separated by commas")
     group.add_argument("--perf", action="store_true", help="with --id: profile orlop with `perf record`")
@@ -179,4 +186,4 @@ def search(o: argparse.Namespace) -> list[str]:
         return [line for scenario in o.id for line in profile(scenario)]
     if not o.id:
         say(f"seed {o.seed}")
-    return report(run_all(o.id or chosen(o.seed, o.scenarios, o.kinds)))
+    return report(run_all(o.id or chosen(o.seed, o.scenarios or SCENARIOS, o.kinds)))

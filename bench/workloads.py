@@ -1,15 +1,9 @@
-"""The core table: one member under each basic workload, compared with etcd or with the last release."""
-import contextlib
-import itertools
-import os
-import re
-import statistics
-import sys
+"""The core table: one member under each basic workload, compared with etcd."""
 import time
 from collections.abc import Sequence
 
 from report import comparison, medians, ratio, table
-from servers import PROGRAMS, ROOT, Run, Server, median, say
+from servers import Run, Server, median, say
 from sizes import await_rest, both
 
 # Workloads that share a server, in their order: a name and loadgen's arguments. A workload without a name prepares for the next ones.
@@ -54,24 +48,6 @@ def sized(kib: int, kind: str, flag: str) -> Session:
 
 
 SIZED = [sized(kib, kind, flag) for kib in (4, 16) for kind, flag in (("compressible", "--compressible"), ("incompressible", "--varied"))]
-TOLERANCE = 0.05
-
-
-def of_turn(arguments: str, turn: int) -> str:
-    """Each turn writes and reads other keys."""
-    return re.sub(r"--first (\d+)", lambda first: f"--first {int(first[1]) + turn * 10**7}", arguments) + f" --seed {turn + 1}"
-
-
-def in_turns(servers: list[Server], arguments: list[str], seconds: float) -> list[dict[str, float]]:
-    """The servers take turns in every possible order. For each server: the rates of all its turns, and their median latencies."""
-    orders = list(itertools.permutations(range(len(servers))))
-    results: list[list[dict[str, float]]] = [[] for _ in servers]
-    for turn, order in enumerate(orders):
-        for i in order:
-            results[i].append(servers[i].load(of_turn(arguments[i], turn), seconds / len(orders)))
-    return [{"per_second": statistics.mean(r["per_second"] for r in turns),
-             **{key: median(turns, key) for key in ("p50_us", "p99_us")},
-             "cpu_us": statistics.fmean((r["cpu_us"] for r in turns), [r["ops"] for r in turns])} for turns in results]
 
 
 def old_revision(s: Server, fill: str) -> str:
@@ -81,74 +57,38 @@ def old_revision(s: Server, fill: str) -> str:
     return str(old)
 
 
-def run_session(session: Session, kinds: Sequence[str], seconds: float, figures: Figures) -> list[dict[str, float]]:
-    """These servers run at the same time, and get the load in turns. Adds to `figures`, and returns each server's memory."""
-    with contextlib.ExitStack() as running:
-        servers = [running.enter_context(Run(kind)) for kind in kinds]
+def run_session(session: Session, kind: str, seconds: float, figures: Figures) -> dict[str, float]:
+    """Adds to `figures`, and returns the server's memory."""
+    with Run(kind) as s:
         time.sleep(1)
-        idle, fill = [s.rss_kib() for s in servers], ""
+        idle, fill = s.rss_kib(), ""
         for name, arguments in session:
             if name is None:
                 fill = arguments
-                for s in servers:
-                    s.load(fill, 0)
+                s.load(fill, 0)
                 continue
-            of_each = [arguments.replace("OLD", old_revision(s, fill)) if "OLD" in arguments else arguments for s in servers]
-            await_rest(*servers)
-            for kind, r in zip(kinds, in_turns(servers, of_each, seconds), strict=True):
-                figures.setdefault(name, {}).setdefault(kind, []).append(r)
-                say(f"  {kind:5} {name}: {r['per_second']:.0f}/s, p50 {r['p50_us']:.0f} us, p99 {r['p99_us']:.0f} us,"
-                    f" {r['cpu_us']:.2f} us CPU")
-        return [{"idle": kib, "at the end": s.rss_kib()} for kib, s in zip(idle, servers, strict=True)]
+            arguments = arguments.replace("OLD", old_revision(s, fill)) if "OLD" in arguments else arguments
+            await_rest(s)
+            r = s.load(f"{arguments} --seed 1", seconds)
+            figures.setdefault(name, {}).setdefault(kind, []).append(r)
+            say(f"  {kind:5} {name}: {r['per_second']:.0f}/s, p50 {r['p50_us']:.0f} us, p99 {r['p99_us']:.0f} us, {r['cpu_us']:.2f} us CPU")
+        return {"idle": idle, "at the end": s.rss_kib()}
 
 
-def measure(sessions: Sequence[Session], groups: Sequence[Sequence[str]], seconds: float,
-            shown: Sequence[str]) -> tuple[Figures, list[str]]:
-    """Runs all sessions on each group of servers. Also returns tables of the two in `shown`, with the first session's memory."""
+def measure(sessions: Sequence[Session], rounds: int, seconds: float) -> tuple[Figures, dict[str, list[dict[str, float]]]]:
+    """Each server has the machine for itself. Also returns the memory of the first session, for each server and round."""
     figures: Figures = {}
     memory: dict[str, list[dict[str, float]]] = {}
-    for n, kinds in enumerate(groups):
-        say(f"run {n + 1} of {len(groups)}: {', '.join(kinds)}")
-        used = [run_session(session, kinds, seconds, figures) for session in sessions]
-        for kind, kib in zip(kinds, used[0], strict=True):
-            memory.setdefault(kind, []).append(kib)
-    pairs = {when: [median(memory[kind], when) for kind in shown] for when in ("idle", "at the end")}
-    return figures, [*comparison({name: {kind: medians(results[kind]) for kind in shown} for name, results in figures.items()}), "",
-                     *table(["memory (KiB)", *shown, "relative"], ([when, a, b, ratio(b, a)] for when, (a, b) in pairs.items()))]
+    for n in range(rounds):
+        for kind in both(n):
+            say(f"round {n + 1} of {rounds}: {kind}")
+            used = [run_session(session, kind, seconds, figures) for session in sessions]
+            memory.setdefault(kind, []).append(used[0])
+    return figures, memory
 
 
 def side_by_side(sessions: Sequence[Session], rounds: int, seconds: float) -> list[str]:
-    """Each server has the machine for itself."""
-    return measure(sessions, [(kind,) for n in range(rounds) for kind in both(n)], seconds, both(0))[1]
-
-
-def change(results: dict[str, list[dict[str, float]]], release: str, twin: str, key: str) -> tuple[float, float]:
-    """The median change from the release to this build, and the largest difference between the release and its twin, as fractions."""
-    rounds = [(old[key], again[key], new[key]) for old, again, new in zip(results[release], results[twin], results["orlop"], strict=True)]
-    return (statistics.median(2 * new / (old + again) - 1 for old, again, new in rounds),
-            max(abs(again / old - 1) for old, again, _ in rounds))
-
-
-def regressions(figures: Figures, release: str, twin: str) -> list[str]:
-    rows: list[list[float | str]] = []
-    for name, results in figures.items():
-        (rate, rate_noise), (cpu, cpu_noise) = (change(results, release, twin, key) for key in ("per_second", "cpu_us"))
-        worse = -rate > TOLERANCE + rate_noise or cpu > TOLERANCE + cpu_noise
-        rows.append([name, *(f"{100 * x:.1f}" for x in (rate, rate_noise, cpu, cpu_noise)), "yes" if worse else "no"])
-    return table(["workload", "change in throughput (%)", "its noise (%)", "change in CPU per op (%)", "its noise (%)",
-                  f"worse by {TOLERANCE:.0%} beyond the noise"], rows)
-
-
-def beside_release(rounds: int, seconds: float) -> list[str]:
-    """Finds regressions, which figures from two days or two machines cannot show."""
-    sys.path.append(os.path.join(ROOT, "tests/lib/python"))
-    from testlib import RELEASES, released  # type: ignore[import-not-found]
-    release = RELEASES[-1]
-    twin = f"{release} again"
-    PROGRAMS[release] = PROGRAMS[twin] = f"{released(release)}/orlop"
-    kinds = (release, twin, "orlop")
-    figures, rows = measure([CORE, *SIZED], [kinds[n % 3:] + kinds[:n % 3] for n in range(rounds)], seconds, (release, "orlop"))
-    return [*rows, "", *regressions(figures, release, twin), "",
-            "The release runs twice, beside this build. The three servers take six turns per workload,"
-            " because the machine's speed drifts by more than they differ."
-            " The noise is the largest difference between the two copies of the release in any round."]
+    figures, memory = measure(sessions, rounds, seconds)
+    pairs = {when: [median(memory[kind], when) for kind in both(0)] for when in ("idle", "at the end")}
+    return [*comparison({name: {kind: medians(results[kind]) for kind in both(0)} for name, results in figures.items()}), "",
+            *table(["memory (KiB)", *both(0), "relative"], ([when, a, b, ratio(b, a)] for when, (a, b) in pairs.items()))]

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -31,18 +32,25 @@ func newPool(fixed string) []byte {
 	return pool
 }
 
-// fillValues replaces the value of each put, which is a description "POOL BYTES SEED", with the value described.
+// A description is "POOL SIZE SEED" or "literal VALUE".
+func described(description []byte) []byte {
+	if value, ok := bytes.CutPrefix(description, []byte("literal ")); ok {
+		return value
+	}
+	var pool string
+	var size, seed int
+	_, err := fmt.Sscan(string(description), &pool, &size, &seed)
+	must(err)
+	return pools[pool]()[seed%(poolBytes-size):][:size]
+}
+
+// fillValues replaces the value of each put, which is a description, with the value described.
 func fillValues(request proto.Message) {
 	switch r := request.(type) {
 	case *pb.PutRequest:
-		if len(r.GetValue()) == 0 {
-			return
+		if len(r.GetValue()) > 0 {
+			r.Value = described(r.Value)
 		}
-		var pool string
-		var bytes, seed int
-		_, err := fmt.Sscan(string(r.Value), &pool, &bytes, &seed)
-		must(err)
-		r.Value = pools[pool]()[seed%(poolBytes-bytes):][:bytes]
 	case *pb.TxnRequest:
 		for _, ops := range [][]*pb.RequestOp{r.GetSuccess(), r.GetFailure()} {
 			for _, op := range ops {
