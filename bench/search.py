@@ -44,14 +44,15 @@ class Row:
         return [orlop.cpu_s / etcd.cpu_s for etcd, orlop in self.costs]
 
     def cpu_ratio(self) -> float:
-        return statistics.median(self.ratios())
+        return statistics.median_low(self.ratios())
 
     def time_ratio(self) -> float:
         return statistics.median(orlop.seconds / etcd.seconds for etcd, orlop in self.costs)
 
     def cpu_ms(self, side: int) -> float:
-        """Of one round."""
-        return statistics.median(1000 * pair[side].cpu_s / pair[side].rounds for pair in self.costs)
+        """Of one round, in the measurement with the median ratio."""
+        cost = self.costs[self.ratios().index(self.cpu_ratio())][side]
+        return 1000 * cost.cpu_s / cost.rounds
 
     def put_ms(self, side: int) -> float:
         """The slowest concurrent put."""
@@ -79,13 +80,13 @@ def needs_repeat(row: Row, above: float) -> bool:
 
 
 def run_store(scenarios: Sequence[Scenario], repeat_above: float) -> list[Row]:
-    """The scenarios share a store. A scenario that changed it for good is repeated on a new one."""
+    """The scenarios share a store. Those that changed it for good are repeated on a new one, where no earlier writes leave work behind."""
     store = scenarios[0].store
     say(f"store: {store}")
     with loaded(store) as pair:
         rows = [measured(pair, s, repeat_above) for s in sorted(scenarios, key=lambda s: (s.work.effect, s.restarted))]
     destructive = [row for row in rows if row.scenario.work.effect >= Effect.DELETES]
-    if any(needs_repeat(row, repeat_above) for row in destructive):
+    if any(not row.fault and row.cpu_ratio() > repeat_above for row in destructive):
         with loaded(store) as pair:
             for row in destructive:
                 row.costs.append(pair.measure(row.scenario, AGAIN_S))
