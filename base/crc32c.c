@@ -22,19 +22,52 @@ static uint32_t update_portable(uint32_t crc, const uint8_t *p, size_t len)
 }
 
 #if defined(__x86_64__)
+#include <wmmintrin.h>
+
 static bool has_instructions(void)
 {
     return __builtin_cpu_supports("sse4.2");
 }
 
+enum { LANE_BYTES = 256 };
+
+/* The state after that many more zero bytes: a product with x^(8 * bytes - 33) modulo the polynomial. */
+__attribute__((target("sse4.2,pclmul"))) static uint64_t shift(uint64_t crc, uint32_t power)
+{
+    const __m128i product = _mm_clmulepi64_si128(_mm_cvtsi64_si128((long long)crc), _mm_cvtsi32_si128((int)power), 0);
+
+    return __builtin_ia32_crc32di(0, (uint64_t)_mm_cvtsi128_si64(product));
+}
+
+static uint64_t word_at(const uint8_t *p)
+{
+    uint64_t word;
+
+    memcpy(&word, p, sizeof word);
+    return word;
+}
+
+/* The instruction takes three cycles, and one can start in each. So three lanes are three times as fast as one. */
+__attribute__((target("sse4.2,pclmul"))) static uint64_t update_three_lanes(uint64_t crc, const uint8_t *p)
+{
+    uint64_t second = 0, third = 0;
+
+    for (const uint8_t *const end = p + LANE_BYTES; p < end; p += 8) {
+        crc = __builtin_ia32_crc32di(crc, word_at(p));
+        second = __builtin_ia32_crc32di(second, word_at(p + LANE_BYTES));
+        third = __builtin_ia32_crc32di(third, word_at(p + 2 * LANE_BYTES));
+    }
+    return shift(crc, 0xdd7e3b0c) ^ shift(second, 0xb9e02b86) ^ third;
+}
+
 __attribute__((target("sse4.2"))) static uint32_t update_hardware(uint32_t crc, const uint8_t *p, size_t len)
 {
-    uint64_t wide = crc, word;
+    uint64_t wide = crc;
 
-    for (; len >= 8; len -= 8, p += 8) {
-        memcpy(&word, p, 8);
-        wide = __builtin_ia32_crc32di(wide, word);
-    }
+    for (; len >= 3 * LANE_BYTES && __builtin_cpu_supports("pclmul"); len -= 3 * LANE_BYTES, p += 3 * LANE_BYTES)
+        wide = update_three_lanes(wide, p);
+    for (; len >= 8; len -= 8, p += 8)
+        wide = __builtin_ia32_crc32di(wide, word_at(p));
     crc = (uint32_t)wide;
     for (; len > 0; len--, p++)
         crc = __builtin_ia32_crc32qi(crc, *p);

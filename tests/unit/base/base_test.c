@@ -29,6 +29,18 @@ Test(base, crc32c_of_the_standard_check_string)
     cr_expect_eq(crc32c_update(0, "", 0), 0u);
 }
 
+Test(base, crc32c_of_long_input_is_that_of_its_bytes)
+{
+    uint8_t data[2500];
+    uint32_t bytewise = 0;
+
+    for (size_t len = 1; len <= sizeof data; len++) {
+        data[len - 1] = (uint8_t)(len * len + len / 7);
+        bytewise = crc32c_update(bytewise, data + len - 1, 1);
+        cr_assert_eq(crc32c_update(0, data, len), bytewise, "%zu bytes", len);
+    }
+}
+
 Test(base, digests_of_abc)
 {
     uint8_t sha1[20], sha256[32];
