@@ -3,8 +3,8 @@
  *   kv_bench DIR [keys [puts [write buffer MiB [cache MiB [storage format [value bytes]]]]]]
  *
  * 48-byte keys in runs of 100 entries of one put each. Values have 256 bytes that compress well; with a size given they
- * are random. CPU time is that of the calling thread, and of the whole process: RocksDB's flushes and compactions are in
- * it. The bytes written are those of these too. */
+ * are text that LZ4 compresses about three times. CPU time is that of the calling thread, and of the whole process:
+ * RocksDB's flushes and compactions are in it. The bytes written are those of these too. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -24,7 +24,7 @@ struct bench {
     uint64_t index;
     unsigned format;
     size_t value_bytes;
-    uint8_t *noise;  /* random values are slices of it; NULL: they are not random */
+    uint8_t *noise;  /* values are slices of it; NULL: they are all alike */
     double own, all; /* CPU at the start of the part: this thread's, the process's */
 };
 
@@ -232,18 +232,28 @@ static void at_rest(struct bench *b, uint64_t keys)
            (double)b->backend->ops->disk_bytes(b->backend) / (1 << 20), (double)(keys * b->value_bytes) / (1 << 20));
 }
 
+/* Phrases from a small vocabulary, each followed by a random number. */
 static uint8_t *noise_new(struct prng *prng, size_t bytes)
 {
-    uint8_t *noise = mem_alloc(bytes);
+    enum { PHRASES = 24, PHRASE_BYTES = 28, NUMBER_BYTES = 4 };
+    uint8_t *noise = mem_alloc(bytes), phrases[PHRASES][PHRASE_BYTES];
+    size_t phrase = 0;
 
-    for (size_t i = 0; i < bytes; i++)
-        noise[i] = (uint8_t)prng_next(prng);
+    for (size_t i = 0; i < sizeof phrases; i++)
+        phrases[i / PHRASE_BYTES][i % PHRASE_BYTES] = (uint8_t)prng_next(prng);
+    for (size_t i = 0; i < bytes; i++) {
+        const size_t at = i % (PHRASE_BYTES + NUMBER_BYTES);
+
+        if (at == 0)
+            phrase = (size_t)prng_below(prng, PHRASES);
+        noise[i] = at < PHRASE_BYTES ? phrases[phrase][at] : (uint8_t)prng_next(prng);
+    }
     return noise;
 }
 
 static void open_all(struct bench *b, const struct rocksdb_backend_options *o)
 {
-    struct kv_store_options store = {.heads_bytes_max = 16 << 20, .listed_bytes_max = 32 << 20};
+    struct kv_store_options store = {.heads_bytes_max = 16 << 20};
     char report[256];
 
     check(rocksdb_backend_open(o, report, sizeof report, &b->backend), report);
@@ -267,6 +277,7 @@ int main(int argc, char **argv)
     struct rocksdb_backend_options o = {.path = argc > 1 ? argv[1] : NULL,
                                         .write_buffer_bytes = (argc > 4 ? strtoull(argv[4], NULL, 10) : 4) << 20,
                                         .cache_bytes = (argc > 5 ? strtoull(argv[5], NULL, 10) : 8) << 20,
+                                        .record_bytes = 32 << 20,
                                         .create = true};
     struct bench b = {.format = argc > 6 ? (unsigned)strtoul(argv[6], NULL, 10) : KV_FORMAT_NEWEST,
                       .value_bytes = argc > 7 ? strtoul(argv[7], NULL, 10) : VALUE_BYTES};

@@ -36,6 +36,7 @@ static err_t open_tables(void *ctx, const char *name, bool read_only, char *repo
         .path = path,
         .write_buffer_bytes = memory.write_buffer,
         .cache_bytes = memory.block_cache,
+        .record_bytes = read_only ? 0 : memory.records,
         .page_cache_bytes = read_only ? 0 : c->page_cache_bytes,
         .logger = t->logger,
         .create = !read_only,
@@ -226,7 +227,6 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
         .disk = data_dir_disk(s->dir),
         .place = &s->tables->place,
         .heads_bytes_max = memory.heads, /* by default 100,000 keys of some 50 bytes */
-        .listed_bytes_max = memory.listed_values,
         .hashes_large = c->gates[GATE_COMPACT_HASH_CHECK],
         .run_bytes_max = memory.run,
         .wal_dir = data_dir_wal(s->dir),

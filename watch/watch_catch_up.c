@@ -17,7 +17,8 @@ enum {
     RESPONSE_SHARE_MIN = 64,  /* a response may have such a part of it, whoever else is behind */
     /* a turn reads at most that many times what a response may hold */
     READ_PER_RESPONSE = 4,
-    TURN_COST = 256, /* bytes that the handling of one slice counts for */
+    TURN_COST = 256,             /* bytes that the handling of one slice counts for */
+    STEP_BYTES_MAX = 1024 * 1024, /* loaded for one slice before the turn pauses */
     RETRY_MS = 100,
 };
 
@@ -84,16 +85,19 @@ static void turn_fail(struct watch_hub *h, err_t err, uint64_t now_ms)
         h->retry_ms = now_ms + RETRY_MS;
 }
 
+static bool turn_has_enough(const struct watch_hub *h)
+{
+    return h->turn.revs == RESPONSE_REVS_MAX || (h->turn.revs > 0 && h->turn.frames.bytes.len >= response_bytes_max(h));
+}
+
 /* Whether the next revision, which begins at the watcher's `i`th event of the slice, has to wait
  * for the next response. */
-static bool turn_is_full(const struct watch_hub *h, const struct watch_slice *s, size_t i, size_t count)
+static bool would_overflow(const struct watch_hub *h, const struct watch_slice *s, size_t i, size_t count)
 {
     const struct watch_frames *f = &h->turn.frames;
     int64_t rev = s->events[h->selected[i]].rev;
     size_t bytes = f->bytes.len;
 
-    if (h->turn.revs == RESPONSE_REVS_MAX || bytes >= response_bytes_max(h))
-        return true;
     if (h->turn.watcher->fragment)
         return false; /* cut when it is sent */
     for (; i < count && s->events[h->selected[i]].rev == rev; i++)
@@ -101,43 +105,67 @@ static bool turn_is_full(const struct watch_hub *h, const struct watch_slice *s,
     return f->count > 0 && bytes >= WATCH_RESPONSE_BYTES;
 }
 
-/* Adds the watcher's events of one slice. Returns false when the response is full; turn.rev is
- * where to go on. */
-static bool turn_gather(struct watch_hub *h, struct watch_slice *s)
+/* Loads the revision that begins at the watcher's `i`th event of the slice. */
+static err_t load_revision(struct watch_hub *h, struct watch_slice *s, size_t i, size_t count, size_t *cost)
 {
-    size_t count = watch_slice_select(h, s, h->turn.watcher, h->turn.rev);
+    const bool want_prev = h->turn.watcher->prev_kv;
+    const int64_t rev = s->events[h->selected[i]].rev;
+    err_t err = OK;
+
+    for (; err == OK && s->batch == NULL && i < count && s->events[h->selected[i]].rev == rev; i++) {
+        const struct watch_event *e = &s->events[h->selected[i]];
+
+        if (e->body.len == 0 || (want_prev && !watch_event_has_prev(e)))
+            err = watch_history_load(h, s, want_prev, h->selected + i, count - i, cost);
+    }
+    return err;
+}
+
+/* Adds the watcher's events of one slice, or some of them; turn.rev is where to go on. *ends: the response is complete. */
+static err_t turn_gather(struct watch_hub *h, struct watch_slice *s, size_t *cost, bool *ends)
+{
+    const size_t count = watch_slice_select(h, s, h->turn.watcher, h->turn.rev), pause_at = *cost + STEP_BYTES_MAX;
 
     for (size_t i = 0; i < count; i++) {
         const struct watch_event *e = &s->events[h->selected[i]];
         if (e->rev != h->turn.last_rev) {
-            if (turn_is_full(h, s, i, count)) {
-                h->turn.rev = e->rev;
-                return false;
-            }
+            err_t err;
+
+            h->turn.rev = e->rev;
+            *ends = turn_has_enough(h);
+            if (*ends || *cost >= pause_at)
+                return OK;
+            err = load_revision(h, s, i, count, cost);
+            *ends = err == OK && would_overflow(h, s, i, count);
+            if (*ends || err != OK)
+                return err;
             h->turn.last_rev = e->rev;
             h->turn.revs++;
         }
         watch_frames_add(&h->turn.frames, e, h->turn.watcher->prev_kv);
     }
     h->turn.rev = s->last_rev + 1;
-    h->turn.read_bytes += s->bytes;
-    return h->turn.rev <= h->rev && h->turn.read_bytes < READ_PER_RESPONSE * response_bytes_max(h);
+    h->turn.read_bytes += s->covered_bytes;
+    *ends = h->turn.rev > h->rev || h->turn.read_bytes >= READ_PER_RESPONSE * response_bytes_max(h);
+    return OK;
 }
 
 /* One slice for the watcher whose turn it is. Returns what it cost. */
 static size_t turn_step(struct watch_hub *h, uint64_t now_ms)
 {
-    size_t gathered = h->turn.frames.bytes.len, read_bytes = 0;
-    struct watch_slice *slice;
-    err_t err = watch_slice_for(h, h->turn.rev, h->turn.watcher->prev_kv, &slice, &read_bytes);
+    const size_t gathered = h->turn.frames.bytes.len;
+    struct watch_slice *slice = watch_tail_slice(h, h->turn.rev, h->turn.watcher->prev_kv);
+    size_t cost = TURN_COST;
+    bool ends = false;
+    err_t err = slice != NULL ? OK : watch_history_slice(h, h->turn.watcher, h->turn.rev, &slice, &cost);
 
-    if (err != OK) {
+    if (err == OK)
+        err = turn_gather(h, slice, &cost, &ends);
+    if (err != OK)
         turn_fail(h, err, now_ms);
-        return TURN_COST;
-    }
-    if (!turn_gather(h, slice))
+    else if (ends)
         turn_end(h);
-    return TURN_COST + read_bytes + h->turn.frames.bytes.len - gathered;
+    return cost + h->turn.frames.bytes.len - gathered;
 }
 
 bool watch_hub_step(struct watch_hub *h, uint64_t now_ms, size_t bytes_max)

@@ -33,7 +33,6 @@ struct watch_hub *watch_hub_new(const struct watch_hub_options *o)
     list_init(&h->streams);
     list_init(&h->ready);
     list_init(&h->tail);
-    list_init(&h->read);
     list_init(&h->followers);
     h->rev = o->source.revision(o->source.ctx);
     return h;
@@ -180,7 +179,7 @@ void watcher_go_behind(struct watcher *w, int64_t next_rev)
     leave_state(w);
     w->state = WATCHER_BEHIND;
     w->next_rev = next_rev;
-    w->future = false;
+    w->future = w->wide = false;
     list_add_tail(&w->stream->behind, &w->place);
     w->stream->hub->behind_count++;
     w->stream->hub->behind_rev_sum += (uint64_t)next_rev;

@@ -9,7 +9,8 @@
  * batch at hand. A watcher whose stream is full, or that starts in the past, or that needs a
  * prev_kv the batch does not carry, is "unsynced": it owes everything from `next_rev` on and is
  * served by reading history through the store (watch_source), in bounded slices, fairly among
- * streams, until it has reached the newest revision; then it is live again.
+ * streams, until it has reached the newest revision; then it is live again. Values are read only
+ * for the events that some watcher gets.
  *
  * Responses are produced as encoded WatchResponse bytes into the stream's sink, in order. A
  * progress response can never overtake an event it covers: it is only made when every event up to
@@ -21,9 +22,11 @@
 
 #include <stdatomic.h>
 
+#include "base/arena.h"
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/list.h"
+#include "watch/watch_index.h"
 
 struct watch_hub;
 struct watch_stream;
@@ -35,10 +38,16 @@ struct watch_event {
     struct bytes key;
     bool is_delete;
     bool is_create;    /* a put that made the key: never has a prev_kv */
-    struct bytes body; /* mvccpb.Event fields type and kv, encoded */
+    uint32_t sub;      /* its place in the revision; set only in events from history */
+    struct bytes body; /* mvccpb.Event fields type and kv, encoded; empty: not loaded yet */
     struct bytes prev; /* field prev_kv with its tag, encoded; empty: none, or not captured */
     bool has_prev;     /* prev was captured (or the event needs none) */
 };
+
+static inline bool watch_event_has_prev(const struct watch_event *e)
+{
+    return e->is_create || e->has_prev;
+}
 
 /* All events of consecutive revisions, in order; bytes live in the batch. Immutable after it is
  * handed over. */
@@ -53,13 +62,37 @@ void watch_batch_unref(struct watch_batch *b); /* frees events, storage and itse
 
 /* --- what the hub asks of the store (answers at once, on the same thread) -------------------------------------------- */
 
+struct watch_read {
+    int64_t from_rev, to_rev;
+    const struct watch_range *range; /* of the watcher that asks */
+    /* Copies an event without body and prev, and returns the copy. NULL: no more are wanted. */
+    struct watch_event *(*add)(void *ctx, const struct watch_event *e, size_t stored_bytes);
+    void *ctx;
+    struct arena *arena; /* for a body that the store has at hand, if the key is in the range */
+};
+
+struct watch_load {
+    struct watch_event *events;
+    const uint32_t *numbers; /* those to complete, ascending */
+    size_t count;
+    bool want_prev;
+    struct arena *arena;
+    size_t bytes; /* it may stop after adding so many, which leaves at least the first event complete */
+};
+
+/* Past events of one state of the store. Each may fail with ERR_COMPACTED. */
+struct watch_history {
+    err_t (*by_revision)(void *view, const struct watch_read *r); /* of all keys, in order */
+    /* Of the range alone, in any order. ERR_TOO_LARGE: that costs more than reading so many changes by revision. */
+    err_t (*by_key)(void *view, const struct watch_read *r, uint64_t changes);
+    err_t (*load)(void *view, const struct watch_load *l);
+};
+
 struct watch_source {
     int64_t (*revision)(void *ctx);    /* newest */
     int64_t (*compact_rev)(void *ctx); /* -1: never */
-    /* Calls `each` for every change of [from_rev, to_rev] in order until it returns false. Events'
-     * bytes are borrowed for the call. want_prev: fill prev where it can be read. ERR_COMPACTED. */
-    err_t (*history)(void *ctx, int64_t from_rev, int64_t to_rev, bool want_prev,
-                     bool (*each)(void *each_ctx, const struct watch_event *e), void *each_ctx);
+    void *(*view)(void *ctx);          /* newest, for `history`; NULL: none at the moment */
+    const struct watch_history *history;
     void *ctx;
 };
 

@@ -39,6 +39,7 @@ struct watcher {
     bool future : 1;
     bool sent : 1;    /* got events since the last tick of its stream */
     bool touched : 1; /* is in hub->touched */
+    bool wide : 1;    /* since it fell behind, finding its events by key has proved too costly */
 };
 
 struct watch_stream {
@@ -56,17 +57,19 @@ struct watch_stream {
 
 /* Events of consecutive revisions, and how to find those of one watcher. */
 struct watch_slice {
-    struct list link; /* hub->tail or hub->read */
+    struct list link; /* hub->tail */
     int64_t first_rev, last_rev;
     const struct watch_event *events;
-    size_t count, bytes, bytes_max;
-    bool prevs;                /* every event carries what prev_kv needs */
+    size_t count, bytes;       /* bytes: in memory, without `loaded` */
+    size_t covered_bytes;      /* of its events as they are stored */
+    bool prevs;                /* of a batch: every event carries what prev_kv needs */
     uint32_t *by_key;          /* event numbers in order of key; made when it pays */
     uint32_t searches;         /* so far */
-    struct watch_batch *batch; /* whose events they are, or NULL: */
+    struct watch_batch *batch; /* whose events they are, or NULL: read from history, */
     struct watch_event *own;
-    size_t own_cap;
-    struct arena arena;
+    struct watch_range *range; /* with a reference: it has only these keys; NULL: all */
+    struct arena keys, loaded;
+    uint64_t used; /* hub->read_clock */
 };
 
 struct watch_hub {
@@ -88,8 +91,9 @@ struct watch_hub {
     /* slices of recent batches, oldest first; kept only while somebody is behind */
     struct list tail;
     size_t tail_bytes, tail_count;
-    struct list read; /* slices read from history, least recently used first */
-    size_t read_count;
+    struct watch_slice **read; /* slices read from history (watch_history.c), likewise */
+    size_t read_count, read_bytes;
+    uint64_t read_clock;
     uint64_t retry_ms;           /* reading history failed: not before */
     struct {                     /* the catch-up response that is being gathered (watch_catch_up.c) */
         struct watcher *watcher; /* NULL: none */
@@ -111,20 +115,25 @@ struct watch_hub {
 
 /* --- watch_slice.c ------------------------------------------------------------------------------------ */
 
+struct watch_slice *watch_slice_new(int64_t first_rev, int64_t last_rev);
 void watch_slice_free(struct watch_slice *s); /* also takes it out of its list */
 /* Fills hub->selected with the numbers of the slice's events from `rev` on that `w` wants,
  * ascending; returns how many. */
 size_t watch_slice_select(struct watch_hub *h, struct watch_slice *s, const struct watcher *w, int64_t rev);
-/* Borrows a slice that holds `rev`, with previous values if asked: from the tail, from what was
- * read lately, or read now. *cost = bytes read. Good until the next call. */
-MUST_CHECK err_t watch_slice_for(struct watch_hub *h, int64_t rev, bool want_prev, struct watch_slice **out,
-                                 size_t *cost);
+/* The slice of the tail that holds `rev`, with previous values if asked; or NULL. */
+struct watch_slice *watch_tail_slice(const struct watch_hub *h, int64_t rev, bool want_prev);
 void watch_tail_keep(struct watch_hub *h, struct watch_batch *batch);
 void watch_slices_drop(struct watch_hub *h); /* tail and cache */
-static inline bool watch_event_has_prev(const struct watch_event *e)
-{
-    return e->is_create || e->has_prev;
-}
+
+/* --- watch_history.c ---------------------------------------------------------------------------------- */
+
+/* Borrows a slice that holds the watcher's events of `rev`, until the next call. Adds the bytes read to *cost. */
+MUST_CHECK err_t watch_history_slice(struct watch_hub *h, struct watcher *w, int64_t rev, struct watch_slice **out,
+                                     size_t *cost);
+/* Completes the first of these events of such a slice, and some that follow it. */
+MUST_CHECK err_t watch_history_load(struct watch_hub *h, struct watch_slice *s, bool want_prev, const uint32_t *numbers,
+                                    size_t count, size_t *cost);
+void watch_history_drop(struct watch_hub *h);
 
 /* --- watch_hub.c --------------------------------------------------------------------------------------- */
 

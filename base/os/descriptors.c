@@ -25,8 +25,9 @@ struct descriptors descriptors_share(size_t limit)
 {
     const size_t more = limit > DESCRIPTORS_RESERVED ? (limit - DESCRIPTORS_RESERVED) / SHARE : 0;
     const size_t tables = at_most(TABLES_MIN + more, TABLES_MAX), others = at_most(OTHERS_MIN + more, OTHERS_MAX);
+    const size_t records = at_most(more / 4, TABLES_MAX), taken = tables + records + others;
 
-    return (struct descriptors){tables, limit > tables + others ? limit - tables - others : 0};
+    return (struct descriptors){tables, records, limit > taken ? limit - taken : 0};
 }
 
 struct descriptors descriptors_of_process(void)

@@ -12,6 +12,7 @@ enum { DESCRIPTORS_RESERVED = 150 }; /* with a limit that is not above it nobody
 
 struct descriptors {
     size_t tables;      /* files of the key space */
+    size_t records;     /* those of them that are open a second time, for reading values */
     size_t connections; /* of clients; 0: the limit is too low */
 };
 

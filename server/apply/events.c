@@ -3,7 +3,6 @@
 #include <assert.h>
 
 #include "base/mem.h"
-#include "base/mutant.h"
 #include "server/apply/reader.h"
 
 struct recorded_event { /* offsets, because the storage moves while it grows */
@@ -11,8 +10,6 @@ struct recorded_event { /* offsets, because the storage moves while it grows */
     size_t key_at, key_len, body_at, body_len, prev_len;
     bool is_delete, is_create, has_prev;
 };
-
-enum { EVENT_TYPE = 1, EVENT_KV = 2, EVENT_PREV_KV = 3 };
 
 static struct recorded_event *add(struct event_recorder *r)
 {
@@ -94,70 +91,4 @@ void event_recorder_deinit(struct event_recorder *r)
     buf_deinit(&r->storage);
     mem_free(r->items);
     *r = (struct event_recorder){0};
-}
-
-/* --- history ------------------------------------------------------------------------------------------------------------ */
-
-/* Its bytes live in `scratch` (cleared first) and in the change. `prev` NULL: none, or not to be had. */
-static void encode_record(const struct kv_change *c, const struct kv_pair *prev, struct buf *scratch,
-                          struct watch_event *out)
-{
-    struct wire_kv before;
-    size_t body_len;
-
-    buf_clear(scratch);
-    if (c->tombstone) { /* the stored record has only the key */
-        struct wire_kv kv = {.key = c->key, .mod_revision = c->main};
-        wire_append_uint(scratch, EVENT_TYPE, 1);
-        wire_append_kv(scratch, WIRE_TAG(EVENT_KV), &kv);
-    } else {
-        wire_append_bytes(scratch, WIRE_TAG(EVENT_KV), c->record);
-    }
-    body_len = scratch->len;
-    if (prev != NULL) {
-        before = wire_of_pair(prev);
-        wire_append_kv(scratch, WIRE_TAG(EVENT_PREV_KV), &before);
-    }
-    *out = (struct watch_event){
-        .rev = c->main,
-        .key = c->key,
-        .is_delete = c->tombstone,
-        .is_create = !c->tombstone && c->create_rev == c->main,
-        .body = bytes_of(scratch->data, body_len),
-        .prev = bytes_of(scratch->data + body_len, scratch->len - body_len),
-        .has_prev = prev != NULL,
-    };
-}
-
-/* The pair a change replaced; not there, or compacted: no. */
-static bool previous(struct kv_view *view, const struct kv_change *c, struct arena *arena, struct kv_pair *prev)
-{
-    return kv_view_get(view, c->key, MUTANT(WATCH_PREV_NEW) ? c->main : c->main - 1, arena, prev) == OK;
-}
-
-err_t events_of_history(struct kv_view *view, int64_t from_rev, int64_t to_rev, bool want_prev,
-                        bool (*each)(void *ctx, const struct watch_event *e), void *ctx)
-{
-    struct kv_history *history;
-    struct kv_change change;
-    struct buf scratch = {0};
-    struct arena arena = {0};
-    err_t err = kv_history_open(view, from_rev, &history);
-
-    if (err != OK)
-        return err;
-    while ((err = kv_history_next(history, &change)) == OK && change.main <= to_rev) {
-        struct watch_event event;
-        struct kv_pair prev;
-        bool has_prev = want_prev && (change.tombstone || change.create_rev != change.main) &&
-                        previous(view, &change, &arena, &prev);
-        encode_record(&change, has_prev ? &prev : NULL, &scratch, &event);
-        arena_reset(&arena);
-        if (!each(ctx, &event))
-            break;
-    }
-    kv_history_close(history);
-    buf_deinit(&scratch);
-    arena_deinit(&arena);
-    return err == ERR_NOT_FOUND ? OK : err;
 }

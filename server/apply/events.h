@@ -6,6 +6,8 @@
 #include "storage/kv/kv_store.h"
 #include "watch/watch_hub.h"
 
+enum { EVENT_TYPE = 1, EVENT_KV = 2, EVENT_PREV_KV = 3 }; /* fields of mvccpb.Event */
+
 struct event_recorder { /* zeroed = nobody watches, records nothing */
     int demand;         /* watch_hub_demand() */
     struct buf storage; /* keys and bodies, one after the other */
@@ -24,9 +26,5 @@ void event_recorder_delete(struct event_recorder *r, const struct kv_pair *prev,
 /* A batch with one reference that covers [first_rev, last_rev], or NULL when nothing was asked for; empties the recorder. */
 struct watch_batch *event_recorder_take(struct event_recorder *r, int64_t first_rev, int64_t last_rev);
 void event_recorder_deinit(struct event_recorder *r);
-
-/* What a hub's watch_source.history() says of `view`. */
-MUST_CHECK err_t events_of_history(struct kv_view *view, int64_t from_rev, int64_t to_rev, bool want_prev,
-                                   bool (*each)(void *ctx, const struct watch_event *e), void *ctx);
 
 #endif

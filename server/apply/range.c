@@ -94,6 +94,7 @@ static void strip_values(const Etcdserverpb__RangeRequest *q, struct kv_pairs *p
 {
     for (size_t i = 0; i < pairs->count; i++) {
         pairs->items[i].value = (struct bytes){0};
+        pairs->items[i].omitted_len = 0;
         /* A client could notice: unless sorted by value the answer comes without leases too. */
         if (q->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE)
             pairs->items[i].lease = 0;
@@ -103,7 +104,8 @@ static void strip_values(const Etcdserverpb__RangeRequest *q, struct kv_pairs *p
 /* --- selection -------------------------------------------------------------------------------------------------------- */
 
 /* The pairs of the response so far. Once `limit` is reached they are a heap with the last one of the response on top
- * (top-k), so memory follows the size of the response and not that of the range. */
+ * (top-k), so memory follows the size of the response and not that of the range. Unless the order needs them, only those
+ * values are kept that the scan has at hand. */
 struct selection {
     const Etcdserverpb__RangeRequest *q;
     struct kv_pairs kept; /* each pair owns one allocation: its key, then its value */
@@ -118,9 +120,20 @@ static size_t pair_bytes(const struct kv_pair *p)
     return sizeof *p + p->key.len + p->value.len;
 }
 
+static bool sorts_by_value(const Etcdserverpb__RangeRequest *q)
+{
+    return q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+}
+
+/* Near the cap, values are read again later. A single key has no place to read it from. */
+static bool keeps_value(const struct selection *s)
+{
+    return sorts_by_value(s->q) || (!s->q->keys_only && (s->bytes < s->bytes_max / 2 || s->q->range_end.len == 0));
+}
+
 static void store_pair(struct selection *s, struct kv_pair *to, const struct kv_pair *p)
 {
-    const size_t value_len = range_reads_values(s->q) ? p->value.len : 0;
+    const size_t value_len = keeps_value(s) ? p->value.len : 0;
     uint8_t *copy = mem_alloc(p->key.len + value_len);
 
     memcpy(copy, p->key.data, p->key.len);
@@ -129,6 +142,7 @@ static void store_pair(struct selection *s, struct kv_pair *to, const struct kv_
     *to = *p;
     to->key = bytes_of(copy, p->key.len);
     to->value = bytes_of(copy + p->key.len, value_len);
+    to->omitted_len = (uint32_t)(kv_pair_value_bytes(p) - value_len);
     s->bytes += pair_bytes(to);
 }
 
@@ -222,7 +236,24 @@ static err_t count_only(const struct reader *r, const Etcdserverpb__RangeRequest
     *out = (struct range_result){0};
     if (r->view != NULL)
         return kv_view_count(r->view, range, q->revision < 0 ? 0 : q->revision, &out->count);
-    return reader_visit(r, range, q->revision, &(struct kv_visit){.limit = 1, .each = ignore_pair}, &out->count);
+    return reader_visit(r, range, q->revision, (struct kv_visit){.limit = 1, .each = ignore_pair}, &out->count);
+}
+
+/* In the order of keys, the first pair beyond the limit ends the visit. */
+static struct kv_visit visit_for(struct selection *s)
+{
+    const Etcdserverpb__RangeRequest *q = s->q;
+    const bool limited = s->limit > 0 && s->limit < SIZE_MAX;
+    const bool by_key = limited && q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY;
+
+    return (struct kv_visit){
+        .limit = limited && !range_has_filter(q) && range_is_default_order(q) ? s->limit + 1 : 0,
+        .values = q->range_end.len == 0 ? range_reads_values(q) : sorts_by_value(q),
+        .each = select_pair,
+        .ctx = s,
+        .enough = by_key ? &s->more : NULL,
+        .from_end = by_key && q->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND,
+    };
 }
 
 err_t range_select(const struct reader *r, const Etcdserverpb__RangeRequest *q, size_t bytes_max, struct arena *arena,
@@ -232,24 +263,41 @@ err_t range_select(const struct reader *r, const Etcdserverpb__RangeRequest *q, 
                           .limit = q->limit > 0 ? clamp_size((uint64_t)q->limit) : 0,
                           .bytes = arena->bytes, /* the earlier ranges of a transaction count too */
                           .bytes_max = bytes_max == 0 ? SIZE_MAX : bytes_max};
-    const bool cut_early = s.limit > 0 && s.limit < SIZE_MAX && !range_has_filter(q) && range_is_default_order(q);
-    const struct kv_visit visit = {cut_early ? s.limit + 1 : 0, range_reads_values(q), select_pair, &s};
     struct range_result result = {0};
     err_t err;
 
     if (q->count_only)
         return count_only(r, q, out);
-    err = reader_visit(r, range_of(q->key, q->range_end), q->revision, &visit, &result.count);
+    err = reader_visit(r, range_of(q->key, q->range_end), q->revision, visit_for(&s), &result.count);
     result.pairs = end_selection(&s, err == OK ? arena : NULL);
     if (err != OK)
         return err;
     result.more = s.more;
-    if (s.more || !range_is_plain(q))
+    if (s.more || q->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY || !range_is_default_order(q))
         range_sort(q, &result.pairs);
     if (q->keys_only)
         strip_values(q, &result.pairs);
     *out = result;
     return OK;
+}
+
+err_t range_load_values(const struct reader *r, struct kv_pairs *pairs, size_t bytes_max, struct arena *arena)
+{
+    struct kv_values values = reader_values(r);
+    uint64_t omitted = 0;
+    err_t err = OK;
+
+    for (size_t i = 0; i < pairs->count; i++)
+        omitted += pairs->items[i].omitted_len;
+    if (bytes_max > 0 && omitted > 0 && arena->bytes + omitted > bytes_max)
+        return ERR_TOO_LARGE;
+    if (r->scan_budget != NULL && (*r->scan_budget -= (int64_t)omitted) < 0)
+        return ERR_BUSY;
+    for (struct kv_pair *p = pairs->items; err == OK && p < pairs->items + pairs->count; p++)
+        if (p->omitted_len > 0 && (err = kv_values_load(&values, p)) == OK)
+            p->value = arena_copy(arena, p->value);
+    kv_values_deinit(&values);
+    return err;
 }
 
 /* --- encoded ---------------------------------------------------------------------------------------------------------- */
@@ -260,6 +308,28 @@ void range_append_end(struct buf *out, bool more, int64_t count)
 {
     wire_append_uint(out, FIELD_MORE, more);
     wire_append_uint(out, FIELD_COUNT, (uint64_t)count);
+}
+
+size_t range_ends_bytes(const struct wire_header *header, bool more, int64_t count)
+{
+    struct buf ends = {0};
+    size_t bytes;
+
+    wire_append_header(&ends, WIRE_TAG(1), header);
+    range_append_end(&ends, more, count);
+    bytes = ends.len;
+    buf_deinit(&ends);
+    return bytes;
+}
+
+size_t range_kv_bytes(const struct wire_kv *kv, size_t omitted_len)
+{
+    struct wire_kv whole = *kv;
+    size_t bytes;
+
+    whole.value.len += omitted_len;
+    bytes = wire_kv_bytes(&whole);
+    return 1 + wire_varint_bytes(bytes) + bytes;
 }
 
 struct wire_kv range_wire_kv(const Etcdserverpb__RangeRequest *q, const struct kv_pair *p)
@@ -277,7 +347,7 @@ err_t range_get(struct kv_view *view, const struct wire_header *header, const Et
                 struct arena *arena, struct buf *out)
 {
     struct kv_pair p;
-    err_t err = kv_view_get(view, pb_bytes(q->key), q->revision > 0 ? q->revision : 0, arena, &p);
+    err_t err = kv_view_find(view, pb_bytes(q->key), q->revision, !q->keys_only && !q->count_only, arena, &p);
 
     if (err != OK && err != ERR_NOT_FOUND)
         return err;

@@ -1,7 +1,5 @@
 #include "server/apply/reader.h"
 
-enum { ROW_COST_BYTES = 512 }; /* stepping to a row takes about as long as reading this much */
-
 int64_t reader_revision(const struct reader *r)
 {
     return r->view != NULL ? kv_view_revision(r->view) : kv_txn_rev(r->txn);
@@ -15,45 +13,19 @@ int64_t reader_compact_rev(const struct reader *r)
 err_t reader_get(const struct reader *r, struct bytes key, bool value, struct arena *arena, struct kv_pair *out)
 {
     if (r->view != NULL)
-        return kv_view_get(r->view, key, 0, arena, out);
+        return kv_view_find(r->view, key, 0, value, arena, out);
     return kv_txn_get(r->txn, key, value, arena, out);
 }
 
-static err_t visit_scan(const struct reader *r, struct kv_scan *scan, const struct kv_visit *v)
+err_t reader_visit(const struct reader *r, struct kv_range range, int64_t rev, struct kv_visit v, int64_t *count)
 {
-    struct kv_pair p;
-    err_t err;
-
-    for (size_t visited = 1; (err = kv_scan_next(scan, &p)) == OK; visited++) {
-        if (r->scan_budget != NULL && (*r->scan_budget -= (int64_t)(ROW_COST_BYTES + p.key.len + p.value.len)) < 0)
-            return ERR_BUSY;
-        err = v->each(v->ctx, &p);
-        if (err != OK)
-            return err;
-        if (visited == v->limit)
-            return kv_scan_check(scan, p.key);
-    }
-    return err == ERR_NOT_FOUND ? OK : err;
+    v.budget = r->scan_budget;
+    return r->txn != NULL ? kv_txn_visit(r->txn, range, rev, &v, count) : kv_view_visit(r->view, range, rev, &v, count);
 }
 
-err_t reader_visit(const struct reader *r, struct kv_range range, int64_t rev, const struct kv_visit *v, int64_t *count)
+struct kv_values reader_values(const struct reader *r)
 {
-    struct kv_scan *scan;
-    err_t err;
-
-    if (rev < 0)
-        rev = 0;
-    if (r->txn != NULL)
-        return kv_txn_visit(r->txn, range, rev, v, count);
-    err = kv_view_count(r->view, range, rev, count);
-    if (err != OK)
-        return err;
-    err = kv_scan_open(r->view, range, rev, v->values, &scan);
-    if (err != OK)
-        return err;
-    err = visit_scan(r, scan, v);
-    kv_scan_close(scan);
-    return err;
+    return r->txn != NULL ? kv_txn_values(r->txn) : kv_view_values(r->view);
 }
 
 struct kv_range range_of(ProtobufCBinaryData key, ProtobufCBinaryData end)

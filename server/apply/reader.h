@@ -21,8 +21,9 @@ int64_t reader_compact_rev(const struct reader *r);
 MUST_CHECK err_t reader_get(const struct reader *r, struct bytes key, bool value, struct arena *arena,
                             struct kv_pair *out);
 /* As kv_txn_visit(). */
-MUST_CHECK err_t reader_visit(const struct reader *r, struct kv_range range, int64_t rev, const struct kv_visit *v,
+MUST_CHECK err_t reader_visit(const struct reader *r, struct kv_range range, int64_t rev, struct kv_visit v,
                               int64_t *count);
+struct kv_values reader_values(const struct reader *r);
 
 struct kv_range range_of(ProtobufCBinaryData key, ProtobufCBinaryData end);
 struct wire_kv wire_of_pair(const struct kv_pair *p);

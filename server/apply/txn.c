@@ -113,26 +113,29 @@ static err_t compare_key(const struct reader *r, const Etcdserverpb__Compare *c,
 
 struct range_compare {
     const Etcdserverpb__Compare *compare;
-    bool holds;
+    bool any, failed;
 };
 
 static err_t compare_next(void *ctx, const struct kv_pair *p)
 {
     struct range_compare *all = ctx;
 
-    all->holds = all->holds && compare_pair(all->compare, p);
+    all->any = true;
+    all->failed = !compare_pair(all->compare, p);
     return OK;
 }
 
 static err_t compare_range(const struct reader *r, const Etcdserverpb__Compare *c, bool *result)
 {
-    struct range_compare all = {c, true};
-    const struct kv_visit visit = {.values = true, .each = compare_next, .ctx = &all};
-    int64_t count;
-    err_t err = reader_visit(r, range_of(c->key, c->range_end), 0, &visit, &count);
+    struct range_compare all = {.compare = c};
+    const struct kv_visit visit = {.values = c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE,
+                                   .each = compare_next,
+                                   .ctx = &all,
+                                   .enough = &all.failed};
+    const err_t err = reader_visit(r, range_of(c->key, c->range_end), 0, visit, NULL);
 
     if (err == OK)
-        *result = count > 0 ? all.holds : compare_pair(c, NULL);
+        *result = all.any ? !all.failed : compare_pair(c, NULL);
     return err;
 }
 
@@ -362,6 +365,8 @@ static struct txn_outcome run_range_op(const struct reader *r, const Etcdserverp
     struct range_result result;
     err_t err = range_select(r, q, bytes_max, arena, &result);
 
+    if (err == OK)
+        err = range_load_values(r, &result.pairs, bytes_max, arena);
     if (err != OK)
         return of_err(err);
     etcdserverpb__range_response__init(reply);

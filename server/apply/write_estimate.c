@@ -194,7 +194,7 @@ err_t write_estimate_add(struct kv_view *view, const struct write_estimate_part 
         err = kv_scan_next(scan, &pair);
         if (err != OK)
             break;
-        one = pair_estimate(p, pair.key.len, kv_scan_value_bytes(scan));
+        one = pair_estimate(p, pair.key.len, kv_pair_value_bytes(&pair));
         all += one;
         largest = one > largest ? one : largest;
         estimate = p->limit == 0 || count < p->limit ? all : min_u64(all, p->limit * largest);

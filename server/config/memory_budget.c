@@ -11,7 +11,7 @@ enum {
     PROPOSAL_COPIES = 4,
     BLOCK_CACHE_MIN = 4 * MIB,
     LOG_TAIL_MAX = 32 * MIB,
-    LISTED_VALUES_BASIS_MIN = 128 * MIB, /* a smaller budget has no room left */
+    RECORDS_BASIS_MIN = 128 * MIB, /* a smaller budget has no room left, and divides the block cache */
     KEY_BYTES_MIN = 4 << 10,
     CACHE_BASIS_DEFAULT_MAX = 1024 * MIB,
 };
@@ -42,9 +42,9 @@ uint64_t memory_budget_page_cache(const struct memory_limit *limit, struct memor
 
 uint64_t memory_shares_total(const struct memory_shares *s)
 {
-    return PROGRAM_BYTES + s->block_cache + WRITE_BUFFERS * s->write_buffer + s->heads + s->heads / 8 * 5 +
-           s->listed_values + s->log_tail + PROPOSAL_COPIES * s->proposals + s->requests + s->responses +
-           s->held_answer + 2 * s->catch_up + s->peer_bodies + s->clients + s->large_write;
+    return PROGRAM_BYTES + s->block_cache + WRITE_BUFFERS * s->write_buffer + s->heads + s->heads / 8 * 5 + s->records +
+           s->log_tail + PROPOSAL_COPIES * s->proposals + s->requests + s->responses + s->held_answer +
+           2 * s->catch_up + s->peer_bodies + s->clients + s->large_write;
 }
 
 /* RocksDB keeps the first and the last key of every SST file in memory, several times. A smaller budget has both less room
@@ -59,11 +59,13 @@ static size_t key_bytes_max(uint64_t budget)
 struct memory_shares memory_budget_shares(struct memory_budget budget, size_t request_bytes_max)
 {
     const size_t basis = clamp_size(budget.cache_basis);
+    const size_t blocks = within(basis / 16, BLOCK_CACHE_MIN, SIZE_MAX);
+    const bool divides_blocks = basis < RECORDS_BASIS_MIN;
     struct memory_shares s = {
-        .block_cache = within(basis / 16, BLOCK_CACHE_MIN, SIZE_MAX),
+        .block_cache = divides_blocks ? blocks - blocks / 4 : blocks,
         .write_buffer = min_size(basis / 64, WRITE_BUFFER_MAX),
         .heads = basis / 64,
-        .listed_values = basis < LISTED_VALUES_BASIS_MIN ? 0 : basis / 32,
+        .records = divides_blocks ? blocks / 4 : basis / 32,
         .log_tail = min_size(basis / 32, LOG_TAIL_MAX),
         .proposals = within(basis / 32, min_size(basis / 8, request_bytes_max), SIZE_MAX),
         .run = basis / 16,

@@ -24,20 +24,20 @@ struct memory_budget {
 };
 
 struct memory_shares {
-    size_t block_cache;   /* of SST files */
-    size_t write_buffer;  /* per column family; two of them during a flush */
-    size_t heads;         /* metadata of recently written keys; 5/8 as much again for the read caches */
-    size_t listed_values; /* the cache of large values that lists have read */
-    size_t log_tail;      /* raft entries kept for followers */
-    size_t proposals;     /* writes in flight; each is in memory four times until it is applied */
-    size_t run;           /* one apply batch: a part of those four */
-    size_t requests;      /* large requests, from their first byte until they are answered */
-    size_t responses;     /* that clients have not read */
-    size_t held_answer;   /* one response that is built as a whole: sorted, filtered, or of a transaction */
-    size_t catch_up;      /* for watchers that are behind: once to read, once to send */
-    size_t peer_bodies;   /* requests of other members that are being read; a single one may be larger */
-    size_t clients;       /* connections, open calls and watchers */
-    size_t large_write;   /* what one write deletes or reads; the keys of one lease */
+    size_t block_cache;  /* of SST files */
+    size_t write_buffer; /* per column family; two of them during a flush */
+    size_t heads;        /* metadata of recently written keys; 5/8 as much again for the read caches */
+    size_t records;      /* indexes and cached blocks of `history`, for reading values */
+    size_t log_tail;     /* raft entries kept for followers */
+    size_t proposals;    /* writes in flight; each is in memory four times until it is applied */
+    size_t run;          /* one apply batch: a part of those four */
+    size_t requests;     /* large requests, from their first byte until they are answered */
+    size_t responses;    /* that clients have not read */
+    size_t held_answer;  /* one response that is built as a whole: sorted, filtered, or of a transaction */
+    size_t catch_up;     /* for watchers that are behind: once to read, once to send */
+    size_t peer_bodies;  /* requests of other members that are being read; a single one may be larger */
+    size_t clients;      /* connections, open calls and watchers */
+    size_t large_write;  /* what one write deletes or reads; the keys of one lease */
     /* Limits that are no shares: */
     size_t peer_queue; /* messages for a member that does not read; they refer to the log tail and to proposals */
     size_t leases;     /* what they take is deducted from `clients` and from `large_write`, half from each */

@@ -37,7 +37,6 @@ struct boot_options {
     /* opens the tables `kv` in it; must live as long as what was booted */
     const struct kv_place *place;
     size_t heads_bytes_max; /* of the store's options, as the next two */
-    size_t listed_bytes_max;
     bool hashes_large;
     size_t run_bytes_max; /* of the applier's */
     const char *wal_dir, *snap_dir;

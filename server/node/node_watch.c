@@ -1,6 +1,6 @@
 /* The watch hub of the member: what it reads, and when raft should know that somebody here waits
  * for news. */
-#include "server/apply/events.h"
+#include "server/apply/event_history.h"
 #include "server/node/node_private.h"
 
 struct watch {
@@ -42,10 +42,9 @@ static int64_t source_compact_rev(void *ctx)
     return kv_view_compact_rev(((struct node *)ctx)->view);
 }
 
-static err_t source_history(void *ctx, int64_t from_rev, int64_t to_rev, bool want_prev,
-                            bool (*each)(void *each_ctx, const struct watch_event *e), void *each_ctx)
+static void *source_view(void *ctx)
 {
-    return events_of_history(((struct node *)ctx)->view, from_rev, to_rev, want_prev, each, each_ctx);
+    return ((struct node *)ctx)->view;
 }
 
 /* --- the part --------------------------------------------------------------------------------- */
@@ -54,7 +53,7 @@ static void init(struct node *n, const struct applied_run *first)
 {
     struct watch *w = watch_of(n);
     const struct watch_hub_options hub = {
-        .source = {source_revision, source_compact_rev, source_history, n},
+        .source = {source_revision, source_compact_rev, source_view, &event_history, n},
         .cluster_id = n->o.cluster_id,
         .member_id = n->o.member_id,
         .fragment_bytes = n->o.watch_fragment_bytes,

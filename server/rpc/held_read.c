@@ -1,18 +1,20 @@
 /* Reads whose response is built in memory as a whole: sorted, filtered or compressed ranges, and read-only transactions.
  *
- * The limit applies to the response, so the range behind it may have any size. A read starts on the loop. If it scans more
- * than LOOP_SCAN_BYTES it starts again on a pool thread, with the same view. */
+ * The limit applies to the response, so the range behind it may have any size. A large sorted or filtered range holds only
+ * its keys, and is sent in parts (selected_list.h). A read starts on the loop.
+ * If it scans more than LOOP_SCAN_BYTES it starts again on a pool thread, with the same view. */
 #include "base/mem.h"
 #include "server/apply/range.h"
 #include "server/apply/txn.h"
-#include "server/rpc/rpc_private.h"
+#include "server/rpc/selected_list.h"
 
 enum { LOOP_SCAN_BYTES = 4 << 20 }; /* a few milliseconds */
 
 struct held_read {
     struct held_request request; /* .q is in the call's arena */
-    struct wire_header header;
     size_t bytes_max;
+    bool may_send_parts, sends_parts;
+    struct selected_list list; /* its header is that of a transaction too */
     uint64_t started_ns;
     struct buf response;
     struct txn_outcome outcome;
@@ -26,20 +28,23 @@ static bool is_txn(const ProtobufCMessage *q)
     return q->descriptor == &etcdserverpb__txn_request__descriptor;
 }
 
-static void read_range(struct held_read *h, const struct reader *r, const Etcdserverpb__RangeRequest *q,
-                       struct arena *arena)
+static err_t read_range(struct held_read *h, const struct reader *r, const Etcdserverpb__RangeRequest *q)
 {
-    struct range_result result;
+    const err_t err = range_select(r, q, h->bytes_max, &h->list.arena, &h->list.result);
+    uint64_t bytes;
 
-    h->outcome = (struct txn_outcome){range_select(r, q, h->bytes_max, arena, &result), STATUS_OK};
-    if (h->outcome.err != OK)
-        return;
-    wire_append_header(&h->response, WIRE_TAG(1), &h->header);
-    for (size_t i = 0; i < result.pairs.count; i++) {
-        struct wire_kv kv = wire_of_pair(&result.pairs.items[i]);
-        wire_append_kv(&h->response, RANGE_TAG_KVS, &kv);
-    }
-    range_append_end(&h->response, result.more, result.count);
+    if (err != OK)
+        return err;
+    bytes = selected_list_bytes(&h->list);
+    h->sends_parts = h->may_send_parts && bytes > GRPC_QUEUE_HIGH && bytes <= INT32_MAX;
+    if (h->sends_parts)
+        return OK;
+    if (bytes > h->bytes_max)
+        return ERR_TOO_LARGE;
+    if (r->scan_budget != NULL && (*r->scan_budget -= (int64_t)bytes) < 0)
+        return ERR_BUSY;
+    buf_reserve(&h->response, (size_t)bytes);
+    return selected_list_encode(&h->list, r->view, &h->response);
 }
 
 static void read_txn(struct held_read *h, const struct reader *r, const Etcdserverpb__TxnRequest *q,
@@ -50,23 +55,22 @@ static void read_txn(struct held_read *h, const struct reader *r, const Etcdserv
     h->outcome = txn_read(r, q, h->bytes_max, arena, &reply);
     if (h->outcome.err != OK || h->outcome.status != STATUS_OK)
         return;
-    wire_append_header(&h->response, WIRE_TAG(1), &h->header);
+    wire_append_header(&h->response, WIRE_TAG(1), &h->list.header);
     reply->header = NULL;
     pb_encode(&reply->base, &h->response);
 }
 
 static void read_from(struct held_read *h, const struct reader *r, const ProtobufCMessage *q)
 {
-    struct arena arena = {0};
-
     if (is_txn(q))
-        read_txn(h, r, (const Etcdserverpb__TxnRequest *)q, &arena);
+        read_txn(h, r, (const Etcdserverpb__TxnRequest *)q, &h->list.arena);
     else
-        read_range(h, r, (const Etcdserverpb__RangeRequest *)q, &arena);
-    arena_deinit(&arena);
+        h->outcome = (struct txn_outcome){read_range(h, r, (const Etcdserverpb__RangeRequest *)q), STATUS_OK};
+    if (!h->sends_parts)
+        arena_deinit(&h->list.arena);
 }
 
-static void respond(struct grpc_call *call, struct rpc_server *s, struct held_read *h)
+static void respond(struct grpc_call *call, struct rpc_server *s, struct held_read *h, struct kv_view *view)
 {
     const enum status status = h->outcome.err != OK ? status_of_err(h->outcome.err) : h->outcome.status;
 
@@ -76,6 +80,10 @@ static void respond(struct grpc_call *call, struct rpc_server *s, struct held_re
         node_note_range(s->node, h->started_ns, true, status == STATUS_OK);
     if (status != STATUS_OK) {
         rpc_finish(call, status);
+        return;
+    }
+    if (h->sends_parts) {
+        selected_list_send(call, s, &h->list, view);
         return;
     }
     if (is_txn(h->request.q))
@@ -96,7 +104,7 @@ static void respond_from_pool(struct rpc_offload *o)
     struct held_read *h = o->ctx;
 
     if (grpc_call_has_response_room(o->call))
-        respond(o->call, o->server, h);
+        respond(o->call, o->server, h, o->view);
     else
         rpc_read(o->call, o->server, true, h->request.again, h->request.q);
 }
@@ -106,6 +114,7 @@ static void held_read_free(void *ctx)
     struct held_read *h = ctx;
 
     buf_deinit(&h->response);
+    arena_deinit(&h->list.arena);
     arena_deinit(&h->arena);
     mem_free(h);
 }
@@ -130,7 +139,8 @@ void held_read_answer(struct grpc_call *call, struct rpc_server *s, struct held_
 {
     int64_t scan_budget = LOOP_SCAN_BYTES;
     struct held_read h = {.request = request,
-                          .header = rpc_view_header(s),
+                          .list.header = rpc_view_header(s),
+                          .may_send_parts = !grpc_call_gzip(call),
                           .bytes_max = s->o.held_answer_bytes_max,
                           .started_ns = node_clock_ns(s->node),
                           .response = grpc_call_take_buf(call)};
@@ -140,6 +150,6 @@ void held_read_answer(struct grpc_call *call, struct rpc_server *s, struct held_
         move_to_pool(call, s, &h);
         return;
     }
-    respond(call, s, &h);
+    respond(call, s, &h, rpc_view(s));
     grpc_call_give_buf(call, &h.response);
 }

@@ -114,6 +114,9 @@ struct held_request {
 };
 void held_read_answer(struct grpc_call *call, struct rpc_server *s, struct held_request request);
 
+/* range.c: finishes the call of a list that its client has been reading for too long. The caller then releases its view. */
+bool rpc_list_timed_out(struct grpc_call *call, struct rpc_server *s, uint64_t started_ms);
+
 /* A put, a delete or a transaction that was found valid. */
 struct key_write {
     enum request_kind kind;

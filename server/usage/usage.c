@@ -228,7 +228,7 @@ static err_t count_rows(struct usage *u, struct kv_scan *scan, size_t rows_max)
         err = kv_scan_next(scan, &p);
         if (err != OK)
             break;
-        count_pair(u, p.key, p.key.len + kv_scan_value_bytes(scan));
+        count_pair(u, p.key, p.key.len + kv_pair_value_bytes(&p));
         bytes += p.key.len + p.value.len;
     }
     if (err != ERR_TOO_LARGE)

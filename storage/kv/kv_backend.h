@@ -10,6 +10,8 @@
 #ifndef ORLOP_STORAGE_KV_BACKEND_H
 #define ORLOP_STORAGE_KV_BACKEND_H
 
+#include <stdatomic.h>
+
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/err.h"
@@ -18,13 +20,25 @@
 
 enum kv_table { KV_META, KV_LATEST, KV_HISTORY, KV_KEY_HISTORY, KV_TABLE_COUNT };
 
-enum { KV_GET_MANY_MAX = 32 };
-
 struct kv_backend;
 struct kv_batch;    /* an ordered list of puts and deletes */
 struct kv_snapshot; /* a frozen state of all tables */
 struct kv_iter;
 struct kv_bulk; /* a table that is being filled */
+
+/* One record of `history` at a time. Starts zeroed. */
+struct kv_record {
+    struct bytes bytes; /* valid until the next get_record or release_record */
+    void *pinned;       /* the backend's */
+    struct buf copy;
+};
+
+/* The work of all reads since the open. Tests compare it with the size of a response. */
+struct kv_work {
+    _Atomic uint64_t rows;        /* that iterators stepped over or sought, hidden and deleted ones included */
+    _Atomic uint64_t records;     /* of `history`, each with its value */
+    _Atomic uint64_t block_bytes; /* read from SST files and decompressed, as stored; without RocksDB's point lookups */
+};
 
 struct kv_backend_ops {
     /* A batch may be reused after clear. */
@@ -56,10 +70,9 @@ struct kv_backend_ops {
     /* The same, copied into an arena: one copy for values that outlive the call. */
     err_t (*get_arena)(struct kv_backend *b, const struct kv_snapshot *snap, enum kv_table t, struct bytes key,
                        struct arena *arena, struct bytes *value);
-    /* Up to KV_GET_MANY_MAX rows in one lookup, in any order of keys. `found` borrows each value. A row that is missing or
-     * cannot be read is left out: get() tells why. */
-    void (*get_many)(struct kv_backend *b, const struct kv_snapshot *snap, enum kv_table t, const struct bytes *keys,
-                     size_t count, void (*found)(void *ctx, size_t index, struct bytes value), void *ctx);
+    /* A row of KV_HISTORY that `snap` is known to have. Much faster than get, but it may also find a deleted row. */
+    err_t (*get_record)(struct kv_backend *b, const struct kv_snapshot *snap, struct bytes key, struct kv_record *r);
+    void (*release_record)(struct kv_record *r);
     err_t (*get_persisted)(struct kv_backend *b, enum kv_table t, struct bytes key,
                            struct buf *value); /* what a crash now keeps */
     struct kv_snapshot *(*snapshot)(struct kv_backend *b);
@@ -117,11 +130,13 @@ struct kv_backend_ops {
 
 struct kv_backend {
     const struct kv_backend_ops *ops;
+    struct kv_work work;
 };
 
 struct rocksdb_backend_options {
     const char *path;          /* created when missing */
     size_t cache_bytes;        /* block cache, all tables */
+    size_t record_bytes;       /* for record_reader.h; 0: RocksDB looks up every record */
     size_t write_buffer_bytes; /* per table */
     size_t file_bytes;         /* about, of a table file; 0: 64 MiB */
     uint64_t page_cache_bytes; /* up to so much of the tables is read ahead: read_ahead.h */

@@ -31,7 +31,18 @@ struct step {
     int64_t alive;
 };
 
-/* The record is read in both directions: a copy is dropped only if the other one is there. */
+/* A copy is dropped only if the other one is there, so this is a lookup that never finds a deleted record. */
+static err_t read_value(struct kv_store *s, struct bytes key, const struct kv_version *v, struct bytes *value)
+{
+    uint8_t revision[KV_TOMBSTONE_REVISION_BYTES];
+    err_t err;
+
+    buf_clear(&s->record);
+    err =
+        kv_ops(s)->get(s->backend, NULL, KV_HISTORY, kv_revision_encode(v->main, v->sub, false, revision), &s->record);
+    return kv_value_of_record(s, err, buf_bytes(&s->record), key, v, value);
+}
+
 static err_t convert_row(struct step *t)
 {
     struct kv_store *s = t->store;
@@ -46,7 +57,7 @@ static err_t convert_row(struct step *t)
     t->bytes += key.len + v.value_len;
     if (kv_is_reference(&v, value) == kv_writes_reference(s, &v) || (MUTANT(FORMAT_REFERENCE_STAYS) && v.sub == 0))
         return OK;
-    err = kv_value_read(&(struct kv_source){.store = s}, key, &v, &s->record, &value);
+    err = read_value(s, key, &v, &value);
     if (err == OK)
         kv_latest_put(s, s->compact_batch, key, &v, value);
     return err;

@@ -414,6 +414,33 @@ err_t kv_count_expect(const struct kv_count_root *r, const struct kv_count_io *i
     return err != OK || count == all - outside ? err : ERR_CORRUPT;
 }
 
+int64_t kv_count_at_least(const struct kv_count_root *r, struct bytes from, struct bytes to)
+{
+    const struct kv_fence *last = to.len == 0 ? NULL : kv_fence_below(r->tree, to);
+    const int64_t count = sum_below(r->tree, to) - sum_below(r->tree, from) - (last == NULL ? 0 : last->count);
+
+    return count > 0 ? count : 0;
+}
+
+struct bytes kv_count_fence_before(const struct kv_count_root *r, struct bytes to, int64_t keys)
+{
+    int64_t rank = sum_below(r->tree, to) - keys; /* of the wanted key */
+
+    for (const struct kv_fence *n = r->tree; n != NULL && rank >= 0;) {
+        const int64_t left = kv_fence_sum(n->left);
+
+        if (rank >= left && rank < left + n->count)
+            return kv_fence_key(n);
+        if (rank < left) {
+            n = n->left;
+        } else {
+            rank -= left + n->count;
+            n = n->right;
+        }
+    }
+    return (struct bytes){0};
+}
+
 int64_t kv_count_total(const struct kv_count_root *r)
 {
     return kv_fence_sum(r->tree);

@@ -67,6 +67,11 @@ MUST_CHECK err_t kv_count_range(const struct kv_count_root *r, const struct kv_c
  * it holds another number. */
 MUST_CHECK err_t kv_count_expect(const struct kv_count_root *r, const struct kv_count_io *io, void *source,
                                  struct bytes from, struct bytes to, int64_t rev, int64_t count);
+/* In the newest state, by the fences alone: the keys of those that lie wholly in [from, to). */
+int64_t kv_count_at_least(const struct kv_count_root *r, struct bytes from, struct bytes to);
+/* The first key of the fence that begins about `keys` > 0 keys below `to` (empty: the end), and in any case below it.
+ * Borrowed from the root; empty for the first fence. */
+struct bytes kv_count_fence_before(const struct kv_count_root *r, struct bytes to, int64_t keys);
 int64_t kv_count_total(const struct kv_count_root *r);
 void kv_count_check(const struct kv_count_root *r);
 

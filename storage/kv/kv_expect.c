@@ -10,9 +10,6 @@
 enum {
     /* Versions of a key passed one by one before a seek: a step costs a tenth of it. */
     STEPS_BEFORE_SEEK = 4,
-    /* Mean record size up to which counting in `latest` beats counting in `key_history`, where keys
-     * have a few versions. */
-    LATEST_RECORD_BYTES = 1024,
 };
 
 struct tally {
@@ -106,14 +103,11 @@ static err_t tally_versions(const struct kv_source *from, struct bytes lower, st
 static err_t tally_latest(const struct kv_source *from, struct bytes lower, struct bytes upper, int64_t rev,
                           struct tally *t)
 {
-    /* as the end of a range: to the end, as an empty one is for kv_count */
-    static const uint8_t zero = 0;
-    struct kv_range range = {lower, upper.len > 0 ? upper : bytes_of(&zero, 1)};
     struct kv_scan scan;
     struct kv_pair pair;
     err_t err;
 
-    kv_scan_init(&scan, *from, range, rev, false);
+    kv_scan_init(&scan, *from, kv_range_of_bounds(lower, upper), rev, false);
     while ((err = kv_scan_next(&scan, &pair)) == OK)
         t->count++;
     t->alive = scan.alive;
@@ -133,8 +127,8 @@ static bool latest_is_cheaper(const struct kv_view *v, int64_t rev)
         return true;
     live = kv_count_total(v->counts);
     small_rows =
-        (v->n.format == KV_FORMAT_REFERENCES && !v->n.converting) || v->n.live_bytes / LATEST_RECORD_BYTES < live;
-    return small_rows && v->n.revision - rev < live / 8;
+        (v->n.format == KV_FORMAT_REFERENCES && !v->n.converting) || v->n.live_bytes / KV_INLINE_BYTES_MAX <= live;
+    return small_rows && v->n.revision - rev <= live / 8;
 }
 
 static err_t tally(const struct kv_source *from, struct bytes lower, struct bytes upper, int64_t rev, struct tally *t)
@@ -154,19 +148,21 @@ static err_t count_unchecked(void *source, struct bytes from, struct bytes to, i
     return err;
 }
 
-static struct kv_count_root *counts_of(const struct kv_source *from)
+struct kv_count_root *kv_source_counts(const struct kv_source *from)
 {
     return from->view != NULL ? kv_count_root_ref(from->view->counts) : kv_count_publish(from->store->counts);
 }
 
-static err_t compare(const struct kv_source *from, struct bytes lower, struct bytes upper, int64_t alive)
+err_t kv_compare_keys(const struct kv_source *from, struct bytes lower, struct bytes upper, int64_t alive)
 {
     static const struct kv_count_io io = {.count_rows = count_unchecked};
-    struct kv_count_root *root = counts_of(from);
+    struct kv_count_root *root = kv_source_counts(from);
     int64_t now = from->view != NULL ? from->view->n.revision : INT64_MAX;
     struct kv_source copy = *from;
-    err_t err = kv_count_expect(root, &io, &copy, lower, upper, now, alive);
+    err_t err;
 
+    copy.fences_busy = true;
+    err = kv_count_expect(root, &io, &copy, lower, upper, now, alive);
     kv_count_root_unref(root);
     return err;
 }
@@ -189,13 +185,13 @@ static err_t expect(const struct kv_source *from, struct bytes lower, struct byt
                     tally_rows walk)
 {
     struct tally again;
-    err_t err = is_same_again(from, lower, upper, alive, walk) ? OK : compare(from, lower, upper, alive);
+    err_t err = is_same_again(from, lower, upper, alive, walk) ? OK : kv_compare_keys(from, lower, upper, alive);
 
     if (err != ERR_CORRUPT)
         return err;
     err = tally(from, lower, upper, INT64_MAX, &again);
     if (err == OK)
-        err = compare(from, lower, upper, again.alive);
+        err = kv_compare_keys(from, lower, upper, again.alive);
     if (err == ERR_CORRUPT)
         kv_ops(from->store)->note_damage(from->store->backend);
     return err == OK ? ERR_IO : err;
@@ -227,7 +223,7 @@ err_t kv_count_keys(const struct kv_source *from, struct kv_range range, int64_t
 
     *count = 0;
     if (kv_range_bounds(range, &bounds, &lower, &upper)) {
-        struct kv_count_root *root = counts_of(from);
+        struct kv_count_root *root = kv_source_counts(from);
         err = kv_count_range(root, &io, &copy, lower, upper, rev, count);
         kv_count_root_unref(root);
     }
@@ -245,7 +241,7 @@ err_t kv_view_count(struct kv_view *v, struct kv_range range, int64_t rev, int64
 
 /* --- other rows ------------------------------------------------------------------------------------------ */
 
-static err_t damaged(struct kv_store *s)
+err_t kv_damaged(struct kv_store *s)
 {
     kv_ops(s)->note_damage(s->backend);
     return ERR_CORRUPT;
@@ -268,7 +264,7 @@ err_t kv_expect_same(struct kv_store *s, struct kv_iter *i, struct kv_walked for
     for (ops->iter_seek_last(i); ops->iter_valid(i); ops->iter_prev(i))
         kv_walked_add(&back, ops->iter_key(i));
     err = ops->iter_error(i);
-    return err != OK || (back.rows == forward.rows && back.mix == forward.mix) ? err : damaged(s);
+    return err != OK || (back.rows == forward.rows && back.mix == forward.mix) ? err : kv_damaged(s);
 }
 
 /* The marker knows. A fault that is over by now is no damage. */
@@ -289,5 +285,5 @@ err_t kv_expect_history(struct kv_view *v, int64_t bytes)
     ops->iter_free(i);
     if (err != OK)
         return err;
-    return again == v->n.db_bytes ? ERR_IO : damaged(v->store);
+    return again == v->n.db_bytes ? ERR_IO : kv_damaged(v->store);
 }

@@ -177,8 +177,8 @@ static void begin_hash(struct kv_hash_job *j)
     }
     qsort(j->dropped, j->dropped_count, sizeof *j->dropped, position_cmp);
     if (j->history == NULL) {
-        j->history =
-            ops->iter_new(j->view->store->backend, j->view->snapshot, KV_HISTORY, (struct bytes){0}, (struct bytes){0});
+        j->history = ops->iter_once(j->view->store->backend, j->view->snapshot, KV_HISTORY, (struct bytes){0},
+                                    (struct bytes){0});
         ops->iter_seek(j->history, first);
     }
     j->phase = HASH;

@@ -1,5 +1,6 @@
 /* kv_private -- what the files of the key space share: kv_store.c (open, close, views), kv_run.c and kv_lease.c
- * (writing), kv_scan.c and kv_value.c (reading), kv_hash.c, kv_compact.c and kv_convert.c. Only they include it. */
+ * (writing), kv_scan.c, kv_skip.c, kv_visit.c and kv_value.c (reading), kv_hash.c, kv_compact.c and kv_convert.c.
+ * Only they include it. */
 #ifndef ORLOP_STORAGE_KV_PRIVATE_H
 #define ORLOP_STORAGE_KV_PRIVATE_H
 
@@ -9,6 +10,7 @@
 #include "base/list.h"
 #include "storage/kv/kv_cache.h"
 #include "storage/kv/kv_count.h"
+#include "storage/kv/kv_gaps.h"
 #include "storage/kv/kv_heads.h"
 #include "storage/kv/kv_overlay.h"
 #include "storage/kv/kv_store.h"
@@ -98,8 +100,7 @@ struct kv_store {
     /* The same for rows of `latest` that are references, with the row as the value. Many more of them fit than of their
      * values, and each saves a get one of its two lookups. */
     struct kv_cache *references;
-    /* The values that scans of views found by reference, with their revision as the key. These never change. */
-    struct kv_cache *listed_values;
+    struct kv_gaps *gaps;
     int64_t chain_from; /* 0: the chain covers every record ever written */
 
     /* Written by the writer, read by any thread: kv_view_format() and the two next to it. */
@@ -163,6 +164,7 @@ struct kv_source {
     struct kv_view *view;               /* NULL: the open run */
     const struct kv_snapshot *snapshot; /* the view's, or NULL: newest */
     struct kv_overlay *overlay;         /* the run's, or NULL */
+    bool fences_busy;                   /* they are being changed or compared, so they cannot confirm a new gap */
 };
 
 static inline struct kv_source kv_view_source(struct kv_view *v)
@@ -170,17 +172,13 @@ static inline struct kv_source kv_view_source(struct kv_view *v)
     return (struct kv_source){.store = v->store, .view = v, .snapshot = v->snapshot};
 }
 
-/* Records that a scan has read ahead for the references it is about to reach. */
-struct kv_fetched {
-    struct kv_iter *latest; /* NULL: the scan has met no reference */
-    struct {
-        int64_t main;
-        uint32_t sub;
-        size_t at, len; /* in `records`; len 0: it was not found */
-    } items[KV_GET_MANY_MAX];
-    size_t count, next;
-    struct buf records;
-    struct arena cached; /* the last value, if it came from the store's listed_values */
+struct kv_skip {
+    bool in_run;         /* of tombstones, up to the iterator */
+    struct buf from, to; /* the run's bounds */
+    size_t rows;         /* of the run that the scan has stepped over */
+    int64_t since, alive_before;
+    struct found_gap *found; /* newest first, in the arena */
+    struct arena arena;
 };
 
 struct kv_scan {
@@ -196,38 +194,66 @@ struct kv_scan {
     size_t dead, dead_max; /* rows passed that were not alive; 0: any number of them */
     bool checked;          /* it ends only where the fences say that the range ends */
     int64_t alive;         /* keys passed that live now, whatever `rev` is */
-    uint32_t value_len;    /* of the newest pair */
-    struct buf version_key, record;
-    struct kv_fetched fetched;
+    struct buf version_key;
+    int versions_credit; /* kv_iter_advance() */
+    struct kv_record record;
+    struct kv_skip skip;
 };
 
 /* The key as [lower, upper) of a range; false: the range is empty. Upper empty means to the end. */
 bool kv_range_bounds(struct kv_range range, struct buf *bounds, struct bytes *lower, struct bytes *upper);
+struct kv_range kv_range_of_bounds(struct bytes lower, struct bytes upper);
 void kv_scan_init(struct kv_scan *c, struct kv_source from, struct kv_range range, int64_t rev, bool values);
 void kv_scan_deinit(struct kv_scan *c);
 struct kv_iter *kv_versions_iter(const struct kv_source *from, struct bytes lower, struct bytes upper);
 /* <= 0 becomes the newest */
 MUST_CHECK err_t kv_check_rev(const struct kv_numbers *n, int64_t *rev);
 
+/* The version of `key` at `rev`. Not alive: ERR_NOT_FOUND. */
+MUST_CHECK err_t kv_version_seek(const struct kv_source *from, struct kv_iter *versions, struct bytes key, int64_t rev,
+                                 struct kv_version *v);
+/* Moves `i` to the first key that is not below `key`, which must lie ahead: by a few steps while that tends to be enough,
+ * else by a seek. *credit starts at 0. */
+void kv_iter_advance(const struct kv_backend_ops *ops, struct kv_iter *i, struct bytes key, int *credit);
+
+/* --- kv_skip.c --- */
+
+void kv_skip_start(struct kv_scan *c);
+void kv_skip_next(struct kv_scan *c);
+/* The row under the iterator is a tombstone at or below the scan's revision; or it is something else. */
+void kv_skip_tombstone(struct kv_scan *c, struct bytes key, int64_t rev);
+void kv_skip_end_run(struct kv_scan *c);
+void kv_skip_finish(struct kv_scan *c); /* hands over the gaps that were found, and frees */
+
+/* --- kv_visit.c --- */
+
+/* `rev` has been checked. */
+MUST_CHECK err_t kv_visit_source(const struct kv_source *from, struct kv_range range, int64_t rev,
+                                 const struct kv_visit *v, int64_t *count);
+
 /* --- kv_value.c --- */
 
 /* The value of a live version of `key`, from history; it borrows from `record`. ERR_CORRUPT: the record is missing, or is
  * another one. */
 MUST_CHECK err_t kv_value_read(const struct kv_source *from, struct bytes key, const struct kv_version *v,
-                               struct buf *record, struct bytes *value);
+                               struct kv_record *record, struct bytes *value);
 /* The same with one copy, into an arena. */
 MUST_CHECK err_t kv_value_read_arena(const struct kv_source *from, struct bytes key, const struct kv_version *v,
                                      struct arena *arena, struct bytes *value);
-/* The same for the reference that a scan stands on; borrowed until the scan goes on. */
-MUST_CHECK err_t kv_value_read_ahead(struct kv_scan *c, struct bytes key, const struct kv_version *v,
-                                     struct bytes *value);
+/* The same for a record that the caller has looked up, with the result `lookup`. */
+MUST_CHECK err_t kv_value_of_record(struct kv_store *s, err_t lookup, struct bytes record, struct bytes key,
+                                    const struct kv_version *v, struct bytes *value);
 
 /* --- kv_expect.c --- */
 
+struct kv_count_root *kv_source_counts(const struct kv_source *from); /* a new reference */
 MUST_CHECK err_t kv_count_keys(const struct kv_source *from, struct kv_range range, int64_t rev, int64_t *count);
 /* Somebody has walked over [lower, upper), upper empty: to the end, and met `alive` keys that live
  * in the newest state. ERR_CORRUPT: there are others. */
 MUST_CHECK err_t kv_expect_keys(const struct kv_source *from, struct bytes lower, struct bytes upper, int64_t alive);
+/* The same comparison alone: a mismatch is not tried again, and not recorded as corruption. */
+MUST_CHECK err_t kv_compare_keys(const struct kv_source *from, struct bytes lower, struct bytes upper, int64_t alive);
+MUST_CHECK err_t kv_damaged(struct kv_store *s); /* tells the backend; returns ERR_CORRUPT */
 /* Rows that nobody has counted: what a walk met, for comparing it with the same walk from the other
  * end. */
 struct kv_walked {

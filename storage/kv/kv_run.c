@@ -70,6 +70,8 @@ static void put_entry(struct kv_store *s, const struct overlay_entry *e)
     if (!MUTANT(CACHE_OUTLIVED))
         kv_cache_changed(s->cache, e->hash, s->run.revision);
     kv_cache_changed(s->references, e->hash, s->run.revision);
+    if (!e->existed)
+        kv_gaps_created(s->gaps, e->key, s->run.revision);
     kv_latest_put(s, s->batch, e->key, &o->v, o->value);
     buf_clear(&s->version_key);
     kv_key_escape(e->key, &s->version_key);
@@ -129,7 +131,9 @@ static void entry_pair(const struct overlay_entry *e, struct kv_pair *out)
                             .create_rev = o->v.create,
                             .mod_rev = o->v.main,
                             .version = o->v.version,
-                            .lease = o->v.lease};
+                            .lease = o->v.lease,
+                            .omitted_len = o->value_known ? 0 : o->v.value_len,
+                            .sub = o->v.sub};
 }
 
 /* Of keys that the run created nothing is kept: most are not written again while they would be
@@ -574,7 +578,8 @@ static err_t visit_key(struct kv_txn *t, struct bytes key, const struct kv_visit
 
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
-    *count = err == OK;
+    if (count != NULL)
+        *count = err == OK;
     return err == OK ? v->each(v->ctx, &pair) : OK;
 }
 
@@ -582,9 +587,6 @@ err_t kv_txn_visit(struct kv_txn *t, struct kv_range range, int64_t rev, const s
 {
     struct kv_source from = run_source(t->store);
     struct kv_numbers n = t->store->run;
-    struct kv_scan scan;
-    struct kv_pair pair;
-    size_t visited = 0;
     err_t err;
 
     n.revision = kv_txn_rev(t);
@@ -593,17 +595,7 @@ err_t kv_txn_visit(struct kv_txn *t, struct kv_range range, int64_t rev, const s
         return err;
     if (range.end.len == 0 && rev == n.revision)
         return visit_key(t, range.key, v, count);
-    kv_scan_init(&scan, from, range, rev, v->values);
-    scan.checked = true;
-    while ((err = kv_scan_next(&scan, &pair)) == OK && (err = v->each(v->ctx, &pair)) == OK && ++visited != v->limit)
-        ;
-    if (err == OK)
-        err = kv_scan_check(&scan, pair.key);
-    kv_scan_deinit(&scan);
-    if (err != ERR_NOT_FOUND)
-        return err == OK ? kv_count_keys(&from, range, rev, count) : err;
-    *count = (int64_t)visited; /* the end came before the limit */
-    return OK;
+    return kv_visit_source(&from, range, rev, v, count);
 }
 
 /* A growing array in an arena. */
@@ -631,6 +623,7 @@ static err_t list_push(void *ctx, const struct kv_pair *pair)
     *to = *pair;
     to->key = arena_copy(l->arena, pair->key);
     to->value = l->values ? arena_copy(l->arena, pair->value) : (struct bytes){0};
+    to->omitted_len = 0;
     return OK;
 }
 
@@ -638,7 +631,8 @@ err_t kv_txn_range(struct kv_txn *t, struct kv_range range, int64_t rev, size_t 
                    struct kv_pairs *out, int64_t *count)
 {
     struct pair_list list = {.values = values, .arena = arena};
-    err_t err = kv_txn_visit(t, range, rev, &(struct kv_visit){limit, values, list_push, &list}, count);
+    err_t err = kv_txn_visit(
+        t, range, rev, &(struct kv_visit){.limit = limit, .values = values, .each = list_push, .ctx = &list}, count);
 
     if (err == OK)
         *out = list.pairs;
@@ -648,18 +642,17 @@ err_t kv_txn_range(struct kv_txn *t, struct kv_range range, int64_t rev, size_t 
 /* --- counts -------------------------------------------------------------------------------------------- */
 
 /* A range is halved. */
-static err_t run_key_at(void *source, struct bytes from, struct bytes to, int64_t n, struct buf *key)
+static err_t run_key_at(void *store, struct bytes from, struct bytes to, int64_t n, struct buf *key)
 {
-    /* as the end of a range: to the end, as an empty one is for kv_count */
-    static const uint8_t zero = 0;
-    struct kv_range range = {from, to.len > 0 ? to : bytes_of(&zero, 1)};
-    struct kv_store *s = source;
+    struct kv_store *s = store;
+    struct kv_source source = run_source(s);
     struct kv_scan scan;
     struct kv_pair pair;
     int64_t passed = 0;
     err_t err;
 
-    kv_scan_init(&scan, run_source(s), range, INT64_MAX, false);
+    source.fences_busy = true;
+    kv_scan_init(&scan, source, kv_range_of_bounds(from, to), INT64_MAX, false);
     while ((err = kv_scan_next(&scan, &pair)) == OK && passed++ < n)
         ;
     if (err == OK)

@@ -24,6 +24,8 @@ bool kv_range_bounds(struct kv_range range, struct buf *bounds, struct bytes *lo
 {
     size_t lower_len;
 
+    if (range.key.len == 0 && range.end.len == 0)
+        return false;
     buf_append_bytes(bounds, range.key);
     if (range.key.len == 0)
         buf_append_byte(bounds, 0); /* the empty key is the table's marker */
@@ -41,6 +43,34 @@ bool kv_range_bounds(struct kv_range range, struct buf *bounds, struct bytes *lo
     return true;
 }
 
+struct kv_range kv_range_of_bounds(struct bytes lower, struct bytes upper)
+{
+    return (struct kv_range){lower, upper.len > 0 ? upper : BYTES_LIT("\0")};
+}
+
+void kv_iter_advance(const struct kv_backend_ops *ops, struct kv_iter *i, struct bytes key, int *credit)
+{
+    enum { STEPS_MAX = 8, SEEKS_AFTER_FAILURE = 7 }; /* a seek costs about ten steps */
+
+    if (*credit < 0) {
+        ++*credit;
+        ops->iter_seek(i, key);
+        return;
+    }
+    for (int steps = 0; ops->iter_valid(i); steps++) {
+        if (bytes_cmp(ops->iter_key(i), key) >= 0) {
+            *credit += *credit < STEPS_MAX;
+            return;
+        }
+        if (steps == STEPS_MAX) {
+            *credit = *credit > 0 ? *credit - 1 : -SEEKS_AFTER_FAILURE;
+            break;
+        }
+        ops->iter_next(i);
+    }
+    ops->iter_seek(i, key);
+}
+
 /* --- old versions -------------------------------------------------------------------------------------- */
 
 static void pair_numbers(struct kv_pair *out, const struct kv_version *v)
@@ -49,11 +79,14 @@ static void pair_numbers(struct kv_pair *out, const struct kv_version *v)
     out->mod_rev = v->main;
     out->version = v->version;
     out->lease = v->lease;
+    out->sub = v->sub;
+    out->omitted_len = 0;
 }
 
-/* The version of `key` at `rev` from key_history. `versions` stands anywhere. Not alive: ERR_NOT_FOUND. */
+/* The version of `key` at `rev` from key_history. With a *credit of 0 or more, `versions` has not
+ * passed it. Not alive: ERR_NOT_FOUND. */
 static err_t find_version(const struct kv_source *from, struct kv_iter *versions, struct bytes key, int64_t rev,
-                          struct buf *version_key, struct kv_version *v)
+                          struct buf *version_key, int *credit, struct kv_version *v)
 {
     const struct kv_backend_ops *ops = kv_ops(from->store);
     struct bytes escaped;
@@ -64,7 +97,7 @@ static err_t find_version(const struct kv_source *from, struct kv_iter *versions
     kv_key_escape(key, version_key);
     escaped_len = version_key->len;
     kv_version_key_append(rev, UINT32_MAX, version_key);
-    ops->iter_seek(versions, buf_bytes(version_key));
+    kv_iter_advance(ops, versions, buf_bytes(version_key), credit);
     if (!ops->iter_valid(versions)) {
         err = ops->iter_error(versions);
         return err != OK ? err : ERR_NOT_FOUND;
@@ -76,6 +109,16 @@ static err_t find_version(const struct kv_source *from, struct kv_iter *versions
         return ERR_NOT_FOUND;
     err = kv_version_row_decode(ops->iter_value(versions), v);
     return err == OK && !kv_version_alive(v) ? ERR_NOT_FOUND : err;
+}
+
+err_t kv_version_seek(const struct kv_source *from, struct kv_iter *versions, struct bytes key, int64_t rev,
+                      struct kv_version *v)
+{
+    struct buf version_key = {0};
+    const err_t err = find_version(from, versions, key, rev, &version_key, &(int){-1}, v);
+
+    buf_deinit(&version_key);
+    return err;
 }
 
 struct kv_iter *kv_versions_iter(const struct kv_source *from, struct bytes lower, struct bytes upper)
@@ -112,22 +155,27 @@ void kv_scan_deinit(struct kv_scan *c)
 {
     const struct kv_backend_ops *ops = kv_ops(c->from.store);
 
+    kv_skip_finish(c);
     ops->iter_free(c->latest);
     ops->iter_free(c->versions);
-    ops->iter_free(c->fetched.latest);
-    buf_deinit(&c->fetched.records);
-    arena_deinit(&c->fetched.cached);
     buf_deinit(&c->bounds);
     buf_deinit(&c->version_key);
-    buf_deinit(&c->record);
+    ops->release_record(&c->record);
 }
 
-/* Everything but the value. */
-static void scan_pair(struct kv_scan *c, struct bytes key, const struct kv_version *v, struct kv_pair *out)
+/* `value` is what is at hand: the value, or nothing. */
+static err_t scan_pair(struct kv_scan *c, struct bytes key, const struct kv_version *v, struct bytes value,
+                       struct kv_pair *out)
 {
     out->key = key;
+    out->value = value;
     pair_numbers(out, v);
-    c->value_len = v->value_len;
+    if (value.len == v->value_len)
+        return OK;
+    if (c->values)
+        return kv_value_read(&c->from, key, v, &c->record, &out->value);
+    out->omitted_len = v->value_len;
+    return OK;
 }
 
 static err_t scan_version(struct kv_scan *c, struct bytes key, struct kv_pair *out)
@@ -137,12 +185,8 @@ static err_t scan_version(struct kv_scan *c, struct bytes key, struct kv_pair *o
 
     if (c->versions == NULL)
         c->versions = kv_versions_iter(&c->from, c->lower, c->upper);
-    err = find_version(&c->from, c->versions, key, c->rev, &c->version_key, &v);
-    if (err != OK)
-        return err;
-    scan_pair(c, key, &v, out);
-    out->value = (struct bytes){0};
-    return c->values ? kv_value_read(&c->from, key, &v, &c->record, &out->value) : OK;
+    err = find_version(&c->from, c->versions, key, c->rev, &c->version_key, &c->versions_credit, &v);
+    return err == OK ? scan_pair(c, key, &v, (struct bytes){0}, out) : err;
 }
 
 /* `v` is a later version of the key. If the key was made before the wanted revision, a version of that time exists. */
@@ -158,24 +202,29 @@ static err_t check_missing(const struct kv_source *from, err_t err, const struct
 static err_t scan_row(struct kv_scan *c, struct kv_pair *out)
 {
     const struct kv_backend_ops *ops = kv_ops(c->from.store);
+    const struct bytes key = ops->iter_key(c->latest);
     struct kv_version v;
-    err_t err = kv_latest_decode(ops->iter_value(c->latest), &v, &out->value);
+    struct bytes value;
+    err_t err = kv_latest_decode(ops->iter_value(c->latest), &v, &value);
 
     if (err != OK)
         return err;
+    if (!kv_version_alive(&v) && v.main <= c->rev) {
+        kv_skip_tombstone(c, key, v.main);
+        return ERR_NOT_FOUND;
+    }
+    kv_skip_end_run(c);
     c->alive += kv_version_alive(&v);
     if (v.main > c->rev)
-        return check_missing(&c->from, scan_version(c, ops->iter_key(c->latest), out), &v, c->rev);
-    if (!kv_version_alive(&v))
-        return ERR_NOT_FOUND;
-    scan_pair(c, ops->iter_key(c->latest), &v, out);
-    return c->values && kv_is_reference(&v, out->value) ? kv_value_read_ahead(c, out->key, &v, &out->value) : OK;
+        return check_missing(&c->from, scan_version(c, key, out), &v, c->rev);
+    return scan_pair(c, key, &v, value, out);
 }
 
 static err_t scan_overlay(struct kv_scan *c, const struct overlay_entry *e, struct kv_pair *out)
 {
     const struct overlay_version *o = e->newest;
 
+    kv_skip_end_run(c);
     if (o == NULL)
         return ERR_NOT_FOUND;
     c->alive += kv_version_alive(&o->v);
@@ -183,11 +232,7 @@ static err_t scan_overlay(struct kv_scan *c, const struct overlay_entry *e, stru
         o = o->older;
     if (o == NULL)
         return scan_version(c, e->key, out);
-    if (!kv_version_alive(&o->v))
-        return ERR_NOT_FOUND;
-    scan_pair(c, e->key, &o->v, out);
-    out->value = o->value;
-    return c->values && !o->value_known ? kv_value_read(&c->from, e->key, &o->v, &c->record, &out->value) : OK;
+    return kv_version_alive(&o->v) ? scan_pair(c, e->key, &o->v, o->value, out) : ERR_NOT_FOUND;
 }
 
 static err_t check_passed(struct kv_scan *c, struct bytes upper)
@@ -225,7 +270,7 @@ err_t kv_scan_next(struct kv_scan *c, struct kv_pair *out)
         return ERR_NOT_FOUND;
     if (!c->started) {
         c->started = true;
-        ops->iter_seek(c->latest, c->lower);
+        kv_skip_start(c);
     }
     for (;;) {
         const struct overlay_entry *e = NULL;
@@ -233,7 +278,7 @@ err_t kv_scan_next(struct kv_scan *c, struct kv_pair *out)
         int order;
 
         if (c->moved)
-            ops->iter_next(c->latest);
+            kv_skip_next(c);
         c->moved = false;
         row = ops->iter_valid(c->latest);
         if (!row && (err = ops->iter_error(c->latest)) != OK)
@@ -253,11 +298,6 @@ err_t kv_scan_next(struct kv_scan *c, struct kv_pair *out)
         if (++c->dead > c->dead_max && c->dead_max > 0)
             return ERR_TOO_LARGE;
     }
-}
-
-size_t kv_scan_value_bytes(const struct kv_scan *c)
-{
-    return c->value_len;
 }
 
 struct bytes kv_scan_passed(const struct kv_scan *c)
@@ -300,22 +340,12 @@ void kv_scan_close(struct kv_scan *c)
 
 /* --- one key ------------------------------------------------------------------------------------------- */
 
-static err_t get_old(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena, struct kv_pair *out)
+static err_t get_old(const struct kv_source *from, struct bytes key, int64_t rev, struct kv_version *version)
 {
-    const struct kv_source from = kv_view_source(v);
-    struct kv_iter *versions = kv_versions_iter(&from, key, (struct bytes){0});
-    struct buf version_key = {0};
-    struct kv_version version;
-    err_t err = find_version(&from, versions, key, rev, &version_key, &version);
+    struct kv_iter *versions = kv_versions_iter(from, key, (struct bytes){0});
+    const err_t err = kv_version_seek(from, versions, key, rev, version);
 
-    if (err == OK)
-        err = kv_value_read_arena(&from, key, &version, arena, &out->value);
-    if (err == OK) {
-        out->key = arena_copy(arena, key);
-        pair_numbers(out, &version);
-    }
-    kv_ops(v->store)->iter_free(versions);
-    buf_deinit(&version_key);
+    kv_ops(from->store)->iter_free(versions);
     return err;
 }
 
@@ -359,11 +389,31 @@ static err_t get_latest(struct kv_view *v, struct bytes key, struct arena *arena
     return err;
 }
 
-err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena, struct kv_pair *out)
+/* *value is empty unless the version is the newest one, and its row holds it. */
+static err_t get_version(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena,
+                         struct kv_version *version, struct bytes *value, bool *is_newest)
+{
+    const struct kv_source from = kv_view_source(v);
+    struct kv_version newest;
+    const err_t err = get_latest(v, key, arena, &newest, value);
+
+    if (err != OK)
+        return err;
+    *is_newest = newest.main <= rev;
+    *version = newest;
+    if (*is_newest)
+        return kv_version_alive(&newest) ? OK : ERR_NOT_FOUND;
+    *value = (struct bytes){0};
+    return check_missing(&from, get_old(&from, key, rev, version), &newest, rev);
+}
+
+err_t kv_view_find(struct kv_view *v, struct bytes key, int64_t rev, bool value, struct arena *arena,
+                   struct kv_pair *out)
 {
     const struct kv_source from = kv_view_source(v);
     struct kv_version version;
     struct kv_pair pair;
+    bool is_newest;
     err_t err = kv_check_rev(&v->n, &rev);
 
     if (err != OK)
@@ -372,20 +422,21 @@ err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena
         return ERR_NOT_FOUND;
     if (kv_cache_get(v->store->cache, key, rev, arena, out))
         return OK;
-    err = get_latest(v, key, arena, &version, &pair.value);
-    if (err != OK)
-        return err;
-    if (version.main > rev)
-        return check_missing(&from, get_old(v, key, rev, arena, out), &version, rev);
-    if (!kv_version_alive(&version))
-        return ERR_NOT_FOUND;
-    if (kv_is_reference(&version, pair.value))
+    err = get_version(v, key, rev, arena, &version, &pair.value, &is_newest);
+    if (err == OK && value && pair.value.len != version.value_len)
         err = kv_value_read_arena(&from, key, &version, arena, &pair.value);
     if (err != OK)
         return err;
     pair.key = arena_copy(arena, key);
     pair_numbers(&pair, &version);
-    kv_cache_put(v->store->cache, v->n.revision, &pair);
+    pair.omitted_len = (uint32_t)(version.value_len - pair.value.len);
+    if (is_newest && pair.omitted_len == 0)
+        kv_cache_put(v->store->cache, v->n.revision, &pair);
     *out = pair;
     return OK;
+}
+
+err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena, struct kv_pair *out)
+{
+    return kv_view_find(v, key, rev, true, arena, out);
 }

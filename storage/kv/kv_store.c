@@ -7,10 +7,7 @@
 #include "base/min.h"
 #include "storage/kv/kv_private.h"
 
-enum {
-    CACHED_PAIR_BYTES_MAX = 8 << 10,   /* for larger ones the lookup is the smaller part of a get */
-    LISTED_VALUE_BYTES_MAX = 64 << 10, /* and of a list */
-};
+enum { CACHED_PAIR_BYTES_MAX = 8 << 10 }; /* for larger ones the lookup is the smaller part of a get */
 
 /* --- markers -------------------------------------------------------------------------------------------
  *
@@ -231,7 +228,7 @@ err_t kv_store_open(const struct kv_store_options *o, char *report, size_t repor
     s->heads.bytes_max = o->heads_bytes_max;
     s->cache = kv_cache_new(o->heads_bytes_max / 2, CACHED_PAIR_BYTES_MAX);
     s->references = kv_cache_new(o->heads_bytes_max / 8, CACHED_PAIR_BYTES_MAX);
-    s->listed_values = kv_cache_new(o->listed_bytes_max, LISTED_VALUE_BYTES_MAX);
+    s->gaps = kv_gaps_new();
     pthread_mutex_init(&s->lock, NULL);
     list_init(&s->views);
     list_init(&s->copies);
@@ -277,7 +274,7 @@ void kv_store_close(struct kv_store *s)
     kv_heads_deinit(&s->heads);
     kv_cache_free(s->cache);
     kv_cache_free(s->references);
-    kv_cache_free(s->listed_values);
+    kv_gaps_free(s->gaps);
     kv_count_free(s->counts);
     buf_deinit(&s->convert_next);
     buf_deinit(&s->walk_next);
@@ -451,6 +448,11 @@ void kv_view_unref(struct kv_view *v)
 struct kv_cache *kv_view_cache(const struct kv_view *v)
 {
     return v->store->cache;
+}
+
+const struct kv_work *kv_view_work(const struct kv_view *v)
+{
+    return &v->store->backend->work;
 }
 
 unsigned kv_view_format(const struct kv_view *v)

@@ -47,7 +47,14 @@ struct kv_scan;
 struct kv_pair { /* bytes are borrowed; each function says until when */
     struct bytes key, value;
     int64_t create_rev, mod_rev, version, lease;
+    /* Of a value that was left out for speed: its length and its place in the revision, for kv_values_load(). */
+    uint32_t omitted_len, sub;
 };
+
+static inline size_t kv_pair_value_bytes(const struct kv_pair *p)
+{
+    return p->value.len + p->omitted_len;
+}
 
 /* key / range_end as in the API: end empty = the single key; end = one zero byte: everything >=
  * key. */
@@ -88,8 +95,7 @@ struct kv_store_options {
     /* Memory for what the writer knows of keys without reading them (kv_heads.h), and 5/8 as much
      * again for what readers do (kv_cache.h); 0: none */
     size_t heads_bytes_max;
-    size_t listed_bytes_max; /* for the large values that scans have read; 0: none */
-    /* Every compaction leaves its hash; else only that of a store with up to 262,144 records. */
+    /* Every compaction leaves its hash; else only that of a store of up to 4 MiB. */
     bool hashes_large;
 };
 
@@ -152,7 +158,7 @@ MUST_CHECK err_t kv_txn_put(struct kv_txn *t, struct bytes key, struct bytes val
 MUST_CHECK err_t kv_txn_delete(struct kv_txn *t, struct bytes key, struct arena *arena, struct kv_pair *prev);
 /* Keys (and pairs) of a range in key order, as the txn sees them now, at most `limit` (0 = all).
  * With rev > 0: as of that revision (<= current; ERR_COMPACTED, ERR_FUTURE_REV). `values` false:
- * value and lease may be left empty for speed. *count is the number of keys in the whole range. */
+ * the value may be left empty for speed. *count is the number of keys in the whole range. */
 struct kv_pairs {
     struct kv_pair *items; /* in the arena */
     size_t count;
@@ -165,7 +171,13 @@ struct kv_visit {
     bool values;
     err_t (*each)(void *ctx, const struct kv_pair *p); /* `p` is borrowed for the call; an error ends the visit */
     void *ctx;
+    const bool *enough; /* optional: `each` sets it to end the visit */
+    /* Begins with the last keys: the range is visited in parts, each in ascending order, and ends only between parts. */
+    bool from_end;
+    /* Optional, for a thread that must not block: bytes that may still be read. ERR_BUSY when it has become negative. */
+    int64_t *budget;
 };
+/* `count` may be NULL. */
 MUST_CHECK err_t kv_txn_visit(struct kv_txn *t, struct kv_range range, int64_t rev, const struct kv_visit *v,
                               int64_t *count);
 /* The revision a read inside the txn sees: main if something changed, else main - 1. */
@@ -240,6 +252,7 @@ void kv_view_unref(struct kv_view *v); /* NULL is fine; any thread */
 struct kv_view *kv_view_copy(struct kv_view *v);
 /* What readers share (kv_cache.h), as long as the store is open. */
 struct kv_cache *kv_view_cache(const struct kv_view *v);
+const struct kv_work *kv_view_work(const struct kv_view *v); /* of its store */
 /* These three describe the view's store as it is now. */
 unsigned kv_view_format(const struct kv_view *v); /* that it writes */
 bool kv_view_converting(const struct kv_view *v); /* kv_convert_step() has work */
@@ -273,16 +286,39 @@ void kv_view_prefetch_for_write(struct kv_view *v, struct bytes key);
  * ERR_FUTURE_REV. */
 MUST_CHECK err_t kv_view_get(struct kv_view *v, struct bytes key, int64_t rev, struct arena *arena,
                              struct kv_pair *out);
+/* The same. `value` false: it may be left out for speed. */
+MUST_CHECK err_t kv_view_find(struct kv_view *v, struct bytes key, int64_t rev, bool value, struct arena *arena,
+                              struct kv_pair *out);
 /* Number of keys in the range at `rev`, without scanning it (kv_count.h). */
 MUST_CHECK err_t kv_view_count(struct kv_view *v, struct kv_range range, int64_t rev, int64_t *count);
+
+/* As kv_txn_visit(). */
+MUST_CHECK err_t kv_view_visit(struct kv_view *view, struct kv_range range, int64_t rev, const struct kv_visit *v,
+                               int64_t *count);
+
+/* Reads the values that visits and scans of one view, or of the open run, have left out. */
+struct kv_values {
+    struct kv_store *store;
+    struct kv_view *view; /* borrowed; NULL: the open run */
+    struct kv_record record;
+    struct kv_iter *versions;
+};
+struct kv_values kv_view_values(struct kv_view *v);
+struct kv_values kv_txn_values(struct kv_txn *t);
+/* Completes the pair, if need be. That value is borrowed until the next call. */
+MUST_CHECK err_t kv_values_load(struct kv_values *values, struct kv_pair *p);
+/* The stored KeyValue of a put, borrowed in the same way. */
+MUST_CHECK err_t kv_values_record(struct kv_values *values, struct bytes key, int64_t main, uint32_t sub,
+                                  struct bytes *record);
+/* The same for the version that a view has at `rev`. ERR_NOT_FOUND, ERR_COMPACTED. */
+MUST_CHECK err_t kv_values_record_at(struct kv_values *values, struct bytes key, int64_t rev, struct bytes *record);
+void kv_values_deinit(struct kv_values *values);
 
 /* A scan of keys in order at `rev`. `values` false leaves the value unset where that is
  * cheaper. The scan holds a reference to the view. */
 MUST_CHECK err_t kv_scan_open(struct kv_view *v, struct kv_range range, int64_t rev, bool values, struct kv_scan **out);
 /* The next pair, borrowed until the next call. ERR_NOT_FOUND: the end. */
 MUST_CHECK err_t kv_scan_next(struct kv_scan *s, struct kv_pair *out);
-/* The length of that pair's value, also where `values` is false. */
-size_t kv_scan_value_bytes(const struct kv_scan *s);
 /* For one who stops after the key `last`, which was the newest pair's, because he wants no more:
  * whether all keys up to there were among the pairs. A scan that ended says so by itself. */
 MUST_CHECK err_t kv_scan_check(struct kv_scan *s, struct bytes last);
@@ -307,6 +343,17 @@ MUST_CHECK err_t kv_history_open(struct kv_view *v, int64_t from, struct kv_hist
 /* borrowed; ERR_NOT_FOUND: the end */
 MUST_CHECK err_t kv_history_next(struct kv_history *h, struct kv_change *out);
 void kv_history_close(struct kv_history *h);
+
+/* The changes of a range in [from, to], found by key: in no particular order, and without their records. */
+struct kv_changes {
+    struct kv_range range;
+    int64_t from, to;
+    uint64_t records; /* it may cost as much as reading so many of history */
+    void (*each)(void *ctx, const struct kv_change *c);
+    void *ctx;
+};
+/* ERR_TOO_LARGE: it would cost more, and `each` was not called. ERR_COMPACTED. */
+MUST_CHECK err_t kv_view_changes(struct kv_view *v, const struct kv_changes *q);
 
 /* Rows of a meta table with a key prefix, in order; stops when `each` returns false. Keys without
  * the table byte. */

@@ -1,18 +1,10 @@
 #include "storage/rocksdb/kv_table_blocks.h"
 
-#include <lz4.h>
 #include <stdlib.h>
 
-#include "base/encoding/varint.h"
 #include "base/mem.h"
 #include "storage/rocksdb/kv_table_file.h"
 #include "storage/rocksdb/kv_table_list.h"
-
-enum {
-    LIST_BYTES_MAX = 64 << 20, /* of one block that lists others */
-    COMPRESSED_LZ4 = 4,
-    CHECKSUM_XXH3 = 4, /* of every table that was ever written here */
-};
 
 struct span { /* a block with its trailer */
     uint64_t from, to;
@@ -45,17 +37,14 @@ static bool add(struct kv_table_blocks *b, struct kv_table_handle h)
     return true;
 }
 
-/* LZ4 behind the length of what comes out. False: it is not that. */
 static bool unpack(struct bytes in, struct buf *out)
 {
-    uint64_t size;
+    size_t size;
 
     buf_clear(out);
-    if (!varint_read(&in, VARINT_BYTES_MAX, &size) || size > LIST_BYTES_MAX || in.len > LIST_BYTES_MAX ||
-        LZ4_decompress_safe((const char *)in.data, (char *)buf_reserve(out, (size_t)size), (int)in.len, (int)size) !=
-            (int)size)
+    if (!kv_table_unpacked_bytes(in, &size) || !kv_table_unpack(in, buf_reserve(out, size)))
         return false;
-    buf_advance(out, (size_t)size);
+    buf_advance(out, size);
     return true;
 }
 
@@ -66,16 +55,16 @@ static err_t read_list(struct reader *r, struct span s, struct bytes *entries)
     struct bytes list;
     err_t err;
 
-    if (len > LIST_BYTES_MAX || len < KV_TABLE_TRAILER_BYTES + sizeof(uint32_t))
+    if (len > KV_TABLE_BLOCK_BYTES_MAX || len < KV_TABLE_TRAILER_BYTES + sizeof(uint32_t))
         return ERR_MALFORMED;
     buf_clear(&r->block);
     err = r->disk->ops->read(r->disk, r->file, s.from, buf_reserve(&r->block, len), len, &got);
     if (err != OK)
         return err;
-    if (got < len || !kv_table_block_good(CHECKSUM_XXH3, bytes_of(r->block.data, len)))
+    if (got < len || !kv_table_block_good(KV_TABLE_CHECKSUM_XXH3, bytes_of(r->block.data, len)))
         return ERR_CORRUPT;
     list = bytes_of(r->block.data, len - KV_TABLE_TRAILER_BYTES);
-    if (list.data[list.len] == COMPRESSED_LZ4 && unpack(list, &r->plain))
+    if (list.data[list.len] == KV_TABLE_LZ4 && unpack(list, &r->plain))
         list = buf_bytes(&r->plain);
     else if (list.data[list.len] != 0)
         return ERR_MALFORMED;
@@ -89,7 +78,7 @@ static err_t add_listed(struct reader *r, struct span list)
     err_t err = read_list(r, list, &in);
 
     while (err == OK && in.len > 0)
-        if (!kv_table_take_next(&in, &block) || !add(r->blocks, block))
+        if (!kv_table_take_next(&in, NULL, &block) || !add(r->blocks, block))
             return ERR_MALFORMED;
     return err;
 }
@@ -142,7 +131,7 @@ static err_t read_footer(struct reader *r)
 
     if (err != OK)
         return err;
-    if (got < sizeof raw || !kv_table_footer_decode(raw, &footer) || footer.checksum != CHECKSUM_XXH3)
+    if (got < sizeof raw || !kv_table_footer_decode(raw, &footer) || footer.checksum != KV_TABLE_CHECKSUM_XXH3)
         return ERR_MALFORMED;
     return add(r->blocks, footer.metaindex) && add(r->blocks, footer.index) ? OK : ERR_MALFORMED;
 }
@@ -237,7 +226,8 @@ bool kv_table_blocks_good(const struct kv_table_blocks *b, uint64_t at, struct b
 {
     for (size_t i = block_from(b, at); i < b->count && b->spans[i].to <= at + read.len; i++) {
         const struct span *s = &b->spans[i];
-        if (!kv_table_block_good(CHECKSUM_XXH3, bytes_of(read.data + (s->from - at), (size_t)(s->to - s->from))))
+        if (!kv_table_block_good(KV_TABLE_CHECKSUM_XXH3,
+                                 bytes_of(read.data + (s->from - at), (size_t)(s->to - s->from))))
             return false;
     }
     return true;

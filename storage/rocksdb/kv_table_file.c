@@ -17,7 +17,6 @@ enum {
     TRAILER_BYTES = KV_TABLE_TRAILER_BYTES,
     FOOTER_BYTES = KV_TABLE_FOOTER_BYTES,
     CHECKSUM_CRC32C = 1,
-    CHECKSUM_XXH3 = 4,
 };
 
 #define CRC_MASK      0xa282ead8u /* a checksum of data that holds checksums says little: they are stored in another form */
@@ -81,7 +80,7 @@ static bool checksum_of(const struct table_file *f, struct bytes block, uint8_t 
         crc = crc32c_update(crc32c_update(0, block.data, block.len), &compression, 1);
         *out = (crc >> 15 | crc << 17) + CRC_MASK;
         return true;
-    case CHECKSUM_XXH3:
+    case KV_TABLE_CHECKSUM_XXH3:
         *out = (uint32_t)XXH3_64bits(block.data, block.len) ^ compression * LAST_BYTE_MIX;
         return true;
     default:
@@ -161,7 +160,7 @@ static err_t check_pieces(struct table_file *f, struct kv_table_handle list)
     if (err == OK && !kv_table_entries(buf_bytes(&block), &in))
         err = bad_list(f, list.offset);
     while (err == OK && in.len > 0)
-        err = kv_table_take_next(&in, &piece) ? check_block(f, piece, NULL) : bad_list(f, list.offset);
+        err = kv_table_take_next(&in, NULL, &piece) ? check_block(f, piece, NULL) : bad_list(f, list.offset);
     buf_deinit(&block);
     return err;
 }

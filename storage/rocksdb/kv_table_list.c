@@ -1,11 +1,32 @@
 #include "storage/rocksdb/kv_table_list.h"
 
+#include <lz4.h>
+
 #include "base/encoding/varint.h"
 #include "storage/rocksdb/kv_table_file.h"
 
 static bool take(struct bytes *in, uint64_t *out)
 {
     return varint_read(in, VARINT_BYTES_MAX, out);
+}
+
+/* LZ4 behind the length of what comes out. */
+bool kv_table_unpacked_bytes(struct bytes packed, size_t *bytes)
+{
+    uint64_t size;
+
+    if (!take(&packed, &size) || size > KV_TABLE_BLOCK_BYTES_MAX || packed.len > KV_TABLE_BLOCK_BYTES_MAX)
+        return false;
+    *bytes = (size_t)size;
+    return true;
+}
+
+bool kv_table_unpack(struct bytes packed, uint8_t *out)
+{
+    uint64_t size;
+
+    return take(&packed, &size) &&
+           LZ4_decompress_safe((const char *)packed.data, (char *)out, (int)packed.len, (int)size) == (int)size;
 }
 
 /* Behind the last entry stand offsets of some of them, and how many. */
@@ -19,6 +40,47 @@ bool kv_table_entries(struct bytes block, struct bytes *out)
     if (offsets >= block.len / sizeof offsets)
         return false;
     *out = bytes_of(block.data, block.len - sizeof offsets * ((size_t)offsets + 1));
+    return true;
+}
+
+size_t kv_table_restart_count(struct bytes block)
+{
+    uint32_t count;
+
+    memcpy(&count, block.data + block.len - sizeof count, sizeof count);
+    return count;
+}
+
+struct bytes kv_table_from_restart(struct bytes entries, size_t number)
+{
+    uint32_t offset;
+
+    memcpy(&offset, entries.data + entries.len + number * sizeof offset, sizeof offset);
+    return offset < entries.len ? bytes_of(entries.data + offset, entries.len - offset) : bytes_of(entries.data, 0);
+}
+
+/* `shared` bytes of the key stay, and `others` follow in *in. */
+static bool take_key(struct bytes *in, uint64_t shared, uint64_t others, struct kv_table_key *key)
+{
+    if (others > in->len || (key != NULL && (shared > key->len || others > sizeof key->data - shared)))
+        return false;
+    if (key != NULL) {
+        memcpy(key->data + shared, in->data, (size_t)others);
+        key->len = (size_t)(shared + others);
+    }
+    *in = bytes_of(in->data + others, in->len - (size_t)others);
+    return true;
+}
+
+bool kv_table_take_row(struct bytes *in, struct kv_table_key *key, struct bytes *value)
+{
+    uint64_t shared, others, len;
+
+    if (!take(in, &shared) || !take(in, &others) || !take(in, &len) || !take_key(in, shared, others, key) ||
+        len > in->len)
+        return false;
+    *value = bytes_of(in->data, (size_t)len);
+    *in = bytes_of(in->data + len, in->len - (size_t)len);
     return true;
 }
 
@@ -65,13 +127,12 @@ bool kv_table_names_list(struct bytes name)
 
 /* Bytes its key shares with the one before, others, those, the handle; if it shares any, only how much
  * larger the block is than the last one, behind which it stands. */
-bool kv_table_take_next(struct bytes *in, struct kv_table_handle *block)
+bool kv_table_take_next(struct bytes *in, struct kv_table_key *key, struct kv_table_handle *block)
 {
     uint64_t shared, others, larger;
 
-    if (!take(in, &shared) || !take(in, &others) || others > in->len)
+    if (!take(in, &shared) || !take(in, &others) || !take_key(in, shared, others, key))
         return false;
-    *in = bytes_of(in->data + others, in->len - (size_t)others);
     if (shared == 0)
         return take_handle(in, block);
     block->offset += block->size + KV_TABLE_TRAILER_BYTES;

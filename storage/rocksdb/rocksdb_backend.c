@@ -22,7 +22,6 @@
  * until a fault of the disk is over or known to be damage. */
 #include "storage/rocksdb/rocksdb_private.h"
 
-#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -36,6 +35,7 @@
 #include "base/os/clock.h"
 #include "base/os/descriptors.h"
 #include "storage/disk/dir_files.h"
+#include "storage/rocksdb/record_reader.h"
 
 enum {
     FILE_BYTES = 64 << 20,
@@ -360,42 +360,6 @@ static err_t get_arena(struct kv_backend *base, const struct kv_snapshot *snap, 
     return OK;
 }
 
-/* Inserting a block into the cache and evicting another costs more than reading it from the page cache, and lists have a
- * cache of their own (kv_value.c). */
-static const rocksdb_readoptions_t *list_options_of(const struct rocksdb_backend *b, const struct kv_snapshot *snap)
-{
-    return snap != NULL ? snap->uncached_options : b->read_options;
-}
-
-static void get_many(struct kv_backend *base, const struct kv_snapshot *snap, enum kv_table t, const struct bytes *keys,
-                     size_t count, void (*found)(void *ctx, size_t index, struct bytes value), void *ctx)
-{
-    struct rocksdb_backend *b = kv_rocksdb_self(base);
-    rocksdb_pinnableslice_t *values[KV_GET_MANY_MAX];
-    const char *key_data[KV_GET_MANY_MAX];
-    size_t key_lens[KV_GET_MANY_MAX];
-    char *errors[KV_GET_MANY_MAX];
-    struct kv_block_count before;
-    const bool counted = kv_blocks_begin_get(&before);
-
-    assert(count <= KV_GET_MANY_MAX);
-    for (size_t i = 0; i < count; i++) {
-        key_data[i] = (const char *)keys[i].data;
-        key_lens[i] = keys[i].len;
-    }
-    rocksdb_batched_multi_get_cf(b->db, list_options_of(b, snap), b->families[t], count, key_data, key_lens, values,
-                                 errors, false);
-    if (counted)
-        kv_blocks_end_get(&b->blocks, before);
-    for (size_t i = 0; i < count; i++) {
-        rocksdb_free(errors[i]);
-        if (values[i] == NULL)
-            continue;
-        found(ctx, i, slice_bytes(values[i]));
-        rocksdb_pinnableslice_destroy(values[i]);
-    }
-}
-
 static err_t get_persisted(struct kv_backend *base, enum kv_table t, struct bytes key, struct buf *value)
 {
     struct rocksdb_backend *b = kv_rocksdb_self(base);
@@ -416,12 +380,9 @@ static struct kv_snapshot *snapshot(struct kv_backend *base)
     if (s == NULL) {
         s = mem_zalloc(sizeof *s);
         s->read_options = kv_rocksdb_read_options_new();
-        s->uncached_options = kv_rocksdb_read_options_new();
-        rocksdb_readoptions_set_fill_cache(s->uncached_options, 0);
     }
     s->snapshot = rocksdb_create_snapshot(b->db);
     rocksdb_readoptions_set_snapshot(s->read_options, s->snapshot);
-    rocksdb_readoptions_set_snapshot(s->uncached_options, s->snapshot);
     return s;
 }
 
@@ -430,7 +391,6 @@ static void snapshot_destroy(struct kv_snapshot *s)
     if (s == NULL)
         return;
     rocksdb_readoptions_destroy(s->read_options);
-    rocksdb_readoptions_destroy(s->uncached_options);
     mem_free(s);
 }
 
@@ -467,6 +427,8 @@ static void backend_close(struct kv_backend *base)
     snapshot_destroy(b->spare_snapshot);
     kv_faults_deinit(&b->faults);
     kv_blocks_deinit(&b->blocks);
+    record_reader_free(b->records.reader);
+    pthread_mutex_destroy(&b->records.listing);
     pthread_mutex_destroy(&b->flush_lock);
     mem_free(b->path);
     mem_free(b);
@@ -487,7 +449,8 @@ static const struct kv_backend_ops rocksdb_ops = {
     .bulk_free = kv_rocksdb_bulk_free,
     .get = get,
     .get_arena = get_arena,
-    .get_many = get_many,
+    .get_record = kv_rocksdb_get_record,
+    .release_record = kv_rocksdb_release_record,
     .get_persisted = get_persisted,
     .snapshot = snapshot,
     .snapshot_free = snapshot_free,
@@ -610,6 +573,8 @@ static struct rocksdb_backend *backend_new(const struct rocksdb_backend_options 
     b->file_bytes = file_bytes(from);
     kv_blocks_init(&b->blocks, from->cache_bytes, clock_coarse_ms());
     kv_buffers_init(&b->buffers, from->write_buffer_bytes, clock_coarse_ms());
+    b->records.reader = record_reader_new(from->record_bytes, descriptors_of_process().records);
+    pthread_mutex_init(&b->records.listing, NULL);
     b->write_options = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(b->write_options, 1);
     b->try_options = rocksdb_writeoptions_create();

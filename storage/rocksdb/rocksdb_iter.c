@@ -5,6 +5,7 @@
 #include "base/mem.h"
 
 enum { COUNT_READS = rocksdb_enable_count /* or kv_blocks_of_thread() stands still */ };
+enum { READ_AHEAD_BYTES = 64 << 10 }; /* of a long pass, for each file that it reads: one pread() for many blocks */
 
 struct kv_iter {
     rocksdb_iterator_t *it;
@@ -14,7 +15,9 @@ struct kv_iter {
     const void *thread;           /* that made it, */
     struct kv_block_count before; /* and what it had read before */
     uint64_t nexts_before;
-    bool fills_cache, of_latest;
+    uint64_t moves, seeks;
+    bool fills_cache;
+    int family;
     /* The writer's: the last step, to do it again after a fault */
     bool patient;
     enum step { STEP_SEEK, STEP_SEEK_LAST, STEP_SEEK_BEFORE, STEP_NEXT, STEP_PREV } step;
@@ -40,9 +43,11 @@ struct kv_iter *kv_rocksdb_family_iter(struct rocksdb_backend *b, const struct k
     i->before = kv_blocks_of_thread();
     i->nexts_before = nexts;
     i->fills_cache = fill_cache;
-    i->of_latest = family == KV_LATEST;
+    i->family = family;
     i->read_options = kv_rocksdb_read_options_new();
     rocksdb_readoptions_set_fill_cache(i->read_options, fill_cache);
+    if (!fill_cache)
+        rocksdb_readoptions_set_readahead_size(i->read_options, READ_AHEAD_BYTES);
     if (snap != NULL)
         rocksdb_readoptions_set_snapshot(i->read_options, snap->snapshot);
     i->bounds = mem_alloc(lower.len + upper.len + 1);
@@ -96,6 +101,8 @@ static void take_step(struct kv_iter *i, enum step step, struct bytes key)
     const char *data = (const char *)key.data;
 
     rocksdb_set_perf_level(COUNT_READS);
+    i->moves++;
+    i->seeks += step != STEP_NEXT && step != STEP_PREV;
     switch (step) {
     case STEP_SEEK:
         rocksdb_iter_seek(i->it, data, key.len);
@@ -194,22 +201,38 @@ bool kv_rocksdb_iter_read_files(const struct kv_iter *i)
 }
 
 /* What it has cost, for the size of the cache and for rocksdb_merge.c. */
-static void note_use(const struct kv_iter *i)
+static void note_use(const struct kv_iter *i, struct kv_block_count now)
 {
-    const struct kv_block_count now = kv_blocks_of_thread();
     const uint64_t steps = now.steps - i->before.steps, wanted = nexts - i->nexts_before;
 
     kv_blocks_note(&i->backend->blocks, i->before, now, 1);
-    if (i->of_latest && steps > wanted)
+    if (i->family == KV_LATEST && steps > wanted)
         atomic_fetch_add_explicit(&i->backend->stale_steps, steps - wanted, memory_order_relaxed);
+}
+
+/* RocksDB counts for each thread, so this adds what all its iterators have done since the last call. */
+static void note_work(const struct kv_iter *i, struct kv_block_count now)
+{
+    static _Thread_local struct kv_block_count noted;
+    struct kv_work *work = &i->backend->base.work;
+
+    atomic_fetch_add_explicit(&work->rows, now.steps - noted.steps + i->seeks, memory_order_relaxed);
+    atomic_fetch_add_explicit(&work->block_bytes, now.read_bytes - noted.read_bytes, memory_order_relaxed);
+    if (i->family == KV_HISTORY)
+        atomic_fetch_add_explicit(&work->records, i->moves, memory_order_relaxed);
+    noted = now;
 }
 
 void kv_rocksdb_iter_free(struct kv_iter *i)
 {
+    struct kv_block_count now;
+
     if (i == NULL)
         return;
+    now = kv_blocks_of_thread();
+    note_work(i, now);
     if (i->fills_cache && i->thread == this_thread())
-        note_use(i);
+        note_use(i, now);
     rocksdb_iter_destroy(i->it);
     rocksdb_readoptions_destroy(i->read_options);
     mem_free(i->bounds);

@@ -43,6 +43,7 @@ struct kv_block_count kv_blocks_of_thread(void)
     rocksdb_perfcontext_t *c = rocksdb_perfcontext_create();
     struct kv_block_count n = {.read = rocksdb_perfcontext_metric(c, rocksdb_block_read_count),
                                .found = rocksdb_perfcontext_metric(c, rocksdb_block_cache_hit_count),
+                               .read_bytes = rocksdb_perfcontext_metric(c, rocksdb_block_read_byte),
                                .steps = rocksdb_perfcontext_metric(c, rocksdb_internal_key_skipped_count) +
                                         rocksdb_perfcontext_metric(c, rocksdb_internal_delete_skipped_count)};
 
@@ -174,6 +175,7 @@ void kv_rocksdb_tend_memory(struct rocksdb_backend *b)
     uint64_t now = clock_coarse_ms();
     size_t bytes = kv_buffers_judge(&b->buffers, now);
 
+    kv_rocksdb_tend_records(b, now);
     if (bytes != b->buffers.bytes)
         resize_buffers(b, bytes);
     if (kv_blocks_are_due(&b->blocks, now))

@@ -4,7 +4,7 @@
  *   rocksdb_backend  open, close, batches, single rows     rocksdb_files   flush, checkpoints, verification
  *   rocksdb_iter     iterators                             rocksdb_tables  the form of table files, and filling them
  *   rocksdb_memory   how large cache and write buffers are rocksdb_new     an empty store
- *   rocksdb_merge    merges for space, and for lists
+ *   rocksdb_merge    merges for space, and for lists          rocksdb_records single records of history
  *
  * RocksDB's own functions are called rocksdb_*; ours kv_rocksdb_*. */
 #ifndef ORLOP_STORAGE_ROCKSDB_PRIVATE_H
@@ -28,6 +28,7 @@ extern const char *const kv_rocksdb_families[FAMILY_COUNT];
 
 struct kv_block_count { /* by a thread, since it began */
     uint64_t read, found;
+    uint64_t read_bytes;
     uint64_t steps; /* from a row to the next, also over those that no iterator shows */
 };
 
@@ -55,6 +56,13 @@ struct rocksdb_backend {
         unsigned pause, waited;  /* calls between two measurements */
         _Atomic unsigned tables; /* bit set of those to merge after the next flush */
     } garbage;
+    struct {
+        struct record_reader *reader;
+        pthread_mutex_t listing;
+        uint64_t version;          /* of the files that the reader knows; under `listing` */
+        _Atomic uint64_t asked_ms; /* for that version */
+        uint64_t aged_ms;          /* of the writer's thread */
+    } records;
     size_t file_bytes;
     bool large; /* indexes and filters of new files are cached blocks */
     struct kv_blocks blocks;
@@ -69,7 +77,6 @@ struct rocksdb_backend {
 struct kv_snapshot {
     const rocksdb_snapshot_t *snapshot;
     rocksdb_readoptions_t *read_options;
-    rocksdb_readoptions_t *uncached_options; /* the same, but blocks that are read stay out of the cache */
 };
 
 static inline struct rocksdb_backend *kv_rocksdb_self(struct kv_backend *b)
@@ -95,6 +102,12 @@ bool kv_blocks_begin_get(struct kv_block_count *before);
 void kv_blocks_end_get(struct kv_blocks *c, struct kv_block_count before);
 void kv_rocksdb_tend_memory(struct rocksdb_backend *b); /* about once a second */
 void kv_rocksdb_read_ahead(struct rocksdb_backend *b, uint64_t bytes_max);
+
+/* rocksdb_records.c */
+MUST_CHECK err_t kv_rocksdb_get_record(struct kv_backend *base, const struct kv_snapshot *snap, struct bytes key,
+                                       struct kv_record *r);
+void kv_rocksdb_release_record(struct kv_record *r);
+void kv_rocksdb_tend_records(struct rocksdb_backend *b, uint64_t now_ms); /* about once a second */
 
 /* rocksdb_iter.c */
 struct kv_iter *kv_rocksdb_family_iter(struct rocksdb_backend *b, const struct kv_snapshot *snap, int family,

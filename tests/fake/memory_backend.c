@@ -52,7 +52,8 @@ struct kv_snapshot {
 
 struct memory_backend {
     struct kv_backend base;
-    pthread_mutex_t lock; /* of everything below; the trees themselves need none */
+    unsigned versions_iters; /* under the lock */
+    pthread_mutex_t lock;    /* of everything below; the trees themselves need none */
     struct kv_snapshot now, flushed;
     /* the state after each batch since, oldest first */
     struct kv_snapshot unflushed[UNFLUSHED_MAX];
@@ -86,6 +87,7 @@ struct kv_iter {
     size_t depth, path_cap;       /* depth 0: nowhere */
     struct buf lower, upper;
     bool has_upper;
+    bool cached;
 };
 
 static struct memory_backend *self(struct kv_backend *b)
@@ -600,17 +602,20 @@ static err_t get_arena(struct kv_backend *base, const struct kv_snapshot *snap, 
     return OK;
 }
 
-static void get_many(struct kv_backend *base, const struct kv_snapshot *snap, enum kv_table t, const struct bytes *keys,
-                     size_t count, void (*found)(void *ctx, size_t index, struct bytes value), void *ctx)
+static err_t get_record(struct kv_backend *base, const struct kv_snapshot *snap, struct bytes key, struct kv_record *r)
 {
-    for (size_t i = count; i-- > 0;) {
-        struct mem_row *r = find_row(self(base), snap, t, keys[i]);
+    err_t err;
 
-        if (r == NULL)
-            continue;
-        found(ctx, i, row_value(r));
-        row_unref(r);
-    }
+    base->work.records++;
+    buf_clear(&r->copy);
+    err = get(base, snap, KV_HISTORY, key, &r->copy);
+    r->bytes = buf_bytes(&r->copy);
+    return err;
+}
+
+static void release_record(struct kv_record *r)
+{
+    buf_deinit(&r->copy);
 }
 
 static err_t get_persisted(struct kv_backend *base, enum kv_table t, struct bytes key, struct buf *value)
@@ -659,6 +664,7 @@ static struct kv_iter *iter_new(struct kv_backend *base, const struct kv_snapsho
     i->backend = b;
     pthread_mutex_lock(&b->lock);
     i->root = node_ref((snap != NULL ? snap : &b->now)->roots[t]);
+    i->cached = t == KV_KEY_HISTORY && ++b->versions_iters % 2 == 0;
     pthread_mutex_unlock(&b->lock);
     buf_append_bytes(&i->lower, lower);
     buf_append_bytes(&i->upper, upper);
@@ -682,6 +688,7 @@ static void find(struct kv_iter *i, const struct bytes *key, bool before)
     const struct mem_node *n = i->root;
     size_t found = 0;
 
+    i->backend->base.work.rows++;
     i->depth = 0;
     while (n != NULL) {
         bool is_before = key == NULL || bytes_cmp(row_key(n->row), *key) < 0;
@@ -749,6 +756,7 @@ static void iter_next(struct kv_iter *i)
     const struct mem_node *n;
 
     assert(i->depth > 0);
+    i->backend->base.work.rows++;
     n = i->path[i->depth - 1]->right;
     if (n == NULL)
         climb(i, true);
@@ -786,11 +794,10 @@ static err_t iter_error(const struct kv_iter *i)
     return OK;
 }
 
-/* It stands for tables on a disk. */
+/* It stands for tables on a disk, of which key_history is in the cache every second time. */
 static bool iter_read_files(const struct kv_iter *i)
 {
-    (void)i;
-    return true;
+    return !i->cached;
 }
 
 static void iter_free(struct kv_iter *i)
@@ -927,7 +934,8 @@ static const struct kv_backend_ops memory_ops = {
     .bulk_free = bulk_free,
     .get = get,
     .get_arena = get_arena,
-    .get_many = get_many,
+    .get_record = get_record,
+    .release_record = release_record,
     .get_persisted = get_persisted,
     .snapshot = snapshot,
     .snapshot_free = snapshot_free,

@@ -195,6 +195,8 @@ static void answer_range(struct input *in, const Etcdserverpb__RangeRequest *q)
         return;
     err = range_select(&reader, q, ANSWER_BYTES_MAX, &in->arena, &result);
     if (err == OK)
+        err = range_load_values(&reader, &result.pairs, ANSWER_BYTES_MAX, &in->arena);
+    if (err == OK)
         assert(result.count >= 0 && (q->limit <= 0 || result.pairs.count <= (uint64_t)q->limit));
     else
         assert(err == ERR_COMPACTED || err == ERR_FUTURE_REV || err == ERR_TOO_LARGE);

@@ -456,6 +456,8 @@ static void read_view(struct cs_client *c, bool linearizable)
         q.range_end = c->key_end == CS_KEYS ? pb_binary(BYTES_LIT("l")) : key_name(&arena, c->key_end);
     q.revision = c->read_rev;
     err = range_select(&reader, &q, 0, &arena, &got);
+    if (err == OK)
+        err = range_load_values(&reader, &got.pairs, 0, &arena);
     if (at < kv_view_compact_rev(view)) {
         CS_CHECK(s, "S5 compaction", err == ERR_COMPACTED, "a read of revision %" PRId64 " below the compacted: %s", at,
                  err_text(err));

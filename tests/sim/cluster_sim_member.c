@@ -268,7 +268,6 @@ static struct boot_options boot_options_of(struct cs_member *m)
         .disk = m->disk,
         .place = &m->tables,
         .heads_bytes_max = o->heads_bytes,
-        .listed_bytes_max = 16 * o->heads_bytes,
         .wal_dir = "member/wal",
         .snap_dir = "member/snap",
         .segment_bytes = o->segment_bytes,

@@ -169,7 +169,6 @@ static void boot(struct sim *s)
         .disk = s->disk,
         .place = &s->place,
         .heads_bytes_max = 4000, /* a few keys */
-        .listed_bytes_max = 64 << 10,
         .wal_dir = "member/wal",
         .snap_dir = "member/snap",
         .segment_bytes = 16 * 1024,

@@ -87,7 +87,8 @@ static bool nothing_read(const struct kv_iter *i)
 static err_t open_backend(const char *name, bool read_only, struct kv_backend **out)
 {
     char path[128], report[1024];
-    struct rocksdb_backend_options o = {.path = path,
+    struct rocksdb_backend_options o = {.record_bytes = 256 << 10,
+                                        .path = path,
                                         .cache_bytes = cache_bytes,
                                         .write_buffer_bytes = 256 << 10,
                                         .file_bytes = FILE_BYTES,

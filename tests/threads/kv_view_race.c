@@ -202,7 +202,7 @@ static void write_run(struct shared *s, struct kv_store *store, int run)
 /* `known_bytes`: what is remembered of keys must never show, also when it goes all the time. */
 static void race(struct kv_backend *backend, size_t known_bytes)
 {
-    struct kv_store_options o = {.backend = backend, .heads_bytes_max = known_bytes, .listed_bytes_max = known_bytes};
+    struct kv_store_options o = {.backend = backend, .heads_bytes_max = known_bytes};
     struct shared s = {.lock = PTHREAD_MUTEX_INITIALIZER};
     struct kv_store *store;
     pthread_t threads[READERS];
@@ -227,8 +227,11 @@ static void race(struct kv_backend *backend, size_t known_bytes)
 int main(void)
 {
     char directory[] = "/tmp/orlop-kv-view-race-XXXXXX", report[200];
-    struct rocksdb_backend_options o = {
-        .path = directory, .cache_bytes = 1 << 20, .write_buffer_bytes = 64 << 10, .create = true};
+    struct rocksdb_backend_options o = {.record_bytes = 256 << 10,
+                                        .path = directory,
+                                        .cache_bytes = 1 << 20,
+                                        .write_buffer_bytes = 64 << 10,
+                                        .create = true};
     struct kv_backend *backend;
 
     race(memory_backend_new(1), 8 << 10);

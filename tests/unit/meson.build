@@ -7,6 +7,8 @@ else
     net_fixture_dep = []
 endif
 
+fake_history_dep = declare_dependency(sources: 'support/fake_history.c', dependencies: watch_dep)
+
 # One program per tested file: [source, what it needs].
 unit_tests = [
     ['client/grpc/client_test.c', [net_fixture_dep]],
@@ -52,6 +54,8 @@ unit_tests = [
     ['storage/snapshot/kv_snapshot_test.c', [fake_dep]],
     ['storage/kv/kv_sort_test.c', [fake_dep]],
     ['storage/kv/kv_store_test.c', [fake_dep]],
+    ['storage/kv/kv_visit_test.c', [fake_dep]],
+    ['storage/rocksdb/record_reader_test.c', [storage_dep]],
     ['storage/rocksdb/kv_table_blocks_test.c', [storage_dep]],
     ['server/apply/member_apply_test.c', [node_dep, fake_dep]],
     ['server/apply/bootstrap_test.c', [node_dep, fake_dep]],
@@ -71,14 +75,14 @@ unit_tests = [
     ['server/node/node_checkpoint_test.c', [node_dep, fake_dep]],
     ['server/node/node_expiry_test.c', [node_dep, fake_dep]],
     ['watch/watch_index_test.c', [watch_dep]],
-    ['watch/watch_hub_test.c', [watch_dep]],
+    ['watch/watch_hub_test.c', [fake_history_dep]],
     ['server/dashboard/dashboard_test.c', [dashboard_dep]],
     ['server/usage/usage_test.c', [usage_dep, fake_dep]],
     ['server/rpc/io/io_loop_tokens_test.c', [rpc_dep, fake_dep]],
     ['server/rpc/locks/lock_waiters_test.c', [rpc_dep, fake_dep]],
     ['server/rpc/services/rpc_range_test.c', [node_dep, fake_dep, usage_dep]],
-    ['server/rpc/services/rpc_watch_test.c', [watch_dep]],
-    ['server/rpc/io/io_loop_watch_test.c', [watch_dep]],
+    ['server/rpc/services/rpc_watch_test.c', [fake_history_dep]],
+    ['server/rpc/io/io_loop_watch_test.c', [fake_history_dep]],
     ['server/config/config_flags_test.c', [server_base_dep]],
     ['server/config/config_test.c', [server_base_dep]],
     ['server/config/memory_budget_test.c', [server_base_dep]],

@@ -85,6 +85,7 @@ void grpc_call_wait_for_response_room(struct grpc_call *c, void (*resume)(struct
 /* Charges an account of this loop until the call is finished. A call uses one account. try: false if that does not fit or other
  * calls wait. wait: in order of arrival; `resume` finds the charge made. */
 void grpc_call_charge(struct grpc_call *c, struct memory_account *account, size_t bytes);
+void grpc_call_keeps_response(struct grpc_call *c, size_t bytes); /* charges the account of unread responses */
 bool grpc_call_try_charge(struct grpc_call *c, struct memory_account *account, size_t bytes);
 void grpc_call_wait_for_charge(struct grpc_call *c, struct memory_account *account, size_t bytes,
                                void (*resume)(struct grpc_call *, void *), void *arg);

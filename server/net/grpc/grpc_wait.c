@@ -43,6 +43,11 @@ void grpc_call_charge(struct grpc_call *call, struct memory_account *account, si
     memory_charge(account, (int64_t)bytes);
 }
 
+void grpc_call_keeps_response(struct grpc_call *call, size_t bytes)
+{
+    grpc_call_charge(call, &call->r->responses, bytes);
+}
+
 bool grpc_call_try_charge(struct grpc_call *call, struct memory_account *account, size_t bytes)
 {
     if (!list_empty(&call->loop->for_account.waiting) || !memory_admits(account, bytes))

@@ -1,7 +1,7 @@
 #include "server/rpc/io/io_loop_watch.h"
 
 #include "base/mem.h"
-#include "server/apply/events.h"
+#include "server/apply/event_history.h"
 #include "server/rpc/rpc_private.h"
 #include "server/rpc/services/watch_rights.h"
 
@@ -90,12 +90,9 @@ static int64_t source_compact_rev(void *ctx)
     return ((struct rpc_server *)ctx)->io_loop.watch.compact_rev;
 }
 
-static err_t source_history(void *ctx, int64_t from_rev, int64_t to_rev, bool want_prev,
-                            bool (*each)(void *each_ctx, const struct watch_event *e), void *each_ctx)
+static void *source_view(void *ctx)
 {
-    struct kv_view *view = rpc_view(ctx);
-
-    return view == NULL ? ERR_STOPPED : events_of_history(view, from_rev, to_rev, want_prev, each, each_ctx);
+    return rpc_view(ctx);
 }
 
 /* --- the I/O loop ------------------------------------------------------------------------------------------------- */
@@ -186,7 +183,7 @@ uint64_t io_loop_watch_deadline_ms(const struct io_loop_watch *w)
 
 void io_loop_watch_open(struct io_loop_watch *w, struct rpc_server *s, struct watch_hub *main_hub)
 {
-    const struct watch_source source = {source_revision, source_compact_rev, source_history, s};
+    const struct watch_source source = {source_revision, source_compact_rev, source_view, &event_history, s};
 
     *w = (struct io_loop_watch){
         .publisher = s->o.publisher, .follower = {.notify = pass, .begin = begin}, .compact_rev = -1};

@@ -181,7 +181,7 @@ static uint64_t segment_find(struct segment *g)
     if (segment_scan(g, false, &scan) != OK)
         return 0;
     for (uint64_t i = 0; found < g->count && bytes < 2 * LIST_AHEAD_BYTES && kv_scan_next(scan, &pair) == OK; i++) {
-        bytes += kv_scan_value_bytes(scan);
+        bytes += kv_pair_value_bytes(&pair);
         if (i < g->skip)
             continue;
         if (found++ == 0) {

@@ -216,9 +216,12 @@ static err_t renew_view(struct list_job *l)
     return reopen_scan(l);
 }
 
-static bool too_slow(const struct list_job *l)
+bool rpc_list_timed_out(struct grpc_call *call, struct rpc_server *s, uint64_t started_ms)
 {
-    return rpc_server_now_ms(l->server) - l->started_ms > SCANS_OPEN_MS_MAX;
+    if (rpc_server_now_ms(s) - started_ms <= SCANS_OPEN_MS_MAX)
+        return false;
+    grpc_call_finish(call, GRPC_RESOURCE_EXHAUSTED, "orlop: the list was read too slowly; use limit and pages");
+    return true;
 }
 
 /* What every slice asks first. */
@@ -228,11 +231,9 @@ static bool list_may_go_on(struct list_job *l)
 
     if (l->phase == LIST_DONE)
         return false;
-    if (too_slow(l)) {
+    if (rpc_list_timed_out(l->job.call, l->server, l->started_ms)) {
         list_release(l);
         list_note(l, false);
-        grpc_call_finish(l->job.call, GRPC_RESOURCE_EXHAUSTED,
-                         "orlop: the list was read too slowly; use limit and pages");
         return false;
     }
     err = renew_view(l);
@@ -249,14 +250,11 @@ static bool slice_sizing(struct list_job *l)
     for (int i = 0; i < SIZING_KEYS && l->keys < l->keys_max && l->size < end; i++, l->keys++) {
         struct kv_pair p;
         struct wire_kv kv;
-        size_t bytes;
         err = kv_scan_next(l->scan, &p);
         if (err != OK)
             return list_finish(l, err);
-        p.value = (struct bytes){.len = kv_scan_value_bytes(l->scan)}; /* only measured */
         kv = range_wire_kv(l->q, &p);
-        bytes = wire_kv_bytes(&kv);
-        l->size += 1 + wire_varint_bytes(bytes) + bytes;
+        l->size += range_kv_bytes(&kv, l->q->keys_only ? 0 : p.omitted_len);
         remember_key(l, p.key);
     }
     if (l->keys < l->keys_max)
@@ -271,13 +269,8 @@ static bool slice_sizing(struct list_job *l)
 
 static bool slice_beginning(struct list_job *l)
 {
-    struct buf ends = {0};
-    uint64_t bytes;
+    const uint64_t bytes = l->size + range_ends_bytes(&l->header, list_more(l), l->count);
 
-    wire_append_header(&ends, WIRE_TAG(1), &l->header);
-    range_append_end(&ends, list_more(l), l->count);
-    bytes = l->size + ends.len;
-    buf_deinit(&ends);
     if (!grpc_call_may_begin(l->job.call, bytes))
         return false;
     grpc_call_send_begin(l->job.call, bytes);

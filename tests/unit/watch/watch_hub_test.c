@@ -11,6 +11,7 @@
 #include "base/prng.h"
 #include "proto/pb.h"
 #include "proto/wire.h"
+#include "tests/unit/support/fake_history.h"
 #include "tests/unit/support/leak_check.h"
 
 TestSuite(watch_hub, .fini = leak_check);
@@ -32,7 +33,7 @@ struct store {
     struct change *changes;
     size_t count;
     int64_t rev, compact_rev;
-    size_t history_calls, history_events;
+    struct fake_history history;
     err_t history_error;
 };
 
@@ -133,6 +134,21 @@ static int64_t source_compact_rev(void *ctx)
     return ((struct store *)ctx)->compact_rev;
 }
 
+static size_t first_change(const struct store *s, int64_t rev)
+{
+    size_t low = 0, high = s->count;
+
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+
+        if (s->changes[middle].rev < rev)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 static err_t source_history(void *ctx, int64_t from_rev, int64_t to_rev, bool want_prev,
                             bool (*each)(void *each_ctx, const struct watch_event *e), void *each_ctx)
 {
@@ -140,26 +156,31 @@ static err_t source_history(void *ctx, int64_t from_rev, int64_t to_rev, bool wa
     struct buf scratch = {0};
     bool more = true;
 
-    s->history_calls++;
     if (s->history_error != OK)
         return s->history_error;
     if (from_rev < s->compact_rev)
         return ERR_COMPACTED;
     cr_assert_leq(to_rev, s->rev);
     buf_reserve(&scratch, EVENT_BYTES_MAX);
-    for (size_t i = 0; i < s->count && more; i++) {
+    for (size_t i = first_change(s, from_rev); i < s->count && s->changes[i].rev <= to_rev && more; i++) {
         const struct change *c = &s->changes[i];
         struct watch_event e;
-        if (c->rev < from_rev || c->rev > to_rev)
-            continue;
         buf_clear(&scratch);
         e = event_of(c, want_prev && c->rev - 1 >= s->compact_rev, &scratch);
-        s->history_events++;
         more = each(each_ctx, &e);
         memset(scratch.data, 0xee, scratch.len); /* borrowed for the call only */
     }
     buf_deinit(&scratch);
     return OK;
+}
+
+static void *source_view(void *ctx)
+{
+    struct store *s = ctx;
+
+    s->history.events = source_history;
+    s->history.ctx = s;
+    return &s->history;
 }
 
 /* The changes of [first_rev, store's next revision] as a batch; the caller owns the reference. */
@@ -242,7 +263,7 @@ static struct fixture *setup_with(size_t client_count, size_t fragment_bytes)
 {
     struct fixture *f = mem_zalloc(sizeof *f);
     struct watch_hub_options o = {
-        .source = {source_revision, source_compact_rev, source_history, &f->store},
+        .source = {source_revision, source_compact_rev, source_view, &fake_history, &f->store},
         .cluster_id = 11,
         .member_id = 12,
         .fragment_bytes = fragment_bytes,
@@ -640,7 +661,7 @@ Test(watch_hub, prev_kv_is_attached_to_changes_but_never_to_creations)
                 cr_expect(bytes_eq(pb_bytes(r->events[0]->prev_kv->value), BYTES_LIT("two")));
         }
         expect_nothing(c);
-        cr_expect_eq(f->store.history_calls, missing == 0 ? 0 : 2);
+        cr_expect_eq(f->store.history.reads, missing == 0 ? 0 : 2);
         teardown(f);
     }
 }
@@ -784,7 +805,7 @@ Test(watch_hub, a_large_batch_of_the_tail_is_cut_into_responses_and_taken_up_whe
         for (size_t k = 0; k < r->n_events; k++)
             cr_assert_eq(r->events[k]->kv->mod_revision, ++rev);
     }
-    cr_expect_eq(f->store.history_calls, 0);
+    cr_expect_eq(f->store.history.reads, 0);
     teardown(f);
 }
 
@@ -805,7 +826,7 @@ Test(watch_hub, a_catch_up_response_counts_the_revisions_of_its_watcher_from_its
     cr_expect_eq(c->got[c->read - 1]->events[0]->kv->mod_revision, 81);
     cr_expect_eq(next(c)->n_events, 230);
     expect_nothing(c);
-    cr_expect_gt(f->store.history_calls, 2, "spread over several slices");
+    cr_expect_gt(f->store.history.reads, 2, "spread over several slices");
     teardown(f);
 }
 
@@ -1015,6 +1036,14 @@ static err_t large_history(void *ctx, int64_t from_rev, int64_t to_rev, bool wan
     return OK;
 }
 
+static void *large_view(void *ctx)
+{
+    static struct fake_history history = {.events = large_history};
+
+    (void)ctx;
+    return &history;
+}
+
 static void large_take(void *ctx, struct bytes response)
 {
     struct large *l = ctx;
@@ -1049,7 +1078,7 @@ static bool large_full(void *ctx)
 
 static void large_watch(struct large *l)
 {
-    struct watch_hub_options o = {.source = {large_revision, large_compact_rev, large_history, l},
+    struct watch_hub_options o = {.source = {large_revision, large_compact_rev, large_view, &fake_history, l},
                                   /* of a server that takes large requests */
                                   .fragment_bytes = 12 * 1024 * 1024};
 
@@ -1152,7 +1181,7 @@ Test(watch_hub, a_slightly_slow_client_is_served_from_the_tail)
         cr_expect_not_null(c->got[c->read - 1]->events[i]->prev_kv);
     }
     expect_nothing(c);
-    cr_expect_eq(f->store.history_calls, 0, "nothing was read");
+    cr_expect_eq(f->store.history.reads, 0, "nothing was read");
     teardown(f);
 }
 
@@ -1240,13 +1269,56 @@ Test(watch_hub, a_failed_read_is_tried_again_later)
     f->store.history_error = ERR_IO;
     cr_expect_not(watch_hub_step(f->hub, 5000, 1000));
     cr_expect_not(watch_hub_step(f->hub, 5050, 1000));
-    cr_expect_eq(f->store.history_calls, 1, "no busy loop");
+    cr_expect_eq(f->store.history.reads, 1, "no busy loop");
     cr_expect(watch_hub_behind(f->hub));
     f->store.history_error = OK;
     watch_hub_step(f->hub, 5100, 1000);
     expect_event(c, 0, "a", 2);
     cr_expect_not(watch_hub_behind(f->hub));
     teardown(f);
+}
+
+/* Twenty watchers with prev_kv resume far apart, and each has one event among the changes of another key. */
+static struct fake_history resume_quiet_watchers(uint64_t by_key_changes_min)
+{
+    enum { WATCHERS = 20, APART = 500 };
+    struct fixture *f = setup();
+    struct client *c = &f->clients[0];
+    struct fake_history used;
+    char key[8];
+
+    f->store.history.by_key_changes_min = by_key_changes_min;
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < WATCHERS; i++) {
+            snprintf(key, sizeof key, "q%d", i);
+            put(f, key, "value");
+        }
+        while (round == 0 && f->store.rev < 100 + WATCHERS * APART)
+            put(f, "busy", "value");
+    }
+    watch_hub_advance(f->hub);
+    for (int i = 0; i < WATCHERS; i++) {
+        snprintf(key, sizeof key, "q%d", i);
+        create(c, (struct watch_create){.key = bytes_str(key), .start_rev = 100 + i * APART, .prev_kv = true});
+        expect_created(c, i, f->store.rev);
+    }
+    run(f);
+    for (int i = 0; i < WATCHERS; i++)
+        cr_expect_not_null(next(c)->events[0]->prev_kv);
+    expect_nothing(c);
+    used = f->store.history;
+    teardown(f);
+    return used;
+}
+
+Test(watch_hub, a_lagging_watcher_loads_only_its_own_values)
+{
+    const struct fake_history shared = resume_quiet_watchers(0), by_key = resume_quiet_watchers(1);
+
+    cr_expect(shared.bodies_loaded == 20 && shared.prevs_loaded == 20);
+    cr_expect_leq(shared.events_read, 10100, "they share one pass");
+    cr_expect(by_key.bodies_loaded == 20 && by_key.prevs_loaded == 20);
+    cr_expect_eq(by_key.events_read, 20);
 }
 
 Test(watch_hub, streams_take_turns)
@@ -1265,7 +1337,7 @@ Test(watch_hub, streams_take_turns)
     cr_expect_leq(events_of(&f->clients[0]), 5000, "fifty do not go before one");
     run(f);
     cr_expect_eq(events_of(&f->clients[0]), 50 * 4000);
-    cr_expect_lt(f->store.history_events, 3 * 4000 + 4000, "watchers that start together share what is read");
+    cr_expect_lt(f->store.history.events_read, 3 * 4000 + 4000, "watchers that start together share what is read");
     teardown(f);
 }
 
@@ -1830,16 +1902,18 @@ static void model_run(uint64_t seed)
 {
     struct model *m = mem_zalloc(sizeof *m);
     struct watch_hub_options o = {
-        .source = {source_revision, source_compact_rev, source_history, &m->store},
+        .source = {source_revision, source_compact_rev, source_view, &fake_history, &m->store},
         .cluster_id = 11,
         .member_id = 12,
         .fragment_bytes = 500,
         .progress_interval_ms = 100,
         .seed = seed,
+        .catch_up_bytes = seed % 2 == 0 ? 0 : 64 << 10,
     };
     uint64_t now = 0;
 
     store_init(&m->store);
+    m->store.history.by_key_changes_min = seed % 3 * 4;
     prng_init(&m->prng, seed);
     m->hub = watch_hub_new(&o);
     watch_hub_set_term(m->hub, 13);
@@ -1857,7 +1931,7 @@ static void model_run(uint64_t seed)
             model_write(m);
             break;
         case 4:
-            watch_hub_step(m->hub, now, prng_below(&m->prng, 5000));
+            watch_hub_step(m->hub, now, prng_below(&m->prng, 80000));
             break;
         case 5:
             if (prng_below(&m->prng, 10) == 0 && m->store.compact_rev < m->store.rev)

@@ -10,7 +10,6 @@
 #include "base/prng.h"
 #include "proto/pb.h"
 #include "storage/disk/disk.h"
-#include "storage/kv/kv_load.h"
 #include "storage/kv/kv_store.h"
 #include "tests/fake/memory_backend.h"
 #include "tests/fake/old_release.h"
@@ -193,7 +192,7 @@ static size_t next_heads_bytes(void)
 static void bench_open_store(struct bench *b)
 {
     const size_t bytes = next_heads_bytes();
-    struct kv_store_options o = {.backend = b->backend, .heads_bytes_max = bytes, .listed_bytes_max = 16 * bytes};
+    struct kv_store_options o = {.backend = b->backend, .heads_bytes_max = bytes};
     char report[256] = "";
 
     cr_assert_eq(kv_store_open(&o, report, sizeof report, &b->store), OK, "%s", report);
@@ -210,8 +209,11 @@ static void bench_close_store(struct bench *b)
 
 static void bench_open_backend(struct bench *b)
 {
-    struct rocksdb_backend_options o = {
-        .path = b->directory, .cache_bytes = 1 << 20, .write_buffer_bytes = 128 << 10, .create = true};
+    struct rocksdb_backend_options o = {.record_bytes = 256 << 10,
+                                        .path = b->directory,
+                                        .cache_bytes = 1 << 20,
+                                        .write_buffer_bytes = 128 << 10,
+                                        .create = true};
     char report[256] = "";
 
     cr_assert_eq(rocksdb_backend_open(&o, report, sizeof report, &b->backend), OK, "%s", report);
@@ -1214,26 +1216,20 @@ Test(kv_store, a_compaction_that_is_done_again_leaves_no_hash)
     bench_free(b);
 }
 
-/* One record, at a revision behind which there may be more of them than a compaction reads for its hash. */
-static void load_one(struct kv_backend *tables)
+/* More than a compaction reads for its hash. */
+static void put_five_mib(struct kv_store *store)
 {
-    static const uint8_t revision[] = {0, 0, 0, 0, 0, 4, 0x93, 0xe0, '_', 0, 0, 0, 0, 0, 0, 0, 0};
-    const struct bytes record = BYTES_LIT("\x0a\1k\x10\xe0\xa7\x12\x18\xe0\xa7\x12\x20\1\x2a\1v");
-    const struct kv_load_position at = {
-        .applied_index = 1, .term = 1, .revision = 300000, .compact_rev = -1, .removed_rev = -1};
-    struct disk *disk = disk_posix_new("/tmp");
-    struct kv_load *load;
-    bool more = true;
+    enum { BYTES = 5 << 20 };
+    uint8_t *value = mem_zalloc(BYTES);
+    struct kv_txn t;
 
-    cr_assert_eq(kv_load_new(tables, disk, "orlop-kv-store-sort", &load), OK);
-    cr_assert_eq(kv_load_record(load, bytes_of(revision, sizeof revision), record), OK);
-    while (more)
-        cr_assert_eq(kv_load_finish(load, &at, 100, &more), OK);
-    kv_load_free(load);
-    disk_destroy(disk);
+    kv_txn_begin(store, &t);
+    cr_assert_eq(kv_txn_put(&t, BYTES_LIT("k"), bytes_of(value, BYTES), 0, NULL, NULL, NULL, NULL), OK);
+    kv_txn_end(&t);
+    mem_free(value);
 }
 
-/* Of a store that may be large; its own hash has the compact revision before it. */
+/* Its own hash has the compact revision before it. */
 static int64_t compact_rev_of_hash(bool hashes_large)
 {
     struct kv_backend *tables = memory_backend_new(15);
@@ -1245,15 +1241,15 @@ static int64_t compact_rev_of_hash(bool hashes_large)
     uint32_t hash;
     bool done;
 
-    load_one(tables);
     cr_assert_eq(kv_store_open(&o, report, sizeof report, &store), OK, "%s", report);
     kv_run_begin(store);
-    cr_assert_eq(kv_run_compact(store, 300000), OK);
+    put_five_mib(store);
+    cr_assert_eq(kv_run_compact(store, 2), OK);
     cr_assert_eq(kv_run_commit(store, 2, 1, &view), OK);
     do
         cr_assert_eq(kv_compact_step(store, 100, &done), OK);
     while (!done);
-    cr_assert_eq(kv_view_hash_kv(view, 300000, &hash, &compact_rev, &hash_rev), OK);
+    cr_assert_eq(kv_view_hash_kv(view, 2, &hash, &compact_rev, &hash_rev), OK);
     kv_view_unref(view);
     kv_store_close(store);
     tables->ops->close(tables);
@@ -1263,7 +1259,7 @@ static int64_t compact_rev_of_hash(bool hashes_large)
 Test(kv_store, a_compaction_of_a_large_store_leaves_a_hash_for_who_wants_it)
 {
     cr_expect_eq(compact_rev_of_hash(true), -1);
-    cr_expect_eq(compact_rev_of_hash(false), 300000);
+    cr_expect_eq(compact_rev_of_hash(false), 2);
 }
 
 Test(kv_store, hash_kv_of_odd_revisions)
@@ -1469,13 +1465,13 @@ static int lookups_to_get_large(struct bench *b, int keys, int64_t mod_rev)
 {
     struct kv_pair pair;
 
-    lookups = 0;
+    lookups = -(int)b->backend->work.records;
     for (int key = 0; key < keys; key++) {
         cr_assert_eq(kv_view_get(b->view, key_at(key), 0, &b->arena, &pair), OK);
         cr_assert(bytes_eq(pair.value, value_at(LARGE_VALUE)));
         cr_assert_eq(pair.mod_rev, mod_rev);
     }
-    return lookups;
+    return lookups + (int)b->backend->work.records;
 }
 
 Test(kv_store, a_repeated_get_of_a_large_value_takes_one_lookup_until_the_key_changes)
@@ -1492,49 +1488,6 @@ Test(kv_store, a_repeated_get_of_a_large_value_takes_one_lookup_until_the_key_ch
         put_large(b);
         cr_expect_eq(lookups_to_get_large(b, READ, rev), 2 * READ);
         cr_expect_eq(lookups_to_get_large(b, READ, rev), READ);
-    }
-    b->backend->ops = counted_ops;
-    bench_free(b);
-}
-
-static void counted_get_many(struct kv_backend *b, const struct kv_snapshot *snap, enum kv_table t,
-                             const struct bytes *keys, size_t count,
-                             void (*found)(void *ctx, size_t index, struct bytes value), void *ctx)
-{
-    lookups += (int)count;
-    counted_ops->get_many(b, snap, t, keys, count, found, ctx);
-}
-
-static int lookups_to_list_large(struct bench *b, int keys, int64_t mod_rev)
-{
-    struct kv_scan *scan;
-    struct kv_pair pair;
-
-    lookups = 0;
-    cr_assert_eq(kv_scan_open(b->view, (struct kv_range){key_at(0), key_at(keys)}, 0, true, &scan), OK);
-    for (int key = 0; key < keys; key++) {
-        cr_assert_eq(kv_scan_next(scan, &pair), OK);
-        cr_assert(bytes_eq(pair.key, key_at(key)) && bytes_eq(pair.value, value_at(LARGE_VALUE)));
-        cr_assert_eq(pair.mod_rev, mod_rev);
-    }
-    kv_scan_close(scan);
-    return lookups;
-}
-
-Test(kv_store, a_repeated_list_of_large_values_takes_no_lookup_until_they_change)
-{
-    enum { READ = 100 };
-    struct bench *b = bench_new(5, LARGE_KEYS, false);
-    struct kv_backend_ops ops = *b->backend->ops;
-
-    counted_ops = b->backend->ops;
-    ops.get_many = counted_get_many;
-    b->backend->ops = &ops;
-    convert(b, KV_FORMAT_REFERENCES);
-    for (int64_t rev = 2; rev <= 3; rev++) {
-        put_large(b);
-        cr_expect_eq(lookups_to_list_large(b, READ, rev), READ);
-        cr_expect_eq(lookups_to_list_large(b, READ, rev), 0);
     }
     b->backend->ops = counted_ops;
     bench_free(b);

@@ -7,6 +7,7 @@
 #include "base/prng.h"
 #include "proto/pb.h"
 #include "proto/wire.h"
+#include "tests/unit/support/fake_history.h"
 #include "tests/unit/support/leak_check.h"
 
 TestSuite(io_loop_watch, .fini = leak_check);
@@ -62,12 +63,13 @@ uint64_t rpc_server_now_ms(struct rpc_server *s)
     return 1000;
 }
 
-err_t events_of_history(struct kv_view *view, int64_t from_rev, int64_t to_rev, bool want_prev,
-                        bool (*each)(void *ctx, const struct watch_event *e), void *ctx)
+static err_t events_of(void *of_view, int64_t from_rev, int64_t to_rev, bool want_prev,
+                       bool (*each)(void *ctx, const struct watch_event *e), void *ctx)
 {
+    const struct kv_view *view = of_view;
+
     (void)want_prev;
     cr_assert_leq(to_rev, view->rev, "a later state than the one that the loop sees");
-    store.histories++;
     for (int64_t rev = from_rev; rev <= to_rev; rev++) {
         struct buf body = {0};
         struct watch_event e = {.rev = rev, .key = key_at(rev)};
@@ -82,6 +84,24 @@ err_t events_of_history(struct kv_view *view, int64_t from_rev, int64_t to_rev, 
     }
     return OK;
 }
+
+static err_t by_revision(void *view, const struct watch_read *r)
+{
+    store.histories++;
+    return fake_history_by_revision(&(struct fake_history){.events = events_of, .ctx = view}, r);
+}
+
+static err_t by_key(void *view, const struct watch_read *r, uint64_t changes)
+{
+    return fake_history_by_key(&(struct fake_history){.events = events_of, .ctx = view}, r, changes);
+}
+
+static err_t load(void *view, const struct watch_load *l)
+{
+    return fake_history_load(&(struct fake_history){.events = events_of, .ctx = view}, l);
+}
+
+const struct watch_history event_history = {by_revision, by_key, load};
 
 /* --- both loops ------------------------------------------------------------------------------------------- */
 

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "proto/wire.h"
+#include "tests/unit/support/fake_history.h"
 #include "tests/unit/support/leak_check.h"
 
 TestSuite(rpc_watch, .fini = leak_check);
@@ -211,6 +212,14 @@ static err_t source_history(void *ctx, int64_t from_rev, int64_t to_rev, bool wa
     return OK;
 }
 
+static void *source_view(void *ctx)
+{
+    static struct fake_history history = {.events = source_history};
+
+    (void)ctx;
+    return &history;
+}
+
 static void write_key(struct grpc_call *c)
 {
     revision++;
@@ -222,7 +231,7 @@ static void write_key(struct grpc_call *c)
 static struct grpc_call *start(void)
 {
     struct grpc_call *c = mem_zalloc(sizeof *c);
-    struct watch_hub_options o = {.source = {source_revision, source_compact_rev, source_history, NULL},
+    struct watch_hub_options o = {.source = {source_revision, source_compact_rev, source_view, &fake_history, NULL},
                                   .fragment_bytes = 1 << 20};
 
     revision = 1;

@@ -1,0 +1,251 @@
+#include "storage/rocksdb/record_file.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "base/min.h"
+#include "storage/kv/kv_row.h"
+#include "storage/rocksdb/kv_table_file.h"
+#include "storage/rocksdb/kv_table_list.h"
+
+enum {
+    SEQUENCE_BYTES = 8, /* behind a row's key: its type, then its sequence number */
+    ROW_TYPE_PUT = 1,
+    INDEX_TWO_LEVELS = 2,
+};
+
+struct record_position record_position_of(struct bytes key)
+{
+    uint8_t padded[KV_REVISION_BYTES] = {0};
+    struct record_position p;
+
+    if (key.len > 0)
+        memcpy(padded, key.data, min_size(key.len, sizeof padded));
+    p = (struct record_position){be64_decode(padded), (uint32_t)min_u64(be64_decode(padded + 9), UINT32_MAX)};
+    if (key.len >= KV_REVISION_BYTES || (p.main == 0 && p.sub == 0))
+        return p;
+    return p.sub > 0 ? (struct record_position){p.main, p.sub - 1} : (struct record_position){p.main - 1, UINT32_MAX};
+}
+
+/* --- blocks ------------------------------------------------------------------------------------------------ */
+
+static uint8_t *decompress(struct bytes packed, size_t head_bytes, size_t *len)
+{
+    uint8_t *plain;
+
+    if (!kv_table_unpacked_bytes(packed, len))
+        return NULL;
+    plain = mem_alloc(head_bytes + *len);
+    if (kv_table_unpack(packed, plain + head_bytes))
+        return plain;
+    mem_free(plain);
+    return NULL;
+}
+
+static uint8_t *read_block(int fd, struct kv_table_handle h, size_t head_bytes, size_t *len)
+{
+    const size_t stored = (size_t)h.size + KV_TABLE_TRAILER_BYTES;
+    uint8_t *raw, *plain = NULL;
+
+    if (h.size > KV_TABLE_BLOCK_BYTES_MAX || h.offset > UINT32_MAX)
+        return NULL;
+    raw = mem_alloc(head_bytes + stored);
+    if (pread(fd, raw + head_bytes, stored, (off_t)h.offset) == (ssize_t)stored &&
+        kv_table_block_good(KV_TABLE_CHECKSUM_XXH3, bytes_of(raw + head_bytes, stored))) {
+        const struct bytes contents = bytes_of(raw + head_bytes, (size_t)h.size);
+
+        *len = contents.len;
+        if (contents.data[contents.len] == KV_TABLE_NOT_COMPRESSED)
+            return raw;
+        if (contents.data[contents.len] == KV_TABLE_LZ4)
+            plain = decompress(contents, head_bytes, len);
+    }
+    mem_free(raw);
+    return plain;
+}
+
+void *record_file_read(const struct record_file *f, size_t block, size_t head_bytes, size_t *len, size_t *stored_bytes)
+{
+    const uint32_t begin = block == 0 ? 0 : f->blocks[block - 1].end;
+
+    *stored_bytes = f->blocks[block].end - begin;
+    return read_block(f->fd, (struct kv_table_handle){begin, *stored_bytes - KV_TABLE_TRAILER_BYTES}, head_bytes, len);
+}
+
+static int row_cmp(const struct kv_table_key *row, struct bytes key)
+{
+    return bytes_cmp(bytes_of(row->data, row->len < SEQUENCE_BYTES ? 0 : row->len - SEQUENCE_BYTES), key);
+}
+
+/* The rows from the last restart point on whose key is below `key`. */
+static struct bytes rows_near(struct bytes block, struct bytes rows, struct bytes key)
+{
+    size_t low = 0, high = kv_table_restart_count(block);
+
+    while (high - low > 1) {
+        const size_t middle = low + (high - low) / 2;
+        struct bytes from = kv_table_from_restart(rows, middle), value;
+        struct kv_table_key row = {0};
+
+        if (kv_table_take_row(&from, &row, &value) && row_cmp(&row, key) < 0)
+            low = middle;
+        else
+            high = middle;
+    }
+    return low == 0 ? rows : kv_table_from_restart(rows, low);
+}
+
+bool record_block_find(struct bytes block, struct bytes key, struct bytes *record)
+{
+    struct kv_table_key row = {0};
+    struct bytes rows;
+
+    if (!kv_table_entries(block, &rows))
+        return false;
+    rows = rows_near(block, rows, key);
+    while (kv_table_take_row(&rows, &row, record)) {
+        const int order = row_cmp(&row, key);
+
+        if (order > 0)
+            return false;
+        if (order == 0 && row.data[key.len] == ROW_TYPE_PUT) /* its deletion may come first */
+            return true;
+    }
+    return false;
+}
+
+/* --- the index --------------------------------------------------------------------------------------------- */
+
+struct loader {
+    struct record_file file;
+    size_t cap, count_max;
+    struct kv_table_handle properties;
+    bool two_levels, plain_keys, delta_encoded;
+};
+
+/* Reads a block and gives its entries to `take`, which consumes one in each call. */
+static bool each_entry(struct loader *l, struct kv_table_handle h,
+                       bool (*take)(struct loader *l, struct bytes *in, struct kv_table_key *key,
+                                    struct kv_table_handle *named))
+{
+    struct kv_table_key key = {0};
+    struct kv_table_handle named = {0};
+    struct bytes in;
+    size_t len;
+    uint8_t *block = read_block(l->file.fd, h, 0, &len);
+    bool ok = block != NULL && kv_table_entries(bytes_of(block, len), &in);
+
+    while (ok && in.len > 0)
+        ok = take(l, &in, &key, &named);
+    mem_free(block);
+    return ok;
+}
+
+static bool take_meta_block(struct loader *l, struct bytes *in, struct kv_table_key *key, struct kv_table_handle *named)
+{
+    struct bytes name;
+
+    (void)key;
+    if (!kv_table_take_named(in, &name, named))
+        return false;
+    if (bytes_eq(name, BYTES_LIT("rocksdb.properties")))
+        l->properties = *named;
+    return true;
+}
+
+static bool take_property(struct loader *l, struct bytes *in, struct kv_table_key *key, struct kv_table_handle *named)
+{
+    struct bytes value, name;
+    uint8_t number;
+
+    (void)named;
+    if (!kv_table_take_row(in, key, &value))
+        return false;
+    name = bytes_of(key->data, key->len);
+    number = value.len > 0 ? value.data[0] : 0;
+    if (bytes_eq(name, BYTES_LIT("rocksdb.block.based.table.index.type")))
+        l->two_levels = number == INDEX_TWO_LEVELS;
+    else if (bytes_eq(name, BYTES_LIT("rocksdb.index.key.is.user.key")))
+        l->plain_keys = number != 0;
+    else if (bytes_eq(name, BYTES_LIT("rocksdb.index.value.is.delta.encoded")))
+        l->delta_encoded = number != 0;
+    return true;
+}
+
+static bool take_data_block(struct loader *l, struct bytes *in, struct kv_table_key *key, struct kv_table_handle *block)
+{
+    struct record_file *f = &l->file;
+    const uint64_t begin = f->block_count == 0 ? 0 : f->blocks[f->block_count - 1].end;
+    const size_t suffix = l->plain_keys ? 0 : SEQUENCE_BYTES;
+    struct record_position last;
+
+    if (!kv_table_take_next(in, key, block) || key->len < suffix || block->offset != begin ||
+        block->size > KV_TABLE_BLOCK_BYTES_MAX || begin + block->size + KV_TABLE_TRAILER_BYTES > UINT32_MAX ||
+        f->block_count == l->count_max)
+        return false;
+    if (f->block_count == l->cap) {
+        l->cap = l->cap == 0 ? 256 : 2 * l->cap;
+        f->blocks = mem_realloc_array(f->blocks, l->cap, sizeof *f->blocks);
+    }
+    last = record_position_of(bytes_of(key->data, key->len - suffix));
+    f->blocks[f->block_count++] = (struct record_index_entry){
+        .main = last.main, .sub = last.sub, .end = (uint32_t)(begin + block->size + KV_TABLE_TRAILER_BYTES)};
+    return true;
+}
+
+static bool take_partition(struct loader *l, struct bytes *in, struct kv_table_key *key, struct kv_table_handle *block)
+{
+    return kv_table_take_next(in, key, block) && each_entry(l, *block, take_data_block);
+}
+
+static bool load_index(struct loader *l)
+{
+    uint8_t raw[KV_TABLE_FOOTER_BYTES];
+    struct kv_table_footer footer;
+    struct stat st;
+
+    return fstat(l->file.fd, &st) == 0 && st.st_size > KV_TABLE_FOOTER_BYTES &&
+           pread(l->file.fd, raw, sizeof raw, st.st_size - KV_TABLE_FOOTER_BYTES) == KV_TABLE_FOOTER_BYTES &&
+           kv_table_footer_decode(raw, &footer) && footer.checksum == KV_TABLE_CHECKSUM_XXH3 &&
+           each_entry(l, footer.metaindex, take_meta_block) && each_entry(l, l->properties, take_property) &&
+           l->delta_encoded && each_entry(l, footer.index, l->two_levels ? take_partition : take_data_block);
+}
+
+bool record_file_open(const char *path, size_t index_bytes_max, struct record_file *out)
+{
+    struct loader l = {.file.fd = open(path, O_RDONLY | O_CLOEXEC),
+                       .count_max = index_bytes_max / sizeof(struct record_index_entry)};
+
+    if (l.file.fd < 0)
+        return false;
+    if (!load_index(&l)) {
+        record_file_close(&l.file);
+        return false;
+    }
+    l.file.blocks = mem_realloc_array(l.file.blocks, l.file.block_count, sizeof *l.file.blocks);
+    *out = l.file;
+    return true;
+}
+
+void record_file_close(struct record_file *f)
+{
+    close(f->fd);
+    mem_free(f->blocks);
+}
+
+size_t record_file_find(const struct record_file *f, struct record_position at)
+{
+    size_t low = 0, high = f->block_count;
+
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+
+        if (record_position_cmp((struct record_position){f->blocks[middle].main, f->blocks[middle].sub}, at) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}

@@ -1,0 +1,120 @@
+/* Single records of `history`: from record_reader.h where it has them, else from RocksDB. Keeps the reader's list of files
+ * up to date. */
+#include "storage/rocksdb/rocksdb_private.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "base/os/clock.h"
+#include "storage/rocksdb/record_reader.h"
+
+enum { AGE_MS = 30000 };
+
+struct listed_file {
+    struct record_reader_file file;
+    int level;
+};
+
+/* Deeper levels have older data. Within a level only the files of level 0 overlap. */
+static int oldest_first(const void *left, const void *right)
+{
+    const struct listed_file *a = left, *b = right;
+
+    return a->level != b->level ? b->level - a->level : strcmp(a->file.path, b->file.path);
+}
+
+static struct listed_file describe(const struct rocksdb_backend *b, const rocksdb_livefiles_t *live, int i,
+                                   struct arena *arena)
+{
+    size_t first_len, last_len;
+    const char *first = rocksdb_livefiles_smallestkey(live, i, &first_len);
+    const char *last = rocksdb_livefiles_largestkey(live, i, &last_len);
+    const char *name = rocksdb_livefiles_name(live, i);
+    char *path = arena_alloc(arena, strlen(b->path) + strlen(name) + 1);
+
+    (void)stpcpy(stpcpy(path, b->path), name);
+    return (struct listed_file){
+        {path, record_position_of(bytes_of(first, first_len)), record_position_of(bytes_of(last, last_len))},
+        rocksdb_livefiles_level(live, i)};
+}
+
+static void list_files(struct rocksdb_backend *b)
+{
+    const rocksdb_livefiles_t *live = rocksdb_livefiles(b->db);
+    const size_t all = (size_t)rocksdb_livefiles_count(live);
+    struct arena arena = {0};
+    struct listed_file *listed = arena_alloc(&arena, (all + 1) * sizeof *listed);
+    struct record_reader_file *files = arena_alloc(&arena, (all + 1) * sizeof *files);
+    size_t count = 0;
+
+    for (int i = 0; i < (int)all; i++)
+        if (strcmp(rocksdb_livefiles_column_family_name(live, i), kv_rocksdb_families[KV_HISTORY]) == 0)
+            listed[count++] = describe(b, live, i, &arena);
+    rocksdb_livefiles_destroy(live);
+    qsort(listed, count, sizeof *listed, oldest_first);
+    for (size_t i = 0; i < count; i++)
+        files[i] = listed[i].file;
+    record_reader_set_files(b->records.reader, files, count);
+    arena_deinit(&arena);
+}
+
+/* True: the files had changed. Most misses are records in a memtable, so it asks once in a tick of the clock. */
+static bool refresh_files(struct rocksdb_backend *b, uint64_t now_ms)
+{
+    uint64_t version = 0;
+    bool changed;
+
+    if (atomic_exchange(&b->records.asked_ms, now_ms) == now_ms || pthread_mutex_trylock(&b->records.listing) != 0)
+        return false;
+    (void)rocksdb_property_int_cf(b->db, b->families[KV_HISTORY], "rocksdb.current-super-version-number", &version);
+    changed = version != b->records.version;
+    if (changed)
+        list_files(b);
+    b->records.version = version;
+    pthread_mutex_unlock(&b->records.listing);
+    return changed;
+}
+
+/* An open file keeps its disk space after RocksDB has deleted it. */
+void kv_rocksdb_tend_records(struct rocksdb_backend *b, uint64_t now_ms)
+{
+    (void)refresh_files(b, now_ms);
+    if (now_ms - b->records.aged_ms < AGE_MS)
+        return;
+    b->records.aged_ms = now_ms;
+    record_reader_age(b->records.reader);
+}
+
+static bool read_directly(struct rocksdb_backend *b, struct bytes key, struct kv_record *r)
+{
+    struct record_block *block = r->pinned;
+    uint64_t read_bytes = 0;
+    const bool found = record_reader_get(b->records.reader, key, &block, &r->bytes, &read_bytes);
+
+    r->pinned = block;
+    if (read_bytes > 0)
+        atomic_fetch_add_explicit(&b->base.work.block_bytes, read_bytes, memory_order_relaxed);
+    return found;
+}
+
+err_t kv_rocksdb_get_record(struct kv_backend *base, const struct kv_snapshot *snap, struct bytes key,
+                            struct kv_record *r)
+{
+    struct rocksdb_backend *b = kv_rocksdb_self(base);
+    err_t err;
+
+    atomic_fetch_add_explicit(&base->work.records, 1, memory_order_relaxed);
+    if (read_directly(b, key, r) || (refresh_files(b, clock_coarse_ms()) && read_directly(b, key, r)))
+        return OK;
+    buf_clear(&r->copy);
+    err = base->ops->get(base, snap, KV_HISTORY, key, &r->copy);
+    r->bytes = buf_bytes(&r->copy);
+    return err;
+}
+
+void kv_rocksdb_release_record(struct kv_record *r)
+{
+    record_block_unref(r->pinned);
+    buf_deinit(&r->copy);
+    *r = (struct kv_record){0};
+}

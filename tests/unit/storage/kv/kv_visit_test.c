@@ -1,0 +1,259 @@
+/* The shortcuts of reads against a model: gaps, visits from the end, and changes by key. Each gives the result of the long way,
+ * and steps over few rows. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "base/prng.h"
+#include "storage/kv/kv_store.h"
+#include "tests/fake/memory_backend.h"
+#include "tests/unit/support/leak_check.h"
+
+TestSuite(kv_visit, .fini = leak_check);
+
+enum { KEYS = 3000, REVS_MAX = 600, KEY_BYTES = 80 };
+
+struct world {
+    struct kv_backend *backend;
+    struct kv_store *store;
+    struct kv_view *view;
+    struct prng prng;
+    uint64_t index;
+    int key_len;
+    int16_t mod[REVS_MAX][KEYS]; /* at each revision: when the key last changed, negative for a deletion */
+};
+
+static struct world *world_new(uint64_t seed)
+{
+    struct world *w = mem_zalloc(sizeof *w);
+    char report[128];
+
+    w->backend = memory_backend_new(seed);
+    cr_assert_eq(kv_store_open(&(struct kv_store_options){.backend = w->backend}, report, sizeof report, &w->store),
+                 OK);
+    w->view = kv_store_view(w->store);
+    w->key_len = seed % 4 == 0 ? 58 : 6;
+    prng_init(&w->prng, seed);
+    return w;
+}
+
+static void world_free(struct world *w)
+{
+    kv_view_unref(w->view);
+    kv_store_close(w->store);
+    w->backend->ops->close(w->backend);
+    mem_free(w);
+}
+
+static struct bytes key_of(const struct world *w, int i, char out[KEY_BYTES])
+{
+    snprintf(out, KEY_BYTES, "%0*d", w->key_len, i);
+    return bytes_str(out);
+}
+
+static int number_of(struct bytes key)
+{
+    int n = 0;
+
+    for (size_t i = 0; i < key.len; i++)
+        n = n * 10 + key.data[i] - '0';
+    return n;
+}
+
+static void commit(struct world *w)
+{
+    kv_view_unref(w->view);
+    cr_assert_eq(kv_run_commit(w->store, ++w->index, 1, &w->view), OK);
+}
+
+/* One revision in the open run. */
+static void change(struct world *w, int from, int to, bool deletes)
+{
+    struct arena arena = {0};
+    struct kv_txn t;
+
+    kv_txn_begin(w->store, &t);
+    memcpy(w->mod[t.main], w->mod[t.main - 1], sizeof w->mod[0]);
+    for (int i = from; i < to && i < KEYS; i++) {
+        char key[KEY_BYTES];
+        const err_t err = deletes ? kv_txn_delete(&t, key_of(w, i, key), &arena, NULL)
+                                  : kv_txn_put(&t, key_of(w, i, key), BYTES_LIT("v"), 0, &arena, NULL, NULL, NULL);
+
+        cr_assert_eq(err, deletes && w->mod[t.main][i] <= 0 ? ERR_NOT_FOUND : OK);
+        if (err == OK)
+            w->mod[t.main][i] = (int16_t)(deletes ? -t.main : t.main);
+    }
+    kv_txn_end(&t);
+    arena_deinit(&arena);
+}
+
+static void write_run(struct world *w, int from, int to, bool deletes)
+{
+    kv_run_begin(w->store);
+    change(w, from, to, deletes);
+    commit(w);
+}
+
+struct seen {
+    int16_t mod[KEYS];
+    int count, wanted;
+    bool enough;
+};
+
+static err_t note_pair(void *ctx, const struct kv_pair *p)
+{
+    struct seen *s = ctx;
+
+    cr_assert_eq(s->mod[number_of(p->key)], 0, "visited twice");
+    s->mod[number_of(p->key)] = (int16_t)p->mod_rev;
+    s->enough = ++s->count >= s->wanted;
+    return OK;
+}
+
+/* Of `view`, or else of the open run. Returns the rows that it has stepped over. */
+static uint64_t expect_visit(struct world *w, struct kv_view *view, int64_t rev, int from, int to, int wanted,
+                             bool from_end)
+{
+    const uint64_t before = w->backend->work.rows;
+    struct seen s = {.wanted = wanted};
+    const struct kv_visit v = {.each = note_pair, .ctx = &s, .enough = &s.enough, .from_end = from_end};
+    char lower[KEY_BYTES], upper[KEY_BYTES];
+    const struct kv_range range = {key_of(w, from, lower), key_of(w, to, upper)};
+    int64_t count, alive = 0;
+    struct kv_txn t;
+    err_t err;
+
+    if (view == NULL)
+        kv_txn_begin(w->store, &t);
+    err = view != NULL ? kv_view_visit(view, range, rev, &v, &count) : kv_txn_visit(&t, range, rev, &v, &count);
+    cr_assert_eq(err, OK, "keys %d to %d at revision %d: %s", from, to, (int)rev, err_text(err));
+    for (int n = 0; n < to - from; n++) {
+        const int i = from_end ? to - 1 - n : from + n, mod = w->mod[rev][i] > 0 ? w->mod[rev][i] : 0;
+
+        if (s.mod[i] != mod && (alive < wanted || s.mod[i] != 0))
+            cr_assert_fail("key %d at revision %d: %d instead of %d", i, (int)rev, s.mod[i], mod);
+        alive += mod > 0;
+    }
+    cr_assert_eq(count, alive);
+    return w->backend->work.rows - before;
+}
+
+static int below(struct world *w, int64_t n)
+{
+    return (int)prng_below(&w->prng, (uint64_t)n);
+}
+
+static void random_visit(struct world *w, struct kv_view *view)
+{
+    const int64_t newest = view != NULL ? kv_view_revision(view) : kv_run_revision(w->store);
+    const int64_t compacted = kv_view_compact_rev(w->view), oldest = compacted < 1 ? 1 : compacted;
+    const int from = below(w, 2) == 0 ? 0 : below(w, KEYS);
+
+    if (newest >= oldest)
+        expect_visit(w, view, below(w, 2) == 0 ? newest : oldest + below(w, newest - oldest + 1), from,
+                     from + 1 + below(w, KEYS - from), below(w, 2) == 0 ? KEYS : 1 + below(w, 20), below(w, 3) == 0);
+}
+
+static void random_run(struct world *w)
+{
+    kv_run_begin(w->store);
+    for (int n = 1 + below(w, 3); n > 0; n--) {
+        const int from = below(w, KEYS), kind = below(w, 4);
+
+        change(w, from, from + 1 + below(w, kind == 0 ? 2 : kind == 1 ? 200 : 600), kind >= 2);
+        random_visit(w, NULL);
+    }
+    if (below(w, 40) == 0)
+        (void)!kv_run_compact(w->store, kv_run_revision(w->store) - below(w, 10));
+    commit(w);
+}
+
+Test(kv_visit, visits_of_old_views_new_views_and_runs_match_the_model)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct world *w = world_new(seed);
+        struct kv_view *old = NULL;
+        bool done;
+
+        write_run(w, 0, KEYS, false);
+        for (int run = 0; run < 120; run++) {
+            if (run % 5 == 0) {
+                kv_view_unref(old);
+                old = kv_view_ref(w->view);
+            }
+            random_run(w);
+            cr_assert_eq(kv_compact_step(w->store, 500, &done), OK);
+            random_visit(w, old);
+            random_visit(w, w->view);
+        }
+        kv_view_unref(old);
+        world_free(w);
+    }
+}
+
+Test(kv_visit, the_head_of_a_queue_is_found_without_passing_its_tombstones_again)
+{
+    struct world *w = world_new(1);
+
+    write_run(w, 0, KEYS - 100, false);
+    write_run(w, 0, KEYS - 200, true);
+    cr_expect_gt(expect_visit(w, w->view, kv_view_revision(w->view), 0, KEYS, 1, false), KEYS - 200);
+    for (int i = 0; i < 100; i++) {
+        write_run(w, KEYS - 100 + i, KEYS - 99 + i, false);
+        write_run(w, KEYS - 200 + i, KEYS - 199 + i, true);
+        cr_assert_lt(expect_visit(w, w->view, kv_view_revision(w->view), 0, KEYS, 1, false), 600, "item %d", i);
+    }
+    world_free(w);
+}
+
+Test(kv_visit, the_last_key_is_found_without_scanning_the_range)
+{
+    struct world *w = world_new(1);
+
+    write_run(w, 0, KEYS, false);
+    cr_expect_lt(expect_visit(w, w->view, 2, 0, KEYS, 1, true), KEYS / 2);
+    world_free(w);
+}
+
+struct changes {
+    struct world *world;
+    int count;
+};
+
+static void note_change(void *ctx, const struct kv_change *c)
+{
+    struct changes *found = ctx;
+
+    cr_assert_eq(found->world->mod[c->main][number_of(c->key)], c->tombstone ? -c->main : c->main);
+    found->count++;
+}
+
+Test(kv_visit, changes_by_key_are_those_of_the_range_or_are_refused)
+{
+    struct world *w = world_new(2);
+    char lower[KEY_BYTES], upper[KEY_BYTES];
+    struct changes found = {w, 0};
+    struct kv_changes q = {.records = 8000, .each = note_change, .ctx = &found};
+
+    write_run(w, 0, KEYS, false);
+    for (int run = 0; run < 200; run++)
+        write_run(w, below(w, 50), 50 + below(w, 50), below(w, 3) == 0);
+    for (int n = 0; n < 100; n++) {
+        const int from = below(w, 110), to = from + 1 + below(w, 20);
+        int expected = found.count = 0;
+
+        q.range = (struct kv_range){key_of(w, from, lower), to == from + 1 ? (struct bytes){0} : key_of(w, to, upper)};
+        q.from = 1 + below(w, kv_view_revision(w->view));
+        q.to = q.from + below(w, kv_view_revision(w->view) - q.from + 1);
+        for (int64_t rev = q.from; rev <= q.to; rev++)
+            for (int i = from; i < to; i++)
+                expected += w->mod[rev][i] == rev || w->mod[rev][i] == -rev;
+        cr_assert_eq(kv_view_changes(w->view, &q), OK);
+        cr_assert_eq(found.count, expected);
+    }
+    found.count = 0;
+    q = (struct kv_changes){{key_of(w, 0, lower), key_of(w, 100, upper)}, 1, 100, 200, note_change, &found};
+    cr_expect_eq(kv_view_changes(w->view, &q), ERR_TOO_LARGE);
+    cr_expect_eq(found.count, 0);
+    world_free(w);
+}
