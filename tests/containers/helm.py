@@ -383,6 +383,14 @@ def the_api_server_accepts_every_option():
 
 
 @test
+def only_a_new_release_compacts_at_the_quota_by_default():
+    for options, wanted in (([], True), (["--is-upgrade"], False), (["--set=autoCompactionAtQuota=false"], False),
+                            (["--is-upgrade", "--set=autoCompactionAtQuota=true"], True)):
+        rendered = run("helm", "template", "orlop", CHART, "--kube-version=1.36.0", *options)
+        expect_equal("ETCD_AUTO_COMPACTION_AT_QUOTA" in rendered, wanted, f"the setting with {options}")
+
+
+@test
 def bad_values_are_refused():
     done = attempt("helm", "template", "orlop", f"{CHART}-restore", "--kube-version=1.36.0")
     expect("with the suffix -restore" in done.stderr, f"the restore could replace the cluster's release: {done.stderr}")

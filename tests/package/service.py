@@ -26,7 +26,12 @@ def an_upgrade_and_a_purge_keep_the_data():
     server = m.start()
     m.etcdctl("put", "k", "before the upgrade")
 
+    drop_in = m.path("/etc/systemd/system/orlop.service.d/10-new-installation.conf")
+    expect("ETCD_AUTO_COMPACTION_AT_QUOTA=true" in drop_in.read_text(), "a new installation does not compact at the quota")
+    drop_in.rename(drop_in.with_suffix(".off"))
     m.install([newer(package) for package in packages()])
+    expect(not drop_in.exists(), "an upgrade turns on a default of new installations")
+    drop_in.with_suffix(".off").rename(drop_in)
     server.stop()
     server = m.start()
     expect("before the upgrade" in m.etcdctl("get", "k"), "the upgraded server has lost a key")
@@ -36,6 +41,7 @@ def an_upgrade_and_a_purge_keep_the_data():
     output = m.run("dpkg", "--no-triggers", "-P", *[package.name.split("_")[0] for package in packages()])
     for left in "/usr/bin/orlop", UNIT, DEFAULTS, "/usr/include/orlop.h", "/usr/lib/python3/dist-packages/orlop", "/usr/libexec/orlop":
         expect(not m.path(left).exists(), f"{left} is left behind")
+    expect(not drop_in.parent.exists(), "the drop-in is left behind")
     expect(m.path("/var/lib/orlop/data/member").is_dir() and "/var/lib/orlop" in output, "a purge must keep the data, and say so")
 
 

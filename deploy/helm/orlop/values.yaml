@@ -13,6 +13,8 @@ clusterDomain: cluster.local
 clusterToken: ""
 # History to keep. Use "0" if the client compacts, as kube-apiserver does.
 autoCompactionRetention: 24h
+# Compact sooner when the quota is nearly reached. Default: true for a new release; an upgrade keeps what the release has.
+autoCompactionAtQuota: null
 extraArgs: []
 extraEnv: []
 

@@ -118,3 +118,15 @@ tls.enabled={{ .Values.tls.enabled }} clusterDomain={{ .Values.clusterDomain }} 
 {{- end }}
 
 {{- define "orlop.storage" }}storage.size={{ .Values.storage.size }} storage.className={{ .Values.storage.className }}{{ end }}
+
+{{- /* The value if it is set, else what the running release has, else whether this is an installation. */}}
+{{- define "orlop.compactsAtQuota" -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "orlop.name" .) -}}
+{{- if kindIs "bool" .Values.autoCompactionAtQuota -}}
+{{- .Values.autoCompactionAtQuota -}}
+{{- else if $running -}}
+{{- dig "metadata" "annotations" "orlop/auto-compaction-at-quota" "false" $running -}}
+{{- else -}}
+{{- .Release.IsInstall -}}
+{{- end -}}
+{{- end }}

@@ -11,6 +11,7 @@ metadata:
     orlop/members: {{ quote .Values.replicas }}
     orlop/identity: {{ include "orlop.identity" . | quote }}
     orlop/storage: {{ include "orlop.storage" . | quote }}
+    orlop/auto-compaction-at-quota: {{ include "orlop.compactsAtQuota" . | quote }}
 spec:
   replicas: {{ if .Values.stopped }}0{{ else }}{{ .Values.replicas }}{{ end }}
   serviceName: {{ $name }}-peers
@@ -87,6 +88,10 @@ spec:
             # The chart orlop-restore keeps a message here until it has succeeded. orlop prints the invalid value, and exits.
             - name: ETCD_INITIAL_CLUSTER_STATE
               valueFrom: {configMapKeyRef: {name: {{ $name }}-restore, key: unfinished, optional: true}}
+            {{- if eq (include "orlop.compactsAtQuota" .) "true" }}
+            # Not a flag, because an image of an older release would refuse it.
+            - {name: ETCD_AUTO_COMPACTION_AT_QUOTA, value: "true"}
+            {{- end }}
             - name: ETCDCTL_ENDPOINTS
               value: {{ $scheme }}://$(POD_NAME).{{ $domain }}:2379
             {{- include "orlop.clientEnv" . | indent 12 }}
