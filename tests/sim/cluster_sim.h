@@ -589,6 +589,7 @@ void cs_format_send_db(void *ctx, uint64_t to_id, uint64_t ask_id, struct kv_vie
 
 /* cluster_sim_quota.c */
 bool cs_quota_compacts(const struct cs *s); /* --auto-compaction-at-quota */
+bool cs_quota_operator_intervenes(struct cs *s);
 bool cs_quota_operator_acts(struct cs *s, const struct cluster_info *c);
 struct bytes cs_quota_alarm_request(struct cs *s, const struct cluster_info *c, struct arena *arena);
 void cs_quota_alarm_entry(struct cs *s, const Etcdserverpb__AlarmRequest *q, bool by_quota);

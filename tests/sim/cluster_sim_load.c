@@ -632,6 +632,8 @@ static enum cs_op_kind draw_kind(struct cs_client *c)
         return CS_OP_RENEW;
     if (s->now_us < s->led_us + CS_ELECTION_MS * 1000 / 2 && roll >= 70 && s->lease_count < CS_LEASES_MAX)
         return CS_OP_GRANT;
+    if (cs_quota_operator_intervenes(s))
+        return CS_OP_DISARM;
     if (c->no_space && draw(s, 3) == 0) { /* as an operator would: first make room, then go on */
         c->no_space = draw(s, 2) == 0;
         return c->no_space || !cs_quota_operator_acts(s, node_cluster(member_of(c)->node)) ? CS_OP_COMPACT

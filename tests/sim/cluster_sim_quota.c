@@ -1,12 +1,14 @@
 /* The quota: its alarm clears itself, an operator's alarm stays, and history makes room only near the quota. */
 #include <inttypes.h>
 
+#include "base/min.h"
 #include "server/node/node_alarms.h"
 #include "tests/sim/cluster_sim.h"
 
 enum {
     OPERATOR_WAITS_US = (NOSPACE_CLEARS_AFTER_MS + 3000) * 1000, /* before an operator's alarm is disarmed */
-    CLEARED_WITHIN_US = 2 * NOSPACE_CLEARS_AFTER_MS * 1000,
+    CLEAR_DUE_US = NOSPACE_CLEARS_AFTER_MS * 1100,               /* by a clock that may be slow */
+    OVERDUE_US_MAX = 500000,
     TURN_US_MAX = 100000, /* that counts between two turns: a longer gap is a pause */
 };
 
@@ -15,10 +17,11 @@ bool cs_quota_compacts(const struct cs *s)
     return s->options.quota_bytes != 0 && s->options.quota_bytes % 3 == 0;
 }
 
-/* Otherwise clients disarm every alarm as soon as they meet it. */
-static bool is_unattended(const struct cs *s)
+enum operator_kind { DISARMS_AT_ONCE, SETS_ALARMS, IS_AWAY, OPERATOR_KINDS };
+
+static enum operator_kind operator_of(const struct cs *s)
 {
-    return s->options.quota_bytes % 4 != 0;
+    return (enum operator_kind)(s->options.quota_bytes / 3 % OPERATOR_KINDS);
 }
 
 /* --- the operator ----------------------------------------------------------------------------- */
@@ -31,23 +34,29 @@ static const struct alarm *find_alarm(const struct cluster_info *c, bool by_quot
     return NULL;
 }
 
-bool cs_quota_operator_acts(struct cs *s, const struct cluster_info *c)
+/* The first alarm, while the quota still has room. */
+bool cs_quota_operator_intervenes(struct cs *s)
 {
-    if (!is_unattended(s))
-        return true;
-    if (find_alarm(c, false) != NULL)
-        return s->now_us > s->model.operator_alarm_us + OPERATOR_WAITS_US;
-    return tape_draw(&s->tape, TAPE_LOAD, 200) == 199;
+    return operator_of(s) == SETS_ALARMS && s->model.operator_alarm_us == 0 && tape_draw(&s->tape, TAPE_LOAD, 50) == 49;
 }
 
-/* Where alarms are unattended, the operator sets one, under the ID of the quota's if there is one, and disarms it later. */
+bool cs_quota_operator_acts(struct cs *s, const struct cluster_info *c)
+{
+    if (operator_of(s) != SETS_ALARMS)
+        return operator_of(s) == DISARMS_AT_ONCE;
+    if (find_alarm(c, false) != NULL)
+        return s->now_us > s->model.operator_alarm_us + OPERATOR_WAITS_US;
+    return tape_draw(&s->tape, TAPE_LOAD, 4) == 3;
+}
+
+/* An operator who sets an alarm uses the ID of the quota's, if there is one. */
 struct bytes cs_quota_alarm_request(struct cs *s, const struct cluster_info *c, struct arena *arena)
 {
     Etcdserverpb__AlarmRequest q = ETCDSERVERPB__ALARM_REQUEST__INIT;
     const struct alarm *own = find_alarm(c, false), *alarm = own != NULL ? own : find_alarm(c, true);
 
-    q.action = is_unattended(s) && own == NULL ? ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE
-                                               : ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
+    q.action = operator_of(s) == SETS_ALARMS && own == NULL ? ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE
+                                                            : ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
     q.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
     q.memberid = alarm == NULL ? 1 : alarm->member_id;
     return pb_encode_arena(&q.base, arena);
@@ -112,24 +121,30 @@ void cs_quota_compare(const struct cs_member *m, const struct cs_commit *commit)
              commit->alarms, commit->quota_alarms);
 }
 
-/* Only time counts in which the member leads, runs, and has applied its whole log. */
+static bool leads_with_room(const struct cs_member *m, const struct raft_status *raft)
+{
+    return raft->role == RAFT_LEADER && raft->transferee == 0 && node_is_ready(m->node) &&
+           node_term(m->node) == raft->term &&
+           kv_view_db_bytes(node_view(m->node)) < m->sim->options.quota_bytes / 8 * 7;
+}
+
+/* Only time counts in which the member runs; and once the alarm is due, only that in which its whole log is applied. */
 void cs_quota_turn(struct cs_member *m)
 {
     struct cs *s = m->sim;
     const struct kv_view *view = node_view(m->node);
     const int64_t db_bytes = kv_view_db_bytes(view), live_bytes = kv_view_db_bytes_in_use(view);
-    const uint64_t gap_us = s->now_us - m->quota.turn_us;
+    const uint64_t gap_us = min_u64(s->now_us - m->quota.turn_us, TURN_US_MAX);
     struct raft_status raft;
 
     s->model.db_bytes_max = db_bytes > s->model.db_bytes_max ? db_bytes : s->model.db_bytes_max;
     s->model.live_bytes_max = live_bytes > s->model.live_bytes_max ? live_bytes : s->model.live_bytes_max;
     m->quota.turn_us = s->now_us;
     node_raft_status(m->node, &raft);
-    if (raft.role != RAFT_LEADER || raft.transferee != 0 || !node_is_ready(m->node) ||
-        db_bytes > s->options.quota_bytes / 2 || find_alarm(node_cluster(m->node), true) == NULL)
+    if (!leads_with_room(m, &raft) || find_alarm(node_cluster(m->node), true) == NULL)
         m->quota.room_us = 0;
-    else if (kv_view_applied_index(view) == raft.last_index)
-        m->quota.room_us += gap_us < TURN_US_MAX ? gap_us : TURN_US_MAX;
-    CS_CHECK(s, "LV quota", m->quota.room_us < CLEARED_WITHIN_US, "%s leaves the alarm although the quota has room",
-             m->name);
+    else if (m->quota.room_us < CLEAR_DUE_US || kv_view_applied_index(view) == raft.last_index)
+        m->quota.room_us += gap_us;
+    CS_CHECK(s, "LV quota", m->quota.room_us < CLEAR_DUE_US + OVERDUE_US_MAX,
+             "%s leaves the alarm although the quota has room", m->name);
 }

@@ -125,6 +125,7 @@ var alone = []test{
 	{"k3s-http", testK3sHTTP, true},
 	{"k3s-https", testK3sHTTPS, true},
 	{"from-kine", testFromKine, true},
+	{"full-quota", testFullQuota, true},
 }
 
 // Six tests at a time keep two cores busy: most of a test is waiting for a controller.
