@@ -19,6 +19,8 @@
     X(VOTE_NOT_WRITTEN, "a vote at an unchanged term is not written")                                                  \
     X(SENT_BEFORE_SYNC, "votes and terms leave before they are durable")                                               \
     X(ACK_BEFORE_SYNC, "entries are acknowledged before they are durable")                                             \
+    X(CAMPAIGN_UNSYNCED, "a candidate names a log that is not durable")                                                \
+    X(LEADS_BEFORE_SYNC, "a candidate leads before its own vote is durable")                                           \
     X(OWN_UNSYNCED, "the leader counts its own entries before they are durable")                                       \
     X(APPLY_NOT_DURABLE, "committed entries are applied before they are durable")                                      \
     X(COMMIT_OLDER_TERM, "an entry of an older term commits by counting")                                              \
@@ -154,10 +156,24 @@
     X(RESTORE_FALLS_BACK, "a member that cannot read its backup target proposes an empty cluster")                     \
     X(JOIN_WAITS_SILENTLY, "a member that waits gives no reason")
 
+/* Those that are safe but stop a cluster, for the liveness mode of cluster_sim. */
+#define LIVENESS_MUTANTS(X)                                                                                            \
+    X(PAUSE_COUNTS, "time in which a member did not run counts against its peers")                                     \
+    X(VOTE_REQUEST_HELD, "a candidate asks for votes only after its own fsync")                                        \
+    X(POLLS_WHILE_SYNCING, "a member takes part in polls while its vote is being written")                             \
+    X(LATE_VOTES_DROPPED, "a candidate that times out ignores the votes that come later")                              \
+    X(CAMPAIGN_WITHOUT_POLL, "without pre-vote, every timeout begins a new term")                                      \
+    X(YIELDS_TO_ANYBODY, "a leader with a slow disk hands over although the others are as slow")                       \
+    X(STALLED_LEADER_STAYS, "a leader with a hung disk keeps the lead")                                                \
+    X(BACKLOG_NOT_READ, "entries that left memory during a snapshot transfer are not sent")                            \
+    X(BACKLOG_NOT_HELD, "the WAL is trimmed during a snapshot transfer")                                               \
+    X(LATE_PUBLISH_IGNORED, "a member becomes ready only if its first write takes less than the request timeout")      \
+    X(MATCH_NEVER_LOWERED, "the leader insists on entries that a follower has acknowledged and lost")
+
 enum mutant {
     MUTANT_NONE,
 #define MUTANT_ENUM(name, text) MUTANT_##name,
-    RAFT_MUTANTS(MUTANT_ENUM) MEMBER_MUTANTS(MUTANT_ENUM) JOIN_MUTANTS(MUTANT_ENUM)
+    RAFT_MUTANTS(MUTANT_ENUM) MEMBER_MUTANTS(MUTANT_ENUM) JOIN_MUTANTS(MUTANT_ENUM) LIVENESS_MUTANTS(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 

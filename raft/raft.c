@@ -20,6 +20,7 @@
 
 static void on_persisted(struct raft *r, uint64_t number)
 {
+    const bool vote_was_pending = raft_vote_pending(r);
     size_t done = 0;
 
     assert(number <= r->write_number);
@@ -31,8 +32,10 @@ static void on_persisted(struct raft *r, uint64_t number)
         done++;
     }
     r->write_count -= done;
-    if (done > 0)
+    if (done > 0) {
         memmove(r->writes, r->writes + done, r->write_count * sizeof *r->writes);
+        r->waiting_since_ms = r->run_ms;
+    }
     /* What was promised to commit by its own sync has been applied, whatever the configuration
      * became meanwhile. */
     if (r->promised > r->commit && r->persisted > r->commit && !MUTANT(PROMISE_FORGOTTEN))
@@ -40,7 +43,8 @@ static void on_persisted(struct raft *r, uint64_t number)
     raft_commit_by_quorum(r);
     trace(r->tracer, "persisted write %" PRIu64 " -> log %" PRIu64 ", commit %" PRIu64, number, r->persisted,
           r->commit);
-    raft_poll(r); /* our own vote may be durable now */
+    if (vote_was_pending && !raft_vote_pending(r))
+        raft_on_vote_durable(r);
 }
 
 static void on_applied(struct raft *r, uint64_t index)
@@ -58,6 +62,8 @@ static err_t on_event(struct raft *r, const struct raft_event *e)
     switch (e->type) {
     case RAFT_TIMEOUT:
         raft_on_timeout(r);
+        return OK;
+    case RAFT_TICK:
         return OK;
     case RAFT_RECEIVE:
         raft_on_receive(r, e->message);
@@ -97,6 +103,9 @@ static err_t on_event(struct raft *r, const struct raft_event *e)
     case RAFT_PEER_DOWN:
         raft_on_peer_down(r, e->peer);
         return OK;
+    case RAFT_LOADED:
+        raft_on_loaded(r, e->loaded.term, &e->loaded.entries);
+        return OK;
     }
     assert(false && "an event that exists");
     return OK;
@@ -110,6 +119,8 @@ static void push_write(struct raft *r, struct raft_ready *ready)
         r->write_cap = r->write_cap == 0 ? 16 : r->write_cap * 2;
         r->writes = mem_realloc_array(r->writes, r->write_cap, sizeof *r->writes);
     }
+    if (r->write_count == 0)
+        r->waiting_since_ms = r->run_ms;
     ready->write_number = ++r->write_number;
     r->writes[r->write_count++] = (struct write){ready->write_number, raft_tail_last(r)};
 }
@@ -186,13 +197,23 @@ static void fill_reads(struct raft *r, struct raft_ready *ready)
     ready->read_count = r->read_count;
 }
 
+static void advance_clocks(struct raft *r, uint64_t now_ms)
+{
+    const uint64_t gap_max = MUTANT(PAUSE_COUNTS) ? UINT64_MAX : (uint64_t)STEP_GAP_HEARTBEATS * r->heartbeat_ms;
+
+    if (now_ms <= r->now_ms)
+        return;
+    r->run_ms += min_u64(now_ms - r->now_ms, gap_max);
+    r->now_ms = now_ms;
+}
+
 err_t raft_step(struct raft *r, const struct raft_event *event, struct raft_ready *ready)
 {
     struct raft_ready out = {0};
     err_t err;
 
-    if (event->now_ms > r->now_ms)
-        r->now_ms = event->now_ms;
+    advance_clocks(r, event->now_ms);
+    r->notice = (struct raft_notice){0};
     r->read_count = 0;
     r->round_started = false;
     err = on_event(r, event);
@@ -203,10 +224,14 @@ err_t raft_step(struct raft *r, const struct raft_event *event, struct raft_read
     fill_apply(r, &out); /* first: it closes the gap that keeps fill_write() from the quick way */
     fill_write(r, &out);
     fill_reads(r, &out);
+    raft_stall_step(r);
     raft_replicate(r);
     raft_send_ack(r);
     raft_release_messages(r, &out.messages);
     raft_tail_drop(r);
+    out.load = r->load_due ? &r->load : NULL;
+    r->load_due = false;
+    out.notice = r->notice;
     out.deadline_ms = raft_deadline_ms(r);
     if (r->note_at_ms != 0 && r->note_at_ms < out.deadline_ms)
         out.deadline_ms = r->note_at_ms;
@@ -312,6 +337,7 @@ void raft_status(const struct raft *r, struct raft_status *out)
         .confirmed_ms = !leads               ? 0
                         : raft_sole_voter(r) ? r->now_ms
                                              : r->confirmed_ms,
+        .hold_index = raft_backlog_hold_index(r),
         .early_campaigns = r->early_campaigns,
         .term_committed = leads && r->commit >= r->term_start,
     };

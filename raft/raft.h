@@ -19,7 +19,10 @@
  * Everything in `messages` may leave at once: a message that speaks of a term, a vote or entries
  * that are not durable yet stays inside until RAFT_PERSISTED says so. So appends of a leader travel
  * while its own sync runs, heartbeats never wait for the disk, and a vote or an acknowledgement
- * never leaves before its sync.
+ * never leaves before its sync. A request for votes promises nothing, and leaves at once.
+ *
+ * Time. Election timers count only time in which this member ran. Raft asks for a step at least
+ * every two heartbeat intervals, and a longer gap between two steps counts as that much.
  *
  * A sole voter commits by its own sync. So that no thread has to come back here between the sync
  * and the apply, `commit_on_persist` names the index that the write in this ready commits the
@@ -51,8 +54,8 @@
  * know soon goes to all of them (RAFT_SPREAD).
  *
  * The tail of the log stays in memory for followers (`keep_entries`, `keep_bytes`); one further
- * behind gets a snapshot. While that is on its way a leader keeps what comes behind it, up to four
- * times `keep_bytes`: else the follower would need the next one as soon as it has this one. */
+ * behind gets a snapshot. The entries written during that transfer may not fit in memory, so the
+ * caller keeps them on disk (`hold_index`) and reads them back on request (`load`). */
 #ifndef ORLOP_RAFT_RAFT_H
 #define ORLOP_RAFT_RAFT_H
 
@@ -178,6 +181,7 @@ struct raft_proposal {
 struct raft_event {
     enum {
         RAFT_TIMEOUT, /* the deadline of the last ready passed */
+        RAFT_TICK,    /* instead, while the member runs but must stay silent: no timer fires */
         /* a message of another member. Hostile until looked at; dropped when it makes no sense. For
          * a RAFT_MSG_SNAP the caller holds the whole, verified snapshot, and answers ready.restore
          * with it */
@@ -207,6 +211,7 @@ struct raft_event {
         RAFT_UNREACHABLE,     /* a message to `peer` was lost */
         RAFT_SNAPSHOT_STATUS, /* the snapshot for `peer` arrived (`ok`) or not */
         RAFT_PEER_DOWN,       /* the process of `peer` seems to have exited; may be false */
+        RAFT_LOADED,          /* the result of ready.load; exactly one for each */
     } type;
     uint64_t now_ms; /* monotonic; the only clock raft knows */
     union {
@@ -225,11 +230,33 @@ struct raft_event {
             uint64_t peer;
             bool ok;
         };
+        struct {
+            uint64_t term;               /* of the entry `after`; 0: the log on disk no longer reaches back so far */
+            struct raft_entries entries; /* borrowed */
+        } loaded;
     };
 };
 
 struct raft_read {
     uint64_t id, index; /* serve once `index` is applied */
+};
+
+/* Read the entries in (after, last] from the log on disk: at most bytes_max of data, but at least one
+ * entry unless `last` equals `after`. All of them are committed and durable. */
+struct raft_load {
+    uint64_t after, last;
+    size_t bytes_max;
+};
+
+/* Something that an operator should know. */
+struct raft_notice {
+    enum {
+        RAFT_NOTICE_NONE,
+        RAFT_NOTICE_STALLED,           /* this leader's disk is stalled, so it hands over to `peer` */
+        RAFT_NOTICE_PEER_LOST_ENTRIES, /* `peer` no longer has `index`, which it had acknowledged */
+        RAFT_NOTICE_LOST_ENTRIES,      /* the same of this member; `peer` is the leader */
+    } kind;
+    uint64_t peer, index;
 };
 
 /* Duties of one step. The caller owns what is in `append`, `apply` and `messages`; `reads` is
@@ -250,6 +277,8 @@ struct raft_ready {
     struct raft_entries apply;     /* 2. committed and durable here, in order, each once */
     const struct raft_read *reads; /* 3. */
     size_t read_count;
+    const struct raft_load *load; /* NULL: none. Borrowed until the next step */
+    struct raft_notice notice;
     uint64_t deadline_ms; /* 4. send RAFT_TIMEOUT at or after this time; UINT64_MAX: never */
 };
 
@@ -262,6 +291,7 @@ struct raft_status {
      * step. 0: not in this term. Whoever needs to know that it still leads compares this with a
      * fresh clock and RAFT_EXCLUSIVE_MS. */
     uint64_t confirmed_ms;
+    uint64_t hold_index;      /* keep the log on disk from this entry on, for a follower; UINT64_MAX: no need */
     uint64_t early_campaigns; /* started before the election timeout, since raft_open() */
     bool term_committed;      /* leader: an entry of its own term is committed */
 };
@@ -285,6 +315,8 @@ MUST_CHECK err_t raft_step(struct raft *r, const struct raft_event *event, struc
 void raft_status(const struct raft *r, struct raft_status *out);
 bool raft_peer_status(const struct raft *r, uint64_t peer,
                       struct raft_peer_status *out); /* false: not leader, or unknown */
+/* The voter that a leader has heard lately and that holds most of its log; 0: none, or not leader. */
+uint64_t raft_successor(const struct raft *r);
 /* 0: unknown (below the kept tail, or beyond the end) */
 uint64_t raft_term_at(const struct raft *r, uint64_t index);
 void raft_check(const struct raft *r);

@@ -12,7 +12,15 @@
  * others with a high term (#6624); the lease (a leader was heard within an election timeout) keeps
  * one that cannot hear the leader from deposing it; a hand-over of the lead overrides the lease
  * (#5809), and so does an early election (raft_failover.c).
- * Our own vote counts once it is durable, like anybody else's. */
+ *
+ * An election takes one fsync on a quorum, and must end however long that is. No timeout is
+ * adapted to the disks. Instead, no new term begins until a quorum has finished with the last one:
+ *
+ *   1. A candidate asks for votes while its own vote is being written, so that others do not
+ *      campaign for the same term meanwhile. It leads only once its own vote is durable.
+ *   2. A member whose term or vote is being written neither campaigns nor answers a pre-vote.
+ *   3. A candidate that times out polls for the next term, and still counts the votes of this one.
+ *   4. A member that knows no leader polls first, also where pre-vote is off. */
 #include "raft/raft_private.h"
 
 static const char campaign_transfer[16] = "CampaignTransfer"; /* on the wire without an end */
@@ -28,13 +36,18 @@ bool raft_is_transfer(const struct raft_message *m)
 static void draw_timeout(struct raft *r)
 {
     r->election_timeout_ms = r->election_ms + prng_below(&r->prng, r->election_ms);
-    r->election_at_ms = r->now_ms + r->election_timeout_ms;
+    r->election_at_ms = r->run_ms + r->election_timeout_ms;
 }
 
-void raft_clear_votes(struct raft *r)
+bool raft_vote_pending(const struct raft *r)
+{
+    return r->term != r->written.term || r->vote != r->written.vote || r->vote_write > r->persisted_number;
+}
+
+void raft_clear_pre_votes(struct raft *r)
 {
     for (size_t i = 0; i < r->peer_count; i++)
-        r->peers[i].vote = VOTE_NONE;
+        r->peers[i].pre_vote = VOTE_NONE;
 }
 
 static void set_term(struct raft *r, uint64_t term)
@@ -55,7 +68,8 @@ static void set_vote(struct raft *r, uint64_t id)
 
 static void leave_role(struct raft *r)
 {
-    raft_clear_votes(r);
+    for (size_t i = 0; i < r->peer_count; i++)
+        r->peers[i].vote = r->peers[i].pre_vote = VOTE_NONE;
     raft_failover_end(r);
     raft_drop_reads(r);
     r->transferee = 0;
@@ -85,14 +99,14 @@ void raft_heard_leader(struct raft *r)
 {
     if (!MUTANT(SUSPICION_KEPT))
         raft_failover_end(r);
-    r->heard_ms = r->now_ms;
-    r->election_at_ms = r->now_ms + r->election_timeout_ms;
+    r->heard_ms = r->run_ms;
+    r->election_at_ms = r->run_ms + r->election_timeout_ms;
 }
 
 /* #6286: only while a leader is known. A leader keeps its own until it steps down. */
 bool raft_in_lease(const struct raft *r)
 {
-    return r->role == RAFT_LEADER || (r->leader != 0 && r->now_ms - r->heard_ms < r->election_ms);
+    return r->role == RAFT_LEADER || (r->leader != 0 && r->run_ms - r->heard_ms < r->election_ms);
 }
 
 static void become_leader(struct raft *r)
@@ -111,7 +125,8 @@ static void become_leader(struct raft *r)
     r->term_start = raft_tail_last(r);
     r->confirmed_round = r->round;
     r->heartbeat_at_ms = r->now_ms + r->heartbeat_ms;
-    r->quorum_at_ms = r->now_ms + r->election_ms;
+    r->quorum_at_ms = r->run_ms + r->election_ms;
+    r->stall = (struct stall){0};
 }
 
 /* --- campaigns --- */
@@ -125,7 +140,7 @@ static bool conf_change_unapplied(const struct raft *r)
     return false;
 }
 
-bool raft_may_campaign(const struct raft *r)
+static bool is_eligible(const struct raft *r)
 {
     if (r->never_campaign || (!raft_conf_votes(&r->conf, r->id) && !MUTANT(LEARNER_CAMPAIGNS)))
         return false;
@@ -138,6 +153,20 @@ bool raft_may_campaign(const struct raft *r)
         return false;
     }
     return r->term < RAFT_NUMBER_MAX;
+}
+
+/* A request for votes leaves before its term is durable. After a crash the member may ask again for
+ * that term and get the votes of the first request, so the log that it named must have been durable. */
+bool raft_may_campaign(const struct raft *r)
+{
+    if (!is_eligible(r))
+        return false;
+    if ((r->persisted < raft_tail_last(r) && !MUTANT(CAMPAIGN_UNSYNCED)) ||
+        (raft_vote_pending(r) && !MUTANT(POLLS_WHILE_SYNCING))) {
+        trace(r->tracer, "campaign: a write is not durable -> wait");
+        return false;
+    }
+    return raft_tail_last(r) >= r->lost_index;
 }
 
 void raft_ask_for_vote(struct raft *r, enum raft_message_type type, uint64_t to, uint64_t term)
@@ -171,6 +200,14 @@ static void become_pre_candidate(struct raft *r)
     ask_for_votes(r, RAFT_MSG_PRE_VOTE, r->term + 1);
 }
 
+static void poll_as_candidate(struct raft *r)
+{
+    raft_clear_pre_votes(r);
+    draw_timeout(r);
+    trace(r->tracer, "timeout -> still candidate at term %" PRIu64 ", poll for the next", r->term);
+    ask_for_votes(r, RAFT_MSG_PRE_VOTE, r->term + 1);
+}
+
 static void become_candidate(struct raft *r, bool transfer)
 {
     set_term(r, r->term + 1);
@@ -188,7 +225,7 @@ static void become_candidate(struct raft *r, bool transfer)
  * synced first. */
 void raft_maybe_campaign(struct raft *r)
 {
-    if (!r->started || r->role == RAFT_LEADER || !raft_sole_voter(r) || !raft_may_campaign(r))
+    if (!r->started || r->role == RAFT_LEADER || !raft_sole_voter(r) || !is_eligible(r))
         return;
     set_term(r, r->term + 1);
     set_vote(r, r->id);
@@ -199,48 +236,44 @@ void raft_maybe_campaign(struct raft *r)
 
 static bool counts_pre_votes(const struct raft *r)
 {
-    return r->role == RAFT_PRE_CANDIDATE || r->failover.polling;
+    return r->role == RAFT_PRE_CANDIDATE || r->role == RAFT_CANDIDATE || r->failover.polling;
 }
 
-/* The write of the vote may still be under way; the vote of a step that is not written yet has no
- * number. */
-static bool own_vote_counts(const struct raft *r)
+/* This member's own vote is always a yes. */
+static bool quorum_says(const struct raft *r, bool pre, enum vote answer)
 {
-    if (counts_pre_votes(r))
-        return true;
-    return r->term == r->written.term && r->vote == r->written.vote && r->vote_write <= r->persisted_number;
+    size_t count = answer == VOTE_GRANTED;
+
+    for (const struct peer *p = r->peers; p < r->peers + r->peer_count; p++)
+        count += !p->learner && (pre ? p->pre_vote : p->vote) == answer;
+    return count > r->conf.voter_count / 2;
 }
 
 void raft_poll(struct raft *r)
 {
-    size_t granted = 0, refused = 0, quorum = r->conf.voter_count / 2 + 1;
+    const bool candidate = r->role == RAFT_CANDIDATE;
 
-    if ((!counts_pre_votes(r) && r->role != RAFT_CANDIDATE) ||
-        (!raft_conf_votes(&r->conf, r->id) && !MUTANT(LEARNER_CAMPAIGNS)))
+    if (!counts_pre_votes(r) || (!raft_conf_votes(&r->conf, r->id) && !MUTANT(LEARNER_CAMPAIGNS)))
         return;
-    for (size_t i = 0; i < r->peer_count; i++) {
-        const struct peer *p = &r->peers[i];
-
-        if (!p->learner && p->vote == VOTE_GRANTED)
-            granted++;
-        else if (!p->learner && p->vote == VOTE_REFUSED)
-            refused++;
-    }
-    if (own_vote_counts(r))
-        granted++;
-    if (r->failover.polling) {
-        if (granted >= quorum) {
-            r->early_campaigns++;
-            become_candidate(r, false);
-        }
-    } else if (granted >= quorum && r->role == RAFT_PRE_CANDIDATE) {
-        become_candidate(r, false);
-    } else if (granted >= quorum) {
+    if (candidate && quorum_says(r, false, VOTE_GRANTED)) {
+        if (raft_vote_pending(r) && !MUTANT(LEADS_BEFORE_SYNC))
+            return;
         become_leader(r);
-        trace(r->tracer, "%zu votes -> leader at term %" PRIu64 ", no-op %" PRIu64, granted, r->term, r->term_start);
-    } else if (refused >= quorum) {
+        trace(r->tracer, "a quorum of votes -> leader at term %" PRIu64 ", no-op %" PRIu64, r->term, r->term_start);
+    } else if (quorum_says(r, true, VOTE_GRANTED)) {
+        r->early_campaigns += r->failover.polling;
+        become_candidate(r, false);
+    } else if (!r->failover.polling && quorum_says(r, !candidate, VOTE_REFUSED)) {
         raft_become_follower(r, r->term, 0);
     }
+}
+
+/* The vote leaves only now, so its candidate gets a whole timeout from here. */
+void raft_on_vote_durable(struct raft *r)
+{
+    if (r->vote != 0)
+        r->election_at_ms = r->run_ms + r->election_timeout_ms;
+    raft_poll(r);
 }
 
 /* --- votes --- */
@@ -253,9 +286,11 @@ void raft_on_vote(struct raft *r, const struct raft_message *m)
     uint64_t last_term = raft_tail_last_term(r), last = raft_tail_last(r);
     bool up_to_date =
         MUTANT(SHORT_LOG_ELECTED) || m->log_term > last_term || (m->log_term == last_term && m->index >= last);
-    bool grant = may && up_to_date;
+    bool grant = may && up_to_date && m->index >= r->lost_index;
     struct raft_message *out;
 
+    if (pre && raft_vote_pending(r) && !MUTANT(POLLS_WHILE_SYNCING))
+        return;
     trace(r->tracer,
           "%s request from %" PRIx64 " at term %" PRIu64 ": %s(%" PRIu64 "^%" PRIu64 " to %" PRIu64 "^%" PRIu64
           ") -> %s",
@@ -277,14 +312,16 @@ void raft_on_vote_resp(struct raft *r, const struct raft_message *m)
 {
     struct peer *p = raft_peer(r, m->from);
     bool pre = m->type == RAFT_MSG_PRE_VOTE_RESP;
+    enum vote *vote;
 
     if (p == NULL || !(pre ? counts_pre_votes(r) : r->role == RAFT_CANDIDATE))
         return;
     if (m->term != r->term + (pre && !m->reject ? 1 : 0))
         return; /* of another candidacy */
-    if (p->vote != VOTE_NONE)
+    vote = pre ? &p->pre_vote : &p->vote;
+    if (*vote != VOTE_NONE)
         return;
-    p->vote = m->reject ? VOTE_REFUSED : VOTE_GRANTED;
+    *vote = m->reject ? VOTE_REFUSED : VOTE_GRANTED;
     trace(r->tracer, "%s of %" PRIx64 ": %s", pre ? "pre-vote" : "vote", m->from, m->reject ? "no" : "yes");
     raft_poll(r);
 }
@@ -306,7 +343,17 @@ void raft_transfer_progress(struct raft *r, const struct peer *p)
     raft_send(r, RAFT_MSG_TIMEOUT_NOW, p->id);
 }
 
-static void begin_transfer(struct raft *r, uint64_t to)
+uint64_t raft_successor(const struct raft *r)
+{
+    const struct peer *best = NULL;
+
+    for (const struct peer *p = r->peers; p < r->peers + r->peer_count && r->role == RAFT_LEADER; p++)
+        if (!p->learner && p->recent_active && (best == NULL || p->match >= best->match))
+            best = p;
+    return best == NULL ? 0 : best->id;
+}
+
+void raft_begin_transfer(struct raft *r, uint64_t to, uint64_t timeout_ms)
 {
     struct peer *p = raft_peer(r, to);
 
@@ -316,7 +363,7 @@ static void begin_transfer(struct raft *r, uint64_t to)
         raft_abort_transfer(r, "another target");
     trace(r->tracer, "transfer to %" PRIx64 ": match %" PRIu64 " of %" PRIu64, to, p->match, raft_tail_last(r));
     r->transferee = to;
-    r->transfer_until_ms = r->now_ms + r->election_ms;
+    r->transfer_until_ms = r->run_ms + timeout_ms;
     if (p->match == raft_tail_last(r) || MUTANT(TRANSFER_TOO_EARLY))
         raft_transfer_progress(r, p);
     else
@@ -330,7 +377,7 @@ err_t raft_on_transfer(struct raft *r, uint64_t to)
     if (!raft_conf_votes(&r->conf, to))
         return ERR_CONFIG;
     if (r->role == RAFT_LEADER) {
-        begin_transfer(r, to);
+        raft_begin_transfer(r, to, r->election_ms);
         return OK;
     }
     if (r->leader == 0)
@@ -343,7 +390,7 @@ err_t raft_on_transfer(struct raft *r, uint64_t to)
 void raft_on_transfer_leader(struct raft *r, const struct raft_message *m)
 {
     if (r->role == RAFT_LEADER)
-        begin_transfer(r, m->from);
+        raft_begin_transfer(r, m->from, r->election_ms);
     else if (r->leader != 0)
         raft_forward(r, m);
 }
@@ -365,7 +412,7 @@ static uint64_t heard_from(const struct peer *p)
 
 static void check_quorum(struct raft *r)
 {
-    r->quorum_at_ms = r->now_ms + r->election_ms;
+    r->quorum_at_ms = r->run_ms + r->election_ms;
     if (raft_quorum_number(r, 1, heard_from) == 0 && !MUTANT(NO_CHECK_QUORUM)) {
         trace(r->tracer, "no quorum was heard for %" PRIu32 " ms -> step down", r->election_ms);
         raft_become_follower(r, r->term, 0);
@@ -377,11 +424,11 @@ static void check_quorum(struct raft *r)
 
 static void leader_timeout(struct raft *r)
 {
-    if (r->now_ms >= r->quorum_at_ms)
+    if (r->run_ms >= r->quorum_at_ms)
         check_quorum(r);
     if (r->role != RAFT_LEADER)
         return;
-    if (r->transferee != 0 && r->now_ms >= r->transfer_until_ms && !MUTANT(TRANSFER_NEVER_ABORTED))
+    if (r->transferee != 0 && r->run_ms >= r->transfer_until_ms && !MUTANT(TRANSFER_NEVER_ABORTED))
         raft_abort_transfer(r, "it did not take over in time");
     if (r->now_ms >= r->heartbeat_at_ms && !raft_alone(r))
         raft_start_round(r);
@@ -389,7 +436,7 @@ static void leader_timeout(struct raft *r)
 
 static void election_timeout(struct raft *r)
 {
-    if (r->now_ms < r->election_at_ms || raft_sole_voter(r))
+    if (r->run_ms < r->election_at_ms || raft_sole_voter(r))
         return;
     if (!raft_may_campaign(r)) {
         if (!raft_conf_votes(&r->conf, r->id) || r->never_campaign)
@@ -399,10 +446,12 @@ static void election_timeout(struct raft *r)
             draw_timeout(r);
         return;
     }
-    if (r->pre_vote)
-        become_pre_candidate(r);
-    else
+    if (!r->pre_vote && (r->leader != 0 || MUTANT(CAMPAIGN_WITHOUT_POLL)))
         become_candidate(r, false);
+    else if (r->role == RAFT_CANDIDATE && !MUTANT(LATE_VOTES_DROPPED))
+        poll_as_candidate(r);
+    else
+        become_pre_candidate(r);
 }
 
 void raft_on_timeout(struct raft *r)
@@ -422,6 +471,12 @@ void raft_on_timeout(struct raft *r)
     raft_failover_tick(r);
 }
 
+/* When run_ms reaches `at`, if the member keeps running. */
+static uint64_t wake_ms(const struct raft *r, uint64_t at)
+{
+    return r->now_ms + (at <= r->run_ms ? 0 : min_u64(at - r->run_ms, (uint64_t)STEP_GAP_HEARTBEATS * r->heartbeat_ms));
+}
+
 uint64_t raft_deadline_ms(const struct raft *r)
 {
     uint64_t at;
@@ -429,13 +484,14 @@ uint64_t raft_deadline_ms(const struct raft *r)
     if (r->role == RAFT_LEADER ? raft_alone(r) : raft_sole_voter(r))
         return UINT64_MAX; /* nobody to wait for; a sole voter campaigns as soon as it may, without a timer */
     if (r->role == RAFT_LEADER) {
-        at = min_u64(r->heartbeat_at_ms, r->quorum_at_ms);
+        at = min_u64(r->heartbeat_at_ms, wake_ms(r, r->quorum_at_ms));
         for (size_t i = 0; i < r->peer_count; i++)
             if (r->peers[i].news_at_ms != 0)
                 at = min_u64(at, r->peers[i].news_at_ms);
-        return r->transferee != 0 ? min_u64(at, r->transfer_until_ms) : at;
+        return r->transferee != 0 ? min_u64(at, wake_ms(r, r->transfer_until_ms)) : at;
     }
     if (r->leader == 0 && (r->never_campaign || !raft_conf_votes(&r->conf, r->id)))
         return UINT64_MAX;
-    return r->failover.suspects ? min_u64(r->election_at_ms, r->failover.tick_at_ms) : r->election_at_ms;
+    at = wake_ms(r, r->election_at_ms);
+    return r->failover.suspects ? min_u64(at, r->failover.tick_at_ms) : at;
 }

@@ -59,13 +59,13 @@ static bool supports_another(const struct raft *r, uint64_t candidate)
 static void stop_polling(struct raft *r)
 {
     r->failover.polling = false;
-    raft_clear_votes(r);
+    raft_clear_pre_votes(r);
 }
 
 /* Each tick counts anew, because a voter may have heard from the leader since it granted. */
 static void poll_voters(struct raft *r)
 {
-    raft_clear_votes(r);
+    raft_clear_pre_votes(r);
     r->failover.polling = true;
     for (size_t i = 0; i < r->peer_count; i++) {
         const struct peer *p = &r->peers[i];

@@ -114,21 +114,30 @@ void raft_on_app(struct raft *r, const struct raft_message *m)
         acknowledge(r, m->from, last);
 }
 
-/* A commit index beyond our log means that we acknowledged entries and lost them, or that the
- * leader lies: nothing here may believe it. The leader caps it at what we acknowledged. */
+/* Until those entries are back, this member's log cannot tell whether a candidate has all that is committed. */
+static void note_lost(struct raft *r, const struct raft_message *m)
+{
+    trace(r->tracer, "heartbeat commits %" PRIu64 ", log ends at %" PRIu64 " -> reject", m->commit, raft_tail_last(r));
+    if (r->lost_index <= raft_tail_last(r))
+        r->notice = (struct raft_notice){RAFT_NOTICE_LOST_ENTRIES, m->from, m->commit};
+    if (m->commit > r->lost_index)
+        r->lost_index = m->commit;
+}
+
+/* The leader caps the commit index at what we acknowledged. A disk that lies about fsync may have
+ * lost that since, or brought back entries that it replaced. So the index counts only at an entry of
+ * the leader's own term, which proves that the logs match up to there. */
 void raft_on_heartbeat(struct raft *r, const struct raft_message *m)
 {
-    struct raft_message *out;
+    struct raft_message *out = raft_send(r, RAFT_MSG_HEARTBEAT_RESP, m->from);
 
-    if (m->commit > raft_tail_last(r)) {
-        trace(r->tracer, "heartbeat commits %" PRIu64 ", log ends at %" PRIu64 " -> drop", m->commit,
-              raft_tail_last(r));
-        return;
-    }
-    commit_to(r, m->commit);
-    out = raft_send(r, RAFT_MSG_HEARTBEAT_RESP, m->from);
     out->context_len = m->context_len;
     memcpy(out->context, m->context, m->context_len);
+    out->reject = m->commit > raft_tail_last(r); /* etcd and older releases ignore this */
+    if (out->reject)
+        note_lost(r, m);
+    else if (raft_term_at(r, m->commit) == m->term)
+        commit_to(r, m->commit);
 }
 
 static void restore(struct raft *r, const struct raft_snapshot *s)

@@ -4,7 +4,8 @@
  * vote is durable, none may leave: a crash would forget what others have been told. So the outbox
  * of a step is sent at once if that write is done (for a leader it always is: its own vote was
  * durable before it won), else held. What is held for a term that passed meanwhile is dropped:
- * nobody would act on it. Entries are different, see raft_send_ack(). */
+ * nobody would act on it. Entries are different, see raft_send_ack(), and so are requests for
+ * votes, see raft_may_campaign(). */
 #include "raft/raft_private.h"
 
 void raft_message_deinit(struct raft_message *m)
@@ -103,15 +104,24 @@ static struct raft_messages release_held(struct raft *r)
     return out;
 }
 
+static void hold_outbox(struct raft *r)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < r->outbox.count; i++) {
+        if (r->outbox.items[i].type == RAFT_MSG_VOTE && !MUTANT(VOTE_REQUEST_HELD))
+            r->outbox.items[kept++] = r->outbox.items[i];
+        else
+            hold(r, &r->outbox.items[i]);
+    }
+    r->outbox.count = kept;
+}
+
 static void release_messages(struct raft *r, struct raft_messages *out)
 {
+    if (r->vote_write > r->persisted_number && !MUTANT(SENT_BEFORE_SYNC))
+        hold_outbox(r);
     *out = release_held(r);
-    if (r->vote_write > r->persisted_number && !MUTANT(SENT_BEFORE_SYNC)) {
-        for (size_t i = 0; i < r->outbox.count; i++)
-            hold(r, &r->outbox.items[i]);
-        r->outbox.count = 0;
-        return;
-    }
     if (out->items == NULL) { /* the usual case: the array itself goes */
         *out = r->outbox;
         r->outbox = (struct raft_messages){0};

@@ -5,6 +5,8 @@
  *   raft_conf.c       who is a member, quorums
  *   raft_election.c   roles, terms, votes, timers, the hand-over of the lead
  *   raft_failover.c   early elections, when the leader's process seems to have exited
+ *   raft_stall.c      a leader with a stalled disk hands over
+ *   raft_backlog.c    entries from the disk, for a follower that continues from a snapshot
  *   raft_progress.c   how far each follower is; what is on its way to it
  *   raft_replicate.c  leader: proposals, appends, acknowledgements, commit
  *   raft_follow.c     follower: appends, heartbeats, snapshots, its acknowledgement
@@ -49,10 +51,9 @@ enum {
     /* Heartbeats until a snapshot that has failed is tried again: 0, 1, 3, 7, .. 63. Whoever cannot
      * take one, for want of space perhaps, costs a reading of all tables each time. */
     SNAPSHOT_DOUBLINGS_MAX = 6,
-    /* The tail while a snapshot is on its way, and after that, while the follower starts from
-     * it. */
-    HOLD_ELECTIONS = 30,   /* election timeouts */
-    HOLD_BYTES_FACTOR = 4, /* of keep_bytes */
+    /* The most that the time between two steps counts for. A follower that hears its leader never
+     * waits so long, so it is not woken just to count. */
+    STEP_GAP_HEARTBEATS = 2,
     /* How long a commit index may wait for an append to travel with. Clocks tick in whole
      * milliseconds: one to two. */
     NEWS_DELAY_MS = 2,
@@ -75,8 +76,8 @@ enum vote { VOTE_NONE, VOTE_GRANTED, VOTE_REFUSED };
 struct peer {
     uint64_t id;
     bool learner;
-    enum vote vote;   /* in the running candidacy */
-    uint64_t down_ms; /* of the last RAFT_PEER_DOWN; 0: none */
+    enum vote vote, pre_vote; /* in the running candidacy, and the running poll */
+    uint64_t down_ms;         /* of the last RAFT_PEER_DOWN; 0: none */
 
     /* What follows is for a leader. */
     int state; /* RAFT_PROBE, .. */
@@ -93,6 +94,8 @@ struct peer {
     uint64_t pending_snapshot;  /* index of the one on its way; 0: failed */
     uint32_t snapshot_failures; /* one after the other */
     uint64_t snapshot_at_ms;    /* the next one not before */
+    /* Until then (run_ms) it is served from the log on disk, from hold_index on; 0: it is not. */
+    uint64_t hold_until_ms, hold_index;
     uint64_t nudged_ms;
     uint64_t acked_round;
 
@@ -112,6 +115,15 @@ struct failover {  /* of a follower */
     uint64_t supported, supported_until_ms; /* the candidate that got our pre-vote */
 };
 
+struct stall { /* of a leader; times are run_ms */
+    struct timed {
+        uint64_t index, ms;
+    } newest, timing;                   /* entries, and when they were appended */
+    struct timed done;                  /* the last entry that was timed, and how long its commit took */
+    uint64_t slowest_ms, slowest_at_ms; /* of the recent commits */
+    uint64_t retry_at_ms;
+};
+
 struct raft {
     uint64_t id;
     uint32_t heartbeat_ms, election_ms;
@@ -123,6 +135,7 @@ struct raft {
     enum raft_role role;
     bool started; /* the first RAFT_TIMEOUT came */
     uint64_t now_ms;
+    uint64_t run_ms; /* a clock that stands still while the member does */
     uint64_t term, vote, commit, leader;
     struct raft_hard_state written; /* as of the last write handed out */
     struct raft_conf conf;
@@ -142,7 +155,9 @@ struct raft {
     struct write *writes; /* handed out, not yet persisted; ascending */
     size_t write_count, write_cap;
     uint64_t write_number, persisted_number;
-    uint64_t vote_write; /* the write that holds the current term and vote */
+    uint64_t vote_write;       /* the write that holds the current term and vote */
+    uint64_t waiting_since_ms; /* run_ms since which the oldest of `writes` has been the oldest */
+    uint64_t lost_index;       /* committed, acknowledged by this member, and missing after its restart */
     /* when the commit index must go into the log, with or without entries; 0: it is there */
     uint64_t note_at_ms;
 
@@ -154,8 +169,9 @@ struct raft {
     size_t peer_count;
 
     /* Timers. */
-    uint64_t election_timeout_ms; /* drawn anew for each term and role */
-    uint64_t election_at_ms, heard_ms, heartbeat_at_ms, quorum_at_ms, transfer_until_ms;
+    uint64_t election_timeout_ms;                                       /* drawn anew for each term and role */
+    uint64_t election_at_ms, heard_ms, quorum_at_ms, transfer_until_ms; /* run_ms */
+    uint64_t heartbeat_at_ms;
 
     struct failover failover;
     uint64_t early_campaigns;
@@ -164,9 +180,12 @@ struct raft {
     bool transfer_campaign;
 
     /* Leader. */
-    uint64_t hold_until_ms; /* the tail, for a follower that gets a snapshot */
-    uint64_t cut_index;     /* RAFT_CUT */
-    uint64_t term_start;    /* index of the own term's no-op */
+    struct stall stall;
+    struct raft_load load;
+    uint64_t load_peer;  /* whom `load` is for; 0: none is under way */
+    bool load_due;       /* it is not handed out yet */
+    uint64_t cut_index;  /* RAFT_CUT */
+    uint64_t term_start; /* index of the own term's no-op */
     uint64_t pending_conf_index;
     uint64_t transferee;
     uint64_t round, confirmed_round, confirmed_ms;
@@ -184,6 +203,7 @@ struct raft {
     struct raft_read *reads; /* of this step */
     size_t read_count, read_cap;
 
+    struct raft_notice notice;   /* of this step */
     struct raft_messages outbox; /* of this step */
     size_t outbox_cap;
     struct held {
@@ -192,6 +212,11 @@ struct raft {
     } * held;
     size_t held_count, held_cap;
 };
+
+static inline uint64_t raft_max(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
 
 /* --- raft_tail.c --- */
 uint64_t raft_tail_last(const struct raft *r);
@@ -208,9 +233,6 @@ void raft_tail_truncate(struct raft *r, uint64_t index);
 void raft_tail_reset(struct raft *r, uint64_t index, uint64_t term);
 /* Drops from memory what is applied, durable and further behind than followers are served. */
 void raft_tail_drop(struct raft *r);
-/* A snapshot is of use only while the log goes on from it: for HOLD_ELECTIONS from now everything
- * is kept that has room. */
-void raft_tail_hold(struct raft *r);
 void raft_tail_close(struct raft *r);
 /* References to the entries in (after, to], at most `bytes_max` but at least one. */
 struct raft_entries raft_tail_share(const struct raft *r, uint64_t after, uint64_t to, size_t bytes_max);
@@ -236,7 +258,9 @@ void raft_heard_leader(struct raft *r);
 bool raft_in_lease(const struct raft *r);
 void raft_on_timeout(struct raft *r);
 bool raft_may_campaign(const struct raft *r);
-void raft_clear_votes(struct raft *r);
+bool raft_vote_pending(const struct raft *r); /* the current term or vote is not durable yet */
+void raft_on_vote_durable(struct raft *r);
+void raft_clear_pre_votes(struct raft *r);
 void raft_ask_for_vote(struct raft *r, enum raft_message_type type, uint64_t to, uint64_t term);
 void raft_maybe_campaign(struct raft *r); /* as the sole voter */
 void raft_poll(struct raft *r);           /* has the candidacy come to an end? */
@@ -245,6 +269,7 @@ void raft_on_vote_resp(struct raft *r, const struct raft_message *m);
 void raft_on_timeout_now(struct raft *r, const struct raft_message *m);
 err_t raft_on_transfer(struct raft *r, uint64_t peer);
 void raft_on_transfer_leader(struct raft *r, const struct raft_message *m);
+void raft_begin_transfer(struct raft *r, uint64_t to, uint64_t timeout_ms);
 void raft_transfer_progress(struct raft *r, const struct peer *p);
 void raft_abort_transfer(struct raft *r, const char *why);
 uint64_t raft_deadline_ms(const struct raft *r);
@@ -256,6 +281,18 @@ void raft_failover_end(struct raft *r);
 /* Whether to consider a vote or pre-vote request although the leader was heard recently. */
 bool raft_failover_admits(struct raft *r, const struct raft_message *m);
 void raft_failover_support(struct raft *r, uint64_t candidate); /* it got our pre-vote */
+
+/* --- raft_stall.c --- */
+void raft_stall_step(struct raft *r); /* once per step, after its write */
+
+/* --- raft_backlog.c --- */
+void raft_backlog_hold(struct raft *r, struct peer *p);  /* it is about to get a snapshot */
+void raft_backlog_heard(struct raft *r, struct peer *p); /* it has responded */
+uint64_t raft_backlog_hold_index(const struct raft *r);
+/* Whether the entries after `index` can be sent to it, from memory or from the disk. */
+bool raft_backlog_reaches(const struct raft *r, const struct peer *p, uint64_t index);
+void raft_backlog_load(struct raft *r, const struct peer *p, bool empty);
+void raft_on_loaded(struct raft *r, uint64_t term, const struct raft_entries *entries);
 
 /* --- raft_progress.c --- */
 void raft_progress_init(struct peer *p, uint64_t next);
@@ -276,6 +313,8 @@ void raft_on_unreachable(struct raft *r, uint64_t peer);
 void raft_on_snapshot_status(struct raft *r, uint64_t peer, bool ok);
 void raft_commit_by_quorum(struct raft *r);
 void raft_replicate(struct raft *r);
+/* Takes `entries`, which begin at p->next and follow an entry of `log_term`. */
+void raft_send_append(struct raft *r, struct peer *p, uint64_t log_term, struct raft_entries entries);
 /* Somebody on that member waits until it knows that first .. last are committed. */
 void raft_await_commit(struct raft *r, uint64_t member, uint64_t first, uint64_t last);
 

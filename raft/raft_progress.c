@@ -40,6 +40,7 @@ void raft_progress_init(struct peer *p, uint64_t next)
     p->acked_round = 0;
     p->snapshot_failures = 0;
     p->snapshot_at_ms = 0;
+    p->hold_until_ms = 0;
 }
 
 void raft_progress_deinit(struct peer *p)

@@ -80,8 +80,9 @@ void raft_on_heartbeat_resp(struct raft *r, const struct raft_message *m)
     p->recent_active = true;
     if (round <= r->round && round > p->acked_round)
         p->acked_round = MUTANT(ECHO_COUNTS_FOR_NEWEST) ? r->round : round;
-    if (p->state == RAFT_SNAPSHOT)
-        raft_tail_hold(r);
+    raft_backlog_heard(r, p);
+    if (m->reject && p->state == RAFT_REPLICATE) /* it has less than it acknowledged */
+        raft_progress_probe(p, p->match + 1);
     behind = p->state == RAFT_REPLICATE && p->match < raft_tail_last(r);
     if ((!p->paused && !behind) || r->now_ms - p->nudged_ms < r->heartbeat_ms / 2)
         return;

@@ -151,12 +151,23 @@ static bool news_due(const struct raft *r, struct peer *p)
 
 /* --- acknowledgements --- */
 
+/* It refuses an entry that it has acknowledged, so its disk has lost writes. A lower match is always
+ * safe: the commit index does not go back. */
+static void forget_match(struct raft *r, struct peer *p)
+{
+    if (p->match > 0)
+        r->notice = (struct raft_notice){RAFT_NOTICE_PEER_LOST_ENTRIES, p->id, p->match};
+    p->match = 0;
+}
+
 /* #11964: what cannot match is skipped, by the terms of both logs. */
 static void probe_lower(struct raft *r, struct peer *p, const struct raft_message *m)
 {
     uint64_t hint = m->reject_hint, next;
 
-    if (m->log_term > 0)
+    if (m->index == p->match && !MUTANT(MATCH_NEVER_LOWERED))
+        forget_match(r, p);
+    if (m->log_term > 0 && hint >= r->base_index)
         hint = raft_tail_find_term(r, hint, m->log_term);
     next = m->index < hint + 1 ? m->index : hint + 1;
     if (next <= p->match)
@@ -200,7 +211,7 @@ void raft_on_app_resp(struct raft *r, const struct raft_message *m)
      * snapshot. An answer that tells nothing new (it may be to somebody's stale append) ends a
      * probe only if it is of the place that is probed. */
     if ((p->state == RAFT_PROBE && (more || p->next == p->match + 1)) ||
-        (p->state == RAFT_SNAPSHOT && more && p->match >= r->base_index)) {
+        (p->state == RAFT_SNAPSHOT && more && raft_backlog_reaches(r, p, p->match))) {
         raft_progress_replicate(p);
         trace(r->tracer, "%" PRIx64 " has %" PRIu64 " -> replicate", p->id, p->match);
     } else if (p->state == RAFT_REPLICATE) {
@@ -233,7 +244,6 @@ void raft_on_snapshot_status(struct raft *r, uint64_t id, bool ok)
     pending = ok && p->pending_snapshot > p->match ? p->pending_snapshot : p->match;
     raft_progress_probe(p, pending + 1);
     p->paused = true;
-    raft_tail_hold(r);
     if (ok) {
         p->snapshot_failures = 0;
         return;
@@ -255,7 +265,7 @@ static void send_snapshot(struct raft *r, struct peer *p)
     m = raft_send(r, RAFT_MSG_SNAP, p->id);
     m->snapshot = (struct raft_snapshot){r->applied, raft_term_at(r, r->applied), r->conf};
     raft_progress_snapshot(p, r->applied);
-    raft_tail_hold(r);
+    raft_backlog_hold(r, p);
     trace(r->tracer, "%" PRIx64 " needs %" PRIu64 ", log begins at %" PRIu64 " -> snapshot %" PRIu64, p->id,
           p->match + 1, r->base_index + 1, r->applied);
 }
@@ -269,15 +279,14 @@ static size_t entries_bytes(const struct raft_entries *e)
     return bytes;
 }
 
-static void send_append(struct raft *r, struct peer *p, bool full)
+void raft_send_append(struct raft *r, struct peer *p, uint64_t log_term, struct raft_entries entries)
 {
     struct raft_message *m = raft_send(r, RAFT_MSG_APP, p->id);
 
     m->index = p->next - 1;
-    m->log_term = raft_term_at(r, m->index);
+    m->log_term = log_term;
     m->commit = p->sent_commit = r->commit;
-    if (!full)
-        m->entries = raft_tail_share(r, m->index, raft_tail_last(r), r->append_bytes_max);
+    m->entries = entries;
     if (p->state == RAFT_PROBE)
         p->paused = true;
     else if (m->entries.count > 0)
@@ -291,17 +300,23 @@ static void send_append(struct raft *r, struct peer *p, bool full)
 static void replicate_to(struct raft *r, struct peer *p)
 {
     for (;;) {
-        bool full = p->state == RAFT_REPLICATE && raft_progress_full(r, p);
+        const bool full = p->state == RAFT_REPLICATE && raft_progress_full(r, p);
+        const uint64_t after = p->next - 1;
 
         if (p->state == RAFT_SNAPSHOT || (p->state == RAFT_PROBE && p->paused))
             return;
         if (p->state == RAFT_REPLICATE && !p->nudge && (full || (p->next > raft_tail_last(r) && !news_due(r, p))))
             return;
-        if (p->next - 1 < r->base_index) {
+        if (!raft_backlog_reaches(r, p, after)) {
             send_snapshot(r, p);
             return;
         }
-        send_append(r, p, full);
+        if (after < r->base_index) {
+            raft_backlog_load(r, p, full);
+            return;
+        }
+        raft_send_append(r, p, raft_term_at(r, after),
+                         raft_tail_share(r, after, full ? after : raft_tail_last(r), r->append_bytes_max));
     }
 }
 

@@ -124,11 +124,6 @@ static void drop_first(struct raft *r)
     r->count--;
 }
 
-void raft_tail_hold(struct raft *r)
-{
-    r->hold_until_ms = r->now_ms + (uint64_t)HOLD_ELECTIONS * r->election_ms;
-}
-
 /* Entries that are applied and durable have done their work here; others may still ask for them. */
 void raft_tail_drop(struct raft *r)
 {
@@ -136,10 +131,6 @@ void raft_tail_drop(struct raft *r)
     bool alone = raft_alone(r);
     size_t entries_max = alone ? 0 : r->keep_entries, bytes_max = alone ? 0 : r->keep_bytes;
 
-    if (r->role == RAFT_LEADER && r->now_ms < r->hold_until_ms && !alone) {
-        entries_max = SIZE_MAX;
-        bytes_max *= HOLD_BYTES_FACTOR;
-    }
     while (r->done_index < to)
         r->done_bytes += raft_tail_entry_bytes(raft_tail_at(r, ++r->done_index));
     while (r->base_index < r->done_index &&

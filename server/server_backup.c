@@ -526,7 +526,7 @@ static void next_step(void *ctx)
     backup_writer_next(l->writer, &now, &l->step);
     b->behind = b->behind && !backup_writer_is_current(l->writer);
     ask_leader(b);
-    stage_hold_log(b->store->booted.stage, backup_writer_hold(l->writer));
+    stage_hold_log(b->store->booted.stage, STAGE_HOLD_BACKUP, backup_writer_hold(l->writer));
     l->busy = l->step.kind != BACKUP_REST;
     l->silent_ms = now.now_ms + SILENCE_MS;
     runtime_timer_set(l->timer, l->silent_ms);

@@ -25,10 +25,12 @@ void node_turn(struct node *n, uint64_t now_ms)
 void node_timeout(struct node *n, uint64_t now_ms)
 {
     n->now_ms = now_ms;
-    if (n->life == LIFE_UNTRUSTED && n->raft_started)
+    if (n->life == LIFE_UNTRUSTED && n->raft_started) {
+        node_step(n, &(struct raft_event){.type = RAFT_TICK, .now_ms = now_ms});
         n->raft_deadline_ms = now_ms + n->o.raft.heartbeat_ms;
-    else if (now_ms >= n->raft_deadline_ms)
+    } else if (now_ms >= n->raft_deadline_ms) {
         node_step(n, &(struct raft_event){.type = RAFT_TIMEOUT, .now_ms = now_ms});
+    }
     /* what is committed is applied, also by an untrusted one: it says who the others are */
     n->raft_started = true;
     TELL_PARTS(timeout, n);

@@ -30,6 +30,7 @@
     X(TRANSFERS, transfers)                                                                                            \
     X(APPLY, apply) /* behind all that may wait for what is committed */                                               \
     X(SNAPSHOT_SEND, snapshot_send)                                                                                    \
+    X(BACKLOG, backlog)                                                                                                \
     X(SNAPSHOT_RECEIVE, snapshot_receive)                                                                              \
     X(REPAIR, repair)                                                                                                  \
     X(COMPARE, compare)                                                                                                \
@@ -166,6 +167,9 @@ void node_apply(struct node *n, struct raft_entries *committed, bool now);
 bool node_snapshot_send(struct node *n, uint64_t peer, uint64_t from);
 bool node_snapshot_comes(const struct node *n); /* one is being received */
 void node_snapshot_restored(struct node *n);    /* its record is durable */
+
+/* backlog */
+void node_backlog_ready(struct node *n, const struct raft_load *load); /* after each step; NULL: nothing to read */
 
 /* repair */
 /* false: it is something else, and final */

@@ -6,8 +6,14 @@
 #include "base/mutant.h"
 #include "server/node/node_private.h"
 
+/* On slow disks every attempt may time out before it is applied, so the earlier ones still count. */
+enum { ATTEMPTS_KEPT = 16 };
+
 struct publish {
     struct own_request attributes;
+    uint64_t attempt_ids[ATTEMPTS_KEPT]; /* a ring */
+    size_t attempts;
+    bool published;
     char *name, **client_urls;
 };
 
@@ -22,6 +28,8 @@ static void publish(struct node *n)
     Internalpb__ClusterMemberAttrSetRequest q = INTERNALPB__CLUSTER_MEMBER_ATTR_SET_REQUEST__INIT;
     Internalpb__Attributes attributes = INTERNALPB__ATTRIBUTES__INIT;
 
+    if (p->attributes.in_flight)
+        return;
     attributes.name = p->name;
     attributes.client_urls = p->client_urls;
     attributes.n_client_urls = n->o.client_url_count;
@@ -29,6 +37,19 @@ static void publish(struct node *n)
     q.member_id = n->o.member_id;
     q.member_attributes = &attributes;
     node_propose_own(n, &p->attributes, REQUEST_MEMBER_ATTR_SET, &q.base);
+    if (p->attributes.in_flight)
+        p->attempt_ids[p->attempts++ % ATTEMPTS_KEPT] = p->attributes.request.id;
+}
+
+static bool has_attempt(const struct publish *p, const struct applied_run *run)
+{
+    if (MUTANT(LATE_PUBLISH_IGNORED))
+        return p->attributes.done;
+    for (size_t i = 0; i < run->result_count; i++)
+        for (size_t k = 0; k < p->attempts && k < ATTEMPTS_KEPT; k++)
+            if (run->results[i].request_id == p->attempt_ids[k] && run->results[i].status == STATUS_OK)
+                return true;
+    return false;
 }
 
 /* A joining member hears of its own addition through the log like everybody else. */
@@ -64,7 +85,7 @@ static void go_on(struct node *n)
     if (n->life >= LIFE_READY || n->o.repairing || n->status.leader == 0 || (leads && node_term(n) != n->status.term) ||
         !is_member(n))
         return;
-    if (!p->attributes.done) {
+    if (!p->published) {
         if (!n->o.unique_name || node_name_owner(n) == NULL || MUTANT(JOIN_NAME_TAKEN))
             publish(n);
         return;
@@ -93,6 +114,9 @@ static void init(struct node *n, const struct applied_run *first)
 /* The host first: it may have to reach members that are new. */
 static void applied(struct node *n, const struct applied_run *run)
 {
+    struct publish *p = publish_of(n);
+
+    p->published = p->published || has_attempt(p, run);
     if (run->cluster != NULL && n->o.members != NULL)
         n->o.members(n->o.ctx, n->cluster);
     if (run->removed_self)

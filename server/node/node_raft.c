@@ -43,11 +43,14 @@ static size_t take_snapshot_messages(struct node *n, struct raft_messages *messa
 
     for (size_t i = 0; i < messages->count; i++) {
         struct raft_message *m = &messages->items[i];
+        struct raft_peer_status peer = {0};
+
         if (m->type != RAFT_MSG_SNAP) {
             messages->items[kept++] = *m;
             continue;
         }
-        if (!node_snapshot_send(n, m->to, 0) && refused_count < max)
+        raft_peer_status(n->raft, m->to, &peer);
+        if (!node_snapshot_send(n, m->to, peer.match + 1) && refused_count < max)
             refused[refused_count++] = m->to;
         raft_message_deinit(m);
     }
@@ -73,6 +76,30 @@ static bool concerns_all(const struct raft_entries *committed)
     return false;
 }
 
+static void log_notice(const struct node *n, const struct raft_notice *notice)
+{
+    switch (notice->kind) {
+    case RAFT_NOTICE_NONE:
+        break;
+    case RAFT_NOTICE_STALLED:
+        log_warn(n->o.logger, "the leader's WAL writes are stalled on its disk: transferring leadership",
+                 F_ID("transferee-member-id", notice->peer), F_UINT("election-timeout-ms", n->o.raft.election_ms));
+        break;
+    case RAFT_NOTICE_PEER_LOST_ENTRIES:
+        log_warn(n->o.logger,
+                 "a member has lost WAL entries that it had acknowledged: sending them again; check that its disk "
+                 "honours fsync",
+                 F_ID("remote-peer-id", notice->peer), F_UINT("acknowledged-index", notice->index));
+        break;
+    case RAFT_NOTICE_LOST_ENTRIES:
+        log_warn(n->o.logger,
+                 "this member has lost WAL entries that it had acknowledged: check that its disk honours fsync; if it "
+                 "does not catch up, move the leadership to another member",
+                 F_UINT("acknowledged-index", notice->index), F_UINT("last-index", n->status.last_index));
+        break;
+    }
+}
+
 static void do_ready(struct node *n, struct raft_ready *ready)
 {
     uint64_t refused[RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX];
@@ -82,11 +109,14 @@ static void do_ready(struct node *n, struct raft_ready *ready)
 
     n->raft_deadline_ms = ready->deadline_ms;
     raft_status(n->raft, &n->status);
+    log_notice(n, &ready->notice);
+    node_backlog_ready(n, ready->load);
+    /* As in etcd, also for a sole voter, which has nobody to send its entries to. */
+    if (n->status.role == RAFT_LEADER && (ready->messages.count > 0 || ready->append.count > 0))
+        FAILPOINT(raftBeforeLeaderSend);
     if (ready->messages.count > 0) {
         refused_count = take_snapshot_messages(n, &ready->messages, refused, ARRAY_LEN(refused));
-        if (n->status.role == RAFT_LEADER)
-            FAILPOINT(raftBeforeLeaderSend);
-        else
+        if (n->status.role != RAFT_LEADER)
             FAILPOINT(raftBeforeFollowerSend);
         n->news_out = n->news_out || brings_news(&ready->messages);
         n->o.send(n->o.ctx, &ready->messages);

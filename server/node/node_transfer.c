@@ -1,5 +1,4 @@
-/* Handing the lead over: asked for by an operator, before a stop, or because the own disk has
- * stopped answering. */
+/* Handing the lead over: asked for by an operator, or before a stop. */
 #include <assert.h>
 
 #include "server/node/node_private.h"
@@ -49,30 +48,13 @@ static void finish(struct node_transfer *t, enum status status)
     t->done(t, status);
 }
 
-/* The voter that was heard lately and holds most of the log. */
-static uint64_t best_successor(const struct node *n)
-{
-    uint64_t best = 0, best_match = 0;
-
-    for (uint32_t i = 0; i < n->conf.voter_count; i++) {
-        struct raft_peer_status peer;
-        if (n->conf.voters[i] == n->o.member_id || !raft_peer_status(n->raft, n->conf.voters[i], &peer))
-            continue;
-        if (peer.recent_active && peer.match >= best_match) {
-            best = n->conf.voters[i];
-            best_match = peer.match;
-        }
-    }
-    return best;
-}
-
 bool node_hand_over(struct node *n)
 {
     struct raft_event event = {.type = RAFT_TRANSFER, .now_ms = n->now_ms};
 
     if (n->status.role != RAFT_LEADER)
         return false;
-    event.peer = best_successor(n);
+    event.peer = raft_successor(n->raft);
     return event.peer != 0 && node_try_step(n, &event) == OK;
 }
 

@@ -1,5 +1,4 @@
-/* What is posted to the stage and has not come back. A leader whose disk has not finished a sync
- * for an election timeout serves nobody: another may. etcd would keep the lead. */
+/* What is posted to the stage and has not come back. */
 #include <assert.h>
 
 #include "base/mem.h"
@@ -9,7 +8,6 @@ struct works {
     size_t out;
     size_t writes_out;    /* of them, log writes */
     uint64_t progress_ms; /* when the first of those was posted, or one came back */
-    uint64_t offered_ms;  /* when the lead was last offered for that */
 };
 
 static struct works *works_of(const struct node *n)
@@ -77,31 +75,6 @@ uint64_t node_write_progress_ms(const struct node *n)
     return o->writes_out > 0 ? o->progress_ms : 0;
 }
 
-/* At most one try per election timeout. */
-static uint64_t yield_ms(const struct node *n)
-{
-    const struct works *const o = works_of(n);
-
-    return (o->progress_ms > o->offered_ms ? o->progress_ms : o->offered_ms) + n->o.raft.election_ms;
-}
-
-static void yield_slow_disk(struct node *n)
-{
-    struct works *o = works_of(n);
-
-    if (o->writes_out == 0 || n->alone || n->now_ms < yield_ms(n))
-        return;
-    o->offered_ms = n->now_ms;
-    if (node_hand_over(n))
-        log_warn(n->o.logger, "the leader's WAL writes are stalled on its disk: transferring leadership",
-                 F_UINT("election-timeout-ms", n->o.raft.election_ms));
-}
-
-static uint64_t deadline_ms(const struct node *n)
-{
-    return works_of(n)->writes_out > 0 && !n->alone && n->status.role == RAFT_LEADER ? yield_ms(n) : UINT64_MAX;
-}
-
 static void check(const struct node *n)
 {
     assert(works_of(n)->writes_out <= works_of(n)->out);
@@ -109,7 +82,5 @@ static void check(const struct node *n)
 
 const struct node_part node_works_part = {
     .bytes = sizeof(struct works),
-    .timeout = yield_slow_disk,
-    .deadline_ms = deadline_ms,
     .check = check,
 };

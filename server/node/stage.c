@@ -31,7 +31,7 @@ struct stage {
     struct stage_stats stats;
     struct format_plan format_plan;
     _Atomic bool disk_full;
-    _Atomic uint64_t hold;                 /* stage_hold_log() */
+    _Atomic uint64_t holds[STAGE_HOLDERS]; /* stage_hold_log() */
     struct list held;                      /* works that wait for disk space, in order */
     const struct stage_listener *listener; /* in stage_run_brief(); else NULL */
     uint64_t looked_ns;                    /* at the room on the disk */
@@ -104,7 +104,8 @@ struct stage *stage_new(const struct stage_options *o)
     s->o = *o;
     raft_log_stats(o->log, &log);
     s->synced_index = log.last_index;
-    stage_hold_log(s, UINT64_MAX);
+    for (enum stage_holder who = 0; who < STAGE_HOLDERS; who++)
+        stage_hold_log(s, who, UINT64_MAX);
     list_init(&s->held);
     kv_store_status(o->store, &status);
     s->applied_index = status.applied_index;
@@ -145,9 +146,9 @@ void stage_free(struct stage *s)
     mem_free(s);
 }
 
-void stage_hold_log(struct stage *s, uint64_t index)
+void stage_hold_log(struct stage *s, enum stage_holder who, uint64_t index)
 {
-    atomic_store_explicit(&s->hold, index, memory_order_relaxed);
+    atomic_store_explicit(&s->holds[who], index, memory_order_relaxed);
 }
 
 void stage_set_format_plan(struct stage *s, struct format_plan plan)
@@ -517,10 +518,16 @@ static err_t write_snapshot_record(struct stage *s, const struct applied_run *st
     return err;
 }
 
+static uint64_t hold_of(const struct stage *s, enum stage_holder who)
+{
+    return atomic_load_explicit(&s->holds[who], memory_order_relaxed);
+}
+
 /* Entries up to this one are needed neither for recovery, nor by a slow follower, nor by the backup. */
 static uint64_t trim_index(const struct stage *s, uint64_t persisted)
 {
-    const uint64_t hold = atomic_load_explicit(&s->hold, memory_order_relaxed);
+    const uint64_t hold =
+        min_u64(hold_of(s, STAGE_HOLD_BACKUP), stage_disk_full(s) ? UINT64_MAX : hold_of(s, STAGE_HOLD_FOLLOWER));
     const uint64_t index = persisted - min_u64(persisted, s->o.limits.catchup_entries);
     struct raft_log_stats stats;
 

@@ -129,7 +129,8 @@ bool stage_disk_full(const struct stage *s);
  * STAGE_HOLD_SEGMENTS of its largest segments (1 GB by default), for somebody who still has to read them.
  * UINT64_MAX: nobody has. */
 enum { STAGE_HOLD_SEGMENTS = 16 };
-void stage_hold_log(struct stage *s, uint64_t index);
+enum stage_holder { STAGE_HOLD_BACKUP, STAGE_HOLD_FOLLOWER, STAGE_HOLDERS };
+void stage_hold_log(struct stage *s, enum stage_holder who, uint64_t index);
 void stage_set_format_plan(struct stage *s, struct format_plan plan); /* before anything runs */
 struct format_plan stage_format_plan(const struct stage *s);          /* any thread */
 struct raft_log *stage_log(struct stage *s);

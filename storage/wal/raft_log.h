@@ -137,9 +137,12 @@ MUST_CHECK err_t raft_log_prepare(struct raft_log *l, size_t bytes_max, bool *mo
 /* Whether raft_log_prepare() has anything to do. Any thread may ask, and never waits for the disk. */
 bool raft_log_needs_prepare(struct raft_log *l);
 
-/* Reads entries [from, to) back, at most bytes_max of data but at least one; for the backup. */
+/* Reads entries [from, to) back, at most bytes_max of data but at least one. */
 MUST_CHECK err_t raft_log_read(struct raft_log *l, uint64_t from, uint64_t to, size_t bytes_max, struct buf *storage,
                                struct raft_log_entry **entries, size_t *count);
+
+/* 0: not known, or beyond the end */
+uint64_t raft_log_term(const struct raft_log *l, uint64_t index);
 
 struct raft_log_stats {
     uint64_t first_index, last_index; /* readable range */

@@ -117,8 +117,6 @@ void raft_log_add_segment(struct raft_log *l, struct segment s);
 void raft_log_note_entry(struct raft_log *l, uint64_t index, uint64_t sequence, uint64_t at);
 /* Notes the term of entry `index`, and forgets those behind it. */
 void raft_log_note_term(struct raft_log *l, uint64_t index, uint64_t term);
-/* 0: not known, or beyond the end */
-uint64_t raft_log_term(const struct raft_log *l, uint64_t index);
 /* Whether a snapshot record empties the log. An entry with its index and term, or one long trimmed,
  * says that the log leads up to it. What no entry of ours leads up to was received: whatever lies
  * behind it belonged to a history that is no more. */

@@ -1,5 +1,5 @@
 /* Reads the log's files: a window over one segment for recovery, and raft_log_read() for the
- * backup. */
+ * backup and for followers. */
 #include <assert.h>
 
 #include "base/crc32c.h"

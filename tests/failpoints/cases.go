@@ -26,8 +26,8 @@ const (
 	byConfChange            // members are added and removed
 	byDefrag                // Defragment is called
 	byTrim                  // so much is written that the tables become durable and the log is trimmed
-	byLeading               // of several members, by the one that leads
-	byFollowing             // by the others
+	byLeading               // by the member that leads, also alone
+	byFollowing             // by the other members
 	bySnapshot              // by a follower that was away for so long that it needs a snapshot
 )
 
@@ -178,7 +178,7 @@ type deed struct {
 func oneMember(s *setup) error {
 	var deeds []deed
 	for _, p := range points {
-		if p.reached > byTrim || !s.wanted(p) {
+		if p.reached > byLeading || !s.wanted(p) {
 			continue
 		}
 		deeds = append(deeds, deed{p, "panic"}, deed{p, "sleep(40)"}, deed{p, `return("injected")`})
@@ -363,7 +363,7 @@ func threeMembers(s *setup) error {
 			continue
 		}
 		terms := []string{"panic"}
-		if p.reached >= byLeading { // one member alone does not come there
+		if p.reached >= byLeading { // a sleep there holds up other members
 			terms = append(terms, "sleep(40)")
 		}
 		if p.reached >= byLeading && p.fails {

@@ -676,6 +676,26 @@ struct disk_memory_faults *disk_memory_faults(struct disk *d)
     return &memory_of(d)->faults;
 }
 
+struct disk *disk_memory_copy(struct disk *d)
+{
+    struct memory_disk *const from = memory_of(d), *const to = memory_of(disk_memory_new(prng_next(&from->prng)));
+
+    to->dirs = mem_realloc_array(NULL, from->dir_count + 1, sizeof *to->dirs);
+    to->dir_cap = from->dir_count + 1;
+    for (; to->dir_count < from->dir_count; to->dir_count++)
+        to->dirs[to->dir_count] = mem_strdup(from->dirs[to->dir_count]);
+    for (const struct name *n = from->now.items; n < from->now.items + from->now.count; n++) {
+        struct inode *const i = mem_zalloc(sizeof *i);
+
+        buf_append_bytes(&i->now, buf_bytes(&n->inode->now));
+        buf_append_bytes(&i->durable, buf_bytes(&n->inode->now));
+        mark_dirty(i, 0, 0);
+        name_set(&to->now, n->path, i);
+        name_set(&to->durable, n->path, i);
+    }
+    return &to->base;
+}
+
 /* --- power loss --- */
 
 /* The directory of a file whose rename or removal was lost. */

@@ -13,6 +13,8 @@ struct disk_memory_faults {
 };
 struct disk *disk_memory_new(uint64_t seed);
 struct disk_memory_faults *disk_memory_faults(struct disk *d);
+/* Another disk with the files as they are now, all of them durable. */
+struct disk *disk_memory_copy(struct disk *d);
 /* Power loss: unsynced data survives as any subset of its 512-byte sectors, unsynced names may
  * be gone or old. All open files are closed. The disk can be used again at once, as after a
  * restart. */

@@ -13,16 +13,19 @@ static_assert(ARRAY_LEN(cover) <= SEEDS_COVER_MAX, "they are counted there");
 #ifdef MUTATIONS
 enum mutant mutant_on;
 
-static const struct seeds_mutant mutants[] = {{"NONE", "the members as they are"},
-#define MUTANT_ROW(name, text) {#name, text},
+static const struct seeds_mutant mutants[] = {{"NONE", "the members as they are", false},
+#define MUTANT_ROW(name, text) {#name, text, false},
                                               MEMBER_MUTANTS(MUTANT_ROW) JOIN_MUTANTS(MUTANT_ROW)
                                                   RESET_MUTANTS(MUTANT_ROW)
+#undef MUTANT_ROW
+#define MUTANT_ROW(name, text) {#name, text, true},
+                                                      LIVENESS_MUTANTS(MUTANT_ROW)
 #undef MUTANT_ROW
 };
 static const enum mutant numbers[] = {MUTANT_NONE,
 #define MUTANT_NUMBER(name, text) MUTANT_##name,
                                       MEMBER_MUTANTS(MUTANT_NUMBER) JOIN_MUTANTS(MUTANT_NUMBER)
-                                          RESET_MUTANTS(MUTANT_NUMBER)
+                                          RESET_MUTANTS(MUTANT_NUMBER) LIVENESS_MUTANTS(MUTANT_NUMBER)
 #undef MUTANT_NUMBER
 };
 
@@ -38,6 +41,7 @@ static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals
 
     s->seed = a->seed;
     s->totals = totals;
+    s->liveness = a->liveness;
     s->tracing = a->tracing;
     s->trace_all = a->trace_all;
     tape_init(&s->tape, a->seed, a->replay, a->recording);

@@ -12,13 +12,13 @@
  *
  * What is checked, against the model: every member applies the same entries, shows exactly their revisions, and answers
  * and sends events as they say (cluster_sim_model.h). A run has two phases: everything at once, then no more faults and
- * everything must heal.
+ * everything must heal. In the liveness mode a phase of lasting faults lies between them (cluster_sim_live).
  *
  * Files: cluster_sim_model (reference), cluster_sim_member (boot, stage, crash), cluster_sim_loops (threads beside the member's),
  * cluster_sim_net (messages and questions), cluster_sim_load (clients), cluster_sim_users (their rights), cluster_sim_watch (watchers), cluster_sim_fault (what goes wrong),
  * cluster_sim_conf (members that come and go), cluster_sim_loss (members that lose what they had), cluster_sim_join and
  * cluster_sim_join_fault (--auto-join), cluster_sim_restore (--auto-restore), cluster_sim_format (storage formats),
- * cluster_sim_calm (single faults after healing), cluster_sim_run (one seed
+ * cluster_sim_lasting and cluster_sim_live (lasting faults, and progress under them), cluster_sim_calm (single faults after healing), cluster_sim_run (one seed
  * from start to verdict), cluster_sim (the program). Decisions come from tape, the command line is that of seeds; the network
  * and the disk of raft_sim carry bare raft messages and a toy state, and are of no use here. */
 #ifndef ORLOP_TESTS_SIM_CLUSTER_SIM_H
@@ -152,6 +152,17 @@ enum {
     X(AUTO_FOUNDER_BACK, "auto-join: sole founders that rejoined")                                                     \
     X(AUTO_FOUNDER_ALONE, "auto-join: runs that ended with a sole founder cut off")                                    \
     X(AUTO_WAITING, "auto-join: runs that had to end waiting")                                                         \
+    X(LIVE_SLOW_ALIKE, "liveness: runs with equally slow disks")                                                       \
+    X(LIVE_SLOW_ELECTIONS, "liveness: runs with elections on equally slow disks")                                      \
+    X(LIVE_SLOW_DISKS, "liveness: runs with elections on other slow disks")                                            \
+    X(LIVE_HUNG_DISK, "liveness: runs with a hung disk")                                                               \
+    X(LIVE_SLOW_LINK, "liveness: runs with slow links")                                                                \
+    X(LIVE_PAUSE_ALL, "liveness: runs with pauses of all members")                                                     \
+    X(LIVE_PAUSE_SOME, "liveness: runs with pauses of a minority")                                                     \
+    X(LIVE_ONE_WAY, "liveness: runs with one-way partitions")                                                          \
+    X(LIVE_CATCH_UP, "liveness: runs with a snapshot under steady writes")                                             \
+    X(LIVE_LOST_TAIL, "liveness: runs with a WAL that lost its end")                                                   \
+    X(LIVE_COMMITS, "liveness: commits within the bound")                                                              \
     X(HEALED, "runs that healed")
 
 enum cs_cover {
@@ -194,6 +205,7 @@ struct cs_question { /* of another member, at the one that answers */
     struct list link;
     struct node_asked asked;
     struct cs_member *member;
+    enum node_question kind;
     uint64_t number;
 };
 
@@ -247,6 +259,11 @@ struct cs_member {
     struct cs_loops *loops; /* NULL: none but its own */
     struct list posted, finished, questions;
     bool run_scheduled;
+    uint64_t sync_us;       /* a lasting fault: each fsync of the WAL takes about so long; 0: none */
+    struct list *sync_last; /* the last of `posted` that the slow fsync under way covers; NULL: none is */
+    bool disk_hung;         /* likewise: no fsync ends */
+    uint64_t started_us;
+    uint32_t snapshots; /* received, in all lives */
     bool stage_more;    /* the stage is in the middle of a batch */
     bool stage_failed;  /* and does nothing any more; the node has not heard of it yet */
     bool answers_early; /* in node_answer_early() */
@@ -302,6 +319,8 @@ enum cs_event_kind {
     CS_HEAL,
     CS_GOAL,
     CS_CALM,
+    CS_LIVE,
+    CS_LASTING,
 };
 
 struct cs_event {
@@ -382,6 +401,29 @@ struct cs_conf_change { /* the one under way */
     struct cs_member *next; /* to be added; NULL: a new one is made */
 };
 
+struct cs_live {         /* the liveness mode. Sets of members are bits by place */
+    uint32_t kind;       /* of the lasting fault */
+    bool under_way;      /* the fault is */
+    uint32_t core;       /* these must commit and apply */
+    uint32_t victims;    /* the fault is about these */
+    uint64_t kept_term;  /* nothing justifies an election; 0: something does */
+    uint64_t end_us;     /* of the fault, once nothing is overdue */
+    int64_t target_rev;  /* the core must reach it, */
+    uint64_t target_us;  /* within the bound from here */
+    int64_t crash_rev;   /* the target at the last crash of a leader */
+    uint64_t first_term; /* of the first of those crashes */
+    uint32_t crashes;
+    bool exact_syncs;                           /* slow fsyncs do not vary */
+    uint64_t began_us;                          /* the fault, or the victim's part in the core */
+    uint64_t paused_us;                         /* all members are, until then */
+    uint64_t link_us[CS_LIVE_MAX][CS_LIVE_MAX]; /* [from][to], added to every delay */
+    uint64_t chunks_us;                         /* no chunk of a snapshot arrives before */
+    uint32_t snapshots;                         /* that the victim had received before */
+    struct disk *old_disk;
+    struct node_request probes[CS_LIVE_MAX];
+    uint32_t probed; /* counts them */
+};
+
 struct cs {
     uint64_t seed, now_us, order, faults_end_us, hash;
     struct cs_options options;
@@ -425,7 +467,8 @@ struct cs {
     } * terms; /* by term */
     size_t term_cap;
     uint64_t led_us; /* since when the last leader leads */
-    bool healing, finished;
+    bool liveness, healing, finished;
+    struct cs_live live;
     uint64_t heal_us;
     uint64_t goal_index; /* everybody must reach it */
     struct seeds_totals *totals;
@@ -441,6 +484,7 @@ struct cs {
 /* cluster_sim_run: false when a check failed (failure, reason; what it held is leaked then). */
 bool cs_run(struct cs *s, uint64_t seconds);
 void cs_close(struct cs *s);
+void cs_heal_within(struct cs *s, uint64_t from_us); /* the last fault ends then */
 void cs_options_draw(struct cs *s);
 void cs_options_print(const struct cs *s);
 struct cs_event *cs_schedule(struct cs *s, enum cs_event_kind kind, uint64_t delay_us, const struct cs_member *m);
@@ -468,6 +512,7 @@ void cs_member_start(struct cs_member *m);
 void cs_member_crash(struct cs_member *m, bool power_loss);
 void cs_member_stop(struct cs_member *m); /* in an orderly way */
 void cs_member_wipe(struct cs_member *m);
+void cs_member_run_stage(struct cs_member *m);             /* its disk no longer hangs */
 void cs_member_force(struct cs_member *m, uint64_t index); /* a cluster of its own, with all up to there */
 void cs_member_deinit(struct cs_member *m);
 void cs_member_event(struct cs_member *m, struct cs_event *e);
@@ -512,7 +557,8 @@ void cs_net_forget_questions(struct cs_member *m);        /* before its node goe
 /* cluster_sim_load */
 void cs_load_start(struct cs *s);
 void cs_client_event(struct cs *s, struct cs_event *e);
-void cs_load_forget(struct cs *s, struct cs_member *m);            /* its node goes: calls end unanswered */
+void cs_load_forget(struct cs *s, struct cs_member *m); /* its node goes: calls end unanswered */
+enum status cs_load_put(struct cs_member *m, struct node_request *r);
 bool cs_asked_compaction(const struct cs *s, uint64_t request_id); /* a client did */
 void cs_leases_end(struct cs *s);                                  /* none is there long after its time */
 void cs_lease_revoked(struct cs *s, int64_t id, bool existed);
@@ -535,6 +581,20 @@ void cs_fault_start(struct cs *s);
 void cs_fault_event(struct cs *s, struct cs_event *e);
 void cs_fault_operator(struct cs *s); /* somebody looks after lost members from now on */
 void cs_heal(struct cs *s);
+
+/* cluster_sim_live */
+void cs_live_options(struct cs *s);
+void cs_live_start(struct cs *s); /* the other faults have ended */
+void cs_live_event(struct cs *s);
+void cs_live_forget(struct cs_member *m); /* before its node goes */
+
+/* cluster_sim_lasting */
+void cs_lasting_draw(struct cs *s); /* with the options */
+bool cs_lasting_needs_leader(const struct cs *s);
+void cs_lasting_begin(struct cs *s);
+void cs_lasting_event(struct cs *s, const struct cs_event *e);
+bool cs_lasting_is_done(struct cs *s, uint64_t bound_us); /* checks what the fault demands beside commits */
+void cs_lasting_end(struct cs *s);
 
 /* cluster_sim_calm */
 void cs_calm_start(struct cs *s); /* the cluster has healed; it ends the run */

@@ -386,6 +386,17 @@ static void write_something(struct cs_client *c, struct cs_member *m)
     arena_deinit(&arena);
 }
 
+enum status cs_load_put(struct cs_member *m, struct node_request *r)
+{
+    struct cs_client c = {.sim = m->sim};
+    struct arena arena = {0};
+    const struct bytes body = put_body(&c, &arena);
+    const enum status status = node_propose(m->node, r, REQUEST_PUT, body, c.cost, false);
+
+    arena_deinit(&arena);
+    return status;
+}
+
 /* --- reads -------------------------------------------------------------------------------------------------------- */
 
 static void check_pair(struct cs_client *c, int key, const struct cs_version *v, const struct kv_pair *p, int64_t rev)

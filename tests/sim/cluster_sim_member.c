@@ -44,19 +44,38 @@ static uint64_t real_us(const struct cs_member *m, uint64_t ms)
 
 /* --- effects ------------------------------------------------------------------------------------------------------ */
 
+static bool must_sync(const struct cs_member *m)
+{
+    LIST_EACH(it, &m->posted)
+        if (stage_work_of(it)->kind == STAGE_RAFT && stage_work_of(it)->must_sync)
+            return !m->stage_more;
+    return false;
+}
+
 static void schedule_run(struct cs_member *m)
 {
     struct cs *s = m->sim;
     uint64_t delay = tape_exponential(&s->tape, TAPE_DISK, s->options.disk_us) * m->slow / 100;
 
-    if (m->run_scheduled || (list_empty(&m->posted) && !m->stage_more))
+    if (m->run_scheduled || (list_empty(&m->posted) && !m->stage_more) || (m->disk_hung && must_sync(m)))
         return;
+    if ((m->sync_us != 0 || m->disk_hung) && !m->stage_more) {
+        m->sync_last = m->posted.prev;
+        if (must_sync(m))
+            delay += m->sync_us - (s->live.exact_syncs ? 0 : tape_between(&s->tape, TAPE_DISK, 0, m->sync_us / 3));
+    }
     if (tape_chance(&s->tape, TAPE_DISK, s->options.stall)) {
         delay += tape_between(&s->tape, TAPE_DISK, 100, 6000) * 1000;
         cs_cover(s, CS_COVER_STALLS);
     }
     m->run_scheduled = true;
     cs_schedule(s, CS_STAGE_RUN, delay, m);
+}
+
+void cs_member_run_stage(struct cs_member *m)
+{
+    if (m->up)
+        schedule_run(m);
 }
 
 static void post(void *ctx, struct stage_work *w)
@@ -89,6 +108,7 @@ static void restored(void *ctx)
 
     CS_TRACE(m->sim, "%s received a snapshot", m->name);
     cs_cover(m->sim, CS_COVER_SNAPSHOTS_RESTORED);
+    m->snapshots++;
     close_soon(m, CS_REBOOT, 0);
 }
 
@@ -435,6 +455,8 @@ void cs_member_start(struct cs_member *m)
     m->id = m->booted.member_id;
     m->up = true;
     m->fatal = m->sync_failed = m->closing = m->ready = m->run_scheduled = m->stage_more = m->stage_failed = false;
+    m->sync_last = NULL;
+    m->started_us = s->now_us;
     m->done_us = m->seen_index = m->leader_term = 0;
     m->seen_rev = m->answered_rev = 0;
     memset(m->met, 0, sizeof m->met);
@@ -471,6 +493,7 @@ static void close_node(struct cs_member *m, bool clean)
 
     m->up = false;
     cs_load_forget(s, m);
+    cs_live_forget(m);
     cs_watch_forget(s, m);
     cs_conf_forget(s, m);
     cs_join_forget(m);
@@ -885,6 +908,20 @@ static bool stage_runs_brief(struct cs_member *m, struct list *batch, struct lis
     return stage_run_brief(m->booted.stage, &listener, batch, done, &m->stage_more);
 }
 
+/* What is posted during a slow fsync waits for the next. */
+static void take_batch(struct cs_member *m, struct list *batch)
+{
+    while (!list_empty(&m->posted)) {
+        struct list *const it = m->posted.next;
+
+        list_remove(it);
+        list_add_tail(batch, it);
+        if (it == m->sync_last)
+            break;
+    }
+    m->sync_last = NULL;
+}
+
 static void stage_runs(struct cs_member *m)
 {
     struct cs *s = m->sim;
@@ -895,7 +932,7 @@ static void stage_runs(struct cs_member *m)
     list_init(&done);
     m->run_scheduled = false;
     if (!m->stage_more)
-        list_move_all(&batch, &m->posted);
+        take_batch(m, &batch);
     if (!m->sync_failed && !s->healing && tape_chance(&s->tape, TAPE_DISK, s->options.crash_in_sync)) {
         disk_memory_faults(m->disk)->fail_sync = m->sync_failed = true;
         cs_cover(s, CS_COVER_CRASHES_IN_SYNC);

@@ -21,6 +21,11 @@ static uint64_t delay(struct cs *s)
            tape_exponential(&s->tape, TAPE_NET, s->healing && s->options.delay_us > 5000 ? 5000 : s->options.delay_us);
 }
 
+static uint64_t link_delay(struct cs *s, uint32_t from, uint32_t to)
+{
+    return delay(s) + (s->liveness ? s->live.link_us[from][to] : 0);
+}
+
 /* --- links -------------------------------------------------------------------------------------------------------- */
 
 void cs_net_links(struct cs *s)
@@ -173,7 +178,7 @@ static void put_on_wire(struct cs_member *from, struct cs_member *to, const stru
 {
     struct cs *s = from->sim;
     struct cs_event *e;
-    uint64_t wait = delay(s), *last = &s->link_last_us[from->place][to->place];
+    uint64_t wait = link_delay(s, from->place, to->place), *last = &s->link_last_us[from->place][to->place];
 
     if (!tape_chance(&s->tape, TAPE_NET, s->options.reorder) || m->type == RAFT_MSG_PROP) {
         if (s->now_us + wait < *last)
@@ -185,11 +190,11 @@ static void put_on_wire(struct cs_member *from, struct cs_member *to, const stru
     raft_message_encode(m, &e->bytes);
 }
 
-/* One vote in one term, across every crash; what is sent is what counts. */
+/* One vote in one term, across every crash. A member's vote for itself counts when it acts as the leader. */
 static void note_vote(struct cs_member *from, const struct raft_message *m)
 {
     struct cs *s = from->sim;
-    bool own = m->type == RAFT_MSG_VOTE;
+    bool own = m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_APP;
     uint64_t at = m->term * CS_MEMBERS_MAX + from->place, vote = own ? from->id : m->to;
     uint64_t *before;
 
@@ -218,7 +223,7 @@ static void send_one(struct cs_member *from, const struct raft_message *m)
     if (to == NULL || to == from)
         return;
     note_vote(from, m);
-    from->promised = from->promised || m->type == RAFT_MSG_VOTE ||
+    from->promised = from->promised || m->type == RAFT_MSG_APP ||
                      (!m->reject && (m->type == RAFT_MSG_VOTE_RESP || m->type == RAFT_MSG_APP_RESP));
     CS_TRACE(
         s, "%s > %s: type %d term %" PRIu64 " index %" PRIu64 " log term %" PRIu64 " commit %" PRIu64 " entries %zu%s",
@@ -304,7 +309,7 @@ void cs_net_ask(void *ctx, uint64_t to_id, uint64_t ask_id, enum node_question k
     }
     if (timeout_ms < 600000)
         answer_later(s, a->number, 0, (struct bytes){0}, timeout_ms * 1000);
-    e = cs_schedule(s, CS_ASKED, delay(s), to);
+    e = cs_schedule(s, CS_ASKED, link_delay(s, m->place, to->place), to);
     e->from = m->place;
     e->number = a->number;
     e->status = (int)kind;
@@ -322,13 +327,15 @@ static void question_done(struct node_asked *asked, int status, struct bytes bod
     struct cs_question *q = LIST_ENTRY(asked, struct cs_question, asked);
     struct cs *s = q->member->sim;
     const struct cs_ask *a = u64_map_get(&s->asks, q->number);
+    const bool held = q->kind == ASK_SNAPSHOT_CHUNK && s->live.chunks_us > s->now_us;
+    const uint64_t held_us = held ? s->live.chunks_us - s->now_us : 0;
     bool lost = lossy(s) && tape_chance(&s->tape, TAPE_NET, s->options.loss);
 
     list_remove(&q->link);
     if (a != NULL && (lost || s->link_since_us[q->member->place][a->from] == 0))
         answer_later(s, q->number, 0, (struct bytes){0}, BROKEN_US);
-    else
-        answer_later(s, q->number, status, body, delay(s));
+    else if (a != NULL)
+        answer_later(s, q->number, status, body, link_delay(s, q->member->place, a->from) + held_us);
     mem_free(q);
 }
 
@@ -343,9 +350,10 @@ static void asked(struct cs_member *m, struct cs_event *e)
     q = mem_zalloc(sizeof *q);
     q->member = m;
     q->number = e->number;
+    q->kind = (enum node_question)e->status;
     q->asked.done = question_done;
     list_add_tail(&m->questions, &q->link);
-    node_asked(m->node, &q->asked, (enum node_question)e->status, buf_bytes(&e->bytes));
+    node_asked(m->node, &q->asked, q->kind, buf_bytes(&e->bytes));
 }
 
 static void answered(struct cs_member *m, struct cs_event *e)

@@ -5,8 +5,9 @@
 #include "tests/sim/cluster_sim.h"
 
 enum {
-    HEAL_MS = 25000, /* clients go on for this long: everything must come back in it */
-    GOAL_MS = 20000, /* and then everybody must be where everybody is */
+    HEAL_MS = 25000,   /* clients go on for this long: everything must come back in it */
+    GOAL_MS = 20000,   /* and then everybody must be where everybody is */
+    PRELUDE_MS = 6000, /* of passing faults, before the lasting ones */
     LOOK_MS = 200,
     WAKE_US = 20000,
     EVENTS_PER_SECOND_MAX = 400000,
@@ -164,10 +165,18 @@ static void dispatch(struct cs *s, struct cs_event *e)
     case CS_CALM:
         cs_calm_event(s, e);
         break;
+    case CS_LIVE:
+        cs_live_event(s);
+        break;
+    case CS_LASTING:
+        cs_lasting_event(s, e);
+        break;
     case CS_HEAL:
-        s->finished = cs_loss_of_all_but_one(s);
+        s->finished = !s->liveness && cs_loss_of_all_but_one(s);
         if (!s->finished)
             cs_heal(s);
+        if (s->liveness)
+            cs_live_start(s);
         break;
     default:
         goal(s);
@@ -375,6 +384,8 @@ void cs_options_draw(struct cs *s)
         o->keep_entries = between(s, 5, 50); /* so that members need snapshots */
         o->value_max = KV_INLINE_BYTES_MAX * 3 / 2;
     }
+    if (s->liveness)
+        cs_live_options(s);
 }
 
 void cs_options_print(const struct cs *s)
@@ -404,13 +415,20 @@ void cs_options_print(const struct cs *s)
            o->watch_block, o->users, o->loops, o->loop_us, o->loop_late);
 }
 
+void cs_heal_within(struct cs *s, uint64_t from_us)
+{
+    s->heal_us = from_us + HEAL_MS * 1000;
+    cs_schedule(s, CS_GOAL, s->heal_us - s->now_us, NULL);
+}
+
 static void set_up(struct cs *s, uint64_t seconds)
 {
     cs_options_draw(s);
     cs_model_init(&s->model);
     s->now_us = 1000;
-    s->faults_end_us = s->now_us + seconds * 1000000;
-    s->heal_us = s->faults_end_us + HEAL_MS * 1000;
+    s->faults_end_us = s->now_us + (s->liveness ? between(s, 0, PRELUDE_MS) * 1000 : seconds * 1000000);
+    s->live.end_us = s->faults_end_us + seconds * 1000000;
+    s->heal_us = UINT64_MAX;
     s->member_count = s->options.members;
     for (uint32_t i = 0; i < s->member_count; i++)
         cs_member_init(s, &s->members[i], i);
@@ -423,7 +441,8 @@ static void set_up(struct cs *s, uint64_t seconds)
     cs_watch_start(s);
     cs_fault_start(s);
     cs_schedule(s, CS_HEAL, s->faults_end_us - s->now_us, NULL);
-    cs_schedule(s, CS_GOAL, s->heal_us - s->now_us, NULL);
+    if (!s->liveness)
+        cs_heal_within(s, s->faults_end_us);
 }
 
 static void run(struct cs *s)

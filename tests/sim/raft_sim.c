@@ -17,8 +17,8 @@ static_assert(ARRAY_LEN(cover) <= SEEDS_COVER_MAX, "they are counted there");
 #ifdef MUTATIONS
 enum mutant mutant_on;
 
-static const struct seeds_mutant mutants[] = {{"NONE", "raft as it is"},
-#define MUTANT_ROW(name, text) {#name, text},
+static const struct seeds_mutant mutants[] = {{"NONE", "raft as it is", false},
+#define MUTANT_ROW(name, text) {#name, text, false},
                                               RAFT_MUTANTS(MUTANT_ROW)
 #undef MUTANT_ROW
 };

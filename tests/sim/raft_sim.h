@@ -50,6 +50,7 @@ enum {
     X(SNAPSHOTS_LOST, "snapshots lost")                                                                                \
     X(SNAPSHOTS_INSTALLED, "snapshots installed")                                                                      \
     X(SNAPSHOTS_IGNORED, "snapshots not needed any more")                                                              \
+    X(LOADS, "reads of the log on disk for a follower")                                                                \
     X(RESTORE_OVER_APPLY, "snapshots installed over entries waiting to be applied")                                    \
     X(CONFS_APPLIED, "configurations applied")                                                                         \
     X(CONFS_LATE, "configurations reported while a newer snapshot is being restored")                                  \
@@ -172,6 +173,7 @@ enum sim_event_kind {
     EVENT_START,
     EVENT_STOP,
     EVENT_SNAPSHOT_STATUS,
+    EVENT_LOADED,
     EVENT_UNREACHABLE,
     EVENT_PEER_DOWN,
     EVENT_RESET,
@@ -214,6 +216,7 @@ struct sim_member {
     uint64_t restores;
     struct sim_state incoming[SIM_INCOMING];
     size_t incoming_next;
+    struct raft_load load; /* the last one that raft asked for */
 
     struct sim_event timer; /* in the heap while a deadline is set */
     uint64_t paused_until_us;
@@ -344,6 +347,7 @@ void sim_disk_write(struct sim_member *m, const struct raft_ready *ready, const 
 void sim_disk_done(struct sim_member *m);
 void sim_disk_crash(struct sim_member *m);
 void sim_disk_flush(struct sim_member *m);
+void sim_disk_load(struct sim_member *m);
 
 /* raft_sim_net: takes the entries of the message. */
 void sim_net_send(struct sim_member *from, struct raft_message *message);

@@ -14,6 +14,7 @@ uint64_t sim_known_chain(struct sim_member *m, uint64_t index, uint64_t term);
 void sim_know_entries(struct sim_member *m, uint64_t chain, const struct raft_entries *e);
 
 /* After a step: before and after its commit index was looked at. */
+void sim_check_vote(struct sim_member *m, uint64_t term, uint64_t vote); /* it counts from now on */
 void sim_check_role(struct sim_member *m, const struct raft_event *event, const struct raft_status *before);
 void sim_check_lead(struct sim_member *m, const struct raft_event *event);
 

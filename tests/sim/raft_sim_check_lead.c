@@ -39,6 +39,8 @@ static void check_elected(struct sim_member *m)
     SIM_CHECK(sim, "R11 not a voter", sim_conf_has(m->told_conf.voters, m->told_conf.voter_count, m->id),
               "member %" PRIu64 " leads and is no voter", m->id);
     check_complete(m);
+    if (m->told_conf.voter_count > 1)
+        sim_check_vote(m, s->term, m->id);
     for (size_t i = 0; i < SIM_MEMBERS_MAX; i++)
         if (sim->members[i].up && &sim->members[i] != m && sim->members[i].status.role == RAFT_LEADER)
             sim_cover(sim, COVER_TWO_LEADERS);

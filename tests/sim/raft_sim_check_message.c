@@ -1,7 +1,7 @@
 /* What a message may say when it leaves: nothing that a crash of its sender could take back. */
 #include "tests/sim/raft_sim_check.h"
 
-static void check_vote(struct sim_member *m, uint64_t term, uint64_t vote)
+void sim_check_vote(struct sim_member *m, uint64_t term, uint64_t vote)
 {
     struct sim_checks *c = &m->sim->checks;
     size_t i = (size_t)(m->id - 1), n = c->vote_count[i];
@@ -19,6 +19,14 @@ static void check_vote(struct sim_member *m, uint64_t term, uint64_t vote)
         }
     c->votes[i] = sim_grow(c->votes[i], &c->vote_cap[i], n + 1, sizeof *c->votes[i]);
     c->votes[i][c->vote_count[i]++] = (struct sim_vote){term, vote};
+}
+
+/* It may leave before its term is durable, but not before the log that it names. */
+static void check_vote_request(struct sim_member *m, const struct raft_message *v)
+{
+    SIM_CHECK(m->sim, "R3 log not durable", sim_log_term(&m->disk.log, v->index) == v->log_term,
+              "member %" PRIu64 " campaigns with %" PRIu64 "^%" PRIu64 ", which is not on its disk", m->id, v->log_term,
+              v->index);
 }
 
 static void check_ack(struct sim_member *m, const struct raft_message *a)
@@ -76,6 +84,7 @@ static bool speaks_of_own_term(const struct raft_message *message)
     case RAFT_MSG_PROP:
     case RAFT_MSG_READ_INDEX:
     case RAFT_MSG_PRE_VOTE:
+    case RAFT_MSG_VOTE:
         return false;
     case RAFT_MSG_PRE_VOTE_RESP:
         return message->reject;
@@ -135,9 +144,9 @@ void sim_check_message(struct sim_member *m, const struct raft_message *message)
         SIM_CHECK(sim, "R11 configuration", sim_conf_has(m->told_conf.voters, m->told_conf.voter_count, message->to),
                   "member %" PRIu64 " asks %" PRIu64 ", no voter, for its vote", m->id, message->to);
     if (message->type == RAFT_MSG_VOTE)
-        check_vote(m, message->term, m->id);
+        check_vote_request(m, message);
     else if (message->type == RAFT_MSG_VOTE_RESP && !message->reject)
-        check_vote(m, message->term, message->to);
+        sim_check_vote(m, message->term, message->to);
     else if (message->type == RAFT_MSG_APP_RESP && !message->reject)
         check_ack(m, message);
     else if (message->type == RAFT_MSG_HEARTBEAT)

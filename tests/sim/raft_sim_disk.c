@@ -13,7 +13,7 @@
 #include "base/mem.h"
 
 /* Two in a row, the running sync and the one that waits, end before healing is judged. */
-enum { STALL_MAX_US = 2400000 };
+enum { LOADED_MAX = 32, STALL_MAX_US = 2400000 };
 
 /* --- logs --- */
 
@@ -296,7 +296,28 @@ void sim_disk_flush(struct sim_member *m)
     /* The log keeps a few applied entries, or none. What is applied is durable in the log:
      * sim_check_apply(). */
     to = m->state.index - tape_draw(&sim->tape, TAPE_DISK, (uint32_t)(m->state.index - m->disk.log.base_index) + 1);
+    if (to > m->status.hold_index && (sim->healing || tape_draw(&sim->tape, TAPE_DISK, 8) != 7))
+        to = m->status.hold_index > m->disk.log.base_index ? m->status.hold_index : m->disk.log.base_index;
     sim_log_trim(&m->disk.log, to);
     if (to > m->issued.base_index && to <= sim_log_last(&m->issued))
         sim_log_trim(&m->issued, to);
+}
+
+void sim_disk_load(struct sim_member *m)
+{
+    const struct sim_log *l = &m->disk.log;
+    struct raft_entry items[LOADED_MAX];
+    struct raft_event e = {.type = RAFT_LOADED, .loaded = {sim_log_term(l, m->load.after), {items, 0}}};
+    size_t bytes = 0;
+
+    for (uint64_t i = m->load.after + 1; e.loaded.term != 0 && i <= m->load.last; i++) {
+        const struct raft_entry *entry = &l->items[i - l->base_index - 1].entry;
+
+        bytes += entry->data.len + 1;
+        if (e.loaded.entries.count == LOADED_MAX || (e.loaded.entries.count > 0 && bytes > m->load.bytes_max))
+            break;
+        items[e.loaded.entries.count++] = *entry;
+    }
+    sim_cover(m->sim, COVER_LOADS);
+    sim_member_step(m, &e);
 }

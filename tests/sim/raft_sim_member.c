@@ -499,6 +499,10 @@ static void do_duties(struct sim_member *m, struct raft_ready *ready, const stru
     sim_member_queue(m, &ready->apply, 0, UINT64_MAX);
     for (size_t i = 0; i < ready->read_count; i++)
         sim_check_read(m, &ready->reads[i]);
+    if (ready->load != NULL) {
+        m->load = *ready->load;
+        sim_schedule(m->sim, EVENT_LOADED, tape_exponential(&m->sim->tape, TAPE_DISK, m->sim->options.disk_us), m);
+    }
     set_timer(m, ready->deadline_ms);
 }
 

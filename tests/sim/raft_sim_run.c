@@ -276,6 +276,9 @@ static void member_event(struct sim_member *m, struct sim_event *e)
     case EVENT_SNAPSHOT_STATUS:
         sim_member_step(m, &(struct raft_event){.type = RAFT_SNAPSHOT_STATUS, .peer = e->number, .ok = e->ok});
         break;
+    case EVENT_LOADED:
+        sim_disk_load(m);
+        break;
     case EVENT_PEER_DOWN:
         sim_reset_deliver(m, e->number);
         break;

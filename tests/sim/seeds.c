@@ -20,6 +20,7 @@ enum {
     SHRINK_SECONDS = 120,
     TRACE_TAIL = 100,
     REPEAT_EVERY = 50,
+    LIVENESS_EVERY = 4,
     JOBS_MAX = 64,
     FAILURES_MAX = 20, /* enough to look at */
     PROGRESS_SECONDS = 10,
@@ -29,7 +30,7 @@ enum {
 struct arguments {
     const struct seeds_simulator *simulator;
     uint64_t seed, seeds, seconds, wall_seconds, jobs;
-    bool trace, shrink, mutations;
+    bool trace, shrink, mutations, liveness;
     const char *mutation;
 };
 
@@ -73,6 +74,15 @@ static double wall(void)
 }
 
 /* --- one run ------------------------------------------------------------------------------------------------------ */
+
+/* With a mutant, every seed runs in the mode that can catch it. */
+static struct seeds_attempt attempt_of(const struct arguments *args, uint64_t seed)
+{
+    const bool mixed = args->mutation == NULL;
+
+    return (struct seeds_attempt){
+        .seed = seed, .seconds = args->seconds, .liveness = args->liveness || (mixed && seed % LIVENESS_EVERY == 0)};
+}
 
 /* The caller closes it. */
 static void *attempt(const struct arguments *args, const struct seeds_attempt *a, struct seeds_totals *totals, bool *ok,
@@ -170,20 +180,20 @@ static void shrink(const struct shrinking *s)
 /* Leaves in `tape` a small one that fails by `check`. */
 static void make_small(const struct arguments *args, uint64_t seed, const char *check, struct tape_values *tape)
 {
-    struct seeds_attempt recorded = {.seed = seed, .seconds = args->seconds, .recording = true};
+    struct seeds_attempt recorded = attempt_of(args, seed), replayed = recorded;
     struct seeds_totals totals = {0};
     struct seeds_end end;
     bool ok;
-    void *run = attempt(args, &recorded, &totals, &ok, &end);
+    void *run;
 
+    recorded.recording = true;
+    replayed.replay = tape;
+    run = attempt(args, &recorded, &totals, &ok, &end);
     for (size_t t = 0; t < TAPE_STREAMS; t++)
         tape_values_copy(&tape[t], &end.tape->recorded[t]);
     args->simulator->close(run, ok);
-    shrink(&(struct shrinking){.args = args,
-                               .attempt = {.seed = seed, .seconds = args->seconds, .replay = tape},
-                               .tape = tape,
-                               .check = check,
-                               .until = wall() + SHRINK_SECONDS});
+    shrink(&(struct shrinking){
+        .args = args, .attempt = replayed, .tape = tape, .check = check, .until = wall() + SHRINK_SECONDS});
 }
 
 /* --- a failure ---------------------------------------------------------------------------------------------------- */
@@ -200,13 +210,14 @@ static void print_tail(const struct seeds_end *end)
 /* Runs the seed again with its trace, made smaller when asked. */
 static void explain(const struct arguments *args, uint64_t seed, const char *check)
 {
-    struct seeds_attempt a = {.seed = seed, .seconds = args->seconds, .tracing = true};
+    struct seeds_attempt a = attempt_of(args, seed);
     struct tape_values tape[TAPE_STREAMS] = {0};
     struct seeds_totals totals = {0};
     struct seeds_end end;
     bool ok;
     void *run;
 
+    a.tracing = true;
     if (args->shrink) {
         make_small(args, seed, check, tape);
         a.replay = tape;
@@ -240,21 +251,24 @@ static bool repeats(const struct arguments *args, const struct seeds_attempt *a,
 static void print_failure(const struct arguments *args, uint64_t seed, const struct seeds_end *end)
 {
     printf("seed %" PRIu64 ": FAILED: %s: %s\n", seed, end->failure, end->reason);
-    printf("  run alone: %s --seed %" PRIu64 " --seconds %" PRIu64 "%s%s [--trace] [--shrink]\n", args->simulator->name,
-           seed, args->seconds, args->mutation == NULL ? "" : " --mutation ",
-           args->mutation == NULL ? "" : args->mutation);
+    printf("  run alone: %s --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s [--trace] [--shrink]\n",
+           args->simulator->name, seed, args->seconds, args->liveness ? " --liveness" : "",
+           args->mutation == NULL ? "" : " --mutation ", args->mutation == NULL ? "" : args->mutation);
     if (!args->trace)
         explain(args, seed, end->failure);
 }
 
 static bool run_seed(const struct arguments *args, uint64_t seed, struct seeds_totals *totals)
 {
-    struct seeds_attempt a = {.seed = seed, .seconds = args->seconds, .tracing = args->trace, .trace_all = args->trace};
+    struct seeds_attempt a = attempt_of(args, seed);
     struct seeds_end end;
     bool ok;
-    void *run = attempt(args, &a, totals, &ok, &end);
-    uint64_t hash = end.hash;
+    void *run;
+    uint64_t hash;
 
+    a.tracing = a.trace_all = args->trace;
+    run = attempt(args, &a, totals, &ok, &end);
+    hash = end.hash;
     if (args->trace)
         args->simulator->print_options(run);
     if (!ok)
@@ -416,12 +430,12 @@ static int run_seeds(const struct arguments *args)
 /* --- mutations ---------------------------------------------------------------------------------------------------- */
 
 /* Seeds until it is caught; 0: it survives. */
-static uint64_t hunt(const struct arguments *args, char check[CHECK_BYTES])
+static uint64_t hunt(const struct arguments *args, const struct seeds_mutant *m, char check[CHECK_BYTES])
 {
     struct seeds_totals totals = {0};
 
     for (uint64_t n = 1; n <= args->seeds; n++) {
-        struct seeds_attempt a = {.seed = args->seed + n - 1, .seconds = args->seconds};
+        struct seeds_attempt a = {.seed = args->seed + n - 1, .seconds = args->seconds, .liveness = m->liveness};
         struct seeds_end end;
         bool ok;
         void *run = attempt(args, &a, &totals, &ok, &end);
@@ -438,14 +452,16 @@ static void work_on_mutants(const struct arguments *args, struct board *b, size_
 {
     uint64_t mutant;
 
-    (void)worker;
     while (take(b, &mutant)) {
         const struct seeds_mutant *m = &args->simulator->mutants[mutant];
         char check[CHECK_BYTES] = "";
         uint64_t seeds;
 
+        if (args->liveness && !m->liveness)
+            continue;
         args->simulator->switch_on(mutant);
-        seeds = hunt(args, check);
+        b->totals[worker].work++;
+        seeds = hunt(args, m, check);
         b->failures += seeds == 0;
         printf("%-24s %8" PRIu64 "  %-24s %s\n", m->name, seeds, seeds == 0 ? "SURVIVES" : check, m->text);
         fflush(stdout);
@@ -464,15 +480,18 @@ static int run_mutations(const struct arguments *args)
     b = board_new(args, 1, s->mutant_count);
     printf("%-24s %8s  %-24s %s\n", "mutant", "seeds", "caught by", "what is wrong");
     run_workers(args, b, work_on_mutants);
-    printf("%s: %zu mutants, %" PRIu64 " survive %" PRIu64 " seeds\n", s->name, s->mutant_count - 1, b->failures,
+    printf("%s: %" PRIu64 " mutants, %" PRIu64 " survive %" PRIu64 " seeds\n", s->name, sum(b).work, b->failures,
            args->seeds);
     return b->failures == 0 ? 0 : 1;
 }
 
-static bool choose_mutant(const struct seeds_simulator *s, const char *name)
+static bool choose_mutant(struct arguments *args)
 {
+    const struct seeds_simulator *s = args->simulator;
+
     for (size_t i = 0; i < s->mutant_count; i++)
-        if (strcmp(name, s->mutants[i].name) == 0) {
+        if (strcmp(args->mutation, s->mutants[i].name) == 0) {
+            args->liveness = args->liveness || s->mutants[i].liveness;
             s->switch_on(i);
             return true;
         }
@@ -510,6 +529,8 @@ static bool parse(int argc, char **argv, struct arguments *a)
             a->trace = true;
         else if (strcmp(argv[i], "--shrink") == 0)
             a->shrink = true;
+        else if (strcmp(argv[i], "--liveness") == 0)
+            a->liveness = true;
         else if (strcmp(argv[i], "--mutations") == 0)
             a->mutations = true;
         else if (strcmp(argv[i], "--mutation") == 0 && i + 1 < argc)
@@ -535,14 +556,14 @@ int seeds_main(const struct seeds_simulator *s, int argc, char **argv)
     if (!parse(argc, argv, &args)) {
         fprintf(stderr,
                 "usage: %s [--seeds N] [--seed S] [--seconds T] [--for W] [--jobs N]\n"
-                "       [--trace] [--shrink] [--mutation NAME | --mutations]\n",
+                "       [--liveness] [--trace] [--shrink] [--mutation NAME | --mutations]\n",
                 s->name);
         return 2;
     }
     fill_in(&args);
     signal(SIGALRM, on_signal);
     signal(SIGSEGV, on_signal);
-    if (args.mutation != NULL && !choose_mutant(s, args.mutation)) {
+    if (args.mutation != NULL && !choose_mutant(&args)) {
         fprintf(stderr, "%s: there is no mutation %s in this program\n", s->name, args.mutation);
         return 2;
     }

@@ -4,6 +4,7 @@
  *   [--seconds T]                   T simulated seconds of faults each
  *   [--for W] [--jobs N]            ends after W seconds of real time; in N processes, not in as many as there are cores
  *   [--trace] [--shrink]            prints every event; makes a failing run smaller before it prints its end
+ *   [--liveness]                    every seed in the liveness mode, not one in four; for a simulator that has one
  *   [--mutation NAME | --mutations] one deliberate mistake, or the table of all
  *
  * Every 50th seed runs twice, and must leave the same trace. A failure prints its seed, options and
@@ -23,7 +24,7 @@ enum { SEEDS_LINE_BYTES = 240, SEEDS_COVER_MAX = 128 };
 struct seeds_attempt { /* one run of a seed */
     uint64_t seed, seconds;
     const struct tape_values *replay; /* NULL: the seed decides everything */
-    bool recording, tracing, trace_all;
+    bool liveness, recording, tracing, trace_all;
 };
 
 struct seeds_totals { /* over all runs */
@@ -44,6 +45,7 @@ struct seeds_end {                /* of a run; borrowed from it */
 
 struct seeds_mutant {
     const char *name, *text;
+    bool liveness; /* only that mode can catch it */
 };
 
 struct seeds_simulator {

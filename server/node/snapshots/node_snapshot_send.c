@@ -236,11 +236,13 @@ static void frozen(void *ctx)
     hashed(s);
 }
 
-/* Can the follower go on from it with what raft still has in memory? */
+/* Can the follower go on from it with what raft has in memory, or holds in the WAL? */
 static bool still_of_use(const struct snapshot_send *s, uint64_t peer, uint64_t from)
 {
     uint64_t index = kv_send_at(s->send)->index;
-    return index >= from && raft_term_at(s->node->raft, index) != 0 && suits(s, peer);
+
+    return index >= from && (raft_term_at(s->node->raft, index) != 0 || index >= s->node->status.hold_index) &&
+           suits(s, peer);
 }
 
 static bool is_stranger(const struct snapshot_send *s, uint64_t peer)

@@ -93,10 +93,11 @@ Test(raft_cluster, bug_8525_a_higher_term_with_a_shorter_log_does_not_deadlock)
     struct net *n = net_new(3, 0, keep_all);
 
     net_elect(n, 1);
-    net_cut(n, 3, true);
     net_crash(n, 3);
     n->m[3].no_pre_vote = true;
     net_start(n, 3);
+    net_run(n, 2 * NET_HEARTBEAT_MS);
+    net_cut(n, 3, true);
     net_run(n, 1000);
     cr_assert_gt(net_status(n, 3).term, net_status(n, 1).term);
     cr_assert_eq(net_propose(n, 1), OK);

@@ -69,13 +69,22 @@ static struct raft_peer_status peer(struct story *s, uint64_t id)
     return p;
 }
 
+/* The member runs, and no timer fires. */
+static void run_for(struct story *s, uint64_t ms)
+{
+    for (const uint64_t end_ms = s->now_ms + ms; s->now_ms < end_ms;) {
+        s->now_ms = s->now_ms + HEARTBEAT_MS < end_ms ? s->now_ms + HEARTBEAT_MS : end_ms;
+        cr_assert_eq(step(s, (struct raft_event){.type = RAFT_TICK}), OK);
+    }
+}
+
 /* Elected by 8 at the next term; its own entry is durable. The story's first two writes are
  * done. */
 static void win(struct story *s)
 {
     uint64_t term = status(s).term;
 
-    s->now_ms += 3 * ELECTION_MS;
+    run_for(s, 3 * ELECTION_MS);
     timeout(s);
     receive(s, (struct raft_message){.type = RAFT_MSG_PRE_VOTE_RESP, .from = 8, .term = term + 1});
     persisted(s, s->ready.write_number);
@@ -120,34 +129,55 @@ static struct raft_entries id_entry(uint64_t id)
 
 /* --- time and votes --- */
 
+/* How long it takes until a pre-vote is requested, with a step at every deadline. */
+static uint64_t time_to_poll(struct story *s)
+{
+    const uint64_t start_ms = s->now_ms;
+
+    do {
+        s->now_ms = s->ready.deadline_ms;
+        timeout(s);
+        cr_assert_lt(s->now_ms, start_ms + 10 * ELECTION_MS);
+    } while (sent(s, RAFT_MSG_PRE_VOTE, 8) == NULL);
+    return s->now_ms - start_ms;
+}
+
 Test(raft_message, the_election_timeout_is_drawn_between_one_and_two)
 {
     struct story *s = follower();
-    uint64_t first = s->ready.deadline_ms;
+    const uint64_t first = time_to_poll(s);
     bool differs = false;
 
     for (int i = 0; i < 50; i++) {
-        cr_assert_geq(s->ready.deadline_ms, s->now_ms + ELECTION_MS);
-        cr_assert_lt(s->ready.deadline_ms, s->now_ms + 2 * ELECTION_MS);
-        differs = differs || s->ready.deadline_ms - s->now_ms != first - 10000;
-        s->now_ms = s->ready.deadline_ms - 1;
-        timeout(s); /* before the deadline: harmless */
-        cr_assert_eq(s->ready.messages.count, 0u);
-        s->now_ms++;
-        timeout(s);
-        cr_assert_not_null(sent(s, RAFT_MSG_PRE_VOTE, 8));
+        const uint64_t ms = time_to_poll(s);
+
+        cr_assert_geq(ms, ELECTION_MS);
+        cr_assert_lt(ms, 2 * ELECTION_MS);
+        differs = differs || ms != first;
     }
     cr_expect(differs);
     cr_expect_eq(status(s).term, 1u, "pre-vote changes no term");
     end(s);
 }
 
-Test(raft_message, vote_requests_and_the_own_vote_wait_for_the_disk)
+Test(raft_message, a_pause_counts_as_two_heartbeat_intervals)
+{
+    struct story *paused = follower(), *running = follower();
+
+    paused->now_ms += 60 * ELECTION_MS;
+    timeout(paused);
+    cr_expect_eq(paused->ready.messages.count, 0u);
+    cr_expect_eq(time_to_poll(paused), time_to_poll(running) - 2 * HEARTBEAT_MS);
+    end(paused);
+    end(running);
+}
+
+Test(raft_message, vote_requests_leave_at_once_and_the_own_vote_waits_for_the_disk)
 {
     struct story *s = follower();
     const struct raft_message *m;
 
-    s->now_ms = s->ready.deadline_ms;
+    run_for(s, 2 * ELECTION_MS);
     timeout(s);
     cr_expect_eq(s->ready.write_number, 0u);
     m = sent(s, RAFT_MSG_PRE_VOTE, 9);
@@ -162,11 +192,12 @@ Test(raft_message, vote_requests_and_the_own_vote_wait_for_the_disk)
     cr_expect_eq(s->ready.hard_state.vote, 7u);
     cr_expect(s->ready.must_sync);
     cr_expect_eq(s->ready.append.count, 0u);
-    cr_expect_eq(s->ready.messages.count, 0u, "not before the vote is durable");
-    persisted(s, 1);
     cr_assert_not_null(sent(s, RAFT_MSG_VOTE, 8));
     cr_assert_not_null(sent(s, RAFT_MSG_VOTE, 9));
     receive(s, (struct raft_message){.type = RAFT_MSG_VOTE_RESP, .from = 8, .term = 2});
+    receive(s, (struct raft_message){.type = RAFT_MSG_VOTE_RESP, .from = 9, .term = 2});
+    cr_expect_eq(status(s).role, RAFT_CANDIDATE, "not before its own vote is durable");
+    persisted(s, 1);
     cr_expect_eq(status(s).role, RAFT_LEADER);
     m = sent(s, RAFT_MSG_APP, 8);
     cr_assert_not_null(m, "at once, in parallel with our own disk");
@@ -257,7 +288,7 @@ Test(raft_message, bug_6286_the_lease_counts_only_while_a_leader_is_known_and_bu
 
     s = follower();
     receive(s, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = 8, .term = 1, .commit = 5});
-    s->now_ms += ELECTION_MS - 1;
+    run_for(s, ELECTION_MS - 1);
     receive(s, vote);
     cr_expect_eq(status(s).term, 1u, "ignored without a word");
     cr_expect_eq(s->ready.messages.count, 0u);
@@ -269,7 +300,7 @@ Test(raft_message, bug_6286_the_lease_counts_only_while_a_leader_is_known_and_bu
 
     s = follower();
     receive(s, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = 8, .term = 1, .commit = 5});
-    s->now_ms += ELECTION_MS;
+    run_for(s, ELECTION_MS);
     vote.context_len = 0;
     receive(s, vote);
     cr_expect_eq(status(s).vote, 9u, "the lease is over, whatever the drawn timeout");
@@ -281,7 +312,7 @@ Test(raft_message, bug_8334_a_pre_candidate_forgets_its_leader)
     struct story *s = follower();
 
     receive(s, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = 8, .term = 1, .commit = 5});
-    s->now_ms = s->ready.deadline_ms;
+    run_for(s, 2 * ELECTION_MS);
     timeout(s);
     cr_expect_eq(status(s).role, RAFT_PRE_CANDIDATE);
     cr_expect_eq(status(s).leader, 0u);
@@ -295,7 +326,7 @@ Test(raft_message, bug_8288_pre_vote_grants_count_by_the_term_asked_for)
 {
     struct story *s = follower();
 
-    s->now_ms = s->ready.deadline_ms;
+    run_for(s, 2 * ELECTION_MS);
     timeout(s);
     receive(s, (struct raft_message){.type = RAFT_MSG_PRE_VOTE_RESP, .from = 8, .term = 1});
     cr_expect_eq(status(s).role, RAFT_PRE_CANDIDATE, "a grant at our own term is of an older candidacy");
@@ -311,7 +342,7 @@ Test(raft_message, a_quorum_of_refusals_ends_the_candidacy)
 {
     struct story *s = follower();
 
-    s->now_ms = s->ready.deadline_ms;
+    run_for(s, 2 * ELECTION_MS);
     timeout(s);
     receive(s, (struct raft_message){.type = RAFT_MSG_PRE_VOTE_RESP, .from = 8, .term = 1, .reject = true});
     cr_expect_eq(status(s).role, RAFT_PRE_CANDIDATE);
@@ -360,7 +391,6 @@ Test(raft_message, bug_6815_who_may_not_lead_refuses_to_be_handed_the_lead)
         receive(s, (struct raft_message){.type = RAFT_MSG_TIMEOUT_NOW, .from = 8, .term = 1});
         cr_expect_eq(status(s).role, i == 2 ? RAFT_CANDIDATE : RAFT_FOLLOWER);
         if (i == 2) {
-            persisted(s, 1);
             cr_assert_not_null(sent(s, RAFT_MSG_VOTE, 9), "without a pre-vote");
             cr_expect_eq(sent(s, RAFT_MSG_VOTE, 9)->context_len, 16u);
             cr_expect_eq(memcmp(sent(s, RAFT_MSG_VOTE, 9)->context, "CampaignTransfer", 16), 0);
@@ -382,13 +412,14 @@ Test(raft_message, bug_12134_no_campaign_while_a_committed_change_is_not_applied
                                     .applied_index = 5,
                                     .entries = e});
     timeout(s);
-    s->now_ms = s->ready.deadline_ms;
+    run_for(s, 2 * ELECTION_MS);
     timeout(s);
     cr_expect_eq(status(s).role, RAFT_FOLLOWER);
     receive(s, (struct raft_message){.type = RAFT_MSG_TIMEOUT_NOW, .from = 8, .term = 1});
     cr_expect_eq(status(s).role, RAFT_FOLLOWER);
     applied(s, 8);
-    s->now_ms = s->ready.deadline_ms;
+    receive(s, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = 8, .term = 1});
+    run_for(s, 2 * ELECTION_MS);
     timeout(s);
     cr_expect_eq(status(s).role, RAFT_CANDIDATE, "pre-vote is off");
     end(s);
@@ -398,7 +429,7 @@ Test(raft_message, answers_of_strangers_are_dropped_and_their_requests_are_not)
 {
     struct story *s = follower();
 
-    s->now_ms = s->ready.deadline_ms;
+    run_for(s, 2 * ELECTION_MS);
     timeout(s);
     receive(s, (struct raft_message){.type = RAFT_MSG_PRE_VOTE_RESP, .from = 5, .term = 9, .reject = true});
     cr_expect_eq(status(s).term, 1u);
@@ -570,6 +601,61 @@ Test(raft_message, a_commit_index_beyond_what_an_append_proves_is_not_believed)
     cr_expect_eq(status(s).commit, 7u);
     receive(s, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = 8, .term = 2, .commit = 99});
     cr_expect_eq(status(s).commit, 7u);
+    end(s);
+}
+
+Test(raft_message, a_heartbeat_commits_only_at_an_entry_of_its_own_term)
+{
+    struct story *s = follower();
+
+    /* 8..10 may be entries that a lost write had replaced */
+    receive(s, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = 8, .term = 2, .commit = 9});
+    cr_expect_eq(status(s).commit, 5u);
+    receive(s, append_of(8, 2, 7, 1, 2, 2));
+    receive(s, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = 8, .term = 2, .commit = 9});
+    cr_expect_eq(status(s).commit, 9u);
+    end(s);
+}
+
+Test(raft_message, a_member_that_lost_committed_entries_says_so_and_elects_nobody_without_them)
+{
+    struct story *s = follower();
+
+    receive(s, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = 8, .term = 1, .commit = 12});
+    cr_assert_not_null(sent(s, RAFT_MSG_HEARTBEAT_RESP, 8));
+    cr_expect(sent(s, RAFT_MSG_HEARTBEAT_RESP, 8)->reject);
+    cr_expect_eq(s->ready.notice.kind, RAFT_NOTICE_LOST_ENTRIES);
+    run_for(s, 2 * ELECTION_MS);
+    timeout(s);
+    cr_expect_null(sent(s, RAFT_MSG_PRE_VOTE, 9));
+    for (uint64_t index = 11; index <= 12; index++) {
+        receive(s,
+                (struct raft_message){.type = RAFT_MSG_PRE_VOTE, .from = 9, .term = 2, .log_term = 1, .index = index});
+        cr_assert_not_null(sent(s, RAFT_MSG_PRE_VOTE_RESP, 9));
+        cr_expect_eq(sent(s, RAFT_MSG_PRE_VOTE_RESP, 9)->reject, index < 12);
+    }
+    end(s);
+}
+
+Test(raft_message, an_idle_leader_sends_again_what_a_follower_has_lost)
+{
+    struct story *s = leader();
+
+    app_ok(s, 8, 11);
+    receive(s, (struct raft_message){.type = RAFT_MSG_HEARTBEAT_RESP, .from = 8, .term = 2, .reject = true});
+    cr_assert_not_null(sent(s, RAFT_MSG_APP, 8));
+    cr_assert_eq(sent(s, RAFT_MSG_APP, 8)->index, 11u);
+    receive(s, (struct raft_message){.type = RAFT_MSG_APP_RESP,
+                                     .from = 8,
+                                     .term = 2,
+                                     .reject = true,
+                                     .index = 11,
+                                     .reject_hint = 7,
+                                     .log_term = 1});
+    cr_expect_eq(s->ready.notice.kind, RAFT_NOTICE_PEER_LOST_ENTRIES);
+    cr_assert_not_null(sent(s, RAFT_MSG_APP, 8));
+    cr_expect_eq(sent(s, RAFT_MSG_APP, 8)->index, 7u);
+    cr_expect_eq(status(s).commit, 11u);
     end(s);
 }
 
@@ -1155,28 +1241,68 @@ static uint64_t write_8(struct story *s)
     return status(s).last_index;
 }
 
-Test(raft_message, a_leader_keeps_the_log_behind_a_snapshot_on_its_way)
+static void loaded(struct story *s, uint64_t term, size_t count)
+{
+    static const uint64_t twos[] = {2, 2, 2};
+    struct raft_event e = {.type = RAFT_LOADED, .loaded = {term, entries_of(s->ready.load->after + 1, count, twos)}};
+
+    cr_assert_eq(step(s, e), OK);
+    raft_entries_deinit(&e.loaded.entries);
+}
+
+/* The snapshot ends at 20, and the entries after it have left memory. */
+static struct story *leader_that_sent_a_snapshot(void)
 {
     struct story *s = leader_that_sends_a_snapshot();
-    uint64_t last = 0;
 
     for (int i = 0; i < 10; i++)
-        last = write_8(s);
-    cr_expect_eq(status(s).applied, last);
-    cr_expect_eq(status(s).first_index, 21u, "80 entries, where two are kept otherwise");
+        write_8(s);
+    cr_assert_eq(status(s).first_index, 100u);
+    cr_assert_leq(status(s).hold_index, 20u);
     cr_assert_eq(step(s, (struct raft_event){.type = RAFT_SNAPSHOT_STATUS, .peer = 8, .ok = true}), OK);
-    s->now_ms += 29 * ELECTION_MS; /* it starts again */
-    last = write_8(s);
+    s->now_ms += HEARTBEAT_MS;
     echo(s, 8, 0);
+    cr_assert_not_null(s->ready.load);
+    cr_assert_eq(s->ready.load->after, 20u);
+    return s;
+}
+
+Test(raft_message, a_follower_continues_from_its_snapshot_with_entries_from_the_disk)
+{
+    struct story *s = leader_that_sent_a_snapshot();
+
+    loaded(s, 1, 3);
     cr_assert_not_null(sent(s, RAFT_MSG_APP, 8));
-    cr_expect_eq(sent(s, RAFT_MSG_APP, 8)->index, 20u, "from where the snapshot ends");
-    for (int i = 0; i < 10; i++)
-        last = write_8(s);
-    cr_expect_gt(status(s).first_index, 21u, "not without an end");
-    cr_expect_lt(status(s).first_index, last - 100);
-    s->now_ms += ELECTION_MS;
-    last = write_8(s);
-    cr_expect_eq(status(s).first_index, last - 1);
+    cr_expect_eq(sent(s, RAFT_MSG_APP, 8)->index, 20u);
+    cr_expect_eq(sent(s, RAFT_MSG_APP, 8)->entries.count, 3u);
+    app_ok(s, 8, 23);
+    cr_expect_eq(status(s).hold_index, 23u);
+    cr_assert_not_null(s->ready.load);
+    cr_expect_eq(s->ready.load->after, 23u);
+    app_ok(s, 8, status(s).last_index);
+    echo(s, 8, 0);
+    cr_expect_eq(status(s).hold_index, UINT64_MAX, "it has caught up");
+    end(s);
+}
+
+Test(raft_message, a_follower_gets_a_newer_snapshot_when_the_disk_lacks_its_entries)
+{
+    struct story *s = leader_that_sent_a_snapshot();
+
+    loaded(s, 0, 0);
+    cr_assert_not_null(sent(s, RAFT_MSG_SNAP, 8));
+    cr_expect_eq(status(s).hold_index, 99u);
+    end(s);
+}
+
+Test(raft_message, the_log_is_not_held_for_a_silent_follower)
+{
+    struct story *s = leader_that_sends_a_snapshot();
+
+    run_for(s, 29 * ELECTION_MS);
+    cr_expect_neq(status(s).hold_index, UINT64_MAX);
+    run_for(s, ELECTION_MS);
+    cr_expect_eq(status(s).hold_index, UINT64_MAX);
     end(s);
 }
 
@@ -1214,12 +1340,12 @@ Test(raft_message, check_quorum_steps_down_in_silence_and_stays_with_half_of_it)
     struct story *s = leader();
 
     for (int i = 0; i < 5; i++) {
-        s->now_ms += ELECTION_MS;
+        run_for(s, ELECTION_MS);
         echo(s, 8, 0);
         timeout(s);
         cr_assert_eq(status(s).role, RAFT_LEADER);
     }
-    s->now_ms += ELECTION_MS;
+    run_for(s, ELECTION_MS);
     timeout(s);
     cr_expect_eq(status(s).role, RAFT_FOLLOWER);
     cr_expect_eq(status(s).leader, 0u);
@@ -1255,7 +1381,7 @@ Test(raft_message, an_entry_is_committed_on_a_majority_of_the_voters)
         for (uint32_t j = 0; j < c.learner_count; j++)
             c.learners[j] = 20 + j;
         s = member(c, 1, 5, 10, ones);
-        s->now_ms += 3 * ELECTION_MS;
+        run_for(s, 3 * ELECTION_MS);
         timeout(s);
         for (uint64_t j = 8; j < 7 + c.voter_count; j++)
             receive(s, (struct raft_message){.type = RAFT_MSG_PRE_VOTE_RESP, .from = j, .term = 2});
@@ -1305,7 +1431,8 @@ Test(raft_message, bug_10106_entries_a_term_or_a_vote_are_synced_and_a_commit_al
     cr_expect(s->ready.write_number == 2 && s->ready.must_sync, "a term");
     receive(s, (struct raft_message){.type = RAFT_MSG_VOTE, .from = 9, .term = 2, .index = 11, .log_term = 1});
     cr_expect_eq(s->ready.write_number, 0u, "a leader is known");
-    s->now_ms += 3 * ELECTION_MS;
+    persisted(s, 2);
+    run_for(s, 3 * ELECTION_MS);
     timeout(s); /* forgets it */
     receive(s, (struct raft_message){.type = RAFT_MSG_VOTE, .from = 9, .term = 2, .index = 11, .log_term = 1});
     cr_expect(s->ready.write_number == 3 && s->ready.must_sync, "a vote at the same term");
@@ -1425,7 +1552,7 @@ Test(raft_message, a_snapshot_waits_for_a_follower_that_answers)
     app_ok(s, 9, 10);
     app_ok(s, 8, 11);
     applied(s, 11); /* nothing is kept */
-    s->now_ms += ELECTION_MS;
+    run_for(s, ELECTION_MS);
     timeout(s); /* the period ends; from here on 9 is silent */
     cr_assert_eq(step(s, (struct raft_event){.type = RAFT_UNREACHABLE, .peer = 9}), OK);
     cr_expect_null(sent(s, RAFT_MSG_SNAP, 9));
@@ -1605,7 +1732,7 @@ Test(raft_message, asking_for_a_transfer_again_does_not_prolong_it)
 
     app_ok(s, 8, 10);
     cr_assert_eq(step(s, (struct raft_event){.type = RAFT_TRANSFER, .peer = 8}), OK);
-    s->now_ms += ELECTION_MS - 1;
+    run_for(s, ELECTION_MS - 1);
     cr_assert_eq(step(s, (struct raft_event){.type = RAFT_TRANSFER, .peer = 8}), OK);
     echo(s, 9, 0);
     s->now_ms++;
@@ -1639,7 +1766,7 @@ Test(raft_message, bug_14721_a_snapshot_goes_alone_and_first)
     expect_append(s, 2, 31, 32, 0);
     receive(s, (struct raft_message){.type = RAFT_MSG_SNAP, .from = 8, .term = 2, .snapshot = {50, 2, four}});
     cr_expect_null(s->ready.restore, "one at a time");
-    s->now_ms += 5 * ELECTION_MS;
+    run_for(s, 5 * ELECTION_MS);
     timeout(s);
     cr_expect_eq(status(s).role, RAFT_FOLLOWER, "#12163: no campaign before it is applied");
     cr_assert_eq(configure(s, three), OK); /* of an entry below the snapshot, late */
@@ -1651,7 +1778,7 @@ Test(raft_message, bug_14721_a_snapshot_goes_alone_and_first)
     cr_expect_eq(sent(s, RAFT_MSG_APP_RESP, 8)->index, 32u);
     applied(s, 30);
     expect_apply(s, 31, 32);
-    s->now_ms += 5 * ELECTION_MS;
+    run_for(s, 5 * ELECTION_MS);
     timeout(s);
     cr_expect_eq(status(s).role, RAFT_PRE_CANDIDATE);
     cr_assert_not_null(sent(s, RAFT_MSG_PRE_VOTE, 10), "by the snapshot's configuration");
@@ -1721,17 +1848,20 @@ Test(raft_message, applied_entries_are_kept_for_followers_by_count_and_by_bytes)
  * votes. */
 Test(raft_message, a_candidate_that_cannot_win_does_not_hold_up_the_others)
 {
-    struct story *s = follower();
-    uint64_t deadline_ms = s->ready.deadline_ms;
+    struct story *s = follower(), *undisturbed = follower();
 
     for (uint64_t term = 2; term < 5; term++) {
-        s->now_ms += ELECTION_MS / 10;
+        run_for(s, ELECTION_MS / 10);
         receive(s, (struct raft_message){.type = RAFT_MSG_VOTE, .from = 8, .term = term, .log_term = 1, .index = 9});
         cr_assert_eq(status(s).term, term);
-        cr_expect_eq(s->ready.deadline_ms, deadline_ms, "a refused vote is no reason to wait longer");
+        persisted(s, s->ready.write_number);
     }
-    s->now_ms += ELECTION_MS / 10;
+    cr_expect_eq(time_to_poll(s), time_to_poll(undisturbed) - 3 * ELECTION_MS / 10,
+                 "a refused vote is no reason to wait longer");
+    run_for(s, ELECTION_MS - 1);
     receive(s, (struct raft_message){.type = RAFT_MSG_VOTE, .from = 9, .term = 5, .log_term = 1, .index = 10});
-    cr_expect_gt(s->ready.deadline_ms, deadline_ms, "a granted one is");
+    persisted(s, s->ready.write_number);
+    cr_expect_geq(time_to_poll(s), ELECTION_MS, "a granted one is");
+    end(undisturbed);
     end(s);
 }

@@ -151,8 +151,21 @@ static inline void net_post(struct net *n, struct raft_message *x)
     n->queue[n->queue_count++] = *x;
 }
 
+/* One entry at a time. */
+static inline void net_load(struct net *n, struct net_member *m, struct raft_load load)
+{
+    struct raft_event e = {.type = RAFT_LOADED};
+
+    if (load.after >= m->base) {
+        e.loaded.term = load.after == m->base ? m->base_term : m->disk[load.after].term;
+        e.loaded.entries = (struct raft_entries){&m->disk[load.after + 1], load.last > load.after};
+    }
+    net_step(n, m, e);
+}
+
 static inline void net_take(struct net *n, struct net_member *m, struct raft_ready *r)
 {
+    const struct raft_load load = r->load != NULL ? *r->load : (struct raft_load){0};
     struct raft_status st;
 
     m->deadline_ms = r->deadline_ms;
@@ -166,7 +179,8 @@ static inline void net_take(struct net *n, struct net_member *m, struct raft_rea
 
         if (x->type == RAFT_MSG_APP_RESP && !x->reject)
             cr_assert_leq(x->index, m->disk_last, "acknowledged before it is durable");
-        if (x->term != 0 && x->type != RAFT_MSG_PRE_VOTE && x->type != RAFT_MSG_PRE_VOTE_RESP)
+        if (x->term != 0 && x->type != RAFT_MSG_VOTE && x->type != RAFT_MSG_PRE_VOTE &&
+            x->type != RAFT_MSG_PRE_VOTE_RESP)
             cr_assert_leq(x->term, m->state.term, "spoke of a term that is not durable");
         if (x->type == RAFT_MSG_VOTE_RESP && !x->reject)
             cr_assert_eq(x->to, m->state.vote, "voted before it is durable");
@@ -207,6 +221,8 @@ static inline void net_take(struct net *n, struct net_member *m, struct raft_rea
     raft_entries_deinit(&r->apply);
     while (m->write_count > 0 && !m->hold_disk)
         net_sync_one(n, m);
+    if (r->load != NULL)
+        net_load(n, m, load);
 }
 
 static inline err_t net_try(struct net *n, struct net_member *m, struct raft_event e)

@@ -57,7 +57,7 @@ Test(stage, the_backup_holds_the_wal_up_to_a_size)
 {
     struct rig *const g = rig_new(1);
 
-    stage_hold_log(g->place.b.stage, 0);
+    stage_hold_log(g->place.b.stage, STAGE_HOLD_BACKUP, 0);
     put_and_maintain(g, 8 * STAGE_HOLD_SEGMENTS - 1);
     cr_expect_gt(log_of(g).segment_count, (uint64_t)STAGE_HOLD_SEGMENTS);
     cr_expect_eq(log_of(g).first_index, 1u);

@@ -1,0 +1,72 @@
+/* A leader whose disk is stalled hands over, but only when the others are known to be better off.
+ *
+ * If all disks are slow, an election only adds an outage. So the leader times its commits, one entry
+ * at a time. It hands over when all of this holds:
+ *
+ *   1. Its own disk has finished no write for an election timeout.
+ *   2. The others have committed a timed entry that is not durable here. So they form a quorum without it.
+ *   3. Its disk has been silent for several times as long as any recent commit took. */
+#include "raft/raft_private.h"
+
+enum {
+    /* Equal disks differ by chance, and a write may wait for the one before it. */
+    SLOWER_FACTOR = 3,
+    RECENT_ELECTIONS = 10,
+    CATCH_UP_COMMITS = 2, /* the successor's write under way, and the one with the rest */
+};
+
+static bool is_timing(const struct stall *s)
+{
+    return s->timing.index > s->done.index;
+}
+
+static void time_commits(struct raft *r)
+{
+    struct stall *s = &r->stall;
+
+    if (r->issued > s->newest.index)
+        s->newest = (struct timed){r->issued, r->run_ms};
+    if (!is_timing(s))
+        s->timing = s->newest;
+    if (is_timing(s) && r->commit >= s->timing.index)
+        s->done = (struct timed){s->timing.index, r->run_ms - s->timing.ms};
+    if (s->done.ms > s->slowest_ms || r->run_ms >= s->slowest_at_ms + (uint64_t)RECENT_ELECTIONS * r->election_ms) {
+        s->slowest_ms = s->done.ms;
+        s->slowest_at_ms = r->run_ms;
+    }
+}
+
+static uint64_t commit_ms(const struct raft *r)
+{
+    const struct stall *s = &r->stall;
+
+    return raft_max(s->slowest_ms, is_timing(s) ? r->run_ms - s->timing.ms : 0);
+}
+
+static bool is_worse_off(const struct raft *r)
+{
+    const uint64_t stalled_ms = r->write_count == 0 ? 0 : r->run_ms - r->waiting_since_ms;
+
+    if (stalled_ms < r->election_ms || MUTANT(STALLED_LEADER_STAYS))
+        return false;
+    return (r->stall.done.index > r->persisted && stalled_ms >= SLOWER_FACTOR * commit_ms(r)) ||
+           MUTANT(YIELDS_TO_ANYBODY);
+}
+
+void raft_stall_step(struct raft *r)
+{
+    uint64_t to, timeout_ms;
+
+    if (r->role != RAFT_LEADER || raft_sole_voter(r))
+        return;
+    time_commits(r);
+    if (r->transferee != 0 || r->run_ms < r->stall.retry_at_ms || !is_worse_off(r))
+        return;
+    to = raft_successor(r);
+    if (to == 0 || raft_peer(r, to)->match < r->commit)
+        return;
+    timeout_ms = r->election_ms + CATCH_UP_COMMITS * commit_ms(r);
+    r->stall.retry_at_ms = r->run_ms + timeout_ms + r->election_ms; /* it takes proposals in between */
+    r->notice = (struct raft_notice){.kind = RAFT_NOTICE_STALLED, .peer = to};
+    raft_begin_transfer(r, to, timeout_ms);
+}
