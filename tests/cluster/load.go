@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -30,6 +31,7 @@ type load struct {
 	first     int64  // the revision before the first write
 	prefix    string // of this load's keys
 	pace      time.Duration
+	timeout   atomic.Int64 // the longest deadline of a request, if it is not askTimeout
 	stopped   chan struct{}
 	stopWatch context.CancelFunc
 	workers   sync.WaitGroup
@@ -202,7 +204,11 @@ func (w *worker) run(ask func(ctx context.Context)) {
 			return
 		default:
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+		timeout := askTimeout
+		if longest := w.load.timeout.Load(); longest != 0 {
+			timeout = time.Duration(w.random.Int64N(longest))
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		ask(ctx)
 		cancel()
 		time.Sleep(time.Duration(w.random.Int64N(int64(w.load.pace))))

@@ -2,6 +2,7 @@
 //
 //	self_check              the checks below find histories that are wrong
 //	faults                  16 writers, 8 watchers, readers; kill -9, pauses, partitions, delay, transfers, rolling restart
+//	deadlines               clients with short deadlines on members that get little CPU time; no write is applied twice
 //	snapshots               100 writers, a log so short that every restart needs a snapshot
 //	damaged_tables          bits flipped in the tables of a member: it gets others from the leader, and comes back by itself
 //	full_disk               one member's disk is full; the others go on, and it comes back
@@ -13,7 +14,8 @@
 //	mixed                   a member of ours joins etcd's cluster as a learner, is promoted and follows
 //	failover                how long writes wait after kill -9 of the leader and after its graceful stop
 //
-// `doors 5ms door:peer...` keeps doors of network.go open for the benchmarks, and `gaps url...` runs their failover writers.
+// `doors 5ms door:peer...` keeps doors of network.go open for the benchmarks, `gaps url...` runs their failover writers,
+// and `adversity program...` their lasting faults.
 //
 // A member advertises a door of network.go as its peer URL; history.go says what must be true of what clients saw. A run prints
 // its seed; SEED=n repeats the same choices (not the same timing). --long takes the longer forms, --compare shows etcd's failover.
@@ -60,9 +62,19 @@ func main() {
 		fmt.Fprintln(os.Stderr, "cluster test:", err)
 		os.Exit(1)
 	}
+	if len(os.Args) > 2 && os.Args[1] == "adversity" {
+		err := s.adversity(os.Args[2:])
+		os.RemoveAll(s.workDir)
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "adversity:", err)
+			os.Exit(1)
+		}
+		return
+	}
 	status := suite.Run("cluster", s, []suite.Test[*setup]{
 		{Name: "self_check", Run: selfCheck},
 		{Name: "faults", Run: faults},
+		{Name: "deadlines", Run: deadlines},
 		{Name: "snapshots", Run: snapshots},
 		{Name: "damaged_tables", Run: damagedTables},
 		{Name: "full_disk", Run: fullDisk},

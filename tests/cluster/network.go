@@ -21,8 +21,9 @@ import (
 // them arrive late, reset() breaks the connections that carried them.
 type network struct {
 	mu    sync.Mutex
-	links map[[2]int]link // from, to
-	pids  map[int]int     // of the members that run
+	links map[[2]int]link      // from, to
+	busy  map[[2]int]time.Time // until when a link with a rate is
+	pids  map[int]int          // of the members that run
 	conns map[*carried]bool
 	doors []net.Listener
 }
@@ -30,6 +31,7 @@ type network struct {
 type link struct {
 	cut   bool
 	delay time.Duration
+	rate  int // bytes per second, over all connections; 0: no limit
 }
 
 // carried is one connection: dialed by `from`, accepted by `to`.
@@ -39,7 +41,7 @@ type carried struct {
 }
 
 func newNetwork() *network {
-	return &network{links: map[[2]int]link{}, pids: map[int]int{}, conns: map[*carried]bool{}}
+	return &network{links: map[[2]int]link{}, busy: map[[2]int]time.Time{}, pids: map[int]int{}, conns: map[*carried]bool{}}
 }
 
 // open makes the door of a member: who comes in is taken to its real peer port.
@@ -95,6 +97,23 @@ func (n *network) link(from, to int) link {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.links[[2]int{from, to}]
+}
+
+// reserve returns how long these bytes take on a link with a rate, behind those that are on it already.
+func (n *network) reserve(from, to, bytes int) time.Duration {
+	const burst = 20 * time.Millisecond // makes up for sleeps that end late
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	key := [2]int{from, to}
+	if n.links[key].rate == 0 {
+		return 0
+	}
+	start := time.Now().Add(-burst)
+	if n.busy[key].After(start) {
+		start = n.busy[key]
+	}
+	n.busy[key] = start.Add(time.Duration(bytes) * time.Second / time.Duration(n.links[key].rate))
+	return time.Until(n.busy[key])
 }
 
 func (n *network) heal() {
@@ -176,6 +195,7 @@ func (n *network) pump(from, to int, source, target net.Conn) {
 			continue // the reader must not stay behind
 		}
 		time.Sleep(time.Until(c.due))
+		time.Sleep(n.reserve(from, to, len(c.data)))
 		for n.link(from, to).cut {
 			time.Sleep(5 * time.Millisecond)
 		}
