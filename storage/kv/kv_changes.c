@@ -88,9 +88,9 @@ static err_t walk_once(struct walk *w, const struct kv_source *from, struct byte
 static size_t rows_worth(const struct kv_view *v, uint64_t records)
 {
     const int64_t stored = kv_count_total(v->counts) + v->n.revision - v->n.compact_rev;
+    const uint64_t record_bytes = stored > 0 ? (uint64_t)(v->n.db_bytes / stored) : 0;
 
-    return min_size(min_u64(records, ROWS_MAX) * (1 + (uint64_t)(v->n.db_bytes / stored) / RECORD_BYTES_PER_ROW),
-                    ROWS_MAX);
+    return min_size(min_u64(records, ROWS_MAX) * (1 + record_bytes / RECORD_BYTES_PER_ROW), ROWS_MAX);
 }
 
 static err_t find(struct walk *w, struct kv_view *v, struct bytes lower, struct bytes upper)
