@@ -212,10 +212,12 @@ static void turn(struct node *n)
         start_round(n);
 }
 
+/* A round can become due after this part's turn, when a later part applies entries. */
 static uint64_t deadline_ms(const struct node *n)
 {
     const struct node_request *r = first_held(n);
-    const uint64_t round_ms = wants_round(n) ? quota_of(n)->retry_ms : UINT64_MAX;
+    const uint64_t retry_ms = quota_of(n)->retry_ms > n->now_ms ? quota_of(n)->retry_ms : n->now_ms + 1;
+    const uint64_t round_ms = wants_round(n) ? retry_ms : UINT64_MAX;
 
     return r != NULL && r->arrived_ms + HOLD_MS > n->now_ms ? min_u64(round_ms, r->arrived_ms + HOLD_MS) : round_ms;
 }
