@@ -7,6 +7,8 @@
  *   LV5  the term stays where the fault gives no reason for an election
  *   LV6  every member of the core becomes ready for clients
  *
+ * A leader outside the core keeps its term while it reaches a quorum. The members that it does not reach are then exempt.
+ *
  * The bound follows from the slowest disk and link of the core. An election can end in a tie, so the bound allows for
  * several. Time in which all members are paused does not count. */
 #include "base/min.h"
@@ -100,11 +102,28 @@ static void probe(struct cs *s)
 
 /* --- the checks --------------------------------------------------------------------------------------------------- */
 
+static bool reaches(const struct cs *s, uint32_t a, uint32_t b)
+{
+    return !s->cut[a][b] && !s->cut[b][a];
+}
+
+static bool must_work(struct cs *s, const struct cs_member *m)
+{
+    const struct cs_member *leader = cs_leader(s);
+    uint32_t reached = 0;
+
+    if (leader == NULL || !in_core(s, m->place) || reaches(s, leader->place, m->place))
+        return in_core(s, m->place);
+    for (uint32_t i = 0; i < s->member_count; i++)
+        reached += reaches(s, leader->place, i);
+    return reached <= s->member_count / 2;
+}
+
 /* NULL: none is. */
-static const struct cs_member *find_behind(const struct cs *s)
+static const struct cs_member *find_behind(struct cs *s)
 {
     for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++)
-        if (in_core(s, m->place) && (!m->up || kv_view_revision(node_view(m->node)) < s->live.target_rev))
+        if (must_work(s, m) && (!m->up || kv_view_revision(node_view(m->node)) < s->live.target_rev))
             return m;
     return NULL;
 }
@@ -146,7 +165,7 @@ static bool check_ready(struct cs *s)
     bool all = true;
 
     for (const struct cs_member *m = s->members; m < s->members + s->member_count; m++) {
-        if (!in_core(s, m->place) || (m->up && m->ready))
+        if (!must_work(s, m) || (m->up && m->ready))
             continue;
         CS_CHECK(s, "LV6 ready",
                  !m->up || s->now_us <= m->started_us + limit_us || s->now_us <= s->live.began_us + limit_us,

@@ -346,6 +346,8 @@ static void run_workers(const struct arguments *args, struct board *b, work_fn *
     while ((ended = wait(&status)) > 0) {
         if (status == 0)
             continue;
+        if (!WIFEXITED(status) || WEXITSTATUS(status) != 1)
+            printf("a worker has crashed: wait status %d\n", status);
         b->failures++;
         for (size_t i = 0; i < jobs; i++)
             if (workers[i] == ended)
@@ -563,6 +565,7 @@ int seeds_main(const struct seeds_simulator *s, int argc, char **argv)
     fill_in(&args);
     signal(SIGALRM, on_signal);
     signal(SIGSEGV, on_signal);
+    signal(SIGFPE, on_signal);
     if (args.mutation != NULL && !choose_mutant(&args)) {
         fprintf(stderr, "%s: there is no mutation %s in this program\n", s->name, args.mutation);
         return 2;
