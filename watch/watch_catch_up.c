@@ -17,7 +17,7 @@ enum {
     RESPONSE_SHARE_MIN = 64,  /* a response may have such a part of it, whoever else is behind */
     /* a turn reads at most that many times what a response may hold */
     READ_PER_RESPONSE = 4,
-    TURN_COST = 256,             /* bytes that the handling of one slice counts for */
+    TURN_COST = 256,              /* bytes that the handling of one slice counts for */
     STEP_BYTES_MAX = 1024 * 1024, /* loaded for one slice before the turn pauses */
     RETRY_MS = 100,
 };

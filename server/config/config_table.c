@@ -135,7 +135,7 @@ const struct config_flag config_table[] = {
     CLUSTER("auto-compaction-retention", TYPE_STR, auto_compaction_retention_text, "0", true,
             "History that automatic compaction keeps: a duration (hours if no unit is given) or a number of revisions; "
             "0 = disabled."),
-    CLUSTER("auto-compaction-at-quota", TYPE_BOOL, auto_compaction_at_quota, "false", true,
+    CLUSTER("auto-compaction-at-quota", TYPE_BOOL, auto_compaction_at_quota, "false", false,
             "orlop: compact the oldest history when the quota is nearly reached, whatever the retention, so that only "
             "live data can fill it."),
     CLUSTER("compaction-batch-limit", TYPE_INT, compaction_batch_limit, "0", false,

@@ -1,6 +1,7 @@
 """A name server on 127.0.0.1:53 of the caller's own network namespace: python3 dns.py FILE, with lines of NAME TYPE VALUE.
 
-Types: `A 127.0.0.1`; `SRV 0 0 2380 host`; `RAW hex`, sent instead of any answer; `SILENT`; `RCODE 5`, an error. A name that is not there does not exist."""
+Types: `A 127.0.0.1`; `SRV 0 0 2380 host`; `RAW hex`, sent instead of any answer; `SILENT`; `RCODE 5`, an error.
+A name that is not there does not exist."""
 import re
 import socket
 import struct

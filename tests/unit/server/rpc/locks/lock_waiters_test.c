@@ -75,6 +75,12 @@ void rpc_job_start(struct rpc_server *s, struct grpc_call *c, struct rpc_job *jo
     list_add_tail(&s->jobs, &job->link);
 }
 
+void rpc_await_changes(struct grpc_call *call, struct rpc_waiter *w)
+{
+    w->call = call;
+    list_init(&w->link);
+}
+
 Etcdserverpb__ResponseHeader *rpc_header(struct grpc_call *c, struct rpc_server *s)
 {
     Etcdserverpb__ResponseHeader *h = arena_alloc(&c->arena, sizeof *h);
