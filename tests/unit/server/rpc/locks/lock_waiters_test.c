@@ -193,7 +193,8 @@ static struct world *world_new(void)
     struct node *n = &w->node;
     struct kv_store_options store = {.backend = n->backend = memory_backend_new(1)};
     struct applier_options o = {.member_id = MEMBER, .quota_bytes = INT64_MAX, .lease_min_ttl = 2};
-    struct watch_hub_options hub = {.source = {source_revision, source_compact_rev, NULL, n}};
+    struct watch_hub_options hub = {
+        .source = {.revision = source_revision, .compact_rev = source_compact_rev, .ctx = n}};
     char report[256];
 
     cr_assert_eq(kv_store_open(&store, report, sizeof report, &n->store), OK);
