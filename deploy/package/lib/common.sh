@@ -35,7 +35,7 @@ parse_architectures() {
     done
 }
 
-# build_directory release|static: where that build is for ARCH.
+# build_directory release|static|wheel: where that build is for ARCH.
 build_directory() {
     local directory=$ROOT/build
     [ "$1" = release ] || directory+=-$1
@@ -66,9 +66,11 @@ cached() {
     ) 9>"$1.lock"
 }
 
-# private_apt_update deb|deb-src: sets up an apt for ARCH in ./apt, with this machine's Debian mirrors. It needs no root
-# and changes nothing outside that directory.
+# private_apt_update deb|deb-src [SUITE]: sets up an apt for ARCH in ./apt, with this machine's Debian mirrors, for its
+# own release or for SUITE. It needs no root and changes nothing outside that directory.
 private_apt_update() {
+    local only=()
+    [ $# -eq 1 ] || only=('Label: Debian' 'Component: main') # the security archive has no other suites
     mkdir -p apt/{lists,archives}/partial
     touch apt/status
     cat >apt/config <<CONFIG
@@ -79,8 +81,8 @@ Acquire::Languages "none";
 Dir { Cache "$PWD/apt"; State "$PWD/apt"; State::status "$PWD/apt/status"; };
 Dir::Etc { SourceList "$PWD/apt/sources.list"; SourceParts "/dev/null"; };
 CONFIG
-    apt-get indextargets --format "$1 \$(REPO_URI) \$(RELEASE) \$(COMPONENT)" 'Created-By: Packages' 'Origin: Debian' |
-        sort -u >apt/sources.list
+    apt-get indextargets --format "$1 \$(REPO_URI) ${2:-\$(RELEASE)} \$(COMPONENT)" 'Created-By: Packages' \
+        'Origin: Debian' "${only[@]}" | sort -u >apt/sources.list
     [ -s apt/sources.list ] || die "apt has no package lists from a Debian mirror: run 'apt-get update' as root, then try again"
     private_apt update --error-on=any
 }
