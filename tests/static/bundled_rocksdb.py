@@ -1,7 +1,9 @@
 """The static programs contain another RocksDB than the system's. Files must move between the two in both directions."""
 import json
+import os
 import random
 import re
+from collections import Counter
 from pathlib import Path
 
 from testlib import ORLOP, ROOT, Member, add_test, expect, expect_equal, run, test
@@ -57,6 +59,26 @@ def a_data_directory_goes_to_the_system_rocksdb_and_back():
         expect_equal(history_hash(member), before, f"the hash after turn {turn}")
 
 
+def files_read_directly(member):
+    """record_reader.c opens an SST file a second time, and closes it if it cannot parse it. RocksDB would then hide the fault."""
+    opened = Counter(os.path.realpath(fd) for fd in Path(f"/proc/{member.server.process.pid}/fd").iterdir())
+    return [path for path, count in opened.items() if path.endswith(".sst") and count > 1]
+
+
+def large_values_go(writing, reading):
+    """Enough of them for an index of several partitions."""
+    member, rng = Member("--storage-format=2", program=writing).start(), random.Random(0)
+    model = {f"k{n:04}": rng.choice(("x" * 2048, rng.randbytes(rng.choice((1024, 2000, 10000))).hex())) for n in range(2000)}
+    for key in rng.sample(sorted(model), len(model)):
+        member.put(key, model[key])
+    expect_equal(member.storage_format(), 2, "the storage format")
+    for program in writing, reading:
+        member.program = program
+        member.restart()  # a clean stop flushes the memtables
+        expect(member.contents() == model, f"{program} lists other values")
+        expect(files_read_directly(member), f"{program} read no SST file directly")
+
+
 def a_snapshot_goes(leading, joining):
     first, model = Member("--snapshot-count=20", "--snapshot-catchup-entries=10", program=leading).start(), {}
     second = Member("--initial-cluster-state=existing", name="m1", program=joining)
@@ -69,4 +91,5 @@ def a_snapshot_goes(leading, joining):
 
 
 for name, programs in DIRECTIONS.items():
+    add_test(f"large_values_go_from_{name}", lambda programs=programs: large_values_go(*programs))
     add_test(f"a_snapshot_goes_from_{name}", lambda programs=programs: a_snapshot_goes(*programs))
