@@ -4,6 +4,7 @@ orlop gets the store's writes, and etcd restores a snapshot of the result. So bo
 unfragmented file. A cost is the CPU time of the whole process until it is idle again, less that of idling and of the concurrent puts.
 """
 import contextlib
+import math
 import os
 import random
 import subprocess
@@ -14,11 +15,12 @@ from dataclasses import dataclass, field
 
 from driver import Driver, Job
 from scenarios import Effect, Scenario, Work
-from servers import CLIENTS, Server, scratch
+from servers import CLIENTS, Server, say, scratch
 from stores import SMALL_BUDGET, Store
 
 Observer = Callable[[Server], contextlib.AbstractContextManager[None]]  # of orlop, during a measurement
 CALIBRATION_S, REST_S_MAX, REST_CPU_SHARE, CALLS_MAX = 0.4, 60, 0.03, 4000
+READINGS_MAX, USUAL_IDLE_SHARE, USUAL_PROBE_CPU_S = 20, 0.01, 0.002
 # How long a server must be idle. etcd commits 100 ms after a write, and both servers pause between the steps of a compaction.
 REST_S = {Effect.READS: 0.02, Effect.WRITES: 0.11, Effect.DELETES: 0.2, Effect.COMPACTS: 0.6, Effect.REWRITES: 0.3}
 
@@ -79,15 +81,21 @@ class Side:
                 return
 
     def calibrate(self) -> None:
-        """Takes the lower of two readings, since a garbage collection may fall into one."""
+        """Takes the lowest of several readings. Background work that counted as idling would be subtracted from every cost."""
         def cost(probe: bool) -> float:
             before = self.cpu_s()
             probes = len(self.driver.run({"probe": probe, "idle": CALIBRATION_S / 2})["probes"])
             return (self.cpu_s() - before) / (max(1, probes) if probe else CALIBRATION_S / 2)
 
-        self.await_rest(REST_S[Effect.DELETES])
-        self.idle_share = min(cost(False), cost(False))
-        self.probe_cpu_s = max(0, min(cost(True), cost(True)) - self.idle_share * 0.02)
+        idle, probe = math.inf, math.inf
+        for reading in range(READINGS_MAX):
+            self.await_rest(REST_S[Effect.DELETES])
+            idle, probe = min(idle, cost(False)), min(probe, cost(True))
+            if reading > 0 and idle <= USUAL_IDLE_SHARE and probe <= USUAL_PROBE_CPU_S:
+                break
+        else:
+            say(f"  {self.server.kind} idles at {idle:.1%} of a CPU and needs {1000 * probe:.1f} ms for a put: its costs may be too low")
+        self.idle_share, self.probe_cpu_s = idle, max(0, probe - idle * 0.02)
         self.await_rest(REST_S[Effect.WRITES])
 
 
