@@ -2,17 +2,18 @@
 import argparse
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import restarts
 import search
 from report import measured_on, ratio, table
 from scenarios import KINDS, KUBERNETES
-from servers import ROOT, median, say
+from servers import ROOT, median
 from workloads import CORE, measure
 
 PAGE, README = os.path.join(ROOT, "docs/reference/benchmarks.md"), os.path.join(ROOT, "README.md")
 SCENARIOS, WORST_ROWS, ROUNDS, SECONDS = 125, 3, 3, 1.5
+COST_TITLE, WORST_TITLE = "CPU time (ms)", "worst scenarios, CPU time (ms)"
 BASIC = [(name, arguments) for name, arguments in CORE if name in (
     None, "put, 1 client", "put, 100 clients", "get, 1 client", "get, 100 clients", "watch: 1000 watchers on one key")]
 
@@ -22,14 +23,10 @@ def costs(title: str, rows: Sequence[tuple[str, search.Row]]) -> list[str]:
                  ([text, row.cpu_ms(0), row.cpu_ms(1), ratio(row.cpu_ms(1), row.cpu_ms(0))] for text, row in rows))
 
 
-def kubernetes_rows() -> list[tuple[str, search.Row]]:
+def summary() -> list[str]:
     rows = search.run_all(list(KUBERNETES.values()), repeat_above=0)
     search.require_sound(rows)
-    return [(row.scenario.work.text, row) for row in rows]
-
-
-def summary() -> list[str]:
-    return costs("CPU time (ms)", kubernetes_rows())
+    return costs(COST_TITLE, [(row.scenario.work.text, row) for row in rows])
 
 
 def basic() -> list[str]:
@@ -39,33 +36,63 @@ def basic() -> list[str]:
                  ([name, *(median(results[kind], key) / unit for kind, key, unit in columns)] for name, results in figures.items()))
 
 
-def replace_lines(path: str, *blocks: Sequence[str]) -> None:
-    """Each block replaces the paragraph or table that begins with the same two words."""
+def paragraph(path: str, first_line: str) -> re.Match[str]:
+    """The paragraph or table that begins with the same two words."""
+    start = " ".join(first_line.split()[:2])
     with open(path, encoding="utf-8") as f:
-        text = f.read()
-    for block in blocks:
-        start = " ".join(block[0].split()[:2])
-        old = re.search(rf"^{re.escape(start)} .*(\n.+)*", text, re.M)
-        if old is None:
-            raise SystemExit(f"bench: {path} has no paragraph that begins with '{start}'; restore it, then try again")
-        text = text[:old.start()] + "\n".join(block) + text[old.end():]
+        found = re.search(rf"^{re.escape(start)} .*(\n.+)*", f.read(), re.M)
+    if found is None:
+        raise SystemExit(f"bench: {path} has no paragraph that begins with '{start}'; restore it, then try again")
+    return found
+
+
+def replace(path: str, lines: Sequence[str]) -> None:
+    old = paragraph(path, lines[0])
     with open(path, "w", encoding="utf-8") as f:
-        f.write(text)
+        f.write(old.string[:old.start()] + "\n".join(lines) + old.string[old.end():])
+
+
+def refresh_table(lines: list[str]) -> list[str]:
+    replace(PAGE, lines)
+    return lines
+
+
+def refresh_restarts(o: argparse.Namespace) -> list[str]:
+    objects = o.objects or restarts.OBJECTS
+    found = restarts.run_all(objects, o.rounds, o.other)
+    replace(PAGE, restarts.beside(found, "etcd", objects))
+    return restarts.report(found, objects)
+
+
+def refresh_search(o: argparse.Namespace) -> list[str]:
+    rows = search.run_all(search.chosen(o.seed, o.scenarios or SCENARIOS, [search.NAMED_KIND, *KINDS]))
+    worst = sorted((row for row in rows if not row.fault), key=search.Row.cpu_ratio, reverse=True)[:WORST_ROWS]
+    replace(PAGE, costs(WORST_TITLE, [(f"{row.text} (`{row.scenario.id}`)", row) for row in worst]))
+    replace(PAGE, [f"With seed {o.seed}, {search.verdict(rows)}"])
+    return search.report(rows)
+
+
+def refresh_readme() -> None:
+    """Its table is the page's first one, and the search's worst row."""
+    count = re.findall(r" of (\d+) scenarios", paragraph(PAGE, "With seed")[0])[0]
+    worst = re.sub(r" \(`.*`\)", "", paragraph(PAGE, f"| {WORST_TITLE}")[0].splitlines()[2].removeprefix("| "))
+    replace(README, [paragraph(PAGE, f"| {COST_TITLE}")[0], f"| the worst of {count} scenarios: {worst}"])
+
+
+TABLES: dict[str, Callable[[argparse.Namespace], list[str]]] = {
+    "summary": lambda _: refresh_table(summary()), "throughput": lambda _: refresh_table(basic()),
+    "restarts": refresh_restarts, "search": refresh_search}
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--tables", nargs="+", choices=TABLES, default=list(TABLES), help="for page: only these tables")
 
 
 def page(o: argparse.Namespace) -> list[str]:
-    """Each part is written when it has run."""
-    kubernetes = kubernetes_rows()
-    replace_lines(PAGE, costs("CPU time (ms)", kubernetes), [measured_on()])
-    replace_lines(PAGE, basic())
-    objects = o.objects or restarts.OBJECTS
-    found = restarts.run_all(objects, o.other)
-    say("\n".join(restarts.report(found, objects)))
-    replace_lines(PAGE, restarts.beside(found, "etcd", objects))
-    rows = search.run_all(search.chosen(o.seed, o.scenarios or SCENARIOS, [search.NAMED_KIND, *KINDS]))
-    worst = sorted((row for row in rows if not row.fault), key=search.Row.cpu_ratio, reverse=True)[:WORST_ROWS]
-    replace_lines(PAGE, costs("worst scenarios, CPU time (ms)", [(f"{row.text} (`{row.scenario.id}`)", row) for row in worst]),
-                  [f"With seed {o.seed}, {search.verdict(rows)}"])
-    label = f"the worst of {len(rows)} scenarios: {worst[0].text}"
-    replace_lines(README, costs("CPU time (ms)", [*kubernetes, (label, worst[0])]))
-    return search.report(rows)
+    """Each table is written when it has run."""
+    lines = []
+    for name in o.tables:
+        lines += [*TABLES[name](o), ""]
+        replace(PAGE, [measured_on()])
+        refresh_readme()
+    return lines[:-1]

@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from apiserver import CORE, LEASES, READY_S, ApiServer, api_server, pod
 from driver import Driver
-from report import ratio, table
+from report import figure, medians, ratio, table
 from servers import PROGRAMS, Member, Trio, say
 from sizes import await_rest
 from stores import Call, encoded, one
@@ -31,7 +31,7 @@ class Cluster:
 
     def __init__(self, trio: Trio) -> None:
         self.trio, self.members = trio, trio.members
-        self.stopped_cpu_s = self.scraping_cpu_s = self.peak_kib = 0.0
+        self.stopping_s = self.stopped_cpu_s = self.scraping_cpu_s = self.peak_kib = 0.0
 
     def cpu_s(self) -> float:
         return float(self.stopped_cpu_s - self.scraping_cpu_s + sum(m.cpu_us() for m in self.members) / 1e6)
@@ -42,8 +42,9 @@ class Cluster:
 
     def restart(self, member: Member) -> None:
         self.peak_mib()
-        before = resource.getrusage(resource.RUSAGE_CHILDREN)
+        before, began = resource.getrusage(resource.RUSAGE_CHILDREN), time.monotonic()
         member.stop()
+        self.stopping_s += time.monotonic() - began
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
         self.stopped_cpu_s += after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
         member.start()
@@ -163,7 +164,8 @@ def rolling_restart(cluster: Cluster, api: ApiServer) -> Figures:
             cluster.restart(member)
             cluster.await_watchers(watchers, scrape_cpu_s)
 
-    return observe("rolling restart", cluster, writers, roll)
+    figures = observe("rolling restart", cluster, writers, roll)
+    return figures | {"rolling restart: time spent waiting for members to exit (s)": cluster.stopping_s}
 
 
 def api_server_restart(cluster: Cluster, api: ApiServer) -> Figures:
@@ -180,21 +182,23 @@ def api_server_restart(cluster: Cluster, api: ApiServer) -> Figures:
         return observe("API server restart", cluster, [functools.partial(d.require, job) for d in drivers], restart)
 
 
-def measure(kind: str, objects: int) -> Figures:
+def measure(kind: str, objects: int, rounds: int) -> Figures:
     with Trio(kind) as trio, api_server(trio.members) as api:
         cluster = Cluster(trio)
         fill(cluster, api, objects)
         say(f"  {kind}: {objects:,} pods are loaded")
-        figures = rolling_restart(cluster, api) | api_server_restart(cluster, api) | {"peak memory of a member (MiB)": cluster.peak_mib()}
-    say(f"  {kind}: {figures}")
-    return figures
+        rolling = rolling_restart(cluster, api)  # once, because later ones might find the watches less far behind
+        again = [api_server_restart(cluster, api) for _ in range(rounds)]
+        for figures in rolling, *again:
+            say(f"  {kind}: " + "; ".join(f"{name} {figure(value)}" for name, value in figures.items()))
+        return rolling | medians(again, list(again[0])) | {"peak memory of a member (MiB)": cluster.peak_mib()}
 
 
-def run_all(objects: int, other: str | None) -> dict[str, Figures]:
+def run_all(objects: int, rounds: int, other: str | None) -> dict[str, Figures]:
     """`other` is a second orlop program."""
     if other:
         PROGRAMS["other"] = other
-    return {kind: measure(kind, objects) for kind in ("etcd", "orlop", *["other"] * bool(other))}
+    return {kind: measure(kind, objects, rounds) for kind in ("etcd", "orlop", *["other"] * bool(other))}
 
 
 def beside(found: dict[str, Figures], base: str, objects: int) -> list[str]:
@@ -206,5 +210,5 @@ def report(found: dict[str, Figures], objects: int) -> list[str]:
     return [*beside(found, "etcd", objects), *(["", *beside(found, "other", objects)] if "other" in found else [])]
 
 
-def restarts(objects: int | None, other: str | None) -> list[str]:
-    return report(run_all(objects or OBJECTS, other), objects or OBJECTS)
+def restarts(objects: int | None, rounds: int, other: str | None) -> list[str]:
+    return report(run_all(objects or OBJECTS, rounds, other), objects or OBJECTS)
