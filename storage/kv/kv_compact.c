@@ -26,9 +26,10 @@ enum {
     /* Of a walk, whose rows are cheap: a step holds the writer up for as long as half as many
      * visits, or as many removals, would. */
     WALKED_PER_VISIT = VISIT_COST / 2,
-    /* The hash reads every value of the store before anything is removed, and few clients ask for it (kv_hash.c). In a larger
-     * store that takes longer than the removal, so there it needs the option hashes_large. */
-    HASHED_BYTES_MAX = 4 << 20,
+    /* The hash reads every value of the store before anything is removed, to answer a question that
+     * hardly anybody asks (kv_hash.c): of a larger store that would take longer than the removal,
+     * and the caches with it. So it is there for who says that he will ask. */
+    HASHED_ROWS_MAX = 1 << 18,
 };
 
 static int64_t rows_about(const struct kv_store *s, int64_t previous)
@@ -53,7 +54,7 @@ void kv_compaction_begin(struct kv_store *s)
     else /* left over from before a restart, or ordered while another one was running: its hash is not wanted */
         *c = (struct kv_compaction){.active = true, .rev = n->compact_rev, .previous = n->removed_rev};
     s->run_compaction.active = false;
-    c->hash_wanted = c->hash_wanted && (s->hashes_large || n->db_bytes <= HASHED_BYTES_MAX);
+    c->hash_wanted = c->hash_wanted && (s->hashes_large || rows_about(s, c->previous) <= HASHED_ROWS_MAX);
     c->walk = walk_is_cheaper(s, c->rev, c->previous);
     c->next_main = c->previous < 0 ? 0 : c->previous;
     buf_clear(&s->walk_key);
