@@ -143,6 +143,9 @@ class Pair:
         self.on_both(lambda side: side.restart() if side is self.etcd or self.store.reopened else None)
         self.etcd.driver.require({"clients": [[("Maintenance.Hash", {})]]})  # maps all pages of its file, as the writes would have
         self.on_both(Side.calibrate)
+        # Background work that falls into the calibration would flatter orlop.
+        self.orlop.idle_share = min(self.orlop.idle_share, self.etcd.idle_share)
+        self.orlop.probe_cpu_s = min(self.orlop.probe_cpu_s, self.etcd.probe_cpu_s)
 
     def measure(self, scenario: Scenario, enough_s: float, attempt: int = 0,
                 during: Observer = lambda _: contextlib.nullcontext()) -> tuple[Cost, Cost]:
