@@ -23,6 +23,7 @@
 #include <sanitizer/lsan_interface.h>
 #endif
 
+#include "base/min.h"
 #include "server/auto_join.h"
 #include "server/config/config.h"
 #include "server/config/redact.h"
@@ -48,8 +49,18 @@ enum {
 static void set_up_memory(void)
 {
     mallopt(M_ARENA_MAX, 2);
-    mallopt(M_TRIM_THRESHOLD, 256 * 1024);
-    mallopt(M_MMAP_THRESHOLD, 256 * 1024);
+}
+
+/* A block that malloc maps, or trims away, costs a page fault for every 4 KiB when it is needed again. So a larger budget
+ * keeps larger blocks in the heap, until give_memory_back(). */
+static void fit_malloc_to(const struct config *config)
+{
+    enum { BYTES_MIN = 256 << 10, SPARE_MAX = 1 << 30 };
+    const uint64_t basis = config->cache_basis_bytes;
+    const int spare = (int)min_u64(basis - min_u64(basis, MEMORY_BUDGET_FULL), SPARE_MAX);
+
+    mallopt(M_MMAP_THRESHOLD, BYTES_MIN + spare / 128);
+    mallopt(M_TRIM_THRESHOLD, BYTES_MIN + spare / 16);
 }
 
 /* Cached blocks of table files come and go between what lives longer: a third of the heap would be
@@ -371,6 +382,7 @@ static int run_server(int argc, char **argv)
         config_free(config);
         return status;
     }
+    fit_malloc_to(config);
     log_options = config_log_options(config);
     umask(given_umask); /* for the log's files, and the folders above them */
     opened = log_open(&log_options, report, sizeof report, &log);

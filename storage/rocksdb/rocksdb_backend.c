@@ -42,8 +42,8 @@ enum {
     BACKGROUND_JOBS = 2,
     OPENING_THREADS = 2,      /* an open reads 16 files at most; it would start 15 threads for none */
     BYTES_PER_SYNC = 1 << 20, /* no burst of write-back beside the log's sync */
-    /* From the size on that malloc maps by itself (main.c): of smaller ones a flush would leave the
-     * heap full of holes, as large as the tables were. */
+    /* Under a small memory budget, malloc maps blocks of this size (main.c). With smaller ones a flush
+     * would leave the heap full of holes, as large as the memtables were. */
     ARENA_BLOCK_BYTES = 256 << 10,
     ARENA_BLOCKS_MIN = 8,         /* of a write buffer; it is full one block before its end */
     BATCH_BYTES_KEPT = 512 << 10, /* more is kept only while batches are large */
