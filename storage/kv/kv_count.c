@@ -313,8 +313,24 @@ static err_t scan_add(struct query *q, struct bytes from, struct bytes to, const
     return err;
 }
 
+/* A whole fence, [key, end), at a revision below its floor. */
+static err_t count_old_fence(struct query *q, struct kv_fence *n, struct bytes end)
+{
+    int64_t count;
+
+    if (!kv_fence_noted_count(n, q->rev, &count)) {
+        const err_t err = q->io->count_rows(q->source, kv_fence_key(n), end, q->rev, &count);
+
+        if (err != OK)
+            return err;
+        kv_fence_note_count(n, q->rev, count);
+    }
+    q->count += count;
+    return OK;
+}
+
 /* One fence, [key, end). */
-static err_t count_fence(struct query *q, const struct kv_fence *n, struct bytes end)
+static err_t count_fence(struct query *q, struct kv_fence *n, struct bytes end)
 {
     struct bytes key = kv_fence_key(n);
     bool whole = begins_by(q->from, key) && end_cmp(end, q->to) <= 0;
@@ -322,15 +338,17 @@ static err_t count_fence(struct query *q, const struct kv_fence *n, struct bytes
 
     if (known && kv_fence_count_at(n, q->rev) == 0)
         return OK;
-    if (!whole || !known)
+    if (!whole)
         return scan_add(q, bytes_cmp(q->from, key) > 0 ? q->from : key, end_cmp(end, q->to) < 0 ? end : q->to,
                         n->changed_rev > q->rev);
+    if (!known)
+        return count_old_fence(q, n, end);
     q->count += kv_fence_count_at(n, q->rev);
     return OK;
 }
 
 /* The subtree `n`: its first fence begins at or above `low`, the last one ends at `end`. */
-static err_t count_subtree(struct query *q, const struct kv_fence *n, struct bytes low, struct bytes end)
+static err_t count_subtree(struct query *q, struct kv_fence *n, struct bytes low, struct bytes end)
 {
     struct bytes key, key_end;
     err_t err = OK;
@@ -439,6 +457,16 @@ struct bytes kv_count_fence_before(const struct kv_count_root *r, struct bytes t
         }
     }
     return (struct bytes){0};
+}
+
+struct kv_fence_span kv_count_span(const struct kv_count_root *r, struct bytes key)
+{
+    const struct kv_fence *n = kv_fence_find(r->tree, key), *above = kv_fence_above(r->tree, key);
+
+    if (n == NULL)
+        return (struct kv_fence_span){.changed_rev = INT64_MAX};
+    return (struct kv_fence_span){kv_fence_key(n), above == NULL ? (struct bytes){0} : kv_fence_key(above), n->count,
+                                  n->changed_rev};
 }
 
 int64_t kv_count_total(const struct kv_count_root *r)

@@ -72,6 +72,13 @@ int64_t kv_count_at_least(const struct kv_count_root *r, struct bytes from, stru
 /* The first key of the fence that begins about `keys` > 0 keys below `to` (empty: the end), and in any case below it.
  * Borrowed from the root; empty for the first fence. */
 struct bytes kv_count_fence_before(const struct kv_count_root *r, struct bytes to, int64_t keys);
+/* The fence that holds `key`, in the newest state. Its bounds are borrowed from the root. */
+struct kv_fence_span {
+    struct bytes from, to; /* empty: no bound */
+    int64_t count;
+    int64_t changed_rev; /* no key was created or deleted there after it */
+};
+struct kv_fence_span kv_count_span(const struct kv_count_root *r, struct bytes key);
 int64_t kv_count_total(const struct kv_count_root *r);
 void kv_count_check(const struct kv_count_root *r);
 

@@ -5,7 +5,8 @@
 
 #include "base/mem.h"
 
-enum { JOURNAL_CHUNK = 22 }; /* entries; a chunk fills malloc's 192-byte class */
+enum { JOURNAL_CHUNK = 22 };    /* entries; a chunk fills malloc's 192-byte class */
+enum { NOTED_COUNT_BITS = 20 }; /* the revision has the others */
 
 struct kv_fence_name {
     atomic_uint refs;
@@ -76,7 +77,7 @@ void kv_fence_unref(struct kv_fence *n)
  * path above it. */
 static struct kv_fence *node_own(struct kv_fence *n)
 {
-    const size_t after_refs = offsetof(struct kv_fence, height); /* other threads may be changing `refs` */
+    const size_t after_refs = offsetof(struct kv_fence, height); /* other threads may be changing what lies before */
     struct kv_fence *copy;
 
     if (atomic_load_explicit(&n->refs, memory_order_acquire) == 1)
@@ -84,6 +85,7 @@ static struct kv_fence *node_own(struct kv_fence *n)
     copy = mem_alloc(sizeof *copy);
     memcpy((char *)copy + after_refs, (const char *)n + after_refs, sizeof *copy - after_refs);
     atomic_init(&copy->refs, 1);
+    atomic_init(&copy->noted, n->noted);
     kv_fence_ref(copy->left);
     kv_fence_ref(copy->right);
     add_ref(&copy->name->refs);
@@ -109,6 +111,21 @@ void kv_fence_journal_clear(struct kv_fence *n, int64_t floor)
     n->older = n->newer = NULL;
     n->older_count = n->newer_count = 0;
     n->floor = floor;
+    n->noted = 0;
+}
+
+void kv_fence_note_count(struct kv_fence *n, int64_t rev, int64_t count)
+{
+    if (count >> NOTED_COUNT_BITS == 0 && rev >> (64 - NOTED_COUNT_BITS) == 0)
+        n->noted = (uint64_t)rev << NOTED_COUNT_BITS | (uint64_t)count;
+}
+
+bool kv_fence_noted_count(const struct kv_fence *n, int64_t rev, int64_t *count)
+{
+    const uint64_t noted = n->noted;
+
+    *count = (int64_t)(noted & ((1u << NOTED_COUNT_BITS) - 1));
+    return noted != 0 && noted >> NOTED_COUNT_BITS == (uint64_t)rev;
 }
 
 /* `n` is owned, so its journal is the newest version: appending behind newer_count disturbs no reader. */

@@ -32,6 +32,7 @@ struct kv_fence_journal;
 
 struct kv_fence {
     atomic_uint refs;
+    _Atomic uint64_t noted; /* kv_fence_note_count() */
     uint8_t height;
     uint8_t older_count, newer_count;
     struct kv_fence *left, *right;
@@ -76,6 +77,11 @@ void kv_fence_journal_append(struct kv_fence *n, int64_t entry);
 void kv_fence_journal_merge(struct kv_fence *n, const struct kv_fence *other);
 /* The live count at `rev` >= floor. */
 int64_t kv_fence_count_at(const struct kv_fence *n, int64_t rev);
+
+/* A fence remembers the last count below its floor that was taken from rows, because each page of a list at an old revision
+ * counts the rest of the range again. kv_fence_journal_clear() forgets it, as the fence then has other bounds. Any thread. */
+void kv_fence_note_count(struct kv_fence *n, int64_t rev, int64_t count);
+bool kv_fence_noted_count(const struct kv_fence *n, int64_t rev, int64_t *count);
 
 void kv_fence_check(const struct kv_fence *tree);
 

@@ -1,8 +1,8 @@
 /* kv_gaps -- stretches of the key space in which every key is deleted, so that a scan can seek past their tombstones.
  *
- * A queue leaves one tombstone for each item until the next compaction, all of them before its first key. The count tree
- * cannot skip them, because one fence may hold any number. So scans record the long runs of tombstones that they have
- * passed, and the writer splits a gap when it creates a key there. This is a cache: the least recently used gap is evicted,
+ * A queue leaves one tombstone for each item until the next compaction, all of them before its first key. One fence
+ * of the count tree may hold any number of them. So scans record the long runs of tombstones that they have found
+ * (kv_skip.c), and the writer splits a gap when it creates a key there. This is a cache: the least recently used gap is evicted,
  * and a restart forgets all.
  *
  * Invariants:

@@ -4,7 +4,9 @@
 enum {
     ASK_AT_ROW = 2, /* of a run of tombstones; most runs are shorter than a seek is worth */
     ASK_EVERY_ROWS = 16,
-    GAP_ROWS_MIN = 24, /* a seek costs about ten steps */
+    GAP_ROWS_MIN = 24,      /* a seek costs about ten steps */
+    SEARCH_FROM_ROWS = 256, /* of a run, and again whenever it has doubled */
+    SEARCH_STEPS_PER_ROW = 2,
     FOUND_BYTES_MAX = 128 << 10,
 };
 
@@ -85,11 +87,93 @@ void kv_skip_tombstone(struct kv_scan *c, struct bytes key, int64_t rev)
     buf_append_byte(&k->to, 0);
 }
 
+/* --- the end of a long run that is not known yet ------------------------------------------------------------
+ *
+ * The count tree knows how many keys the run's fence has. Once all of them are found, before the run and backwards from the
+ * end of the fence, the rest is a gap. An iterator that leaves rows out can only make this search fail. */
+
+struct search {
+    const struct kv_backend_ops *ops;
+    struct kv_iter *i;
+    int64_t missing; /* keys of the fence */
+    size_t steps;    /* that are left */
+};
+
+/* Counts the row under the iterator. False: the search has failed. */
+static bool search_row(struct search *s)
+{
+    struct kv_version v;
+    struct bytes value;
+
+    if (s->steps == 0 || !s->ops->iter_valid(s->i) || kv_latest_decode(s->ops->iter_value(s->i), &v, &value) != OK)
+        return false;
+    s->steps--;
+    s->missing -= kv_version_alive(&v);
+    return true;
+}
+
+static bool search_before(struct search *s, struct bytes fence, struct bytes run)
+{
+    for (s->ops->iter_seek(s->i, fence); s->ops->iter_valid(s->i); s->ops->iter_next(s->i)) {
+        if (bytes_cmp(s->ops->iter_key(s->i), run) >= 0)
+            return true;
+        if (!search_row(s))
+            return false;
+    }
+    return false;
+}
+
+/* Stops at the first live key behind `key`, or at the fence's last row if there is none. */
+static bool search_behind(struct search *s, struct bytes key)
+{
+    for (s->ops->iter_seek_last(s->i); search_row(s); s->ops->iter_prev(s->i)) {
+        if (bytes_cmp(s->ops->iter_key(s->i), key) <= 0)
+            return false;
+        if (s->missing <= 0)
+            return s->missing == 0;
+    }
+    return false;
+}
+
+/* Seeks to the end of the run that has reached `key`, if that is cheap to find. */
+static bool search_end(struct kv_scan *c, struct bytes key)
+{
+    const struct kv_fence_span fence = kv_count_span(c->from.view->counts, key);
+    const struct bytes from = fence.from.len > 0 ? fence.from : BYTES_LIT("\0"); /* behind the marker */
+    struct kv_skip *k = &c->skip;
+    struct search s = {.ops = kv_ops(c->from.store), .missing = fence.count, .steps = SEARCH_STEPS_PER_ROW * k->rows};
+    bool found;
+
+    if (fence.changed_rev > c->rev)
+        return false;
+    s.i = s.ops->iter_new(c->from.store->backend, c->from.snapshot, KV_LATEST, from, fence.to);
+    found = search_before(&s, from, buf_bytes(&k->from)) && search_behind(&s, key);
+    if (found) {
+        buf_clear(&k->to);
+        buf_append_bytes(&k->to, s.ops->iter_key(s.i));
+        k->since = fence.changed_rev > k->since ? fence.changed_rev : k->since;
+        s.ops->iter_seek(c->latest, buf_bytes(&k->to));
+    }
+    s.ops->iter_free(s.i);
+    return found;
+}
+
+/* The count tree of an open run also has changes that are not in `latest` yet. */
+static bool skips(struct kv_scan *c, struct bytes key)
+{
+    const size_t rows = c->skip.rows;
+
+    if (rows % ASK_EVERY_ROWS == ASK_AT_ROW)
+        return jump(c, key);
+    return rows >= SEARCH_FROM_ROWS && (rows & (rows - 1)) == 0 && c->from.view != NULL && !c->from.fences_busy &&
+           search_end(c, key);
+}
+
 void kv_skip_next(struct kv_scan *c)
 {
     const struct kv_backend_ops *ops = kv_ops(c->from.store);
 
-    if (!c->skip.in_run || c->skip.rows % ASK_EVERY_ROWS != ASK_AT_ROW || !jump(c, ops->iter_key(c->latest)))
+    if (!c->skip.in_run || !skips(c, ops->iter_key(c->latest)))
         ops->iter_next(c->latest);
 }
 

@@ -235,14 +235,37 @@ void record_file_close(struct record_file *f)
     mem_free(f->blocks);
 }
 
+static bool ends_before(const struct record_file *f, size_t block, struct record_position at)
+{
+    return record_position_cmp((struct record_position){f->blocks[block].main, f->blocks[block].sub}, at) < 0;
+}
+
+/* Revisions are spread about evenly over a file, so an estimate saves most cache misses of the binary search. */
+static void narrow(const struct record_file *f, struct record_position at, size_t *low, size_t *high)
+{
+    enum { MARGIN = 8 };
+    const uint64_t first = f->blocks[*low].main, last = f->blocks[*high - 1].main;
+    size_t guess;
+
+    if (at.main <= first || at.main >= last)
+        return;
+    guess = *low + (size_t)((double)(at.main - first) / (double)(last - first) * (double)(*high - 1 - *low));
+    if (guess >= *low + MARGIN && ends_before(f, guess - MARGIN, at))
+        *low = guess - MARGIN + 1;
+    if (guess + MARGIN < *high && !ends_before(f, guess + MARGIN, at))
+        *high = guess + MARGIN;
+}
+
 size_t record_file_find(const struct record_file *f, struct record_position at)
 {
     size_t low = 0, high = f->block_count;
 
+    if (high > 0)
+        narrow(f, at, &low, &high);
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
 
-        if (record_position_cmp((struct record_position){f->blocks[middle].main, f->blocks[middle].sub}, at) < 0)
+        if (ends_before(f, middle, at))
             low = middle + 1;
         else
             high = middle;

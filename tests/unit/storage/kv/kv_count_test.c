@@ -370,7 +370,10 @@ Test(kv_count, the_journal_answers_recent_revisions_without_rows_and_its_floor_r
     cr_expect_lt(m.rows_read, 512, "only the fence whose journal is too short");
     m.scans = 0;
     cr_expect_eq(count(r, &m, (struct bytes){0}, (struct bytes){0}, 1), 0);
-    cr_expect_eq(m.scans, 1, "neighbours share one scan");
+    cr_expect_gt(m.scans, 1);
+    m.scans = 0;
+    cr_expect_eq(count(r, &m, (struct bytes){0}, (struct bytes){0}, 1), 0);
+    cr_expect_eq(m.scans, 0, "each fence remembers its last count from rows");
     kv_count_root_unref(r);
     kv_count_free(c);
     naive_deinit(&m);

@@ -10,6 +10,7 @@
 #include "base/prng.h"
 #include "proto/pb.h"
 #include "storage/disk/disk.h"
+#include "storage/kv/kv_load.h"
 #include "storage/kv/kv_store.h"
 #include "tests/fake/memory_backend.h"
 #include "tests/fake/old_release.h"
@@ -1216,20 +1217,26 @@ Test(kv_store, a_compaction_that_is_done_again_leaves_no_hash)
     bench_free(b);
 }
 
-/* More than a compaction reads for its hash. */
-static void put_five_mib(struct kv_store *store)
+/* One record, at a revision behind which there may be more of them than a compaction reads for its hash. */
+static void load_one(struct kv_backend *tables)
 {
-    enum { BYTES = 5 << 20 };
-    uint8_t *value = mem_zalloc(BYTES);
-    struct kv_txn t;
+    static const uint8_t revision[] = {0, 0, 0, 0, 0, 4, 0x93, 0xe0, '_', 0, 0, 0, 0, 0, 0, 0, 0};
+    const struct bytes record = BYTES_LIT("\x0a\1k\x10\xe0\xa7\x12\x18\xe0\xa7\x12\x20\1\x2a\1v");
+    const struct kv_load_position at = {
+        .applied_index = 1, .term = 1, .revision = 300000, .compact_rev = -1, .removed_rev = -1};
+    struct disk *disk = disk_posix_new("/tmp");
+    struct kv_load *load;
+    bool more = true;
 
-    kv_txn_begin(store, &t);
-    cr_assert_eq(kv_txn_put(&t, BYTES_LIT("k"), bytes_of(value, BYTES), 0, NULL, NULL, NULL, NULL), OK);
-    kv_txn_end(&t);
-    mem_free(value);
+    cr_assert_eq(kv_load_new(tables, disk, "orlop-kv-store-sort", &load), OK);
+    cr_assert_eq(kv_load_record(load, bytes_of(revision, sizeof revision), record), OK);
+    while (more)
+        cr_assert_eq(kv_load_finish(load, &at, 100, &more), OK);
+    kv_load_free(load);
+    disk_destroy(disk);
 }
 
-/* Its own hash has the compact revision before it. */
+/* Of a store that may be large; its own hash has the compact revision before it. */
 static int64_t compact_rev_of_hash(bool hashes_large)
 {
     struct kv_backend *tables = memory_backend_new(15);
@@ -1241,15 +1248,15 @@ static int64_t compact_rev_of_hash(bool hashes_large)
     uint32_t hash;
     bool done;
 
+    load_one(tables);
     cr_assert_eq(kv_store_open(&o, report, sizeof report, &store), OK, "%s", report);
     kv_run_begin(store);
-    put_five_mib(store);
-    cr_assert_eq(kv_run_compact(store, 2), OK);
+    cr_assert_eq(kv_run_compact(store, 300000), OK);
     cr_assert_eq(kv_run_commit(store, 2, 1, &view), OK);
     do
         cr_assert_eq(kv_compact_step(store, 100, &done), OK);
     while (!done);
-    cr_assert_eq(kv_view_hash_kv(view, 2, &hash, &compact_rev, &hash_rev), OK);
+    cr_assert_eq(kv_view_hash_kv(view, 300000, &hash, &compact_rev, &hash_rev), OK);
     kv_view_unref(view);
     kv_store_close(store);
     tables->ops->close(tables);
@@ -1259,7 +1266,7 @@ static int64_t compact_rev_of_hash(bool hashes_large)
 Test(kv_store, a_compaction_of_a_large_store_leaves_a_hash_for_who_wants_it)
 {
     cr_expect_eq(compact_rev_of_hash(true), -1);
-    cr_expect_eq(compact_rev_of_hash(false), 2);
+    cr_expect_eq(compact_rev_of_hash(false), 300000);
 }
 
 Test(kv_store, hash_kv_of_odd_revisions)

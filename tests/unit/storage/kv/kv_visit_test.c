@@ -191,19 +191,40 @@ Test(kv_visit, visits_of_old_views_new_views_and_runs_match_the_model)
     }
 }
 
-Test(kv_visit, the_head_of_a_queue_is_found_without_passing_its_tombstones_again)
+Test(kv_visit, the_head_of_a_queue_is_found_without_passing_its_tombstones)
 {
     struct world *w = world_new(1);
+    uint64_t rows;
 
     write_run(w, 0, KEYS - 100, false);
     write_run(w, 0, KEYS - 200, true);
-    cr_expect_gt(expect_visit(w, w->view, kv_view_revision(w->view), 0, KEYS, 1, false), KEYS - 200);
+    rows = expect_visit(w, w->view, kv_view_revision(w->view), 0, KEYS, 1, false);
+    cr_expect_lt(rows, KEYS / 2, "%d rows", (int)rows);
     for (int i = 0; i < 100; i++) {
         write_run(w, KEYS - 100 + i, KEYS - 99 + i, false);
         write_run(w, KEYS - 200 + i, KEYS - 199 + i, true);
         cr_assert_lt(expect_visit(w, w->view, kv_view_revision(w->view), 0, KEYS, 1, false), 600, "item %d", i);
     }
     world_free(w);
+}
+
+Test(kv_visit, a_long_run_of_tombstones_hides_no_key_wherever_the_others_are)
+{
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        struct world *w = world_new(seed);
+        const int from = below(w, 300), to = KEYS - below(w, 300);
+
+        write_run(w, 0, KEYS, false);
+        write_run(w, from, to, true);
+        for (int n = below(w, 3); n > 0; n--) {
+            const int key = from + below(w, to - from);
+
+            write_run(w, key, key + 1, false);
+        }
+        for (int n = 0; n < 4; n++)
+            random_visit(w, w->view);
+        world_free(w);
+    }
 }
 
 Test(kv_visit, the_last_key_is_found_without_scanning_the_range)
