@@ -256,6 +256,24 @@ static struct kv_visit visit_for(struct selection *s)
     };
 }
 
+/* The everyday get of a transaction: read straight into the arena. */
+static err_t select_key(const struct reader *r, const Etcdserverpb__RangeRequest *q, size_t bytes_max,
+                        struct arena *arena, struct range_result *out)
+{
+    struct kv_pair *p = arena_alloc(arena, sizeof *p);
+    const err_t err = kv_view_find(r->view, pb_bytes(q->key), q->revision, !q->keys_only, arena, p);
+
+    *out = (struct range_result){0};
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    if (r->scan_budget != NULL && (*r->scan_budget -= (int64_t)pair_bytes(p)) < 0)
+        return ERR_BUSY;
+    *out = (struct range_result){.pairs = {p, passes(q, p)}, .count = 1};
+    if (q->keys_only)
+        strip_values(q, &out->pairs);
+    return bytes_max > 0 && arena->bytes > bytes_max ? ERR_TOO_LARGE : OK;
+}
+
 err_t range_select(const struct reader *r, const Etcdserverpb__RangeRequest *q, size_t bytes_max, struct arena *arena,
                    struct range_result *out)
 {
@@ -268,6 +286,8 @@ err_t range_select(const struct reader *r, const Etcdserverpb__RangeRequest *q, 
 
     if (q->count_only)
         return count_only(r, q, out);
+    if (r->view != NULL && q->range_end.len == 0)
+        return select_key(r, q, bytes_max, arena, out);
     err = reader_visit(r, range_of(q->key, q->range_end), q->revision, visit_for(&s), &result.count);
     result.pairs = end_selection(&s, err == OK ? arena : NULL);
     if (err != OK)

@@ -367,17 +367,19 @@ static size_t at_once_bytes(const struct grpc_call *call)
 }
 
 /* A list that outgrows at_once_bytes() starts over. Values that cost a lookup each are too dear to be read twice, and adding up
- * their sizes is cheap, so such a list becomes a job early. */
+ * their sizes is cheap, so such a list becomes a job early, unless its limit should fit. */
 static err_t fill_at_once(struct list_job *l)
 {
     const size_t bytes = at_once_bytes(l->job.call);
     const bool probes =
         kv_view_format(l->view) == KV_FORMAT_REFERENCES && !grpc_call_gzip(l->job.call) && bytes > PROBE_BYTES;
     const err_t err = fill(l, probes ? PROBE_BYTES : bytes);
+    uint64_t pair_bytes;
 
-    if (err != OK || !probes || l->keys == l->keys_max || l->chunk.len > l->keys * KV_INLINE_BYTES_MAX)
+    if (err != OK || !probes || l->keys == l->keys_max)
         return err;
-    return fill(l, bytes);
+    pair_bytes = l->chunk.len / l->keys;
+    return pair_bytes <= KV_INLINE_BYTES_MAX || l->keys_max <= bytes / pair_bytes ? fill(l, bytes) : OK;
 }
 
 /* One scan for everything, the count too if its end comes before the limit. ERR_TOO_LARGE: it passed more than `dead_max`
@@ -523,20 +525,19 @@ void kv_range(struct grpc_call *call, struct rpc_server *s, struct bytes message
 
 static void send_chunk(struct list_job *l, bool last)
 {
-    struct buf out = {0};
+    const bool more = !l->q->count_only && list_more(l);
+    const size_t bytes = l->chunk.len + (last ? range_ends_bytes(&l->header, more, l->count) : 0);
+    struct buf out = grpc_call_take_buf(l->job.call);
 
-    if (last) {
-        struct buf body = {0};
-        wire_append_header(&body, WIRE_TAG(1), &l->header);
-        buf_append_bytes(&body, buf_bytes(&l->chunk));
-        range_append_end(&body, !l->q->count_only && list_more(l), l->count);
-        wire_append_bytes(&out, WIRE_TAG(1), buf_bytes(&body));
-        buf_deinit(&body);
-    } else {
-        wire_append_bytes(&out, WIRE_TAG(1), buf_bytes(&l->chunk));
-    }
-    grpc_call_send(l->job.call, buf_bytes(&out));
-    buf_deinit(&out);
+    buf_reserve(&out, 1 + wire_varint_bytes(bytes) + bytes);
+    buf_append_byte(&out, WIRE_TAG(1));
+    buf_append_varint(&out, bytes);
+    if (last)
+        wire_append_header(&out, WIRE_TAG(1), &l->header);
+    buf_append_bytes(&out, buf_bytes(&l->chunk));
+    if (last)
+        range_append_end(&out, more, l->count);
+    grpc_call_send_buf(l->job.call, &out);
 }
 
 /* etcd's rhythm: 10 keys first, then twice as many while chunks stay below half of max-request-bytes, half as many above
@@ -552,7 +553,7 @@ static void adapt_chunk(struct list_job *l)
     buf_deinit(&l->chunk); /* the stream may wait long for its client */
 }
 
-/* A chunk is in memory three times while it is sent. When many responses are unread, chunks are small. */
+/* A chunk is in memory up to three times while it is sent. When many responses are unread, chunks are small. */
 static size_t chunk_bytes_max(const struct list_job *l)
 {
     const size_t room = grpc_call_room(l->job.call);

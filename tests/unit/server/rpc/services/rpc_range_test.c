@@ -96,6 +96,7 @@ void grpc_call_send_buf(struct grpc_call *c, struct buf *b)
 {
     cr_assert_arr_eq(b->data, "12345", PREFIX_BYTES);
     buf_append(&c->answer, b->data + PREFIX_BYTES, b->len - PREFIX_BYTES);
+    grpc_call_send_part(c, bytes_of(b->data + PREFIX_BYTES, b->len - PREFIX_BYTES));
     buf_deinit(b);
 }
 
