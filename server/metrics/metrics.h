@@ -154,6 +154,10 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "Members that dial this one with the same cluster ID but another history.")                                      \
     X(PROPOSALS_RESUBMITTED, "orlop_proposals_resubmitted_total", COUNTER, 0, 0,                                       \
       "Proposals that were lost in a leader change and submitted again.")                                              \
+    X(READ_BLOCK_BYTES, "orlop_read_block_bytes_total", COUNTER, 0, 0,                                                 \
+      "Compressed bytes of the SST blocks that scans and value reads have loaded.")                                    \
+    X(READ_ROWS, "orlop_read_rows_total", COUNTER, 0, 0, "Rows that scans have stepped over, deleted ones included.")  \
+    X(READ_VALUES, "orlop_read_values_total", COUNTER, 0, 0, "Values read from the history.")                          \
     X(TRACE_SPANS_SENT, "orlop_trace_spans_sent_total", COUNTER, 0, 0, "Trace spans accepted by the collector.")       \
     X(TRACE_SPANS_DROPPED, "orlop_trace_spans_dropped_total", COUNTER, 0, 0,                                           \
       "Trace spans dropped because the collector was slow or unreachable.")
