@@ -160,6 +160,7 @@ var clusterOnly = []testCase{
 			}
 		})
 		s.on(1, func() { s.Compact(s.base+20, true) })
+		s.everywhere(func() { s.untilRemoved(s.base + 20) }) // until then, HashKV does not know the compaction's hash
 		s.everywhere(func() {
 			s.Compact(s.base+20, false)
 			for _, rev := range []int64{19, 20, 21, 40, 41} {
