@@ -25,6 +25,7 @@ const (
 	adversityLasts   = 12 * time.Second
 	adversityEvery   = 100 * time.Millisecond // a new put, whatever became of the earlier ones
 	adversityTimeout = 5 * time.Second
+	warmUp           = 2 * time.Second // a new member still creates files, which would add to a disk fault
 	slowSync         = 1200 * time.Millisecond
 )
 
@@ -151,32 +152,39 @@ func putRandom(client *clientv3.Client, key string, bytes int) error {
 	return err
 }
 
-// catchUp writes more entries than either server keeps for a follower. The measured writes go to the member that returns.
-func (t *trial) catchUp() ([]*node, error) {
-	const writers, each = 80, 100
-	late := t.followers[0]
-	late.kill()
-	client, err := t.c.client(t.leader)
-	if err != nil {
-		return nil, err
-	}
+func fill(client *clientv3.Client, prefix string, each int) error {
+	const writers = 80
 	var filling sync.WaitGroup
 	failures := make([]error, writers)
 	for w := range writers {
 		filling.Go(func() {
 			for i := 0; i < each && failures[w] == nil; i++ {
-				failures[w] = putRandom(client, fmt.Sprintf("data/%d/%d", w, i), 2000)
+				failures[w] = putRandom(client, fmt.Sprintf("%s/%d/%d", prefix, w, i), 2000)
 			}
 		})
 	}
 	filling.Wait()
+	return errors.Join(failures...)
+}
+
+// catchUp writes more entries than either server keeps for a follower. The measured writes go to the member that returns.
+// It leaves a cluster that has data already, because an empty orlop cluster has not chosen its storage format.
+func (t *trial) catchUp() ([]*node, error) {
+	late := t.followers[0]
+	client, err := t.c.client(t.leader)
+	if err != nil {
+		return nil, err
+	}
+	before := fill(client, "before", 10)
+	late.kill()
+	missed := fill(client, "missed", 90)
 	t.c.net.set(t.leader.number, late.number, link{rate: 4_000_000})
 	t.every(100*time.Millisecond, func() { putRandom(client, "hot", 150_000) })
 	t.running.Go(func() {
 		<-t.over
 		client.Close()
 	})
-	return []*node{late}, errors.Join(errors.Join(failures...), late.launch())
+	return []*node{late}, errors.Join(before, missed, late.launch())
 }
 
 type outcome struct {
@@ -256,6 +264,7 @@ func (s *setup) trial(program string, sc scenario) (outcome, error) {
 		return outcome{}, err
 	}
 	t.followers = c.followers(t.leader)
+	time.Sleep(warmUp)
 	before := c.term(c.nodes)
 	nodes, err := sc.begin(t)
 	var succeeded []time.Duration
