@@ -253,6 +253,7 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
                    .segments_kept = segments_kept(c),
                    .flush_entries = flush_entries(c),
                    .slow_apply_ns = (uint64_t)c->warning_apply_duration,
+                   .slow_sync_ns = 20 * 1000 * 1000, /* far longer than a run of entries takes */
                    .relaxed = {c->relaxed_prefix.items, c->relaxed_prefix.count}},
         .quota_bytes = c->quota_backend_bytes < 0 ? INT64_MAX : c->quota_backend_bytes,
         .quota_counts_live_data = c->auto_compaction_at_quota,

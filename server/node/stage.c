@@ -47,6 +47,7 @@ struct stage {
     /* entries were written and not synced: those behind this index */
     bool unsynced;
     uint64_t synced_index;
+    uint64_t last_sync_ns; /* how long it took */
     struct log_limit slow_sync_log;
     struct arena arena;    /* scratch */
     int64_t removed_bytes; /* by the compaction under way */
@@ -286,6 +287,7 @@ static void note_sync_time(struct stage *s, uint64_t took_ns)
 {
     enum { SLOW_SYNC_NS = 1000 * 1000 * 1000 }; /* etcd's threshold */
 
+    s->last_sync_ns = took_ns;
     histogram_observe(&s->stats.fsync_seconds, took_ns);
     if (took_ns > SLOW_SYNC_NS)
         log_warn_limited(s->o.logger, &s->slow_sync_log, now_ns(s) / 1000000, "slow fdatasync",
@@ -792,8 +794,34 @@ static bool run_held_works(struct stage *s, struct list *done)
     return !list_empty(&s->held);
 }
 
+/* Raft hands out only durable entries, so these depend on no bare write before them. */
+static void take_leading_applies(struct list *items, struct list *applies)
+{
+    LIST_EACH_SAFE(it, next, items) {
+        const struct stage_work *w = stage_work_of(it);
+
+        if (is_bare_write(w))
+            continue;
+        if (w->kind != STAGE_RAFT || w->write_number != 0)
+            return;
+        list_remove(it);
+        list_add_tail(applies, it);
+    }
+}
+
+/* Writes normally go first, because a quorum waits for them. On a slow disk, that would add a sync to every request. */
 bool stage_run(struct stage *s, struct list *items, struct list *done)
 {
+    bool more;
+
+    if (list_empty(&s->held) && s->last_sync_ns >= s->o.limits.slow_sync_ns) {
+        take_leading_applies(items, &s->held);
+        if (!list_empty(&s->held)) {
+            more = run_held_works(s, done) || !list_empty(items);
+            list_move_all(&s->held, items);
+            return more;
+        }
+    }
     list_move_all(&s->held, items);
     return !list_empty(&s->held) && run_held_works(s, done);
 }

@@ -79,6 +79,7 @@ struct stage_limits {
     size_t segments_kept;     /* WAL segments that stay even so (--max-wals) */
     uint64_t flush_entries;   /* flush the tables when a crash would replay more than this */
     uint64_t slow_apply_ns;   /* a run that takes longer is worth a warning; 0: none is */
+    uint64_t slow_sync_ns;    /* after a sync that took this long, committed entries are applied before the next */
     /* what a sole voter acknowledges before the sync */
     struct relaxed_prefixes relaxed;
 };

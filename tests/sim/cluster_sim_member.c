@@ -304,7 +304,8 @@ static struct boot_options boot_options_of(struct cs_member *m)
         .run_bytes_max = o->run_bytes,
         .limits = {.snapshot_count = o->snapshot_count,
                    .catchup_entries = o->catchup_entries,
-                   .flush_entries = o->flush_entries},
+                   .flush_entries = o->flush_entries,
+                   .slow_sync_ns = m->sim->seed % 3}, /* syncs take no time on the stage's clock, so 0 makes all slow */
     };
 }
 

@@ -1,4 +1,4 @@
-/* How much of the WAL the stage keeps. The limits are those of boot_place.h. */
+/* How much of the WAL the stage keeps, and the order of its work. The limits are those of boot_place.h. */
 #include <criterion/criterion.h>
 
 #include "proto/pb.h"
@@ -63,5 +63,39 @@ Test(stage, the_backup_holds_the_wal_up_to_a_size)
     cr_expect_eq(log_of(g).first_index, 1u);
     put_and_maintain(g, 2);
     cr_expect_gt(log_of(g).first_index, 1u);
+    rig_free(g);
+}
+
+static void receive_entry(struct rig *g, uint64_t commit)
+{
+    const uint64_t last = g->n->status.last_index;
+    const struct raft_entry entry = {.term = 2, .index = last + 1};
+
+    rig_receive(g, (struct raft_message){.type = RAFT_MSG_APP,
+                                         .from = rig_peer(g, 0),
+                                         .term = entry.term,
+                                         .index = last,
+                                         .log_term = raft_term_at(g->n->raft, last),
+                                         .commit = commit,
+                                         .entries = raft_entries_share(&entry, 1)});
+}
+
+/* With a slow_sync_ns of 0, every sync is slow. */
+Test(stage, on_a_slow_disk_committed_entries_do_not_wait_for_the_next_write)
+{
+    struct rig *const g = rig_new(3);
+    uint64_t durable;
+
+    receive_entry(g, 0);
+    rig_settle(g);
+    durable = log_of(g).last_index;
+    receive_entry(g, 0);
+    receive_entry(g, durable);
+    node_turn(g->n, g->n->now_ms);
+    cr_assert(stage_run(g->place.b.stage, &g->posted, &g->finished));
+    cr_expect_eq(stage_applied_index(g->place.b.stage), durable);
+    cr_expect_eq(log_of(g).last_index, durable);
+    rig_settle(g);
+    cr_expect_eq(log_of(g).last_index, durable + 2);
     rig_free(g);
 }
