@@ -140,6 +140,20 @@ uint64_t write_estimate_bound(struct kv_view *view, const struct write_estimate_
     return keys * p->each_bytes + bytes * (p->key_copies > p->value_copies ? p->key_copies : p->value_copies);
 }
 
+/* Where the value does not count, the key is not looked up. */
+static err_t add_key(struct kv_view *view, const struct write_estimate_part *p, struct bytes key, int64_t rev,
+                     uint64_t *sum)
+{
+    struct arena arena = {0};
+    struct kv_pair pair = {0};
+    const err_t err = p->value_copies > 0 ? kv_view_find(view, key, rev, false, &arena, &pair) : OK;
+
+    if (err == OK)
+        *sum += pair_estimate(p, key.len, kv_pair_value_bytes(&pair));
+    arena_deinit(&arena);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 struct lease_walk {
     struct kv_view *view;
     const struct write_estimate_part *part;
@@ -150,14 +164,10 @@ struct lease_walk {
 static bool add_lease_key(void *ctx, struct bytes row, struct bytes unused)
 {
     struct lease_walk *const w = ctx;
-    struct kv_pair pair = {.key = bytes_of(row.data + sizeof(int64_t), row.len - sizeof(int64_t))};
-    struct arena arena = {0};
+    const struct bytes key = bytes_of(row.data + sizeof(int64_t), row.len - sizeof(int64_t));
 
     (void)unused;
-    if (w->part->value_copies > 0)
-        w->err = kv_view_get(w->view, pair.key, 0, &arena, &pair);
-    w->sum += pair_estimate(w->part, pair.key.len, pair.value.len);
-    arena_deinit(&arena);
+    w->err = add_key(w->view, w->part, key, 0, &w->sum);
     return w->err == OK && w->sum <= w->sum_max;
 }
 
@@ -185,6 +195,8 @@ err_t write_estimate_add(struct kv_view *view, const struct write_estimate_part 
 
     if (p->lease != 0)
         return add_lease(view, p, sum_max, sum);
+    if (p->range.end.len == 0)
+        return add_key(view, p, p->range.key, is_there ? p->rev : 0, sum);
     err = kv_scan_open(view, p->range, is_there ? p->rev : 0, false, &scan);
     if (err != OK)
         return err;
