@@ -45,6 +45,7 @@ struct rpc_server {
     struct prefetcher prefetcher;
     struct memory_account writes; /* in flight, or in write admission */
     struct lease_estimates leases;
+    size_t kept_list_bytes;  /* services/range.c */
     uint32_t snapshot_count; /* being sent */
     struct rpc_stats stats;
     struct rpc_times times;

@@ -53,10 +53,11 @@ def expect_cost(member, what, action, values, rows):
 @test
 def a_range_reads_only_the_values_that_it_returns():
     member, old = store_with_history()
-    whole = KEYS + EDGE_ROWS
+    whole = KEYS + EDGE_ROWS  # and twice as many rows, until RocksDB has merged the two versions of each key
     for options, returned, rows in (
         ({"limit": 1}, 1, EDGE_ROWS),
-        ({"limit": 500}, 500, 1000 + 2 * EDGE_ROWS),
+        ({"limit": 500}, 500, 500 + EDGE_ROWS),
+        ({}, KEYS, whole),
         ({"limit": 1, "sort_order": "DESCEND"}, 1, 2 * EDGE_ROWS),
         ({"limit": 10, "sort_order": "DESCEND", "sort_target": "MOD"}, 10, whole),
         ({"min_mod_revision": member.revision() - 2}, 40, whole),
@@ -64,15 +65,15 @@ def a_range_reads_only_the_values_that_it_returns():
         ({"limit": 20, "revision": old}, 20, 2 * EDGE_ROWS),
         ({"count_only": True}, 0, EDGE_ROWS),
     ):
-        found = expect_cost(member, options, lambda o=options: served(member.url, "kv/range", ALL | o), returned * 1.1 + 1, rows)
+        found = expect_cost(member, options, lambda o=options: served(member.url, "kv/range", ALL | o), returned, 2 * rows)
         expect_equal((len(found.get("kvs", [])), found["count"]), (returned, str(KEYS)), f"pairs and count with {options}")
     expect(metrics(member.url)["orlop_read_values_total"] >= 500, "the values were not counted")
     expect(metrics(member.url)["orlop_read_rows_total"] >= KEYS, "the rows were not counted")
     expect(metrics(member.url)["orlop_read_block_bytes_total"] >= 500 * VALUE_BYTES, "the blocks were not counted")
-    keys_only = expect_cost(member, "keys only", lambda: served(member.url, "kv/range", ALL | {"keys_only": True}), 0, whole)
+    keys_only = expect_cost(member, "keys only", lambda: served(member.url, "kv/range", ALL | {"keys_only": True}), 0, 2 * whole)
     expect_equal(len(keys_only["kvs"]), KEYS, "keys")
     comparison = {"compare": [ALL | {"target": "VERSION", "result": "EQUAL", "version": 2}]}
-    expect(expect_cost(member, "comparison", lambda: served(member.url, "kv/txn", comparison), 0, whole)["succeeded"], "comparison")
+    expect(expect_cost(member, "comparison", lambda: served(member.url, "kv/txn", comparison), 0, 2 * whole)["succeeded"], "comparison")
 
 
 def events_from(member, watch, count):

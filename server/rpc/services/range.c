@@ -1,8 +1,8 @@
 /* range -- the Range and RangeStream answers.
  *
- * A plain list (key order, no filter) is encoded straight from a scan of one view. Small ones, nearly all, are done at
- * once: one scan, whose end is also the count, when it comes before the limit. One that outgrows SMALL_BYTES becomes a job: a
- * first pass adds up the sizes, because gRPC wants a message's length first, a second one sends as fast as the client reads.
+ * A plain list (key order, no filter) is sized before it is sent, because gRPC wants a message's length first. The sizing scan
+ * reads no value that costs a lookup, and keeps its pairs while memory allows, so most lists are scanned once. A small list,
+ * nearly every one, is done at once. A larger one becomes a job, which sizes in slices and sends as fast as the client reads.
  * So a list of any size costs a bounded buffer. Sorted and filtered lists, and large compressed ones, are for held_read.c. */
 #include "server/apply/range.h"
 
@@ -10,14 +10,16 @@
 #include "base/min.h"
 #include "server/apply/rights.h"
 #include "server/rpc/caller.h"
+#include "server/rpc/kept_pairs.h"
 #include "server/usage/usage.h"
 
 enum {
     SMALL_BYTES = 1024 * 1024,
-    PROBE_BYTES = 64 * 1024,    /* of a list, after which the size of its values decides how it goes on */
+    KEPT_SHARE = 4,             /* of the memory for a whole response: for the kept pairs of all lists of a loop */
     DEAD_KEYS_MAX = 500,        /* passed before a list asks the counts where its last key is */
     SIZING_KEYS = 2000,         /* looked at per slice of the first pass: about a millisecond, */
     SIZING_BYTES = 1024 * 1024, /* also where values are large: format 1 reads them with their rows */
+    ENDS_BYTES_MAX = 64,        /* of a response, around its pairs */
     STREAM_FIRST_KEYS = 10,
     SORTED_CHUNK_KEYS_MAX = 20000,
     CHUNK_BYTES_MAX = 8 * 1024 * 1024, /* whatever the rhythm says */
@@ -41,7 +43,10 @@ struct list_job {
     uint64_t keys;       /* given out by the running pass */
     uint64_t size;       /* of all kvs, encoded */
     uint64_t prefetched; /* prefetch_for_list() */
-    enum { LIST_FIRST, LIST_SIZING, LIST_SIZED, LIST_SENDING, LIST_DONE } phase;
+    enum { LIST_SIZING, LIST_SIZED, LIST_SENDING, LIST_DONE } phase;
+    struct kept_pairs kept; /* the first pairs that are not sent yet */
+    bool keeps;             /* all pairs so far were kept, and so may the next ones be */
+    size_t kept_bytes;      /* this list's part of the server's kept_list_bytes */
     struct buf chunk;
     struct buf last; /* key where the last slice ended; empty: at the start */
     uint64_t started_ms, started_ns;
@@ -63,37 +68,44 @@ static struct kv_range rest_of(const struct list_job *l, struct buf *next)
     return range;
 }
 
-static err_t reopen_scan(struct list_job *l)
+static err_t have_scan(struct list_job *l)
 {
     const bool values = range_reads_values(l->q) && l->phase != LIST_SIZING;
     struct buf next = {0};
-    err_t err;
+    const err_t err = l->scan != NULL ? OK : kv_scan_open(l->view, rest_of(l, &next), l->rev, values, &l->scan);
 
-    kv_scan_close(l->scan);
-    l->scan = NULL;
-    err = kv_scan_open(l->view, rest_of(l, &next), l->rev, values, &l->scan);
     buf_deinit(&next);
     return err;
 }
 
-/* The next slice begins at the start. Until then there is no scan: it takes some 100 KiB, and many lists may wait. */
-static void rewind_scan(struct list_job *l)
+/* A scan takes some 100 KiB, and many lists may wait. */
+static void close_scan(struct list_job *l)
 {
     kv_scan_close(l->scan);
     l->scan = NULL;
+}
+
+static void rewind_scan(struct list_job *l)
+{
+    close_scan(l);
     l->keys = 0;
     buf_clear(&l->last);
 }
 
-static err_t open_scan(struct list_job *l)
+/* Returns whether the loop's lists are within their share. */
+static bool charge_kept(struct list_job *l)
 {
-    rewind_scan(l);
-    return reopen_scan(l);
+    l->server->kept_list_bytes += l->kept.buf.cap - l->kept_bytes;
+    l->kept_bytes = l->kept.buf.cap;
+    return l->server->kept_list_bytes <= l->server->o.held_answer_bytes_max / KEPT_SHARE;
 }
 
-static err_t have_scan(struct list_job *l)
+static void drop_kept(struct list_job *l)
 {
-    return l->scan != NULL ? OK : reopen_scan(l);
+    buf_deinit(&l->kept.buf);
+    l->kept = (struct kept_pairs){0};
+    l->keeps = false;
+    (void)charge_kept(l);
 }
 
 static void remember_key(struct list_job *l, struct bytes key)
@@ -135,6 +147,7 @@ static void list_deinit(struct rpc_job *job)
 
     kv_scan_close(l->scan);
     kv_view_unref(l->view);
+    drop_kept(l);
     buf_deinit(&l->chunk);
     buf_deinit(&l->last);
 }
@@ -154,9 +167,9 @@ static bool list_more(const struct list_job *l)
 static void list_release(struct list_job *l)
 {
     l->phase = LIST_DONE;
-    kv_scan_close(l->scan);
+    close_scan(l);
+    drop_kept(l);
     kv_view_unref(l->view);
-    l->scan = NULL;
     l->view = NULL;
 }
 
@@ -171,29 +184,85 @@ static bool list_finish(struct list_job *l, err_t err)
 /* All that was asked for is out: as many keys as wanted may still be the wrong ones. */
 static err_t check_end(struct list_job *l)
 {
-    return l->keys == l->keys_max && l->keys > 0 ? kv_scan_check(l->scan, buf_bytes(&l->last)) : OK;
+    return l->keys == l->keys_max && l->keys > 0 && l->scan != NULL ? kv_scan_check(l->scan, buf_bytes(&l->last)) : OK;
 }
 
-/* Appends pairs to the chunk until it has `bytes` or the list ends. ERR_NOT_FOUND: the end came before keys_max; where that is
- * the count, it is an error, as count and scan of one view agree. */
+/* Sizes one slice. ERR_NOT_FOUND: the end came before keys_max; where that is the count, it is an error, as count and scan of
+ * one view agree. */
+static err_t size_some(struct list_job *l, size_t bytes)
+{
+    uint64_t scanned = 0;
+    err_t err = have_scan(l);
+
+    for (int i = 0; err == OK && i < SIZING_KEYS && l->keys < l->keys_max && scanned < bytes; i++) {
+        struct kv_pair p;
+        struct wire_kv kv;
+
+        if ((err = kv_scan_next(l->scan, &p)) != OK)
+            return err;
+        scanned += p.key.len + p.value.len;
+        if (l->q->keys_only) {
+            p.value = (struct bytes){0};
+            p.omitted_len = 0;
+        }
+        kv = range_wire_kv(l->q, &p);
+        l->size += range_kv_bytes(&kv, p.omitted_len);
+        l->keys++;
+        remember_key(l, p.key);
+        if (l->keeps)
+            kept_pairs_add(&l->kept, &p);
+    }
+    return err != OK ? err : check_end(l);
+}
+
+static void append_pair(struct list_job *l, const struct kv_pair *p)
+{
+    const struct wire_kv kv = range_wire_kv(l->q, p);
+
+    wire_append_kv(&l->chunk, RANGE_TAG_KVS, &kv);
+    remember_key(l, p->key);
+    l->keys++;
+}
+
+/* Appends pairs to the chunk until it has `bytes`, or the kept ones end. */
+static err_t fill_from_kept(struct list_job *l, size_t bytes)
+{
+    struct kv_values values = kv_view_values(l->view);
+    err_t err = OK;
+
+    while (err == OK && l->kept.count > 0 && l->chunk.len < bytes) {
+        struct kv_pair p = kept_pairs_take(&l->kept);
+
+        if ((err = kv_values_load(&values, &p)) == OK)
+            append_pair(l, &p);
+    }
+    kv_values_deinit(&values);
+    return err;
+}
+
+/* The same from the scan, up to the key number `until`. */
+static err_t fill_from_scan(struct list_job *l, uint64_t until, size_t bytes)
+{
+    while (l->keys < until && l->chunk.len < bytes) {
+        struct kv_pair p;
+        err_t err = have_scan(l);
+
+        if (err != OK || (err = kv_scan_next(l->scan, &p)) != OK)
+            return err;
+        append_pair(l, &p);
+    }
+    return OK;
+}
+
 static err_t fill(struct list_job *l, size_t bytes)
 {
-    struct kv_pair p;
-    bool any = false;
+    err_t err = fill_from_kept(l, bytes);
 
-    while (l->keys < l->keys_max && l->chunk.len < bytes) {
-        struct wire_kv kv;
-        err_t err = kv_scan_next(l->scan, &p);
-        if (err != OK)
-            return err;
-        kv = range_wire_kv(l->q, &p);
-        wire_append_kv(&l->chunk, RANGE_TAG_KVS, &kv);
-        l->keys++;
-        any = true;
-    }
-    if (any)
-        remember_key(l, p.key);
-    return check_end(l);
+    if (err != OK || l->kept.count > 0)
+        return err;
+    drop_kept(l);
+    err = fill_from_scan(l, l->keys_max, bytes);
+    return err != OK ? err : check_end(l);
 }
 
 /* A compaction does not wait for slow readers: the job moves on to the newest view, which still has its revision, or ends
@@ -209,11 +278,10 @@ static err_t renew_view(struct list_job *l)
     if (l->rev < kv_view_compact_rev(newest))
         return ERR_COMPACTED;
     kv_view_ref(newest);
-    kv_scan_close(l->scan);
-    l->scan = NULL;
+    close_scan(l);
     kv_view_unref(l->view);
     l->view = newest;
-    return reopen_scan(l);
+    return OK;
 }
 
 bool rpc_list_timed_out(struct grpc_call *call, struct rpc_server *s, uint64_t started_ms)
@@ -242,28 +310,15 @@ static bool list_may_go_on(struct list_job *l)
 
 static bool slice_sizing(struct list_job *l)
 {
-    uint64_t end = l->size + SIZING_BYTES;
-    err_t err = have_scan(l);
+    const err_t err = l->keys < l->keys_max ? size_some(l, SIZING_BYTES) : OK;
 
     if (err != OK)
         return list_finish(l, err);
-    for (int i = 0; i < SIZING_KEYS && l->keys < l->keys_max && l->size < end; i++, l->keys++) {
-        struct kv_pair p;
-        struct wire_kv kv;
-        err = kv_scan_next(l->scan, &p);
-        if (err != OK)
-            return list_finish(l, err);
-        kv = range_wire_kv(l->q, &p);
-        l->size += range_kv_bytes(&kv, l->q->keys_only ? 0 : p.omitted_len);
-        remember_key(l, p.key);
+    l->keeps = charge_kept(l) && l->keeps;
+    if (l->keys == l->keys_max) {
+        rewind_scan(l);
+        l->phase = LIST_SIZED;
     }
-    if (l->keys < l->keys_max)
-        return true;
-    err = check_end(l);
-    if (err != OK)
-        return list_finish(l, err);
-    rewind_scan(l);
-    l->phase = LIST_SIZED;
     return true;
 }
 
@@ -317,17 +372,13 @@ static bool slice_sending(struct list_job *l)
     err_t err;
 
     if (room == 0) { /* goes on when the client has read */
-        if (grpc_call_queued(l->job.call) <= GRPC_QUEUE_HIGH) {
-            kv_scan_close(l->scan);
-            l->scan = NULL;
-        }
+        if (grpc_call_queued(l->job.call) <= GRPC_QUEUE_HIGH)
+            close_scan(l);
         return false;
     }
     if (range_reads_values(l->q))
         prefetch_values(l);
-    err = have_scan(l);
-    if (err == OK)
-        err = send_part(l, room - room / 16); /* the last pair exceeds it, which must not cost another write */
+    err = send_part(l, room - room / 16); /* the last pair exceeds it, which must not cost another write */
     return err == OK && l->keys < l->keys_max ? true : list_finish(l, err);
 }
 
@@ -342,18 +393,18 @@ static bool list_slice(struct rpc_job *job)
     return l->phase == LIST_SIZED ? slice_beginning(l) : slice_sending(l);
 }
 
-static void start_large(struct grpc_call *call, const struct list_job *small)
+/* The job goes on where `begun` has stopped, or starts over if that would take memory from the other lists. */
+static void start_large(struct grpc_call *call, const struct list_job *begun)
 {
     struct list_job *l = arena_alloc(grpc_call_arena(call), sizeof *l);
 
-    *l = *small;
+    *l = *begun;
     l->job = (struct rpc_job){.call = call, .slice = list_slice, .deinit = list_deinit};
-    l->chunk = (struct buf){0};
-    l->last = (struct buf){0};
-    l->phase = LIST_SIZING;
-    l->size = 0;
-    l->scan = NULL;
-    l->keys = 0;
+    if (!charge_kept(l)) {
+        drop_kept(l);
+        rewind_scan(l);
+        l->size = 0;
+    }
     kv_view_ref(l->view);
     rpc_job_start(l->server, call, &l->job);
 }
@@ -366,87 +417,88 @@ static size_t at_once_bytes(const struct grpc_call *call)
     return room < GRPC_QUEUE_HIGH && !grpc_call_gzip(call) ? room : SMALL_BYTES;
 }
 
-/* A list that outgrows at_once_bytes() starts over. Values that cost a lookup each are too dear to be read twice, and adding up
- * their sizes is cheap, so such a list becomes a job early, unless its limit should fit. */
-static err_t fill_at_once(struct list_job *l)
+/* The first slice, and the count too if the range ends in it. ERR_TOO_LARGE: it passed more than `dead_max` deleted keys;
+ * 0: the keys are counted already, and it may pass any number. */
+static err_t size_first(struct list_job *l, size_t dead_max)
 {
-    const size_t bytes = at_once_bytes(l->job.call);
-    const bool probes =
-        kv_view_format(l->view) == KV_FORMAT_REFERENCES && !grpc_call_gzip(l->job.call) && bytes > PROBE_BYTES;
-    const err_t err = fill(l, probes ? PROBE_BYTES : bytes);
-    uint64_t pair_bytes;
-
-    if (err != OK || !probes || l->keys == l->keys_max)
-        return err;
-    pair_bytes = l->chunk.len / l->keys;
-    return pair_bytes <= KV_INLINE_BYTES_MAX || l->keys_max <= bytes / pair_bytes ? fill(l, bytes) : OK;
-}
-
-/* One scan for everything, the count too if its end comes before the limit. ERR_TOO_LARGE: it passed more than `dead_max`
- * deleted keys, and nothing was done; 0: the keys are counted already, and it may pass any number. */
-static err_t list_scan_once(struct list_job *l, size_t dead_max)
-{
-    size_t start = l->chunk.len;
-    err_t err = open_scan(l);
+    err_t err = have_scan(l);
 
     if (err != OK)
         return err;
     kv_scan_limit_dead(l->scan, dead_max);
-    err = fill_at_once(l);
-    kv_scan_close(l->scan);
-    l->scan = NULL;
-    if (err == ERR_TOO_LARGE)
-        l->chunk.len = start;
-    if (err == OK)
-        return list_count(l);
-    if (err == ERR_NOT_FOUND && dead_max > 0) { /* not counted before: this is the count */
+    err = size_some(l, at_once_bytes(l->job.call));
+    kv_scan_limit_dead(l->scan, 0);
+    if (dead_max == 0)
+        return err;
+    if (err == ERR_NOT_FOUND) {
         l->count = (int64_t)l->keys;
         l->keys_max = l->keys;
         return OK;
     }
-    return err;
+    if (err == OK)
+        err = list_count(l);
+    return err == OK && l->keys > l->keys_max ? ERR_CORRUPT : err;
 }
 
 /* Among many deleted keys the end must be known before the scan. */
-static err_t list_scan_counted(struct list_job *l)
+static err_t begin_list(struct list_job *l)
 {
-    err_t err = list_count(l);
+    err_t err = size_first(l, DEAD_KEYS_MAX);
 
-    l->keys = 0;
-    return err != OK || l->keys_max == 0 ? err : list_scan_once(l, 0);
+    if (err != ERR_TOO_LARGE)
+        return err;
+    rewind_scan(l);
+    l->kept.count = 0;
+    l->kept.buf.len = l->kept.at;
+    l->size = 0;
+    err = list_count(l);
+    return err != OK || l->keys_max == 0 ? err : size_first(l, 0);
+}
+
+static err_t send_at_once(struct list_job *l)
+{
+    err_t err;
+
+    l->chunk = grpc_call_take_buf(l->job.call);
+    buf_reserve(&l->chunk, (size_t)l->size + ENDS_BYTES_MAX);
+    wire_append_header(&l->chunk, WIRE_TAG(1), &l->header);
+    err = fill_from_kept(l, SIZE_MAX);
+    range_append_end(&l->chunk, !l->q->count_only && list_more(l), l->count);
+    if (err == OK)
+        grpc_call_send_buf(l->job.call, &l->chunk);
+    grpc_call_give_buf(l->job.call, &l->chunk);
+    return err;
 }
 
 static void answer_list(struct grpc_call *call, struct rpc_server *s, Etcdserverpb__RangeRequest *q)
 {
     struct list_job l;
+    bool is_small;
     err_t err;
 
     list_init_job(&l, call, s, q);
-    l.chunk = grpc_call_take_buf(call);
-    wire_append_header(&l.chunk, WIRE_TAG(1), &l.header);
-    if (q->count_only) {
-        err = list_count(&l);
-        l.keys = l.keys_max;
-    } else {
-        err = list_scan_once(&l, DEAD_KEYS_MAX);
-        if (err == ERR_TOO_LARGE)
-            err = list_scan_counted(&l);
-    }
-    if (err != OK) {
-        list_note(&l, false);
-        rpc_finish(call, status_of_err(err == ERR_NOT_FOUND ? ERR_CORRUPT : err));
-    } else if (l.keys == l.keys_max) {
-        list_note(&l, true);
-        range_append_end(&l.chunk, !q->count_only && list_more(&l), l.count);
-        grpc_call_send_buf(call, &l.chunk);
-        grpc_call_finish(call, GRPC_OK, "");
-    } else if (grpc_call_gzip(call)) {
-        held_read_answer(call, s, (struct held_request){q, answer_range});
-    } else {
+    l.kept.buf = grpc_call_take_buf(call);
+    l.kept.at = l.kept.buf.len;
+    l.keeps = true;
+    if (q->count_only)
+        l.keys_max = 0;
+    err = q->count_only ? list_count(&l) : begin_list(&l);
+    is_small = l.keys == l.keys_max && (l.size <= at_once_bytes(call) || l.keys <= 1);
+    if (err == OK && !is_small && !grpc_call_gzip(call)) {
         start_large(call, &l);
+        return;
     }
-    grpc_call_give_buf(call, &l.chunk);
+    close_scan(&l);
+    if (err == OK && is_small)
+        err = send_at_once(&l);
+    grpc_call_give_buf(call, &l.kept.buf);
     buf_deinit(&l.last);
+    if (err == OK && !is_small) {
+        held_read_answer(call, s, (struct held_request){q, answer_range});
+        return;
+    }
+    list_note(&l, err == OK);
+    rpc_finish(call, status_of_err(err == ERR_NOT_FOUND ? ERR_CORRUPT : err));
 }
 
 /* A single key: the everyday get. */
@@ -570,12 +622,12 @@ static err_t fill_sorted(struct list_job *l, uint64_t until)
     const size_t bytes_max = chunk_bytes_max(l);
     struct arena arena = {0};
     struct kv_pairs pairs = {0};
-    err_t err = OK;
+    err_t err = have_scan(l);
 
     if (until - l->keys > SORTED_CHUNK_KEYS_MAX)
         until = l->keys + SORTED_CHUNK_KEYS_MAX;
     pairs.items = mem_alloc((size_t)(until - l->keys) * sizeof *pairs.items);
-    for (; l->keys < until && arena.bytes < bytes_max; l->keys++) {
+    for (; err == OK && l->keys < until && arena.bytes < bytes_max; l->keys++) {
         struct kv_pair *p = &pairs.items[pairs.count];
         err = kv_scan_next(l->scan, p);
         if (err != OK)
@@ -600,24 +652,6 @@ static err_t fill_sorted(struct list_job *l, uint64_t until)
     return err;
 }
 
-static err_t fill_in_order(struct list_job *l, uint64_t until)
-{
-    const size_t bytes_max = chunk_bytes_max(l);
-
-    while (l->keys < until && l->chunk.len < bytes_max) {
-        struct kv_pair p;
-        struct wire_kv kv;
-        err_t err = kv_scan_next(l->scan, &p);
-        if (err != OK)
-            return err;
-        kv = range_wire_kv(l->q, &p);
-        wire_append_kv(&l->chunk, RANGE_TAG_KVS, &kv);
-        remember_key(l, p.key);
-        l->keys++;
-    }
-    return OK;
-}
-
 static bool stream_slice(struct rpc_job *job)
 {
     struct list_job *l = LIST_ENTRY(job, struct list_job, job);
@@ -627,8 +661,9 @@ static bool stream_slice(struct rpc_job *job)
     if (!list_may_go_on(l) || grpc_call_queued(job->call) > GRPC_QUEUE_HIGH)
         return false;
     until = l->keys + l->chunk_keys < l->keys_max ? l->keys + l->chunk_keys : l->keys_max;
-    err = l->q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY ? fill_in_order(l, until)
-                                                                             : fill_sorted(l, until);
+    err = l->q->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY
+              ? fill_from_scan(l, until, chunk_bytes_max(l))
+              : fill_sorted(l, until);
     if (err == OK)
         err = check_end(l);
     if (err != OK)
@@ -652,14 +687,13 @@ static void start_stream(struct grpc_call *call, struct rpc_server *s, void *req
     list_init_job(l, call, s, q);
     err = list_count(l);
     l->stream = true;
+    l->phase = LIST_SENDING;
     if (err == OK && q->count_only)
         l->keys_max = 0;
     kv_view_ref(l->view);
     l->job = (struct rpc_job){.call = call, .slice = stream_slice, .deinit = list_deinit};
     l->chunk_keys =
         q->limit < 0 ? UINT64_MAX / 4 : STREAM_FIRST_KEYS; /* a negative limit switches the rhythm off, as in etcd */
-    if (err == OK)
-        err = open_scan(l);
     if (err != OK) {
         list_note(l, false);
         list_deinit(&l->job);
