@@ -299,6 +299,7 @@ static void finish(struct bench *b)
     kv_view_unref(b->node.view);
     kv_store_close(b->store);
     b->backend->ops->close(b->backend);
+    buf_deinit(&b->call.answer);
     mem_free(b);
 }
 
