@@ -332,6 +332,8 @@ struct txn_outcome txn_delete_range(struct txn_env *env, const Etcdserverpb__Del
     env->delete_count++;
     for (size_t i = 0; i < deleted->count; i++) {
         struct kv_pair *p = &deleted->items[i];
+
+        kv_txn_remember(env->txn, p);
         err = kv_txn_delete(env->txn, p->key, env->arena, prevs ? p : NULL);
         if (err != OK)
             return of_err(err);

@@ -352,18 +352,38 @@ static err_t load_committed(struct kv_store *s, struct overlay_entry *e, enum va
     return OK;
 }
 
+/* The committed version behind `e` is known, and alive. */
+static void set_committed(struct kv_store *s, struct overlay_entry *e, const struct kv_version *v)
+{
+    struct overlay_version *o = kv_overlay_push(&s->overlay, e);
+
+    o->v = *v;
+    o->value_known = v->value_len == 0;
+    e->existed = true;
+}
+
 static bool load_head(struct kv_store *s, struct overlay_entry *e)
 {
     const struct kv_version *head = kv_heads_find(&s->heads, e->key, e->hash);
-    struct overlay_version *o;
 
-    if (head == NULL)
-        return false;
-    o = kv_overlay_push(&s->overlay, e);
-    o->v = *head;
-    o->value_known = head->value_len == 0;
-    e->existed = true;
-    return true;
+    if (head != NULL)
+        set_committed(s, e, head);
+    return head != NULL;
+}
+
+void kv_txn_remember(struct kv_txn *t, const struct kv_pair *p)
+{
+    struct kv_overlay *overlay = &t->store->overlay;
+    const uint64_t hash = kv_overlay_hash(p->key);
+    const struct kv_version v = {.create = p->create_rev,
+                                 .main = p->mod_rev,
+                                 .version = p->version,
+                                 .lease = p->lease,
+                                 .sub = p->sub,
+                                 .value_len = (uint32_t)kv_pair_value_bytes(p)};
+
+    if (kv_overlay_find(overlay, p->key, hash) == NULL)
+        set_committed(t->store, kv_overlay_add(overlay, p->key, hash), &v);
 }
 
 /* The value behind a head, if readers or the last change left it. */
@@ -623,7 +643,7 @@ static err_t list_push(void *ctx, const struct kv_pair *pair)
     *to = *pair;
     to->key = arena_copy(l->arena, pair->key);
     to->value = l->values ? arena_copy(l->arena, pair->value) : (struct bytes){0};
-    to->omitted_len = 0;
+    to->omitted_len = (uint32_t)(kv_pair_value_bytes(pair) - to->value.len);
     return OK;
 }
 

@@ -165,7 +165,9 @@ struct kv_pairs {
 };
 MUST_CHECK err_t kv_txn_range(struct kv_txn *t, struct kv_range range, int64_t rev, size_t limit, bool values,
                               struct arena *arena, struct kv_pairs *out, int64_t *count);
-/* The same without keeping the pairs. */
+/* For a pair that kv_txn_range() has just returned at the newest revision: saves the lookup when its key is changed. */
+void kv_txn_remember(struct kv_txn *t, const struct kv_pair *p);
+/* As kv_txn_range(), without keeping the pairs. */
 struct kv_visit {
     size_t limit; /* of pairs; 0: all */
     bool values;
