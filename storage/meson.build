@@ -26,6 +26,8 @@ storage_sources = files(
     'rocksdb/kv_fault.c',
     'kv/kv_fence.c',
     'kv/kv_gaps.c',
+    'kv/kv_paged.c',
+    'kv/kv_pages.c',
     'kv/kv_hash.c',
     'kv/kv_heads.c',
     'kv/kv_history.c',

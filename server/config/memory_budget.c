@@ -42,7 +42,7 @@ uint64_t memory_budget_page_cache(const struct memory_limit *limit, struct memor
 
 uint64_t memory_shares_total(const struct memory_shares *s)
 {
-    return PROGRAM_BYTES + s->block_cache + WRITE_BUFFERS * s->write_buffer + s->heads + s->heads / 8 * 5 + s->records +
+    return PROGRAM_BYTES + s->block_cache + WRITE_BUFFERS * s->write_buffer + s->heads + s->heads / 8 * 9 + s->records +
            s->log_tail + PROPOSAL_COPIES * s->proposals + s->requests + s->responses + s->held_answer +
            2 * s->catch_up + s->peer_bodies + s->clients + s->large_write;
 }
@@ -62,7 +62,7 @@ struct memory_shares memory_budget_shares(struct memory_budget budget, size_t re
     const size_t blocks = within(basis / 16, BLOCK_CACHE_MIN, SIZE_MAX);
     const bool divides_blocks = basis < RECORDS_BASIS_MIN;
     struct memory_shares s = {
-        .block_cache = divides_blocks ? blocks - blocks / 4 : blocks,
+        .block_cache = (divides_blocks ? blocks - blocks / 4 : blocks) - basis / 128, /* the cache of scans has that */
         .write_buffer = min_size(basis / 64, WRITE_BUFFER_MAX),
         .heads = basis / 64,
         .records = divides_blocks ? blocks / 4 : basis / 32,

@@ -26,7 +26,7 @@ struct memory_budget {
 struct memory_shares {
     size_t block_cache;  /* of SST files */
     size_t write_buffer; /* per column family; two of them during a flush */
-    size_t heads;        /* metadata of recently written keys; 5/8 as much again for the read caches */
+    size_t heads;        /* metadata of recently written keys; 9/8 as much again for the read caches */
     size_t records;      /* indexes and cached blocks of `history`, for reading values */
     size_t log_tail;     /* raft entries kept for followers */
     size_t proposals;    /* writes in flight; each is in memory four times until it is applied */

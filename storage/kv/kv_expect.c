@@ -116,19 +116,22 @@ static err_t tally_latest(const struct kv_source *from, struct bytes lower, stru
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* Rows of `latest` are one per key, but in format 1 they carry all values, and each that changed after `rev`
- * costs a seek. A run has its changes beside them. */
+bool kv_is_far_behind(const struct kv_view *v, int64_t rev)
+{
+    return v->n.revision - rev > kv_count_total(v->counts) / 8;
+}
+
+/* In format 1 the rows of `latest` carry all values. */
+static bool has_small_rows(const struct kv_view *v)
+{
+    return (v->n.format == KV_FORMAT_REFERENCES && !v->n.converting) ||
+           v->n.live_bytes / KV_INLINE_BYTES_MAX <= kv_count_total(v->counts);
+}
+
+/* Rows of `latest` are one per key, but each that changed after `rev` costs a seek. A run has its changes beside them. */
 static bool latest_is_cheaper(const struct kv_view *v, int64_t rev)
 {
-    int64_t live;
-    bool small_rows;
-
-    if (v == NULL)
-        return true;
-    live = kv_count_total(v->counts);
-    small_rows =
-        (v->n.format == KV_FORMAT_REFERENCES && !v->n.converting) || v->n.live_bytes / KV_INLINE_BYTES_MAX <= live;
-    return small_rows && v->n.revision - rev <= live / 8;
+    return v == NULL || (has_small_rows(v) && !kv_is_far_behind(v, rev));
 }
 
 static err_t tally(const struct kv_source *from, struct bytes lower, struct bytes upper, int64_t rev, struct tally *t)
@@ -202,13 +205,27 @@ err_t kv_expect_keys(const struct kv_source *from, struct bytes lower, struct by
     return expect(from, lower, upper, alive, tally_latest);
 }
 
+/* A whole fence remembers its count by itself. */
+static bool counts_by_pages(const struct kv_view *v, struct bytes from, struct bytes to)
+{
+    struct kv_fence_span fence;
+
+    if (v == NULL || !has_small_rows(v))
+        return false;
+    fence = kv_count_span(v->counts, from);
+    return !bytes_eq(fence.from, from) || !bytes_eq(fence.to, to);
+}
+
 static err_t count_rows(void *source, struct bytes from, struct bytes to, int64_t rev, int64_t *count)
 {
     const struct kv_source *s = source;
     tally_rows walk = latest_is_cheaper(s->view, rev) ? tally_latest : tally_versions;
     struct tally t = {0};
-    err_t err = walk(s, from, to, rev, &t);
+    err_t err;
 
+    if (counts_by_pages(s->view, from, to))
+        return kv_paged_count(s->view, from, to, rev, count);
+    err = walk(s, from, to, rev, &t);
     *count = t.count;
     return err == OK && t.files_read ? expect(s, from, to, t.alive, walk) : err;
 }

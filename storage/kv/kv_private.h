@@ -1,5 +1,5 @@
 /* kv_private -- what the files of the key space share: kv_store.c (open, close, views), kv_run.c and kv_lease.c
- * (writing), kv_scan.c, kv_skip.c, kv_visit.c and kv_value.c (reading), kv_hash.c, kv_compact.c and kv_convert.c.
+ * (writing), kv_scan.c, kv_skip.c, kv_paged.c, kv_visit.c and kv_value.c (reading), kv_hash.c, kv_compact.c and kv_convert.c.
  * Only they include it. */
 #ifndef ORLOP_STORAGE_KV_PRIVATE_H
 #define ORLOP_STORAGE_KV_PRIVATE_H
@@ -13,6 +13,7 @@
 #include "storage/kv/kv_gaps.h"
 #include "storage/kv/kv_heads.h"
 #include "storage/kv/kv_overlay.h"
+#include "storage/kv/kv_pages.h"
 #include "storage/kv/kv_store.h"
 
 enum {
@@ -101,6 +102,7 @@ struct kv_store {
      * values, and each saves a get one of its two lookups. */
     struct kv_cache *references;
     struct kv_gaps *gaps;
+    struct kv_pages *pages;
     int64_t chain_from; /* 0: the chain covers every record ever written */
 
     /* Written by the writer, read by any thread: kv_view_format() and the two next to it. */
@@ -198,12 +200,17 @@ struct kv_scan {
     int versions_credit; /* kv_iter_advance() */
     struct kv_record record;
     struct kv_skip skip;
+    bool paged; /* it has no iterators, and reads pages: */
+    struct kv_page *page;
+    struct kv_pair_queue page_rest;
 };
 
 /* The key as [lower, upper) of a range; false: the range is empty. Upper empty means to the end. */
 bool kv_range_bounds(struct kv_range range, struct buf *bounds, struct bytes *lower, struct bytes *upper);
 struct kv_range kv_range_of_bounds(struct bytes lower, struct bytes upper);
 void kv_scan_init(struct kv_scan *c, struct kv_source from, struct kv_range range, int64_t rev, bool values);
+/* The same for a request's scan, which is checked, and reads pages if `rev` is far behind. */
+void kv_scan_init_checked(struct kv_scan *c, struct kv_source from, struct kv_range range, int64_t rev, bool values);
 void kv_scan_deinit(struct kv_scan *c);
 struct kv_iter *kv_versions_iter(const struct kv_source *from, struct bytes lower, struct bytes upper);
 /* <= 0 becomes the newest */
@@ -224,6 +231,12 @@ void kv_skip_next(struct kv_scan *c);
 void kv_skip_tombstone(struct kv_scan *c, struct bytes key, int64_t rev);
 void kv_skip_end_run(struct kv_scan *c);
 void kv_skip_finish(struct kv_scan *c); /* hands over the gaps that were found, and frees */
+
+/* --- kv_paged.c --- */
+
+MUST_CHECK err_t kv_paged_count(struct kv_view *v, struct bytes from, struct bytes to, int64_t rev, int64_t *count);
+/* As kv_scan_next(), but values may be left out. */
+MUST_CHECK err_t kv_paged_next(struct kv_scan *c, struct kv_pair *out);
 
 /* --- kv_visit.c --- */
 
@@ -246,6 +259,8 @@ MUST_CHECK err_t kv_value_of_record(struct kv_store *s, err_t lookup, struct byt
 
 /* --- kv_expect.c --- */
 
+/* So many keys have changed since `rev` that stepping over them is much of a scan's work. */
+bool kv_is_far_behind(const struct kv_view *v, int64_t rev);
 struct kv_count_root *kv_source_counts(const struct kv_source *from); /* a new reference */
 MUST_CHECK err_t kv_count_keys(const struct kv_source *from, struct kv_range range, int64_t rev, int64_t *count);
 /* Somebody has walked over [lower, upper), upper empty: to the end, and met `alive` keys that live

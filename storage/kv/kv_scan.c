@@ -151,11 +151,23 @@ void kv_scan_init(struct kv_scan *c, struct kv_source from, struct kv_range rang
     }
 }
 
+void kv_scan_init_checked(struct kv_scan *c, struct kv_source from, struct kv_range range, int64_t rev, bool values)
+{
+    if (from.view != NULL && kv_is_far_behind(from.view, rev)) {
+        *c = (struct kv_scan){.from = from, .rev = rev, .values = values};
+        c->paged = kv_range_bounds(range, &c->bounds, &c->lower, &c->upper);
+        return;
+    }
+    kv_scan_init(c, from, range, rev, values);
+    c->checked = true;
+}
+
 void kv_scan_deinit(struct kv_scan *c)
 {
     const struct kv_backend_ops *ops = kv_ops(c->from.store);
 
     kv_skip_finish(c);
+    kv_page_unref(c->page);
     ops->iter_free(c->latest);
     ops->iter_free(c->versions);
     buf_deinit(&c->bounds);
@@ -261,13 +273,25 @@ static err_t end_scan(struct kv_scan *c)
     return err != OK ? err : ERR_NOT_FOUND;
 }
 
+static err_t next_of_page(struct kv_scan *c, struct kv_pair *out)
+{
+    const err_t err = kv_paged_next(c, out);
+    struct kv_version v;
+
+    if (err != OK || !c->values || out->omitted_len == 0)
+        return err;
+    v = (struct kv_version){.main = out->mod_rev, .sub = out->sub, .value_len = out->omitted_len};
+    out->omitted_len = 0;
+    return kv_value_read(&c->from, out->key, &v, &c->record, &out->value);
+}
+
 err_t kv_scan_next(struct kv_scan *c, struct kv_pair *out)
 {
     const struct kv_backend_ops *ops = kv_ops(c->from.store);
     err_t err;
 
     if (c->latest == NULL)
-        return ERR_NOT_FOUND;
+        return c->paged ? next_of_page(c, out) : ERR_NOT_FOUND;
     if (!c->started) {
         c->started = true;
         kv_skip_start(c);
@@ -319,8 +343,7 @@ err_t kv_scan_open(struct kv_view *v, struct kv_range range, int64_t rev, bool v
     if (err != OK)
         return err;
     c = mem_alloc(sizeof *c);
-    kv_scan_init(c, kv_view_source(v), range, rev, values);
-    c->checked = true;
+    kv_scan_init_checked(c, kv_view_source(v), range, rev, values);
     c->view = kv_view_ref(v);
     *out = c;
     return OK;

@@ -229,6 +229,7 @@ err_t kv_store_open(const struct kv_store_options *o, char *report, size_t repor
     s->cache = kv_cache_new(o->heads_bytes_max / 2, CACHED_PAIR_BYTES_MAX);
     s->references = kv_cache_new(o->heads_bytes_max / 8, CACHED_PAIR_BYTES_MAX);
     s->gaps = kv_gaps_new();
+    s->pages = kv_pages_new(o->heads_bytes_max / 2);
     pthread_mutex_init(&s->lock, NULL);
     list_init(&s->views);
     list_init(&s->copies);
@@ -275,6 +276,7 @@ void kv_store_close(struct kv_store *s)
     kv_cache_free(s->cache);
     kv_cache_free(s->references);
     kv_gaps_free(s->gaps);
+    kv_pages_free(s->pages);
     kv_count_free(s->counts);
     buf_deinit(&s->convert_next);
     buf_deinit(&s->walk_next);

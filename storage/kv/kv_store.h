@@ -92,8 +92,8 @@ enum {
 struct kv_store_options {
     struct kv_backend *backend; /* outlives the store */
     struct logger *logger;
-    /* Memory for what the writer knows of keys without reading them (kv_heads.h), and 5/8 as much
-     * again for what readers do (kv_cache.h); 0: none */
+    /* Memory for what the writer knows of keys without reading them (kv_heads.h), and 9/8 as much
+     * again for what readers do (kv_cache.h, kv_pages.h); 0: none */
     size_t heads_bytes_max;
     /* Every compaction leaves its hash; else only that of a store of up to 262,144 records. */
     bool hashes_large;

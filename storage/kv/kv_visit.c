@@ -30,8 +30,7 @@ static err_t visit_part(struct visitor *t, struct kv_range part, bool may_stop)
     struct kv_pair pair;
     err_t err;
 
-    kv_scan_init(&scan, *t->from, part, t->rev, t->v->values);
-    scan.checked = true;
+    kv_scan_init_checked(&scan, *t->from, part, t->rev, t->v->values);
     while ((err = kv_scan_next(&scan, &pair)) == OK && (err = visit_pair(t, &pair)) == OK &&
            !(may_stop && has_enough(t)))
         ;

@@ -10,8 +10,8 @@
 #include "base/min.h"
 #include "server/apply/rights.h"
 #include "server/rpc/caller.h"
-#include "server/rpc/kept_pairs.h"
 #include "server/usage/usage.h"
+#include "storage/kv/kv_pair_queue.h"
 
 enum {
     SMALL_BYTES = 1024 * 1024,
@@ -44,9 +44,9 @@ struct list_job {
     uint64_t size;       /* of all kvs, encoded */
     uint64_t prefetched; /* prefetch_for_list() */
     enum { LIST_SIZING, LIST_SIZED, LIST_SENDING, LIST_DONE } phase;
-    struct kept_pairs kept; /* the first pairs that are not sent yet */
-    bool keeps;             /* all pairs so far were kept, and so may the next ones be */
-    size_t kept_bytes;      /* this list's part of the server's kept_list_bytes */
+    struct kv_pair_queue kept; /* the first pairs that are not sent yet */
+    bool keeps;                /* all pairs so far were kept, and so may the next ones be */
+    size_t kept_bytes;         /* this list's part of the server's kept_list_bytes */
     struct buf chunk;
     struct buf last; /* key where the last slice ended; empty: at the start */
     uint64_t started_ms, started_ns;
@@ -103,7 +103,7 @@ static bool charge_kept(struct list_job *l)
 static void drop_kept(struct list_job *l)
 {
     buf_deinit(&l->kept.buf);
-    l->kept = (struct kept_pairs){0};
+    l->kept = (struct kv_pair_queue){0};
     l->keeps = false;
     (void)charge_kept(l);
 }
@@ -210,7 +210,7 @@ static err_t size_some(struct list_job *l, size_t bytes)
         l->keys++;
         remember_key(l, p.key);
         if (l->keeps)
-            kept_pairs_add(&l->kept, &p);
+            kv_pair_queue_add(&l->kept, &p);
     }
     return err != OK ? err : check_end(l);
 }
@@ -231,7 +231,7 @@ static err_t fill_from_kept(struct list_job *l, size_t bytes)
     err_t err = OK;
 
     while (err == OK && l->kept.count > 0 && l->chunk.len < bytes) {
-        struct kv_pair p = kept_pairs_take(&l->kept);
+        struct kv_pair p = kv_pair_queue_take(&l->kept);
 
         if ((err = kv_values_load(&values, &p)) == OK)
             append_pair(l, &p);

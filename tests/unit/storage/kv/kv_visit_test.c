@@ -26,11 +26,12 @@ struct world {
 static struct world *world_new(uint64_t seed)
 {
     struct world *w = mem_zalloc(sizeof *w);
+    struct kv_store_options o = {.heads_bytes_max = (size_t)(seed % 3) << 20}; /* with and without cached pages */
     char report[128];
 
     w->backend = memory_backend_new(seed);
-    cr_assert_eq(kv_store_open(&(struct kv_store_options){.backend = w->backend}, report, sizeof report, &w->store),
-                 OK);
+    o.backend = w->backend;
+    cr_assert_eq(kv_store_open(&o, report, sizeof report, &w->store), OK);
     w->view = kv_store_view(w->store);
     w->key_len = seed % 4 == 0 ? 58 : 6;
     prng_init(&w->prng, seed);
@@ -148,10 +149,15 @@ static void random_visit(struct world *w, struct kv_view *view)
     const int64_t newest = view != NULL ? kv_view_revision(view) : kv_run_revision(w->store);
     const int64_t compacted = kv_view_compact_rev(w->view), oldest = compacted < 1 ? 1 : compacted;
     const int from = below(w, 2) == 0 ? 0 : below(w, KEYS);
+    int64_t rev;
 
-    if (newest >= oldest)
-        expect_visit(w, view, below(w, 2) == 0 ? newest : oldest + below(w, newest - oldest + 1), from,
-                     from + 1 + below(w, KEYS - from), below(w, 2) == 0 ? KEYS : 1 + below(w, 20), below(w, 3) == 0);
+    if (newest < oldest)
+        return;
+    rev = below(w, 2) == 0 ? newest : oldest + below(w, newest - oldest + 1);
+    for (int start = from; start < KEYS && start < from + 600;
+         start += 1 + below(w, 900)) /* overlapping, as pages are */
+        expect_visit(w, view, rev, start, start + 1 + below(w, KEYS - start),
+                     below(w, 2) == 0 ? KEYS : 1 + below(w, 20), below(w, 3) == 0);
 }
 
 static void random_run(struct world *w)
@@ -225,6 +231,26 @@ Test(kv_visit, a_long_run_of_tombstones_hides_no_key_wherever_the_others_are)
             random_visit(w, w->view);
         world_free(w);
     }
+}
+
+Test(kv_visit, an_old_revision_is_scanned_once_for_all_its_readers)
+{
+    struct world *w = world_new(2);
+    int64_t old;
+
+    write_run(w, 0, KEYS / 2, false);
+    old = kv_view_revision(w->view);
+    for (int i = 0; i < 500; i++) /* far behind */
+        write_run(w, 6 * i, 6 * i + 6, i % 3 == 0 && i < KEYS / 12);
+    cr_expect_gt(expect_visit(w, w->view, old, 0, KEYS, KEYS, false), KEYS);
+    for (int n = 0; n < 200; n++) {
+        const int from = below(w, KEYS), to = from + 1 + below(w, KEYS - from);
+
+        cr_assert_eq(expect_visit(w, w->view, old, from, to, KEYS, below(w, 2) == 0), 0, "keys %d to %d", from, to);
+        expect_visit(w, w->view, old + below(w, 3), from, to, 1 + below(w, 600), false);
+        expect_visit(w, w->view, old, 0, KEYS, KEYS, false); /* keeps these pages in the cache */
+    }
+    world_free(w);
 }
 
 Test(kv_visit, the_last_key_is_found_without_scanning_the_range)

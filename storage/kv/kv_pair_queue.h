@@ -1,17 +1,16 @@
-/* kept_pairs -- a queue of copies of pairs, in one buffer. A list keeps what its sizing pass has scanned, so that it need
- * not scan that again to send it. */
-#ifndef ORLOP_SERVER_RPC_KEPT_PAIRS_H
-#define ORLOP_SERVER_RPC_KEPT_PAIRS_H
+/* kv_pair_queue -- copies of pairs in one buffer, first in, first out. A copy of the struct reads them independently. */
+#ifndef ORLOP_STORAGE_KV_PAIR_QUEUE_H
+#define ORLOP_STORAGE_KV_PAIR_QUEUE_H
 
 #include "storage/kv/kv_store.h"
 
-struct kept_pairs {
+struct kv_pair_queue {
     struct buf buf; /* the first pair begins at `at` */
     size_t at;
     uint64_t count; /* that are left */
 };
 
-static inline void kept_pairs_add(struct kept_pairs *k, const struct kv_pair *p)
+static inline void kv_pair_queue_add(struct kv_pair_queue *k, const struct kv_pair *p)
 {
     buf_append(&k->buf, p, sizeof *p);
     buf_append_bytes(&k->buf, p->key);
@@ -20,7 +19,7 @@ static inline void kept_pairs_add(struct kept_pairs *k, const struct kv_pair *p)
 }
 
 /* There must be one. It borrows from the buffer. */
-static inline struct kv_pair kept_pairs_take(struct kept_pairs *k)
+static inline struct kv_pair kv_pair_queue_take(struct kv_pair_queue *k)
 {
     struct kv_pair p;
 
