@@ -309,7 +309,7 @@ void cs_watch_event(struct cs *s, struct cs_event *e)
             return;
         }
         open_stream(w);
-    } else {
+    } else if (member_of(w)->paused_until_us <= s->now_us) {
         block_sometimes(w);
         if (tape_draw(&s->tape, TAPE_LOAD, 8) == 7 || s->healing)
             watch_stream_progress(w->stream);
