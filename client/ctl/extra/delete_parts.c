@@ -38,12 +38,27 @@ static struct orlop_reply *call(const struct deletion *d, struct orlop_request *
     return orlop_call(orlop_with(orlop_until(r, ctl_bytes(end)), ORLOP_TIMEOUT_MS, ctl_timeout_ms(d->c)));
 }
 
+static bool may_have_been_applied(const struct orlop_reply *reply)
+{
+    const enum orlop_code code = orlop_code(reply);
+
+    return (code == ORLOP_UNAVAILABLE || code == ORLOP_DEADLINE_EXCEEDED || code == ORLOP_CANCELLED ||
+            code == ORLOP_UNKNOWN || code == ORLOP_INTERNAL) &&
+           !bytes_start_with(bytes_str(orlop_text(reply)), BYTES_LIT("not sent"));
+}
+
 /* Frees the reply. Ends the program if it is an error. */
 static void *decode(struct deletion *d, struct orlop_reply *reply, const ProtobufCMessageDescriptor *kind)
 {
     void *message;
 
-    if (orlop_code(reply) != ORLOP_OK && d->deleted > 0) {
+    if (kind == &etcdserverpb__delete_range_response__descriptor && may_have_been_applied(reply)) {
+        progress_end(&d->progress);
+        fprintf(stderr,
+                "At least %" PRId64 " keys were deleted. The outcome of the last part, of up to %" PRId64
+                " more keys, is unknown. Run the command again to delete the rest.\n",
+                d->deleted, d->part_keys);
+    } else if (orlop_code(reply) != ORLOP_OK && d->deleted > 0) {
         progress_end(&d->progress);
         fprintf(stderr, "%" PRId64 " keys were deleted. Run the command again to delete the rest.\n", d->deleted);
     }
