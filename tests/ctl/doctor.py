@@ -2,7 +2,7 @@
 import shutil
 
 from common import has, lacks
-from testlib import ORLOPCTL, Authority, Cluster, Member, attempt, expect_equal, free_port, metrics, test, until
+from testlib import ORLOPCTL, Authority, Cluster, Member, attempt, expect_equal, free_port, metrics, served, test, until
 
 
 @test
@@ -55,6 +55,15 @@ def doctor_does_not_advise_kubeadm_for_an_expiring_ca():
     output = Member().start().attempt("doctor", f"--cacert={Authority(days=10).cert}").stdout
     has(output, "the CA certificate", "Rotate the CA")
     lacks(output, "kubeadm")
+
+
+@test
+def doctor_advises_to_disarm_a_nospace_alarm_when_there_is_room():
+    member = Member().start()
+    served(member.url, "maintenance/alarm", {"action": "ACTIVATE", "memberID": str(member.id()), "alarm": "NOSPACE"})
+    output = member.attempt("doctor").stdout
+    has(output, "alarm NOSPACE", "orlopctl alarm disarm")
+    lacks(output, "orlopctl du", "reports an error")
 
 
 @test

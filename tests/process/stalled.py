@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from disks import HANGING_DISK, disk_with_a_switch
-from testlib import Cluster, expect, post, served, test, until
+from testlib import Cluster, Member, expect, post, served, test, until
 from testlib.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, Connection, call, field, frame, message, request
 
 REFUSAL = "the disk of this member is not completing writes"
@@ -25,6 +25,26 @@ def next_message(frames: Iterator[Any]) -> bytes:
 def expect_refusal(what: str, frames: Iterator[Any]) -> None:
     end = next(payload for kind, flags, _, payload in frames if kind == HEADERS and flags & END_STREAM)
     expect(end["grpc-status"] == "14" and REFUSAL in end["grpc-message"], f"{what}: {end}")
+
+
+def expect_hung_disk(asked: Member, sick: Member) -> None:
+    done = asked.attempt("doctor")
+    expect(done.returncode == 1 and f"{sick.name}: its disk is not completing writes" in done.stdout, str(done))
+    expect("no member is lagging" not in done.stdout, done.stdout)
+
+
+@test
+def orlopctl_reports_a_hung_disk_and_a_deletion_of_unknown_outcome() -> None:
+    switch, env = disk_with_a_switch(HANGING_DISK)
+    member = Member("--heartbeat-interval=10", "--election-timeout=100")
+    member.env = env
+    member.start().put("k", "v")
+    with open(switch, "w"):
+        done = member.attempt("del", "--prefix", "k", "--in-parts")
+    expect(done.returncode != 0 and "The outcome of the last part" in done.stderr, str(done))
+    member.server.wait_log("a WAL write has not completed")
+    expect_hung_disk(member, member)
+    os.remove(switch)
 
 
 @test
@@ -55,6 +75,7 @@ def a_member_whose_disk_hangs_sends_its_clients_away() -> None:
             expect(REFUSAL in call(port, f"/etcdserverpb.KV/{method}", field(1, b"k"))[1], f"{method} is not refused")
         expect("code" not in post(sick.url, "kv/range", {"key": "aw==", "serializable": True}), "no serializable read")
         expect(REFUSAL in str(sick.status()["errors"]), "the status does not say it")
+        expect_hung_disk(well, sick)
         sick.ctl(f"--endpoints={sick.url},{well.url}", "put", "k", "2")
         os.remove(switch)
         expect(next_message(health) == SERVING, "not serving again")

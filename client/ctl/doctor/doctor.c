@@ -442,6 +442,17 @@ static void find_alarms(struct doctor *d)
                             &etcdserverpb__alarm_response__descriptor, &d->alarms_why);
 }
 
+/* Status reports a hung disk only while a quorum is ahead of the member. /readyz also does when all writes wait. */
+static bool disk_hangs(struct ctl *c, const struct patient *p)
+{
+    struct buf page = {0};
+    const bool hangs = p->kind == PATIENT_ORLOP && http_get_any(c, p->endpoint, "/readyz", &page) == NULL &&
+                       strstr((const char *)page.data, "writes wait for the disk") != NULL;
+
+    buf_deinit(&page);
+    return hangs;
+}
+
 /* A member that hears the leader but cannot reach it reports a normal status. */
 static void try_reads(struct doctor *d)
 {
@@ -463,6 +474,8 @@ static void try_reads(struct doctor *d)
 
         if (why != NULL && (strstr(why, "deadline exceeded") != NULL || strstr(why, "timed out") != NULL))
             asked[i]->read_error = why;
+        else
+            asked[i]->disk_hangs = disk_hangs(d->c, asked[i]);
         orlop_client_free(all[i].client);
     }
 }

@@ -16,6 +16,7 @@ struct patient { /* a member */
     const Etcdserverpb__StatusResponse *status; /* NULL: it does not answer, `why` says why not */
     const char *why;
     const char *read_error;         /* why a linearizable read timed out on it; NULL: none did */
+    bool disk_hangs;                /* by its /readyz */
     const char *metrics, *settings; /* "": nothing came */
     enum patient_kind kind;
     struct http_facts facts;

@@ -8,11 +8,13 @@
 
 #include "base/json/read.h"
 #include "base/os/clock.h"
+#include "base/status.h"
 #include "client/ctl/doctor/doctor.h"
 #include "client/ctl/print/print.h"
 
 enum {
     BEHIND_MAX = 5000, /* entries */
+    QUOTA_PERCENT = 80,
     CLOCK_S = 2,
     CERTIFICATE_DAYS = 30,
     BACKUP_S = 300,
@@ -195,6 +197,28 @@ static bool is_leader(const struct patient *p)
     return p->status != NULL && p->status->header != NULL && p->status->leader == p->status->header->member_id;
 }
 
+/* Returns whether it found a problem. A missing leader and the alarms have their own findings. */
+static bool look_at_errors(struct doctor *d, const struct patient *p)
+{
+    const size_t problems = d->problems;
+    bool hangs = p->disk_hangs;
+
+    for (size_t i = 0; p->status != NULL && i < p->status->n_errors; i++) {
+        const char *error = p->status->errors[i];
+
+        if (strcmp(error, status_text(STATUS_STALLED)) == 0)
+            hangs = true;
+        else if (strcmp(error, status_text(STATUS_NO_LEADER)) != 0 &&
+                 (d->alarms == NULL || strstr(error, "alarm:") == NULL))
+            doctor_tell(d, true, p->name, ctl_text(d->c, "reports an error: %s", error), "Read its log.");
+    }
+    if (hangs)
+        doctor_tell(d, true, p->name, "its disk is not completing writes",
+                    "Check the device or volume that holds its WAL, and the kernel log. The member resumes when the "
+                    "disk responds. While a quorum has working disks, the other members accept writes.");
+    return d->problems > problems;
+}
+
 static void look_at_progress(struct doctor *d)
 {
     uint64_t newest = 0, behind = 0;
@@ -213,7 +237,7 @@ static void look_at_progress(struct doctor *d)
         if (own > BEHIND_MAX)
             doctor_tell(d, true, p->name, ctl_text(d->c, "is %" PRIu64 " Raft entries behind", own),
                         "This is normal just after a start. Otherwise check its disk and network latency.");
-        serves = serves && p->read_error == NULL;
+        serves = !look_at_errors(d, p) && serves && p->read_error == NULL;
         if (p->read_error != NULL)
             doctor_tell(d, true, p->name, ctl_text(d->c, "cannot serve a linearizable read: %s", p->read_error),
                         "Check that it and the leader reach each other's peer URLs in both directions, and that its "
@@ -306,6 +330,24 @@ static bool is_removed(const struct doctor *d, uint64_t id)
     return true;
 }
 
+/* -1: unknown. */
+static int64_t quota_percent(const struct patient *p)
+{
+    const int64_t quota = p->status == NULL ? 0 : p->status->dbsizequota;
+
+    return quota <= 0 ? -1 : (int64_t)((double)p->status->dbsize / (double)quota * 100);
+}
+
+static bool all_have_room(const struct doctor *d)
+{
+    EACH_PATIENT(p, d) {
+        if (quota_percent(p) < 0 || quota_percent(p) >= QUOTA_PERCENT || *p->metrics == '\0' ||
+            metric(p, "orlop_disk_full") > 0)
+            return false;
+    }
+    return d->knows_members;
+}
+
 static void look_at_alarms(struct doctor *d)
 {
     if (d->alarms == NULL && doctor_has_majority(d->patients, d->count))
@@ -321,8 +363,11 @@ static void look_at_alarms(struct doctor *d)
         }
         if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE)
             doctor_tell(d, true, who, "alarm NOSPACE: writes are rejected",
-                        "Find large prefixes with orlopctl du, and free space with orlopctl del and orlopctl "
-                        "compaction. If the alarm is still there ten seconds later, run orlopctl alarm disarm.");
+                        all_have_room(d)
+                            ? "Every member is well below its quota, so the alarm was set by hand or its cause is "
+                              "gone. Run orlopctl alarm disarm."
+                            : "Find large prefixes with orlopctl du, and free space with orlopctl del and orlopctl "
+                              "compaction. If the alarm is still there ten seconds later, run orlopctl alarm disarm.");
         else if (alarm->memberid == 0)
             doctor_tell(
                 d, true, NULL, "alarm CORRUPT: the members' data differs, and no majority agrees",
@@ -343,13 +388,12 @@ static void look_at_room(struct doctor *d)
     int64_t fullest = -1;
 
     EACH_PATIENT(p, d) {
-        int64_t quota = p->status == NULL ? 0 : p->status->dbsizequota;
-        int64_t percent = quota <= 0 ? -1 : (int64_t)((double)p->status->dbsize / (double)quota * 100);
+        int64_t percent = quota_percent(p);
         double files = metric(p, "process_open_fds"), files_max = metric(p, "process_max_fds");
         double room = metric(p, "orlop_disk_free_bytes");
 
         fullest = percent > fullest ? percent : fullest;
-        if (percent >= 80)
+        if (percent >= QUOTA_PERCENT)
             doctor_tell(d, true, p->name, ctl_text(d->c, "%" PRId64 " %% of the storage quota is used", percent),
                         "Find large prefixes with orlopctl du, and free space with orlopctl del and orlopctl "
                         "compaction. Or set --auto-compaction-at-quota, or raise --quota-backend-bytes.");
@@ -361,7 +405,7 @@ static void look_at_room(struct doctor *d)
             doctor_tell(d, true, p->name, ctl_text(d->c, "%.0f of %.0f file descriptors are in use", files, files_max),
                         "Raise LimitNOFILE in its systemd unit, or find the client that opens so many connections.");
     }
-    if (fullest >= 0 && fullest < 80)
+    if (fullest >= 0 && fullest < QUOTA_PERCENT)
         doctor_praise(d, ctl_text(d->c, "quota used: %" PRId64 " %%", fullest));
 }
 
