@@ -20,6 +20,17 @@ static const char *stream_name(const struct stream_in *s)
     return s->kind == PEER_STREAM_MESSAGE ? "message" : "msgapp";
 }
 
+static bool is_briefly_unknown(struct stream_in *s)
+{
+    const uint64_t now = peers_now(s->peer->p);
+
+    if (s->http.message.status != 404)
+        s->unknown_until_ms = 0;
+    else if (s->unknown_until_ms == 0)
+        s->unknown_until_ms = now + UNKNOWN_GRACE_MS;
+    return now < s->unknown_until_ms;
+}
+
 /* The same trouble again and again is said once. */
 static void say(struct stream_in *s, const char *why)
 {
@@ -67,7 +78,8 @@ static void went_down(struct stream_in *s, const char *why)
     } else {
         if (e->url_count > 0)
             e->url_at = (e->url_at + 1) % e->url_count;
-        say(s, why);
+        if (!is_briefly_unknown(s))
+            say(s, why);
         if (hung_up && peer->stats.disconnects > 0 && !has_streams(peer))
             peers_down(peer, why);
     }
@@ -153,6 +165,7 @@ static bool on_head(struct http_reader *h)
     s->up_since_ms = peers_now(p);
     peer->down = false;
     s->said[0] = '\0';
+    s->unknown_until_ms = 0;
     s->decoder =
         (struct peer_stream_decoder){.kind = s->kind, .from = peer->id, .to = p->id, .message = on_message, .ctx = s};
     log_info(p->logger, "established TCP streaming connection with remote peer",

@@ -32,6 +32,7 @@ enum {
     BODY_BYTES_MAX = 256 * 1024 * 1024, /* unless the options say it */
     REMOTES_MAX = 32,                   /* unknown members that are answered by POST */
     CLOCK_DIFFERENCE_MAX_MS = 1000,
+    UNKNOWN_GRACE_MS = 2000, /* a new leader, or a member that starts, may not have applied the caller's addition yet */
     WHY_BYTES = 200,
 };
 
@@ -65,8 +66,9 @@ struct stream_in {
     struct buf refusal; /* body of an answer other than 200 */
     bool up;
     uint64_t up_since_ms, redial_at_ms;
-    uint64_t backoff_ms;  /* before the next dial */
-    char said[WHY_BYTES]; /* the last trouble that was logged */
+    uint64_t backoff_ms;       /* before the next dial */
+    uint64_t unknown_until_ms; /* the end of the grace period for consecutive 404 responses; 0: none began */
+    char said[WHY_BYTES];      /* the last trouble that was logged */
 };
 
 struct inbound;

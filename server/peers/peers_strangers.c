@@ -4,7 +4,6 @@
 
 enum {
     EXPIRY_MS = 5000,
-    UNKNOWN_GRACE_MS = 2000, /* a new leader may not have applied the caller's addition yet */
     LOG_AGAIN_MS = 60000,
 };
 

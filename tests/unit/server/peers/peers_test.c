@@ -443,6 +443,7 @@ Test(peers, members_of_one_machine_may_meet_at_paths)
 Test(peers, who_has_no_stream_to_us_hears_by_post_and_can_be_answered)
 {
     struct world *w = world_new("http");
+    const uint64_t began_ns = runtime_fresh_ns();
     struct server *a, *b;
 
     open_member(w, 1, NULL);
@@ -457,7 +458,8 @@ Test(peers, who_has_no_stream_to_us_hears_by_post_and_can_be_answered)
     send_one(w, heartbeat(2, 1, 8));
     TURN_UNTIL(w, a->got.count == 1);
     cr_expect_eq(a->got.items[0].commit, 8u);
-    cr_expect(log_has(w, "the peer rejected the request with status 404"));
+    TURN_UNTIL(w, log_has(w, "the peer rejected the request with status 404"));
+    cr_expect_geq(runtime_fresh_ns() - began_ns, 1900 * 1000000ull, "a brief refusal is not logged");
     cr_expect_eq(peers_stats(b->p, NULL, 0), 0u, "a sender that nobody added is not a member");
     world_end(w);
 }
