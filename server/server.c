@@ -755,6 +755,7 @@ static err_t start_node(struct server *s)
         .wall_ms = wall_ms,
         .removed = removed_from_cluster,
         .repairing = s->store.booted.repairing,
+        .reopened = s->o.reopened,
         .restored = restored_from_snapshot,
         .damaged = tables_damaged,
         .users_changed = users_changed,
@@ -890,7 +891,10 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
         return OK;
     }
     if (err == OK) {
-        config_log(s->config, o->logger, !s->store.booted.fresh);
+        if (o->reopened)
+            log_info0(o->logger, "reopened the database");
+        else
+            config_log(s->config, o->logger, !s->store.booted.fresh);
         err = start_node(s);
     }
     if (err == OK && s->publisher != NULL)
@@ -943,10 +947,17 @@ const char *server_why(struct server *s)
     return s->why;
 }
 
+bool server_reopens(const struct server *s)
+{
+    return s->result == SERVER_RESTART && s->node != NULL && !s->removed;
+}
+
 int server_run(struct server *s)
 {
     int result = runtime_run(s->runtime);
 
+    if (server_reopens(s))
+        log_info0(s->o.logger, "closing all connections to reopen the database; the process keeps running");
     if (result == SERVER_RESTART)
         return result;
     log_info(s->o.logger, "closed etcd server", F_STR("name", s->config->name), F_STR("data-dir", s->config->data_dir));

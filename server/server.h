@@ -32,6 +32,7 @@ struct server_options {
      * ready. */
     struct embedded_calls *embedded;
     struct publisher *publisher;
+    bool reopened; /* server_reopens() of the previous run in this process */
 };
 
 /* Binds the listeners, recovers or bootstraps. On error `report` holds a sentence for people. Logs
@@ -42,6 +43,8 @@ enum { SERVER_STOPPED = 0, SERVER_FATAL = -1, SERVER_RESTART = -2 };
 /* Runs until stopped. SERVER_RESTART: a snapshot was received, the tables are damaged, or --auto-join has decided; close the
  * member and start it again to go on. */
 int server_run(struct server *s);
+/* After server_run(): it ended only to reopen the database. */
+bool server_reopens(const struct server *s);
 /* from any thread, before server_run() returns; hands the lead over first */
 void server_stop(struct server *s);
 struct server_socket {

@@ -40,6 +40,7 @@ struct orlop_server {
     struct embedded_calls *embedded;
     struct publisher publisher;
     struct snapshot_stats snapshots;
+    bool reopened; /* for server_options */
     pthread_t thread;
     atomic_uint refs;              /* whoever started it, and each client */
     pthread_mutex_t shutdown_lock; /* held through a shutdown */
@@ -252,7 +253,8 @@ static int run_once(struct orlop_server *s)
                                .ctx = s,
                                .snapshots = &s->snapshots,
                                .embedded = s->embedded,
-                               .publisher = &s->publisher};
+                               .publisher = &s->publisher,
+                               .reopened = s->reopened};
     struct server *m;
     int result;
 
@@ -267,6 +269,7 @@ static int run_once(struct orlop_server *s)
     if (!server_is_alone(m))
         set_state(s, UP);
     result = server_run(m);
+    s->reopened = server_reopens(m);
     pthread_mutex_lock(&s->lock);
     s->member = NULL;
     if (result == SERVER_FATAL)

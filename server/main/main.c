@@ -265,7 +265,7 @@ static void stop_overdue(void *logger)
 }
 
 /* One life of the member after the other. Returns what server_run() did, or the signal that ended it. */
-static int run_member(const struct server_options *o, struct signals *signals)
+static int run_member(struct server_options *o, struct signals *signals)
 {
     struct life life = {.logger = o->logger};
     char report[2048] = "";
@@ -278,6 +278,7 @@ static int run_member(const struct server_options *o, struct signals *signals)
         }
         signals_serve(signals, stop, &life);
         result = server_run(life.server);
+        o->reopened = server_reopens(life.server);
         signals_hold(signals);
         server_close(life.server);
     } while (result == SERVER_RESTART && signals_resume(signals));

@@ -91,9 +91,10 @@ struct node_options {
     struct raft_options raft;       /* what was booted; entries are taken */
     /* boot.h: hears, votes and acknowledges nothing before node_trust() */
     bool untrusted;
-    bool unique_name;                              /* it does not become ready while node_name_owner() finds a member */
-    bool repairing;                                /* boot.h: the tables are lost, and the log does without them */
-    struct stage *stage;                           /* borrowed: only stage_disk_full() is asked */
+    bool unique_name;    /* it does not become ready while node_name_owner() finds a member */
+    bool repairing;      /* boot.h: the tables are lost, and the log does without them */
+    bool reopened;       /* an earlier node of this process ended with restored() or damaged() */
+    struct stage *stage; /* borrowed: only stage_disk_full() is asked */
     void (*post)(void *ctx, struct stage_work *w); /* hands work to the stage */
     /* Hands a STAGE_CALL to any other thread, in no order; it comes back like the rest. NULL: to
      * the stage. */

@@ -292,8 +292,8 @@ void peers_down(struct peer *peer, const char *why)
 {
     if (peer->down)
         return;
-    log_warn(peer->p->logger, "peers: the process of a peer seems to have exited", F_ID("remote-peer-id", peer->id),
-             F_STR("reason", why));
+    log_warn(peer->p->logger, "peers: a peer closed all its connections: it has stopped, or is reopening its database",
+             F_ID("remote-peer-id", peer->id), F_STR("reason", why));
     peer->down = peer->down_due = peer->p->any_down = true;
     runtime_wake(peer->p->r);
 }
@@ -345,7 +345,7 @@ static void note_run(struct peer *peer, const struct http_reader *h)
     if (!peer_parse_hex(http_reader_header(h, "x-orlop-run"), &run_id))
         run_id = 0;
     if (peer->run_id != 0 && run_id != 0 && run_id != peer->run_id)
-        peers_down(peer, "it has restarted");
+        peers_down(peer, "it has restarted or reopened its database");
     peer->run_id = run_id;
 }
 

@@ -54,12 +54,15 @@ def leader_with_a_cut_log() -> Iterator[tuple[Server, str]]:
 
 @test
 def a_snapshot_is_applied_in_etcds_words() -> None:
-    lines = [BEGINS_AGAIN, "Recovering from snapshot backend", "applySnapshot: opened snapshot backend", "applied snapshot"]
+    lines = [BEGINS_AGAIN, "Recovering from snapshot backend", "applySnapshot: opened snapshot backend", "applied snapshot",
+             "reopened the database"]
     with leader_with_a_cut_log() as (_, leader_client):
         client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
         with Server([*flags_of("two", client, peer), *add_learner(leader_client, peer, "two")[1]]) as learner:
             learner.wait_log(f'"{lines[-1]}"')
+            learner.wait_log("this member reopened its database")
             learner.stop()
+            expect(learner.messages().count("starting an etcd server") == 1, learner.text())
             expect([line for line in learner.messages() if line in lines][:len(lines)] == lines, learner.text()[-3000:])
 
 

@@ -10,7 +10,7 @@ from testlib import (ETCD, ORLOP, Cluster, Member, PeerProxy, add_test, at_end, 
 
 NO_TIMEOUT = "--election-timeout=50000"  # the maximum
 EARLY, RESUBMITTED = "orlop_early_elections_total", "orlop_proposals_resubmitted_total"
-SEEMS_DOWN = "peers: the process of a peer seems to have exited"
+SEEMS_DOWN = "peers: a peer closed all its connections: it has stopped, or is reopening its database"
 
 
 def led_by_first(cluster: Cluster) -> Cluster:

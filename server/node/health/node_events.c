@@ -15,6 +15,7 @@ struct events {
     uint64_t leader, term, transferee; /* as of the last step */
     uint64_t heard_ms;                 /* from that leader */
     bool leader_down;                  /* the transport has reported that since */
+    uint64_t removed_leader;           /* the last member that was removed while it led */
     const char *reason;                /* why the last leader was lost */
     uint64_t lost_ms;
     struct log_limit no_leader_log, pause_log, transfer_log;
@@ -46,6 +47,8 @@ static const char *reason_of(const struct node *n, const struct raft_event *even
         return "membership change";
     if (e->leader == n->o.member_id)
         return m == NULL ? no_quorum : "another member has a higher term";
+    if (e->leader == e->removed_leader)
+        return "the leader was removed from the cluster";
     if (e->leader_down)
         return "the leader's process seems to have exited";
     if (m == NULL || n->now_ms >= e->heard_ms + n->o.raft.election_ms)
@@ -72,7 +75,7 @@ static void log_lost(const struct node *n)
         log_warn(n->o.logger, text, F_UINT("term", e->term));
     }
     snprintf(text, sizeof text, "raft.node: %" PRIx64 " lost leader %" PRIx64 " at term %" PRIu64, n->o.member_id,
-             e->leader, n->status.term);
+             e->leader, e->term);
     log_info(n->o.logger, text, F_STR("reason", e->reason),
              ms_field("leader-silent-for", e->leader == n->o.member_id ? 0 : n->now_ms - e->heard_ms));
 }
@@ -216,6 +219,8 @@ static void log_membership(struct node *n, const struct applied_run *run)
     for (size_t i = 0; i < e->cluster->member_count; i++)
         if (cluster_info_member(n->cluster, e->cluster->members[i].id) == NULL)
             log_member(n, "removed member", &e->cluster->members[i]);
+    if (cluster_info_member(e->cluster, e->leader) != NULL && cluster_info_member(n->cluster, e->leader) == NULL)
+        e->removed_leader = e->leader;
     for (size_t i = 0; i < n->cluster->member_count; i++) {
         const struct member_info *now = &n->cluster->members[i], *before = cluster_info_member(e->cluster, now->id);
 
@@ -236,7 +241,7 @@ static void init(struct node *n, const struct applied_run *first)
 {
     (void)first;
     events_of(n)->cluster = cluster_info_ref(n->cluster);
-    note_loss(n, "this member started");
+    note_loss(n, n->o.reopened ? "this member reopened its database" : "this member started");
 }
 
 static void deinit(struct node *n)

@@ -41,6 +41,43 @@ Test(node_events, a_lost_leader_is_logged_with_the_reason_and_the_time_without_o
     rig_free(g);
 }
 
+Test(node_events, a_lost_leader_is_logged_with_the_term_that_it_led)
+{
+    struct rig *g = follower();
+
+    receive(g, RAFT_MSG_TIMEOUT_NOW, 0, 2);
+    EXPECT_LOGGED(g, " lost leader ", 1);
+    EXPECT_LOGGED(g, " at term 2 reason=leadership transfer", 1);
+    rig_free(g);
+}
+
+Test(node_events, the_removal_of_the_leader_is_the_reason_for_its_loss)
+{
+    struct rig *g = follower();
+    const uint64_t last = g->n->status.last_index;
+    Raftpb__ConfChange c = RAFTPB__CONF_CHANGE__INIT;
+    struct raft_entry entry = {.term = 2, .index = last + 1, .type = RAFT_ENTRY_CONF_CHANGE};
+    struct buf data = {0};
+
+    c.type = RAFTPB__CONF_CHANGE__TYPE__REMOVE_NODE;
+    c.node_id = rig_peer(g, 0);
+    pb_encode(&c.base, &data);
+    entry.block = raft_block_new(data.len);
+    entry.data = bytes_of(memcpy(entry.block->data, data.data, data.len), data.len);
+    rig_receive(g, (struct raft_message){.type = RAFT_MSG_APP,
+                                         .from = c.node_id,
+                                         .term = 2,
+                                         .index = last,
+                                         .log_term = raft_term_at(g->n->raft, last),
+                                         .commit = last + 1,
+                                         .entries = raft_entries_share(&entry, 1)});
+    raft_block_unref(entry.block);
+    buf_deinit(&data);
+    rig_pass(g, 2500);
+    EXPECT_LOGGED(g, "reason=the leader was removed from the cluster", 1);
+    rig_free(g);
+}
+
 Test(node_events, a_leader_that_is_replaced_at_once_is_logged_as_changed)
 {
     struct rig *g = follower();
