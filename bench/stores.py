@@ -1,7 +1,7 @@
 """The stores of the search: their shape, drawn from a seed, and the writes that produce it."""
 import base64
 import random
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 Request = dict[str, Any]  # in protobuf's JSON form
@@ -9,6 +9,7 @@ Call = tuple[str, Request]  # a method, such as "KV.Range", and its request
 
 ALL, OBJECTS, QUIET, QUIET_PREFIXES = "/registry/", "/registry/objects/", "/registry/quiet/", 50
 WRITES_MAX, BYTES_MAX, SMALL_BUDGET, LEASE_TTL_S = 30000, 48 << 20, "128MiB", 100000
+SMALL_LEASE_BYTES = 4 << 20  # the small budget limits the data of one lease
 
 
 def encoded(text: str) -> str:
@@ -105,8 +106,10 @@ def draw_store(seed: int) -> Store:
     value_bytes = rng.choice((16, 256, 1000, 2000, 4096, 4096, 16 << 10, 128 << 10, 1000000))
     writes = min(WRITES_MAX, BYTES_MAX // value_bytes)
     keys = max(10, writes // rng.choice((1, 2, 2, 5, 20, 200)))
-    return Store(keys, value_bytes, updates=writes - keys, groups=min(keys // 5, rng.choice((2, 10, 100))),
-                 values=rng.choice(("compressible", "compressible", "random")), shuffled=rng.random() < 0.5,
-                 deleted=rng.choice((0, 0, 0.1, 0.5, 0.95)), deleted_where=rng.choice(("first", "last", "scattered")),
-                 compacted=rng.choice((0, 0, 0.5, 0.9)), leases=min(keys // 2, rng.choice((1, 10, 1000))),
-                 small_budget=rng.random() < 0.35, reopened=rng.random() < 0.5)
+    store = Store(keys, value_bytes, updates=writes - keys, groups=min(keys // 5, rng.choice((2, 10, 100))),
+                  values=rng.choice(("compressible", "compressible", "random")), shuffled=rng.random() < 0.5,
+                  deleted=rng.choice((0, 0, 0.1, 0.5, 0.95)), deleted_where=rng.choice(("first", "last", "scattered")),
+                  compacted=rng.choice((0, 0, 0.5, 0.9)), leases=min(keys // 2, rng.choice((1, 10, 1000))),
+                  small_budget=rng.random() < 0.35, reopened=rng.random() < 0.5)
+    leases_needed = keys // 2 * (value_bytes + 512) // SMALL_LEASE_BYTES + 1 if store.small_budget else 1
+    return replace(store, leases=min(keys // 2, max(store.leases, leases_needed)))
