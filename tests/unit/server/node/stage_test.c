@@ -80,12 +80,13 @@ static void receive_entry(struct rig *g, uint64_t commit)
                                          .entries = raft_entries_share(&entry, 1)});
 }
 
-/* With a slow_sync_ns of 0, every sync is slow. */
 Test(stage, on_a_slow_disk_committed_entries_do_not_wait_for_the_next_write)
 {
-    struct rig *const g = rig_new(3);
+    struct rig *g;
     uint64_t durable;
 
+    place_slow_sync_ns = 0;
+    g = rig_new(3);
     receive_entry(g, 0);
     rig_settle(g);
     durable = log_of(g).last_index;
