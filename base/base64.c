@@ -1,6 +1,6 @@
 #include "base/base64.h"
 
-enum { /* which alphabets have a letter */
+enum { /* the alphabets that contain a character */
        STANDARD = 0x40,
        FOR_URLS = 0x80,
        BOTH = STANDARD | FOR_URLS,
@@ -30,7 +30,7 @@ uint8_t *base64_encode(struct bytes in, uint8_t *out)
     return out;
 }
 
-/* What a letter stands for, and who has it. */
+/* Each character's value, and the alphabets that contain it. */
 static const uint8_t values[256] = {
     ['A'] = BOTH | 0,     ['B'] = BOTH | 1,  ['C'] = BOTH | 2,      ['D'] = BOTH | 3,      ['E'] = BOTH | 4,
     ['F'] = BOTH | 5,     ['G'] = BOTH | 6,  ['H'] = BOTH | 7,      ['I'] = BOTH | 8,      ['J'] = BOTH | 9,
@@ -83,7 +83,7 @@ static bool has_line_end(struct bytes text)
     return text.len > 0 && (memchr(text.data, '\n', text.len) != NULL || memchr(text.data, '\r', text.len) != NULL);
 }
 
-/* Whether there must be padding goes by the length of the whole text, line ends included. */
+/* The length of the whole text, including line breaks, decides whether padding is required. */
 static struct bytes without_padding(struct bytes text, bool padded)
 {
     if (padded && text.len > 0 && text.len % 4 == 0 && text.data[text.len - 1] == '=')

@@ -9,12 +9,11 @@ static inline size_t base64_text_bytes(size_t len)
     return (len + 2) / 3 * 4;
 }
 
-/* The standard alphabet, padded: base64_text_bytes() at `out`. Returns where they end. */
+/* Uses the standard alphabet, with padding. Writes base64_text_bytes() bytes to `out`, and returns their end. */
 uint8_t *base64_encode(struct bytes in, uint8_t *out);
 
-/* Trusts nothing. Takes the standard alphabet or the one for URLs, not both in one text; padding,
- * which may be missing; and line ends anywhere. `out` has room for as many bytes as the text
- * has. */
+/* For untrusted input. Accepts the standard or the URL-safe alphabet, but not a mix. Padding is optional, and line
+ * breaks may occur anywhere. `out` must hold `text.len` bytes. */
 bool base64_decode(struct bytes text, uint8_t *out, size_t *len);
 
 #endif

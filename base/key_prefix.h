@@ -1,15 +1,15 @@
-/* key_prefix -- where the key of a flat key space belongs, as if it were a path.
+/* key_prefix -- the "directory" of a key in a flat key space, as if the key were a path.
  *
- * /registry/pods/default/web belongs to /registry/ at depth 1 and to /registry/pods/ at depth 2; at
- * depth 9 to /registry/pods/default/, because the last part is a name and no place. A separator in
- * front ends no part. */
+ * The prefix of /registry/pods/default/web is /registry/ at depth 1 and /registry/pods/ at depth 2. At depth 9 it is
+ * /registry/pods/default/, because the last segment is a name, not a directory. A leading separator does not end a
+ * segment. */
 #ifndef ORLOP_BASE_KEY_PREFIX_H
 #define ORLOP_BASE_KEY_PREFIX_H
 
 #include "base/bytes.h"
 
-/* The beginning of `key` up to `depth` parts behind its first `from` bytes, each with the separator
- * that ends it. No separator: there are no parts. */
+/* The prefix of `key` with up to `depth` segments after its first `from` bytes, each including its closing separator.
+ * With an empty separator there are no segments. */
 struct bytes key_prefix(struct bytes key, size_t from, unsigned depth, struct bytes separator);
 
 #endif

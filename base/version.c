@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-/* Returns what follows; NULL: there is no number. */
+/* Returns the text after the number; NULL: there is no number. */
 static const char *read_number(const char *text, unsigned *out)
 {
     unsigned number = 0;
@@ -14,7 +14,7 @@ static const char *read_number(const char *text, unsigned *out)
     return at == text ? NULL : at;
 }
 
-/* Not by sscanf(): the node asks at every turn, and that would be a seventh of what a write costs. */
+/* Avoids sscanf(): the node calls this in every loop iteration, and that would be a seventh of the cost of a write. */
 bool version_parse(const char *text, unsigned *major, unsigned *minor)
 {
     unsigned first, second;

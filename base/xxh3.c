@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <xxhash.h>
 
-/* A struct xxh3 is the library's state under a name of ours. */
+/* struct xxh3 is an opaque alias for the library's state. */
 static XXH3_state_t *state(struct xxh3 *x)
 {
     return (XXH3_state_t *)x;

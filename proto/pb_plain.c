@@ -71,7 +71,7 @@ static bool take_field(struct bytes *const in, const enum pb_mode mode, struct w
     }
 }
 
-/* NULL: it is to be skipped. There are no fields of fixed width in these messages. */
+/* NULL: the field is skipped. These messages have no fixed-width fields. */
 static const ProtobufCFieldDescriptor *known_field(const ProtobufCMessageDescriptor *const kind,
                                                    const struct wire_field *const w)
 {
@@ -87,9 +87,9 @@ static const ProtobufCFieldDescriptor *known_field(const ProtobufCMessageDescrip
     return w->kind == WIRE_VARINT && !lengthy ? f : NULL;
 }
 
-/* --- judging -------------------------------------------------------------------------------------------------------- */
+/* --- validation --------------------------------------------------------------------------------------------------- */
 
-/* Plain is what an encoder writes: known fields in their order, each once or as a list. */
+/* A plain message is what an encoder writes: known fields in order, each once or as a list. */
 static enum pb_verdict judge(const ProtobufCMessageDescriptor *const kind, const enum pb_mode mode, struct bytes in,
                              const int levels, bool *const plain)
 {
@@ -155,9 +155,9 @@ bool pb_decodes_within(const ProtobufCMessageDescriptor *const kind, const struc
     return message.len <= bytes_max / EXPANSION_MAX || decoded_bytes(kind, message, GROUPS_DEEP_MAX) <= bytes_max;
 }
 
-/* --- writing it again ----------------------------------------------------------------------------------------------- */
+/* --- re-encoding -------------------------------------------------------------------------------------------------- */
 
-struct pieces { /* of one message, which was judged */
+struct pieces { /* the occurrences of one validated message */
     const struct wire_field *items;
     size_t count;
 };
@@ -222,7 +222,7 @@ static void insert_head(const ProtobufCFieldDescriptor *const f, const size_t at
     varint_put(varint_put(out->data + at, WIRE_TAG(f->id)), len);
 }
 
-/* The pieces of a message are merged; of anything else the last one counts. */
+/* The occurrences of a submessage are merged; for any other field the last one wins. */
 static void write_field(const ProtobufCFieldDescriptor *const f, const struct pieces given, struct buf *const out)
 {
     const struct wire_field *const last = &given.items[given.count - 1];

@@ -1,8 +1,8 @@
-/* pb_plain -- a client's message as every parser reads it alike.
+/* pb_plain -- normalizes a client's message, so that every protobuf parser reads it the same way.
  *
- * A request goes into the log as bytes, and members of etcd stop for good at one that their parser refuses. So it is
- * judged as strictly as there, and what parsers differ in is taken out: fields that are unknown or of another wire type,
- * and messages that come in pieces.
+ * A request enters the Raft log as bytes, and an etcd member stops permanently at an entry that its parser rejects. So
+ * the request is validated as strictly as in etcd, and everything that parsers disagree on is removed: unknown fields,
+ * fields with the wrong wire type, and submessages that are split into several occurrences.
  *
  * Logs of etcd and of older versions hold requests as they came, and must still be read. The lenient mode is for them:
  * it accepts varints of more than 64 bits and groups that end with another number, does not check UTF-8, and removes
@@ -18,8 +18,8 @@
 enum pb_mode { PB_STRICT, PB_LENIENT };
 enum pb_verdict { PB_GOOD, PB_MALFORMED, PB_NOT_UTF8 };
 
-/* *message becomes a copy in `arena`, unless it is bad, or already plain in the strict mode. Deeper than `levels` is
- * malformed. */
+/* *message becomes a normalized copy in `arena`, unless it is invalid, or already plain in the strict mode. Nesting
+ * deeper than `levels` is malformed. */
 enum pb_verdict pb_make_plain(const ProtobufCMessageDescriptor *kind, enum pb_mode mode, int levels,
                               struct arena *arena, struct bytes *message);
 /* Guards protobuf-c, which recurses once per level. Also false if `message` is malformed in the lenient mode. */
@@ -27,7 +27,8 @@ bool pb_nests_within(const ProtobufCMessageDescriptor *kind, struct bytes messag
 bool pb_field_number_valid(uint64_t number);
 /* Whether the structs and lists that decoding allocates, keys and values aside, fit into `bytes_max`. Allocates nothing. */
 bool pb_decodes_within(const ProtobufCMessageDescriptor *kind, struct bytes message, size_t bytes_max);
-/* In a string of `message` itself, which is good. C would take what stands before it for all: another name. */
+/* Looks at the top-level strings of `message`, which must be valid. C code would cut a name at a zero byte, and so read
+ * a different name. */
 bool pb_has_zero_byte(const ProtobufCMessageDescriptor *kind, struct bytes message);
 
 #endif

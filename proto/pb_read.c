@@ -3,7 +3,7 @@
 #include "base/encoding/varint.h"
 
 enum {
-    READ_BYTES_MAX = 64 << 10, /* if values are copied: what fails late has cost its memory twice */
+    READ_BYTES_MAX = 64 << 10, /* if values are copied: a late fallback allocates them twice */
     SHORT_BYTES_MAX = 5,       /* a tag, a length */
 };
 
@@ -68,7 +68,7 @@ static void set_bytes(const struct pb_place *place, char *at, struct bytes piece
     memcpy(at, &data, sizeof data);
 }
 
-/* Letters beyond ASCII are for who looks at them closely. */
+/* Declines zero bytes and non-ASCII text, which the full parser validates. */
 static bool set_string(struct arena *a, char *at, struct bytes piece)
 {
     char *text;
@@ -84,7 +84,7 @@ static bool set_string(struct arena *a, char *at, struct bytes piece)
     return true;
 }
 
-/* Grows at 1, 2, 4, ... */
+/* The array doubles at 1, 2, 4, ... elements. */
 static void add_message(struct arena *a, const ProtobufCFieldDescriptor *f, char *base, ProtobufCMessage *m)
 {
     ProtobufCMessage **items, **grown;
@@ -114,7 +114,7 @@ static bool set_message(const struct pb_place *place, const ProtobufCFieldDescri
     if (f->label != PROTOBUF_C_LABEL_REPEATED)
         memcpy(&m, base + f->offset, sizeof m);
     if (m != NULL)
-        return false; /* two that are to be merged */
+        return false; /* a second occurrence, which would need merging */
     m = read_message(f->descriptor, place, piece, levels - 1);
     if (m == NULL)
         return false;
@@ -125,7 +125,7 @@ static bool set_message(const struct pb_place *place, const ProtobufCFieldDescri
     return true;
 }
 
-/* One of several: which. */
+/* Records which member of a oneof is set. */
 static bool choose(const ProtobufCFieldDescriptor *f, char *base)
 {
     uint32_t chosen;

@@ -1,8 +1,8 @@
-/* pb_read -- messages as clients write them, in one pass.
+/* pb_read -- a single-pass decoder for messages in the form that clients normally write.
  *
- * protobuf-c's parser walks over a message three times, and knows more than is ever sent: fields in
- * pieces, packed lists, groups, fields of newer versions. What has any of these, or a mistake, is
- * not taken here, and pb_decode() looks at it with that parser. */
+ * protobuf-c's parser makes three passes, and supports features that clients do not use: split fields, packed lists,
+ * groups and unknown fields. A message with any of these, or a malformed one, is declined here, and pb_decode() falls
+ * back to that parser. */
 #ifndef ORLOP_PROTO_PB_READ_H
 #define ORLOP_PROTO_PB_READ_H
 
@@ -13,10 +13,10 @@
 
 struct pb_place {
     struct arena *arena;
-    bool borrows; /* fields of bytes stay where they are, in the message that is read */
+    bool borrows; /* bytes fields point into the input, and are not copied */
 };
 
-/* The message as protobuf-c would make it, `levels` deep at most; NULL: not taken. */
+/* The message as protobuf-c would decode it, at most `levels` deep. NULL: declined. */
 ProtobufCMessage *pb_read(const ProtobufCMessageDescriptor *kind, const struct pb_place *place, struct bytes in,
                           int levels);
 

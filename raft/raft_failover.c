@@ -62,7 +62,7 @@ static void stop_polling(struct raft *r)
     raft_clear_pre_votes(r);
 }
 
-/* Each tick counts anew, because a voter may have heard from the leader since it granted. */
+/* Each tick counts the votes again, because a voter may have heard from the leader since it granted. */
 static void poll_voters(struct raft *r)
 {
     raft_clear_pre_votes(r);

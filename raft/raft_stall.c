@@ -1,7 +1,7 @@
-/* A leader whose disk is stalled hands over, but only when the others are known to be better off.
+/* A leader whose disk is stalled transfers leadership, but only when the others are known to be better off.
  *
- * If all disks are slow, an election only adds an outage. So the leader times its commits, one entry
- * at a time. It hands over when all of this holds:
+ * If all disks are slow, an election only adds an outage. So the leader times its commits, one entry at a time. It
+ * transfers leadership when all of this holds:
  *
  *   1. Its own disk has finished no write for an election timeout.
  *   2. The others have committed a timed entry that is not durable here. So they form a quorum without it.

@@ -4,7 +4,7 @@
 
 enum { TAB_COLUMNS = 8 }; /* at most */
 
-/* Returns the bytes of the character at `at`. */
+/* Returns the length in bytes of the character at `at`. */
 static size_t measure(struct bytes text, size_t at, size_t *columns)
 {
     mbstate_t state = {0};
@@ -12,7 +12,7 @@ static size_t measure(struct bytes text, size_t at, size_t *columns)
     size_t len = mbrtowc(&c, (const char *)text.data + at, text.len - at, &state);
     int width = wcwidth(c);
 
-    if (len == 0 || len > text.len) { /* no character, or not in this locale */
+    if (len == 0 || len > text.len) { /* not a valid character in this locale */
         *columns = (text.data[at] & 0xc0) != 0x80;
         return 1;
     }

@@ -1,12 +1,12 @@
-/* width -- how much room text takes on a terminal: a wide character two columns, an accent none. It
- * is known as far as the program's LC_CTYPE is one of UTF-8. */
+/* width -- the number of terminal columns that text takes: two for a wide character, none for a combining accent. It is
+ * exact only if the program's LC_CTYPE is a UTF-8 locale. */
 #ifndef ORLOP_BASE_CLI_WIDTH_H
 #define ORLOP_BASE_CLI_WIDTH_H
 
 #include "base/bytes.h"
 
 size_t width_of(struct bytes text);
-/* How many bytes at its beginning fit into so many columns, accents and all. */
+/* The length in bytes of the longest prefix that fits into `columns`, including its combining accents. */
 size_t width_fit(struct bytes text, size_t columns);
 
 #endif

@@ -6,7 +6,7 @@
 
 enum { VARINT_BYTES_MAX = 10 };
 
-/* Needs room for VARINT_BYTES_MAX at most. Returns the end of what it wrote. */
+/* Writes at most VARINT_BYTES_MAX bytes, and returns their end. */
 static inline uint8_t *varint_put(uint8_t *p, uint64_t v)
 {
     for (; v >= 0x80; v >>= 7)
@@ -15,7 +15,7 @@ static inline uint8_t *varint_put(uint8_t *p, uint64_t v)
     return p;
 }
 
-/* False: it does not end within `bytes_max`, or has more than 64 bits; *in and *out stay as they are. */
+/* False: the varint does not end within `bytes_max`, or has more than 64 bits; *in and *out are unchanged. */
 static inline bool varint_read(struct bytes *in, size_t bytes_max, uint64_t *out)
 {
     const uint8_t *p = in->data;

@@ -1,4 +1,4 @@
-/* file_stamp -- has a file changed since it was read? */
+/* file_stamp -- detects that a file has changed since it was read. */
 #ifndef ORLOP_BASE_FILE_STAMP_H
 #define ORLOP_BASE_FILE_STAMP_H
 
@@ -6,12 +6,12 @@
 #include <sys/stat.h>
 
 struct file_stamp {
-    struct timespec changed; /* also when it is handed to another user, or gets new rights */
+    struct timespec changed; /* ctime: also changes with the owner or the permissions */
     off_t size;
     ino_t inode;
 };
 
-/* Zeros: there is none, or no name. */
+/* All zeros: the file does not exist, or the path is empty. */
 static inline struct file_stamp file_stamp(const char *path)
 {
     struct stat s;

@@ -9,7 +9,7 @@ static bool is_localhost(const char *host)
     static const char name[] = "localhost";
     size_t len = strlen(host), name_len = sizeof name - 1;
 
-    if (len > 0 && host[len - 1] == '.') /* the root */
+    if (len > 0 && host[len - 1] == '.') /* the trailing dot of an absolute name */
         len--;
     return len >= name_len && strncasecmp(host + len - name_len, name, name_len) == 0 &&
            (len == name_len || host[len - name_len - 1] == '.');

@@ -14,7 +14,7 @@ enum { PATH_BYTES = 4096, LINE_BYTES = 4096 };
 
 /* A resource that cgroups limit. "max", a negative number and an unreadable file mean no limit. */
 struct resource {
-    const char *controller;                                   /* in version 1, also its folder */
+    const char *controller;                                   /* in version 1, also its directory */
     uint64_t (*limit)(const char *folder, bool is_version_1); /* UINT64_MAX: none */
 };
 

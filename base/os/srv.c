@@ -20,7 +20,7 @@ static bool is_host(const char *name)
     return true;
 }
 
-/* A host that is the root means: no such service here. */
+/* A target of "." means that the domain does not offer the service. */
 static err_t take_record(struct arena *arena, const ns_msg *message, const ns_rr *rr, struct srv_record *out)
 {
     char host[NS_MAXDNAME];
@@ -53,7 +53,7 @@ err_t srv_decode(struct arena *arena, struct bytes answer, const struct srv_reco
         if (ns_parserr(&message, ns_s_an, i, &rr) != 0)
             return ERR_MALFORMED;
         if (ns_rr_type(rr) != ns_t_srv)
-            continue; /* the alias that led there */
+            continue; /* a CNAME record on the way */
         if (found == SRV_RECORDS_MAX)
             return ERR_TOO_LARGE;
         err = take_record(arena, &message, &rr, &records[found]);

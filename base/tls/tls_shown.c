@@ -6,7 +6,8 @@
 #include "base/os/unreadable.h"
 #include "base/tls/trust.h"
 
-/* OpenSSL would look for the chain in every handshake, check its signatures, and send the root, too. */
+/* Builds the chain once. Otherwise OpenSSL would build it in every handshake, check its signatures, and send the root
+ * too. */
 static void set_chain(SSL_CTX *ssl)
 {
     STACK_OF(X509) *given = NULL;

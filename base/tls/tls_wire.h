@@ -1,7 +1,7 @@
-/* tls_wire -- what a TLS session has from its socket, and for it.
+/* tls_wire -- the input and output buffers between a TLS session and its socket, as a BIO.
  *
- * OpenSSL's own memory BIOs never shrink, and wipe all they have ever held after each use: a small
- * answer behind a large one costs as much. Here large buffers go when they are empty. */
+ * OpenSSL's memory BIOs never shrink, and wipe their whole capacity after each use, so a small response after a large
+ * one costs as much as the large one. Here a large buffer is freed when it becomes empty. */
 #ifndef ORLOP_BASE_TLS_WIRE_H
 #define ORLOP_BASE_TLS_WIRE_H
 
@@ -15,14 +15,14 @@ struct tls_wire {       /* zeroed: nothing to free */
     size_t in_at;
 };
 
-/* For SSL_set_bio(), both ways, which takes it. `w` stays where it is, and is freed after the
- * session. NULL: OpenSSL refuses. */
+/* One BIO for both directions; SSL_set_bio() takes ownership. `w` must not move, and must be freed after the session.
+ * NULL: OpenSSL failed. */
 BIO *tls_wire_open(struct tls_wire *w);
 void tls_wire_deinit(struct tls_wire *w);
 
-/* Copies what came from the socket. */
+/* Copies bytes that were read from the socket. */
 void tls_wire_receive(struct tls_wire *w, struct bytes in);
-/* What w->out had is sent. */
+/* Call it when the content of w->out has been sent. */
 void tls_wire_sent(struct tls_wire *w);
 
 #endif
