@@ -1,4 +1,4 @@
-/* die -- how a program of this folder ends that cannot go on. */
+/* die -- prints a fatal error and exits, for the programs in this directory. */
 #ifndef ORLOP_BENCH_DIE_H
 #define ORLOP_BENCH_DIE_H
 

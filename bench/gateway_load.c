@@ -1,10 +1,10 @@
-/* Load over the JSON gateway: HTTP/1.1, one request after the other on every connection.
+/* A load generator for the JSON gateway: HTTP/1.1, with one request at a time on each connection.
  *
  * usage: gateway_load put|get|watch PORT CLIENTS SECONDS
  *
- * `watch`: every client watches one key that is written once all have the last event; an operation
- * is an event. `hold`: as many watches are open until stdin ends, and nothing happens. Prints one
- * line of JSON, as loadgen does. */
+ * `watch`: every client watches one key, which is written again once all have received the last event; each event
+ * counts as an operation. `hold`: keeps that many idle watches open until stdin ends. Prints one line of JSON, as
+ * loadgen does. */
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -26,7 +26,7 @@ struct client {
     char in[BUFFER_BYTES];
 };
 
-static struct client clients[CLIENTS_MAX + 1]; /* the last one writes for the others */
+static struct client clients[CLIENTS_MAX + 1]; /* the last one writes the watched key */
 static struct pollfd polls[CLIENTS_MAX + 1];
 static struct latency latency;
 static uint64_t done;
@@ -102,7 +102,7 @@ static void receive(struct client *c)
     c->in[c->have] = '\0';
 }
 
-/* True: an answer is whole, and gone. */
+/* True: a complete response was consumed. */
 static bool take_answer(struct client *c)
 {
     const char *end = strstr(c->in, "\r\n\r\n"), *length = strstr(c->in, "Content-Length: ");
@@ -145,7 +145,7 @@ static void answer_all(const char *what, unsigned count, uint64_t until_ns)
     }
 }
 
-/* A line ends in a line feed, and a chunk's own end has a carriage return before it. */
+/* A JSON line ends with LF, and the CR LF that ends its HTTP chunk follows. */
 static bool take_line(struct client *c, const char *with)
 {
     const char *found = strstr(c->in, with), *end = found == NULL ? NULL : strstr(found, "}\n\r\n");
@@ -171,7 +171,7 @@ static void wait_for_lines(unsigned count, const char *with, uint64_t since_ns)
             receive(&clients[i]);
             if (!take_line(&clients[i], with))
                 continue;
-            polls[i].fd = -1; /* has it */
+            polls[i].fd = -1; /* this client has received the line */
             missing--;
             if (since_ns != 0)
                 note(since_ns);

@@ -1,16 +1,19 @@
-/* kube_load -- what the API server of a cluster sends to its store, by shape: how many objects of which size, who
- * watches, what is written how often. No recorded data.
+/* kube_load -- a synthetic model of the load that a Kubernetes API server puts on its store: the number and size of
+ * objects, the watches, and the write rates. It uses no recorded data.
  *
- *   kube_load fill --url U [--nodes N]   the objects, once
+ *   kube_load fill --url U [--nodes N]   creates the objects, once
  *   kube_load run --url U [--nodes N] [--seconds S] [--speed N]
  *
- * `run` begins as an API server does: it lists every kind in pages of 500 and watches it from there on. Then each kind is
- * updated at its rate, by a transaction that compares the revision; events come with a lease of an hour, one lease for a
- * thousand of them; some objects are read, some kinds listed or counted, and what is older than five minutes is compacted. --speed
- * makes all of that N times as often, and leases N times as short.
- * Rates are kept whatever the server needs, so that the processor time of two servers compares.
- * --nodes scales objects and rates down from 1000 nodes. The number of watches and the compaction interval stay the same.
- * Prints one line of JSON: operations, seconds, errors, events watched, latencies of the operations in microseconds. */
+ * `run` starts as an API server does: it lists every kind in pages of 500, and watches it from that revision. Then it
+ * updates each kind at its rate, with a transaction that compares the revision. Events get a one-hour lease, one for
+ * every thousand events. It also reads some objects, lists or counts some kinds, and compacts history older than five
+ * minutes.
+ *
+ * --speed multiplies all rates by N, and divides lease TTLs by N. The rates do not depend on the server's latency, so
+ * the CPU time of two servers is comparable. --nodes scales objects and rates down from 1000 nodes. The number of
+ * watches and the compaction interval stay the same.
+ *
+ * Prints one line of JSON: operations, seconds, errors, events watched, and operation latencies in microseconds. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,7 +29,7 @@
 static const struct kind {
     const char *name;
     uint32_t objects, bytes;
-    double updates; /* a second */
+    double updates; /* per second */
 } kinds[] = {
     {"pods", 5000, 3500, 20},
     {"leases", 1000, 420, 100},
@@ -44,7 +47,7 @@ static const struct kind {
 enum {
     KINDS = ARRAY_LEN(kinds),
     NODES_MAX = 1000,
-    QUIET_KINDS = 37, /* each with a watch, and with 30 objects that nobody changes */
+    QUIET_KINDS = 37, /* each with a watch, and 30 objects that never change */
     QUIET_OBJECTS = 30,
     QUIET_BYTES = 800,
     WATCHERS = KINDS + 1 /* events */ + QUIET_KINDS,
@@ -110,7 +113,7 @@ static ProtobufCBinaryData prefix(struct load *l, uint32_t kind, char end)
 {
     ProtobufCBinaryData key = text(l, "/registry/%s/", kind_name(l, kind));
 
-    key.data[key.len - 1] = (uint8_t)end; /* '/' or the byte behind it */
+    key.data[key.len - 1] = (uint8_t)end; /* '/' or the next byte value */
     return key;
 }
 
@@ -119,7 +122,7 @@ static ProtobufCBinaryData key_of(struct load *l, uint32_t kind, uint64_t object
     return text(l, "/registry/%s/default/%08llu", kind_name(l, kind), (unsigned long long)object);
 }
 
-/* Objects are numbered through all kinds. */
+/* Objects are numbered consecutively across all kinds. */
 static uint32_t first_of(uint32_t kind)
 {
     uint32_t first = 0;
@@ -198,7 +201,7 @@ static void unary(struct load *l, const char *path, const ProtobufCMessage *requ
     call_unary(l->connections[0], path, request, &l->arena, reply);
 }
 
-/* --- what is asked ------------------------------------------------------------------------------------------------------- */
+/* --- requests ----------------------------------------------------------------------------------------------------- */
 
 static void write_object(struct load *l, ProtobufCBinaryData key, uint32_t object, size_t bytes, int64_t lease)
 {
@@ -300,7 +303,7 @@ static void compact(struct load *l, uint32_t unused)
         start(l, OBJECTS_MAX, "/etcdserverpb.KV/Compact", &q.base);
 }
 
-/* Beside the updates of each kind. */
+/* The load in addition to the updates of each kind. */
 static const struct flow {
     void (*begin)(struct load *l, uint32_t kind);
     uint32_t kind;
@@ -317,7 +320,7 @@ static void on_event(void *ctx, struct client_call *call, struct bytes message)
     struct slot *s = ctx;
 
     (void)call;
-    s->l->watched += message.len > 64; /* the others say that the watch is there */
+    s->l->watched += message.len > 64; /* shorter responses only confirm the watch */
 }
 
 static void on_watch_closed(void *ctx, struct client_call *call, const struct client_status *status)
@@ -359,7 +362,7 @@ static void remember(struct load *l, const Etcdserverpb__RangeResponse *r, uint3
     }
 }
 
-/* Gives the revision of the first page, at which all others are read. */
+/* Returns the revision of the first page, at which all other pages are read. */
 static int64_t list_kind(struct load *l, uint32_t kind)
 {
     struct buf reply = {0}, next = {0};
@@ -435,7 +438,7 @@ static void run(struct load *l)
     for (uint32_t kind = 0; kind < KINDS; kind++)
         updates[kind] = (struct flow){update, kind, kinds[kind].updates};
     start_ns = now_ns();
-    do { /* however long it takes: the last round has all that was due by the end */
+    do { /* however long it takes: the last round starts everything that was due by the end */
         const double elapsed = (double)(now_ns() - start_ns) / 1e9, step_end = passed + 1 / l->speed;
 
         /* One simulated second at most, so that a server that lags still gets the requests in their order. */

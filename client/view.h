@@ -1,12 +1,11 @@
-/* view -- the pairs of a range as they stand at one revision, sorted by key.
+/* view -- the key-value pairs of a range at one revision, sorted by key.
  *
- *   view --> chunks of up to 64 pairs --> pairs         each of them counted
+ *   view --> chunks of up to 64 pairs --> pairs         all reference-counted
  *
- * Whoever changes a view that others hold, too, gets one of his own, which shares all chunks with
- * theirs but the one that differs. So a view that was given out never changes, costs nothing to
- * give out, and is quickly compared with a later one.
+ * A view is copy-on-write: changing a shared view creates a copy that shares all chunks except the changed one. So a
+ * view that was handed out never changes, costs nothing to hand out, and is cheap to compare with a later one.
  *
- * Views are held and let go by any thread; `struct view **` is for the one that changes them. */
+ * Any thread may take and release references. Functions that take `struct view **` are for the writing thread. */
 #ifndef ORLOP_CLIENT_VIEW_H
 #define ORLOP_CLIENT_VIEW_H
 
@@ -19,15 +18,15 @@ struct view *view_ref(struct view *v);
 void view_unref(struct view *v); /* NULL is fine */
 
 void view_put(struct view **v, const struct orlop_kv *kv); /* copies */
-void view_delete(struct view **v, struct orlop_bytes key); /* also one that is not there */
+void view_delete(struct view **v, struct orlop_bytes key); /* the key need not exist */
 void view_set_revision(struct view **v, int64_t revision);
 
 int64_t view_revision(const struct view *v);
 size_t view_count(const struct view *v);
-const struct orlop_kv *view_find(const struct view *v, struct orlop_bytes key); /* NULL: not there */
-void view_list(const struct view *v, struct orlop_kv *out);                     /* all view_count() of them */
-/* What makes `to` of `from`, each key once, in their order; returns how many. `from` NULL: it is
- * empty. `out` NULL: counts only. */
+const struct orlop_kv *view_find(const struct view *v, struct orlop_bytes key); /* NULL: not found */
+void view_list(const struct view *v, struct orlop_kv *out);                     /* writes view_count() pairs */
+/* The events that turn `from` into `to`, one per key, in key order. Returns their number. `from` NULL: an empty view.
+ * `out` NULL: only counts. */
 size_t view_compare(const struct view *from, const struct view *to, struct orlop_event *out);
 
 #endif

@@ -1,6 +1,6 @@
-/* tour -- every function of orlop.h, once: liborlop(3) takes its examples from here.
+/* tour -- calls every function of orlop.h once. liborlop(3) takes its examples from here.
  *
- *     tour        runs it all on a member of its own, which is gone afterwards */
+ *     tour        runs everything on a temporary embedded server */
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -161,7 +161,7 @@ static void cluster(struct orlop_client *c)
     run(orlop_status(c));
     run(orlop_move_leader(c, me));
     run(orlop_member_update(c, me, "http://127.0.0.1:2380"));
-    /* This one has no port for others, and refuses. */
+    /* This member has no peer port, so these requests fail. */
     attempt(orlop_with(orlop_member_add(c, "http://127.0.0.1:2390"), ORLOP_LEARNER, 1));
     attempt(orlop_member_promote(c, 7));
     attempt(orlop_member_remove(c, 7));
@@ -198,7 +198,7 @@ static void users(struct orlop_client *c)
     run(orlop_roles(c));
 }
 
-/* No thread of the library's, and somebody who may do less than the program. */
+/* Uses no library thread, and a user with fewer permissions than the embedding program. */
 static void own_loop(struct orlop_server *s)
 {
     struct orlop_options options = {ORLOP_OPTIONS, .user = "me", .password = "pw", .own_loop = true};
@@ -248,7 +248,7 @@ int main(void)
     if (s == NULL)
         return fprintf(stderr, "%s\n", why), 1;
     printf("liborlop %s\n", orlop_version());
-    orlop_client_set_token(remote, "made elsewhere"); /* nothing is asked: it does not connect */
+    orlop_client_set_token(remote, "made elsewhere"); /* without a request it never connects */
     orlop_client_free(remote);
     endpoint = orlop_server_endpoint(s, why, sizeof why);
     puts(endpoint != NULL ? endpoint : why);

@@ -1,8 +1,8 @@
-/* client_tickets -- who has been at a server before shows its ticket, and both calculate less.
+/* client_tickets -- TLS session resumption on the client, which saves CPU on both sides.
  *
- * The server's certificate is not seen again then. So a ticket is good as long as every certificate
- * is that led to trust, for one name alone, and only while files and options are the same. Each is
- * shown once: nobody on the way can tell by it who comes. */
+ * A resumed handshake does not present the server's certificate again. So a ticket is valid only as long as every
+ * certificate of the verified chain is, for one server name, and while files and options are unchanged. Each ticket is
+ * used once, so that an observer cannot link connections by it. */
 
 #include "base/mem.h"
 #include "base/os/clock.h"
@@ -25,7 +25,7 @@ void client_loop_forget(struct client_loop *loop)
     client_tickets_drop(&loop->tickets);
 }
 
-/* Where it connects to, and whom it expects there. */
+/* The cache key: the URL, and the expected server name. */
 static char *server_of(const struct client *c)
 {
     const char *name = X509_VERIFY_PARAM_get0_host(SSL_get0_param(c->ssl), 0);
@@ -41,7 +41,7 @@ int client_ticket_given(SSL *ssl, SSL_SESSION *session)
     struct client *c = SSL_get_app_data(ssl);
     struct client_tickets *all = &c->loop->tickets;
 
-    if (SSL_version(ssl) < TLS1_3_VERSION) /* what is said then could be read with the server's keys alone */
+    if (SSL_version(ssl) < TLS1_3_VERSION) /* a resumed session would lack forward secrecy */
         return 0;
     if (!SSL_session_reused(ssl))
         c->trusted = trust_period(SSL_get0_verified_chain(ssl));
@@ -50,10 +50,10 @@ int client_ticket_given(SSL *ssl, SSL_SESSION *session)
         memmove(all->list, all->list + 1, --all->count * sizeof *all->list);
     }
     all->list[all->count++] = (struct client_ticket){server_of(c), session, c->trusted};
-    return 1; /* it is ours */
+    return 1; /* takes ownership of the session */
 }
 
-/* The newest one of that server. */
+/* Takes the newest ticket for that server. */
 static bool take(struct client_tickets *all, const char *server, struct client_ticket *out)
 {
     for (size_t i = all->count; i-- > 0;) {
