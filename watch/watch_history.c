@@ -17,9 +17,9 @@ enum {
     SLICE_STEP = 64,              /* revisions */
     SLICE_EVENTS = 2048,          /* cut at the next multiple of SLICE_STEP ... */
     SLICE_BYTES_MAX = 512 * 1024, /* ... or at any revision, */
-    SLICE_SHARE = 8,              /* or when it is such a part of what responses may have */
+    SLICE_SHARE = 8,              /* or at this fraction of the memory for responses */
     SLICES_MAX = 1024,
-    CACHE_SHARE = 2, /* of what responses may have */
+    CACHE_SHARE = 2, /* the cache's fraction of the memory for responses */
     LOAD_BYTES = 128 * 1024,
     LOAD_EVENTS_MAX = 256,
     EVENT_COST_BYTES = 256, /* finding or loading an event takes about as long as reading this much */
@@ -28,7 +28,7 @@ enum {
 
 /* --- the cache: an array ordered by range, then by revision ------------------------------------------------ */
 
-/* The first place behind every slice of this range that begins at or before `rev`. */
+/* The first position after every slice of this range that begins at or before `rev`. */
 static size_t place_after(const struct watch_hub *h, const struct watch_range *range, int64_t rev)
 {
     size_t low = 0, high = h->read_count;

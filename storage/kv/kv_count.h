@@ -1,20 +1,18 @@
-/* kv_count -- how many keys a range holds, without scanning it.
+/* kv_count -- counts the keys of a range without scanning it.
  *
- * Fences: about one per 256 live keys {first key, live count}, in an ordered copy-on-write tree
- * with subtree sums. A count adds whole fences and counts at most two partial ones by a callback
- * over key-only rows. Only creates and deletes touch it. A fence splits at 512 keys and merges at
- * 128, entry by entry (never per batch), so that equal logs give equal fences. Each fence keeps a
- * bounded journal (revision, +1 or -1) above a floor revision, so that a count at a slightly old
- * revision needs no scan of whole fences either; below the floor it asks for rows.
+ * A fence is {first key, live count} for about 256 live keys. Fences are kept in an ordered copy-on-write tree with
+ * subtree sums. A count adds up whole fences, and counts at most two partial ones through a callback that scans keys.
+ * Only creations and deletions change the tree. A fence splits at 512 keys and merges at 128, entry by entry (never per
+ * batch), so that equal logs give equal fences. Each fence keeps a bounded journal (revision, +1 or -1) above a floor
+ * revision, so a count at a slightly old revision does not scan whole fences either. Below the floor it scans rows.
  *
- * A root is immutable and counted; readers on any thread use it while the writer makes the next
- * one. Changed fences are given to the caller as rows to store; loading them is the start (journals
- * begin empty, floor = loaded revision).
+ * A root is immutable and reference-counted. Readers on any thread use it while the writer builds the next one. Changed
+ * fences are passed to the caller as rows to store, and are loaded from those rows at startup (with empty journals, and
+ * the loaded revision as the floor).
  *
- * What it relies on: store_row is called for every change, so a run that touches one fence many
- * times stores its row many times. The caller's run must keep only the last row per key (an overlay
- * does), so that a batch holds one small row per changed fence. The rows io shows to the writer
- * include the change it is told about. */
+ * Requirements on the caller: store_row is called for every change, so a run that touches one fence many times stores
+ * its row many times. The run must keep only the last row per key (an overlay does), so that a batch holds one small
+ * row per changed fence. The rows that `io` shows to the writer must include the change being reported. */
 #ifndef ORLOP_STORAGE_KV_COUNT_H
 #define ORLOP_STORAGE_KV_COUNT_H
 
@@ -24,7 +22,7 @@
 struct kv_count;      /* the writer's handle */
 struct kv_count_root; /* an immutable version */
 
-/* What the module asks of the store around it. */
+/* Callbacks into the enclosing store. */
 struct kv_count_io {
     /* Counts live keys in [from, to) (to empty = end) at revision `rev` (INT64_MAX: the newest) by looking at key-only
      * rows, in the state of the `source` that was passed along (a view for readers, the open run
@@ -39,19 +37,17 @@ struct kv_count_io {
 
 struct kv_count *kv_count_new(const struct kv_count_io *io);
 void kv_count_free(struct kv_count *c);
-/* Start: rows in key order as stored, then the revision they stand for. ERR_CORRUPT: rows that make
- * no sense. */
+/* At startup: pass the stored rows in key order, then their revision. ERR_CORRUPT: a row is invalid. */
 MUST_CHECK err_t kv_count_load_row(struct kv_count *c, struct bytes first_key, struct bytes value);
 void kv_count_load_done(struct kv_count *c, int64_t revision);
 
-/* For a store that is filled in the order of its keys: a fence begins at the first one (with the
- * empty key, whatever that is) and after every KV_FENCE_KEYS living ones. Appends the row of such a
- * fence. */
+/* For a store that is bulk-loaded in key order. The first fence always has the empty key, and a new one begins after
+ * every KV_FENCE_KEYS live keys. Appends the row of such a fence. */
 enum { KV_FENCE_KEYS = 256 };
 void kv_count_row_encode(int64_t count, struct buf *out);
 
-/* Writer: a key came to life (+1) or died (-1) at `rev`. `source` is handed to io. The row must be
- * visible to io. ERR_CORRUPT: the stored fences and the rows contradict each other. */
+/* Writer: a key was created (+1) or deleted (-1) at `rev`. `source` is passed to io, which must see the changed row.
+ * ERR_CORRUPT: the stored fences and the rows contradict each other. */
 MUST_CHECK err_t kv_count_change(struct kv_count *c, void *source, struct bytes key, int delta, int64_t rev);
 /* a new reference to the current version */
 struct kv_count_root *kv_count_publish(struct kv_count *c);
@@ -62,12 +58,11 @@ void kv_count_root_unref(struct kv_count_root *r); /* any thread */
  * means its newest state. */
 MUST_CHECK err_t kv_count_range(const struct kv_count_root *r, const struct kv_count_io *io, void *source,
                                 struct bytes from, struct bytes to, int64_t rev, int64_t *count);
-/* Whether [from, to) holds `count` keys in the newest state, which is `rev`. The fences know; where
- * the range begins or ends within one, rows are counted that lie outside of the range. ERR_CORRUPT:
- * it holds another number. */
+/* Checks that [from, to) holds `count` keys in the newest state, which is `rev`. It uses the fences; where the range
+ * begins or ends within a fence, it counts that fence's rows outside the range. ERR_CORRUPT: the count differs. */
 MUST_CHECK err_t kv_count_expect(const struct kv_count_root *r, const struct kv_count_io *io, void *source,
                                  struct bytes from, struct bytes to, int64_t rev, int64_t count);
-/* In the newest state, by the fences alone: the keys of those that lie wholly in [from, to). */
+/* A lower bound for the newest state, from the fences alone: the keys of the fences that lie wholly in [from, to). */
 int64_t kv_count_at_least(const struct kv_count_root *r, struct bytes from, struct bytes to);
 /* The first key of the fence that begins about `keys` > 0 keys below `to` (empty: the end), and in any case below it.
  * Borrowed from the root; empty for the first fence. */

@@ -12,7 +12,7 @@ enum {
     /* The newest created keys tell whether a gap that a scan found is still one. A scan of 50,000 tombstones takes about as
      * long as creating this many keys. */
     CREATED_MAX = 512,
-    CREATED_KEY_BYTES = 55, /* of a longer key the beginning counts */
+    CREATED_KEY_BYTES = 55, /* a longer key is represented by its prefix */
 };
 
 struct gap {

@@ -1,7 +1,8 @@
-/* The keys of leases: a row of `meta` for each, and what the open run has attached and detached since.
+/* The keys attached to leases: one row of `meta` for each, plus what the open run has attached and detached.
  *
- * Leases end in crowds. An iterator of its own for each would cost more than all the rest of its end, so the
- * rows of those that a run will end are read in one walk, by id, before the first of them. */
+ * Leases tend to expire in large groups. A separate iterator for each would cost more than all the rest of its
+ * revocation. So the rows of all leases that a run will revoke are read in one scan, in ID order, before the first
+ * revocation. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -10,10 +11,10 @@
 
 enum {
     PREFIX_BYTES = 9, /* table, lease */
-    /* Between two leases of one walk. Rows that were deleted lately cost as much as others, and there may be a
-     * million of them. */
+    /* The largest ID gap between two leases of one scan. Recently deleted rows cost as much as live ones, and there may
+     * be a million of them. */
     GAP_MAX = 4096,
-    TOGETHER_BYTES_MAX = 512 << 10, /* of the run: the keys of further leases are read when they end */
+    TOGETHER_BYTES_MAX = 512 << 10, /* per run; further leases are read when they are revoked */
 };
 
 struct key_list {
@@ -42,7 +43,7 @@ static struct bytes prefix_of(int64_t lease, uint8_t prefix[PREFIX_BYTES])
     return bytes_of(prefix, PREFIX_BYTES);
 }
 
-/* Over the rows of the leases from `first` to `last`, in the order of their rows. */
+/* An iterator over the rows of the leases from `first` to `last`, in row order. */
 static struct kv_iter *rows_iter(struct kv_store *s, const struct kv_snapshot *snapshot, int64_t first, int64_t last)
 {
     uint8_t from[PREFIX_BYTES], to[PREFIX_BYTES];
@@ -55,7 +56,7 @@ static struct kv_iter *rows_iter(struct kv_store *s, const struct kv_snapshot *s
     return i;
 }
 
-/* --- those that end together ---------------------------------------------------------------------------- */
+/* --- leases that are revoked together ------------------------------------------------------------------- */
 
 static int lease_cmp(const void *a, const void *b)
 {
@@ -64,7 +65,7 @@ static int lease_cmp(const void *a, const void *b)
     return ((uint64_t)x->lease > (uint64_t)y->lease) - ((uint64_t)x->lease < (uint64_t)y->lease);
 }
 
-/* Appends the lease's keys. The iterator stands before them, or at them; in the end, behind. */
+/* Appends the lease's keys. The iterator must be at or before them, and ends up after them. */
 static void read_keys(struct kv_store *s, struct kv_iter *i, int64_t lease, struct key_list *keys)
 {
     const struct kv_backend_ops *ops = kv_ops(s);
@@ -79,8 +80,8 @@ static void read_keys(struct kv_store *s, struct kv_iter *i, int64_t lease, stru
     }
 }
 
-/* False: files were read, and damage may hide behind what looks like an end (iter_read_files). What had to be read
- * is in memory the next time. */
+/* False: files were read, so corruption may have ended the scan early (iter_read_files). The blocks are cached for the
+ * next attempt. */
 static bool read_together(struct kv_store *s, struct kv_ending *all, size_t count)
 {
     const struct kv_backend_ops *ops = kv_ops(s);
@@ -110,7 +111,7 @@ static bool read_together(struct kv_store *s, struct kv_ending *all, size_t coun
     return sure;
 }
 
-/* By id, each once; returns how many there are. */
+/* Sorts by ID and removes duplicates. Returns the new count. */
 static size_t sort_leases(struct kv_ending *all, size_t count)
 {
     size_t kept = 1;
@@ -122,7 +123,7 @@ static size_t sort_leases(struct kv_ending *all, size_t count)
     return kept;
 }
 
-/* How many of them one walk takes. */
+/* How many of the leases one scan covers. */
 static size_t neighbours(const struct kv_ending *all, size_t count)
 {
     size_t n = 1;
@@ -152,7 +153,7 @@ void kv_run_end_leases(struct kv_store *s, const int64_t *leases, size_t count)
     s->ending_count = count;
 }
 
-/* --- one ------------------------------------------------------------------------------------------------ */
+/* --- a single lease ------------------------------------------------------------------------------------- */
 
 static err_t read_alone(struct kv_store *s, int64_t lease, struct arena *arena, struct key_list *keys)
 {

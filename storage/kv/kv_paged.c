@@ -14,7 +14,7 @@ static bool reaches(struct bytes to, struct bytes end)
     return to.len == 0 || !is_below(to, end);
 }
 
-/* A full page ends behind its last key. */
+/* A full page ends just after its last key. */
 static err_t fill_page(struct kv_scan *scan, struct kv_page *p)
 {
     struct kv_pair pair;

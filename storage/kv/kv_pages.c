@@ -6,7 +6,7 @@
 
 enum {
     PAGES_MAX = 256,
-    PAGE_SHARE = 4, /* a larger part of the cache is too much for one page */
+    PAGE_SHARE = 4, /* one page may take at most 1/4 of the cache */
 };
 
 struct kv_pages {

@@ -1,6 +1,6 @@
-/* kv_private -- what the files of the key space share: kv_store.c (open, close, views), kv_run.c and kv_lease.c
- * (writing), kv_scan.c, kv_skip.c, kv_paged.c, kv_visit.c and kv_value.c (reading), kv_hash.c, kv_compact.c and kv_convert.c.
- * Only they include it. */
+/* kv_private -- the internals shared by the files of the store: kv_store.c (open, close, views), kv_run.c and
+ * kv_lease.c (writing), kv_scan.c, kv_skip.c, kv_paged.c, kv_visit.c and kv_value.c (reading), kv_hash.c, kv_compact.c
+ * and kv_convert.c. Only they include it. */
 #ifndef ORLOP_STORAGE_KV_PRIVATE_H
 #define ORLOP_STORAGE_KV_PRIVATE_H
 
@@ -20,19 +20,19 @@ enum {
     KV_HASHES_KEPT = 10, /* as etcd: results of the newest finished compactions */
 };
 
-/* The numbers of the meta marker: they move with every batch. */
+/* The contents of the `meta` marker, which is written with every batch. */
 struct kv_numbers {
     uint64_t applied_index, term;
     int64_t revision, compact_rev;
-    /* everything that a compaction to this revision makes useless is gone */
+    /* all rows that a compaction to this revision makes obsolete have been removed */
     int64_t removed_rev;
     /* main revision of the last record of `history`; 0: none. Never removed */
     int64_t last_history_main;
     int64_t db_bytes;    /* all records of `history` */
-    int64_t live_bytes;  /* of them, the newest ones of living keys */
+    int64_t live_bytes;  /* of them, the newest ones of live keys */
     uint64_t chain;      /* over every record ever written, in order (kv_view_mark()) */
     int64_t mark_rev;    /* the newest multiple of KV_MARK_EVERY, 0: none yet, */
-    uint64_t mark_chain; /* and the chain when it was complete */
+    uint64_t mark_chain; /* and the chain at the end of that revision */
     /* The marker of format 1 ends here. Releases that know no other format refuse a longer one. */
     uint32_t format;
     uint32_t converting; /* 1: rows of `latest` may be of either format */
@@ -56,7 +56,7 @@ struct kv_view {
     struct kv_snapshot *snapshot; /* the pin's */
     struct kv_count_root *counts;
     struct kv_numbers n;
-    int64_t compacted_bytes; /* the store's, then */
+    int64_t compacted_bytes; /* the store's value when the view was made */
 };
 
 struct kv_stored_hash {
@@ -73,19 +73,19 @@ struct kv_ending { /* a lease and the keys that it had before the run */
 
 struct kv_hash_job;
 
-/* One compaction on its way: first its hash, if wanted, then the removal. */
+/* A compaction in progress: first its hash, if wanted, then the removal of rows. */
 struct kv_compaction {
     bool active, hash_wanted;
     int64_t rev, previous;
     struct kv_hash_job *hash; /* NULL: not begun, or done */
-    /* the removal goes over key_history, not over the changes in history */
+    /* the removal scans key_history, not the changes in history */
     bool walk;
-    /* Where the removal goes on: in `history`, */
+    /* Where the removal continues: in `history`, */
     int64_t next_main;
     uint32_t next_sub;
-    /* or in `key_history`: the newest version of walk_key at or below the revision was met, */
+    /* or in `key_history`: the newest version of walk_key at or below the revision has been seen, */
     bool walk_seen;
-    /* and it is a useless tombstone: it goes when no version is left behind it */
+    /* and it is an obsolete tombstone, which is removed after all older versions */
     bool walk_tombstone;
     int64_t tombstone_main;
     uint32_t tombstone_sub;
@@ -119,10 +119,10 @@ struct kv_store {
     struct kv_overlay overlay, fences; /* fences: changed fence rows, the last value of each */
     struct kv_ending *ending;          /* kv_run_end_leases(); by id, in the overlay's arena */
     size_t ending_count;
-    atomic_bool prevs_wanted;            /* by the last put: a key that is compared first is read once for both */
+    atomic_bool prevs_wanted;            /* by the last put: a key that is compared first is read only once */
     struct kv_compaction run_compaction; /* begins with the commit */
     struct buf row, version_key, record; /* scratch */
-    /* kv_store_tell_changes(); NULL: nobody asks */
+    /* kv_store_tell_changes(); may be NULL */
     void (*changed)(void *ctx, const struct kv_key_change *c);
     void *changed_ctx;
 
@@ -133,9 +133,9 @@ struct kv_store {
     struct buf walk_next, walk_key;
     struct kv_batch *compact_batch;
     uint64_t removed_count;          /* records of history, since the open */
-    _Atomic int64_t compacted_bytes; /* of these; any thread reads it */
+    _Atomic int64_t compacted_bytes; /* their bytes; any thread reads it */
 
-    pthread_mutex_t lock; /* of what readers of any thread touch: */
+    pthread_mutex_t lock; /* guards what readers on any thread use: */
     struct list views, copies;
     struct kv_stored_hash hashes[KV_HASHES_KEPT]; /* oldest first; in memory only, as in etcd */
     size_t hash_count;
@@ -188,14 +188,14 @@ struct kv_scan {
     struct kv_view *view; /* a reference; NULL for the run's own scans */
     int64_t rev;
     bool values;
-    bool started, moved;       /* moved: the head of `latest` was handed out, step before looking */
+    bool started, moved;       /* moved: the current row of `latest` was returned, so step first */
     struct bytes lower, upper; /* in `bounds`; upper empty: no end */
     struct buf bounds;
     struct kv_iter *latest, *versions; /* versions: only when an old one is asked for */
     size_t overlay_at, overlay_end;
-    size_t dead, dead_max; /* rows passed that were not alive; 0: any number of them */
-    bool checked;          /* it ends only where the fences say that the range ends */
-    int64_t alive;         /* keys passed that live now, whatever `rev` is */
+    size_t dead, dead_max; /* dead rows passed, and their limit; 0: no limit */
+    bool checked;          /* the end of the range is checked against the fences */
+    int64_t alive;         /* keys passed that are live in the newest state, whatever `rev` is */
     struct buf version_key;
     int versions_credit; /* kv_iter_advance() */
     struct kv_record record;
@@ -263,21 +263,21 @@ MUST_CHECK err_t kv_value_of_record(struct kv_store *s, err_t lookup, struct byt
 bool kv_is_far_behind(const struct kv_view *v, int64_t rev);
 struct kv_count_root *kv_source_counts(const struct kv_source *from); /* a new reference */
 MUST_CHECK err_t kv_count_keys(const struct kv_source *from, struct kv_range range, int64_t rev, int64_t *count);
-/* Somebody has walked over [lower, upper), upper empty: to the end, and met `alive` keys that live
- * in the newest state. ERR_CORRUPT: there are others. */
+/* A scan of [lower, upper) (upper empty: to the end) has found `alive` keys that are live in the newest state.
+ * ERR_CORRUPT: the fences have a different count. */
 MUST_CHECK err_t kv_expect_keys(const struct kv_source *from, struct bytes lower, struct bytes upper, int64_t alive);
 /* The same comparison alone: a mismatch is not tried again, and not recorded as corruption. */
 MUST_CHECK err_t kv_compare_keys(const struct kv_source *from, struct bytes lower, struct bytes upper, int64_t alive);
 MUST_CHECK err_t kv_damaged(struct kv_store *s); /* tells the backend; returns ERR_CORRUPT */
-/* Rows that nobody has counted: what a walk met, for comparing it with the same walk from the other
- * end. */
+/* For rows that no counter covers: a summary of one scan, to compare with the same scan in reverse. */
 struct kv_walked {
     uint64_t rows, mix;
 };
 void kv_walked_add(struct kv_walked *w, struct bytes key);
-/* `i` has come to its end with these rows. Moves it. */
+/* `i` has reached its end, with the rows summarized in `forward`. If it has read files, scans it in reverse and
+ * compares. */
 MUST_CHECK err_t kv_expect_same(struct kv_store *s, struct kv_iter *i, struct kv_walked forward);
-/* All of history was read, keys and records together `bytes` long. */
+/* Checks the total size of keys and records after all of `history` was read. */
 MUST_CHECK err_t kv_expect_history(struct kv_view *v, int64_t bytes);
 
 /* --- kv_run.c --- */
@@ -302,7 +302,7 @@ void kv_hash_job_free(struct kv_hash_job *j); /* NULL is fine */
 MUST_CHECK err_t kv_hash_job_step(struct kv_hash_job *j, size_t rows_max, bool *done, uint32_t *hash);
 
 /* --- kv_compact.c --- */
-/* after a commit or at open: takes up what there is to do */
+/* After a commit or at open: starts any pending compaction work. */
 void kv_compaction_begin(struct kv_store *s);
 
 #endif

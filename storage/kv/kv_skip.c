@@ -123,7 +123,7 @@ static bool search_before(struct search *s, struct bytes fence, struct bytes run
     return false;
 }
 
-/* Stops at the first live key behind `key`, or at the fence's last row if there is none. */
+/* Stops at the first live key after `key`, or at the fence's last row if there is none. */
 static bool search_behind(struct search *s, struct bytes key)
 {
     for (s->ops->iter_seek_last(s->i); search_row(s); s->ops->iter_prev(s->i)) {
@@ -139,7 +139,7 @@ static bool search_behind(struct search *s, struct bytes key)
 static bool search_end(struct kv_scan *c, struct bytes key)
 {
     const struct kv_fence_span fence = kv_count_span(c->from.view->counts, key);
-    const struct bytes from = fence.from.len > 0 ? fence.from : BYTES_LIT("\0"); /* behind the marker */
+    const struct bytes from = fence.from.len > 0 ? fence.from : BYTES_LIT("\0"); /* after the marker */
     struct kv_skip *k = &c->skip;
     struct search s = {.ops = kv_ops(c->from.store), .missing = fence.count, .steps = SEARCH_STEPS_PER_ROW * k->rows};
     bool found;

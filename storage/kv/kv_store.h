@@ -1,14 +1,12 @@
-/* kv_store -- the MVCC key space of one member, and every other table of replicated state beside
- * it.
+/* kv_store -- the MVCC key space of one member, and all other replicated state.
  *
  * Writing side (one thread, the apply stage). Entries are applied in raft order in *runs*:
  * kv_run_begin(), any number of entries, kv_run_commit(), which writes one backend batch {data,
  * applied index, term} and publishes a new view. Inside a run every read sees all earlier writes of
  * the run (an overlay that is never evicted), so results do not depend on where runs begin and end.
  *
- * Reading side (any thread). A `struct kv_view` is one immutable, counted state of the store:
- * {applied index, term, revision, compact revision, snapshot, count root}. Every read uses exactly
- * one view.
+ * Reading side (any thread). A `struct kv_view` is one immutable, reference-counted state of the store: {applied index,
+ * term, revision, compact revision, snapshot, count root}. Every read uses exactly one view.
  *
  * Tables (kv_backend.h)
  *   latest       user key -> row {create, mod (main, sub), version, lease, value}, tombstones until compacted. In format 2
@@ -85,17 +83,17 @@ enum {
     KV_FORMAT_INLINE = 1,     /* `latest` holds a copy of every live value */
     KV_FORMAT_REFERENCES = 2, /* its rows may be references instead, and new ones are above KV_INLINE_BYTES_MAX */
     KV_FORMAT_NEWEST = KV_FORMAT_REFERENCES,
-    /* Up to here a second copy costs less than a second lookup (kv_bench). Readers do not depend on it. */
+    /* Up to this size a second copy costs less than a second lookup (kv_bench). Readers do not depend on it. */
     KV_INLINE_BYTES_MAX = 2047,
 };
 
 struct kv_store_options {
     struct kv_backend *backend; /* outlives the store */
     struct logger *logger;
-    /* Memory for what the writer knows of keys without reading them (kv_heads.h), and 9/8 as much
-     * again for what readers do (kv_cache.h, kv_pages.h); 0: none */
+    /* Memory for the writer's cache of key metadata (kv_heads.h). The readers' caches (kv_cache.h, kv_pages.h) take
+     * another 9/8 of it. 0: no caches. */
     size_t heads_bytes_max;
-    /* Every compaction leaves its hash; else only that of a store of up to 262,144 records. */
+    /* Every compaction records its hash. Otherwise it does so only in a store of up to 262,144 records. */
     bool hashes_large;
 };
 
@@ -103,7 +101,7 @@ struct kv_store_status { /* of the newest committed run */
     uint64_t applied_index, term;
     int64_t revision, compact_rev;
     int64_t db_bytes; /* keys and values of all rows of history: what the quota checks */
-    /* of them, the newest records of living keys: what a compaction to the newest revision leaves */
+    /* of them, the newest records of live keys: what remains after a compaction to the newest revision */
     int64_t db_bytes_in_use;
     int64_t latest_value_bytes; /* an upper bound of the values in `latest` */
     bool compacting;            /* kv_compact_step() has work */
@@ -118,12 +116,11 @@ MUST_CHECK err_t kv_store_open(const struct kv_store_options *o, char *report, s
 void kv_store_close(struct kv_store *s); /* all views must be released; NULL is fine */
 void kv_store_status(const struct kv_store *s, struct kv_store_status *out);
 void kv_store_check(const struct kv_store *s);
-/* The applied index that damaged tables still tell by the marker of any of them; 0: none can be
- * read. */
+/* The applied index of a corrupt database, from the first column family whose marker is readable; 0: none is. */
 uint64_t kv_store_last_applied(struct kv_backend *tables);
-/* The applied index a crash now would find: what the log may be trimmed by. */
+/* The applied index that would survive a crash now. The WAL may be trimmed up to it. */
 MUST_CHECK err_t kv_store_persisted_index(struct kv_store *s, uint64_t *index);
-/* Makes all committed runs durable in the tables (blocking; milliseconds). */
+/* Flushes all committed runs to SST files. Blocks for milliseconds. */
 MUST_CHECK err_t kv_store_flush(struct kv_store *s);
 
 /* --- writing ------------------------------------------------------------------------------------------- */
@@ -133,8 +130,7 @@ void kv_run_begin(struct kv_store *s);
  * run is visible and the run stays open: after ERR_NO_SPACE and ERR_BUSY the commit may be tried
  * again, after others the member stops. */
 MUST_CHECK err_t kv_run_commit(struct kv_store *s, uint64_t applied_index, uint64_t term, struct kv_view **view);
-/* While it is on, a commit that would have to wait until memory has become files gives ERR_BUSY; it
- * may be tried again. */
+/* While it is on, a commit that would stall for a memtable flush returns ERR_BUSY instead, and may be retried. */
 void kv_store_hurry(struct kv_store *s, bool on);
 
 /* One transaction inside a run = at most one new main revision, taken by the first change. */
@@ -199,7 +195,7 @@ struct kv_key_set {
 };
 MUST_CHECK err_t kv_run_lease_within(struct kv_store *s, int64_t lease, const struct kv_key_set *keys, bool *within);
 MUST_CHECK err_t kv_view_lease_within(struct kv_view *v, int64_t lease, const struct kv_key_set *keys, bool *within);
-/* At the beginning of a run: these leases will be asked for, and cost less together. No promise. */
+/* A hint at the start of a run: the keys of these leases will be needed, and are cheaper to read together. */
 void kv_run_end_leases(struct kv_store *s, const int64_t *leases, size_t count);
 
 /* Other replicated rows, in the same batch. */
@@ -211,29 +207,28 @@ int64_t kv_run_revision(const struct kv_store *s);
 int64_t kv_run_compact_rev(const struct kv_store *s);
 int64_t kv_run_db_bytes_in_use(const struct kv_store *s);
 uint64_t kv_run_chain(const struct kv_store *s); /* as kv_view_chain() */
-/* About so much memory its changes take until the commit. */
+/* An estimate of the memory that the run's changes take until the commit. */
 size_t kv_run_bytes(const struct kv_store *s);
 /* ERR_COMPACTED: rev <= compact rev. ERR_FUTURE_REV: rev > current. Else rev is the compact
  * revision from now on. */
 MUST_CHECK err_t kv_run_compact(struct kv_store *s, int64_t rev);
-/* The same for one that was already done before a restart: it leaves no hash, because the restart
- * forgot the hashes. */
+/* The same for a compaction that was already done before a restart. It records no hash, because hashes do not survive a
+ * restart. */
 MUST_CHECK err_t kv_run_compact_again(struct kv_store *s, int64_t rev);
 
-/* What a run has done to one key. */
+/* A run's changes to one key. */
 struct kv_key_change {
     struct bytes key;
     int64_t before, after; /* bytes of key and value; -1: there was, or is, no such key */
     uint32_t writes;       /* puts and deletes */
 };
-/* From the next run on `changed` hears of every key that a run has changed, when its commit is done, on the thread that does
- * it. NULL: nobody does. */
+/* From the next run on, `changed` is called for every key that a run has changed, after the commit and on the
+ * committing thread. NULL turns that off. */
 void kv_store_tell_changes(struct kv_store *s, void (*changed)(void *ctx, const struct kv_key_change *c), void *ctx);
 
-/* Removes a bounded amount (about `rows_max` rows examined); outside runs only. *done: nothing left
- * to remove up to the newest compact revision. A step makes a new newest view: let go of the one
- * before, or it keeps what was removed. Nothing is removed while an open view has a lower compact
- * revision; then steps do nothing and are not done. */
+/* Removes a bounded amount (about `rows_max` rows examined); outside runs only. *done: nothing is left to remove up to
+ * the newest compact revision. A step publishes a new view: release the previous one, or it pins the removed rows.
+ * While an open view has a lower compact revision, steps remove nothing and *done stays false. */
 MUST_CHECK err_t kv_compact_step(struct kv_store *s, size_t rows_max, bool *done);
 
 /* Outside runs only. Later runs write this format, and kv_convert_step() rewrites the rows that exist. The tables are in
@@ -248,11 +243,10 @@ MUST_CHECK err_t kv_convert_step(struct kv_store *s, bool *done);
 struct kv_view *kv_store_view(struct kv_store *s);
 struct kv_view *kv_view_ref(struct kv_view *v);
 void kv_view_unref(struct kv_view *v); /* NULL is fine; any thread */
-/* The same state for one who takes hours over it: what is compacted meanwhile is removed all the
- * same (and stays on the disk for as long as this view lives). For kv_rows alone, which ask for
- * nothing but what the tables held at that moment. */
+/* The same state for a long-running reader. It does not hold back compaction, although the removed rows stay on disk as
+ * long as this view lives. Only for readers that need nothing but the rows of its snapshot, such as kv_rows. */
 struct kv_view *kv_view_copy(struct kv_view *v);
-/* What readers share (kv_cache.h), as long as the store is open. */
+/* The readers' shared cache (kv_cache.h), valid as long as the store is open. */
 struct kv_cache *kv_view_cache(const struct kv_view *v);
 const struct kv_work *kv_view_work(const struct kv_view *v); /* of its store */
 /* These three describe the view's store as it is now. */
@@ -270,17 +264,17 @@ int64_t kv_view_revision(const struct kv_view *v);
 enum { KV_MARK_EVERY = 256 };
 int64_t kv_view_mark(const struct kv_view *v, uint64_t *chain);
 uint64_t kv_view_chain(const struct kv_view *v); /* at the view's own revision */
-/* A store that was loaded (kv_load.h) has a chain of its own from that revision on; 0: it covers
- * everything. Only equal ones can be compared. */
+/* A store that was loaded (kv_load.h) has its own chain from that revision on; 0: the chain covers all records. Only
+ * chains with the same start are comparable. */
 int64_t kv_view_chain_from(const struct kv_view *v);
 int64_t kv_view_compact_rev(const struct kv_view *v);
-/* What compactions up to here made useless is gone; -1: none was done. */
+/* The rows that compactions up to this revision made obsolete have been removed; -1: there was no compaction. */
 int64_t kv_view_removed_rev(const struct kv_view *v);
-/* Without what compaction has removed since: after the last write of a day there is no newer view. */
+/* Excludes what compaction has removed since the view was made, because an idle store gets no newer view. */
 int64_t kv_view_db_bytes(const struct kv_view *v);
 int64_t kv_view_db_bytes_in_use(const struct kv_view *v);
 
-/* Whether its newest version is known without a look into the tables. `arena` is for scratch. */
+/* Whether the key's newest version is cached. `arena` is for scratch memory. */
 bool kv_view_has_cached(struct kv_view *v, struct bytes key, struct arena *arena);
 /* Reads into the caches what a write of the key needs. Errors are left to that write. */
 void kv_view_prefetch_for_write(struct kv_view *v, struct bytes key);
@@ -321,11 +315,10 @@ void kv_values_deinit(struct kv_values *values);
 MUST_CHECK err_t kv_scan_open(struct kv_view *v, struct kv_range range, int64_t rev, bool values, struct kv_scan **out);
 /* The next pair, borrowed until the next call. ERR_NOT_FOUND: the end. */
 MUST_CHECK err_t kv_scan_next(struct kv_scan *s, struct kv_pair *out);
-/* For one who stops after the key `last`, which was the newest pair's, because he wants no more:
- * whether all keys up to there were among the pairs. A scan that ended says so by itself. */
+/* For a caller that stops early, after `last`, the key of the last pair returned: checks that the scan missed no key up
+ * to there. A scan that reaches its end checks that itself. */
 MUST_CHECK err_t kv_scan_check(struct kv_scan *s, struct bytes last);
-/* From now on a scan that has passed more than `rows` keys that are not alive gives ERR_TOO_LARGE;
- * 0: it never does. */
+/* From now on the scan returns ERR_TOO_LARGE once it has passed more than `rows` dead keys; 0: no limit. */
 void kv_scan_limit_dead(struct kv_scan *s, size_t rows);
 /* After that error: the last key that it has passed, borrowed until the scan goes on. */
 struct bytes kv_scan_passed(const struct kv_scan *s);
@@ -350,7 +343,7 @@ void kv_history_close(struct kv_history *h);
 struct kv_changes {
     struct kv_range range;
     int64_t from, to;
-    uint64_t records; /* it may cost as much as reading so many of history */
+    uint64_t records; /* the cost limit: as much as reading this many history records */
     void (*each)(void *ctx, const struct kv_change *c);
     void *ctx;
 };
@@ -362,9 +355,8 @@ MUST_CHECK err_t kv_view_changes(struct kv_view *v, const struct kv_changes *q);
 MUST_CHECK err_t kv_view_meta_scan(struct kv_view *v, enum kv_meta table, struct bytes prefix,
                                    bool (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx);
 
-/* Rows in order, as they are stored, for whoever copies a store: all of history (revision ->
- * record), or those of a meta table whose keys have a prefix, which is left out, as the table byte
- * is. Each holds a reference to the view. */
+/* Raw rows in key order, for copying a store: all of history (revision -> record), or the rows of a meta table with a
+ * key prefix. Keys are returned without the table byte and the prefix. Each iterator holds a reference to the view. */
 struct kv_rows;
 struct kv_rows *kv_rows_of_history(struct kv_view *v);
 struct kv_rows *kv_rows_of_meta(struct kv_view *v, enum kv_meta table, struct bytes prefix);

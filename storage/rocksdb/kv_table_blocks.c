@@ -11,7 +11,7 @@ struct span { /* a block with its trailer */
 };
 
 struct kv_table_blocks {
-    struct span *spans; /* ascending, one behind the other */
+    struct span *spans; /* ascending and contiguous */
     size_t count, cap;
     uint64_t end; /* where the footer begins */
 };
@@ -22,7 +22,7 @@ struct reader {
     struct disk *disk;
     struct disk_file *file;
     struct kv_table_blocks *blocks;
-    struct buf block, plain; /* read last; likewise, if it was compressed */
+    struct buf block, plain; /* the last block read, and its decompressed form */
 };
 
 static bool add(struct kv_table_blocks *b, struct kv_table_handle h)
@@ -83,7 +83,7 @@ static err_t add_listed(struct reader *r, struct span list)
     return err;
 }
 
-/* One may be a list: *list. */
+/* Adds the blocks that the metaindex names. One of them may be a list, which is returned in *list. */
 static err_t add_named(struct reader *r, struct span metaindex, struct span *list)
 {
     struct kv_table_handle named;
@@ -160,7 +160,7 @@ static err_t find_blocks(struct reader *r)
     if (err == OK)
         err = add_listed(r, b->spans[1]);
     last = b->count;
-    if (err == OK && covered(b) < b->end) /* those were pieces of the index */
+    if (err == OK && covered(b) < b->end) /* those were index partitions */
         for (size_t i = first; err == OK && i < last; i++)
             err = add_listed(r, b->spans[i]);
     return err != OK || covers_all(b) ? err : ERR_MALFORMED;
@@ -194,7 +194,7 @@ void kv_table_blocks_free(struct kv_table_blocks *b)
 
 /* --- reading ----------------------------------------------------------------------------------------------- */
 
-/* The first block that begins at `at` or behind it. */
+/* The first block that begins at or after `at`. */
 static size_t block_from(const struct kv_table_blocks *b, uint64_t at)
 {
     size_t low = 0, high = b->count;

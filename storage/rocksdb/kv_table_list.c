@@ -10,7 +10,7 @@ static bool take(struct bytes *in, uint64_t *out)
     return varint_read(in, VARINT_BYTES_MAX, out);
 }
 
-/* LZ4 behind the length of what comes out. */
+/* The uncompressed length as a varint, followed by the LZ4 data. */
 bool kv_table_unpacked_bytes(struct bytes packed, size_t *bytes)
 {
     uint64_t size;
@@ -29,7 +29,7 @@ bool kv_table_unpack(struct bytes packed, uint8_t *out)
            LZ4_decompress_safe((const char *)packed.data, (char *)out, (int)packed.len, (int)size) == (int)size;
 }
 
-/* Behind the last entry stand offsets of some of them, and how many. */
+/* The entries are followed by the offsets of the restart points, and their count. */
 bool kv_table_entries(struct bytes block, struct bytes *out)
 {
     uint32_t offsets;
@@ -106,7 +106,7 @@ bool kv_table_footer_decode(const uint8_t *in, struct kv_table_footer *out)
     return true;
 }
 
-/* Bytes it shares with the name before, others, length of the handle, the others, the handle. */
+/* Layout: bytes shared with the previous name, unshared length, handle length, unshared bytes, handle. */
 bool kv_table_take_named(struct bytes *in, struct bytes *name, struct kv_table_handle *out)
 {
     uint64_t shared, others, len;
@@ -125,8 +125,8 @@ bool kv_table_names_list(struct bytes name)
     return bytes_start_with(name, BYTES_LIT("partitionedfilter."));
 }
 
-/* Bytes its key shares with the one before, others, those, the handle; if it shares any, only how much
- * larger the block is than the last one, behind which it stands. */
+/* Layout: bytes shared with the previous key, unshared length, unshared bytes, handle. If any bytes are shared, the
+ * handle is only the size difference from the previous block, which this one follows. */
 bool kv_table_take_next(struct bytes *in, struct kv_table_key *key, struct kv_table_handle *block)
 {
     uint64_t shared, others, larger;

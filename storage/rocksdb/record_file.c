@@ -11,7 +11,7 @@
 #include "storage/rocksdb/kv_table_list.h"
 
 enum {
-    SEQUENCE_BYTES = 8, /* behind a row's key: its type, then its sequence number */
+    SEQUENCE_BYTES = 8, /* after a row's key: its type, then its sequence number */
     ROW_TYPE_PUT = 1,
     INDEX_TWO_LEVELS = 2,
 };

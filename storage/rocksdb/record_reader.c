@@ -8,7 +8,7 @@
 
 enum {
     ADMIT_ONE_IN = 8, /* of the blocks that are read again while the cache is full */
-    BLOCK_SHARE = 16, /* a larger part of the cache is too much for one block */
+    BLOCK_SHARE = 16, /* one block may take at most 1/16 of the cache */
 };
 
 struct record_block {

@@ -1,8 +1,9 @@
 /* record_reader -- reads single records of `history` straight from its SST files, and caches their blocks.
  *
- * A record never changes. So any file that holds it gives the right answer to a reader who knows that it exists, whatever
- * the snapshot, and even after RocksDB has replaced the file. That saves what a RocksDB lookup spends on memtables, versions
- * and sequence numbers: two thirds of its time (bench/kv_bench.c). A miss is no answer: the caller then asks RocksDB.
+ * A record never changes. So any file that holds it gives the right result to a reader that knows that it exists,
+ * whatever the snapshot, and even after RocksDB has replaced the file. That saves what a RocksDB lookup spends on
+ * memtables, versions and sequence numbers: two thirds of its time (bench/kv_bench.c). A miss proves nothing: the
+ * caller then asks RocksDB.
  *
  * Indexes may take half of the memory, and blocks the rest. A block is cached when it is read the second time, so one pass
  * over everything evicts nothing. Eviction is CLOCK (second chance). A full cache admits only some blocks, which keeps a

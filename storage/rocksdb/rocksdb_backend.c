@@ -1,8 +1,8 @@
-/* rocksdb_backend -- the tables of the key space on RocksDB.
+/* rocksdb_backend -- the store's backend on RocksDB.
  *
- * One column family per table, and `default`, which holds nothing but a flush counter. The own WAL
- * of RocksDB is off (the raft log is the log) and atomic_flush is on, so that what a crash keeps is
- * one prefix of the batches in all families together.
+ * There is one column family per table, plus `default`, which holds only a flush counter. RocksDB's own WAL is disabled
+ * (the Raft log replaces it) and atomic_flush is on, so a crash keeps the same prefix of the batches in all column
+ * families.
  *
  * Explicit flush. rocksdb_flush_cf() flushes one family alone even with atomic_flush, and
  * rocksdb_flush() only `default`: a crash afterwards would keep the applied index and lose the
@@ -14,12 +14,12 @@
  * Checkpoints. rocksdb_checkpoint_create() flushes every family together and links the files; where
  * a link is refused (EPERM, EMLINK, EXDEV) they are copied instead (kv_copy.h), with deletions off.
  *
- * RocksDB's error texts end here, in kv_fault.h. Of a full disk RocksDB recovers by itself. After
- * every other failure of a flush or a compaction it takes no more writes until it is opened again:
- * when files can be written again, a write says ERR_STOPPED.
+ * RocksDB's error texts are classified here, by kv_fault.h, and go no further. RocksDB recovers from a full disk by
+ * itself. After any other failure of a flush or a compaction it accepts no writes until it is reopened: once files can
+ * be written again, a write returns ERR_STOPPED.
  *
- * Reads without a snapshot are those of the writer, who cannot go on without an answer: they wait
- * until a fault of the disk is over or known to be damage. */
+ * Reads without a snapshot come from the writer, which cannot continue without a result. They retry until a disk fault
+ * has passed or is known to be corruption. */
 #include "storage/rocksdb/rocksdb_private.h"
 
 #include <dirent.h>
@@ -40,8 +40,8 @@
 enum {
     FILE_BYTES = 64 << 20,
     BACKGROUND_JOBS = 2,
-    OPENING_THREADS = 2,      /* an open reads 16 files at most; it would start 15 threads for none */
-    BYTES_PER_SYNC = 1 << 20, /* no burst of write-back beside the log's sync */
+    OPENING_THREADS = 2,      /* an open reads 16 files at most; the default starts 15 needless threads */
+    BYTES_PER_SYNC = 1 << 20, /* avoids write-back bursts that would delay the WAL's fsync */
     /* Under a small memory budget, malloc maps blocks of this size (main.c). With smaller ones a flush
      * would leave the heap full of holes, as large as the memtables were. */
     ARENA_BLOCK_BYTES = 256 << 10,
@@ -52,10 +52,9 @@ enum {
     FILE_BUFFER_BYTES = 128 << 10,
     JOIN_BYTES_MAX = 8 << 10, /* up to here one memcpy is cheaper than RocksDB's gathered put */
     READ_TIER_PERSISTED = 2,
-    /* RocksDB's own log (member/kv/LOG) says how it was opened and no more. It is the one file
-     * whose failed write RocksDB does not survive: the line after it trips an assertion in
-     * file/writable_file_writer.h (7.8.3), and a full disk brings both. What matters of it arrives
-     * as the status of an operation, see kv_rocksdb_take_error(). */
+    /* RocksDB's info log (member/kv/LOG) gets only its header. It is the only file whose failed write RocksDB does not
+     * survive: the next line trips an assertion in file/writable_file_writer.h (7.8.3), and a full disk causes both.
+     * Errors that matter arrive as the status of an operation; see kv_rocksdb_take_error(). */
     LOG_LEVEL_HEADER = 5,
     PROBE_BYTES = 4 << 10,
 };
@@ -97,16 +96,15 @@ static void note_damage(struct kv_backend *base)
     kv_faults_note_damage(&kv_rocksdb_self(base)->faults);
 }
 
-/* RocksDB counts every comparison of keys in thread-local storage, for nobody: a tenth of a put.
- * The level is the thread's, and threads come and go, so it is set where the work is. */
+/* By default RocksDB counts every key comparison in thread-local storage. The count is unused, and costs a tenth of a
+ * put. The level is per thread, and threads come and go, so it is set wherever the work is done. */
 void kv_rocksdb_count_nothing(void)
 {
     rocksdb_set_perf_level(rocksdb_disable);
 }
 
-/* Nothing here deletes ranges, and an iterator that looks for such deletions ends early and without
- * an error where the first block of a file is damaged, unless that file is the table's first
- * (7.8.3, mended in 8.5). */
+/* orlop uses no range deletions. An iterator that looks for them ends early and without an error if the first block of
+ * a file is corrupt, unless that file is the column family's first (7.8.3, fixed in 8.5). */
 rocksdb_readoptions_t *kv_rocksdb_read_options_new(void)
 {
     rocksdb_readoptions_t *o = rocksdb_readoptions_create();
@@ -216,7 +214,7 @@ static uint64_t flush_bytes_max(struct kv_backend *base)
 
 /* --- writing ------------------------------------------------------------------------------------------- */
 
-/* Whether a table file could be written now, as far as one can tell without a large one. */
+/* Whether an SST file could be written now, as far as a small probe file can tell. */
 static err_t try_file(struct rocksdb_backend *b)
 {
     static const uint8_t bytes[PROBE_BYTES];
@@ -237,7 +235,7 @@ static err_t try_file(struct rocksdb_backend *b)
     return err;
 }
 
-/* What a failed background job left behind is the status of every write after it. */
+/* The error of a failed background job becomes the status of every later write. */
 err_t kv_rocksdb_end_write(struct rocksdb_backend *b, const char *doing, char *text)
 {
     bool recovers = text != NULL && strstr(text, "No space left on device") != NULL;
@@ -366,12 +364,11 @@ static err_t get_persisted(struct kv_backend *base, enum kv_table t, struct byte
 
     if (kv_faults_look(&b->faults) == ERR_CORRUPT)
         return ERR_CORRUPT;
-    kv_rocksdb_tend_memory(b); /* upkeep asks every second */
+    kv_rocksdb_tend_memory(b); /* background maintenance calls this every second */
     return kv_rocksdb_get_with(b, b->persisted_options, (int)t, key, value);
 }
 
-/* There is one for every run, and the next one comes when the last one goes: what is around it is
- * used again. */
+/* Every run takes a snapshot, at about the time that the previous one is released, so the wrapper is reused. */
 static struct kv_snapshot *snapshot(struct kv_backend *base)
 {
     struct rocksdb_backend *b = kv_rocksdb_self(base);
@@ -411,7 +408,7 @@ static void backend_close(struct kv_backend *base)
     struct rocksdb_backend *b = kv_rocksdb_self(base);
     err_t err = kv_rocksdb_flush_end(b);
 
-    (void)err; /* nobody is left who would want to know */
+    (void)err; /* there is no caller left to report it to */
     read_ahead_free(b->read_ahead);
     /* RocksDB asserts that no handle outlives the database. */
     for (int f = 0; f < FAMILY_COUNT; f++)
@@ -490,10 +487,10 @@ static size_t arena_block_bytes(size_t write_buffer_bytes)
     return min_size(ARENA_BLOCK_BYTES, write_buffer_bytes / ARENA_BLOCKS_MIN);
 }
 
-/* Options that have no C function; who refuses them is slower.
- *   hint    A new row is looked for from the place of the last one on, which in history is the one
- *           before it. Without an own place for the marker, whose key is empty, the two would take
- *           turns, and each insert begin anew.
+/* Options that have no function in the C API. If RocksDB rejects them, it is only slower.
+ *   hint    An insert searches from the position of the previous one, which in history is its predecessor. The
+ *           marker, whose key is empty, needs its own hint: otherwise the two would alternate, and each insert
+ *           would search from the start.
  *   allow   RocksDB would preallocate 70 MB for each file that a compaction writes, however small.
  *   avoid   kv_backend.h: close_as_is */
 static rocksdb_options_t *options_by_name(bool close_as_is)
@@ -550,8 +547,8 @@ static rocksdb_options_t *make_options(const struct rocksdb_backend *b, const st
     return o;
 }
 
-/* The copies of a checkpoint are named from inside the tables' directory, and errors are to name
- * files for everybody. */
+/* The copies for a checkpoint are addressed from inside the database directory, and errors must name files
+ * independently of the working directory. */
 static char *absolute_path(const char *path)
 {
     char here[DIR_PATH_MAX], out[2 * DIR_PATH_MAX];
@@ -595,10 +592,9 @@ static bool is_wal_name(const char *name)
     return digits > 0 && strcmp(name + digits, ".log") == 0;
 }
 
-/* RocksDB makes a file for its WAL at every open, though nothing is ever written to it, and removes
- * it after the next flush: a member that is killed again and again before it flushes would leave
- * one each time. An empty one holds nothing that the open could need; one with bytes in it is
- * RocksDB's to judge. What cannot be removed does no harm. */
+/* RocksDB creates a WAL file at every open, although nothing is written to it, and removes it after the next flush. A
+ * member that is repeatedly killed before it flushes would leave one each time. An empty file holds nothing that the
+ * open needs, and any other is left to RocksDB. A failed removal does no harm. */
 static void remove_empty_wals(const char *path)
 {
     DIR *dir = opendir(path);
@@ -614,8 +610,8 @@ static void remove_empty_wals(const char *path)
     closedir(dir);
 }
 
-/* Of the tables' files. *headless: RocksDB would take tables without the file that leads to them for
- * none, and remove them. */
+/* The total size of the SST files. *headless: there are SST files but no CURRENT file, so RocksDB would see an empty
+ * database and delete them. */
 static uint64_t stored_bytes(const char *path, bool *headless)
 {
     DIR *dir = opendir(path);

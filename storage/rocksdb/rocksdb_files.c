@@ -1,4 +1,4 @@
-/* What is done to the files as a whole: flush, checkpoints, verification. */
+/* Operations on the database's files as a whole: flush, checkpoints, verification. */
 #include "storage/rocksdb/rocksdb_private.h"
 
 #include <stdio.h>
@@ -12,7 +12,7 @@
 
 enum {
     FLUSH_TRIES = 5,
-    FLUSH_PAUSE_NS = 10 * 1000 * 1000, /* the first; then twice as long each */
+    FLUSH_PAUSE_NS = 10 * 1000 * 1000, /* the first pause; it doubles each time */
 };
 
 static const struct bytes flush_key = {(const uint8_t *)"flush", 5};
@@ -35,7 +35,7 @@ static err_t write_flush_count(struct rocksdb_backend *b, uint8_t count[8])
     return kv_rocksdb_end_write(b, "flush", text);
 }
 
-/* ERR_NOT_FOUND: RocksDB did nothing and said nothing. */
+/* ERR_NOT_FOUND: RocksDB skipped the flush without an error. */
 static err_t flush_once(struct rocksdb_backend *b)
 {
     struct buf persisted = {0};
@@ -52,9 +52,8 @@ static err_t flush_once(struct rocksdb_backend *b)
     return err;
 }
 
-/* For some tens of milliseconds after it recovered from a full disk, RocksDB skips manual
- * compactions without a word (seen with 7.8.3 on a full tmpfs). If that lasts, it is still the disk
- * that is to be blamed, and the caller tries again later. */
+/* For some tens of milliseconds after it has recovered from a full disk, RocksDB silently skips manual compactions
+ * (seen with 7.8.3 on a full tmpfs). If that persists, it is reported as a full disk, and the caller retries later. */
 err_t kv_rocksdb_flush(struct kv_backend *base)
 {
     struct rocksdb_backend *b = kv_rocksdb_self(base);
@@ -71,7 +70,7 @@ err_t kv_rocksdb_flush(struct kv_backend *base)
     return err == ERR_NOT_FOUND ? ERR_NO_SPACE : err;
 }
 
-/* --- beside the writer ---------------------------------------------------------------------------------- */
+/* --- background flush ----------------------------------------------------------------------------------- */
 
 static void *flush_aside(void *ctx)
 {
@@ -93,8 +92,7 @@ err_t kv_rocksdb_flush_end(struct rocksdb_backend *b)
     return b->flusher.err;
 }
 
-/* A flush takes a tenth of a second, on a busy machine a whole one, and the writer has clients who
- * wait. */
+/* A flush takes a tenth of a second, or a whole second on a busy machine, and clients are waiting for the writer. */
 err_t kv_rocksdb_flush_soon(struct kv_backend *base)
 {
     struct rocksdb_backend *b = kv_rocksdb_self(base);
@@ -123,7 +121,7 @@ err_t kv_rocksdb_load_flush_count(struct rocksdb_backend *b)
 
 /* --- checkpoints --------------------------------------------------------------------------------------- */
 
-/* "<directory of the tables' directory>/<name>". */
+/* "<parent of the database directory>/<name>". */
 static err_t sibling_path(const struct rocksdb_backend *b, const char *name, char out[DIR_PATH_MAX])
 {
     const char *slash = strrchr(b->path, '/');
@@ -138,7 +136,7 @@ bool kv_rocksdb_link_refused(const char *text)
            strstr(text, "cross-device link") != NULL || strstr(text, "Not implemented") != NULL;
 }
 
-/* *refused: this file system has no link for us, and it is not an error. */
+/* *refused: the file system does not allow the hard links, which is not an error. */
 static err_t link_checkpoint(struct rocksdb_backend *b, const char *path, bool *refused)
 {
     char *text = NULL;
@@ -156,7 +154,7 @@ static err_t link_checkpoint(struct rocksdb_backend *b, const char *path, bool *
     return OK;
 }
 
-/* RocksDB 9 has taken a parameter away, which it never needed. */
+/* RocksDB 9 removed the `force` parameter, which was never needed. */
 typedef void enable_with_force(rocksdb_t *db, unsigned char force, char **text);
 typedef void enable_without(rocksdb_t *db, char **text);
 
@@ -221,7 +219,7 @@ err_t kv_rocksdb_compact_tables(struct kv_backend *base, enum kv_table t, struct
     return compact_family(kv_rocksdb_self(base), (int)t, lower, upper);
 }
 
-/* Reading every row checks the blocks that hold them. */
+/* Reading every row verifies the data blocks. */
 static err_t verify_rows(struct rocksdb_backend *b, int family, char *report, size_t report_size)
 {
     struct kv_iter *i = kv_rocksdb_family_iter(b, NULL, family, (struct bytes){0}, (struct bytes){0}, false);
@@ -242,7 +240,7 @@ static err_t verify_rows(struct rocksdb_backend *b, int family, char *report, si
     return err;
 }
 
-/* The others are read here: without a filter, for one, RocksDB goes on. */
+/* Verifies the other blocks. RocksDB would carry on without a corrupt filter, for example. */
 static err_t verify_files(struct rocksdb_backend *b, char *report, size_t report_size)
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(b->db);

@@ -1,10 +1,9 @@
-/* Iterators. One of the writer's, without a snapshot, repeats a step until a fault of the disk is
- * over. */
+/* Iterators. The writer's iterators, which have no snapshot, retry a step until a disk fault has passed. */
 #include "storage/rocksdb/rocksdb_private.h"
 
 #include "base/mem.h"
 
-enum { COUNT_READS = rocksdb_enable_count /* or kv_blocks_of_thread() stands still */ };
+enum { COUNT_READS = rocksdb_enable_count /* otherwise kv_blocks_of_thread() does not advance */ };
 enum { READ_AHEAD_BYTES = 64 << 10 }; /* of a long pass, for each file that it reads: one pread() for many blocks */
 
 struct kv_iter {
@@ -12,13 +11,13 @@ struct kv_iter {
     struct rocksdb_backend *backend;
     rocksdb_readoptions_t *read_options;
     uint8_t *bounds;              /* lower, then upper: RocksDB borrows both */
-    const void *thread;           /* that made it, */
-    struct kv_block_count before; /* and what it had read before */
+    const void *thread;           /* that created it, */
+    struct kv_block_count before; /* and that thread's counters at the time */
     uint64_t nexts_before;
     uint64_t moves, seeks;
     bool fills_cache;
     int family;
-    /* The writer's: the last step, to do it again after a fault */
+    /* For the writer's iterators: the last step, to retry it after a fault. */
     bool patient;
     enum step { STEP_SEEK, STEP_SEEK_LAST, STEP_SEEK_BEFORE, STEP_NEXT, STEP_PREV } step;
     struct buf from;
@@ -200,7 +199,7 @@ bool kv_rocksdb_iter_read_files(const struct kv_iter *i)
     return i->thread != this_thread() || i->before.read != kv_blocks_of_thread().read;
 }
 
-/* What it has cost, for the size of the cache and for rocksdb_merge.c. */
+/* Records the iterator's cost, for sizing the cache and for rocksdb_merge.c. */
 static void note_use(const struct kv_iter *i, struct kv_block_count now)
 {
     const uint64_t steps = now.steps - i->before.steps, wanted = nexts - i->nexts_before;

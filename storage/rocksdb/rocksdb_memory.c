@@ -8,15 +8,15 @@
 
 enum {
     CACHE_BYTES_MIN = 4 << 20,
-    LARGE = 48,              /* times the cache: indexes and filters of smaller tables take a quarter of it */
-    READS_PER_SECOND = 2000, /* a fiftieth of a processor; up to here it is not worth more memory */
+    LARGE = 48,              /* times the cache: in a smaller database, indexes and filters fit into 1/4 of it */
+    READS_PER_SECOND = 2000, /* 2% of a core; up to this rate more memory is not worthwhile */
     IDLE_S = 30,
     GETS_PER_SAMPLE = 32, /* counting makes a get slower */
     COUNT_READS = rocksdb_enable_count,
     BUFFER_BYTES_MIN = 4 << 20,
     BUSY_BYTES_PER_MS = 8 << 10,
-    BUSY_S = 2,                      /* a short burst needs no more, and would keep it */
-    READ_AHEAD_BYTES_MIN = 16 << 20, /* less has come in after a thousand gets */
+    BUSY_S = 2,                      /* a short burst does not need larger buffers, and would keep them */
+    READ_AHEAD_BYTES_MIN = 16 << 20, /* a smaller database is cached after a thousand gets */
 };
 
 /* --- blocks -------------------------------------------------------------------------------------------- */
@@ -148,7 +148,7 @@ size_t kv_buffers_judge(struct kv_buffers *w, uint64_t now_ms)
     return now_ms - w->busy_ms > IDLE_S * 1000 ? min_size(BUFFER_BYTES_MIN, w->bytes_max) : w->bytes;
 }
 
-/* A refusal leaves them as they are. */
+/* If RocksDB rejects the change, the size stays as it is. */
 static void resize_buffers(struct rocksdb_backend *b, size_t bytes)
 {
     static const int large[] = {KV_LATEST, KV_HISTORY, KV_KEY_HISTORY};
@@ -182,7 +182,7 @@ void kv_rocksdb_tend_memory(struct rocksdb_backend *b)
         kv_blocks_tend(&b->blocks, kv_rocksdb_index_bytes(&b->base), now);
 }
 
-/* --- the kernel's cache -------------------------------------------------------------------------------- */
+/* --- the page cache ------------------------------------------------------------------------------------ */
 
 /* Returns the bytes of the table's files. */
 static uint64_t append_paths(const struct rocksdb_backend *b, const rocksdb_livefiles_t *files, enum kv_table t,
@@ -200,7 +200,8 @@ static uint64_t append_paths(const struct rocksdb_backend *b, const rocksdb_live
     return bytes;
 }
 
-/* Gets and puts read `latest` in no order. History is read so only where it alone holds the values, which shows in its size. */
+/* Gets and puts read `latest` at random. `history` is read that way only if it alone holds the values, which shows in
+ * its size. */
 void kv_rocksdb_read_ahead(struct rocksdb_backend *b, uint64_t bytes_max)
 {
     enum { HISTORY_PER_LATEST_MIN = 4 };

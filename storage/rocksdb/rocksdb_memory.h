@@ -1,18 +1,18 @@
-/* rocksdb_memory -- RocksDB's memory is as large as it is worth.
+/* rocksdb_memory -- sizes RocksDB's memory to the workload.
  *
- * Indexes and filters of the files. In memory as a whole they cost the least time and some three
- * bytes per key. So the files of tables that are large when they are opened, or become so while they
- * are filled, have theirs in pieces, which are cached blocks like all others. What the tables of a
- * smaller store take, and of one that grows large before its next start, the cache gives up.
+ * Indexes and filters. They are fastest when held in memory as a whole, at about three bytes per key. A database that
+ * is large when it is opened, or becomes large during a bulk load, has partitioned indexes and filters instead, which
+ * are cached like other blocks. In a smaller database, or one that grows large before its next start, their memory is
+ * deducted from the block cache.
  *
- * Cached blocks. One that has to be read again costs some ten microseconds, most of them for
- * decompression: its file is in the system's memory. So the cache begins small, doubles while many
- * are read, and is halved when so few are asked for that it could do without.
+ * Block cache. A miss costs about ten microseconds, mostly for decompression, because the file is in the page cache. So
+ * the cache starts small, doubles while there are many misses, and is halved when there are so few lookups that it is
+ * not needed.
  *
- * Write buffers. Small ones are written out more often, into more and smaller files, which costs
- * more merging. With few writes that is little: only who goes on writing much gets large ones.
+ * Write buffers. Small ones are flushed more often, into more and smaller files, which causes more compaction. At a low
+ * write rate that costs little, so they grow only under sustained writes.
  *
- * Nothing here looks at a clock but what begins with kv_rocksdb_. */
+ * The kv_blocks_* and kv_buffers_* functions here take the time as an argument. */
 #ifndef ORLOP_STORAGE_ROCKSDB_MEMORY_H
 #define ORLOP_STORAGE_ROCKSDB_MEMORY_H
 
@@ -22,37 +22,37 @@
 
 #include "storage/kv/kv_backend.h"
 
-/* The cache of blocks of table files. Any thread, but for kv_blocks_tend(): one at a time. */
+/* The block cache. Any thread may use it, but calls of kv_blocks_tend() must not overlap. */
 struct kv_blocks {
     struct rocksdb_cache_t *cache;
-    size_t share;                 /* of all memory; for indexes outside of the cache, too */
+    size_t share;                 /* of the memory budget; includes indexes outside the cache */
     size_t bytes, bytes_max;      /* under the lock */
-    _Atomic uint64_t read, asked; /* blocks since since_ms, idle_since_ms */
+    _Atomic uint64_t read, asked; /* misses since since_ms; lookups since idle_since_ms */
     uint64_t since_ms, idle_since_ms;
     pthread_mutex_t lock;
 };
 
-struct kv_buffers { /* each table's */
+struct kv_buffers { /* the write buffers of each column family */
     size_t bytes, bytes_max;
     _Atomic uint64_t written; /* since since_ms */
     uint64_t since_ms;
-    uint64_t busy_ms, calm_ms; /* when much and when little was written last */
+    uint64_t busy_ms, calm_ms; /* when the write rate was last high, and last low */
 };
 
 void kv_blocks_init(struct kv_blocks *c, size_t bytes_max, uint64_t now_ms);
 void kv_blocks_deinit(struct kv_blocks *c);
-/* True: so many were read that kv_blocks_judge() should see whether that was quick. */
+/* True: there were so many misses that kv_blocks_judge() should check their rate. */
 bool kv_blocks_add(struct kv_blocks *c, uint64_t read, uint64_t asked);
 void kv_blocks_judge(struct kv_blocks *c, uint64_t now_ms);
 bool kv_blocks_are_due(const struct kv_blocks *c, uint64_t now_ms);
-/* `index_bytes`: of indexes and filters that are not among the cached blocks. */
+/* `index_bytes`: the size of the indexes and filters outside the block cache. */
 void kv_blocks_tend(struct kv_blocks *c, uint64_t index_bytes, uint64_t now_ms);
-/* Whether files of tables of this size have their indexes and filters there. */
+/* Whether a database of this size keeps its indexes and filters in the block cache. */
 bool kv_blocks_hold_indexes(const struct kv_blocks *c, uint64_t table_bytes);
 void kv_buffers_init(struct kv_buffers *w, size_t bytes_max, uint64_t now_ms);
-size_t kv_buffers_judge(struct kv_buffers *w, uint64_t now_ms); /* how large they should be */
+size_t kv_buffers_judge(struct kv_buffers *w, uint64_t now_ms); /* returns the size that they should have */
 
-/* Of indexes and filters that are not among the cached blocks. */
+/* The size of the indexes and filters outside the block cache. */
 uint64_t kv_rocksdb_index_bytes(struct kv_backend *b);
 
 #endif

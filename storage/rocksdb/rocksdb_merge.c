@@ -1,11 +1,12 @@
-/* Merges that RocksDB would not make by itself: it merges by what is written, and nothing may be written for long.
+/* Compactions that RocksDB would not start by itself: it schedules them by write volume, and writes may stop for long.
  *
- * For space. A deleted row takes its space until its file meets the one with the deletion. Two estimates find such garbage: the
- * number of deletions times the mean row size, and for the tables that hold values, whose rows differ widely in size, the
- * uncompressed bytes in the SST files minus the bytes that the store still has.
+ * For space. A deleted row takes space until its file is compacted with the file that has the tombstone. Two estimates
+ * find such garbage: the number of deletions times the mean row size, and for the column families that hold values,
+ * whose rows differ widely in size, the uncompressed bytes in the SST files minus the bytes that the store still has.
  *
- * For lists. They step over every older row of a key that is in memory or in a young file: after many writes to few keys that is
- * most of their time. The table is merged when these steps have cost about twice as much as that does. */
+ * For lists. A list steps over every older row of a key that is in a memtable or a recent file. After many writes to
+ * few keys that takes most of its time. The column family is compacted when these steps have cost about twice as much
+ * as the compaction would. */
 #include "storage/rocksdb/rocksdb_private.h"
 
 #include <stdlib.h>
@@ -14,14 +15,15 @@
 #include "storage/kv/kv_row.h"
 
 enum {
-    /* Of deleted rows in a table, from which on it is written anew: a part of its bytes, and so many at least. */
+    /* A column family is compacted when deleted rows reach both this fraction of its bytes and this minimum. */
     GARBAGE_PART = 4,
     GARBAGE_BYTES_MIN = 64 << 20,
     /* The same for measured garbage. */
     MEASURED_BYTES_MIN = 16 << 20,
     ROW_OVERHEAD_BYTES = 24, /* at most, of a row in an SST file over its record in history */
     PAUSE_CALLS_MAX = 256,   /* garbage that a snapshot pins cannot be freed yet */
-    /* A step takes 0.3 us; merging 1.5 us for a row and 10 ns for a byte, and the flush before it some 30 ms. */
+    /* A step takes 0.3 us. A compaction takes 1.5 us per row and 10 ns per byte, and the flush before it about 30
+     * ms. */
     STALE_STEPS_PER_ROW = 10,
     BYTES_PER_STALE_STEP = 16,
     STALE_STEPS_MIN = 200000,
@@ -29,8 +31,8 @@ enum {
 
 struct family_rows {
     uint64_t bytes;
-    uint64_t rows, row_bytes; /* of the last level, where RocksDB has looked since it was opened */
-    uint64_t deletions;       /* above it: each keeps a row there from going */
+    uint64_t rows, row_bytes; /* of the last level, in files that RocksDB has read since the open */
+    uint64_t deletions;       /* in higher levels: each stands for a dead row in the last level */
     int last_level;
 };
 
@@ -122,7 +124,8 @@ static bool slows_lists(const struct rocksdb_backend *b)
                                                     of_latest(b, "rocksdb.live-sst-files-size") / BYTES_PER_STALE_STEP;
 }
 
-/* RocksDB chooses the time. But it takes no suggestion for a table of young files alone, which is a small one. */
+/* RocksDB chooses the time. But it ignores the suggestion if all files are in level 0; such a column family is
+ * small. */
 static void merge(struct rocksdb_backend *b, enum kv_table t, const struct family_rows *r)
 {
     char *text = NULL;
@@ -131,7 +134,7 @@ static void merge(struct rocksdb_backend *b, enum kv_table t, const struct famil
         rocksdb_compact_range_cf_opt(b->db, b->families[t], b->compact_options, NULL, 0, NULL, 0);
     else
         rocksdb_suggest_compact_range_cf(b->db, b->families[t], NULL, 0, NULL, 0, &text);
-    rocksdb_free(text); /* what fails while merging is the next write's error */
+    rocksdb_free(text); /* a failed compaction becomes the error of the next write */
 }
 
 void kv_rocksdb_merge(struct rocksdb_backend *b)

@@ -1,5 +1,5 @@
-/* Creating a store takes RocksDB longer than opening one that is there: it makes one family after the other, and checks a
- * file of all options each time. */
+/* RocksDB takes longer to create a store than to open an existing one: it creates the column families one by one, and
+ * verifies an options file each time. */
 #include <errno.h>
 #include <sys/stat.h>
 
@@ -18,7 +18,7 @@ static const char manifest[] =
     "\010\235\234`,\000\001\001\032leveldb.BytewiseComparator\002\004\003\014\004\000\310\001\004\311\001\004meta";
 static const struct bytes current = BYTES_LIT("MANIFEST-000005\n");
 
-/* CURRENT comes last, and only when what it names is durable. */
+/* CURRENT is written last, once the manifest that it names is durable. */
 static err_t write_files(struct disk *d)
 {
     err_t err = dir_file_write(d, "MANIFEST-000005", bytes_of(manifest, sizeof manifest - 1));

@@ -1,10 +1,9 @@
-/* rocksdb_private -- open tables, shared by the files that are RocksDB's backend and by nobody
- * else.
+/* rocksdb_private -- the open database, shared only by the files of the RocksDB backend.
  *
  *   rocksdb_backend  open, close, batches, single rows     rocksdb_files   flush, checkpoints, verification
- *   rocksdb_iter     iterators                             rocksdb_tables  the form of table files, and filling them
- *   rocksdb_memory   how large cache and write buffers are rocksdb_new     an empty store
- *   rocksdb_merge    merges for space, and for lists          rocksdb_records single records of history
+ *   rocksdb_iter     iterators                             rocksdb_tables  SST file options, and bulk loading
+ *   rocksdb_memory   sizes of cache and write buffers      rocksdb_new     an empty store
+ *   rocksdb_merge    compactions for space, and for lists  rocksdb_records single records of history
  *
  * RocksDB's own functions are called rocksdb_*; ours kv_rocksdb_*. */
 #ifndef ORLOP_STORAGE_ROCKSDB_PRIVATE_H
@@ -26,10 +25,10 @@ enum {
 };
 extern const char *const kv_rocksdb_families[FAMILY_COUNT];
 
-struct kv_block_count { /* by a thread, since it began */
+struct kv_block_count { /* a thread's counters, since it started */
     uint64_t read, found;
     uint64_t read_bytes;
-    uint64_t steps; /* from a row to the next, also over those that no iterator shows */
+    uint64_t steps; /* from one row to the next, including rows that iterators hide */
 };
 
 struct rocksdb_backend {
@@ -42,35 +41,35 @@ struct rocksdb_backend {
     rocksdb_compactoptions_t *compact_options;
     pthread_mutex_t flush_lock; /* one explicit flush at a time; guards flush_count */
     uint64_t flush_count;
-    struct { /* kv_rocksdb_flush_soon(); of the writer's thread, but for `done` and `err` before it */
+    struct { /* kv_rocksdb_flush_soon(); the writer's thread only, except `done` and, before that, `err` */
         pthread_t thread;
         bool started;
         _Atomic bool done;
         err_t err;
     } flusher;
-    /* of readers of `latest`, over older and deleted rows, since it was merged for that */
+    /* steps of readers of `latest` over old and deleted rows, since the last compaction for that reason */
     _Atomic uint64_t stale_steps;
-    struct {                     /* kv_rocksdb_tidy(); of the writer's thread, but for `tables` */
+    struct {                     /* kv_rocksdb_tidy(); the writer's thread only, except `tables` */
         uint64_t needed_bytes;   /* the sum of its two arguments at the last call */
         bool clean;              /* the last measurement found no garbage, and nothing was removed since */
         unsigned pause, waited;  /* calls between two measurements */
-        _Atomic unsigned tables; /* bit set of those to merge after the next flush */
+        _Atomic unsigned tables; /* bit set of the column families to compact after the next flush */
     } garbage;
     struct {
         struct record_reader *reader;
         pthread_mutex_t listing;
         uint64_t version;          /* of the files that the reader knows; under `listing` */
-        _Atomic uint64_t asked_ms; /* for that version */
+        _Atomic uint64_t asked_ms; /* when that version was last checked */
         uint64_t aged_ms;          /* of the writer's thread */
     } records;
     size_t file_bytes;
-    bool large; /* indexes and filters of new files are cached blocks */
+    bool large; /* new files keep their indexes and filters in the block cache */
     struct kv_blocks blocks;
     struct kv_buffers buffers;
     struct read_ahead *read_ahead;                /* or NULL */
-    _Atomic(struct kv_snapshot *) spare_snapshot; /* released */
-    /* Once something is damaged, whoever read it, writes and get_persisted answer ERR_CORRUPT: the
-     * member does one or the other every second and notices, so that no reader has to know how. */
+    _Atomic(struct kv_snapshot *) spare_snapshot; /* a released one, kept for reuse */
+    /* Once any reader has found corruption, writes and get_persisted return ERR_CORRUPT. The member calls one of them
+     * every second and so notices, and readers need no way to report it. */
     struct kv_faults faults;
 };
 
@@ -91,13 +90,13 @@ rocksdb_readoptions_t *kv_rocksdb_read_options_new(void);
 MUST_CHECK err_t kv_rocksdb_end_write(struct rocksdb_backend *b, const char *doing, char *text);
 MUST_CHECK err_t kv_rocksdb_get_with(struct rocksdb_backend *b, const rocksdb_readoptions_t *options, int family,
                                      struct bytes key, struct buf *value);
-uint64_t kv_rocksdb_sum(struct rocksdb_backend *b, const char *property); /* of all tables */
+uint64_t kv_rocksdb_sum(struct rocksdb_backend *b, const char *property); /* over all column families */
 
 /* rocksdb_memory.c */
 struct kv_block_count kv_blocks_of_thread(void);
-/* What this thread has asked for between the two, while it counted; `times`: it stands for so many. */
+/* Records this thread's block lookups between `before` and `now`. `times`: the sampling factor. */
 void kv_blocks_note(struct kv_blocks *c, struct kv_block_count before, struct kv_block_count now, unsigned times);
-/* Around a get. Only some are counted: false, and there is no end to be told. */
+/* Call these around a get. Gets are sampled: false means that this one is not, so skip kv_blocks_end_get(). */
 bool kv_blocks_begin_get(struct kv_block_count *before);
 void kv_blocks_end_get(struct kv_blocks *c, struct kv_block_count before);
 void kv_rocksdb_tend_memory(struct rocksdb_backend *b); /* about once a second */
@@ -129,15 +128,15 @@ MUST_CHECK err_t kv_rocksdb_iter_error(const struct kv_iter *i);
 bool kv_rocksdb_iter_read_files(const struct kv_iter *i);
 void kv_rocksdb_iter_free(struct kv_iter *i);
 
-/* Where no store is, makes an empty one, if it can: else RocksDB tries, and says why not. */
+/* Creates an empty store if there is none. If that fails, RocksDB's open tries it and reports the error. */
 void kv_rocksdb_begin(const char *path);
 
-/* rocksdb_files.c. link_refused: this file system has no link for us, and it is not an error */
+/* rocksdb_files.c. link_refused: the file system does not allow the hard link, which is not an error. */
 bool kv_rocksdb_link_refused(const char *text);
 MUST_CHECK err_t kv_rocksdb_load_flush_count(struct rocksdb_backend *b);
 MUST_CHECK err_t kv_rocksdb_flush(struct kv_backend *base);
 MUST_CHECK err_t kv_rocksdb_flush_soon(struct kv_backend *base);
-/* Waits for one that is under way. */
+/* Waits for a flush in progress. */
 MUST_CHECK err_t kv_rocksdb_flush_end(struct rocksdb_backend *b);
 MUST_CHECK err_t kv_rocksdb_compact_tables(struct kv_backend *base, enum kv_table t, struct bytes lower,
                                            struct bytes upper);
@@ -145,7 +144,7 @@ MUST_CHECK err_t kv_rocksdb_verify(struct kv_backend *base, char *report, size_t
 MUST_CHECK err_t kv_rocksdb_checkpoint(struct kv_backend *base, const char *name, bool copy);
 
 /* rocksdb_merge.c */
-void kv_rocksdb_merge(struct rocksdb_backend *b); /* what is worth it, after a flush; may take a second */
+void kv_rocksdb_merge(struct rocksdb_backend *b); /* compacts where worthwhile, after a flush; may take a second */
 MUST_CHECK err_t kv_rocksdb_tidy(struct kv_backend *base, uint64_t history_bytes, uint64_t latest_value_bytes);
 
 /* rocksdb_tables.c */

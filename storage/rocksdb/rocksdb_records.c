@@ -58,7 +58,8 @@ static void list_files(struct rocksdb_backend *b)
     arena_deinit(&arena);
 }
 
-/* True: the files had changed. Most misses are records in a memtable, so it asks once in a tick of the clock. */
+/* True: the list of files has changed. Most misses are records in a memtable, so it checks at most once per clock
+ * tick. */
 static bool refresh_files(struct rocksdb_backend *b, uint64_t now_ms)
 {
     uint64_t version = 0;

@@ -1,4 +1,4 @@
-/* The form of table files, and filling a table with files that are written beside it. */
+/* The options of SST files, and bulk loading by ingesting external files. */
 #include "storage/rocksdb/rocksdb_private.h"
 
 #include <unistd.h>
@@ -7,34 +7,34 @@
 #include "storage/rocksdb/kv_table_file.h"
 
 enum {
-    BLOCK_BYTES = 16 << 10, /* an index, which lies in memory, four times smaller than with 4 KiB */
+    BLOCK_BYTES = 16 << 10, /* the in-memory index is a quarter of the size that 4 KiB gives */
     /* A list reads one block of history for each reference, because neighbouring keys have distant revisions. A block ends
      * before the record that would overfill it, so a value of 4 KiB or more is read and decompressed alone. */
     HISTORY_BLOCK_BYTES = 8 << 10,
     HISTORY_BLOCK_UNUSED_PERCENT_MAX = 75,
     BLOOM_BITS = 10,
     RESTART_INTERVAL = 4, /* in blocks of latest: less to decode per lookup */
-    /* An index is three times smaller than with 1; what a get then takes longer there, it saves by
-     * hashes in the blocks. */
+    /* The index is a third of the size that 1 gives. The hash index in the data blocks makes up for the slower
+     * search. */
     INDEX_RESTART_INTERVAL = 4,
     BINARY_AND_HASH = rocksdb_block_based_table_data_block_index_type_binary_search_and_hash,
     INDEX_IN_PIECES = rocksdb_block_based_table_index_type_two_level_index_search,
-    /* What a flush writes, before it is merged with the rest of the table */
+    /* The number of level-0 files that triggers a compaction. */
     YOUNG_FILES = 8,
     YOUNG_FILES_OF_HISTORY = 16,
-    /* Writes stop at so many, and slow down at two thirds of that. */
+    /* Writes stop at this many level-0 files, and slow down at two thirds of that. */
     YOUNG_FILES_STOP_MIN = 15,
     YOUNG_FILES_STOP_MAX = 60,
     CHECKSUM_XXH3 = 4,
-    /* A table that is filled: LZ4 costs as much as the rest of it, and is left out where it saves
-     * nothing, but for a small file now and then that asks again. */
+    /* In a bulk load, LZ4 costs as much as everything else. It is skipped where it saves nothing, except for an
+     * occasional small file that tests it again. */
     ASKING_BYTES = 4 << 20,
     PLAIN_FILES = 8,
 };
-/* From here on a member with the usual memory has them in pieces, too. */
+/* From this size on, a member with the usual memory budget uses partitioned indexes and filters too. */
 static const uint64_t large_fill_bytes = 3ull << 30;
 
-/* Of the write buffer; 4 MiB hold some 10,000 rows, so about 30 bits for each. Saves a search of
+/* As a fraction of the write buffer. 4 MiB hold about 10,000 rows, which gives about 30 bits per row. Saves a search of
  * the skip list. */
 #define MEMTABLE_BLOOM_RATIO 0.01
 
@@ -52,7 +52,7 @@ void kv_rocksdb_set_table_options(rocksdb_options_t *o, int family, rocksdb_cach
     if (large) {
         rocksdb_block_based_options_set_index_type(t, INDEX_IN_PIECES);
         rocksdb_block_based_options_set_partition_filters(t, 1);
-        /* of the young files, which every lookup asks */
+        /* Every lookup checks the level-0 files. */
         rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(t, 1);
     }
     if (family == KV_LATEST) {
@@ -75,8 +75,8 @@ void kv_rocksdb_set_table_options(rocksdb_options_t *o, int family, rocksdb_cach
     rocksdb_block_based_options_destroy(t);
 }
 
-/* Also what is young and rewritten soon: the bytes that are not written cost a disk more than LZ4
- * costs a processor, and values of one kind, such as Kubernetes' objects, have much in common. */
+/* Compresses even level-0 files, which are rewritten soon: the extra bytes would cost the disk more than LZ4 costs the
+ * CPU, and values of one kind, such as Kubernetes objects, have much in common. */
 void kv_rocksdb_set_compression(rocksdb_options_t *o)
 {
     rocksdb_options_set_compression(o, rocksdb_lz4_compression);
@@ -99,9 +99,9 @@ bool kv_rocksdb_compaction_may_lag(size_t write_buffer_bytes)
     return young_files_max(KV_LATEST, write_buffer_bytes) == YOUNG_FILES_STOP_MAX;
 }
 
-/* Merging writes all of a small table anew: twice the usual number of young files halves that. A get
- * looks into one of them, thanks to their filters. In history they follow one another, and reading
- * many is like reading one. */
+/* A compaction rewrites all of a small column family, and twice the default number of level-0 files halves that cost.
+ * Their filters let a get read only one of them. In history the files do not overlap, so reading many is like reading
+ * one. */
 void kv_rocksdb_set_merging(rocksdb_options_t *o, int family, size_t write_buffer_bytes)
 {
     const int stop = young_files_max(family, write_buffer_bytes);
@@ -112,15 +112,15 @@ void kv_rocksdb_set_merging(rocksdb_options_t *o, int family, size_t write_buffe
     rocksdb_options_set_level0_stop_writes_trigger(o, stop);
 }
 
-/* --- filling a table ------------------------------------------------------------------------------------- */
+/* --- bulk loading ---------------------------------------------------------------------------------------- */
 
 struct kv_bulk {
     struct rocksdb_backend *backend;
     enum kv_table table;
     rocksdb_sstfilewriter_t *compressing, *plain;
-    unsigned plain_files; /* to come, before one that asks whether compression saves something */
-    bool saves;           /* the last one that asked */
-    /* of the file being written, in the tables' directory, where RocksDB does not know the name */
+    unsigned plain_files; /* uncompressed files to write before compression is tested again */
+    bool saves;           /* the last test showed that compression saves space */
+    /* Of the file being written: in the database directory, under a name that RocksDB does not use. */
     char *path;
     size_t bytes;
     uint64_t filled; /* bytes of the files before it */
@@ -198,7 +198,7 @@ static void choose_writer(struct kv_bulk *f)
     f->plain_files = f->saves ? 0 : PLAIN_FILES;
 }
 
-/* *refused: this file system has no link for us, and it is not an error. */
+/* *refused: the file system does not allow the hard link, which is not an error. */
 static err_t ingest(struct kv_bulk *f, bool move, bool *refused)
 {
     struct rocksdb_backend *b = f->backend;
@@ -216,7 +216,7 @@ static err_t ingest(struct kv_bulk *f, bool move, bool *refused)
     return OK;
 }
 
-/* The file is complete: it becomes one of the table's. */
+/* Finishes the file, and ingests it into the column family. */
 static err_t end_file(struct kv_bulk *f)
 {
     char *text = NULL;

@@ -19,9 +19,8 @@
  * commit (or sure_index is). It then zeroes to the segment's end and syncs. Anything else is ERR_CORRUPT, with file
  * and offset in `report`, and the member must stop.
  *
- * A segment to be reused is zeroed whole again and synced, then renamed and its directory synced,
- * before its first append: in this format a zero length is the end, and old frames would read as
- * damage.
+ * A segment to be reused is completely zeroed again and synced, then renamed and its directory synced, before its first
+ * append: in this format a zero length is the end, and old frames would read as corruption.
  *
  * After any error of append the log is unusable: the member stops. ERR_NO_SPACE alone leaves it as
  * it was. */
@@ -53,18 +52,17 @@ struct raft_log_options {
     struct disk *disk;              /* borrowed, outlives the log */
     const char *dir;                /* "member/wal" */
     uint64_t segment_bytes;         /* of the largest segments; 0 = 64,000,000, and 7 halvings */
-    unsigned halvings;              /* how often that may be halved for those of a short log */
+    unsigned halvings;              /* how often that may be halved for a short log */
     uint64_t member_id, cluster_id; /* create: written; open: compared when not 0 (ERR_CONFIG) */
     bool unsafe_no_sync;            /* --unsafe-no-fsync */
     size_t segments_kept;           /* raft_log_trim() leaves at least this many, needed or not */
-    /* open: how much of the entries at or below the applied index to give back, too, for followers
-     * that lag; 0: none */
+    /* open: how many of the entries at or below the applied index to return too, for lagging followers; 0: none */
     uint64_t keep_entries, keep_bytes;
-    /* open: the log need only reach this index, though the tables are further: what is missing was
-     * never synced. 0: the applied index */
+    /* open: the log need only reach this index, although the database is ahead, because the missing entries were never
+     * synced. 0: the applied index */
     uint64_t sure_index;
     uint64_t (*now_ns)(void); /* for the statistics and the write rate; NULL: no times, and a high rate */
-    /* create: the log comes into being with this write in it; or NULL */
+    /* create: the log is created with this write in it; or NULL */
     const struct raft_log_write *first;
     struct logger *logger;
 };
@@ -73,13 +71,13 @@ struct raft_log_recovered {
     uint64_t member_id, cluster_id;
     struct raft_hard_state state;
     struct raft_log_snapshot snapshot; /* newest record at or below the applied index */
-    /* The log does not go on from the applied index, but from this record, its newest: a received
-     * snapshot whose tables are not in place yet, or the tables are lost. Finish the swap
-     * (kv_snapshot.h) and open the log again; `entries` is empty. */
+    /* The log continues from this record, its newest, and not from the applied index: a received snapshot's database is
+     * not in place yet, or the database is lost. Finish the swap (kv_snapshot.h) and open the log again; `entries` is
+     * empty. */
     bool restore_pending;
     struct raft_log_snapshot restore;
-    /* Without gaps, behind `before_index`: the applied index, or less with keep_entries. data
-     * points into `storage`. */
+    /* Contiguous, starting after `before_index`: the applied index, or less with keep_entries. Their data points into
+     * `storage`. */
     struct raft_log_entry *entries;
     size_t entry_count;
     /* term 0: not in the log (only when it is the applied index), or 0 */
@@ -87,14 +85,14 @@ struct raft_log_recovered {
     struct buf storage;         /* owns the bytes */
     uint64_t last_index;        /* 0: no entry and no snapshot */
     uint64_t next_write_number; /* pass numbers from here on */
-    char report[512];           /* on ERR_CORRUPT: what, file, offset, and the way out */
+    char report[512];           /* on ERR_CORRUPT: the problem, file, offset, and what to do */
 };
 void raft_log_recovered_deinit(struct raft_log_recovered *r);
 
 /* Whether `dir` holds a segment; a missing directory holds none. */
 MUST_CHECK err_t raft_log_exists(struct disk *d, const char *dir, bool *out);
-/* A new log in a missing directory or one without a segment (else ERR_EXISTS): its first segment is
- * built aside, synced, renamed. */
+/* A new log in a missing directory or one without a segment (else ERR_EXISTS): its first segment is written under a
+ * temporary name, synced and renamed. */
 MUST_CHECK err_t raft_log_create(const struct raft_log_options *o, struct raft_log **out);
 /* ERR_NOT_FOUND: no log there. Reads entries above `applied_index` (the state machine's persisted
  * one) and those to keep; rules (a) to (c) above. rec->report is filled on ERR_CORRUPT; *out and
@@ -108,12 +106,10 @@ struct raft_log_write {
     const struct raft_log_entry *entries;
     size_t entry_count;
     struct raft_hard_state state; /* always written, last */
-    /* Or NULL. A record whose index and term match an entry of the log, or lie below its first
-     * one, only marks where reading may begin; any other one empties the log, which goes on
-     * behind it. */
+    /* Or NULL. A record whose index and term match an entry of the log, or lie below its first one, only marks where
+     * reading may begin. Any other record empties the log, which then continues after it. */
     const struct raft_log_snapshot *snapshot;
-    /* it is a received one, and may empty the log; a record of our own tables that would is a
-     * bug */
+    /* the snapshot was received, and may empty the log; a record for the local database that would do so is a bug */
     bool restore;
     uint64_t number; /* previous + 1 */
     bool sync;
@@ -124,15 +120,15 @@ MUST_CHECK err_t raft_log_append(struct raft_log *l, const struct raft_log_write
 /* Makes durable what was written without `sync`. */
 MUST_CHECK err_t raft_log_sync(struct raft_log *l);
 
-/* Gives back whole segments that hold only entries at or below `index` (and a newer snapshot record
- * exists), except the newest `segments_kept`: they are queued for recycling. */
+/* Releases whole segments that hold only entries at or below `index` (if a newer snapshot record exists), except the
+ * newest `segments_kept`. They are queued for recycling. */
 MUST_CHECK err_t raft_log_trim(struct raft_log *l, uint64_t index);
-/* What that would give back after a snapshot record at or above `index`. */
+/* The bytes that raft_log_trim() would release after a snapshot record at or above `index`. */
 uint64_t raft_log_trimmable_bytes(const struct raft_log *l, uint64_t index);
 
-/* Zeroes ahead or recycles, at most about `bytes_max` bytes of writing per call; *more tells
- * whether work is left. ERR_NO_SPACE: the disk is (nearly) full, the log goes on without; try again
- * later. Any other error is final. May run on another thread than append, one call at a time. */
+/* Preallocates or recycles segments, writing at most about `bytes_max` bytes per call; *more tells whether work is
+ * left. ERR_NO_SPACE: the disk is (nearly) full, and the log continues without a prepared segment; try again later. Any
+ * other error is final. May run on another thread than append, one call at a time. */
 MUST_CHECK err_t raft_log_prepare(struct raft_log *l, size_t bytes_max, bool *more);
 /* Whether raft_log_prepare() has anything to do. Any thread may ask, and never waits for the disk. */
 bool raft_log_needs_prepare(struct raft_log *l);
@@ -149,7 +145,7 @@ struct raft_log_stats {
     uint64_t bytes_written;           /* by append, since open */
     uint64_t write_ns, sync_ns;       /* what append took for writing and for syncing, since open */
     uint64_t segment_count, segment_bytes_max;
-    uint64_t live_bytes; /* written to the segments that are there */
+    uint64_t live_bytes; /* written to the existing segments */
 };
 void raft_log_stats(const struct raft_log *l, struct raft_log_stats *out);
 
