@@ -2,7 +2,8 @@
  *
  *   bound ──listener_serve()──► accepting ──listener_close()──► closing ──last connection gone, or grace over──► freed
  *
- * An I/O listener is a listener on another loop whose socket nobody connects to: it is given connections (spread.h). */
+ * An I/O listener is a listener on an I/O loop. It accepts no connections itself, but gets them from the main loop
+ * (spread.h). */
 #ifndef ORLOP_SERVER_NET_LISTENER_PRIVATE_H
 #define ORLOP_SERVER_NET_LISTENER_PRIVATE_H
 
@@ -21,7 +22,7 @@ struct listener_loop {
     struct log_limit full_log, accept_log;
     struct spread_lately { /* spread.c */
         uint64_t at_ns, used_ns;
-        uint32_t busy; /* in tenths of a processor's time */
+        uint32_t busy; /* CPU use, in tenths of a core */
     } lately;
 };
 
@@ -36,7 +37,7 @@ struct listener {
     struct arena memory;
     uv_poll_t poll;
     int fd;
-    bool serving; /* listener_serve() was called: until then the kernel keeps who connects waiting */
+    bool serving; /* listener_serve() was called; until then connections wait in the kernel's backlog */
     bool polling, handle_open;
     struct net_timer retry; /* accept again after the process ran out of descriptors */
     struct net_timer grace;

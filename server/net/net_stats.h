@@ -9,9 +9,9 @@ struct net_stats {
     uint64_t client_received_bytes, client_sent_bytes, connections;
 };
 void runtime_net_stats(const struct runtime *r, struct net_stats *out); /* any thread */
-/* Per method in the order of grpc_options.methods, summed over listeners; plus unknown ones are not counted. */
+/* Per method in the order of grpc_options.methods, summed over listeners. Unknown methods are not counted. */
 const struct grpc_method_stats *runtime_grpc_stats(const struct runtime *r, size_t *count);
-/* Adds those of `r` to `sum`, which has as many; any thread. */
+/* Adds the counters of `r` to `sum`, which has one element for each method. Any thread. */
 void runtime_add_grpc_stats(const struct runtime *r, struct grpc_method_stats *sum);
 
 #endif

@@ -14,7 +14,7 @@ enum {
     LATELY_NS = 1000 * 1000 * 1000,
 };
 
-/* --- what it speaks ------------------------------------------------------------------------------------------------ */
+/* --- protocol detection ------------------------------------------------------------------------------------------- */
 
 /* Takes `n` bytes from the front; false: there are fewer. */
 static bool take(struct bytes *in, size_t n, struct bytes *out)
@@ -38,7 +38,7 @@ static bool take_number(struct bytes *in, size_t size, size_t *out)
     return true;
 }
 
-/* A field behind its length, which has `size` bytes. */
+/* A field with a length prefix of `size` bytes. */
 static bool take_field(struct bytes *in, size_t size, struct bytes *out)
 {
     size_t len;
@@ -88,7 +88,7 @@ static bool speaks_h2_alone(const struct conn *c, struct bytes first)
     return c->tls == NULL && bytes_start_with(first, BYTES_LIT(preface));
 }
 
-/* --- where it goes -------------------------------------------------------------------------------------------------- */
+/* --- choosing a loop ---------------------------------------------------------------------------------------------- */
 
 static bool is_better(const struct spread_loop *a, const struct spread_loop *b)
 {
@@ -114,7 +114,7 @@ static uint64_t ns_of(clockid_t clock)
     return clock == 0 ? 0 : clock_read_ns(clock);
 }
 
-/* Since somebody connected before, but for a second at least. */
+/* CPU use is measured since an earlier connection was placed, over at least one second. */
 static struct spread_loop look_at(const struct listener *l, uint64_t now_ns)
 {
     struct spread_lately *last = &l->loop->lately;
@@ -130,7 +130,7 @@ static struct spread_loop look_at(const struct listener *l, uint64_t now_ns)
     return (struct spread_loop){l->port.loop->connections, last->busy};
 }
 
-/* NULL: it stays. */
+/* NULL: the connection stays on this loop. */
 static struct listener *choose(const struct listener *l)
 {
     struct spread_loop loops[1 + IO_LISTENERS_MAX];
@@ -140,7 +140,7 @@ static struct listener *choose(const struct listener *l)
     if (l->port.loop->connections <= STAY_MAX)
         return NULL;
     loops[0] = look_at(l, now_ns);
-    loops[0].connections--; /* this one */
+    loops[0].connections--; /* excludes the new connection */
     for (size_t i = 0; i < l->io_listener_count; i++)
         loops[i + 1] = look_at(l->io_listeners[i], now_ns);
     chosen = spread_choose(loops, l->io_listener_count + 1);
@@ -160,7 +160,7 @@ static void arrive(struct runtime_task *t)
     struct arrival *a = LIST_ENTRY(t, struct arrival, task);
     struct conn *c;
 
-    a->l->port.loop->connections--; /* counted again by who opens it */
+    a->l->port.loop->connections--; /* conn_open() counts it again */
     c = conn_open(&a->l->port, a->fd);
     if (c != NULL) {
         c->placed = true;
@@ -187,10 +187,10 @@ bool spread_conn(struct conn *c, struct bytes first)
     a = mem_alloc(sizeof *a + first.len);
     *a = (struct arrival){.task.run = arrive, .l = io_listener, .fd = fd, .len = first.len};
     memcpy(a->first, first.data, first.len);
-    io_listener->port.loop->connections++; /* for the next one that is to be placed */
+    io_listener->port.loop->connections++; /* so that the next placement sees it */
     c->loop->connections--;
     c->moved = true;
     runtime_post(io_listener->r, &a->task);
-    conn_fail(c); /* this end of it; the socket lives on */
+    conn_fail(c); /* closes this loop's end; the socket stays open */
     return true;
 }

@@ -12,17 +12,17 @@
 
 #include "server/net/conn/conn.h"
 
-/* `first`: what came first from the socket. True: the connection is gone from here. */
+/* `first`: the first bytes read from the socket. True: the connection has moved to another loop. */
 bool spread_conn(struct conn *c, struct bytes first);
 
 /* For tests. */
 struct spread_loop {
     size_t connections;
-    uint32_t busy; /* lately, in tenths of a processor's time */
+    uint32_t busy; /* recent CPU use, in tenths of a core */
 };
-/* Which one gets the next connection; the first of equals. */
+/* The index of the loop that gets the next connection. On a tie the first one wins. */
 size_t spread_choose(const struct spread_loop *loops, size_t count);
-/* Whether a TLS ClientHello, which may be cut, offers HTTP/2 and not HTTP/1.1. */
+/* Whether a TLS ClientHello, which may be truncated, offers HTTP/2 and not HTTP/1.1. */
 bool spread_offers_h2_alone(struct bytes hello);
 
 #endif

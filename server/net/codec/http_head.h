@@ -11,16 +11,16 @@ static inline bool http_is_token_byte(uint8_t b)
            (b != 0 && strchr("!#$%&'*+.^_`|~", b) != NULL);
 }
 
-/* What a Host header may have. */
+/* Whether the value is valid for a Host header. */
 bool http_is_host(struct bytes host);
 
-/* A request's target without scheme and host, which may stand in it. "*": the server itself is asked. */
+/* The request target without the scheme and host of the absolute form. "*": the server as a whole. */
 struct bytes http_target_path(struct bytes target);
 
 bool http_expects_continue(struct bytes expect); /* the value of an Expect header */
 #define http_continue BYTES_LIT("HTTP/1.1 100 Continue\r\n\r\n")
 
-/* Now, as the header Date has it. */
+/* The current time in the format of the Date header. */
 enum { HTTP_DATE_BYTES = 32 };
 void http_date(char out[HTTP_DATE_BYTES]);
 

@@ -10,8 +10,8 @@
 #include "base/min.h"
 #include "server/net/codec/http_head.h"
 
-/* Of a head with its blanks and line ends, or of what lies between two parts of a body. llhttp has no such limit, and
- * that of http_parser is 80 KiB. */
+/* Limits a head including white space and line ends, and the bytes between two parts of a body. llhttp has no such
+ * limit, and that of http_parser is 80 KiB. */
 enum { FRAMING_BYTES_MAX = 80 * 1024 - HTTP_METHOD_BYTES_MAX };
 
 #ifdef HAVE_LLHTTP

@@ -18,7 +18,7 @@ enum {
 };
 
 struct http_reader;
-struct http_reader_ops { /* false: stop, for good */
+struct http_reader_ops { /* false: stop parsing permanently */
     bool (*head)(struct http_reader *r);
     bool (*body)(struct http_reader *r, struct bytes part);
 };

@@ -76,7 +76,7 @@ void websocket_input(struct websocket *w, struct bytes in)
     buf_append_bytes(&w->in, in);
 }
 
-/* False: its head is not whole. */
+/* False: the frame header is incomplete. */
 static bool read_head(struct bytes in, struct frame *f)
 {
     uint8_t length[8] = {0};
@@ -85,7 +85,7 @@ static bool read_head(struct bytes in, struct frame *f)
     if (in.len < 2)
         return false;
     f->last = (in.data[0] & LAST) != 0;
-    f->opcode = (enum opcode)(in.data[0] & 0x7f); /* with the reserved bits, which nobody agreed on */
+    f->opcode = (enum opcode)(in.data[0] & 0x7f); /* includes the reserved bits: no extension is negotiated */
     f->len = in.data[1] & 0x7f;
     more = f->len == 126 ? 2 : f->len == 127 ? 8 : 0;
     f->head = 2 + more + MASK_BYTES;
@@ -98,7 +98,7 @@ static bool read_head(struct bytes in, struct frame *f)
     return true;
 }
 
-/* 0: it may come. */
+/* Returns 0 if the frame is valid, else a close status. */
 static unsigned judge(const struct websocket *w, struct bytes in, const struct frame *f)
 {
     bool control = f->opcode >= CLOSE;
@@ -122,7 +122,7 @@ static void append_payload(struct buf *out, struct bytes in, const struct frame 
     buf_advance(out, (size_t)f->len);
 }
 
-/* A whole frame. */
+/* Processes a complete frame. */
 static enum websocket_event take(struct websocket *w, struct bytes in, const struct frame *f, struct buf *out)
 {
     struct buf payload = {0};
@@ -140,7 +140,7 @@ static enum websocket_event take(struct websocket *w, struct bytes in, const str
     return f->opcode == CLOSE ? WEBSOCKET_ENDS : WEBSOCKET_WAITS;
 }
 
-/* Only what they hold is counted, so buffers do not stay as large as the largest message was. */
+/* Only the content of the buffers is charged, so they must not keep the capacity of the largest message. */
 static void drop_front(struct buf *const b, const size_t bytes)
 {
     struct buf rest = {0};

@@ -12,8 +12,8 @@
 #include "server/net/tls/tls.h"
 
 enum {
-    SUSPECT_READ_BYTES = 4096, /* per turn, from a client that mostly makes us throw work away */
-    FLUSH_ROUNDS = 4,          /* rounds over the dirty list per turn */
+    SUSPECT_READ_BYTES = 4096, /* per iteration, from a client that mostly causes useless work */
+    FLUSH_ROUNDS = 4,          /* rounds over the dirty list per loop iteration */
     CONNECTION_BYTES = 16 * 1024,
     TLS_CONNECTION_BYTES = 44 * 1024,
     /* One connection's part of each account, as a divisor. */
@@ -26,7 +26,7 @@ static const char h2_preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 static void on_poll(uv_poll_t *handle, int status, int events);
 
-/* --- interest in the socket ------------------------------------------------------------------------------------ */
+/* --- poll events ----------------------------------------------------------------------------------------------- */
 
 static bool is_sequential(const struct conn *c)
 {
@@ -43,9 +43,8 @@ static bool is_blocked(const struct conn *c)
     return c->kept.len > c->kept_at;
 }
 
-/* While output waits for the client, the streams of HTTP/2 go on: it may cancel the answer, open
- * windows, and ask for others, until too much waits. HTTP/1 has one answer after the other, so
- * there the next request can wait, too. */
+/* HTTP/2 keeps reading while output is blocked, until the backlog is too large: the client may cancel a response, open
+ * windows, or send other requests. HTTP/1 responses are sequential, so there the next request can wait. */
 static bool may_read(const struct conn *c)
 {
     if (c->read_closed || c->read_paused || (c->input_held && !c->draining))
@@ -53,8 +52,7 @@ static bool may_read(const struct conn *c)
     return !is_blocked(c) || (is_multiplexed(c) && !c->protocol->has_backlog(c));
 }
 
-/* Who does not read does not see that the client is gone, and an answer of HTTP/1 may go on for
- * days. */
+/* A connection that is not being read would not notice a disconnect, and an HTTP/1 response may stream for days. */
 static bool wants_end(const struct conn *c)
 {
     return is_sequential(c) && !c->read_closed && !c->end_known && !may_read(c);
@@ -216,7 +214,7 @@ static void sniff(struct conn *c, struct bytes in)
             return;
         if (line_end == NULL || !c->port->serve_http ||
             !is_request_line(bytes_of(seen.data, (size_t)(line_end - seen.data)))) {
-            conn_fail(c); /* closed without an answer */
+            conn_fail(c); /* closed without a response */
             return;
         }
         conn_start(c, c->port->http1);
@@ -236,7 +234,7 @@ void conn_input(struct conn *c, struct bytes in)
         sniff(c, in);
 }
 
-/* The peer sends no more. HTTP/1 may still be owed an answer; everything else is over. */
+/* The peer has closed its sending side. HTTP/1 may still have a response to send; any other connection ends. */
 static void input_ended(struct conn *c)
 {
     c->read_closed = true;
@@ -255,8 +253,7 @@ void conn_receive(struct conn *c, struct bytes in)
         conn_input(c, in);
 }
 
-/* One read per turn: what a client sends at once costs the others at most the work in
- * READ_BYTES. */
+/* One read per loop iteration, so that one client delays the others by at most the work for READ_BYTES. */
 static void read_socket(struct conn *c)
 {
     struct runtime *r = c->r;
@@ -305,7 +302,7 @@ static void on_poll(uv_poll_t *handle, int status, int events)
 
 /* --- output -------------------------------------------------------------------------------------------------- */
 
-/* Writes what it can. The number of bytes taken, or -1: the connection is broken. */
+/* Writes as much as the kernel accepts. Returns that number of bytes, or -1: the connection is broken. */
 static ssize_t write_socket(struct conn *c, struct bytes out)
 {
     size_t done = 0;
@@ -342,14 +339,14 @@ static void release_kept(struct conn *c)
     c->kept_at = 0;
 }
 
-/* True when nothing is kept any more. */
+/* True: all buffered output is written. */
 static bool write_kept(struct conn *c)
 {
     ssize_t n;
 
     if (!is_blocked(c))
         return true;
-    if (c->full) { /* more has come to be sent meanwhile: perhaps too much to go on reading */
+    if (c->full) { /* more output was queued meanwhile, so reading may have to stop */
         conn_update_poll(c);
         return false;
     }
@@ -368,7 +365,7 @@ static bool write_kept(struct conn *c)
     return true;
 }
 
-/* True when the kernel took all of it. */
+/* True: the kernel accepted all of it. */
 static bool write_out(struct conn *c, struct bytes out)
 {
     ssize_t n = write_socket(c, out);
@@ -387,13 +384,13 @@ static bool write_out(struct conn *c, struct bytes out)
     return false;
 }
 
-/* Collects what the protocol has to say; true: there is more. */
+/* Collects the protocol's output. True: there is more. */
 static bool produce(struct conn *c, struct buf *out)
 {
     return c->state == CONN_OPEN && c->protocol->output(c, out, FLUSH_BYTES);
 }
 
-/* What goes on the wire for `plain`; borrowed until another connection writes. */
+/* The wire bytes for `plain`, borrowed until another connection writes. */
 static struct bytes wire_of(struct conn *c, struct bytes plain)
 {
     if (c->tls == NULL)
@@ -407,7 +404,7 @@ static void close_when_done(struct conn *c)
 {
     if (is_multiplexed(c))
         c->finishing |= c->protocol->finished(c);
-    if (!c->finishing || c->draining || (is_sequential(c) && c->protocol->queued(c) > 0)) /* of requests that waited */
+    if (!c->finishing || c->draining || (is_sequential(c) && c->protocol->queued(c) > 0)) /* to waiting requests */
         return;
     if (c->tls != NULL) {
         tls_shutdown(c->tls);
@@ -449,7 +446,7 @@ static void flush(struct conn *c)
         close_when_done(c);
 }
 
-/* True: some must be flushed again soon. */
+/* True: some connections must be flushed again soon. */
 static bool flush_dirty(struct net_flusher *f)
 {
     struct conn_loop *loop = LIST_ENTRY(f, struct conn_loop, flusher);
@@ -504,9 +501,9 @@ struct conn_loop *conn_loop_of(struct runtime *r)
     return loop;
 }
 
-/* --- life ---------------------------------------------------------------------------------------------------- */
+/* --- open and close ------------------------------------------------------------------------------------------ */
 
-/* A large answer may take longer than any time limit. */
+/* Whether the client makes progress: a large response may take longer than any timeout. */
 static bool is_being_read(struct conn *const c)
 {
     const struct conn_progress now = conn_progress(c);

@@ -1,4 +1,4 @@
-/* conn -- one accepted connection: socket, TLS, and what speaks on it.
+/* conn -- one accepted connection: its socket, TLS session and protocol.
  *
  *   SNIFF ──request line──► HTTP1        cleartext listeners decide by the first bytes
  *     │────"PRI * HTTP/2"──► H2
@@ -7,14 +7,14 @@
  *
  * HTTP1 and H2 are both CONN_OPEN. The protocols are a layer above, and are called through struct conn_protocol.
  *
- * Input is handed to the protocol at once. Output is only queued by it: conn_mark_dirty() puts the connection on
- * the loop's list, which asks the protocol for bytes when the turn settles, writes them in one call and keeps
- * what the kernel does not take. While something is kept nothing more is produced, so a slow reader costs FLUSH_BYTES here
- * and what its calls may queue, and what is urgent waits behind FLUSH_BYTES and UNSENT_BYTES at most. Reading goes on until
- * the protocol has a backlog, or pauses its input.
+ * Input goes to the protocol at once. The protocol only queues its output: conn_mark_dirty() puts the connection on the
+ * loop's dirty list. At the end of the iteration the loop asks the protocol for bytes, writes them in one system call,
+ * and buffers what the kernel does not accept. Nothing more is produced while that buffer is in use. So a slow reader
+ * costs FLUSH_BYTES here plus what its calls may queue, and urgent output waits behind at most FLUSH_BYTES and
+ * UNSENT_BYTES. Reading continues until the protocol has a backlog, or pauses its input.
  *
- * A connection is closed only from a flush, a timer or its listener, never inside a protocol's callback: those call
- * conn_fail() (now, unwritten output is lost) or conn_finish() (once everything is written). */
+ * A connection is closed only from a flush, a timer or its listener, never inside a protocol's callback. Callbacks use
+ * conn_fail() (close now, and drop unwritten output) or conn_finish() (close once everything is written). */
 #ifndef ORLOP_SERVER_NET_CONN_H
 #define ORLOP_SERVER_NET_CONN_H
 
@@ -22,28 +22,28 @@
 #include "server/net/loop/runtime_private.h"
 
 enum {
-    FLUSH_BYTES = 256 * 1024,  /* produced per connection and round; then others have their turn */
-    UNSENT_BYTES = 512 * 1024, /* in the kernel and not on its way yet: enough for a fast line until we write again */
+    FLUSH_BYTES = 256 * 1024,  /* produced per connection and round, for fairness */
+    UNSENT_BYTES = 512 * 1024, /* unsent in the kernel: keeps a fast link busy until the next write */
     SNIFF_BYTES_MAX = 4096,    /* a request line must end within this */
     HANDSHAKE_TIMEOUT_MS = 10 * 1000,
     LINGER_TIMEOUT_MS = 60 * 1000, /* for a client that does not read the last bytes */
     CONN_QUEUE_HIGH = 256 * 1024,  /* bytes queued per response: stop producing above this, */
     CONN_QUEUE_LOW = 64 * 1024,    /* and continue below this */
-    DRAIN_TIMEOUT_MS = 500,        /* unread input behind our last words: closing on it would reset them away */
+    DRAIN_TIMEOUT_MS = 500,        /* closing with unread input resets the connection and loses output */
 };
 
 enum conn_state { CONN_SNIFF, CONN_TLS, CONN_OPEN, CONN_CLOSED };
 
-/* How far the client has come with our output. */
+/* How much of the output the client has received. */
 struct conn_progress {
-    int64_t taken;  /* bytes that arrived at its side */
-    size_t waiting; /* bytes that did not */
+    int64_t taken;  /* bytes that it has acknowledged */
+    size_t waiting; /* bytes that it has not */
 };
 
 struct conn;
 struct tls_context;
 struct tls_session;
-/* Of the protocols; opaque here. */
+/* The protocols' types; opaque here. */
 struct h2;
 struct http1;
 struct http_site;
@@ -76,9 +76,9 @@ struct conn_protocol {
 struct conn_loop {
     struct runtime_part part;
     struct net_flusher flusher;
-    struct list dirty;         /* struct conn with something to write */
+    struct list dirty;         /* struct conn with pending output */
     atomic_size_t connections; /* other loops read and change it */
-    struct buf gather;         /* what one connection writes in one turn, */
+    struct buf gather;         /* one connection's output in one iteration, */
     struct buf sealed;         /* and the same encrypted */
     struct reservations reservations;
 };
@@ -91,9 +91,9 @@ struct conn_port {
     struct conn_loop *loop;
     struct list conns;
     struct tls_context *tls; /* NULL: cleartext */
-    bool sniff;              /* cleartext rules come first */
+    bool sniff;              /* detect the protocol from the first bytes */
     bool serve_grpc, serve_http, closing;
-    bool http1_only; /* for now: HTTP/2 connections are closed */
+    bool http1_only; /* temporary: HTTP/2 connections are closed */
     const struct conn_protocol *http1, *h2;
     const struct http_site *http;
     const struct grpc_service *grpc;
@@ -113,25 +113,25 @@ struct conn {
     int fd, poll_events;
     enum conn_state state;
     bool secure;      /* TLS */
-    bool placed;      /* it has sent something, and stays on this loop */
+    bool placed;      /* it has sent data, and stays on this loop */
     bool moved;       /* to another loop, where it is counted */
-    bool native;      /* gRPC speaks for itself; false: gRPC behind the HTTP server of a shared TLS port */
+    bool native;      /* a plain gRPC server; false: gRPC behind the HTTP server of a shared TLS port */
     bool failed;      /* close in the next flush */
     bool finishing;   /* close when everything is written */
     bool draining;    /* everything is written, FIN sent; input is thrown away until the client closes */
     bool read_closed; /* the peer sent FIN */
-    bool end_known;   /* the same, but there is something to read before it */
+    bool end_known;   /* FIN was seen, but unread input precedes it */
     bool read_paused; /* by the protocol */
     bool input_held;  /* by a multiplexed protocol, which has input that it cannot parse yet */
     struct tls_session *tls;
     struct h2 *h2;
     struct http1 *http1;
     struct buf early; /* bytes of the sniffing phase */
-    struct buf kept;  /* bytes for the wire that the kernel did not take */
+    struct buf kept;  /* output that the kernel has not accepted */
     size_t kept_at;
-    bool full;              /* the kernel takes no more of it until poll says so */
-    int64_t written;        /* bytes that the kernel took */
-    int64_t taken_at_timer; /* by the client, when the time was last over */
+    bool full;              /* the socket buffer is full until poll reports it writable */
+    int64_t written;        /* bytes that the kernel has accepted */
+    int64_t taken_at_timer; /* bytes that the client had received at the last timeout */
     struct net_timer timer; /* handshake, request head, keepalive, linger: one at a time */
     /* This connection's part of the loop's memory: */
     struct memory_account requests;        /* reservations */
@@ -140,7 +140,7 @@ struct conn {
     struct memory_account calls;           /* held by open calls: grpc_held.c */
 };
 
-/* What an idle connection of this port takes. */
+/* The memory that an idle connection of this port uses. */
 int64_t conn_memory_bytes(const struct conn_port *port);
 /* Takes `fd`. NULL: it cannot be served, and is closed. */
 struct conn *conn_open(struct conn_port *port, int fd);

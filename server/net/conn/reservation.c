@@ -9,7 +9,7 @@ enum {
     PROGRESS_BYTES_MIN = 64 * 1024, /* per STALL_MS; a client that sends less counts as stalled */
     THRESHOLD_BYTES_MIN = 16 * 1024,
     THRESHOLD_BYTES_MAX = 1024 * 1024,
-    WAITERS_PER_SHARE = 256, /* so many requests that wait for a reservation take as much again as the reservations */
+    WAITERS_PER_SHARE = 256, /* this many waiting requests take as much memory as all reservations */
 };
 
 size_t reservation_threshold(const struct runtime *r)

@@ -1,15 +1,16 @@
 /* grpc -- the server side of gRPC on nghttp2, for one event loop.
  *
- * The RPC layer registers a table of methods; this module does everything between a socket and a whole message:
- * HTTP/2, framing, gzip, limits, deadlines, keepalive and ping policing, trailers, GOAWAY (docs/etcd/http-and-ops.md 3).
+ * The RPC layer registers a table of methods; this module does everything between a socket and a whole message: HTTP/2,
+ * framing, gzip, limits, deadlines, keepalive and ping policing, trailers, GOAWAY (docs/etcd/http-and-ops.md 3).
  * Everything here runs on the loop's thread.
  *
- * A `struct grpc_call` is one RPC. Its life: method->start (streams only), method->message per request message,
- * method->half_close (streams only), then the handler sends and finishes; method->closed is the last callback, exactly
- * once, whether the call finished, was reset, timed out or lost its connection. After it the call is gone. A unary
- * or server-streaming handler gets exactly one message (server streams after the half-close).
+ * A `struct grpc_call` is one RPC. Its callbacks come in this order: method->start (streams only), method->message for
+ * each request message, and method->half_close (streams only). The handler sends its responses and finishes the call.
+ * method->closed is the last callback. It runs exactly once, whether the call finished, was reset, timed out or lost
+ * its connection, and the call is then freed. A unary or server-streaming handler gets exactly one message (a server
+ * stream gets it after the half-close).
  *
- * Replies are gathered: one write per connection per loop turn. */
+ * Responses are batched: one write per connection per loop iteration. */
 #ifndef ORLOP_SERVER_NET_GRPC_H
 #define ORLOP_SERVER_NET_GRPC_H
 
@@ -38,7 +39,7 @@ struct grpc_method {
     const void *rpc;                                               /* the RPC layer's own row */
 };
 
-/* What a handler may ask. */
+/* Queries for handlers. */
 const struct grpc_method *grpc_call_method(const struct grpc_call *c);
 void *grpc_call_server_ctx(const struct grpc_call *c); /* given at grpc_server registration: the RPC layer's context */
 struct arena *grpc_call_arena(struct grpc_call *c);    /* reset when the call is closed */
@@ -47,35 +48,35 @@ void grpc_call_set_state(struct grpc_call *c, void *state);
 /* Request metadata by lower-case name: the first value, or {NULL, 0}. Only token, authorization, hasleader,
  * client-api-version, grpcgateway-accept and, for a tracer, traceparent and tracestate are kept. */
 struct bytes grpc_call_metadata(const struct grpc_call *c, const char *name);
-/* What the RPC layer remembers of the call's `token`: room for GRPC_NOTE_BYTES, zeroed at first, and the same for all calls of a
- * connection as long as they bring the same text. NULL: there is none. */
+/* GRPC_NOTE_BYTES of memory in which the RPC layer caches what it knows about the call's `token`. It starts zeroed, and
+ * the calls of a connection share it as long as they send the same token. NULL: there is none. */
 void *grpc_call_token_note(const struct grpc_call *c);
 bool grpc_call_finished(const struct grpc_call *c);
-/* The socket the client has reached; -1: the call comes from inside the process. */
+/* The socket of the client's connection; -1: an in-process call. */
 int grpc_call_fd(const struct grpc_call *c);
 /* The verified client certificate's CN, or {NULL, 0}. */
 struct bytes grpc_call_tls_common_name(const struct grpc_call *c);
 
-/* What a handler may do. None of them calls back before returning. */
+/* Actions for handlers. None of them calls back before returning. */
 /* One message; copies. A large unary response becomes an error if its client is behind and response memory is used up. */
 void grpc_call_send(struct grpc_call *c, struct bytes message);
-/* For a large one, without a copy: append it to a buffer from take, leaving what is in it alone, then send it. Send takes the
- * buffer; give returns it unsent. */
+/* Zero-copy sending of a large message: get a buffer with grpc_call_take_buf(), append the message without changing
+ * what is there, and send it. Sending takes ownership; grpc_call_give_buf() returns the buffer unsent. */
 struct buf grpc_call_take_buf(struct grpc_call *c);
 void grpc_call_give_buf(struct grpc_call *c, struct buf *b);
 void grpc_call_send_buf(struct grpc_call *c, struct buf *b);
-/* One message in pieces, its exact length known: begin, then parts that add up to it. For answers of any size with bounded
- * memory: send parts while grpc_call_queued() is low, go on in method->writable. */
-bool grpc_call_may_begin(struct grpc_call *c,
-                         uint64_t message_bytes); /* false: ask again in a later turn of the loop */
+/* Sends one message of known length in parts, so that a response of any size needs bounded memory. The parts must add
+ * up to `message_bytes`. Send parts while grpc_call_queued() is low, and continue in method->writable. */
+bool grpc_call_may_begin(struct grpc_call *c, uint64_t message_bytes); /* false: try again in a later loop iteration */
 void grpc_call_send_begin(struct grpc_call *c, uint64_t message_bytes);
 void grpc_call_send_part(struct grpc_call *c, struct bytes part);
 size_t grpc_call_queued(const struct grpc_call *c); /* bytes handed over and not yet written to the socket's buffer */
 void grpc_call_finish(struct grpc_call *c, enum grpc_code code, const char *text); /* text copied; "" for OK */
-/* How much more may be queued, in bytes; 0: not before the client has read. Much less when unread answers of all clients add up: a
- * whole answer then waits its turn as pieces. */
+/* How many more bytes may be queued; 0: none until the client has read. It is much lower when the unread responses of
+ * all clients take much memory, so that a large response is then sent in parts. */
 size_t grpc_call_room(const struct grpc_call *c);
-/* So much of all clients is unread that this one must have read all of its own before it gets more. For messages that come as a whole. */
+/* Unread responses of all clients take so much memory that this client must read all of its own before it gets more.
+ * For messages that cannot be sent in parts. */
 bool grpc_call_crowded(const struct grpc_call *c);
 /* Backpressure. A call waits for one thing at a time; `resume` is not called if the call ends first, which it does when its
  * queue stalls. */
@@ -90,26 +91,27 @@ bool grpc_call_try_charge(struct grpc_call *c, struct memory_account *account, s
 void grpc_call_wait_for_charge(struct grpc_call *c, struct memory_account *account, size_t bytes,
                                void (*resume)(struct grpc_call *, void *), void *arg);
 
-enum { GRPC_CALL_BYTES = 5 * 1024 }; /* what any call holds: itself, a block of its arena, and its stream in nghttp2 */
-/* So much its handler keeps for it, outside its arena. Streams say it themselves; of others the request counts. */
+enum { GRPC_CALL_BYTES = 5 * 1024 }; /* the base cost of a call: its struct, an arena block, its nghttp2 stream */
+/* Sets the memory that the handler holds for the call, outside its arena. Streams report it themselves; other calls are
+ * charged the size of their request. */
 void grpc_call_keeps(struct grpc_call *c, size_t bytes);
-/* False: calls hold all that they may, of its connection or of all. The text says so. */
+/* False: open calls have reached their memory limit, per connection or in total. grpc_too_much_held is the error. */
 bool grpc_call_may_keep_more(const struct grpc_call *c);
 extern const char grpc_too_much_held[];
-bool grpc_call_gzip(const struct grpc_call *c); /* the answer will be compressed */
+bool grpc_call_gzip(const struct grpc_call *c); /* the response will be compressed */
 
 enum {
     GRPC_QUEUE_HIGH = 256 * 1024,
     GRPC_QUEUE_LOW = 64 * 1024
-}; /* bytes per call: stop producing above, go on below */
+}; /* bytes per call: stop producing above the high mark, and continue below the low one */
 
-/* Somebody who wants to know of calls. On the thread of the call's loop; what it remembers of a call may lie in the call's arena. */
+/* Hooks for tracing calls. They run on the call's loop, and may keep their state in the call's arena. */
 struct grpc_tracer {
     void *ctx;
-    /* A call has come. What is returned is given to the others; NULL: this one is of no interest. */
+    /* A call has arrived. The result is passed to the other hooks as `span`; NULL: do not trace this call. */
     void *(*begin)(void *ctx, struct grpc_call *call);
-    void (*message)(void *span, struct grpc_call *call, struct bytes message); /* on its way to the handler */
-    void (*end)(void *span, enum grpc_code code, const char *text);            /* once; before the call is gone */
+    void (*message)(void *span, struct grpc_call *call, struct bytes message); /* before the handler gets it */
+    void (*end)(void *span, enum grpc_code code, const char *text);            /* once, before the call is freed */
 };
 
 enum { GRPC_HEAD_BYTES = 256 };
@@ -130,11 +132,11 @@ struct grpc_options {
     uint32_t concurrent_streams_max;
     uint64_t keepalive_min_ms, keepalive_interval_ms, keepalive_timeout_ms;
     uint64_t slow_unary_ns; /* unary calls that take longer are logged; 0: none */
-    /* Hears of them, too, on the thread of the call; NULL: nobody. */
+    /* Also called for those calls, on the call's thread. May be NULL. */
     void (*slow)(void *slow_ctx, const struct grpc_slow_call *call);
     void *slow_ctx;
-    bool histograms;                  /* keep the seconds of grpc_method_stats; two clock readings per call */
-    const struct grpc_tracer *tracer; /* NULL: nobody */
+    bool histograms;                  /* record latencies in grpc_method_stats; two clock readings per call */
+    const struct grpc_tracer *tracer; /* NULL: no tracing */
 };
 
 /* Per method, for metrics. */

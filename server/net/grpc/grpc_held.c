@@ -1,4 +1,5 @@
-/* What open calls hold. One that waits keeps its request, a stream its watchers, and no queue knows of either. */
+/* Accounts for the memory of open calls. A waiting call holds its request, and a stream its watchers, and no queue
+ * limit covers either. */
 #include "base/min.h"
 #include "server/net/grpc/grpc_private.h"
 #include "server/net/grpc/h2.h"
@@ -80,7 +81,7 @@ static void wake(struct grpc_call *const call, void *const unused)
     runtime_wake(call->r);
 }
 
-/* Responses that are collected take turns. One that does not fit even alone begins, and is refused. */
+/* Collected responses wait for each other. One that does not fit even alone is let through, and then rejected. */
 bool grpc_call_may_begin(struct grpc_call *const call, const uint64_t message_bytes)
 {
     if (call->taker == NULL || call->taker->copies == 0)

@@ -1,4 +1,4 @@
-/* grpc_private -- the inside of a call, shared by h2*.c and grpc_*.c.
+/* grpc_private -- the internals of a call, shared by h2*.c and grpc_*.c.
  *
  * Call objects are kept for reuse with their arena's block: a unary call on the fast path allocates nothing. An HTTP
  * request that came over HTTP/2 uses the same object (`http` is set) for its stream. */
@@ -12,7 +12,7 @@
 enum {
     GRPC_PREFIX_BYTES = 5,
     GRPC_INLINE_BYTES = 48,
-    GRPC_SUBTYPE_BYTES_MAX = 64, /* of application/grpc+subtype, which comes back in the answer */
+    GRPC_SUBTYPE_BYTES_MAX = 64, /* of application/grpc+subtype, which the response echoes */
 };
 
 enum grpc_meta {
@@ -26,23 +26,23 @@ enum grpc_meta {
     META_COUNT
 };
 
-/* The `token` that came last on a connection. Most clients send the same one with each call: it is checked and copied once. */
+/* The last `token` received on a connection. Most clients repeat it in each call, so it is checked and copied once. */
 struct kept_token {
-    size_t refs; /* the connection's, and those of the calls that brought it */
+    size_t refs; /* one for the connection, and one for each call that sent it */
     uint64_t note[GRPC_NOTE_BYTES / sizeof(uint64_t)];
     size_t len;
     uint8_t text[];
 };
 
-/* Who made a call inside the process, and takes its answers. Neither calls the handler back. */
+/* The caller's side of an in-process call, which receives the responses. Its callbacks never call the handler. */
 struct grpc_taker {
-    void (*message)(struct grpc_taker *t, struct buf *message); /* from GRPC_PREFIX_BYTES on; may take it */
+    void (*message)(struct grpc_taker *t, struct buf *message); /* starts at GRPC_PREFIX_BYTES; may take the buffer */
     void (*ended)(struct grpc_taker *t);                        /* code and status of the call are set */
-    size_t (*unread)(const struct grpc_taker *t);               /* bytes given that are still in the process */
-    /* A message that is made in pieces. NULL: it is collected and given whole. */
+    size_t (*unread)(const struct grpc_taker *t);               /* response bytes that are still in the process */
+    /* For a message that is sent in parts. NULL: the parts are collected and delivered as one message. */
     void (*begin)(struct grpc_taker *t, uint64_t message_bytes);
     void (*part)(struct grpc_taker *t, struct bytes part);
-    uint32_t copies; /* so many times one that is collected takes its size; 0: the memory is the caller's */
+    uint32_t copies; /* a collected message costs this multiple of its size; 0: the caller's memory */
 };
 
 struct grpc_call {
@@ -52,19 +52,19 @@ struct grpc_call {
     struct runtime *r;
     struct grpc_loop *loop;
     const struct grpc_options *options; /* of the listener, or of the local connection */
-    struct conn *c;                     /* NULL: the call comes from inside the process, */
+    struct conn *c;                     /* NULL: an in-process call, */
     struct grpc_taker *taker;           /* and this is the caller's side of it */
     int32_t stream_id;
     const struct grpc_method *method;
-    struct grpc_method_stats *stats; /* set before it begins: those of another loop's call count there */
+    struct grpc_method_stats *stats; /* set before the call begins; a relayed call counts on its I/O loop */
     struct relay_call *relayed;      /* relay.c: NULL: it is answered on this loop */
-    struct bytes common_name;        /* of another loop's call: of the client's verified certificate */
+    struct bytes common_name;        /* of a relayed call: from the client's verified certificate */
     struct bytes head;               /* of a unary request, if options->slow is set */
     int gateway_fd;                  /* of a gateway call: the socket of its HTTP client; else -1 */
     void *state;
     void *span; /* the tracer's; NULL: none */
     struct arena arena;
-    size_t held_bytes, kept_bytes, collected_bytes; /* grpc_held.c: all; of that, for its handler and for its answer */
+    size_t held_bytes, kept_bytes, collected_bytes; /* grpc_held.c: the total, and two parts of it */
     struct grpc_wait *wait;                         /* grpc_wait.c; NULL: it does not wait */
     struct memory_account *account;                 /* grpc_call_charge(); NULL: none */
     size_t account_bytes;
@@ -76,17 +76,17 @@ struct grpc_call {
     bool by_master;     /* see embedded_call_is_by_master() */
     bool prepaid;       /* another loop has admitted its request, and accounts for it */
     bool working;       /* counted in h2's working_count */
-    bool is_http;       /* the answer is plain HTTP: no gRPC trailers */
-    bool engaged;       /* the handler has seen it: closed() is owed */
+    bool is_http;       /* the response is plain HTTP: no gRPC trailers */
+    bool engaged;       /* the handler has seen it: closed() must be called */
     bool counted;       /* in stats->handled */
     bool mute;          /* END_STREAM came with the HEADERS: nothing happens until the deadline */
     bool half_closed;   /* the client sent END_STREAM */
-    bool refused_early; /* by its headers, which were not its end: RST_STREAM NO_ERROR follows, whatever came since */
-    bool answered;      /* to the end, while the client may still send: see grpc_call_await_end() */
+    bool refused_early; /* rejected at its headers, before END_STREAM: RST_STREAM NO_ERROR always follows */
+    bool answered;      /* completely, while the client may still send: see grpc_call_await_end() */
     bool gzip_in, gzip_out;
     bool has_message; /* unary and server stream: the one message is here */
     bool headers_sent, deferred, finished, trailers_submitted;
-    bool above_low; /* owes a writable() */
+    bool above_low; /* writable() must be called when the queue drains */
     bool reset;     /* RST_STREAM was submitted by us */
 
     /* The message being received. */
@@ -98,14 +98,14 @@ struct grpc_call {
     struct buf in;
     struct bytes first; /* server stream: the message, until the half-close */
 
-    /* What is to be sent. */
+    /* Output. */
     struct buf out;
     size_t out_at;
     uint64_t part_left;  /* bytes owed by grpc_call_send_part() */
     size_t status_bytes; /* charged to the responses for a long status */
     enum grpc_code code;
     struct bytes status;       /* percent-encoded */
-    struct bytes content_type; /* of the answer, when it is not plain application/grpc */
+    struct bytes content_type; /* of the response, unless it is plain application/grpc */
     struct bytes origin;       /* of the request, on a shared TLS port */
 
     struct bytes meta[META_COUNT];
@@ -121,32 +121,33 @@ void kept_token_unref(struct kept_token *t); /* NULL is fine */
 void grpc_calls_free(struct grpc_loop *g); /* those kept for reuse */
 struct grpc_call *grpc_call_new(struct conn *c, int32_t stream_id);
 struct grpc_call *grpc_call_new_inside(struct grpc_taker *taker, struct runtime *r, const struct grpc_options *options);
-/* A message from inside the process; there are no more. */
+/* Input of an in-process call: one message, and the end of its messages. */
 void grpc_call_receive(struct grpc_call *call, struct bytes message);
 void grpc_call_receive_end(struct grpc_call *call);
-/* The stream is gone: closed() if owed, then the object is free. */
+/* The stream is closed: calls closed() if the handler has seen the call, then frees it. */
 void grpc_call_closed(struct grpc_call *call);
-/* A gRPC request whose headers are fine begins. */
+/* Starts a gRPC request whose headers are valid. */
 void grpc_call_begin(struct grpc_call *call, const struct grpc_method *method);
 void grpc_call_set_deadline(struct grpc_call *call, uint64_t timeout_ms);
-/* Refused before its message came, which is mostly on its way already: then nothing has to be reset. */
+/* For a call that was rejected before its message arrived. The message is usually in flight already, so a short wait
+ * avoids a stream reset. */
 void grpc_call_await_end(struct grpc_call *call);
-/* Ends before it begins, with an HTTP status other than 200 if the rules say so. */
+/* Rejects a call before it begins, with an HTTP status other than 200 where the protocol requires one. */
 void grpc_call_refuse(struct grpc_call *call, const char *http_status, enum grpc_code code, const char *text);
 void grpc_call_reset(struct grpc_call *call, uint32_t error_code);
-/* nghttp2 asks for DATA, and writes what was promised. */
+/* nghttp2's callbacks for DATA frames: the first announces a length, and the second writes those bytes. */
 ssize_t grpc_call_read_output(nghttp2_session *session, int32_t stream_id, uint8_t *buf, size_t length,
                               uint32_t *data_flags, nghttp2_data_source *source, void *user_data);
 void grpc_call_write_output(struct grpc_call *call, struct buf *out, const uint8_t *frame_header, size_t length);
-/* Bytes to be sent as they are: of the body of an HTTP answer. */
+/* Sends bytes without gRPC framing, for the body of an HTTP response. */
 void grpc_call_send_raw(struct grpc_call *call, struct bytes body);
 void grpc_call_end_raw(struct grpc_call *call);
 
 void grpc_call_hand_over(struct grpc_call *call, struct bytes message); /* to the handler */
 
 /* grpc_held.c */
-bool grpc_call_fits(struct grpc_call *call); /* as grpc_call_may_keep_more(); if not, it is ended */
-/* Room for an answer that is collected. False: there is none, and it is ended. */
+bool grpc_call_fits(struct grpc_call *call); /* as grpc_call_may_keep_more(); false: the call was ended */
+/* Charges the memory for a collected response. False: it does not fit, and the call was ended. */
 bool grpc_call_collects(struct grpc_call *call, uint64_t bytes);
 void grpc_call_recharge(struct grpc_call *call); /* after its input, arena or reservation has changed */
 void grpc_call_release(struct grpc_call *call);

@@ -5,7 +5,7 @@
 #include "server/net/grpc/grpc_private.h"
 #include "server/net/grpc/method_table.h"
 
-enum { ANSWER_COPIES = 4 }; /* as it is, decoded, as text, and on its way out */
+enum { ANSWER_COPIES = 4 }; /* encoded, decoded, as text, and in the output queue */
 
 struct local_calls {
     struct runtime *r;
@@ -13,7 +13,7 @@ struct local_calls {
     struct method_table methods;
     struct net_flusher flusher;
     struct list ended; /* struct local_call */
-    bool started;      /* a call, since the last turn */
+    bool started;      /* a call has started since the last flush */
 };
 
 struct local_call { /* in the arena of its call */
@@ -51,8 +51,7 @@ static size_t unread(const struct grpc_taker *t)
     return c->o.unread(c->o.ctx);
 }
 
-/* Who is told that a call is over may begin the next. True: one did, and what it proposed wants a
- * turn. */
+/* A `closed` callback may start the next call. True: one did, and its proposal needs another loop iteration. */
 static bool flush(struct net_flusher *f)
 {
     struct local_calls *p = LIST_ENTRY(f, struct local_calls, flusher);
@@ -97,7 +96,7 @@ const struct grpc_method *local_calls_method(const struct local_calls *p, const 
 
 static void set_metadata(struct grpc_call *call, enum grpc_meta which, struct bytes value)
 {
-    if (value.data != NULL) /* an empty value is there, too */
+    if (value.data != NULL) /* an empty value counts as present */
         call->meta[which] = value.len == 0 ? BYTES_LIT("") : arena_copy(&call->arena, value);
 }
 

@@ -1,8 +1,8 @@
-/* local_calls -- gRPC calls that the loop makes itself, for whoever speaks another protocol on it:
- * the same methods and handlers, without a socket or HTTP/2.
+/* local_calls -- gRPC calls that a loop makes to its own handlers on behalf of another protocol, without a socket or
+ * HTTP/2.
  *
- * An answer is handed over while the handler that gives it is at work; who takes it must not use
- * the call there. `closed` comes when the turn settles. */
+ * A response is delivered while the handler that sends it is still running, so the callback must not use the call.
+ * `closed` is called at the end of the loop iteration. */
 #ifndef ORLOP_SERVER_NET_LOCAL_CALLS_H
 #define ORLOP_SERVER_NET_LOCAL_CALLS_H
 
@@ -25,16 +25,16 @@ struct local_call_options {
     struct bytes token, authorization, hasleader, client_api_version, gateway_accept, traceparent, tracestate;
     void (*message)(void *ctx, struct bytes message); /* borrowed for the call */
     void (*closed)(void *ctx, enum grpc_code code, struct bytes text);
-    size_t (*unread)(void *ctx); /* bytes of answers that wait for the client */
+    size_t (*unread)(void *ctx); /* response bytes that the client has not read */
     void *ctx;
 };
 struct local_call *local_call_start(struct local_calls *p, const struct local_call_options *o);
-void local_call_send(struct local_call *c, struct bytes message); /* once, but for streams of both sides */
-void local_call_half_close(struct local_call *c);                 /* of those: nothing follows */
-void local_call_writable(struct local_call *c);                   /* the client took enough for more */
-/* From outside; `closed` follows. */
+void local_call_send(struct local_call *c, struct bytes message); /* once, except for bidirectional streams */
+void local_call_half_close(struct local_call *c);                 /* for those: no more messages follow */
+void local_call_writable(struct local_call *c);                   /* the client has read enough for more output */
+/* Ends the call from the caller's side; `closed` follows. */
 void local_call_finish(struct local_call *c, enum grpc_code code, const char *text);
-/* The call is gone, without `closed`. Not inside of its callbacks. */
+/* Frees the call without calling `closed`. Not from within its callbacks. */
 void local_call_drop(struct local_call *c);
 
 #endif

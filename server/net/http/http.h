@@ -1,12 +1,11 @@
-/* http -- the plain HTTP endpoints beside gRPC (HTTP/1.1 on every client listener, HTTP/2 on TLS
- * ports).
+/* http -- the plain HTTP endpoints next to gRPC (HTTP/1.1 on every client listener, HTTP/2 on TLS ports).
  *
- * The server registers handlers by path; this module parses, limits, and writes
- * answers. Runs on the loop's thread. A handler answers at once or keeps the request and answers
- * later. When the connection goes away first and `gone` is set, that is called and the request is
- * gone with it; otherwise the request stays until it is answered, into the void.
+ * The server registers handlers by path. This module parses requests, enforces limits and writes responses, on the
+ * loop's thread. A handler responds at once, or keeps the request and responds later. If the connection closes first
+ * and `gone` is set, `gone` is called and the request is freed. Otherwise the request stays valid until its response,
+ * which is discarded.
  *
- * An answer is whole, http_reply(), or a stream: http_stream_begin(), parts as they come,
+ * A response is either sent whole with http_reply(), or streamed: http_stream_begin(), any number of parts,
  * http_stream_end(). */
 #ifndef ORLOP_SERVER_NET_HTTP_H
 #define ORLOP_SERVER_NET_HTTP_H
@@ -14,7 +13,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 
-/* What the JSON gateway wants of a request's headers (http_header_find()). */
+/* The request headers that the JSON gateway needs (http_header_find()). */
 enum http_header {
     HTTP_AUTHORIZATION,
     HTTP_GRPC_TIMEOUT,
@@ -35,40 +34,40 @@ struct http_request {
     struct bytes host, origin;
     struct bytes headers[HTTP_HEADER_COUNT]; /* the first of each name; data NULL: there is none */
     struct bytes body;                       /* only until handle() returns */
-    struct arena *arena;                     /* until the answer */
+    struct arena *arena;                     /* valid until the response */
     void *handler_state;                     /* the handler's own */
     void (*gone)(struct http_request *r);    /* set by a handler that answers later; may be NULL */
-    /* The client sends nothing more, and may be gone: a good time to give up what takes long. May
-     * be NULL. */
+    /* The client has closed its sending side, and may be gone: the handler should cancel long work. May be NULL. */
     void (*hung_up)(struct http_request *r);
     void (*message)(struct http_request *r, struct bytes text); /* of a WebSocket */
-    void (*writable)(struct http_request *r); /* of a stream: what waits fell below the low mark. May be NULL */
+    void (*writable)(struct http_request *r); /* of a stream: its queue fell below the low mark. May be NULL */
 };
 
 /* `headers`: extra lines "Name: value\r\n"..., or "". Content-Length is added. Ends the request. */
 void http_reply(struct http_request *r, int status, const char *content_type, const char *headers, struct bytes body);
-/* The head of an answer without a length; then `gone` must be set. */
+/* Sends the head of a response without a length. The handler must then set `gone`. */
 void http_stream_begin(struct http_request *r, int status, const char *content_type, const char *headers);
-void http_stream_send(struct http_request *r, struct bytes part); /* leaves when the turn settles */
+void http_stream_send(struct http_request *r, struct bytes part); /* sent at the end of the loop iteration */
 void http_stream_end(struct http_request *r);                     /* ends the request */
 size_t http_stream_queued(const struct http_request *r);          /* bytes that wait for the client */
-/* Makes a WebSocket of the connection when the client asks for that (RFC 6455, HTTP/1.1 only). The
- * answer is a stream that has begun: each part is a message, without its line feed; `message` gets
- * those of the client. */
+/* Upgrades the connection to a WebSocket if the client asks for that (RFC 6455, HTTP/1.1 only). The response is then a
+ * stream that has begun: each part is sent as one message, without its line feed. `message` receives the client's
+ * messages. */
 bool http_websocket_accept(struct http_request *r);
-/* A page cannot send Authorization with it, so a token may come as a second protocol: "Bearer,
- * TOKEN". {NULL, 0}: there is none. */
+/* A browser cannot send Authorization with a WebSocket, so a token may come as a second subprotocol: "Bearer, TOKEN".
+ * {NULL, 0}: there is none. */
 struct bytes http_websocket_token(const struct http_request *r);
-/* The CN of the client's certificate, which was verified, or {NULL, 0}. */
+/* The CN of the verified client certificate, or {NULL, 0}. */
 struct bytes http_tls_common_name(const struct http_request *r);
 int http_client_fd(const struct http_request *r); /* -1: the connection is closed, or on another loop */
 
-/* False: a page of another origin asks, which --cors does not name. */
+/* False: it is a cross-origin request from an origin that --cors does not allow. */
 bool http_origin_allowed(const struct http_request *r);
 
-/* The value of the next parameter of that name in *query, which moves behind it; decoded into the arena. *found. */
+/* The value of the next parameter with that name, decoded into the arena. Advances *query past it. *found tells whether
+ * there was one. */
 struct bytes http_query_next(struct arena *arena, struct bytes *query, const char *name, bool *found);
-/* Of the first one. */
+/* The same for the first such parameter. */
 static inline struct bytes http_query_value(const struct http_request *const r, const char *const name,
                                             bool *const found)
 {

@@ -10,8 +10,8 @@
 
 enum {
     KEEP_BYTES = 4096,
-    COMPACT_BYTES = 64 * 1024, /* of sent bytes before the rest moves down */
-    REST_BYTES = READ_BYTES,   /* of what a client sends ahead; the rest is read after the answer */
+    COMPACT_BYTES = 64 * 1024, /* of sent bytes, before the rest is moved to the front */
+    REST_BYTES = READ_BYTES,   /* of pipelined input; more is read after the response */
 };
 
 struct http1 {
@@ -25,14 +25,14 @@ struct http1 {
     struct buf out;
     size_t out_at;
     bool waiting;             /* the request is with the handler */
-    bool backed_up;           /* the next one waits until the client has read the answers so far */
+    bool backed_up;           /* the next request waits until the client has read the earlier responses */
     bool feeding;             /* feed() is on the stack */
     int refusal;              /* the status with which a callback stopped the reader */
-    bool last;                /* close after the answer */
-    bool ended;               /* the client sends nothing more than what is in `rest`, */
-    bool hung_up;             /* or than what is there and was not read */
-    bool above_low;           /* owes a writable() */
-    struct websocket *socket; /* NULL: the connection is none */
+    bool last;                /* close after the response */
+    bool ended;               /* the client's input ends after `rest`, */
+    bool hung_up;             /* or after input that is not read yet */
+    bool above_low;           /* writable() must be called when the queue drains */
+    struct websocket *socket; /* NULL: not a WebSocket */
     bool keep_alive;
 };
 
@@ -41,7 +41,7 @@ size_t http1_queued(const struct conn *c)
     return c->http1->out.len - c->http1->out_at;
 }
 
-/* Bytes for the client. */
+/* Queues output for the client. */
 static void queue(struct http1 *h, struct bytes b)
 {
     if (h->out_at >= COMPACT_BYTES && h->out_at >= h->out.len / 2) {
@@ -114,7 +114,7 @@ static void reserve_body(struct http1 *h)
 
     if (reservation_request(&h->reservation, h->c, min_size(h->reader.message.body_bytes, max), &ops))
         return;
-    net_timer_off(h->c->r, &h->c->timer); /* the delay is ours */
+    net_timer_off(h->c->r, &h->c->timer); /* the server causes this delay, not the client */
     conn_pause_read(h->c, true);
 }
 
@@ -139,7 +139,7 @@ static void end_request(struct http1 *h)
     h->keep_alive = h->reader.message.keep_alive;
 }
 
-/* --- answers ------------------------------------------------------------------------------------------------- */
+/* --- responses ----------------------------------------------------------------------------------------------- */
 
 static void append_date(struct buf *out)
 {
@@ -178,11 +178,11 @@ static void ready_for_next(struct http1 *h)
         return;
     conn_pause_read(c, false);
     if (h->feeding || h->rest.len == 0)
-        return; /* feed() goes on by itself */
+        return; /* feed() continues by itself */
     rest = buf_take(&h->rest);
     feed(h, buf_bytes(&rest));
     buf_deinit(&rest);
-    if (h->ended && takes_input(h)) /* it broke off */
+    if (h->ended && takes_input(h)) /* the input ended inside a request */
         conn_finish(c);
 }
 
@@ -238,13 +238,13 @@ void http1_reply(struct http_exchange *x, int status, const char *content_type, 
     end_answer(h);
 }
 
-/* HTTP/1.0 knows no chunks: there the end of the connection is the end of the answer. */
+/* HTTP/1.0 has no chunked encoding, so closing the connection ends the response. */
 void http1_stream_begin(struct http_exchange *x, int status, const char *content_type, const char *headers)
 {
     struct http1 *h = x->c->http1;
 
     if (h->socket != NULL)
-        return; /* it has begun */
+        return; /* the upgrade has sent the head */
     h->keep_alive = h->keep_alive && !is_old(h);
     queue_head(x, status, content_type, headers, is_old(h) ? "" : "Transfer-Encoding: chunked\r\n");
 }
@@ -313,7 +313,7 @@ void http1_stream_end(struct http_exchange *x)
     end_answer(h);
 }
 
-/* For what never becomes a request. */
+/* Responds to input that never becomes a request. */
 static void refuse(struct http1 *h, int status, const char *text)
 {
     struct buf all = {0};
@@ -386,7 +386,7 @@ static void socket_input(struct http1 *h, struct bytes in)
         conn_finish(h->c);
 }
 
-/* Reading goes on for a while, because that is how a client's end is noticed. */
+/* Buffers pipelined input. Reading continues up to a limit, because that is how a disconnect is noticed. */
 static void keep_rest(struct http1 *h, struct bytes in)
 {
     if (h->socket != NULL) {
@@ -404,7 +404,8 @@ static void tell_hung_up(struct http1 *h)
         h->x->request.hung_up(&h->x->request);
 }
 
-/* Parses until the input ends, a request waits for its answer or too many answers do; then the rest is kept. */
+/* Parses until the input ends, a request waits for its response, or too many responses are unread. The rest is
+ * buffered. */
 static void feed(struct http1 *h, struct bytes in)
 {
     h->feeding = true;
@@ -499,7 +500,7 @@ static void http1_after_output(struct conn *c)
         ready_for_next(h);
 }
 
-/* --- life ---------------------------------------------------------------------------------------------------- */
+/* --- open and close ------------------------------------------------------------------------------------------ */
 
 static void http1_start(struct conn *c)
 {

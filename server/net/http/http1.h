@@ -1,9 +1,9 @@
 /* http1 -- HTTP/1.x on one connection.
  *
- * One request at a time: while a request waits for its answer, or many answers for the client, the parser is paused, and what comes
- * of the next one is kept; too much of that is not read. A request head has five minutes, as in the
- * reference; head and body are bounded. An upgrade to HTTP/2 is not done: the request is answered
- * as if it had not asked. One to a WebSocket is the handler's choice. */
+ * It handles one request at a time. The parser is paused while a request waits for its response, or while many
+ * responses wait for the client. Meanwhile input is buffered up to a limit, and then reading stops. A request head must
+ * arrive within five minutes, as in etcd, and the sizes of head and body are limited. An upgrade to HTTP/2 is ignored.
+ * The handler decides about an upgrade to a WebSocket. */
 #ifndef ORLOP_SERVER_NET_HTTP1_H
 #define ORLOP_SERVER_NET_HTTP1_H
 

@@ -1,4 +1,4 @@
-/* http_private -- a plain HTTP request inside, whichever protocol it came with. */
+/* http_private -- the internals of a plain HTTP request, over HTTP/1 or HTTP/2. */
 #ifndef ORLOP_SERVER_NET_HTTP_PRIVATE_H
 #define ORLOP_SERVER_NET_HTTP_PRIVATE_H
 
@@ -8,7 +8,7 @@
 struct conn;
 struct grpc_call;
 
-/* Who asks on another loop, and takes the answer there (relay_http.c). */
+/* Receives the response to a request that was relayed from another loop (relay_http.c). */
 struct http_taker {
     void (*reply)(struct http_taker *t, int status, const char *content_type, const char *headers, struct bytes body);
     void (*begin)(struct http_taker *t, int status, const char *content_type, const char *headers);
@@ -58,15 +58,15 @@ bool http_header_find(struct bytes name, enum http_header *out);
 struct http_exchange *http_exchange_new(struct conn *c);
 /* Fills path and query from a request target; false: not a path. */
 bool http_exchange_set_target(struct http_exchange *x, struct bytes target);
-/* Host whitelist, CORS and OPTIONS, then the handler. It may be answered when this returns. */
+/* Host whitelist, CORS and OPTIONS, then the handler. The response may have been sent when this returns. */
 void http_exchange_dispatch(struct http_exchange *x);
-/* The connection or stream is gone before the answer. */
+/* The connection or stream was closed before the response. */
 void http_exchange_gone(struct http_exchange *x);
 /* The listener closes, and the grace period is over. Responds with 503 and ends the exchange, unless it has not been
  * dispatched or its response has begun: then false. */
 bool http_exchange_cut_off(struct http_exchange *x);
 
-/* The CORS header lines for an answer to `origin`; n of 0 or 3. Values are static or `origin`. */
+/* The CORS header lines for a response to `origin`; `count` is 0 or 3. Values are static or `origin`. */
 struct http_cors {
     struct {
         const char *name;

@@ -14,7 +14,7 @@ enum { BUFFER_BYTES = 64 * 1024, CONNECT_TIMEOUT_MS = 5000, HOST_BYTES_MAX = 256
 struct endpoint {
     const char *text;
     char host[HOST_BYTES_MAX], port[PORT_BYTES_MAX];
-    uint64_t down_until_ms; /* 0: it took the last connection */
+    uint64_t down_until_ms; /* 0: it accepted the last connection */
 };
 
 struct forward {
@@ -32,16 +32,16 @@ struct forward {
 struct side {
     uv_tcp_t tcp;
     struct pair *pair;
-    uv_write_t write; /* of what this side has said, to the other */
+    uv_write_t write; /* of this side's input, to the other side */
     uv_shutdown_t shutdown;
     uint8_t *buffer;
     bool open;  /* `tcp` is a handle */
-    bool ended; /* it says no more */
+    bool ended; /* it has sent EOF */
 };
 
-/*  resolve ─► connect ─► both ways, until both have ended or one breaks
- *     ▲          │
- *     └─ next ───┘ */
+/* resolve ─► connect ─► relay in both directions, until both have ended or one fails
+ *    ▲          │
+ *    └─ next ───┘ */
 struct pair {
     struct list link;
     struct forward *f;
@@ -51,11 +51,11 @@ struct pair {
     uv_getaddrinfo_t lookup;
     uv_connect_t connect;
     uv_timer_t timer; /* of the connect */
-    size_t pending;   /* handles and lookups that libuv still knows */
+    size_t pending;   /* handles and lookups that libuv has not released */
     bool closing;
 };
 
-/* --- ends ------------------------------------------------------------------------------------- */
+/* --- closing ---------------------------------------------------------------------------------- */
 
 static void settle(struct pair *p)
 {
@@ -93,11 +93,11 @@ static void close_pair(struct pair *p)
     p->closing = true;
     close_side(&p->client);
     close_side(&p->server);
-    uv_cancel((uv_req_t *)&p->lookup); /* fails when it is not under way */
+    uv_cancel((uv_req_t *)&p->lookup); /* fails if no lookup is in progress */
     uv_close((uv_handle_t *)&p->timer, on_timer_closed);
 }
 
-/* --- bytes ------------------------------------------------------------------------------------ */
+/* --- relaying --------------------------------------------------------------------------------- */
 
 static struct side *other(struct side *s)
 {
@@ -168,7 +168,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
 static void try_next(struct pair *p);
 
-/* The next in turn; of those that are down only when there is no other. */
+/* Round-robin. An endpoint that is down is chosen only if all are. */
 static struct endpoint *choose(struct forward *f)
 {
     size_t count = f->o->endpoint_count, first = f->next;
@@ -227,7 +227,7 @@ static void on_timeout(uv_timer_t *timer)
 {
     struct pair *p = timer->data;
 
-    uv_close((uv_handle_t *)&p->server.tcp, on_failed_closed); /* on_connected() hears of it first */
+    uv_close((uv_handle_t *)&p->server.tcp, on_failed_closed); /* on_connected() is called first */
 }
 
 static void connect_to(struct pair *p, const struct sockaddr *address)
@@ -261,7 +261,7 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
     settle(p);
 }
 
-/* Each endpoint once; then the client has to come again. */
+/* Tries each endpoint once, and then closes the client's connection. */
 static void try_next(struct pair *p)
 {
     if (p->tries++ == p->f->o->endpoint_count) {
@@ -305,7 +305,7 @@ static void on_client(uv_stream_t *listener, int status)
     try_next(p);
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- start and stop --------------------------------------------------------------------------- */
 
 static void on_signal(uv_signal_t *handle, int number)
 {

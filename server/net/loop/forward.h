@@ -1,9 +1,8 @@
-/* forward -- TCP connections handed on, byte for byte, to one of several addresses: what `orlop
- * gateway` does.
+/* forward -- the TCP proxy behind `orlop gateway`: forwards each connection unchanged to one of several endpoints.
  *
- * They take turns. One that takes no connection is left out until `retry_ms` is over, while
- * there are others. What one side does not take is not read from the other: a connection costs
- * one buffer each way, and that only while bytes are on their way. */
+ * Endpoints are chosen round-robin. One that fails to connect is skipped for `retry_ms`, as long as others are
+ * available. While one side does not accept data, nothing is read from the other. So a connection costs one buffer in
+ * each direction, and only while bytes are in flight. */
 #ifndef ORLOP_SERVER_NET_FORWARD_H
 #define ORLOP_SERVER_NET_FORWARD_H
 
@@ -20,8 +19,8 @@ struct forward_options {
     void *ctx;
 };
 
-/* Runs until SIGINT or SIGTERM, whose number is in *signal. On error `report` says why it could
- * not begin. */
+/* Runs until SIGINT or SIGTERM, and stores the signal's number in *signal. On error `report` says why it could not
+ * start. */
 MUST_CHECK err_t forward_run(const struct forward_options *o, char *report, size_t report_size, int *signal);
 
 #endif

@@ -4,7 +4,7 @@
 
 enum {
     SHARE_BYTES_DEFAULT = 256 * 1024 * 1024,
-    TELL_BYTES = 64 * 1024, /* loops add to the common count in such steps: it stays in the cache of each */
+    TELL_BYTES = 64 * 1024, /* loops update the shared count in such steps, to avoid cache contention */
     SPARES_SHARE = 8,       /* of the limit for unread responses, as a divisor */
 };
 

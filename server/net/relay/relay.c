@@ -6,7 +6,7 @@
 #include "base/mem.h"
 
 enum {
-    KEPT_BYTES = 4096, /* a larger message changes owner, a smaller one is copied */
+    KEPT_BYTES = 4096, /* a larger message is moved, a smaller one is copied */
 };
 
 /* One call, seen from both loops. */
@@ -20,15 +20,15 @@ struct relay_call {
     bool gzip;
     /* The I/O loop's. */
     struct list link;
-    struct grpc_call *io_call; /* NULL: the client is gone, and the main loop is told */
-    bool over;                 /* the main loop has nothing more to say */
+    struct grpc_call *io_call; /* NULL: the client is gone, and the main loop is notified */
+    bool over;                 /* the main loop has sent its last item */
     /* The main loop's. */
-    struct grpc_call *main_call; /* NULL: not here yet, or over */
+    struct grpc_call *main_call; /* NULL: not started yet, or finished */
     struct list ended;
-    struct relay_item *answer; /* of a call that has one: it leaves with the end */
+    struct relay_item *answer; /* the only response of a call; sent together with the status */
     bool begun;
 
-    uint8_t text[]; /* of the metadata, and the first item */
+    uint8_t text[]; /* holds the metadata, and the first item */
 };
 
 /* --- items -------------------------------------------------------------------------------------------------------- */
@@ -92,7 +92,7 @@ void relay_answer(struct relay *r, struct relay_item *l)
     mailbox_write(&r->to_io_loop, &l->item);
 }
 
-/* It may lie in what the reference keeps. */
+/* The item may be inside the block that the reference keeps alive. */
 static void free_asked(struct relay_item *l)
 {
     struct relay_both *of = l->of;
@@ -130,7 +130,7 @@ static void drop_answered(struct mailbox_item *item)
     free_item(LIST_ENTRY(item, struct relay_item, item));
 }
 
-/* --- room --------------------------------------------------------------------------------------------------------- */
+/* --- flow control ------------------------------------------------------------------------------------------------- */
 
 size_t relay_room_unread(const struct relay_room *m)
 {
@@ -143,7 +143,7 @@ void relay_room_given(struct relay_room *m, size_t bytes, bool part)
 {
     atomic_fetch_add_explicit(&m->travelling, bytes, memory_order_relaxed);
     if (part || relay_room_unread(m) >= GRPC_QUEUE_LOW)
-        atomic_store(&m->wanted, true); /* seen by who reads this item: the lock of the mailbox lies between */
+        atomic_store(&m->wanted, true); /* the mailbox's lock makes it visible to this item's reader */
 }
 
 bool relay_room_taken(struct relay_room *m, size_t bytes, size_t queued)
@@ -151,7 +151,8 @@ bool relay_room_taken(struct relay_room *m, size_t bytes, size_t queued)
     atomic_store_explicit(&m->queued, queued, memory_order_relaxed);
     if (bytes > 0)
         atomic_fetch_sub_explicit(&m->travelling, bytes, memory_order_relaxed);
-    /* While something travels the main loop is told when that has come: who waits until all has left would take no notice now. */
+    /* Notify the main loop only when nothing is in flight: a handler that waits for an empty queue would ignore it
+     * now. */
     return atomic_load(&m->wanted) && relay_room_unread(m) == 0 && atomic_exchange(&m->wanted, false);
 }
 
@@ -174,7 +175,7 @@ static struct relay_call *of_item(const struct relay_item *l)
     return LIST_ENTRY(l->of, struct relay_call, both);
 }
 
-/* An empty one. */
+/* An item without data. */
 static struct relay_item *note(void (*read)(struct relay_item *l), struct relay_call *c)
 {
     return relay_item_new(read, &c->both, (struct bytes){0});
@@ -236,11 +237,11 @@ static void close_on_main_loop(struct relay_call *c)
     grpc_call_closed(c->main_call);
     c->main_call = NULL;
     if (c->answer != NULL)
-        free_item(c->answer); /* to nobody */
+        free_item(c->answer); /* never sent */
     c->answer = NULL;
 }
 
-/* The I/O loop has the call for itself from here on. */
+/* From here on only the I/O loop uses the call. */
 static void tell_end(struct relay_call *c)
 {
     struct relay_item *l = c->answer;
@@ -256,7 +257,7 @@ static void tell_end(struct relay_call *c)
     relay_answer(c->relay, l);
 }
 
-/* Ahead of the mailbox's own flusher: the end leaves with the answer. */
+/* Runs before the mailbox's own flusher, so that the status is sent with the response. */
 static bool flush(struct net_flusher *f)
 {
     struct relay *r = LIST_ENTRY(f, struct relay, flusher);
@@ -272,7 +273,7 @@ static void begin(struct relay_call *c)
 
     c->begun = true;
     c->main_call = call;
-    memcpy(call->meta, c->meta, sizeof call->meta); /* they live as long */
+    memcpy(call->meta, c->meta, sizeof call->meta); /* the values outlive the call */
     call->common_name = c->common_name;
     call->gzip_out = c->gzip;
     call->prepaid = c->method->is_prompt;
@@ -330,7 +331,7 @@ static void client_is_gone(struct relay_item *l)
     relay_answer(c->relay, note(main_loop_is_done, c));
 }
 
-/* --- the I/O loop: what the main loop says ------------------------------------------------------------------------ */
+/* --- the I/O loop: items from the main loop ----------------------------------------------------------------------- */
 
 static void free_call(struct relay_call *c)
 {
@@ -401,7 +402,7 @@ static void main_loop_is_done(struct relay_item *l)
     free_call(of_item(l));
 }
 
-/* --- the I/O loop: what the client says --------------------------------------------------------------------------- */
+/* --- the I/O loop: input from the client -------------------------------------------------------------------------- */
 
 static struct bytes copy_text(uint8_t **to, struct bytes from)
 {
@@ -415,7 +416,7 @@ static struct bytes copy_text(uint8_t **to, struct bytes from)
     return out;
 }
 
-/* `more` bytes of its block are for others: *behind. */
+/* Allocates `more` extra bytes in the call's block, and returns them in *behind. */
 static struct relay_call *new_call(struct grpc_call *io_call, size_t more, void **behind)
 {
     struct relay *r = io_call->loop->relay;
@@ -446,7 +447,7 @@ static struct relay_call *new_call(struct grpc_call *io_call, size_t more, void 
     return c;
 }
 
-/* A small item travels in the same block, which comes back. */
+/* A small first item is stored in the call's own block. */
 static void open_call(struct grpc_call *io_call, void (*read)(struct relay_item *l), struct bytes data)
 {
     bool inside = data.len <= KEPT_BYTES;
@@ -508,7 +509,7 @@ static bool defer_finish(struct grpc_call *io_call, enum grpc_code code, const c
 
     if (c->over || io_call->mute || io_call->method->kind != GRPC_BIDI)
         return false;
-    io_call->mute = true; /* nothing that still comes is read */
+    io_call->mute = true; /* further input is ignored */
     l = relay_item_new(io_loop_refuses, &c->both, bytes_str(text));
     l->number = code;
     relay_ask(c->relay, l);
@@ -543,14 +544,14 @@ static void closed(struct grpc_call *io_call)
     }
     c->io_call = NULL;
     if (r->stopped)
-        return; /* relay_free() has it */
+        return; /* relay_free() frees it */
     if (c->over)
         free_call(c);
     else
         relay_ask(r, note(client_is_gone, c));
 }
 
-/* --- life --------------------------------------------------------------------------------------------------------- */
+/* --- creation and destruction ------------------------------------------------------------------------------------- */
 
 struct relay *relay_new(const struct relay_options *o)
 {

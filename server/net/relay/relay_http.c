@@ -1,4 +1,5 @@
-/* Plain HTTP on connections of another loop: the few that speak HTTP/2 alone and ask for pages. */
+/* Relays plain HTTP requests from an I/O loop: those of the few clients that offer only HTTP/2 and request HTTP
+ * endpoints. */
 #include "server/net/relay/relay_private.h"
 
 #include "base/mem.h"
@@ -15,7 +16,7 @@ struct relay_page {
     struct list link;
     struct http_request *io_request; /* NULL: answered, or the client is gone */
     /* The main loop's. */
-    struct http_exchange *main_exchange; /* NULL: not here yet, or answered */
+    struct http_exchange *main_exchange; /* NULL: not started yet, or answered */
 };
 
 static struct relay_page *of_item(const struct relay_item *l)
@@ -41,9 +42,9 @@ static void free_page(struct relay_page *p)
     relay_unref(&p->both);
 }
 
-/* --- the I/O loop: what the main loop says ------------------------------------------------------------------------ */
+/* --- the I/O loop: items from the main loop ----------------------------------------------------------------------- */
 
-/* The item has the content type, the headers, each with a zero behind, and the body. */
+/* The item holds the content type and the headers, each followed by a zero byte, and then the body. */
 struct head {
     const char *content_type, *headers;
     struct bytes body;
@@ -68,7 +69,7 @@ static void reply_came(struct relay_item *l)
     struct relay_page *p = of_item(l);
     struct head h = read_head(l);
 
-    if (p->io_request == NULL) /* the main loop is told, and answers once more */
+    if (p->io_request == NULL) /* the main loop was notified, and will send a last item */
         return;
     http_reply(p->io_request, (int)l->number, h.content_type, h.headers, h.body);
     ended(p);
@@ -181,7 +182,7 @@ static void copy_request(struct arena *a, const struct http_request *from, struc
     to->origin = arena_copy(a, from->origin);
     to->body = arena_copy(a, from->body);
     for (size_t i = 0; i < HTTP_HEADER_COUNT; i++)
-        if (from->headers[i].data != NULL) /* an empty one is there, too */
+        if (from->headers[i].data != NULL) /* an empty header counts as present */
             to->headers[i] = from->headers[i].len == 0 ? BYTES_LIT("") : arena_copy(a, from->headers[i]);
 }
 
@@ -191,7 +192,7 @@ static void request_came(struct relay_item *l)
     const struct http_options *o = &p->relay->o.http;
     struct http_exchange *x = http_exchange_new(NULL);
 
-    copy_request(&x->arena, &p->asked, &x->request); /* a handler may answer long after the client is gone */
+    copy_request(&x->arena, &p->asked, &x->request); /* a handler may respond long after the client is gone */
     x->taker = &p->taker;
     x->dispatched = true;
     p->main_exchange = x;
@@ -221,7 +222,7 @@ static void client_is_gone(struct relay_item *l)
     relay_answer(p->relay, note(main_loop_is_done, p));
 }
 
-/* --- the I/O loop: what the client says --------------------------------------------------------------------------- */
+/* --- the I/O loop: input from the client -------------------------------------------------------------------------- */
 
 static void io_loop_gone(struct http_request *r)
 {
@@ -267,7 +268,7 @@ static void handle(void *ctx, struct http_request *r)
     relay_ask(relay, note(request_came, p));
 }
 
-/* --- life --------------------------------------------------------------------------------------------------------- */
+/* --- start and stop ----------------------------------------------------------------------------------------------- */
 
 struct http_options relay_http(struct relay *r)
 {

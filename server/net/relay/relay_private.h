@@ -28,9 +28,9 @@ struct relay_item {
     struct relay_task *task;            /* likewise */
     uint64_t number;
     bool inside;    /* part of the call's block: not freed separately */
-    struct buf buf; /* a large message: it changes owner */
+    struct buf buf; /* a large message, whose ownership moves */
     size_t len;
-    uint8_t data[]; /* a small one, or a text, with a zero behind */
+    uint8_t data[]; /* a small message or a text, followed by a zero byte */
 };
 
 struct relay {
@@ -41,7 +41,7 @@ struct relay {
     struct mailbox to_main_loop, to_io_loop;
     struct memory_account asked_memory; /* items in the mailbox to the main loop */
     struct list calls, pages, tasks;    /* the I/O loop's: struct relay_call, struct relay_page, struct relay_task */
-    struct list ended;                  /* the main loop's: struct relay_call whose end is not told yet */
+    struct list ended;                  /* the main loop's: struct relay_call whose end is not reported yet */
     struct net_flusher flusher;
     bool stopped;
 };

@@ -1,9 +1,8 @@
-/* tls -- OpenSSL over buffers (base/tls/tls_wire.h), and the rules of a TLS listener
- * (docs/etcd/http-and-ops.md 3.1).
+/* tls -- OpenSSL over buffers (base/tls/tls_wire.h), and the rules of a TLS listener (docs/etcd/http-and-ops.md 3.1).
  *
- * Certificates are looked at (stat) before each handshake and read again when they changed;
- * while a changed set cannot be loaded the old one stays and one line is logged. Sessions keep
- * the SSL_CTX they began with. */
+ * Certificate files are checked with stat() before each handshake, and reloaded when they have changed. If the new
+ * files cannot be loaded, the old certificates stay in use and one line is logged. A session keeps the SSL_CTX that it
+ * started with. */
 #ifndef ORLOP_SERVER_NET_TLS_H
 #define ORLOP_SERVER_NET_TLS_H
 
@@ -18,11 +17,11 @@ struct tls_session;
 /* Loads everything once. Copies `o`. On error `report` says why. */
 MUST_CHECK err_t tls_context_new(const struct tls_options *o, struct logger *logger, char *report, size_t report_size,
                                  struct tls_context **out);
-/* For one more listener, which may be on another thread: tickets of one are good for all. */
+/* A reference for another listener, which may run on another thread. Session tickets are valid on all of them. */
 struct tls_context *tls_context_share(struct tls_context *t);
-void tls_context_free(struct tls_context *t); /* for one of them; NULL is fine */
+void tls_context_free(struct tls_context *t); /* releases one reference; NULL is fine */
 
-/* Starts the handshake of an accepted connection; NULL when OpenSSL refuses. */
+/* Starts the handshake of an accepted connection. NULL: OpenSSL failed. */
 struct tls_session *tls_session_new(struct tls_context *t);
 void tls_session_prefer_http1(
     struct tls_session *s);                   /* before the handshake: h2 only if the client offers nothing else */
@@ -42,9 +41,9 @@ enum tls_event tls_input(struct tls_session *s, struct bytes in, struct logger *
 int tls_read(struct tls_session *s, uint8_t *out, size_t cap);
 bool tls_is_broken(const struct tls_session *s);
 bool tls_has_output(const struct tls_session *s);
-/* Appends what the session has to say itself, then `plain` (may be empty), encrypted. */
+/* Appends the session's own pending records, then `plain` (may be empty), encrypted. */
 void tls_output(struct tls_session *s, struct bytes plain, struct buf *wire);
-/* The close_notify goes into the output. */
+/* Queues a close_notify alert. */
 void tls_shutdown(struct tls_session *s);
 /* CN of the verified client certificate, in UTF-8, or {NULL, 0}. It lives as long as the session. */
 struct bytes tls_common_name(struct tls_session *s);

@@ -2,7 +2,7 @@
 
 #include "base/digest.h"
 
-/* DER says its own length, so one certificate cannot be taken for two. */
+/* DER encodes its own length, so the concatenation is unambiguous. */
 static bool add(struct digest *d, const X509 *x)
 {
     unsigned char *der = NULL;

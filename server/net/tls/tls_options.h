@@ -8,14 +8,14 @@
 struct tls_options {
     const char *cert_file, *key_file, *trusted_ca_file, *crl_file;
     bool client_cert_auth;
-    /* Up to skip_address_check: for peers, where we dial, too. */
-    bool peer;                                      /* no HTTP/2; words in the log */
-    const char *client_cert_file, *client_key_file; /* shown when we dial; NULL: cert_file, key_file */
-    bool skip_verify;               /* dial anybody: certificates that peers made for themselves (--peer-auto-tls) */
-    bool skip_address_check;        /* an accepted certificate's names need not belong to the address it comes from */
-    const char *const *allowed_cns; /* one of them must be the name in the other's certificate; none: any */
+    /* The fields up to skip_address_check are for peer connections, which a member also dials. */
+    bool peer;                                      /* no HTTP/2 and no session tickets; can dial */
+    const char *client_cert_file, *client_key_file; /* presented when dialing; NULL: cert_file, key_file */
+    bool skip_verify;               /* do not verify the dialed peer: self-signed certificates (--peer-auto-tls) */
+    bool skip_address_check;        /* an accepted certificate's names need not match its source address */
+    const char *const *allowed_cns; /* the remote certificate's CN must be one of them; empty: any */
     size_t allowed_cn_count;
-    const char *const *allowed_hostnames; /* one of them must be in the client's certificate; none: any */
+    const char *const *allowed_hostnames; /* one of them must be in the client's certificate; empty: any */
     size_t allowed_hostname_count;
     const char *const *cipher_suites; /* Go/IANA names as etcd takes them; NULL: defaults */
     size_t cipher_suite_count;

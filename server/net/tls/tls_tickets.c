@@ -1,20 +1,19 @@
-/* Tickets: who comes again within an hour shows one instead of his certificate, which spares both
- * sides most of the calculating.
+/* TLS session resumption. A client that returns within an hour presents a ticket instead of its certificate, which
+ * saves both sides most of the handshake's CPU time.
  *
- * None lets in whom a full handshake would refuse. What a ticket stands for is kept with the
- * context, which all loops of a listener share. Files that say whom we trust make another one when
- * they change, which knows nobody; a new certificate of ours alone does not.
- * It ends with the first of the certificates that led to trust. Whose ticket is not known goes
- * through the full handshake, and that one judges. Sealed into the ticket the certificate would
- * have to be read again, which is most of what is saved. */
+ * A ticket never admits a client that a full handshake would reject. Sessions are stored in the context, which all
+ * loops of a listener share. A change to the trust files creates a new context without sessions; a new server
+ * certificate alone does not. A ticket expires with the first certificate of the verified chain. A client with an
+ * unknown ticket gets a full handshake. Tickets are not stateless, because parsing the certificate from the ticket
+ * would cost most of what resumption saves. */
 
 #include "base/os/clock.h"
 #include "base/tls/trust.h"
 #include "server/net/tls/tls_private.h"
 
-enum { TICKET_SECONDS = 3600, TICKETS_MAX = 1024 /* some 10 KB each */ };
+enum { TICKET_SECONDS = 3600, TICKETS_MAX = 1024 /* about 10 KB each */ };
 
-/* The last second in which it is good. */
+/* The last second in which the session is valid. */
 static int64_t end_of(SSL *ssl, SSL_SESSION *session)
 {
     const struct tls_session *s = SSL_get_app_data(ssl);
@@ -23,11 +22,12 @@ static int64_t end_of(SSL *ssl, SSL_SESSION *session)
     size_t len;
 
     if (SSL_session_reused(ssl) && SSL_SESSION_get0_ticket_appdata(session, &before, &len) == 1 && len == sizeof end)
-        memcpy(&end, before, len); /* the certificates were not shown again */
+        memcpy(&end, before, len); /* the certificates were not presented again */
     return end;
 }
 
-/* Before TLS 1.3 a session that goes on has no secrets of its own: who learns them of one reads all. */
+/* Before TLS 1.3 a resumed session has no secrets of its own, so the keys of one connection would decrypt all of
+ * them. */
 static int on_session(SSL *ssl, SSL_SESSION *session)
 {
     int64_t end = end_of(ssl, session), left = end - clock_unix_s();
@@ -37,10 +37,10 @@ static int on_session(SSL *ssl, SSL_SESSION *session)
         SSL_CTX_remove_session(SSL_get_SSL_CTX(ssl), session);
     else if (left < TICKET_SECONDS)
         SSL_SESSION_set_timeout(session, (long)left);
-    return 0; /* it is kept already */
+    return 0; /* the cache already has its reference */
 }
 
-/* Who does not say how he would use a ticket gets none: most clients in Go. */
+/* A client without the psk_key_exchange_modes extension gets no ticket. That includes most Go clients. */
 static int on_hello(SSL *ssl, int *alert, void *unused)
 {
     const unsigned char *modes;

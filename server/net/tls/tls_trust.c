@@ -1,4 +1,4 @@
-/* Whose certificates a listener takes, and a member that dials (base/tls/trust.h has the rules). */
+/* Decides which certificates a listener, or a member that dials, accepts (base/tls/trust.h has the rules). */
 #include <openssl/x509v3.h>
 
 #include "base/os/clock.h"
@@ -10,7 +10,7 @@ static bool is_ca_given(const struct tls_options *o)
     return o->trusted_ca_file != NULL && o->trusted_ca_file[0] != '\0';
 }
 
-/* Without a file of its own: the CAs of the system. */
+/* Without a CA file, the system's CAs are trusted. */
 static err_t set_store(SSL_CTX *ssl, const struct tls_options *o, char *report, size_t size)
 {
     X509_STORE *store;
@@ -21,7 +21,7 @@ static err_t set_store(SSL_CTX *ssl, const struct tls_options *o, char *report, 
         snprintf(report, size, "tls: %s", why);
     if (err != OK)
         return err;
-    SSL_CTX_set_cert_store(ssl, store); /* takes it */
+    SSL_CTX_set_cert_store(ssl, store); /* takes ownership */
     return OK;
 }
 
@@ -66,8 +66,7 @@ static bool has_allowed_common_name(const X509 *const leaf, const struct tls_opt
     return allowed;
 }
 
-/* One of the allowed names is enough, whichever it is. Refused here, the other side gets an alert and can say why it
- * is out. */
+/* Any one of the allowed names is enough. A rejection here sends an alert, so the other side can report the reason. */
 static int check_allowed(X509_STORE_CTX *ctx, const struct tls_options *o, int good)
 {
     X509 *leaf = X509_STORE_CTX_get0_cert(ctx);
@@ -96,8 +95,7 @@ static int verify_client(X509_STORE_CTX *ctx, void *options)
     return 1;
 }
 
-/* Whoever is dialled must have the name that was dialled and an allowed one, as in the
- * reference. */
+/* The dialed peer's certificate must have both the dialed name and an allowed name, as in etcd. */
 static int verify_server(X509_STORE_CTX *ctx, void *options)
 {
     return check_allowed(ctx, options, trust_verify_server(ctx, NULL));
@@ -126,7 +124,7 @@ err_t tls_trust_servers(SSL_CTX *ssl, const struct tls_options *o, char *report,
 {
     SSL_CTX_set_verify(ssl, o->skip_verify ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_cert_verify_callback(ssl, verify_server, (void *)o);
-    /* The CAs of a system take OpenSSL a quarter of a second. */
+    /* Loading the system's CAs takes OpenSSL a quarter of a second. */
     if (o->skip_verify && !is_ca_given(o))
         return OK;
     return set_store(ssl, o, report, size);
@@ -139,11 +137,11 @@ static bool is_listed(X509_CRL *crl, const X509 *x)
     return X509_CRL_get0_by_serial(crl, &entry, X509_get0_serialNumber(x)) == 1;
 }
 
-/* Whatever was sent counts, by its serial number. Not the CA that it leads to: CAs often have
- * the numbers of others' certificates. */
+/* Checks every certificate that was sent, by serial number. The trusted CA itself is not checked: a CA's serial number
+ * often equals that of a certificate from another issuer. */
 static bool is_revoked(const struct tls_session *s)
 {
-    const STACK_OF(X509) *sent = SSL_get_peer_cert_chain(s->ssl); /* without the first one, from a client */
+    const STACK_OF(X509) *sent = SSL_get_peer_cert_chain(s->ssl); /* a client's chain excludes the leaf */
     const X509 *first = SSL_get0_peer_certificate(s->ssl);
     X509_CRL *crl = s->loaded->crl;
     bool revoked = crl != NULL && first != NULL && is_listed(crl, first);
@@ -157,7 +155,7 @@ const char *tls_refused(struct tls_session *const s)
 {
     if (is_revoked(s))
         return "tls: the remote certificate has been revoked";
-    /* A dial that verifies nothing else looks at this name all the same. */
+    /* The common name is checked even if the dial verifies nothing else. */
     return !s->dialled || is_common_name_allowed(tls_common_name(s), s->options) ? NULL : tls_name_refused_text;
 }
 
