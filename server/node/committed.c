@@ -37,7 +37,7 @@ static bool commits_up_to(const struct stage_work *const w, const uint64_t index
            (w->commit_on_persist >= index || (w->apply.count > 0 && w->apply.items[w->apply.count - 1].index >= index));
 }
 
-/* `behind`: the entries after `applied`, of this work and later ones. */
+/* `behind`: the entries after `applied`, of this work item and later ones. */
 static void split(struct stage_work *const w, const uint64_t applied, const struct raft_entry *const behind,
                   const size_t count)
 {

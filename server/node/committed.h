@@ -1,22 +1,22 @@
-/* committed -- the entries of one run of the state machine, out of the works that the stage holds. */
+/* committed -- collects the entries of one apply batch from the work items that the storage thread holds. */
 #ifndef ORLOP_SERVER_NODE_COMMITTED_H
 #define ORLOP_SERVER_NODE_COMMITTED_H
 
 #include "server/node/stage.h"
 
-struct committed {              /* zeroed: empty; used again for each run */
-    struct raft_entry *entries; /* their data is the works' */
+struct committed {              /* zeroed: empty; reused for each run */
+    struct raft_entry *entries; /* their data is borrowed from the work items */
     size_t count, cap;
     int watch_demand;
-    struct stage_work *last; /* gets the run */
+    struct stage_work *last; /* receives the run's result */
     bool cut;                /* the run has ended early, at `count` and `last` */
 };
 
-/* Everything behind `applied` that may be applied now: what raft handed out, and what the works' own
- * sync has committed. */
+/* Collects all entries after `applied` that may be applied now: those that Raft has handed out, and those that the work
+ * items' own sync has committed. */
 void committed_gather(struct committed *c, struct list *works, uint64_t applied);
-/* The run has ended at `applied`, before the last entry. What its work commits beyond that goes to a
- * new one behind it. */
+/* The run has ended at `applied`, before the last entry. The remaining entries of that work item move to a new item,
+ * which is queued after it. */
 void committed_cut(struct committed *c, struct list *works, uint64_t applied);
 void committed_deinit(struct committed *c);
 

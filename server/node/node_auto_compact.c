@@ -1,5 +1,4 @@
-/* Automatic compaction: the leader proposes it. The others take samples, too, so that any of
- * them can go on. */
+/* Automatic compaction. The leader proposes it. Followers sample revisions too, so that a new leader can continue. */
 #include <assert.h>
 
 #include "base/mem.h"
@@ -13,8 +12,8 @@ enum {
 
 struct auto_compaction {
     struct own_request request;
-    uint64_t sample_ms;  /* when the next is taken */
-    uint64_t compact_ms; /* not before */
+    uint64_t sample_ms;  /* when the next sample is due */
+    uint64_t compact_ms; /* the earliest time for the next compaction */
     int64_t *samples;    /* revisions, oldest first */
     size_t sample_count;
 };
@@ -41,7 +40,7 @@ static uint64_t period_ms(const struct node *n)
     return n->o.auto_compact_ms < HOUR_MS ? n->o.auto_compact_ms : HOUR_MS;
 }
 
-/* The revision is sampled ten times a period; between the oldest sample and the newest lies the whole retention. */
+/* The revision is sampled ten times per period, and the samples must span the whole retention time. */
 static size_t samples_wanted(const struct node *n)
 {
     const uint64_t interval_ms = period_ms(n) / SAMPLES_PER_PERIOD;
@@ -81,7 +80,7 @@ static void timeout(struct node *n)
     a->sample_ms = n->now_ms + REVISION_MODE_EVERY_MS;
 }
 
-/* Before it is ready the time would pass without effect, and the loop would spin on it. */
+/* Until the member is ready a timeout would do nothing, and the loop would spin on an expired deadline. */
 static uint64_t deadline_ms(const struct node *n)
 {
     return n->o.auto_compact != AUTO_COMPACT_OFF && n->life == LIFE_READY ? auto_of(n)->sample_ms : UINT64_MAX;

@@ -1,13 +1,13 @@
-/* What is left of long leases, told to all members now and then, so that a change of leader does
- * not start them anew (docs/etcd/behaviour.md 3). The leader does it where it was asked to; one
- * that finds such a checkpoint in the way of a renewal always clears it first. */
+/* Lease checkpoints: the remaining TTL of long leases is replicated periodically, so that a leader change does not
+ * restart them (docs/etcd/behaviour.md 3). The leader writes checkpoints only if it is configured to. Any leader clears
+ * a lease's checkpoint before it renews the lease. */
 #include <assert.h>
 
 #include "base/mem.h"
 #include "server/node/node_private.h"
 
 enum {
-    DRIFT_S = 300, /* a lease may start anew for so long; shorter ones are not worth an entry */
+    DRIFT_S = 300, /* a leader change may extend a lease by this much; less is not worth an entry */
     ROUND_MS = 60 * 1000,
     PER_ENTRY = 1000,
     STALE_IN_FLIGHT_MAX = 16, /* entries */
@@ -18,14 +18,14 @@ struct checkpoints {
     int in_flight; /* struct clearing */
 };
 
-struct clearing { /* on its way through the log */
+struct clearing { /* a proposal in flight */
     struct node_request request;
     struct node *node;
     size_t count;
     int64_t ids[PER_ENTRY];
 };
 
-struct told { /* likewise; lost ones are told in the next round */
+struct told { /* likewise; a lost checkpoint is proposed again in the next round */
     struct node_request request;
 };
 
@@ -68,7 +68,7 @@ static void cleared(struct node_request *request, enum status status, struct byt
     mem_free(c);
 }
 
-/* Whoever has such a checkpoint knows this entry. */
+/* Every member that has such a checkpoint supports this kind of entry. */
 static void clear_stale(struct node *n)
 {
     struct lease_left none[PER_ENTRY];
@@ -96,7 +96,7 @@ static void turn(struct node *n)
         clear_stale(n);
 }
 
-/* --- telling ---------------------------------------------------------------------------------- */
+/* --- checkpointing ---------------------------------------------------------------------------- */
 
 static void was_told(struct node_request *request, enum status status, struct bytes reply)
 {

@@ -1,7 +1,7 @@
-/* Leases that have ended are revoked through the log, by the leader: a round every 500 ms, so
- * that expiry costs nothing while there is none. When more have ended than one round takes, the next begins as
- * soon as it is applied, or after 3 ms where the other members are far: a million leases are gone within a
- * minute, and a write waits for one round or two, which take a millisecond or two each. */
+/* Lease expiry. The leader revokes expired leases through the Raft log, in one round every 500 ms, so expiry costs
+ * nothing while no lease expires. If more have expired than one round takes, the next round starts as soon as that one
+ * is applied, or after 3 ms if the other members are far away. A million leases are revoked within a minute, and a
+ * write waits for one or two rounds of one or two milliseconds each. */
 #include <assert.h>
 
 #include "base/encoding/varint.h"
@@ -12,12 +12,12 @@
 
 enum {
     ROUND_REVOKES = 64,
-    REVOKES_IN_FLIGHT_MAX = 256, /* on their way to the other members */
+    REVOKES_IN_FLIGHT_MAX = 256, /* proposed and not yet applied */
     ROUND_MS = 500,
     NEXT_ROUND_MS = 3,
 };
 
-struct revoke { /* on its way through the log */
+struct revoke { /* a proposal in flight */
     struct node_request request;
     struct node *node;
 };
@@ -25,7 +25,7 @@ struct revoke { /* on its way through the log */
 struct expiry {
     uint64_t round_ms; /* when the next one is due */
     int in_flight;     /* struct revoke */
-    bool full;         /* the last one took as many as it might */
+    bool full;         /* the last round reached its limit */
 };
 
 static struct expiry *expiry_of(const struct node *n)
@@ -79,7 +79,7 @@ static size_t round_max(const struct node *n)
     return room <= 0 ? 0 : room < ROUND_REVOKES ? (size_t)room : ROUND_REVOKES;
 }
 
-/* Only the clocks of a leader that a quorum has just confirmed count. */
+/* Only a leader that a quorum has recently confirmed may expire leases. */
 static void timeout(struct node *n)
 {
     struct expiry *e = expiry_of(n);

@@ -1,37 +1,35 @@
-/* node_life -- what a member is at the moment: one state, which only goes forward, and only by
- * node_set_life().
+/* node_life -- the lifecycle state of a member. It only moves forward, and only through node_set_life().
  *
  *   UNTRUSTED ──node_trust()──► STARTING ──its name is published──► READY
  *       │                          │                                  │
- *       │                          ├──the tables are damaged──────────┼──► DAMAGED ────┐
- *       ├──a received snapshot is──┴──on its way into the log─────────┴──► RESTORING ──┤
- *       └──whatever else fails, and two of these together────────────────► FAILED ─────┴──node_stop()──► STOPPED
+ *       │                          ├──the database is corrupt─────────┼──► DAMAGED ────┐
+ *       ├──a received snapshot is──┴──being written to the WAL────────┴──► RESTORING ──┤
+ *       └──any other failure, or both of the above───────────────────────► FAILED ─────┴──node_stop()──► STOPPED
  *
- *                raft                                             requests      what comes of posted work
- *   UNTRUSTED    starts, then hears nobody and says nothing       wait          is taken
- *   STARTING     runs                                             are taken     is taken
- *   READY        runs                                             are taken     is taken
- *   DAMAGED      runs, so that it can hand the lead over          are refused   is taken; what fails is no news
- *   RESTORING    is over: the snapshot has its state              wait          is taken
- *   FAILED       is over                                          are refused   is dropped
- *   STOPPED      is over                                          are refused   is dropped
+ *                Raft                                          requests   results of posted work
+ *   UNTRUSTED    starts, but receives and sends nothing        wait       processed
+ *   STARTING     runs                                          accepted   processed
+ *   READY        runs                                          accepted   processed
+ *   DAMAGED      runs, so that it can transfer leadership      rejected   processed; failures are expected
+ *   RESTORING    stopped: the snapshot replaces its state      wait       processed
+ *   FAILED       stopped                                       rejected   dropped
+ *   STOPPED      stopped                                       rejected   dropped
  *
- * An untrusted member that turns out to be the only voter has nobody to wait for: it leads, and
- * is READY with that.
+ * An untrusted member that turns out to be the sole voter need not wait for others: it becomes leader, and READY.
  *
- * The host hears once of what ends a life (o.damaged, o.restored, o.fatal), and closes the node.
- * An untrusted member whose tables are damaged has no lead to hand over, and must not speak: it
- * is FAILED at once.
+ * The host is notified once of the event that ends the node (o.damaged, o.restored, o.fatal), and then closes it. An
+ * untrusted member with a corrupt database has no leadership to transfer, and must not send messages, so it becomes
+ * FAILED at once.
  *
- * Whether a member has tables (`o.repairing`, boot.h) is no state of this life: it was decided
- * before, and only the next life changes it. One without them goes the same way, but drops what
- * is to be applied, and is never READY. */
+ * Whether a member has a database (`o.repairing`, boot.h) is not a lifecycle state: it is decided before the node
+ * starts, and changes only with the next node. A member without one passes through the same states, but drops committed
+ * entries without applying them, and never becomes READY. */
 #ifndef ORLOP_SERVER_NODE_NODE_LIFE_H
 #define ORLOP_SERVER_NODE_NODE_LIFE_H
 
 #include <stdbool.h>
 
-enum node_life { /* in this order: life_after() compares */
+enum node_life { /* the order matters to life_after() */
                  LIFE_UNTRUSTED,
                  LIFE_STARTING,
                  LIFE_READY,
@@ -41,7 +39,7 @@ enum node_life { /* in this order: life_after() compares */
                  LIFE_STOPPED,
 };
 
-/* What a life in `now` becomes when `next` happens. */
+/* The state that results from the event `next` in the state `now`. */
 enum node_life life_after(enum node_life now, enum node_life next);
 
 static inline bool life_has_raft(enum node_life l)

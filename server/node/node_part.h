@@ -1,40 +1,40 @@
-/* node_part -- the concerns of a node, with walls between them.
+/* node_part -- splits a node into parts with private state.
  *
- * A part is one file. What it keeps is a struct that no other file knows, and when it does
- * something says its one `struct node_part`. All of it lies in one piece of memory with the
- * node: n->parts[PART_X] is where. A new part is a file and a row of NODE_PARTS.
+ * A part is one file. Its state is a struct that no other file knows, and its hooks are in one `struct node_part`. The
+ * states of all parts share one allocation with the node, and n->parts[PART_X] points to each. A new part needs a file
+ * and a row in NODE_PARTS.
  *
- * Whatever happens is told to the parts in the order of the list, which matters where it says
- * so. What else a part does for others stands at the end: these are the doors. */
+ * Parts are notified of each event in list order. A comment marks the rows whose position matters. The functions that
+ * parts offer each other are declared at the end of this header. */
 #ifndef ORLOP_SERVER_NODE_NODE_PART_H
 #define ORLOP_SERVER_NODE_NODE_PART_H
 
 #include "server/node/node_member.h"
 
 #define NODE_PARTS(X)                                                                                                  \
-    X(WORKS, works)             /* posted to the stage, and not back yet */                                            \
+    X(WORKS, works)             /* work posted to the storage thread and not yet completed */                          \
     X(STALL, stall)             /* before reads, which it fails */                                                     \
-    X(EVENTS, events)           /* logs them */                                                                        \
+    X(EVENTS, events)           /* logs cluster events */                                                              \
     X(SYNC, sync)               /* writes that are not durable yet */                                                  \
-    X(USERS, users)             /* as of the view; before whoever is answered */                                       \
-    X(LEASES, leases)           /* their clocks; before whoever speaks of leases */                                    \
-    X(WATCH, watch)             /* events before answers: a client that has its answer finds the event in its watch */ \
-    X(PROMOTIONS, promotions)   /* before requests: what it proposes leaves in the same turn */                        \
+    X(USERS, users)             /* as of the view; before any part that responds */                                    \
+    X(LEASES, leases)           /* their timers; before any part that uses leases */                                   \
+    X(WATCH, watch)             /* before responses: a client that has its response finds the event in its watch */    \
+    X(PROMOTIONS, promotions)   /* before requests, so that its proposals are submitted in the same iteration */       \
     X(CHECKPOINTS, checkpoints) /* likewise */                                                                         \
     X(STAMPS, stamps)           /* likewise */                                                                         \
     X(ALARMS, alarms)           /* likewise */                                                                         \
     X(QUOTA, quota)             /* likewise */                                                                         \
-    X(REQUESTS, requests)       /* before reads: raft hears of a write before a read that came after it */             \
+    X(REQUESTS, requests)       /* before reads: Raft sees a write before a read that arrived after it */              \
     X(READS, reads)                                                                                                    \
     X(LEASE_CALLS, lease_calls)                                                                                        \
     X(TRANSFERS, transfers)                                                                                            \
-    X(APPLY, apply) /* behind all that may wait for what is committed */                                               \
+    X(APPLY, apply) /* after all parts that may wait for committed entries */                                          \
     X(SNAPSHOT_SEND, snapshot_send)                                                                                    \
     X(BACKLOG, backlog)                                                                                                \
     X(SNAPSHOT_RECEIVE, snapshot_receive)                                                                              \
     X(REPAIR, repair)                                                                                                  \
     X(COMPARE, compare)                                                                                                \
-    X(VERSION, version) /* before whoever is ready once there is one */                                                \
+    X(VERSION, version) /* before parts that become ready once there is a cluster version */                           \
     X(PUBLISH, publish)                                                                                                \
     X(EXPIRY, expiry)                                                                                                  \
     X(COMPACTION, compaction)                                                                                          \
@@ -48,27 +48,27 @@ enum node_part_id {
         PART_COUNT
 };
 
-struct node_part { /* NULL: nothing to do then */
-    /* of its struct, zeroed before init() */
+struct node_part { /* every hook may be NULL */
+    /* the size of its state, which is zeroed before init() */
     size_t bytes;
     /* the node has its view already */
     void (*init)(struct node *n, const struct applied_run *first);
-    /* entries; the view is the one behind them */
+    /* entries were applied; the view includes them */
     void (*applied)(struct node *n, const struct applied_run *run);
-    /* of the loop, after its input */
+    /* once per loop iteration, after its input */
     void (*turn)(struct node *n);
     /* at or after deadline_ms(), or earlier */
     void (*timeout)(struct node *n);
     uint64_t (*deadline_ms)(const struct node *n); /* UINT64_MAX: none */
-    void (*leader_changed)(struct node *n);        /* or a term began */
-    /* false: not its question */
+    void (*leader_changed)(struct node *n);        /* or a new term began */
+    /* false: the request was not this part's */
     bool (*answered)(struct node *n, uint64_t ask_id, int http_status, struct bytes body);
-    /* nobody waits for it */
+    /* the peer no longer waits for the response */
     void (*forget)(struct node *n, struct node_asked *a);
-    /* answers who waits; nothing comes after it but deinit() */
+    /* completes all waiting requests; only deinit() follows */
     void (*stop)(struct node *n);
-    void (*deinit)(struct node *n); /* the stage runs nothing any more */
-    /* asserts what always holds, at any moment between two events */
+    void (*deinit)(struct node *n); /* the storage thread is idle by now */
+    /* asserts the invariants that hold between any two events */
     void (*check)(const struct node *n);
 };
 
@@ -86,7 +86,7 @@ extern const struct node_part *const node_parts[PART_COUNT];
                 node_parts[part_]->what(__VA_ARGS__);                                                                  \
     } while (0)
 
-/* --- doors ------------------------------------------------------------------------------------ */
+/* --- functions that parts offer each other ---------------------------------------------------- */
 
 /* works */
 void node_post(struct node *n, struct stage_work *w);
@@ -95,30 +95,30 @@ void node_work_back(struct node *n, const struct stage_work *w);
 uint64_t node_write_progress_ms(const struct node *n);
 
 /* stall */
-void node_stall_written(struct node *n, const struct stage_work *w); /* has come back */
+void node_stall_written(struct node *n, const struct stage_work *w); /* the write has completed */
 
 /* events */
 void node_events_stepped(struct node *n, const struct raft_event *event); /* n->status is that after the step */
 
 /* sync */
-void node_written(struct node *n, const struct stage_work *w); /* has come back */
-bool node_sync_due(const struct node *n);                      /* what was applied and answered is not all durable */
+void node_written(struct node *n, const struct stage_work *w); /* the write has completed */
+bool node_sync_due(const struct node *n);                      /* some acknowledged writes are not durable yet */
 
 /* leases */
-/* its clocks run, and a quorum has confirmed it recently enough */
+/* the lease timers run, and a quorum has confirmed this leader recently enough */
 bool node_lease_leads(struct node *n);
 bool node_leases_are_full(const struct node *n); /* they have reached lease_bytes_max */
-/* when the next ends; UINT64_MAX: none, or the clocks stand still */
+/* when the next lease expires; UINT64_MAX: there is none, or the timers are paused */
 uint64_t node_lease_next_ms(const struct node *n);
 
 /* watch */
-bool node_watch_serve(struct node *n);       /* those that are behind. true: more to do now */
+bool node_watch_serve(struct node *n);       /* serves lagging watchers. true: more to do now */
 int node_watch_demand(const struct node *n); /* watch_hub_demand() */
-/* raft knows that somebody here wants to see what is new */
+/* Raft has been told that a client here waits for new commits */
 bool node_watch_raft_told(const struct node *n);
 
 /* requests */
-struct own_request { /* a proposal of the member's own; one at a time */
+struct own_request { /* a proposal by the member itself; one at a time */
     struct node_request request;
     bool in_flight, done;
     bool as_leader; /* dropped unless this member still leads */
@@ -129,12 +129,12 @@ void node_propose_own(struct node *n, struct own_request *r, enum request_kind k
 enum status node_propose_conf(struct node *n, struct node_request *r, Raftpb__ConfChange *change);
 size_t node_request_count(const struct node *n);
 void node_take_proposals(struct node *n, struct raft_message *m);
-void node_request_submit(struct node *n, struct node_request *r); /* its kept entry */
+void node_request_submit(struct node *n, struct node_request *r); /* submits the entry that `r` has kept */
 
 /* alarms */
 bool node_alarm_active(const struct node *n, uint32_t type);
 void node_raise_nospace(struct node *n);
-void node_alarms_see_proposal(struct node *n, struct bytes entry); /* every one, before it enters this member's log */
+void node_alarms_see_proposal(struct node *n, struct bytes entry); /* each one, before it enters this member's log */
 
 /* quota */
 enum status node_quota_admit(struct node *n, int64_t cost); /* raises the alarm when it rejects */
@@ -156,14 +156,14 @@ enum status node_promote_here(struct node *n, struct member_change *c); /* this 
 /* reads */
 void node_read_ready(struct node *n, const struct raft_read *reads, size_t count);
 bool node_read_waits_for_apply(const struct node *n);
-bool node_read_lately(const struct node *n); /* a client did, here */
+bool node_read_lately(const struct node *n); /* a client has read here recently */
 
 /* apply */
 /* takes what is in `committed` */
 void node_apply(struct node *n, struct raft_entries *committed, bool now);
 
 /* snapshots */
-/* one at or above `from`. false: not now */
+/* Sends a snapshot at or above index `from`. False: not possible now. */
 bool node_snapshot_send(struct node *n, uint64_t peer, uint64_t from);
 bool node_snapshot_comes(const struct node *n); /* one is being received */
 void node_snapshot_restored(struct node *n);    /* its record is durable */
@@ -172,13 +172,13 @@ void node_snapshot_restored(struct node *n);    /* its record is durable */
 void node_backlog_ready(struct node *n, const struct raft_load *load); /* after each step; NULL: nothing to read */
 
 /* repair */
-/* false: it is something else, and final */
+/* False: the error is of another kind, and fatal. */
 bool node_tables_failed(struct node *n, const struct stage_work *w);
-/* the last index; 0: there was nothing */
+/* Drops the entries without applying them. Returns the last index; 0: there were none. */
 uint64_t node_repair_skip(struct raft_entries *apply);
 
 /* version */
-void node_version_again(struct node *n); /* an entry that changes nothing */
+void node_version_again(struct node *n); /* proposes an entry that changes nothing */
 
 /* compaction */
 bool node_compact_runs(const struct node *n); /* rows are being removed */
@@ -189,7 +189,7 @@ void node_compact_done(struct node *n, const struct stage_work *w);
 /* upkeep */
 void node_upkeep_done(struct node *n);
 
-/* Who answers the questions of other members: a row each in node_question.c. */
+/* Handlers for requests from other members. Each has a row in node_question.c. */
 void node_lease_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_member_asked(struct node *n, struct node_asked *a, struct bytes body);
 void node_repair_asked(struct node *n, struct node_asked *a, struct bytes body);

@@ -1,4 +1,4 @@
-/* The way of a promotion to the leader, who alone knows how far a learner is. */
+/* Routes a learner's promotion to the leader, because only the leader knows the learner's progress. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 
 enum { ASK_AGAIN_MS = 500 };
 
-struct promotions {      /* they look for the leader */
+struct promotions {      /* those that are looking for the leader */
     struct list changes; /* struct member_change */
     struct u64_map asks; /* ask id -> struct member_change */
     uint64_t ask_again_ms;
@@ -54,7 +54,7 @@ static void ask_leader(struct node *n, struct member_change *c)
     buf_deinit(&body);
 }
 
-/* The leader's list of members as our answer. */
+/* Builds the response from the leader's member list. */
 static void take_members(struct member_change *c, struct bytes body)
 {
     Etcdserverpb__MemberPromoteResponse reply = ETCDSERVERPB__MEMBER_PROMOTE_RESPONSE__INIT;
@@ -80,7 +80,7 @@ static bool contains(struct bytes body, const char *text)
     return body.data != NULL && memmem(body.data, body.len, text, strlen(text)) != NULL;
 }
 
-/* What etcd's peer endpoint says, by code and by words. */
+/* Maps an error of etcd's peer endpoint, by HTTP status and text. */
 static enum status status_of_refusal(int http_status, struct bytes body)
 {
     static const char in_sync[] = "which is in sync with leader";
@@ -120,18 +120,17 @@ static bool answered(struct node *n, uint64_t ask_id, int http_status, struct by
     else if (http_status != 0)
         take_refusal(c, http_status, body);
     else
-        promotions_of(n)->ask_again_ms = n->now_ms + ASK_AGAIN_MS; /* and turn() asks again */
+        promotions_of(n)->ask_again_ms = n->now_ms + ASK_AGAIN_MS; /* turn() retries then */
     return true;
 }
 
-/* --- a promotion's life ----------------------------------------------------------------------- */
+/* --- one promotion ---------------------------------------------------------------------------- */
 
 enum status node_member_promote(struct node *n, struct member_change *c, uint64_t id)
 {
     node_member_change_init(n, c);
     c->id = id;
-    /* A follower may have applied, and shown, an addition that its leader has committed and not
-     * applied yet. */
+    /* A follower may have applied and reported an addition that its leader has committed but not applied yet. */
     c->after_index = n->status.commit;
     if (n->status.role == RAFT_LEADER && n->status.applied >= c->after_index)
         return node_promote_here(n, c);
@@ -148,7 +147,7 @@ void node_member_forget(struct member_change *c)
         node_forget(c->node, &c->request);
 }
 
-/* It leads by now: the promotion goes on as its own. */
+/* This member has become the leader, and handles the promotion itself. */
 static void promote_as_leader(struct node *n, struct member_change *c)
 {
     enum status status;
@@ -219,9 +218,9 @@ static void deinit(struct node *n)
     u64_map_deinit(&promotions_of(n)->asks);
 }
 
-/* --- asked by others -------------------------------------------------------------------------- */
+/* --- requests from other members -------------------------------------------------------------- */
 
-/* The body etcd's peers look into for what went wrong. */
+/* The error text that etcd's members look for in the body. */
 static const char *peer_text(enum status status)
 {
     switch (status) {
@@ -280,7 +279,7 @@ static void asked_done(struct member_change *c, enum status status, const char *
     answer_asked(n, a, status);
 }
 
-/* As with leases: whoever does not lead refuses, and does not pass it on. */
+/* As with leases, a member that is not the leader rejects the request, and does not forward it. */
 void node_member_asked(struct node *n, struct node_asked *a, struct bytes body)
 {
     struct asked_promotion *p;

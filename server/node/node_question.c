@@ -1,5 +1,4 @@
-/* What members ask each other beside raft: who answers, and who is told that nobody waits any
- * more. */
+/* Dispatches the requests that members send each other outside Raft, and their cancellation. */
 #include "server/node/node_private.h"
 
 typedef void answerer(struct node *n, struct node_asked *a, struct bytes body);

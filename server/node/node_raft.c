@@ -1,4 +1,4 @@
-/* Consensus: every event goes through node_try_step(), and what raft says is done here. */
+/* Drives Raft: every event goes through node_try_step(), and Raft's output is carried out here. */
 #include <stdio.h>
 
 #include "base/failpoint.h"
@@ -36,7 +36,7 @@ static void post_write(struct node *n, struct raft_ready *ready)
     node_post(n, w);
 }
 
-/* Snapshots go their own way. `refused`: raft must hear that nothing was sent. */
+/* Snapshot messages are sent separately. `refused`: the peers for which Raft must be told that nothing was sent. */
 static size_t take_snapshot_messages(struct node *n, struct raft_messages *messages, uint64_t *refused, size_t max)
 {
     size_t kept = 0, refused_count = 0;
@@ -58,7 +58,7 @@ static size_t take_snapshot_messages(struct node *n, struct raft_messages *messa
     return refused_count;
 }
 
-/* Appends without entries bring a commit to somebody who waits for it. */
+/* An append without entries carries a new commit index to a follower that waits for it. */
 static bool brings_news(const struct raft_messages *messages)
 {
     for (size_t i = 0; i < messages->count; i++)
@@ -67,7 +67,7 @@ static bool brings_news(const struct raft_messages *messages)
     return false;
 }
 
-/* A compaction, a lease, a user: whoever got the answer may go on at another member. */
+/* After a change such as a compaction, a lease or a user, the client may send its next request to another member. */
 static bool concerns_all(const struct raft_entries *committed)
 {
     for (size_t i = 0; i < committed->count; i++)
@@ -111,7 +111,7 @@ static void do_ready(struct node *n, struct raft_ready *ready)
     raft_status(n->raft, &n->status);
     log_notice(n, &ready->notice);
     node_backlog_ready(n, ready->load);
-    /* As in etcd, also for a sole voter, which has nobody to send its entries to. */
+    /* As in etcd, also for a sole voter, which sends no entries. */
     if (n->status.role == RAFT_LEADER && (ready->messages.count > 0 || ready->append.count > 0))
         FAILPOINT(raftBeforeLeaderSend);
     if (ready->messages.count > 0) {
@@ -121,7 +121,7 @@ static void do_ready(struct node *n, struct raft_ready *ready)
         n->news_out = n->news_out || brings_news(&ready->messages);
         n->o.send(n->o.ctx, &ready->messages);
     }
-    /* first: a write that commits itself goes on from there */
+    /* First, because a write that commits by its own sync continues from these entries. */
     node_apply(n, &ready->apply, ready->restore != NULL);
     if (ready->write_number != 0)
         post_write(n, ready);
@@ -141,7 +141,7 @@ static void do_ready(struct node *n, struct raft_ready *ready)
     }
 }
 
-/* Which member leads, or that none does, has changed, or a new term began. */
+/* The leader has changed or was lost, or a new term began. */
 static void leader_changed(struct node *n, uint64_t before)
 {
     bool known = n->status.leader != 0;

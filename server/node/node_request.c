@@ -1,8 +1,8 @@
-/* Proposals, and those who wait for what becomes of them.
+/* Proposals, and the requests that wait for their results.
  *
- * Until the end of the turn proposals gather here, and as long as no leader can be reached.
- * Requests wait by id; one time limit holds for all, but for changes of the configuration, which
- * end with their client's patience.
+ * Proposals are queued here until the end of the loop iteration, and for as long as no leader is reachable. Waiting
+ * requests are indexed by ID. They share one timeout, except configuration changes, which wait until their client gives
+ * up.
  *
  * Terms in the log never decrease. So a proposal that only the leader of term T can append is lost
  * for good if it has no result when an entry of a later term is applied. Then it is resubmitted. */
@@ -15,23 +15,24 @@
 #include "server/node/node_private.h"
 
 enum {
-    TAKEN_MAX = 1000, /* proposals, when others add to them: a handover takes a moment */
-    /* Of the budget, for entries that are not applied, whoever waits for them: seven members may use up theirs. */
+    TAKEN_MAX = 1000, /* the queue's limit for forwarded proposals: a leader transfer is short */
+    /* Unapplied entries may take this multiple of the budget, awaited or not: each of seven members may use up its
+     * own. */
     BACKLOG_FACTOR = 8,
-    SENT_BYTES_MAX = 60 << 20, /* members take no message above 64 MiB, and would be cut off for good */
+    SENT_BYTES_MAX = 60 << 20, /* members reject a message above 64 MiB, and would be cut off permanently */
     RESERVE_BYTES_MAX = 1024,  /* of a proposal that passes a full backlog */
 };
 
-struct queued { /* beside each proposal */
+struct queued { /* one for each proposal */
     uint64_t at_ms;
-    uint64_t request_id;  /* 0: another member's */
+    uint64_t request_id;  /* 0: forwarded by another member */
     uint64_t leader_term; /* dropped unless this member leads in that term; 0: may be forwarded */
 };
 
 struct requests {
     struct u64_map by_id;   /* struct node_request */
-    struct list by_arrival; /* of them those with a time limit, oldest first */
-    /* the others: changes of the configuration, and who waits for a late end */
+    struct list by_arrival; /* those of them with a timeout, oldest first */
+    /* The others: configuration changes, and requests that wait for a late result. */
     struct list patient;
     size_t bytes; /* charged for them */
     struct raft_proposal *proposals;
@@ -62,7 +63,7 @@ size_t node_request_count(const struct node *n)
     return requests_of(n)->by_id.count;
 }
 
-/* --- those who wait --------------------------------------------------------------------------- */
+/* --- waiting requests ------------------------------------------------------------------------- */
 
 static void await(struct node *n, struct node_request *r, uint64_t id, size_t bytes, struct list *with)
 {
@@ -144,8 +145,8 @@ void node_forget(struct node *n, struct node_request *r)
     buf_deinit(&r->held_reply);
 }
 
-/* What etcd says depends on what it knows of the leader: docs/etcd/errors.md 2. Its client repeats a write after
- * STATUS_DEADLINE, so that is only for a proposal that Raft never took, and that timeout() has dropped. */
+/* As in etcd, the error depends on what is known about the leader: docs/etcd/errors.md 2. etcd's client retries a write
+ * after STATUS_DEADLINE, so that is only for a proposal that Raft never took, and that timeout() has dropped. */
 static enum status timeout_status(const struct node *n, const struct node_request *r)
 {
     uint64_t elections_ms = 2 * (uint64_t)n->o.raft.election_ms;
@@ -191,9 +192,9 @@ static void stop(struct node *n)
         answer(n, request_of(q->patient.next), STATUS_STOPPED, (struct bytes){0});
 }
 
-/* --- who may propose -------------------------------------------------------------------------- */
+/* --- admission -------------------------------------------------------------------------------- */
 
-/* A request gives its budget back when its client leaves or its time is over, but its entry stays. */
+/* A request releases its budget when it is canceled or times out, but its entry remains. */
 static bool has_backlog(const struct node *const n)
 {
     const size_t in_log = n->status.role == RAFT_LEADER ? n->status.pending_bytes : 0;
@@ -250,10 +251,10 @@ static bool has_conf_change(const struct raft_entries *entries)
     return false;
 }
 
-/* What a follower has sent here while the lead is handed over would be dropped by raft, and its
- * client would wait in vain: it waits here instead, and goes to whoever leads next. Behind a full backlog
- * it is lost, as on the way. What is bound to this term waits only in case the transfer is aborted: its
- * member resubmits it to the next leader. A membership change also waits for a new leader's first entry. */
+/* During a leader transfer Raft would drop a follower's proposal, and its client would wait in vain. So the proposal is
+ * queued here, and goes to the next leader. With a full backlog it is dropped, as the network might do. A proposal that
+ * is bound to this term is kept only in case the transfer is aborted, because its member resubmits it to the next
+ * leader. A membership change also waits for a new leader's first entry. */
 void node_take_proposals(struct node *n, struct raft_message *m)
 {
     struct requests *q = requests_of(n);
@@ -349,7 +350,7 @@ enum status node_propose_as_leader(struct node *n, struct node_request *r, enum 
     return propose(n, r, kind, body, 0, true, true);
 }
 
-/* --- proposals of the member's own ------------------------------------------------------------ */
+/* --- the member's own proposals --------------------------------------------------------------- */
 
 static void own_done(struct node_request *request, enum status status, struct bytes reply)
 {
@@ -373,9 +374,9 @@ void node_propose_own(struct node *n, struct own_request *r, enum request_kind k
     buf_deinit(&encoded);
 }
 
-/* --- on to raft ------------------------------------------------------------------------------- */
+/* --- submitting to Raft ----------------------------------------------------------------------- */
 
-/* Drops the proposals `keep` does not want; those that stay keep their order. */
+/* Drops the proposals that `keep` rejects. The rest keep their order. */
 static void sieve_proposals(struct node *n, bool (*keep)(const struct node *n, const struct queued *q))
 {
     struct requests *q = requests_of(n);
@@ -405,7 +406,7 @@ static bool is_awaited(const struct node *n, const struct queued *q)
     return n->now_ms < (r != NULL ? r->timeout_ms : q->at_ms + n->o.request_timeout_ms);
 }
 
-/* What is sent to a leader that is not there is lost, and its client waits for nothing. */
+/* A proposal that is sent to an unreachable leader is lost, and its client would wait in vain. */
 static bool leader_can_be_reached(const struct node *n)
 {
     return n->status.role == RAFT_LEADER || (n->status.leader != 0 && node_connected_ms(n, n->status.leader) > 0);
@@ -450,8 +451,8 @@ static bool holds_conf_change(const struct node *n)
     return false;
 }
 
-/* They stay for the next turn without a leader, during a leader transfer, and with a membership change that a new
- * leader cannot append yet. */
+/* Proposals stay queued for the next iteration without a leader, during a leader transfer, and with a membership change
+ * that a new leader cannot append yet. */
 static void submit_proposals(struct node *n)
 {
     struct requests *q = requests_of(n);

@@ -15,7 +15,7 @@ enum {
     READING_TRIES = 3,
     AGREE_MS = 250,
     CONFIRM_AFTER_MS = 1000,
-    V2_REQUEST_TAG = 1 << 3, /* the first byte of a request of etcd 3.5 that is no InternalRaftRequest */
+    V2_REQUEST_TAG = 1 << 3, /* the first byte of an etcd 3.5 request that is not an InternalRaftRequest */
 };
 
 struct reading {

@@ -1,4 +1,4 @@
-/* What others may know of a node. */
+/* Read-only accessors for the node's state. */
 #include "server/node/node_private.h"
 
 struct kv_view *node_view(const struct node *n)

@@ -1,12 +1,12 @@
-/* Writes that are in the log come back here, and raft hears of them when they are durable. For
- * relaxed writes of a sole voter that is later: they were acknowledged without waiting for the
- * sync, which comes with the next write that waits for one, or by itself after a moment. Until then
- * raft counts them as not committed, so that no learner applies what a power loss could undo. */
+/* Handles completed WAL writes, and reports them to Raft once they are durable. For relaxed writes of a sole voter that
+ * is later: they are acknowledged without a sync, which comes with the next write that needs one, or after a short
+ * delay. Until then Raft counts them as uncommitted, so that no learner applies an entry that a power loss could
+ * undo. */
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "server/node/node_private.h"
 
-/* One sync of a millisecond costs the writes beside it two percent then. */
+/* At this interval, a sync of one millisecond costs concurrent writes two percent. */
 enum { SYNC_AFTER_MS = 50 };
 
 struct sync {

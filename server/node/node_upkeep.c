@@ -1,5 +1,5 @@
-/* Upkeep of log and tables: now and then the stage flushes, writes down how far it is, and
- * trims. It also changes to storage format 2, once every member accepts that (format_change.h). */
+/* Background maintenance of the WAL and the database: periodically the storage thread flushes, records its position,
+ * and trims the WAL. It also upgrades to storage format 2 once every member accepts that (format_change.h). */
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "server/node/node_private.h"
@@ -57,7 +57,7 @@ static struct holdout find_holdout(const struct node *n)
     return (struct holdout){0};
 }
 
-/* Logs the first member that does not, whenever that is another one or has another reason. */
+/* Logs the first member that does not accept it, whenever that member or its reason changes. */
 static bool members_accept_format_2(const struct node *n)
 {
     struct upkeep *u = upkeep_of(n);
@@ -93,8 +93,8 @@ static void applied(struct node *n, const struct applied_run *run)
     }
 }
 
-/* One at a time. But on a full disk works are held, and each new one makes the stage try them
- * again: also the record of a received snapshot, with which everything else ends. */
+/* One job at a time. But on a full disk work items are held, and each new item makes the storage thread retry them.
+ * That includes the record of a received snapshot, which ends all other work. */
 static bool is_wanted(const struct node *n)
 {
     if (n->life == LIFE_RESTORING)

@@ -1,9 +1,9 @@
-/* Users as the newest view has them, who has logged in here, and whether the other members know of
- * users at all. */
+/* The auth state of the newest view, the tokens of logged-in users, and whether the other members support
+ * authentication. */
 #include "server/auth/auth_tokens.h"
 #include "server/node/node_private.h"
 
-enum { WAIT_MS = 3000 }; /* for members that have not met yet; tools wait for 5 s */
+enum { WAIT_MS = 3000 }; /* for members that have not connected yet; tools wait for 5 s */
 
 struct users {
     struct auth_state *state;
@@ -28,11 +28,11 @@ struct auth_tokens *node_tokens(struct node *n)
 
 struct bytes node_token_user(struct node *n, struct bytes token)
 {
-    /* the last event may be long past */
+    /* Reads the clock, because the node's last event may be long ago. */
     return auth_tokens_find(node_tokens(n), token, node_auth(n), node_fresh_ms(n));
 }
 
-/* Where authentication is on, everybody has applied that: a member that could not has stopped. */
+/* If authentication is enabled, every member has applied that entry: a member that could not has stopped. */
 bool node_members_know_users(const struct node *n)
 {
     return node_auth(n)->enabled || node_members_know(n, CAPABILITY_USERS);

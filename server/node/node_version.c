@@ -1,10 +1,9 @@
-/* The version of the cluster: the lowest minor version among the programs of its members, and so
- * what all of them can do (docs/etcd/raft-wire.md 10).
+/* The cluster version: the lowest minor version that any member runs, and so the features that all of them support
+ * (docs/etcd/raft-wire.md 10).
  *
- * The leader raises it once everybody has said that he can, and lowers it when a downgrade was
- * asked for, so that etcd members one minor version older may join. A downgrade is over when
- * everybody runs that version. While there is nothing to raise and nothing to end nobody is
- * asked. */
+ * The leader raises it once every member has reported a higher version. It lowers it when a downgrade was requested, so
+ * that etcd members one minor version older may join. A downgrade ends when every member runs that version. Members are
+ * polled only while the version could be raised or a downgrade could end. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,18 +16,18 @@
 enum { ASK_EVERY_MS = 4000, ASK_TIMEOUT_MS = 2000, MEMBERS_MAX = RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX };
 
 struct member_version {
-    uint64_t ask_id; /* 0: the answer came, or none will */
+    uint64_t ask_id; /* 0: no response is pending */
     uint32_t runs;   /* minor_of(); 0: unknown */
 };
 
 struct version {
     struct own_request set, end;
-    uint64_t ask_ms;                            /* not before */
+    uint64_t ask_ms;                            /* the earliest time for the next poll */
     struct member_version members[MEMBERS_MAX]; /* the others */
     size_t member_count;
-    uint32_t own, cluster, target; /* minor_of() this program, the cluster, and its downgrade: looked at each turn */
+    uint32_t own, cluster, target; /* minor_of() this program, the cluster and the downgrade target; cached */
     char seen[16];                 /* the version that was logged last */
-    bool cut;                      /* the log, for this version */
+    bool cut;                      /* the Raft log was cut for this version */
 };
 
 static struct version *version_of(const struct node *n)
@@ -36,7 +35,7 @@ static struct version *version_of(const struct node *n)
     return n->parts[PART_VERSION];
 }
 
-/* 3.7 of 3.7.1, as a number that can be compared; 0: it is no version. */
+/* The major and minor version (3.7 of 3.7.1) as a comparable number; 0: not a version. */
 static uint32_t minor_of(const char *text)
 {
     unsigned major, minor;
@@ -85,7 +84,7 @@ static void end_downgrade(struct node *n)
     node_propose_own(n, &version_of(n)->end, REQUEST_DOWNGRADE_INFO_SET, &q.base);
 }
 
-/* --- what the members run --------------------------------------------------------------------- */
+/* --- the members' versions -------------------------------------------------------------------- */
 
 void node_version_asked(struct node *n, struct node_asked *a, struct bytes body)
 {
@@ -112,7 +111,7 @@ static uint32_t version_in(struct bytes json)
     return minor;
 }
 
-/* A new cluster begins with what those can do who are there. */
+/* A new cluster starts with the lowest version among the members that have responded. */
 static void decide(struct node *n)
 {
     const struct version *v = version_of(n);
@@ -172,7 +171,7 @@ static bool answered(struct node *n, uint64_t ask_id, int http_status, struct by
     return mine;
 }
 
-/* --- what is to be done ----------------------------------------------------------------------- */
+/* --- decisions -------------------------------------------------------------------------------- */
 
 /* Never more than one minor version below this program, whichever member accepted the request. */
 static bool is_to_be_lowered(const struct node *n)
@@ -182,14 +181,13 @@ static bool is_to_be_lowered(const struct node *n)
     return n->cluster->downgrade.enabled && v->target + 1 >= v->own && v->target < v->cluster;
 }
 
-/* Who joins asks this. An etcd of the older version takes "yes" for a cluster that it cannot join
- * yet. */
+/* A joining member asks this. An etcd of the older version reads "yes" as a cluster that it cannot join yet. */
 bool node_awaits_downgrade(const struct node *n)
 {
     return is_to_be_lowered(n);
 }
 
-/* There is something that the answers could change. */
+/* Whether polling the members could change anything. */
 static bool is_open(const struct node *n)
 {
     const struct version *v = version_of(n);
@@ -197,8 +195,8 @@ static bool is_open(const struct node *n)
     return n->cluster->downgrade.enabled ? v->target == v->own : v->cluster < v->own;
 }
 
-/* The log knows a newer version than an older program that joins now may meet: it begins with the
- * tables. */
+/* The log has entries of a newer version, which an older program that joins now must not see. Cutting the log makes
+ * that member start from a snapshot. */
 static void cut_log(struct node *n)
 {
     struct version *v = version_of(n);
@@ -232,7 +230,7 @@ static void read_versions(struct node *n)
     v->target = minor_of(n->cluster->downgrade.target);
 }
 
-/* Tools wait for these lines before they exchange a member's program. */
+/* Tools wait for these log lines before they replace a member's binary. */
 static void note_change(struct node *n)
 {
     struct version *v = version_of(n);
@@ -261,7 +259,7 @@ static void applied(struct node *n, const struct applied_run *run)
     if (run->cluster != NULL) {
         read_versions(n);
         note_change(n);
-        version_of(n)->ask_ms = 0; /* what was asked for is looked at once */
+        version_of(n)->ask_ms = 0; /* act on a new request at once */
     }
     go_on(n);
 }

@@ -1,11 +1,10 @@
-/* The watch hub of the member: what it reads, and when raft should know that somebody here waits
- * for news. */
+/* The member's watch hub: gives it access to the store, and tells Raft when a client here waits for new commits. */
 #include "server/apply/event_history.h"
 #include "server/node/node_private.h"
 
 struct watch {
     struct watch_hub *hub;
-    int64_t rev;      /* up to here the hub knows */
+    int64_t rev;      /* the hub has the events up to this revision */
     uint64_t tick_ms; /* 0: the first timeout asks the hub for the next */
     bool raft_told;
 };
@@ -79,7 +78,7 @@ static void applied(struct node *n, const struct applied_run *run)
     w->rev = rev;
 }
 
-/* The leader hurries to tell a follower about commits when somebody watches or reads there. */
+/* The leader sends commit notifications early to a follower that has watchers or readers. */
 static void tell_raft(struct node *n)
 {
     struct watch *w = watch_of(n);

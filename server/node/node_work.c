@@ -1,4 +1,4 @@
-/* What is posted to the stage and has not come back. */
+/* Tracks the work items that were posted to the storage thread and have not completed. */
 #include <assert.h>
 
 #include "base/mem.h"
@@ -7,7 +7,7 @@
 struct works {
     size_t out;
     size_t writes_out;    /* of them, log writes */
-    uint64_t progress_ms; /* when the first of those was posted, or one came back */
+    uint64_t progress_ms; /* when the first of those was posted, or the last one completed */
 };
 
 static struct works *works_of(const struct node *n)

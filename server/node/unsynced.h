@@ -1,15 +1,13 @@
-/* unsynced -- how a sole voter starts that has acknowledged relaxed writes (relaxed.h) before their
- * sync.
+/* unsynced -- crash recovery for a sole voter that has acknowledged relaxed writes (relaxed.h) before syncing them.
  *
- *   log      ... synced | written, not synced |
- *   tables   ...... in files | in memory      |
+ *   WAL        ... synced | written, not synced |
+ *   database   ...... in files | in memory      |
  *
- * RocksDB writes its memory to files when it likes, so after a power loss the tables may be further
- * than the log: entries that the log has lost are in them. Nothing is wrong with that, and the log
- * goes on behind the tables, as behind a received snapshot. But a log that ends below the tables
- * has lost promises in any other case. Which it is says a row that every run with such entries
- * brings with it: the run's last index, and how far the log was synced. It counts only while that
- * run is the newest one. */
+ * RocksDB flushes at any time, so after a power loss the database may be ahead of the WAL, and hold entries that the
+ * WAL has lost. That is harmless: the WAL continues after the database, as after a received snapshot. In any other
+ * case, a WAL that ends before the database has lost acknowledged data. To tell the two apart, every run with unsynced
+ * entries stores a row with its last index and the index up to which the WAL was synced. The row is valid only while
+ * that run is the newest one. */
 #ifndef ORLOP_SERVER_NODE_UNSYNCED_H
 #define ORLOP_SERVER_NODE_UNSYNCED_H
 
@@ -18,10 +16,10 @@
 
 /* Inside a run. */
 void unsynced_note(struct kv_store *s, uint64_t applied_index, uint64_t synced_index);
-/* Where the log of these tables must not end before; 0: the applied index. */
+/* The index that the WAL of this database must reach; 0: the applied index. */
 MUST_CHECK err_t unsynced_sure_index(struct kv_store *s, uint64_t *index);
-/* Lets a log that ends before the tables go on behind them; does nothing to any other. `state` is
- * the applier's first. `rec` is what recovery found, and afterwards what it would find. */
+/* Makes a WAL that ends before the database continue after it; does nothing to any other WAL. `state` is the applier's
+ * initial state. `rec` is the result of recovery, and is updated to match the changed WAL. */
 MUST_CHECK err_t unsynced_settle(struct raft_log *log, const struct applied_run *state, struct raft_log_recovered *rec);
 
 #endif

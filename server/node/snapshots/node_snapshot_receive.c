@@ -1,8 +1,8 @@
-/* The snapshot that a member receives (node_snapshot_send.c has the drawing). Once it is
- * complete, raft decides, or, of a member that is repaired, the commit index.
+/* Receives a snapshot (node_snapshot_send.c has the diagram). Once it is complete, Raft decides whether to install it.
+ * On a member that is being repaired, the commit index decides.
  *
- * A few chunks are on their way while one is written and what is complete is read back. All that
- * happens beside the stage: a follower takes part in writes meanwhile. */
+ * A few chunks are in flight while one is written and completed data is read back. All that runs outside the storage
+ * thread, so a follower keeps replicating writes meanwhile. */
 #include <assert.h>
 #include <stdio.h>
 
@@ -13,17 +13,18 @@
 
 enum {
     STEP_BYTES = 4 << 20,   /* read back after a chunk: more than was written */
-    IMPORT_BYTES = 1 << 20, /* 3 ms on the thread that writes the log, too */
-    /* On their way: one connection to a member is left for others (peers.h, PEER_PARALLEL_MAX). */
+    IMPORT_BYTES = 1 << 20, /* 3 ms on the thread that also writes the WAL */
+    /* Chunk requests in flight. One connection to the member is left for other requests (peers.h,
+     * PEER_PARALLEL_MAX). */
     FETCHES_MAX = 3,
     CHUNK_TIMEOUT_MS = 30000,
-    RESERVE_BYTES = 16 << 20, /* of the disk, that stay free */
+    RESERVE_BYTES = 16 << 20, /* of disk space that stays free */
     REPORT_MAX = 256,
 };
 
-/* A chunk that was asked for. */
+/* A requested chunk. */
 struct fetch {
-    uint64_t ask_id; /* 0: it is here */
+    uint64_t ask_id; /* 0: it has arrived */
     struct kv_chunk chunk;
     struct buf data;
 };
@@ -33,11 +34,11 @@ struct incoming {
     uint64_t number, leader, term;
     struct kv_manifest manifest;
     struct kv_incoming *incoming;
-    struct etcd_db_import *database; /* of an etcd; instead of all that is asked for */
-    struct node_asked *offer;        /* to be answered; NULL: its connection is gone */
+    struct etcd_db_import *database; /* from an etcd leader; replaces the chunk requests */
+    struct node_asked *offer;        /* awaits a response; NULL: its connection is gone */
     bool working;                    /* another thread has `incoming`, `chunk` and `data` */
     bool admitted;                   /* the format file allows its storage format */
-    bool more, finished, refused;    /* refused: a chunk that was asked for did not come */
+    bool more, finished, refused;    /* refused: a requested chunk did not arrive */
     struct fetch fetches[FETCHES_MAX];
     size_t fetch_count; /* the oldest first */
     struct kv_chunk chunk;
@@ -160,7 +161,7 @@ static void ask_chunks(struct incoming *r)
         ask_chunk(r, &r->fetches[r->fetch_count++]);
 }
 
-/* The oldest chunk, once it is here, goes to the thread that writes; its memory is used again. */
+/* Passes the oldest chunk, once it has arrived, to the writing thread. Its buffer is reused. */
 static void take_chunk(struct incoming *r)
 {
     struct fetch oldest = r->fetches[0];
@@ -190,7 +191,7 @@ static void discard(void *ctx)
 {
     struct node *n = ctx;
     err_t err = kv_incoming_discard(stage_place(n->o.stage));
-    (void)err; /* what stays is found and removed by the next one */
+    (void)err; /* the next transfer removes any leftovers */
 }
 
 static void discarded(void *ctx)
@@ -219,9 +220,8 @@ static void recorded(void *ctx)
     }
 }
 
-/* A log that leads up to the snapshot and beyond keeps its entries: this member has acknowledged
- * them. What is committed has been handed to the stage before this call, so it is durable when
- * the record is. */
+/* A WAL that reaches the snapshot or beyond keeps its entries, because this member has acknowledged them. Committed
+ * entries were posted to the storage thread before this call, so they are durable once the record is. */
 static void repair_from(struct incoming *r)
 {
     struct node *n = r->node;
@@ -232,8 +232,7 @@ static void repair_from(struct incoming *r)
         node_call(n, record, recorded, r);
 }
 
-/* Everything is verified and durable: from here on it is raft's decision, and the log's one
- * write. */
+/* Everything is verified and durable. Raft now decides, and a single WAL write installs the snapshot. */
 static void give_to_raft(struct incoming *r)
 {
     struct node *n = r->node;
@@ -248,11 +247,11 @@ static void give_to_raft(struct incoming *r)
         repair_from(r);
         return;
     }
-    end_receive(r, 200, ""); /* raft has what is in it already */
+    end_receive(r, 200, ""); /* Raft already has the entries that it covers */
     node_call(n, discard, discarded, n);
 }
 
-/* No other thread is at it. */
+/* Call it only while no other thread works on the snapshot. */
 static void receive_next(struct incoming *r)
 {
     if (r->refused) {
@@ -279,7 +278,7 @@ static void convert(void *ctx)
     r->err = etcd_db_import_step(r->database, IMPORT_BYTES, &r->more, r->report, sizeof r->report);
 }
 
-/* The message says where the leader believes the file to stand. */
+/* The file's index and term must match those in the leader's message. */
 static void converted(void *ctx)
 {
     struct incoming *r = ctx;
@@ -398,7 +397,7 @@ static bool answered(struct node *n, uint64_t ask_id, int http_status, struct by
     return false;
 }
 
-/* The leader does not wait for the answer any more. What runs goes on. */
+/* The leader no longer waits for the response. Work in progress continues. */
 static void forget(struct node *n, struct node_asked *a)
 {
     struct incoming *r = receive_of(n)->now;

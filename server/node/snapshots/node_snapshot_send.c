@@ -1,23 +1,23 @@
-/* Snapshots that a leader sends, and how they travel: between members of our own kind as files
- * of the tables (kv_snapshot.h). The checkpoint is made on the stage, and then read beside it, so
- * that no write waits; between the pieces everything is state of the loop.
+/* Sends snapshots from the leader. Between orlop members a snapshot travels as the database's files (kv_snapshot.h).
+ * The storage thread makes the checkpoint, and other threads read it, so that no write waits. Between those steps all
+ * state belongs to the loop.
  *
  *   leader                                              follower (node_snapshot_receive.c)
- *   raft says RAFT_MSG_SNAP: freeze, hash
+ *   Raft emits RAFT_MSG_SNAP: checkpoint, hash
  *   ASK_SNAPSHOT_OFFER ───────────────────────────────► stage: what is missing?
- *        ◄──────────────────────────── ASK_SNAPSHOT_CHUNK, a few at a time, until all is there and verified
- *                                                       raft gets the RAFT_MSG_SNAP: one log write
- *        ◄──────────────────────────── answer of the offer: 200
- *   raft hears RAFT_SNAPSHOT_STATUS, probes             o.restored: the host closes this node and starts a new one, which finds
- *                                                       the record in the log and swaps the tables
+ *        ◄──────────────────────────── ASK_SNAPSHOT_CHUNK, a few at a time, until all is received and verified
+ *                                                       Raft gets the RAFT_MSG_SNAP: one WAL write
+ *        ◄──────────────────────────── response to the offer: 200
+ *   Raft gets RAFT_SNAPSHOT_STATUS, probes              o.restored: the host closes this node and starts a new one,
+ *                                                       which finds the record in the WAL and swaps the database
  *
- * An etcd answers an offer with 404. It gets its backend file instead, made from the newest
- * state by the host (o.send_db), and sends one of its own, which is turned into incoming tables
- * first (etcd_db_import.h). A member that does not accept this one's storage format gets such a file too.
+ * etcd responds to an offer with 404. It gets a bbolt file instead, which the host builds from the newest state
+ * (o.send_db). An etcd leader sends its own bbolt file, which is first converted into an incoming database
+ * (etcd_db_import.h). A member that does not accept this one's storage format gets a bbolt file too.
  *
- * An offer that fails in any way is reported to raft as failed; raft asks again, and the
- * follower goes on with what it has. One checkpoint is sent at a time, to everybody who needs
- * one, and goes when nobody has asked for a while. */
+ * Any failure of an offer is reported to Raft. Raft then requests a snapshot again, and the follower resumes with the
+ * data that it has. There is one checkpoint at a time, for all followers that need one. It is deleted when it has been
+ * unused for a while. */
 #include <assert.h>
 
 #include "base/mem.h"
@@ -27,8 +27,8 @@
 #include "server/node/node_private.h"
 
 enum {
-    HASH_STEP_BYTES = 16 << 20, /* some 20 ms, for which a stop waits */
-    SPARE_BLOCKS = 4,           /* as many as a follower asks for at a time, and one on its way */
+    HASH_STEP_BYTES = 16 << 20, /* about 20 ms, for which a shutdown waits */
+    SPARE_BLOCKS = 4,           /* as many as a follower requests at a time, and one being sent */
     IDLE_KEEP_MS = 30000,
     OFFER_TIMEOUT_MS = 3600 * 1000,
     REPORT_MAX = 256,
@@ -38,7 +38,7 @@ struct target {
     uint64_t peer, ask_id; /* 0: not offered yet */
 };
 
-/* A chunk that somebody has asked for. */
+/* A chunk that a follower has requested. */
 struct chunk_read {
     struct list link;
     struct snapshot_send *of;
@@ -57,17 +57,17 @@ struct snapshot_send {
     enum { SEND_NOTHING, SEND_FREEZING, SEND_HASHING, SEND_READY, SEND_REMOVING } state;
     struct target targets[RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX];
     size_t target_count;
-    /* Answered an offer with 404: an etcd, which takes another kind of snapshot. */
+    /* Members that responded to an offer with 404: they are etcd, and need a bbolt file. */
     uint64_t strangers[RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX];
     size_t stranger_count;
-    struct target databases[RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX]; /* on their way to such */
+    struct target databases[RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX]; /* bbolt transfers in progress */
     size_t database_count;
     struct list reads; /* struct chunk_read, on their threads */
-    /* For chunks: memory that is new costs as much as copying it twice. Free where nobody else has a
+    /* Reusable chunk buffers: fresh memory costs as much as copying it twice. A buffer is free if this is its only
      * reference. */
     struct raft_block *spare[SPARE_BLOCKS];
     uint64_t last_used_ms;
-    bool quick; /* its hashes: members that do not know them need another one */
+    bool quick; /* it uses quick hashes; a member without support for them needs another checkpoint */
     bool more;
     err_t err;
     char report[REPORT_MAX];
@@ -138,8 +138,8 @@ static void hash(void *ctx)
     s->err = kv_send_step(s->send, HASH_STEP_BYTES, &s->more);
 }
 
-/* A checkpoint from before a member was added does not name it: raft there would refuse it (Raft
- * 4.1), for ever. */
+/* A checkpoint from before a member was added does not list that member, whose Raft would reject it every time (Raft
+ * 4.1). */
 static bool names(const struct snapshot_send *s, uint64_t peer)
 {
     const struct raft_conf *conf = &kv_send_at(s->send)->conf;
@@ -236,7 +236,7 @@ static void frozen(void *ctx)
     hashed(s);
 }
 
-/* Can the follower go on from it with what raft has in memory, or holds in the WAL? */
+/* Whether the follower can continue from this checkpoint with the entries in Raft's memory or held in the WAL. */
 static bool still_of_use(const struct snapshot_send *s, uint64_t peer, uint64_t from)
 {
     uint64_t index = kv_send_at(s->send)->index;
@@ -282,8 +282,8 @@ static bool conf_names(const struct raft_conf *conf, uint64_t id)
     return false;
 }
 
-/* The members as an etcd 3.6 wants them beside the file are a second part of the snapshot's
- * field: decoders join the two. */
+/* etcd 3.6 wants the membership along with the file. It is appended as a second occurrence of the snapshot field, which
+ * decoders merge. */
 static void append_members(const struct cluster_info *c, struct buf *message)
 {
     struct buf json = {0}, snapshot = {0};
@@ -295,7 +295,7 @@ static void append_members(const struct cluster_info *c, struct buf *message)
     buf_deinit(&snapshot);
 }
 
-/* The file holds the view, so its position is the view's. */
+/* The file is built from the view, so it has the view's index and term. */
 static bool send_database(struct snapshot_send *s, uint64_t peer, uint64_t from)
 {
     struct node *n = s->node;
@@ -307,7 +307,7 @@ static bool send_database(struct snapshot_send *s, uint64_t peer, uint64_t from)
         if (s->databases[i].peer == peer)
             return true;
     m.snapshot = (struct raft_snapshot){kv_view_applied_index(n->view), kv_view_term(n->view), n->conf};
-    /* beyond the commit: writes that are not durable yet */
+    /* A view beyond the commit index has writes that are not durable yet. */
     if (m.snapshot.index < from || m.snapshot.index > n->status.commit || !conf_names(&n->conf, peer) ||
         s->database_count == ARRAY_LEN(s->databases))
         return false;
@@ -348,7 +348,7 @@ bool node_snapshot_send(struct node *n, uint64_t peer, uint64_t from)
     if (usable)
         add_target(s, peer);
     else if (s->state == SEND_READY && s->target_count == 0 && list_empty(&s->reads))
-        abandon(s); /* it is too old, and stands in the way of the next */
+        abandon(s); /* it is too old, and blocks the next checkpoint */
     return usable;
 }
 
@@ -373,14 +373,14 @@ static bool database_answered(struct node *n, uint64_t ask_id, int http_status)
         s->databases[i] = s->databases[--s->database_count];
         note_sent(n, peer, http_status, http_status == 204);
         if (http_status == 204)
-            /* an etcd takes part only once an entry has come behind the snapshot */
+            /* etcd participates only after an entry that follows the snapshot. */
             node_version_again(n);
         return true;
     }
     return false;
 }
 
-/* What was asked of a follower with an offer has come back. */
+/* Handles a follower's response to an offer. */
 static bool offer_answered(struct node *n, uint64_t ask_id, int http_status)
 {
     struct snapshot_send *s = send_of(n);
@@ -398,7 +398,7 @@ static bool offer_answered(struct node *n, uint64_t ask_id, int http_status)
     return false;
 }
 
-/* --- answering chunks ------------------------------------------------------------------------- */
+/* --- serving chunks --------------------------------------------------------------------------- */
 
 static struct raft_block *take_block(struct snapshot_send *s)
 {
@@ -495,7 +495,7 @@ static uint64_t deadline_ms(const struct node *n)
     return s->last_used_ms + IDLE_KEEP_MS;
 }
 
-/* Who asked for a chunk does not wait any more. */
+/* The follower that requested a chunk no longer waits for it. */
 static void forget(struct node *n, struct node_asked *a)
 {
     LIST_EACH(it, &send_of(n)->reads) {
