@@ -5,7 +5,7 @@
 #include "server/net/grpc/embedded_calls.h"
 #include "server/rpc/locks/inner.h"
 
-/* --- who it is ---------------------------------------------------------------------------------------------------- */
+/* --- authentication ----------------------------------------------------------------------------------------------- */
 
 static struct bytes without_scheme(struct bytes token)
 {
@@ -23,13 +23,13 @@ struct bytes rpc_token(const struct grpc_call *call)
     return without_scheme(token.data != NULL ? token : grpc_call_metadata(call, "authorization"));
 }
 
-/* Of a simple one; empty: nobody's. */
+/* For a simple token. Empty: it is not valid. */
 static struct bytes user_of_token(struct rpc_server *s, struct bytes token)
 {
     return rpc_on_io_loop(s) ? rpc_io_loop_user(s, token) : node_token_user(s->node, token);
 }
 
-/* .name empty: nobody's. `call`: that brought it; NULL: none. */
+/* .name empty: the token is not valid. `call`: the call that sent it, or NULL. */
 static struct auth_caller caller_of_token(const struct grpc_call *call, struct rpc_server *s, struct bytes token)
 {
     struct jwt_claims claims = {0};
@@ -101,8 +101,7 @@ bool rpc_look(struct rpc_server *s)
     return s->io_loop.read_state != NULL;
 }
 
-/* Never for what came through the JSON gateway: that certificate may be of whoever carries requests
- * for others. */
+/* Never for a request through the JSON gateway, whose certificate may belong to a proxy. */
 static struct bytes certified_name(const struct grpc_call *call, const struct rpc_server *s)
 {
     struct bytes name = {0};
@@ -110,7 +109,7 @@ static struct bytes certified_name(const struct grpc_call *call, const struct rp
     if (s->o.certificate_users && grpc_call_metadata(call, "grpcgateway-accept").data == NULL)
         name = grpc_call_tls_common_name(call);
     if (name.len > 0 && memchr(name.data, '\0', name.len) != NULL)
-        return (struct bytes){0}; /* a log entry would keep what stands before it: another name */
+        return (struct bytes){0}; /* a log entry would cut it there, giving another name */
     return name;
 }
 
@@ -220,9 +219,9 @@ enum status rpc_check_root_token(struct rpc_server *s, struct bytes token)
     return status == STATUS_OK ? auth_check_root(auth, who) : status;
 }
 
-/* --- whether he may -------------------------------------------------------------------------------------------------- */
+/* --- authorization ------------------------------------------------------------------------------------------------ */
 
-/* To look at alarms, everybody with a name may; to set them, root. */
+/* Any authenticated user may list alarms. Only root may change them. */
 static enum auth_rule rule_of_alarm(struct bytes message)
 {
     struct arena arena = {0};
@@ -254,7 +253,7 @@ static enum status judge(struct grpc_call *call, struct rpc_server *s, struct by
     case AUTH_KEYS:
     case AUTH_SELF:
         return out->who.revision == 0 ? STATUS_AUTH_USER_EMPTY : STATUS_OK;
-    default: /* AUTH_TOKEN: nobody may, but not with a bad one */
+    default: /* AUTH_TOKEN: anonymous calls are allowed, invalid tokens are not */
         return STATUS_OK;
     }
 }
@@ -271,7 +270,7 @@ enum status rpc_judge(struct grpc_call *call, struct rpc_server *s, struct bytes
     return judge(call, s, message, &id);
 }
 
-/* The handler asks for the caller again, and is told what is known already. */
+/* Remembers the identity for the handler, which looks up the caller again. */
 static void handle(struct grpc_call *call, struct rpc_server *s, struct bytes message, const struct rpc_identity *id)
 {
     const struct rpc_row *row = grpc_call_method(call)->rpc;
@@ -279,10 +278,10 @@ static void handle(struct grpc_call *call, struct rpc_server *s, struct bytes me
     s->admitted.call = id->who.revision == 0 ? NULL : call;
     s->admitted.id = *id;
     row->handle(call, s, message);
-    s->admitted.call = NULL; /* another call may come with the same address */
+    s->admitted.call = NULL; /* another call may reuse the address */
 }
 
-/* Lock and Election act as clients: whoever may not call them hears what they would hear. */
+/* Lock and Election act as clients, so a rejected caller gets the error that their inner requests would get. */
 static void refuse(struct grpc_call *call, enum status status)
 {
     static const char clients[] = "v3";

@@ -3,11 +3,11 @@
 #include "base/os/clock.h"
 #include "server/rpc/rpc_private.h"
 
-/* In the connection's note. All of it is borrowed from what `generation` stands for. */
+/* Stored in the connection's note. Everything is borrowed from the state that `generation` stands for. */
 struct known_caller {
-    uint64_t generation; /* 0: nobody is known */
+    uint64_t generation; /* 0: nothing is cached */
     struct rpc_identity id;
-    struct auth_token *token; /* a simple one, or else: */
+    struct auth_token *token; /* a simple token, or else: */
     struct jwt_life life;
 };
 static_assert(sizeof(struct known_caller) <= GRPC_NOTE_BYTES, "a note has room for it");

@@ -1,8 +1,9 @@
-/* known_caller -- who makes the calls of a connection, remembered beside the text of his token.
+/* known_caller -- caches the identity behind a connection's token.
  *
- * Most connections bring the same token with each call. What it proves is worked out by caller.c once, and stands in the note that
- * the connection has for the text (grpc_call_token_note()). All that this depends on, but for the time, is one number: the users
- * with their passwords and rights, the simple tokens that have gone, the key of JSON web tokens. It is compared at each use. */
+ * Most connections send the same token with each call. caller.c verifies it once, and the result is stored in the
+ * connection's note for that token (grpc_call_token_note()). Apart from expiry, the result depends on the users with
+ * their passwords and permissions, on removed simple tokens, and on the JWT key. One generation number stands for all
+ * of these, and is compared at each use. */
 #ifndef ORLOP_SERVER_RPC_KNOWN_CALLER_H
 #define ORLOP_SERVER_RPC_KNOWN_CALLER_H
 
@@ -14,21 +15,24 @@ struct rpc_server;
 
 struct rpc_identity {
     struct auth_caller who;
-    const struct auth_user *user; /* with the rights of this moment; NULL: not looked up yet */
+    const struct auth_user *user; /* with the current permissions; NULL: not looked up yet */
 };
 
 struct known_callers {   /* of a struct rpc_server; zeroed at first */
-    uint64_t generation; /* of notes; never the same again */
+    uint64_t generation; /* of the notes; never repeats */
     /* What it stands for: */
-    struct auth_state *users; /* a reference, so that no others come to lie there */
+    struct auth_state *users; /* a reference, so that its address is not reused */
     uint64_t tokens;          /* auth_tokens.generation or jwt_generation() */
 };
-/* Also at the end, and when there is another node: whatever is borrowed from the last one goes. */
+/* Invalidates all cached callers. Also call it at shutdown and when the node is replaced, to release what is borrowed
+ * from the node. */
 void known_callers_forget(struct known_callers *k);
 
-/* Who it is, whose token is as good as ever; its time begins again. NULL: he is not known. Borrowed for this turn. */
+/* The cached identity, if its token is still valid; renews the token's TTL. NULL: not cached. Borrowed for this loop
+ * iteration. */
 const struct rpc_identity *known_caller_find(const struct grpc_call *call, struct rpc_server *s);
-/* `token`, the call's, is good and says that, or a simple one means it. Who is no user as of the newest state is not remembered. */
+/* Caches the call's verified `token`, with its claims or their equivalent for a simple token. A caller that is not a
+ * user in the newest state is not cached. */
 void known_caller_note(const struct grpc_call *call, struct rpc_server *s, struct bytes token,
                        const struct jwt_claims *claims);
 

@@ -1,12 +1,12 @@
-/* rpc_table -- every call there is: what it is, who may make it once authentication is on, who
- * answers it.
+/* rpc_table -- the list of all RPCs: their kind, the permission that they need when authentication is enabled, and
+ * their handler.
  *
- * The services are made of it, and a test that walks over it (tests/unit/server/rpc/services/auth_calls_test.c). The
- * rules are those of enum auth_rule: a row without one does not compile. */
+ * The services are generated from it, and a test iterates over it (tests/unit/server/rpc/services/auth_calls_test.c).
+ * The rules are values of enum auth_rule, so a row without a rule does not compile. */
 #ifndef ORLOP_SERVER_RPC_RPC_TABLE_H
 #define ORLOP_SERVER_RPC_RPC_TABLE_H
 
-/* service, name, kind, auth rule, whether a learner answers, handler */
+/* service, name, kind, auth rule, whether a learner serves it, handler */
 #define RPC_LIST(X)                                                                                                    \
     X("etcdserverpb.KV", "Range", UNARY, KEYS, true, kv_range)                                                         \
     X("etcdserverpb.KV", "RangeStream", SERVER_STREAM, KEYS, false, kv_range_stream)                                   \
@@ -59,8 +59,8 @@
     X("grpc.health.v1.Health", "List", UNARY, NONE, false, health_list)                                                \
     X("grpc.health.v1.Health", "Watch", SERVER_STREAM, NONE, false, health_watch)
 
-/* Streams both ways, which have a state of their own. service, name, auth rule, start, message,
- * half_close, writable, closed */
+/* Bidirectional streams, which have their own state: service, name, auth rule, start, message, half_close, writable,
+ * closed */
 #define RPC_BIDI_LIST(X)                                                                                               \
     X("etcdserverpb.Watch", "Watch", KEYS, watch_start, rpc_watch_message, rpc_watch_half_close, rpc_watch_writable,   \
       rpc_watch_closed)                                                                                                \

@@ -179,7 +179,7 @@ uint64_t io_loop_watch_deadline_ms(const struct io_loop_watch *w)
     return w->tick_ms < w->retry_ms ? w->tick_ms : w->retry_ms;
 }
 
-/* --- life ------------------------------------------------------------------------------------------------------------ */
+/* --- open and close ----------------------------------------------------------------------------------------------- */
 
 void io_loop_watch_open(struct io_loop_watch *w, struct rpc_server *s, struct watch_hub *main_hub)
 {

@@ -1,5 +1,4 @@
-/* The Election service but for its observers (observe.c). Who campaigns waits in a queue
- * (lock_waiters.h). */
+/* The Election service, except for observers (observe.c). Candidates wait in a queue (lock_waiters.h). */
 #include "server/rpc/locks/inner.h"
 #include "server/rpc/locks/lock_waiters.h"
 
@@ -19,8 +18,8 @@ static void elected(struct grpc_call *call, const struct lock_acquired *turn)
     rpc_reply_pb(call, &r.base);
 }
 
-/* etcd tells a candidate whose key went with its lease that it leads, and the next one, too. We do
- * not. */
+/* etcd tells a candidate whose key was deleted with its lease that it is the leader, and tells the next candidate too.
+ * orlop does not. */
 void election_campaign(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     V3electionpb__CampaignRequest *q =
@@ -36,7 +35,7 @@ void election_campaign(struct grpc_call *call, struct rpc_server *s, struct byte
                                                   .told = elected});
 }
 
-/* --- what a leader does ----------------------------------------------------------------------- */
+/* --- the leader's requests -------------------------------------------------------------------- */
 
 static const Etcdserverpb__TxnResponse *decode_txn(struct grpc_call *call, struct bytes reply)
 {

@@ -108,7 +108,7 @@ void inner_act_for(struct grpc_call *call, struct rpc_server *s, struct node_req
 {
     enum status status = rpc_caller(call, s, &r->by);
 
-    (void)status; /* a token that is over by now leaves nobody, who is refused */
+    (void)status; /* an expired token leaves an anonymous caller, which is rejected */
 }
 
 enum status inner_propose_txn(struct rpc_server *s, struct node_request *r, const Etcdserverpb__TxnRequest *q,
@@ -197,5 +197,5 @@ void inner_write_start(struct inner_write *w, enum status status)
         return;
     }
     rpc_job_start(w->server, w->job.call, &w->job);
-    list_remove(&w->job.link); /* the reply comes by itself */
+    list_remove(&w->job.link); /* the reply arrives by callback */
 }

@@ -10,29 +10,29 @@ enum phase { GRANT, ENTER, NEWS, LOOK, WAIT, CHECK, LEAVE, DONE };
 struct place {
     struct rpc_job job; /* listed while there is something to do */
     struct rpc_server *server;
-    struct grpc_call *call; /* NULL: the caller went away, and the place is in server->leaving */
+    struct grpc_call *call; /* NULL: the caller is gone, and the place is in server->leaving */
     struct list link;
-    struct list entering;     /* in server->entering, until ENTER has an answer */
-    struct lock_request want; /* its texts are those below */
+    struct list entering;     /* in server->entering, until ENTER has a result */
+    struct lock_request want; /* its strings point into the buffers below */
     struct buf key;           /* NAME/, then LEASE */
     size_t prefix_len;        /* of it, with the slash */
-    struct buf value;         /* until it is told, or known to be told */
+    struct buf value;         /* until it is written, or known to be written */
     enum phase phase;
-    bool made;       /* the key is there because of this call, or of one that left it */
-    bool waited;     /* somebody older was seen */
+    bool made;       /* this call created the key, or took it over from the call that did */
+    bool waited;     /* an older key was seen */
     bool contested;  /* another call, here or on another member, may still delete the key */
-    int64_t created; /* the revision of the key */
+    int64_t created; /* the key's create revision */
     Etcdserverpb__ResponseHeader entered;
     struct node_request request; /* GRANT, ENTER, NEWS, LEAVE */
     struct node_read read;       /* CHECK */
     struct oldest older;         /* LOOK */
     struct watch_stream *watch;  /* WAIT */
-    uint64_t heard;              /* responses of the watch; the first one says that it began */
+    uint64_t heard;              /* responses of the watch; the first one confirms its creation */
     struct lease_waiter lease_ended;
     struct rpc_waiter changes;
 };
 
-/* --- its life --------------------------------------------------------------------------------- */
+/* --- lifetime --------------------------------------------------------------------------------- */
 
 static void place_free(struct place *p)
 {
@@ -45,7 +45,7 @@ static void place_free(struct place *p)
     mem_free(p);
 }
 
-/* The call was answered, or there is none and the key is no concern any more. */
+/* The call has its response, or it is gone and its key needs no cleanup. */
 static void end(struct place *p)
 {
     p->phase = DONE;
@@ -80,7 +80,7 @@ static void hand_over(const struct place *const from, struct place *const to)
     to->created = from->created;
 }
 
-/* Who is entering with the same key will find it, and a deletion would come behind him. */
+/* Finds a call that is entering with the same key. It will find the key, and a deletion would be applied after that. */
 static struct place *heir_of(const struct place *const p)
 {
     LIST_EACH(it, &p->server->entering) {
@@ -133,14 +133,14 @@ static void leave(struct place *p)
     }
     q = deletion(p, &arena);
     p->phase = LEAVE;
-    p->request.by = auth_member; /* also when the caller's token is over, or his right */
+    p->request.by = auth_member; /* even if the caller's token or permission is gone */
     status = inner_propose_txn(p->server, &p->request, q, true);
     arena_deinit(&arena);
     if (status != STATUS_OK)
         end(p);
 }
 
-/* May it have been applied, or be applied later? */
+/* Whether the proposal may have been applied, or may be applied later. */
 static bool is_open(enum status status)
 {
     return status == STATUS_TIMEOUT || status == STATUS_TIMEOUT_LEADER_LOST || status == STATUS_TIMEOUT_CONNECTION ||
@@ -170,7 +170,7 @@ static void lease_ended(struct lease_waiter *w)
     end(p);
 }
 
-/* The client hears that the time is out; the entry may still come. */
+/* The client gets a timeout, but the entry may still be applied. */
 static void wait_for_late_entry(struct place *p, enum status status)
 {
     if (!is_abandoned(p))
@@ -183,7 +183,7 @@ static void wait_for_late_entry(struct place *p, enum status status)
     lessor_wait(node_lessor(p->server->node), p->want.lease, &p->lease_ended);
 }
 
-/* Whoever had the turn before this call came keeps it. */
+/* If the lease held the lock before this call arrived, it keeps the lock. */
 static void abandon(struct place *p)
 {
     if (p->made || p->waited || (p->contested && p->created != 0))
@@ -199,7 +199,7 @@ static void give_up(struct place *p, enum status status)
     abandon(p);
 }
 
-/* --- its turn --------------------------------------------------------------------------------- */
+/* --- acquiring -------------------------------------------------------------------------------- */
 
 static void tell(struct place *p, Etcdserverpb__ResponseHeader *header)
 {
@@ -210,7 +210,7 @@ static void tell(struct place *p, Etcdserverpb__ResponseHeader *header)
                                  .header = header,
                                  .entered = &p->entered};
 
-    if (is_abandoned(p)) { /* its deadline came first */
+    if (is_abandoned(p)) { /* its deadline expired first */
         abandon(p);
         return;
     }
@@ -244,13 +244,13 @@ static void read_done(struct node_read *read, enum status status)
 
     if (status == STATUS_OK)
         check(p);
-    else if (status == STATUS_LEADER_CHANGED) /* no reason to lose one's place */
+    else if (status == STATUS_LEADER_CHANGED) /* not a reason to lose the place in the queue */
         ask_for_check(p);
     else
         give_up(p, status);
 }
 
-/* The key may have gone with its lease while others were waited for. */
+/* The key may have been deleted with its lease during the wait. */
 static void ask_for_check(struct place *p)
 {
     p->phase = CHECK;
@@ -262,13 +262,13 @@ static void ask_for_check(struct place *p)
     node_read(p->server->node, &p->read);
 }
 
-/* --- waiting for those before ----------------------------------------------------------------- */
+/* --- waiting for older keys ------------------------------------------------------------------- */
 
 static void heard(void *ctx, struct bytes response)
 {
     struct place *p = ctx;
 
-    (void)response; /* gone, or its past was compacted: a new look says how things are */
+    (void)response; /* the key was deleted, or its history compacted: search again in either case */
     if (++p->heard > 1)
         wake(p);
 }
@@ -287,7 +287,7 @@ static void wait_for(struct place *p, struct bytes key, int64_t seen_rev)
     p->phase = WAIT;
     p->waited = true;
     p->heard = 0;
-    buf_deinit(&p->value); /* this may last */
+    buf_deinit(&p->value); /* the wait may be long */
     p->watch = watch_stream_open(node_watch_hub(p->server->node), &sink, node_now_ms(p->server->node));
     watch_stream_create(p->watch, &w);
 }
@@ -299,7 +299,7 @@ static void stop_waiting(struct place *p)
     p->watch = NULL;
 }
 
-/* The own key is in the newest view, and so is everything older. */
+/* The newest view has this call's key, and so all older keys. */
 static void look(struct place *p)
 {
     err_t err = OK;
@@ -353,7 +353,7 @@ static void said(struct place *p, const Etcdserverpb__TxnResponse *reply)
 
     p->made = false; /* its version is no longer 1 */
     if (is_abandoned(p)) {
-        p->contested = p->contested || made; /* nobody else would delete it */
+        p->contested = p->contested || made; /* no other call would delete it */
         abandon(p);
     } else if (reply->succeeded) {
         look(p);
@@ -371,7 +371,7 @@ static bool was_told_here(const struct place *p)
     return false;
 }
 
-/* The own key as it was found; NULL: it was put. */
+/* The existing key of this call; NULL: the call created it. */
 static const Mvccpb__KeyValue *found(const Etcdserverpb__TxnResponse *reply)
 {
     return reply->succeeded ? NULL : reply->responses[0]->response_range->kvs[0];
@@ -407,7 +407,7 @@ static void enter(struct place *p)
     all = oldest_range(prefix_of(p), &range_end);
     q = inner_if_created(&arena, buf_bytes(&p->key), 0);
     inner_then(q, inner_put(&arena, buf_bytes(&p->key), buf_bytes(&p->value), p->want.lease));
-    inner_then(q, inner_count(&arena, all)); /* whoever stands here may read all of it */
+    inner_then(q, inner_count(&arena, all)); /* requires read permission for the whole queue */
     inner_else(q, inner_get(&arena, buf_bytes(&p->key)));
     inner_else(q, inner_count(&arena, all));
     p->phase = ENTER;
@@ -429,7 +429,7 @@ static void granted(struct place *p)
         enter(p);
 }
 
-/* A reply was encoded here, so it decodes. */
+/* The reply was encoded by this member, so decoding cannot fail. */
 static void take_txn(struct place *p, struct bytes reply)
 {
     struct arena arena = {0};
@@ -493,7 +493,7 @@ static void caller_left(struct rpc_job *job)
     }
 }
 
-/* Who stood here before with the same lease is deleting the key: if that fails, it must not be tried again. */
+/* An earlier call with the same lease is deleting the key. If that deletion fails, it must not be retried. */
 static void take_over(struct place *p)
 {
     LIST_EACH_SAFE(it, next, &p->server->leaving) {

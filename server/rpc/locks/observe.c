@@ -1,12 +1,12 @@
-/* Who leads an election: Leader says it once, Observe goes on saying it.
+/* Reports the leader of an election: once for Leader, and continuously for Observe.
  *
- *   find the oldest -- there is one --> tell it, then every put on its key; when that is deleted, find the next
+ *   find the oldest key -- found --> send it, then every put on that key; when it is deleted, find the next
  *        ^   | none
  *        |   +--> watch the prefix (Leader: an error)
  *        +-- a put ---+
  *
- * The next one is looked for as of the revision where the last one went, so that none is left out;
- * if that is compacted, as of now. */
+ * The next leader is searched at the revision that deleted the previous one, so that none is skipped. If that revision
+ * is compacted, the search uses the current one. */
 #include "server/apply/txn.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/locks/inner.h"
@@ -19,11 +19,11 @@ struct observer {       /* in the call's arena */
     struct rpc_waiter wish, changes;
     struct rpc_server *server;
     struct buf prefix;
-    struct stream_user user; /* who was allowed to look */
+    struct stream_user user; /* the user that was authorized */
     struct node_read read;
-    bool reading, searching, told, over; /* over: the watch has said what it was for */
+    bool reading, searching, told, over; /* over: the watch has served its purpose */
     bool full;                           /* the client has to read first */
-    int64_t next_rev;                    /* where to look next; 0: now */
+    int64_t next_rev;                    /* the revision for the next search; 0: the current one */
     struct oldest oldest;
     struct watch_stream *watch;
 };
@@ -53,7 +53,7 @@ static void send(struct observer *o, Etcdserverpb__ResponseHeader *header, Mvccp
     buf_deinit(&out);
 }
 
-/* --- rights ----------------------------------------------------------------------------------- */
+/* --- permissions ------------------------------------------------------------------------------ */
 
 static bool may_read(const struct observer *const o, const struct auth_user *const user)
 {
@@ -99,12 +99,12 @@ static void take_event(struct observer *o, Etcdserverpb__ResponseHeader *header,
     if (o->over || grpc_call_finished(o->job.call))
         return;
     if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE || !o->told || !may_still_look(o))
-        watch_over(o, event->kv->mod_revision); /* find() asks for the right, too */
+        watch_over(o, event->kv->mod_revision); /* find() checks the permission too */
     else
         send(o, header, event->kv);
 }
 
-/* What the hub says was encoded here, so it decodes. */
+/* The response was encoded by the local hub, so decoding cannot fail. */
 static void heard(void *ctx, struct bytes response)
 {
     struct observer *o = ctx;
@@ -112,7 +112,7 @@ static void heard(void *ctx, struct bytes response)
     const Etcdserverpb__WatchResponse *r =
         (Etcdserverpb__WatchResponse *)pb_decode(&etcdserverpb__watch_response__descriptor, &arena, response);
 
-    if (r->canceled) /* what it wanted is compacted */
+    if (r->canceled) /* its revision is compacted */
         watch_over(o, 0);
     for (size_t i = 0; i < r->n_events; i++)
         take_event(o, r->header, r->events[i]);
@@ -153,7 +153,7 @@ static void stop_watching(struct observer *o)
 
 /* --- finding ---------------------------------------------------------------------------------- */
 
-/* The leader that was found, with its value. */
+/* Sends the leader that was found, with its value. */
 static err_t tell(struct observer *o)
 {
     Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
@@ -223,7 +223,7 @@ static void find(struct observer *o)
         return;
     }
     err = search(o);
-    if (err == ERR_COMPACTED) { /* so much happened meanwhile */
+    if (err == ERR_COMPACTED) { /* the revision was compacted meanwhile */
         o->next_rev = 0;
         wake(o);
     } else if (err != OK) {
@@ -238,7 +238,7 @@ static bool slice(struct rpc_job *job)
     struct observer *o = LIST_ENTRY(job, struct observer, job);
 
     if (o->full && !o->over && is_full(o))
-        return false; /* stays listed: nobody says when the client has read */
+        return false; /* stays listed: there is no callback for when the client has read */
     list_remove(&job->link);
     if (grpc_call_finished(job->call))
         return false;
@@ -277,7 +277,7 @@ static void read_done(struct node_read *read, enum status status)
         inner_refuse(o->job.call, status);
 }
 
-/* Both calls: is_stream() tells them apart. */
+/* Handles both Leader and Observe: is_stream() tells them apart. */
 void election_leader(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     V3electionpb__LeaderRequest *q =

@@ -2,7 +2,7 @@
 
 enum { KEYS_PER_STEP = 2000 }; /* about a millisecond */
 
-/* The slash is no 0xff: the next byte ends the range. */
+/* The last byte is a slash, never 0xff, so incrementing it gives the end of the range. */
 struct kv_range oldest_range(struct bytes prefix, struct buf *end)
 {
     buf_clear(end);

@@ -1,7 +1,7 @@
-/* oldest -- the key below a prefix that was created first, or last of those that are older than
- * another one.
+/* oldest -- finds the key under a prefix with the lowest create revision, or the one with the highest create revision
+ * below a bound.
  *
- * No table is ordered by age, so all of them are looked at, a bounded number in each step. */
+ * There is no index by create revision, so it scans all keys, a bounded number in each step. */
 #ifndef ORLOP_SERVER_RPC_OLDEST_H
 #define ORLOP_SERVER_RPC_OLDEST_H
 
@@ -9,19 +9,19 @@
 
 struct oldest {
     struct kv_scan *scan;
-    int64_t than;    /* 0: the first of all; else the last before this revision */
+    int64_t than;    /* 0: find the oldest key; else the newest one created before this revision */
     int64_t rev;     /* of the state that was searched */
-    int64_t created; /* of what was found; 0: nothing */
+    int64_t created; /* the create revision of the key found; 0: none */
     struct buf key;
 };
 
-/* All keys that begin with NAME/ are below it; `prefix` with the slash. Borrows it, and `end` holds
- * one byte more. */
+/* The range of all keys that begin with NAME/. `prefix` includes the slash, and is borrowed. `end` receives the range's
+ * end. */
 struct kv_range oldest_range(struct bytes prefix, struct buf *end);
 
 /* Begins a search as of `rev`; 0: the view's. Nothing is held on an error. */
 MUST_CHECK err_t oldest_start(struct oldest *o, struct kv_view *view, struct bytes prefix, int64_t rev, int64_t than);
-/* *done: over, and the scan is closed. */
+/* *done: the search is complete, and the scan is closed. */
 MUST_CHECK err_t oldest_step(struct oldest *o, bool *done);
 void oldest_deinit(struct oldest *o);
 

@@ -1,5 +1,5 @@
-/* The Auth service, but for what needs passwords (login.c). Changes are replicated as they came;
- * questions are answered from the users of a linearizable read. */
+/* The Auth service, except for requests that need passwords (login.c). Changes are proposed as received. Queries are
+ * served from the auth state after a linearizable read. */
 #include "server/rpc/services/auth.h"
 
 #include "proto/pb_plain.h"
@@ -37,7 +37,7 @@ ProtobufCMessage *auth_decode(struct grpc_call *call, const ProtobufCMessageDesc
 
 /* --- changes --------------------------------------------------------------------------------------------------------- */
 
-struct held_change { /* until the other members have said that they know of users */
+struct held_change { /* waits until the other members have announced support for authentication */
     struct rpc_state state;
     struct node_users_wait wait;
     struct grpc_call *call;
@@ -51,7 +51,7 @@ static void go_on(struct node_users_wait *wait, bool known)
     const struct held_change *h = LIST_ENTRY(wait, struct held_change, wait);
     enum status status = known ? rpc_judge(h->call, h->server, h->message) : STATUS_AUTH_OLD_MEMBER;
 
-    grpc_call_set_state(h->call, NULL); /* nothing to forget any more */
+    grpc_call_set_state(h->call, NULL); /* nothing is left to cancel */
     if (status == STATUS_OK)
         rpc_propose(h->call, h->server, h->kind, h->message, 0, true);
     else
@@ -109,7 +109,7 @@ void auth_change(struct grpc_call *call, struct rpc_server *s, struct bytes mess
         auth_propose(call, s, rows[i].kind, message);
 }
 
-/* --- questions -------------------------------------------------------------------------------------------------------- */
+/* --- queries ------------------------------------------------------------------------------------------------------ */
 
 static void answer_status(struct grpc_call *call, struct rpc_server *s, void *request)
 {
@@ -150,7 +150,7 @@ static void reply_set(struct grpc_call *call, struct rpc_server *s, const struct
     reply_names(call, s, names, set->count);
 }
 
-/* Who asked is looked at again: the view may be a newer one. */
+/* Checks the caller again, because the view may be newer by now. */
 static bool is_root(struct grpc_call *call, struct rpc_server *s)
 {
     struct auth_caller who;

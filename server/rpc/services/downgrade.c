@@ -1,5 +1,5 @@
-/* Downgrade: asks for a cluster that etcd members one minor version older can join
- * (docs/etcd/behaviour.md 5.9). What follows is the leader's work: node_version.c. */
+/* The Downgrade RPC: requests a cluster that etcd members one minor version older can join
+ * (docs/etcd/behaviour.md 5.9). The leader does the rest, in node_version.c. */
 #include <stdio.h>
 
 #include "base/version.h"
@@ -7,7 +7,7 @@
 
 struct wanted {
     Etcdserverpb__DowngradeRequest *q;
-    int64_t major, minor; /* of what is asked for */
+    int64_t major, minor; /* of the target version */
 };
 
 /* --- versions --------------------------------------------------------------------------------- */
@@ -22,7 +22,7 @@ static const char *take_number(const char *text, int64_t *out)
     return at == text ? NULL : at;
 }
 
-/* Words of letters, digits and dashes with dots between them, or nothing at all, up to `end`. */
+/* Dot-separated identifiers of letters, digits and dashes, up to `end`. May be empty. */
 static bool are_identifiers(const char *text, const char *end)
 {
     static const char letters[] = "-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
@@ -37,7 +37,7 @@ static bool are_identifiers(const char *text, const char *end)
     return true;
 }
 
-/* Behind the patch: -PRERELEASE+BUILD, either may be missing. */
+/* After the patch number: -PRERELEASE+BUILD, both optional. */
 static bool is_suffix(const char *text)
 {
     const char *end = text + strlen(text), *build = strchrnul(text, '+');
@@ -47,7 +47,7 @@ static bool is_suffix(const char *text)
     return build == end || are_identifiers(build + 1, end);
 }
 
-/* MAJOR.MINOR or MAJOR.MINOR.PATCH and what semantic versions may have behind that. */
+/* MAJOR.MINOR, or MAJOR.MINOR.PATCH with an optional semver suffix. */
 static bool parse_version(const char *text, int64_t *major, int64_t *minor)
 {
     int64_t patch;
@@ -64,7 +64,7 @@ static bool parse_version(const char *text, int64_t *major, int64_t *minor)
     return text != NULL && is_suffix(text);
 }
 
-/* --- answers ---------------------------------------------------------------------------------- */
+/* --- responses -------------------------------------------------------------------------------- */
 
 static void reply(struct grpc_call *call, struct rpc_server *s, struct bytes applied, void *ctx)
 {
@@ -74,7 +74,7 @@ static void reply(struct grpc_call *call, struct rpc_server *s, struct bytes app
     (void)applied, (void)ctx;
     snprintf(version, sizeof version, "%s", node_cluster(s->node)->cluster_version);
     if (strrchr(version, '.') != NULL)
-        *strrchr(version, '.') = '\0'; /* the patch */
+        *strrchr(version, '.') = '\0'; /* removes the patch number */
     r.header = rpc_header(call, s);
     r.version = version;
     rpc_reply_pb(call, &r.base);
@@ -93,7 +93,7 @@ static void set(struct grpc_call *call, struct rpc_server *s, bool enabled, cons
     inner_write_start(w, node_propose(s->node, &w->request, REQUEST_DOWNGRADE_INFO_SET, body, 0, true));
 }
 
-/* As of now, which is why it was asked for a linearizable read before. */
+/* Needs the current state, so a linearizable read precedes it. */
 static enum status check(const struct cluster_info *cluster, const struct wanted *w)
 {
     int64_t major, minor;

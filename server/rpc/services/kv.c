@@ -4,7 +4,7 @@
 #include "server/apply/txn_check.h"
 #include "server/rpc/caller.h"
 
-/* `key`: the first one that it will read; empty: none is known. Nothing is fetched for who is refused. */
+/* `key`: the first key that the write will read; empty: unknown. Nothing is prefetched for a rejected write. */
 static void propose_write(struct grpc_call *call, struct rpc_server *s, const struct key_write *w, struct bytes key)
 {
     if (!write_admission_is_small(call, s, w)) {
@@ -86,7 +86,7 @@ static void start_txn(struct grpc_call *call, struct rpc_server *s, struct bytes
         rpc_finish(call, status);
     else if (!txn_is_read_only(q))
         propose_write(call, s, &(struct key_write){REQUEST_TXN, message, &q->base, txn_cost(q)}, first_compared(q));
-    else /* which may have to wait, and then needs all of it */
+    else /* the read may have to wait, so it needs its own decoded copy */
         rpc_read(call, s, txn_is_serializable(q), read_txn,
                  rpc_decode(call, &etcdserverpb__txn_request__descriptor, message));
 }

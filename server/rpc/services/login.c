@@ -1,6 +1,5 @@
-/* Passwords: log-ins, new ones. They are hashed on the pool, a few at a time, so that a crowd at
- * the door slows nobody inside. No password goes into the log of the cluster or the one for
- * people. */
+/* Requests with passwords: logins and new passwords. Passwords are hashed on the thread pool, a few at a time, so that
+ * a burst of logins does not slow other requests. No password enters the Raft log or the log output. */
 #include <sys/random.h>
 
 #include "base/base64.h"
@@ -14,15 +13,15 @@
 
 enum { TOKEN_LETTERS = 16 };
 
-struct secret {                /* of one call, on its way through the pool */
-    ProtobufCMessage *request; /* in the arena of the call: only while that is there */
+struct secret {                /* one call's data for the thread pool */
+    ProtobufCMessage *request; /* in the call's arena: valid only while the call exists */
     char *password;
     unsigned cost;
-    char hash[PASSWORD_HASH_SIZE]; /* out, or of the user that logs in; "": he has none */
+    char hash[PASSWORD_HASH_SIZE]; /* the result, or the stored hash for a login; "": there is none */
     bool fits;
     char *user;
-    uint64_t revision;        /* of the users that the password was checked against */
-    struct jwt_signer signer; /* .key NULL: no such token is wanted */
+    uint64_t revision;        /* the auth revision at which the password was checked */
+    struct jwt_signer signer; /* .key NULL: no JWT is needed */
     struct buf token;
 };
 
@@ -57,7 +56,7 @@ static void hash_work(struct rpc_offload *o)
     o->err = password_hash(p->password, p->cost, p->hash);
 }
 
-/* As the log keeps it: text of text. In the call's arena. */
+/* The hash in base64, as a log entry stores it. Allocated in the call's arena. */
 static char *hash_text(struct grpc_call *call, const struct secret *p)
 {
     struct bytes hash = bytes_str(p->hash);
@@ -134,7 +133,7 @@ static void propose_hash(struct grpc_call *call, struct rpc_server *s, Etcdserve
         rpc_finish(call, STATUS_AUTH_NO_PASSWORD);
 }
 
-/* Without a password the hash that came is taken; without that too, none fits from then on. */
+/* Without a password, the supplied hash is used. Without that too, no password matches from then on. */
 void auth_user_change_password(struct grpc_call *call, struct rpc_server *s, struct bytes message)
 {
     Etcdserverpb__AuthUserChangePasswordRequest *q = (Etcdserverpb__AuthUserChangePasswordRequest *)auth_decode(
@@ -148,7 +147,7 @@ void auth_user_change_password(struct grpc_call *call, struct rpc_server *s, str
         hash_password(call, s, &q->base, q->password, password_hashed);
 }
 
-/* --- log-ins ---------------------------------------------------------------------------------------------------------- */
+/* --- logins ------------------------------------------------------------------------------------------------------- */
 
 static void login_work(struct rpc_offload *o)
 {
@@ -159,7 +158,7 @@ static void login_work(struct rpc_offload *o)
         o->err = jwt_sign(&p->signer, p->user, p->revision, clock_unix_s(), &p->token);
 }
 
-/* The token's letters; its number comes from the entry's. */
+/* The random part of a simple token. Its number comes from the entry's index. */
 static char *random_letters(struct arena *arena)
 {
     static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
@@ -173,8 +172,8 @@ static char *random_letters(struct arena *arena)
     return out;
 }
 
-/* Every member learns the token from the log. With it goes the state that the password was checked
- * against: if the password was changed since, nobody takes the token. */
+/* Every member learns the token from the Raft log. The entry carries the auth revision at which the password was
+ * checked, so if the password has changed since, no member accepts the token. */
 static void propose_login(struct grpc_call *call, struct rpc_server *s, const struct secret *p)
 {
     Internalpb__InternalAuthenticateRequest q = INTERNALPB__INTERNAL_AUTHENTICATE_REQUEST__INIT;
@@ -214,7 +213,7 @@ static void login_checked(struct rpc_offload *o)
     }
 }
 
-/* Why there is no use in looking at the password. */
+/* Returns the error if the login fails whatever the password is. */
 static enum status refuses_login(const struct rpc_server *s, const struct auth_user *u)
 {
     if (!node_auth(s->node)->enabled)
@@ -241,7 +240,7 @@ static void login(struct grpc_call *call, struct rpc_server *s, void *request)
     }
     p = secret_new(s, NULL, q->name, q->password);
     p->revision = node_auth(s->node)->revision;
-    if (u != NULL && u->m->password.len < sizeof p->hash) /* else: compared with nothing, which takes as long */
+    if (u != NULL && u->m->password.len < sizeof p->hash) /* else the check uses no hash, and takes as long */
         memcpy(p->hash, u->m->password.data, u->m->password.len);
     if (s->o.jwt != NULL)
         p->signer = jwt_signer(s->o.jwt);

@@ -1,4 +1,4 @@
-/* range -- the Range and RangeStream answers.
+/* range -- the Range and RangeStream responses.
  *
  * A plain list (key order, no filter) is sized before it is sent, because gRPC wants a message's length first. The sizing scan
  * reads no value that costs a lookup, and keeps its pairs while memory allows, so most lists are scanned once. A small list,
@@ -16,14 +16,14 @@
 enum {
     SMALL_BYTES = 1024 * 1024,
     KEPT_SHARE = 4,             /* of the memory for a whole response: for the kept pairs of all lists of a loop */
-    DEAD_KEYS_MAX = 500,        /* passed before a list asks the counts where its last key is */
-    SIZING_KEYS = 2000,         /* looked at per slice of the first pass: about a millisecond, */
+    DEAD_KEYS_MAX = 500,        /* passed before a list gets its end from the count tree */
+    SIZING_KEYS = 2000,         /* scanned per slice of the first pass: about a millisecond, */
     SIZING_BYTES = 1024 * 1024, /* also where values are large: format 1 reads them with their rows */
     ENDS_BYTES_MAX = 64,        /* of a response, around its pairs */
     STREAM_FIRST_KEYS = 10,
     SORTED_CHUNK_KEYS_MAX = 20000,
-    CHUNK_BYTES_MAX = 8 * 1024 * 1024, /* whatever the rhythm says */
-    SCANS_OPEN_MS_MAX = 5 * 60 * 1000, /* a slower client gives its view back */
+    CHUNK_BYTES_MAX = 8 * 1024 * 1024, /* a hard limit for adapt_chunk() */
+    SCANS_OPEN_MS_MAX = 5 * 60 * 1000, /* a slower client must release its view */
 };
 
 static void answer_range(struct grpc_call *call, struct rpc_server *s, void *request);
@@ -40,7 +40,7 @@ struct list_job {
     int64_t rev;         /* 0: the view's */
     int64_t count;       /* of the whole range */
     uint64_t keys_max;   /* UINT64_MAX: no limit */
-    uint64_t keys;       /* given out by the running pass */
+    uint64_t keys;       /* returned by the current pass */
     uint64_t size;       /* of all kvs, encoded */
     uint64_t prefetched; /* prefetch_for_list() */
     enum { LIST_SIZING, LIST_SIZED, LIST_SENDING, LIST_DONE } phase;
@@ -55,12 +55,12 @@ struct list_job {
     uint64_t chunk_keys; /* how many the next chunk may have */
 };
 
-/* What is behind `last`. It may borrow from `next`. */
+/* The rest of the range, after `last`. It may borrow from `next`. */
 static struct kv_range rest_of(const struct list_job *l, struct buf *next)
 {
     struct kv_range range = range_of(l->q->key, l->q->range_end);
 
-    if (l->last.len > 0) { /* the next key possible */
+    if (l->last.len > 0) { /* the smallest key after it */
         buf_append_bytes(next, buf_bytes(&l->last));
         buf_append_byte(next, 0);
         range.key = buf_bytes(next);
@@ -78,7 +78,7 @@ static err_t have_scan(struct list_job *l)
     return err;
 }
 
-/* A scan takes some 100 KiB, and many lists may wait. */
+/* A scan takes about 100 KiB, and many lists may be waiting. */
 static void close_scan(struct list_job *l)
 {
     kv_scan_close(l->scan);
@@ -131,7 +131,7 @@ static void list_init_job(struct list_job *l, struct grpc_call *call, struct rpc
     l->keys_max = list_limit(l);
 }
 
-/* The count of a range is also the end of it: a scan need not look for what comes behind the last key. */
+/* The count also tells where the range ends, so the scan need not look beyond the last key. */
 static err_t list_count(struct list_job *l)
 {
     err_t err = kv_view_count(l->view, range_of(l->q->key, l->q->range_end), l->rev, &l->count);
@@ -162,8 +162,8 @@ static bool list_more(const struct list_job *l)
     return (uint64_t)l->count > l->keys_max;
 }
 
-/* Nothing more to do. The job goes when the call is closed, the view goes now: a client that does not read may keep the
- * call open. */
+/* The list is finished. The job is freed when the call closes, but the view is released now, because a client that does
+ * not read may keep the call open. */
 static void list_release(struct list_job *l)
 {
     l->phase = LIST_DONE;
@@ -181,7 +181,7 @@ static bool list_finish(struct list_job *l, err_t err)
     return false;
 }
 
-/* All that was asked for is out: as many keys as wanted may still be the wrong ones. */
+/* The scan has returned enough keys, but may still have skipped some. */
 static err_t check_end(struct list_job *l)
 {
     return l->keys == l->keys_max && l->keys > 0 && l->scan != NULL ? kv_scan_check(l->scan, buf_bytes(&l->last)) : OK;
@@ -265,8 +265,8 @@ static err_t fill(struct list_job *l, size_t bytes)
     return err != OK ? err : check_end(l);
 }
 
-/* A compaction does not wait for slow readers: the job moves on to the newest view, which still has its revision, or ends
- * because that is compacted. */
+/* A compaction does not wait for slow readers: the job switches to the newest view, which still has its revision, or
+ * ends because that revision is compacted. */
 static err_t renew_view(struct list_job *l)
 {
     struct kv_view *newest = rpc_view(l->server);
@@ -292,7 +292,7 @@ bool rpc_list_timed_out(struct grpc_call *call, struct rpc_server *s, uint64_t s
     return true;
 }
 
-/* What every slice asks first. */
+/* The checks at the start of every slice. */
 static bool list_may_go_on(struct list_job *l)
 {
     err_t err;
@@ -371,7 +371,7 @@ static bool slice_sending(struct list_job *l)
     size_t room = grpc_call_room(l->job.call);
     err_t err;
 
-    if (room == 0) { /* goes on when the client has read */
+    if (room == 0) { /* continues when the client has read */
         if (grpc_call_queued(l->job.call) <= GRPC_QUEUE_HIGH)
             close_scan(l);
         return false;
@@ -393,7 +393,7 @@ static bool list_slice(struct rpc_job *job)
     return l->phase == LIST_SIZED ? slice_beginning(l) : slice_sending(l);
 }
 
-/* The job goes on where `begun` has stopped, or starts over if that would take memory from the other lists. */
+/* The job continues where `begun` stopped, or starts over if that would take memory from the other lists. */
 static void start_large(struct grpc_call *call, const struct list_job *begun)
 {
     struct list_job *l = arena_alloc(grpc_call_arena(call), sizeof *l);
@@ -409,7 +409,7 @@ static void start_large(struct grpc_call *call, const struct list_job *begun)
     rpc_job_start(l->server, call, &l->job);
 }
 
-/* Where many answers wait already only a piece. One that is compressed must be whole. */
+/* If many responses are unread already, only a part is sent at once. A compressed response cannot be split. */
 static size_t at_once_bytes(const struct grpc_call *call)
 {
     size_t room = grpc_call_room(call);
@@ -501,7 +501,7 @@ static void answer_list(struct grpc_call *call, struct rpc_server *s, Etcdserver
     rpc_finish(call, status_of_err(err == ERR_NOT_FOUND ? ERR_CORRUPT : err));
 }
 
-/* A single key: the everyday get. */
+/* A single key: the common case. */
 static void answer_get(struct grpc_call *call, struct rpc_server *s, const struct prefetch_get *g)
 {
     struct buf out = grpc_call_take_buf(call);
@@ -536,7 +536,7 @@ static Etcdserverpb__RangeRequest *prepare(struct grpc_call *call, struct rpc_se
     return q;
 }
 
-/* By the rights at the view that is read. False: the call is ended. */
+/* Checks permissions as of the view that is read. False: the call is ended. */
 static bool may_read(struct grpc_call *call, struct rpc_server *s, const Etcdserverpb__RangeRequest *q)
 {
     const struct auth_user *user;
@@ -592,8 +592,8 @@ static void send_chunk(struct list_job *l, bool last)
     grpc_call_send_buf(l->job.call, &out);
 }
 
-/* etcd's rhythm: 10 keys first, then twice as many while chunks stay below half of max-request-bytes, half as many above
- * twice of it. */
+/* Chunk sizes as in etcd: 10 keys first, doubled while a chunk is below half of max-request-bytes, and halved when it
+ * is above twice that size. */
 static void adapt_chunk(struct list_job *l)
 {
     size_t target = node_request_bytes_max(l->server->node);
@@ -693,7 +693,7 @@ static void start_stream(struct grpc_call *call, struct rpc_server *s, void *req
     kv_view_ref(l->view);
     l->job = (struct rpc_job){.call = call, .slice = stream_slice, .deinit = list_deinit};
     l->chunk_keys =
-        q->limit < 0 ? UINT64_MAX / 4 : STREAM_FIRST_KEYS; /* a negative limit switches the rhythm off, as in etcd */
+        q->limit < 0 ? UINT64_MAX / 4 : STREAM_FIRST_KEYS; /* a negative limit disables adaptive chunks, as in etcd */
     if (err != OK) {
         list_note(l, false);
         list_deinit(&l->job);

@@ -5,11 +5,11 @@
 #include "server/rpc/caller.h"
 #include "server/rpc/services/watch_rights.h"
 
-/* Answers to requests are queued however full the queue is; a client that sends without ever
- * reading would make it grow. So many small answers are about half a megabyte. */
+/* Responses to requests are queued however full the queue is, so a client that sends without reading would make it
+ * grow. This many small responses take about half a megabyte. */
 enum { UNREAD_REQUESTS_MAX = 8192, CROWDED_PER_TURN = 64 };
 
-/* What a request is judged by. */
+/* How recent the auth state is that a request is checked against. */
 enum knowledge { KNOWN_HERE, KNOWN_TO_MEMBER, KNOWN_TO_ALL };
 
 struct rpc_watch {
@@ -19,9 +19,9 @@ struct rpc_watch {
     struct watch_stream *stream;
     struct arena arena;       /* one message; the call's own lives as long as the stream */
     uint32_t unread_requests; /* since the queue was full */
-    struct list crowded;      /* in the server's list while others have to be read first */
-    struct node_read read;    /* linked while more is asked for, */
-    struct list held;         /* and these wait: struct held */
+    struct list crowded;      /* in the server's list while too many responses are unread */
+    struct node_read read;    /* linked while a newer auth state is awaited, */
+    struct list held;         /* and meanwhile these requests wait: struct held */
     size_t held_count, held_bytes;
     enum knowledge known; /* for the first of them */
 };
@@ -45,7 +45,7 @@ static bool much_is_unread(const struct grpc_call *call)
     return grpc_call_finished(call) || grpc_call_queued(call) >= GRPC_QUEUE_HIGH;
 }
 
-/* Nobody says when others have been read: rpc_watch_turn() looks. */
+/* There is no callback for when other clients have read: rpc_watch_turn() polls. */
 static bool sink_full(void *ctx)
 {
     struct rpc_watch *w = grpc_call_state(ctx);
@@ -126,8 +126,8 @@ static void ask(struct rpc_watch *w, enum knowledge k)
     rpc_ask(w->call, grpc_call_server_ctx(w->call), k == KNOWN_TO_ALL, &w->read);
 }
 
-/* A member that lags may not know a new user or right yet, and an I/O loop may not know the token. False: the request waits,
- * and all behind it. */
+/* A lagging member may not have a new user or permission yet, and an I/O loop may not know the token. False: the
+ * request waits, and so do all later ones. */
 static bool try_create(struct rpc_watch *w, const Etcdserverpb__WatchCreateRequest *r)
 {
     struct rpc_server *s = grpc_call_server_ctx(w->call);
@@ -275,7 +275,7 @@ void rpc_watch_closed(struct grpc_call *call)
 {
     struct rpc_watch *w = grpc_call_state(call);
 
-    if (w == NULL) /* refused before it began */
+    if (w == NULL) /* rejected before it started */
         return;
     list_remove(&w->wish.link);
     list_remove(&w->changes.link);

@@ -32,7 +32,7 @@ const char *watch_denial_text(enum status status)
     }
 }
 
-/* No key is what the smallest one is: the hub takes it so. */
+/* An empty key means the smallest key, as in the hub. */
 static enum status check_range(const struct auth_user *user, struct bytes key, struct bytes end)
 {
     if (user == NULL || auth_user_may(user, AUTH_READ, key.len == 0 ? BYTES_LIT("\0") : key, end))
