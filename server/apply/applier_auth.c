@@ -1,6 +1,6 @@
-/* Users and roles at apply: what the entries of the Auth service change, and whether the author of
- * any other one may do what it asks for, as the users stand at that very entry
- * (docs/etcd/raft-wire.md 5.2). Equal on every member: it decides what is stored. */
+/* Users and roles in the state machine: applies the entries of the Auth service, and checks the permissions of every
+ * other entry's author against the auth state at that entry (docs/etcd/raft-wire.md 5.2). The result decides what is
+ * stored, so it must be the same on every member. */
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -21,9 +21,9 @@ static struct auth_caller author_of(const Internalpb__InternalRaftRequest *q)
     return (struct auth_caller){pb_bytes(q->header->username), q->header->auth_revision};
 }
 
-/* --- who may ------------------------------------------------------------------------------------------------------ */
+/* --- permission checks -------------------------------------------------------------------------------------------- */
 
-/* What touches keys, by the rights of its author. */
+/* Checks a request that accesses keys against its author's permissions. */
 static struct txn_outcome check_keys(struct applier *a, const Internalpb__InternalRaftRequest *q)
 {
     struct rights r = {.auth_revision = a->auth->revision, .store = a->o.store};
@@ -31,7 +31,7 @@ static struct txn_outcome check_keys(struct applier *a, const Internalpb__Intern
     enum status status;
 
     if (q->put == NULL && q->delete_range == NULL && q->txn == NULL && q->lease_revoke == NULL)
-        return outcome(STATUS_OK); /* decided where it came in: nobody else's keys are at stake */
+        return outcome(STATUS_OK); /* checked when it arrived; it affects no other user's keys */
     if (MUTANT(RIGHTS_AS_ASKED) && author.revision != 0)
         author.revision = a->auth->revision;
     status = auth_check_user(a->auth, author, &r.user);
@@ -75,7 +75,7 @@ static void remove_row(void *ctx, struct bytes key)
     kv_run_meta_delete(a->o.store, KV_META_AUTH, key);
 }
 
-/* STATUS_OK: `next` is the state after the request; the same one, where nothing changes. */
+/* STATUS_OK: `next` is the state after the request, which is `s` itself if nothing changes. */
 static enum status change(struct auth_state *s, const Internalpb__InternalRaftRequest *q, struct auth_state **next)
 {
     switch (request_kind_of(q)) {
@@ -101,21 +101,21 @@ static enum status change(struct auth_state *s, const Internalpb__InternalRaftRe
         return auth_change_role_grant_permission(s, q->auth_role_grant_permission, next);
     case REQUEST_AUTH_ROLE_REVOKE_PERMISSION:
         return auth_change_role_revoke_permission(s, q->auth_role_revoke_permission, next);
-    default: /* a question, which etcd replicates; nobody waits for it here */
+    default: /* a read-only request that etcd replicates; no client waits for it here */
         *next = auth_state_ref(s);
         return STATUS_OK;
     }
 }
 
-/* --- log-ins --------------------------------------------------------------------------------------------------------- */
+/* --- logins ------------------------------------------------------------------------------------------------------- */
 
-/* That of the entry before, as members of etcd count: in a mixed cluster a token is good at both. */
+/* The index of the previous entry, as in etcd, so that a token is valid on all members of a mixed cluster. */
 static uint64_t token_index(const struct applier *const a)
 {
     return a->entry->index - 1;
 }
 
-/* It counts as of the users that the password was checked against, if the proposer says which. */
+/* The token gets the auth revision at which the password was checked, if the proposer gave one. */
 static void add_token(struct applier *a, const Internalpb__InternalAuthenticateRequest *q, uint64_t checked)
 {
     struct applied_run *run = a->run;
@@ -146,7 +146,7 @@ static struct txn_outcome authenticate(struct applier *a, const Internalpb__Inte
         return outcome(STATUS_AUTH_OFF);
     if (u == NULL)
         return outcome(STATUS_AUTH_FAILED);
-    if (q->simple_token[0] != '\0') /* else it is one that its bearer proves */
+    if (q->simple_token[0] != '\0') /* else it is a JWT, which needs no state */
         add_token(a, q, checked);
     snprintf(token, sizeof token, "%s.%llu", q->simple_token, (unsigned long long)token_index(a));
     reply.header = applier_pb_header(a, kv_run_revision(a->o.store));

@@ -2,7 +2,7 @@
 
 #include "server/apply/request.h"
 
-/* Is it the smallest key behind all that begin with `prefix`? */
+/* Whether `end` is the smallest key after all keys with `prefix`. */
 static bool is_end_of(struct bytes end, struct bytes prefix)
 {
     size_t same = prefix.len;

@@ -47,7 +47,7 @@ static bool spans_contain(const void *set, struct bytes key, struct bytes *end)
     const struct key_spans *spans = set;
     size_t low = 0, high = spans->count;
 
-    while (low < high) { /* behind the last span that starts at or before the key */
+    while (low < high) { /* finds the position after the last span that starts at or before the key */
         size_t mid = (low + high) / 2;
         if (bytes_cmp(spans->items[mid].from, key) <= 0)
             low = mid + 1;
@@ -65,7 +65,7 @@ struct kv_key_set rights_key_set(const struct auth_user *user, enum auth_right r
     return (struct kv_key_set){spans_contain, &user->keys[right], auth_revision};
 }
 
-/* Its keys go with the lease, or live on with it. */
+/* Revoking or renewing a lease deletes its keys or keeps them alive. */
 struct txn_outcome rights_lease(const struct rights *r, int64_t lease)
 {
     const struct kv_key_set writable = rights_key_set(r->user, AUTH_WRITE, r->auth_revision);

@@ -1,8 +1,8 @@
-/* rights -- whether a user may make a request for keys (docs/etcd/raft-wire.md 5.2).
+/* rights -- permission checks for requests that access keys (docs/etcd/raft-wire.md 5.2).
  *
- * Looks at the request as it came, before anything in it is rewritten, and at every part of it:
- * compares, both branches of a transaction whatever its compares say, nested ones likewise, what
- * prev_kv would show, and the other keys of a put's lease. */
+ * Checks the original request, before any rewriting, and every part of it: comparisons, both branches of a transaction
+ * whatever the comparisons yield, nested transactions, the keys that prev_kv would return, and the other keys attached
+ * to a put's lease. */
 #ifndef ORLOP_SERVER_APPLY_RIGHTS_H
 #define ORLOP_SERVER_APPLY_RIGHTS_H
 
@@ -19,13 +19,13 @@ struct rights {
 struct kv_key_set rights_key_set(const struct auth_user *user, enum auth_right right, uint64_t auth_revision);
 
 bool rights_range(const struct auth_user *user, const Etcdserverpb__RangeRequest *q);
-/* Transactions of reads alone. */
+/* For read-only transactions. */
 bool rights_read_txn(const struct auth_user *user, const Etcdserverpb__TxnRequest *q);
 
-/* STATUS_AUTH_DENIED, or trouble with the tables. */
+/* These fail with STATUS_AUTH_DENIED, or with a storage error. */
 struct txn_outcome rights_put(const struct rights *r, const Etcdserverpb__PutRequest *q);
 struct txn_outcome rights_delete(const struct rights *r, const Etcdserverpb__DeleteRangeRequest *q);
 struct txn_outcome rights_txn(const struct rights *r, const Etcdserverpb__TxnRequest *q);
-struct txn_outcome rights_lease(const struct rights *r, int64_t lease); /* to write all its keys, as who revokes it */
+struct txn_outcome rights_lease(const struct rights *r, int64_t lease); /* needs write access to all its keys */
 
 #endif

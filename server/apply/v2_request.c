@@ -26,7 +26,7 @@ bool v2_request_read(struct bytes data, struct v2_request *out)
     return true;
 }
 
-/* Whose attributes /0/members/<id>/attributes are. */
+/* Parses the member ID from /0/members/<id>/attributes. */
 static bool member_of_path(struct bytes path, uint64_t *id)
 {
     char text[64], again[64];

@@ -1,7 +1,7 @@
-/* v2_request -- what members of etcd 3.5 say of their cluster: in the words of etcd's API v2.
+/* v2_request -- decodes the v2 API requests with which etcd 3.5 members publish cluster information.
  *
- * They do so at every start, so their logs are full of it, also long after they have become 3.6
- * (docs/etcd/raft-wire.md 5.3). Here it becomes the request by which newer ones say the same. */
+ * They do so at every start, so their logs hold many such entries, even long after an upgrade to 3.6
+ * (docs/etcd/raft-wire.md 5.3). Each is translated into the equivalent request of newer etcd versions. */
 #ifndef ORLOP_SERVER_APPLY_V2_REQUEST_H
 #define ORLOP_SERVER_APPLY_V2_REQUEST_H
 
@@ -14,7 +14,7 @@ struct v2_request {
 
 /* Reads the fields of any protobuf message as those of a v2 request. false: it is malformed. */
 bool v2_request_read(struct bytes data, struct v2_request *out);
-/* NULL: it is something else. The result lives in `arena`. */
+/* NULL: it is not such a request. The result is allocated in `arena`. */
 Internalpb__InternalRaftRequest *v2_request_decode(struct arena *arena, struct bytes data);
 
 #endif

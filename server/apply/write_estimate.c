@@ -4,11 +4,11 @@
 #include "server/apply/range.h"
 
 enum {
-    READ_BYTES = 384,     /* of a key that is read: its place in lists and in the answer */
-    DELETED_BYTES = 1024, /* of one that is deleted: also the overlay, and three rows in batch and tables */
+    READ_BYTES = 384,     /* per key read: its entries in lists and in the response */
+    DELETED_BYTES = 1024, /* per key deleted: also the overlay, and three rows in batch and database */
     DELETED_KEY_COPIES = 8,
-    SENT_COPIES = 3,       /* of what goes into an answer, and as many for an event */
-    RECORD_BYTES_MIN = 24, /* what the least of keys adds to the size of the store */
+    SENT_COPIES = 3,       /* of the data in a response, and as many for an event */
+    RECORD_BYTES_MIN = 24, /* what the smallest key adds to the size of the store */
 };
 
 /* --- the parts of a request ------------------------------------------------------------------------------------ */
@@ -19,7 +19,7 @@ static void tell(const struct write_estimate_walk *w, const enum auth_right righ
         w->each(w->ctx, p);
 }
 
-/* Of the pair that a change replaces. */
+/* The number of copies of the pair that a change replaces. */
 static uint32_t prev_copies(const bool prev_events, const bool prev_kv)
 {
     const uint32_t sent = (uint32_t)prev_kv + (uint32_t)prev_events;
@@ -106,7 +106,7 @@ static void walk_ops(const struct write_estimate_walk *w, Etcdserverpb__RequestO
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
             write_estimate_walk_delete(w, ops[i]->request_delete_range);
             break;
-        default: /* txn_validate() has seen that it is something */
+        default: /* txn_validate() has rejected empty operations */
             write_estimate_walk_txn(w, ops[i]->request_txn);
         }
     }
@@ -140,7 +140,7 @@ uint64_t write_estimate_bound(struct kv_view *view, const struct write_estimate_
     return keys * p->each_bytes + bytes * (p->key_copies > p->value_copies ? p->key_copies : p->value_copies);
 }
 
-/* Where the value does not count, the key is not looked up. */
+/* The key is looked up only if its value counts. */
 static err_t add_key(struct kv_view *view, const struct write_estimate_part *p, struct bytes key, int64_t rev,
                      uint64_t *sum)
 {
@@ -186,7 +186,7 @@ static err_t add_lease(struct kv_view *view, const struct write_estimate_part *p
 err_t write_estimate_add(struct kv_view *view, const struct write_estimate_part *p, const uint64_t sum_max,
                          uint64_t *sum)
 {
-    /* Of any other revision the write will be refused; or that is the newest by then. */
+    /* With any other revision the write will be rejected, or that revision is the newest by then. */
     const bool is_there = p->rev >= kv_view_compact_rev(view) && p->rev > 0 && p->rev <= kv_view_revision(view);
     uint64_t all = 0, largest = 0, estimate = 0;
     struct kv_scan *scan;

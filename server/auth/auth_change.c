@@ -15,7 +15,7 @@ static struct auth_state *next_state(const struct auth_state *s)
     return next;
 }
 
-/* What is encoded here decodes. */
+/* The row was just encoded, so decoding cannot fail. */
 static void put_user(struct auth_state *s, const Authpb__User *m, uint64_t password_since)
 {
     struct arena arena = {0};
@@ -50,7 +50,7 @@ static bool has_role(const Authpb__User *m, ProtobufCBinaryData role)
     return role_index(m, role) < m->n_roles;
 }
 
-/* In place of `old`, without the role at `at`. */
+/* Replaces `old` with a copy that lacks the role at index `at`. */
 static void put_user_without(struct auth_state *s, const struct auth_user *old, size_t at)
 {
     struct arena arena = {0};
@@ -58,15 +58,14 @@ static void put_user_without(struct auth_state *s, const struct auth_user *old, 
     size_t after = m.n_roles - at - 1;
 
     m.roles = arena_alloc(&arena, m.n_roles * sizeof *m.roles);
-    memcpy(m.roles, old->m->roles, at * sizeof *m.roles); /* there is one, at least */
+    memcpy(m.roles, old->m->roles, at * sizeof *m.roles); /* there is at least one role */
     memcpy(m.roles + at, old->m->roles + at + 1, after * sizeof *m.roles);
     m.n_roles--;
     put_user(s, &m, old->password_since);
     arena_deinit(&arena);
 }
 
-/* The rights of everybody who has the role, anew. `from` is where the users are read from: a state
- * that stays as it is. */
+/* Recomputes the permissions of every user that has the role. The users are read from `from`, which stays unchanged. */
 static void renew_users(struct auth_state *s, const struct auth_state *from, ProtobufCBinaryData role)
 {
     for (size_t i = 0; i < from->users.count; i++) {
@@ -76,7 +75,7 @@ static void renew_users(struct auth_state *s, const struct auth_state *from, Pro
     }
 }
 
-/* --- on and off ----------------------------------------------------------------------------------------------------- */
+/* --- enabling and disabling --------------------------------------------------------------------------------------- */
 
 static bool is_root(ProtobufCBinaryData name)
 {
@@ -96,7 +95,7 @@ enum status auth_change_enable(struct auth_state *s, struct auth_state **out)
         return STATUS_AUTH_ROOT_USER_MISSING;
     if (!root->is_root)
         return STATUS_AUTH_ROOT_ROLE_MISSING;
-    next = auth_state_copy(s); /* the one change that is not counted */
+    next = auth_state_copy(s); /* the only change that keeps the auth revision */
     next->enabled = true;
     *out = next;
     return STATUS_OK;
@@ -271,7 +270,7 @@ static bool is_range(const Authpb__Permission *p)
     return key.len > 0 && (end.len == 0 || bytes_eq(end, BYTES_LIT("\0")) || bytes_cmp(key, end) < 0);
 }
 
-/* Where the permission for exactly this range stands; n_keypermission: there is none. */
+/* The index of the permission for exactly this range; n_keypermission: there is none. */
 static size_t permission_index(const Authpb__Role *m, struct bytes key, struct bytes end)
 {
     size_t i = 0;
@@ -282,7 +281,7 @@ static size_t permission_index(const Authpb__Role *m, struct bytes key, struct b
     return i;
 }
 
-/* Sorted by key; equal ones stay in the order in which they came. */
+/* Keeps the permissions sorted by key, and equal keys in insertion order. */
 static void insert_permission(Authpb__Role *m, Authpb__Permission *p)
 {
     size_t at = m->n_keypermission++;

@@ -1,8 +1,7 @@
-/* auth_change -- what the replicated requests of the Auth service make of a state
- * (docs/etcd/behaviour.md 6.4).
+/* auth_change -- applies the replicated requests of the Auth service to an auth state (docs/etcd/behaviour.md 6.4).
  *
- * Pure: equal states and requests give equal states and refusals, in etcd's order. On STATUS_OK
- * *out is the next state, one reference; where nothing changes it is the same one again. */
+ * The functions are pure: equal states and requests give equal states and errors, and errors are checked in etcd's
+ * order. On STATUS_OK *out is a new reference to the next state, which is `s` itself if nothing changes. */
 #ifndef ORLOP_SERVER_AUTH_AUTH_CHANGE_H
 #define ORLOP_SERVER_AUTH_AUTH_CHANGE_H
 

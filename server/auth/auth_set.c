@@ -32,7 +32,7 @@ struct auth_set auth_set_copy(const struct auth_set *s)
     return copy;
 }
 
-/* Where the item of that name stands, or would. */
+/* The index of the item with that name, or its insertion point. */
 static size_t place(const struct auth_set *s, struct bytes name, bool *found)
 {
     size_t low = 0, high = s->count;

@@ -12,13 +12,13 @@ static const struct bytes roles_prefix = {(const uint8_t *)"authRoles/", 10};
 
 /* --- roles and users -------------------------------------------------------------------------------------------- */
 
-/* NULL: the row is none, and the item is gone. */
+/* NULL: the row cannot be decoded, and the item was freed. */
 static ProtobufCMessage *decode_row(const ProtobufCMessageDescriptor *kind, struct auth_item *i, struct bytes row)
 {
     ProtobufCMessage *m;
 
     atomic_init(&i->refs, 1);
-    arena_reserve(&i->arena, 512 + 4 * row.len); /* there may be many: about what it takes, not a whole block */
+    arena_reserve(&i->arena, 512 + 4 * row.len); /* items can be many: an estimate, not a whole block */
     i->row = arena_copy(&i->arena, row);
     m = pb_decode(kind, &i->arena, i->row);
     if (m == NULL)
@@ -64,7 +64,7 @@ static struct key_spans role_keys(const struct auth_item *user, size_t i, enum a
     return ((const struct auth_role *)user->borrowed[i])->keys[right];
 }
 
-/* Many users may share a large role. So keys are never copied, and a user with one role has its very list. */
+/* Many users may share a large role. So keys are never copied, and a user with one role shares that role's list. */
 static struct key_spans keys_of_user(struct auth_item *user, enum auth_right right)
 {
     struct key_spans keys = {0};
@@ -85,7 +85,7 @@ static struct key_spans keys_of_user(struct auth_item *user, enum auth_right rig
     return keys;
 }
 
-/* A role that is named but not there gives nothing; root alone need not be there. */
+/* A role that does not exist grants nothing, except root, which need not exist. */
 static void resolve_roles(struct auth_user *u, const struct auth_set *all)
 {
     struct auth_item *user = &u->item;
@@ -173,7 +173,7 @@ const struct auth_role *auth_state_role(const struct auth_state *s, struct bytes
 
 /* --- rows ------------------------------------------------------------------------------------------------------------- */
 
-/* NULL in `i`: the row could not be decoded. Its name must be the one it is stored under. */
+/* `i` NULL: the row could not be decoded. The item's name must match its key. */
 static err_t take(struct auth_set *set, struct auth_item *i, struct bytes key, struct bytes prefix)
 {
     if (i == NULL)
@@ -186,7 +186,7 @@ static err_t take(struct auth_set *set, struct auth_item *i, struct bytes key, s
     return OK;
 }
 
-/* Roles come before the users that have them, by the order of the keys. */
+/* In key order, roles come before the users that have them. */
 err_t auth_state_load(struct auth_state *s, struct bytes key, struct bytes value)
 {
     struct auth_role *r;
@@ -197,7 +197,7 @@ err_t auth_state_load(struct auth_state *s, struct bytes key, struct bytes value
         return take(&s->roles, r == NULL ? NULL : &r->item, key, roles_prefix);
     }
     if (bytes_start_with(key, users_prefix)) {
-        u = auth_user_new(value, s->revision, &s->roles); /* which came before */
+        u = auth_user_new(value, s->revision, &s->roles); /* the revision's row was loaded before */
         return take(&s->users, u == NULL ? NULL : &u->item, key, users_prefix);
     }
     if (bytes_eq(key, enabled_key))
@@ -223,7 +223,7 @@ void auth_state_diff(const struct auth_state *from, const struct auth_state *to,
     auth_set_diff(&from->users, &to->users, users_prefix, rows);
 }
 
-/* --- who it is ---------------------------------------------------------------------------------------------------------- */
+/* --- callers ------------------------------------------------------------------------------------------------------ */
 
 enum status auth_check_root(const struct auth_state *s, struct auth_caller who)
 {

@@ -1,11 +1,10 @@
-/* auth_store -- who there is, and who may do what: the state of authentication at one moment.
+/* auth_store -- an immutable snapshot of the auth state: users, roles and permissions.
  *
  *   rows of etcd's auth buckets ──auth_state_load()──► state ──auth_change.h──► next state ──auth_state_diff()──► rows
  *
- * A state is immutable and counted. The next one shares every user and role that did not change,
- * and any thread may look at a state that it holds. What a user may do is worked out once, when one
- * of its roles changes: the union of its permissions as sorted intervals. So a check is a binary
- * search for the user and one for the range.
+ * A state is reference-counted. The next state shares every user and role that did not change, and any thread may read
+ * a state that it holds. A user's permissions are computed once, when one of its roles changes, as a union of sorted
+ * intervals. So a check is one binary search for the user and one for the range.
  *
  * Rows are etcd's, byte for byte (docs/etcd/etcd-files.md 2.1). */
 #ifndef ORLOP_SERVER_AUTH_AUTH_STORE_H
@@ -34,38 +33,37 @@ struct auth_user {
 struct auth_state {
     atomic_uint refs;
     bool enabled;
-    uint64_t revision;       /* as etcd counts: 1 at first */
-    uint64_t disabled_since; /* the one that turned authentication off last in this process: older tokens are void */
+    uint64_t revision;       /* as in etcd, it starts at 1 */
+    uint64_t disabled_since; /* revision of the last AuthDisable in this process: older tokens are invalid */
     struct auth_set users, roles;
 };
 
-struct auth_state *auth_state_new(void); /* off, without users, as a new cluster has it */
+struct auth_state *auth_state_new(void); /* disabled and without users, as in a new cluster */
 struct auth_state *auth_state_ref(struct auth_state *s);
 void auth_state_unref(struct auth_state *s); /* NULL is fine; any thread */
 
-/* Takes one row of KV_META_AUTH, in their order, into a state that nobody else has yet.
- * ERR_CORRUPT. */
+/* Adds one row of KV_META_AUTH to a state that is not shared yet. Rows must come in key order. ERR_CORRUPT: the row is
+ * invalid. */
 MUST_CHECK err_t auth_state_load(struct auth_state *s, struct bytes key, struct bytes value);
-/* The rows that make the tables of `from` those of `to`. */
+/* Emits the row changes that turn `from` into `to`. */
 void auth_state_diff(const struct auth_state *from, const struct auth_state *to, const struct auth_rows *rows);
 
-/* NULL: there is none. */
+/* NULL: not found. */
 const struct auth_user *auth_state_user(const struct auth_state *s, struct bytes name);
 const struct auth_role *auth_state_role(const struct auth_state *s, struct bytes name);
 
 /* Whether the user may read or write every key of the range, given as in the API. */
 bool auth_user_may(const struct auth_user *u, enum auth_right right, struct bytes key, struct bytes end);
 
-/* On whose behalf something is done: what a token or a certificate proves, and what an entry of the
- * log says. */
+/* The identity that a request runs as: from a token, a client certificate, or the header of a log entry. */
 struct auth_caller {
     struct bytes name;
-    uint64_t revision; /* of the state that this was proven by; 0: it is nobody */
+    uint64_t revision; /* the auth revision at which it was authenticated; 0: anonymous */
 };
-extern const struct auth_caller auth_member; /* what a member does by itself: as root, whatever has changed since */
-/* For what only root may do. OK while authentication is off. */
+extern const struct auth_caller auth_member; /* the member's own requests: root at any auth revision */
+/* For requests that only root may make. STATUS_OK while authentication is disabled. */
 enum status auth_check_root(const struct auth_state *s, struct auth_caller who);
-/* For what needs rights to keys: the user that has them. Authentication is on. */
+/* For requests that need key permissions: finds the caller's user. Authentication must be enabled. */
 enum status auth_check_user(const struct auth_state *s, struct auth_caller who, const struct auth_user **out);
 
 #endif

@@ -7,8 +7,8 @@
 struct auth_token {
     struct list link;
     uint64_t index, revision, until_ms;
-    uint64_t good_at;           /* the last revision of authentication that it was looked at by; 0: none */
-    struct bytes letters, user; /* behind each other in `text` */
+    uint64_t good_at;           /* the last auth revision at which it was found valid; 0: none */
+    struct bytes letters, user; /* stored consecutively in `text` */
     uint8_t text[];
 };
 
@@ -64,7 +64,7 @@ void auth_tokens_add(struct auth_tokens *t, const char *letters, uint64_t index,
     u64_map_set(&t->by_index, index, token);
 }
 
-/* "letters.index", the index without leading zeros; 0: it does not look like one. */
+/* Parses "letters.index", where the index has no leading zeros. Returns the index; 0: malformed. */
 static uint64_t split(struct bytes token, struct bytes *letters)
 {
     const uint8_t *dot = token.len == 0 ? NULL : memchr(token.data, '.', token.len);
@@ -82,7 +82,7 @@ static uint64_t split(struct bytes token, struct bytes *letters)
     return index;
 }
 
-/* Whatever makes a token void has a revision of its own: most calls need not look for the user. */
+/* Every change that invalidates a token advances the auth revision, so most calls need not look up the user. */
 static bool is_void(struct auth_token *token, const struct auth_state *s)
 {
     const struct auth_user *u;

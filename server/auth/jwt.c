@@ -11,13 +11,13 @@
 #include "base/value.h"
 
 enum {
-    KNOWN_BYTES_MAX = 8192, /* longer tokens share one place in the cache, which bounds its memory */
+    KNOWN_BYTES_MAX = 8192, /* longer tokens share one cache slot, which bounds the memory */
     KNOWN_TOKENS = 1024,    /* a power of two */
     REFRESH_MS = 1000,
     KEY_FILES = 2,
 };
 
-struct known { /* a token that was good */
+struct known { /* a verified token */
     struct buf token, user;
     uint64_t revision;
     struct jwt_life life;
@@ -28,10 +28,10 @@ struct jwt {
     char *method, *public_file, *private_file;
     int64_t ttl_s;
     struct jwt_key *key;
-    uint64_t generation; /* of what was good by it */
+    uint64_t generation; /* jwt_generation() */
     struct file_stamp stamps[KEY_FILES];
     uint64_t refresh_ms;
-    struct known *known; /* KNOWN_TOKENS, by hash; then the place for long tokens */
+    struct known *known; /* KNOWN_TOKENS slots, by hash; then the slot for long tokens */
 };
 
 /* --- options -------------------------------------------------------------------------------------------------- */
@@ -107,7 +107,7 @@ static err_t read_keys(struct jwt *j, char *report, size_t size, struct jwt_key 
 {
     struct jwt_key_options o = {j->method, j->public_file, j->private_file};
 
-    take_stamps(j, j->stamps); /* before: a change while they are read is seen the next time */
+    take_stamps(j, j->stamps); /* first, so that a change during the read is seen next time */
     return jwt_key_open(&o, report, size, out);
 }
 
@@ -147,7 +147,7 @@ uint64_t jwt_generation(const struct jwt *j)
     return j->generation;
 }
 
-/* --- life ----------------------------------------------------------------------------------------------------------- */
+/* --- open and close ----------------------------------------------------------------------------------------------- */
 
 static void set_defaults(struct jwt *j)
 {
@@ -195,7 +195,7 @@ void jwt_free(struct jwt *j)
 
 /* --- verifying -------------------------------------------------------------------------------------------------------- */
 
-/* Letters, digits, - and _: no padding, no line ends. */
+/* Strict base64url: letters, digits, - and _, without padding or line breaks. */
 static bool decode_part(struct bytes text, struct arena *arena, struct bytes *out)
 {
     uint8_t *to = arena_alloc(arena, text.len + 1);
@@ -210,7 +210,7 @@ static bool decode_part(struct bytes text, struct arena *arena, struct bytes *ou
     return true;
 }
 
-/* The algorithm is ours to choose, not the token's. */
+/* The configuration decides the algorithm, never the token. */
 static bool has_method(struct bytes header, const struct jwt_key *key)
 {
     struct json_object *json = json_read(header);
@@ -221,7 +221,7 @@ static bool has_method(struct bytes header, const struct jwt_key *key)
     return same;
 }
 
-/* A fraction is cut off. */
+/* A fraction is truncated. */
 static bool read_count(const struct json_object *json, const char *name, int64_t *out)
 {
     const struct json_object *value = json_get(json, name);
@@ -234,7 +234,7 @@ static bool read_count(const struct json_object *json, const char *name, int64_t
     return true;
 }
 
-/* A time that need not be given. */
+/* An optional timestamp. */
 static bool read_time(const struct json_object *json, const char *name, int64_t *out)
 {
     return !json_has(json, name) || read_count(json, name, out);
@@ -270,7 +270,7 @@ static bool check(const struct jwt *j, struct bytes token, struct arena *arena, 
            has_method(header, j->key) && read_claims(payload, out);
 }
 
-/* The end of a token is its signature, as random as anything. */
+/* A token ends with its signature, which is random enough to hash alone. */
 static struct known *place_of(struct jwt *j, struct bytes token)
 {
     uint32_t hash = 2166136261u;
@@ -282,7 +282,7 @@ static struct known *place_of(struct jwt *j, struct bytes token)
     return &j->known[(hash ^ hash >> 16) % KNOWN_TOKENS];
 }
 
-/* False: it is no good; nothing is remembered. */
+/* Verifies the token and caches it. False: it is invalid, and is not cached. */
 static bool learn(struct jwt *j, struct bytes token, struct known *place)
 {
     struct known fresh = {.life.expires_s = INT64_MAX};

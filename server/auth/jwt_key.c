@@ -21,7 +21,7 @@ enum jwt_kind { JWT_HMAC, JWT_RSA, JWT_RSA_PSS, JWT_EC, JWT_ED25519 };
 static const struct method {
     const char *name;
     enum jwt_kind kind;
-    const char *digest; /* NULL: the algorithm has its own */
+    const char *digest; /* NULL: the algorithm has a built-in digest */
     const char *group;  /* JWT_EC: the curve */
     size_t ec_bytes;    /* JWT_EC: of each of the two numbers of a signature */
 } methods[] = {
@@ -70,7 +70,7 @@ static err_t read_file(const char *path, struct buf *out, char *report, size_t s
     return err;
 }
 
-/* A key under a pass phrase is refused: nobody is there to ask. */
+/* Rejects a key that has a passphrase, because the server cannot prompt for it. */
 static int no_phrase(char *buf, int size, int writing, void *ctx)
 {
     (void)buf, (void)size, (void)writing, (void)ctx;
@@ -183,7 +183,7 @@ static err_t test_keys(const struct jwt_key *k, const struct jwt_key_options *o,
     return err;
 }
 
-/* --- life ---------------------------------------------------------------------------------------------------------- */
+/* --- open and close ----------------------------------------------------------------------------------------------- */
 
 err_t jwt_key_open(const struct jwt_key_options *o, char *report, size_t size, struct jwt_key **out)
 {
@@ -269,7 +269,7 @@ static bool sign_raw(const struct jwt_key *k, struct bytes text, struct buf *out
     return signed_;
 }
 
-/* OpenSSL speaks ASN.1, tokens have the two numbers one behind the other. */
+/* OpenSSL uses ASN.1 DER, and JWT uses the two numbers concatenated. */
 static bool ec_numbers(struct bytes der, size_t bytes, struct buf *out)
 {
     const unsigned char *at = der.data;

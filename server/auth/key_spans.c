@@ -7,7 +7,7 @@ static bool is_open_end(struct bytes end)
     return bytes_eq(end, BYTES_LIT("\0"));
 }
 
-/* The first key behind this one. */
+/* The smallest key after this one. */
 static struct bytes next_key(struct bytes key, struct arena *arena)
 {
     uint8_t *next = arena_alloc(arena, key.len + 1);
@@ -79,7 +79,7 @@ static int compare_start(struct bytes key, struct bytes from)
 
 bool key_spans_cover(const struct key_spans *s, struct bytes key, struct bytes end)
 {
-    const struct key_span *last; /* that begins at or before the key */
+    const struct key_span *last; /* the last span that begins at or before the key */
     size_t low = 0, high = s->count;
 
     while (low < high) {

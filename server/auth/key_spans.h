@@ -1,5 +1,5 @@
-/* key_spans -- a set of keys as sorted intervals that neither overlap nor touch, so that whether a
- * range lies inside is one binary search.
+/* key_spans -- a set of keys as sorted intervals that neither overlap nor touch, so that one binary search decides
+ * whether it contains a range.
  *
  * Ranges are as in the API: `end` empty = the single key, one zero byte = everything from `key`
  * on. */
@@ -10,20 +10,19 @@
 
 struct key_span {
     struct bytes from, to; /* [from, to); `to` empty: no end */
-    bool is_prefix;        /* it has the keys that begin with `from`, as most do: one comparison less */
+    bool is_prefix;        /* the keys with the prefix `from`: the common case, which saves a comparison */
 };
 struct key_spans {
     struct key_span *items;
     size_t count;
 };
 
-/* Appends a range as it was granted, with bytes that live in `arena`; one without keys is left out.
- * Room for `items` is the caller's. */
+/* Appends a granted range, with bytes that live in `arena`. An empty range is skipped. The caller allocates `items`. */
 void key_spans_add(struct key_spans *s, struct bytes key, struct bytes end, struct arena *arena);
-/* Sorts and joins what was added. */
+/* Sorts and merges the added ranges. */
 void key_spans_join(struct key_spans *s);
-/* Whether every key of the range is in the set. One without keys counts as its `key`: it shows
- * nothing, but asks for it. */
+/* Whether every key of the range is in the set. An empty range returns no keys, but still needs permission for its
+ * `key`. */
 bool key_spans_cover(const struct key_spans *s, struct bytes key, struct bytes end);
 
 #endif

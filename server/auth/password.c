@@ -9,11 +9,11 @@
 
 enum { SALT_BYTES = 16, PREFIX_BYTES = 4 };
 
-/* The same sums as Go's under $2a$; by that name libxcrypt guards against an old mistake of others,
- * and differs for some passwords that are not ASCII. */
+/* $2b$ gives the same hashes as Go's $2a$. For $2a$, libxcrypt guards against an old bug in other implementations, and
+ * so differs for some non-ASCII passwords. */
 static const char prefix[] = "$2b$";
 
-/* `setting`: a hash, or what stands before one. False: it is neither. */
+/* `setting`: a hash, or its prefix with cost and salt. False: it is neither. */
 static bool run(const char *password, const char *setting, char out[PASSWORD_HASH_SIZE])
 {
     struct crypt_data *data = mem_zalloc(sizeof *data);

@@ -1,7 +1,7 @@
-/* password -- bcrypt as etcd stores it: "$2a$<cost>$", 22 letters of salt, 31 of hash.
+/* password -- bcrypt hashes as etcd stores them: "$2a$<cost>$", 22 characters of salt, 31 of hash.
  *
- * Slow on purpose, for threads that keep nobody waiting. A password has no zero byte and at most
- * PASSWORD_BYTES_MAX; more than that would not be looked at. */
+ * Hashing is deliberately slow, so call it on a pool thread. A password has no zero byte and at most PASSWORD_BYTES_MAX
+ * bytes, because bcrypt would ignore the rest. */
 #ifndef ORLOP_SERVER_AUTH_PASSWORD_H
 #define ORLOP_SERVER_AUTH_PASSWORD_H
 
@@ -16,13 +16,12 @@ enum {
     PASSWORD_COST = 10
 };
 
-/* ERR_IO: no random numbers are to be had. */
+/* ERR_IO: the system provides no random numbers. */
 MUST_CHECK err_t password_hash(const char *password, unsigned cost, char out[PASSWORD_HASH_SIZE]);
-/* Takes as long for what is no hash at all as for one of this cost: time does not tell who has a
- * password. */
+/* An invalid hash takes as long as a valid one of this cost, so timing does not reveal which users have a password. */
 bool password_fits(const char *password, struct bytes hash, unsigned cost);
 
-/* Leaves nothing of it in memory, and frees it. */
+/* Wipes the password and frees it. */
 void password_forget(char *password);
 
 #endif
