@@ -4,7 +4,7 @@
 
 enum {
     STEP_ROWS = 1000, /* about a millisecond */
-    PAUSE_FACTOR = 4, /* as many times as a step took */
+    PAUSE_FACTOR = 4, /* a pause is this many times as long as the step */
     PAUSE_MS_MIN = 1,
     LOOK_AGAIN_MS = 10000,
 };

@@ -1,5 +1,5 @@
-/* server_usage -- has usage by prefix counted (server/usage/usage.h): in short steps on the stage's
- * thread, with pauses between them, so that writes hardly notice. */
+/* server_usage -- drives the counting of usage by prefix (server/usage/usage.h). It runs in short steps on the storage
+ * thread, with pauses between them, so that writes are hardly delayed. */
 #ifndef ORLOP_SERVER_SERVER_USAGE_H
 #define ORLOP_SERVER_SERVER_USAGE_H
 
@@ -18,7 +18,7 @@ struct server_usage_options { /* all borrowed */
 };
 
 struct server_usage *server_usage_start(const struct server_usage_options *o);
-/* The loop has ended, the runtime is still there. NULL is fine. */
+/* Call it after the loop has ended, before the runtime is freed. NULL is fine. */
 void server_usage_stop(struct server_usage *u);
 
 #endif

@@ -1,13 +1,13 @@
-/* config_old -- what etcd 3.5 and 3.6 call some flags of 3.7.
+/* config_old -- accepts the names that etcd 3.5 and 3.6 use for some flags of 3.7.
  *
- * They begin with "experimental-". 3.7 knows them without that word, or as a feature gate, and
- * refuses the old names; here they are taken, so that a member moves with the command line that it
- * has. The new name wins where both are given. */
+ * They begin with "experimental-". etcd 3.7 has them without that prefix, or as feature gates, and rejects the old
+ * names. orlop accepts them, so that a member can migrate with its existing command line. If both names are given, the
+ * new one wins. */
 #include "server/config/config_private.h"
 
 #include <ctype.h>
 
-/* Letters alone, of which a gate's name and an old flag's have the same. */
+/* Compares an old flag's name with a feature gate's, ignoring dashes and the gate's capitals. */
 static bool is_gate(struct bytes old, const char *gate)
 {
     size_t i = 0;
@@ -21,8 +21,7 @@ static bool is_gate(struct bytes old, const char *gate)
     return i == old.len;
 }
 
-/* "enable-lease-checkpoint" and "compact-hash-check-enabled" are about lease-checkpoint and
- * compact-hash-check. */
+/* Reduces "enable-lease-checkpoint" to lease-checkpoint, and "compact-hash-check-enabled" to compact-hash-check. */
 static struct bytes subject_of(struct bytes name)
 {
     static const struct bytes before = BYTES_LIT("enable-"), after = BYTES_LIT("-enabled");

@@ -5,13 +5,13 @@
 enum {
     MIB = 1 << 20,
     PROGRAM_BYTES = 7 * MIB, /* code, stacks, and the buffers of an idle member */
-    /* More would write fewer and larger files, and be read again by a start after a crash. */
+    /* A larger buffer would give fewer and larger files, but more to replay after a crash. */
     WRITE_BUFFER_MAX = 16 * MIB,
     WRITE_BUFFERS = 8, /* four column families, each with one that is being flushed */
     PROPOSAL_COPIES = 4,
     BLOCK_CACHE_MIN = 4 * MIB,
     LOG_TAIL_MAX = 32 * MIB,
-    RECORDS_BASIS_MIN = 128 * MIB, /* a smaller budget has no room left, and divides the block cache */
+    RECORDS_BASIS_MIN = 128 * MIB, /* a smaller budget has no memory left, and splits the block cache */
     KEY_BYTES_MIN = 4 << 10,
     CACHE_BASIS_DEFAULT_MAX = 1024 * MIB,
 };
@@ -62,7 +62,7 @@ struct memory_shares memory_budget_shares(struct memory_budget budget, size_t re
     const size_t blocks = within(basis / 16, BLOCK_CACHE_MIN, SIZE_MAX);
     const bool divides_blocks = basis < RECORDS_BASIS_MIN;
     struct memory_shares s = {
-        .block_cache = (divides_blocks ? blocks - blocks / 4 : blocks) - basis / 128, /* the cache of scans has that */
+        .block_cache = (divides_blocks ? blocks - blocks / 4 : blocks) - basis / 128, /* that goes to the scan cache */
         .write_buffer = min_size(basis / 64, WRITE_BUFFER_MAX),
         .heads = basis / 64,
         .records = divides_blocks ? blocks / 4 : basis / 32,

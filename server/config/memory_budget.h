@@ -38,7 +38,7 @@ struct memory_shares {
     size_t peer_bodies;  /* requests of other members that are being read; a single one may be larger */
     size_t clients;      /* connections, open calls and watchers */
     size_t large_write;  /* what one write deletes or reads; the keys of one lease */
-    /* Limits that are no shares: */
+    /* Limits that are not shares: */
     size_t peer_queue; /* messages for a member that does not read; they refer to the log tail and to proposals */
     size_t leases;     /* what they take is deducted from `clients` and from `large_write`, half from each */
     size_t key_bytes;  /* the longest key of a put */

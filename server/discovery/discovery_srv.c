@@ -1,6 +1,6 @@
-/* discovery_srv -- _etcd-server-ssl and _etcd-server: each record is a member. This one is the
- * record that leads to where it says it is; the others get numbers for names, which differ from
- * member to member and do not matter: ids come from URLs. */
+/* discovery_srv -- each SRV record of _etcd-server-ssl and _etcd-server is a member. This member is the record that
+ * resolves to one of its advertised peer URLs. The others get numbers as names. Those differ between members, which is
+ * harmless, because member IDs are derived from URLs. */
 #include <stdio.h>
 
 #include "base/os/srv.h"
@@ -23,7 +23,7 @@ static const char *behind_scheme(const char *url)
     return strstr(url, "://") + 3;
 }
 
-/* Is it one of the URLs that this member advertises? ERR_CONFIG: it is, but for TLS. */
+/* Whether the record matches a URL that this member advertises. ERR_CONFIG: it matches except for TLS. */
 static err_t look_for_own(const struct search *s, const char *url, const char *place, bool *own)
 {
     const struct config_list *advertised = &s->config->initial_advertise_peer_urls;
@@ -44,8 +44,8 @@ static err_t look_for_own(const struct search *s, const char *url, const char *p
     return OK;
 }
 
-/* A host without an address is an error, and not left out: a part of the cluster would begin as
- * a cluster of its own. */
+/* A host that does not resolve is an error. If it were skipped, a part of the cluster could start as a separate
+ * cluster. */
 static err_t add_member(struct search *s, const char *scheme, const struct srv_record *r)
 {
     char url[URL_BYTES_MAX], place[URL_BYTES_MAX];

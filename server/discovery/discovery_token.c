@@ -1,13 +1,13 @@
-/* discovery_token -- members meet at an etcd that is there already, as etcd's own do
+/* discovery_token -- members find each other through an existing etcd cluster, as etcd's members do
  * (docs/etcd/raft-wire.md 9.4).
  *
- *   /_etcd/registry/TOKEN/_config/size     how many begin together; somebody has written it before
- *   /_etcd/registry/TOKEN/members/ID       name=url,name=url: who has come
+ *   /_etcd/registry/TOKEN/_config/size     the initial cluster size, which the operator has written
+ *   /_etcd/registry/TOKEN/members/ID       name=url,name=url: a member that has registered
  *
- * The first SIZE members, by create revision, are the cluster. Whoever comes later is told that
- * it is full. The list is read once a second until it is complete, which may take as long as
- * people need to start the others. The service must give its first response within a few tries.
- * After that the member outlasts any outage, and logs in again when its token expires. */
+ * The first SIZE members, by create revision, form the cluster. A later one is told that the cluster is full. The list
+ * is polled once a second until it is complete, without a timeout, because an operator may take long to start the
+ * others. The service must give its first response within a few tries. After that the member retries through any
+ * outage, and logs in again when its token expires. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -39,13 +39,13 @@ struct registry {
     struct buf auth_token; /* with its NUL; empty: none */
     bool has_responded;
     struct arena kept;  /* until the end */
-    struct arena arena; /* of one look at the registry */
+    struct arena arena; /* for one poll of the registry */
     uint64_t size;
     char *report;
     size_t report_size;
 };
 
-/* --- asking ----------------------------------------------------------------------------------- */
+/* --- requests --------------------------------------------------------------------------------- */
 
 struct answer {
     struct buf message;
@@ -155,7 +155,7 @@ static void ask_until_answered(struct registry *r, const char *path, const Proto
     r->has_responded = true;
 }
 
-/* Frees the answer. */
+/* Frees the buffer of `a`. */
 static err_t take_reply(struct registry *r, struct answer *a, const ProtobufCMessageDescriptor *kind, void *out)
 {
     ProtobufCMessage *reply = a->code == GRPC_OK ? pb_decode(kind, &r->arena, buf_bytes(&a->message)) : NULL;
@@ -246,7 +246,7 @@ static struct bytes key_of(const struct registry *r, struct arena *arena, const 
     return copy;
 }
 
-/* How many members, and who has come: the first of them. */
+/* Reads the cluster size, which also limits how many registered members are read. */
 static err_t read_size(struct registry *r)
 {
     Etcdserverpb__RangeRequest q = ETCDSERVERPB__RANGE_REQUEST__INIT;

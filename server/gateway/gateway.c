@@ -12,7 +12,7 @@
 #include "server/net/grpc/local_calls.h"
 
 enum {
-    BODY_SLACK_BYTES = 64 * 1024, /* names and blanks around one large value */
+    BODY_SLACK_BYTES = 64 * 1024, /* for names and white space around one large value */
     LINE_KEEP_BYTES = 256 * 1024,
 };
 
@@ -22,8 +22,8 @@ struct gateway {
     const struct route *routes;
     size_t route_count;
     const struct grpc_method **methods; /* of each route */
-    /* The last message of any stream, of which kind it was, and the line that was made of it: all who
-     * watch a key get the same. */
+    /* Caches the last message of any stream with its type and its JSON line, because all watchers of a key get the same
+     * one. */
     struct buf message, line;
     const ProtobufCMessageDescriptor *kind;
 };
@@ -33,7 +33,7 @@ struct exchange { /* one request, in its arena */
     struct http_request *request;
     const struct route *route;
     struct local_call *call;
-    struct buf answer; /* of an unary call */
+    struct buf answer; /* of a unary call */
     bool stream, begun;
 };
 
@@ -87,7 +87,7 @@ static void reply_error(struct http_request *r, enum grpc_code code, struct byte
     buf_deinit(&body);
 }
 
-/* --- answers --------------------------------------------------------------------------------------------------------- */
+/* --- responses ---------------------------------------------------------------------------------------------------- */
 
 static void begin_stream(struct exchange *x, int status, const char *type, const char *headers)
 {
@@ -155,7 +155,7 @@ static void end_stream(struct exchange *x, enum grpc_code code, struct bytes tex
 static void on_closed(void *ctx, enum grpc_code code, struct bytes text)
 {
     struct exchange *x = ctx;
-    struct buf answer = buf_take(&x->answer); /* x goes with the request */
+    struct buf answer = buf_take(&x->answer); /* x is freed with the request */
 
     if (x->stream)
         end_stream(x, code, text);
@@ -183,7 +183,7 @@ static void client_gone(struct http_request *r)
     buf_deinit(&x->answer);
 }
 
-/* Also one that only says that nothing follows: so does the reference. */
+/* A client that only half-closes also cancels the call, as in etcd. */
 static void client_hung_up(struct http_request *r)
 {
     const struct exchange *x = r->handler_state;
@@ -198,7 +198,7 @@ static void client_reads(struct http_request *r)
     local_call_writable(x->call);
 }
 
-/* UINT64_MAX: none, which is also what 0 means. False: answered. */
+/* UINT64_MAX: no timeout, which is also what 0 means. False: an error response was sent. */
 static bool read_timeout(struct http_request *r, uint64_t *ms)
 {
     struct bytes value = r->headers[HTTP_GRPC_TIMEOUT];
@@ -248,8 +248,7 @@ static void start_call(struct exchange *x, const struct grpc_method *method, uin
     x->call = local_call_start(x->g->calls, &o);
 }
 
-/* One message after the other; what cannot be read is the end, without a word: so does the
- * reference. */
+/* Sends each JSON value as a message. One that cannot be decoded silently ends the input, as in etcd. */
 static void send_values(const struct exchange *x, struct bytes body)
 {
     struct buf message = {0}, why = {0};
@@ -262,7 +261,7 @@ static void send_values(const struct exchange *x, struct bytes body)
     buf_deinit(&why);
 }
 
-/* A WebSocket's message is a piece of what would be the body: one value or more. */
+/* A WebSocket message is a part of the request body, with one or more values. */
 static void socket_message(struct http_request *r, struct bytes text)
 {
     const struct exchange *x = r->handler_state;
@@ -270,7 +269,7 @@ static void socket_message(struct http_request *r, struct bytes text)
     send_values(x, text);
 }
 
-/* Streams alone: the reference leaves other calls waiting for an end that does not come. */
+/* Only for bidirectional streams: etcd leaves other calls waiting for an end of input that never comes. */
 static bool run_socket(struct gateway *g, struct http_request *r, size_t route)
 {
     struct exchange *x;
@@ -313,7 +312,7 @@ static void run(struct gateway *g, struct http_request *r, size_t route)
 
 static const char root[] = "/v3/", old_root[] = "/v3beta/";
 
-/* What comes behind /v3/ is the same below both. */
+/* The path after the root is the same under /v3/ and /v3beta/. */
 static bool path_is(struct bytes path, const char *route)
 {
     size_t skip = strlen(bytes_start_with(path, bytes_str(root)) ? root : old_root);
@@ -344,7 +343,7 @@ void gateway_handle(void *ctx, struct http_request *r)
         http_reply(r, 400, "text/plain; charset=utf-8", "X-Content-Type-Options: nosniff\r\n",
                    BYTES_LIT("CommonName of client sending a request against gateway will be ignored and not used as "
                              "expected\n"));
-    else if (!http_origin_allowed(r)) /* a form can send what it may not read the answer to: CVE-2018-1098 */
+    else if (!http_origin_allowed(r)) /* against CSRF through an HTML form: CVE-2018-1098 */
         reply_error(r, GRPC_PERMISSION_DENIED, BYTES_LIT("requests from this origin are not allowed (see --cors)"));
     else if (route == g->route_count)
         reply_error(r, GRPC_NOT_FOUND, BYTES_LIT("Not Found"));
@@ -354,7 +353,7 @@ void gateway_handle(void *ctx, struct http_request *r)
         reply_error(r, GRPC_UNIMPLEMENTED, BYTES_LIT("Method Not Allowed"));
 }
 
-/* --- life ------------------------------------------------------------------------------------------------------------ */
+/* --- creation and destruction ------------------------------------------------------------------------------------- */
 
 size_t gateway_body_bytes_max(size_t message_bytes)
 {

@@ -1,11 +1,11 @@
-/* gateway -- gRPC's methods for whoever speaks JSON over plain HTTP: Patroni, etcd3gw, curl
+/* gateway -- the JSON gateway: gRPC methods over plain HTTP, for clients such as Patroni, etcd3gw and curl
  * (docs/etcd/gateway.md).
  *
- *   POST /v3/kv/range ─► json_decode() ─► gRPC's handler, on the same loop ─► json_encode() ─► answer
+ *   POST /v3/kv/range ─► json_decode() ─► gRPC handler, on the same loop ─► json_encode() ─► response
  *
- * One table says which path is which method (routes.h); nothing here knows what a call does. A
- * stream is one line of JSON for a message, sent at once; what the client does not read holds the
- * handler back as it would over gRPC. */
+ * One table maps paths to methods (routes.h); this module knows nothing about individual RPCs. A stream sends each
+ * message at once, as one line of JSON. A client that does not read causes backpressure on the handler, as over
+ * gRPC. */
 #ifndef ORLOP_SERVER_GATEWAY_GATEWAY_H
 #define ORLOP_SERVER_GATEWAY_GATEWAY_H
 
@@ -18,8 +18,8 @@ struct gateway;
 struct gateway_options {
     struct runtime *runtime;
     struct grpc_options grpc;
-    /* With authentication on, a client that shows a certificate with a name must be told that it
-     * does not count here. NULL: never. */
+    /* With authentication enabled, a request whose client certificate has a common name is rejected, because the
+     * gateway ignores that name. NULL: never. */
     bool (*auth_enabled)(void *ctx);
     void *ctx;
 };
@@ -28,7 +28,7 @@ struct gateway *gateway_new(const struct gateway_options *o);
 void gateway_free(struct gateway *g); /* after the runtime; NULL is fine */
 /* For requests to paths below /v3/ and /v3beta/. `ctx` is the gateway. */
 void gateway_handle(void *ctx, struct http_request *r);
-/* How large a request may be whose message fits into `message_bytes`. */
+/* The maximum body size for a request whose message fits into `message_bytes`. */
 size_t gateway_body_bytes_max(size_t message_bytes);
 
 #endif

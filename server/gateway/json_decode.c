@@ -9,11 +9,11 @@
 #include "server/net/codec/grpc_text.h"
 
 enum {
-    MESSAGES_MAX = 300, /* in one another: as deep as gRPC's clients may go (proto/pb.c) */
-    LENGTH_BYTES = 5,   /* of room for the length of a message */
+    MESSAGES_MAX = 300, /* the nesting limit, the same as over gRPC (proto/pb.c) */
+    LENGTH_BYTES = 5,   /* reserved for the length of a message */
 };
 
-/* Room for a length, of which the last `unused` bytes will go. */
+/* The space reserved for a length. Its last `unused` bytes will be removed. */
 struct gap {
     size_t at;
     uint8_t unused;
@@ -21,10 +21,10 @@ struct gap {
 
 struct frame { /* a message that is open */
     const ProtobufCMessageDescriptor *kind;
-    const ProtobufCFieldDescriptor *field; /* whose value is next; NULL: we do not know it */
+    const ProtobufCFieldDescriptor *field; /* whose value is next; NULL: an unknown field */
     uint64_t seen;                         /* fields, by index */
-    size_t gap;                            /* its own */
-    size_t contents, unused;               /* where they begin; what will go of them */
+    size_t gap;                            /* the gap of its own length */
+    size_t contents, unused;               /* where its contents begin; the unused bytes within them */
     bool has_union;                        /* a member of its oneof is set; none of our messages has two */
     bool in_list;
 };
@@ -42,7 +42,7 @@ struct decoder {
     bool faulty;       /* a value did not fit; from there on only the syntax is checked */
 };
 
-/* --- faults ------------------------------------------------------------------------------------------------------ */
+/* --- errors ------------------------------------------------------------------------------------------------------ */
 
 static void append_position(struct buf *out, struct bytes in, size_t at)
 {
@@ -211,7 +211,7 @@ static struct gap gap_at(const struct decoder *d, size_t i)
     return gap;
 }
 
-/* Moves everything together, once. */
+/* Removes the unused bytes of all gaps in one pass. */
 static void close_gaps(struct decoder *d)
 {
     size_t count = d->gaps.len / sizeof(struct gap), to = count == 0 ? 0 : gap_at(d, 0).at;
@@ -230,13 +230,13 @@ static void close_gaps(struct decoder *d)
         d->out->len = to;
 }
 
-/* The innermost message waits for a value, and it is for us. NULL: nobody looks at it. */
+/* The innermost message, if it expects a value for a known field. NULL: the value is ignored. */
 static struct frame *receiver(struct decoder *d)
 {
     return d->skipping > 0 || top_frame(d)->field == NULL ? NULL : top_frame(d);
 }
 
-/* The field may have a value, a list or another one. */
+/* Checks that the current field accepts a list (`list`) or a single value here, and that its oneof is not set yet. */
 static bool may_have(struct decoder *d, struct frame *top, bool list)
 {
     const ProtobufCFieldDescriptor *f = top->field;
@@ -269,7 +269,7 @@ static void on_scalar(struct decoder *d)
         return;
     }
     top = receiver(d);
-    if (top == NULL || (d->token.kind == JSON_NULL && !top->in_list)) /* null: as if it were not there */
+    if (top == NULL || (d->token.kind == JSON_NULL && !top->in_list)) /* null counts as absent */
         return;
     if (!may_have(d, top, false))
         return;
@@ -369,7 +369,7 @@ static void on_token(struct decoder *d)
         on_scalar(d);
 }
 
-/* --- the whole ------------------------------------------------------------------------------------------------------- */
+/* --- the document ------------------------------------------------------------------------------------------------- */
 
 bool json_more(struct bytes *in)
 {

@@ -1,13 +1,11 @@
-/* json_decode -- a client's JSON as the message it stands for, in the bytes that gRPC would have
- * brought.
+/* json_decode -- converts a client's JSON into the protobuf encoding that a gRPC client would have sent.
  *
- * What is a field, and of which type, is in protobuf-c's descriptors; there is no code for single
- * messages. The rules are protobuf's (docs/etcd/gateway.md 2). It reads tokens (base/json/scan.h) and
- * builds no tree, so a request needs memory only for the message that it becomes.
+ * Fields and their types come from protobuf-c's descriptors, so there is no code for individual messages. The mapping
+ * is protobuf's (docs/etcd/gateway.md 2). It reads tokens (base/json/scan.h) and builds no tree, so a request needs
+ * memory only for the resulting message.
  *
- * A message in a message begins with its length, which is known at its end. Room for the longest is
- * left there, and what was too much of it is closed in one go at the end of all: nothing is moved
- * twice, however deep it lies. */
+ * A nested message begins with its length, which is known only at its end. So space for the longest length is reserved,
+ * and one final pass removes the unused bytes. No byte is moved twice, however deep the nesting. */
 #ifndef ORLOP_SERVER_GATEWAY_JSON_DECODE_H
 #define ORLOP_SERVER_GATEWAY_JSON_DECODE_H
 
@@ -16,11 +14,11 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-/* Skips blanks. False: then nothing follows. */
+/* Skips white space. False: nothing follows it. */
 bool json_more(struct bytes *in);
 
-/* Takes the first value from `in` and appends its message to `out`; nothing but blanks is an empty
- * message. ERR_MALFORMED: `why` has the reference's text. */
+/* Consumes the first value of `in` and appends its message to `out`. Input of only white space is an empty message.
+ * ERR_MALFORMED: `why` has etcd's error text. */
 MUST_CHECK err_t json_decode(const ProtobufCMessageDescriptor *kind, struct bytes *in, struct buf *out,
                              struct buf *why);
 

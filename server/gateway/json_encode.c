@@ -39,7 +39,7 @@ static void append_number(struct buf *out, const ProtobufCFieldDescriptor *f, ui
     }
 }
 
-/* A list of numbers is one field. */
+/* A packed list of numbers is one field. */
 static void append_packed(struct buf *out, const ProtobufCFieldDescriptor *f, struct bytes list)
 {
     while (list.len > 0) {
@@ -66,7 +66,7 @@ static void append_value(struct buf *out, const ProtobufCFieldDescriptor *f, con
         append_number(out, f, field->value);
 }
 
-/* Fields come in the order of their numbers, so the search goes on from the last. */
+/* Fields are ordered by number, so the search continues from the previous one. */
 static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescriptor *kind, uint64_t number,
                                                   unsigned *from)
 {
@@ -89,7 +89,7 @@ void json_encode(const ProtobufCMessageDescriptor *kind, struct bytes message, s
 
         assert(err == OK);
         f = find_field(kind, field.number, &from);
-        if (f == NULL) /* a stored permission may have brought it; such fields come last */
+        if (f == NULL) /* a stored permission may have unknown fields; they come last */
             continue;
         if (last != NULL && f != last)
             json_end_array(out);

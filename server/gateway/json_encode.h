@@ -1,5 +1,5 @@
-/* json_encode -- a message as JSON, straight from its bytes: names as in the .proto, 64-bit numbers
- * and bytes as strings, and nothing about a field that is zero (docs/etcd/gateway.md 2). */
+/* json_encode -- converts an encoded protobuf message directly to JSON. Names are as in the .proto file, 64-bit numbers
+ * and bytes become strings, and zero fields are omitted (docs/etcd/gateway.md 2). */
 #ifndef ORLOP_SERVER_GATEWAY_JSON_ENCODE_H
 #define ORLOP_SERVER_GATEWAY_JSON_ENCODE_H
 
@@ -7,7 +7,7 @@
 
 #include "base/buf.h"
 
-/* `message` is one of ours: its fields are in order. */
+/* `message` must have been encoded by orlop, with its fields in order. */
 void json_encode(const ProtobufCMessageDescriptor *kind, struct bytes message, struct buf *out);
 
 #endif

@@ -1,6 +1,6 @@
 #include "server/gateway/json_integer.h"
 
-enum { EXPONENT_MAX = 1 << 30 }; /* beyond every text that is taken */
+enum { EXPONENT_MAX = 1 << 30 }; /* more than the length of any accepted input */
 
 struct digits {
     struct bytes whole, fraction;
@@ -57,7 +57,7 @@ static bool split(struct bytes text, struct digits *d)
     return text.len == 0;
 }
 
-/* What comes behind the point, after the exponent has moved it, must be zeros. */
+/* All digits after the decimal point, once the exponent has shifted it, must be zeros. */
 static bool add_digits(struct bytes digits, int64_t *places, uint64_t *value)
 {
     for (size_t i = 0; i < digits.len; i++, --*places) {

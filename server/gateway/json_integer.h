@@ -1,5 +1,4 @@
-/* json_integer -- a number as JSON writes it, when it is whole: 5, -5, 5.0 and 0.5e1 are, 0.5 is
- * not. */
+/* json_integer -- parses a JSON number that has an integer value, such as 5, -5, 5.0 or 0.5e1, but not 0.5. */
 #ifndef ORLOP_SERVER_GATEWAY_JSON_INTEGER_H
 #define ORLOP_SERVER_GATEWAY_JSON_INTEGER_H
 
@@ -7,10 +6,10 @@
 
 struct json_integer {
     bool negative;
-    uint64_t size; /* without the sign */
+    uint64_t size; /* the absolute value */
 };
 
-/* False: it is no number, not whole, or too large. */
+/* False: not a number, not an integer, or too large. */
 bool json_integer_decode(struct bytes text, struct json_integer *out);
 
 #endif

@@ -1,6 +1,6 @@
 #include "server/gateway/json_name.h"
 
-/* The next letter of the second name, *proto moved behind it; 0 at the end. */
+/* Returns the next letter of the camelCase name, and advances *proto; 0 at the end. */
 static char next_letter(const char **proto)
 {
     bool upper = false;

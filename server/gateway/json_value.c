@@ -11,7 +11,7 @@ void json_value_tag(struct buf *out, const ProtobufCFieldDescriptor *f, unsigned
     buf_append_varint(out, (uint64_t)f->id << 3 | wire_type);
 }
 
-/* A field of its own says nothing when it is zero; in a list or a oneof it does. */
+/* A zero value is omitted, except in a list or a oneof. */
 static bool is_told(const ProtobufCFieldDescriptor *f, bool zero)
 {
     return !zero || f->label == PROTOBUF_C_LABEL_REPEATED || (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0;
@@ -49,7 +49,7 @@ static bool take_integer(struct buf *out, const ProtobufCFieldDescriptor *f, str
     return true;
 }
 
-/* A name that nobody knows leaves the field as it was. */
+/* An unknown enum name leaves the field unchanged. */
 static void take_enum_name(struct buf *out, const ProtobufCFieldDescriptor *f, struct bytes name)
 {
     const ProtobufCEnumDescriptor *kind = f->descriptor;
@@ -69,7 +69,7 @@ static void take_string(struct buf *out, const ProtobufCFieldDescriptor *f, stru
     buf_append_bytes(out, text);
 }
 
-/* Decoded where it will stay, unless its length turns out to have a digit less than it could. */
+/* Decodes in place. The bytes move only if the length's varint turns out shorter than expected. */
 static bool take_base64(struct buf *out, const ProtobufCFieldDescriptor *f, struct bytes text)
 {
     size_t before = out->len, expected = (text.len + 3) / 4 * 3, len, prefix;

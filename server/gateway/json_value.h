@@ -1,4 +1,4 @@
-/* json_value -- a scalar of JSON as a field of a message (docs/etcd/gateway.md 2). */
+/* json_value -- encodes a JSON scalar as a protobuf field (docs/etcd/gateway.md 2). */
 #ifndef ORLOP_SERVER_GATEWAY_JSON_VALUE_H
 #define ORLOP_SERVER_GATEWAY_JSON_VALUE_H
 
@@ -6,7 +6,7 @@
 
 #include "base/json/scan.h"
 
-/* `text`: of a string what it stands for. False: the token is no value of the field's type. */
+/* For a string, `text` is unescaped. False: the token is not a valid value of the field's type. */
 bool json_value_append(struct buf *out, const ProtobufCFieldDescriptor *f, enum json_token_kind token,
                        struct bytes text);
 

@@ -2,7 +2,7 @@
 
 #include "proto/pb.h"
 
-/* path, method, request, answer */
+/* path, method, request, response */
 #define ROUTE_LIST(X)                                                                                                  \
     X("/v3/kv/range", "/etcdserverpb.KV/Range", etcdserverpb__range_request, etcdserverpb__range_response)             \
     X("/v3/kv/put", "/etcdserverpb.KV/Put", etcdserverpb__put_request, etcdserverpb__put_response)                     \

@@ -1,5 +1,4 @@
-/* routes -- which path of the JSON gateway is which call of gRPC, and in which messages it
- * speaks. */
+/* routes -- maps each path of the JSON gateway to its gRPC method and message types. */
 #ifndef ORLOP_SERVER_GATEWAY_ROUTES_H
 #define ORLOP_SERVER_GATEWAY_ROUTES_H
 

@@ -1,12 +1,12 @@
-/* metrics -- what a member tells Prometheus, under etcd's names.
+/* metrics -- a member's Prometheus metrics, under etcd's names.
  *
- * One table names every family: type, buckets, help. A family is shown once somebody has claimed a
- * series of it with metrics_series(). Claiming takes a lock and allocates, so claim at start and keep the pointer;
- * updating is a relaxed atomic and may come from any thread. Values that live elsewhere (counters
- * of the node, sizes of the store) are set just before rendering.
+ * One table lists every family with its type, buckets and help text. A family is exported once one of its series has
+ * been registered with metrics_series(). Registering takes a lock and allocates, so do it at startup and keep the
+ * pointer. An update is a relaxed atomic operation, on any thread. Values that are kept elsewhere (the node's counters,
+ * the store's sizes) are set just before rendering.
  *
- * Label values from clients are bounded: a family takes SERIES_MAX series, later ones share the
- * first. */
+ * Label cardinality is bounded, because some values come from clients: a family has at most METRIC_SERIES_MAX series,
+ * and further label sets share the first series. */
 #ifndef ORLOP_SERVER_METRICS_H
 #define ORLOP_SERVER_METRICS_H
 
@@ -162,8 +162,9 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
     X(TRACE_SPANS_DROPPED, "orlop_trace_spans_dropped_total", COUNTER, 0, 0,                                           \
       "Trace spans dropped because the collector was slow or unreachable.")
 
-/* Families of what etcd does and orlop does not, or not apart: steps of bbolt, the proxy, the store before v3,
- * heartbeats that wait for a disk. They stand at zero, because checks and dashboards ask for the names. */
+/* Families for things that orlop does not do, or does not measure separately: bbolt's commit steps, the gRPC proxy, the
+ * v2 store, and heartbeats delayed by the disk. They are always zero, and exist because checks and dashboards expect
+ * the names. */
 #define METRIC_IDLE_LIST(X)                                                                                            \
     X(COMMIT_REBALANCE, "etcd_debugging_disk_backend_commit_rebalance_duration_seconds", HISTOGRAM, 0.001, 14, IDLE)   \
     X(COMMIT_SPILL, "etcd_debugging_disk_backend_commit_spill_duration_seconds", HISTOGRAM, 0.001, 14, IDLE)           \
@@ -215,19 +216,19 @@ struct metric_series *metrics_series(struct metrics *m, enum metric_id id, const
 /* Values of a gauge that are shown as NaN and +Inf. */
 #define METRIC_NAN      INT64_MIN
 #define METRIC_INFINITE (INT64_MIN + 1)
-void metric_set(struct metric_series *s, int64_t value); /* gauge, or a counter kept elsewhere */
+void metric_set(struct metric_series *s, int64_t value); /* a gauge, or a counter kept elsewhere */
 void metric_add(struct metric_series *s, uint64_t n);
 
-/* Shows a histogram that is kept elsewhere. Borrowed as long as `m` lives. */
+/* Exports a histogram that is kept elsewhere. It is borrowed as long as `m` lives. */
 void metrics_attach(struct metrics *m, enum metric_id id, const char *labels, const struct histogram *histogram);
 
-/* One call for what is set rarely. */
+/* metrics_series() and metric_set() in one call, for values that are rarely set. */
 void metrics_set(struct metrics *m, enum metric_id id, const char *labels, int64_t value);
 
 /* Sets every series of a family to 0. */
 void metrics_clear(struct metrics *m, enum metric_id id);
 
-/* Appends `name="value"` with a comma before it when `labels` is not empty; escapes. */
+/* Appends `name="value"` with the value escaped, after a comma unless `labels` is empty. */
 void metric_label(struct buf *labels, const char *name, struct bytes value);
 
 /* gRPC counters as server/net keeps them. */

@@ -1,5 +1,4 @@
-/* process_stats -- what the kernel knows about this process, from /proc. What cannot be read is
- * 0. */
+/* process_stats -- this process's statistics from /proc. A value that cannot be read is 0. */
 #ifndef ORLOP_SERVER_PROCESS_STATS_H
 #define ORLOP_SERVER_PROCESS_STATS_H
 
@@ -8,7 +7,7 @@
 struct process_stats {
     double cpu_seconds, start_seconds, virtual_max;
     uint64_t fd_limit, fd_count, thread_count, resident_bytes, virtual_bytes;
-    uint64_t received_bytes, sent_bytes; /* by IP, of everybody in its network namespace */
+    uint64_t received_bytes, sent_bytes; /* IP traffic of its whole network namespace */
 };
 
 void process_stats_read(struct process_stats *out);

@@ -17,19 +17,19 @@ enum {
     KIND_INTERNAL = 1,
     KIND_SERVER = 2,
     STATUS_ERROR = 2,
-    FLAGS_SAMPLED = 0x101, /* and: it is known whether the parent is remote, */
-    FLAGS_REMOTE = 0x200,  /* which that of a call always is */
+    FLAGS_SAMPLED = 0x101, /* sampled, and it is known whether the parent is remote, */
+    FLAGS_REMOTE = 0x200,  /* which a call's parent always is */
 };
 
 struct tracing {
     struct grpc_tracer tracer;
     struct exporter *exporter;
-    pthread_mutex_t lock; /* of this: calls may be on several loops */
+    pthread_mutex_t lock; /* guards `prng`: calls may be on several loops */
     struct prng prng;
     uint64_t per_million;
 };
 
-/* A call that is looked at; in its arena. */
+/* A sampled call; allocated in its arena. */
 struct span {
     struct tracing *tracing;
     struct grpc_call *call;
@@ -37,7 +37,7 @@ struct span {
     ProtobufCBinaryData state; /* the client's tracestate */
     bool has_parent, proposes;
     uint64_t began_ns, inner_began_ns;
-    const char *inner; /* what the member does; NULL: that has no span */
+    const char *inner; /* the name of the member's operation; NULL: it has no span */
     struct tracing_attributes inner_attributes;
 };
 
@@ -45,7 +45,7 @@ static void random_id(struct tracing *t, uint8_t *out, size_t size)
 {
     pthread_mutex_lock(&t->lock);
     for (size_t i = 0; i < size; i += sizeof(uint64_t)) {
-        uint64_t n = prng_next(&t->prng) | 1; /* never all zeros, which is no id */
+        uint64_t n = prng_next(&t->prng) | 1; /* never all zeros, which is an invalid ID */
         memcpy(out + i, &n, sizeof n);
     }
     pthread_mutex_unlock(&t->lock);
@@ -108,7 +108,7 @@ static void *begin(void *ctx, struct grpc_call *call)
     state = grpc_call_metadata(call, "tracestate");
     if (!first.has_parent)
         random_id(t, first.trace_id, sizeof first.trace_id);
-    else if (state.len <= TRACING_TEXT_BYTES_MAX) /* a part of it would be wrong */
+    else if (state.len <= TRACING_TEXT_BYTES_MAX) /* a truncated one would be wrong */
         first.state = tracing_utf8(grpc_call_arena(call), state);
     random_id(t, first.id, sizeof first.id);
     first.began_ns = clock_unix_ns();
@@ -122,7 +122,7 @@ static void message(void *span, struct grpc_call *call, struct bytes message)
     struct span *s = span;
 
     if (s->inner_began_ns != 0)
-        return; /* a stream is described by how it began */
+        return; /* only a stream's first message is described */
     s->inner_began_ns = clock_unix_ns();
     random_id(s->tracing, s->inner_id, sizeof s->inner_id);
     s->inner =
@@ -151,8 +151,8 @@ static Otlp__Span describe(const struct span *s, const uint8_t *id, const char *
     return out;
 }
 
-/* A write waits for the log from the moment it is read until it is answered; others are refused
- * before. */
+/* A write counts as waiting for Raft from its arrival until its response. Writes with other codes were rejected before
+ * they were proposed. */
 static void add_inner(struct span *s, uint64_t ended_ns, enum grpc_code code)
 {
     static char *const names[] = {(char *)"Send raft proposal", (char *)"Receive raft result"};
@@ -201,7 +201,7 @@ static const char *const code_names[GRPC_CODE_COUNT] = {
     "DATA_LOSS", "UNAUTHENTICATED",
 };
 
-/* By OpenTelemetry's rules other codes are the client's own fault. */
+/* By OpenTelemetry's conventions the other codes are client errors. */
 static bool is_server_error(enum grpc_code code)
 {
     return code == GRPC_UNKNOWN || code == GRPC_DEADLINE_EXCEEDED || code == GRPC_UNIMPLEMENTED ||
@@ -239,7 +239,7 @@ static void end(void *span, enum grpc_code code, const char *text)
     exporter_add(s->tracing->exporter, &out);
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- open and close --------------------------------------------------------------------------- */
 
 struct tracing *tracing_open(const struct config *c, struct logger *logger)
 {
@@ -250,7 +250,7 @@ struct tracing *tracing_open(const struct config *c, struct logger *logger)
         return NULL;
     t = mem_zalloc(sizeof *t);
     if (getrandom(&seed, sizeof seed, 0) < 0)
-        seed ^= (uintptr_t)t; /* ids that are known are no harm */
+        seed ^= (uintptr_t)t; /* predictable IDs do no harm */
     pthread_mutex_init(&t->lock, NULL);
     prng_init(&t->prng, seed);
     t->tracer = (struct grpc_tracer){t, begin, message, end};

@@ -1,17 +1,15 @@
-/* tracing -- what clients ask of this member, told to an OpenTelemetry collector
- * (--enable-distributed-tracing).
+/* tracing -- exports client requests as spans to an OpenTelemetry collector (--enable-distributed-tracing).
  *
- *   gRPC's loop    a call begins: is it looked at? ─► its message: what is asked ─► its end: the spans as bytes
- *                                                                                          │ a queue with an end
- *   own thread     every 5 s, or when there are 512: one request over gRPC ◄───────────────┘
+ *   gRPC loop      call begins: sampled? ─► message: record its attributes ─► call ends: encode the spans
+ *                                                                                          │ bounded queue
+ *   own thread     every 5 s, or at 512 spans: one gRPC request ◄──────────────────────────┘
  *
- * Spans are named as etcd names them (docs/etcd/http-and-ops.md 6): one for the call,
- * `etcdserverpb.KV/Put`, and one for what the member does, `put`. The client decides with a
- * `traceparent` that says "sampled" or not; without one --distributed-tracing-sampling-rate
- * does.
+ * Spans have etcd's names (docs/etcd/http-and-ops.md 6): one for the call, `etcdserverpb.KV/Put`, and one for the
+ * member's operation, `put`. The "sampled" flag of the client's `traceparent` decides whether a call is traced. Without
+ * that header, --distributed-tracing-sampling-rate decides.
  *
- * A collector that is slow, silent or away costs nobody anything: what the queue does not hold,
- * and what could not be sent, is dropped and counted. */
+ * A slow, unresponsive or unreachable collector delays no request. Spans that do not fit into the queue or cannot be
+ * sent are dropped and counted. */
 #ifndef ORLOP_SERVER_TRACING_H
 #define ORLOP_SERVER_TRACING_H
 
@@ -22,7 +20,7 @@ struct tracing;
 
 struct tracing *tracing_open(const struct config *c, struct logger *logger); /* NULL: it is off */
 const struct grpc_tracer *tracing_tracer(const struct tracing *t);           /* NULL for NULL */
-/* after the loop; sends what is there, within a second; NULL is fine */
+/* Call it after the loop has ended. Sends the queued spans, for at most a second. NULL is fine. */
 void tracing_close(struct tracing *t);
 
 struct tracing_stats {

@@ -11,7 +11,7 @@
 #include "server/tracing/tracing_private.h"
 
 enum {
-    QUEUE_MAX = 2048, /* spans, of some 300 bytes each */
+    QUEUE_MAX = 2048, /* spans, of about 300 bytes each */
     BATCH_MAX = 512,
     BATCH_EVERY_S = 5,
     EXPORT_TIMEOUT_MS = 10000,
@@ -23,7 +23,7 @@ static const char export_path[] = "/opentelemetry.proto.collector.trace.v1.Trace
 
 struct item {
     struct item *next;
-    ProtobufCBinaryData span; /* behind the item */
+    ProtobufCBinaryData span; /* stored after the item */
 };
 
 struct exporter {
@@ -34,11 +34,11 @@ struct exporter {
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t more;
-    struct item *first, **last; /* with the lock */
+    struct item *first, **last; /* under the lock */
     size_t count;
     atomic_bool stopping;
     atomic_uint_least64_t sent, dropped;
-    struct client_loop *loop; /* the thread's, as all below */
+    struct client_loop *loop; /* this and the following fields belong to the thread */
     struct client *client;
     bool failing;
 };
@@ -75,7 +75,7 @@ struct tracing_stats exporter_stats(struct exporter *e)
 
 /* --- a batch ---------------------------------------------------------------------------------- */
 
-/* The first ones that wait, at most BATCH_MAX. NULL: the exporter stops, and nothing is left. */
+/* Takes the oldest queued spans, at most BATCH_MAX. NULL: the exporter is stopping, and the queue is empty. */
 static struct item *take_batch(struct exporter *e, size_t *count)
 {
     struct item *batch, **end = &batch;
@@ -142,7 +142,7 @@ struct outcome {
 
 static void take_message(void *ctx, struct client_call *call, struct bytes message)
 {
-    (void)ctx, (void)call, (void)message; /* which ones it did not like changes nothing */
+    (void)ctx, (void)call, (void)message; /* rejected spans in the response are ignored */
 }
 
 static void take_status(void *ctx, struct client_call *call, const struct client_status *status)
@@ -211,7 +211,7 @@ static void *run(void *ctx)
         send_batch(e, buf_bytes(&request), count);
         free_batch(batch);
         if (e->failing && atomic_load(&e->stopping))
-            break; /* the rest would not come through either */
+            break; /* the remaining batches would fail too */
     }
     client_close(e->client);
     client_loop_free(e->loop);
@@ -219,7 +219,7 @@ static void *run(void *ctx)
     return NULL;
 }
 
-/* --- life ------------------------------------------------------------------------------------- */
+/* --- start and stop --------------------------------------------------------------------------- */
 
 struct exporter *exporter_new(const struct config *c, struct logger *logger)
 {
@@ -234,7 +234,7 @@ struct exporter *exporter_new(const struct config *c, struct logger *logger)
     pthread_mutex_init(&e->lock, NULL);
     thread_cond_init(&e->more);
     if (thread_start(&e->thread, run, e) != OK)
-        abort(); /* as without memory */
+        abort(); /* like a failed allocation */
     return e;
 }
 

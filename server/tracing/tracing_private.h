@@ -20,8 +20,8 @@ void tracing_text(struct tracing_attributes *a, struct arena *arena, const char 
 void tracing_number(struct tracing_attributes *a, const char *key, int64_t value);
 void tracing_truth(struct tracing_attributes *a, const char *key, bool value);
 
-/* tracing_request.c: what a message asks for. NULL: there is no span of its own for that.
- * `proposes`: it goes through the log. */
+/* tracing_request.c: the name and attributes of a request's inner span. NULL: it has none. *proposes: the request goes
+ * through the Raft log. */
 const char *tracing_request(const struct grpc_method *m, struct arena *arena, struct bytes message,
                             struct tracing_attributes *out, bool *proposes);
 

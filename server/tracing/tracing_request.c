@@ -18,8 +18,8 @@ static Otlp__Value *add(struct tracing_attributes *a, const char *key)
     return &a->values[i];
 }
 
-/* Keys are any bytes, texts of OTLP are UTF-8: a collector refuses everything that comes along
- * with another one. */
+/* Keys may hold any bytes, but OTLP strings must be UTF-8: a collector rejects the whole request for one invalid
+ * string. */
 ProtobufCBinaryData tracing_utf8(struct arena *arena, struct bytes value)
 {
     const size_t max = value.len < TRACING_TEXT_BYTES_MAX ? value.len : TRACING_TEXT_BYTES_MAX;

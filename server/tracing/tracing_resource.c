@@ -1,4 +1,4 @@
-/* What the traces say about the process that sends them. */
+/* The resource attributes, which describe the process that sends the traces. */
 #include <ctype.h>
 #include <stdlib.h>
 

@@ -11,26 +11,26 @@
 
 enum {
     STEP_BYTES_MAX = 256 * 1024, /* read in one step of counting */
-    WORTH_COUNTING = 16,         /* when that part of all has come to the others */
-    /* Where reads are counted: place 0 is of the others, each hash may be in one of WAYS places. */
+    WORTH_COUNTING = 16,         /* recount when "others" has grown by 1/16 of all bytes */
+    /* Slots for read counters. Slot 0 is for "others", and each hash maps to a set of WAYS slots. */
     SETS = 64,
     WAYS = 16,
     PLACES = 1 + SETS * WAYS,
-    LANES = 8, /* threads spread over them, so that few write to the same memory */
+    LANES = 8, /* threads are spread over them, to reduce cache contention */
 };
 
 static const struct bytes separator = {(const uint8_t *)"/", 1};
 
 struct usage {
     unsigned depth;
-    _Atomic uint64_t hashes[PLACES]; /* 0: the place is free */
+    _Atomic uint64_t hashes[PLACES]; /* 0: the slot is free */
     _Atomic uint64_t reads[LANES][PLACES];
 
-    pthread_mutex_t lock;     /* of the rest */
+    pthread_mutex_t lock;     /* guards the rest */
     struct usage_table shown; /* complete, once `counted` */
     struct usage_table next;  /* being counted */
     bool counted, counting, told;
-    int64_t others_bytes; /* when it was counted */
+    int64_t others_bytes; /* at the end of the last scan */
 };
 
 struct usage *usage_new(unsigned depth)
@@ -72,7 +72,7 @@ static size_t place_of(const struct usage *u, uint64_t hash)
     return 0;
 }
 
-/* Does the range end where the prefix does, or before? */
+/* Whether the range ends at or before the end of the prefix. */
 static bool ends_within(struct bytes prefix, struct bytes end)
 {
     if (prefix.len == 0 || end.len < prefix.len || memcmp(end.data, prefix.data, prefix.len - 1) != 0)
@@ -101,7 +101,7 @@ static uint64_t reads_at(const struct usage *u, size_t place)
     return sum;
 }
 
-/* None, if all that its hash may have are taken. */
+/* The row gets no slot if the set for its hash is full. */
 static void claim_place(struct usage *u, struct usage_row *r)
 {
     uint64_t hash = hash_of(r->prefix);
@@ -154,7 +154,7 @@ static void key_changed(void *ctx, const struct kv_key_change *c)
     pthread_mutex_unlock(&u->lock);
 }
 
-/* What was written and read stays known where a prefix still has a row. */
+/* Carries the write and read counters over for prefixes that still have a row. */
 static void keep_counters(struct usage *u)
 {
     for (size_t i = 0; i < u->shown.count; i++) {
@@ -189,8 +189,8 @@ static void show_next(struct usage *u)
             claim_place(u, u->shown.rows[i]);
 }
 
-/* Whether something among the others may have outgrown a row, and is worth looking for: to read
- * everything for little would never end where many new prefixes come. */
+/* Whether a prefix in "others" may have outgrown a row, by enough to justify a scan. With a lower threshold, scanning
+ * would never end where many new prefixes appear. */
 static bool have_grown(const struct usage *u)
 {
     int64_t all = u->shown.others.bytes, more = u->shown.others.bytes - u->others_bytes;
@@ -247,7 +247,7 @@ static err_t count_on(struct usage *u, struct kv_store *s, size_t rows_max)
     err_t err;
 
     buf_append_bytes(&from, buf_bytes(&u->next.cursor));
-    buf_append_byte(&from, 0); /* the next key possible */
+    buf_append_byte(&from, 0); /* the smallest key after it */
     err = kv_scan_open(view, (struct kv_range){buf_bytes(&from), BYTES_LIT("\0")}, 0, false, &scan);
     if (err == OK)
         err = count_rows(u, scan, rows_max);
@@ -283,7 +283,7 @@ err_t usage_count(struct usage *u, struct kv_store *s, size_t rows_max, bool *do
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* --- showing ---------------------------------------------------------------------------------- */
+/* --- reporting -------------------------------------------------------------------------------- */
 
 static struct usage_line line_of(const struct usage *u, const struct usage_row *r, struct arena *arena)
 {

@@ -1,14 +1,13 @@
-/* usage -- keys, bytes, writes and reads below each prefix of so many parts (base/key_prefix.h), as
- * the newest committed run left them.
+/* usage -- keys, bytes, writes and reads for each key prefix of a given depth (base/key_prefix.h), as of the newest
+ * committed run.
  *
- * Keys and bytes are exact. Everything is read once after the start, in steps on the thread that
- * writes the store, so that nothing changes during a step; from then on the store tells what each
- * run has done to a key. When something among the others may have outgrown a row
- * (usage_table.h), all is counted anew, beside the table that is shown meanwhile.
+ * Key and byte counts are exact. After the start all keys are scanned once, in steps on the thread that writes the
+ * store, so nothing changes during a step. From then on the store reports each run's changes. When a prefix in the
+ * "others" row may have outgrown one with its own row (usage_table.h), all keys are scanned again into a second table,
+ * while the first is still shown.
  *
- * Reads are counted where requests are answered, on any number of threads, without a lock: a prefix
- * that has a row has a place for them, which is found by its hash. Two prefixes with the same hash
- * would share it. */
+ * Reads are counted where requests are served, on any thread and without a lock. Each prefix with a row has a counter
+ * slot, found by its hash. Two prefixes with the same hash would share a slot. */
 #ifndef ORLOP_SERVER_USAGE_USAGE_H
 #define ORLOP_SERVER_USAGE_USAGE_H
 
@@ -25,15 +24,13 @@ void usage_free(struct usage *u); /* NULL is fine */
 
 /* --- on the thread that writes the store */
 
-/* One step of counting, of about `rows_max` keys. *done: everything is counted, and nothing asks to
- * be counted anew. From the first call on the store tells `u` what changes. On error it begins
- * again. */
+/* One step of the scan, of about `rows_max` keys. *done: all keys are counted, and no new scan is needed. From the
+ * first call on, the store reports its changes to `u`. After an error the scan restarts. */
 MUST_CHECK err_t usage_count(struct usage *u, struct kv_store *s, size_t rows_max, bool *done);
 
 /* --- on any thread */
 
-/* A request for one key (`end` empty), or for a range of them: below one prefix, or else of the
- * others. */
+/* Counts a read of one key (`end` empty) or of a range. A range that is not within one prefix counts for "others". */
 void usage_note_read(struct usage *u, struct bytes key, struct bytes end);
 
 struct usage_line {
@@ -43,13 +40,13 @@ struct usage_line {
 
 struct usage_lines {
     unsigned depth;
-    bool counted; /* else there is nothing yet */
+    bool counted; /* false: the first scan is not complete */
     struct usage_line *items;
     size_t count;
-    struct usage_line others; /* of prefixes without a line; its own is empty */
+    struct usage_line others; /* all prefixes without a line; its prefix is empty */
 };
 
-/* In the arena, by prefix. */
+/* The lines are allocated in the arena, and sorted by prefix. */
 void usage_read(struct usage *u, struct arena *arena, struct usage_lines *out);
 
 #endif

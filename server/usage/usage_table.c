@@ -10,7 +10,7 @@ void usage_table_deinit(struct usage_table *t)
     *t = (struct usage_table){0};
 }
 
-/* Where the prefix is, or would be. */
+/* The index of the prefix, or its insertion point. */
 static size_t place_of(const struct usage_table *t, struct bytes prefix)
 {
     size_t low = 0, high = t->count;
@@ -55,7 +55,7 @@ int64_t usage_table_smallest(const struct usage_table *t)
     return at < t->count ? t->rows[at]->bytes : 0;
 }
 
-/* Its writes are not added to those of the others: they would seem to have happened just now. */
+/* The row's writes are not added to "others", where they would look like new writes. */
 static void fold(struct usage_table *t, size_t at)
 {
     t->others.keys += t->rows[at]->keys;
@@ -68,8 +68,8 @@ static void fold(struct usage_table *t, size_t at)
     memmove(t->rows + at, t->rows + at + 1, (t->count - at) * sizeof t->rows[0]);
 }
 
-/* A row that is empty goes first. For a new prefix that is not being counted none that has keys
- * goes: it is the smallest itself. */
+/* An empty row is evicted first. A row with keys is never evicted for a new prefix outside the scan, because that
+ * prefix is the smallest itself. */
 static bool make_room(struct usage_table *t, bool counting)
 {
     size_t at = t->count < USAGE_ROWS_MAX ? t->count : smallest(t);

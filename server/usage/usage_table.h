@@ -1,13 +1,11 @@
-/* usage_table -- how much there is below each of a bounded number of prefixes; the smallest are
- * folded into one row, the others.
+/* usage_table -- the usage of a bounded number of prefixes. The smallest are folded into one row, "others".
  *
- * Keys are counted in their order, up to the cursor; changes of those that were counted come in
- * between. A prefix is either in a row of its own, with all that was counted of it, or all of it is
- * among the others:
- *   - one that the cursor is in is never folded, since more of it may follow;
- *   - once something was folded, a prefix without a row gets one only while the cursor is in it: of
- *     all else nobody knows whether it is among the others already.
- * So new prefixes that became large show up when everything is counted anew. */
+ * Keys are counted in key order, up to the cursor, interleaved with changes to keys that were already counted. All
+ * counted keys of a prefix are either in its own row or in "others", never split between them:
+ *   - The prefix at the cursor is never folded, because more of its keys may follow.
+ *   - Once any prefix was folded, only the prefix at the cursor gets a new row. Any other prefix might already be
+ *     part of "others".
+ * So a new prefix that has become large shows up only after the next full scan. */
 #ifndef ORLOP_SERVER_USAGE_USAGE_TABLE_H
 #define ORLOP_SERVER_USAGE_USAGE_TABLE_H
 
@@ -15,39 +13,39 @@
 
 enum {
     USAGE_ROWS_MAX = 256,
-    USAGE_PREFIX_BYTES_MAX = 256, /* longer ones are among the others */
+    USAGE_PREFIX_BYTES_MAX = 256, /* longer prefixes count for "others" */
 };
 
 struct usage_row {
-    int64_t keys, bytes; /* of living keys, with their values */
+    int64_t keys, bytes; /* of live keys, including their values */
     uint64_t writes;
-    size_t reads_at; /* the owner's: where its reads are counted */
+    size_t reads_at; /* for the owner: the slot that counts its reads */
     struct bytes prefix;
 };
 
 struct usage_table {                        /* zeroed: nothing is counted yet */
-    struct usage_row *rows[USAGE_ROWS_MAX]; /* by prefix */
+    struct usage_row *rows[USAGE_ROWS_MAX]; /* sorted by prefix */
     size_t count;
     struct usage_row others;
     bool folded, ended;
     struct buf cursor; /* the last key that was counted; until `ended` */
-    /* A row is folded. NULL: nobody wants to know */
+    /* Called when a row is folded. May be NULL. */
     void (*folds)(void *ctx, const struct usage_row *r);
     void *ctx;
 };
 
 void usage_table_deinit(struct usage_table *t);
-/* The next key in order. */
+/* Counts the next key in key order. */
 void usage_table_count(struct usage_table *t, struct bytes key, struct bytes prefix, int64_t bytes);
-void usage_table_end(struct usage_table *t); /* there is no other key */
-/* There is none between the last one and this. */
+void usage_table_end(struct usage_table *t); /* there are no more keys */
+/* Advances the cursor to `key`: there is no uncounted key up to it. */
 void usage_table_skip(struct usage_table *t, struct bytes key);
-/* Whether the key was counted, or would have been had it been there. */
+/* Whether the cursor has passed the key, whether or not it exists. */
 bool usage_table_has_passed(const struct usage_table *t, struct bytes key);
-/* What became of such a key. Returns the row that has it now. */
+/* Records a change to such a key. Returns the row that now counts it. */
 struct usage_row *usage_table_change(struct usage_table *t, struct bytes prefix, int64_t keys, int64_t bytes);
 /* NULL: it has no row. */
 struct usage_row *usage_table_find(const struct usage_table *t, struct bytes prefix);
-int64_t usage_table_smallest(const struct usage_table *t); /* bytes of a row */
+int64_t usage_table_smallest(const struct usage_table *t); /* the bytes of the smallest row */
 
 #endif
