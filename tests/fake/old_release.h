@@ -1,11 +1,11 @@
-/* old_release -- what a release that knows only storage format 1 would make of some tables. */
+/* old_release -- how a release that knows only storage format 1 would treat a database. */
 #ifndef ORLOP_TESTS_FAKE_OLD_RELEASE_H
 #define ORLOP_TESTS_FAKE_OLD_RELEASE_H
 
 #include "storage/kv/kv_backend.h"
 #include "storage/kv/kv_row.h"
 
-/* It accepts the marker of format 1 alone. */
+/* It accepts only the marker of format 1. */
 static inline bool old_release_opens(struct kv_backend *tables)
 {
     enum { MARKER_BYTES = 88 };
@@ -17,7 +17,7 @@ static inline bool old_release_opens(struct kv_backend *tables)
     return opens;
 }
 
-/* The references in `latest`: it would take their four bytes for the value. */
+/* Counts the references in `latest`, whose four bytes it would misread as the value. */
 static inline size_t old_release_misreads(struct kv_backend *tables)
 {
     const struct kv_backend_ops *ops = tables->ops;

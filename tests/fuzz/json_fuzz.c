@@ -1,5 +1,5 @@
-/* A client's JSON, for any path of the gateway: what is taken is a message of gRPC's, which written
- * as JSON reads the same again. What is refused has a reason, and leaves nothing. */
+/* A client's JSON, for any path of the gateway. Accepted input gives a valid gRPC message, which survives a round trip
+ * through JSON. Rejected input gives a reason, and no output. */
 #include <stdlib.h>
 
 #include "proto/pb.h"
@@ -15,7 +15,7 @@ static void expect(bool condition)
         abort();
 }
 
-/* In the one form that equal messages have. Empty: it is no message. */
+/* Re-encodes the message in its canonical form. Empty: it is not a valid message. */
 static struct buf repack(const ProtobufCMessageDescriptor *kind, struct bytes message, bool *bad_utf8)
 {
     struct arena arena = {0};
@@ -29,7 +29,7 @@ static struct buf repack(const ProtobufCMessageDescriptor *kind, struct bytes me
     return out;
 }
 
-/* protobuf-c keeps what is behind a zero byte in a string out of sight. */
+/* protobuf-c hides the part of a string after a zero byte. */
 static bool has_zero(struct bytes message)
 {
     return message.len > 0 && memchr(message.data, 0, message.len) != NULL;

@@ -1,4 +1,4 @@
-/* What a name server may answer: records whose hosts can stand in a URL, or an error. */
+/* A DNS response gives either records whose hosts are valid in a URL, or an error. */
 #include <ctype.h>
 #include <stdlib.h>
 

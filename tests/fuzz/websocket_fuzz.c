@@ -1,5 +1,4 @@
-/* Frames of a client, whole or in pieces: the same comes out, and no message is larger than
- * allowed. */
+/* A client's frames give the same result whether they arrive whole or in pieces, and no message exceeds the limit. */
 #include <stdlib.h>
 
 #include "server/net/codec/websocket.h"

@@ -31,7 +31,7 @@ static bool is_steady(const struct cs_member *m)
     return m->up && m->ready && !m->closing && !m->gone && !m->damaged && !m->rotten;
 }
 
-/* All followers take the leader for down, while their links work. */
+/* All followers suspect that the leader is down, although their links work. */
 void cs_calm_start(struct cs *s)
 {
     const struct cs_member *leader = cs_leader(s);

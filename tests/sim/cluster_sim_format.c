@@ -31,7 +31,7 @@ void cs_format_started(struct cs_member *m)
              "%s is held at format 1, and has rows of format 2", m->name);
 }
 
-/* As the transport does, it remembers the last word of a peer while that is down. */
+/* Like the transport, it remembers a peer's last announcement while that peer is down. */
 void cs_format_meet(struct cs_member *m, const struct cs_member *peer)
 {
     m->format_heard = (m->format_heard & ~(1u << peer->place)) | (unsigned)accepts(peer) << peer->place;

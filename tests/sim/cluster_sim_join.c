@@ -238,7 +238,7 @@ void cs_join_kill(struct cs_member *m)
     m->life++;
 }
 
-/* All who write a first WAL agree on the directories, and each of those belongs to its name. */
+/* All members that write a first WAL agree on the directories, and each directory belongs to its name. */
 static void check_roster(struct cs_member *m, const struct existing_cluster *c)
 {
     struct cs *s = m->sim;

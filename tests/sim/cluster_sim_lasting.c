@@ -99,7 +99,7 @@ static void slow_some_disks(struct cs *s)
         s->members[i].sync_us = draw(s, 3) == 0 ? 0 : draw_us(s, SYNC_MIN_MS, SYNC_MAX_MS);
 }
 
-/* Again and again, once the cluster has committed, until one stays down. The bound begins anew for each. */
+/* Repeats whenever the cluster has committed, until one leader stays down. The bound restarts each time. */
 static void restart_leader(struct cs *s)
 {
     struct cs_member *leader = cs_leader(s);

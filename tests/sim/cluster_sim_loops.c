@@ -37,7 +37,7 @@ static void come_round(struct cs_loop *l, struct cs_event *e, uint64_t delay_us)
     heap_set(&s->events, &e->at, s->now_us + delay_us);
 }
 
-/* A loop has other things to do, and some of them take long. */
+/* A loop has other work, some of which takes long. */
 static void come_round_late(struct cs_loop *l, struct cs_event *e)
 {
     struct cs *s = l->member->sim;
@@ -77,7 +77,7 @@ const struct auth_state *rpc_auth(const struct rpc_server *s)
     return s->io_loop.read_state->auth;
 }
 
-/* Who may watch is asked elsewhere: these watchers have no names. */
+/* Watch permissions are tested elsewhere: these watchers have no users. */
 void watch_rights_turn(struct rpc_server *s)
 {
     (void)s;
@@ -196,7 +196,7 @@ bool cs_loops_event(struct cs_member *m, struct cs_event *e)
         turn(l);
         return false;
     }
-    if (publisher_is_behind(&m->loops->publisher)) { /* it is busy with what it has answered already */
+    if (publisher_is_behind(&m->loops->publisher)) { /* it is busy with writes that it has acknowledged early */
         come_round(l, e, m->done_us > m->sim->now_us ? m->done_us - m->sim->now_us + 1 : 1000);
         return false;
     }
@@ -248,7 +248,7 @@ bool cs_loop_must_ask(struct cs_loop *l, struct node_read *r)
     return true;
 }
 
-/* --- life --------------------------------------------------------------------------------------------------------------- */
+/* --- open and close ----------------------------------------------------------------------------------------------- */
 
 static void open_loop(struct cs_member *m, uint32_t i)
 {

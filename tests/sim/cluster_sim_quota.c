@@ -128,7 +128,8 @@ static bool leads_with_room(const struct cs_member *m, const struct raft_status 
            kv_view_db_bytes(node_view(m->node)) < m->sim->options.quota_bytes / 8 * 7;
 }
 
-/* Only time counts in which the member runs; and once the alarm is due, only that in which its whole log is applied. */
+/* Counts only the time in which the member runs; once the alarm is due, only the time in which its whole log is
+ * applied. */
 void cs_quota_turn(struct cs_member *m)
 {
     struct cs *s = m->sim;

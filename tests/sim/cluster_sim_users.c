@@ -1,5 +1,5 @@
-/* Users and roles: who asks for what, and what must come of it. The model knows root, one user with at most one role, and
- * the thirds of the keys that the role allows. */
+/* Users and roles: the clients' requests, and their expected results. The model has root, one user with at most one
+ * role, and the thirds of the keys that the role grants. */
 #include <string.h>
 
 #include "server/auth/auth_store.h"
@@ -7,11 +7,11 @@
 
 enum { GROUPS = 3, GROUP_KEYS = CS_KEYS / GROUPS };
 
-static char root_text[] = "root", user_text[] = "user", role_text[] = "role"; /* as messages want them */
+static char root_text[] = "root", user_text[] = "user", role_text[] = "role"; /* mutable, for protobuf-c */
 static const struct bytes root = {(const uint8_t *)root_text, 4}, user = {(const uint8_t *)user_text, 4},
                           role = {(const uint8_t *)role_text, 4};
 
-/* --- what clients ask for ----------------------------------------------------------------------------------------- */
+/* --- client requests ---------------------------------------------------------------------------------------------- */
 
 static uint32_t draw(struct cs *s, uint32_t bound)
 {
@@ -155,7 +155,7 @@ struct bytes cs_users_request(struct cs_client *c, struct arena *a, enum request
     return all[which].body(c->sim, a);
 }
 
-/* --- who may ------------------------------------------------------------------------------------------------------ */
+/* --- permissions -------------------------------------------------------------------------------------------------- */
 
 static bool user_may(const struct cs_model *m, int first, int end)
 {
@@ -343,7 +343,7 @@ enum status cs_users_change(struct cs_users *u, const Internalpb__InternalRaftRe
     }
 }
 
-/* --- what members show -------------------------------------------------------------------------------------------- */
+/* --- the members' state ------------------------------------------------------------------------------------------- */
 
 void cs_users_compare(struct cs_member *m, const struct cs_users *want, uint64_t index)
 {

@@ -1,5 +1,5 @@
-/* Loops that share a TLS context: handshakes on several threads, tickets that were given on another one, and meanwhile
- * new certificates of the server. Both sides are in memory. */
+/* Loops that share a TLS context: handshakes on several threads, with tickets issued on another thread, while the
+ * server's certificate is renewed. Both sides are in memory. */
 #include <assert.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -15,7 +15,7 @@ static struct test_files files;
 static struct tls_context *context;
 static SSL_CTX *clients;
 
-/* Tickets, and the loop that gave each. */
+/* Tickets, and the loop that issued each. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct ticket {
     SSL_SESSION *session;
@@ -34,7 +34,7 @@ static int on_ticket(SSL *ssl, SSL_SESSION *session)
     return 1;
 }
 
-/* One of another loop, if there is one. */
+/* Takes a ticket that another loop issued, if there is one. */
 static struct ticket take_ticket(int loop)
 {
     struct ticket t = {NULL, loop};
@@ -50,7 +50,7 @@ static struct ticket take_ticket(int loop)
     return t;
 }
 
-/* What the client has to say, to the server, and back. */
+/* Passes the client's output to the server, and the server's back. */
 static enum tls_progress pass(SSL *ssl, struct tls_session *s)
 {
     BIO *from = SSL_get_wbio(ssl);
@@ -91,7 +91,7 @@ static void connect_once(int loop)
     pthread_mutex_unlock(&lock);
     tls_session_free(s);
     SSL_SESSION_free(t.session);
-    SSL_set_shutdown(ssl, SSL_SENT_SHUTDOWN); /* else OpenSSL makes the ticket void */
+    SSL_set_shutdown(ssl, SSL_SENT_SHUTDOWN); /* else OpenSSL invalidates the ticket */
     SSL_free(ssl);
 }
 

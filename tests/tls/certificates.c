@@ -1,5 +1,5 @@
-/* Makes keys and certificates by the hundred, in a moment: one line on stdin each, `ok` or what
- * is wrong on stdout. Words are separated by tabs.
+/* Generates hundreds of keys and certificates quickly. It reads one command per line from stdin, with words separated
+ * by tabs, and prints `ok` or an error.
  *
  *   key   FILE KIND                                                     KIND: RSA:bits, RSA-PSS:bits, ED25519, ED448 or a curve
  *   cert  FILE SUBJECT KEY ISSUER ISSUER-KEY DIGEST DAYS SERIAL EXTENSIONS     ISSUER -: itself; EXTENSIONS: a file */
@@ -13,7 +13,7 @@
 
 enum { WORDS_MAX = 10 };
 
-/* A test goes no further without its certificates. */
+/* A test cannot continue without its certificates. */
 static void *need(void *p, const char *what)
 {
     if (p != NULL)
@@ -59,7 +59,7 @@ static X509 *read_certificate(const char *path)
     return x;
 }
 
-/* /CN=a/CN=b; T61 or BMP before the first stroke: its texts are written so, and not as UTF-8. */
+/* /CN=a/CN=b. T61 or BMP before the first slash selects that string encoding instead of UTF-8. */
 static void set_subject(X509 *x, char *text)
 {
     ASN1_STRING_set_default_mask(text[0] == 'T'   ? B_ASN1_T61STRING

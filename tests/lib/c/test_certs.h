@@ -1,4 +1,4 @@
-/* test_certs -- certificates made on the spot, in files of a directory of the test. */
+/* test_certs -- generates certificates for a test, as files in its directory. */
 #ifndef ORLOP_TESTS_TEST_CERTS_H
 #define ORLOP_TESTS_TEST_CERTS_H
 
@@ -14,7 +14,7 @@ struct test_ca test_ca_new(const char *name);
 struct test_ca test_ca_below(const struct test_ca *above, const char *name, long serial);
 void test_ca_free(struct test_ca *ca);
 void test_ca_write(const struct test_ca *ca, const char *file);
-void test_ca_append(const struct test_ca *ca, const char *file); /* behind a certificate that it has signed */
+void test_ca_append(const struct test_ca *ca, const char *file); /* after a certificate that it has signed */
 /* A certificate for `cn` and localhost, 127.0.0.1 with its key; `serial` names it in a CRL. */
 void test_cert_write(const struct test_ca *ca, const char *cn, long serial, const char *cert_file,
                      const char *key_file);
@@ -23,8 +23,8 @@ void test_cert_write_until(const struct test_ca *ca, const char *cn, long serial
                            const char *key_file);
 void test_crl_write(const struct test_ca *ca, long revoked_serial, const char *file);
 
-/* An authority, a CRL that names nobody of these, a server's certificate and alice's (serial 20), in a directory of
- * their own. */
+/* A CA, a server certificate, a client certificate for alice (serial 20), and a CRL that revokes none of them, in their
+ * own directory. */
 struct test_files {
     struct test_ca ca;
     char dir[64], ca_pem[96], cert_pem[96], key_pem[96], crl_pem[96], client_pem[96], client_key[96];

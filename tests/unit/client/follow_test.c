@@ -1,5 +1,4 @@
-/* liborlop's followed ranges: the views they are made of, and what they show while a server that the
- * test plays compacts, ends and comes back. */
+/* liborlop's watch cache: its views, and what it returns while a fake server compacts, disconnects and returns. */
 #include "base/prng.h"
 #include "tests/lib/c/until.h"
 #include "tests/unit/support/leak_check.h"
@@ -11,7 +10,7 @@ TestSuite(view, .fini = leak_check, .timeout = 60);
 
 enum { KEYS = 400, CHANGES = 6000, HELD = 8 };
 
-struct twin { /* the version of each key; 0: it is not there */
+struct twin { /* the version of each key; 0: it does not exist */
     int64_t revision, versions[KEYS];
 };
 
@@ -47,7 +46,7 @@ static void expect_same(const struct view *v, const struct twin *t)
     cr_assert_eq(count, view_count(v));
 }
 
-/* What view_compare() says, done to the older twin, makes the newer. */
+/* Applying the events of view_compare() to the older twin gives the newer one. */
 static void expect_difference(const struct view *a, const struct twin *old, const struct view *b,
                               const struct twin *new)
 {
@@ -130,7 +129,7 @@ static void say_pairs(struct orlop_client *c, struct transport_call *call, int64
     buf_deinit(&m);
 }
 
-/* The watch stands, and tells this; without changes: how far the server is. */
+/* The watch is established, and delivers these changes. Without changes it sends a progress notification. */
 static void say_changes(struct orlop_client *c, struct transport_call *call, int64_t revision,
                         const struct change *changes)
 {
@@ -180,7 +179,7 @@ static void say_compacted(struct orlop_client *c, struct transport_call *call)
         }                                                                                                              \
     }
 
-/* "12: +a=1 -b" for what an answer has to tell. */
+/* Formats a reply as "12: +a=1 -b". */
 static const char *told(struct orlop_reply *r)
 {
     static char text[200];
@@ -253,7 +252,7 @@ Test(follow, what_went_before_a_compaction_is_told)
     cr_expect_str_eq(told(now(s)), "5: +k/a=1 +k/b=1");
     hang_up(c, &f.calls[1], ORLOP_UNAVAILABLE, "gone", false);
     say_compacted(c, await(c, &f, 2));
-    hang_up(c, &f.calls[3], ORLOP_UNAVAILABLE, "refused", true); /* it is tried until somebody answers */
+    hang_up(c, &f.calls[3], ORLOP_UNAVAILABLE, "refused", true); /* it retries until a server responds */
     hang_up(c, await(c, &f, 4), ORLOP_UNAVAILABLE, "refused", true);
     say_pairs(c, await(c, &f, 5), 120, CHANGES({"k/b", "1", 4}, {"k/c", "1", 100}, ), false);
     cr_expect_str_eq(told(now(s)), "120: -k/a +k/c=1");
@@ -266,7 +265,7 @@ Test(follow, what_went_before_a_compaction_is_told)
     orlop_client_free(c);
 }
 
-/* A write elsewhere brings no event: the server is asked how far it is until it is there. */
+/* A write outside the range causes no event, so progress is requested until the server has reached the revision. */
 Test(follow, a_revision_can_be_waited_for)
 {
     struct server f;

@@ -54,14 +54,14 @@ Test(pb, a_known_field_of_another_wire_type_is_skipped)
     arena_deinit(&a);
 }
 
-/* etcd's members stop at such bytes in the log; ours read on, since older versions have put them there. */
+/* etcd members stop at such bytes in the log. orlop still reads them, because its older versions have written them. */
 Test(pb, a_request_is_judged_as_strictly_as_by_etcd)
 {
     static const struct bytes rows[] = {
         BYTES_LIT("\x0a\x01r\x78\xff\xff\xff\xff\xff\xff\xff\xff\xff\x7f"), /* more than 64 bits */
         BYTES_LIT("\x0a\x01r\x7b\x74"),                                     /* the end of another group */
-        BYTES_LIT("\x0a\x01\xff\x0a\x01r"),                                 /* no UTF-8, and given again */
-        BYTES_LIT("\x0a\x03r\x00\xff"),                                     /* no UTF-8 behind a zero */
+        BYTES_LIT("\x0a\x01\xff\x0a\x01r"),                                 /* invalid UTF-8, then repeated */
+        BYTES_LIT("\x0a\x03r\x00\xff"),                                     /* invalid UTF-8 after a zero byte */
     };
     const ProtobufCMessageDescriptor *const kind = &etcdserverpb__auth_role_add_request__descriptor;
     struct arena a = {0};
@@ -152,8 +152,7 @@ static const struct {
     {"zero in four bytes, in an operation", BYTES_LIT("\x12\x05\x80\x80\x80\x00\x01"), false},
 };
 
-/* Found by tests/fuzz/requests_fuzz.c: what was decoded encoded to something that does not
- * decode. */
+/* Found by tests/fuzz/requests_fuzz.c: a decoded message was encoded to bytes that did not decode. */
 Test(pb, refuses_field_numbers_that_cannot_be)
 {
     for (size_t i = 0; i < ARRAY_LEN(field_numbers); i++) {
@@ -237,7 +236,7 @@ Test(pb, nesting_has_an_end_behind_a_group_and_in_answers)
 
 /* --- pb_read ---------------------------------------------------------------------------------- */
 
-/* What a client of Kubernetes' sends, with everything that a message can hold. */
+/* A transaction like those of Kubernetes, with every kind of field. */
 static struct bytes sample_txn(struct arena *a)
 {
     Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT, *compares[] = {&compare, &compare, &compare};
@@ -296,7 +295,7 @@ static void spoil(struct prng *p, uint8_t *data, size_t *len)
     }
 }
 
-/* True: it was taken. */
+/* True: pb_read() accepted it. */
 static bool agrees(const ProtobufCMessageDescriptor *kind, struct arena *a, struct bytes in)
 {
     const struct pb_place place = {a, in.len % 2 == 0};

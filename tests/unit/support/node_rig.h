@@ -1,5 +1,5 @@
-/* A real node whose disk, peers and time are the test's. Included by tests of single parts,
- * which look at the node itself. */
+/* A real node whose disk, peers and time the test controls. Tests of single parts include it, and inspect the node
+ * directly. */
 #ifndef ORLOP_TESTS_NODE_RIG_H
 #define ORLOP_TESTS_NODE_RIG_H
 
@@ -102,7 +102,7 @@ static inline void rig_drop_works(struct list *works)
     }
 }
 
-/* Lets everything happen that can happen without more time. */
+/* Runs everything that can happen without advancing time. */
 static inline void rig_settle(struct rig *g)
 {
     do {

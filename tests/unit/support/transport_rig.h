@@ -1,4 +1,4 @@
-/* liborlop's client over a transport that the test plays: a server that does what the test says. */
+/* liborlop's client over a fake transport: a server that the test scripts. */
 #ifndef ORLOP_TESTS_TRANSPORT_RIG_H
 #define ORLOP_TESTS_TRANSPORT_RIG_H
 

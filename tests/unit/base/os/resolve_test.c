@@ -1,4 +1,4 @@
-/* What localhost is where no file of the system says so, as in a container made from nothing. */
+/* Resolving localhost without an entry in /etc/hosts, as in a scratch container. */
 #include <criterion/criterion.h>
 
 #include <dlfcn.h>
@@ -11,7 +11,7 @@
 
 TestSuite(resolve, .fini = leak_check);
 
-/* Knows numbers alone. */
+/* Resolves only numeric addresses. */
 int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **out)
 {
     __typeof__(&getaddrinfo) real = (__typeof__(&getaddrinfo))dlsym(RTLD_NEXT, "getaddrinfo");
@@ -21,7 +21,7 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
     return real(host, port, &numeric, out);
 }
 
-/* How many of `family`, all of them loopback addresses. */
+/* Counts the addresses of `family`, which must all be loopback addresses. */
 static int count_loopback(const struct addrinfo *list, int family)
 {
     int count = 0;

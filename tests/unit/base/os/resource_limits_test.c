@@ -1,4 +1,4 @@
-/* resource_limits: what control groups leave a process. */
+/* resource_limits: the limits that cgroups set for a process. */
 #include "base/os/resource_limits.h"
 
 #include <criterion/criterion.h>

@@ -1,5 +1,5 @@
-/* Rights at apply: what an entry's author may change, as the users stand at that entry. Each of the
- * first tests is named after what a published advisory of etcd's was about. */
+/* Permission checks in the state machine: what an entry's author may change, given the auth state at that entry. Each
+ * of the first tests is named after a published etcd security advisory. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
@@ -142,7 +142,7 @@ static void grant_lease(struct machine *m, int64_t id)
     must(m, REQUEST_LEASE_GRANT, &q.base);
 }
 
-/* The user u reads r, writes w, and does both with b; x is another's, and hangs on the lease 7. */
+/* The user u may read r, write w, and do both with b. The key x belongs to another user, and is attached to lease 7. */
 static void machine_init(struct machine *m)
 {
     Etcdserverpb__AuthRoleAddRequest role = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
@@ -162,10 +162,9 @@ static void machine_init(struct machine *m)
     enable(m);
 }
 
-/* --- what advisories were about ---------------------------------------------------------------------------------------- */
+/* --- security advisories ------------------------------------------------------------------------------------------ */
 
-/* CVE-2026-44283: a put showed the value before it, and joined leases, beyond its author's
- * rights. */
+/* CVE-2026-44283: a put returned the previous value, and attached to leases, beyond its author's permissions. */
 Test(auth_apply, prev_kv_needs_the_right_to_read)
 {
     struct machine m;
@@ -204,7 +203,7 @@ Test(auth_apply, the_lease_0_is_not_found_for_anybody)
 
 enum place { COMPARED, SUCCESS, FAILURE, PLACE_COUNT };
 
-/* The put of `key`, or a comparison of it, `depth` transactions deep, where nothing else is. */
+/* A put or a comparison of `key`, nested `depth` transactions deep, with no other operation. */
 static enum status nested(struct machine *m, const char *key, enum place place, int depth)
 {
     Etcdserverpb__TxnRequest txns[4];
@@ -234,7 +233,7 @@ static enum status nested(struct machine *m, const char *key, enum place place, 
     return apply(m, user(m, "u"), REQUEST_TXN, &txns[0].base);
 }
 
-/* CVE-2026-33343: what stood in a transaction inside another one was not looked at. */
+/* CVE-2026-33343: the operations of a nested transaction were not checked. */
 Test(auth_apply, nested_transactions_need_every_right)
 {
     struct machine m;

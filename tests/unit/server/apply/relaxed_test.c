@@ -1,5 +1,5 @@
-/* relaxed: which requests may be acknowledged before their sync, and when that comes. What a power
- * loss leaves of them is asked by tests/sim/crash_sim.c. */
+/* relaxed: which requests may be acknowledged before their sync, and when that sync happens. tests/sim/crash_sim.c
+ * checks what survives a power loss. */
 #include <criterion/criterion.h>
 
 #include "server/apply/relaxed.h"

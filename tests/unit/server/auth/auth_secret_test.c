@@ -1,4 +1,4 @@
-/* Passwords and JSON web tokens: what etcd wrote is taken, what is almost right is not. */
+/* Passwords and JSON web tokens: those that etcd wrote are accepted, and nearly valid ones are rejected. */
 #include <criterion/criterion.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
@@ -142,7 +142,7 @@ Test(jwt, every_algorithm_signs_what_it_verifies)
         cr_expect_eq(claims.revision, 17);
         cr_expect(jwt_verify(verifier, bytes_str(token), 1059, &claims), "again, as a known one");
         cr_expect_not(jwt_verify(verifier, bytes_str(token), 1060, &claims), "its time is over");
-        for (size_t at = 0; at < strlen(token); at += 7) { /* the last letter may hold bits of nothing */
+        for (size_t at = 0; at < strlen(token); at += 7) { /* the last character may have unused bits */
             char was = token[at];
             token[at] = was == 'A' ? 'B' : 'A';
             cr_expect_not(jwt_verify(verifier, bytes_str(token), 1001, &claims), "%s with letter %zu changed",
@@ -156,7 +156,7 @@ Test(jwt, every_algorithm_signs_what_it_verifies)
     }
 }
 
-/* The public key is no secret: whoever signs with it as one for HMAC must not get in. */
+/* The public key is not secret, so a token that uses it as an HMAC key must be rejected. */
 Test(jwt, the_token_does_not_choose_the_algorithm)
 {
     struct keys keys;

@@ -1,5 +1,5 @@
-/* Users, roles and permissions: what a set of permissions covers, what each change answers, and
- * what it leaves in the tables. */
+/* Users, roles and permissions: what a set of permissions covers, the result of each change, and the rows that it
+ * stores. */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
@@ -75,8 +75,7 @@ Test(key_spans, cover_what_is_granted_together)
     }
 }
 
-/* All ends of ranges are among these points, so a range is covered when each of them inside it
- * is. */
+/* All range bounds are among these points, so a range is covered if every point inside it is. */
 static const struct bytes points[] = {B("\0"), B("\0\0"), B("a"), B("a\0"), B("ab"), B("ab\0"),
                                       B("b"),  B("b\0"),  B("c"), B("c\0"), B("cc"), B("cc\0")};
 
@@ -245,7 +244,7 @@ Test(auth_store, rights_follow_roles_and_their_permissions)
     grant_role(&s, "u", "r");
     cr_expect(may(s, "u", AUTH_READ, B("b")));
     cr_expect_not(may(s, "u", AUTH_WRITE, B("b")));
-    permit(&s, "r", AUTHPB__PERMISSION__TYPE__WRITE, B("a"), B("c")); /* in place of the other */
+    permit(&s, "r", AUTHPB__PERMISSION__TYPE__WRITE, B("a"), B("c")); /* replaces the other one */
     cr_expect_not(may(s, "u", AUTH_READ, B("b")));
     cr_expect(may(s, "u", AUTH_WRITE, B("b")));
     permit(&s, "r", AUTHPB__PERMISSION__TYPE__READWRITE, B("x"), (struct bytes){0});
@@ -254,7 +253,7 @@ Test(auth_store, rights_follow_roles_and_their_permissions)
     cr_expect_not(may(s, "u", AUTH_WRITE, B("b")));
     delete_role(&s, "r");
     cr_expect_not(may(s, "u", AUTH_READ, B("x")));
-    grant_role(&s, "u", "root"); /* which need not be there */
+    grant_role(&s, "u", "root"); /* the role need not exist */
     cr_expect(may(s, "u", AUTH_WRITE, B("anything")));
     auth_state_unref(s);
 }
@@ -297,7 +296,7 @@ Test(auth_store, changes_are_refused_as_etcd_does)
 
 /* --- rows ---------------------------------------------------------------------------------------------------------- */
 
-struct table { /* what the rows of all changes left, in order */
+struct table { /* the rows after all changes, in key order */
     struct {
         struct buf key, value;
     } rows[64];

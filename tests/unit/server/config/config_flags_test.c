@@ -1,6 +1,5 @@
-/* Every row of the table of flags: as a flag, as a variable and in the file it means the same,
- * and what is no value is refused in all three. A new row is tried without a word here, unless
- * only certain values make sense. */
+/* Every row of the flag table means the same as a flag, as an environment variable and in the file, and an invalid
+ * value is rejected in all three. A new row is tested automatically, unless only certain values are valid. */
 #include <criterion/criterion.h>
 
 #include <stdio.h>
@@ -15,8 +14,8 @@ enum { TEXT_MAX = 4096 };
 #define DISCOVERY_FILE "discovery-config: {token: word, client: {endpoints: [127.0.0.1:7]}}\n"
 #define PEER_TLS_FILE  "peer-transport-security: {cert-file: word, key-file: word}\n"
 
-/* What a value needs beside it, or which one makes sense. `wrong`: refused, though its type
- * takes any text. `file`: both are in one map of the file. */
+/* A valid value for a flag, and the other flag that it requires. `wrong`: rejected, although its type accepts any text.
+ * `file`: both are in one map of the file. */
 static const struct sample {
     const char *name, *value, *wrong, *with, *with_value, *file;
 } samples[] = {
@@ -131,7 +130,7 @@ static struct loaded by_variable(const struct sample *s, const char *value)
     return l;
 }
 
-/* A value as it stands in a file: times are nanoseconds, lists are lists. */
+/* A value in the file's syntax: durations are nanoseconds, and lists are YAML lists. */
 static void append_value(struct buf *b, const struct config_flag *f, const char *value)
 {
     int64_t ns;
@@ -146,7 +145,7 @@ static void append_value(struct buf *b, const struct config_flag *f, const char 
         buf_printf(b, "\"%s\"", value);
 }
 
-/* a.b.c -> a: {b: {c: value}}. `raw`: what stands there instead of the value. */
+/* a.b.c -> a: {b: {c: value}}. `raw`: text that replaces the value. */
 static void append_key(struct buf *b, const char *name, const char *value, const char *raw)
 {
     const struct config_flag *f = config_table_find(bytes_str(name));
@@ -183,7 +182,7 @@ static struct loaded by_file(const struct sample *s, const char *value)
     return l;
 }
 
-/* --- what came of it -------------------------------------------------------------------------- */
+/* --- the results ------------------------------------------------------------------------------ */
 
 static void append_list(struct buf *b, const struct config_list *list)
 {
@@ -253,7 +252,7 @@ static void expect_refusal(const struct config_flag *f, const char *way, struct 
     config_free(l.c);
 }
 
-/* These two say what is to be read or done, and are no settings. */
+/* These two select an action or a file to read, and are not settings. */
 static bool is_setting(const struct config_flag *f)
 {
     return f->type != TYPE_IGNORED && strcmp(f->name, "version") != 0 && strcmp(f->name, "config-file") != 0;

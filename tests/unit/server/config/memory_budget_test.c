@@ -58,13 +58,13 @@ Test(memory_budget, it_follows_from_what_there_is)
     static const struct {
         uint64_t machine, group, budget, cache_basis;
     } rows[] = {
-        {65536, UINT64_MAX / MIB, 32768, 1024}, /* others live on this machine */
+        {65536, UINT64_MAX / MIB, 32768, 1024}, /* the machine is shared */
         {2048, UINT64_MAX / MIB, 1024, 512},
-        {65536, 512, 384, 384}, /* nobody else in this group */
+        {65536, 512, 384, 384}, /* the cgroup is not shared */
         {65536, 4096, 3072, 1024},
         {65536, 64, 48, 48},
         {65536, 4, 16, 16},
-        {2048, 4096, 1024, 512}, /* a group may have more than there is */
+        {2048, 4096, 1024, 512}, /* a cgroup's limit may exceed the machine's memory */
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

@@ -1,5 +1,4 @@
-/* JSON to messages and back, as the gateway does it. That the texts are the reference's is compared
- * in tests/gateway. */
+/* JSON to messages and back, as the gateway does it. tests/gateway compares the texts with etcd's. */
 #include <criterion/criterion.h>
 
 #include <stdlib.h>

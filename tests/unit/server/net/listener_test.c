@@ -1,4 +1,4 @@
-/* listener: what happens to others when one closes. */
+/* listener: closing one listener must not affect the others. */
 #include <criterion/criterion.h>
 
 #include <pthread.h>
@@ -19,11 +19,11 @@ TestSuite(listener, .fini = leak_check, .timeout = 60);
 
 enum { GRACE_MS = 60000, ANSWER_SECONDS = 30 };
 
-/* Two doors on one loop, which runs in a thread of its own. */
+/* Two listeners on one loop, which runs in its own thread. */
 struct doors {
     struct runtime *r;
     struct listener *first, *second;
-    struct http_request *held; /* of the first one; the loop's */
+    struct http_request *held; /* of the first listener; owned by the loop */
     atomic_bool asked, closing, closed;
     struct runtime_task close, answer, stop;
     char dir[32];
@@ -129,12 +129,13 @@ static void wait_for(const atomic_bool *b)
     UNTIL(*b);
 }
 
-/* The number of its socket is free for the next connection, which libuv must not take out of epoll with the listener's handle. */
+/* The next connection may reuse the listener's descriptor number, and libuv must not remove it from epoll together with
+ * the listener's handle. */
 Test(listener, a_closed_one_leaves_the_connections_of_others_alone)
 {
     struct doors d = {
         .close.run = close_first, .answer.run = answer_held, .stop.run = stop, .dir = "/tmp/orlop-doors-XXXXXX"};
-    int held = new_socket(), other = new_socket(); /* before there is a number to be had */
+    int held = new_socket(), other = new_socket(); /* before the listener's descriptor is free */
     pthread_t thread;
 
     temp_dir_make(d.dir);

@@ -1,5 +1,5 @@
-/* node_apply: a follower lets entries gather only while nobody waits for them; when a compaction
- * is answered; what counts as brief, for the stage, and which lease a request ends. */
+/* node_apply: a follower batches entries only while no request waits for them; when a compaction gets its response;
+ * which requests count as brief for the storage thread, and which lease a request ends. */
 #include <criterion/criterion.h>
 
 #include "server/apply/request.h"
@@ -35,7 +35,7 @@ static void follower_deinit(struct follower *f)
     rig_free(f->rig);
 }
 
-/* What was posted since. */
+/* Counts what was posted since the last call. */
 static void look(struct follower *f)
 {
     LIST_EACH(it, &f->rig->posted) {
@@ -136,7 +136,7 @@ static void reader_done(struct node_read *r, enum status status)
     cr_expect_eq(status, STATUS_STOPPED);
 }
 
-/* Its round is confirmed, and what it must see is not applied yet. */
+/* Its ReadIndex round is confirmed, but that index is not applied yet. */
 static void has_a_reader(struct follower *f)
 {
     struct raft_message heartbeat = {
@@ -200,7 +200,7 @@ Test(node_apply, whoever_waits_does_not_wait_longer)
     }
 }
 
-/* --- the answer to a compaction --------------------------------------------------------------- */
+/* --- the response to a compaction ------------------------------------------------------------- */
 
 static void count_answer(struct node_request *r, enum status status, struct bytes reply)
 {
@@ -209,7 +209,7 @@ static void count_answer(struct node_request *r, enum status status, struct byte
     r->id++;
 }
 
-/* When it is answered at the latest, with the removal done at NOW + 20. */
+/* The latest time of the response, with the removal done at NOW + 20. */
 Test(node_apply, a_compaction_is_answered_when_the_others_have_it_and_what_was_asked_is_removed)
 {
     static const struct {

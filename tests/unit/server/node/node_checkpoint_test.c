@@ -1,5 +1,4 @@
-/* node_checkpoint: a long lease does not start anew with another leader, and never ends too
- * early. */
+/* node_checkpoint: a long lease does not restart under a new leader, and never expires too early. */
 #include <criterion/criterion.h>
 
 #include "tests/unit/support/leak_check.h"
@@ -57,7 +56,7 @@ static int64_t left_s(struct rig *g, int64_t id)
     return left_ms / 1000;
 }
 
-/* What another one would make of it. */
+/* Resets the lease timers as a new leader would. */
 static void begin_to_lead(struct rig *g)
 {
     lessor_promote(node_lessor(g->n), g->n->now_ms, 0);

@@ -49,7 +49,7 @@ static void write_a_mark(struct leader *l)
     cr_assert_eq(be64_decode(l->marks.data + l->marks.len - MARK_BYTES), STATE_MARK_EVERY);
 }
 
-/* In a cluster of `members`, whose others the test plays. */
+/* In a cluster of `members`; the test simulates the others. */
 static struct leader *leader_new(size_t members)
 {
     struct leader *l = mem_zalloc(sizeof *l);
@@ -221,7 +221,7 @@ Test(node_compare, other_indexes_and_no_answers_say_nothing)
 {
     struct leader *l = leader_new(4);
 
-    answer_from(l, 0, 0, 0, 100000);                                     /* further */
+    answer_from(l, 0, 0, 0, 100000);                                     /* ahead */
     cr_expect(answer_bytes(l, 1, 404, BYTES_LIT("404 page not found"))); /* an etcd */
     cr_expect(answer_bytes(l, 2, 200, BYTES_LIT("fifteen bytes!!")), "no marks at all");
     cr_expect_eq(accused(l), UINT64_MAX);

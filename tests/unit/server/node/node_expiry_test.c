@@ -1,4 +1,4 @@
-/* node_expiry, and the lessor's clocks where many leases end: others come in between. */
+/* node_expiry and the lessor's timers when many leases expire: other requests get in between. */
 #include <criterion/criterion.h>
 
 #include "tests/unit/support/leak_check.h"

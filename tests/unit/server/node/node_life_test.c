@@ -1,4 +1,4 @@
-/* node_life: what a life becomes when something happens to it. */
+/* node_life: the transitions between lifecycle states. */
 #include <criterion/criterion.h>
 
 #include "base/err.h"

@@ -1,4 +1,4 @@
-/* What a member refuses to propose. */
+/* The proposals that a member rejects. */
 #include <criterion/criterion.h>
 
 #include "tests/unit/support/leak_check.h"
@@ -8,7 +8,7 @@ TestSuite(node_request, .fini = leak_check);
 
 static const uint8_t zeros[1000000];
 
-/* By a client that leaves at once. */
+/* By a client that cancels at once. */
 static enum status propose(struct rig *const g, const char *const name, const size_t bytes, const bool reserve)
 {
     struct node_request r = {.by = {bytes_str(name), 1}};
@@ -45,7 +45,7 @@ Test(node_request, what_no_member_could_be_sent_is_too_large)
 
 Test(node_request, of_the_reserve_only_what_is_small_passes_a_full_backlog)
 {
-    struct rig *const g = rig_new(3); /* without a leader everything stays */
+    struct rig *const g = rig_new(3); /* without a leader all proposals stay queued */
     size_t taken = 0;
 
     while (taken < 100 && propose(g, "", sizeof zeros, true) == STATUS_OK)

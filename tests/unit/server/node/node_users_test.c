@@ -1,5 +1,5 @@
-/* A member that has just begun has not said yet that it knows of users: whoever changes them then
- * waits, and is refused only when it goes on saying nothing. */
+/* A member that has just started has not yet announced support for authentication. A change to users then waits, and is
+ * rejected only if the announcement does not come. */
 #include <criterion/criterion.h>
 
 #include "tests/unit/support/leak_check.h"

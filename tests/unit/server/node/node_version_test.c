@@ -1,5 +1,4 @@
-/* node_version: the version of a cluster is what all of its members can do, or what a downgrade
- * asked for. */
+/* node_version: the cluster version is the one that all members support, or the target of a downgrade. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
@@ -10,7 +9,7 @@ TestSuite(node_version, .fini = leak_check);
 
 enum { MEMBERS = 3 };
 
-struct leader { /* of three; the test plays the others */
+struct leader { /* of three members; the test simulates the others */
     struct rig *rig;
     struct cluster_info cluster, *real;
     struct member_info members[MEMBERS];
@@ -78,7 +77,7 @@ static const char *proposed(struct leader *l)
     return text;
 }
 
-/* NULL: no answer. */
+/* NULL: that member does not respond. */
 static void answer(struct leader *l, const char *first, const char *second)
 {
     const char *const runs[] = {first, second};

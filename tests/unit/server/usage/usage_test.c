@@ -1,4 +1,4 @@
-/* Usage by prefix against a plain walk over all keys, while the store changes under the count. */
+/* Compares usage by prefix with a plain scan of all keys, while the store changes during the count. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
@@ -82,7 +82,7 @@ static const struct usage_line *line(const struct usage_lines *l, const char *pr
     return found;
 }
 
-/* Every line is what a walk finds, and the others are the rest. */
+/* Every line matches a scan, and "others" has the rest. */
 static void check(struct rig *r)
 {
     struct kv_view *view = kv_store_view(r->store);
@@ -118,7 +118,7 @@ static void change_any(struct rig *r, unsigned folders)
     char key[64], value[64];
 
     switch (prng_below(&r->prng, 4)) {
-    case 0: /* beside the folders, not in them */
+    case 0: /* one level above the deepest prefixes */
         snprintf(key, sizeof key, "/f%u/x%u", folder / 16, name);
         break;
     default:
@@ -148,7 +148,7 @@ Test(usage, keys_and_bytes_are_exact_whatever_changes_during_the_count)
         for (int n = 0; n < 2000; n++)
             change_any(&r, folders[i % 3]);
         check(&r);
-        count_all(&r); /* anew, where the others have grown */
+        count_all(&r); /* a new scan, if "others" has grown */
         check(&r);
         rig_close(&r);
     }
@@ -207,9 +207,9 @@ Test(usage, reads_and_writes_are_counted_below_their_prefix)
     usage_note_read(r.usage, BYTES_LIT("b/"), BYTES_LIT("b0"));
     usage_note_read(r.usage, BYTES_LIT("b/x"), BYTES_LIT("b/y"));
     usage_note_read(r.usage, BYTES_LIT("new/1"), (struct bytes){0});
-    usage_note_read(r.usage, BYTES_LIT("a/"), BYTES_LIT("b0"));       /* of two */
-    usage_note_read(r.usage, BYTES_LIT("\0"), BYTES_LIT("\0"));       /* of all */
-    usage_note_read(r.usage, BYTES_LIT("none/1"), (struct bytes){0}); /* of nothing that there is */
+    usage_note_read(r.usage, BYTES_LIT("a/"), BYTES_LIT("b0"));       /* two prefixes */
+    usage_note_read(r.usage, BYTES_LIT("\0"), BYTES_LIT("\0"));       /* all keys */
+    usage_note_read(r.usage, BYTES_LIT("none/1"), (struct bytes){0}); /* a prefix without keys */
     usage_read(r.usage, &arena, &lines);
     cr_expect(line(&lines, "a/")->writes == 2 && line(&lines, "a/")->reads == 1 && line(&lines, "a/")->keys == 0);
     cr_expect(line(&lines, "b/")->writes == 0 && line(&lines, "b/")->reads == 2);

@@ -1,4 +1,4 @@
-/* Files as RocksDB writes them: every block is found, and a byte that changed is noticed wherever it is. */
+/* On files that RocksDB has written, every block is found, and a changed byte is detected anywhere. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,7 +41,7 @@ static void fill(const char *path)
     b->ops->close(b);
 }
 
-/* OK, or ERR_CORRUPT. *known: where the blocks are. */
+/* OK, or ERR_CORRUPT. *known: the block boundaries were found. */
 static err_t read_all(struct disk *d, const char *name, bool *known, uint64_t *bytes)
 {
     struct kv_table_blocks *b = NULL;

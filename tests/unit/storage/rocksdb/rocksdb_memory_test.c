@@ -14,14 +14,14 @@ enum { MIB = 1 << 20, ROWS = 12000 };
 
 TestSuite(rocksdb_memory, .fini = leak_check);
 
-/* --- cached blocks, at times that the test makes up ----------------------------------------------------- */
+/* --- the block cache, with simulated time --------------------------------------------------------------- */
 
 static void expect_cache(const struct kv_blocks *c, size_t mib)
 {
     cr_expect_eq(c->bytes, mib * MIB, "%zu MiB, wanted %zu", c->bytes / MIB, mib);
 }
 
-/* As many blocks as are worth a judgement. */
+/* Adds enough misses to trigger kv_blocks_judge(). */
 static void read_many(struct kv_blocks *c, uint64_t now_ms)
 {
     while (!kv_blocks_add(c, 100, 100))
@@ -85,7 +85,7 @@ Test(rocksdb_memory, a_cache_gives_up_what_indexes_take)
 
 /* --- write buffers -------------------------------------------------------------------------------------- */
 
-/* A megabyte, or nothing, in each of so many tenths of a second; they are judged each time. */
+/* Writes 1 MiB, or nothing, in each tenth of a second, and calls kv_buffers_judge() each time. */
 static uint64_t write_for(struct kv_buffers *w, uint64_t now_ms, unsigned tenths, bool much)
 {
     while (tenths-- > 0) {
@@ -141,7 +141,7 @@ static void remove_directory(void)
     leak_check();
 }
 
-/* Tables are large compared with a cache of nothing. */
+/* Any database counts as large with a cache of size 0. */
 static struct kv_backend *open_tables(size_t cache_bytes)
 {
     struct rocksdb_backend_options o = {
@@ -190,7 +190,7 @@ Test(rocksdb_memory, large_tables_keep_no_indexes_beside_the_cache, .init = make
     cr_expect_gt(kv_rocksdb_index_bytes(b), ROWS, "a filter has ten bits for each key");
     b->ops->close(b);
     b = open_tables(0);
-    expect_rows(b); /* of files as they were */
+    expect_rows(b); /* from the old files */
     cr_assert_eq(b->ops->compact_tables(b, KV_LATEST, (struct bytes){0}, (struct bytes){0}), OK);
     write_rows(b);
     cr_assert_eq(b->ops->compact_tables(b, KV_LATEST, (struct bytes){0}, (struct bytes){0}), OK);
@@ -231,7 +231,7 @@ static void flip(int fd, off_t at)
     cr_assert_eq(pwrite(fd, &byte, 1, at), 1);
 }
 
-/* Behind the rows lie the pieces of the filter, which no reader of rows misses. */
+/* The filter partitions follow the rows, and reading rows does not detect their corruption. */
 Test(rocksdb_memory, damage_of_any_piece_is_found, .init = make_directory, .fini = remove_directory)
 {
     enum { PLACES = 30 };

@@ -1,4 +1,4 @@
-/* Letters between loops that are late, and what decides which loop a connection is for. */
+/* Mailboxes between loops that run late, and the assignment of connections to loops. */
 #include <criterion/criterion.h>
 
 #include <pthread.h>
@@ -21,7 +21,7 @@ struct numbered {
     int number;
 };
 
-struct side { /* one loop beside the first one */
+struct side { /* one I/O loop */
     struct runtime *r;
     struct mailbox out, back;
     struct prng random;
@@ -30,7 +30,7 @@ struct side { /* one loop beside the first one */
     int written, answered;
 };
 
-/* Sometimes a loop has something else to do. */
+/* Sometimes a loop is busy with other work. */
 static void be_late(struct prng *p)
 {
     if (prng_below(p, 50) == 0)
@@ -50,7 +50,7 @@ static void free_item(struct mailbox_item *l)
     mem_free(LIST_ENTRY(l, struct numbered, item));
 }
 
-/* On the main loop: the items of each come in their order, and each is answered. */
+/* On the main loop: each loop's items arrive in order, and each gets a response. */
 static void read_on_main_loop(void *ctx, struct mailbox_item *l)
 {
     struct side *s = ctx;
@@ -72,7 +72,7 @@ static void read_answer(void *ctx, struct mailbox_item *l)
     if (s->answered == ITEMS)
         runtime_stop(s->r, 0);
     for (int i = 0; i < UNDER_WAY && number % UNDER_WAY == 0 && number + UNDER_WAY < ITEMS; i++)
-        write_item(&s->out, number + UNDER_WAY + i); /* one answer leads to several items */
+        write_item(&s->out, number + UNDER_WAY + i); /* one response causes several items */
 }
 
 static void start(struct runtime_task *t)
@@ -134,7 +134,7 @@ Test(mailbox, items_come_once_and_in_order_however_late_the_loops_are)
 
 /* --- spread --------------------------------------------------------------------------------------------------------- */
 
-/* A ClientHello with one extension before that of the protocols, which are given as on the wire. */
+/* A ClientHello with one other extension before ALPN. `protocols` is in wire format. */
 static struct bytes hello(struct buf *b, const char *protocols, size_t len)
 {
     static const uint8_t zeros[34] = {0};
@@ -185,7 +185,7 @@ Test(mailbox, connections_go_to_the_loop_with_the_fewest_and_the_least_to_do)
         cr_expect_eq(spread_choose(rows[i].loops, 3), rows[i].want, "%s", rows[i].name);
 }
 
-/* A sender of small pieces waits until each has left, and is told once. */
+/* A sender of small parts waits until each is sent, and is notified once. */
 Test(mailbox, room_is_told_of_when_nothing_travels)
 {
     struct relay_room room = {0};

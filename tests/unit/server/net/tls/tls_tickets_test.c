@@ -1,4 +1,4 @@
-/* Tickets let in those who would get in without one, and nobody else. Both sides are in memory. */
+/* Session tickets admit exactly the clients that a full handshake would admit. Both sides are in memory. */
 #include <criterion/criterion.h>
 
 #include <openssl/pem.h>
@@ -35,7 +35,7 @@ static struct tls_context *open_server(void)
 
 struct client {
     SSL_CTX *ctx;
-    SSL_SESSION *ticket; /* the last one it was given */
+    SSL_SESSION *ticket; /* the last one that it received */
     int given;
 };
 
@@ -67,7 +67,7 @@ static void free_client(struct client *c)
     SSL_CTX_free(c->ctx);
 }
 
-/* What the client has to say, to the server, and back. */
+/* Passes the client's output to the server, and the server's back. */
 static enum tls_progress pass(SSL *ssl, struct tls_session *s)
 {
     BIO *from = SSL_get_wbio(ssl);
@@ -83,7 +83,7 @@ static enum tls_progress pass(SSL *ssl, struct tls_session *s)
     return progress;
 }
 
-/* "in", "in again" by a ticket, or "out". */
+/* Connects. Returns "in" after a full handshake, "in again" after resumption, or "out" if rejected. */
 static const char *come(struct client *c, struct tls_context *t)
 {
     struct tls_session *s = tls_peer_accept(t);
@@ -102,18 +102,18 @@ static const char *come(struct client *c, struct tls_context *t)
         SSL_do_handshake(ssl);
         progress = pass(ssl, s);
     }
-    len = SSL_read(ssl, text, sizeof text); /* who is sent away may have got a ticket before */
+    len = SSL_read(ssl, text, sizeof text); /* a rejected client may have received a ticket first */
     if (progress == TLS_ESTABLISHED && len == 7) {
         cr_expect(bytes_eq(tls_common_name(s), BYTES_LIT("alice")));
         result = SSL_session_reused(ssl) ? "in again" : "in";
     }
     tls_session_free(s);
-    SSL_set_shutdown(ssl, SSL_SENT_SHUTDOWN); /* else OpenSSL makes the ticket void */
+    SSL_set_shutdown(ssl, SSL_SENT_SHUTDOWN); /* else OpenSSL invalidates the ticket */
     SSL_free(ssl);
     return result;
 }
 
-/* --- stories -------------------------------------------------------------------------------------------------------- */
+/* --- scenarios ---------------------------------------------------------------------------------------------------- */
 
 Test(tls_tickets, who_comes_again_is_known_by_his_name)
 {
@@ -189,7 +189,7 @@ Test(tls_tickets, a_revoked_CA_on_the_way_gives_none_that_is_good)
     cr_expect_str_eq(come(&c, t), "in");
     until_next_file_time();
     test_crl_write(&made.ca, 21, made.crl_pem);
-    for (int i = 0; i < 3; i++) /* the ticket itself does not show that CA any more */
+    for (int i = 0; i < 3; i++) /* the ticket itself does not include that CA */
         cr_expect_str_eq(come(&c, t), "out");
     free_client(&c);
     tls_context_free(t);
@@ -243,7 +243,7 @@ Test(tls_tickets, outlive_the_certificate_of_the_server)
     test_files_remove(&made);
 }
 
-/* --- certificates that are known ------------------------------------------------------------------------------------ */
+/* --- the cache of verified certificates --------------------------------------------------------------------------- */
 
 /* Always with a full handshake. */
 static const char *come_anew(struct client *c, struct tls_context *t)

@@ -47,7 +47,7 @@ static bool member_knows(struct sides *s)
     return auth_tokens_find(&s->member, token, s->users, s->now_ms).len > 0;
 }
 
-/* As a call does: whoever is not known is asked about. */
+/* As in a call: an unknown token is looked up on the main loop. */
 static bool io_loop_knows(struct sides *s)
 {
     struct bytes user = io_loop_tokens_find(&s->io_loop, token, s->users, s->now_ms);
@@ -116,7 +116,7 @@ Test(io_loop_tokens, end_with_their_user_without_a_word_of_the_member)
     teardown(&s);
 }
 
-/* Who remembers one goes by the generation of the tokens, and uses it without a word. */
+/* A cached caller relies on the tokens' generation, and uses its token without reporting that. */
 Test(io_loop_tokens, are_asked_for_again_when_their_use_was_told)
 {
     struct sides s;

@@ -1,5 +1,5 @@
-/* Watchers on an I/O loop: its hub, what the main loop's hub passes on, and a loop that looks late. The file under test is
- * included, so that the store and the calls around it can be replaced. */
+/* Watchers on an I/O loop: its hub, the batches from the main loop's hub, and a loop that runs late. The file under
+ * test is included, so that the store and the calls around it can be replaced. */
 #include "server/rpc/io/io_loop_watch.c"
 
 #include <criterion/criterion.h>
@@ -14,13 +14,13 @@ TestSuite(io_loop_watch, .fini = leak_check);
 
 enum { KEYS = 4, WATCHERS = 12, FAT_BYTES = PASSED_BYTES_MAX / 4 };
 
-/* Every revision puts one key: its number is the rest of the revision. */
+/* Every revision puts one key, whose index is the revision modulo KEYS. */
 static const char *const keys[KEYS] = {"a", "b", "c", "d"};
 
 static struct {
     int64_t rev; /* of the member */
     size_t histories;
-    bool revoked; /* with what is published last */
+    bool revoked; /* as of the last published state */
 } store;
 
 static struct bytes key_at(int64_t rev)
@@ -109,7 +109,7 @@ struct client {
     struct watch_stream *stream;
     struct watch_rights rights;
     int key;          /* -1: all */
-    int64_t next_rev; /* what it must hear of next, or later */
+    int64_t next_rev; /* its next event must have this revision or a later one */
     bool full, canceled;
     size_t events;
 };
@@ -330,7 +330,7 @@ Test(io_loop_watch, need_not_wait_until_the_members_own_watchers_are_told)
     g.publisher.source.ctx = &g;
     apply(&g, 5, false);
     cr_expect_eq(c->events, 4);
-    atomic_store(&g.publisher.behind, true); /* there is an answer that is newer than this run */
+    atomic_store(&g.publisher.behind, true); /* a response is newer than this run */
     apply(&g, 7, false);
     cr_expect_eq(c->events, 4);
     publish_and_turn(&g);
@@ -347,7 +347,7 @@ Test(io_loop_watch, reads_what_nobody_passed_on)
     setup(&g);
     publish(&g);
     c = watch(&g, -1, 0);
-    apply(&g, 5, false); /* the member did not see yet that somebody waits */
+    apply(&g, 5, false); /* the main loop has not seen the watcher yet */
     publish(&g);
     turn(&g);
     cr_expect_eq(c->events, 4);
@@ -373,7 +373,7 @@ Test(io_loop_watch, nobody_hears_of_what_came_after_his_right_was_taken)
     teardown(&g);
 }
 
-/* Also when it looks so late that batches are dropped, with clients that come, go, and do not read. */
+/* Also when it runs so late that batches are dropped, with clients that connect, disconnect and stop reading. */
 Test(io_loop_watch, misses_nothing_however_late_it_looks)
 {
     struct prng random;

@@ -1,6 +1,5 @@
-/* The queue of locks and elections over a fake node that applies an entry when the test says so:
- * what becomes of the key of a caller that goes away at the worst moment. What the services answer
- * is tests/conformance' subject. */
+/* The queue of locks and elections, on a fake node that applies an entry when the test says so. It tests what happens
+ * to the key of a caller that cancels at the worst moment. tests/conformance covers the services' responses. */
 #include "server/rpc/caller.h"
 #include "server/rpc/locks/lock_waiters.h"
 
@@ -25,7 +24,7 @@ struct grpc_call {
 };
 
 struct entry {
-    struct node_request *request; /* NULL: nobody waits */
+    struct node_request *request; /* NULL: no request waits for it */
     uint64_t id;
     struct raft_block *block;
 };
@@ -241,8 +240,7 @@ static void take_leases(struct node *n, const struct applied_run *run)
             lessor_revoked(&n->lessor, run->leases[i].id);
 }
 
-/* The next entry in the order of the log; whoever still waits for it hears of it. Then everybody
- * does what there is to do. */
+/* Applies the next entry of the log, and completes its request if that still waits. Then runs all pending jobs. */
 static void apply_one(struct world *w)
 {
     struct node *n = &w->node;
@@ -276,7 +274,7 @@ static void apply_all(struct world *w)
         apply_one(w);
 }
 
-/* The last request hears that its time is out; the entry stays in the log. */
+/* Times out the last request. Its entry stays in the log. */
 static void time_out(struct world *w)
 {
     struct entry *e = &w->node.entries[w->node.proposed - 1];
@@ -378,7 +376,7 @@ Test(lock_waiters, turns_come_in_the_order_of_the_keys)
     third = lock(w, 3);
     apply_all(w);
     cr_expect(first->finished && !second->finished && !third->finished);
-    revoke(w, 2); /* it waits on, and hears of it when its turn comes */
+    revoke(w, 2); /* it keeps waiting, and finds out when its turn comes */
     cr_expect(!second->finished && !third->finished);
     revoke(w, 1);
     cr_expect(second->finished && second->code == GRPC_UNKNOWN);
@@ -401,7 +399,7 @@ Test(lock_waiters, a_caller_that_goes_away_leaves_no_key)
     first = lock(w, 1);
     apply_all(w);
     second = lock(w, 2);
-    close_call(second); /* while its first transaction is on its way */
+    close_call(second); /* while its first transaction is in flight */
     third = lock(w, 3);
     apply_one(w);
     cr_expect_eq(keys(w), 2, "it was put all the same");
@@ -411,7 +409,7 @@ Test(lock_waiters, a_caller_that_goes_away_leaves_no_key)
     apply_all(w);
     cr_expect_eq(keys(w), 1);
     close_call(first);
-    first = lock(w, 1); /* again, and away: the lock is held since before */
+    first = lock(w, 1); /* locks again and cancels: the lock was already held */
     close_call(first);
     apply_all(w);
     cr_expect_eq(keys(w), 1);
@@ -431,7 +429,7 @@ Test(lock_waiters, a_key_that_comes_after_its_time_goes)
     cr_expect_not(list_empty(&w->server.leaving));
     apply_one(w);
     cr_expect_eq(keys(w), 1);
-    time_out(w); /* the deletion, too: it is tried again */
+    time_out(w); /* the deletion times out too, and is retried */
     apply_all(w);
     cr_expect_eq(keys(w), 0);
     cr_expect(list_empty(&w->server.leaving));
@@ -472,7 +470,7 @@ Test(lock_waiters, who_comes_again_takes_over)
     cr_expect_eq(keys(w), 1);
     revoke(w, 1);
 
-    grant(w, 2); /* both go away: the key is the second one's to delete */
+    grant(w, 2); /* both cancel: the second call must delete the key */
     close_call(lock(w, 2));
     close_call(lock(w, 2));
     apply_all(w);

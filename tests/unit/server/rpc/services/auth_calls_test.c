@@ -1,6 +1,6 @@
-/* Every call of the table, by everybody, with authentication off and on: nobody may do more than
- * its rule says, and nobody less. And nobody by a token that is good no more, though its connection
- * and every loop have seen it before. */
+/* Every RPC of the table, by every kind of caller, with authentication disabled and enabled: each caller may do exactly
+ * what the rule allows. A token that is no longer valid is rejected, even if its connection and every loop have cached
+ * it. */
 #include <criterion/criterion.h>
 #include <pthread.h>
 #include <signal.h>
@@ -39,8 +39,7 @@ static const struct row rows[] = {
 #undef ROW
 };
 
-/* What touches the key k, or what hangs on the lease 9, which has it; and a user who can be made.
- * All others send nothing. */
+/* Requests that access the key k or its lease 9, and a user that can be added. All other RPCs send an empty message. */
 static const struct {
     const char *name;
     struct bytes message;
@@ -77,7 +76,7 @@ enum who { NOBODY, BAD_TOKEN, WITHOUT_RIGHTS, WITH_RIGHTS, ROOT, WHO_COUNT };
 static const char empty[] = "user name is empty", bad[] = "invalid auth token", denied[] = "permission denied",
                   old[] = "revision of auth store is old";
 
-/* NULL: he may. */
+/* The expected error; NULL: the call is allowed. */
 static const char *wanted(enum auth_rule rule, enum who who)
 {
     bool rights = rule == AUTH_KEYS || rule == AUTH_SELF || rule == AUTH_ROOT;
@@ -94,7 +93,7 @@ static const char *wanted(enum auth_rule rule, enum who who)
 /* --- a member, and calls to it ---------------------------------------------------------------------------------------- */
 
 enum {
-    CONNECTIONS = 8, /* the member's own loop keeps four of them, if there is another one */
+    CONNECTIONS = 8, /* the main loop keeps four of them, if there is another loop */
     PATIENCE_MS = 30000
 };
 
@@ -104,8 +103,8 @@ struct member {
     struct server *server;
     pthread_t thread;
     struct client_loop *loop;
-    struct client *clients[CONNECTIONS], *client; /* that is used */
-    uint64_t patience_ms;                         /* for an answer */
+    struct client *clients[CONNECTIONS], *client; /* the one in use */
+    uint64_t patience_ms;                         /* for a response */
 };
 
 static void *run(void *server)
@@ -167,7 +166,7 @@ static void take_message(void *ctx, struct client_call *call, struct bytes messa
     (void)call;
     buf_clear(&a->message);
     buf_append_bytes(&a->message, message);
-    a->over = a->streams; /* its first word is enough */
+    a->over = a->streams; /* the first message is enough */
 }
 
 static void take_end(void *ctx, struct client_call *call, const struct client_status *status)
@@ -190,7 +189,7 @@ static bool is_stream(const char *name)
     return false;
 }
 
-/* The answer's message is the caller's to free. */
+/* The caller frees the response's message. */
 static struct answer ask(struct member *m, const char *service, const char *name, struct bytes message,
                          const char *token)
 {
@@ -243,7 +242,7 @@ static char *login(struct member *m, struct bytes name_and_password)
 
 /* --- the test ------------------------------------------------------------------------------------------------------------ */
 
-/* Why he may not; NULL: he may, whatever else came of it. A watch says so in its first message. */
+/* The auth error; NULL: the call was allowed, whatever its result. A watch reports the error in its first message. */
 static const char *refusal(const struct answer *a)
 {
     static const char *const all[] = {empty, bad, denied, old};
@@ -263,7 +262,7 @@ static void call_all(struct member *m, enum who who, const char *token, bool on)
         if (strcmp(rows[i].name, "AuthDisable") == 0 && want == NULL)
             continue; /* at the end */
         if (strcmp(rows[i].name, "Observe") == 0 && want == NULL)
-            m->patience_ms = 100; /* nobody leads, so nothing is said */
+            m->patience_ms = 100; /* there is no leader, so nothing is sent */
         a = ask(m, rows[i].service, rows[i].name, message_of(rows[i].name), token);
         m->patience_ms = PATIENCE_MS;
         got = refusal(&a);
@@ -307,7 +306,7 @@ Test(auth_calls, everybody_may_do_what_the_table_says)
     stop(m);
 }
 
-/* --- tokens that were good ----------------------------------------------------------------------------------------------- */
+/* --- tokens that become invalid ----------------------------------------------------------------------------------- */
 
 static const char *get_refusal(struct member *m, const char *token)
 {
@@ -318,7 +317,7 @@ static const char *get_refusal(struct member *m, const char *token)
     return why;
 }
 
-/* On every connection, more than once: what was found out the first time is remembered. */
+/* On every connection, more than once, because the first result is cached. */
 static void expect_gets(struct member *m, const char *token, const char *want, const char *when)
 {
     for (size_t i = 0; i < 3 * CONNECTIONS; i++) {
@@ -329,7 +328,7 @@ static void expect_gets(struct member *m, const char *token, const char *want, c
         cr_expect_eq(got, want, "%s, connection %zu: \"%s\" instead of \"%s\"", when, i % CONNECTIONS,
                      got == NULL ? "yes" : got, want == NULL ? "yes" : want);
     }
-    m->client = m->clients[0]; /* the others bring no other token in between */
+    m->client = m->clients[0]; /* so that the other connections send no other token meanwhile */
 }
 
 static void do_as_root(struct member *m, const char *name, struct bytes message)
@@ -373,7 +372,7 @@ Test(auth_calls, a_known_token_ends_with_what_it_stands_for)
     stop(&m);
 }
 
-/* Uses it for a moment, and says whether that was shorter than its life. */
+/* Uses the token briefly. Returns whether that happened within its TTL. */
 static bool use_in_time(struct member *m, const char *token, uint64_t since_ms)
 {
     bool good = get_refusal(m, token) == NULL && get_refusal(m, token) == NULL;
@@ -391,7 +390,7 @@ Test(auth_calls, a_known_token_ends_a_while_after_its_last_use)
 
     start(&m, "--auth-token-ttl=1", "--io-threads=1");
     make_users(&m);
-    do { /* on a machine that stands still for a second: again */
+    do { /* repeats if the machine stalls for a second */
         mem_free(token);
         since_ms = monotonic_ms();
         token = login(&m, BYTES_LIT("\x0a\4with\x12\1p"));
@@ -411,7 +410,7 @@ static void write_secret(const char *file, const char *secret)
     fclose(f);
 }
 
-/* One of `with`, of users that are yet to come. */
+/* A token for the user `with`, at a future auth revision. */
 static char *sign(const char *flag, int64_t ends_s)
 {
     char report[256];
@@ -449,7 +448,7 @@ static void expect_end_of_life(struct member *m, const char *flag)
     mem_free(token);
 }
 
-/* The file is looked at once a second. */
+/* The key file is checked once a second. */
 static void expect_end_of_key(struct member *m, const char *flag, const char *file)
 {
     char *token = sign(flag, time(NULL) + 1000);
