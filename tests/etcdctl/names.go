@@ -15,6 +15,7 @@ import (
 	"unsafe"
 
 	"orlop/testlib"
+	"orlop/testlib/suite"
 )
 
 // The tools ask the name server of /etc/resolv.conf, and no flag names another one. So --discovery-srv is compared in a network of
@@ -42,8 +43,7 @@ func compareDiscovery(s *setup) error {
 	}
 	out, err := again.CombinedOutput()
 	if errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EINVAL) {
-		fmt.Println("  not allowed to make a network here: not tested")
-		return nil
+		return fmt.Errorf("%w: not allowed to make a network namespace", suite.ErrSkip)
 	}
 	if err != nil {
 		return fmt.Errorf("in a network of its own: %w\n%s", err, out)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"orlop/testlib"
+	"orlop/testlib/suite"
 )
 
 const pod = "azhzAAoJCgJ2MRIDUG9kEmYKWgoFd2ViLTESABoHZGVmYXVsdCIAKggwYjVjLXVpZDIAOANCCAjA3ffLBhAAWgoKA2FwcBIDd2Vi" +
@@ -234,8 +235,7 @@ func kubeadmHost(s *setup) error {
 	command.Env = []string{"PATH=" + os.Getenv("PATH"), "LD_LIBRARY_PATH=" + os.Getenv("LD_LIBRARY_PATH")}
 	out, _ := command.CombinedOutput()
 	if strings.Contains(string(out), "unshare") || strings.Contains(string(out), "mount:") {
-		fmt.Printf("  not allowed to make a host here: not tested: %s", out)
-		return nil
+		return fmt.Errorf("%w: not allowed to make a mount namespace: %s", suite.ErrSkip, strings.TrimSpace(string(out)))
 	}
 	if strings.Count(string(out), "Using kubeadm's certificates in /etc/kubernetes/pki/etcd/;") != 1 {
 		return fmt.Errorf("it says %s", out)
@@ -309,8 +309,7 @@ func completions(s *setup) error {
 	}
 	for _, shell := range shells {
 		if _, err := exec.LookPath(shell.name); err != nil {
-			fmt.Printf("  %s is not installed: not tested\n", shell.name)
-			continue
+			return fmt.Errorf("%w: %s is not installed", suite.ErrSkip, shell.name)
 		}
 		for _, c := range []struct{ line, want string }{
 			{"wat", "watch"}, {"lease gr", "grant"}, {"lease grant --command-t", "--command-timeout"},

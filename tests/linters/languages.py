@@ -44,10 +44,10 @@ def ruff():
 @test
 def mypy():
     """Source only: tests need no annotations."""
-    cache = f"--cache-dir={CACHE}/mypy"
-    run(python_tool("mypy"), cache, "--strict", "client/python/orlop", cwd=ROOT)
+    program, cache = python_tool("mypy", "pytest"), f"--cache-dir={CACHE}/mypy"
+    run(program, cache, "--strict", "client/python/orlop", "client/python/pytest_orlop.py", "client/python/build_backend.py", cwd=ROOT)
     scripts = [name for name in files_of(".py") if not name.startswith(("tests/", "client/python/"))]
-    run(python_tool("mypy"), cache, "--disallow-untyped-defs", "--follow-imports=silent", "--scripts-are-modules", *scripts, cwd=ROOT)
+    run(program, cache, "--disallow-untyped-defs", "--follow-imports=silent", "--scripts-are-modules", *scripts, cwd=ROOT)
 
 
 @test
@@ -80,4 +80,4 @@ def eslint():
 
 @test
 def clang_tidy_on_cpp():
-    run("clang-tidy", "-quiet", "--header-filter=", *files_of(".cpp"), "--", "-std=c++17", "-Iclient", "-Iclient/cpp", cwd=ROOT)
+    run("clang-tidy", "-quiet", "--header-filter=orlop.hpp", *files_of(".cpp"), "--", "-std=c++17", "-Iclient", "-Iclient/cpp", cwd=ROOT)

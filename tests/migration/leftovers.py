@@ -4,7 +4,7 @@ import re
 import shlex
 from pathlib import Path
 
-from testlib import ETCD, ORLOP, ORLOPUTL, Member, attempt, backup_ranges, expect, expect_equal, folder, run, test, wait_backed_up
+from testlib import ETCD, ORLOP, ORLOPUTL, Member, attempt, backup_ranges, expect, expect_equal, folder, run, skip, test, wait_backed_up
 
 SERVICE_USER = 65534
 
@@ -59,8 +59,7 @@ def expect_owner(directory, after):
 @test
 def root_leaves_a_users_directory_to_that_user():
     if os.geteuid() != 0:
-        print("  not running as root: not tested")
-        return
+        skip("not running as root")
     member, snapshot, output, imported = Member(), snapshot_of_one_key(), folder(), folder()
     os.mkdir(member.data_dir, 0o700)
     for directory in member.data_dir, imported:

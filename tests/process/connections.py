@@ -5,7 +5,7 @@ import socket
 import urllib.request
 from collections.abc import Iterator
 
-from testlib import PATIENCE, Server, expect, free_ports, port_of, started, test, until, urls
+from testlib import PATIENCE, Server, expect, free_ports, port_of, skip, started, test, until, urls
 from testlib.http2 import PREFACE, SETTINGS, call, field, frame
 from memory import GROUP_MIB, Group
 
@@ -37,9 +37,8 @@ def members_do_not_wait_for_connections_of_clients() -> None:
 def connections_stay_within_the_group() -> None:
     group = Group(GROUP_MIB)
     if group.path is None or resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 4096:
-        print("  no control group or too few files here: not tested")
         group.remove()
-        return
+        skip("no cgroup, or too low a limit of open files")
     try:
         with started(urls(), wrap=group.wrap()) as server, crowd(server, 1700) as said:
             expect(said["connections"] == CLIENT_SHARE // 4 * 3 // (16 << 10) and "memory" in said["remedy"], said)

@@ -3,7 +3,7 @@ import contextlib
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
-from testlib import ETCD, ORLOP, Room, Server, certificate, ended, etcdctl, expect, folder, free_ports, test
+from testlib import ETCD, ORLOP, Room, Server, certificate, ended, etcdctl, expect, folder, free_ports, skip, test
 from listener import Listener
 
 ZONE = """
@@ -50,8 +50,7 @@ def members_from_dns():
     ports = free_ports(2)
     with Room(ZONE.format(*ports)) as room:
         if not room.there:
-            print("no namespaces here: not tried")
-            return
+            skip("no namespaces")
         clients = sockets(2)
         both = [Server(flags(name, ip, port, client, f"--initial-advertise-peer-urls=http://{host}:{port}", "--discovery-srv=pair.test"), program=program,
                        wrap=room.wrap)
@@ -76,8 +75,7 @@ def dns_answers_that_are_no_cluster():
     ports = free_ports(2)
     with Room(ZONE.format(*ports)) as room:
         if not room.there:
-            print("no namespaces here: not tried")
-            return
+            skip("no namespaces")
         own = [f"--initial-advertise-peer-urls=http://one.test:{ports[0]}"]
         for domain, words in REFUSED.items():
             status, _, err = ended(flags("a", "127.0.0.1", ports[0], sockets(1)[0], *own, f"--discovery-srv={domain}.test"), wrap=room.wrap)

@@ -6,7 +6,7 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from testlib import CLIENTS, ETCD, ORLOP, PATIENCE, Authority, Room, Server, certificate, client_url, ended, etcdctl, expect, folder, free_ports, outlast, served, started, test, until, urls
+from testlib import CLIENTS, ETCD, ORLOP, PATIENCE, Authority, Room, Server, certificate, client_url, ended, etcdctl, expect, folder, free_ports, outlast, served, skip, started, test, until, urls
 
 TESTS_FOLDER = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 SHOWN = set()  # flags that a test of this file is about
@@ -269,8 +269,7 @@ def gates():
     """SetMemberLocalAddr: connections come from the address that is advertised. One that changes nothing says so."""
     with Room("") as room:
         if not room.there:
-            print("no namespaces here: not tried")
-            return
+            skip("no namespaces")
         for address in "10.7.0.5", "10.7.0.6":
             subprocess.run([*room.wrap, "ip", "address", "add", f"{address}/32", "dev", "lo"], check=True)
         for gate, source in ("SetMemberLocalAddr=true", "10.7.0.5"), ("PriorityRequest=true", "10.7.0.6"):

@@ -5,7 +5,7 @@ import signal
 import socket
 import threading
 
-from testlib import ETCD, ORLOP, ORLOPCTL, PATIENCE, Room, Server, attempt, ended, etcdctl, expect, free_ports, started, test, urls
+from testlib import ETCD, ORLOP, ORLOPCTL, PATIENCE, Room, Server, attempt, ended, etcdctl, expect, free_ports, skip, started, test, urls
 from listener import Listener
 
 
@@ -114,8 +114,7 @@ def a_gateway_finds_members_by_dns():
     with Room("_etcd-client._tcp.pair.test SRV 0 0 7 one.test\none.test A 127.0.0.1\n"
               "_etcd-client._tcp.half.test SRV 0 0 7 one.test\n_etcd-client-ssl._tcp.half.test RCODE 2\n") as room:
         if not room.there:
-            print("no namespaces here: not tried")
-            return
+            skip("no namespaces")
         for domain in "pair.test", "half.test":
             with Server(["gateway", "start", f"--discovery-srv={domain}", "--insecure-discovery"], wrap=room.wrap) as s:
                 expect(s.becomes_ready() and '"endpoints":["one.test:7"]' in s.text(), s.text())

@@ -14,7 +14,7 @@ from .ports import free_port, free_ports
 from .programs import BUILD, CLIENTS, ETCD, ETCDCTL, ETCDUTL, ORLOP, ORLOPCTL, ORLOPUTL, ROOT, attempt, finish, preloaded, run, spawn
 from .proxy import PeerProxy
 from .releases import CACHE, RELEASES, old_etcd, released
-from .runner import LONG, Failed, add_test, at_end, cleanups, expect, expect_equal, fixture, folder, main, test
+from .runner import LONG, Failed, add_test, at_end, cleanups, expect, expect_equal, fixture, folder, main, skip, test
 from .server import Server, ended, started
 from .standalone import client_url, etcdctl, port_of, urls
 from .terminal import Terminal

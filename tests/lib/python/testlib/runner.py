@@ -30,6 +30,15 @@ class Failed(Exception):
     """A test's expectation does not hold."""
 
 
+class Skipped(Exception):
+    """A test cannot run on this machine."""
+
+
+def skip(reason: str) -> NoReturn:
+    """Ends the test, which then counts as neither passed nor failed."""
+    raise Skipped(reason)
+
+
 def expect(condition: object, message: object) -> None:
     if not condition:
         raise Failed(message)
@@ -96,6 +105,8 @@ def _failure_of(name: str, part: Path) -> str | None:
     try:
         with cleanups():
             TESTS[name]()
+    except Skipped:
+        raise
     except Exception as error:
         frames = [f for f in traceback.extract_tb(error.__traceback__) if Path(f.filename).resolve().parent == part]
         place = f"{Path(frames[-1].filename).name}:{frames[-1].lineno}: " if frames else ""
@@ -103,9 +114,14 @@ def _failure_of(name: str, part: Path) -> str | None:
     return None
 
 
-def _run_here(name: str, part: Path) -> bool:
+def _run_here(name: str, part: Path) -> bool | None:
+    """None: it was skipped."""
     began = time.monotonic()
-    failure = _failure_of(name, part)
+    try:
+        failure = _failure_of(name, part)
+    except Skipped as reason:
+        print(f"skip {name}: {reason}", flush=True)
+        return None
     if failure is None:
         print(f"ok {name} ({time.monotonic() - began:.1f}s)", flush=True)
     else:
@@ -113,10 +129,10 @@ def _run_here(name: str, part: Path) -> bool:
     return failure is None
 
 
-def _run_in_child(name: str, part: Path) -> bool:
+def _run_in_child(name: str, part: Path) -> bool | None:
     done = subprocess.run([part / "run", name, *(["--long"] if LONG else [])], stdout=subprocess.PIPE, text=True, check=False)
     print(re.sub(r"^\d+ passed, \d+ failed\n", "", done.stdout, flags=re.M), end="", flush=True)
-    return done.returncode == 0
+    return None if done.returncode == 0 and done.stdout.endswith("\n0 passed, 0 failed\n") else done.returncode == 0
 
 
 def main(run_script: str, parallel: int = 1) -> NoReturn:
@@ -136,4 +152,4 @@ def main(run_script: str, parallel: int = 1) -> NoReturn:
     else:
         results = [_run_here(name, part) for name in names]
     print(f"{results.count(True)} passed, {results.count(False)} failed")
-    sys.exit(0 if results and all(results) else 1)
+    sys.exit(0 if results and False not in results else 1)

@@ -23,6 +23,7 @@ def installed(name: str, packages: tuple[str, ...], *commands: tuple[object, ...
     return place
 
 
-def python_tool(name: str) -> Path:
-    package = f"{name}=={PYTHON_TOOLS[name]}"
-    return installed("python", (package,), (sys.executable, "-m", "venv", "."), ("bin/pip", "install", package)) / "bin" / name
+def python_tool(name: str, *beside: str) -> Path:
+    """`beside` names other tools that it must be able to import."""
+    packages = tuple(f"{each}=={PYTHON_TOOLS[each]}" for each in (name, *beside))
+    return installed("python", packages, (sys.executable, "-m", "venv", "."), ("bin/pip", "install", *packages)) / "bin" / name
