@@ -152,6 +152,9 @@
     X(JOIN_UNAUTHORISED, "an unauthenticated peer joins while client authentication is on")                            \
     X(JOIN_DEFAULT_TOKEN_FITS, "a process with the default token joins a cluster that has another")                    \
     X(JOIN_URL_UNCHECKED, "a peer URL is registered although it does not lead to the process")                         \
+    X(RECOVERY_TAKES_ANY, "a recovery starts from any survivor")                                                       \
+    X(RECOVERY_BESIDE_QUORUM, "a recovery is planned although a quorum runs")                                          \
+    X(RECOVERY_WITHOUT_BUMP, "a recovery reuses the revisions that were lost")                                         \
     X(RESTORE_ANY_POINT, "members form a cluster although they would restore different points")                        \
     X(RESTORE_FALLS_BACK, "a member that cannot read its backup target proposes an empty cluster")                     \
     X(JOIN_WAITS_SILENTLY, "a member that waits gives no reason")

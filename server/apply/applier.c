@@ -141,10 +141,10 @@ static struct txn_outcome apply_txn(struct applier *a, const Etcdserverpb__TxnRe
     return o;
 }
 
-static struct txn_outcome apply_compaction(struct applier *a, const Etcdserverpb__CompactionRequest *q)
+static struct txn_outcome apply_compaction(struct applier *a, int64_t revision)
 {
     bool again = a->entry->index <= a->o.replay_index;
-    err_t err = again ? kv_run_compact_again(a->o.store, q->revision) : kv_run_compact(a->o.store, q->revision);
+    err_t err = again ? kv_run_compact_again(a->o.store, revision) : kv_run_compact(a->o.store, revision);
 
     if (err == ERR_COMPACTED || err == ERR_FUTURE_REV)
         return (struct txn_outcome){OK, status_of_err(err)};
@@ -152,9 +152,15 @@ static struct txn_outcome apply_compaction(struct applier *a, const Etcdserverpb
         err = revision_times_prune(&a->revision_times);
     if (err != OK)
         return (struct txn_outcome){err, STATUS_OK};
-    a->run->compacted_to = q->revision;
+    a->run->compacted_to = revision;
     applier_reply_header(a, kv_run_revision(a->o.store));
     return (struct txn_outcome){OK, STATUS_OK};
+}
+
+static struct txn_outcome apply_revision_bump(struct applier *a, const Internalpb__RevisionBumpRequest *q)
+{
+    kv_run_bump(a->o.store, q->amount);
+    return apply_compaction(a, kv_run_revision(a->o.store));
 }
 
 /* --- leases --------------------------------------------------------------------------------------------------- */
@@ -399,7 +405,7 @@ static struct txn_outcome dispatch(struct applier *a, const Internalpb__Internal
     if (q->delete_range != NULL)
         return apply_delete_range(a, q->delete_range);
     if (q->compaction != NULL)
-        return apply_compaction(a, q->compaction);
+        return apply_compaction(a, q->compaction->revision);
     if (q->lease_grant != NULL)
         return apply_lease_grant(a, q->lease_grant);
     if (q->lease_revoke != NULL)
@@ -416,6 +422,8 @@ static struct txn_outcome dispatch(struct applier *a, const Internalpb__Internal
         applier_downgrade(a, q->downgrade_info_set);
         return (struct txn_outcome){OK, STATUS_OK};
     }
+    if (q->revision_bump != NULL)
+        return apply_revision_bump(a, q->revision_bump);
     if (request_is_auth(request_kind_of(q)))
         return applier_auth(a, q);
     if (q->range != NULL || q->downgrade_version_test != NULL)

@@ -107,6 +107,24 @@ bool request_is_alarm(struct bytes envelope)
     return begins_with(envelope, REQUEST_ALARM);
 }
 
+struct bytes request_revision_bump(struct arena *arena, uint32_t amount)
+{
+    Internalpb__RevisionBumpRequest bump = INTERNALPB__REVISION_BUMP_REQUEST__INIT;
+    Internalpb__InternalRaftRequest q = INTERNALPB__INTERNAL_RAFT_REQUEST__INIT;
+
+    bump.amount = amount;
+    q.revision_bump = &bump;
+    return pb_encode_arena(&q.base, arena);
+}
+
+bool request_is_revision_bump(struct bytes envelope)
+{
+    struct wire_field first;
+    const char *why;
+
+    return envelope.len > 0 && wire_read_field(&envelope, &first, &why) == OK && first.number == REQUEST_REVISION_BUMP;
+}
+
 int64_t request_ended_lease(struct bytes envelope)
 {
     struct wire_field body, id;

@@ -39,7 +39,8 @@
     X(AUTH_ROLE_REVOKE_PERMISSION, 1204, "AuthRoleRevokePermission")                                                   \
     X(CLUSTER_VERSION_SET, 1300, "ClusterVersionSet")                                                                  \
     X(MEMBER_ATTR_SET, 1301, "ClusterMemberAttrSet")                                                                   \
-    X(DOWNGRADE_INFO_SET, 1302, "DowngradeInfoSet")
+    X(DOWNGRADE_INFO_SET, 1302, "DowngradeInfoSet")                                                                    \
+    X(REVISION_BUMP, 2003, "RevisionBump")
 
 enum request_kind {
 #define REQUEST_KIND_ENUM(name, number, word) REQUEST_##name = (number),
@@ -67,6 +68,9 @@ struct raft_block *request_encode(const struct request_header *h, enum request_k
  * byte. */
 bool request_writes_keys(struct bytes envelope);
 bool request_is_alarm(struct bytes envelope); /* likewise */
+/* The envelope that adds `amount` to the revision and compacts there. It has no header. */
+struct bytes request_revision_bump(struct arena *arena, uint32_t amount);
+bool request_is_revision_bump(struct bytes envelope);
 /* The lease that it revokes, as far as its first bytes say so; 0: none. */
 int64_t request_ended_lease(struct bytes envelope);
 /* An envelope of a request that touches no more keys than it names: a put, a compaction, or a

@@ -282,7 +282,7 @@ static err_t open_caught_up(const struct boot_options *o, struct booted *b, stru
                             struct raft_log_recovered *rec, struct applier **applier, char *report, size_t size)
 {
     const struct catch_up c = {log, rec, *applier, b->member_id, b->first->applied_index};
-    err_t err = o->force_new_cluster ? catch_up_alone(&c, report, size) : catch_up(&c, report, size);
+    err_t err = o->force_new_cluster ? catch_up_alone(&c, o->recovery, report, size) : catch_up(&c, report, size);
 
     if (err == OK && o->force_new_cluster)
         log_warn(o->logger, "forced a new cluster: this is now the only member, and all others were removed",

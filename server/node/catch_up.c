@@ -3,7 +3,9 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "server/apply/bootstrap.h"
+#include "server/apply/request.h"
 
 enum { APPLY_ENTRIES_MAX = 1000 }; /* in one batch */
 
@@ -108,19 +110,20 @@ static void commit_all(const struct catch_up *c, struct arena *arena)
     }
 }
 
-/* Entries that leave only this member, as a voter. ERR_CONFIG: it is no member. */
+/* Entries that leave only this member, as a voter, with room for one more. ERR_CONFIG: it is no member. */
 static err_t exclusion(struct arena *arena, const struct cluster_info *cluster, uint64_t own_id,
                        struct raft_log_entry **out, size_t *count, char *report, size_t size)
 {
     const struct member_info *own = cluster_info_member(cluster, own_id);
-    struct raft_log_entry *entries = arena_zalloc(arena, (cluster->member_count + 1) * sizeof *entries);
+    struct raft_log_entry *entries = arena_zalloc(arena, (cluster->member_count + 2) * sizeof *entries);
     size_t n = 0;
 
     if (own == NULL) {
-        snprintf(report, size,
-                 "--force-new-cluster: this member (%llx) is not in the membership stored in its data directory: %s",
-                 (unsigned long long)own_id,
-                 cluster_info_was_removed(cluster, own_id) ? "it was removed" : "it never received the member list");
+        snprintf(
+            report, size,
+            "cannot force a new cluster: this member (%llx) is not in the membership stored in its data directory: %s",
+            (unsigned long long)own_id,
+            cluster_info_was_removed(cluster, own_id) ? "it was removed" : "it never received the member list");
         return ERR_CONFIG;
     }
     if (own->is_learner)
@@ -135,27 +138,129 @@ static err_t exclusion(struct arena *arena, const struct cluster_info *cluster, 
     return OK;
 }
 
-/* Behind the last entry that counts: what stood there goes. */
-static err_t append(const struct catch_up *c, struct raft_log_entry *entries, size_t count)
+/* One synced write. It replaces the WAL's entries from the index of the first one on. */
+static err_t write_entries(const struct catch_up *c, const struct raft_log_entry *entries, size_t count,
+                           struct raft_hard_state state)
 {
     struct raft_log_recovered *rec = c->rec;
-    struct raft_log_write write = {
-        .entries = entries, .entry_count = count, .state = rec->state, .number = rec->next_write_number, .sync = true};
-    err_t err;
+    const struct raft_log_write write = {
+        .entries = entries, .entry_count = count, .state = state, .number = rec->next_write_number, .sync = true};
+    const err_t err = raft_log_append(c->log, &write);
 
-    for (size_t i = 0; i < count; i++) {
-        entries[i].term = rec->state.term;
-        entries[i].index = ++write.state.commit;
-    }
-    err = raft_log_append(c->log, &write);
     if (err == OK) {
-        rec->state = write.state;
+        rec->state = state;
         rec->next_write_number++;
     }
     return err;
 }
 
-err_t catch_up_alone(const struct catch_up *c, char *report, size_t size)
+/* After the last committed entry. */
+static err_t append(const struct catch_up *c, struct raft_log_entry *entries, size_t count)
+{
+    struct raft_hard_state state = c->rec->state;
+
+    for (size_t i = 0; i < count; i++) {
+        entries[i].term = state.term;
+        entries[i].index = ++state.commit;
+    }
+    return write_entries(c, entries, count, state);
+}
+
+/* --- a recovery's entries from elsewhere ----------------------------------------------------------------------------- */
+
+struct follower {
+    const struct catch_up *c;
+    bool wrote; /* the WAL no longer ends with rec->entries */
+    char *report;
+    size_t size;
+};
+
+static err_t check_entries(const struct follower *f, const struct raft_log_entry *entries, size_t count)
+{
+    struct arena arena = {0};
+    err_t err = OK;
+
+    for (size_t i = 0; i < count && err == OK; i++) {
+        const unsigned long long wanted = f->c->rec->state.commit + 1 + i;
+
+        if (entries[i].index != wanted) {
+            snprintf(f->report, f->size, "the backup lacks log entry %llu, which this member needs next", wanted);
+            err = ERR_NOT_FOUND;
+        } else if (removes(&entries[i], f->c->member_id, &arena)) {
+            snprintf(f->report, f->size, "the backup shows that this member was removed from the cluster");
+            err = ERR_CONFIG;
+        }
+    }
+    arena_deinit(&arena);
+    return err;
+}
+
+/* False also if the WAL no longer has that entry. */
+static bool differs_from_wal(struct raft_log *log, const struct raft_log_entry *e)
+{
+    struct raft_log_entry *own = NULL;
+    struct buf storage = {0};
+    size_t count = 0;
+    const bool differs = raft_log_read(log, e->index, e->index + 1, SIZE_MAX, &storage, &own, &count) == OK &&
+                         (own->term != e->term || !bytes_eq(own->data, e->data));
+
+    mem_free(own);
+    buf_deinit(&storage);
+    return differs;
+}
+
+/* Entries that the WAL has are not written again: that would truncate later ones, which a leader may have counted. */
+static err_t follow(void *ctx, const struct raft_log_entry *entries, size_t count)
+{
+    struct follower *f = ctx;
+    struct raft_hard_state state = f->c->rec->state;
+    size_t known = 0;
+    err_t err;
+
+    if (count > 0 && entries[0].index == state.commit) {
+        if (differs_from_wal(f->c->log, entries)) {
+            snprintf(f->report, f->size, "the backup is of another history than this member's data");
+            return ERR_CONFIG;
+        }
+        entries++, count--;
+    }
+    err = check_entries(f, entries, count);
+    if (err != OK || count == 0)
+        return err;
+    while (known < count && raft_log_term(f->c->log, entries[known].index) == entries[known].term)
+        known++;
+    if (entries[count - 1].term > state.term)
+        state = (struct raft_hard_state){.term = entries[count - 1].term};
+    state.commit = entries[count - 1].index;
+    f->wrote = f->wrote || known < count;
+    err = write_entries(f->c, entries + known, count - known, state);
+    return err == OK ? apply(f->c, entries, count, f->report, f->size) : err;
+}
+
+static bool ends_as_expected(const struct raft_log_recovered *rec, const struct recovery *r)
+{
+    return rec->last_index == r->last_index &&
+           (rec->entry_count == 0 || rec->entries[rec->entry_count - 1].term == r->last_term);
+}
+
+static err_t begin_recovery(const struct catch_up *c, const struct recovery *r, size_t *at, char *report, size_t size)
+{
+    struct follower f = {c, false, report, size};
+    err_t err;
+
+    if (!ends_as_expected(c->rec, r)) {
+        snprintf(report, size, "the member's WAL has changed since the plan was made");
+        return ERR_CONFIG;
+    }
+    err = apply_committed(c, at, report, size);
+    if (err == OK && r->fetch != NULL)
+        err = r->fetch(r->ctx, c->rec->state.commit, &(struct entry_sink){follow, &f}, report, size);
+    if (f.wrote)
+        *at = c->rec->entry_count = 0;
+    return err;
+}
+
+err_t catch_up_alone(const struct catch_up *c, const struct recovery *recovery, char *report, size_t size)
 {
     struct arena arena = {0};
     struct raft_log_entry *entries = NULL;
@@ -164,12 +269,17 @@ err_t catch_up_alone(const struct catch_up *c, char *report, size_t size)
     err_t err;
 
     commit_applied(c);
+    err = recovery == NULL ? OK : begin_recovery(c, recovery, &at, report, size);
+    if (err != OK)
+        return err;
     commit_all(c, &arena);
     err = apply_committed(c, &at, report, size);
     state = applier_state(c->applier);
     if (err == OK)
         err = exclusion(&arena, state->cluster, c->member_id, &entries, &count, report, size);
     applied_run_free(state);
+    if (err == OK && recovery != NULL && !MUTANT(RECOVERY_WITHOUT_BUMP))
+        entries[count++].data = request_revision_bump(&arena, RECOVERY_BUMP);
     if (err == OK && count == 0 && at < c->rec->entry_count)
         count = 1; /* an empty one, so that the entry that removes this member is gone */
     if (err == OK && count > 0)

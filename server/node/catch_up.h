@@ -1,21 +1,39 @@
-/* catch_up -- applies what the log has beyond the tables before a member runs.
+/* catch_up -- applies the WAL's entries beyond the database, before a member runs.
  *
- *   for a tool       catch_up(): what is committed. The log may not say so of its last entries: a member of several notes a commit
- *                    some milliseconds later, and one alone commits by its own sync, which counts as far as the next change of
- *                    the members
- *   for good, alone  catch_up_alone(): --force-new-cluster. The others are lost, and nobody can say any more which of the last
- *                    entries were committed. What this member, or a client of it, was ever told is in its log; so all of the log
- *                    counts. Of a request that was never answered nobody knows whether it was applied: it may be, as after any
- *                    other lost answer. Only an entry that removes this member ends the log, unless it is known to be committed.
- *                    Then the others are removed, in one synced write, so that they cannot come back.
+ * catch_up() is for tools, and applies what is committed. The WAL may not record that for its last entries: a member of
+ * a cluster notes a commit some milliseconds later, and a sole voter commits by its own sync, which counts up to the
+ * next membership change.
  *
- * Both leave the applier to be opened anew. `rec` is what recovery found, and afterwards what it
- * would find. */
+ * catch_up_alone() is for --force-new-cluster and `recover`. The other members are lost, so nobody can tell which of the
+ * last entries were committed. Everything that this member or its clients have seen is in its WAL, so the whole WAL
+ * counts. A request without a response may be applied, as after any lost response. Only an entry that removes this member
+ * ends the log, unless it is known to be committed. Then one synced write removes the others, so they cannot come back.
+ *
+ * A recovery adds two steps. Before, it appends committed entries that the member lacks, as a follower would, so a crash
+ * or an error there leaves an ordinary member. And the write that removes the others also bumps the revision, because
+ * clients may have seen revisions that are lost.
+ *
+ * After either function the applier must be opened again. `rec` is updated to what a new WAL recovery would find. */
 #ifndef ORLOP_SERVER_NODE_CATCH_UP_H
 #define ORLOP_SERVER_NODE_CATCH_UP_H
 
 #include "server/apply/applier.h"
 #include "storage/wal/raft_log.h"
+
+enum { RECOVERY_BUMP = 1000000000 };
+
+struct entry_sink {
+    err_t (*take)(void *ctx, const struct raft_log_entry *entries, size_t count); /* borrows them */
+    void *ctx;
+};
+
+struct recovery {
+    uint64_t last_term, last_index; /* of the WAL, as the operator saw it; any other end is refused */
+    /* Passes the committed entries after index `last` to the sink, in order. If it begins with the entry `last`, that is
+     * compared with the WAL's. NULL: there are none. */
+    err_t (*fetch)(void *ctx, uint64_t last, const struct entry_sink *sink, char *report, size_t size);
+    void *ctx;
+};
 
 struct catch_up {
     struct raft_log *log;
@@ -24,8 +42,9 @@ struct catch_up {
     uint64_t member_id, applied_index;
 };
 
-/* On error `report` says what happened; ERR_CONFIG: this member is none of its own cluster. */
+/* On error `report` says what happened. */
 MUST_CHECK err_t catch_up(const struct catch_up *c, char *report, size_t size);
-MUST_CHECK err_t catch_up_alone(const struct catch_up *c, char *report, size_t size);
+/* `recovery` may be NULL. ERR_CONFIG: this member is not in its own cluster, or the WAL is not as `recovery` expects. */
+MUST_CHECK err_t catch_up_alone(const struct catch_up *c, const struct recovery *recovery, char *report, size_t size);
 
 #endif

@@ -281,6 +281,12 @@ err_t kv_run_compact_again(struct kv_store *s, int64_t rev)
     return run_compact(s, rev, false);
 }
 
+void kv_run_bump(struct kv_store *s, uint32_t amount)
+{
+    assert(s->run_open);
+    s->run.revision += amount;
+}
+
 void kv_run_meta_put(struct kv_store *s, enum kv_meta table, struct bytes key, struct bytes value)
 {
     assert(s->run_open && !s->run_sealed);

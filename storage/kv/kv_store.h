@@ -215,6 +215,9 @@ MUST_CHECK err_t kv_run_compact(struct kv_store *s, int64_t rev);
 /* The same for a compaction that was already done before a restart. It records no hash, because hashes do not survive a
  * restart. */
 MUST_CHECK err_t kv_run_compact_again(struct kv_store *s, int64_t rev);
+/* Raises the revision without changing a key. Compact at the new revision in the same run: history has no gaps above
+ * the compact revision. */
+void kv_run_bump(struct kv_store *s, uint32_t amount);
 
 /* A run's changes to one key. */
 struct kv_key_change {

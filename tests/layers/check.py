@@ -11,7 +11,7 @@ FILES_MAX = 50  # .c and .h files in one directory
 
 # What each layer may include, besides itself. The longest matching prefix is a file's layer, so a subdirectory without a row
 # belongs to its parent's layer.
-BASE = ["base", "base/json", "base/os", "base/tls"]
+BASE = ["base", "base/json", "base/os", "base/recovery", "base/tls"]
 STORAGE = ["storage", "storage/disk", "storage/wal", "storage/kv", "storage/rocksdb", "storage/snapshot", "storage/format"]
 NET = ["server/net", *(f"server/net/{name}" for name in ("loop", "codec", "tls", "conn", "http", "grpc", "relay"))]
 NET_CONN = ["server/net/loop", "server/net/tls", "server/net/conn"]
@@ -22,6 +22,7 @@ ALLOWED: dict[str, list[str]] = {
     "base/os": ["base"],
     "base/tls": ["base", "base/os"],
     "base/cli": ["base", "base/os"],
+    "base/recovery": ["base", "base/json"],
     "proto": ["base"],
     "raft": ["base", "proto"],
     "watch": ["base", "proto"],

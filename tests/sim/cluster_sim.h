@@ -127,6 +127,8 @@ enum {
     X(MISDIRECTED, "writes that went to another place")                                                                \
     X(DAMAGE_FOUND, "members that stopped for good because of damage")                                                 \
     X(REPLACED, "lost members replaced")                                                                               \
+    X(RECOVERED, "recoveries from the best survivor")                                                                  \
+    X(RECOVERED_FROM_BACKUP, "recoveries that took entries from a backup")                                             \
     X(FORCED, "new clusters forced from the only one that was left")                                                   \
     X(TRANSFERS_ASKED, "transfers asked")                                                                              \
     X(TRANSFERS_DONE, "transfers done")                                                                                \
@@ -512,7 +514,9 @@ void cs_member_start(struct cs_member *m);
 void cs_member_crash(struct cs_member *m, bool power_loss);
 void cs_member_stop(struct cs_member *m); /* in an orderly way */
 void cs_member_wipe(struct cs_member *m);
-void cs_member_run_stage(struct cs_member *m);             /* its disk no longer hangs */
+void cs_member_run_stage(struct cs_member *m); /* its disk no longer hangs */
+struct boot_options cs_member_boot_options(struct cs_member *m);
+void cs_member_check_alone(struct cs_member *m);           /* after boot_open() */
 void cs_member_force(struct cs_member *m, uint64_t index); /* a cluster of its own, with all up to there */
 void cs_member_deinit(struct cs_member *m);
 void cs_member_event(struct cs_member *m, struct cs_event *e);
@@ -614,6 +618,10 @@ bool cs_loss_damage_wal(struct cs *s, struct cs_member *m); /* false: nothing wa
 void cs_loss_of_tables(struct cs *s, struct cs_member *m);
 void cs_loss_found(struct cs_member *m, const char *report); /* it does not start any more */
 void cs_loss_replace(struct cs *s);
+bool cs_loss_has_data(const struct cs_member *m); /* it runs, with data that a cluster could be formed from */
+void cs_recover_check_ranking(struct cs *s);      /* of all members; changes nothing */
+/* Stops all members, and recovers from the best of some. Returns that member, or NULL. */
+const struct cs_member *cs_recover(struct cs *s, bool power_loss);
 bool cs_loss_of_all_but_one(struct cs *s); /* false: not in this run */
 
 /* cluster_sim_join */

@@ -137,7 +137,7 @@ void cs_loss_of_tables(struct cs *s, struct cs_member *m)
 
 /* --- the loss of all but one --------------------------------------------------------------------------------------------- */
 
-static bool can_go_on_alone(const struct cs_member *m)
+bool cs_loss_has_data(const struct cs_member *m)
 {
     return m->up && !m->closing && !m->gone && !m->wiped && !m->damaged && !m->rotten && !m->booted.repairing &&
            cluster_info_member(node_cluster(m->node), m->id) != NULL;
@@ -151,16 +151,16 @@ bool cs_loss_of_all_but_one(struct cs *s)
     bool power_loss = draw(s, 2) == 1;
     uint64_t index;
 
-    if (draw(s, 6) != 5 || !can_go_on_alone(m))
+    cs_recover_check_ranking(s);
+    if (draw(s, 6) != 5 || !cs_loss_has_data(m))
         return false;
     index = kv_view_applied_index(node_view(m->node));
     if (m == cs_leader(s) && s->options.conf_ms == 0 && s->options.auto_join_ms == 0 && s->acked_index > index)
         index = s->acked_index < m->written_index ? s->acked_index : m->written_index;
     if (index == 0)
         return false;
-    for (uint32_t i = 0; i < s->member_count; i++)
-        if (s->members[i].up)
-            cs_member_crash(&s->members[i], power_loss);
+    if (cs_recover(s, power_loss) == m)
+        return true;
     CS_TRACE(s, "%s goes on alone from index %" PRIu64, m->name, index);
     cs_member_force(m, index);
     cs_cover(s, CS_COVER_FORCED);

@@ -280,7 +280,7 @@ static int64_t quota_of(const struct cs *s)
     return s->options.quota_bytes == 0 ? INT64_MAX : s->options.quota_bytes;
 }
 
-static struct boot_options boot_options_of(struct cs_member *m)
+struct boot_options cs_member_boot_options(struct cs_member *m)
 {
     const struct cs_options *o = &m->sim->options;
 
@@ -416,7 +416,7 @@ static void check_tables(struct cs_member *m)
 void cs_member_start(struct cs_member *m)
 {
     struct cs *s = m->sim;
-    struct boot_options o = boot_options_of(m);
+    struct boot_options o = cs_member_boot_options(m);
     struct arena arena = {0};
     struct existing_cluster there;
     struct initial_cluster initial = first_members(s, &arena);
@@ -709,7 +709,7 @@ void cs_member_look_through(struct cs_member *m)
     cs_times_check(m);
 }
 
-static void check_alone(struct cs_member *m)
+void cs_member_check_alone(struct cs_member *m)
 {
     const struct raft_conf *conf = &m->booted.first->conf;
     struct raft *raft;
@@ -742,7 +742,7 @@ void cs_member_force(struct cs_member *m, uint64_t index)
     const bool auto_join = m->sim->options.auto_join_ms != 0;
 
     for (int start = 0; start < 2; start++) {
-        struct boot_options o = boot_options_of(m);
+        struct boot_options o = cs_member_boot_options(m);
         char report[512] = "";
         err_t err;
 
@@ -757,7 +757,7 @@ void cs_member_force(struct cs_member *m, uint64_t index)
             err = force_once_record(m->disk);
         CS_CHECK(m->sim, "F1 alone", err == OK, "%s is not forced: %s (%s)", m->name, report, err_text(err));
         check_kept(m, index);
-        check_alone(m);
+        cs_member_check_alone(m);
         boot_close(&m->booted, false);
         disk_memory_crash(m->disk);
     }

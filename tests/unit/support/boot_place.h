@@ -26,6 +26,7 @@ struct place {
     struct disk *disk;
     struct kv_place tables;
     struct booted b;
+    const struct recovery *recovery; /* of a forced boot */
     char report[512];
 };
 
@@ -79,6 +80,7 @@ static inline err_t boot(struct place *p, struct how how)
                              .initial = &initial,
                              .join = how.join,
                              .force_new_cluster = how.force,
+                             .recovery = p->recovery,
                              .raft = {.heartbeat_ms = 100, .election_ms = 1000, .pre_vote = true},
                              .quota_bytes = INT64_MAX,
                              .max_learners = 1,

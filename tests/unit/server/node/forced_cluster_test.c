@@ -1,6 +1,7 @@
 /* --force-new-cluster: what is left of a member becomes a cluster of its own, at the first try, with all that it was ever told. */
 #include "base/mem.h"
 #include "server/apply/conf_change.h"
+#include "server/node/catch_up.h"
 #include "tests/fake/disk_memory.h"
 #include "tests/unit/support/boot_place.h"
 #include "tests/unit/support/leak_check.h"
@@ -238,4 +239,96 @@ Test(forced_cluster, is_refused_for_a_member_that_is_none)
     cr_expect_eq(boot(&p, (struct how){2, "m2", NULL, true}), ERR_CONFIG);
     cr_expect_not_null(strstr(p.report, "never received the member list"), "%s", p.report);
     place_deinit(&p);
+}
+
+/* --- recoveries --- */
+
+struct backup {
+    const struct raft_log_entry *entries;
+    size_t count;
+};
+
+/* One entry at a time, so that a batch ends at every place. */
+static err_t fetch(void *ctx, uint64_t last, const struct entry_sink *sink, char *report, size_t size)
+{
+    const struct backup *b = ctx;
+    err_t err = OK;
+
+    (void)report, (void)size;
+    for (size_t i = 0; i < b->count && err == OK; i++)
+        if (b->entries[i].index >= last)
+            err = sink->take(sink->ctx, &b->entries[i], 1);
+    return err;
+}
+
+/* Of a member whose WAL has entries 4 to 7 of term 2, committed up to 4. */
+static err_t recover(struct place *p, uint64_t last_index, struct backup b)
+{
+    const struct raft_log_entry tail[] = {
+        {.term = 2, .index = 4}, {.term = 2, .index = 5}, {.term = 2, .index = 6}, {.term = 2, .index = 7}};
+    const struct recovery r = {2, last_index, fetch, &b};
+
+    place_init(p);
+    cr_assert_eq(boot(p, (struct how){3, "m2", NULL, false}), OK, "%s", p->report);
+    append(p, tail, ARRAY_LEN(tail), (struct raft_hard_state){2, id_2, 4});
+    p->recovery = &r;
+    const err_t err = boot(p, (struct how){3, "m2", NULL, true});
+    p->recovery = NULL;
+    return err;
+}
+
+static void expect_recovered(struct place *p, uint64_t last_kept, uint64_t term)
+{
+    cr_expect_eq(raft_log_term(stage_log(p->b.stage), last_kept), term);
+    cr_expect_eq(p->b.raft.hard_state.term, term);
+    expect_alone(p, id_2, last_kept + 3); /* two removals and the bump */
+    cr_assert_eq(boot(p, (struct how){3, "m2", NULL, false}), OK, "%s", p->report);
+    cr_expect_eq(kv_view_revision(p->b.first->view), 1 + RECOVERY_BUMP);
+    cr_expect_eq(kv_view_compact_rev(p->b.first->view), 1 + RECOVERY_BUMP);
+    place_deinit(p);
+}
+
+static void expect_refused(struct place *p, const char *reason)
+{
+    cr_expect_not_null(strstr(p->report, reason), "%s", p->report);
+    cr_assert_eq(boot(p, (struct how){3, "m2", NULL, false}), OK, "%s", p->report);
+    cr_expect_eq(p->b.raft.snapshot_index + p->b.raft.entries.count, 7, "its WAL is as before");
+    place_deinit(p);
+}
+
+Test(forced_cluster, a_recovery_keeps_its_own_entries_beyond_those_of_the_backup)
+{
+    const struct raft_log_entry backup[] = {{.term = 2, .index = 4}, {.term = 2, .index = 5}};
+    struct place p;
+
+    cr_assert_eq(recover(&p, 7, (struct backup){backup, ARRAY_LEN(backup)}), OK, "%s", p.report);
+    expect_recovered(&p, 7, 2);
+}
+
+Test(forced_cluster, a_recovery_replaces_uncommitted_entries_by_those_of_the_backup)
+{
+    const struct raft_log_entry backup[] = {{.term = 2, .index = 5}, {.term = 3, .index = 6}};
+    struct place p;
+
+    cr_assert_eq(recover(&p, 7, (struct backup){backup, ARRAY_LEN(backup)}), OK, "%s", p.report);
+    expect_recovered(&p, 6, 3);
+}
+
+Test(forced_cluster, a_recovery_that_cannot_follow_its_plan_leaves_the_member_in_its_cluster)
+{
+    const struct raft_log_entry gap = {.term = 3, .index = 9}, foreign = {.term = 3, .index = 4};
+    struct raft_log_entry removal = {.term = 3, .index = 5, .type = RAFT_ENTRY_CONF_CHANGE};
+    struct buf data = {0};
+    struct place p;
+
+    removal.data = change(&data, RAFTPB__CONF_CHANGE__TYPE__REMOVE_NODE, id_2, "");
+    cr_expect_neq(recover(&p, 6, (struct backup){0}), OK);
+    expect_refused(&p, "has changed since the plan");
+    cr_expect_neq(recover(&p, 7, (struct backup){&gap, 1}), OK);
+    expect_refused(&p, "lacks log entry 5");
+    cr_expect_neq(recover(&p, 7, (struct backup){&foreign, 1}), OK);
+    expect_refused(&p, "another history");
+    cr_expect_neq(recover(&p, 7, (struct backup){&removal, 1}), OK);
+    expect_refused(&p, "was removed");
+    buf_deinit(&data);
 }

@@ -1,0 +1,60 @@
+/* survivor -- what a member reports about itself to `orlopctl recover`, and the JSON form of that report.
+ *
+ * The routes are on the peer port, so they need the same proof of authority as a peer:
+ *
+ *   GET  RECOVER_PATH          a struct survivor
+ *   GET  RECOVER_BACKUP_PATH   the struct log_end of its backup; any other status has the reason as text
+ *   POST RECOVER_PATH          a struct recover_order; status 202: the member restarts as a cluster of one */
+#ifndef ORLOP_BASE_RECOVERY_SURVIVOR_H
+#define ORLOP_BASE_RECOVERY_SURVIVOR_H
+
+#include "base/arena.h"
+#include "base/buf.h"
+
+#define RECOVER_PATH        "/orlop/recover"
+#define RECOVER_BACKUP_PATH "/orlop/recover/backup"
+
+struct log_end {
+    uint64_t term, index; /* of the last entry, committed or not */
+    int64_t revision;     /* the newest one that is known to be committed */
+    uint64_t unix_ms;     /* of the last write, to within a second; 0: unknown */
+};
+
+struct known_member {
+    uint64_t id;
+    const char *name, *peer_url;
+    bool is_learner;
+    bool connected; /* to the member that reports it */
+};
+
+struct survivor {
+    uint64_t id, cluster_id;
+    const char *name;
+    uint64_t leader; /* 0: none */
+    struct log_end end;
+    const char *unusable; /* why no cluster can be formed from its data; "": one can */
+    bool auto_join, has_backup;
+    struct known_member *members; /* itself included */
+    size_t member_count;
+    uint64_t *removed; /* IDs */
+    size_t removed_count;
+    uint64_t attempt;          /* of the last order that this process has carried out; 0: none */
+    const char *attempt_error; /* "": it succeeded */
+};
+
+struct recover_order {
+    uint64_t attempt; /* not 0, and new each time */
+    uint64_t id, cluster_id;
+    struct log_end end;    /* as the member reported it */
+    struct log_end backup; /* take the missing entries up to here from the backup; index 0: do not */
+};
+
+/* The decoders trust nothing. Strings and arrays are allocated in the arena. */
+void survivor_encode(const struct survivor *s, struct buf *out);
+bool survivor_decode(struct bytes json, struct arena *arena, struct survivor *out);
+void log_end_encode(const struct log_end *e, struct buf *out);
+bool log_end_decode(struct bytes json, struct log_end *out);
+void recover_order_encode(const struct recover_order *o, struct buf *out);
+bool recover_order_decode(struct bytes json, struct recover_order *out);
+
+#endif
