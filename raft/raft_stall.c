@@ -3,12 +3,14 @@
  * If all disks are slow, an election only adds an outage. So the leader times its commits, one entry at a time. It
  * transfers leadership when all of this holds:
  *
- *   1. Its own disk has finished no write for an election timeout.
+ *   1. Its own disk has finished no write for two election timeouts. The others commit without it meanwhile, and its own
+ *      clients would wait for more fsyncs during a transfer than they do now, so a disk that is merely slow keeps it.
  *   2. The others have committed a timed entry that is not durable here. So they form a quorum without it.
  *   3. Its disk has been silent for several times as long as any recent commit took. */
 #include "raft/raft_private.h"
 
 enum {
+    STALLED_ELECTIONS = 2,
     /* Equal disks differ by chance, and a write may wait for the one before it. */
     SLOWER_FACTOR = 3,
     RECENT_ELECTIONS = 10,
@@ -47,7 +49,7 @@ static bool is_worse_off(const struct raft *r)
 {
     const uint64_t stalled_ms = r->write_count == 0 ? 0 : r->run_ms - r->waiting_since_ms;
 
-    if (stalled_ms < r->election_ms || MUTANT(STALLED_LEADER_STAYS))
+    if (stalled_ms < (uint64_t)STALLED_ELECTIONS * r->election_ms || MUTANT(STALLED_LEADER_STAYS))
         return false;
     return (r->stall.done.index > r->persisted && stalled_ms >= SLOWER_FACTOR * commit_ms(r)) ||
            MUTANT(YIELDS_TO_ANYBODY);
