@@ -10,6 +10,7 @@ enum {
     RETRY_EVERY_MS = 200,
     CONVERT_EVERY_MS = 50, /* between two kv_convert_step(): up to 40 MiB/s */
     WORKS_OUT_MAX = 1000,
+    CONNECT_ELECTIONS = 3, /* members that start together are connected within so many election timeouts */
 };
 
 struct holdout { /* a member that holds back format 2 */
@@ -22,6 +23,7 @@ struct upkeep {
     bool hurried;             /* for the change of format */
     uint64_t due_ms, entries; /* applied since the last time */
     struct holdout logged;
+    uint64_t started_ms;
 };
 
 static struct upkeep *upkeep_of(const struct node *n)
@@ -63,6 +65,8 @@ static bool members_accept_format_2(const struct node *n)
     struct upkeep *u = upkeep_of(n);
     const struct holdout h = find_holdout(n);
 
+    if (h.id != 0 && !h.connected && n->now_ms < u->started_ms + CONNECT_ELECTIONS * (uint64_t)n->o.raft.election_ms)
+        return false;
     if (h.id != 0 && (h.id != u->logged.id || h.connected != u->logged.connected))
         log_info(
             n->o.logger, "a member holds back storage format 2", F_ID("member-id", h.id),
@@ -77,6 +81,7 @@ static bool members_accept_format_2(const struct node *n)
 static void init(struct node *n, const struct applied_run *first)
 {
     (void)first;
+    upkeep_of(n)->started_ms = n->now_ms;
     upkeep_of(n)->due_ms = n->now_ms + EVERY_MS;
 }
 
