@@ -12,6 +12,11 @@ REVISIONS_BACK = 40
 APP = "--user=app:app-secret"
 
 
+def files_of(release: str) -> Path:
+    """0.3.0 writes format 2 by default."""
+    return (FILES if release in ("eacd8c9", "d60e420") else ENCRYPTED_FILES) / release
+
+
 def credentials(release: str) -> list[str]:
     """Root's, for a release that has authentication."""
     return [] if release == "eacd8c9" else ["--user=root:root-secret"]

@@ -69,9 +69,8 @@ def a_rolling_upgrade_from_eacd8c9() -> None:
     expect_same_data(cluster.members, writer.acknowledged)
 
 
-@test
-def a_rolling_upgrade_from_d60e420_and_its_rollback() -> None:
-    old, root = f"{released('d60e420')}/orlop", credentials("d60e420")
+def upgrade_and_roll_back(release: str) -> None:
+    old, root = f"{released(release)}/orlop", credentials(release)
     cluster = Cluster("--bcrypt-cost=4", programs=[old] * 3).start()
     enable_authentication(cluster[0])
     writer = Writer(cluster, root)
@@ -83,6 +82,16 @@ def a_rolling_upgrade_from_d60e420_and_its_rollback() -> None:
             expect("permission denied" in member.attempt("put", "app/x", "v", APP).stderr, f"{member.name} ignores a role")
     writer.stop()
     expect_same_data(cluster.members, writer.acknowledged, root)
+
+
+@test
+def a_rolling_upgrade_from_d60e420_and_its_rollback() -> None:
+    upgrade_and_roll_back("d60e420")
+
+
+@test
+def a_rolling_upgrade_from_2a5c00f_and_its_rollback() -> None:
+    upgrade_and_roll_back("2a5c00f")
 
 
 def a_snapshot_goes_to(joining: str, leading: str) -> None:

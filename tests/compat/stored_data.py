@@ -2,18 +2,18 @@
 import json
 from typing import Any
 
-from content import APP, ENCRYPTED_FILES, FILES, REVISIONS_BACK, content, credentials
+from content import APP, ENCRYPTED_FILES, REVISIONS_BACK, content, credentials, files_of
 from testlib import ORLOPUTL, RELEASES, Member, expect, expect_equal, folder, run, test
 
 
 def unpacked(release: str, name: str) -> str:
     there = folder()
-    run("tar", "-C", there, "-x", "-J", "-f", FILES / release / f"{name}.tar.xz")
+    run("tar", "-C", there, "-x", "-J", "-f", files_of(release) / f"{name}.tar.xz")
     return there
 
 
 def stored(release: str) -> dict[str, Any]:
-    return json.loads((FILES / release / "content.json").read_text())
+    return json.loads((files_of(release) / "content.json").read_text())
 
 
 def expect_content(member: Member, release: str, but: tuple[str, ...] = ()) -> None:

@@ -9,7 +9,7 @@ from .programs import ROOT, attempt, run
 from .runner import expect
 
 CACHE = Path(os.environ.get("ORLOP_CACHE", Path.home() / ".cache/orlop"))
-RELEASES = ("eacd8c9", "d60e420")  # oldest first
+RELEASES = ("eacd8c9", "d60e420", "2a5c00f")  # oldest first
 
 
 def released(commit: str) -> str:
