@@ -149,6 +149,11 @@ static const struct flag cluster_flags[] = {
     SWITCH("cluster", "use all members of the cluster, not only --endpoints"),
     END,
 };
+static const struct flag health_flags[] = {
+    SWITCH("cluster", "use all members of the cluster, not only --endpoints"),
+    {"wait", 0, FLAG_DURATION, "0s", "repeat the check for up to this long, until all are healthy"},
+    END,
+};
 static const struct flag hashkv_flags[] = {
     SWITCH("cluster", "use all members of the cluster, not only --endpoints"),
     REVISION("hash up to this revision or time"),
@@ -330,7 +335,9 @@ static const struct command commands[] = {
     PLAIN("cluster use", "[NAME]", "set the default cluster; without NAME, unset it", ctl_cluster_use),
     PLAIN("cluster remove", "NAME", "remove a saved cluster", ctl_cluster_remove),
     GROUP("endpoint", "query the health and status of members"),
-    COMMAND("endpoint health", "", "check the health of members", ctl_endpoint_health, cluster_flags),
+    WITH("endpoint health", "", "check the health of members", ctl_endpoint_health, health_flags,
+         "A member is healthy if it serves a linearizable read and no alarm is active. With --wait, only the last\n"
+         "check is printed; with --cluster, it also waits for members that were added but have not started.\n"),
     COMMAND("endpoint status", "", "show version, size, leader and Raft index of members", ctl_endpoint_status,
             cluster_flags),
     COMMAND("endpoint hashkv", "", "print a hash of all keys and their history", ctl_endpoint_hashkv, hashkv_flags),

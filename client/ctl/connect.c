@@ -231,15 +231,11 @@ const char **ctl_endpoints(struct ctl *c)
     return out;
 }
 
-const char **ctl_members(struct ctl *c)
+const char **ctl_client_urls(struct ctl *c, const Etcdserverpb__MemberListResponse *m)
 {
-    const Etcdserverpb__MemberListResponse *m;
     const char **out;
     size_t count = 0;
 
-    if (!line_has(&c->line, "cluster"))
-        return ctl_endpoints(c);
-    m = ctl_call(c, orlop_members(ctl_client(c)), &etcdserverpb__member_list_response__descriptor);
     for (size_t i = 0; i < m->n_members; i++)
         count += m->members[i]->n_clienturls;
     out = arena_zalloc(&c->arena, (count + 1) * sizeof *out);
@@ -249,6 +245,14 @@ const char **ctl_members(struct ctl *c)
             out[count++] = m->members[i]->clienturls[n];
     }
     return out;
+}
+
+const char **ctl_members(struct ctl *c)
+{
+    if (!line_has(&c->line, "cluster"))
+        return ctl_endpoints(c);
+    return ctl_client_urls(c,
+                           ctl_call(c, orlop_members(ctl_client(c)), &etcdserverpb__member_list_response__descriptor));
 }
 
 /* --- calls ------------------------------------------------------------------------------------ */

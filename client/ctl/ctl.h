@@ -71,7 +71,9 @@ const char *ctl_with_scheme(struct ctl *c, const char *endpoints, bool tls);
 bool ctl_uses_tls(const struct line *l); /* where an endpoint has no scheme */
 /* --endpoints one by one. Ends with NULL. */
 const char **ctl_endpoints(struct ctl *c);
-/* The same; with --cluster those of all members. */
+/* The client URLs of all members. Ends with NULL. */
+const char **ctl_client_urls(struct ctl *c, const Etcdserverpb__MemberListResponse *m);
+/* ctl_endpoints(), or with --cluster ctl_client_urls(). */
 const char **ctl_members(struct ctl *c);
 /* The interactive prompt sets this variable to its process ID. */
 #define CTL_PROMPT_PID "ORLOPCTL_PROMPT_PID"

@@ -1,7 +1,7 @@
-/* endpoint -- health, status, hashkv and defrag: what is asked of each member by itself.
+/* endpoint -- health, status, hashkv and defrag: commands that address each member separately.
  *
- * All are asked at once, so that dead ones cost their timeout once. One that fails is named on
- * stderr, and the exit code says that there was one. */
+ * The requests run in parallel, so dead members cost one timeout in total. A failure is printed to stderr and sets the
+ * exit status. */
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -12,6 +12,8 @@
 #include "client/ctl/etcdctl/endpoint.h"
 #include "client/ctl/print/print.h"
 
+enum { RETRY_MS = 250 }; /* between two health checks of --wait */
+
 /* "1.25ms" */
 static const char *took(struct ctl *c, uint64_t since_ns)
 {
@@ -20,10 +22,9 @@ static const char *took(struct ctl *c, uint64_t since_ns)
     return ms < 1000 ? ctl_text(c, "%.6gms", ms) : ctl_text(c, "%.9gs", ms / 1e3);
 }
 
-/* One for each member, not asked yet. */
-static struct answer *open_members(struct ctl *c, size_t *count)
+/* Opens a client for each endpoint. */
+static struct answer *open_members(struct ctl *c, const char **endpoints, size_t *count)
 {
-    const char **endpoints = ctl_members(c);
     struct answer *all;
 
     for (*count = 0; endpoints[*count] != NULL;)
@@ -40,7 +41,7 @@ static void close_members(struct answer *all, size_t count)
         orlop_client_free(all[i].client);
 }
 
-/* Takes an answer if it is there. */
+/* Takes the response if it has arrived. */
 static void take(struct ctl *c, struct answer *a, const ProtobufCMessageDescriptor *kind, uint64_t began_ns)
 {
     struct orlop_reply *reply;
@@ -59,8 +60,7 @@ static void take(struct ctl *c, struct answer *a, const ProtobufCMessageDescript
     a->stream = NULL;
 }
 
-/* Sleeps until one of the clients has something to do. False: all have answered. `fds`: room for as
- * many. */
+/* Blocks until a client has work. False: all have responded. `fds` is scratch space for `count` entries. */
 static bool wait_for_any(const struct answer *all, size_t count, struct pollfd *fds)
 {
     int timeout_ms = -1;
@@ -129,7 +129,7 @@ static void check_health(struct ctl *c, struct answer *all, size_t count)
     endpoint_ask(c, all, count, "/etcdserverpb.KV/Range", &key.base, &etcdserverpb__range_response__descriptor);
     for (size_t i = 0; i < count; i++) {
         if (all[i].why != NULL && strcmp(all[i].why, "etcdserver: permission denied") == 0)
-            all[i].why = NULL; /* that, too, was agreed on by the cluster */
+            all[i].why = NULL; /* this error also needs consensus */
         if (all[i].why == NULL)
             good[good_count++] = (struct answer){.endpoint = all[i].endpoint, .client = all[i].client};
     }
@@ -195,20 +195,48 @@ static void print_health(struct ctl *c, const struct answer *all, size_t count)
         print_table(titles, ARRAY_LEN(titles), cells, count);
 }
 
+/* With --cluster, waits until the member list can be read and every member in it has started. */
+static const char **await_endpoints(struct ctl *c, int64_t until_ms)
+{
+    if (!line_has(&c->line, "cluster") || line_ms(&c->line, "wait") == 0)
+        return ctl_members(c);
+    for (;;) {
+        const char *why = NULL;
+        const Etcdserverpb__MemberListResponse *m =
+            ctl_try(c, orlop_members(ctl_client(c)), &etcdserverpb__member_list_response__descriptor, &why);
+
+        for (size_t i = 0; m != NULL && i < m->n_members; i++)
+            if (m->members[i]->n_clienturls == 0)
+                why = ctl_text(c, "unhealthy cluster: member %" PRIx64 " has not started", m->members[i]->id);
+        if (why == NULL)
+            return ctl_client_urls(c, m);
+        if (ctl_now_ms() >= until_ms)
+            ctl_fail_call(why);
+        (void)ctl_next(c, NULL, NULL, RETRY_MS);
+    }
+}
+
 void ctl_endpoint_health(struct ctl *c)
 {
+    const int64_t until_ms = ctl_now_ms() + line_ms(&c->line, "wait");
     size_t count;
     struct answer *all;
-    bool healthy = true;
+    bool healthy;
 
     if (c->format == CTL_PROTOBUF)
         print_refuse(c);
-    all = open_members(c, &count);
-    check_health(c, all, count);
+    for (;;) {
+        all = open_members(c, await_endpoints(c, until_ms), &count);
+        check_health(c, all, count);
+        close_members(all, count);
+        healthy = true;
+        for (size_t i = 0; i < count; i++)
+            healthy &= all[i].why == NULL;
+        if (healthy || ctl_now_ms() >= until_ms)
+            break;
+        (void)ctl_next(c, NULL, NULL, RETRY_MS);
+    }
     print_health(c, all, count);
-    for (size_t i = 0; i < count; i++)
-        healthy &= all[i].why == NULL;
-    close_members(all, count);
     if (!healthy)
         ctl_fail(CTL_ERROR, "unhealthy cluster");
 }
@@ -255,7 +283,7 @@ static void status_row(struct ctl *c, const struct answer *a, const char **row)
     const Etcdserverpb__StatusResponse *s = a->message;
     const char *errors = "";
     uint64_t id = s->header == NULL ? 0 : s->header->member_id;
-    /* Of free space, rounded up. */
+    /* Rounded down, so that the unused share is rounded up. */
     int64_t used = s->dbsize <= 0 ? 100 : (int64_t)((double)s->dbsizeinuse / (double)s->dbsize * 100);
     const char *cells[] = {
         a->endpoint,
@@ -326,7 +354,7 @@ static void print_hash_fields(struct ctl *c, const struct answer *a)
     puts("");
 }
 
-/* What the two lists differ in. */
+/* The differences between the status and hashkv lists. */
 struct list_kind {
     const char *json_name, *what;
     const ProtobufCMessageDescriptor *message;
@@ -388,7 +416,7 @@ static void list(struct ctl *c, const struct list_kind *kind, const char *path, 
 
     if (c->format == CTL_PROTOBUF)
         print_refuse(c);
-    all = open_members(c, &count);
+    all = open_members(c, ctl_members(c), &count);
     endpoint_ask(c, all, count, path, request, kind->message);
     close_members(all, count);
     for (size_t i = 0; i < count; i++) {
