@@ -24,6 +24,7 @@
 #include "server/server_check.h"
 #include "server/server_http.h"
 #include "server/server_peers.h"
+#include "server/server_recover.h"
 #include "server/server_tls.h"
 #include "server/server_usage.h"
 #include "server/tracing/tracing.h"
@@ -65,7 +66,9 @@ struct server {
     struct tracing *tracing;            /* NULL: nobody wants any */
     struct usage *usage;                /* likewise */
     struct server_usage *counting;
-    struct slow_calls *slow; /* likewise */
+    struct server_recover recover;
+    atomic_bool closing_pool; /* long work on pool threads should end */
+    struct slow_calls *slow;  /* likewise */
     struct served served[LISTENERS_MAX];
     size_t served_count, closing;
     struct runtime_timer *timer, *prepare_timer, *stop_timer, *note_timer;
@@ -676,6 +679,34 @@ static void auto_join_ended(void *ctx, const char *error)
     runtime_stop(s->runtime, s->result);
 }
 
+static void restart_to_recover(void *ctx)
+{
+    begin_again(ctx);
+    stop_now(ctx);
+}
+
+static void serve_recover(struct server *s)
+{
+    s->recover = (struct server_recover){s->config,    s->runtime,       s->o.logger,        s->node,
+                                         s->o.recover, &s->closing_pool, restart_to_recover, s};
+    if (s->o.recover != NULL)
+        server_peers_attach_recover(s->peers, &s->recover);
+}
+
+/* False: the store is not open, and the member is as it was. */
+static bool open_recovered(struct server *s, const struct auto_join *state, char *report, size_t size)
+{
+    const struct recovery recovery = recover_attempt_recovery(s->o.recover);
+    bool needs_join;
+    const err_t err = server_store_open(s->config, &s->tls, s->o.logger, state, &recovery, &needs_join,
+                                        runtime_fresh_ns, report, size, &s->store);
+
+    recover_attempt_end(s->o.recover, err == OK ? NULL : report);
+    if (err != OK)
+        log_error(s->o.logger, "the recovery failed; starting as a member of the old cluster", F_STR("error", report));
+    return err == OK;
+}
+
 /* With OK and without s->store.dir, the member has no node and waits for --auto-join. */
 static err_t open_store(struct server *s, char *report, size_t size)
 {
@@ -692,7 +723,9 @@ static err_t open_store(struct server *s, char *report, size_t size)
     server_http_attach_auto_join(s->http, s->auto_join);
     if (state != NULL && state->removed_id != 0)
         return server_auto_join_wait(s->auto_join, ERR_NOT_FOUND, report, size);
-    err = server_store_open(s->config, &s->tls, s->o.logger, state, &needs_join, runtime_fresh_ns, report, size,
+    if (recover_attempt_is_pending(s->o.recover) && open_recovered(s, state, report, size))
+        return OK;
+    err = server_store_open(s->config, &s->tls, s->o.logger, state, NULL, &needs_join, runtime_fresh_ns, report, size,
                             &s->store);
     return needs_join ? server_auto_join_wait(s->auto_join, err, report, size) : err;
 }
@@ -919,6 +952,7 @@ err_t server_start(const struct server_options *o, char *report, size_t report_s
         s->counting = server_usage_start(
             &(struct server_usage_options){s->usage, s->runtime, s->node, s->store.booted.store, o->logger});
     server_peers_start(s->peers, s->node, s->rpc, &s->store);
+    serve_recover(s);
     s->check = server_check_new(
         &(struct server_check_options){s->config, s->runtime, server_peers_transport(s->peers), s->node, o->logger});
     server_backup_start(s->backup, s->node, &s->store, server_peers_transport(s->peers));
@@ -971,7 +1005,7 @@ void server_close(struct server *s)
     if (s == NULL)
         return;
     clean = s->node != NULL && s->result >= 0 && !s->replaced;
-    s->ended = true;
+    s->ended = s->closing_pool = true;
     if (s->timer != NULL)
         runtime_timer_free(s->timer);
     if (s->prepare_timer != NULL)

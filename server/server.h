@@ -11,11 +11,12 @@
 #include "base/err.h"
 #include "base/logger.h"
 
-struct auto_join;      /* server/auto_join.h */
-struct config;         /* server/config/config.h */
-struct embedded_calls; /* server/net/grpc/embedded_calls.h */
-struct publisher;      /* server/publisher/publisher.h */
-struct snapshot_stats; /* server/metrics/snapshot_stats.h */
+struct auto_join;       /* server/auto_join.h */
+struct config;          /* server/config/config.h */
+struct embedded_calls;  /* server/net/grpc/embedded_calls.h */
+struct publisher;       /* server/publisher/publisher.h */
+struct recover_attempt; /* server/server_recover.h */
+struct snapshot_stats;  /* server/metrics/snapshot_stats.h */
 struct server;
 
 struct server_options {
@@ -28,6 +29,7 @@ struct server_options {
     void *ctx;
     struct snapshot_stats *snapshots; /* borrowed; the same one when the member starts again */
     struct auto_join *auto_join;      /* likewise; NULL: --auto-join is refused */
+    struct recover_attempt *recover;  /* likewise; NULL: `orlopctl recover` is not served */
     /* For callers inside the process; borrowed, NULL: there are none. Served once the member is
      * ready. */
     struct embedded_calls *embedded;
@@ -40,8 +42,8 @@ struct server_options {
 MUST_CHECK err_t server_start(const struct server_options *o, char *report, size_t report_size, struct server **out);
 
 enum { SERVER_STOPPED = 0, SERVER_FATAL = -1, SERVER_RESTART = -2 };
-/* Runs until stopped. SERVER_RESTART: a snapshot was received, the tables are damaged, or --auto-join has decided; close the
- * member and start it again to go on. */
+/* Runs until stopped. SERVER_RESTART: a snapshot was received, the tables are damaged, or --auto-join or `recover` has
+ * decided; close the member and start it again to go on. */
 int server_run(struct server *s);
 /* After server_run(): it ended only to reopen the database. */
 bool server_reopens(const struct server *s);

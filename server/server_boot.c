@@ -217,8 +217,8 @@ static err_t check_sole_member(const struct config *c, const struct booted *b, c
 }
 
 static err_t boot(const struct config *c, const struct server_tls *tls, struct logger *logger,
-                  const struct auto_join *auto_join, uint64_t (*now_ns)(void), struct server_store *s, char *report,
-                  size_t size)
+                  const struct auto_join *auto_join, const struct recovery *recovery, uint64_t (*now_ns)(void),
+                  struct server_store *s, char *report, size_t size)
 {
     struct arena arena = {0};
     struct initial_cluster initial = member_initial_cluster(&arena, c);
@@ -237,6 +237,7 @@ static err_t boot(const struct config *c, const struct server_tls *tls, struct l
         .name = c->name,
         .initial = &initial,
         .force_new_cluster = c->force_new_cluster,
+        .recovery = recovery,
         .max_learners = c->max_learners,
         .raft = {.seed = data_dir_incarnation(s->dir),
                  .heartbeat_ms = (uint32_t)c->heartbeat_interval_ms,
@@ -312,8 +313,8 @@ static bool is_empty(struct data_dir *dir)
 }
 
 err_t server_store_open(const struct config *config, const struct server_tls *tls, struct logger *logger,
-                        const struct auto_join *auto_join, bool *needs_join, uint64_t (*now_ns)(void), char *report,
-                        size_t report_size, struct server_store *out)
+                        const struct auto_join *auto_join, const struct recovery *recovery, bool *needs_join,
+                        uint64_t (*now_ns)(void), char *report, size_t report_size, struct server_store *out)
 {
     struct data_dir_options dir = {.data_dir = config->data_dir,
                                    .wal_dir = config->wal_dir,
@@ -332,7 +333,7 @@ err_t server_store_open(const struct config *config, const struct server_tls *tl
     s.tables = tables_new(config, logger, data_dir_disk(s.dir));
     err = look_at_disk(config, &s, report, report_size);
     if (err == OK)
-        err = boot(config, tls, logger, auto_join, now_ns, &s, report, report_size);
+        err = boot(config, tls, logger, auto_join, recovery, now_ns, &s, report, report_size);
     if (err == OK && (err = data_dir_record_use(s.dir, dir_report)) != OK)
         snprintf(report, report_size, "%s", dir_report);
     *needs_join = auto_join != NULL &&

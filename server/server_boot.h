@@ -22,10 +22,12 @@ struct server_store {
 };
 
 /* On error `report` says what and what to do. With `auto_join`, an empty directory boots only by its decision, and
- * `*needs_join` is set if the error means that the directory is empty (ERR_NOT_FOUND) or corrupt (ERR_CORRUPT). */
+ * `*needs_join` is set if the error means that the directory is empty (ERR_NOT_FOUND) or corrupt (ERR_CORRUPT).
+ * `recovery` may be NULL. */
 MUST_CHECK err_t server_store_open(const struct config *config, const struct server_tls *tls, struct logger *logger,
-                                   const struct auto_join *auto_join, bool *needs_join, uint64_t (*now_ns)(void),
-                                   char *report, size_t report_size, struct server_store *out);
+                                   const struct auto_join *auto_join, const struct recovery *recovery, bool *needs_join,
+                                   uint64_t (*now_ns)(void), char *report, size_t report_size,
+                                   struct server_store *out);
 /* The node is gone. `clean`: see boot_close(). */
 void server_store_close(struct server_store *s, bool clean);
 

@@ -12,6 +12,7 @@
 #include "server/rpc/rpc.h"
 #include "server/server_auto_join.h"
 #include "server/server_backup.h"
+#include "server/server_recover.h"
 #include "server/server_snapshot.h"
 
 struct server_peers {
@@ -20,13 +21,14 @@ struct server_peers {
     struct node *node;      /* NULL: not started, or stopped */
     struct rpc_server *rpc; /* knows the tokens */
     const struct server_store *store;
-    const struct server_backup *backup; /* NULL: there is none */
-    struct server_auto_join *auto_join; /* likewise */
-    struct list questions;              /* struct question, waiting for the node */
-    struct list readings;               /* struct reading, likewise */
-    struct list hashes;                 /* struct hash, on the pool */
-    struct list databases;              /* struct database, on their way to etcd members */
-    struct snapshot_in *snapshot_in;    /* NULL: not started, or stopped */
+    const struct server_backup *backup;   /* NULL: there is none */
+    struct server_auto_join *auto_join;   /* likewise */
+    const struct server_recover *recover; /* likewise */
+    struct list questions;                /* struct question, waiting for the node */
+    struct list readings;                 /* struct reading, likewise */
+    struct list hashes;                   /* struct hash, on the pool */
+    struct list databases;                /* struct database, on their way to etcd members */
+    struct snapshot_in *snapshot_in;      /* NULL: not started, or stopped */
     struct snapshot_stats *snapshots;
     uint64_t election_ms;
     bool accepted; /* a request of another member has shown that it accepts our incarnation */
@@ -399,6 +401,11 @@ void server_peers_attach_backup(struct server_peers *p, const struct server_back
     p->backup = backup;
 }
 
+void server_peers_attach_recover(struct server_peers *p, const struct server_recover *r)
+{
+    p->recover = r;
+}
+
 static void backup_page(const struct server_peers *p, struct peer_request *r)
 {
     struct buf health = {0};
@@ -524,6 +531,8 @@ static void handle(void *ctx, struct peer_request *r)
         return;
     }
     if (server_auto_join_handle(p->auto_join, r))
+        return;
+    if (p->node != NULL && p->recover != NULL && server_recover_handle(p->recover, r))
         return;
     if (p->node == NULL)
         reply_text(r, 503, "the member is not running");

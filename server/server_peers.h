@@ -16,6 +16,7 @@ struct rpc_server;
 struct server_auto_join;
 struct server_backup;
 struct server_peers;
+struct server_recover;
 
 struct server_peers_options { /* all borrowed */
     const struct config *config;
@@ -40,6 +41,7 @@ void server_peers_start(struct server_peers *p, struct node *node, struct rpc_se
                         const struct server_store *store);
 void server_peers_attach_auto_join(struct server_peers *p, struct server_auto_join *a);      /* borrowed, or NULL */
 void server_peers_attach_backup(struct server_peers *p, const struct server_backup *backup); /* borrowed, or NULL */
+void server_peers_attach_recover(struct server_peers *p, const struct server_recover *r);    /* borrowed */
 /* `report` appends the response to POST /orlop/status. Attach it before the loop runs. */
 void server_peers_attach_report(struct server_peers *p, void (*report)(void *ctx, struct buf *out), void *ctx);
 void server_peers_stop(struct server_peers *p);  /* everything is dropped; the node may go */

@@ -222,6 +222,16 @@ static const struct flag top_flags[] = {
     END,
 };
 
+static const struct flag recover_flags[] = {
+    SWITCH("yes", "carry out the plan"),
+    {"peer-urls", 0, FLAG_LIST, NULL, "peer URLs of survivors; default: ask --endpoints"},
+    TEXT("peer-cacert", NULL, "CA file of the peer ports; default: --cacert"),
+    TEXT("peer-cert", NULL, "a member's peer certificate file; default: --cert"),
+    TEXT("peer-key", NULL, "its private key file; default: --key"),
+    SWITCH("ignore-backup", "do not compare the survivors with the backup"),
+    END,
+};
+
 static const struct flag adopt_flags[] = {
     SWITCH("dry-run", "print the steps and change nothing"),
     TEXT("snapshot", NULL, "save a snapshot to this file before the first step"),
@@ -317,6 +327,11 @@ static const struct command commands[] = {
     WITH("doctor", "", "diagnose a cluster and suggest fixes", ctl_doctor, NULL,
          "Checks quorum and, on every member, replication lag, version, alarms, disk space, fsync latency,\n"
          "clock, certificates, unsafe flags and backups. The exit status is 1 if it finds a problem.\n"),
+    WITH("recover", "", "recover from lost quorum", ctl_recover, recover_flags,
+         "Ranks the surviving members and the backup, and shows the plan and what would be lost. With --yes, the best\n"
+         "survivor becomes a cluster of one. It refuses while a quorum is alive, and is safe to repeat.\n"
+         "It uses the peer ports, so run it on a member's host, with that member's peer certificate. The --peer flags\n"
+         "can also be set as ORLOPCTL_PEER_URLS and so on. For a stopped member, use `orloputl recover`.\n"),
     WITH(
         "adopt", "[ENDPOINTS]", "migrate a running cluster from etcd to orlop", ctl_adopt, adopt_flags,
         "Migrates one member at a time. For each, adopt prints the commands to run on its host, waits for the member,\n"

@@ -88,8 +88,9 @@ void ctl_downgrade_validate(struct ctl *c);
 void ctl_downgrade_enable(struct ctl *c);
 void ctl_downgrade_cancel(struct ctl *c);
 
-void ctl_doctor(struct ctl *c); /* doctor.c */
-void ctl_adopt(struct ctl *c);  /* adopt.c */
+void ctl_doctor(struct ctl *c);  /* doctor.c */
+void ctl_recover(struct ctl *c); /* recover/recover.c */
+void ctl_adopt(struct ctl *c);   /* adopt.c */
 
 /* clusters.c */
 void ctl_cluster_add(struct ctl *c);

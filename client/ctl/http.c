@@ -91,8 +91,8 @@ static void take_certificate(CURL *curl, struct http_facts *facts)
     }
 }
 
-static const char *fetch(struct ctl *c, const char *endpoint, const char *path, bool any_status, struct buf *page,
-                         struct http_facts *facts)
+const char *http_send(struct ctl *c, const char *endpoint, const struct http_request *r, struct buf *page,
+                      struct http_facts *facts)
 {
     const struct line *l = &c->line;
     CURL *curl = curl_easy_init();
@@ -103,15 +103,17 @@ static const char *fetch(struct ctl *c, const char *endpoint, const char *path, 
     buf_append_str(&url, ctl_with_scheme(c, endpoint, ctl_uses_tls(l)));
     while (url.len > 0 && url.data[url.len - 1] == '/')
         url.len--;
-    buf_append_str(&url, path);
+    buf_append_str(&url, r->path);
     buf_append_byte(&url, 0);
     curl_easy_setopt(curl, CURLOPT_URL, url.data);
     curl_easy_setopt(curl, CURLOPT_NOPROXY, "*"); /* the API is spoken without one, too */
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, collect);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, page);
-    curl_easy_setopt(curl, CURLOPT_FAILONERROR, any_status ? 0L : 1L);
+    curl_easy_setopt(curl, CURLOPT_FAILONERROR, r->any_status ? 0L : 1L);
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)line_ms(l, "dial-timeout"));
-    curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)ctl_timeout_ms(c));
+    curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)(ctl_timeout_ms(c) + r->extra_ms));
+    if (r->body != NULL)
+        curl_easy_setopt(curl, CURLOPT_POSTFIELDS, r->body);
     set_tls(curl, l);
     if (c->token != NULL) {
         struct buf header = {0};
@@ -128,6 +130,9 @@ static const char *fetch(struct ctl *c, const char *endpoint, const char *path, 
     curl_easy_setopt(curl, CURLOPT_CERTINFO, 1L);
     code = curl_easy_perform(curl);
     take_certificate(curl, facts);
+    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &facts->status);
+    facts->unreachable =
+        code == CURLE_COULDNT_RESOLVE_HOST || code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
     curl_easy_cleanup(curl);
     curl_slist_free_all(headers);
     buf_append_byte(page, 0);
@@ -137,7 +142,7 @@ static const char *fetch(struct ctl *c, const char *endpoint, const char *path, 
 
 const char *http_look(struct ctl *c, const char *endpoint, const char *path, struct buf *page, struct http_facts *facts)
 {
-    return fetch(c, endpoint, path, false, page, facts);
+    return http_send(c, endpoint, &(struct http_request){.path = path}, page, facts);
 }
 
 const char *http_get(struct ctl *c, const char *endpoint, const char *path, struct buf *page)
@@ -151,5 +156,5 @@ const char *http_get_any(struct ctl *c, const char *endpoint, const char *path, 
 {
     struct http_facts facts;
 
-    return fetch(c, endpoint, path, true, page, &facts);
+    return http_send(c, endpoint, &(struct http_request){.path = path, .any_status = true}, page, &facts);
 }

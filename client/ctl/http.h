@@ -13,9 +13,20 @@ const char *http_get_any(struct ctl *c, const char *endpoint, const char *path, 
 
 struct http_facts { /* Unix time; 0: nobody said */
     int64_t now_s, certificate_ends_s;
+    long status;
+    bool unreachable; /* no connection, or no response in time; unlike a failure of TLS or HTTP */
 };
 /* The same, and what else the answer says. */
 const char *http_look(struct ctl *c, const char *endpoint, const char *path, struct buf *page,
+                      struct http_facts *facts);
+
+struct http_request {
+    const char *path;
+    const char *body; /* of a POST; NULL: a GET */
+    bool any_status;  /* also append the page of an error status */
+    int64_t extra_ms; /* added to --command-timeout */
+};
+const char *http_send(struct ctl *c, const char *endpoint, const struct http_request *r, struct buf *page,
                       struct http_facts *facts);
 
 #endif

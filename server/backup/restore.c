@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "server/apply/applier.h"
+#include "server/apply/request.h"
 #include "server/backup/fetch.h"
 #include "server/backup/log.h"
 
@@ -174,7 +175,7 @@ static err_t apply_batch(struct replay *p)
     return OK;
 }
 
-/* An entry takes one revision at most: so many may go together without passing the goal. */
+/* An entry takes one revision at most, so this many cannot pass the goal. A revision bump ends its batch. */
 static size_t batch_max(const struct replay *p)
 {
     int64_t goal = p->restore->goal.revision, left = goal - p->revision;
@@ -191,7 +192,7 @@ static err_t replay_entry(struct replay *p, const struct raft_log_entry *e)
     p->batch[p->count++] =
         (struct raft_entry){.term = e->term, .index = e->index, .type = (enum raft_entry_type)e->type, .data = e->data};
     p->applied = e->index;
-    return p->count >= batch_max(p) ? apply_batch(p) : OK;
+    return p->count >= batch_max(p) || request_is_revision_bump(e->data) ? apply_batch(p) : OK;
 }
 
 static err_t open_applier(struct replay *p, int64_t lease_min_ttl)

@@ -32,6 +32,7 @@
 #include "server/main/subcommand.h"
 #include "server/metrics/snapshot_stats.h"
 #include "server/server.h"
+#include "server/server_recover.h"
 #include "server/utl/auto_restore.h"
 #include "server/utl/in_place.h"
 #include "server/utl/owner.h"
@@ -290,13 +291,15 @@ static int run(const struct config *c, mode_t given_umask, struct logger *logger
     struct snapshot_stats snapshots = {0};
     struct auto_restore *auto_restore;
     struct auto_join auto_join = {.notify = on_waiting};
+    struct recover_attempt recover = {0};
     struct server_options options = {.config = c,
                                      .logger = logger,
                                      .socket_mode = 0777 & ~given_umask,
                                      .ready = on_ready,
                                      .ctx = logger,
                                      .snapshots = &snapshots,
-                                     .auto_join = &auto_join};
+                                     .auto_join = &auto_join,
+                                     .recover = &recover};
     char report[2048] = "";
     int result;
 

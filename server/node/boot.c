@@ -15,6 +15,11 @@ enum {
     FIRST_ENTRIES = 16, /* what a member has that ends right after its first start */
 };
 
+static bool is_forced(const struct boot_options *o)
+{
+    return o->force_new_cluster || o->recovery != NULL;
+}
+
 /* --- a new log ------------------------------------------------------------------------------------------------- */
 
 /* The entries come into being with the log: a log without them would never have a voter. */
@@ -282,9 +287,9 @@ static err_t open_caught_up(const struct boot_options *o, struct booted *b, stru
                             struct raft_log_recovered *rec, struct applier **applier, char *report, size_t size)
 {
     const struct catch_up c = {log, rec, *applier, b->member_id, b->first->applied_index};
-    err_t err = o->force_new_cluster ? catch_up_alone(&c, o->recovery, report, size) : catch_up(&c, report, size);
+    err_t err = is_forced(o) ? catch_up_alone(&c, o->recovery, report, size) : catch_up(&c, report, size);
 
-    if (err == OK && o->force_new_cluster)
+    if (err == OK && is_forced(o))
         log_warn(o->logger, "forced a new cluster: this is now the only member, and all others were removed",
                  F_ID("local-member-id", b->member_id), F_UINT("applied-index", rec->state.commit));
     applied_run_free(b->first);
@@ -401,7 +406,7 @@ static err_t open_once(const struct boot_options *o, const struct raft_log_snaps
         err = unsynced_settle(log, b.first, &rec);
     if (found->tables_damaged && b.tables != NULL)
         found->applied = kv_store_last_applied(b.tables);
-    if (err == OK && !found->pending && !b.fresh && (o->force_new_cluster || o->catch_up))
+    if (err == OK && !found->pending && !b.fresh && (is_forced(o) || o->catch_up))
         err = open_caught_up(o, &b, log, &rec, &applier, report, report_size);
     if (err == OK && !found->pending)
         err = open_incarnations(o, &rec, &b, report, report_size);
@@ -428,7 +433,7 @@ static bool others_can_help(const struct boot_options *o)
 {
     struct incarnations *met = NULL;
     char report[256];
-    bool any = !o->force_new_cluster && !o->catch_up && o->peers_path != NULL &&
+    bool any = !is_forced(o) && !o->catch_up && o->peers_path != NULL &&
                incarnations_open(o->disk, o->peers_path, report, sizeof report, &met) == OK &&
                incarnations_count(met) > 0;
 
@@ -442,8 +447,7 @@ static bool log_has_all(const struct boot_options *o)
     struct raft_log_options options = log_options_of(o);
     struct raft_log_recovered rec = {0};
     struct raft_log *log = NULL;
-    bool all =
-        !o->force_new_cluster && !o->catch_up && raft_log_open(&options, 0, &rec, &log) == OK && !rec.restore_pending;
+    bool all = !is_forced(o) && !o->catch_up && raft_log_open(&options, 0, &rec, &log) == OK && !rec.restore_pending;
 
     raft_log_recovered_deinit(&rec);
     raft_log_close(log);

@@ -53,7 +53,7 @@ struct boot_options {
     uint64_t admitted_id;                  /* with `join`: the ID that --auto-join was given; 0: found by the URLs */
     /* for any other one */
     bool force_new_cluster;
-    const struct recovery *recovery; /* with force_new_cluster, for `recover` (catch_up.h); or NULL */
+    const struct recovery *recovery; /* forces a new cluster too, for `recover` (catch_up.h); or NULL */
     /* apply what is committed before anything else, not as the member runs: for tools, which never
      * let it run */
     bool catch_up;

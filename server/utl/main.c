@@ -88,6 +88,11 @@ static const struct flag check_flags[] = {
     {"skip-hash-check", 0, FLAG_SWITCH, NULL, "accept a file whose checksum is missing or wrong"},
     {0},
 };
+static const struct flag recover_flags[] = {
+    {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
+    {"yes", 0, FLAG_SWITCH, NULL, "carry out the plan"},
+    {0},
+};
 static const struct flag hashkv_flags[] = {
     {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
     {"rev", 0, FLAG_INT, NULL, "hash up to this revision; default: the newest"},
@@ -180,6 +185,14 @@ static const struct command commands[] = {
      {.utl = utl_check},
      check_flags,
      "Reads all data, of orlop or of etcd, and changes nothing. Exit status 0 means that the data is intact.\n"},
+    {"recover",
+     "DIR",
+     "turn a stopped member into a cluster of one, after lost quorum",
+     {.utl = utl_recover},
+     recover_flags,
+     "Without --yes it prints the member's term, index and revision, and the plan. Of several survivors, take the one\n"
+     "with the highest term, then the highest index. `orlopctl recover` does that for you, and also reads the "
+     "backup.\n"},
     {"hashkv",
      "DIR|FILE",
      "hash the key history, as the HashKV RPC does",

@@ -91,12 +91,13 @@ static err_t open_dir(struct utl *u, const struct data_dir_options *o, struct da
     return err == OK ? OK : utl_fail(u, err, "%s", report);
 }
 
-static err_t boot(struct utl *u, struct stored_member *s)
+static err_t boot(struct utl *u, struct stored_member *s, const struct recovery *recovery)
 {
     struct boot_options o = {.disk = data_dir_disk(s->dir),
                              .place = s->place,
                              .wal_dir = data_dir_wal(s->dir),
                              .snap_dir = data_dir_snap(s->dir),
+                             .recovery = recovery,
                              .catch_up = true,
                              .raft = {.seed = 1, .heartbeat_ms = 100, .election_ms = 1000},
                              .quota_bytes = INT64_MAX,
@@ -131,11 +132,17 @@ err_t stored_member_open(struct utl *u, const char *data_dir, const char *wal_di
     if (err == OK) {
         s->place = mem_zalloc(sizeof *s->place);
         *s->place = (struct kv_place){data_dir_disk(s->dir), "member", open_place, s};
-        err = boot(u, s);
+        err = boot(u, s, NULL);
     }
     if (err != OK)
         stored_member_close(s);
     return err;
+}
+
+err_t stored_member_recover(struct utl *u, struct stored_member *s, const struct recovery *recovery)
+{
+    boot_close(&s->booted, true);
+    return boot(u, s, recovery);
 }
 
 void stored_member_close(struct stored_member *s)

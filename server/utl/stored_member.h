@@ -26,6 +26,8 @@ MUST_CHECK err_t utl_assume_owner(struct utl *u, const char *data_dir);
 /* Waits for the lock as --timeout says. `wal_dir` "" : inside. */
 MUST_CHECK err_t stored_member_open(struct utl *u, const char *data_dir, const char *wal_dir,
                                     struct stored_member *out);
+/* Opens it again as a cluster of one (server/node/catch_up.h). Close it also after an error. */
+MUST_CHECK err_t stored_member_recover(struct utl *u, struct stored_member *s, const struct recovery *recovery);
 void stored_member_close(struct stored_member *s);
 
 /* The tables in the directory `path`, which are made when there are none, unless it is

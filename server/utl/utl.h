@@ -86,6 +86,7 @@ err_t utl_import(struct utl *u);
 err_t utl_export(struct utl *u);
 err_t utl_hashkv(struct utl *u);
 err_t utl_check(struct utl *u);
+err_t utl_recover(struct utl *u);
 err_t utl_backup_list(struct utl *u);
 err_t utl_backup_restore(struct utl *u);
 err_t utl_backup_init(struct utl *u);

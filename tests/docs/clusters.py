@@ -153,6 +153,11 @@ def recover_from_lost_quorum(site: Site) -> None:
     site.follow("docs/operate/lost-quorum.md", "Grow back to three members")
     site.shell("systemctl restart orlop", "m1")  # must not force a new cluster again
     expect_everywhere(site, {"greeting": "hello", "written": "alone"})
+    destroy(site, "m2")
+    destroy(site, "m3")
+    site.follow("docs/operate/lost-quorum.md", "Recover")
+    site.follow("docs/operate/lost-quorum.md", "Grow back to three members")
+    expect_everywhere(site, {"greeting": "hello", "written": "alone"})
 
 
 @procedure(("docs/operate/replace-member.md",))

@@ -4,7 +4,8 @@ from pathlib import Path
 
 from deployment import Deployment
 from faults import add_voter
-from testlib import ORLOP, Member, expect, free_port, served, until
+from recovery import BUMP
+from testlib import ORLOP, ORLOPCTL, PATIENCE, Member, expect, free_port, run, served, until
 
 FLAG = "--auto-join"
 
@@ -85,3 +86,26 @@ def join_new_name_and_remove_another(d: Deployment) -> None:
     shutil.rmtree(old.data_dir)
     old.launch(FLAG).wait_log("does not come back by itself")
     old.stop()
+
+
+def lose_quorum(d: Deployment) -> None:
+    """The survivor misses the last writes, so the model allows the loss of just those that the backup lacks too."""
+    if d.user:
+        return
+    turn_on(d)
+    d.backed_up_moment()
+    survivor, *lost = d.random.sample(d.cluster.members, 3)
+    survivor.kill()
+    d.cluster.leader()
+    kept = d.backed_up_moment().revision
+    d.write(3)
+    for member in lost:
+        member.kill()
+        shutil.rmtree(member.data_dir)
+    survivor.launch(FLAG).wait_log("recovered the WAL")
+    run(ORLOPCTL, "recover", "--yes", f"--peer-urls={survivor.peer_url}", f"--command-timeout={PATIENCE}s")
+    revision = survivor.revision() - BUMP
+    expect(kept <= revision <= d.model.revision, f"revision {revision} was recovered, and the backup had {kept}")
+    d.model.start_new_history(revision + BUMP, d.model.states[revision])
+    for member in lost:
+        start_unaided(d, member)

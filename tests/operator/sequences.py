@@ -15,7 +15,7 @@ DAILY = [faults.write, faults.compact, faults.restart_all, faults.kill_all, faul
          faults.change_storage_format]
 RARE = [faults.enable_authentication, recovery.restore_cluster, recovery.restore_different_files, migration.export_and_adopt,
         migration.roll_back_one_and_adopt, recovery.restore_to_directories, recovery.lose_all_disks]
-HEALING = [healing.lose_disk, healing.corrupt_wal, healing.change_address, healing.join_new_name_and_remove_another]
+HEALING = [healing.lose_disk, healing.corrupt_wal, healing.change_address, healing.join_new_name_and_remove_another, healing.lose_quorum]
 LONG_SECONDS = 3600
 
 

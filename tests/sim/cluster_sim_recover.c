@@ -111,7 +111,6 @@ static bool recover(struct cs_member *m, const struct log_end *end, struct backu
     char report[512] = "";
     err_t err;
 
-    o.force_new_cluster = true;
     o.recovery = &r;
     err = boot_open(&o, report, sizeof report, &m->booted);
     CS_TRACE(m->sim, "%s recovers up to entry %" PRIu64 ": %s %s", m->name, kept, err_text(err), report);

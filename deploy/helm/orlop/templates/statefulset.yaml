@@ -95,6 +95,14 @@ spec:
             - name: ETCDCTL_ENDPOINTS
               value: {{ $scheme }}://$(POD_NAME).{{ $domain }}:2379
             {{- include "orlop.clientEnv" . | indent 12 }}
+            # For `orlopctl recover`, which talks to the peer ports.
+            - name: ORLOPCTL_PEER_URLS
+              value: {{ $scheme }}://$(POD_NAME).{{ $domain }}:2380
+            {{- if .Values.tls.enabled }}
+            - {name: ORLOPCTL_PEER_CACERT, value: /etc/orlop/member/ca.crt}
+            - {name: ORLOPCTL_PEER_CERT, value: /etc/orlop/member/tls.crt}
+            - {name: ORLOPCTL_PEER_KEY, value: /etc/orlop/member/tls.key}
+            {{- end }}
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}

@@ -1,0 +1,112 @@
+#include "server/backup/newest.h"
+
+#include <stdio.h>
+
+#include "base/min.h"
+#include "server/backup/fetch.h"
+#include "server/backup/log.h"
+#include "storage/snapshot/kv_snapshot.h"
+
+static err_t target_failed(struct backup_target *t, err_t err, char *report, size_t size)
+{
+    if (err != OK)
+        snprintf(report, size, "%s", backup_target_why(t, err));
+    return err;
+}
+
+/* Appends the log's entries in [from, last] to `entries`. They borrow from `object`. */
+static err_t read_log(struct backup_target *t, const struct backup_object *log, uint64_t from, uint64_t last,
+                      struct buf *object, struct buf *entries)
+{
+    struct backup_log_item item;
+    struct bytes rest;
+    err_t err = backup_fetch_log(t, log, object, &rest);
+
+    while (err == OK && (err = backup_log_next(&rest, &item)) == OK)
+        if (!item.is_mark && !item.is_setting && item.entry.index >= from && item.entry.index <= last)
+            buf_append(entries, &item.entry, sizeof item.entry);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* The catalog has the logs of each writer in the order of their indexes. */
+err_t backup_newest_read(const struct backup_newest *n, uint64_t from,
+                         err_t (*take)(void *ctx, const struct raft_log_entry *entries, size_t count), void *ctx,
+                         char *report, size_t size)
+{
+    struct backup_history h;
+    err_t err = OK;
+
+    backup_history_find(&n->catalog, n->route.copy.cluster, n->route.writer, &h);
+    for (size_t w = h.count; w-- > 0;) {
+        for (size_t i = 0; i < n->catalog.count && err == OK; i++) {
+            const struct backup_object *o = &n->catalog.objects[i];
+            const uint64_t last = min_u64(o->last, backup_history_reach(&h, o));
+            struct buf object = {0}, entries = {0};
+
+            if (o->kind != BACKUP_LOG || o->writer != h.writers[w].writer || last < from || o->first > last)
+                continue;
+            err = target_failed(n->target, read_log(n->target, o, from, last, &object, &entries), report, size);
+            if (err == OK)
+                err = take(ctx, (void *)entries.data, entries.len / sizeof(struct raft_log_entry));
+            from = last + 1;
+            buf_deinit(&object);
+            buf_deinit(&entries);
+        }
+    }
+    backup_history_deinit(&h);
+    return err;
+}
+
+static err_t take_term(void *ctx, const struct raft_log_entry *entries, size_t count)
+{
+    struct backup_newest *n = ctx;
+
+    if (count > 0 && entries[0].index == n->route.last)
+        n->term = entries[0].term;
+    return OK;
+}
+
+static err_t read_term_of_base(struct backup_newest *n)
+{
+    char name[BACKUP_NAME_MAX + 1];
+    struct kv_manifest m = {0};
+    struct buf bytes = {0};
+    err_t err;
+
+    backup_object_name(&n->route.copy, name);
+    err = backup_target_get_bytes(n->target, name, KV_MANIFEST_BYTES_MAX, &bytes);
+    if (err == OK && (err = kv_manifest_decode(buf_bytes(&bytes), &m)) == OK)
+        n->term = m.at.term;
+    kv_manifest_deinit(&m);
+    buf_deinit(&bytes);
+    return err;
+}
+
+err_t backup_newest_open(struct backup_target *t, uint64_t cluster, char *report, size_t size,
+                         struct backup_newest *out)
+{
+    struct backup_newest n = {.target = t};
+    err_t err = target_failed(t, backup_catalog_read(t, cluster, &n.catalog), report, size);
+
+    if (err == OK)
+        err = backup_route_find(&n.catalog, &(struct backup_goal){.cluster = cluster}, report, size, &n.route);
+    if (err == OK && n.route.last > n.route.copy.last)
+        err = backup_newest_read(&n, n.route.last, take_term, &n, report, size);
+    else if (err == OK)
+        err = target_failed(t, read_term_of_base(&n), report, size);
+    if (err == OK && n.term == 0) {
+        snprintf(report, size, "the backup lacks its last log entry");
+        err = ERR_CORRUPT;
+    }
+    if (err == OK)
+        *out = n;
+    else
+        backup_newest_close(&n);
+    return err;
+}
+
+void backup_newest_close(struct backup_newest *n)
+{
+    backup_route_deinit(&n->route);
+    backup_catalog_deinit(&n->catalog);
+}

@@ -1,0 +1,143 @@
+"""`orlopctl recover` and `orloputl recover`."""
+import json
+import shutil
+import subprocess
+
+from testlib import (ETCD, ORLOPCTL, ORLOPUTL, PATIENCE, Authority, Cluster, Member, attempt, expect, expect_equal, folder, run, test,
+                     until, wait_backed_up)
+
+BUMP = 1_000_000_000
+
+
+def recover(member: Member, *flags: str) -> subprocess.CompletedProcess[str]:
+    return attempt(ORLOPCTL, "recover", f"--peer-urls={member.peer_url}", f"--command-timeout={PATIENCE}s", *flags)
+
+
+def expect_says(done: subprocess.CompletedProcess[str], status: int, *phrases: str) -> None:
+    for phrase in phrases:
+        expect(done.returncode == status and phrase in done.stdout + done.stderr, f"no {phrase!r} with status {status}: {done}")
+
+
+def kill(*members: Member) -> None:
+    for member in members:
+        member.kill()
+
+
+def await_voters(member: Member, count: int) -> None:
+    def voters() -> int:
+        return sum(not m.get("isLearner") for m in json.loads(member.ctl("member", "list", "-w", "json"))["members"])
+
+    until(lambda: voters() == count, f"{count} voters")
+
+
+@test
+def recover_takes_the_best_survivor_and_the_others_rejoin() -> None:
+    cluster = Cluster("--auto-join", size=5).start()
+    behind, best, *lost = *cluster.followers(), cluster.leader()
+    expect_says(best.attempt("recover", "--yes"), 1, "the cluster has quorum")
+    behind.kill()
+    revision = max(best.put(f"key-{n}", "value") for n in range(20))
+    contents = best.contents()
+    kill(*lost)
+    behind.launch().wait_log("recovered the WAL")  # it has no leader to catch up with
+    expect_says(recover(behind), 0, f"{best.name} removes all other members", f"up to revision {revision}", "Nothing was changed")
+    expect_says(recover(behind, "--yes"), 0, f"Recovered: {best.name} is a cluster of one, at revision {revision + BUMP}")
+    expect_says(best.attempt("get", "key-0", f"--rev={revision + 1}"), 1, "compacted")
+    behind.server.wait_log("start it with an empty data directory")
+    behind.stop()
+    for member in behind, *lost:
+        shutil.rmtree(member.data_dir)
+        member.launch()
+    await_voters(best, 5)
+    for member in cluster:
+        member.server.wait_ready()
+        expect_equal((member.contents(), member.revision()), (contents, revision + BUMP), member.name)
+    best.restart()
+    expect_says(recover(best, "--yes"), 1, "the cluster has quorum")
+
+
+def lagging_survivor(target: str) -> tuple[Member, dict[str, str], int]:
+    """The other members are dead, and the backup has writes that it lacks."""
+    cluster = Cluster(f"--backup-target={target}").start()
+    survivor, leader = cluster.followers()[0], cluster.leader()
+    wait_backed_up(target, survivor.put("early", "write"))
+    survivor.kill()
+    revision = max(leader.put(f"key-{n}", "value") for n in range(20))
+    wait_backed_up(target, revision)
+    contents = leader.contents()
+    kill(*cluster.running())
+    survivor.launch().wait_log("recovered the WAL")
+    return survivor, contents, revision
+
+
+@test
+def recover_takes_what_only_the_backup_has() -> None:
+    target = f"file://{folder()}"
+    survivor, contents, revision = lagging_survivor(target)
+    expect_says(recover(survivor, "--yes"), 0, f"from the backup, up to revision {revision}", f"at revision {revision + BUMP}")
+    expect_equal(survivor.contents(), contents, "the keys")
+    first = survivor.put("after", "1")
+    wait_backed_up(target, survivor.put("after", "2"))
+    for goal, keys in ([], contents | {"after": "2"}), ([f"--revision={first}"], contents | {"after": "1"}):
+        restored = Member()
+        run(ORLOPUTL, "backup", "restore", f"--target={target}", *goal, *restored.identity_flags())
+        expect_equal(restored.start().contents(), keys, f"a restore across the recovery, with {goal}")
+
+
+@test
+def recover_does_not_pass_over_a_backup_that_it_cannot_read() -> None:
+    place = f"{folder()}/backup"
+    run("mkdir", place)
+    survivor, _, _ = lagging_survivor(f"file://{place}")
+    shutil.rmtree(place)
+    expect_says(recover(survivor, "--yes"), 1, "--ignore-backup")
+    expect_says(recover(survivor, "--yes", "--ignore-backup"), 0, "or the backup", "Recovered")
+    expect_equal(survivor.contents(), {"early": "write"}, "the keys")
+
+
+@test
+def recover_needs_a_peer_certificate() -> None:
+    peer, client = Authority("peers").issue(), Authority("clients").issue()
+    cluster = Cluster(*peer.peer_flags())
+    for member in cluster:
+        member.peer_url = member.peer_url.replace("http:", "https:")
+    for member in cluster:
+        member.initial_cluster = cluster.initial_cluster()
+    survivor = cluster.start()[0]
+    survivor.put("k", "v")
+    kill(cluster[1], cluster[2])
+    expect_says(recover(survivor, "--yes", *client.client_flags(), f"--peer-cacert={peer.ca}"), 1, "--peer-cert")
+    flags = [flag.replace("--", "--peer-", 1) for flag in peer.client_flags()]
+    expect_says(survivor.attempt("recover", "--yes", *flags), 0, "Recovered")
+    expect_equal(survivor.contents(), {"k": "v"}, "the keys")
+
+
+@test
+def a_password_does_not_authorise_a_recovery_but_the_disk_does() -> None:
+    cluster, root = Cluster("--bcrypt-cost=4").start(), "--user=root:secret"
+    survivor = cluster[0]
+    revision = survivor.put("k", "v")
+    for command in "user add root:secret", "role add root", "user grant-role root root", "auth enable":
+        survivor.ctl(*command.split())
+    survivor.stop()
+    expect_says(attempt(ORLOPUTL, "recover", survivor.data_dir, "--yes"), 1, "3 of 3 voters would run")
+    kill(cluster[1], cluster[2])
+    survivor.launch().wait_log("recovered the WAL")
+    expect_says(recover(survivor, "--yes", root), 1, "orloputl recover")
+    survivor.stop()
+    expect_says(attempt(ORLOPUTL, "recover", survivor.data_dir), 0, f"revision {revision}", "Nothing was changed")
+    expect_says(attempt(ORLOPUTL, "recover", survivor.data_dir, "--yes"), 0, f"at revision {revision + BUMP}")
+    expect_says(attempt(ORLOPUTL, "recover", survivor.data_dir, "--yes"), 1, "a cluster of one already")
+    expect_equal(survivor.start().ctl("get", "k", "--print-value-only", root), "v\n", "the key")
+
+
+@test
+def etcd_serves_the_data_of_a_recovered_cluster() -> None:
+    cluster, etcd = Cluster().start(), Member(program=ETCD)
+    survivor = cluster[0]
+    revision = survivor.put("k", "v")
+    kill(*cluster)
+    run(ORLOPUTL, "recover", survivor.data_dir, "--yes")
+    etcd.name, etcd.peer_url = survivor.name, survivor.peer_url
+    run(ORLOPUTL, "export", "--directory", etcd.data_dir, f"--data-dir={survivor.data_dir}")
+    expect_equal((etcd.start().contents(), etcd.put("new", "key")), ({"k": "v"}, revision + BUMP + 1), "etcd's keys and next revision")
