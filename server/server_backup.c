@@ -914,7 +914,6 @@ void server_backup_stats(const struct server_backup *b, struct server_backup_sta
 
     *out = b->stats;
     out->failing = is_failing(b);
-    out->reason = out->failing ? b->logged_why : "";
     if (age_ms != BACKUP_AGE_UNKNOWN)
         out->age_seconds = age_ms / 1000;
     else

@@ -38,9 +38,6 @@ struct server_backup_stats {
     enum { BACKUP_AGE_KNOWN, BACKUP_AGE_PENDING, BACKUP_AGE_MISSING /* unknown for over a minute */ } age;
     uint64_t age_seconds; /* if it is known */
     bool failing;         /* the target cannot be used, or what it holds cannot be restored */
-    /* Why it is failing; else a warning, or "". One sentence without credentials, borrowed until the loop goes on. */
-    const char *reason;
-    bool shares_disk; /* the target is a directory on the file system of the data directory */
     uint64_t copies, failures, put_bytes;
     uint64_t verified_unix_s; /* 0: not yet */
 };
