@@ -1005,7 +1005,8 @@ void server_close(struct server *s)
     if (s == NULL)
         return;
     clean = s->node != NULL && s->result >= 0 && !s->replaced;
-    s->ended = s->closing_pool = true;
+    s->ended = true;
+    s->closing_pool = true;
     if (s->timer != NULL)
         runtime_timer_free(s->timer);
     if (s->prepare_timer != NULL)

@@ -85,7 +85,7 @@ err_t help_of(char **words, size_t count, char *why, size_t why_size)
         help_command(command);
         return OK;
     }
-    printf("%s: %s\n  %s [FLAGS] COMMAND [ARGUMENTS]\n\n%s\n", program.name, program.purpose, program.name,
+    printf("%s: %s\n  %s [FLAGS] COMMAND [ARGUMENTS]\n%s\n", program.name, program.purpose, program.name,
            program.about);
     print_commands("");
     puts(program.lists_all ? "" : "  version, options, completion, manual, help: about this program");

@@ -9,6 +9,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#ifndef OFFSET_FILE
+#define OFFSET_FILE "clock-offset"
+#endif
+
 enum { NS_PER_SECOND = 1000000000 };
 
 static const volatile int64_t *offset_ns;
