@@ -16,7 +16,16 @@
  *
  * Retries. A read, or a request that no member can have started, is retried on the next member:
  * until its timeout, or once per member if it has no timeout. A write that may have been applied is
- * not retried: read the key to find out, or use a transaction that cannot succeed twice.
+ * not retried: read the key to find out, or use a transaction that cannot succeed twice. An endpoint
+ * that responds without a gRPC status, such as a proxy without a backend, counts as unavailable.
+ *
+ * Connections. The addresses of a host name are tried 250 ms apart, while earlier attempts continue.
+ * Name resolution uses the system's timeout, up to 30 seconds. The library buffers only a few MiB
+ * per stream, and opens another connection when a server's stream limit is reached.
+ *
+ * TLS. The endpoint's scheme decides: http:// and unix:// are plaintext even with TLS options, which
+ * then cause a warning to the `log` callback. Changed certificate and CA files are loaded at the
+ * next connection. While they cannot be loaded, the client keeps using the previous ones.
  *
  * Ownership. A request copies its arguments. orlop_call(), orlop_open() and the orlop_txn_*()
  * functions take ownership of the request. The caller owns a reply until orlop_reply_free();
@@ -272,7 +281,9 @@ ORLOP_API struct orlop_request *orlop_txn_else(struct orlop_request *txn, struct
  * or repeating events. All events of one revision arrive in one response. If its next revision has
  * been compacted, it ends with ORLOP_OUT_OF_RANGE, and ORLOP_COMPACT_REVISION is the oldest
  * revision from which a new watch can start. It also ends with ORLOP_OUT_OF_RANGE if it finds,
- * after reconnecting, that the store was restored or replaced.
+ * after reconnecting, that the store was restored or replaced. It recognizes another store by its
+ * cluster ID, a lower revision, or a difference in the last put that it delivered. A restore that
+ * bumps the revision is always detected.
  *
  * Without ORLOP_REVISION it starts when the server has created it. Later writes of the same client
  * wait for that. To see the writes of other clients from a known moment, call orlop_wait_ready(). */
@@ -288,7 +299,9 @@ ORLOP_API struct orlop_request *orlop_follow(struct orlop_client *c, struct orlo
 
 /* Leases. `ttl` is in seconds; with id 0 the server chooses the ID. orlop_lease_keep() is a stream
  * that renews the lease while it is open. It yields a response for each renewal, and ends with
- * ORLOP_NOT_FOUND when the lease has expired or been revoked. */
+ * ORLOP_NOT_FOUND when the lease has expired or been revoked. It renews three times per TTL, and
+ * also ends as soon as the lease may have expired, counted from the last renewal request that got a
+ * response. Time that the process was paused or the machine was suspended counts. */
 ORLOP_API struct orlop_request *orlop_lease_grant(struct orlop_client *c, int64_t ttl, int64_t id);
 ORLOP_API struct orlop_request *orlop_lease_revoke(struct orlop_client *c, int64_t id);
 ORLOP_API struct orlop_request *orlop_lease_keep(struct orlop_client *c, int64_t id);
@@ -308,7 +321,9 @@ ORLOP_API struct orlop_request *orlop_session(struct orlop_client *c, int64_t tt
  * leader's pair and, as a stream, each later one.
  *
  * The lease identifies the holder, so lease 0 is rejected, and callers that share a lease share the
- * lock. A waiter whose lease expires or is revoked gets ORLOP_NOT_FOUND. */
+ * lock. A waiter whose lease expires or is revoked gets ORLOP_NOT_FOUND. A request that times out
+ * or is cancelled gives up its place in the queue, but never releases a lock that an earlier
+ * request acquired. */
 ORLOP_API struct orlop_request *orlop_lock(struct orlop_client *c, struct orlop_bytes name, int64_t lease);
 ORLOP_API struct orlop_request *orlop_campaign(struct orlop_client *c, struct orlop_bytes name, int64_t lease,
                                                struct orlop_bytes value);
@@ -319,14 +334,17 @@ ORLOP_API struct orlop_request *orlop_leader(struct orlop_client *c, struct orlo
  * client. The first response arrives when it is acquired. Its pair is the ownership key, whose
  * create revision is a fencing token: each later holder has a higher one. The next response is the
  * last: the key was deleted, or the lease may have expired. ORLOP_TIMEOUT_MS limits only the wait.
- * Closing the stream at any time revokes the lease in the background, which deletes the key. */
+ * Closing the stream at any time revokes the lease in the background, which deletes the key. If no
+ * member can be reached, the key expires with the TTL. If the store is restored or replaced, the
+ * holder may learn of it only at its next renewal, a third of the TTL later. */
 ORLOP_API struct orlop_request *orlop_hold_lock(struct orlop_client *c, struct orlop_bytes name, int64_t ttl);
 ORLOP_API struct orlop_request *orlop_hold_leadership(struct orlop_client *c, struct orlop_bytes name, int64_t ttl,
                                                       struct orlop_bytes value);
 
 /* Given an ownership key and its create revision, these change the leader's value, or release the
  * lock or leadership. They fail with ORLOP_NOT_FOUND if it was lost before. If the client has no
- * call timeout, orlop_release() times out after 10 seconds. */
+ * call timeout, orlop_release() times out after 10 seconds. A failed release never affects a new
+ * holder, but the key may stay until the TTL expires. */
 ORLOP_API struct orlop_request *orlop_proclaim(struct orlop_client *c, struct orlop_bytes key, int64_t create_revision,
                                                struct orlop_bytes value);
 ORLOP_API struct orlop_request *orlop_release(struct orlop_client *c, struct orlop_bytes key, int64_t create_revision);
@@ -505,7 +523,8 @@ struct orlop_server_options {
     size_t struct_size;
     /* The data directory, created if missing; overrides --data-dir. A stopped etcd's data in it is
      * imported, and etcd's files are kept there as `member.etcd`. NULL: --data-dir, or without that
-     * flag a temporary directory that is removed when the server stops. */
+     * flag a temporary directory that is removed when the server stops. An empty string is an
+     * error, unless --data-dir names the directory. */
     const char *data_dir;
     /* etcd's flags, such as "--name=a", in a NULL-terminated array. Without --listen-client-urls no
      * other process can connect before orlop_server_endpoint() is called; without
@@ -522,20 +541,28 @@ struct orlop_server_options {
 
 /* Starts a member on its own threads. Blocks until it serves requests or, if it needs other members
  * for a quorum, until it is running. On error returns NULL and writes the reason to `why` (if not
- * NULL). Several servers may run in one process. */
+ * NULL). Several servers may run in one process. To form one cluster, they need their own --name,
+ * --listen-peer-urls and --initial-advertise-peer-urls, and the same --initial-cluster.
+ *
+ * The server never exits the process. After a fatal error, requests return ORLOP_UNAVAILABLE until
+ * it is stopped. A child of fork() does not inherit its ports, connections or directory lock, so
+ * the server can restart while the child lives. */
 ORLOP_API struct orlop_server *orlop_server_start(const struct orlop_server_options *options, char *why,
                                                   size_t why_size);
 /* Returns an in-process client, which uses no socket. It is shut down with the server. It has root
- * access, even with authentication enabled. */
+ * access, even with authentication enabled. A single-key get runs on the calling thread, waits for
+ * no other request, and sees every acknowledged put. */
 ORLOP_API struct orlop_client *orlop_server_client(struct orlop_server *s);
 /* Returns an in-process client that has only one user's permissions. Set `user` and `password`, or
- * `token`, in the options. Endpoint and connection options are rejected. */
+ * `token`, in the options. Endpoint and connection options are rejected. With authentication
+ * enabled, its gets pass through the server's event loop instead of running on the calling thread.
+ * It never gains root access by logging out. */
 ORLOP_API struct orlop_client *orlop_server_client_as(struct orlop_server *s, const struct orlop_options *options);
 /* Returns a URL for any etcd client, valid until orlop_server_stop(). If the flags configure a TCP
  * listener for clients, that is its advertised URL. Otherwise the first call opens a free port on
  * 127.0.0.1, without TLS, which every local user can reach until the server is shut down. On error
  * returns NULL and writes the reason to `why` (if not NULL). Thread-safe; must not be called from
- * the server's callbacks. */
+ * the server's callbacks. The member list does not contain that port. */
 ORLOP_API const char *orlop_server_endpoint(struct orlop_server *s, char *why, size_t why_size);
 /* Shuts the server's clients down, transfers leadership, syncs and closes the data directory.
  * Acknowledged writes are durable whether or not this is called. */

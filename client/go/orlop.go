@@ -6,6 +6,12 @@
 //	store, err := orlop.Start("--data-dir=store.data")
 //	_, err = store.Put("greeting", "hello")
 //
+// When a context ends, the call returns ctx.Err(); a write may still be applied. The context of a watch or observer is its lifetime,
+// and that of a session, lock or campaign limits only the wait. Options.Timeout, not the context, decides how long a request is retried.
+//
+// TLS options for a plaintext endpoint cause a warning in the standard logger, and WithServerName is rejected if an endpoint
+// without a scheme would use plaintext.
+//
 // Anything may be closed from any goroutine, in any order and more than once. Later use returns an Error named CANCELLED.
 //
 // etcd's own client, go.etcd.io/etcd/client/v3, speaks to both as well, and needs no C:

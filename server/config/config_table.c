@@ -55,7 +55,7 @@ const struct config_flag config_table[] = {
            NONE("only the newest snapshot record is kept"),
            .warning = "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8."),
     MEMBER("max-wals", TYPE_UINT, max_wals, "5", false,
-           "WAL segments to keep; 0 = all. If not set, only those needed for recovery."),
+           "WAL segments to keep; 0 = all. If not set, only those needed for recovery. A segment has 0.5 to 64 MB."),
     MEMBER("quota-backend-bytes", TYPE_INT, quota_backend_bytes, "0", true,
            "Database size in bytes above which writes are rejected; 0 = 2 GiB, negative = no limit."),
     MEMBER("max-txn-ops", TYPE_UINT, max_txn_ops, "128", true, "Maximum number of operations in a transaction."),
@@ -73,11 +73,15 @@ const struct config_flag config_table[] = {
            "format of "
            "release 0.2.0; auto = 2 for new data directories, and no change for others."),
     MEMBER("io-threads", TYPE_UINT, io_threads, "0", false,
-           "orlop: number of I/O threads that serve clients; the first also runs the member. 0 = number of cores minus "
-           "one, at most 8."),
+           "orlop: number of I/O threads that serve clients; the first also runs the member. 0 = number of cores "
+           "minus one, at most 8. gRPC connections are spread over the threads, which handle TLS, HTTP/2, gets, "
+           "lists and watches in parallel. The first thread handles all other requests, the first four connections, "
+           "the HTTP endpoints and the JSON gateway."),
     MEMBER("relaxed-prefix", TYPE_WORDS, relaxed_prefix, "", false,
-           "orlop: comma-separated key prefixes whose writes are acknowledged before fsync; applies only with a single "
-           "voting member. May be repeated.",
+           "orlop: comma-separated key prefixes whose writes are acknowledged before fsync; applies only with a "
+           "single voting member. May be repeated. These writes are synced with the next normal write, or after 50 "
+           "ms, and learners lag by as much. A transaction is relaxed only if every key that either branch could "
+           "write is under such a prefix. Spaces around a prefix are dropped, and an empty prefix is ignored.",
            .adds = true),
     MEMBER("grpc-keepalive-min-time", TYPE_DURATION, grpc_keepalive_min_time, "5s", false,
            "Minimum interval that a client must leave between keepalive pings."),
@@ -106,7 +110,13 @@ const struct config_flag config_table[] = {
     MEMBER("feature-gates", TYPE_GATES, gates, "", false,
            "Comma-separated Name=true|false pairs for alpha and beta features: AllAlpha, AllBeta, CompactHashCheck, "
            "FastLeaseKeepAlive, InitialCorruptCheck, LeaseCheckpoint, LeaseCheckpointPersist, PriorityRequest, "
-           "SetMemberLocalAddr, StopGRPCServiceOnDefrag, TxnModeWriteWithSharedBuffer."),
+           "SetMemberLocalAddr, StopGRPCServiceOnDefrag, TxnModeWriteWithSharedBuffer. Stages and defaults are "
+           "etcd's. CompactHashCheck makes every compaction read all data, up to three times while a member cannot "
+           "be compared. With InitialCorruptCheck, a member whose data differs from another's exits before it "
+           "serves. LeaseCheckpoint replicates the remaining TTL of long leases every five minutes; without it, a "
+           "new leader resets every lease to its full TTL. SetMemberLocalAddr connects to peers from the first "
+           "advertised peer URL that is an IP address. FastLeaseKeepAlive, PriorityRequest and "
+           "LeaseCheckpointPersist are always on, and the last two gates have no effect."),
     MEMBER("config-file", TYPE_STR, config_file, "", true,
            "Path to a YAML or JSON configuration file; other flags and environment variables are then ignored.",
            KEY("")),
@@ -137,15 +147,23 @@ const struct config_flag config_table[] = {
             "0 = disabled."),
     CLUSTER("auto-compaction-at-quota", TYPE_BOOL, auto_compaction_at_quota, "false", false,
             "orlop: compact the oldest history when the quota is nearly reached, whatever the retention, so that only "
-            "live data can fill it."),
+            "live data can fill it. The older half of the revisions is compacted until the database is below 75% of "
+            "the quota, or below the midpoint between the live data and the quota if that is higher. Writes that "
+            "outrun the compaction wait for up to a second, so the database can briefly reach twice the quota. Set it "
+            "on every member."),
     CLUSTER("compaction-batch-limit", TYPE_INT, compaction_batch_limit, "0", false,
             "Maximum number of revisions removed per compaction batch; 0 = 1000."),
     CLUSTER("compaction-sleep-interval", TYPE_DURATION, compaction_sleep_interval, "0s", false,
             "Pause between compaction batches; 0 = 10 ms."),
     CLUSTER("discovery-token", TYPE_STR, discovery_token, "", false,
-            "Discovery: token that identifies the new cluster at the discovery service.", KEY(DISCOVERY "token")),
+            "Discovery: token that identifies the new cluster at the discovery service. Use a new one for each "
+            "cluster, and write the cluster size to /_etcd/registry/TOKEN/_config/size there. Members wait until all "
+            "have registered.",
+            KEY(DISCOVERY "token")),
     CLUSTER("discovery-endpoints", TYPE_WORDS, discovery_endpoints, "", false,
-            "Discovery: endpoints of the discovery service.", KEY(DISCOVERY_CLIENT "endpoints")),
+            "Discovery: endpoints of the discovery service. A member exits if its first five attempts to reach them "
+            "fail. After the first response it waits through any outage.",
+            KEY(DISCOVERY_CLIENT "endpoints")),
     CLUSTER("discovery-dial-timeout", TYPE_DURATION, discovery_dial_timeout, "2s", false, "Discovery: dial timeout.",
             KEY(DISCOVERY_CLIENT "dial-timeout")),
     CLUSTER("discovery-request-timeout", TYPE_DURATION, discovery_request_timeout, "5s", false,
@@ -170,7 +188,10 @@ const struct config_flag config_table[] = {
     CLUSTER("discovery-password", TYPE_STR, discovery_password, "", false, "Discovery: password.",
             KEY(DISCOVERY_CLIENT "auth.password")),
     CLUSTER("discovery-srv", TYPE_STR, discovery_srv, "", false,
-            "DNS domain whose SRV records list the initial members of a new cluster."),
+            "DNS domain whose SRV records list the initial members of a new cluster. Each record of "
+            "_etcd-server-ssl._tcp.DOMAIN and _etcd-server._tcp.DOMAIN is one member, and one must resolve to "
+            "--initial-advertise-peer-urls. If any host has no address, the member exits, so that a part of a cluster "
+            "never starts alone."),
     CLUSTER("discovery-srv-name", TYPE_STR, discovery_srv_name, "", false,
             "Suffix of the service name in the SRV records."),
     CLUSTER("discovery-fallback", TYPE_CHOICE, discovery_fallback, "exit", false,
@@ -192,13 +213,16 @@ const struct config_flag config_table[] = {
     SECURITY("client-crl-file", TYPE_STR, client_crl_file, "", false,
              "Certificate revocation list (CRL) file for client certificates.", KEY("")),
     SECURITY("client-cert-allowed-hostname", TYPE_WORDS, client_cert_allowed_hostname, "", false,
-             "Host name that a client certificate must be valid for.", KEY(CLIENT_TLS "allowed-hostname")),
+             "Host names, of which a client certificate must be valid for at least one.",
+             KEY(CLIENT_TLS "allowed-hostname")),
     SECURITY("client-cert-file", TYPE_STR, client_cert_file, "", false,
              "Certificate that the server uses to connect to itself.", NONE("the server does not connect to itself"),
              KEY(CLIENT_TLS "client-cert-file")),
     SECURITY("client-key-file", TYPE_STR, client_key_file, "", false, "Key that the server uses to connect to itself.",
              NONE("the server does not connect to itself"), KEY(CLIENT_TLS "client-key-file")),
-    SECURITY("auto-tls", TYPE_BOOL, auto_tls, "false", false, "Generate self-signed certificates for client listeners.",
+    SECURITY("auto-tls", TYPE_BOOL, auto_tls, "false", false,
+             "Generate self-signed certificates for client listeners, in <data-dir>/fixtures. They encrypt traffic but "
+             "authenticate nobody.",
              KEY(CLIENT_TLS "auto-tls")),
     SECURITY("peer-cert-file", TYPE_STR, peer_cert_file, "", false, "TLS certificate file for peer listeners.",
              KEY(PEER_TLS "cert-file")),
@@ -218,24 +242,33 @@ const struct config_flag config_table[] = {
     SECURITY("peer-cert-allowed-cn", TYPE_WORDS, peer_cert_allowed_cn, "", false,
              "Allowed common names (CN) in peer certificates.", KEY(PEER_TLS "allowed-cn")),
     SECURITY("peer-cert-allowed-hostname", TYPE_WORDS, peer_cert_allowed_hostname, "", false,
-             "Allowed host names in peer certificates.", KEY(PEER_TLS "allowed-hostname")),
+             "Host names, of which a peer certificate must be valid for at least one. A member that is dialled must "
+             "also have the dialled name.",
+             KEY(PEER_TLS "allowed-hostname")),
     SECURITY("peer-skip-client-san-verification", TYPE_BOOL, peer_skip_client_san_verification, "false", false,
              "Skip verification of the subject alternative names in peers' client certificates.",
              KEY(PEER_TLS "skip-client-san-verification")),
-    SECURITY("peer-auto-tls", TYPE_BOOL, peer_auto_tls, "false", false,
-             "Generate self-signed certificates for peer listeners.", KEY(PEER_TLS "auto-tls")),
+    SECURITY("peer-auto-tls", TYPE_BOOL, peer_auto_tls, "false", false, "Like --auto-tls, for peer listeners.",
+             KEY(PEER_TLS "auto-tls")),
     SECURITY("self-signed-cert-validity", TYPE_UINT, self_signed_cert_validity, "1", false,
              "Validity of self-signed certificates, in years."),
-    SECURITY("cipher-suites", TYPE_WORDS, cipher_suites, "", false, "TLS 1.2 cipher suites, by their IANA names."),
+    SECURITY("cipher-suites", TYPE_WORDS, cipher_suites, "", false,
+             "Cipher suites for every TLS version, by their IANA names. A list without a TLS 1.2 suite disables TLS "
+             "1.2. Suites that OpenSSL lacks are skipped with a warning."),
     SECURITY("tls-min-version", TYPE_STR, tls_min_version, "TLS1.2", false, "Minimum TLS version: TLS1.2 or TLS1.3."),
     SECURITY("tls-max-version", TYPE_STR, tls_max_version, "", false, "Maximum TLS version: TLS1.2 or TLS1.3."),
     SECURITY("cors", TYPE_ORIGINS, cors, "*", false, "Origins allowed for cross-origin requests (CORS)."),
     SECURITY("host-whitelist", TYPE_SET, host_whitelist, "*", false,
-             "Host names accepted in HTTP requests without TLS."),
+             "Host names accepted in HTTP requests without TLS. A list protects against DNS rebinding."),
     SECURITY("auth-token", TYPE_STR, auth_token, "simple", false,
              "Authentication token type: 'simple', or "
-             "'jwt,sign-method=<algorithm>,priv-key=<file>,pub-key=<file>,ttl=<duration>'."),
-    SECURITY("bcrypt-cost", TYPE_UINT, bcrypt_cost, "10", false, "bcrypt cost for hashing passwords, 4 to 31."),
+             "'jwt,sign-method=<algorithm>,priv-key=<file>,pub-key=<file>,ttl=<duration>'. Use the same value on all "
+             "members. Simple tokens are kept in memory, and a member accepts none that was issued before it started. "
+             "JWTs can be issued outside the cluster, and their key files are reloaded when they change. Keys that do "
+             "not match stop the start; on a reload the old keys stay."),
+    SECURITY("bcrypt-cost", TYPE_UINT, bcrypt_cost, "10", false,
+             "bcrypt cost for hashing passwords, 4 to 31. A login takes about 60 ms at cost 10, and each step doubles "
+             "that. A few logins run at a time, and up to 1,000 wait."),
     SECURITY("auth-token-ttl", TYPE_UINT, auth_token_ttl, "300", false,
              "Seconds after which an unused simple token expires."),
 
@@ -249,7 +282,8 @@ const struct config_flag config_table[] = {
               "Comma-separated log destinations: default (stderr), stderr, stdout, systemd/journal or file paths."),
     OPERATION("logger", TYPE_STR, logger, "zap", false, "Only 'zap' is supported."),
     OPERATION("enable-log-rotation", TYPE_BOOL, enable_log_rotation, "false", false,
-              "Rotate the log file; --log-outputs must name exactly one file."),
+              "Rotate the log file; --log-outputs must name exactly one file. logrotate also works, and needs no "
+              "signal: a file that is renamed or deleted is recreated within a second of the next line."),
     OPERATION("log-rotation-config-json", TYPE_STR, log_rotation_config_json,
               "{\"maxsize\": 100, \"maxage\": 0, \"maxbackups\": 0, \"localtime\": false, \"compress\": false}", false,
               "Log rotation settings as JSON: maxsize in MB, maxage in days, maxbackups, localtime, compress."),
@@ -264,15 +298,16 @@ const struct config_flag config_table[] = {
     OPERATION("warning-unary-request-duration", TYPE_DURATION, warning_unary_request_duration, "300ms", false,
               "Log a warning for unary requests that take longer than this."),
     OPERATION("corrupt-check-time", TYPE_DURATION, corrupt_check_time, "0s", false,
-              "Interval between corruption checks across all members; 0 = disabled. orlop members also check each "
-              "other continuously."),
+              "Interval between etcd's corruption checks across all members, each of which reads all data; 0 = "
+              "disabled. orlop members also check each other continuously."),
     OPERATION(
         "compact-hash-check-time", TYPE_DURATION, compact_hash_check_time, "1m", false,
         "Interval between comparisons of the members' compaction hashes; requires the feature gate CompactHashCheck."),
     OPERATION("downgrade-check-time", TYPE_DURATION, downgrade_check_time, "5s", false,
               "Interval between checks of whether a downgrade has finished."),
     OPERATION("enable-distributed-tracing", TYPE_BOOL, enable_distributed_tracing, "false", false,
-              "Send traces to an OpenTelemetry collector."),
+              "Send traces with etcd's span names to an OpenTelemetry collector over gRPC. A slow collector does not "
+              "delay requests: up to 2,048 spans are queued, and orlop_trace_spans_dropped_total counts the rest."),
     OPERATION("distributed-tracing-address", TYPE_STR, distributed_tracing_address, "localhost:4317", false,
               "Tracing: collector address."),
     OPERATION("distributed-tracing-service-name", TYPE_STR, distributed_tracing_service_name, "etcd", false,
@@ -283,15 +318,23 @@ const struct config_flag config_table[] = {
               "Tracing: requests sampled per million; a client's own sampling decision takes precedence."),
     OPERATION("enable-dashboard", TYPE_BOOL, enable_dashboard, "false", true,
               "orlop: serve a web dashboard of the cluster and its keys at --listen-metrics-urls."),
-    OPERATION("usage-prefix-depth", TYPE_UINT, usage_prefix_depth, "0", false,
-              "orlop: count keys, bytes, writes and reads per key prefix of this many path segments (2 for /a/b/key); "
-              "0 = disabled."),
+    OPERATION(
+        "usage-prefix-depth", TYPE_UINT, usage_prefix_depth, "0", false,
+        "orlop: count keys, bytes, writes and reads per key prefix of this many path segments (2 for /a/b/key); 0 "
+        "= disabled. The counts appear after a scan at startup, which takes a few seconds per 100,000 keys. Key "
+        "and byte counts are exact and cover live keys. Reads are the Range requests that this member served. The "
+        "256 largest prefixes are named; the rest, and requests that span prefixes, count as 'other'. When a "
+        "prefix outgrows 'other', the member scans again."),
     OPERATION("backup-target", TYPE_STR, backup_target, "", true,
               "orlop: destination of the leader's continuous backup: file:///DIR or s3://BUCKET/PREFIX."),
     OPERATION("backup-key-file", TYPE_STR, backup_key_file, "", false,
               "orlop: file of keys for encrypted backups, from `orloputl backup keygen`; the first key encrypts."),
     OPERATION("backup-s3-instance-role", TYPE_BOOL, backup_s3_instance_role, "false", false,
-              "orlop: use the credentials of this EC2 instance's role (IMDSv2) for an s3:// backup target."),
+              "orlop: use the credentials of this EC2 instance's role (IMDSv2) for an s3:// backup target. They are "
+              "renewed five minutes before they expire, and no other credentials are used. Set AWS_REGION too. A "
+              "container needs a hop limit of at least 2. AWS_EC2_METADATA_SERVICE_ENDPOINT and "
+              "AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE choose another address. Without the flag, orlop never contacts "
+              "the metadata service."),
     OPERATION(
         "auto-restore", TYPE_BOOL, auto_restore, "false", true,
         "orlop: when all initial members are empty, restore the newest point of --backup-target; implies --auto-join."),

@@ -23,7 +23,12 @@ def _running_loop() -> Optional[asyncio.AbstractEventLoop]:
 
 
 class AsyncClient(_Requests):
-    """For asyncio: no thread, the loop waits for the library's descriptor. Made and used inside one running loop."""
+    """For asyncio: no thread, the loop waits for the library's descriptor. Made and used inside one running loop.
+
+    In another asyncio.run(), its calls fail with FAILED_PRECONDITION. Cancelling a task ends its request, and removes it from the
+    queue of a lock or election. A lease that it had just been granted expires with its TTL. A watch or changes() continues after a
+    cancelled read. Handle signals with loop.add_signal_handler(): an ordinary handler that raises inside the loop can drop an event.
+    """
     _own_loop = True
 
     def _begin(self) -> None:

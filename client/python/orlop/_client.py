@@ -94,6 +94,7 @@ class Client(_Requests):
         """Waits until the server has created the watch, which then reports every later write, or until that has failed.
 
         With `check`, this call raises the failure. Otherwise every read of the watch raises it.
+        The server reports a compacted `revision` only after it has created the watch, so that error always comes from a read.
         """
         check = _flag("check", check)
         return Watch(self._client, self._watch(key, prefix, revision, end, previous))._created(check)

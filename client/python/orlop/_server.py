@@ -15,7 +15,11 @@ from ._types import Code, Error
 
 
 class Server:
-    """A member inside the program; `flags` are etcd's. Closing it also closes its clients."""
+    """A member inside the program; `flags` are etcd's. Closing it also closes its clients.
+
+    Without `data_dir`, the data is deleted by close(), so a server that is never closed leaves its directory behind.
+    An empty `data_dir` counts as None, with a warning.
+    """
 
     def __init__(self, data_dir: Optional[Path] = None, flags: Iterable[str] = ("--log-level=error",)) -> None:
         if isinstance(flags, (str, bytes)):

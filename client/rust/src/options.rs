@@ -57,6 +57,7 @@ impl Options {
         self
     }
     /// The name that the servers' certificates must be valid for. By default, each endpoint's host.
+    /// It is rejected if an endpoint without a scheme would use plaintext.
     pub fn server_name(mut self, name: &str) -> Self {
         self.server_name = self.text("server_name", name.as_bytes());
         self

@@ -1,3 +1,5 @@
+# A release whose name lacks "orlop" gets objects named RELEASE-orlop, and its restore is RELEASE-orlop-restore.
+
 # The number of members: 1, 3, 5 or 7. Change it with `helm upgrade`, never with `kubectl scale`.
 replicas: 3
 stopped: false  # true: no pod runs, and the members keep their volumes
@@ -8,12 +10,13 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []  # names of Secrets
 
-clusterDomain: cluster.local
+clusterDomain: cluster.local  # cannot change on a running cluster
 # Identifies the cluster and its backups. Default: NAMESPACE/NAME. Never change it on a running cluster.
 clusterToken: ""
 # History to keep. Use "0" if the client compacts, as kube-apiserver does.
 autoCompactionRetention: 24h
 # Compact sooner when the quota is nearly reached. Default: true for a new release; an upgrade keeps what the release has.
+# To `helm template` every release is new, so set it there.
 autoCompactionAtQuota: null
 extraArgs: []
 extraEnv: []
@@ -23,8 +26,18 @@ storage:  # Kubernetes does not allow changes after the installation
   className: ""  # default: the cluster's default class
 
 tls:
+  # Cannot change on a running cluster. With authentication on, members can rejoin only with TLS.
+  # Port 2381 serves metrics and probes without TLS.
   enabled: true
-  # Secrets with tls.crt, tls.key and ca.crt. Set both or neither. By default the chart creates a CA and issues them.
+  # By default the chart creates a CA in the Secret orlop-ca, and issues orlop-member and orlop-client for ten years. Upgrades and
+  # `helm uninstall` keep them. To issue one again, delete its Secret and run `helm upgrade`; the members need no restart.
+  # You can issue certificates for other users from orlop-ca. Any certificate of that CA with the members' name can join the cluster.
+  #
+  # With cert-manager, or with `helm template`, which would create a new CA on each run, name your own Secrets with tls.crt, tls.key
+  # and ca.crt. Set both or neither.
+  # - The member certificate needs the usages serverAuth and clientAuth, the name *.orlop-peers.NAMESPACE.svc.cluster.local, and
+  #   the names that clients use, such as orlop.NAMESPACE.svc.
+  # - The client certificate needs clientAuth and the common name root, which must have the root role if authentication is on.
   memberSecret: ""
   clientSecret: ""
 
@@ -37,10 +50,10 @@ backup:
   autoRestore: false  # turn it on once the first backup exists
 
 monitoring:
-  enabled: false  # a PodMonitor and a PrometheusRule; needs the Prometheus Operator
+  enabled: false  # a PodMonitor, and a PrometheusRule with the alerts for this release; needs the Prometheus Operator
   labels: {}  # for both, so that Prometheus selects them
 
-# A ValidatingAdmissionPolicy that rejects `kubectl scale`. Creating it needs cluster-wide permissions.
+# A ValidatingAdmissionPolicy that rejects `kubectl scale`, except to 0 and back. Creating it needs cluster-wide permissions.
 scaleGuard: true
 
 resources:  # orlop's memory budget is three quarters of the limit
