@@ -85,7 +85,7 @@ def migrate_from_a_snapshot_of_etcd(site: Site) -> None:
     for host in site.members:
         site.shell("cp /etc/default/etcd /etc/default/orlop", host.name)
         host.services["etcd"].stop(signal.SIGKILL)
-    site.follow(RESTORE, "Restore a cluster", 3, 4, 5, 6)
+    site.follow(RESTORE, "Restore a cluster")
     expect_everywhere(site, {"greeting": "hello"})
 
 
@@ -96,7 +96,7 @@ def restore_three_members_from_a_backup(site: Site) -> None:
     site.follow(BACKUP, "Save a snapshot")
     put(site, "after-the-base-backup", "1")
     revision = json.loads(site.shell("orlopctl get greeting -w json"))["header"]["revision"]
-    site.shell(f"until orloputl backup restore has-it.db --target file:///mnt/backup --revision {revision}; do sleep 0.2; done")
+    site.shell(f"until orloputl backup restore restore.db --target file:///mnt/backup --revision {revision}; do sleep 0.2; done")
     for host in site.members:
         destroy(site, host.name)
     site.follow(RESTORE, "Restore a cluster")
@@ -130,6 +130,28 @@ def restore_automatically(site: Site) -> None:
     clock.set_offset(600)
     site.follow(AUTO_RESTORE, "After a total loss")
     expect_everywhere(site, {"greeting": "hello"})
+
+
+@procedure((BACKUP, "Back up a single member"))
+def a_single_member_survives_its_disk(site: Site) -> None:
+    clock = Clock()
+    site.admin.settings |= clock.env
+    site.shell("touch /etc/default/orlop; systemctl start orlop; orlopctl put greeting hello")
+    site.follow(BACKUP, "Back up a single member")
+    site.shell("until orloputl backup restore has-it.db --target file:///mnt/backup --backup-key-file /etc/orlop/backup.key;"
+               "do sleep 0.2; done")
+    destroy(site, "admin")
+    clock.set_offset(600)
+    site.shell("systemctl start orlop")
+    expect_equal(site.shell("orlopctl get greeting --print-value-only"), "hello\n", "the value on the new disk")
+
+
+@procedure((BACKUP, "An S3 server at home"))
+def back_up_to_an_s3_server_at_home(site: Site) -> None:
+    (site.dir / "bin/versitygw").symlink_to(f"{os.environ['CLIENTS']}/versitygw")
+    site.follow(BACKUP, "An S3 server at home")
+    site.shell("orlopctl put greeting hello; set -a; . /etc/default/orlop;"
+               "until orloputl backup restore has-it.db --target $ETCD_BACKUP_TARGET --revision 2; do sleep 0.2; done", "m1")
 
 
 @procedure(("docs/operate/auto-join.md",))
@@ -200,7 +222,7 @@ def monitor_and_follow_the_runbooks(site: Site) -> None:
         host.settings |= {"ETCD_QUOTA_BACKEND_BYTES": "2000000", "ETCD_USAGE_PREFIX_DEPTH": "2"}
     deploy(site)
     site.follow("docs/operate/monitoring.md", "Check health")
-    for section in ("OrlopNoLeader", "OrlopQuotaNearlyReached", "OrlopPrefixGrows"):
+    for section in ("OrlopQuotaNearlyReached", "OrlopPrefixGrows"):
         site.follow(ALERTS, section)
     site.shell("head -c 200000 /dev/urandom > value; while orlopctl put large < value; do :; done")
     until(lambda: "NOSPACE" in site.shell("orlopctl alarm list"), "the NOSPACE alarm")

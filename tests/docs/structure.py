@@ -8,7 +8,9 @@ from pages import all_pages, anchors, blocks, missing_lines, prose
 from reference import generated_pages
 from testlib import ROOT, attempt, expect, expect_equal, test
 
-MANUAL = [page for page in all_pages() if not page.startswith("docs/etcd/")]  # those record etcd's behaviour
+WRITTEN = [page for page in all_pages() if not page.startswith("docs/etcd/")]  # those record etcd's behaviour
+FOR_CONTRIBUTORS = [page for page in WRITTEN if page.startswith("docs/internals/")]
+MANUAL = [page for page in WRITTEN if page.startswith("docs/") and page not in FOR_CONTRIBUTORS]
 
 
 def links(page: str) -> list[tuple[str, str]]:
@@ -19,10 +21,10 @@ def links(page: str) -> list[tuple[str, str]]:
 
 @test
 def every_command_is_run_or_exempt():
-    found = [block for page in MANUAL for block in blocks(page)]
+    found = [block for page in WRITTEN for block in blocks(page)]
     expect_equal([b.place for b in found if b.must_run and b.place not in CLAIMED], [], "sh blocks that no test runs")
     expect_equal([b.place for b in found if b.language in ("", "bash", "shell", "console")], [], "blocks that must be sh or text")
-    indented = [page for page in MANUAL if re.search(r"\n\n {4,}(?!<!--)\S", prose(page))]
+    indented = [page for page in WRITTEN if re.search(r"\n\n {4,}(?!<!--)\S", prose(page))]
     expect_equal(indented, [], "pages with indented code instead of fenced blocks")
 
 
@@ -39,9 +41,10 @@ def links_resolve():
 
 
 @test
-def the_index_lists_every_page():
-    listed = {path for path, _ in links("docs/README.md")} | {"docs/README.md"}
-    expect_equal([page for page in MANUAL if page.startswith("docs/") and page not in listed], [], "pages missing from docs/README.md")
+def each_index_lists_its_pages():
+    for index, pages in ("docs/README.md", MANUAL), ("docs/internals/README.md", FOR_CONTRIBUTORS):
+        listed = {path for path, _ in links(index)} | {index}
+        expect_equal([page for page in pages if page not in listed], [], f"pages missing from {index}")
 
 
 @test
@@ -58,14 +61,14 @@ def the_image_tag_and_the_chart_follow_the_version():
     major, minor, patch = map(int, version.split("."))
     for chart in Path(ROOT, "deploy/helm").glob("*/Chart.yaml"):
         expect_equal(re.findall(r"^version: (.*)", chart.read_text(), re.M), [version], f"the version in {chart}")
-    for name in ["base/version.h", "deploy/helm/orlop/Chart.yaml", *MANUAL]:
+    for name in ["base/version.h", "deploy/helm/orlop/Chart.yaml", *WRITTEN]:
         numbers = set(re.findall(r"-orlop\.(\d+)", Path(ROOT, name).read_text()))
         expect_equal(numbers - {str(major * 10000 + minor * 100 + patch)}, set(), f"other image tags in {name}")
 
 
 @test
 def named_test_parts_exist():
-    named = {part for page in MANUAL for words in re.findall(r"`\./dev test ([a-z ]+)[` ]", prose(page).replace(" --long", "`"))
+    named = {part for page in WRITTEN for words in re.findall(r"`\./dev test ([a-z ]+)[` ]", prose(page).replace(" --long", "`"))
              for part in words.split()}
     expect("unit" in named, f"the manual names only {named}")
     expect_equal([part for part in named if not os.access(f"{ROOT}/tests/{part}/run", os.X_OK)], [], "parts that do not exist")

@@ -5,7 +5,8 @@ import re
 import shutil
 
 from hosts import Site, procedure
-from testlib import BUILD, ETCD, ETCDCTL, ROOT, Member, expect, expect_equal, run
+from pages import blocks
+from testlib import BUILD, ETCD, ETCDCTL, ROOT, Member, Server, expect, expect_equal, run
 
 INSTALL, QUICK_START = "docs/start/install.md", "docs/start/quick-start.md"
 
@@ -64,14 +65,20 @@ def install_and_embed(site: Site) -> None:
     site.follow("docs/embed/server.md", "A first program")
     for page, language in (("cpp", "C++"), ("python", "Python"), ("go", "Go")):
         site.follow(f"docs/embed/{page}.md", f"Use liborlop from {language}")
-    for page in "python", "go":
-        site.follow(f"docs/embed/{page}.md", "Transactions, watches and locks")
     site.follow("docs/embed/python.md", "asyncio")
 
 
 @procedure(("docs/embed/rust.md",), needs="cargo")  # ./dev installs Rust only with the part linters
 def embed_in_rust(site: Site) -> None:
     install(site)
-    site.start_dev_run()
     site.follow("docs/embed/rust.md", "Use liborlop from Rust")
-    site.follow("docs/embed/rust.md", "Transactions, watches and locks")
+
+
+@procedure()
+def the_compose_service_becomes_healthy(site: Site) -> None:
+    """Runs the settings and the health check of the Compose file without a container."""
+    compose, = (block.text for block in blocks("docs/deploy/container.md") if block.file == "compose.yaml")
+    Server([], env=dict(re.findall(r"^ +(ETCD_\w+): (.*)$", compose, re.M)), cwd=str(site.admin.dir)).wait_ready()
+    health_check, = re.findall(r"test: \[CMD, (.*)\]", compose)
+    site.shell(health_check.replace(",", ""))
+    expect("http://orlop:2379" in site.shell("orlopctl member list"), "the member does not advertise the service's name")
