@@ -348,7 +348,12 @@ const struct config_flag config_table[] = {
     UNSAFE("unsafe-no-fsync", TYPE_BOOL, unsafe_no_fsync, "false", true,
            "Disable fsync. Unsafe: a machine crash loses data."),
     UNSAFE("force-new-cluster", TYPE_BOOL, force_new_cluster, "false", false,
-           "Force a new single-member cluster from this member's data."),
+           "Force a new single-member cluster from this member's data. Prefer orlopctl recover, which chooses the "
+           "best survivor and bumps the revision. With this flag, a follower may lack acknowledged writes: force the "
+           "survivor whose log line 'recovered the WAL' has the highest last-entry-term, then last-entry-index, and "
+           "restart clients that cache data. Remove it after one start, or a restart drops the other members again. "
+           "With --auto-join it is refused on an empty or unlisted member, and ignored if a quorum responds within "
+           "5 seconds or the member has not started without it since it was forced or restored."),
     UNSAFE("force-new-cluster-on", TYPE_STR, force_new_cluster_on, "", false,
            "orlop: --force-new-cluster only for the member of this name, where all members share their settings."),
 

@@ -151,8 +151,8 @@ def the_cluster_survives_a_lost_volume_and_scaling():
                          ["disruptionsAllowed"] == 1, "one eviction to be allowed")
 
 
-@test
-def a_lost_quorum_is_recovered_from_one_pod():
+def release_without_quorum():
+    """Only orlop-1 has kept its volume."""
     release = Release()
     release.upgrade("replicas=3")
     release.settle(3)
@@ -162,13 +162,26 @@ def a_lost_quorum_is_recovered_from_one_pod():
     release.kubelet.wait(lambda: len(release.kubelet.get("persistentvolumeclaims")["items"]) == 1, "the claims to go")
     release.plane.kubectl("delete", "pod", "orlop-0", "orlop-2")
     release.kubelet.pending = set()
-    force, finish = manual("Recover from lost quorum")
-    release.follow(force)
+    return release
+
+
+@test
+def a_lost_quorum_is_recovered_from_one_pod():
+    release = release_without_quorum()
+    expect("Recovered: orlop-1" in release.follow(*manual("Recover from lost quorum")), "another pod was recovered")
+    release.settle(3)
+
+
+@test
+def a_config_map_forces_a_new_cluster_once():
+    release = release_without_quorum()
+    restart = ["kubectl delete pod orlop-1", "kubectl rollout status statefulset/orlop"]
+    release.follow(["kubectl create configmap orlop-force-new-cluster --from-literal=pod=orlop-1", *restart])
     ids = release.settle(3)
     release.plane.kubectl("delete", "pod", "orlop-0", "orlop-1", "orlop-2")  # with the ConfigMap still there
     expect_equal(release.settle(3), ids, "the members after a restart")
     expect("kubectl delete configmap" in release.upgrade("podAnnotations.a=b", fails=True), "an upgrade with the ConfigMap")
-    release.follow(finish)
+    release.follow(["kubectl delete configmap orlop-force-new-cluster", *restart, "kubectl exec orlop-0 -- orlopctl doctor"])
     expect_equal(release.settle(3), ids, "the members at the end")
 
 

@@ -166,19 +166,17 @@ def replace_a_disk_with_auto_join(site: Site) -> None:
 
 @procedure(("docs/operate/lost-quorum.md",))
 def recover_from_lost_quorum(site: Site) -> None:
+    for host in site.members:
+        host.settings |= {"ETCD_AUTO_JOIN": "true"}
     deploy(site)
     expect_everywhere(site, {"greeting": "hello"})  # the survivor may be a follower
     destroy(site, "m2")
     destroy(site, "m3")
-    site.follow("docs/operate/lost-quorum.md", "Force a new cluster")
-    put(site, "written", "alone")
-    site.follow("docs/operate/lost-quorum.md", "Grow back to three members")
-    site.shell("systemctl restart orlop", "m1")  # must not force a new cluster again
-    expect_everywhere(site, {"greeting": "hello", "written": "alone"})
-    destroy(site, "m2")
-    destroy(site, "m3")
     site.follow("docs/operate/lost-quorum.md", "Recover")
-    site.follow("docs/operate/lost-quorum.md", "Grow back to three members")
+    put(site, "written", "alone")
+    for name in "m2", "m3":
+        site.shell("systemctl start --no-block orlop", name)
+    site.shell("orlopctl endpoint health --wait 2m")
     expect_everywhere(site, {"greeting": "hello", "written": "alone"})
 
 

@@ -11,6 +11,7 @@ from testlib import ROOT, attempt, expect, expect_equal, test
 WRITTEN = [page for page in all_pages() if not page.startswith("docs/etcd/")]  # those record etcd's behaviour
 FOR_CONTRIBUTORS = [page for page in WRITTEN if page.startswith("docs/internals/")]
 MANUAL = [page for page in WRITTEN if page.startswith("docs/") and page not in FOR_CONTRIBUTORS]
+RECOVERY = [f"docs/operate/{name}.md" for name in ("restore", "auto-restore", "auto-join", "replace-member", "lost-quorum")]
 
 
 def links(page: str) -> list[tuple[str, str]]:
@@ -45,6 +46,16 @@ def each_index_lists_its_pages():
     for index, pages in ("docs/README.md", MANUAL), ("docs/internals/README.md", FOR_CONTRIBUTORS):
         listed = {path for path, _ in links(index)} | {index}
         expect_equal([page for page in pages if page not in listed], [], f"pages missing from {index}")
+
+
+@test
+def the_manual_stays_short():
+    """A detail that does not fit belongs in --help, a message or a header."""
+    def words(pages):
+        return sum(len(Path(ROOT, page).read_text().split()) for page in pages)
+    written = words({"README.md", *MANUAL} - {"docs/reference/flags.md", "docs/reference/metrics.md"})
+    expect(written <= 25000, f"the pages for users have {written} words, more than 25,000")
+    expect(words(RECOVERY) <= 2500, f"the recovery pages have {words(RECOVERY)} words, more than 2,500")
 
 
 @test

@@ -1,4 +1,4 @@
-"""The choice among the survivors of a lost quorum, as in docs/operate/lost-quorum.md."""
+"""The choice among the survivors of a lost quorum, as the help of --force-new-cluster describes it."""
 from typing import Any
 
 from testlib import Cluster, Member, expect, expect_equal, test

@@ -82,6 +82,8 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # For images without `orlopctl recover`: name the survivor in this ConfigMap, empty the other pods' claims, and
+            # restart it. When all are ready, delete the ConfigMap and restart it again.
             # Not a value, because a rollback would bring it back.
             - name: ETCD_FORCE_NEW_CLUSTER_ON
               valueFrom: {configMapKeyRef: {name: {{ $name }}-force-new-cluster, key: pod, optional: true}}
