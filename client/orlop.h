@@ -387,6 +387,14 @@ ORLOP_API struct orlop_request *orlop_role_revoke(struct orlop_client *c, const 
 ORLOP_API struct orlop_request *orlop_status(struct orlop_client *c);
 ORLOP_API struct orlop_request *orlop_snapshot(struct orlop_client *c);
 
+/* Alarms. While one is active, the cluster rejects writes. Read both replies with orlop_alarm_list():
+ * the active alarms, and the one that was disarmed, if it was active. Remove the cause first, or the
+ * alarm returns. */
+enum orlop_alarm_type { ORLOP_NOSPACE = 1, ORLOP_CORRUPT };
+ORLOP_API struct orlop_request *orlop_alarms(struct orlop_client *c);
+ORLOP_API struct orlop_request *orlop_alarm_disarm(struct orlop_client *c, uint64_t member_id,
+                                                   enum orlop_alarm_type type);
+
 /* Any other RPC of etcd's API, given its path ("/etcdserverpb.Maintenance/HashKV") and the encoded
  * protobuf message. */
 ORLOP_API struct orlop_request *orlop_raw(struct orlop_client *c, const char *path, struct orlop_bytes message);
@@ -431,6 +439,11 @@ ORLOP_API void orlop_progress(struct orlop_stream *watch);
  * returns NULL. A view is immutable and copies no data: read it with orlop_find(), orlop_kvs() and
  * orlop_count(). */
 ORLOP_API struct orlop_reply *orlop_view(struct orlop_stream *follow, int64_t revision, int64_t timeout_ms);
+/* Blocks until an unread stream of orlop_snapshot() is saved as a file that only its owner can read.
+ * The file is replaced atomically, once the snapshot is complete and on disk. In the reply,
+ * orlop_count() is its size; a file error is ORLOP_FAILED_PRECONDITION. orlop_cancel() interrupts
+ * it. Close the stream afterwards. */
+ORLOP_API struct orlop_reply *orlop_snapshot_save(struct orlop_stream *snapshot, const char *path);
 /* Ends the stream, drops its unread responses and wakes the threads that wait for it: its last
  * response is ORLOP_CANCELLED. A session's lease is revoked. Thread-safe. */
 ORLOP_API void orlop_cancel(struct orlop_stream *s);
@@ -489,10 +502,14 @@ enum orlop_number {
     ORLOP_REMAINING_BYTES, /* snapshot */
     ORLOP_AUTH_ENABLED,
     ORLOP_AUTH_REVISION, /* auth_status */
+    ORLOP_APPLIED_INDEX,
+    ORLOP_QUOTA_BYTES, /* 0 from etcd before 3.6 */
+    ORLOP_IS_LEARNER,  /* status */
 };
 /* Returns 0 if the response has no such number. IDs are unsigned: cast them. */
 ORLOP_API int64_t orlop_number(const struct orlop_reply *r, enum orlop_number which);
-ORLOP_API struct orlop_bytes orlop_chunk(const struct orlop_reply *r); /* snapshot */
+/* snapshot: the next part of the file. status: the member's etcd version. */
+ORLOP_API struct orlop_bytes orlop_chunk(const struct orlop_reply *r);
 
 struct orlop_member {
     uint64_t id;
@@ -503,7 +520,13 @@ struct orlop_member {
 };
 ORLOP_API const struct orlop_member *orlop_member_list(const struct orlop_reply *r, size_t *count);
 
-/* users, roles: all names; user_get: the user's roles. */
+struct orlop_alarm {
+    uint64_t member_id;
+    enum orlop_alarm_type type;
+};
+ORLOP_API const struct orlop_alarm *orlop_alarm_list(const struct orlop_reply *r, size_t *count);
+
+/* users, roles: all names; user_get: the user's roles; status: the member's errors. */
 ORLOP_API const char *const *orlop_names(const struct orlop_reply *r, size_t *count);
 struct orlop_permission {
     enum orlop_right right;
@@ -536,6 +559,16 @@ struct orlop_server_options {
      * more. Runs on the member's own thread: stop the server from another thread. */
     void (*failed)(void *ctx, const char *why);
     void *ctx; /* passed to log and failed */
+    /* The remaining options stand for flags, which `flags` can override. NULL or 0: unset. */
+    const char *name; /* --name */
+    /* Every member of the cluster, including `name`: "a=http://10.0.0.1:2380,b=...". Sets
+     * --initial-cluster and --auto-join. The member advertises its URL to its peers and listens on
+     * it; for a host name, it listens on 0.0.0.0. */
+    const char *peers;
+    /* Mutual TLS between the members, and on https client URLs. Set all three or none. */
+    const char *ca_file, *cert_file, *key_file;
+    const char *backup_target; /* --backup-target: file:///DIR or s3://BUCKET/PREFIX */
+    uint64_t memory_budget;    /* --memory-budget, in bytes */
 };
 #define ORLOP_SERVER_OPTIONS .struct_size = sizeof(struct orlop_server_options)
 
@@ -558,6 +591,9 @@ ORLOP_API struct orlop_client *orlop_server_client(struct orlop_server *s);
  * enabled, its gets pass through the server's event loop instead of running on the calling thread.
  * It never gains root access by logging out. */
 ORLOP_API struct orlop_client *orlop_server_client_as(struct orlop_server *s, const struct orlop_options *options);
+/* Like orlop_server_client_as(), but without `user` and `token` the client has root access. Use it
+ * for `call_timeout_ms` or `own_loop`. */
+ORLOP_API struct orlop_client *orlop_server_client_with(struct orlop_server *s, const struct orlop_options *options);
 /* Returns a URL for any etcd client, valid until orlop_server_stop(). If the flags configure a TCP
  * listener for clients, that is its advertised URL. Otherwise the first call opens a free port on
  * 127.0.0.1, without TLS, which every local user can reach until the server is shut down. On error

@@ -47,6 +47,8 @@ void options_refuse(struct orlop_client *c, struct buf *wrong);
 char **options_urls(const struct orlop_options *o); /* ends with NULL */
 void options_free_urls(char **urls);
 void options_warn_of_plaintext(struct orlop_client *c, const struct orlop_options *o);
+/* server_flags.c: the named options as flags, followed by o->flags. Ends with NULL. */
+const char *const *server_flags(const struct orlop_server_options *o, struct arena *arena, struct buf *wrong);
 
 /* --- requests --------------------------------------------------------------------------------- */
 
@@ -59,6 +61,7 @@ enum meaning {
     M_EVENT,
     M_ANSWER,
     M_MEMBER,
+    M_ALARM,
     M_LEASE,
     M_CHUNK,
     M_NAME,
@@ -127,6 +130,7 @@ struct orlop_request {
         Etcdserverpb__MemberPromoteRequest member_promote;
         Etcdserverpb__MemberListRequest member_list;
         Etcdserverpb__MoveLeaderRequest move_leader;
+        Etcdserverpb__AlarmRequest alarm;
         Etcdserverpb__AuthenticateRequest authenticate;
         Etcdserverpb__AuthUserAddRequest user_add;
         Etcdserverpb__AuthRoleGrantPermissionRequest role_grant;
@@ -162,7 +166,7 @@ struct orlop_reply {
     const char *text;
     struct bytes message;
     bool unencoded; /* `message` is made when somebody asks for it */
-    int64_t numbers[ORLOP_AUTH_REVISION + 1];
+    int64_t numbers[ORLOP_IS_LEARNER + 1];
     int64_t count;
     bool more, succeeded;
     struct orlop_kv *kvs, one; /* `one` spares the most frequent answers an allocation */
@@ -173,6 +177,8 @@ struct orlop_reply {
     size_t answer_count;
     struct orlop_member *members;
     size_t member_count;
+    struct orlop_alarm *alarms;
+    size_t alarm_count;
     const char **names;
     size_t name_count;
     struct orlop_permission *permissions;

@@ -169,6 +169,21 @@ static bool add_member(struct orlop_reply *r, struct bytes in)
     return true;
 }
 
+static bool read_alarm(struct orlop_alarm *alarm, struct bytes in)
+{
+    struct wire_field f;
+
+    while (in.len > 0) {
+        if (!next(&in, &f))
+            return false;
+        if (f.number == 1)
+            alarm->member_id = f.value;
+        else if (f.number == 2)
+            alarm->type = (enum orlop_alarm_type)f.value;
+    }
+    return true;
+}
+
 static bool read_permission(struct orlop_permission *p, struct bytes in)
 {
     struct wire_field f;
@@ -196,7 +211,7 @@ static const struct reply_field *find(const struct reply_field *fields, uint64_t
 /* Makes room for everything that may be there many times. */
 static bool make_room(struct orlop_reply *r, const struct reply_field *fields, struct bytes in)
 {
-    size_t kvs = 0, events = 0, answers = 0, members = 0, names = 0, permissions = 0;
+    size_t kvs = 0, events = 0, answers = 0, members = 0, alarms = 0, names = 0, permissions = 0;
     struct wire_field f;
 
     while (in.len > 0) {
@@ -210,6 +225,7 @@ static bool make_room(struct orlop_reply *r, const struct reply_field *fields, s
         events += field->meaning == M_EVENT;
         answers += field->meaning == M_ANSWER;
         members += field->meaning == M_MEMBER;
+        alarms += field->meaning == M_ALARM;
         names += field->meaning == M_NAME;
         permissions += field->meaning == M_PERMISSION;
     }
@@ -220,6 +236,8 @@ static bool make_room(struct orlop_reply *r, const struct reply_field *fields, s
         r->answers = arena_zalloc(r->arena, answers * sizeof *r->answers);
     if (members > 0)
         r->members = arena_zalloc(r->arena, members * sizeof *r->members);
+    if (alarms > 0)
+        r->alarms = arena_zalloc(r->arena, alarms * sizeof *r->alarms);
     if (names > 0)
         r->names = arena_zalloc(r->arena, names * sizeof *r->names);
     if (permissions > 0)
@@ -245,6 +263,8 @@ static bool read_field(struct orlop_reply *r, const struct reply_field *field, c
         return read_answer(&r->answers[r->answer_count++], r, f->bytes);
     case M_MEMBER:
         return add_member(r, f->bytes);
+    case M_ALARM:
+        return read_alarm(&r->alarms[r->alarm_count++], f->bytes);
     case M_NAME:
         r->names[r->name_count++] = text_of(r, f->bytes);
         return true;
@@ -276,7 +296,7 @@ static bool read_into(struct orlop_reply *r, const struct reply_field *fields, s
     r->message = in;
     /* a second answer in the place of one */
     r->kv_count = r->event_count = r->answer_count = r->member_count = 0;
-    r->name_count = r->permission_count = 0;
+    r->alarm_count = r->name_count = r->permission_count = 0;
     if (!make_room(r, fields, in))
         return false;
     while (in.len > 0) {
@@ -504,6 +524,12 @@ const struct orlop_member *orlop_member_list(const struct orlop_reply *r, size_t
 {
     *count = r->member_count;
     return r->members;
+}
+
+const struct orlop_alarm *orlop_alarm_list(const struct orlop_reply *r, size_t *count)
+{
+    *count = r->alarm_count;
+    return r->alarms;
 }
 
 const char *const *orlop_names(const struct orlop_reply *r, size_t *count)

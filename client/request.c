@@ -24,11 +24,17 @@ static const struct reply_field leases_fields[] = {HEADER, {2, M_LEASE, 0}, END}
 static const struct reply_field members_fields[] = {HEADER, {2, M_MEMBER, 0}, END};
 static const struct reply_field member_add_fields[] = {HEADER, {2, M_MEMBER, 0}, {3, M_MEMBER, 0}, END};
 static const struct reply_field status_fields[] = {HEADER,
+                                                   {2, M_CHUNK, 0},
                                                    {3, M_NUMBER, ORLOP_DB_BYTES},
                                                    {4, M_NUMBER, ORLOP_LEADER_ID},
                                                    {5, M_NUMBER, ORLOP_RAFT_INDEX},
+                                                   {7, M_NUMBER, ORLOP_APPLIED_INDEX},
+                                                   {8, M_NAME, 0},
                                                    {9, M_NUMBER, ORLOP_DB_BYTES_IN_USE},
+                                                   {10, M_NUMBER, ORLOP_IS_LEARNER},
+                                                   {12, M_NUMBER, ORLOP_QUOTA_BYTES},
                                                    END};
+static const struct reply_field alarm_fields[] = {HEADER, {2, M_ALARM, 0}, END};
 static const struct reply_field snapshot_fields[] = {
     HEADER, {2, M_NUMBER, ORLOP_REMAINING_BYTES}, {3, M_CHUNK, 0}, END};
 
@@ -60,6 +66,7 @@ KIND(kind_member_update, "Cluster", "MemberUpdate", member_update_request, membe
 KIND(kind_member_promote, "Cluster", "MemberPromote", member_promote_request, members_fields);
 KIND(kind_move_leader, "Maintenance", "MoveLeader", move_leader_request, header_only, .repeatable = true);
 KIND(kind_status, "Maintenance", "Status", status_request, status_fields, .repeatable = true);
+KIND(kind_alarm, "Maintenance", "Alarm", alarm_request, alarm_fields, .repeatable = true);
 KIND(kind_snapshot, "Maintenance", "Snapshot", snapshot_request, snapshot_fields, .stream = &run_messages,
      .call = &run_messages);
 KIND(kind_watch, "Watch", "Watch", watch_create_request, reply_watch, .repeatable = true, .stream = &run_watch,
@@ -237,6 +244,21 @@ struct orlop_request *orlop_status(struct orlop_client *c)
 struct orlop_request *orlop_snapshot(struct orlop_client *c)
 {
     return request_of(c, &kind_snapshot);
+}
+
+struct orlop_request *orlop_alarms(struct orlop_client *c)
+{
+    return request_of(c, &kind_alarm);
+}
+
+struct orlop_request *orlop_alarm_disarm(struct orlop_client *c, uint64_t member_id, enum orlop_alarm_type type)
+{
+    struct orlop_request *r = request_of(c, &kind_alarm);
+
+    r->m.alarm.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
+    r->m.alarm.memberid = member_id;
+    r->m.alarm.alarm = (Etcdserverpb__AlarmType)type;
+    return r;
 }
 
 struct orlop_request *orlop_members(struct orlop_client *c)

@@ -80,10 +80,13 @@ static const struct embedded *find_server(void)
 struct orlop_server *orlop_server_start(const struct orlop_server_options *options, char *why, size_t why_size)
 {
     struct orlop_server_options o = {0};
+    struct arena flags __attribute__((cleanup(arena_deinit))) = {0};
     struct buf wrong = {0};
     const struct embedded *embedded;
 
     options_read(&o, sizeof o, options, "ORLOP_SERVER_OPTIONS", &wrong);
+    if (wrong.len == 0)
+        o.flags = server_flags(&o, &flags, &wrong);
     if (wrong.len == 0 && engine_is_inherited())
         buf_append_str(&wrong, "cannot start a server after fork(): the parent process has already started one; "
                                "fork before the first server starts, or exec a new program");
@@ -131,19 +134,19 @@ struct orlop_client *orlop_server_client(struct orlop_server *s)
     return client_of(s, &(const struct orlop_options){ORLOP_OPTIONS});
 }
 
-static void check_options(const struct orlop_options *o, struct buf *wrong)
+static void check_options(const struct orlop_options *o, bool needs_user, struct buf *wrong)
 {
     if (o->endpoints != NULL || o->ca_file != NULL || o->cert_file != NULL || o->key_file != NULL ||
         o->server_name != NULL || o->insecure_skip_verify || o->connect_timeout_ms != 0 || o->keepalive_ms != 0 ||
         o->keepalive_timeout_ms != 0)
         buf_append_str(wrong, "a client of an embedded server takes no endpoints or connection options");
-    else if (o->user == NULL && o->token == NULL)
+    else if (needs_user && o->user == NULL && o->token == NULL)
         buf_append_str(wrong, "orlop_server_client_as() was given neither `user` nor `token`: set one of them");
     else if (o->token != NULL && !options_fit_header(o->token))
         buf_append_str(wrong, OPTIONS_NO_TOKEN);
 }
 
-struct orlop_client *orlop_server_client_as(struct orlop_server *s, const struct orlop_options *options)
+static struct orlop_client *client_with(struct orlop_server *s, const struct orlop_options *options, bool needs_user)
 {
     struct orlop_options o = {0};
     struct buf wrong = {0};
@@ -151,10 +154,20 @@ struct orlop_client *orlop_server_client_as(struct orlop_server *s, const struct
 
     options_read(&o, sizeof o, options, "ORLOP_OPTIONS", &wrong);
     if (wrong.len == 0)
-        check_options(&o, &wrong);
+        check_options(&o, needs_user, &wrong);
     c = client_of(s, &o);
     options_refuse(c, &wrong);
     return c;
+}
+
+struct orlop_client *orlop_server_client_as(struct orlop_server *s, const struct orlop_options *options)
+{
+    return client_with(s, options, true);
+}
+
+struct orlop_client *orlop_server_client_with(struct orlop_server *s, const struct orlop_options *options)
+{
+    return client_with(s, options, false);
 }
 
 const char *orlop_server_endpoint(struct orlop_server *s, char *why, size_t why_size)

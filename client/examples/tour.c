@@ -167,6 +167,26 @@ static void cluster(struct orlop_client *c)
     attempt(orlop_member_remove(c, 7));
 }
 
+static void maintenance(struct orlop_client *c)
+{
+    struct orlop_stream *snapshot = orlop_open(orlop_snapshot(c), NULL, NULL);
+    struct orlop_reply *r = orlop_snapshot_save(snapshot, "tour-snapshot.db");
+    const struct orlop_alarm *alarms;
+    size_t count;
+
+    printf("saved %d bytes\n", (int)orlop_count(r));
+    orlop_reply_free(r);
+    orlop_close(snapshot);
+    remove("tour-snapshot.db");
+
+    r = orlop_call(orlop_alarms(c));
+    alarms = orlop_alarm_list(r, &count);
+    for (size_t i = 0; i < count; i++) {
+        run(orlop_alarm_disarm(c, alarms[i].member_id, alarms[i].type));
+    }
+    orlop_reply_free(r);
+}
+
 static void users(struct orlop_client *c)
 {
     struct orlop_reply *r;
@@ -254,11 +274,14 @@ int main(void)
     puts(endpoint != NULL ? endpoint : why);
     c = orlop_server_client(s);
     keys(c);
+    orlop_client_free(c);
+    c = orlop_server_client_with(s, &(struct orlop_options){ORLOP_OPTIONS, .call_timeout_ms = 60000});
     transactions(c);
     streams(c);
     leases(c);
     leadership(c);
     cluster(c);
+    maintenance(c);
     users(c);
     own_loop(s);
     close_in_any_order(s, c);
