@@ -154,6 +154,7 @@
     X(JOIN_URL_UNCHECKED, "a peer URL is registered although it does not lead to the process")                         \
     X(RECOVERY_TAKES_ANY, "a recovery starts from any survivor")                                                       \
     X(RECOVERY_BESIDE_QUORUM, "a recovery is planned although a quorum runs")                                          \
+    X(RECOVERY_NOT_RECORDED, "the members that a recovery removed cannot rejoin with their data")                      \
     X(RECOVERY_WITHOUT_BUMP, "a recovery reuses the revisions that were lost")                                         \
     X(RESTORE_ANY_POINT, "members form a cluster although they would restore different points")                        \
     X(RESTORE_FALLS_BACK, "a member that cannot read its backup target proposes an empty cluster")                     \

@@ -16,6 +16,7 @@
 #include "server/apply/member_json.h"
 
 const struct bytes incarnation_key_prefix = {(const uint8_t *)"incarnation/", 12};
+const struct bytes recovered_key = {(const uint8_t *)"recovered", 9};
 
 /* --- rows ------------------------------------------------------------------------------------------------------ */
 
@@ -67,6 +68,16 @@ static void set_barred(struct applier *a, const char *name, bool barred)
         memmove(found, found + len, (size_t)(names->data + names->len - found));
     }
     buf_deinit(&key);
+}
+
+void applier_set_recovered(struct applier *a, bool recovered)
+{
+    if (recovered)
+        kv_run_meta_put(a->o.store, KV_META_CLUSTER, recovered_key, (struct bytes){0});
+    else if (a->recovered)
+        kv_run_meta_delete(a->o.store, KV_META_CLUSTER, recovered_key);
+    a->recovered = recovered;
+    a->cluster_changed = true;
 }
 
 static void member_store(struct applier *a, const Etcdserverpb__Member *m)
@@ -269,6 +280,8 @@ static enum status remove_member(struct applier *a, const Raftpb__ConfChange *ch
         return STATUS_MEMBER_NOT_FOUND;
     if (is_by_operator(change))
         set_barred(a, member_decode(a, row)->name, true);
+    if (bootstrap_is_forced_removal(change))
+        applier_set_recovered(a, false);
     member_remove(a, row);
     if (id == a->o.member_id)
         a->run->removed_self = true;

@@ -28,6 +28,7 @@ struct applier {
     uint64_t *removed; /* ids that can never come back, ascending */
     size_t removed_count;
     struct buf barred_names; /* as in cluster_info */
+    bool recovered;          /* likewise */
     struct raft_conf conf;   /* always what the members say */
     char cluster_version[16];
     struct downgrade_info downgrade;
@@ -60,6 +61,7 @@ MUST_CHECK err_t applier_cluster_version(struct applier *a, const Internalpb__Cl
 void applier_downgrade(struct applier *a, const Internalpb__DowngradeInfoSetRequest *q);
 /* The configuration that a->members describe. false: more than one can hold. */
 bool applier_derive_conf(struct applier *a, struct raft_conf *out);
+void applier_set_recovered(struct applier *a, bool recovered);
 bool applier_was_removed(const struct applier *a, uint64_t id);
 
 /* Whether the author of a request has the rights that it needs now; everybody does while
@@ -71,6 +73,7 @@ struct txn_outcome applier_auth(struct applier *a, const Internalpb__InternalRaf
 void applier_auth_log(const struct applier *a, const Internalpb__InternalRaftRequest *q);
 
 /* Where `name` begins in such a list of names; NULL: it is not there. */
+extern const struct bytes recovered_key; /* in KV_META_CLUSTER; the row exists while `recovered` is true */
 uint8_t *barred_name_find(const struct buf *names, const char *name);
 
 extern const struct bytes incarnation_key_prefix; /* + member id BE8, in KV_META_CLUSTER */

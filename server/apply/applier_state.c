@@ -52,6 +52,7 @@ struct cluster_info *applier_cluster_info(struct applier *a)
     if (a->removed_count > 0)
         memcpy(c->removed, a->removed, a->removed_count * sizeof *c->removed);
     buf_append_bytes(&c->barred_names, buf_bytes(&a->barred_names));
+    c->recovered = a->recovered;
     memcpy(c->cluster_version, a->cluster_version, sizeof c->cluster_version);
     c->downgrade = a->downgrade;
     return c;
@@ -208,6 +209,8 @@ static bool load_cluster(void *ctx, struct bytes key, struct bytes value)
         load_downgrade(a, value);
     else if (bytes_eq(key, BYTES_LIT("confState")))
         l->damaged = !load_conf(a, value);
+    else if (bytes_eq(key, recovered_key))
+        a->recovered = true;
     else if (bytes_start_with(key, BYTES_LIT(KV_BARRED_NAME_PREFIX)))
         load_barred_name(a, key);
     else if (bytes_start_with(key, incarnation_key_prefix))

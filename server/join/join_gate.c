@@ -428,7 +428,7 @@ static void lead_joiner(struct visit *v, const struct member_info *holder)
                 "this data directory belongs to a removed member, and member %" PRIx64 " has replaced it; "
                 "stop this process, and if that member is gone, start it again with an empty data directory",
                 holder->id);
-    } else if (from->state == JOIN_STATE_REMOVED || (holder == NULL && barred)) {
+    } else if (holder == NULL && (barred || (from->state == JOIN_STATE_REMOVED && !v->cluster->recovered))) {
         wait_for_operator(v, barred ? "" : ", or start it with an empty data directory");
     } else if (holder != NULL) {
         if (has_been_silent(v, holder) && is_unopposed(v) && urls_are_free(v, holder) && has_room(v, holder) &&

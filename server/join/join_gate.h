@@ -13,6 +13,7 @@
  *      silent for an election timeout. If it returns later, its ID is a removed one and it stops.
  *   3. A member ID is given only to the data directory that it is bound to, and only until that member has started.
  *   4. A name that an operator removed is not added. The gate's own removals are marked, and bar no name.
+ *      A removed member that has data returns only after a recovery: --force-new-cluster may have been a mistake.
  *   5. Without authenticated peers, nothing is granted while client authentication is on.
  *   6. Nothing is granted to a process with another token, or with a name that several members have.
  *   7. Nothing is proposed for a process until the leader has reached it at each of its peer URLs. */

@@ -8,7 +8,7 @@ enum { CLEAR_RETRY_MS = 50 };
 struct alarms {
     struct cluster_info *logged; /* the alarms that the log output has told of */
     struct own_request raise, clear;
-    uint64_t clear_ms;      /* when the quota's alarm is due to be disarmed; 0: it is not */
+    uint64_t clear_ms;      /* when an alarm is due to be disarmed; 0: it is not */
     bool clear_due;         /* that time has come */
     uint64_t barrier_index; /* no alarm request lies behind it in the log; 0: unknown */
     bool proposal_seen;     /* of an alarm request, since the barrier was set */
@@ -78,17 +78,17 @@ static void log_changes(const struct node *n, const struct cluster_info *before)
                      F_ID("from", before->alarms[i].member_id), F_UINT("alarms-left", n->cluster->alarm_count));
 }
 
-/* --- the quota's alarm ------------------------------------------------------------------------ */
+/* --- raising and disarming -------------------------------------------------------------------- */
 
-static void propose_nospace(struct node *n, struct own_request *r, Etcdserverpb__AlarmRequest__AlarmAction action,
-                            uint64_t member_id)
+static void propose(struct node *n, struct own_request *r, Etcdserverpb__AlarmRequest__AlarmAction action,
+                    struct alarm alarm)
 {
     Etcdserverpb__AlarmRequest q = ETCDSERVERPB__ALARM_REQUEST__INIT;
 
     q.action = action;
-    q.memberid = member_id;
-    q.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
-    r->request.by_quota = true;
+    q.memberid = alarm.member_id;
+    q.alarm = (Etcdserverpb__AlarmType)alarm.type;
+    r->request.by_quota = alarm.type == ALARM_NOSPACE;
     node_propose_own(n, r, REQUEST_ALARM, &q.base);
 }
 
@@ -98,11 +98,19 @@ void node_raise_nospace(struct node *n)
 
     if (raise->in_flight || node_alarm_active(n, ALARM_NOSPACE))
         return;
-    propose_nospace(n, raise, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE, n->o.member_id);
+    propose(n, raise, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE,
+            (struct alarm){.member_id = n->o.member_id, .type = ALARM_NOSPACE});
     if (raise->in_flight)
         log_warn(n->o.logger, "message exceeded backend quota; raising alarm",
                  F_INT("quota-size-bytes", n->o.quota_bytes), F_INT("db-size-bytes", kv_view_db_bytes(n->view)),
                  F_INT("live-bytes", kv_view_db_bytes_in_use(n->view)));
+}
+
+static bool cause_is_gone(const struct node *n, const struct alarm *a)
+{
+    if (a->type == ALARM_CORRUPT)
+        return cluster_info_was_removed(n->cluster, a->member_id);
+    return (a->by_quota || MUTANT(ALARM_OF_OPERATOR_CLEARED)) && node_quota_has_room(n);
 }
 
 /* NULL: none, or this member may not clear it now. */
@@ -112,8 +120,8 @@ static const struct alarm *clearable_alarm(const struct node *n)
         node_term(n) != n->status.term)
         return NULL;
     for (size_t i = 0; i < n->cluster->alarm_count; i++)
-        if (n->cluster->alarms[i].by_quota || MUTANT(ALARM_OF_OPERATOR_CLEARED))
-            return node_quota_has_room(n) ? &n->cluster->alarms[i] : NULL;
+        if (cause_is_gone(n, &n->cluster->alarms[i]))
+            return &n->cluster->alarms[i];
     return NULL;
 }
 
@@ -158,8 +166,10 @@ static void turn(struct node *n)
     a->clear_ms = n->now_ms + CLEAR_RETRY_MS;
     if (!alarm_requests_are_applied(n) || a->clear.in_flight || MUTANT(ALARM_NEVER_CLEARED))
         return;
-    propose_nospace(n, &a->clear, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE, alarm->member_id);
-    if (a->clear.in_flight)
+    propose(n, &a->clear, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE, *alarm);
+    if (a->clear.in_flight && alarm->type == ALARM_CORRUPT)
+        log_info(n->o.logger, "the corrupt member was removed; disarming alarm", F_ID("from", alarm->member_id));
+    else if (a->clear.in_flight)
         log_info(n->o.logger, "the quota has room again; disarming alarm", F_ID("from", alarm->member_id),
                  F_INT("quota-size-bytes", n->o.quota_bytes), F_INT("db-size-bytes", kv_view_db_bytes(n->view)));
 }

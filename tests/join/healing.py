@@ -205,3 +205,16 @@ def random_disks_are_lost_under_load() -> None:
         expect_equal([key for key in acknowledged if contents.get(key) != key], [], f"acknowledged writes that {member.name} lacks")
     expect_equal(served(cluster[0].url, "maintenance/alarm", {}).get("alarms", []), [], "the alarms")
     print(f"{rounds} disks lost, {len(acknowledged)} acknowledged writes kept")
+
+
+@test
+def the_alarm_of_a_corrupt_member_ends_when_it_is_replaced() -> None:
+    cluster = cluster_with_data()
+    corrupt, other = cluster.followers()
+    post(other.url, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": str(corrupt.id())})
+    expect("corrupt cluster" in other.attempt("put", "k", "v").stderr, "the alarm does not block writes")
+    lose_disk(corrupt)
+    corrupt.launch()
+    until(lambda: other.ctl("alarm", "list") == "", "the end of the alarm")
+    other.put("k", "v")
+    expect_whole(cluster)

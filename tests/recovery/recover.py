@@ -43,10 +43,8 @@ def recover_takes_the_best_survivor_and_the_others_rejoin() -> None:
     expect_says(recover(behind), 0, f"{best.name} removes all other members", f"up to revision {revision}", "Nothing was changed")
     expect_says(recover(behind, "--yes"), 0, f"Recovered: {best.name} is a cluster of one, at revision {revision + BUMP}")
     expect_says(best.attempt("get", "key-0", f"--rev={revision + 1}"), 1, "compacted")
-    behind.server.wait_log("start it with an empty data directory")
-    behind.stop()
-    for member in behind, *lost:
-        shutil.rmtree(member.data_dir)
+    shutil.rmtree(lost[0].data_dir)
+    for member in lost:
         member.launch()
     await_voters(best, 5)
     for member in cluster:

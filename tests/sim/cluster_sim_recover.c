@@ -97,6 +97,7 @@ static void check_recovered(struct cs_member *m, uint64_t kept)
              kv_view_revision(view), kept);
     CS_CHECK(s, "F5 revisions", kv_view_compact_rev(view) == kv_view_revision(view),
              "%s would serve a watch from a lost revision", m->name);
+    CS_CHECK(s, "F6 rejoin", m->booted.first->cluster->recovered, "%s would not let the lost members rejoin", m->name);
     read_wal(m, kept, &wal);
     for (const struct raft_log_entry *e = wal.entries; e < wal.entries + wal.count; e++)
         cs_model_entry(s, &(struct raft_entry){.term = e->term, .index = e->index, .type = e->type, .data = e->data});
