@@ -260,11 +260,14 @@ static const struct flag adopt_flags[] = {
     }
 
 static const struct command commands[] = {
-    COMMAND("get", "KEY [END]", "print a key, or the keys from KEY up to END", ctl_get, get_flags),
+    WITH("get", "KEY [END]", "print a key, or the keys from KEY up to END", ctl_get, get_flags,
+         "--history prints each change as revision, PUT or DELETE, key and value, from --rev on. Compacted history\n"
+         "appears as the state at the compaction revision.\n"),
     WITH("put", "KEY [VALUE]", "write a key", ctl_put, put_flags,
          "If VALUE is omitted, it is read from standard input. Put '--' before a VALUE that begins with '-':\n"
          "  orlopctl put temperature -- -3\n"),
-    COMMAND("del", "KEY [END]", "delete a key, or the keys from KEY up to END", ctl_del, del_flags),
+    WITH("del", "KEY [END]", "delete a key, or the keys from KEY up to END", ctl_del, del_flags,
+         "--in-parts deletes in key order, and needs read permission too. If it is interrupted, run it again.\n"),
     WITH("txn", "", "run a transaction", ctl_txn, txn_flags,
          "Reads three sections from standard input, each ended by an empty line: the comparisons, the requests to run\n"
          "if all comparisons are true, and the requests to run otherwise.\n"
@@ -277,28 +280,42 @@ static const struct command commands[] = {
     WITH("watch", "[KEY [END]] [-- PROGRAM ...]", "print changes as they happen", ctl_watch, watch_flags,
          "PROGRAM runs for each change, with ETCD_WATCH_KEY, ETCD_WATCH_VALUE, ETCD_WATCH_EVENT_TYPE and\n"
          "ETCD_WATCH_REVISION in its environment. With -i, each line of standard input is a command:\n"
-         "`watch --prefix KEY` starts a watch, and `progress` requests a progress notification.\n"),
+         "`watch --prefix KEY` starts a watch, and `progress` requests a progress notification.\n"
+         "--since-time may include up to 250 ms of earlier changes.\n"),
     COMMAND("compaction", "REVISION|TIME", "discard the history before a revision", ctl_compaction, compaction_flags),
     WITH("diff", "REVISION|TIME REVISION|TIME [PREFIX]", "show the changes between two revisions", ctl_diff, NULL,
          "  diff 10m now app/          times also work: 14:30, 2026-01-31T14:30\n"
-         "  + added key\n  - deleted key\n  ~ changed value\n"),
+         "  + added key\n  - deleted key\n  ~ changed value\n"
+         "A key that was written again with the same value counts as changed. Memory use is constant.\n"),
     WITH("restore", "KEY [END]", "restore keys to an earlier revision or time", ctl_restore, restore_flags,
          "  orlopctl restore app/ --prefix --time 10m\n"
          "Shows the changes and asks for confirmation. Keys that another client modifies in the meantime are\n"
-         "skipped and reported. Keys are restored without their leases.\n"),
+         "skipped and reported. Keys are restored without their leases.\n"
+         "Keys that were created since then are deleted. If a member with a small --memory-budget rejects a batch,\n"
+         "run the command again with a lower --max-txn-ops.\n"),
     WITH("edit", "KEY", "edit a value in $EDITOR", ctl_edit, NULL,
          "The key is not written if the editor fails or another client has modified the key. In both cases your\ntext "
-         "is kept in a file, and the error message names it.\n"),
-    COMMAND("ls", "[PATH]", "list one level of keys, like a directory", ctl_ls, ls_flags),
+         "is kept in a file, and the error message names it.\n"
+         "An unchanged value is not written.\n"),
+    WITH("ls", "[PATH]", "list one level of keys, like a directory", ctl_ls, ls_flags,
+         "Each entry has its key count. It is fast for any number of keys.\n"),
     WITH("dump", "[PREFIX [FILE]]", "export keys and values as JSON lines", ctl_dump, dump_flags,
          "  orlopctl dump '' all.jsonl\nWithout FILE, or with -, it writes to standard output. `orlopctl load` imports "
-         "the result.\n"),
+         "the result.\n"
+         "It follows symbolic links, writes into FIFOs, and warns if no key matches. An empty dump fails rather\n"
+         "than replace a file that has content.\n"),
     WITH("load", "[FILE]", "import keys from a dump", ctl_load, load_flags,
          "Each line is a JSON object with \"key\" and \"value\", or \"key_base64\" and \"value_base64\". Existing "
          "keys\nare overwritten; no key is deleted. A file is checked first: an invalid or oversized line "
-         "changes\nnothing. Input from a pipe is written as it arrives.\n"),
-    COMMAND("du", "[PREFIX]", "show key count and size by prefix", ctl_du, du_flags),
-    COMMAND("top", "[PREFIX]", "show the busiest prefixes live; q quits", ctl_top, top_flags),
+         "changes\nnothing. Input from a pipe is written as it arrives.\n"
+         "Keys are written without their leases, so they never expire; load reports how many had one.\n"),
+    WITH("du", "[PREFIX]", "show key count and size by prefix", ctl_du, du_flags,
+         "Uses the counters of the server's --usage-prefix-depth, which need read permission on all keys. Without\n"
+         "them, it reads every key.\n"),
+    WITH("top", "[PREFIX]", "show the busiest prefixes live; q quits", ctl_top, top_flags,
+         "Shows writes and reads per second, keys and bytes, from the counters of the server's\n"
+         "--usage-prefix-depth, and adds up the reads of all endpoints. Without the counters, it uses a watch and\n"
+         "shows only writes. In a pipe it prints --count pages, by default one.\n"),
 
     GROUP("lease", "manage leases, which make keys expire"),
     PLAIN("lease grant", "SECONDS", "create a lease", ctl_lease_grant),
@@ -308,7 +325,11 @@ static const struct command commands[] = {
     COMMAND("lease keep-alive", "LEASE-ID", "renew a lease until interrupted", ctl_lease_keep_alive, keep_alive_flags),
 
     WITH("lock", "NAME [PROGRAM ...]", "hold a lock while PROGRAM runs, or until Ctrl-C", ctl_lock, lock_flags,
-         "PROGRAM gets the lock's key in ETCD_LOCK_KEY and its revision in ETCD_LOCK_REV.\n"),
+         "PROGRAM gets the lock's key in ETCD_LOCK_KEY and its revision in ETCD_LOCK_REV.\n"
+         "If the lease is revoked or cannot be renewed in time, PROGRAM and its descendants get SIGTERM, and\n"
+         "SIGKILL five seconds later, and the exit status is 1. Another client may hold the lock before they have\n"
+         "stopped, so use ETCD_LOCK_REV as a fencing token. PROGRAM keeps running without the lock if the key is\n"
+         "deleted, or if orlopctl is killed with SIGKILL. To take a lock away, revoke its lease.\n"),
     COMMAND("elect", "NAME [PROPOSAL]", "campaign in an election and lead until Ctrl-C", ctl_elect, elect_flags),
 
     GROUP("member", "manage the members of the cluster"),
@@ -319,9 +340,11 @@ static const struct command commands[] = {
     COMMAND("member list", "", "list all members", ctl_member_list, member_list_flags),
     WITH("member ensure", "PEER-URL ...", "add the members that are missing, as learners", ctl_member_ensure, NULL,
          "Adds them in order, and waits while the cluster cannot take another learner. A member that runs with\n"
-         "--auto-join is promoted when it has caught up.\n"),
+         "--auto-join is promoted when it has caught up.\n"
+         "It fails if one of the earlier members is removed meanwhile.\n"),
     WITH("member prune", "NAME ...", "remove all members except the named ones", ctl_member_prune, NULL,
-         "Nothing is removed unless every named member is a healthy voting member.\n"),
+         "Nothing is removed unless every named member is a healthy voting member.\n"
+         "Leadership is transferred to a remaining member first. At a terminal, it asks for confirmation.\n"),
     PLAIN("move-leader", "MEMBER-ID", "transfer leadership to another member", ctl_move_leader),
 
     WITH("doctor", "", "diagnose a cluster and suggest fixes", ctl_doctor, NULL,
@@ -340,14 +363,23 @@ static const struct command commands[] = {
         "(stop\n"
         "etcd, start orlop on its data). With --back it is `export`, or `empty` with ADOPT_CLUSTER set; --dry-run "
         "shows\n"
-        "the commands for these steps.\n"),
+        "the commands for these steps.\n"
+        "Verification covers keys with their history, whether authentication is on, and the names of users and\n"
+        "roles, but not learners. A single member is compared with itself, including passwords, permissions and\n"
+        "leases, and only by the run that switches it. An existing --snapshot file is kept: the next is FILE.1,\n"
+        "and so on. --back stops at any alarm, except that it disarms the CORRUPT alarm of a member that it\n"
+        "removes. A member that has left has no name until it starts, so --back then takes any unknown name for\n"
+        "it.\n"),
     GROUP("cluster", "save endpoints and certificates under a name"),
     WITH("cluster add", "NAME", "save a cluster's connection settings", ctl_cluster_add, NULL,
          "  orlopctl cluster add prod --endpoints https://10.0.0.1:2379 --cacert ca.crt --cert me.crt --key me.key\n"
          "  orlopctl -c prod get a\n"
-         "Passwords are not saved. ORLOPCTL_CLUSTER also selects a saved cluster.\n"),
+         "Passwords are not saved. ORLOPCTL_CLUSTER also selects a saved cluster.\n"
+         "A saved cluster is used as a whole: certificate and user variables in the environment are ignored.\n"),
     PLAIN("cluster list", "", "list the saved clusters; * marks the default", ctl_cluster_list),
-    PLAIN("cluster use", "[NAME]", "set the default cluster; without NAME, unset it", ctl_cluster_use),
+    WITH("cluster use", "[NAME]", "set the default cluster; without NAME, unset it", ctl_cluster_use, NULL,
+         "The default applies only if no endpoint or certificate is given, by a flag or a variable. On a kubeadm\n"
+         "node without any of these, orlopctl uses kubeadm's etcd certificates.\n"),
     PLAIN("cluster remove", "NAME", "remove a saved cluster", ctl_cluster_remove),
     GROUP("endpoint", "query the health and status of members"),
     WITH("endpoint health", "", "check the health of members", ctl_endpoint_health, health_flags,
@@ -364,9 +396,10 @@ static const struct command commands[] = {
 
     GROUP("snapshot", "save a snapshot"),
     WITH("snapshot save", "FILE", "save a snapshot of a member's data to a file", ctl_snapshot_save, NULL,
-         "FILE is replaced atomically, after the snapshot is complete and on disk.\n"),
+         "FILE is replaced atomically, after the snapshot is complete and on disk.\n"
+         "If FILE is a FIFO or a device, the snapshot is written into it.\n"),
     WITH("make-mirror", "DESTINATION", "copy keys to another cluster and keep them in sync", ctl_make_mirror,
-         mirror_flags, NULL),
+         mirror_flags, "Each revision is written in one transaction if it fits --max-txn-ops.\n"),
 
     GROUP("downgrade", "downgrade the cluster version"),
     PLAIN("downgrade validate", "VERSION", "check whether a downgrade is possible", ctl_downgrade_validate),
@@ -432,7 +465,44 @@ struct program program = {
     .offers = true,
     .manual = ".SH ENVIRONMENT\nEvery global flag can also be set by a variable, for example \\-\\-write\\-out by\n"
               ".B ORLOPCTL_WRITE_OUT\nor\n.BR ETCDCTL_WRITE_OUT .\nA flag overrides its variable.\n"
-              ".SH FILES\n.I ~/.config/orlopctl/clusters\nholds the saved clusters.\n"
+              ".SH OUTPUT\n"
+              "With \\-\\-write\\-out jsonl, keys and values are text if they are valid UTF\\-8, and otherwise\n"
+              "key_base64 and value_base64. IDs are strings in the form that other commands accept, and\n"
+              "\"object\" has the kind and metadata of a Kubernetes protobuf value. For diff, du, top and get\n"
+              "\\-\\-history, json is jsonl with base64 keys and values.\n"
+              ".PP\n"
+              "In pipes and files, output is complete and identical to etcdctl's. On a terminal, get\n"
+              "shortens each of several values to one line with its size, and shows Kubernetes objects by\n"
+              "kind, namespace and name, or a single one with its metadata. Binary data is quoted, diff\n"
+              "omits the common beginning of long values, a table that is too wide has one line per cell,\n"
+              "and long operations show progress. NO_COLOR=1 turns off colors. $PAGER and the question of\n"
+              "del appear only for a typed command, never in a script.\n"
+              ".SH PROMPT\n"
+              "Without a command, orlopctl opens a prompt. Its flags apply to every command that has no \\-c\n"
+              "or \\-\\-endpoints of its own. The history is saved, except for lines that may contain a\n"
+              "password. Keys complete one path segment at a time, unless they contain shell\n"
+              "metacharacters.\n"
+              ".SH DIFFERENCES FROM ETCDCTL\n"
+              ".IP \\(bu 2\n"
+              "If nothing listens at the endpoint, orlopctl on a terminal gives up after one second or\n"
+              "\\-\\-dial\\-timeout. In a script it waits for \\-\\-command\\-timeout, as etcdctl does, except in\n"
+              "doctor.\n"
+              ".IP \\(bu 2\n"
+              "\\-\\-endpoints can be repeated. A flag and its variable may both be set, and an ORLOPCTL_\n"
+              "variable overrides the ETCDCTL_ one.\n"
+              ".IP \\(bu 2\n"
+              "An unknown command exits with status 1, and suggests a similar one.\n"
+              ".IP \\(bu 2\n"
+              "An error is one line on standard error. Advice on an authentication error follows \" \\-\\- \".\n"
+              ".IP \\(bu 2\n"
+              "get \\-\\-stream accepts a sort order and revision filters, and txn accepts unquoted conditions.\n"
+              ".IP \\(bu 2\n"
+              "lock and elect release at once on Ctrl\\-C, and lock stops its program when the lock is lost.\n"
+              ".SH FILES\n"
+              ".I ~/.config/orlopctl/clusters\n"
+              "holds the saved clusters, and only you can read it. Values may be quoted, and # after a\n"
+              "blank starts a comment, which orlopctl cluster drops when it rewrites the file. If the file\n"
+              "cannot be read, or the selected cluster has no address, a command fails and sends nothing.\n"
               ".SH EXIT STATUS\n0: success. 1: error. 2: connection failed. 3: invalid input to txn, watch or load.\n"
               "4: unsupported output format. 5: interrupted. 6: I/O error. 128: invalid arguments.\n"
               ".SH SEE ALSO\n.BR orlop (1),\n.BR orloputl (1)\n",

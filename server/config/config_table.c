@@ -34,7 +34,8 @@ const struct config_flag config_table[] = {
     MEMBER("name", TYPE_STR, name, "default", true, "Name of this member."),
     MEMBER("data-dir", TYPE_STR, data_dir, "", true, "Path to the data directory; default: '<name>.etcd'."),
     MEMBER("wal-dir", TYPE_STR, wal_dir, "", true,
-           "Path to a separate WAL directory; default: inside the data directory."),
+           "Path to a separate WAL directory; default: inside the data directory. A copy of the WAL from before the "
+           "member's last start or clean stop is refused."),
     MEMBER("listen-client-urls", TYPE_URLS, listen_client_urls, "http://localhost:2379", true,
            "Comma-separated URLs to listen on for clients: http://, https://, unix:// or unixs://."),
     MEMBER("listen-client-http-urls", TYPE_URLS, listen_client_http_urls, "", false,
@@ -134,7 +135,11 @@ const struct config_flag config_table[] = {
             "Token that gives a new cluster its own cluster and member IDs."),
     CLUSTER("auto-join", TYPE_BOOL, auto_join, "false", true,
             "orlop: form, join or rejoin the cluster without an operator, also after a lost disk, a corrupt WAL or a "
-            "change of address. Set it on every member."),
+            "change of address. Set it on every member. Several members may start at once, and --max-learners of them "
+            "catch up at a time. Members compare their --initial-cluster-token, so give each cluster its own. A "
+            "member registers its peer URLs at each start, which overrides a member update. One whose "
+            "--initial-cluster lists only itself waits to be dialled before it forms a cluster: for the election "
+            "timeout, plus --raft-read-timeout and 2 seconds unless its peer URL is a loopback address."),
     CLUSTER("strict-reconfig-check", TYPE_BOOL, strict_reconfig_check, "true", false,
             "Reject membership changes that would cause quorum loss."),
     CLUSTER("pre-vote", TYPE_BOOL, pre_vote, "true", false,
@@ -337,13 +342,24 @@ const struct config_flag config_table[] = {
               "the metadata service."),
     OPERATION(
         "auto-restore", TYPE_BOOL, auto_restore, "false", true,
-        "orlop: when all initial members are empty, restore the newest point of --backup-target; implies --auto-join."),
-    OPERATION("backup-retention", TYPE_DURATION, backup_retention, "168h", false,
-              "orlop: how far back point-in-time recovery is possible. 0 keeps only the newest base backup."),
+        "orlop: when all initial members are empty, restore the newest point of --backup-target; implies "
+        "--auto-join. Each member restores into auto-restore/ in its data directory, and the cluster forms, under "
+        "a new ID, when all have the same point. A member that crashes meanwhile starts over, or receives the "
+        "data from another."),
+    OPERATION(
+        "backup-retention", TYPE_DURATION, backup_retention, "168h", false,
+        "orlop: how far back point-in-time recovery is possible. 0 keeps only the newest base backup. Outages and "
+        "jumps of the clock do not count towards it. Nothing is deleted from the newest verified base backup on, "
+        "so the target grows while verification fails."),
     OPERATION("backup-copy-interval", TYPE_DURATION, backup_copy_interval, "1h", false,
-              "orlop: interval between base backups (full copies of the database)."),
+              "orlop: interval between base backups (full copies of the database). Only files that the target lacks, "
+              "and files of up to 256 KiB, are uploaded."),
     OPERATION("backup-verify-interval", TYPE_DURATION, backup_verify_interval, "24h", false,
-              "orlop: interval between test restores that verify the backup; 0 = never."),
+              "orlop: interval between test restores that verify the backup; 0 = never. It is at most "
+              "--backup-retention. The leader restores into member/backup-trial, compares the hash with its own, and "
+              "records a success in orlop_backup_verified_timestamp_seconds, which is 0 after all members have "
+              "restarted. A failure is recorded in the target; until the next success, each base backup uploads all "
+              "files and is verified."),
 
     UNSAFE("unsafe-no-fsync", TYPE_BOOL, unsafe_no_fsync, "false", true,
            "Disable fsync. Unsafe: a machine crash loses data."),
