@@ -10,6 +10,11 @@ static inline uint64_t min_u64(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+static inline uint64_t max_u64(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
 /* For sizes in memory. Either may exceed SIZE_MAX on a 32-bit machine; the result never wraps. */
 static inline size_t min_size(uint64_t a, uint64_t b)
 {

@@ -593,12 +593,19 @@ static void removed_from_cluster(void *ctx)
 
 /* --- stopping ------------------------------------------------------------------------------------------------------------ */
 
+static void backup_finished(void *ctx)
+{
+    struct server *s = ctx;
+
+    runtime_stop(s->runtime, s->result);
+}
+
 static void listener_closed(void *ctx)
 {
     struct server *s = ctx;
 
     if (--s->closing == 0)
-        runtime_stop(s->runtime, s->result);
+        server_backup_finish(s->backup, backup_finished, s);
 }
 
 static void stop_now(struct server *s)
@@ -644,6 +651,7 @@ static void stop_asked(struct runtime_task *t)
 {
     struct server *s = LIST_ENTRY(t, struct server, stop);
 
+    server_backup_will_stop(s->backup);
     if (s->node == NULL)
         runtime_stop(s->runtime, s->result);
     else

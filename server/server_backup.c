@@ -2,207 +2,25 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
+#include <sys/stat.h>
 
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
-#include "server/backup/copy.h"
-#include "server/backup/first_start.h"
 #include "server/backup/key_usage.h"
-#include "server/backup/notes.h"
-#include "server/backup/restore.h"
-#include "server/backup/writer.h"
 #include "server/backup_owner.h"
+#include "server/server_backup_private.h"
 
-#define TRIAL_DIR "member/backup-trial"
 enum {
-    TRIAL_RESERVE_BYTES = 256 << 20, /* a trial must never be what fills the disk */
-    TRIAL_CACHE_BYTES = 8 << 20,
-    TRIAL_BUFFER_BYTES = 4 << 20,
-    LOOK_AGAIN_MS = 500,
-    LOG_WAIT_MS = 30000,
-    SILENCE_MS = 30000,
-    LOG_AGAIN_MS = 30000,
     ASK_TIMEOUT_MS = 5000,
     AGE_PENDING_MS = 60000,
-    COPY_POLL_MS = 1000, /* a copy starts up to this long after it is due */
-    HEALTH_BYTES = 17,   /* age in milliseconds BE8, verified_unix_s BE8, failing */
-    WRITER_BYTES = 8,    /* may follow: the ID that the leader writes under, or 0 */
     CHOOSE_AGAIN_MS = 60000,
-    PROBE_AGAIN_MS = 2000,
-    UNREPORTED_MAX = 3, /* a leader that was just elected reports none either */
-    PROBE_MISSES = 2,   /* a network file system may show a new directory late */
+    FINISH_MS = 5000,
+    /* The leader's report: the age in milliseconds BE8, verified_unix_s BE8, failing. Newer releases add the writer ID
+     * BE8 (0: not current), and then the reason. */
+    REPORT_WRITER_AT = 17,
+    REPORT_REASON_AT = 25,
 };
-#define COPY_NUMBER ((uint64_t)1 << 32) /* apart from those of snapshots for followers */
-
-struct log_line {
-    struct backup_target *target;
-    struct runtime_timer *timer;
-    struct backup_writer *writer;
-    struct backup_step step;
-    bool busy;
-    uint64_t silent_ms; /* from then on the target is said to hang */
-    err_t err;
-    struct backup_catalog catalog;
-    struct buf storage; /* READ */
-    struct raft_log_entry *entries;
-    size_t count;
-};
-
-struct copy_line {
-    struct backup_target *target;
-    bool busy;
-    uint64_t number;
-    uint64_t frozen_ms;
-    bool failed; /* the last one, or its retention lacked a key */
-    struct backup_copy copy;
-    struct backup_garbage garbage;
-    err_t err, retain_err;
-    char report[512];
-    bool try_it; /* restore it aside, too */
-    uint64_t tried_ms;
-    struct kv_view *view; /* what the trial is compared with */
-    enum { TRIAL_NONE, TRIAL_GOOD, TRIAL_BAD } trial;
-    bool doubted;       /* see the header */
-    bool urgent;        /* the next copy is due now */
-    bool accused;       /* this copy holds data that a CORRUPT alarm casts doubt on */
-    bool settled;       /* this copy ends the doubt */
-    uint64_t rested_at; /* bytes of a trial */
-};
-
-struct probe { /* a follower's look for the leader's objects; it runs on the copy line */
-    uint64_t writer, found_writer;
-    uint64_t next_ms;
-    err_t err;
-    unsigned misses;
-    unsigned unreported; /* responses in a row in which the leader reported no backup */
-};
-
-struct restorability { /* with --auto-restore: would it work after a total loss? */
-    struct backup_owner owner;
-    uint64_t next_ms; /* of the next look at the whole target */
-    bool due;         /* with this check, on the log line; it writes `found` */
-    char found[768];
-    uint64_t writer; /* of the history that would be restored */
-    bool target_refused, voter_unlisted;
-};
-
-struct alarm_file {
-    bool outdated, busy;
-    struct backup_alarms content; /* being saved */
-    err_t err;
-};
-
-struct server_backup {
-    const struct config *config;
-    struct runtime *runtime;
-    struct logger *logger;
-    struct node *node;
-    struct server_store *store;
-    struct backup_keys *keys; /* NULL: none */
-    atomic_bool stop;
-    struct log_line log;
-    struct copy_line copy;
-    struct probe probe;
-    struct restorability restorability;
-    struct backup_alarms alarms;
-    struct alarm_file alarm_file;
-    struct server_backup_stats stats;
-    bool failing, unlisted; /* the last operation, the last check */
-    bool behind;            /* parts have vanished, or the last leader was failing, and this one has not caught up */
-    struct peers *peers;
-    uint64_t asked_ms; /* the leader, for the health; 0: no request is under way */
-    uint64_t started_ms;
-    uint64_t logged_ms; /* the last failure that was logged, and its reason */
-    char logged_why[512];
-};
-
-/* A reason can contain an object's name, and so differ at every attempt. */
-static bool is_new_failure(struct server_backup *b, const char *why, bool was_failing)
-{
-    const uint64_t now_ms = runtime_now_ms(b->runtime);
-
-    if (was_failing && (now_ms < b->logged_ms + LOG_AGAIN_MS || strcmp(why, b->logged_why) == 0))
-        return false;
-    b->logged_ms = now_ms;
-    snprintf(b->logged_why, sizeof b->logged_why, "%s", why);
-    return true;
-}
-
-/* One line when it begins to fail, one from time to time while the reason changes, and one when it works again. */
-static void note_result(struct server_backup *b, const struct backup_target *t, err_t err, bool *failing)
-{
-    const bool is_news = err != OK && is_new_failure(b, backup_target_why(t, err), *failing);
-
-    b->stats.failures += err != OK;
-    if (is_news && err == ERR_CONFIG)
-        log_error(b->logger, "this member cannot read the backup, and makes none while it leads",
-                  F_STR("target", b->config->backup_target), F_STR("error", backup_target_why(t, err)));
-    else if (is_news)
-        log_warn(b->logger, "the backup target is unavailable; keeping the log entries and retrying",
-                 F_STR("target", b->config->backup_target), F_STR("error", backup_target_why(t, err)));
-    else if (err == OK && *failing)
-        log_info(b->logger, "the backup target is available again", F_STR("target", b->config->backup_target));
-    *failing = err != OK;
-}
-
-/* --- alarms ------------------------------------------------------------------------------------------------------ */
-
-static void doubt(struct server_backup *b)
-{
-    b->copy.doubted = b->copy.urgent = true;
-}
-
-static void save_alarms(void *ctx)
-{
-    struct server_backup *b = ctx;
-
-    b->alarm_file.err = backup_alarms_save(&b->alarm_file.content, data_dir_disk(b->store->dir));
-}
-
-static void alarms_saved(void *ctx)
-{
-    struct server_backup *b = ctx;
-
-    b->alarm_file.busy = false;
-    if (b->alarm_file.err != OK)
-        log_warn(b->logger, "cannot save the CORRUPT alarms for the backup; a restart would lose them",
-                 F_STR("error", err_text(b->alarm_file.err)));
-}
-
-static void watch_alarms(struct server_backup *b, uint64_t applied)
-{
-    struct alarm_file *f = &b->alarm_file;
-
-    if (backup_alarms_update(&b->alarms, node_cluster(b->node), applied)) {
-        doubt(b);
-        f->outdated = true;
-    }
-    if (!f->outdated || f->busy)
-        return;
-    *f = (struct alarm_file){.busy = true, .content = b->alarms};
-    runtime_offload(b->runtime, save_alarms, alarms_saved, b);
-}
-
-static void forget_alarms(struct server_backup *b, const struct backup_alarms *noted)
-{
-    if (backup_alarms_forget(&b->alarms, noted))
-        b->alarm_file.outdated = true;
-}
-
-static void load_alarms(struct server_backup *b)
-{
-    const err_t err = backup_alarms_load(&b->alarms, data_dir_disk(b->store->dir));
-
-    if (err != OK)
-        log_warn(b->logger, "cannot read the saved CORRUPT alarms; the backup will not note them",
-                 F_STR("error", err_text(err)));
-    if (b->alarms.count > 0)
-        doubt(b);
-}
-
-/* --- health ------------------------------------------------------------------------------------------------------ */
 
 static bool leads(const struct server_backup *b)
 {
@@ -212,111 +30,150 @@ static bool leads(const struct server_backup *b)
     return raft.role == RAFT_LEADER && node_term(b->node) == raft.term;
 }
 
-static bool is_failing(const struct server_backup *b)
+void server_backup_note(struct server_backup *b, struct backup_event e)
 {
-    const bool hangs = b->log.busy && runtime_now_ms(b->runtime) >= b->log.silent_ms;
-
-    if (b->restorability.voter_unlisted || (leads(b) && b->restorability.target_refused))
-        return true;
-    if (!leads(b))
-        return b->behind || b->probe.misses >= PROBE_MISSES || b->probe.unreported >= UNREPORTED_MAX;
-    return b->behind || b->failing || b->unlisted || b->copy.failed || b->copy.doubted || hangs;
+    backup_health_step(&b->health, runtime_now_ms(b->runtime), &e);
 }
+
+static struct backup_verdict verdict(const struct server_backup *b)
+{
+    return backup_health_verdict(&b->health, runtime_now_ms(b->runtime), leads(b));
+}
+
+/* --- state in the data directory ---------------------------------------------------------------------------------- */
+
+static void save_file(void *ctx)
+{
+    struct server_backup *b = ctx;
+    struct state_files *f = &b->files;
+    struct disk *disk = data_dir_disk(b->store->dir);
+
+    f->err =
+        f->state == FILES_SAVING_ALARMS ? backup_alarms_save(&f->alarms, disk) : backup_memory_save(disk, &f->memory);
+}
+
+static void file_saved(void *ctx)
+{
+    struct server_backup *b = ctx;
+
+    if (b->files.err != OK)
+        log_warn(b->logger, "cannot save the state of the backup in the data directory; a restart would lose it",
+                 F_STR("state", b->files.state == FILES_SAVING_ALARMS ? "CORRUPT alarms" : "target"),
+                 F_STR("error", err_text(b->files.err)));
+    b->files.state = FILES_IDLE;
+}
+
+static void save_changed_file(struct server_backup *b)
+{
+    struct state_files *f = &b->files;
+
+    if (f->state != FILES_IDLE)
+        return;
+    if (f->saved_version != f->alarms_version) {
+        f->state = FILES_SAVING_ALARMS;
+        f->alarms = b->alarms;
+        f->saved_version = f->alarms_version;
+    } else if (memcmp(&f->memory, &b->memory, sizeof f->memory) != 0) {
+        f->state = FILES_SAVING_MEMORY;
+        f->memory = b->memory;
+    }
+    if (f->state != FILES_IDLE)
+        runtime_offload(b->runtime, save_file, file_saved, b);
+}
+
+static void doubt_for_alarm(struct server_backup *b)
+{
+    server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_DOUBT, .detail = "a CORRUPT alarm was raised"});
+}
+
+static void load_files(struct server_backup *b)
+{
+    struct disk *disk = data_dir_disk(b->store->dir);
+    err_t err = backup_alarms_load(&b->alarms, disk);
+
+    if (err != OK)
+        log_warn(b->logger, "cannot read the saved CORRUPT alarms; the backup will not note them",
+                 F_STR("error", err_text(err)));
+    if (b->alarms.count > 0)
+        doubt_for_alarm(b);
+    err = backup_memory_load(disk, b->config->backup_target, &b->memory);
+    if (err != OK)
+        log_warn(b->logger, "cannot read member/orlop.backup; a target that has lost its backup will not be noticed",
+                 F_STR("error", err_text(err)));
+    b->files.memory = b->memory;
+}
+
+void server_backup_forget_alarms(struct server_backup *b, const struct backup_alarms *noted)
+{
+    b->files.alarms_version += backup_alarms_forget(&b->alarms, noted);
+}
+
+/* What is written to a bare mount point is not remembered, so the history continues when the disk is back. */
+void server_backup_saw_target(struct server_backup *b, const struct backup_target *t, uint64_t writer)
+{
+    const bool shares_disk = t->device != 0 && t->device == b->data_device;
+    const bool unmounted = shares_disk && b->memory.on_other_disk;
+
+    b->stats.shares_disk = shares_disk;
+    server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_MOUNT, .err = unmounted ? ERR_NOT_FOUND : OK});
+    if (writer != 0 && !unmounted)
+        b->memory = (struct backup_memory){b->memory.target, writer, !shares_disk};
+}
+
+/* --- the leader's report ------------------------------------------------------------------------------------------ */
 
 bool server_backup_health(const struct server_backup *b, struct buf *out)
 {
-    uint8_t health[HEALTH_BYTES + WRITER_BYTES];
+    uint8_t report[REPORT_REASON_AT];
 
-    if (b == NULL || b->log.writer == NULL || !leads(b))
+    if (b == NULL || b->writer == NULL || !leads(b))
         return false;
-    be64_encode(health, backup_writer_age_ms(b->log.writer, runtime_now_ms(b->runtime)));
-    be64_encode(health + 8, b->stats.verified_unix_s);
-    health[16] = is_failing(b);
-    be64_encode(health + HEALTH_BYTES, backup_writer_is_current(b->log.writer) ? backup_writer_id(b->log.writer) : 0);
-    buf_append(out, health, sizeof health);
+    be64_encode(report, backup_writer_age_ms(b->writer, runtime_now_ms(b->runtime)));
+    be64_encode(report + 8, b->stats.verified_unix_s);
+    report[16] = verdict(b).failing;
+    be64_encode(report + REPORT_WRITER_AT, backup_writer_is_current(b->writer) ? backup_writer_id(b->writer) : 0);
+    buf_append(out, report, sizeof report);
+    buf_append_str(out, verdict(b).reason);
     return true;
 }
 
-static void probe(void *ctx)
+static void take_report(struct server_backup *b, struct bytes report)
 {
-    struct server_backup *b = ctx;
+    const uint64_t verified_unix_s = be64_decode(report.data + 8);
+    char reason[BACKUP_REASON_BYTES] = "";
+    struct backup_event e = {BACKUP_ON_LEADER_REPORT, report.data[16] != 0 ? ERR_IO : OK, reason, 0};
 
-    b->probe.err = backup_key_usage_probe(b->copy.target, b->store->booted.cluster_id, b->probe.writer);
-}
-
-static void probed(void *ctx)
-{
-    struct server_backup *b = ctx;
-    struct probe *p = &b->probe;
-
-    b->copy.busy = false;
-    if (atomic_load(&b->stop))
-        return;
-    p->found_writer = p->err == OK ? p->writer : 0;
-    p->misses = p->err == OK ? 0 : p->misses + 1;
-    p->next_ms = runtime_now_ms(b->runtime) + PROBE_AGAIN_MS;
-    if (p->misses == PROBE_MISSES && p->err == ERR_CONFIG)
-        log_error(b->logger,
-                  "this member's keys do not match the leader's backup; give all members the same --backup-key-file",
-                  F_STR("error", b->copy.target->report));
-    else if (p->misses == PROBE_MISSES)
-        log_warn(b->logger,
-                 "this member's backup target does not show the leader's backup; give all members the same one",
-                 F_STR("target", b->config->backup_target));
-}
-
-static void probe_if_due(struct server_backup *b, uint64_t writer)
-{
-    if (writer == 0 || writer == b->probe.found_writer || b->copy.busy || runtime_now_ms(b->runtime) < b->probe.next_ms)
-        return;
-    b->copy.busy = true;
-    b->probe.writer = writer;
-    runtime_offload(b->runtime, probe, probed, b);
-}
-
-/* A leader of an older release writes the backup in the clear, and does not report on it. */
-static void note_unreported(struct server_backup *b, bool reported)
-{
-    if (reported)
-        b->probe.unreported = 0;
-    else if (backup_keys_current(b->keys) != 0 && ++b->probe.unreported == UNREPORTED_MAX)
-        log_warn0(
-            b->logger,
-            "the leader makes no encrypted backup; upgrade it, and give it --backup-target and --backup-key-file");
+    if (report.len >= REPORT_REASON_AT) {
+        e.writer = be64_decode(report.data + REPORT_WRITER_AT);
+        memcpy(reason, report.data + REPORT_REASON_AT, min_size(report.len - REPORT_REASON_AT, sizeof reason - 1));
+    }
+    backup_writer_heard(b->writer, b->asked_ms, be64_decode(report.data));
+    backup_writer_belongs_to(b->writer, e.writer);
+    b->stats.verified_unix_s = verified_unix_s != 0 ? verified_unix_s : b->stats.verified_unix_s;
+    server_backup_note(b, e);
+    if (e.err == OK) /* the leader has dealt with them */
+        server_backup_forget_alarms(b, &b->alarms);
 }
 
 static void leader_responded(void *ctx, const struct peers_response *r)
 {
     struct server_backup *b = ctx;
 
-    if (r->status == 200 && r->body.len >= HEALTH_BYTES && !atomic_load(&b->stop) && !leads(b)) {
-        const uint64_t verified_unix_s = be64_decode(r->body.data + 8);
-
-        backup_writer_heard(b->log.writer, b->asked_ms, be64_decode(r->body.data));
-        b->stats.verified_unix_s = verified_unix_s != 0 ? verified_unix_s : b->stats.verified_unix_s;
-        b->behind = r->body.data[16] != 0;
-        b->failing = b->unlisted = b->copy.failed = false; /* of this member's own time as the leader */
-        if (!b->behind) {                                  /* the leader has dealt with them */
-            b->copy.doubted = b->copy.urgent = false;
-            forget_alarms(b, &b->alarms);
-        }
-        if (!b->behind && r->body.len >= HEALTH_BYTES + WRITER_BYTES)
-            probe_if_due(b, be64_decode(r->body.data + HEALTH_BYTES));
+    if (r->status != 0 && !atomic_load(&b->stop) && !leads(b)) {
+        if (r->status == 200 && r->body.len >= REPORT_WRITER_AT)
+            take_report(b, r->body);
+        else
+            server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_NO_REPORT});
     }
-    if (r->status != 0 && !atomic_load(&b->stop))
-        note_unreported(b, r->status == 200);
     b->asked_ms = 0;
 }
 
-static void ask_leader(struct server_backup *b)
+static void ask_leader(struct server_backup *b, const struct raft_status *raft)
 {
-    struct raft_status raft;
-
-    node_raft_status(b->node, &raft);
-    if (b->asked_ms != 0 || raft.leader == 0 || raft.role == RAFT_LEADER)
+    if (b->asked_ms != 0 || raft->leader == 0 || raft->role == RAFT_LEADER || b->life != BACKUP_RUNNING)
         return;
     b->asked_ms = runtime_now_ms(b->runtime);
-    peers_request(b->peers, &(struct peers_request){.peer = raft.leader,
+    peers_request(b->peers, &(struct peers_request){.peer = raft->leader,
                                                     .method = "POST",
                                                     .path = "/orlop/backup",
                                                     .content_type = "application/octet-stream",
@@ -325,506 +182,348 @@ static void ask_leader(struct server_backup *b)
                                                     .ctx = b});
 }
 
-/* --- would --auto-restore work? ----------------------------------------------------------------------------------- */
+/* --- the writer's steps, on other threads ------------------------------------------------------------------------- */
 
-/* Gaps and missing files are left to the check of the own history. */
-static void try_to_choose(struct server_backup *b)
+static err_t list(struct server_backup *b)
 {
-    struct restorability *r = &b->restorability;
+    struct log_step *l = &b->log;
+    const err_t err = backup_catalog_read(l->target, b->store->booted.cluster_id, &l->catalog);
+
+    l->listed_copies = 0;
+    for (size_t i = 0; i < l->catalog.count; i++)
+        l->listed_copies += l->catalog.objects[i].kind == BACKUP_COPY;
+    return err;
+}
+
+static err_t look(struct server_backup *b)
+{
+    const err_t err = list(b);
+
+    return err != OK ? err
+                     : backup_key_usage_take_over(b->log.target, backup_token_hash(b->config->initial_cluster_token),
+                                                  &b->log.catalog);
+}
+
+/* ERR_EXISTS: there is no single choice. Gaps and missing files are left to the check of the own history. */
+static err_t choose(const struct server_backup *b, const struct backup_catalog *all, char *report, size_t size,
+                    struct backup_current *out)
+{
     struct backup_route route = {0};
     struct backup_goal goal = {0};
+    err_t err;
+
+    if (!b->config->auto_restore)
+        return backup_descent_current(all, backup_descent_is_one_tree(all) ? 0 : b->store->booted.cluster_id, report,
+                                      size, out);
+    err = backup_choose(all, &b->owner, &goal, report, size, &route);
+    *out = (struct backup_current){.cluster = goal.cluster, .writer = goal.writer, .revision = route.revision};
+    backup_route_deinit(&route);
+    return err;
+}
+
+/* Another history with the same revision will do. Only --auto-restore must be able to list the whole target. */
+static err_t test_choice(struct server_backup *b, char *report, size_t size)
+{
+    struct backup_current chosen;
     struct backup_catalog all;
     err_t err = backup_catalog_read(b->log.target, 0, &all);
 
     if (err != OK) {
-        snprintf(r->found, sizeof r->found, "%s", backup_target_why(b->log.target, err));
-        return;
+        snprintf(report, size, "%s", backup_target_why(b->log.target, err));
+        return b->config->auto_restore ? err : OK;
     }
-    err = backup_choose(&all, &r->owner, &goal, r->found, sizeof r->found, &route);
-    r->writer = goal.writer;
-    if (err == OK && goal.cluster != b->store->booted.cluster_id)
-        snprintf(r->found, sizeof r->found, "it would restore cluster %" PRIx64 ", which is not this one",
-                 goal.cluster);
-    else if (err != ERR_EXISTS)
-        r->found[0] = '\0';
-    backup_route_deinit(&route);
+    err = choose(b, &all, report, size, &chosen);
+    if (err == OK && (chosen.cluster != b->store->booted.cluster_id ||
+                      (chosen.writer != b->log.step.writer && chosen.revision > b->log.step.revision))) {
+        snprintf(report, size, "the newest history is %" PRIx64 " of cluster %" PRIx64 ", up to revision %" PRIu64,
+                 chosen.writer, chosen.cluster, chosen.revision);
+        err = ERR_EXISTS;
+    }
     backup_catalog_deinit(&all);
+    return err == ERR_EXISTS ? err : OK;
 }
 
-/* A verdict lasts only if it is about this leader's history, which may not be in the target yet. */
-static void note_choice(struct server_backup *b)
+static err_t check(struct server_backup *b)
 {
-    struct restorability *r = &b->restorability;
-    const bool refused = r->found[0] != '\0';
-    const bool lasts = !refused && r->writer == backup_writer_id(b->log.writer);
+    struct log_step *l = &b->log;
+    err_t err = list(b);
 
-    if (refused && !r->target_refused)
-        log_warn(b->logger, "--auto-restore would not restore this cluster", F_STR("reason", r->found),
-                 F_STR("advice", "compare the histories in `orloputl backup list`. If another one has writes that you "
-                                 "need, restore it. Otherwise give this cluster a new, empty --backup-target"));
-    r->target_refused = refused;
-    r->next_ms = lasts ? runtime_now_ms(b->runtime) + CHOOSE_AGAIN_MS : 0;
+    if (err == OK)
+        err = backup_copies_check(l->target, l->step.writer, &l->catalog);
+    if (err == OK && l->choice.detail != NULL)
+        l->choice.err = test_choice(b, l->choice_report, sizeof l->choice_report);
+    return err;
 }
 
-static void watch_voters(struct server_backup *b)
+static err_t put(struct log_step *l)
 {
-    const struct member_info *m =
-        b->config->auto_restore ? backup_owner_unlisted_voter(b->config, node_cluster(b->node)) : NULL;
+    const err_t err = backup_target_put_bytes(l->target, l->step.name, l->step.content);
 
-    if (m != NULL && !b->restorability.voter_unlisted)
-        log_warn(b->logger, "--auto-restore would not restore this cluster; list every voter in --initial-cluster",
-                 F_STR("unlisted-voter", m->name));
-    b->restorability.voter_unlisted = m != NULL;
-}
+    if (err == OK && l->step.old[0] != '\0') {
+        const err_t removed = l->target->ops->remove(l->target, l->step.old);
 
-/* --- the log --------------------------------------------------------------------------------------------------- */
-
-static void next_step(void *ctx);
-static void copy_if_due(struct server_backup *b);
-
-static void look(void *ctx)
-{
-    struct server_backup *b = ctx;
-
-    b->log.err = backup_catalog_read(b->log.target, b->store->booted.cluster_id, &b->log.catalog);
-    if (b->log.err == OK)
-        b->log.err = backup_key_usage_take_over(b->log.target, backup_token_hash(b->config->initial_cluster_token),
-                                                &b->log.catalog);
-}
-
-static void looked(void *ctx)
-{
-    struct server_backup *b = ctx;
-
-    b->log.busy = false;
-    if (!atomic_load(&b->stop)) {
-        note_result(b, b->log.target, b->log.err, &b->failing);
-        if (backup_notes_have_doubt(&b->log.catalog) || b->alarms.count > 0)
-            doubt(b);
-        backup_writer_looked(b->log.writer, runtime_now_ms(b->runtime), b->log.err, &b->log.catalog);
-        next_step(b);
+        (void)removed; /* retention finds it */
     }
-    backup_catalog_deinit(&b->log.catalog);
+    return err;
 }
 
-static void check(void *ctx)
+static err_t identify(struct log_step *l)
 {
-    struct server_backup *b = ctx;
+    const err_t err = kv_origin_get(l->view, &l->identity.origin);
 
-    b->log.err = backup_catalog_read(b->log.target, b->store->booted.cluster_id, &b->log.catalog);
-    if (b->log.err == OK)
-        b->log.err = backup_copies_check(b->log.target, b->log.step.writer, &b->log.catalog);
-    if (b->log.err == OK && b->restorability.due)
-        try_to_choose(b);
+    return err == OK ? backup_identity_put(l->target, &l->identity) : err;
 }
 
-static void checked(void *ctx)
+/* READ runs on the storage thread, which owns the WAL. A MiB that was just written takes a millisecond. */
+static void run_step(void *ctx)
 {
     struct server_backup *b = ctx;
+    struct log_step *l = &b->log;
 
-    b->log.busy = false;
-    if (!atomic_load(&b->stop)) {
-        note_result(b, b->log.target, b->log.err, &b->unlisted);
-        if (b->log.err == OK && b->restorability.due)
-            note_choice(b);
-        if (backup_writer_checked(b->log.writer, runtime_now_ms(b->runtime), b->log.err, &b->log.catalog)) {
-            b->stats.failures++;
-            b->behind = true;
-            log_warn(b->logger, "parts of the backup have disappeared from the target; starting a new base backup",
-                     F_STR("target", b->config->backup_target));
-        }
-        next_step(b);
+    if (l->step.kind == BACKUP_READ)
+        l->err = raft_log_read(stage_log(b->store->booted.stage), l->step.from, l->step.to, BACKUP_READ_BYTES,
+                               &l->storage, &l->entries, &l->count);
+    else if (l->step.kind == BACKUP_IDENTIFY)
+        l->err = identify(l);
+    else
+        l->err = l->step.kind == BACKUP_LOOK ? look(b) : l->step.kind == BACKUP_CHECK ? check(b) : put(l);
+}
+
+/* --- their results ------------------------------------------------------------------------------------------------ */
+
+static void note_if_emptied(struct server_backup *b)
+{
+    if (b->memory.writer != 0 && b->log.listed_copies == 0)
+        server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_EMPTIED});
+}
+
+static void looked(struct server_backup *b, uint64_t now_ms)
+{
+    struct log_step *l = &b->log;
+
+    if (l->err == OK) {
+        server_backup_saw_target(b, l->target, 0);
+        note_if_emptied(b);
     }
-    backup_catalog_deinit(&b->log.catalog);
+    if (b->alarms.count > 0)
+        doubt_for_alarm(b);
+    else if (backup_notes_have_doubt(&l->catalog))
+        server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_DOUBT,
+                                                    .detail = "an earlier leader found it corrupt, or had an alarm"});
+    b->choice_ms = 0;
+    backup_writer_looked(b->writer, now_ms, l->err, &l->catalog);
 }
 
-static void put(void *ctx)
+static void checked(struct server_backup *b, uint64_t now_ms)
 {
-    struct server_backup *b = ctx;
-    struct log_line *l = &b->log;
+    struct log_step *l = &b->log;
 
-    l->err = backup_target_put_bytes(l->target, l->step.name, l->step.content);
-    if (l->err == OK && l->step.old[0] != '\0') {
-        err_t gone = l->target->ops->remove(l->target, l->step.old);
-        (void)gone; /* retention finds it */
+    if (l->err == OK)
+        server_backup_saw_target(b, l->target, 0);
+    if (l->err == OK && l->choice.detail != NULL) {
+        server_backup_note(b, l->choice);
+        b->choice_ms = l->choice.err == OK ? now_ms + CHOOSE_AGAIN_MS : 0;
+    }
+    if (backup_writer_checked(b->writer, now_ms, l->err, &l->catalog)) {
+        b->stats.failures++;
+        server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_VANISHED});
+        note_if_emptied(b);
     }
 }
 
-static void was_put(void *ctx)
+static void take_result(struct server_backup *b)
 {
-    struct server_backup *b = ctx;
+    struct log_step *l = &b->log;
+    const uint64_t now_ms = runtime_now_ms(b->runtime);
 
-    b->log.busy = false;
-    if (atomic_load(&b->stop))
+    if (l->step.kind == BACKUP_READ) {
+        backup_writer_read(b->writer, now_ms, l->err, l->entries, l->count);
         return;
-    note_result(b, b->log.target, b->log.err, &b->failing);
-    b->stats.put_bytes += b->log.err == OK ? b->log.step.content.len : 0;
-    backup_writer_put(b->log.writer, runtime_now_ms(b->runtime), b->log.err);
-    next_step(b);
-}
-
-/* On the stage's thread: the log has one reader and writer. A MiB that was written a moment ago
- * takes a millisecond. */
-static void read_log(void *ctx)
-{
-    struct server_backup *b = ctx;
-    struct log_line *l = &b->log;
-
-    l->err = raft_log_read(stage_log(b->store->booted.stage), l->step.from, l->step.to, BACKUP_READ_BYTES, &l->storage,
-                           &l->entries, &l->count);
-}
-
-static void free_entries(struct log_line *l)
-{
-    buf_deinit(&l->storage);
-    mem_free(l->entries);
-    l->entries = NULL;
-    l->count = 0;
-}
-
-static void was_read(void *ctx)
-{
-    struct server_backup *b = ctx;
-    struct log_line *l = &b->log;
-
-    l->busy = false;
-    if (!atomic_load(&b->stop)) {
-        backup_writer_read(l->writer, runtime_now_ms(b->runtime), l->err, l->entries, l->count);
-        next_step(b);
     }
-    free_entries(l);
+    b->stats.failures += l->err != OK;
+    server_backup_note(b, (struct backup_event){l->step.kind == BACKUP_CHECK ? BACKUP_ON_LISTING : BACKUP_ON_UPLOAD,
+                                                l->err, backup_target_why(l->target, l->err), 0});
+    if (l->step.kind == BACKUP_LOOK) {
+        looked(b, now_ms);
+    } else if (l->step.kind == BACKUP_CHECK) {
+        checked(b, now_ms);
+    } else if (l->step.kind == BACKUP_IDENTIFY) {
+        backup_writer_identified(b->writer, now_ms, l->err);
+    } else {
+        b->stats.put_bytes += l->err == OK ? l->step.content.len : 0;
+        backup_writer_put(b->writer, now_ms, l->err);
+    }
 }
 
-static struct backup_facts facts(const struct server_backup *b)
+static void release_step(struct log_step *l)
+{
+    backup_catalog_deinit(&l->catalog);
+    buf_deinit(&l->storage);
+    buf_deinit(&l->members);
+    mem_free(l->entries);
+    kv_view_unref(l->view);
+    l->entries = NULL;
+    l->view = NULL;
+    l->count = 0;
+    l->silent_ms = 0;
+}
+
+static void step_ended(void *ctx)
+{
+    struct server_backup *b = ctx;
+
+    if (!atomic_load(&b->stop))
+        take_result(b);
+    release_step(&b->log);
+    server_backup_turn(b);
+}
+
+/* --- a turn ------------------------------------------------------------------------------------------------------- */
+
+static void prepare_identity(struct server_backup *b)
+{
+    struct log_step *l = &b->log;
+
+    l->view = kv_view_ref(node_view(b->node));
+    backup_owner_list_voters(node_cluster(b->node), &l->members);
+    l->identity = (struct backup_identity){.cluster = b->store->booted.cluster_id,
+                                           .writer = l->step.writer,
+                                           .token = backup_token_hash(b->config->initial_cluster_token),
+                                           .owner_token = b->owner.token,
+                                           .applied = kv_view_applied_index(l->view),
+                                           .members = buf_bytes(&l->members)};
+}
+
+static void start_step(struct server_backup *b, uint64_t now_ms)
+{
+    struct log_step *l = &b->log;
+
+    l->silent_ms = now_ms + BACKUP_SILENT_MS;
+    l->choice = (struct backup_event){
+        .kind = BACKUP_ON_CHOICE,
+        .detail = backup_writer_is_current(b->writer) && now_ms >= b->choice_ms ? l->choice_report : NULL};
+    if (l->step.kind == BACKUP_IDENTIFY)
+        prepare_identity(b);
+    if (l->step.kind == BACKUP_READ)
+        node_call(b->node, run_step, step_ended, b);
+    else
+        runtime_offload(b->runtime, run_step, step_ended, b);
+}
+
+static uint64_t hash_of_voters(const struct cluster_info *cluster)
+{
+    struct buf list = {0};
+    uint64_t hash;
+
+    backup_owner_list_voters(cluster, &list);
+    buf_append_byte(&list, '\0');
+    hash = backup_token_hash((const char *)list.data);
+    buf_deinit(&list);
+    return hash;
+}
+
+/* A deposed leader finishes its upload only if no successor may do it. */
+static struct backup_facts facts(const struct server_backup *b, const struct raft_status *raft)
 {
     struct kv_view *view = node_view(b->node);
+    const bool leading = leads(b);
 
     return (struct backup_facts){
         .now_ms = runtime_now_ms(b->runtime),
         .unix_ms = clock_unix_ms(),
-        .leads = leads(b),
+        .leads = leading,
+        .flush = b->life == BACKUP_FINISHING || (!leading && (b->life != BACKUP_RUNNING || raft->leader == 0)),
         .applied = kv_view_applied_index(view),
         .revision = kv_view_revision(view),
+        .voters = leading ? hash_of_voters(node_cluster(b->node)) : 0,
     };
 }
 
-static void next_step(void *ctx)
+static void watch_cluster(struct server_backup *b, uint64_t applied)
 {
-    struct server_backup *b = ctx;
-    struct log_line *l = &b->log;
+    const struct cluster_info *cluster = node_cluster(b->node);
+    const struct member_info *m = b->config->auto_restore ? backup_owner_unlisted_voter(b->config, cluster) : NULL;
+
+    server_backup_note(
+        b, (struct backup_event){BACKUP_ON_VOTERS, m != NULL ? ERR_CONFIG : OK, m != NULL ? m->name : NULL, 0});
+    if (backup_alarms_update(&b->alarms, cluster, applied)) {
+        b->files.alarms_version++;
+        doubt_for_alarm(b);
+    }
+}
+
+static struct backup_situation situation(const struct server_backup *b, const struct backup_facts *f)
+{
+    struct backup_situation s = {f->now_ms, BACKUP_NOT_READY,
+                                 backup_alarms_accuse(&b->alarms, b->store->booted.member_id)};
+
+    if (b->life != BACKUP_RUNNING)
+        s.role = backup_writer_lacks_copy(b->writer) && backup_writer_copy_due(b->writer, f->now_ms)
+                     ? BACKUP_BASE_AT_STOP
+                     : BACKUP_NOT_READY;
+    else if (!f->leads)
+        s.role = BACKUP_FOLLOWING;
+    else if (backup_writer_copy_due(b->writer, UINT64_MAX))
+        s.role = backup_writer_copy_due(b->writer, f->now_ms) ? BACKUP_BASE_DUE : BACKUP_WRITING;
+    return s;
+}
+
+static void advance(struct server_backup *b)
+{
+    struct log_step *l = &b->log;
+    struct raft_status raft;
     struct backup_facts now;
 
-    if (l->busy && !atomic_load(&b->stop) && runtime_now_ms(b->runtime) >= l->silent_ms) {
-        log_warn(b->logger, "the backup target is not responding", F_STR("target", b->config->backup_target));
-        return;
+    node_raft_status(b->node, &raft);
+    now = facts(b, &raft);
+    watch_cluster(b, now.applied);
+    if (backup_writer_is_current(b->writer)) {
+        server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_CURRENT});
+        server_backup_saw_target(b, l->target, backup_writer_id(b->writer));
     }
-    if (l->busy || atomic_load(&b->stop))
-        return;
-    now = facts(b);
-    watch_alarms(b, now.applied);
-    watch_voters(b);
-    backup_writer_next(l->writer, &now, &l->step);
-    b->behind = b->behind && !backup_writer_is_current(l->writer);
-    ask_leader(b);
-    stage_hold_log(b->store->booted.stage, STAGE_HOLD_BACKUP, backup_writer_hold(l->writer));
-    l->busy = l->step.kind != BACKUP_REST;
-    l->silent_ms = now.now_ms + SILENCE_MS;
-    runtime_timer_set(l->timer, l->silent_ms);
-    switch (l->step.kind) {
-    case BACKUP_REST:
-        runtime_timer_set(l->timer, l->step.at_ms);
-        break;
-    case BACKUP_LOOK:
-        b->restorability.next_ms = 0;
-        runtime_offload(b->runtime, look, looked, b);
-        break;
-    case BACKUP_CHECK:
-        b->restorability.due = b->config->auto_restore && now.now_ms >= b->restorability.next_ms;
-        runtime_offload(b->runtime, check, checked, b);
-        break;
-    case BACKUP_READ:
-        node_call(b->node, read_log, was_read, b);
-        break;
-    case BACKUP_PUT:
-        runtime_offload(b->runtime, put, was_put, b);
-        break;
-    }
-    copy_if_due(b);
+    save_changed_file(b);
+    ask_leader(b, &raft);
+    backup_writer_next(b->writer, &now, &l->step);
+    stage_hold_log(b->store->booted.stage, STAGE_HOLD_BACKUP, backup_writer_hold(b->writer));
+    if (l->step.kind != BACKUP_REST)
+        start_step(b, now.now_ms);
+    server_backup_start_job(b, situation(b, &now));
 }
 
-/* --- trials ---------------------------------------------------------------------------------------------------- */
-
-static err_t open_trial(void *ctx, const char *name, bool read_only, char *report, size_t size, struct kv_backend **out)
+/* It ends with the last upload, with the first failure, or at its deadline. */
+static void end_finish_if_over(struct server_backup *b, uint64_t now_ms)
 {
-    const struct server_backup *b = ctx;
-    char path[4096];
-    struct rocksdb_backend_options o = {.path = path,
-                                        .cache_bytes = TRIAL_CACHE_BYTES,
-                                        .write_buffer_bytes = TRIAL_BUFFER_BYTES,
-                                        .read_only = read_only};
+    const bool complete = b->log.silent_ms == 0 && backup_writer_is_flushed(b->writer);
 
-    snprintf(path, sizeof path, "%s/" TRIAL_DIR "/%s", b->config->data_dir, name);
-    return rocksdb_backend_open(&o, report, size, out);
+    if (!complete && now_ms < b->finish.deadline_ms && b->stats.failures == b->finish.failures)
+        return;
+    if (!complete)
+        log_warn(b->logger, "stopping although the backup may lack the last writes",
+                 F_STR("reason", verdict(b).failing ? verdict(b).reason : "the upload did not finish in time"));
+    b->life = BACKUP_FINISHED;
+    b->finish.done(b->finish.ctx);
 }
 
-static err_t go_on(void *ctx, uint64_t done, uint64_t total)
+void server_backup_turn(void *ctx)
 {
     struct server_backup *b = ctx;
+    const struct log_step *l = &b->log;
+    uint64_t now_ms, next_ms;
 
-    (void)total;
-    if (done >= b->copy.rested_at + BACKUP_PART_BYTES) {
-        nanosleep(&(struct timespec){.tv_nsec = BACKUP_PAUSE_NS}, NULL);
-        b->copy.rested_at = done;
-    }
-    return atomic_load(&b->stop) ? ERR_STOPPED : OK;
-}
-
-/* The same history up to the copy's revision? A compaction in between leaves nothing to compare;
- * then it is good that all of it could be read. */
-static bool is_equal(const struct backup_restore *r, struct kv_view *own)
-{
-    int64_t revision = kv_view_revision(own), compacted[2], hashed;
-    uint32_t hash[2];
-
-    if (kv_view_hash_kv(own, revision, &hash[0], &compacted[0], &hashed) != OK ||
-        kv_view_hash_kv(r->view, revision, &hash[1], &compacted[1], &hashed) != OK)
-        return false;
-    return compacted[0] != compacted[1] || hash[0] == hash[1];
-}
-
-static err_t restore_aside(struct server_backup *b, const struct backup_route *route, const struct backup_goal *goal,
-                           const struct kv_place *place)
-{
-    struct copy_line *l = &b->copy;
-    struct backup_restore r = {.target = l->target,
-                               .route = route,
-                               .goal = *goal,
-                               .place = place,
-                               .reserve_bytes = TRIAL_RESERVE_BYTES,
-                               .progress = go_on,
-                               .ctx = b};
-    err_t err = place->disk->ops->mkdir(place->disk, place->dir);
-
-    l->rested_at = 0;
-
-    if (err == OK)
-        err = backup_restore(&r);
-    if (err == OK && !is_equal(&r, l->view)) {
-        snprintf(r.report, sizeof r.report, "the restored data differs from this member's data");
-        err = ERR_CORRUPT;
-    }
-    if (err != OK)
-        snprintf(l->report, sizeof l->report, "%s", r.report[0] != '\0' ? r.report : err_text(err));
-    backup_restore_close(&r);
-    return err;
-}
-
-/* The log line puts what is behind the copy in a moment; when it does not, its own trouble is told
- * elsewhere. */
-static err_t wait_for_route(struct server_backup *b, const struct backup_goal *goal, struct backup_route *out)
-{
-    const struct timespec pause = {.tv_nsec = LOOK_AGAIN_MS * 1000000};
-    struct backup_catalog catalog;
-    err_t err = ERR_NOT_FOUND;
-
-    for (int waited_ms = 0; err == ERR_NOT_FOUND && waited_ms < LOG_WAIT_MS; waited_ms += LOOK_AGAIN_MS) {
-        nanosleep(&pause, NULL);
-        err = atomic_load(&b->stop) ? ERR_STOPPED : backup_catalog_read(b->copy.target, goal->cluster, &catalog);
-        if (err != OK)
-            return err;
-        err = backup_route_find(&catalog, goal, b->copy.report, sizeof b->copy.report, out);
-        backup_catalog_deinit(&catalog);
-    }
-    return err;
-}
-
-/* About the backup: it is this disk that is full, or the way to the target that is broken. */
-static bool says_nothing(err_t err)
-{
-    return err == ERR_STOPPED || err == ERR_NO_SPACE || err == ERR_IO;
-}
-
-static void try_backup(struct server_backup *b)
-{
-    struct copy_line *l = &b->copy;
-    struct kv_place place = {data_dir_disk(b->store->dir), TRIAL_DIR, open_trial, b};
-    struct backup_goal goal = {
-        .cluster = l->copy.cluster, .writer = l->copy.writer, .revision = kv_view_revision(l->view)};
-    struct backup_route route;
-    err_t err = backup_restore_remove(&place), gone; /* of a process that was killed */
-
-    if (err == OK)
-        err = wait_for_route(b, &goal, &route);
-    if (err != OK)
+    if (atomic_load(&b->stop) || b->life == BACKUP_FINISHED)
         return;
-    err = restore_aside(b, &route, &goal, &place);
-    backup_route_deinit(&route);
-    gone = backup_restore_remove(&place);
-    (void)gone; /* tried again next time */
-    l->trial = err == OK ? TRIAL_GOOD : says_nothing(err) ? TRIAL_NONE : TRIAL_BAD;
+    now_ms = runtime_now_ms(b->runtime);
+    if (l->silent_ms == 0)
+        advance(b);
+    else if (now_ms >= l->silent_ms && l->step.kind != BACKUP_READ)
+        server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_SILENCE});
+    next_ms = l->silent_ms == 0 ? l->step.at_ms : now_ms < l->silent_ms ? l->silent_ms : UINT64_MAX;
+    runtime_timer_set(b->timer, b->life == BACKUP_FINISHING ? min_u64(next_ms, b->finish.deadline_ms) : next_ms);
+    if (b->life == BACKUP_FINISHING)
+        end_finish_if_over(b, now_ms);
 }
 
-static void note_trial(struct server_backup *b)
-{
-    struct copy_line *l = &b->copy;
-
-    if (l->trial != TRIAL_GOOD && l->try_it)
-        l->tried_ms = 0; /* again with the next copy */
-    if (l->settled && !l->urgent)
-        l->doubted = false;
-    if (l->trial == TRIAL_BAD && !l->copy.put_all)
-        doubt(b);
-    if (l->trial == TRIAL_GOOD) {
-        b->stats.verified_unix_s = clock_unix_ms() / 1000;
-        log_info(b->logger, "backup verification succeeded", F_INT("revision", kv_view_revision(l->view)));
-    } else if (l->trial == TRIAL_BAD) {
-        b->stats.failures++;
-        log_error(b->logger, "backup verification failed", F_STR("error", l->report));
-    } else if (l->try_it && l->err == OK) {
-        log_warn(b->logger, "backup verification skipped", F_STR("error", l->report));
-    }
-}
-
-/* --- full copies ------------------------------------------------------------------------------------------------- */
-
-static void freeze(void *ctx)
-{
-    struct server_backup *b = ctx;
-    struct stage *stage = b->store->booted.stage;
-
-    b->copy.err = kv_send_new(stage_place(stage), stage_tables(stage), COPY_NUMBER + ++b->copy.number, b->copy.report,
-                              sizeof b->copy.report, &b->copy.copy.send);
-}
-
-/* Stores the result of a copy and its trial in the target. */
-static err_t put_result(struct server_backup *b)
-{
-    struct copy_line *l = &b->copy;
-    struct backup_object note = {
-        .cluster = l->copy.cluster, .writer = l->copy.writer, .kind = BACKUP_DOUBT, .last = l->copy.last};
-
-    if (l->trial == TRIAL_BAD)
-        return backup_note_put(l->target, &note);
-    /* Where trials are switched off, a full upload must do. */
-    l->settled = l->trial == TRIAL_GOOD || (l->copy.put_all && !l->accused && b->config->backup_verify_interval == 0);
-    note.kind = BACKUP_VERIFIED;
-    return l->settled ? backup_notes_settle(l->target, &note) : OK;
-}
-
-static void put_copy(void *ctx)
-{
-    struct server_backup *b = ctx;
-    struct copy_line *l = &b->copy;
-    struct backup_retention r = {.target = l->target,
-                                 .cluster = l->copy.cluster,
-                                 .writer = l->copy.writer,
-                                 .now_unix_ms = l->copy.unix_ms,
-                                 .keep_ms = (uint64_t)b->config->backup_retention / 1000000,
-                                 .keep_verified = b->config->backup_verify_interval != 0,
-                                 .garbage = &l->garbage};
-
-    l->err = backup_copy_put(&l->copy);
-    kv_send_free(l->copy.send);
-    l->copy.send = NULL;
-    if (l->err == OK && l->try_it)
-        try_backup(b);
-    r.copy_every_ms = (uint64_t)b->config->backup_copy_interval / 1000000 + COPY_POLL_MS +
-                      (runtime_fresh_ns() / 1000000 - l->frozen_ms);
-    if (l->err == OK)
-        l->retain_err = put_result(b);
-    if (l->err == OK && l->retain_err == OK)
-        l->retain_err = backup_first_start_end(l->target);
-    /* Nothing old goes while what is new is in doubt. */
-    if (l->err == OK && l->retain_err == OK && (l->settled || (l->trial != TRIAL_BAD && !l->copy.put_all)))
-        l->retain_err = backup_retain(&r);
-    if (l->err != OK || (l->retain_err != OK && l->trial != TRIAL_BAD))
-        snprintf(l->report, sizeof l->report, "%s",
-                 backup_target_why(l->target, l->err != OK ? l->err : l->retain_err));
-}
-
-static void copy_ended(void *ctx)
-{
-    struct server_backup *b = ctx;
-    struct copy_line *l = &b->copy;
-
-    l->busy = false;
-    if (!atomic_load(&b->stop)) {
-        if (l->copy.writer == backup_writer_id(b->log.writer))
-            backup_writer_copied(b->log.writer, l->frozen_ms, runtime_now_ms(b->runtime), l->err);
-        l->failed = l->err != OK || l->retain_err != OK;
-        if (l->err == OK)
-            forget_alarms(b, &l->copy.alarms);
-        b->stats.copies += l->err == OK;
-        b->stats.failures += l->err != OK || l->retain_err != OK;
-        b->stats.put_bytes += l->copy.put_bytes;
-        if (l->err == OK)
-            log_info(b->logger, "base backup complete: put a full copy into the backup",
-                     F_UINT("new-bytes", l->copy.put_bytes));
-        else
-            log_warn(b->logger, "base backup failed; retrying", F_STR("error", l->report));
-        if (l->retain_err != OK && l->trial != TRIAL_BAD)
-            log_warn(b->logger, "cannot delete expired backup files", F_STR("error", l->report));
-        note_trial(b);
-    }
-    kv_view_unref(l->view);
-    l->view = NULL;
-}
-
-static void frozen(void *ctx)
-{
-    struct server_backup *b = ctx;
-    struct copy_line *l = &b->copy;
-
-    if (l->err != OK || atomic_load(&b->stop)) {
-        copy_ended(b);
-        return;
-    }
-    l->copy.unix_ms = clock_unix_ms(); /* what is in it was so by now */
-    if (l->try_it) {
-        l->tried_ms = runtime_now_ms(b->runtime);
-        l->view = kv_view_ref(node_view(b->node));
-    }
-    runtime_offload(b->runtime, put_copy, copy_ended, b);
-}
-
-/* Retention waits for a verified copy, so a trial is due at least once per retention period. */
-static bool is_trial_due(const struct server_backup *b, uint64_t now_ms)
-{
-    const struct copy_line *l = &b->copy;
-    const uint64_t every_ms =
-        min_u64((uint64_t)b->config->backup_verify_interval, (uint64_t)b->config->backup_retention) / 1000000;
-
-    return b->config->backup_verify_interval != 0 && !l->accused &&
-           (l->doubted || l->tried_ms == 0 || now_ms >= l->tried_ms + every_ms);
-}
-
-static void copy_if_due(struct server_backup *b)
-{
-    struct copy_line *l = &b->copy;
-    const uint64_t now_ms = runtime_now_ms(b->runtime);
-
-    if (l->busy || !backup_writer_copy_due(b->log.writer, l->urgent ? UINT64_MAX : now_ms))
-        return;
-    l->urgent = l->settled = false;
-    l->accused = backup_alarms_accuse(&b->alarms, b->store->booted.member_id);
-    l->busy = true;
-    l->frozen_ms = now_ms;
-    l->trial = TRIAL_NONE;
-    l->retain_err = OK;
-    l->report[0] = '\0';
-    l->try_it = is_trial_due(b, now_ms);
-    l->copy = (struct backup_copy){.target = l->target,
-                                   .cluster = b->store->booted.cluster_id,
-                                   .writer = backup_writer_id(b->log.writer),
-                                   .member = b->store->booted.member_id,
-                                   .token = backup_token_hash(b->config->initial_cluster_token),
-                                   .identity = b->restorability.owner.token,
-                                   .alarms = b->alarms,
-                                   .put_all = l->doubted};
-    node_call(b->node, freeze, frozen, b);
-}
-
-/* --- life -------------------------------------------------------------------------------------------------------- */
+/* --- life --------------------------------------------------------------------------------------------------------- */
 
 err_t server_backup_open(const struct config *config, struct runtime *runtime, struct logger *logger, char *report,
                          size_t report_size, struct server_backup **out)
@@ -840,13 +539,13 @@ err_t server_backup_open(const struct config *config, struct runtime *runtime, s
     b->config = config;
     b->runtime = runtime;
     b->logger = logger;
-    b->restorability.owner = backup_owner_of(config);
+    b->owner = backup_owner_of(config);
     err = backup_keys_load(config->backup_key_file, report, report_size, &b->keys);
     access.keys = b->keys;
     if (err == OK)
         err = backup_target_open(&access, &b->stop, report, report_size, &b->log.target);
     if (err == OK)
-        err = backup_target_open(&access, &b->stop, report, report_size, &b->copy.target);
+        err = backup_target_open(&access, &b->stop, report, report_size, &b->job.target);
     if (err == OK)
         *out = b;
     else
@@ -868,19 +567,55 @@ static void log_settings(const struct server_backup *b)
 
 void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store, struct peers *peers)
 {
+    struct stat data_dir;
+
     if (b == NULL)
         return;
     b->node = node;
     b->store = store;
     b->peers = peers;
     b->started_ms = runtime_now_ms(b->runtime);
+    b->data_device = stat(b->config->data_dir, &data_dir) == 0 ? data_dir.st_dev : 0;
+    b->job.sample_cursor = clock_unix_ms(); /* so that frequent restarts do not check the same part each time */
     log_settings(b);
-    load_alarms(b);
-    b->log.writer =
+    backup_health_init(&b->health,
+                       &(struct backup_health_options){
+                           .verify_every_ms = ((uint64_t)b->config->backup_verify_interval + 999999) / 1000000,
+                           .retention_ms = (uint64_t)b->config->backup_retention / 1000000,
+                           .encrypts = backup_keys_current(b->keys) != 0,
+                           .auto_restores = b->config->auto_restore,
+                           .logger = b->logger,
+                           .target = b->config->backup_target},
+                       b->started_ms);
+    load_files(b);
+    b->writer =
         backup_writer_new(store->booted.cluster_id, (uint64_t)b->config->backup_copy_interval / 1000000,
                           store->booted.lease_min_ttl, b->keys, data_dir_incarnation(store->dir) ^ clock_unix_ms());
-    b->log.timer = runtime_timer_new(b->runtime, next_step, b);
-    runtime_timer_set(b->log.timer, runtime_now_ms(b->runtime));
+    backup_writer_belongs_to(b->writer, b->memory.writer);
+    b->timer = runtime_timer_new(b->runtime, server_backup_turn, b);
+    runtime_timer_set(b->timer, b->started_ms);
+}
+
+void server_backup_will_stop(struct server_backup *b)
+{
+    if (b != NULL && b->life == BACKUP_RUNNING)
+        b->life = BACKUP_STOPPING;
+}
+
+void server_backup_finish(struct server_backup *b, void (*done)(void *ctx), void *ctx)
+{
+    if (b == NULL || b->writer == NULL || b->life != BACKUP_STOPPING) {
+        done(ctx);
+        return;
+    }
+    b->life = BACKUP_FINISHING;
+    b->finish.done = done;
+    b->finish.ctx = ctx;
+    b->finish.failures = b->stats.failures;
+    b->finish.deadline_ms =
+        min_u64(runtime_now_ms(b->runtime) + FINISH_MS, b->log.silent_ms != 0 ? b->log.silent_ms : UINT64_MAX);
+    backup_writer_retry_now(b->writer);
+    server_backup_turn(b);
 }
 
 void server_backup_stop(struct server_backup *b)
@@ -888,32 +623,33 @@ void server_backup_stop(struct server_backup *b)
     if (b == NULL)
         return;
     atomic_store(&b->stop, true);
-    if (b->log.timer != NULL)
-        runtime_timer_free(b->log.timer);
-    b->log.timer = NULL;
+    if (b->timer != NULL)
+        runtime_timer_free(b->timer);
+    b->timer = NULL;
 }
 
 void server_backup_free(struct server_backup *b)
 {
     if (b == NULL)
         return;
-    kv_send_free(b->copy.copy.send);
-    kv_view_unref(b->copy.view);
-    mem_free(b->copy.garbage.files);
-    free_entries(&b->log);
-    backup_writer_free(b->log.writer);
+    kv_send_free(b->job.copy.send);
+    kv_view_unref(b->job.view);
+    mem_free(b->job.garbage.files);
+    release_step(&b->log);
+    backup_writer_free(b->writer);
     backup_target_close(b->log.target);
-    backup_target_close(b->copy.target);
+    backup_target_close(b->job.target);
     backup_keys_free(b->keys);
     mem_free(b);
 }
 
 void server_backup_stats(const struct server_backup *b, struct server_backup_stats *out)
 {
-    const uint64_t now_ms = runtime_now_ms(b->runtime), age_ms = backup_writer_age_ms(b->log.writer, now_ms);
+    const uint64_t now_ms = runtime_now_ms(b->runtime), age_ms = backup_writer_age_ms(b->writer, now_ms);
 
     *out = b->stats;
-    out->failing = is_failing(b);
+    out->failing = verdict(b).failing;
+    out->reason = verdict(b).reason;
     if (age_ms != BACKUP_AGE_UNKNOWN)
         out->age_seconds = age_ms / 1000;
     else

@@ -1,21 +1,11 @@
-/* server_backup -- a member's part in the continuous backup (server/backup/).
+/* server_backup -- runs a member's part of the continuous backup (server/backup/).
  *
- * Every member with --backup-target has one; it works while the member leads. Two lines of work run
- * beside each other, each one step at a time, on the runtime's pool threads: the log, every two
- * seconds, as backup_writer says; and full copies, each followed by what retention removes and, now
- * and then, a trial: the backup is restored aside and its hash compared with the member's own.
- * Nothing of it is ever waited for.
+ * It drives two step functions, and runs their blocking work on other threads: the log upload (writer.h), and beside it
+ * the maintenance jobs (health.h). Only the leader writes. No request waits for the backup.
  *
- * Followers ask the leader for the health of the backup every second (POST /orlop/backup on the peer
- * port), so every member reports it and the next leader starts from it. The age is sent as a
- * duration: it depends on no wall clock, and keeps growing when no leader responds. A follower also
- * checks that its own target shows what the leader writes, and that its keys fit (server/backup/key_usage.h).
- *
- * With --auto-restore, the backup also counts as failing while that would refuse to restore this cluster.
- *
- * After a failed trial or a CORRUPT alarm the backup is in doubt: it counts as failing, nothing old is
- * removed, and every full copy uploads all files and is tried, until a trial succeeds. The target
- * holds a note of that (server/backup/notes.h), which the next leader reads. */
+ * Followers ask for the leader's report every second (POST /orlop/backup on the peer port), so every member can give the
+ * age and the reason for a failure, and the next leader starts from them. The age is sent as a duration: it depends on
+ * no wall clock, and keeps growing when no leader responds. */
 #ifndef ORLOP_SERVER_SERVER_BACKUP_H
 #define ORLOP_SERVER_SERVER_BACKUP_H
 
@@ -30,7 +20,12 @@ MUST_CHECK err_t server_backup_open(const struct config *config, struct runtime 
                                     char *report, size_t report_size, struct server_backup **out);
 /* All of these take NULL. */
 void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store, struct peers *peers);
-/* before the runtime goes, which waits for what runs: not long */
+/* A clean stop begins. From now on the member completes its upload even if it hands over the leadership. */
+void server_backup_will_stop(struct server_backup *b);
+/* When no more writes are acknowledged: uploads the rest, for five seconds at most, and then calls `done`. Without
+ * server_backup_will_stop(), as before a restart in the same process, it calls `done` at once. */
+void server_backup_finish(struct server_backup *b, void (*done)(void *ctx), void *ctx);
+/* Before the runtime is freed. It interrupts the work on other threads. */
 void server_backup_stop(struct server_backup *b);
 void server_backup_free(struct server_backup *b); /* after the node, before the store */
 
@@ -38,6 +33,9 @@ struct server_backup_stats {
     enum { BACKUP_AGE_KNOWN, BACKUP_AGE_PENDING, BACKUP_AGE_MISSING /* unknown for over a minute */ } age;
     uint64_t age_seconds; /* if it is known */
     bool failing;         /* the target cannot be used, or what it holds cannot be restored */
+    /* Why it is failing; else a warning, or "". It has no credentials, and is borrowed until the loop goes on. */
+    const char *reason;
+    bool shares_disk; /* the target is a directory on the file system of the data directory */
     uint64_t copies, failures, put_bytes;
     uint64_t verified_unix_s; /* 0: not yet */
 };

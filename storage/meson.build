@@ -34,6 +34,7 @@ storage_sources = files(
     'kv/kv_lease.c',
     'kv/kv_load.c',
     'snapshot/kv_manifest.c',
+    'kv/kv_origin.c',
     'kv/kv_overlay.c',
     'kv/kv_row.c',
     'kv/kv_run.c',

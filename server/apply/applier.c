@@ -160,6 +160,7 @@ static struct txn_outcome apply_compaction(struct applier *a, int64_t revision)
 static struct txn_outcome apply_revision_bump(struct applier *a, const Internalpb__RevisionBumpRequest *q)
 {
     applier_set_recovered(a, !MUTANT(RECOVERY_NOT_RECORDED));
+    applier_record_origin(a, a->entry->index, q->amount);
     kv_run_bump(a->o.store, q->amount);
     return apply_compaction(a, kv_run_revision(a->o.store));
 }

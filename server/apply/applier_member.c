@@ -14,6 +14,7 @@
 #include "server/apply/applier_private.h"
 #include "server/apply/bootstrap.h"
 #include "server/apply/member_json.h"
+#include "storage/kv/kv_origin.h"
 
 const struct bytes incarnation_key_prefix = {(const uint8_t *)"incarnation/", 12};
 const struct bytes recovered_key = {(const uint8_t *)"recovered", 9};
@@ -382,6 +383,13 @@ static err_t decode_change(struct applier *a, const struct raft_entry *e, Raftpb
     return OK;
 }
 
+void applier_record_origin(struct applier *a, uint64_t index, uint64_t bump)
+{
+    const uint64_t revision = (uint64_t)kv_run_revision(a->o.store);
+
+    kv_origin_put(a->o.store, &(struct kv_origin){KV_ORIGIN_FORCED, a->o.cluster_id, index, revision, revision + bump});
+}
+
 err_t applier_conf_change(struct applier *a, const struct raft_entry *e)
 {
     struct member_context context = {0};
@@ -393,8 +401,10 @@ err_t applier_conf_change(struct applier *a, const struct raft_entry *e)
     if (err != OK)
         return err;
     status = change_members(a, change, &context);
-    if (bootstrap_is_forced_removal(change))
+    if (bootstrap_is_forced_removal(change)) {
         revision_times_interrupt(&a->revision_times);
+        applier_record_origin(a, e->index, 0);
+    }
     if (status == STATUS_OK) {
         conf_store(a);
         if (is_add(change, &context))

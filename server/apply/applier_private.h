@@ -55,6 +55,8 @@ Etcdserverpb__ResponseHeader *applier_pb_header(struct applier *a, int64_t revis
 
 void applier_reply_header(struct applier *a, int64_t revision); /* an answer of nothing but that */
 
+/* Stores the origin of a forced recovery (kv_origin.h), before the revision is raised by `bump`. */
+void applier_record_origin(struct applier *a, uint64_t index, uint64_t bump);
 MUST_CHECK err_t applier_conf_change(struct applier *a, const struct raft_entry *e);
 struct txn_outcome applier_member_attributes(struct applier *a, const Internalpb__ClusterMemberAttrSetRequest *q);
 MUST_CHECK err_t applier_cluster_version(struct applier *a, const Internalpb__ClusterVersionSetRequest *q);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "base/mem.h"
 #include "server/backup/log.h"
@@ -23,6 +24,11 @@ static const struct {
     [BACKUP_VERIFIED] = {"verified-", {AT(last)}, 1},
     [BACKUP_DOUBT] = {"doubt-", {AT(last)}, 1},
     [BACKUP_TOKEN] = {"token-", {AT(token)}, 1},
+    [BACKUP_MEMBERS] = {"members-", {AT(last)}, 1},
+    [BACKUP_ORIGIN] = {"origin-",
+                       {AT(reason), AT(parent), AT(revision), AT(source_cluster), AT(last), AT(source_revision)},
+                       6},
+    [BACKUP_REPLACES] = {"replaces-", {AT(reason), AT(source_cluster), AT(parent), AT(last), AT(unix_ms)}, 5},
 };
 
 static uint64_t *field(struct backup_object *o, size_t at)
@@ -39,6 +45,14 @@ void backup_object_name(const struct backup_object *o, char out[BACKUP_NAME_MAX 
     for (size_t i = 0; i < forms[o->kind].count; i++)
         len += snprintf(out + len, BACKUP_NAME_MAX + 1 - (size_t)len, "%s%016" PRIx64, i == 0 ? "" : "-",
                         *field(&copy, forms[o->kind].fields[i]));
+}
+
+void backup_time_text(uint64_t unix_ms, char out[32])
+{
+    const time_t t = (time_t)(unix_ms / 1000);
+    struct tm tm;
+
+    strftime(out, 32, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&t, &tm));
 }
 
 void backup_file_name(uint64_t cluster, const uint8_t sha256[32], char out[BACKUP_NAME_MAX + 1])
@@ -291,7 +305,7 @@ void backup_history_find(const struct backup_catalog *c, uint64_t cluster, uint6
         after = parent_of(c, cluster, next.writer);
         if (after != NULL)
             next = (struct backup_reach){after->parent, after->last < next.last ? after->last : next.last};
-        /* Ids begin with the time: a parent that is not older is damage, and could make a ring. */
+        /* A parent has a lower ID. Anything else is corruption, and could make a cycle. */
     } while (after != NULL && after->parent < after->writer);
 }
 

@@ -1,36 +1,47 @@
-/* backup_catalog -- what is in a backup target. The names say it all: one listing is the index.
+/* backup_catalog -- the contents of a backup target. The names carry the metadata, so one listing is the index.
  *
- *   <cluster>/<writer>/log-<first>-<last>-<revision>-<time>-<anchor>-<hash>   entries of the raft log (log.h)
- *   <cluster>/<writer>/copy-<last>-<revision>-<time>                          the manifest of a full copy (kv_snapshot.h)
- *   <cluster>/<writer>/after-<parent>-<last>                                  what came before: see below
- *   <cluster>/files/<sha256>                                                  a file of full copies, shared by all of them
+ *   <cluster>/<writer>/log-<first>-<last>-<revision>-<time>-<anchor>-<hash>   a segment of the Raft log (log.h)
+ *   <cluster>/<writer>/copy-<last>-<revision>-<time>                          a base backup's manifest (kv_snapshot.h)
+ *   <cluster>/<writer>/after-<parent>-<last>                                  the writer that this one continues
+ *   <cluster>/files/<sha256>                                                  a file that base backups share
  *
- * Notes (notes.h) are empty objects. Older releases ignore them.
+ * Notes (notes.h) are in the same directories. All but the member list are empty. Older releases ignore them.
  *
- *   <cluster>/<writer>/source-<member>         the member whose data this writer's full copies hold
- *   <cluster>/<writer>/alarm-<member>-<last>   a CORRUPT alarm named this member, up to this entry
- *   <cluster>/<writer>/verified-<last>         the full copy of this entry passed a test restore
- *   <cluster>/<writer>/token-<token>           backup_token_hash() of this writer's --initial-cluster-token; with the
- *                                              default token, a second note has the cluster ID of its flags
- *   <cluster>/<writer>/doubt-<last>            the backup needs a full upload and a test restore
+ *   source-<member>         the member whose data this writer's base backups hold
+ *   alarm-<member>-<last>   a CORRUPT alarm named this member, up to this entry
+ *   verified-<last>         the base backup of this entry passed a test restore
+ *   doubt-<last>            the backup needs a full upload and a test restore
+ *   token-<token>           backup_token_hash() of this writer's --initial-cluster-token; with the default token, a
+ *                           second note has the cluster ID of its flags
+ *   members-<last>          the voters as of this entry, as in --initial-cluster
+ *   origin-<reason>-<first writer>-<first revision>-<source cluster>-<source index>-<source revision>
+ *                           how the history began (descent.h)
+ *   replaces-<reason>-<cluster>-<writer>-<last>-<time>
+ *                           the end of a history that this one takes the place of
  *
- * In an encrypted backup, <sha256> and <hash> are keyed (keys.h).
+ * Numbers have 16 hexadecimal digits. In an encrypted backup, <sha256> and <hash> are keyed (keys.h).
  *
- * All numbers have 16 hexadecimal digits. A writer is one stint of one member as the leader, with
- * an id of its own that begins with the time, so nobody ever writes where somebody else does: two
- * leaders that both take themselves for the only one, a copied data directory or another cluster
- * with the same ids cannot spoil each other's backups.
+ * A writer is one period in which one member leads. It has an ID and a directory of its own, so a deposed leader, a
+ * copied data directory or another cluster with the same IDs cannot overwrite its objects.
  *
- * A writer whose raft log holds the newest entry of an earlier one (compared by the hash in its
- * name, the anchor) goes on where that one ended, and says so with `after`. So does one that has
- * itself written to that history, and knows no more where it ended: there is a gap, and a full copy
- * behind it. The way back along these is a history. */
+ * The anchor of a segment is its newest entry with a request. A writer whose WAL has the anchor of an earlier writer
+ * continues that log, and records it with `after`. So does a writer that knows the earlier one as its own cluster's
+ * but whose WAL no longer reaches back; it leaves a gap, and begins with a base backup. A history is a chain of
+ * writers that `after` connects. */
 #ifndef ORLOP_SERVER_BACKUP_CATALOG_H
 #define ORLOP_SERVER_BACKUP_CATALOG_H
 
 #include "server/backup/target.h"
 
 enum { BACKUP_WRITER_RANDOM_BITS = 20 }; /* of a writer's ID; the bits above are its start in Unix milliseconds */
+
+enum backup_reason { /* why a history began; the numbers are in the target */
+                     BACKUP_NEW = 1,
+                     BACKUP_RESTORED,
+                     BACKUP_FORCED,
+                     BACKUP_RESUMED, /* from older data than another history has */
+                     BACKUP_GAP,     /* ahead of all other histories, but with no log that connects to them */
+};
 
 struct backup_object {
     uint64_t cluster, writer;
@@ -42,24 +53,24 @@ struct backup_object {
         BACKUP_ALARM,
         BACKUP_VERIFIED,
         BACKUP_DOUBT,
-        BACKUP_TOKEN
+        BACKUP_TOKEN,
+        BACKUP_MEMBERS,
+        BACKUP_ORIGIN,
+        BACKUP_REPLACES
     } kind;
     enum backup_trust { /* of a copy */
                         BACKUP_TRUSTED,
                         BACKUP_DISPUTED, /* the members' data differed, and it is not known whether this was the wrong data */
                         BACKUP_DIVERGED, /* a CORRUPT alarm named its source: no restore starts from it */
     } trust;
-    uint64_t member, token; /* notes only */
-    /* entries in a log; the applied one of a copy; `after`: of the parent, up to here */
-    uint64_t first, last;
-    uint64_t revision, unix_ms; /* of the newest moment in it */
-    uint64_t parent;            /* `after` only */
-    uint64_t key_id;            /* set by backup_key_usage_read() only; 0: not encrypted */
-    uint64_t bytes;             /* BACKUP_BYTES_UNKNOWN: the target does not say */
-    uint64_t anchor,
-        /* log: the newest entry with contents up to `last`, and backup_entry_hash() of it; 0: none
-         * yet */
-        anchor_hash;
+    uint64_t member, token;                           /* notes only */
+    uint64_t reason, source_cluster, source_revision; /* `origin` and `replaces` only */
+    uint64_t first, last;         /* a log's entries; a copy's applied entry; `after`: the parent's last entry */
+    uint64_t revision, unix_ms;   /* of its newest point */
+    uint64_t parent;              /* the other writer that `after`, `origin` or `replaces` names */
+    uint64_t key_id;              /* set by backup_key_usage_read() only; 0: not encrypted */
+    uint64_t bytes;               /* BACKUP_BYTES_UNKNOWN: the target does not say */
+    uint64_t anchor, anchor_hash; /* a log's anchor, and its backup_entry_hash(); 0: none yet */
 };
 
 struct backup_file {
@@ -77,31 +88,33 @@ struct backup_catalog {
 };
 
 void backup_object_name(const struct backup_object *o, char out[BACKUP_NAME_MAX + 1]);
+/* "2026-01-31T12:00:00Z" */
+void backup_time_text(uint64_t unix_ms, char out[32]);
 void backup_file_name(uint64_t cluster, const uint8_t sha256[32], char out[BACKUP_NAME_MAX + 1]);
 
-/* cluster 0: all. Names that are none of ours are passed over. */
+/* cluster 0: all. Unknown names are ignored. */
 MUST_CHECK err_t backup_catalog_read(struct backup_target *t, uint64_t cluster, struct backup_catalog *out);
 MUST_CHECK err_t backup_catalog_read_writer(struct backup_target *t, uint64_t cluster, uint64_t writer,
                                             struct backup_catalog *out);
 void backup_catalog_deinit(struct backup_catalog *c);
-/* One of another size than `bytes` is not there. */
+/* A file of another size counts as missing. */
 bool backup_catalog_has_file(const struct backup_catalog *c, uint64_t cluster, const uint8_t sha256[32],
                              uint64_t bytes);
 /* Of all clusters, because a restored cluster usually has another ID. */
 uint64_t backup_catalog_highest_revision(const struct backup_catalog *c);
 
-/* A history: `writers` from the newest to the oldest, each good up to its `last`. */
+/* A history: `writers` from the newest to the oldest, each valid up to its `last`. */
 struct backup_history {
     struct backup_reach {
         uint64_t writer, last;
     } * writers;
     size_t count;
 };
-/* Whether this log or copy belongs to a writer from whose end nobody went on. */
+/* Whether this log or copy belongs to a writer that no other continues. */
 bool backup_history_ends(const struct backup_catalog *c, const struct backup_object *o);
 void backup_history_find(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, struct backup_history *out);
 void backup_history_deinit(struct backup_history *h);
-/* The newest full copy in it; NULL: none. */
+/* Its newest base backup; NULL: none. */
 struct backup_object *backup_history_copy(const struct backup_history *h, const struct backup_catalog *c,
                                           uint64_t cluster);
 /* Whether the history was dormant at this time: it later resumed from older data (a forced new cluster, or a copy of a

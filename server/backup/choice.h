@@ -1,13 +1,11 @@
-/* backup_choice -- the point that --auto-restore may take without asking anybody. Pure.
+/* backup_choice -- the point that --auto-restore may take without asking. Pure.
  *
- * It is the end of the history that was written last, among all cluster IDs of the target, because every restore makes
- * a new ID. It is chosen only if all of these hold:
+ * It is the end of the current history (descent.h), among all cluster IDs of the target, because every restore makes
+ * a new ID. It is chosen only if both of these hold:
  *   1. The history is this cluster's: one of its leaders had this --initial-cluster-token, or it has the cluster ID that
  *      the flags give. The token outlives membership changes and restores. The default token does not count
  *      (server/backup_owner.h).
- *   2. Its newest logged revision can be restored, from a base backup that no CORRUPT alarm disputes.
- *   3. Every other history has a lower or equal revision, and ended before this one began.
- * A history without a single write, such as that of a cluster that was started empty by mistake, does not count. */
+ *   2. Its newest logged revision can be restored, from a base backup that no CORRUPT alarm disputes. */
 #ifndef ORLOP_SERVER_BACKUP_CHOICE_H
 #define ORLOP_SERVER_BACKUP_CHOICE_H
 
@@ -21,6 +19,10 @@ struct backup_owner {
     uint64_t token;   /* as in a token note */
     uint64_t cluster; /* the ID of a new cluster with these flags */
 };
+
+/* Rule 1, for the history that ends with this writer. */
+bool backup_is_owned(const struct backup_catalog *c, const struct backup_owner *owner, uint64_t cluster,
+                     uint64_t writer);
 
 /* Sets the goal's cluster and writer, and finds the route; g->copies_before is respected. ERR_NOT_FOUND: the target
  * holds no data. Any other error: there is data, and `report` says why it is not chosen. */

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "server/backup/cipher.h"
+#include "server/backup/fetch.h"
 #include "server/backup/key_usage.h"
 #include "server/backup/notes.h"
 
@@ -13,7 +14,7 @@ enum { COPY_LATE_MS = 10000 }; /* how late a copy may be, beyond one more interv
 /* Small files, such as RocksDB's options, never change, so every copy would depend on one upload of them. */
 enum { ALWAYS_PUT_BYTES = 256 << 10 };
 
-/* --- putting one ------------------------------------------------------------------------------------------- */
+/* --- uploading --------------------------------------------------------------------------------------------- */
 
 static void rest(void)
 {
@@ -95,7 +96,7 @@ static bool has_files(const struct backup_target *t, const struct backup_catalog
     return true;
 }
 
-/* Somebody who did not see this copy coming may have removed a file that was there already. */
+/* Another leader's retention may have removed a file that was not uploaded again. */
 static err_t check_files(struct backup_copy *c)
 {
     struct backup_catalog there;
@@ -118,13 +119,6 @@ static err_t put_notes(const struct backup_copy *c)
         .cluster = c->cluster, .writer = c->writer, .kind = BACKUP_SOURCE, .member = c->member, .last = c->last};
     err_t err = backup_note_put(c->target, &note);
 
-    note.kind = BACKUP_TOKEN;
-    note.token = c->token;
-    if (err == OK)
-        err = backup_note_put(c->target, &note);
-    note.token = c->identity;
-    if (err == OK && c->identity != c->token && c->identity != 0)
-        err = backup_note_put(c->target, &note);
     note.kind = BACKUP_DOUBT;
     if (err == OK && c->put_all)
         err = backup_note_put(c->target, &note);
@@ -172,21 +166,7 @@ err_t backup_copy_put(struct backup_copy *c)
     return err;
 }
 
-/* --- looking after them ---------------------------------------------------------------------------------------- */
-
-static err_t read_manifest(struct backup_target *t, const struct backup_object *o, struct kv_manifest *out)
-{
-    struct buf bytes = {0};
-    char name[BACKUP_NAME_MAX + 1];
-    err_t err;
-
-    backup_object_name(o, name);
-    err = backup_target_get_bytes(t, name, KV_MANIFEST_BYTES_MAX, &bytes);
-    if (err == OK)
-        err = kv_manifest_decode(buf_bytes(&bytes), out);
-    buf_deinit(&bytes);
-    return err;
-}
+/* --- checking -------------------------------------------------------------------------------------------------- */
 
 err_t backup_copies_check(struct backup_target *t, uint64_t writer, struct backup_catalog *c)
 {
@@ -200,11 +180,10 @@ err_t backup_copies_check(struct backup_target *t, uint64_t writer, struct backu
     backup_history_find(c, c->objects[0].cluster, writer, &h);
     while (err == OK && !whole && (o = backup_history_copy(&h, c, c->objects[0].cluster)) != NULL) {
         struct kv_manifest m = {0};
-        err = read_manifest(t, o, &m);
+        err = backup_fetch_manifest(t, o, &m);
         whole = err == OK && has_files(t, c, o->cluster, t->key_id, &m);
         kv_manifest_deinit(&m);
-        if (err == ERR_NOT_FOUND || err == ERR_CORRUPT || err == ERR_MALFORMED || err == ERR_TOO_LARGE ||
-            err == ERR_CONFIG || err == ERR_VERSION)
+        if (err == ERR_NOT_FOUND || err == ERR_CORRUPT || err == ERR_CONFIG || err == ERR_VERSION)
             err = OK;
         if (err == OK && !whole) {
             c->count--;
@@ -215,7 +194,7 @@ err_t backup_copies_check(struct backup_target *t, uint64_t writer, struct backu
     return err;
 }
 
-/* --- removing ------------------------------------------------------------------------------------------------ */
+/* --- retention ----------------------------------------------------------------------------------------------- */
 
 static err_t remove_object(struct backup_retention *r, const struct backup_object *o)
 {
@@ -234,8 +213,7 @@ static uint64_t credited_ms(const struct backup_retention *r, uint64_t older_ms,
     return ms > 2 * r->copy_every_ms + COPY_LATE_MS ? 0 : min_u64(ms, r->copy_every_ms);
 }
 
-/* The copy that the oldest moment to keep is restored from. NULL: there is nothing older than that
- * moment. */
+/* The base backup that restores the oldest point to keep. NULL: nothing is older than that point. */
 static const struct backup_object *base_of(const struct backup_retention *r, const struct backup_catalog *c,
                                            const struct backup_history *h)
 {
@@ -256,7 +234,7 @@ static const struct backup_object *base_of(const struct backup_retention *r, con
     return NULL;
 }
 
-/* One that was replaced by a longer one, when the replaced one could not be removed. */
+/* A segment that was replaced by a longer one, but not removed. */
 static bool is_replaced(const struct backup_catalog *c, size_t i)
 {
     const struct backup_object *o = &c->objects[i];
@@ -327,14 +305,21 @@ static err_t remove_objects(struct backup_retention *r, struct backup_catalog *c
     return err;
 }
 
-/* Those of writers of this history that have nothing else left. */
+/* Notes that stay true when their writer's data has expired. */
+static bool is_lasting(const struct backup_object *n)
+{
+    return n->kind == BACKUP_DOUBT || n->kind == BACKUP_REPLACES ||
+           (n->kind == BACKUP_ORIGIN && n->parent == n->writer);
+}
+
+/* Removes the notes of this history's writers that have nothing else left. */
 static err_t remove_notes(struct backup_retention *r, const struct backup_catalog *c, const struct backup_history *h)
 {
     err_t err = OK;
 
     for (size_t i = 0; err == OK && i < c->note_count; i++) {
         const struct backup_object *n = &c->notes[i];
-        bool needed = n->kind == BACKUP_DOUBT || backup_history_reach(h, n) == 0;
+        bool needed = is_lasting(n) || backup_history_reach(h, n) == 0;
 
         for (size_t k = 0; k < c->count && !needed; k++)
             needed = c->objects[k].writer == n->writer;
@@ -344,12 +329,12 @@ static err_t remove_notes(struct backup_retention *r, const struct backup_catalo
     return err;
 }
 
-/* Takes the files that a copy names out of the list. */
+/* Removes the files of a base backup from the catalog's list. */
 static err_t strike(struct backup_retention *r, const struct backup_object *o, struct backup_catalog *c)
 {
     struct kv_manifest m;
     size_t kept = 0;
-    err_t err = read_manifest(r->target, o, &m);
+    err_t err = backup_fetch_manifest(r->target, o, &m);
 
     if (err != OK)
         return err;
@@ -378,7 +363,7 @@ static bool is_garbage(const struct backup_garbage *g, const struct backup_file 
     return false;
 }
 
-/* All copies count, whoever made them. One that cannot be read might name any file. */
+/* The base backups of all writers count. An unreadable manifest might name any file. */
 static err_t remove_files(struct backup_retention *r, struct backup_catalog *c)
 {
     const bool accepted_plain = r->target->accepts_plain;

@@ -1,5 +1,4 @@
-/* backup_copy -- full copies in a backup: putting one there, and removing what is too old. Both
- * block; a worker thread calls them. */
+/* backup_copy -- base backups ("copies" in the target's names): upload, check and retention. All calls block. */
 #ifndef ORLOP_SERVER_BACKUP_COPY_H
 #define ORLOP_SERVER_BACKUP_COPY_H
 
@@ -10,25 +9,23 @@
 struct backup_copy {
     struct backup_target *target;
     uint64_t cluster, writer, member;
-    uint64_t token;              /* backup_token_hash() */
-    uint64_t identity;           /* backup_owner.token */
     struct backup_alarms alarms; /* to be noted in the target */
     uint64_t unix_ms;            /* when `send` was frozen */
     struct kv_send *send;        /* borrowed */
-    bool put_all;                /* also what is there: it may be damaged */
-    uint64_t put_bytes;          /* out: what had to travel */
+    bool put_all;                /* also upload the files that the target has: they may be corrupt */
+    uint64_t put_bytes;          /* out: uploaded */
     uint64_t last;               /* out: its applied entry */
 };
-/* Puts the notes, the files that are small or not there, then the manifest, which makes it a copy. A file that is there
- * was put with its hash checked, so a copy costs what has changed. */
+/* Uploads the notes, the files that are small or missing, and last the manifest. A file in the target had its hash
+ * checked when it was uploaded, so a base backup costs only what has changed. */
 MUST_CHECK err_t backup_copy_put(struct backup_copy *c);
 
-/* Takes the newest copies of this writer's history out of the catalog (of one cluster) as long as
- * their files are not all there. What it leaves can be restored, as far as names and sizes tell. */
+/* Drops the newest base backups of this writer's history from the catalog of one cluster, until one has all its
+ * files. That one can be restored, as far as names and sizes tell. */
 MUST_CHECK err_t backup_copies_check(struct backup_target *t, uint64_t writer, struct backup_catalog *c);
 
-/* Files that nothing named when they were last looked at. A copy that is under way may be about to
- * name them: they go when that is still so the next time. */
+/* Files that no manifest named at the last retention. A base backup in progress may be about to name them, so they are
+ * removed only if the next retention finds the same. */
 struct backup_garbage {
     struct backup_file *files;
     size_t count;
@@ -43,7 +40,7 @@ struct backup_retention {
     struct backup_garbage *garbage; /* kept from one call to the next */
     uint64_t removed;               /* out: objects */
 };
-/* Every moment of the last keep_ms can still be restored afterwards. A copy counts as old only if the wall clock says so
+/* Every point of the last keep_ms can still be restored afterwards. A copy counts as old only if the wall clock says so
  * and the copies after it span that much time in steps of about copy_every_ms. A longer step counts as zero, because a
  * clock that jumped cannot be told from an outage. ERR_CONFIG: part of the backup needs a key that the target was not
  * given, and nothing was removed. */

@@ -9,8 +9,7 @@ enum {
     FETCH_TRIES = 5,
 };
 
-/* The leader replaces its newest log by a longer one all the time: the name of that. ERR_NOT_FOUND:
- * there is none. */
+/* The leader keeps replacing its newest segment by a longer one. ERR_NOT_FOUND: there is no such successor. */
 static err_t find_longer(struct backup_target *t, const struct backup_object *log, char name[BACKUP_NAME_MAX + 1])
 {
     struct backup_catalog c;
@@ -47,4 +46,26 @@ err_t backup_fetch_log(struct backup_target *t, const struct backup_object *log,
     snprintf(t->report, sizeof t->report, "a log segment of the backup is %s: %s", err == OK ? "corrupt" : "missing",
              name);
     return ERR_CORRUPT;
+}
+
+err_t backup_fetch_manifest(struct backup_target *t, const struct backup_object *copy, struct kv_manifest *out)
+{
+    char name[BACKUP_NAME_MAX + 1];
+    struct kv_manifest m = {0};
+    struct buf bytes = {0};
+    err_t err;
+
+    backup_object_name(copy, name);
+    err = backup_target_get_bytes(t, name, KV_MANIFEST_BYTES_MAX, &bytes);
+    if (err == ERR_TOO_LARGE ||
+        (err == OK && (kv_manifest_decode(buf_bytes(&bytes), &m) != OK || m.at.index != copy->last))) {
+        snprintf(t->report, sizeof t->report, "the manifest of a base backup is corrupt: %s", name);
+        err = ERR_CORRUPT;
+    }
+    buf_deinit(&bytes);
+    if (err == OK)
+        *out = m;
+    else
+        kv_manifest_deinit(&m);
+    return err;
 }

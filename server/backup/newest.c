@@ -68,17 +68,11 @@ static err_t take_term(void *ctx, const struct raft_log_entry *entries, size_t c
 
 static err_t read_term_of_base(struct backup_newest *n)
 {
-    char name[BACKUP_NAME_MAX + 1];
     struct kv_manifest m = {0};
-    struct buf bytes = {0};
-    err_t err;
+    const err_t err = backup_fetch_manifest(n->target, &n->route.copy, &m);
 
-    backup_object_name(&n->route.copy, name);
-    err = backup_target_get_bytes(n->target, name, KV_MANIFEST_BYTES_MAX, &bytes);
-    if (err == OK && (err = kv_manifest_decode(buf_bytes(&bytes), &m)) == OK)
-        n->term = m.at.term;
+    n->term = m.at.term;
     kv_manifest_deinit(&m);
-    buf_deinit(&bytes);
     return err;
 }
 

@@ -1,6 +1,9 @@
 #include "server/backup/notes.h"
 
+#include <stdio.h>
+
 #include "base/digest.h"
+#include "base/mem.h"
 
 uint64_t backup_token_hash(const char *token)
 {
@@ -24,6 +27,81 @@ err_t backup_note_remove(struct backup_target *t, const struct backup_object *no
 
     backup_object_name(note, name);
     return t->ops->remove(t, name);
+}
+
+/* The directories of other clusters need not be readable. The own listing comes first, so that the end of an outage is
+ * not mistaken for that. */
+static err_t read_visible(struct backup_target *t, uint64_t cluster, struct backup_catalog *out)
+{
+    struct backup_catalog all;
+    const err_t err = backup_catalog_read(t, cluster, out);
+
+    if (err == OK && backup_catalog_read(t, 0, &all) == OK) {
+        backup_catalog_deinit(out);
+        *out = all;
+    }
+    return err;
+}
+
+static err_t put_descent(struct backup_target *t, const struct backup_identity *id)
+{
+    struct backup_descent_notes missing;
+    struct backup_catalog c;
+    err_t err = read_visible(t, id->cluster, &c);
+
+    if (err != OK)
+        return err;
+    backup_descent_record(&c, id->cluster, id->writer, &id->origin, &missing);
+    for (size_t i = 0; err == OK && i < missing.count; i++)
+        err = backup_note_put(t, &missing.notes[i]);
+    mem_free(missing.notes);
+    backup_catalog_deinit(&c);
+    return err;
+}
+
+err_t backup_identity_put(struct backup_target *t, const struct backup_identity *id)
+{
+    struct backup_object note = {
+        .cluster = id->cluster, .writer = id->writer, .kind = BACKUP_TOKEN, .token = id->token, .last = id->applied};
+    char name[BACKUP_NAME_MAX + 1];
+    err_t err = backup_note_put(t, &note);
+
+    note.token = id->owner_token;
+    if (err == OK && id->owner_token != id->token && id->owner_token != 0)
+        err = backup_note_put(t, &note);
+    if (err == OK)
+        err = put_descent(t, id);
+    note.kind = BACKUP_MEMBERS;
+    backup_object_name(&note, name);
+    return err == OK ? backup_target_put_bytes(t, name, id->members) : err;
+}
+
+err_t backup_members_get(struct backup_target *t, const struct backup_catalog *c, uint64_t cluster, uint64_t writer,
+                         char *out, size_t out_size)
+{
+    const struct backup_object *newest = NULL;
+    char name[BACKUP_NAME_MAX + 1];
+    struct backup_history h;
+    struct buf list = {0};
+    err_t err;
+
+    backup_history_find(c, cluster, writer, &h);
+    for (size_t i = 0; i < c->note_count; i++) {
+        const struct backup_object *n = &c->notes[i];
+
+        if (n->kind == BACKUP_MEMBERS && n->cluster == cluster && backup_history_reach(&h, n) != 0 &&
+            (newest == NULL || n->writer > newest->writer || (n->writer == newest->writer && n->last > newest->last)))
+            newest = n;
+    }
+    backup_history_deinit(&h);
+    if (newest == NULL)
+        return ERR_NOT_FOUND;
+    backup_object_name(newest, name);
+    err = backup_target_get_bytes(t, name, out_size - 1, &list);
+    if (err == OK)
+        snprintf(out, out_size, "%.*s", (int)list.len, list.len > 0 ? (const char *)list.data : "");
+    buf_deinit(&list);
+    return err;
 }
 
 /* 0: not known, because an older release wrote it. */

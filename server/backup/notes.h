@@ -1,13 +1,26 @@
-/* backup_notes -- what is known about the base backups of a target, stored there as empty objects (catalog.h), so that
- * it outlives the leader that found it out. The calls that take a target block. */
+/* backup_notes -- facts about a backup that are stored in its target (catalog.h), so that
+ * they outlive the leader that learned them. The calls that take a target block. */
 #ifndef ORLOP_SERVER_BACKUP_NOTES_H
 #define ORLOP_SERVER_BACKUP_NOTES_H
 
-#include "server/backup/catalog.h"
+#include "server/backup/descent.h"
 
 uint64_t backup_token_hash(const char *token);
 MUST_CHECK err_t backup_note_put(struct backup_target *t, const struct backup_object *note);
 MUST_CHECK err_t backup_note_remove(struct backup_target *t, const struct backup_object *note);
+
+struct backup_identity {
+    uint64_t cluster, writer;
+    uint64_t token, owner_token; /* backup_token_hash(), and backup_owner.token */
+    struct kv_origin origin;
+    uint64_t applied;
+    struct bytes members; /* the voters at that entry, as in --initial-cluster */
+};
+/* Stores the tokens, members and descent of a writer whose first log segment is in the target. */
+MUST_CHECK err_t backup_identity_put(struct backup_target *t, const struct backup_identity *id);
+/* The newest member list of a history. ERR_NOT_FOUND: an older release wrote it. */
+MUST_CHECK err_t backup_members_get(struct backup_target *t, const struct backup_catalog *c, uint64_t cluster,
+                                    uint64_t writer, char *out, size_t out_size);
 
 /* Sets `trust` of every base backup. */
 void backup_notes_apply(struct backup_catalog *c);

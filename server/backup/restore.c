@@ -131,19 +131,9 @@ static err_t fetch_files(struct backup_restore *r, const struct kv_manifest *m)
 static err_t fetch_copy(struct backup_restore *r)
 {
     struct kv_manifest m = {0};
-    struct buf bytes = {0};
-    char name[BACKUP_NAME_MAX + 1];
-    err_t err;
+    err_t err = backup_fetch_manifest(r->target, &r->route->copy, &m);
 
-    backup_object_name(&r->route->copy, name);
-    err = backup_target_get_bytes(r->target, name, KV_MANIFEST_BYTES_MAX, &bytes);
-    if (err != OK)
-        fail(r, err, "%s", backup_target_why(r->target, err));
-    if (err == OK && (kv_manifest_decode(buf_bytes(&bytes), &m) != OK || m.at.index != r->route->copy.last))
-        err = fail(r, ERR_CORRUPT, "the manifest of a base backup is corrupt: %s", name);
-    buf_deinit(&bytes);
-    if (err == OK)
-        err = fetch_files(r, &m);
+    err = err == OK ? fetch_files(r, &m) : fail(r, err, "%s", backup_target_why(r->target, err));
     kv_manifest_deinit(&m);
     return err;
 }

@@ -3,19 +3,10 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/mem.h"
 
-enum { TOLD_RANGES_MAX = 6, CLOCKS_DIFFER_MS = 5000 };
-
-void backup_time_text(uint64_t unix_ms, char out[32])
-{
-    time_t t = (time_t)(unix_ms / 1000);
-    struct tm tm;
-
-    strftime(out, 32, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&t, &tm));
-}
+enum { TOLD_RANGES_MAX = 6 };
 
 /* --- in one history -------------------------------------------------------------------------------------------- */
 
@@ -46,7 +37,7 @@ static void find_links(const struct backup_catalog *c, const struct backup_histo
     }
 }
 
-/* The catalog is in order of writers, and so is a history: ids begin with the time. */
+/* The catalog is sorted by writer ID, which increases along a history. */
 void backup_route_from(const struct backup_catalog *c, const struct backup_history *h, const struct backup_object *copy,
                        const struct backup_goal *g, struct backup_route *out)
 {
@@ -61,9 +52,11 @@ void backup_route_from(const struct backup_catalog *c, const struct backup_histo
         if (reach == 0 || last < out->last || (last == out->last && o->unix_ms < out->unix_ms && out->count == 0))
             continue;
         if (o->first > out->last + 1)
-            break; /* a gap: the log did not reach back to where the backup had ended */
+            break; /* a gap */
         out->logs[out->count++] = (struct backup_stretch){*o, last};
         out->last = last;
+        if (o->last > reach) /* a deposed leader's segment: its name describes entries beyond this history */
+            continue;
         out->revision = o->revision;
         /* A time is looked for wherever a clock showed it; else the end is dated by the newest clock. */
         if (o->unix_ms > out->unix_ms || g->unix_ms == 0)
@@ -165,7 +158,7 @@ static bool find_both(const struct backup_catalog *c, uint64_t writer, const str
     return found;
 }
 
-/* --- what there is --------------------------------------------------------------------------------------------- */
+/* --- ranges ---------------------------------------------------------------------------------------------------- */
 
 static void add_range(struct backup_ranges *r, const struct backup_object *copy, uint64_t writer)
 {
@@ -174,8 +167,7 @@ static void add_range(struct backup_ranges *r, const struct backup_object *copy,
         .cluster = copy->cluster, .writer = writer, .from_revision = copy->revision, .from_unix_ms = copy->unix_ms};
 }
 
-/* Copy and log come to the target on their own: where the one is ahead of the other there is a gap
- * for a moment. */
+/* Base backups and the log are uploaded independently, so a gap can show briefly while one is ahead. */
 static void add_history(const struct backup_catalog *c, uint64_t cluster, uint64_t writer, struct backup_ranges *r)
 {
     const struct backup_goal all = {.cluster = cluster};
@@ -319,9 +311,10 @@ static err_t tell_choice(struct report *r, const struct backup_goal *g, const st
     else if (g->unix_ms != 0)
         tell(r, "several histories cover that time: pass --history as well. Available:");
     else
-        tell(r, "the backup has several histories. The newest has all data if a new leader only began a new base "
-                "backup. It may lack earlier data if the cluster was re-created or resumed from older data. Choose a "
-                "history with --history. Available:");
+        tell(r, "%s. Choose a history with --history. Available:",
+             r->len > 0 ? ""
+                        : "the backup has several histories, and no record shows that the newest has all writes of "
+                          "the others");
     tell_ranges(r, all);
     return ERR_EXISTS;
 }
@@ -337,35 +330,6 @@ static bool is_same(const struct backup_route *a, const struct backup_route *b)
     x = &a->logs[a->count - 1].log;
     y = &b->logs[b->count - 1].log;
     return x->writer == y->writer && x->first == y->first;
-}
-
-/* Whether a history may hold what the newest one does not. */
-static bool may_be_missed(const struct backup_range *old, const struct backup_ranges *all, uint64_t newest)
-{
-    size_t i = 0;
-
-    if (old->writer == newest || old->revision <= 1) /* nothing was ever written */
-        return false;
-    while (all->ranges[i].writer != newest)
-        i++;
-    return all->ranges[i].from_revision < BACKUP_BUMP || all->ranges[i].from_revision <= old->revision;
-}
-
-/* Whether even "now" must not prefer the history `newest` to that of `other`: it is empty, or only a wrong clock may
- * make it the newest. */
-static bool is_no_successor(const struct backup_range *other, const struct backup_ranges *all, uint64_t newest,
-                            uint64_t now_unix_ms)
-{
-    size_t i = all->count - 1;
-    const struct backup_range *end;
-
-    if (other->writer == newest || other->revision <= 1)
-        return false;
-    while (all->ranges[i].writer != newest)
-        i--;
-    end = &all->ranges[i];
-    return end->revision <= 1 || (now_unix_ms != 0 && end->unix_ms > now_unix_ms + CLOCKS_DIFFER_MS) ||
-           other->from_revision >= end->revision + BACKUP_BUMP / 2;
 }
 
 static bool has_copy(const struct backup_catalog *c, const struct backup_history *h, uint64_t cluster)
@@ -442,17 +406,6 @@ bool backup_range_ends_at_gap(const struct backup_catalog *c, const struct backu
     return gap;
 }
 
-static uint64_t newest_history(const struct backup_ranges *all, uint64_t wanted)
-{
-    const struct backup_range *newest = NULL;
-
-    for (size_t i = 0; i < all->count; i++)
-        if ((wanted == 0 || all->ranges[i].writer == wanted) &&
-            (newest == NULL || all->ranges[i].unix_ms >= newest->unix_ms))
-            newest = &all->ranges[i];
-    return newest == NULL ? 0 : newest->writer;
-}
-
 /* How many different states the goal could mean; *out: one of them. */
 static size_t find_all(const struct backup_catalog *c, const struct backup_goal *g, const struct backup_ranges *all,
                        uint64_t only, struct backup_route *out)
@@ -477,22 +430,66 @@ static size_t find_all(const struct backup_catalog *c, const struct backup_goal 
     return found;
 }
 
-/* Whether another history may have used the goal's revision for other writes, which the target does not hold. */
-static bool may_be_reused(const struct backup_catalog *c, const struct backup_goal *g, const struct backup_ranges *all)
+enum reuse { NOT_REUSED, PERHAPS_REUSED, REUSED };
+
+/* Whether another history used the goal's revision for other writes, which the target no longer holds. */
+static enum reuse find_reuse(const struct backup_catalog *c, const struct backup_goal *g,
+                             const struct backup_ranges *all)
 {
     const uint64_t revision = (uint64_t)g->revision;
+    enum reuse reuse = NOT_REUSED;
     struct backup_route r;
 
-    if (revision == 0 || g->writer != 0 || g->unix_ms != 0)
-        return false;
+    if (revision == 0 || g->writer != 0 || g->unix_ms != 0 || g->newest)
+        return NOT_REUSED;
     for (const struct backup_range *other = all->ranges; other < all->ranges + all->count; other++) {
+        const struct backup_object *origin;
+
         if (other->revision < revision || other->from_revision >= revision + BACKUP_BUMP / 2)
             continue;
-        if (!find_both(c, other->writer, g, &r))
-            return true;
-        backup_route_deinit(&r);
+        if (find_both(c, other->writer, g, &r)) {
+            backup_route_deinit(&r);
+            continue;
+        }
+        origin = backup_descent_origin(c, other->cluster, other->writer);
+        if (origin != NULL && origin->reason != BACKUP_GAP && origin->source_revision < revision)
+            return REUSED;
+        reuse = PERHAPS_REUSED;
     }
-    return false;
+    return reuse;
+}
+
+/* The history that the goal asks for; writer 0: any. */
+static bool find_history(struct report *text, const struct backup_catalog *c, const struct backup_goal *g,
+                         struct backup_current *out)
+{
+    err_t err = OK;
+
+    *out = (struct backup_current){.writer = g->writer};
+    if (g->writer == 0 && g->newest)
+        err = backup_descent_latest(c, g->cluster, g->now_unix_ms, text->text, text->size, out);
+    else if (g->writer == 0 && g->revision == 0 && g->unix_ms == 0)
+        err = backup_descent_current(c, g->cluster, text->text, text->size, out);
+    text->len = err == OK ? 0 : strlen(text->text);
+    return err == OK && (g->newest || !out->presumed);
+}
+
+static err_t find_among(struct report *text, const struct backup_catalog *c, const struct backup_goal *g,
+                        const struct backup_ranges *all, struct backup_route *out)
+{
+    const enum reuse reuse = find_reuse(c, g, all);
+    struct backup_current history = {0};
+    size_t found;
+
+    if (all->count > 0 && !find_history(text, c, g, &history))
+        return tell_choice(text, &(struct backup_goal){0}, all);
+    found = find_all(c, g, all, history.writer, out);
+    out->passes_over = history.presumed || reuse == PERHAPS_REUSED;
+    if (found == 0)
+        return tell_missing(text, c, g, all);
+    if (found > 1 || reuse == REUSED)
+        return tell_choice(text, g, all);
+    return g->revision == 0 && g->unix_ms == 0 ? check_end(text, c, out) : OK;
 }
 
 err_t backup_route_find(const struct backup_catalog *c, const struct backup_goal *g, char *report, size_t report_size,
@@ -501,26 +498,10 @@ err_t backup_route_find(const struct backup_catalog *c, const struct backup_goal
     struct report text = {report, report_size, 0};
     struct backup_route r = {0};
     struct backup_ranges all;
-    uint64_t only = g->writer;
-    bool any = g->revision == 0 && g->unix_ms == 0, doubt = false, passes_over = false;
-    size_t found;
-    err_t err = OK;
+    err_t err;
 
     backup_ranges_find(c, g->cluster, &all);
-    if (any || g->newest)
-        only = newest_history(&all, g->writer);
-    for (size_t i = 0; any && g->writer == 0 && i < all.count; i++) {
-        passes_over = passes_over || may_be_missed(&all.ranges[i], &all, only);
-        doubt = doubt || (passes_over && !g->newest) || is_no_successor(&all.ranges[i], &all, only, g->now_unix_ms);
-    }
-    found = find_all(c, g, &all, only, &r);
-    if (found == 0)
-        err = tell_missing(&text, c, g, &all);
-    else if (found > 1 || doubt)
-        err = tell_choice(&text, g, &all);
-    else if (any)
-        err = check_end(&text, c, &r);
-    r.passes_over = passes_over || (err == OK && may_be_reused(c, g, &all));
+    err = find_among(&text, c, g, &all, &r);
     if (err == OK)
         *out = r;
     else

@@ -1,36 +1,31 @@
-/* backup_route -- the way to a moment: the newest full copy before it, and the logs that lead from
- * there to it.
+/* backup_route -- the objects that restore one point: the newest base backup before it, and the log segments from
+ * there to the point. Pure.
  *
- * A target may hold several histories of one cluster id (catalog.h): a cluster that lost its data
- * and began again with the same settings has the old one's ids. Each of them can be restored. A
- * goal that more than one of them could mean is refused, and so is the newest state where an older
- * history holds what it may lack: people say which, and the report says what there is. The newest
- * state is also refused where the target shows that there were later revisions which no route reaches.
+ * A target may hold several histories of one cluster ID (catalog.h), and each can be restored. The newest state is the
+ * end of the current history (descent.h). It is refused if the target shows later revisions that no route reaches. A
+ * revision or time that several histories may have is refused too, and the report lists them.
  *
  * Histories may share their beginning. From the fork until the later one resumes, a time belongs to the earlier one. */
 #ifndef ORLOP_SERVER_BACKUP_ROUTE_H
 #define ORLOP_SERVER_BACKUP_ROUTE_H
 
-#include "server/backup/catalog.h"
-
-/* What a restore adds to the revision, at least. A new cluster does not get that far. */
-#define BACKUP_BUMP ((uint64_t)1000000000)
+#include "server/backup/descent.h"
 
 struct backup_point {        /* where in the log a time lies (point.h); all zero: not known */
     uint64_t index, unix_ms; /* of the last mark at or before it */
     uint64_t next_index;     /* of the mark after it; UINT64_MAX: there is none */
 };
 
-struct backup_goal { /* nothing of revision, unix_ms and newest: the newest state, if there is no doubt about it */
+struct backup_goal { /* without revision, unix_ms and newest: the newest state, unless that is only presumed */
     uint64_t cluster;
     uint64_t writer;  /* only the history that ends with it; 0: any */
     int64_t revision; /* 0: not by revision */
     /* the last state known at or before it; beside a revision: in the history of that time */
     uint64_t unix_ms;
     uint64_t unix_from_ms; /* a history that reaches this far will do; 0: as far as unix_ms */
-    bool newest;           /* of the history that was written last, if it is clear which that is, and it is not empty */
+    bool newest;           /* in the history of backup_descent_latest() */
     uint64_t now_unix_ms;  /* a history that ends after it had a wrong clock; 0: not known */
-    /* only full copies before this entry, because later ones are damaged; 0: any */
+    /* only base backups before this entry, because later ones are corrupt; 0: any */
     uint64_t copies_before;
     struct backup_point point; /* of unix_ms; without it the route to a time only tells the history */
 };
@@ -40,30 +35,30 @@ static inline bool backup_goal_is_time(const struct backup_goal *g)
 }
 
 struct backup_route {
-    uint64_t writer; /* the history that it is of */
+    uint64_t writer; /* names the history */
     struct backup_object copy;
     struct backup_stretch {
         struct backup_object log;
-        uint64_t last; /* entries behind this one are not of this history */
+        uint64_t last; /* later entries belong to another history */
     } * logs;
     size_t count;
     struct backup_object *links; /* the `after` objects between the copy and the last log */
     size_t link_count;
     uint64_t last, revision, unix_ms; /* where it ends, at least */
-    bool passes_over;                 /* the goal may also mean another history, with other data */
+    bool passes_over;                 /* another history may have data that this one lacks */
 };
 
 /* ERR_NOT_FOUND, ERR_EXISTS (there are several): `report` says what there is instead. */
 MUST_CHECK err_t backup_route_find(const struct backup_catalog *c, const struct backup_goal *g, char *report,
                                    size_t report_size, struct backup_route *out);
-/* From one copy of a history as far as it goes. */
+/* From this base backup to the goal, or as far as the log goes. */
 void backup_route_from(const struct backup_catalog *c, const struct backup_history *h, const struct backup_object *copy,
                        const struct backup_goal *g, struct backup_route *out);
 void backup_route_deinit(struct backup_route *r);
 
-/* A time without a gap of which every moment can be restored. */
+/* A period in which every point can be restored. */
 struct backup_range {
-    uint64_t cluster, writer; /* the history that it is of, by its end */
+    uint64_t cluster, writer; /* name the history */
     uint64_t from_revision, from_unix_ms, revision, unix_ms;
     size_t copies;
 };
@@ -79,8 +74,5 @@ bool backup_range_ends_at_gap(const struct backup_catalog *c, const struct backu
                               size_t report_size);
 /* Appends ". Available: " and the ranges to the text in `report`. */
 void backup_ranges_tell(const struct backup_catalog *c, uint64_t cluster, char *report, size_t report_size);
-
-/* "2026-01-31T12:00:00Z" */
-void backup_time_text(uint64_t unix_ms, char out[32]);
 
 #endif

@@ -52,6 +52,7 @@ struct backup_target {
     const atomic_bool *stop;
     /* how long the object is whose name list() is just giving, where it knows */
     uint64_t listed_bytes;
+    uint64_t device;                /* st_dev of a directory at the last list(); 0: none */
     const struct backup_keys *keys; /* NULL: none */
     bool accepts_plain;             /* get() gives unencrypted objects; by default only if put() writes them */
     uint64_t key_id;                /* of the object of the last get(), once its header was read */

@@ -157,7 +157,7 @@ static bool look(struct errand *e)
 {
     const struct timespec until = clock_deadline(LOOK_MS);
 
-    return pthread_cond_clockwait(&e->news, &e->lock, CLOCK_MONOTONIC, &until) != ETIMEDOUT;
+    return pthread_cond_timedwait(&e->news, &e->lock, &until) != ETIMEDOUT;
 }
 
 /* True: the errand has ended. */
@@ -207,6 +207,7 @@ static err_t call(struct backup_target *t, err_t (*what)(struct errand *e), cons
     }
     pthread_join(thread, NULL);
     memcpy(t->report, e->target->report, sizeof t->report);
+    t->device = e->target->device;
     return e->err;
 }
 
@@ -283,6 +284,6 @@ struct backup_target *target_apart_new(struct backup_target *behind, atomic_bool
     a->errand->target = behind;
     a->errand->stop = behind_stop;
     pthread_mutex_init(&a->errand->lock, NULL);
-    pthread_cond_init(&a->errand->news, NULL);
+    thread_cond_init(&a->errand->news);
     return &a->base;
 }

@@ -25,6 +25,7 @@ static struct backup_target *behind_of(struct backup_target *t)
 static err_t pass_on(struct backup_target *t, err_t err)
 {
     memcpy(t->report, behind_of(t)->report, sizeof t->report);
+    t->device = behind_of(t)->device;
     return err;
 }
 

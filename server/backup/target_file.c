@@ -247,7 +247,10 @@ static err_t file_list(struct backup_target *t, const char *prefix, void (*each)
         errno = ENOTDIR;
         return failed(t, "list", path);
     }
-    return err == OK ? list_dir(&l, prefix) : err;
+    if (err != OK)
+        return err;
+    t->device = st.st_dev;
+    return list_dir(&l, prefix);
 }
 
 static err_t file_remove(struct backup_target *t, const char *name)

@@ -12,8 +12,8 @@
 enum {
     MARKS_MAX = 4096,
     MARK_EVERY_MS = 1000,
-    DATA_BYTES_MAX = 4 << 20, /* read ahead into one object when there is much to catch up with */
-    OBJECT_MS = 600000,       /* a small object is not replaced for longer than this */
+    DATA_BYTES_MAX = 4 << 20, /* of one segment, while catching up */
+    OBJECT_MS = 600000,       /* a segment of this age is complete */
     RETRY_MS = 500,
     RETRY_MS_MAX = 10000,
     COPY_RETRY_MS = 5000,
@@ -50,20 +50,23 @@ struct backup_writer {
     struct backup_object *tips;
     size_t tip_count, tip;
     uint64_t anchor_entries;    /* how far back a new history looks for its first anchor */
-    uint64_t mine;              /* the last id that this one wrote under; 0: none */
-    struct backup_object known; /* the newest tip whose history holds that; its `writer` 0: none */
-    uint64_t *tip_copy_unix_ms; /* the newest full copy in the history of each; 0: none */
+    uint64_t mine;              /* the last known writer of this member's cluster; 0: none */
+    struct backup_object known; /* the newest tip whose history has it; `writer` 0: none */
+    uint64_t *tip_copy_unix_ms; /* the newest base backup in the history of each; 0: none */
     uint64_t unix_offset_ms;    /* unix time - loop time */
     uint64_t copy_ms, copy_retry_ms;
     bool has_copy;
     uint64_t check_ms, check_began_ms;
     bool unchecked; /* something was put since the last check */
     enum { WHOLE, DOUBTED, LOST } found;
-    int64_t object_ms; /* the newest moment in `object` */
-    int64_t stored_ms; /* the newest moment that was put */
-    int64_t whole_ms;  /* the newest moment that could be restored when that was last seen */
-    int64_t safe_ms;   /* the newest moment that can be restored */
+    int64_t object_ms; /* the newest point in `object` */
+    int64_t stored_ms; /* the newest point that was put */
+    int64_t whole_ms;  /* the newest point that could be restored when that was last seen */
+    int64_t safe_ms;   /* the newest point that can be restored */
     struct backup_stored put;
+    uint64_t voters; /* as in the facts */
+    enum { UNIDENTIFIED, OUTDATED, IDENTIFIED } identity;
+    bool deposed; /* it no longer leads, and has made its last mark */
 };
 
 struct backup_writer *backup_writer_new(uint64_t cluster, uint64_t copy_every_ms, int64_t lease_min_ttl,
@@ -108,6 +111,7 @@ static void forget(struct backup_writer *w)
     w->marked_ms = 0;
     w->has_copy = false;
     w->found = WHOLE;
+    w->identity = UNIDENTIFIED;
     w->put.count = 0;
     w->put.cut[0] = '\0';
     forget_tips(w);
@@ -140,7 +144,7 @@ static void begin_object(struct backup_writer *w, uint64_t now_ms)
     backup_log_add_lease_min_ttl(&w->data, w->lease_min_ttl);
 }
 
-/* Where the backup goes on, or begins. */
+/* Begins to upload the entries after `last`. */
 static void write_from(struct backup_writer *w, uint64_t now_ms, uint64_t last)
 {
     w->phase = WRITES;
@@ -162,7 +166,7 @@ static int newest_first(const void *a, const void *b)
     return (x < y) - (x > y);
 }
 
-/* When it was made; 0: there is none in this history. */
+/* The time of the history's newest base backup; 0: none. */
 static uint64_t newest_copy(struct backup_writer *w, const struct backup_catalog *c, const struct backup_object *tip)
 {
     const struct backup_object mine = {.writer = w->mine};
@@ -193,8 +197,7 @@ static void find_tips(struct backup_writer *w, const struct backup_catalog *c)
         w->tip_copy_unix_ms[i] = newest_copy(w, c, &w->tips[i]);
 }
 
-/* Ids begin with the time, and their order is that of the history: the clock of the one before may
- * have been ahead of ours. */
+/* IDs must increase along a history, even if the parent's clock was ahead of this one. */
 static void follow(struct backup_writer *w, uint64_t parent)
 {
     if (w->object.writer <= parent)
@@ -244,6 +247,8 @@ static void match(struct backup_writer *w, uint64_t now_ms, const struct raft_lo
     const int64_t copied_ms = monotonic_of(w, now_ms, min_u64(copied, now_ms + w->unix_offset_ms));
 
     if (e == NULL || !backup_keys_is_anchor(w->keys, backup_entry_hash(e), tip->anchor_hash)) {
+        if (e != NULL && tip->writer == w->known.writer) /* the two logs have diverged */
+            w->known.writer = 0;
         w->tip++;
         return;
     }
@@ -264,7 +269,7 @@ static void note_mark(struct backup_writer *w, const struct backup_facts *f)
 {
     uint64_t every = f->applied == w->marked_index ? BACKUP_QUIET_MARK_MS : MARK_EVERY_MS;
 
-    if (w->marked_ms != 0 && f->now_ms < w->marked_ms + every)
+    if (w->marked_ms != 0 && f->now_ms < w->marked_ms + every && !(f->flush && f->applied != w->marked_index))
         return;
     if (w->mark_count == MARKS_MAX) { /* long without a target: times get coarser */
         for (size_t i = 0; i < MARKS_MAX / 2; i++)
@@ -292,7 +297,7 @@ static void add_marks(struct backup_writer *w)
     memmove(w->marks, w->marks + n, w->mark_count * sizeof *w->marks);
 }
 
-/* The newest of them that tells something. */
+/* Takes the newest entry with a request. */
 static void note_anchor(struct backup_writer *w, const struct raft_log_entry *entries, size_t count)
 {
     uint64_t hash = 0;
@@ -334,7 +339,7 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
         else
             write_from(w, now_ms, w->object.last);
     } else if (gone) {
-        w->phase = FOLLOWS; /* begin anew, as another writer: there is a gap */
+        w->phase = FOLLOWS; /* there is a gap: start again, as a new writer */
     } else {
         for (size_t i = 0; i < count; i++)
             add_entry(w, &entries[i]);
@@ -342,7 +347,7 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
     }
 }
 
-/* --- is it still there? -------------------------------------------------------------------------------------------- */
+/* --- checks -------------------------------------------------------------------------------------------------------- */
 
 static void note_stored(struct backup_writer *w)
 {
@@ -355,7 +360,7 @@ static void note_stored(struct backup_writer *w)
         w->safe_ms = later_of(w->safe_ms, w->stored_ms);
 }
 
-/* One bad look may have met a copy and retention at work: the second one counts. */
+/* One bad listing may have raced with a base backup or retention, so only the second counts. */
 bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_catalog *c)
 {
     uint64_t took_ms = (now_ms - w->check_began_ms) * CHECK_SHARE;
@@ -372,7 +377,7 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
     if (err == OK)
         end = backup_stored_find_end(&w->put, c, w->object.cluster, w->object.writer);
     if (w->put.cut[0] != '\0')
-        w->begun_ms = 0; /* the first put of a new object has room to remove it */
+        w->begun_ms = 0; /* the next segment's first upload removes it */
     if (err == OK && end.unix_ms != 0 && end.last >= w->put.newest.last) {
         w->found = WHOLE;
         w->safe_ms = w->whole_ms = w->stored_ms;
@@ -389,7 +394,8 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
         return false;
     w->found = LOST;
     w->copy_ms = now_ms;
-    w->changed = true; /* put what is at hand anew */
+    w->changed = true; /* upload the current segment again */
+    w->identity = UNIDENTIFIED;
     return true;
 }
 
@@ -426,6 +432,33 @@ void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err)
         begin_object(w, now_ms);
 }
 
+void backup_writer_identified(struct backup_writer *w, uint64_t now_ms, err_t err)
+{
+    if (err != OK) {
+        retry(w, now_ms);
+        return;
+    }
+    w->retry_ms = 0;
+    w->identity = IDENTIFIED;
+}
+
+void backup_writer_retry_now(struct backup_writer *w)
+{
+    w->due_ms = 0;
+    if (backup_writer_lacks_copy(w))
+        w->copy_ms = 0;
+}
+
+static bool has_uploaded_all(const struct backup_writer *w)
+{
+    return w->phase == WRITES && !w->changed && w->mark_count == 0 && w->identity == IDENTIFIED;
+}
+
+bool backup_writer_is_flushed(const struct backup_writer *w)
+{
+    return w->phase == FOLLOWS || (has_uploaded_all(w) && !backup_writer_lacks_copy(w));
+}
+
 /* --- what to do next ----------------------------------------------------------------------------------------- */
 
 static void read_anchor(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
@@ -436,7 +469,7 @@ static void read_anchor(struct backup_writer *w, const struct backup_facts *f, s
     if (w->tip < w->tip_count) {
         out->from = w->tips[w->tip].anchor;
         out->to = out->from + 1;
-    } else { /* nothing to go on with; but the next leader shall find an anchor */
+    } else { /* no log to continue; find an anchor for the next leader */
         w->phase = BEGINS;
         w->object.last = f->applied;
         out->from = f->applied > w->anchor_entries ? f->applied - w->anchor_entries : 1;
@@ -463,9 +496,29 @@ static void write_on(struct backup_writer *w, struct backup_step *out)
     } else if (w->changed) {
         backup_log_end(&w->data);
         backup_object_name(&w->object, out->name);
-        strcpy(out->old, w->stored[0] == '\0' ? w->put.cut : strcmp(w->stored, out->name) == 0 ? "" : w->stored);
+        if (!w->deposed) /* the next leader may be listing the target, and could miss both segments */
+            strcpy(out->old, w->stored[0] == '\0' ? w->put.cut : strcmp(w->stored, out->name) == 0 ? "" : w->stored);
         out->kind = BACKUP_PUT;
         out->content = buf_bytes(&w->data);
+    }
+}
+
+/* A deposed leader that has not uploaded anything leaves the log to its successor: two starts would make a fork. */
+static bool is_active(const struct backup_writer *w, const struct backup_facts *f)
+{
+    return f->leads || (f->flush && w->put.count > 0 && !(w->deposed && backup_writer_is_flushed(w)));
+}
+
+static void take_facts(struct backup_writer *w, const struct backup_facts *f)
+{
+    if (w->phase == FOLLOWS)
+        begin(w, f);
+    if (f->leads || !w->deposed)
+        note_mark(w, f);
+    w->deposed = !f->leads;
+    if (f->leads && f->voters != w->voters) {
+        w->voters = f->voters;
+        w->identity = w->identity == IDENTIFIED ? OUTDATED : w->identity;
     }
 }
 
@@ -473,20 +526,23 @@ void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, s
 {
     *out = (struct backup_step){.kind = BACKUP_REST, .at_ms = f->now_ms + MARK_EVERY_MS};
     w->unix_offset_ms = f->unix_ms - f->now_ms;
-    if (!f->leads) {
+    if (!is_active(w, f)) {
         forget(w);
         return;
     }
-    if (w->phase == FOLLOWS)
-        begin(w, f);
-    note_mark(w, f);
-    if (f->now_ms < w->due_ms) {
-        out->at_ms = w->due_ms < out->at_ms ? w->due_ms : out->at_ms;
+    take_facts(w, f);
+    out->writer = w->object.writer;
+    out->revision = (uint64_t)f->revision;
+    if (w->identity != IDENTIFIED && w->put.count > 0 && !w->changed && (w->retry_ms == 0 || f->now_ms >= w->due_ms)) {
+        out->kind = BACKUP_IDENTIFY;
         return;
     }
-    if (check_due(w, f->now_ms)) {
+    if (f->now_ms < w->due_ms && (!f->flush || w->retry_ms != 0)) {
+        out->at_ms = min_u64(w->due_ms, out->at_ms);
+        return;
+    }
+    if (!f->flush && check_due(w, f->now_ms)) {
         out->kind = BACKUP_CHECK;
-        out->writer = w->object.writer;
         w->check_began_ms = f->now_ms;
         return;
     }
@@ -500,11 +556,16 @@ void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, s
         write_on(w, out);
 }
 
-/* --- full copies --------------------------------------------------------------------------------------------- */
+/* --- base backups -------------------------------------------------------------------------------------------- */
 
 bool backup_writer_copy_due(const struct backup_writer *w, uint64_t now_ms)
 {
-    return w->phase == WRITES && now_ms >= w->copy_ms;
+    return w->phase == WRITES && w->identity != UNIDENTIFIED && now_ms >= w->copy_ms;
+}
+
+bool backup_writer_lacks_copy(const struct backup_writer *w)
+{
+    return !w->has_copy || w->found == LOST;
 }
 
 void backup_writer_copied(struct backup_writer *w, uint64_t frozen_ms, uint64_t now_ms, err_t err)
@@ -517,7 +578,7 @@ void backup_writer_copied(struct backup_writer *w, uint64_t frozen_ms, uint64_t 
         w->whole_ms = later_of(w->whole_ms, (int64_t)frozen_ms);
         w->safe_ms = later_of(w->safe_ms, (int64_t)frozen_ms);
         w->found = WHOLE;
-        w->marked_ms = 0; /* the log says soon that it goes on behind the copy */
+        w->marked_ms = 0; /* a new mark shows that the log continues after the base backup */
     } else {
         w->copy_retry_ms = w->copy_retry_ms == 0 ? COPY_RETRY_MS : 2 * w->copy_retry_ms;
         if (w->copy_retry_ms > COPY_RETRY_MS_MAX)
@@ -545,6 +606,12 @@ void backup_writer_heard(struct backup_writer *w, uint64_t at_ms, uint64_t age_m
 {
     if (w->phase == FOLLOWS && age_ms < INT64_MAX / 2)
         w->safe_ms = (int64_t)at_ms - (int64_t)age_ms;
+}
+
+void backup_writer_belongs_to(struct backup_writer *w, uint64_t writer)
+{
+    if (w->phase == FOLLOWS && writer != 0)
+        w->mine = writer;
 }
 
 bool backup_writer_is_current(const struct backup_writer *w)

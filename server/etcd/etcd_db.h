@@ -75,6 +75,7 @@ struct etcd_db_load_options {
     /* > 0: revisions go on this much further, and everything before is compacted (etcdutl's --bump-revision with
      * --mark-compacted): watchers and caches of the old cluster notice that they must begin anew. */
     int64_t bump_revision;
+    uint64_t source_cluster; /* with new_cluster: the cluster that the file is of, for kv_origin.h; 0: not known */
 };
 
 struct etcd_db_summary {           /* of the file as it stands */

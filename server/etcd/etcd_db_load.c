@@ -12,7 +12,7 @@
 #include "server/apply/member_json.h"
 #include "server/etcd/bbolt.h"
 #include "server/etcd/etcd_db.h"
-#include "storage/kv/kv_load.h"
+#include "storage/kv/kv_origin.h"
 #include "storage/kv/kv_row.h"
 
 enum {
@@ -404,6 +404,15 @@ static err_t put_new_members(struct etcd_db_loader *l, const struct bootstrap *b
     return err;
 }
 
+static err_t put_origin(struct etcd_db_loader *l)
+{
+    const struct kv_origin origin = {KV_ORIGIN_RESTORED, l->o.source_cluster, l->summary.at.index,
+                                     (uint64_t)l->summary.revision, (uint64_t)l->position.revision};
+    const err_t err = kv_origin_load(l->load, &origin);
+
+    return err == OK ? OK : refuse(l, err, "cannot write the new database: %s", err_text(err));
+}
+
 static err_t put_conf(struct etcd_db_loader *l)
 {
     Raftpb__ConfState state = RAFTPB__CONF_STATE__INIT;
@@ -431,6 +440,8 @@ static err_t end_walk(struct etcd_db_loader *l)
         err = bump(l);
     if (err == OK && l->o.new_cluster != NULL)
         err = put_new_members(l, l->o.new_cluster);
+    if (err == OK && l->o.new_cluster != NULL)
+        err = put_origin(l);
     if (err == OK)
         err = put_conf(l);
     l->phase = INDEX;

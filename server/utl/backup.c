@@ -16,7 +16,7 @@
 static atomic_bool stop;
 static struct backup_keys *keys;
 
-/* A target may take minutes to answer, and utl_progress() is asked between two pieces only. */
+/* A target may take minutes to respond, and utl_progress() runs only between two parts. */
 static void *wait_for_signal(void *ctx)
 {
     struct utl *u = ctx;
@@ -62,6 +62,65 @@ err_t utl_backup_catalog(struct utl *u, struct backup_target *t, struct backup_c
     return err == OK ? OK : utl_fail(u, err, "%s", backup_target_why(t, err));
 }
 
+err_t utl_backup_cluster(struct utl *u, uint64_t *out)
+{
+    const char *text = line_text(&u->line, "cluster");
+
+    if (line_read_id(text, out) && *out != 0)
+        return OK;
+    return utl_misused(u, "invalid --cluster \"%s\": expected a cluster ID as shown by `orloputl backup list`", text);
+}
+
+/* The only cluster that has the goal's revision or time; 0: none or several. */
+static uint64_t cluster_with_point(const struct backup_catalog *c, const struct backup_ranges *all,
+                                   struct backup_goal goal)
+{
+    uint64_t found = 0;
+    char unused[64];
+
+    for (size_t i = 0; i < all->count; i++) {
+        struct backup_route route = {0};
+        err_t err;
+
+        if (all->ranges[i].cluster == goal.cluster)
+            continue;
+        goal.cluster = all->ranges[i].cluster;
+        err = backup_route_find(c, &goal, unused, sizeof unused, &route);
+        backup_route_deinit(&route);
+        if (err != ERR_NOT_FOUND && found != 0)
+            return 0;
+        found = err != ERR_NOT_FOUND ? goal.cluster : found;
+    }
+    return found;
+}
+
+static err_t ask_for_cluster(struct utl *u, const char *why)
+{
+    return utl_misused(u,
+                       "%s contains backups of several clusters, and %s. Choose one with --cluster, or with --history, "
+                       "from `orloputl backup list -w table`",
+                       line_text(&u->line, "target"), why);
+}
+
+/* Among clusters that were restored from each other. */
+static err_t choose_cluster(struct utl *u, const struct backup_catalog *c, const struct backup_ranges *all,
+                            struct backup_goal *goal)
+{
+    struct backup_current current;
+    char why[768];
+    err_t err;
+
+    if (!goal->newest && (goal->revision != 0 || goal->unix_ms != 0)) {
+        goal->cluster = cluster_with_point(c, all, *goal);
+        return goal->cluster != 0 ? OK : ask_for_cluster(u, "none or several of them have that point");
+    }
+    err = backup_descent_current(c, 0, why, sizeof why, &current);
+    if (err != OK || current.presumed)
+        return ask_for_cluster(u, err != OK ? why : "no record shows that one of them succeeds all others");
+    goal->cluster = current.cluster;
+    return OK;
+}
+
 /* One without a base backup counts too: it may be the successor of the only one that can be restored. */
 static bool has_other_cluster(const struct backup_catalog *c, uint64_t cluster)
 {
@@ -74,27 +133,22 @@ static bool has_other_cluster(const struct backup_catalog *c, uint64_t cluster)
     return false;
 }
 
-static err_t find_cluster(struct utl *u, const struct backup_catalog *c, uint64_t *out)
+static err_t find_cluster(struct utl *u, const struct backup_catalog *c, struct backup_goal *goal)
 {
     struct backup_ranges all;
     err_t err = OK;
 
     if (line_given(&u->line, "cluster"))
-        return line_read_id(line_text(&u->line, "cluster"), out) && *out != 0
-                   ? OK
-                   : utl_misused(u,
-                                 "invalid --cluster \"%s\": expected a cluster ID as shown by `orloputl backup list`",
-                                 line_text(&u->line, "cluster"));
+        return utl_backup_cluster(u, &goal->cluster);
     backup_ranges_find(c, 0, &all);
     if (all.count == 0)
         err = utl_fail(u, ERR_NOT_FOUND, "there is no complete backup in %s", line_text(&u->line, "target"));
-    else if (has_other_cluster(c, all.ranges[0].cluster))
-        err = utl_misused(u,
-                          "%s contains backups of several clusters: choose one with --cluster, or with --history, from "
-                          "`orloputl backup list -w table`",
-                          line_text(&u->line, "target"));
+    else if (!has_other_cluster(c, all.ranges[0].cluster))
+        goal->cluster = all.ranges[0].cluster;
+    else if (backup_descent_is_one_tree(c))
+        err = choose_cluster(u, c, &all, goal);
     else
-        *out = all.ranges[0].cluster;
+        err = ask_for_cluster(u, "no record shows that they were restored from each other");
     backup_ranges_deinit(&all);
     return err;
 }
@@ -139,7 +193,7 @@ static err_t find_history(struct utl *u, const struct backup_catalog *c, struct 
 static err_t find_source(struct utl *u, const struct backup_catalog *c, struct backup_goal *goal)
 {
     const bool by_history = line_given(&u->line, "history");
-    const err_t err = by_history && !line_given(&u->line, "cluster") ? OK : find_cluster(u, c, &goal->cluster);
+    const err_t err = by_history && !line_given(&u->line, "cluster") ? OK : find_cluster(u, c, goal);
 
     return err == OK && by_history ? find_history(u, c, goal) : err;
 }
@@ -246,7 +300,7 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
         err = refine_route(u, t, &c, goal, out);
     if (err == OK)
         warn_about(&c, goal, out);
-    if (err == ERR_NOT_FOUND && excluded)
+    if ((err == ERR_NOT_FOUND || err == ERR_EXISTS) && excluded)
         snprintf(u->report + strlen(u->report), sizeof u->report - strlen(u->report),
                  ". Base backups from a member with a CORRUPT alarm were left out; --allow-diverged uses them");
     backup_catalog_deinit(&c);

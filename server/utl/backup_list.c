@@ -6,7 +6,8 @@
 #include "server/backup/key_usage.h"
 #include "server/utl/backup.h"
 
-static void print_range(const struct utl *u, const struct backup_range *r, bool is_first)
+static void print_range(const struct utl *u, const struct backup_catalog *c, const struct backup_range *r,
+                        bool is_first)
 {
     const bool simple = strcmp(line_text(&u->line, "write-out"), "simple") == 0, terminal = isatty(STDOUT_FILENO);
     struct utl_field fields[] = {{.title = "CLUSTER", .field = "Cluster", .json = "cluster", .text = true},
@@ -15,10 +16,12 @@ static void print_range(const struct utl *u, const struct backup_range *r, bool 
                                  {.title = "TO", .field = "To", .json = "to", .text = true},
                                  {.title = "REVISION", .field = "ToRevision", .json = "toRevision"},
                                  {.title = "BASE BACKUPS", .field = "Copies", .json = "copies"},
-                                 {.title = "HISTORY", .field = "History", .json = "history", .text = true}};
+                                 {.title = "HISTORY", .field = "History", .json = "history", .text = true},
+                                 {.title = "ORIGIN", .field = "Origin", .json = "origin", .text = true}};
 
     snprintf(fields[0].exact, sizeof fields[0].exact, "%" PRIx64, r->cluster);
     snprintf(fields[6].exact, sizeof fields[6].exact, "%" PRIx64, r->writer);
+    backup_origin_text(backup_descent_origin(c, r->cluster, r->writer), fields[7].exact);
     backup_time_text(r->from_unix_ms, fields[1].exact);
     backup_time_text(r->unix_ms, fields[3].exact);
     utl_number(&fields[2], (int64_t)r->from_revision);
@@ -27,12 +30,12 @@ static void print_range(const struct utl *u, const struct backup_range *r, bool 
     for (size_t i = 0; i < ARRAY_LEN(fields); i++)
         if (fields[i].text)
             strcpy(fields[i].shown, fields[i].exact);
-    /* A pipe gets no header and no history: scripts take every line for a range of six fields. */
+    /* A pipe gets no header, history or origin: scripts take every line for a range of six fields. */
     if (is_first && simple && terminal) {
         for (size_t i = 0; i < ARRAY_LEN(fields); i++)
             printf("%s%s", fields[i].title, i + 1 < ARRAY_LEN(fields) ? ", " : "\n");
     }
-    utl_print(u, fields, simple && !terminal ? ARRAY_LEN(fields) - 1 : ARRAY_LEN(fields));
+    utl_print(u, fields, simple && !terminal ? ARRAY_LEN(fields) - 2 : ARRAY_LEN(fields));
 }
 
 /* Two histories that fork after a range both have it. */
@@ -53,27 +56,30 @@ static bool is_listed(const struct backup_ranges *all, const struct backup_objec
     return false;
 }
 
-static void warn_of_unlisted(const struct backup_catalog *c, const struct backup_ranges *all)
+bool utl_backup_lacks_base(const struct backup_catalog *c, const struct backup_ranges *all, size_t index, char *text,
+                           size_t size)
 {
-    for (size_t i = 0; i < c->count; i++) {
-        const struct backup_object *o = &c->objects[i];
-        const bool is_last = i + 1 == c->count || o[1].writer != o->writer || o[1].kind != o->kind;
-        char when[32];
+    const struct backup_object *o = &c->objects[index];
+    const bool is_last = index + 1 == c->count || o[1].writer != o->writer || o[1].kind != o->kind;
+    char when[32];
 
-        if (o->kind != BACKUP_LOG || !is_last || o->revision <= 1 || is_listed(all, o) || !backup_history_ends(c, o))
-            continue;
-        backup_time_text(o->unix_ms, when);
-        fprintf(stderr,
-                "Warning: history %" PRIx64 " of cluster %" PRIx64 " reached revision %" PRIu64
-                " (%s), but has no usable base backup and cannot be restored\n",
-                o->writer, o->cluster, o->revision, when);
-    }
+    if (o->kind != BACKUP_LOG || !is_last || o->revision <= 1 || is_listed(all, o) || !backup_history_ends(c, o))
+        return false;
+    backup_time_text(o->unix_ms, when);
+    snprintf(text, size,
+             "history %" PRIx64 " of cluster %" PRIx64 " reached revision %" PRIu64
+             " (%s), but has no usable base backup and cannot be restored",
+             o->writer, o->cluster, o->revision, when);
+    return true;
 }
 
 static void warn_of_gaps(const struct backup_catalog *c, const struct backup_ranges *all)
 {
     char text[512];
 
+    for (size_t i = 0; i < c->count; i++)
+        if (utl_backup_lacks_base(c, all, i, text, sizeof text))
+            fprintf(stderr, "Warning: %s\n", text);
     for (size_t i = 0; i < all->count; i++)
         if (backup_range_ends_at_gap(c, &all->ranges[i], text, sizeof text))
             fprintf(stderr, "Warning: %s\n", text);
@@ -122,14 +128,13 @@ err_t utl_backup_list(struct utl *u)
         backup_ranges_find(&c, 0, &all);
     for (size_t i = 0; i < all.count; i++)
         if (!is_repeated(&all, &all.ranges[i]))
-            print_range(u, &all.ranges[i], i == 0);
+            print_range(u, &c, &all.ranges[i], i == 0);
     fflush(stdout); /* before the warnings, where both go to one file */
     if (err == OK && all.count == 0)
         fprintf(stderr, "Warning: the target holds nothing that can be restored; check --target\n");
     if (all.count > 0 && is_for_people(u))
-        fprintf(stderr, "Note: these ranges come from file names. Only `orloputl backup restore` shows that the files "
+        fprintf(stderr, "Note: these ranges come from file names. `orloputl backup verify` checks that the files "
                         "are complete and intact\n");
-    warn_of_unlisted(&c, &all);
     warn_of_gaps(&c, &all);
     warn_of_diverged(&c);
     if (err == OK)

@@ -106,8 +106,11 @@ static err_t load_file(struct utl *u, struct backup_job *j, const struct config 
 {
     struct arena arena = {0};
     struct bootstrap b;
-    struct etcd_db_load_options load = {
-        .disk = disk_posix_new("."), .path = path, .new_cluster = &b, .bump_revision = j->bump};
+    struct etcd_db_load_options load = {.disk = disk_posix_new("."),
+                                        .path = path,
+                                        .new_cluster = &b,
+                                        .bump_revision = j->bump,
+                                        .source_cluster = j->goal.cluster};
     struct etcd_db_summary summary;
     err_t err = backup_job_name_cluster(u, j, config, &arena, &b);
 

@@ -40,6 +40,12 @@ static const struct flag restore_flags[] = {
         "backup-s3-instance-role", 0, FLAG_SWITCH, NULL, "use the credentials of this EC2 instance's role for S3"      \
     }
 static const struct flag backup_target_flags[] = {BACKUP_TARGET_FLAGS, {0}};
+static const struct flag backup_verify_flags[] = {
+    BACKUP_TARGET_FLAGS,
+    {"cluster", 0, FLAG_TEXT, NULL, "check only this cluster ID; default: all in the target"},
+    {"allow-unencrypted", 0, FLAG_SWITCH, NULL, "with --backup-key-file, also accept objects that are not encrypted"},
+    {0},
+};
 static const struct flag backup_restore_flags[] = {
     BACKUP_TARGET_FLAGS,
     {"revision", 0, FLAG_INT, NULL, "the revision to restore; default: the newest"},
@@ -131,7 +137,16 @@ static const struct command commands[] = {
      "list the time ranges that a backup can restore",
      {.utl = utl_backup_list},
      backup_target_flags,
-     "Prints one line for each time range without a gap.\n"},
+     "Prints one line for each time range without a gap. With -w table it adds the history and how that began.\n"},
+    {"backup verify",
+     "",
+     "check a backup for corrupt or missing files",
+     {.utl = utl_backup_verify},
+     backup_verify_flags,
+     "Reads every base backup and log segment, and compares them with their checksums. It changes nothing and needs "
+     "no\n"
+     "disk space. Exit status 0 means that all are intact, and that the newest state of each history can be "
+     "restored.\n"},
     {"backup restore",
      "[FILE]",
      "restore a point in time to a data directory or snapshot file",

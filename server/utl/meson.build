@@ -2,7 +2,7 @@
 in_place_lib = static_library('in_place', 'aside.c', 'auto_restore.c', 'backup_member.c', 'db_file.c', 'etcd/etcd_member.c', 'etcd/etcd_v2_state.c', 'etcd/etcd_wal_match.c', 'hash_check.c', 'in_place.c', 'new_cluster.c', 'new_member.c',
     'owner.c', 'progress.c', 'report.c', 'staged_restore.c', 'staged_wal.c', 'stored_member.c', dependencies: [member_dep, cli_dep])
 in_place_dep = declare_dependency(link_with: in_place_lib, dependencies: [member_dep, cli_dep])
-utl_sources = files('backup.c', 'backup_init.c', 'backup_keys.c', 'backup_list.c', 'backup_time.c', 'check.c', 'check_tables.c',
+utl_sources = files('backup.c', 'backup_init.c', 'backup_keys.c', 'backup_list.c', 'backup_time.c', 'backup_verify.c', 'check.c', 'check_tables.c',
     'export.c', 'hashkv.c', 'import.c', 'main.c', 'old_member.c', 'output.c', 'recover.c', 'restore.c', 'status.c')
 utl_sources += files('k3s/embedded_etcd.c', 'k3s/kine_endpoint.c', 'k3s/kine_keys.c', 'k3s/kine_sqlite.c',
     'k3s/sqlite_file.c', 'k3s/sqlite_wal.c', 'k3s/zip.c')

@@ -55,8 +55,8 @@ err_t utl_misused(struct utl *u, const char *format, ...) __attribute__((format(
 
 struct utl_field {
     const char *title, *field, *json; /* its name in a table, in `fields` and in JSON */
-    char shown[32];                   /* simple and table */
-    char exact[32];                   /* fields and JSON */
+    char shown[96];                   /* simple and table */
+    char exact[96];                   /* fields and JSON */
     bool text;                        /* quoted in JSON: nothing in it needs an escape */
 };
 /* One row of results. ERR_CONFIG: no such format, nothing was printed. */
@@ -88,6 +88,7 @@ err_t utl_hashkv(struct utl *u);
 err_t utl_check(struct utl *u);
 err_t utl_recover(struct utl *u);
 err_t utl_backup_list(struct utl *u);
+err_t utl_backup_verify(struct utl *u);
 err_t utl_backup_restore(struct utl *u);
 err_t utl_backup_init(struct utl *u);
 err_t utl_backup_keygen(struct utl *u);

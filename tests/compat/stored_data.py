@@ -3,7 +3,7 @@ import json
 from typing import Any
 
 from content import APP, ENCRYPTED_FILES, REVISIONS_BACK, content, credentials, files_of
-from testlib import ORLOPUTL, RELEASES, Member, expect, expect_equal, folder, run, test
+from testlib import ORLOPUTL, RELEASES, Member, backup_ranges, expect, expect_equal, folder, released, run, test
 
 
 def unpacked(release: str, name: str) -> str:
@@ -68,11 +68,25 @@ def a_continuous_backup_is_restored() -> None:
         there = unpacked(release, "backup")
         target = f"--target=file://{there}/backup"
         run(ORLOPUTL, "backup", "list", target)
+        run(ORLOPUTL, "backup", "verify", target)
         run(ORLOPUTL, "backup", "restore", f"{there}/newest.db", target)
         expect_content(restored(f"{there}/newest.db"), release, but=("cluster",))
         run(ORLOPUTL, "backup", "restore", f"{there}/earlier.db", target, f"--revision={stored(release)['revision'] - REVISIONS_BACK}")
         got = restored(f"{there}/earlier.db").ctl("get", "", "--prefix", "-w", "json", *credentials(release))
         expect_equal(json.loads(got)["kvs"], stored(release)["before"], f"the keys of {release} at an earlier revision")
+
+
+@test
+def a_cluster_restored_into_the_target_of_a_release_succeeds_it() -> None:
+    for release in RELEASES:
+        target, member = f"file://{unpacked(release, 'backup')}/backup", Member()
+        run(ORLOPUTL, "backup", "restore", f"--target={target}", *member.identity_flags())
+        member.start(f"--backup-target={target}").ctl("put", "new", "write", *credentials(release))
+        member.stop()
+        own = [row for row in backup_ranges(target) if row["origin"].startswith("restored from revision")][-1]
+        for program, flags in (ORLOPUTL, []), (f"{released(RELEASES[-1])}/orloputl", [f"--cluster={own['cluster']}"]):
+            said = run(program, "backup", "restore", f"{folder()}/newest.db", f"--target={target}", *flags)
+            expect(f"revision {own['toRevision']}," in said, f"{program} on the target of {release}: {said}")
 
 
 @test

@@ -216,7 +216,7 @@ def a_competing_history_is_reported_while_the_cluster_runs_and_never_passed_over
     for manifest in successor.glob("*/copy-*"):
         manifest.unlink()
     member.launch()
-    await_reason(member, "ambiguous")
+    await_reason(member, "base backup is missing")
     member.stop()
     refused = attempt(ORLOPUTL, "backup", "restore", f"--target={site.target}", f"--data-dir={folder()}/data")
     expect(refused.returncode != 0 and "several clusters" in refused.stderr, f"the older cluster is restored: {refused}")

@@ -77,8 +77,7 @@ def retention_keeps_the_beginning_that_another_history_needs():
     until(lambda: member.put("k", "VALUE-2") and histories_with(target, contested) == {old}, "retention to shorten the new history")
     member.stop()
     expect_value(target, f"--history={old}", value=b"VALUE-1")
-    done, _ = restore(target, f"--revision={contested}")
-    expect(done.returncode == 0 and f"of history {old}. Another history may have used" in done.stderr, f"a warning: {done}")
+    expect_refused(target, f"--revision={contested}", reason="pass --history")
 
 
 @test

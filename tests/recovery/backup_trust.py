@@ -218,8 +218,9 @@ def now_is_not_the_history_whose_clock_was_ahead():
     member.kill()
     clock.set_offset(0)
     restore_member(member, path)
-    wait_backed_up(target, member.start().put("k", "new"))
-    expect_refused(target, "--time=now", reason="Available: revision")
+    last = member.start().put("k", "new")
+    member.stop()
+    expect_equal(restored_revision(target, "--time=now"), last, "the restored revision")
 
 
 @test

@@ -43,6 +43,8 @@ unit_tests = [
     ['raft/raft_message_test.c', [raft_dep]],
     ['server/backup/backup_test.c', [backup_dep]],
     ['server/backup/choice_test.c', [backup_dep]],
+    ['server/backup/descent_test.c', [backup_dep]],
+    ['server/backup/health_test.c', [backup_dep]],
     ['server/backup/target_encrypted_test.c', [backup_dep]],
     ['server/etcd/bbolt_test.c', [fake_dep, etcd_dep]],
     ['storage/rocksdb/kv_backend_test.c', [fake_dep]],

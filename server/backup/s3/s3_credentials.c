@@ -168,11 +168,11 @@ static err_t run_program(struct s3_credentials *c, const char *command, const at
     close(ends[0]);
     buf_append_byte(&out, 0);
     if (failed != 0 || !whole || status != 0)
-        err = s3_fail(report, ERR_CONFIG, "credential_process failed (%s): %.200s",
+        err = s3_fail(report, ERR_CONFIG, "credential_process failed (%s): %.*s",
                       failed != 0 ? strerror(failed)
                       : whole     ? "non-zero exit status"
                                   : "timed out",
-                      command);
+                      (int)strcspn(command, " \t="), command); /* the rest may be secret */
     else
         err = take_json(c, (const char *)out.data, "SessionToken", "credential_process", report);
     buf_deinit(&out);
@@ -222,12 +222,13 @@ static void take_message(void *ctx, const char *path, const char *text)
 static err_t no_answer(const struct s3_exchange *x, struct s3_report report)
 {
     bool passes = x->trouble[0] != '\0' || x->status == 429 || x->status >= 500;
+    const char *userinfo_end = strrchr(x->url, '@'), *url = userinfo_end != NULL ? userinfo_end + 1 : x->url;
     char message[MESSAGE_BYTES] = "";
     err_t is_xml = s3_xml_read(buf_bytes(&x->answer), take_message, message);
 
     (void)is_xml; /* the status says it, too */
-    return s3_fail(report, passes ? ERR_IO : ERR_CONFIG, "cannot get credentials from %.200s: %ld %s%s", x->url,
-                   x->status, message, x->trouble);
+    return s3_fail(report, passes ? ERR_IO : ERR_CONFIG, "cannot get credentials from %.*s: %ld %s%s",
+                   (int)strcspn(url, "?"), url, x->status, message, x->trouble);
 }
 
 static err_t ask_container(struct s3_credentials *c, const char *url, struct s3_http *http, struct s3_report report)

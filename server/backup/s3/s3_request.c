@@ -10,6 +10,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "server/backup/s3/s3_private.h"
 
 enum {
@@ -97,6 +98,14 @@ static bool passes(long status, const char *code)
     return status == 408 || status == 429 || status == 500 || (status >= 502 && status <= 504);
 }
 
+/* Members show their reports without authentication, so these name an access key by its last characters only. */
+static const char *end_of(const char *id)
+{
+    const size_t len = strlen(id);
+
+    return id + len - min_size(len / 2, 4);
+}
+
 /* "s3://bucket/key: 403 AccessDenied: what to do (what S3 says)" */
 static err_t tell(const struct work *w, const struct answer_error *e)
 {
@@ -116,7 +125,7 @@ static err_t tell(const struct work *w, const struct answer_error *e)
     else if (e->message[0] != '\0')
         buf_printf(&text, " (%s)", e->message);
     if (known < ARRAY_LEN(errors) && errors[known].keys)
-        buf_printf(&text, ", access key %s", w->s->credentials.id);
+        buf_printf(&text, ", access key ...%s", end_of(w->s->credentials.id));
     if (strcmp(e->code, "RequestTimeTooSkewed") == 0)
         buf_printf(&text, ", there it is %s", w->x->date);
     err = s3_fail(w->report, ERR_IO, "%.*s", (int)text.len, (const char *)text.data);

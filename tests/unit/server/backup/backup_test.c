@@ -34,7 +34,7 @@ struct leader {
     uint64_t revision_ahead; /* of the entries */
     int64_t clock_error_ms;
     size_t copies, losses;
-    bool copies_fail;
+    bool copies_fail, flush;
 };
 
 static struct leader *leader_new(struct memory_target *t, uint64_t history)
@@ -142,7 +142,12 @@ static void put_copy(struct leader *l, const uint8_t *file, size_t count)
 
 static void step(struct leader *l, uint64_t end_ms, bool leads)
 {
-    struct backup_facts f = {l->now_ms, wall_ms(l), leads, l->applied, (int64_t)(l->applied + l->revision_ahead)};
+    struct backup_facts f = {.now_ms = l->now_ms,
+                             .unix_ms = wall_ms(l),
+                             .leads = leads,
+                             .flush = l->flush,
+                             .applied = l->applied,
+                             .revision = (int64_t)(l->applied + l->revision_ahead)};
     struct backup_step s;
     struct backup_catalog c = {0};
     err_t err;
@@ -171,6 +176,12 @@ static void step(struct leader *l, uint64_t end_ms, bool leads)
         break;
     case BACKUP_PUT:
         put(l, &s);
+        break;
+    case BACKUP_IDENTIFY:
+        err = backup_identity_put(
+            &l->target->base,
+            &(struct backup_identity){.cluster = CLUSTER, .writer = s.writer, .members = BYTES_LIT("a=b")});
+        backup_writer_identified(l->writer, l->now_ms, err);
         break;
     }
     if (backup_writer_copy_due(l->writer, l->now_ms) && l->copies_fail)
@@ -236,7 +247,7 @@ Test(backup, follows_the_log_within_seconds)
 
     lead_for(l, 30000);
     expect_whole(l, 3000);
-    cr_expect_leq(t->count, 4, "an object grows by being replaced");
+    cr_expect_leq(t->count, 7, "beside three notes, a segment grows by being replaced");
     l->entries_per_second = 0;
     lead_for(l, 10 * 60000);
     cr_expect_leq(backup_writer_age_ms(l->writer, l->now_ms), 65000, "a quiet cluster says so");
@@ -359,6 +370,40 @@ Test(backup, an_idle_cluster_with_a_short_log_keeps_its_history_at_a_leader_chan
     leader_free(first);
     leader_free(second);
     memory_close(&t->base);
+}
+
+/* As in a clean stop: no more entries are applied, and the writer gets no time to rest. */
+static void flush(struct leader *l, bool leads)
+{
+    l->entries_per_second = 0;
+    l->flush = true;
+    for (int steps = 0; steps == 0 || !backup_writer_is_flushed(l->writer); steps++) {
+        cr_assert_lt(steps, 20);
+        step(l, l->now_ms, leads);
+    }
+}
+
+Test(backup, a_stop_uploads_every_applied_entry_at_once)
+{
+    static const struct {
+        const char *name;
+        uint64_t led_ms;
+        bool leads;
+    } stops[] = {
+        {"a leader", 10700, true}, {"after a leadership transfer", 10700, false}, {"right after the start", 0, true}};
+
+    for (size_t i = 0; i < ARRAY_LEN(stops); i++) {
+        struct memory_target *t = memory_target_new();
+        struct leader *l = leader_new(t, 1);
+        uint64_t from;
+
+        lead_for(l, stops[i].led_ms);
+        l->applied += 3;
+        flush(l, stops[i].leads);
+        cr_expect_eq(follow_entries(l, &from), l->applied, "%s", stops[i].name);
+        leader_free(l);
+        memory_close(&t->base);
+    }
 }
 
 Test(backup, a_follower_does_nothing)
@@ -613,7 +658,7 @@ Test(backup, retention_keeps_every_moment_it_promises)
     cr_expect_eq(backup_route_find(&c, &goal, report, sizeof report, &route), OK, "%s", report);
     backup_route_deinit(&route);
     cr_expect_eq(backup_route_find(&c, &too_old, report, sizeof report, &route), ERR_NOT_FOUND);
-    too_old = (struct backup_goal){.cluster = CLUSTER, .copies_before = 1};
+    too_old = (struct backup_goal){.cluster = CLUSTER, .writer = r.writer, .copies_before = 1};
     cr_expect_eq(backup_route_find(&c, &too_old, report, sizeof report, &route), ERR_NOT_FOUND);
     cr_expect_str_eq(report, "there is no older base backup from which that point can be restored");
     backup_catalog_deinit(&c);

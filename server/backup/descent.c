@@ -1,0 +1,545 @@
+#include "server/backup/descent.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "base/min.h"
+
+enum { CLOCKS_DIFFER_MS = 5000 };
+
+enum closure { OPEN, PRESUMED_CLOSED, CLOSED };
+
+struct leaf {
+    struct backup_object end; /* its newest object, with the highest revision of its last writer */
+    struct backup_history history;
+    bool restorable;
+    bool vanished; /* only notes are left of its cluster */
+    enum closure by_note, closure;
+};
+
+struct tree {
+    const struct backup_catalog *catalog;
+    struct leaf *leaves;
+    size_t count;
+};
+
+/* --- leaves ------------------------------------------------------------------------------------------------------- */
+
+static bool holds_writer(const struct leaf *l, uint64_t cluster, uint64_t writer)
+{
+    return cluster == l->end.cluster &&
+           backup_history_reach(&l->history, &(struct backup_object){.writer = writer}) != 0;
+}
+
+/* A log segment or base backup of this history. */
+static bool holds(const struct leaf *l, const struct backup_object *o)
+{
+    return o->kind != BACKUP_AFTER && o->cluster == l->end.cluster && o->last <= backup_history_reach(&l->history, o) &&
+           holds_writer(l, o->cluster, o->writer);
+}
+
+static bool is_empty(const struct leaf *l)
+{
+    return l->vanished ? l->end.revision == 1 : l->end.revision <= 1;
+}
+
+static bool has_objects(const struct backup_catalog *c, uint64_t cluster)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (c->objects[i].cluster == cluster && c->objects[i].kind != BACKUP_AFTER)
+            return true;
+    return false;
+}
+
+static struct leaf *find_leaf(const struct tree *t, uint64_t cluster, uint64_t writer)
+{
+    for (struct leaf *l = t->leaves; l < t->leaves + t->count; l++)
+        if (l->end.cluster == cluster && (l->end.writer == writer || l->vanished))
+            return l;
+    return NULL;
+}
+
+static struct leaf *add_leaf(struct tree *t, const struct backup_object *o)
+{
+    struct leaf *l;
+
+    t->leaves = mem_realloc_array(t->leaves, t->count + 1, sizeof *t->leaves);
+    l = &t->leaves[t->count++];
+    *l = (struct leaf){.end = {.cluster = o->cluster, .writer = o->writer}};
+    backup_history_find(t->catalog, o->cluster, o->writer, &l->history);
+    for (size_t i = 0; i < t->catalog->count; i++) {
+        const struct backup_object *copy = &t->catalog->objects[i];
+
+        l->restorable |= copy->kind == BACKUP_COPY && copy->trust != BACKUP_DIVERGED && holds(l, copy);
+    }
+    return l;
+}
+
+static void extend(struct leaf *l, const struct backup_object *o)
+{
+    const uint64_t revision = max_u64(l->end.revision, o->revision);
+
+    if (o->last > l->end.last || (o->last == l->end.last && o->unix_ms > l->end.unix_ms)) {
+        l->end.last = o->last;
+        l->end.unix_ms = o->unix_ms;
+    }
+    if (o->kind == BACKUP_LOG && o->anchor > l->end.anchor) {
+        l->end.anchor = o->anchor;
+        l->end.anchor_hash = o->anchor_hash;
+    }
+    l->end.revision = revision;
+}
+
+static void find_leaves(struct tree *t, uint64_t cluster)
+{
+    const struct backup_catalog *c = t->catalog;
+    struct leaf *l = NULL;
+
+    for (size_t i = 0; i < c->count; i++) {
+        const struct backup_object *o = &c->objects[i];
+
+        if (i == 0 || o->writer != o[-1].writer || o->cluster != o[-1].cluster)
+            l = (cluster == 0 || o->cluster == cluster) && backup_history_ends(c, o) ? add_leaf(t, o) : NULL;
+        if (l != NULL && o->kind != BACKUP_AFTER)
+            extend(l, o);
+    }
+    for (size_t i = 0; cluster == 0 && i < c->note_count; i++) {
+        const struct backup_object *n = &c->notes[i];
+
+        if (has_objects(c, n->cluster))
+            continue;
+        l = find_leaf(t, n->cluster, n->writer);
+        l = l != NULL ? l : add_leaf(t, n);
+        l->vanished = true;
+        l->end.writer = max_u64(l->end.writer, n->writer);
+        l->end.revision = max_u64(l->end.revision, n->revision);
+    }
+}
+
+/* --- closed leaves ------------------------------------------------------------------------------------------------ */
+
+static enum closure closure_by(enum backup_reason reason)
+{
+    return reason == BACKUP_RESTORED || reason == BACKUP_FORCED ? CLOSED
+           : reason == BACKUP_GAP                               ? PRESUMED_CLOSED
+                                                                : OPEN;
+}
+
+static enum closure stronger(enum closure a, enum closure b)
+{
+    return a > b ? a : b;
+}
+
+/* Rule 1, by the notes of one cluster, or of all. Both timestamps come from the clock of the leaf's own writer. */
+static enum closure closure_by_notes(const struct backup_catalog *c, const struct backup_object *end, uint64_t cluster)
+{
+    enum closure closure = OPEN;
+
+    for (size_t i = 0; i < c->note_count; i++) {
+        const struct backup_object *n = &c->notes[i];
+
+        if (n->kind == BACKUP_REPLACES && (cluster == 0 || n->cluster == cluster) &&
+            n->source_cluster == end->cluster && n->parent == end->writer &&
+            (end->last < n->last || (end->last == n->last && end->unix_ms <= n->unix_ms)))
+            closure = stronger(closure, closure_by((enum backup_reason)n->reason));
+    }
+    return closure;
+}
+
+struct branch { /* the part of a history that another one does not share */
+    uint64_t first_revision, first_unix_ms;
+    uint64_t fork_revision; /* 0: the two share nothing */
+};
+
+static struct branch branch_of(const struct backup_catalog *c, const struct leaf *l, const struct leaf *other)
+{
+    struct branch b = {UINT64_MAX, UINT64_MAX, 0};
+
+    for (size_t i = 0; i < c->count; i++) {
+        const struct backup_object *o = &c->objects[i];
+
+        if (holds(l, o) && holds(other, o)) {
+            b.fork_revision = max_u64(b.fork_revision, o->revision);
+        } else if (holds(l, o) && o->unix_ms != 0) {
+            b.first_revision = min_u64(b.first_revision, o->revision);
+            b.first_unix_ms = min_u64(b.first_unix_ms, o->unix_ms);
+        }
+    }
+    return b;
+}
+
+static bool has_anchor(const struct backup_catalog *c, const struct leaf *l, const struct backup_object *end)
+{
+    for (size_t i = 0; i < c->count && end->anchor != 0; i++)
+        if (c->objects[i].anchor == end->anchor && c->objects[i].anchor_hash == end->anchor_hash &&
+            holds(l, &c->objects[i]))
+            return true;
+    return false;
+}
+
+static const struct backup_object *origin_of(const struct backup_catalog *c, uint64_t cluster,
+                                             const struct backup_history *h)
+{
+    const struct backup_object *newest = NULL;
+
+    for (size_t i = 0; i < c->note_count; i++) {
+        const struct backup_object *n = &c->notes[i];
+
+        if (n->kind == BACKUP_ORIGIN && n->cluster == cluster && backup_history_reach(h, n) != 0 &&
+            (newest == NULL || n->parent > newest->parent ||
+             (n->parent == newest->parent && n->revision > newest->revision)))
+            newest = n;
+    }
+    return newest;
+}
+
+static bool is_bumped(uint64_t revision, uint64_t over)
+{
+    return revision > over && revision - over >= BACKUP_BUMP / 2;
+}
+
+/* Rules 2 and 3. Leaves are ordered by revision and writer, so two cannot close each other. */
+static enum closure closure_by_leaf(const struct backup_catalog *c, const struct leaf *old, const struct leaf *l)
+{
+    const struct backup_object *origin = origin_of(c, l->end.cluster, &l->history);
+    const bool same_cluster = old->end.cluster == l->end.cluster;
+    struct branch theirs, ours;
+
+    if (old->vanished)
+        return is_empty(old) || old->end.writer < l->end.writer ? CLOSED : OPEN;
+    if (old->end.revision > l->end.revision ||
+        (old->end.revision == l->end.revision && old->end.writer >= l->end.writer))
+        return OPEN;
+    theirs = branch_of(c, old, l);
+    ours = branch_of(c, l, old);
+    if (is_empty(old) || old->end.revision <= theirs.fork_revision || (same_cluster && has_anchor(c, l, &old->end)))
+        return CLOSED;
+    if ((origin == NULL || holds_writer(old, origin->cluster, origin->parent)) &&
+        old->end.unix_ms <= ours.first_unix_ms)
+        return is_bumped(ours.first_revision, old->end.revision) ? CLOSED : PRESUMED_CLOSED;
+    return same_cluster && theirs.fork_revision == 0 && theirs.first_revision == old->end.revision &&
+                   ours.first_revision == old->end.revision
+               ? PRESUMED_CLOSED
+               : OPEN;
+}
+
+static void tree_init(struct tree *t, const struct backup_catalog *c, uint64_t cluster)
+{
+    *t = (struct tree){.catalog = c};
+    find_leaves(t, cluster);
+    for (size_t i = 0; i < t->count; i++)
+        t->leaves[i].closure = t->leaves[i].by_note = closure_by_notes(c, &t->leaves[i].end, cluster);
+    for (size_t i = 0; i < t->count; i++)
+        for (size_t k = 0; k < t->count && t->leaves[i].closure != CLOSED; k++)
+            if (k != i && t->leaves[k].by_note == OPEN && !t->leaves[k].vanished)
+                t->leaves[i].closure = stronger(t->leaves[i].closure, closure_by_leaf(c, &t->leaves[i], &t->leaves[k]));
+}
+
+static void tree_deinit(struct tree *t)
+{
+    for (size_t i = 0; i < t->count; i++)
+        backup_history_deinit(&t->leaves[i].history);
+    mem_free(t->leaves);
+}
+
+/* --- the current history ------------------------------------------------------------------------------------------ */
+
+void backup_origin_text(const struct backup_object *origin, char out[BACKUP_ORIGIN_TEXT_BYTES])
+{
+    static const char *const words[] = {"not recorded",    "new cluster",           "restored",
+                                        "forced recovery", "started on older data", "continued after a gap"};
+    const uint64_t reason = origin != NULL && origin->reason < ARRAY_LEN(words) ? origin->reason : 0;
+    int len = snprintf(out, BACKUP_ORIGIN_TEXT_BYTES, "%s", words[reason]);
+
+    if (reason == 0 || origin->source_revision == 0)
+        return;
+    len += snprintf(out + len, BACKUP_ORIGIN_TEXT_BYTES - (size_t)len, " %s revision %" PRIu64,
+                    reason == BACKUP_RESTORED ? "from" : "at", origin->source_revision);
+    if (reason == BACKUP_RESTORED && origin->source_cluster != 0)
+        snprintf(out + len, BACKUP_ORIGIN_TEXT_BYTES - (size_t)len, " of cluster %" PRIx64, origin->source_cluster);
+}
+
+enum { LEAF_TEXT_BYTES = 256 };
+
+static const char *leaf_text(const struct tree *t, const struct leaf *l, char out[LEAF_TEXT_BYTES])
+{
+    const struct backup_object *origin = origin_of(t->catalog, l->end.cluster, &l->history);
+    char words[BACKUP_ORIGIN_TEXT_BYTES], when[32];
+
+    backup_origin_text(origin, words);
+    backup_time_text(l->end.unix_ms, when);
+    snprintf(out, LEAF_TEXT_BYTES, "history %" PRIx64 " of cluster %" PRIx64 " (%s%s) ends at revision %" PRIu64 ", %s",
+             l->end.writer, l->end.cluster, origin == NULL ? "origin " : "", words, l->end.revision, when);
+    return out;
+}
+
+static err_t refuse_two(const struct tree *t, const struct leaf *a, const struct leaf *b, char *report, size_t size)
+{
+    char first[LEAF_TEXT_BYTES], second[LEAF_TEXT_BYTES];
+
+    snprintf(report, size, "the backup is ambiguous, because several histories have no successor: %s; %s",
+             leaf_text(t, a, first), leaf_text(t, b, second));
+    return ERR_EXISTS;
+}
+
+static err_t refuse_unrestorable(const struct leaf *l, char *report, size_t size)
+{
+    if (l->vanished)
+        snprintf(report, size, "the backup of cluster %" PRIx64 " is missing, and it ran after the others",
+                 l->end.cluster);
+    else
+        snprintf(report, size,
+                 "the newest state cannot be restored: the cluster reached revision %" PRIu64 " in history %" PRIx64
+                 " of cluster %" PRIx64 ", whose base backup is missing or unusable",
+                 l->end.revision, l->end.writer, l->end.cluster);
+    return ERR_EXISTS;
+}
+
+static struct backup_current current_of(const struct tree *t, const struct leaf *l)
+{
+    struct backup_current current = {l->end.cluster, l->end.writer, l->end.revision, l->end.unix_ms, false};
+
+    for (size_t i = 0; i < t->count; i++)
+        current.presumed |= &t->leaves[i] != l && t->leaves[i].closure != CLOSED;
+    return current;
+}
+
+static err_t find_current(const struct tree *t, char *report, size_t size, struct backup_current *out)
+{
+    const struct leaf *open = NULL;
+
+    for (size_t i = 0; i < t->count; i++) {
+        const struct leaf *l = &t->leaves[i];
+
+        if (l->closure != OPEN)
+            continue;
+        if (!l->restorable)
+            return refuse_unrestorable(l, report, size);
+        if (open != NULL)
+            return refuse_two(t, open, l, report, size);
+        open = l;
+    }
+    if (open != NULL)
+        *out = current_of(t, open);
+    else
+        snprintf(report, size, "%s", t->count == 0 ? "the target holds no backup" : "the newest history is missing");
+    return open != NULL ? OK : t->count == 0 ? ERR_NOT_FOUND : ERR_EXISTS;
+}
+
+err_t backup_descent_current(const struct backup_catalog *c, uint64_t cluster, char *report, size_t report_size,
+                             struct backup_current *out)
+{
+    struct tree t;
+    err_t err;
+
+    tree_init(&t, c, cluster);
+    err = find_current(&t, report, report_size, out);
+    tree_deinit(&t);
+    return err;
+}
+
+static err_t find_latest(const struct tree *t, uint64_t now_unix_ms, char *report, size_t size,
+                         struct backup_current *out)
+{
+    const struct leaf *latest = NULL;
+
+    for (size_t i = 0; i < t->count; i++) {
+        const struct leaf *l = &t->leaves[i];
+
+        if (l->restorable && (l->closure == OPEN || (is_empty(l) && l->by_note == OPEN)) &&
+            (latest == NULL || l->end.unix_ms >= latest->end.unix_ms))
+            latest = l;
+    }
+    if (latest == NULL)
+        return find_current(t, report, size, out);
+    for (size_t i = 0; i < t->count; i++) {
+        const struct leaf *l = &t->leaves[i];
+
+        if (l == latest || l->closure != OPEN || is_empty(l))
+            continue;
+        if (!l->restorable && l->end.revision > latest->end.revision)
+            return refuse_unrestorable(l, report, size);
+        if (is_empty(latest) || is_bumped(l->end.revision, latest->end.revision) ||
+            (now_unix_ms != 0 && latest->end.unix_ms > now_unix_ms + CLOCKS_DIFFER_MS))
+            return refuse_two(t, l, latest, report, size);
+    }
+    *out = current_of(t, latest);
+    return OK;
+}
+
+err_t backup_descent_latest(const struct backup_catalog *c, uint64_t cluster, uint64_t now_unix_ms, char *report,
+                            size_t report_size, struct backup_current *out)
+{
+    struct tree t;
+    err_t err;
+
+    tree_init(&t, c, cluster);
+    err = find_latest(&t, now_unix_ms, report, report_size, out);
+    tree_deinit(&t);
+    return err;
+}
+
+/* Follows the restores back. The bound ends a cycle, which only damage makes. */
+static uint64_t first_ancestor(const struct backup_catalog *c, uint64_t cluster)
+{
+    bool found = true;
+
+    for (size_t steps = 0; found && steps < c->note_count; steps++) {
+        found = false;
+        for (size_t i = 0; !found && i < c->note_count; i++) {
+            const struct backup_object *n = &c->notes[i];
+
+            found = n->kind == BACKUP_ORIGIN && n->cluster == cluster && n->source_cluster != 0 &&
+                    n->source_cluster != cluster;
+            cluster = found ? n->source_cluster : cluster;
+        }
+    }
+    return cluster;
+}
+
+bool backup_descent_is_one_tree(const struct backup_catalog *c)
+{
+    uint64_t ancestor = 0;
+    bool one = true;
+    struct tree t = {.catalog = c};
+
+    find_leaves(&t, 0);
+    for (size_t i = 0; one && i < t.count; i++) {
+        const struct leaf *l = &t.leaves[i];
+
+        if (!l->restorable && l->end.revision <= 1)
+            continue;
+        ancestor = ancestor != 0 ? ancestor : first_ancestor(c, l->end.cluster);
+        one = ancestor == first_ancestor(c, l->end.cluster);
+    }
+    tree_deinit(&t);
+    return one;
+}
+
+const struct backup_object *backup_descent_origin(const struct backup_catalog *c, uint64_t cluster, uint64_t writer)
+{
+    const struct backup_object *origin;
+    struct backup_history h;
+
+    backup_history_find(c, cluster, writer, &h);
+    origin = origin_of(c, cluster, &h);
+    backup_history_deinit(&h);
+    return origin;
+}
+
+/* --- recording ---------------------------------------------------------------------------------------------------- */
+
+static void add_note(struct backup_descent_notes *out, const struct leaf *own, struct backup_object note)
+{
+    note.cluster = own->end.cluster;
+    note.writer = own->end.writer;
+    out->notes = mem_realloc_array(out->notes, out->count + 1, sizeof *out->notes);
+    out->notes[out->count++] = note;
+}
+
+static struct backup_object note_of(const struct kv_origin *stored)
+{
+    return (struct backup_object){.reason = stored->kind == KV_ORIGIN_FORCED ? BACKUP_FORCED : BACKUP_RESTORED,
+                                  .source_cluster = stored->cluster,
+                                  .source_revision = stored->revision,
+                                  .last = stored->index,
+                                  .revision = stored->first_revision};
+}
+
+/* Then a later start on a copy of that store cannot pass for the restore itself. */
+static bool is_recorded(const struct backup_catalog *c, uint64_t cluster, const struct backup_object *origin)
+{
+    for (size_t i = 0; i < c->note_count; i++) {
+        const struct backup_object *n = &c->notes[i];
+
+        if (n->kind == BACKUP_ORIGIN && n->cluster == cluster && n->reason == origin->reason &&
+            n->last == origin->last && n->revision == origin->revision)
+            return true;
+    }
+    return false;
+}
+
+static uint64_t first_revision_of(const struct backup_catalog *c, const struct leaf *own)
+{
+    uint64_t revision = own->end.revision;
+
+    for (size_t i = 0; i < c->count; i++)
+        if (c->objects[i].writer == own->end.writer && holds(own, &c->objects[i]))
+            revision = min_u64(revision, c->objects[i].revision);
+    return revision;
+}
+
+/* What the other leaves show about a writer that no restore or recovery explains. 0: it continues its parent. */
+static struct backup_object observe_origin(const struct tree *t, const struct leaf *own)
+{
+    const bool is_root = own->history.count == 1;
+    struct backup_object origin = {.revision = first_revision_of(t->catalog, own)};
+    uint64_t highest = 0;
+
+    for (const struct leaf *l = t->leaves; l < t->leaves + t->count; l++) {
+        if (l == own || l->by_note != OPEN || is_empty(l) ||
+            (!is_root && !holds_writer(l, own->end.cluster, own->history.writers[1].writer)))
+            continue;
+        highest = max_u64(highest, l->end.revision);
+        if (l->end.cluster == own->end.cluster && l->end.revision > origin.revision && origin.revision > 1) {
+            origin.reason = BACKUP_RESUMED;
+            origin.source_revision = is_root ? origin.revision : branch_of(t->catalog, own, l).fork_revision;
+        }
+    }
+    if (origin.reason == 0 && highest > origin.revision)
+        origin.reason = is_root ? BACKUP_NEW : BACKUP_RESUMED;
+    else if (origin.reason == 0 && is_root)
+        origin.reason = highest == 0 ? BACKUP_NEW : is_bumped(origin.revision, highest) ? BACKUP_RESTORED : BACKUP_GAP;
+    return origin;
+}
+
+static void record_origin(const struct tree *t, const struct leaf *own, struct backup_object origin,
+                          struct backup_descent_notes *out)
+{
+    const enum closure closure = closure_by((enum backup_reason)origin.reason);
+
+    for (const struct leaf *l = t->leaves; l < t->leaves + t->count; l++)
+        if (l != own && closure_by_notes(t->catalog, &l->end, own->end.cluster) < closure)
+            add_note(out, own,
+                     (struct backup_object){.kind = BACKUP_REPLACES,
+                                            .reason = origin.reason,
+                                            .source_cluster = l->end.cluster,
+                                            .parent = l->end.writer,
+                                            .last = l->end.last,
+                                            .unix_ms = l->end.unix_ms});
+    origin.kind = BACKUP_ORIGIN;
+    origin.parent = own->end.writer;
+    add_note(out, own, origin);
+}
+
+static void record(const struct tree *t, const struct leaf *own, const struct kv_origin *stored,
+                   struct backup_descent_notes *out)
+{
+    const struct backup_object *inherited = origin_of(t->catalog, own->end.cluster, &own->history);
+    struct backup_object origin = note_of(stored);
+
+    if (stored->kind == KV_ORIGIN_NONE || is_recorded(t->catalog, own->end.cluster, &origin)) {
+        if (inherited != NULL && inherited->writer == own->end.writer)
+            return;
+        origin = observe_origin(t, own);
+    }
+    if (origin.reason != 0)
+        record_origin(t, own, origin, out);
+    else if (inherited != NULL) /* each writer repeats it, because retention removes the link to the first one */
+        add_note(out, own, *inherited);
+}
+
+void backup_descent_record(const struct backup_catalog *c, uint64_t cluster, uint64_t writer,
+                           const struct kv_origin *stored, struct backup_descent_notes *out)
+{
+    const struct leaf *own;
+    struct tree t;
+
+    *out = (struct backup_descent_notes){0};
+    tree_init(&t, c, 0);
+    own = find_leaf(&t, cluster, writer);
+    if (own != NULL && !own->vanished)
+        record(&t, own, stored, out);
+    tree_deinit(&t);
+}

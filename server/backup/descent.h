@@ -1,0 +1,60 @@
+/* backup_descent -- which history of a target is the current one. Pure: it reads only names.
+ *
+ * Histories form a tree, as PostgreSQL's timelines do. A leader that continues a log says so with `after` (catalog.h).
+ * A history that begins in any other way has an `origin` note with the reason and the point that it came from. If it
+ * takes the place of earlier histories, it also has a `replaces` note for the end of each, as it saw that end:
+ *
+ *   A ──●────────┤ replaced by B             B was restored from an earlier point of A, and C from the end of B.
+ *       └─ B ──────────┤ replaced by C       C is the only open leaf.
+ *                      └─ C ────────►
+ *
+ * A leaf is closed, and no candidate, if one of these holds:
+ *   1. A `replaces` note names its end. It is open again once it grows, as when a drill ran beside the real cluster.
+ *   2. Another leaf has all its writes, or it has none.
+ *   3. Another leaf has no recorded origin, because an older release began it, has no lower revision, and began after
+ *      this one ended. Only this rule compares the clocks of two writers.
+ *      It also closes a cluster of which only notes are left.
+ *
+ * The current history is the only open leaf. Two open leaves are ambiguous. The result is "presumed" if a leaf was
+ * closed without a restore, a forced recovery or a shared log to prove that the current one succeeds it. */
+#ifndef ORLOP_SERVER_BACKUP_DESCENT_H
+#define ORLOP_SERVER_BACKUP_DESCENT_H
+
+#include "server/backup/catalog.h"
+#include "storage/kv/kv_origin.h"
+
+/* The least that a restore adds to the revision. */
+#define BACKUP_BUMP ((uint64_t)1000000000)
+
+struct backup_current {
+    uint64_t cluster, writer; /* the end of the history */
+    uint64_t revision, unix_ms;
+    bool presumed;
+};
+
+/* `cluster` 0: among all clusters. ERR_NOT_FOUND: there is no history. ERR_EXISTS: it is ambiguous, or the current
+ * history has no usable base backup. `report` says which. */
+MUST_CHECK err_t backup_descent_current(const struct backup_catalog *c, uint64_t cluster, char *report,
+                                        size_t report_size, struct backup_current *out);
+/* For `--time now`: of several open leaves, takes the one with the latest timestamp, as presumed. ERR_EXISTS if that
+ * one is empty, or only a wrong clock can make it the latest. `now_unix_ms` 0: not known. */
+MUST_CHECK err_t backup_descent_latest(const struct backup_catalog *c, uint64_t cluster, uint64_t now_unix_ms,
+                                       char *report, size_t report_size, struct backup_current *out);
+
+/* Whether recorded restores connect all clusters that have data in the target. */
+bool backup_descent_is_one_tree(const struct backup_catalog *c);
+/* The origin note of a history; NULL: none. */
+const struct backup_object *backup_descent_origin(const struct backup_catalog *c, uint64_t cluster, uint64_t writer);
+/* For people, such as "restored from revision 42 of cluster 1f". Takes NULL. */
+enum { BACKUP_ORIGIN_TEXT_BYTES = 96 };
+void backup_origin_text(const struct backup_object *origin, char out[BACKUP_ORIGIN_TEXT_BYTES]);
+
+struct backup_descent_notes {
+    struct backup_object *notes; /* owned; to be stored in this order, because the origin note completes the record */
+    size_t count;
+};
+/* The notes that a writer still has to store, once its first log segment is in `c`. `stored` is its store's origin. */
+void backup_descent_record(const struct backup_catalog *c, uint64_t cluster, uint64_t writer,
+                           const struct kv_origin *stored, struct backup_descent_notes *out);
+
+#endif

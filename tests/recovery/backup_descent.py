@@ -1,0 +1,94 @@
+"""A backup records where each history began, is complete after a clean stop, and notices damage to its target."""
+import os
+import shutil
+from pathlib import Path
+
+from backup_trust import corrupt, failing, restore, verified
+from backups import copies, restored_revision
+from testlib import ORLOPUTL, Clock, Cluster, Member, attempt, backup_ranges, expect, expect_equal, folder, free_port, run, test, until
+
+
+def origins(target):
+    return {row["origin"] for row in backup_ranges(target)}
+
+
+@test
+def the_newest_state_follows_restores_and_recoveries_whatever_the_clock_says():
+    clock, target, cold = Clock(), f"file://{folder()}", f"{folder()}/cold"
+    member = Member(f"--backup-target={target}", env=clock.env).start()
+    early = member.put("k", "early")
+    member.stop()
+    member.start().put("k", "accident")
+    member.stop()
+    cluster = backup_ranges(target)[0]["cluster"]
+    shutil.rmtree(member.data_dir)
+    run(ORLOPUTL, "backup", "restore", f"--target={target}", f"--revision={early}", *member.identity_flags())
+    clock.set_offset(-30 * 86400)
+    kept = member.start().put("k", "restored")
+    member.stop()
+    expect_equal(origins(target), {"new cluster", f"restored from revision {early} of cluster {cluster}"}, "the origins")
+    expect_equal(restored_revision(target), kept, "the newest state after a restore")
+    shutil.copytree(member.data_dir, cold)
+    member.start().put("k", "given up")
+    member.stop()
+    shutil.rmtree(member.data_dir)
+    shutil.move(cold, member.data_dir)
+    member.start("--backup-target=").ctl("member", "add", "lost", f"--peer-urls=http://127.0.0.1:{free_port()}")
+    member.stop()
+    run(ORLOPUTL, "recover", member.data_dir, "--yes")
+    last = member.start().put("k", "recovered")
+    member.stop()
+    expect(f"forced recovery at revision {kept}" in origins(target), f"the origins: {origins(target)}")
+    expect_equal(restored_revision(target), last, "the newest state after a recovery")
+
+
+@test
+def a_cluster_that_stops_cleanly_leaves_every_write_in_the_backup():
+    target = f"file://{folder()}"
+    cluster = Cluster(f"--backup-target={target}").start()
+    leader = cluster.leader()
+    until(lambda: copies(leader) > 0, "the first base backup")
+    last = leader.put("k", "last")
+    for member in leader, *cluster.followers():
+        member.stop()
+    expect_equal(restored_revision(target), last, "the restored revision")
+
+
+@test
+def a_stop_without_the_target_warns_and_an_emptied_target_is_reported():
+    place = folder()
+    member = Member(f"--backup-target=file://{place}").start()
+    until(lambda: Path(member.data_dir, "member/orlop.backup").exists(), "the member to remember its backup")
+    os.rename(place, f"{place}.away")
+    last = member.put("k", "v")
+    server = member.server
+    member.stop()
+    expect("the backup may lack the last writes" in server.text(), server.text()[-2000:])
+    os.mkdir(place)
+    member.start()
+    until(lambda: "no longer holds this cluster's earlier backups" in member.server.text(), "the warning")
+    until(lambda: restored_revision(f"file://{place}") == last and not failing(member), "a new backup")
+
+
+@test
+def changed_bytes_are_found_between_base_backups():
+    place = Path(folder())
+    target = f"file://{place}"
+    member = Member(f"--backup-target={target}", "--backup-verify-interval=24s").start()
+    until(lambda: verified(member), "the first test restore")
+    member.stop()
+    expect("The backup is intact: 1 base backup" in run(ORLOPUTL, "backup", "verify", f"--target={target}"), "no summary")
+    for pattern, damage, words in (("*/*/log-*", corrupt, "is corrupt"), ("*/*/copy-*", corrupt, "is corrupt"),
+                                   ("*/files/*", corrupt, "is corrupt"), ("*/files/*", os.remove, "is missing")):
+        damaged = Path(shutil.copytree(place, f"{folder()}/target"))
+        path = max(damaged.glob(pattern), key=os.path.getsize)
+        damage(path)
+        done = attempt(ORLOPUTL, "backup", "verify", f"--target=file://{damaged}")
+        expect(done.returncode == 1 and words in done.stdout and path.name in done.stdout, f"{pattern}: {done}")
+    expect_equal(attempt(ORLOPUTL, "backup", "verify", f"--target=file://{folder()}").returncode, 1, "the status for an empty target")
+    corrupt(max(place.glob("*/files/*"), key=os.path.getsize))
+    member.start()
+    until(lambda: "backup verification failed" in member.server.text(), "the partial check to find it")
+    until(lambda: verified(member) and not failing(member), "a repair")
+    done, _ = restore(target)
+    expect(done.returncode == 0 and "corrupt" not in done.stderr, f"the restore: {done}")

@@ -1,0 +1,227 @@
+/* Clusters run one after another on one target. Each records its descent as a leader does. */
+#include <criterion/criterion.h>
+
+#include "server/backup/notes.h"
+#include "tests/unit/support/backup_target_memory.h"
+#include "tests/unit/support/leak_check.h"
+
+TestSuite(descent, .fini = leak_check);
+
+enum { MINUTE_MS = 60000, RUNS_MAX = 4, AMBIGUOUS = 0 };
+#define B BACKUP_BUMP
+#define RESTORED(cluster, revision, first)                                                                             \
+    {                                                                                                                  \
+        KV_ORIGIN_RESTORED, cluster, revision, revision, first                                                         \
+    }
+#define FORCED(revision, first)                                                                                        \
+    {                                                                                                                  \
+        KV_ORIGIN_FORCED, 7, revision, revision, first                                                                 \
+    }
+
+struct run {
+    uint64_t cluster, writer;
+    uint64_t from_minute, to_minute, from_revision, to_revision;
+    struct kv_origin stored;
+    uint64_t parent;
+    enum { STARTS, GOES_ON, OLD_RELEASE } kind;
+};
+
+static const struct {
+    const char *name;
+    struct run runs[RUNS_MAX];
+    uint64_t current;
+    const char *origin; /* of the last run */
+    bool presumed;
+} rows[] = {
+    {"a new cluster", {{7, 1, 1, 2, 1, 5, .kind = STARTS}}, 1, .origin = "new cluster"},
+    {"a leader change",
+     {{7, 1, 1, 2, 1, 5, .kind = STARTS}, {7, 2, 3, 4, 5, 9, .parent = 1}},
+     2,
+     .origin = "new cluster"},
+    {"a restore",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS}, {3, 2, 3, 4, B + 20, B + 21, .stored = RESTORED(7, 20, B + 20)}},
+     2,
+     .origin = "restored from revision 20 of cluster 7"},
+    {"a restore whose clock is behind",
+     {{7, 2, 8, 9, 1, 50, .kind = STARTS}, {3, 1, 1, 2, B + 50, B + 51, .stored = RESTORED(7, 50, B + 50)}},
+     1,
+     .origin = "restored from revision 50 of cluster 7"},
+    {"a snapshot file without a bump",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS}, {7, 2, 3, 4, 20, 21, .stored = RESTORED(0, 20, 20)}},
+     2,
+     .origin = "restored from revision 20"},
+    {"two restores of one point",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS},
+      {3, 2, 3, 4, B + 20, B + 90, .stored = RESTORED(7, 20, B + 20)},
+      {4, 3, 5, 6, 2 * B + 20, 2 * B + 21, .stored = RESTORED(7, 20, 2 * B + 20)}},
+     3,
+     .origin = "restored from revision 20 of cluster 7"},
+    {"a leader change after a restore",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS},
+      {3, 2, 3, 4, B + 20, B + 21, .stored = RESTORED(7, 20, B + 20)},
+      {3, 3, 5, 6, B + 21, B + 22, .stored = RESTORED(7, 20, B + 20), .parent = 2}},
+     3,
+     .origin = "restored from revision 20 of cluster 7"},
+    {"a drill beside the running cluster",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS},
+      {3, 2, 3, 4, B + 20, B + 21, .stored = RESTORED(7, 20, B + 20)},
+      {7, 1, 5, 6, 50, 60, .kind = GOES_ON}},
+     AMBIGUOUS,
+     .origin = "new cluster"},
+    {"a restore after that drill",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS},
+      {3, 2, 3, 4, B + 20, B + 21, .stored = RESTORED(7, 20, B + 20)},
+      {7, 1, 5, 6, 50, 60, .kind = GOES_ON},
+      {4, 3, 7, 8, 2 * B + 60, 2 * B + 61, .stored = RESTORED(7, 60, 2 * B + 60)}},
+     3,
+     .origin = "restored from revision 60 of cluster 7"},
+    {"forced from a lagging member",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS}, {7, 2, 3, 4, 40, 41, .stored = FORCED(40, 40)}},
+     2,
+     .origin = "forced recovery at revision 40"},
+    {"a recovery that continues the log",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS}, {7, 2, 3, 4, B + 50, B + 51, .stored = FORCED(50, B + 50), .parent = 1}},
+     2,
+     .origin = "forced recovery at revision 50"},
+    {"an old copy of a data directory",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS}, {7, 2, 3, 4, 40, 60, .kind = STARTS}},
+     AMBIGUOUS,
+     .origin = "started on older data at revision 40"},
+    {"an old copy of a restored directory",
+     {{3, 1, 1, 2, B + 20, B + 90, .stored = RESTORED(7, 20, B + 20)},
+      {3, 2, 3, 4, B + 30, B + 99, .stored = RESTORED(7, 20, B + 20)}},
+     AMBIGUOUS,
+     .origin = "started on older data at revision 1000000030"},
+    {"started empty by mistake",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS}, {7, 2, 3, 4, 1, 1, .kind = STARTS}},
+     1,
+     .origin = "new cluster"},
+    {"the same, with more writes than before",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS}, {7, 2, 3, 4, 1, 70, .kind = STARTS}},
+     AMBIGUOUS,
+     .origin = "new cluster"},
+    {"a gap in the log",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS}, {7, 2, 3, 4, 70, 80, .kind = STARTS}},
+     2,
+     .origin = "continued after a gap",
+     true},
+    {"an older release restores",
+     {{7, 1, 1, 2, 1, 50, .kind = STARTS}, {3, 2, 3, 4, B + 20, B + 21, .kind = OLD_RELEASE}},
+     2,
+     .origin = "not recorded"},
+    {"an older release is restored",
+     {{7, 2, 8, 9, 1, 50, .kind = OLD_RELEASE}, {3, 1, 1, 2, B + 50, B + 51, .stored = RESTORED(7, 50, B + 50)}},
+     1,
+     .origin = "restored from revision 50 of cluster 7"},
+    {"an upgrade",
+     {{7, 1, 1, 2, 1, 5, .kind = OLD_RELEASE}, {7, 2, 3, 4, 5, 9, .parent = 1}},
+     2,
+     .origin = "not recorded"},
+};
+
+static void put(struct memory_target *t, struct backup_object o, enum backup_kind kind)
+{
+    static const uint8_t content[4096];
+    char name[BACKUP_NAME_MAX + 1];
+
+    o.kind = kind;
+    backup_object_name(&o, name);
+    cr_assert_eq(backup_target_put_bytes(&t->base, name, bytes_of(content, sizeof content)), OK);
+}
+
+static void identify(struct memory_target *t, const struct run *r)
+{
+    const struct backup_identity id = {
+        .cluster = r->cluster, .writer = r->writer, .origin = r->stored, .members = BYTES_LIT("a=b")};
+
+    cr_assert_eq(backup_identity_put(&t->base, &id), OK);
+}
+
+/* The run at `position` has the entries 10 * position + 1 to 10 * position + 10. */
+static void play(struct memory_target *t, const struct run *r, uint64_t position)
+{
+    struct backup_object o = {.cluster = r->cluster,
+                              .writer = r->writer,
+                              .parent = r->parent,
+                              .first = 10 * position + 1,
+                              .last = 10 * position,
+                              .revision = r->from_revision,
+                              .unix_ms = r->from_minute * MINUTE_MS};
+
+    if (r->kind != GOES_ON)
+        put(t, o, r->parent != 0 ? BACKUP_AFTER : BACKUP_COPY);
+    o.last++;
+    put(t, o, BACKUP_LOG);
+    if (r->kind == STARTS)
+        identify(t, r);
+    o.first++;
+    o.last += 9;
+    o.revision = r->to_revision;
+    o.unix_ms = r->to_minute * MINUTE_MS;
+    put(t, o, BACKUP_LOG);
+}
+
+static const struct run *play_all(struct memory_target *t, const struct run *runs)
+{
+    size_t count = 0;
+
+    for (; count < RUNS_MAX && runs[count].cluster != 0; count++)
+        play(t, &runs[count], count + 1);
+    return &runs[count - 1];
+}
+
+Test(descent, the_current_history_is_the_only_open_leaf)
+{
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct memory_target *t = memory_target_new();
+        const struct run *last = play_all(t, rows[i].runs);
+        char report[768] = "", origin[BACKUP_ORIGIN_TEXT_BYTES];
+        struct backup_current current = {0};
+        struct backup_catalog c;
+        err_t err;
+
+        cr_assert_eq(backup_catalog_read(&t->base, 0, &c), OK);
+        err = backup_descent_current(&c, 0, report, sizeof report, &current);
+        cr_expect(err == (rows[i].current == AMBIGUOUS ? ERR_EXISTS : OK) && current.writer == rows[i].current &&
+                      current.presumed == rows[i].presumed,
+                  "%s: history %lu, presumed %d: %s", rows[i].name, current.writer, current.presumed, report);
+        backup_origin_text(backup_descent_origin(&c, last->cluster, last->writer), origin);
+        cr_expect_str_eq(origin, rows[i].origin, "%s: %s", rows[i].name, origin);
+        backup_catalog_deinit(&c);
+        memory_close(&t->base);
+    }
+}
+
+/* A leader stores its identity again whenever the members change. */
+Test(descent, a_replaced_history_cannot_close_its_successor_later)
+{
+    const struct run runs[RUNS_MAX] = {{3, 1, 1, 2, B + 20, B + 21, .stored = RESTORED(7, 20, B + 20)},
+                                       {4, 2, 3, 4, 2 * B + 21, 2 * B + 22, .stored = RESTORED(3, B + 21, 2 * B + 21)}};
+    struct memory_target *t = memory_target_new();
+    size_t count;
+
+    play_all(t, runs);
+    count = t->count;
+    identify(t, &runs[0]);
+    identify(t, &runs[1]);
+    cr_expect_eq(t->count, count);
+    memory_close(&t->base);
+}
+
+Test(descent, only_recorded_restores_connect_clusters)
+{
+    const struct run runs[] = {{7, 1, 1, 2, 1, 50, .kind = STARTS},
+                               {3, 2, 3, 4, B + 20, B + 21, .stored = RESTORED(7, 20, B + 20)},
+                               {9, 3, 5, 6, 1, 5, .kind = STARTS}};
+    struct memory_target *t = memory_target_new();
+
+    for (size_t i = 0; i < ARRAY_LEN(runs); i++) {
+        struct backup_catalog c;
+
+        play(t, &runs[i], i + 1);
+        cr_assert_eq(backup_catalog_read(&t->base, 0, &c), OK);
+        cr_expect_eq(backup_descent_is_one_tree(&c), i < 2, "after run %zu", i);
+        backup_catalog_deinit(&c);
+    }
+    memory_close(&t->base);
+}
