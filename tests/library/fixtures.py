@@ -69,11 +69,18 @@ def the_endpoint_stays_when_a_snapshot_restarts_the_member():
 def pytest_gives_each_test_an_empty_server():
     directory = Path(folder())
     (directory / "test_it.py").write_text('''
-import orlop, pytest
+import asyncio, orlop, pytest
 
 @pytest.fixture
 def orlop_flags():
     return ["--max-txn-ops=1"]
+
+@pytest.mark.parametrize("round", [1, 2])
+def test_shared(orlop_session_server, round):
+    assert orlop_session_server.client().put("k", "v") == round + 1
+
+def test_asyncio(orlop_async_client, orlop_client):
+    assert asyncio.run(orlop_async_client.put("k", "v")) == orlop_client.revision() == 2
 
 @pytest.mark.parametrize("round", [1, 2])
 def test_it(orlop_server, orlop_client, round):
@@ -84,7 +91,7 @@ def test_it(orlop_server, orlop_client, round):
 ''')
     (directory / "test_other.py").write_text("def test_other():\n    pass\n")
     command = python_tool("pytest"), "-q", "-p", "pytest_orlop", "-p", "no:cacheprovider"
-    expect("3 passed" in run(*command, env=INSTALLED, cwd=directory), "not every test ran")
+    expect("6 passed" in run(*command, env=INSTALLED, cwd=directory), "not every test ran")
     run(*command, "test_other.py", env={**INSTALLED, "ORLOP_LIBRARY": "/nonexistent"}, cwd=directory)
 
 

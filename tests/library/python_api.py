@@ -18,6 +18,12 @@ async def code_of(function, *arguments, **options):
     except orlop.Error as error:
         return error.code.name
 
+async def class_of(function, *arguments):
+    try:
+        await do(function(*arguments))
+    except orlop.Error as error:
+        return type(error)
+
 async def take(stream):
     return await stream.__anext__() if hasattr(stream, "__anext__") else next(iter(stream))
 
@@ -44,6 +50,52 @@ def scenario(name, source):
     for server, path in ("orlop", ORLOP), ("etcd", ETCD):
         add_test(f"python_{name}_on_{server}", lambda path=path: python(program, Member(program=path).start().url))
 
+
+scenario("sessions_stand_for_leases_and_puts_have_a_ttl", '''
+    session = await do(etcd.session(600))
+    await do(etcd.put("a", "1", session))
+    assert await do(etcd.txn([Compare("a", "lease", "==", session)], [Put("b", "2", session)]))
+    assert sorted((await do(etcd.time_to_live(session, keys=True))).keys) == [b"a", b"b"] and await do(etcd.renew(session)) == 600
+    await do(etcd.put("c", "3", ttl=500))
+    found = await do(etcd.range("", prefix=True))
+    assert len(found) == 3 and [pair.lease == session.lease for pair in found] == [True, True, False]
+    assert other.time_to_live(found.pairs[2].lease).granted_ttl == 500
+    for wrong in {"ttl": 0}, {"ttl": 5, "lease": session}:
+        try:
+            await do(etcd.put("d", "4", **wrong))
+            raise AssertionError("it was accepted")
+        except ValueError:
+            pass
+    await do(etcd.revoke(session))
+    assert keys(other.range("", prefix=True)) == ["c"]
+''')
+
+scenario("maintenance", '''
+    import hashlib, json, urllib.request
+    revision = [await do(etcd.put("k", "v" * 100000)) for _ in range(20)][-1]
+    status, (member,) = await do(etcd.status()), await do(etcd.members(timeout=120))
+    assert status.member_id == status.leader_id == member.id and status.revision == revision and status.version.startswith("3.")
+    assert min(status.term, status.raft_index, status.applied_index, status.db_bytes, status.db_bytes_in_use, status.quota_bytes) > 0
+    assert (member.name, member.client_urls, len(member.peer_urls), member.is_learner) == ("m0", [sys.argv[1]], 1, False)
+
+    size = await do(etcd.snapshot("saved.db"))
+    saved = open("saved.db", "rb").read()
+    assert size == len(saved) > 2000000 and hashlib.sha256(saved[:-32]).digest() == saved[-32:]
+    assert await code_of(etcd.snapshot, "missing/saved.db") == await code_of(etcd.snapshot, ".") == "FAILED_PRECONDITION"
+
+    await do(etcd.compact(revision, physical=True))
+    assert await class_of(etcd.get, "k", revision - 1) is orlop.Compacted and await class_of(etcd.get, "k", revision + 1) is orlop.Error
+
+    activate = json.dumps({"action": "ACTIVATE", "memberID": member.id, "alarm": "CORRUPT"}).encode()
+    urllib.request.build_opener(urllib.request.ProxyHandler({})).open(sys.argv[1] + "/v3/maintenance/alarm", activate).read()
+    assert await do(etcd.alarms()) == [orlop.Alarm(member.id, orlop.AlarmType.CORRUPT)] and "CORRUPT" in other.status().errors[0]
+    await do(etcd.disarm(other.alarms()[0]))
+    assert other.alarms() == [] and other.put("k", "v")
+
+    etcd.close()
+    assert await code_of(etcd.snapshot, "saved.db") == "CANCELLED"
+    assert os.listdir() == ["saved.db"] and open("saved.db", "rb").read() == saved
+''')
 
 scenario("transactions", '''
     lease = await do(etcd.grant(600))

@@ -135,3 +135,70 @@ def integers_do_not_wrap():
                         pass
             assert etcd.get("k") == b"v"
     ''')
+
+
+@test
+def each_kind_of_failure_has_its_class():
+    member = Member("--bcrypt-cost=4").start()
+    for line in "user add root:secret", "user grant-role root root", "user add guest:secret", "auth enable":
+        member.ctl(*line.split())
+    python('''
+        import pickle
+
+        def raises(kind, function, *arguments, **options):
+            try:
+                function(*arguments, **options)
+            except orlop.Error as error:
+                copy = pickle.loads(pickle.dumps(error))
+                assert type(error) is type(copy) is kind and (copy.code, str(copy)) == (error.code, error.args[0]), repr(error)
+                return
+            raise AssertionError(f"no {kind}")
+
+        for login in {}, {"user": "root", "password": "wrong"}, {"user": "guest", "password": "secret"}, {"token": "made up"}:
+            raises(orlop.PermissionDenied, orlop.Client(sys.argv[1], **login).put, "k", "v")
+        for timeout in 0, -1:
+            raises(orlop.Unavailable, orlop.Client("unix://nobody", timeout=600).status, timeout=timeout)
+        with orlop.Server(flags=["--quota-backend-bytes=1000000"]) as server, server.client() as etcd:
+            with etcd.acquire("l"):
+                raises(orlop.LockHeld, etcd.acquire, "l", timeout=0)
+            raises(orlop.Timeout, etcd.follow("k").view, 1000, timeout=0)
+            raises(orlop.QuotaExceeded, lambda: [etcd.put(str(i), os.urandom(500000)) for i in range(100)])
+        assert issubclass(orlop.Timeout, TimeoutError) and orlop.__version__ == orlop._c.lib.orlop_version().decode()
+    ''', member.url)
+
+
+@test
+def an_embedded_server_has_an_asyncio_client():
+    python('''
+        async def main(etcd):
+            async with etcd.watch("k") as watch:
+                await asyncio.gather(*(etcd.put("k", "v") for _ in range(50)))
+                assert [(await watch.__anext__()).revision for _ in range(50)] == list(range(2, 52))
+                assert await etcd.snapshot("saved.db") == os.path.getsize("saved.db")
+                waiting = asyncio.ensure_future(watch.__anext__())
+                await asyncio.to_thread(server.close)
+                for result in await asyncio.gather(waiting, etcd.get("k"), etcd.snapshot("late.db"), return_exceptions=True):
+                    assert result.code == orlop.Code.CANCELLED, repr(result)
+        server = orlop.Server(flags=["--name=quiet"])
+        asyncio.run(main(server.async_client()))
+    ''')
+
+
+@test
+def named_options_that_contradict_each_other_are_refused():
+    python('''
+        tls = dict(ca_file="ca", cert_file="cert", key_file="key")
+        for options, text in [
+            (dict(peers={"a": "http://127.0.0.1:1"}), "set name"),
+            (dict(name="b", peers={"a": "http://127.0.0.1:1"}), "set name"),
+            (dict(name="a", peers="http://127.0.0.1:1"), "is not NAME=URL"),
+            (dict(name="a", peers="a=http://127.0.0.1:1,a=http://127.0.0.1:2"), "listed twice"),
+            (dict(name="a", peers={"a": "http://127.0.0.1:1"}, **tls), "would not use TLS"),
+            (dict(cert_file="cert", key_file="key"), "set all three"),
+            (dict(name="a", flags=["--config-file", "orlop.yaml"]), "--config-file would override"),
+            (dict(memory_budget=1), "--memory-budget"),
+            (dict(backup_target="nowhere"), "s3://"),
+        ]:
+            assert text in fails("FAILED_PRECONDITION", orlop.Server, "data", **options), options
+        assert os.listdir() == []
+    ''')

@@ -13,6 +13,14 @@ Text = Union[str, bytes, bytearray, memoryview]
 Path = Union[str, bytes, "os.PathLike[str]", "os.PathLike[bytes]"]
 Pairs = Union[Mapping[Any, Text], Iterable[tuple[Text, Text]]]
 
+
+class _Leased:
+    """A session or a lock, which stands for its lease."""
+    lease: int
+
+
+Lease = Union[int, _Leased]
+
 _SLICE_MS = 100  # Python runs signal handlers only between calls of the library, so no call waits longer
 _FOREVER_MS = 1 << 40
 
@@ -38,6 +46,16 @@ def _int64(name: str, number: int) -> int:
     return number
 
 
+def _uint64(name: str, number: int) -> int:
+    if not 0 <= operator.index(number) < 1 << 64:
+        raise OverflowError(f"{name} does not fit in an unsigned 64-bit integer: {number}")
+    return number
+
+
+def _lease(lease: Lease) -> int:
+    return _int64("lease", lease.lease if isinstance(lease, _Leased) else lease)
+
+
 def _flag(name: str, value: object) -> bool:
     """A key in the place of a flag would count as true: delete("a", "b") must not delete the prefix "a"."""
     if isinstance(value, (Sized, os.PathLike)):
@@ -58,6 +76,11 @@ def _milliseconds(seconds: Optional[float]) -> int:
     if seconds is None:
         return 0
     return math.ceil(min(max(seconds * 1000, 0), _FOREVER_MS))
+
+
+def _limit_ms(timeout: float) -> int:
+    """The package's rule for timeouts: 0 or less has already expired."""
+    return max(_milliseconds(timeout), 1)
 
 
 def _wait_seconds(timeout: Optional[float]) -> float:

@@ -5,14 +5,16 @@ import asyncio
 from collections.abc import AsyncGenerator, Callable, Sequence
 from typing import Optional
 
-from ._arguments import Pairs, Text, _bytes
+from ._arguments import Lease, Pairs, Path, Text, _bytes
 from ._async_locks import AsyncLeadership, AsyncLock
 from ._async_streams import AsyncObserver, AsyncSession, AsyncWatch, Opening, _Answers, _AsyncStream, _Changes
-from ._c import lib
-from ._operations import Compare, Get, Operation, Order, Txn
+from ._c import Handle, lib
+from ._errors import Code, Error
+from ._operations import Compare, Get, Operation, Order, Put, Txn
 from ._reply import _Reply
 from ._requests import _Requests
-from ._types import Code, Error, Event, LeaseStatus, Pair, Result
+from ._snapshot import _Saving
+from ._types import Alarm, Event, LeaseStatus, Member, Pair, Result, Status
 
 
 def _running_loop() -> Optional[asyncio.AbstractEventLoop]:
@@ -23,7 +25,7 @@ def _running_loop() -> Optional[asyncio.AbstractEventLoop]:
 
 
 class AsyncClient(_Requests):
-    """For asyncio: no thread, the loop waits for the library's descriptor. Made and used inside one running loop.
+    """A client for asyncio. It uses no thread, and belongs to the event loop in which it is created or first used.
 
     In another asyncio.run(), its calls fail with FAILED_PRECONDITION. Cancelling a task ends its request, and removes it from the
     queue of a lock or election. A lease that it had just been granted expires with its TTL. A watch or changes() continues after a
@@ -32,14 +34,18 @@ class AsyncClient(_Requests):
     _own_loop = True
 
     def _begin(self) -> None:
-        self._loop = asyncio.get_running_loop()
+        self._loop: Optional[asyncio.AbstractEventLoop] = None
+        self._threaded: Optional[Handle] = None  # for snapshots
         self._fd = lib.orlop_client_fd(self._client)
         self._closed = False
         self._timer: Optional[asyncio.TimerHandle] = None
         self._streams: set[_AsyncStream] = set()  # the library calls back into them, so they must not be collected
-        self._loop.add_reader(self._fd, self._step)
+        self._check_loop()
 
     def _check_loop(self) -> None:
+        if self._loop is None and not self._closed and (loop := _running_loop()):
+            self._loop = loop
+            loop.add_reader(self._fd, self._step)
         if _running_loop() is not self._loop and not self._closed:
             raise Error(Code.FAILED_PRECONDITION, "this AsyncClient belongs to another event loop: create one in each asyncio.run()")
 
@@ -47,7 +53,7 @@ class AsyncClient(_Requests):
         """True if `close` must not run here: on another thread, which hands it to the loop, or in a forked child."""
         if lib.orlop_client_fd(self._client) < 0:  # a forked child shares the loop's selector with its parent
             return True
-        if self._loop.is_running() and _running_loop() is not self._loop:
+        if self._loop is not None and self._loop.is_running() and _running_loop() is not self._loop:
             self._loop.call_soon_threadsafe(close)
             return True
         return False
@@ -57,10 +63,12 @@ class AsyncClient(_Requests):
         if self._closed or self._deferred(self.close):
             return
         self._closed = True
-        self._loop.remove_reader(self._fd)
+        if self._loop is not None:
+            self._loop.remove_reader(self._fd)
         if self._timer is not None:
             self._timer.cancel()
         lib.orlop_client_shutdown(self._client)
+        lib.orlop_client_shutdown(self._threaded)
 
     async def __aenter__(self) -> AsyncClient:
         return self
@@ -69,8 +77,8 @@ class AsyncClient(_Requests):
         self.close()
 
     def _arm(self) -> None:
-        """The library has times of its own to keep."""
-        if self._closed or self._loop.is_closed():
+        """Schedules a step for the library's next timer."""
+        if self._closed or self._loop is None or self._loop.is_closed():
             return
         if self._timer is not None:
             self._timer.cancel()
@@ -89,37 +97,52 @@ class AsyncClient(_Requests):
             answers.close()
 
     async def get(self, key: Text, revision: int = 0) -> Optional[bytes]:
+        """The value of a key, now or at `revision`; None if the key does not exist."""
         return (await self._call(self._get(key, REVISION=revision))).value()
 
-    async def put(self, key: Text, value: Text, lease: int = 0) -> int:
+    async def put(self, key: Text, value: Text, lease: Lease = 0, *, ttl: Optional[int] = None) -> int:
+        """Writes a key and returns the revision of the store. With `lease`, the key is deleted when that lease or session ends.
+
+        With `ttl`, it is deleted after that many seconds, unless it is overwritten. Each such call first creates a lease, which costs
+        a second write. The server raises a `ttl` below its minimum, 2 seconds by default.
+        """
+        if ttl is not None:
+            lease = (await self._call(self._grant_for(Put(key, value, lease), ttl))).number("LEASE_ID")
         return (await self._call(self._put(key, value, lease))).revision
 
     async def put_all(self, pairs: Pairs) -> int:
+        """Puts many pairs concurrently, those of one key in order, and returns the revision of the store.
+
+        It is not atomic: after an error, any of the pairs may have been written.
+        """
         return (await self._call(self._put_all(pairs))).revision
 
     async def delete(self, key: Text, prefix: bool = False, *, end: Optional[Text] = None) -> int:
+        """Returns the number of deleted keys. For a range, pass `end` by name."""
         return (await self._call(self._delete(key, prefix, end))).count
 
     async def replace(self, key: Text, old: Optional[Text], new: Text) -> bool:
+        """Compare and swap: puts `new` only if the value is `old`, or with None if the key does not exist."""
         return (await self.execute(self._replace(key, old, new))).succeeded
 
     def changes(self, prefix: Text) -> AsyncGenerator[Event, None]:
-        """Everything below a prefix, then every change, also over compactions. A slow reader gets the latest change of each key."""
+        """Yields every key below a prefix, then every change, also across compactions. A slow reader gets each key's latest change."""
         return _Changes(self, lambda: self._follow(prefix))
 
     async def pairs(self, prefix: Text) -> list[Pair]:
+        """All pairs whose keys begin with `prefix`, sorted by key."""
         return (await self._call(self._get(prefix, PREFIX=1))).pairs()
 
     async def count(self, prefix: Text) -> int:
+        """The number of keys that begin with `prefix`."""
         return (await self._call(self._get(prefix, PREFIX=1, COUNT_ONLY=1))).count
 
     async def revision(self) -> int:
+        """The current revision of the store."""
         return (await self._call(self._get("\0", COUNT_ONLY=1))).revision
 
-    async def compact(self, revision: int) -> None:
-        await self._call(self._compact(revision))
-
-    async def revoke(self, lease: int) -> None:
+    async def revoke(self, lease: Lease) -> None:
+        """Ends a lease, which deletes its keys."""
         await self._call(self._revoke(lease))
 
     async def pair(self, key: Text, revision: int = 0) -> Optional[Pair]:
@@ -127,6 +150,7 @@ class AsyncClient(_Requests):
         return (await self._call(self._get(key, REVISION=revision))).first()
 
     async def execute(self, operation: Operation) -> Result:
+        """Runs a Get, Put, Delete or Txn."""
         return (await self._call(self._operation(operation))).result(operation)
 
     async def range(self, key: Text, end: Optional[Text] = None, *, prefix: bool = False, limit: int = 0, order: Order = "key",
@@ -143,11 +167,11 @@ class AsyncClient(_Requests):
         """Creates a lease of `ttl` seconds and returns its ID, which the server chooses unless `lease` is set."""
         return (await self._call(self._grant(ttl, lease))).number("LEASE_ID")
 
-    async def renew(self, lease: int) -> int:
+    async def renew(self, lease: Lease) -> int:
         """Renews a lease once and returns its TTL. Raises an Error with Code.NOT_FOUND if it has ended."""
         return (await self._call(self._keep(lease, once=True))).number("TTL")
 
-    async def time_to_live(self, lease: int, keys: bool = False) -> Optional[LeaseStatus]:
+    async def time_to_live(self, lease: Lease, keys: bool = False) -> Optional[LeaseStatus]:
         """None if the lease has expired or was revoked."""
         return (await self._call(self._time_to_live(lease, keys))).lease_status()
 
@@ -166,14 +190,15 @@ class AsyncClient(_Requests):
         return Opening(lambda: AsyncWatch(self, self._watch(key, prefix, revision, end, previous)))
 
     def session(self, ttl: int) -> Opening[AsyncSession]:
+        """Creates a lease of `ttl` seconds, and renews it until the result is closed."""
         return Opening(lambda: AsyncSession(self, self._session(ttl)))
 
-    def keep_alive(self, lease: int) -> Opening[AsyncSession]:
+    def keep_alive(self, lease: Lease) -> Opening[AsyncSession]:
         """Renews a lease until the result is closed."""
         return Opening(lambda: AsyncSession(self, self._keep(lease, once=False)))
 
     def acquire(self, name: Text, ttl: int = 10, timeout: Optional[float] = None) -> Opening[AsyncLock]:
-        """Waits for a lock with its own lease. A timeout raises Code.DEADLINE_EXCEEDED; with 0, a held lock raises ALREADY_EXISTS."""
+        """Waits for a lock with its own lease of `ttl` seconds. Raises Timeout after `timeout`, or LockHeld if that is 0."""
         return Opening(lambda: AsyncLock(self, self._hold(name, None, ttl, timeout)))
 
     def campaign(self, name: Text, value: Text, ttl: int = 10, timeout: Optional[float] = None) -> Opening[AsyncLeadership]:
@@ -181,4 +206,36 @@ class AsyncClient(_Requests):
         return Opening(lambda: AsyncLeadership(self, self._hold(name, _bytes(value), ttl, timeout)))
 
     def observe(self, name: Text) -> Opening[AsyncObserver]:
+        """Follows the leader of an election."""
         return Opening(lambda: AsyncObserver(self, self._leader(name, once=False)))
+
+    async def status(self, *, timeout: Optional[float] = None) -> Status:
+        """The state of the member that the client is connected to."""
+        return (await self._call(self._timed(lib.orlop_status, timeout, self._client))).status()
+
+    async def members(self, *, timeout: Optional[float] = None) -> list[Member]:
+        """The members of the cluster. It needs a quorum."""
+        return (await self._call(self._timed(lib.orlop_members, timeout, self._client))).members()
+
+    async def alarms(self, *, timeout: Optional[float] = None) -> list[Alarm]:
+        """The active alarms of all members."""
+        return (await self._call(self._timed(lib.orlop_alarms, timeout, self._client))).alarms()
+
+    async def disarm(self, alarm: Alarm, *, timeout: Optional[float] = None) -> None:
+        """Clears an alarm. Remove its cause first, or it returns."""
+        await self._call(self._disarm(alarm, timeout))
+
+    async def compact(self, revision: int, *, physical: bool = False, timeout: Optional[float] = None) -> None:
+        """Discards the history before `revision`. With `physical`, waits until its space is free."""
+        await self._call(self._compact(revision, physical, timeout))
+
+    async def snapshot(self, path: Path, *, timeout: Optional[float] = None) -> int:
+        """Saves an etcd snapshot file and returns its size. The file is replaced atomically, and only its owner can read it.
+
+        The client's timeout limits only the start. A thread writes the file, over a second connection.
+        """
+        self._check_loop()
+        if self._threaded is None and not self._closed:
+            self._threaded = self._new_handle(own_loop=False)
+        with _Saving(path, lambda: self._timed(lib.orlop_snapshot, timeout, self._threaded or self._client)) as saving:
+            return await asyncio.wrap_future(saving)

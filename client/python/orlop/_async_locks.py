@@ -5,8 +5,8 @@ from typing import Optional, TypeVar
 
 from ._arguments import Text
 from ._async_streams import _AsyncStream
+from ._errors import Error
 from ._locks import _Ownership
-from ._types import Error
 
 _L = TypeVar("_L", bound="AsyncLock")
 
@@ -66,4 +66,5 @@ class AsyncLeadership(AsyncLock):
         await self._owner._call(self._proclaim(value))
 
     async def resign(self) -> None:
+        """The same as release()."""
         await self.release()

@@ -9,10 +9,11 @@ from collections import deque
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
 from typing import TYPE_CHECKING, Any, Generic, Optional, TypeVar
 
-from ._arguments import _wait_seconds
+from ._arguments import _Leased, _wait_seconds
 from ._c import Handle, lib, open_stream
+from ._errors import Code, Error
 from ._reply import _Reply
-from ._types import Code, Error, Event, Pair
+from ._types import Event, Pair
 
 if TYPE_CHECKING:
     from ._async_client import AsyncClient
@@ -117,7 +118,7 @@ class _AsyncStream:
         """Waits until the stream is usable."""
 
     def close(self) -> None:
-        """Also wakes the tasks that wait for it. From another thread, the loop does it in its next iteration."""
+        """Ends it, and wakes the tasks that wait for it. From another thread, the loop does it in its next iteration."""
         if self._owner._deferred(self.close):
             return
         self._closed = True
@@ -271,9 +272,10 @@ class AsyncObserver(_AsyncItems[Pair]):
         return reply.pairs()
 
 
-class AsyncSession(_AsyncStream):
+class AsyncSession(_AsyncStream, _Leased):
     """A lease, renewed until this is closed. Closing revokes a lease from session(), but not one passed to keep_alive()."""
     lease: int
+    """The ID of the lease. The session itself can be passed in its place."""
 
     async def _start(self) -> None:
         self.lease = (await self._answers.next()).number("LEASE_ID")

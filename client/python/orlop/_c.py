@@ -1,4 +1,4 @@
-"""liborlop by ctypes. What it has is read from its own header, so nothing is declared twice."""
+"""ctypes bindings for liborlop. The declarations are parsed from its header, so that none is written twice."""
 import ctypes as c
 import operator
 import re
@@ -27,6 +27,8 @@ def _type(text: str, by_value: bool = False) -> Any:
         return None if name == "void" else structs.get(name) or _NUMBERS.get(name, c.c_int)
     if stars == 1 and (name in structs or name == "size_t"):
         return c.POINTER(structs.get(name, c.c_size_t))
+    if stars == 2 and name == "char" and "const" in words:
+        return c.POINTER(c.c_char_p)
     return c.c_char_p if stars == 1 and name == "char" and "const" in words else c.c_void_p
 
 
@@ -40,7 +42,7 @@ def _fields(body: str) -> list[tuple[str, Any]]:
             first, *others = line.split(",")
             kind, name = re.fullmatch(r"\s*(.*?)(\w+)\s*", first, re.S).groups()  # type: ignore[union-attr]
             found.append((name, _type(kind)))
-            found += [(o.strip(" *"), _type(kind.replace("*", "") + "*" * o.count("*"))) for o in others]
+            found += [(re.findall(r"\w+", o)[-1], _type(kind.replace("*", " ") + "*" * o.count("*"))) for o in others]
     return found
 
 

@@ -5,21 +5,23 @@ import ctypes as c
 from collections.abc import Sequence
 from typing import Optional
 
-from ._arguments import _SLICE_MS, Pairs, Text, _bytes, _flag
+from ._arguments import _SLICE_MS, Lease, Pairs, Path, Text, _bytes, _flag
 from ._c import borrow, lib
+from ._errors import Code, Error
 from ._locks import Leadership, Lock
-from ._operations import Compare, Get, Operation, Order, Txn
+from ._operations import Compare, Get, Operation, Order, Put, Txn
 from ._reply import _Reply
 from ._requests import _Requests
+from ._snapshot import _Saving
 from ._streams import Follow, Observer, Session, Watch, _pinned
-from ._types import Code, Error, LeaseStatus, Pair, Result
+from ._types import Alarm, LeaseStatus, Member, Pair, Result, Status
 
 
 class Client(_Requests):
-    """May be used by any thread."""
+    """A blocking client. It is thread-safe."""
 
     def close(self) -> None:
-        """Also ends its sessions, watches and followed prefixes."""
+        """Closes the connections, and ends the client's requests, sessions, locks and watches."""
         lib.orlop_client_shutdown(self._client)
         for session, client in _pinned.copy().items():
             if client is self._client:
@@ -43,24 +45,36 @@ class Client(_Requests):
                 lib.orlop_close(pending)
 
     def get(self, key: Text, revision: int = 0) -> Optional[bytes]:
+        """The value of a key, now or at `revision`; None if the key does not exist."""
         return self._call(self._get(key, REVISION=revision)).value()
 
     def pairs(self, prefix: Text) -> list[Pair]:
+        """All pairs whose keys begin with `prefix`, sorted by key."""
         return self._call(self._get(prefix, PREFIX=1)).pairs()
 
     def count(self, prefix: Text) -> int:
+        """The number of keys that begin with `prefix`."""
         return self._call(self._get(prefix, PREFIX=1, COUNT_ONLY=1)).count
 
     def revision(self) -> int:
-        """Of the store."""
+        """The current revision of the store."""
         return self._call(self._get("\0", COUNT_ONLY=1)).revision
 
-    def put(self, key: Text, value: Text, lease: int = 0) -> int:
-        """The revision of the store."""
+    def put(self, key: Text, value: Text, lease: Lease = 0, *, ttl: Optional[int] = None) -> int:
+        """Writes a key and returns the revision of the store. With `lease`, the key is deleted when that lease or session ends.
+
+        With `ttl`, it is deleted after that many seconds, unless it is overwritten. Each such call first creates a lease, which costs
+        a second write. The server raises a `ttl` below its minimum, 2 seconds by default.
+        """
+        if ttl is not None:
+            lease = self._call(self._grant_for(Put(key, value, lease), ttl)).number("LEASE_ID")
         return self._call(self._put(key, value, lease)).revision
 
     def put_all(self, pairs: Pairs) -> int:
-        """Many at a time, the same key in order. Not atomic: after an error, any of the pairs may be written."""
+        """Puts many pairs concurrently, those of one key in order, and returns the revision of the store.
+
+        It is not atomic: after an error, any of the pairs may have been written.
+        """
         return self._call(self._put_all(pairs)).revision
 
     def delete(self, key: Text, prefix: bool = False, *, end: Optional[Text] = None) -> int:
@@ -68,17 +82,15 @@ class Client(_Requests):
         return self._call(self._delete(key, prefix, end)).count
 
     def replace(self, key: Text, old: Optional[Text], new: Text) -> bool:
-        """Only if the value is `old`; None: if there is no such key."""
+        """Compare and swap: puts `new` only if the value is `old`, or with None if the key does not exist."""
         return self.execute(self._replace(key, old, new)).succeeded
 
-    def compact(self, revision: int) -> None:
-        self._call(self._compact(revision))
-
-    def revoke(self, lease: int) -> None:
+    def revoke(self, lease: Lease) -> None:
+        """Ends a lease, which deletes its keys."""
         self._call(self._revoke(lease))
 
     def lock(self, name: Text, session: Session, timeout: Optional[float] = 0) -> bytes:
-        """Waits for it; the key that stands for it is there until it is deleted or the session ends.
+        """Waits for a lock with a session's lease, and returns its key. Deleting the key or closing the session releases it.
 
         Unlike in acquire(), a timeout of 0 or less waits for ever.
         """
@@ -87,6 +99,7 @@ class Client(_Requests):
         return self._call(self._with(request, **{"TIMEOUT_MS": 0, **wait})).pairs()[0].key
 
     def session(self, ttl: int) -> Session:
+        """Creates a lease of `ttl` seconds, and renews it until the result is closed."""
         return Session(self._client, self._session(ttl))._start()
 
     def watch(self, key: Text, prefix: bool = False, revision: int = 0, *, end: Optional[Text] = None, previous: bool = False,
@@ -100,6 +113,7 @@ class Client(_Requests):
         return Watch(self._client, self._watch(key, prefix, revision, end, previous))._created(check)
 
     def follow(self, prefix: Text) -> Follow:
+        """Starts a watch cache of a prefix."""
         return Follow(self._client, self._follow(prefix))
 
     def pair(self, key: Text, revision: int = 0) -> Optional[Pair]:
@@ -107,6 +121,7 @@ class Client(_Requests):
         return self._call(self._get(key, REVISION=revision)).first()
 
     def execute(self, operation: Operation) -> Result:
+        """Runs a Get, Put, Delete or Txn."""
         return self._call(self._operation(operation)).result(operation)
 
     def range(self, key: Text, end: Optional[Text] = None, *, prefix: bool = False, limit: int = 0, order: Order = "key",
@@ -123,11 +138,11 @@ class Client(_Requests):
         """Creates a lease of `ttl` seconds and returns its ID, which the server chooses unless `lease` is set."""
         return self._call(self._grant(ttl, lease)).number("LEASE_ID")
 
-    def renew(self, lease: int) -> int:
+    def renew(self, lease: Lease) -> int:
         """Renews a lease once and returns its TTL. Raises an Error with Code.NOT_FOUND if it has ended."""
         return self._call(self._keep(lease, once=True)).number("TTL")
 
-    def time_to_live(self, lease: int, keys: bool = False) -> Optional[LeaseStatus]:
+    def time_to_live(self, lease: Lease, keys: bool = False) -> Optional[LeaseStatus]:
         """None if the lease has expired or was revoked."""
         return self._call(self._time_to_live(lease, keys)).lease_status()
 
@@ -140,12 +155,12 @@ class Client(_Requests):
                 raise
         return None
 
-    def keep_alive(self, lease: int) -> Session:
+    def keep_alive(self, lease: Lease) -> Session:
         """Renews a lease in the background until the result is closed."""
         return Session(self._client, self._keep(lease, once=False))._start()
 
     def acquire(self, name: Text, ttl: int = 10, timeout: Optional[float] = None) -> Lock:
-        """Waits for a lock with its own lease. A timeout raises Code.DEADLINE_EXCEEDED; with 0, a held lock raises ALREADY_EXISTS."""
+        """Waits for a lock with its own lease of `ttl` seconds. Raises Timeout after `timeout`, or LockHeld if that is 0."""
         return Lock(self, self._hold(name, None, ttl, timeout))._start()
 
     def campaign(self, name: Text, value: Text, ttl: int = 10, timeout: Optional[float] = None) -> Leadership:
@@ -153,4 +168,33 @@ class Client(_Requests):
         return Leadership(self, self._hold(name, _bytes(value), ttl, timeout))._start()
 
     def observe(self, name: Text) -> Observer:
+        """Follows the leader of an election."""
         return Observer(self._client, self._leader(name, once=False))
+
+    def status(self, *, timeout: Optional[float] = None) -> Status:
+        """The state of the member that the client is connected to."""
+        return self._call(self._timed(lib.orlop_status, timeout, self._client)).status()
+
+    def members(self, *, timeout: Optional[float] = None) -> list[Member]:
+        """The members of the cluster. It needs a quorum."""
+        return self._call(self._timed(lib.orlop_members, timeout, self._client)).members()
+
+    def alarms(self, *, timeout: Optional[float] = None) -> list[Alarm]:
+        """The active alarms of all members."""
+        return self._call(self._timed(lib.orlop_alarms, timeout, self._client)).alarms()
+
+    def disarm(self, alarm: Alarm, *, timeout: Optional[float] = None) -> None:
+        """Clears an alarm. Remove its cause first, or it returns."""
+        self._call(self._disarm(alarm, timeout))
+
+    def compact(self, revision: int, *, physical: bool = False, timeout: Optional[float] = None) -> None:
+        """Discards the history before `revision`. With `physical`, waits until its space is free."""
+        self._call(self._compact(revision, physical, timeout))
+
+    def snapshot(self, path: Path, *, timeout: Optional[float] = None) -> int:
+        """Saves an etcd snapshot file and returns its size. The file is replaced atomically, and only its owner can read it.
+
+        The client's timeout limits only the start.
+        """
+        with _Saving(path, lambda: self._timed(lib.orlop_snapshot, timeout, self._client)) as saving:
+            return saving.result()

@@ -3,12 +3,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Optional, TypeVar
 
-from ._arguments import Text, _bytes
+from ._arguments import Text, _bytes, _Leased
 from ._c import Handle, borrow, lib
+from ._errors import Code, Error
 from ._operations import Compare
 from ._reply import _Reply
 from ._streams import _pinned, _Stream
-from ._types import Code, Error, Pair
+from ._types import Pair
 
 if TYPE_CHECKING:
     from ._client import Client
@@ -16,11 +17,14 @@ if TYPE_CHECKING:
 _L = TypeVar("_L", bound="Lock")
 
 
-class _Ownership:
+class _Ownership(_Leased):
     """What the blocking and the asyncio classes share."""
-    key: bytes  # exists while the lock or leadership is held
-    revision: int  # a fencing token: each later holder has a higher one
-    lease: int  # keys that are put with this lease are deleted after the release
+    key: bytes
+    """The key that exists while the lock or leadership is held."""
+    revision: int
+    """A fencing token: each later holder has a higher one."""
+    lease: int
+    """Keys that are put with this lease are deleted after the release."""
     _client: Handle
     _settled = False  # it was released, or the program was told that it is lost
     _unconfirmed = False  # a release was sent, but the key may still exist
@@ -112,4 +116,5 @@ class Leadership(Lock):
         self._owner._call(self._proclaim(value))
 
     def resign(self) -> None:
+        """The same as release()."""
         self.release()

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal, Optional, Union
 
-from ._arguments import Text, _bytes, _flag, _int64, _range
+from ._arguments import Lease, Text, _bytes, _flag, _int64, _lease, _Leased, _range
 
 Order = Literal["key", "version", "create_revision", "mod_revision", "value"]
 Target = Literal["version", "create_revision", "mod_revision", "value", "lease"]
@@ -27,7 +27,7 @@ class Compare:
     key: Text
     target: Target
     relation: Relation
-    operand: Union[int, Text]
+    operand: Union[Lease, Text]
     end: Optional[Text] = None
     prefix: bool = False
 
@@ -35,7 +35,9 @@ class Compare:
         _range(self.key, self.end, self.prefix)
         _check_choice("target", self.target, _TARGETS)
         _check_choice("relation", self.relation, list(_RELATIONS))
-        if isinstance(self.operand, int) == (self.target == "value"):
+        if isinstance(self.operand, _Leased) and self.target == "lease":
+            object.__setattr__(self, "operand", self.operand.lease)
+        if isinstance(self.operand, _Leased) or isinstance(self.operand, int) == (self.target == "value"):
             raise TypeError(f"{self.target} cannot be compared with {type(self.operand).__name__}")
         if isinstance(self.operand, int):
             _int64("operand", self.operand)
@@ -49,13 +51,16 @@ class Get:
     key: Text
     end: Optional[Text] = None
     prefix: bool = False
-    limit: int = 0  # 0: none
+    limit: int = 0
+    """The maximum number of pairs; 0 is no limit."""
     order: Order = "key"
     descending: bool = False
-    revision: int = 0  # 0: the latest
+    revision: int = 0
+    """Read the keys as they were at this revision; 0 is the latest."""
     keys_only: bool = False
     count_only: bool = False
-    serializable: bool = False  # read the member's local data, which may be stale
+    serializable: bool = False
+    """Read the member's local data, which may be stale."""
 
     def __post_init__(self) -> None:
         _range(self.key, self.end, self.prefix)
@@ -68,21 +73,26 @@ class Get:
 
 @dataclass(frozen=True)
 class Put:
+    """Writes a key. With a lease, the key is deleted when the lease ends."""
     key: Text
     value: Text
-    lease: int = 0
-    previous: bool = False  # return the previous pair
+    lease: Lease = 0
+    previous: bool = False
+    """Return the previous pair."""
 
     def __post_init__(self) -> None:
-        _bytes(self.key), _bytes(self.value), _int64("lease", self.lease), _flag("previous", self.previous)
+        _bytes(self.key), _bytes(self.value), _flag("previous", self.previous)
+        object.__setattr__(self, "lease", _lease(self.lease))
 
 
 @dataclass(frozen=True)
 class Delete:
+    """Deletes one key, a prefix, or the keys up to `end`, exclusive."""
     key: Text
     end: Optional[Text] = None
     prefix: bool = False
-    previous: bool = False  # return the deleted pairs
+    previous: bool = False
+    """Return the deleted pairs."""
 
     def __post_init__(self) -> None:
         _flag("previous", self.previous)

@@ -1,11 +1,26 @@
 """Checks the connection options."""
 from __future__ import annotations
 
+import os
 import warnings
 from collections.abc import Sequence
 from typing import Optional, Union
 
+from ._arguments import Path, _c_string
+
 Endpoints = Union[str, Sequence[str]]
+
+
+def _texts(**options: Optional[str]) -> dict[str, bytes]:
+    """The options that are set, as C strings."""
+    for name, text in options.items():
+        if not (text is None or isinstance(text, str)):
+            raise TypeError(f"{name} must be a str, not {type(text).__name__}")
+    return {name: _c_string(name, text.encode()) for name, text in options.items() if text is not None}
+
+
+def _paths(**options: Optional[Path]) -> dict[str, bytes]:
+    return {name: _c_string(name, os.fsencode(path)) for name, path in options.items() if path is not None}
 
 
 def _endpoint_list(endpoints: Optional[Endpoints]) -> Optional[str]:

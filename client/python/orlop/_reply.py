@@ -2,24 +2,31 @@
 from __future__ import annotations
 
 import ctypes as c
+import itertools
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, Optional
 
 from ._arguments import Text, _bytes
 from ._c import Handle, borrow, constants, lib, take
+from ._errors import Error, _error
 from ._operations import Operation, Txn
-from ._types import Error, Event, LeaseStatus, Pair, Result
+from ._types import Alarm, AlarmType, Event, LeaseStatus, Member, Pair, Result, Status
 
 
 def _pair(kv: Any) -> Pair:
     return Pair(take(kv.key), take(kv.value), kv.create_revision, kv.mod_revision, kv.version, kv.lease)
 
 
-def _pairs(reply: Any) -> list[Pair]:
+def _array(accessor: Callable[..., Any], reply: Any) -> list[Any]:
+    """The structs borrow from the reply."""
     count = c.c_size_t()
-    kvs = lib.orlop_kvs(reply, c.byref(count))
-    return [_pair(kvs[i]) for i in range(count.value)]
+    first = accessor(reply, c.byref(count))
+    return list(first[:count.value]) if count.value else []
+
+
+def _pairs(reply: Any) -> list[Pair]:
+    return list(map(_pair, _array(lib.orlop_kvs, reply)))
 
 
 def _event(raw: Any) -> Event:
@@ -32,14 +39,20 @@ def _event(raw: Any) -> Event:
 
 
 def _events(reply: Any) -> list[Event]:
-    count = c.c_size_t()
-    events = lib.orlop_events(reply, c.byref(count))
-    return [_event(events[i]) for i in range(count.value)]
+    return list(map(_event, _array(lib.orlop_events, reply)))
+
+
+def _text(raw: bytes) -> str:
+    return raw.decode(errors="replace")
+
+
+def _urls(raw: Any) -> list[str]:
+    return list(map(_text, itertools.takewhile(bool, raw)))
 
 
 def _check(reply: Any) -> None:
     if lib.orlop_code(reply) != 0:
-        error = Error(lib.orlop_code(reply), lib.orlop_text(reply).decode(errors="replace"))
+        error = _error(lib.orlop_code(reply), _text(lib.orlop_text(reply)))
         error.compact_revision = lib.orlop_number(reply, constants["ORLOP_COMPACT_REVISION"])
         raise error
 
@@ -57,7 +70,7 @@ def _result(reply: Any, operation: Operation, revision: int) -> Result:
 
 
 class _Reply:
-    """An answer of the library's. Raises what went wrong."""
+    """Owns a reply of the library. Raises its error, if it is one."""
 
     def __init__(self, reply: int) -> None:
         self._reply = Handle([reply], lib.orlop_reply_free)
@@ -65,6 +78,7 @@ class _Reply:
 
     @property
     def revision(self) -> int:
+        """The revision of the store."""
         return self.number("HEADER_REVISION")
 
     def number(self, name: str) -> int:
@@ -94,19 +108,36 @@ class _Reply:
             return None
         return LeaseStatus(self.number("TTL"), self.number("GRANTED_TTL"), [p.key for p in self.pairs()])
 
+    def status(self) -> Status:
+        return Status(
+            member_id=self.number("MEMBER_ID") % 2**64, leader_id=self.number("LEADER_ID") % 2**64,
+            version=_text(take(lib.orlop_chunk(self._reply))), revision=self.revision, term=self.number("TERM"),
+            raft_index=self.number("RAFT_INDEX"), applied_index=self.number("APPLIED_INDEX"), db_bytes=self.number("DB_BYTES"),
+            db_bytes_in_use=self.number("DB_BYTES_IN_USE"), quota_bytes=self.number("QUOTA_BYTES"),
+            is_learner=bool(self.number("IS_LEARNER")), errors=list(map(_text, _array(lib.orlop_names, self._reply))))
+
+    def members(self) -> list[Member]:
+        return [Member(m.id, _text(m.name), _urls(m.peer_urls), _urls(m.client_urls), m.is_learner)
+                for m in _array(lib.orlop_member_list, self._reply)]
+
+    def alarms(self) -> list[Alarm]:
+        return [Alarm(a.member_id, AlarmType(a.type)) for a in _array(lib.orlop_alarm_list, self._reply) if a.type]
+
 
 class View(_Reply):
-    """Everything below a followed prefix, as of one revision. May be used by any thread."""
+    """The contents of a watch cache at one `revision`. It is immutable, iterable and thread-safe."""
 
     def __init__(self, reply: int) -> None:
         super().__init__(reply)
         self._listing = threading.RLock()  # the library builds the list at the first request
 
     def pairs(self) -> list[Pair]:
+        """All pairs, sorted by key."""
         with self._listing:
             return super().pairs()
 
     def get(self, key: Text) -> Optional[Pair]:
+        """The pair of one key; None if it does not exist."""
         found = lib.orlop_find(self._reply, borrow(_bytes(key)))
         return _pair(found[0]) if found else None
 

@@ -3,41 +3,54 @@ from __future__ import annotations
 
 import ctypes as c
 import math
-import os
-from collections.abc import Mapping
-from typing import Optional
+from collections.abc import Callable, Mapping
+from typing import Any, Optional, cast
 
-from ._arguments import Pairs, Path, Text, _bytes, _c_string, _flag, _int64, _key_and_value, _milliseconds, _range, _wait_seconds
+from ._arguments import (Lease, Pairs, Path, Text, _bytes, _flag, _int64, _key_and_value, _lease, _limit_ms, _milliseconds,
+                         _range, _uint64, _wait_seconds)
 from ._c import Handle, Kv, borrow, constants, deferred, lib, structs
 from ._operations import _RELATIONS, Compare, Delete, Get, Operation, Put, Txn
-from ._options import Endpoints, _check_tls, _endpoint_list
+from ._options import Endpoints, _check_tls, _endpoint_list, _paths, _texts
+from ._types import Alarm
 
 
 class _Requests:
-    """What both kinds of clients are given, and what they ask for: requests of the library's. `timeout` in seconds; 0 or None: none."""
+    """The base class of both clients. Its methods return requests of the library."""
     _own_loop = False
 
     def __init__(self, endpoints: Optional[Endpoints] = None, *, user: Optional[str] = None, password: Optional[str] = None,
                  timeout: Optional[float] = 0, ca_file: Optional[Path] = None, cert_file: Optional[Path] = None,
                  key_file: Optional[Path] = None, server_name: Optional[str] = None, token: Optional[str] = None,
                  connect_timeout: Optional[float] = 0) -> None:
+        """Never waits: unreachable endpoints and unreadable files are reported by the first request.
+
+        :param endpoints: URLs or HOST:PORT, as a list or separated by commas. The default is 127.0.0.1:2379.
+        :param user: with `password`, the login. `token` is an externally issued token instead.
+        :param timeout: of each request, which is retried until then. With 0 or None there is none, and each endpoint is tried once.
+        :param ca_file: the CA of the servers' certificates. The default is the system's CAs.
+        :param cert_file: with `key_file`, the client's certificate.
+        :param server_name: the name that the servers' certificates must be valid for. The default is each endpoint's host.
+        :param connect_timeout: of each connection attempt. The default is 2 seconds.
+        """
         endpoints = _endpoint_list(endpoints)
-        given = {"endpoints": endpoints, "user": user, "password": password, "server_name": server_name, "token": token}
-        for name, text in given.items():
-            if not (text is None or isinstance(text, str)):
-                raise TypeError(f"{name} must be a str, not {type(text).__name__}")
-        texts = {k: v.encode() for k, v in given.items() if v is not None}
-        files = {k: os.fsencode(v) for k, v in {"ca_file": ca_file, "cert_file": cert_file, "key_file": key_file}.items() if v is not None}
-        _check_tls(endpoints, {**texts, **files})
-        options = structs["orlop_options"](own_loop=self._own_loop, call_timeout_ms=_milliseconds(timeout),
-                                           connect_timeout_ms=_milliseconds(connect_timeout),
-                                           **{k: _c_string(k, v) for k, v in {**texts, **files}.items()})
-        options.struct_size = c.sizeof(options)
-        self._client = Handle(deferred(lib.orlop_connect, c.byref(options)), lib.orlop_client_free)
+        given = _texts(endpoints=endpoints, user=user, password=password, server_name=server_name, token=token)
+        given |= _paths(ca_file=ca_file, cert_file=cert_file, key_file=key_file)
+        _check_tls(endpoints, given)
+        self._open(lib.orlop_connect, call_timeout_ms=_milliseconds(timeout), connect_timeout_ms=_milliseconds(connect_timeout), **given)
+
+    def _open(self, connect: Callable[[Any], int], **options: object) -> None:
+        """`connect` is a function of the library that takes a struct orlop_options with these fields."""
+        def new_handle(own_loop: bool) -> Handle:
+            given = structs["orlop_options"](own_loop=own_loop, **options)
+            given.struct_size = c.sizeof(given)
+            return Handle(deferred(connect, c.byref(given)), lib.orlop_client_free)
+
+        self._client = new_handle(self._own_loop)
+        self._new_handle = new_handle
         self._begin()
 
     def _begin(self) -> None:
-        """There is a client from here on."""
+        """Called when the handle exists."""
 
     def _with(self, request: int, **options: int) -> int:
         try:
@@ -51,8 +64,17 @@ class _Requests:
     def _get(self, key: Text, **options: int) -> int:
         return self._with(lib.orlop_get(self._client, borrow(_bytes(key))), UNARY=1, **options)
 
-    def _put(self, key: Text, value: Text, lease: int) -> int:
+    def _put(self, key: Text, value: Text, lease: Lease) -> int:
+        lease = _lease(lease)
         return self._with(lib.orlop_put(self._client, borrow(_bytes(key)), borrow(_bytes(value))), LEASE=lease)
+
+    def _grant_for(self, put: Put, ttl: int) -> int:
+        """`put` has checked its arguments, so that a mistake leaves no lease behind."""
+        if put.lease:
+            raise ValueError("pass either lease or ttl, not both")
+        if ttl <= 0:
+            raise ValueError(f"ttl must be a positive number of seconds, not {ttl}")
+        return self._grant(ttl, 0)
 
     def _put_all(self, pairs: Pairs) -> int:
         given = [_key_and_value(pair) for pair in (pairs.items() if isinstance(pairs, Mapping) else pairs)]
@@ -95,7 +117,7 @@ class _Requests:
         if isinstance(compare.operand, int):
             lib.orlop_txn_if(txn, key, end, constants[f"ORLOP_{compare.target.upper()}_OF"], relation, compare.operand)
         else:
-            lib.orlop_txn_if_value(txn, key, end, relation, borrow(_bytes(compare.operand)))
+            lib.orlop_txn_if_value(txn, key, end, relation, borrow(_bytes(cast(Text, compare.operand))))
         if compare.prefix:
             self._with(txn, PREFIX=1)
 
@@ -113,21 +135,31 @@ class _Requests:
             raise
         return txn
 
-    def _compact(self, revision: int) -> int:
-        return int(lib.orlop_compact(self._client, _int64("revision", revision)))
+    def _timed(self, build: Callable[..., int], timeout: Optional[float], *arguments: object) -> int:
+        limit = {} if timeout is None else {"TIMEOUT_MS": _limit_ms(timeout)}
+        return self._with(build(*arguments), **limit)
+
+    def _compact(self, revision: int, physical: bool, timeout: Optional[float]) -> int:
+        physical = _flag("physical", physical)
+        return self._with(self._timed(lib.orlop_compact, timeout, self._client, _int64("revision", revision)), PHYSICAL=physical)
+
+    def _disarm(self, alarm: Alarm, timeout: Optional[float]) -> int:
+        if not isinstance(alarm, Alarm):
+            raise TypeError(f"expected an Alarm from alarms(), not {type(alarm).__name__}")
+        return self._timed(lib.orlop_alarm_disarm, timeout, self._client, _uint64("member_id", alarm.member_id), alarm.type)
 
     def _grant(self, ttl: int, lease: int) -> int:
         return int(lib.orlop_lease_grant(self._client, _int64("ttl", ttl), _int64("lease", lease)))
 
-    def _keep(self, lease: int, once: bool) -> int:
-        return self._with(lib.orlop_lease_keep(self._client, _int64("lease", lease)), UNARY=once)
+    def _keep(self, lease: Lease, once: bool) -> int:
+        return self._with(lib.orlop_lease_keep(self._client, _lease(lease)), UNARY=once)
 
-    def _time_to_live(self, lease: int, keys: bool) -> int:
+    def _time_to_live(self, lease: Lease, keys: bool) -> int:
         keys = _flag("keys", keys)
-        return self._with(lib.orlop_lease_ttl(self._client, _int64("lease", lease)), KEYS=keys)
+        return self._with(lib.orlop_lease_ttl(self._client, _lease(lease)), KEYS=keys)
 
-    def _revoke(self, lease: int) -> int:
-        return int(lib.orlop_lease_revoke(self._client, _int64("lease", lease)))
+    def _revoke(self, lease: Lease) -> int:
+        return int(lib.orlop_lease_revoke(self._client, _lease(lease)))
 
     def _session(self, ttl: int) -> int:
         return int(lib.orlop_session(self._client, _int64("ttl", ttl)))

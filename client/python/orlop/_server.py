@@ -4,45 +4,73 @@ from __future__ import annotations
 import ctypes as c
 import os
 import warnings
-from collections.abc import Iterable
-from typing import Optional
+from collections.abc import Iterable, Mapping
+from functools import partial
+from typing import Optional, TypeVar, Union
 
-from ._arguments import Path, _c_string
+from ._arguments import Path, _c_string, _limit_ms, _uint64
+from ._async_client import AsyncClient
 from ._c import Handle, deferred, lib, structs
 from ._client import Client
+from ._errors import Code, Error
+from ._options import _paths, _texts
 from ._streams import _pinned
-from ._types import Code, Error
+
+_C = TypeVar("_C", Client, AsyncClient)
+
+
+def _peer_list(peers: Union[Mapping[str, str], str, None]) -> Optional[str]:
+    return ",".join(f"{name}={url}" for name, url in peers.items()) if isinstance(peers, Mapping) else peers
 
 
 class Server:
-    """A member inside the program; `flags` are etcd's. Closing it also closes its clients.
+    """An embedded server: a member that runs on its own threads inside the program."""
 
-    Without `data_dir`, the data is deleted by close(), so a server that is never closed leaves its directory behind.
-    An empty `data_dir` counts as None, with a warning.
-    """
+    def __init__(self, data_dir: Optional[Path] = None, flags: Iterable[str] = (), *, name: Optional[str] = None,
+                 peers: Union[Mapping[str, str], str, None] = None, ca_file: Optional[Path] = None, cert_file: Optional[Path] = None,
+                 key_file: Optional[Path] = None, backup_target: Optional[str] = None, memory_budget: int = 0) -> None:
+        """Starts the server.
 
-    def __init__(self, data_dir: Optional[Path] = None, flags: Iterable[str] = ("--log-level=error",)) -> None:
+        :param data_dir: is created if it is missing. Without it, close() deletes the data, so a server that is never closed leaves
+            a temporary directory behind. An empty `data_dir` counts as None, with a warning.
+        :param flags: any server flags, which override the other options. The log level is `error` unless a flag sets it.
+        :param name: of this member.
+        :param peers: the name and peer URL of every member, including this one: `{"a": "http://10.0.0.1:2380", ...}`. The members
+            form the cluster and rejoin it by themselves (`--auto-join`). For a host name, the member listens on 0.0.0.0.
+        :param ca_file: with `cert_file` and `key_file`, mutual TLS between the members, and on https client URLs.
+        :param backup_target: of the continuous backup: `file:///DIR` or `s3://BUCKET/PREFIX`.
+        :param memory_budget: in bytes.
+        """
         if isinstance(flags, (str, bytes)):
             raise TypeError("flags must be a list of strings, not one string")
         if data_dir in ("", b""):  # programs for release 0.2.0 may rely on this meaning None
             warnings.warn("data_dir is empty: without --data-dir, the data is deleted when the server stops; pass a path, or None",
                           RuntimeWarning, stacklevel=2)
             data_dir = None
-        given = [_c_string("flags", os.fsencode(f)) for f in flags]
-        options = structs["orlop_server_options"](data_dir=None if data_dir is None else _c_string("data_dir", os.fsencode(data_dir)))
+        given = [_c_string("flags", os.fsencode(flag)) for flag in ("--log-level=error", *flags)]
+        options = structs["orlop_server_options"](
+            flags=(c.c_char_p * (len(given) + 1))(*given, None), memory_budget=_uint64("memory_budget", memory_budget),
+            **_texts(name=name, peers=_peer_list(peers), backup_target=backup_target),
+            **_paths(data_dir=data_dir, ca_file=ca_file, cert_file=cert_file, key_file=key_file))
         options.struct_size = c.sizeof(options)
-        listed = (c.c_char_p * (len(given) + 1))(*given, None)
-        options.flags = c.cast(listed, c.c_void_p)
         why = c.create_string_buffer(512)
         self._server = Handle(deferred(lib.orlop_server_start, c.byref(options), c.cast(why, c.c_void_p), len(why)), lib.orlop_server_stop)
         if self._server.is_null():
-            raise Error(Code["FAILED_PRECONDITION"], why.value.decode(errors="replace"))
+            raise Error(Code.FAILED_PRECONDITION, why.value.decode(errors="replace"))
         _pinned[self._server] = None
 
-    def client(self) -> Client:
-        client = Client.__new__(Client)
-        client._client = Handle(deferred(lib.orlop_server_client, self._server), lib.orlop_client_free)
+    def _client(self, kind: type[_C], timeout: Optional[float]) -> _C:
+        client = kind.__new__(kind)
+        client._open(partial(lib.orlop_server_client_with, self._server), call_timeout_ms=0 if timeout is None else _limit_ms(timeout))
         return client
+
+    def client(self, *, timeout: Optional[float] = None) -> Client:
+        """An in-process client with root access, which uses no socket. `timeout` is that of each request."""
+        return self._client(Client, timeout)
+
+    def async_client(self, *, timeout: Optional[float] = None) -> AsyncClient:
+        """Like client(), for asyncio."""
+        return self._client(AsyncClient, timeout)
 
     def endpoint(self) -> str:
         """A URL for any etcd client. Unless the flags configure a TCP listener, the first call opens a free port on 127.0.0.1."""
@@ -53,6 +81,7 @@ class Server:
         return url.decode()
 
     def close(self) -> None:
+        """Stops the server and closes its clients. Acknowledged writes are durable even without this call."""
         lib.orlop_server_shutdown(self._server)
         _pinned.pop(self._server, None)
 

@@ -6,10 +6,11 @@ import time
 from collections import deque
 from typing import Generic, Optional, TypeVar, Union
 
-from ._arguments import _SLICE_MS, _int64, _legacy_wait, _slices, _wait_seconds
+from ._arguments import _SLICE_MS, _int64, _Leased, _legacy_wait, _slices, _wait_seconds
 from ._c import Handle, deferred, lib, open_stream
+from ._errors import Code, Error
 from ._reply import View, _check, _events, _pairs, _Reply
-from ._types import Code, Error, Event, Pair
+from ._types import Event, Pair
 
 _S = TypeVar("_S", bound="_Stream")
 _T = TypeVar("_T")
@@ -26,7 +27,7 @@ class _Stream:
         self._stream = open_stream(request)
 
     def close(self) -> None:
-        """Also wakes the threads that wait for it."""
+        """Ends it, and wakes the threads that wait for it."""
         self._closed = True
         lib.orlop_cancel(self._stream)
         _pinned.pop(self._stream, None)
@@ -136,7 +137,7 @@ class _Items(_Queue[_T]):
 
 
 class Watch(_Items[Event]):
-    """Events, one after the other. The iteration ends when the watch is closed."""
+    """Yields every event, in order, also across lost connections. The iteration ends when the watch is closed."""
 
     def _decode(self, reply: int) -> list[Event]:
         return _events(reply)
@@ -160,13 +161,13 @@ class Watch(_Items[Event]):
 
 
 class Follow(_Queue[list[Event]]):
-    """A prefix that is kept in memory and always current."""
+    """A watch cache: a copy of a prefix in memory, which a watch keeps current."""
 
     def _decode(self, reply: int) -> list[list[Event]]:
         return [_events(reply)]
 
     def changes(self, timeout: Optional[float] = None) -> list[Event]:
-        """What has changed since the last time, at first everything; [] when nothing has, in time, or what had was undone."""
+        """The changes since the last call; the first call lists every key. Empty after `timeout`, or if the changes cancel out."""
         if not (items := self._items(_legacy_wait(timeout))):
             return []
         events = items[0]
@@ -174,7 +175,7 @@ class Follow(_Queue[list[Event]]):
         return events
 
     def view(self, revision: int = 0, timeout: Optional[float] = None) -> View:
-        """As of this revision, such as that of a put, or a later one."""
+        """The contents at `revision`, such as that of a put, or later. 0 accepts stale data. Raises Timeout after `timeout`."""
         for wait in _slices(_legacy_wait(timeout)):
             try:
                 return View(lib.orlop_view(self._stream, _int64("revision", revision), wait))
@@ -191,9 +192,10 @@ class Observer(_Items[Pair]):
         return _pairs(reply)
 
 
-class Session(_Stream):
+class Session(_Stream, _Leased):
     """A lease, renewed until this is closed. Closing revokes a lease from session(), but not one passed to keep_alive()."""
     lease: int
+    """The ID of the lease. The session itself can be passed in its place."""
 
     def _begin(self, first: _Reply) -> None:
         self.lease = first.number("LEASE_ID")

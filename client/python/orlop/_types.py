@@ -1,50 +1,24 @@
-"""Errors and results."""
+"""Results."""
 from __future__ import annotations
 
 import enum
+from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any, NamedTuple, Optional
-
-
-class Code(enum.IntEnum):
-    """gRPC status codes."""
-    OK = 0
-    CANCELLED = 1
-    UNKNOWN = 2
-    INVALID_ARGUMENT = 3
-    DEADLINE_EXCEEDED = 4
-    NOT_FOUND = 5
-    ALREADY_EXISTS = 6
-    PERMISSION_DENIED = 7
-    RESOURCE_EXHAUSTED = 8
-    FAILED_PRECONDITION = 9
-    ABORTED = 10
-    OUT_OF_RANGE = 11
-    UNIMPLEMENTED = 12
-    INTERNAL = 13
-    UNAVAILABLE = 14
-    DATA_LOSS = 15
-    UNAUTHENTICATED = 16
-
-
-class Error(Exception):
-    compact_revision = 0  # if a watch fell behind a compaction: the oldest revision from which a new one can start
-
-    def __init__(self, code: int, text: str) -> None:
-        super().__init__(text)
-        self.code = Code(code)
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return type(self), (int(self.code), str(self)), self.__dict__
+from typing import NamedTuple, Optional
 
 
 class Pair(NamedTuple):
+    """A key and its value."""
     key: bytes
     value: bytes
     create_revision: int
+    """The revision that created the key."""
     mod_revision: int
+    """The revision of its last change."""
     version: int
+    """The number of puts since its creation."""
     lease: int
+    """0 if it has none."""
 
 
 class _EventFields(NamedTuple):
@@ -55,26 +29,91 @@ class _EventFields(NamedTuple):
 
 class Event(_EventFields):
     """A tuple (key, value, revision), in which `value` is None if the key was deleted. It has two more attributes."""
-    pair: Optional[Pair] = None  # the new pair of a put
-    previous: Optional[Pair] = None  # for a watch with previous=True, if the key existed
+    pair: Optional[Pair] = None
+    """The new pair of a put."""
+    previous: Optional[Pair] = None
+    """For a watch with previous=True, if the key existed."""
 
 
 @dataclass(frozen=True)
 class Result:
-    """The response to a Get, Put, Delete or Txn. It is false only for a transaction whose comparisons failed."""
-    revision: int  # of the store
-    pairs: list[Pair]  # Get: the pairs found. Put and Delete with previous=True: the previous pairs
-    count: int  # Get: the keys in the whole range, regardless of the limit. Delete: the deleted keys
-    more: bool  # Get: the limit left out some pairs
+    """The response to a Get, Put, Delete or Txn. Iteration and len() use its `pairs`.
+
+    It is false only for a transaction whose comparisons failed: an empty range is true.
+    """
+    revision: int
+    """The revision of the store."""
+    pairs: list[Pair]
+    """Get: the pairs found. Put and Delete with previous=True: the previous pairs."""
+    count: int
+    """Get: the number of keys in the whole range, regardless of the limit. Delete: the number of deleted keys."""
+    more: bool
+    """Get: the limit left out some pairs."""
     succeeded: bool
-    results: list[Result]  # Txn: one for each operation of the branch that ran
+    """Txn: every comparison was true."""
+    results: list[Result]
+    """Txn: one for each operation of the branch that ran."""
 
     def __bool__(self) -> bool:
         return self.succeeded
 
+    def __iter__(self) -> Iterator[Pair]:
+        return iter(self.pairs)
+
+    def __len__(self) -> int:
+        return len(self.pairs)
+
 
 @dataclass(frozen=True)
 class LeaseStatus:
-    ttl: int  # remaining seconds
+    """The state of a lease. Times are in seconds."""
+    ttl: int
+    """The remaining time."""
     granted_ttl: int
-    keys: list[bytes]  # only if requested
+    keys: list[bytes]
+    """The attached keys, if they were requested."""
+
+
+@dataclass(frozen=True)
+class Status:
+    """The state of one member."""
+    member_id: int
+    leader_id: int
+    """0 if the member knows no leader."""
+    version: str
+    """The etcd version that it implements."""
+    revision: int
+    term: int
+    raft_index: int
+    applied_index: int
+    db_bytes: int
+    db_bytes_in_use: int
+    quota_bytes: int
+    """0 from etcd before 3.6."""
+    is_learner: bool
+    errors: list[str]
+    """Active alarms, and a missing leader."""
+
+
+@dataclass(frozen=True)
+class Member:
+    """A member of the cluster."""
+    id: int
+    name: str
+    """Empty if it was added and has not started yet."""
+    peer_urls: list[str]
+    client_urls: list[str]
+    is_learner: bool
+
+
+class AlarmType(enum.IntEnum):
+    """The cause of an alarm."""
+    NOSPACE = 1
+    CORRUPT = 2
+
+
+@dataclass(frozen=True)
+class Alarm:
+    """While an alarm is active, the cluster rejects writes."""
+    member_id: int
+    type: AlarmType

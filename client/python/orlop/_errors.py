@@ -1,0 +1,84 @@
+"""Exceptions."""
+from __future__ import annotations
+
+import enum
+from typing import Any
+
+
+class Code(enum.IntEnum):
+    """gRPC status codes."""
+    OK = 0
+    CANCELLED = 1
+    UNKNOWN = 2
+    INVALID_ARGUMENT = 3
+    DEADLINE_EXCEEDED = 4
+    NOT_FOUND = 5
+    ALREADY_EXISTS = 6
+    PERMISSION_DENIED = 7
+    RESOURCE_EXHAUSTED = 8
+    FAILED_PRECONDITION = 9
+    ABORTED = 10
+    OUT_OF_RANGE = 11
+    UNIMPLEMENTED = 12
+    INTERNAL = 13
+    UNAVAILABLE = 14
+    DATA_LOSS = 15
+    UNAUTHENTICATED = 16
+
+
+class Error(Exception):
+    """The base class of every failure of a request or a server. Invalid arguments raise TypeError, ValueError or OverflowError."""
+    code: Code
+    """The gRPC status code."""
+    compact_revision = 0
+    """If a watch fell behind a compaction: the oldest revision from which a new watch can start."""
+
+    def __init__(self, code: int, text: str) -> None:
+        super().__init__(text)
+        self.code = Code(code)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (int(self.code), str(self)), self.__dict__
+
+
+class Timeout(Error, TimeoutError):
+    """The timeout expired. A write may have been applied, or may still be."""
+
+
+class Unavailable(Error):
+    """No member could serve the request. A write may have been applied, unless the text begins with "not sent"."""
+
+
+class Compacted(Error):
+    """The revision was compacted, or the store was restored. Read the current data, and watch from there."""
+
+
+class PermissionDenied(Error):
+    """The credentials are missing or wrong, or the user lacks a permission."""
+
+
+class LockHeld(Error):
+    """The lock or leadership has another holder, and the timeout was 0."""
+
+
+class QuotaExceeded(Error):
+    """The database is full. Delete keys, compact, then disarm the NOSPACE alarm."""
+
+
+# etcd uses some codes for unrelated errors, so those rows also need a part of the text.
+_CLASSES: list[tuple[Code, str, type[Error]]] = [
+    (Code.DEADLINE_EXCEEDED, "", Timeout),
+    (Code.UNAVAILABLE, "", Unavailable),
+    (Code.OUT_OF_RANGE, "compacted", Compacted),
+    (Code.OUT_OF_RANGE, "restored or replaced", Compacted),
+    (Code.PERMISSION_DENIED, "", PermissionDenied),
+    (Code.UNAUTHENTICATED, "", PermissionDenied),
+    (Code.INVALID_ARGUMENT, "authentication failed", PermissionDenied),
+    (Code.INVALID_ARGUMENT, "user name is empty", PermissionDenied),
+    (Code.ALREADY_EXISTS, "", LockHeld),
+    (Code.RESOURCE_EXHAUSTED, "database space exceeded", QuotaExceeded),
+]
+
+
+def _error(code: int, text: str) -> Error:
+    return next((kind for its_code, part, kind in _CLASSES if its_code == code and part in text), Error)(code, text)
