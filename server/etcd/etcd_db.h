@@ -75,6 +75,8 @@ struct etcd_db_load_options {
     /* > 0: revisions go on this much further, and everything before is compacted (etcdutl's --bump-revision with
      * --mark-compacted): watchers and caches of the old cluster notice that they must begin anew. */
     int64_t bump_revision;
+    int64_t revision_min;    /* with a bump: it grows until the revision is at least this */
+    bool drop_leases;        /* with a bump: the result is as if every lease had been revoked first */
     uint64_t source_cluster; /* with new_cluster: the cluster that the file is of, for kv_origin.h; 0: not known */
 };
 
@@ -85,6 +87,8 @@ struct etcd_db_summary {           /* of the file as it stands */
     uint64_t records;              /* of the bucket `key` */
     uint64_t bytes;                /* without what lies behind it */
     bool has_corrupt_alarm;
+    int64_t bump;          /* what was added to the revision */
+    uint64_t dropped_keys; /* by `drop_leases` */
 };
 
 /* ERR_NOT_FOUND: no such file. ERR_CORRUPT: damaged. ERR_VERSION: from a newer etcd than this

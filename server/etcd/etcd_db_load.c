@@ -14,9 +14,11 @@
 #include "server/etcd/etcd_db.h"
 #include "storage/kv/kv_origin.h"
 #include "storage/kv/kv_row.h"
+#include "storage/kv/kv_sort.h"
 
 enum {
     INDEX_ROW_BYTES = 64, /* of the budget, for each version written in the end */
+    LEASED_SORT_BYTES = 16 << 20,
     REPORT_MAX = 512,
     CONF_STATE_BYTES_MAX = 2048, /* twice what the largest supported cluster needs */
 };
@@ -29,6 +31,7 @@ struct etcd_db_loader {
     char conf_state[CONF_STATE_BYTES_MAX]; /* meta/confState, as JSON */
     struct bbolt_reader *file;
     struct kv_load *load;
+    struct kv_sort *leased; /* with `drop_leases`: for each version of a key, one byte: whether it has a lease */
     struct kv_load_position position;
     enum { WALK, INDEX, LOADED } phase;
     uint64_t indexed; /* records */
@@ -63,12 +66,24 @@ static err_t put(struct etcd_db_loader *l, enum kv_meta table, struct bytes key,
     return err == OK ? OK : refuse(l, err, "cannot write the new database: %s", err_text(err));
 }
 
+/* `record` has been checked. */
+static err_t note_lease(struct etcd_db_loader *l, struct bytes record)
+{
+    struct bytes key, value;
+    struct kv_version v;
+    const err_t err = kv_record_decode(record, &key, &v, &value);
+
+    return err == OK ? kv_sort_put(l->leased, key, bytes_of(&(uint8_t){v.lease != 0}, 1), (struct bytes){0}) : err;
+}
+
 static err_t take_record(struct etcd_db_loader *l, const struct bbolt_item *i)
 {
     /* To etcd phantoms are versions of one key: that of this bump supersedes those of earlier ones. */
     const bool superseded = i->value.len == 0 && l->o.bump_revision > 0;
-    const err_t err = superseded ? OK : kv_load_record(l->load, i->key, i->value);
+    err_t err = superseded ? OK : kv_load_record(l->load, i->key, i->value);
 
+    if (err == OK && l->leased != NULL && i->value.len > 0)
+        err = note_lease(l, i->value);
     if (err == ERR_CORRUPT)
         return refuse(l, err, "the record after revision %lld is corrupt", (long long)kv_load_revision(l->load));
     if (err != OK)
@@ -94,6 +109,9 @@ static err_t take_alarm(struct etcd_db_loader *l, const struct bbolt_item *i)
     /* The members of a new cluster all start from this file, so they do not differ. */
     if (ok && l->o.new_cluster != NULL && m->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT)
         err = OK;
+    else if (ok && l->o.new_cluster != NULL && m->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE && m->memberid != 0)
+        /* It is about an old member's quota, so it clears itself if the new cluster has room. */
+        err = put(l, KV_META_ALARM, bytes_of(key, sizeof key), BYTES_LIT(KV_ALARM_BY_QUOTA));
     else
         err = !ok ? bad_row(l, i) : put(l, KV_META_ALARM, bytes_of(key, sizeof key), i->value);
     arena_deinit(&arena);
@@ -108,7 +126,9 @@ static err_t take_lease(struct etcd_db_loader *l, const struct bbolt_item *i)
               lease->ttl >= 0;
 
     arena_deinit(&arena);
-    return ok ? put(l, KV_META_LEASE, i->key, i->value) : bad_row(l, i);
+    if (!ok)
+        return bad_row(l, i);
+    return l->o.drop_leases ? OK : put(l, KV_META_LEASE, i->key, i->value);
 }
 
 static err_t take_auth(struct etcd_db_loader *l, const struct bbolt_item *i)
@@ -380,16 +400,46 @@ static void note_revisions(struct etcd_db_loader *l)
     l->position.term = l->stands_at.term;
 }
 
+/* Deletes every key whose newest version has a lease, in one new revision. */
+static err_t delete_leased_keys(struct etcd_db_loader *l)
+{
+    uint8_t revision[KV_TOMBSTONE_REVISION_BYTES];
+    struct buf previous = {0}, record = {0};
+    struct bytes key, has_lease;
+    err_t err = OK;
+
+    while (err == OK && (err = kv_sort_next(l->leased, &key, &has_lease)) == OK) {
+        if (bytes_eq(key, buf_bytes(&previous)))
+            continue;
+        buf_clear(&previous);
+        buf_append_bytes(&previous, key);
+        if (has_lease.data[0] == 0)
+            continue;
+        buf_clear(&record);
+        kv_record_head(key, &(struct kv_version){0}, &record);
+        kv_record_tail(&(struct kv_version){0}, &record);
+        err = kv_load_record(
+            l->load, kv_revision_encode(l->summary.revision + 1, (uint32_t)l->summary.dropped_keys++, true, revision),
+            buf_bytes(&record));
+    }
+    buf_deinit(&previous);
+    buf_deinit(&record);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 static err_t bump(struct etcd_db_loader *l)
 {
     uint8_t key[KV_TOMBSTONE_REVISION_BYTES];
     struct kv_load_position *p = &l->position;
     err_t err;
 
-    if (__builtin_add_overflow(p->revision, l->o.bump_revision, &p->revision))
+    l->summary.bump = max_of(l->o.bump_revision, l->o.revision_min - p->revision);
+    if (__builtin_add_overflow(p->revision, l->summary.bump, &p->revision))
         return refuse(l, ERR_CONFIG, "its revision cannot be raised by %lld", (long long)l->o.bump_revision);
     p->compact_rev = p->revision;
-    err = kv_load_record(l->load, kv_revision_encode(p->revision, 0, false, key), (struct bytes){0});
+    err = l->leased != NULL ? delete_leased_keys(l) : OK;
+    if (err == OK && kv_load_revision(l->load) < p->revision)
+        err = kv_load_record(l->load, kv_revision_encode(p->revision, 0, false, key), (struct bytes){0});
     return err == OK ? OK : refuse(l, err, "cannot write the new database: %s", err_text(err));
 }
 
@@ -517,6 +567,8 @@ err_t etcd_db_loader_new(const struct etcd_db_load_options *o, char *report, siz
     }
     if (o->references)
         kv_load_allow_references(l->load);
+    if (o->drop_leases)
+        l->leased = kv_sort_new(o->scratch_disk, o->scratch, LEASED_SORT_BYTES);
     *out = l;
     return OK;
 }
@@ -525,6 +577,7 @@ void etcd_db_loader_free(struct etcd_db_loader *l)
 {
     if (l == NULL)
         return;
+    kv_sort_free(l->leased);
     kv_load_free(l->load);
     bbolt_close(l->file);
     mem_free(l);

@@ -354,6 +354,7 @@ static void print_member(const char *data_dir, const struct backup_job *j, const
     printf("Restored revision %" PRId64 ", as of %s, to %s: member %s (%" PRIx64 ") of cluster %" PRIx64
            ", revision %" PRId64 "\n",
            j->revision, when, data_dir, config->name, j->member_id, j->cluster_id, j->revision + j->bump);
+    restore_flags_print(&j->flags, j->dropped_keys);
     if (config->initial_member_count > 1)
         printf("Restore all members before you start one. Each must print the same cluster ID.\n");
     if (j->bump > 0 && (uint64_t)j->revision + (uint64_t)j->bump <= j->highest)
@@ -387,9 +388,15 @@ static err_t restore_member(struct utl *u, struct backup_job *j, const struct co
 /* The cluster stays zeroed if the output is a file. */
 static err_t read_output(struct utl *u, struct backup_job *j, struct new_cluster *cluster)
 {
-    static const char *const of_member[] = {
-        "wal-dir",       "name",     "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls",
-        "bump-revision", "set-aside"};
+    static const char *const of_member[] = {"wal-dir",
+                                            "name",
+                                            "initial-cluster",
+                                            "initial-cluster-token",
+                                            "initial-advertise-peer-urls",
+                                            "bump-revision",
+                                            "set-aside",
+                                            "raise-to-time",
+                                            "drop-leases"};
     const bool to_member = line_has(&u->line, "data-dir");
     err_t err;
 
@@ -406,6 +413,8 @@ static err_t read_output(struct utl *u, struct backup_job *j, struct new_cluster
         return utl_misused(u, "--bump-revision must not be negative");
     j->bump = line_given(&u->line, "bump-revision") ? line_int(&u->line, "bump-revision") : BACKUP_BUMP_AUTO;
     err = new_cluster_init(u, cluster);
+    if (err == OK)
+        err = restore_flags_read(u, cluster->bootstrap.member_count, &j->flags);
     return err == OK ? utl_assume_owner(u, line_text(&u->line, "data-dir")) : err;
 }
 

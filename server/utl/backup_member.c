@@ -87,7 +87,7 @@ err_t backup_job_name_cluster(struct utl *u, const struct backup_job *j, const s
 {
     const struct initial_cluster initial = member_initial_cluster(arena, config);
     const err_t err = bootstrap_new(arena, &initial, config->name, u->report, sizeof u->report, out);
-    uint8_t point[5][8], sha256[32];
+    uint8_t point[6][8] = {0}, sha256[32];
 
     if (err != OK)
         return err;
@@ -96,7 +96,8 @@ err_t backup_job_name_cluster(struct utl *u, const struct backup_job *j, const s
     be64_encode(point[2], j->index);
     be64_encode(point[3], (uint64_t)j->revision);
     be64_encode(point[4], (uint64_t)j->bump);
-    digest_sha256(bytes_of(point, sizeof point), sha256);
+    /* Members with and without leases must refuse each other. With them, the ID is the same as in 0.3.0. */
+    digest_sha256(bytes_of(point, sizeof *point * (j->flags.drop_leases ? 6 : 5)), sha256);
     out->cluster_id = be64_decode(sha256);
     return OK;
 }
@@ -110,14 +111,16 @@ static err_t load_file(struct utl *u, struct backup_job *j, const struct config 
                                         .path = path,
                                         .new_cluster = &b,
                                         .bump_revision = j->bump,
+                                        .drop_leases = j->flags.drop_leases,
                                         .source_cluster = j->goal.cluster};
-    struct etcd_db_summary summary;
+    struct etcd_db_summary summary = {0};
     err_t err = backup_job_name_cluster(u, j, config, &arena, &b);
 
     if (err == OK) {
         j->member_id = b.member_id;
         j->cluster_id = b.cluster_id;
         err = new_member_load_snapshot(u, m, load, &summary);
+        j->dropped_keys = summary.dropped_keys;
     }
     if (err == OK)
         err = new_cluster_write_log(u, m, &b);
@@ -142,6 +145,8 @@ err_t backup_job_fill_member(struct utl *u, struct backup_job *j, const struct c
         return err;
     if (j->bump == BACKUP_BUMP_AUTO)
         j->bump = backup_job_bump(j);
+    if (j->bump < j->flags.revision_min - j->revision)
+        j->bump = j->flags.revision_min - j->revision;
     err = load_file(u, j, config, path, m);
     if (err == OK && unlink(path) != 0)
         err = utl_fail(u, err_of_errno(errno), "cannot remove %s: %s", path, strerror(errno));

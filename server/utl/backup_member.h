@@ -8,6 +8,7 @@
 #include "server/backup/restore.h"
 #include "server/config/config.h"
 #include "server/utl/new_member.h"
+#include "server/utl/restore_flags.h"
 
 #define BACKUP_BUMP_AUTO INT64_MIN
 
@@ -17,6 +18,7 @@ struct backup_job {
     struct backup_route route;
     uint64_t highest;            /* revision of any cluster in the target */
     int64_t bump;                /* of a member; BACKUP_BUMP_AUTO is replaced by backup_job_bump() */
+    struct restore_flags flags;  /* of a member */
     const struct config *listed; /* NULL, or the flags to compare the old voters with */
 
     /* out */
@@ -25,6 +27,7 @@ struct backup_job {
     int64_t revision;               /* before the bump */
     uint64_t index, unix_ms;        /* of the last entry */
     uint64_t member_id, cluster_id; /* of a member */
+    uint64_t dropped_keys;
 };
 
 /* A multiple of 1,000,000,000 that takes the restored revision well past `highest`. */

@@ -17,6 +17,13 @@ static const struct flag common_flags[] = {
     {"help", 'h', FLAG_SWITCH, NULL, "show help for a command"},
     {0},
 };
+#define RESTORE_FLAGS                                                                                                  \
+    {"raise-to-time", 0, FLAG_TEXT, NULL,                                                                              \
+     "raise the revision to this time in microseconds, above any earlier restore"},                                    \
+    {                                                                                                                  \
+        "drop-leases", 0, FLAG_SWITCH, NULL,                                                                           \
+            "leave out all leases and their keys, such as locks; give it on every member"                              \
+    }
 static const struct flag restore_flags[] = {
     {"data-dir", 0, FLAG_TEXT, NULL, "the data directory to create; default: NAME.etcd"},
     {"wal-dir", 0, FLAG_TEXT, NULL, "a separate directory for the new WAL"},
@@ -26,6 +33,7 @@ static const struct flag restore_flags[] = {
     {"initial-cluster-token", 0, FLAG_TEXT, "etcd-cluster", "a token that distinguishes the new cluster from others"},
     {"initial-advertise-peer-urls", 0, FLAG_TEXT, "http://localhost:2380", "this member's peer URLs"},
     {"bump-revision", 0, FLAG_INT, "1000000000", "how much to add to the revision; 0: keep it"},
+    RESTORE_FLAGS,
     {"mark-compacted", 0, FLAG_SWITCH, "true", "compact at the new revision, so that watchers and caches resync"},
     {"skip-hash-check", 0, FLAG_SWITCH, NULL, "accept a file whose checksum is missing or wrong"},
     {"storage-format", 0, FLAG_TEXT, "auto",
@@ -62,6 +70,7 @@ static const struct flag backup_restore_flags[] = {
     {"initial-cluster-token", 0, FLAG_TEXT, NULL, "a token that distinguishes the new cluster from others"},
     {"initial-advertise-peer-urls", 0, FLAG_TEXT, NULL, "this member's peer URLs"},
     {"bump-revision", 0, FLAG_INT, NULL, "how much to add to the revision; default: past every revision in the target"},
+    RESTORE_FLAGS,
     {0},
 };
 static const struct flag import_flags[] = {
@@ -130,7 +139,8 @@ static const struct command commands[] = {
      restore_flags,
      "The member starts a new cluster. For several members, run it once for each, with the same FILE,\n"
      "--initial-cluster and --initial-cluster-token. The revision is raised so that clients cannot mistake new\n"
-     "revisions for old ones. With --skip-hash-check, FILE may be member/snap/db from an etcd data directory.\n"},
+     "revisions for old ones. With --skip-hash-check, FILE may be member/snap/db from an etcd data directory.\n"
+     "If this data was restored before, add --raise-to-time now, or the same current time on every member.\n"},
     {"backup", "COMMAND", "continuous backups", {NULL}, NULL, NULL},
     {"backup list",
      "",

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "server/utl/new_cluster.h"
+#include "server/utl/restore_flags.h"
 #include "server/utl/stored_member.h"
 
 static err_t check_revision_flags(struct utl *u)
@@ -32,14 +33,16 @@ static bool allows_format_2(const struct utl *u, const struct bootstrap *b)
     return format_is(u, "2") || (format_is(u, "auto") && b->member_count == 1);
 }
 
-static err_t restore(struct utl *u, const struct bootstrap *b, const char *data_dir)
+static err_t restore(struct utl *u, const struct bootstrap *b, const struct restore_flags *flags, const char *data_dir)
 {
     struct new_member m = {0};
     struct etcd_db_load_options load = {.disk = disk_posix_new("."),
                                         .path = u->line.args[0],
                                         .references = allows_format_2(u, b),
                                         .new_cluster = b,
-                                        .bump_revision = line_int(&u->line, "bump-revision")};
+                                        .bump_revision = line_int(&u->line, "bump-revision"),
+                                        .revision_min = flags->revision_min,
+                                        .drop_leases = flags->drop_leases};
     struct etcd_db_summary s;
     err_t err = new_member_begin(u, data_dir, line_text(&u->line, "wal-dir"), NULL, &m);
 
@@ -57,7 +60,9 @@ static err_t restore(struct utl *u, const struct bootstrap *b, const char *data_
     disk_destroy(load.disk);
     if (err == OK)
         printf("Restored %s to %s: member %s (%" PRIx64 ") of cluster %" PRIx64 ", revision %" PRId64 "\n", load.path,
-               data_dir, line_text(&u->line, "name"), b->member_id, b->cluster_id, s.revision + load.bump_revision);
+               data_dir, line_text(&u->line, "name"), b->member_id, b->cluster_id, s.revision + s.bump);
+    if (err == OK)
+        restore_flags_print(flags, s.dropped_keys);
     if (err == OK && s.has_corrupt_alarm)
         fputs(NEW_MEMBER_CORRUPT_WARNING, stderr);
     return err;
@@ -66,6 +71,7 @@ static err_t restore(struct utl *u, const struct bootstrap *b, const char *data_
 err_t utl_restore(struct utl *u)
 {
     struct new_cluster cluster = {0};
+    struct restore_flags flags;
     char data_dir[4096];
     err_t err = check_revision_flags(u);
 
@@ -82,7 +88,9 @@ err_t utl_restore(struct utl *u)
     if (err == OK)
         err = new_cluster_init(u, &cluster);
     if (err == OK)
-        err = restore(u, &cluster.bootstrap, data_dir);
+        err = restore_flags_read(u, cluster.bootstrap.member_count, &flags);
+    if (err == OK)
+        err = restore(u, &cluster.bootstrap, &flags, data_dir);
     new_cluster_deinit(&cluster);
     return err;
 }

@@ -6,7 +6,8 @@ from pathlib import Path
 
 from backups import copies
 from moments import moment
-from testlib import ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, preloaded, run, test, until, wait_backed_up
+from testlib import (ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, preloaded, run, served, test, until,
+                     wait_backed_up)
 
 BUMP = 10**9
 
@@ -107,3 +108,59 @@ def a_failed_restore_leaves_no_directory():
                           ([data_dir, "--name=a"], 128), ([], 128)):
         done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", *words)
         expect(done.returncode == status and not data_dir.parent.exists(), f"{words}: {done}")
+
+
+def stop_with_backups(fill):
+    """The commands that restore the final state of a member."""
+    target, snapshot = f"file://{folder()}", f"{folder()}/snapshot.db"
+    member = Member(f"--backup-target={target}").start()
+    fill(member)
+    member.ctl("snapshot", "save", snapshot)
+    member.stop()
+    return [ORLOPUTL, "backup", "restore", f"--target={target}"], [ORLOPUTL, "snapshot", "restore", snapshot]
+
+
+@test
+def a_restore_can_leave_out_leases_and_their_keys():
+    def fill(member):
+        served(member.url, "lease/grant", {"ID": 7, "TTL": 3600})
+        for key, leases in ("plain", [0]), ("lock", [7]), ("leased-later", [0, 7]), ("freed", [7, 0]), ("deleted", [7]):
+            for lease in leases:
+                member.ctl("put", key, "v", f"--lease={lease}")
+        member.ctl("del", "deleted")
+
+    for command, bump in zip(stop_with_backups(fill), ("--bump-revision=1", f"--bump-revision={BUMP}"), strict=True):
+        member = Member()
+        expect_equal(attempt(*command, *member.identity_flags(), "--drop-leases", "--bump-revision=0").returncode, 128, "the status")
+        expect("and 2 key(s)" in run(*command, *member.identity_flags(), "--drop-leases", bump), "the keys are not counted")
+        run(ORLOPUTL, "check", member.data_dir)
+        expect_equal(member.start().contents(), {"plain": "v", "freed": "v"}, f"the keys after {command}")
+        expect_equal(served(member.url, "lease/leases", {}).get("leases"), None, "the leases")
+
+
+@test
+def raising_to_the_time_clears_the_revisions_of_earlier_restores():
+    seen = 0
+    for command in stop_with_backups(lambda member: member.put("k", "v")) * 2:
+        member = Member()
+        run(*command, *member.identity_flags(), "--raise-to-time=now")
+        expect(member.start().revision() > seen, f"{command} uses revision {seen} again")
+        seen = member.put("k", "seen")
+        member.stop()
+    cluster = Cluster(size=2)
+    advice = re.search(r"--raise-to-time @\d+", attempt(*command, *cluster[0].identity_flags(), "--raise-to-time=now").stderr)
+    expect(advice, "a relative time would give each member another revision")
+    expect_equal(len({run(*command, *m.identity_flags(), *advice[0].split()).split()[-1] for m in cluster}), 1, "the number of revisions")
+
+
+@test
+def a_restored_nospace_alarm_clears_when_the_quota_has_room():
+    """An alarm from etcd has no mark of a quota either."""
+    def fill(member):
+        member.put("k", "v")
+        served(member.url, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": member.id()})
+
+    member = Member()
+    run(*stop_with_backups(fill)[0], *member.identity_flags())
+    member.start()
+    until(lambda: member.attempt("put", "k", "writable").returncode == 0, "the alarm to clear")
