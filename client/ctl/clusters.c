@@ -187,8 +187,8 @@ static char *read_file(struct ctl *c, const char *path)
     fclose(in);
     all[len] = '\0';
     if (len == FILE_BYTES_MAX || strlen(all) != len)
-        fail_to_read(path, "it is not a text file of less than 1 MiB");
-    return all;
+        fail_to_read(path, "it is not a text file of less than 1 MiB in UTF-8");
+    return strncmp(all, "\xef\xbb\xbf", 3) == 0 ? all + 3 : all; /* some editors write a byte-order mark */
 }
 
 static struct clusters *read_clusters(struct ctl *c)

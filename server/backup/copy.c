@@ -97,20 +97,26 @@ static bool has_files(const struct backup_target *t, const struct backup_catalog
 }
 
 /* Another leader's retention may have removed a file that was not uploaded again. */
-static err_t check_files(struct backup_copy *c)
+static err_t check_files(struct backup_copy *c, const char *manifest)
 {
     struct backup_catalog there;
-    err_t err = backup_catalog_read(c->target, c->cluster, &there);
+    err_t err = backup_catalog_read(c->target, c->cluster, &there), removed;
+    bool complete;
 
     if (err != OK)
         return err;
-    if (!has_files(c->target, &there, c->cluster, backup_keys_current(c->target->keys), kv_send_manifest(c->send))) {
-        snprintf(c->target->report, sizeof c->target->report,
-                 "files of the base backup have disappeared from the target");
-        err = ERR_NOT_FOUND;
-    }
+    complete =
+        has_files(c->target, &there, c->cluster, backup_keys_current(c->target->keys), kv_send_manifest(c->send));
     backup_catalog_deinit(&there);
-    return err;
+    if (complete)
+        return OK;
+    removed = c->target->ops->remove(c->target, manifest);
+    (void)removed; /* a restore finds out, and takes an older one */
+    snprintf(
+        c->target->report, sizeof c->target->report,
+        "the target does not list files that were just uploaded. Check that nothing else deletes from it, and that "
+        "its prefix has no doubled slash, \".\" or \"..\", which some S3 servers remove from names");
+    return ERR_NOT_FOUND;
 }
 
 static err_t put_notes(const struct backup_copy *c)
@@ -137,7 +143,7 @@ err_t backup_copy_put(struct backup_copy *c)
     struct backup_catalog there = {0};
     char name[BACKUP_NAME_MAX + 1];
     struct buf manifest = {0};
-    err_t err = hash_files(c), gone;
+    err_t err = hash_files(c);
 
     if (err == OK) {
         c->last = kv_send_manifest(c->send)->at.index;
@@ -156,14 +162,7 @@ err_t backup_copy_put(struct backup_copy *c)
     kv_manifest_encode(kv_send_manifest(c->send), &manifest);
     err = backup_target_put_bytes(c->target, name, buf_bytes(&manifest));
     buf_deinit(&manifest);
-    if (err != OK)
-        return err;
-    err = check_files(c);
-    if (err == ERR_NOT_FOUND) {
-        gone = c->target->ops->remove(c->target, name);
-        (void)gone; /* a restore finds out, and takes an older one */
-    }
-    return err;
+    return err == OK ? check_files(c, name) : err;
 }
 
 /* --- checking -------------------------------------------------------------------------------------------------- */

@@ -11,7 +11,7 @@
 #include "base/digest.h"
 #include "base/mem.h"
 
-enum { FILE_BYTES_MAX = 64 << 10 };
+enum { FILE_BYTES_MAX = 64 << 10, KEY_DIGITS = 64 };
 
 void backup_key_derive(const struct backup_key *key, const char *label, struct bytes context, uint8_t out[32])
 {
@@ -39,15 +39,17 @@ static uint64_t id_of(const struct backup_key *key)
 
 /* --- the file ------------------------------------------------------------------------------------------------------ */
 
-/* The next line, without its comment and the blanks around it. */
-static struct bytes take_line(struct bytes *text)
+/* The next line, without a byte-order mark, its comment and the blanks around it. */
+static struct bytes take_line(struct bytes *text, struct bytes *comment)
 {
-    const uint8_t *end = memchr(text->data, '\n', text->len);
-    const size_t len = end == NULL ? text->len : (size_t)(end - text->data) + 1;
-    const uint8_t *comment = memchr(text->data, '#', len);
-    struct bytes line = bytes_of(text->data, comment == NULL ? len : (size_t)(comment - text->data));
+    const size_t mark = bytes_start_with(*text, BYTES_LIT("\xef\xbb\xbf")) ? 3 : 0;
+    const uint8_t *start = text->data + mark, *newline = memchr(start, '\n', text->len - mark);
+    const size_t len = newline == NULL ? text->len - mark : (size_t)(newline - start) + 1;
+    const uint8_t *hash = memchr(start, '#', len);
+    struct bytes line = bytes_of(start, hash == NULL ? len : (size_t)(hash - start));
 
-    *text = bytes_of(text->data + len, text->len - len);
+    *comment = bytes_of(start + line.len, len - line.len);
+    *text = bytes_of(start + len, text->len - mark - len);
     while (line.len > 0 && isspace(line.data[0]))
         line = bytes_of(line.data + 1, line.len - 1);
     while (line.len > 0 && isspace(line.data[line.len - 1]))
@@ -55,9 +57,22 @@ static struct bytes take_line(struct bytes *text)
     return line;
 }
 
+/* A key that was appended to a file without a final newline. One that was commented out stands apart from other words. */
+static bool has_joined_key(struct bytes comment)
+{
+    size_t digits = 0;
+
+    for (size_t i = 0; i < comment.len; i++) {
+        digits = isxdigit(comment.data[i]) ? digits + 1 : 0;
+        if (digits >= KEY_DIGITS && (isalnum(comment.data[i - KEY_DIGITS]) || comment.data[i - KEY_DIGITS] == '.'))
+            return true;
+    }
+    return false;
+}
+
 static bool parse_key(struct bytes line, struct backup_key *out)
 {
-    if (line.len != 2 * sizeof out->secret)
+    if (line.len != KEY_DIGITS)
         return false;
     for (size_t i = 0; i < sizeof out->secret; i++) {
         const int high = OPENSSL_hexchar2int(line.data[2 * i]), low = OPENSSL_hexchar2int(line.data[2 * i + 1]);
@@ -71,8 +86,14 @@ static bool parse_key(struct bytes line, struct backup_key *out)
 }
 
 /* Returns what is wrong with the line, or NULL. */
-static const char *add_line(struct backup_keys *keys, struct bytes line)
+static const char *add_line(struct backup_keys *keys, struct bytes line, struct bytes comment)
 {
+    if (bytes_start_with(line, BYTES_LIT("\xff\xfe")) || bytes_start_with(line, BYTES_LIT("\xfe\xff")))
+        return "the file is in UTF-16; save it as UTF-8";
+    if (has_joined_key(comment))
+        return "a key is joined to the end of a comment, and would be ignored; put it on a line of its own";
+    if (line.len == 0)
+        return NULL;
     if (bytes_eq(line, BYTES_LIT("none"))) {
         keys->encrypts = false;
         return keys->count == 0 ? NULL : "\"none\" must come before all keys";
@@ -93,9 +114,10 @@ err_t backup_keys_parse(struct bytes text, char *report, size_t report_size, str
 
     keys->encrypts = true;
     for (; text.len > 0 && wrong == NULL; number++) {
-        const struct bytes line = take_line(&text);
+        struct bytes comment;
+        const struct bytes line = take_line(&text, &comment);
 
-        wrong = line.len == 0 ? NULL : add_line(keys, line);
+        wrong = add_line(keys, line, comment);
     }
     if (wrong == NULL && keys->count > 0) {
         *out = keys;

@@ -182,6 +182,8 @@ def a_truncated_object_in_a_bucket_is_noticed_and_replaced():
     wait_backed_up(target, last, env)
     expect_same_history(member, target, last, env)
     expect("nothing that can be restored" in utl("list", "s3://bucket/typo", env=env).stderr, "a warning about an empty prefix")
+    member.restart("--backup-target=s3://bucket//q")
+    until(lambda: "no doubled slash" in member.server.text(), "the cause of the failure")
 
 
 @test

@@ -45,8 +45,8 @@ def an_unreadable_clusters_file_is_an_error():
 def the_clusters_file_may_have_quotes_comments_and_any_line_end():
     s = Settings()
     lines = ["# mine", 'current = "a" # today', "[a] ; first", "endpoints = 'a:1'", "user = me#1  # not root"]
-    for end in "\n", "\r\n", "\r":
-        s.file.write_bytes(end.join(lines).encode())
+    for end, encoding in ("\n", "utf-8"), ("\r\n", "utf-8-sig"), ("\r", "utf-8"):
+        s.file.write_bytes(end.join(lines).encode(encoding))
         expect_equal(s.listed(), [{"name": "a", "current": True, "endpoints": "a:1", "user": "me#1"}], f"with {end!r}")
     s.ctl("cluster", "add", "b", "--endpoints=b:1", '--user="x" #y')
     expect_equal(s.listed()[1]["user"], '"x" #y', "a value that needs quotes")

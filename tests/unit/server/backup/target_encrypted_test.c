@@ -178,6 +178,8 @@ Test(target_encrypted, a_malformed_key_file_is_refused_and_not_quoted)
                                         KEY_A "0",
                                         KEY_A "\nnone",
                                         KEY_A "," KEY_B,
+                                        KEY_A " # ID 0123456789abcdef" KEY_B " # ID 1\n",
+                                        KEY_A "\n# the old key" KEY_B,
                                         "g0112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"};
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
@@ -187,4 +189,18 @@ Test(target_encrypted, a_malformed_key_file_is_refused_and_not_quoted)
         cr_expect_eq(backup_keys_parse(bytes_str(texts[i]), report, sizeof report, &keys), ERR_CONFIG, "row %zu", i);
         cr_expect_null(strstr(report, "112233"));
     }
+}
+
+Test(target_encrypted, byte_order_marks_and_keys_that_are_commented_out_are_skipped)
+{
+    char report[256];
+    struct backup_keys *keys;
+
+    cr_assert_eq(backup_keys_parse(BYTES_LIT("\xef\xbb\xbf#" KEY_B "\r\n\xef\xbb\xbf" KEY_A " # was " KEY_B), report,
+                                   sizeof report, &keys),
+                 OK, "%s", report);
+    cr_expect_eq(keys->count, 1);
+    backup_keys_free(keys);
+    cr_expect_eq(backup_keys_parse(BYTES_LIT("\xff\xfe#\0"), report, sizeof report, &keys), ERR_CONFIG);
+    cr_expect_not_null(strstr(report, "UTF-16"));
 }
