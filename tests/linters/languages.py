@@ -66,7 +66,7 @@ def go_vet():
 
 @test
 def clippy():
-    run("cargo", "clippy", "--quiet", "--offline", "--all-targets", "--", "--deny=warnings", cwd=f"{ROOT}/client/rust",
+    run("cargo", "clippy", "--quiet", "--offline", "--all-targets", "--all-features", "--", "--deny=warnings", cwd=f"{ROOT}/client/rust",
         env={"ORLOP_LIB_DIR": f"{BUILD}/client", "CARGO_TARGET_DIR": folder()}, seconds=SECONDS)
 
 

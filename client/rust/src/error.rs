@@ -5,7 +5,7 @@ use std::os::raw::c_int;
 
 use crate::sys;
 
-/// gRPC's number, its name, and etcd's text.
+/// A gRPC status: its code, the code's name such as `"UNAVAILABLE"`, and the message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Error {
     pub code: i32,

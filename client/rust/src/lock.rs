@@ -7,6 +7,10 @@ use crate::stream::Stream;
 use crate::sys::{self, bytes, milliseconds};
 use crate::{Canceller, Client, Compare, KeyValue, Keys, Relation, Reply, Result, Session};
 
+pub(crate) fn owner(reply: &Reply) -> Result<KeyValue> {
+    reply.first().ok_or_else(|| error(sys::INTERNAL, "the response has no ownership key"))
+}
+
 /// A held lock with its own lease. Dropping it releases the lock.
 #[must_use = "the lock is released when this is dropped"]
 pub struct Lock<'c> {
@@ -20,7 +24,7 @@ impl<'c> Lock<'c> {
     fn of(client: &'c Client<'c>, request: *mut sys::request, wait: Option<Duration>) -> Result<Self> {
         let options = [(sys::TIMEOUT_MS, milliseconds(wait)), (sys::NO_WAIT, (wait == Some(Duration::ZERO)).into())];
         let mut stream = Stream::of(sys::with(request, &options));
-        let owner = stream.wait()?.first().ok_or_else(|| error(sys::INTERNAL, "the response has no ownership key"))?;
+        let owner = owner(&stream.wait()?)?;
         Ok(Lock { client, stream, owner, released: false })
     }
     /// The key that exists while the lock is held.
@@ -116,17 +120,11 @@ impl Client<'_> {
         let request = unsafe { sys::orlop_hold_leadership(self.0, bytes(name.as_ref()), ttl, bytes(value.as_ref())) };
         Lock::of(self, request, wait).map(Leadership)
     }
-    /// The key and value of an election's leader, if it has one.
-    pub fn leader(&self, name: impl AsRef<[u8]>) -> Result<Option<KeyValue>> {
-        match Reply::of(unsafe { sys::orlop_leader(self.0, bytes(name.as_ref())) }) {
-            Err(e) if e.code == sys::NOT_FOUND => Ok(None),
-            found => Ok(found?.first()),
-        }
-    }
+    /// Follows the leader of an election.
     pub fn observe(&self, name: impl AsRef<[u8]>) -> Observer<'_> {
         Observer(Stream::of(unsafe { sys::orlop_leader(self.0, bytes(name.as_ref())) }))
     }
-    /// Waits for the lock; it is given up with the session. Returns the key that stands for it.
+    /// Waits for a lock with a session's lease, and returns its key. Deleting the key or dropping the session releases it.
     pub fn lock(&self, name: impl AsRef<[u8]>, session: &Session<'_>, wait: Option<Duration>) -> Result<Vec<u8>> {
         let r = unsafe { sys::orlop_lock(self.0, bytes(name.as_ref()), session.lease()) };
         let timeout = wait.map_or(0, |_| milliseconds(wait).max(1)); // 0 is no timeout

@@ -26,6 +26,10 @@ impl Keys {
     pub(crate) fn first(&self) -> sys::bytes {
         bytes(&self.key)
     }
+    #[cfg(feature = "async")]
+    pub(crate) fn first_only(&self) -> Self {
+        Keys::key(if self.key.is_empty() { &[0] } else { &self.key[..] })
+    }
     /// Sets the range end of a request for the first key, or of a transaction's last comparison.
     pub(crate) fn bound(&self, request: *mut sys::request) -> *mut sys::request {
         if self.prefix { sys::with(request, &[(sys::PREFIX, 1)]) } else { unsafe { sys::orlop_until(request, bytes(&self.end)) } }
@@ -97,6 +101,7 @@ impl Get {
             sys::with(r, &[(sys::SORT, self.order as i64), (sys::DESCENDING, self.descending.into())]);
         }
         let options = [
+            (sys::UNARY, 1),
             (sys::LIMIT, i64::try_from(self.limit).ok().filter(|&limit| limit < i64::MAX).unwrap_or(0)),
             (sys::REVISION, self.revision),
             (sys::KEYS_ONLY, self.keys_only.into()),

@@ -28,7 +28,7 @@ pub struct Options {
 }
 
 /// At least 1, because 0 means no timeout.
-fn timeout_ms(timeout: Duration) -> u64 {
+pub(crate) fn timeout_ms(timeout: Duration) -> u64 {
     milliseconds(Some(timeout)).max(1) as u64
 }
 

@@ -9,17 +9,22 @@ use std::slice;
 use crate::error::{error, Result};
 use crate::sys::{self, bytes};
 
-/// A key and its value, as long as the answer they came with.
+/// An empty array of the library may be null.
+unsafe fn borrow<'a, T>(first: *const T, count: usize) -> &'a [T] {
+    if count == 0 {
+        return &[];
+    }
+    slice::from_raw_parts(first, count)
+}
+
+/// A key and its value, borrowed from a [`Reply`].
 #[derive(Clone, Copy)]
 #[repr(transparent)]
 pub struct Pair<'a>(sys::kv, PhantomData<&'a Reply>);
 
 impl<'a> Pair<'a> {
     fn slice(&self, b: sys::bytes) -> &'a [u8] {
-        if b.len == 0 {
-            return &[];
-        }
-        unsafe { slice::from_raw_parts(b.data.cast(), b.len) }
+        unsafe { borrow(b.data.cast(), b.len) }
     }
     pub fn key(&self) -> &'a [u8] {
         self.slice(self.0.key)
@@ -59,12 +64,13 @@ impl From<Pair<'_>> for KeyValue {
     }
 }
 
+/// A change of one key. The pair of a deletion has only its key and `mod_revision`.
 pub enum Event<'a> {
     Put(Pair<'a>),
     Delete(Pair<'a>),
 }
 
-/// An answer that is no error.
+/// A successful response.
 pub struct Reply(*mut sys::reply);
 unsafe impl Send for Reply {}
 
@@ -90,6 +96,18 @@ impl Reply {
     }
     pub(crate) fn first(&self) -> Option<KeyValue> {
         self.pairs().next().map(KeyValue::from)
+    }
+    pub(crate) fn value(&self) -> Option<Vec<u8>> {
+        self.pairs().next().map(|pair| pair.value().to_vec())
+    }
+    pub(crate) fn chunk(&self) -> &[u8] {
+        let chunk = unsafe { sys::orlop_chunk(self.0) };
+        unsafe { borrow(chunk.data.cast(), chunk.len) }
+    }
+    pub(crate) fn array<T>(&self, accessor: unsafe extern "C" fn(*const sys::reply, *mut usize) -> *const T) -> &[T] {
+        let mut count = 0;
+        let first = unsafe { accessor(self.0, &mut count) };
+        unsafe { borrow(first, count) }
     }
     /// The pairs that a get has found, or the previous pairs of a put or delete.
     pub fn pairs(&self) -> impl Iterator<Item = Pair<'_>> {
@@ -135,7 +153,7 @@ impl Reply {
             (!nested.is_null()).then(|| Nested(ManuallyDrop::new(Reply(nested as *mut _)), PhantomData))
         })
     }
-    /// Of the store when it was answered.
+    /// The revision of the store at the time of the response.
     pub fn revision(&self) -> i64 {
         self.number(sys::HEADER_REVISION)
     }

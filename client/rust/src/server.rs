@@ -2,53 +2,159 @@
 use std::ffi::{CStr, CString};
 use std::marker::PhantomData;
 use std::os::raw::c_char;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
 use std::ptr;
+use std::sync::Arc;
+use std::time::Duration;
 
 use crate::error::error;
+use crate::options::timeout_ms;
 use crate::{sys, Client, Error, Result};
 
 fn refusal(why: &[c_char]) -> Error {
     error(sys::FAILED_PRECONDITION, unsafe { CStr::from_ptr(why.as_ptr()) }.to_string_lossy())
 }
 
-/// A member inside the program.
-pub struct Server(*mut sys::server);
-unsafe impl Send for Server {}
-unsafe impl Sync for Server {}
+fn c_string(text: &[u8]) -> Result<CString> {
+    CString::new(text).map_err(|_| error(sys::INVALID_ARGUMENT, "a flag or option contains a zero byte"))
+}
 
-impl Drop for Server {
+fn path_bytes(path: impl AsRef<Path>) -> Option<Vec<u8>> {
+    Some(path.as_ref().as_os_str().as_bytes().into())
+}
+
+/// The settings of a new [`Server`].
+///
+/// ```no_run
+/// let peers = [("a", "http://10.0.0.1:2380"), ("b", "http://10.0.0.2:2380"), ("c", "http://10.0.0.3:2380")];
+/// let server = orlop::ServerOptions::new().data_dir("data").name("a").peers(&peers).start()?;
+/// # Ok::<(), orlop::Error>(())
+/// ```
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct ServerOptions {
+    data_dir: Option<Vec<u8>>,
+    name: Option<Vec<u8>>,
+    peers: Option<Vec<u8>>,
+    tls: [Option<Vec<u8>>; 3],
+    backup_target: Option<Vec<u8>>,
+    memory_budget: u64,
+    flags: Vec<String>,
+}
+
+impl ServerOptions {
+    /// A temporary store that opens no port, and logs only errors.
+    pub fn new() -> Self {
+        Self::default()
+    }
+    /// It is created if it is missing. Without it, the data is deleted when the server stops.
+    pub fn data_dir(self, path: impl AsRef<Path>) -> Self {
+        ServerOptions { data_dir: path_bytes(path), ..self }
+    }
+    /// The name of this member.
+    pub fn name(self, name: &str) -> Self {
+        ServerOptions { name: Some(name.into()), ..self }
+    }
+    /// The name and peer URL of every member, including this one. The members form the cluster and rejoin it by themselves
+    /// (`--auto-join`). For a host name, the member listens on 0.0.0.0.
+    pub fn peers(self, peers: &[(impl AsRef<str>, impl AsRef<str>)]) -> Self {
+        let list: Vec<_> = peers.iter().map(|(name, url)| format!("{}={}", name.as_ref(), url.as_ref())).collect();
+        ServerOptions { peers: Some(list.join(",").into()), ..self }
+    }
+    /// Mutual TLS between the members, and on https client URLs.
+    pub fn tls(self, ca_file: impl AsRef<Path>, cert_file: impl AsRef<Path>, key_file: impl AsRef<Path>) -> Self {
+        ServerOptions { tls: [path_bytes(ca_file), path_bytes(cert_file), path_bytes(key_file)], ..self }
+    }
+    /// The target of the continuous backup: `file:///DIR` or `s3://BUCKET/PREFIX`.
+    pub fn backup_target(self, url: &str) -> Self {
+        ServerOptions { backup_target: Some(url.into()), ..self }
+    }
+    /// The server's memory limit.
+    pub fn memory_budget(self, bytes: u64) -> Self {
+        ServerOptions { memory_budget: bytes, ..self }
+    }
+    /// Adds any server flag, such as `--auto-restore`. Flags override the other options.
+    pub fn flag(mut self, flag: &str) -> Self {
+        self.flags.push(flag.into());
+        self
+    }
+    /// Starts the server.
+    pub fn start(&self) -> Result<Server> {
+        self.start_with(["--log-level=error"].into_iter().chain(self.flags.iter().map(String::as_str)))
+    }
+    fn start_with<'a>(&self, flags: impl Iterator<Item = &'a str>) -> Result<Server> {
+        let flags = flags.map(|flag| c_string(flag.as_bytes())).collect::<Result<Vec<_>>>()?;
+        let list: Vec<_> = flags.iter().map(|flag| flag.as_ptr()).chain([ptr::null()]).collect();
+        let mut kept = Vec::new();
+        let mut text = |text: &Option<Vec<u8>>| -> Result<*const c_char> {
+            kept.push(text.as_deref().map(c_string).transpose()?);
+            Ok(kept[kept.len() - 1].as_ref().map_or(ptr::null(), |text| text.as_ptr()))
+        };
+        let options = sys::server_options {
+            struct_size: std::mem::size_of::<sys::server_options>(),
+            flags: list.as_ptr(),
+            data_dir: text(&self.data_dir)?,
+            name: text(&self.name)?,
+            peers: text(&self.peers)?,
+            ca_file: text(&self.tls[0])?,
+            cert_file: text(&self.tls[1])?,
+            key_file: text(&self.tls[2])?,
+            backup_target: text(&self.backup_target)?,
+            memory_budget: self.memory_budget,
+            ..unsafe { std::mem::zeroed() }
+        };
+        let mut why = [0; 512];
+        let server = unsafe { sys::orlop_server_start(&options, why.as_mut_ptr(), why.len()) };
+        if server.is_null() {
+            return Err(refusal(&why));
+        }
+        Ok(Server(Arc::new(Running(server))))
+    }
+}
+
+pub(crate) struct Running(*mut sys::server);
+unsafe impl Send for Running {}
+unsafe impl Sync for Running {}
+
+impl Drop for Running {
     fn drop(&mut self) {
         unsafe { sys::orlop_server_stop(self.0) }
     }
 }
 
+/// An embedded server: a member that runs on its own threads inside the program. Dropping it blocks until it has stopped.
+pub struct Server(Arc<Running>);
+
 impl Server {
-    /// `flags` are etcd's, such as `--data-dir=store`; without that one the data is temporary.
+    /// Starts it with server flags, such as `--data-dir=store`; without that one the data is temporary. See also [`ServerOptions`].
     pub fn start(flags: &[&str]) -> Result<Server> {
-        let flag = |f: &&str| CString::new(*f).map_err(|_| error(sys::INVALID_ARGUMENT, "a flag contains a zero byte"));
-        let flags = flags.iter().map(flag).collect::<Result<Vec<_>>>()?;
-        let mut list: Vec<_> = flags.iter().map(|f| f.as_ptr()).collect();
-        let mut why = [0; 512];
-        let mut o: sys::server_options = unsafe { std::mem::zeroed() };
-        list.push(ptr::null());
-        o.struct_size = std::mem::size_of::<sys::server_options>();
-        o.flags = list.as_ptr();
-        let s = unsafe { sys::orlop_server_start(&o, why.as_mut_ptr(), why.len()) };
-        if s.is_null() {
-            return Err(refusal(&why));
-        }
-        Ok(Server(s))
+        ServerOptions::new().start_with(flags.iter().copied())
     }
     /// A URL for any etcd client. Unless the flags configure a TCP listener, the first call opens a free port on 127.0.0.1.
     pub fn endpoint(&self) -> Result<String> {
         let mut why = [0; 512];
-        let url = unsafe { sys::orlop_server_endpoint(self.0, why.as_mut_ptr(), why.len()) };
+        let url = unsafe { sys::orlop_server_endpoint(self.0 .0, why.as_mut_ptr(), why.len()) };
         if url.is_null() {
             return Err(refusal(&why));
         }
         Ok(unsafe { CStr::from_ptr(url) }.to_string_lossy().into_owned())
     }
+    fn new_client(&self, call_timeout_ms: u64) -> Client<'static> {
+        let options = sys::options { struct_size: std::mem::size_of::<sys::options>(), call_timeout_ms, ..unsafe { std::mem::zeroed() } };
+        Client(unsafe { sys::orlop_server_client_with(self.0 .0, &options) }, PhantomData)
+    }
+    /// An in-process client with root access, which uses no socket.
     pub fn client(&self) -> Client<'_> {
-        Client(unsafe { sys::orlop_server_client(self.0) }, PhantomData)
+        self.new_client(0)
+    }
+    /// Like [`Server::client`], with a timeout for each request.
+    pub fn client_with_timeout(&self, timeout: Duration) -> Client<'_> {
+        self.new_client(timeout_ms(timeout))
+    }
+    /// Like [`Server::client`], for asynchronous code. The server runs until this client and its streams are dropped too.
+    #[cfg(feature = "async")]
+    pub fn async_client(&self) -> crate::AsyncClient {
+        crate::AsyncClient::new(self.new_client(0), Some(self.0.clone()))
     }
 }

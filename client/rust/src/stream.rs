@@ -40,11 +40,16 @@ impl Drop for Stream<'_> {
 
 impl Stream<'_> {
     pub(crate) fn of(request: *mut sys::request) -> Self {
-        let stream = unsafe { sys::orlop_retain(sys::orlop_open(request, ptr::null(), ptr::null_mut())) };
+        let stream = unsafe { sys::orlop_retain(sys::orlop_open(request, None, ptr::null_mut())) };
         Stream(Canceller(Arc::new(Handle(stream))), 0, PhantomData)
     }
-    fn raw(&self) -> *mut sys::stream {
+    pub(crate) fn raw(&self) -> *mut sys::stream {
         self.0 .0 .0
+    }
+    /// Dropping either one ends the stream.
+    #[cfg(feature = "async")]
+    pub(crate) fn share(&self) -> Self {
+        Stream(self.canceller(), 0, PhantomData)
     }
     pub(crate) fn canceller(&self) -> Canceller {
         self.0.clone()
@@ -66,7 +71,7 @@ impl Stream<'_> {
 /// The options of [`Client::watch_keys`].
 #[derive(Debug, Clone, Default)]
 pub struct WatchOptions {
-    revision: i64,
+    pub(crate) revision: i64,
     previous: bool,
 }
 
@@ -82,9 +87,13 @@ impl WatchOptions {
     pub fn previous(self) -> Self {
         WatchOptions { previous: true, ..self }
     }
+    pub(crate) fn request(&self, client: *mut sys::client, keys: &Keys) -> *mut sys::request {
+        let r = keys.bound(unsafe { sys::orlop_watch(client, keys.first()) });
+        sys::with(r, &[(sys::REVISION, self.revision), (sys::PREV_KV, self.previous.into())])
+    }
 }
 
-/// Changes, in order. It goes on over lost connections.
+/// Reports every change in order, also across lost connections.
 pub struct Watch<'c>(Stream<'c>);
 
 impl Watch<'_> {
@@ -101,18 +110,18 @@ impl Watch<'_> {
     }
 }
 
-/// A prefix that is kept in memory and always current.
+/// A watch cache: a copy of a prefix in memory, which a watch keeps current.
 pub struct Follow<'c>(Stream<'c>);
 
 impl Follow<'_> {
-    /// What has changed since the last time, at first everything: see [`Reply::events`].
+    /// The changes since the last call, at first every key: see [`Reply::events`].
     pub fn changes(&mut self, wait: Option<Duration>) -> Result<Option<Reply>> {
         self.0.next(wait)
     }
     pub fn canceller(&self) -> Canceller {
         self.0.canceller()
     }
-    /// Everything, as of this revision, such as that of a put, or a later one.
+    /// The contents at `revision`, such as that of a put, or later. 0 accepts stale data.
     pub fn view(&self, revision: i64, wait: Option<Duration>) -> Result<Reply> {
         Reply::checked(unsafe { sys::orlop_view(self.0.raw(), revision, milliseconds(wait)) })
     }
@@ -126,11 +135,11 @@ impl Client<'_> {
     }
     /// Watches a key or range until the watch is dropped or cancelled. [`Watch::next`] reports any error.
     pub fn watch_keys(&self, keys: Keys, options: WatchOptions) -> Watch<'_> {
-        let r = keys.bound(unsafe { sys::orlop_watch(self.0, keys.first()) });
-        let stream = Stream::of(sys::with(r, &[(sys::REVISION, options.revision), (sys::PREV_KV, options.previous.into())]));
+        let stream = Stream::of(options.request(self.0, &keys));
         unsafe { sys::orlop_wait_ready(stream.raw(), -1) };
         Watch(stream)
     }
+    /// Starts a watch cache of a prefix.
     pub fn follow(&self, prefix: impl AsRef<[u8]>) -> Follow<'_> {
         let r = unsafe { sys::orlop_follow(self.0, bytes(prefix.as_ref())) };
         Follow(Stream::of(unsafe { sys::orlop_with(r, sys::PREFIX, 1) }))

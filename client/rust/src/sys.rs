@@ -1,4 +1,4 @@
-//! What of orlop.h the crate uses.
+//! The declarations of orlop.h that the crate uses.
 #![allow(non_camel_case_types)]
 use std::marker::{PhantomData, PhantomPinned};
 use std::os::raw::{c_char, c_int, c_void};
@@ -41,6 +41,21 @@ pub struct event {
 }
 
 #[repr(C)]
+pub struct member {
+    pub id: u64,
+    pub name: *const c_char,
+    pub peer_urls: *const *const c_char,
+    pub client_urls: *const *const c_char,
+    pub is_learner: bool,
+}
+
+#[repr(C)]
+pub struct alarm {
+    pub member_id: u64,
+    pub kind: c_int,
+}
+
+#[repr(C)]
 pub struct options {
     pub struct_size: usize,
     pub endpoints: *const c_char,
@@ -71,6 +86,13 @@ pub struct server_options {
     pub log: *const c_void,
     pub failed: *const c_void,
     pub ctx: *mut c_void,
+    pub name: *const c_char,
+    pub peers: *const c_char,
+    pub ca_file: *const c_char,
+    pub cert_file: *const c_char,
+    pub key_file: *const c_char,
+    pub backup_target: *const c_char,
+    pub memory_budget: u64,
 }
 
 pub const TIMEOUT_MS: c_int = 0;
@@ -85,19 +107,32 @@ pub const COUNT_ONLY: c_int = 9;
 pub const LEASE: c_int = 14;
 pub const PREV_KV: c_int = 15;
 pub const KEYS: c_int = 21;
+pub const PHYSICAL: c_int = 22;
 pub const NO_WAIT: c_int = 24;
+pub const UNARY: c_int = 25;
 pub const VERSION_OF: c_int = 0;
 pub const CREATE_REVISION_OF: c_int = 1;
 pub const MOD_REVISION_OF: c_int = 2;
 pub const LEASE_OF: c_int = 4;
 pub const DELETE: c_int = 1;
 pub const HEADER_REVISION: c_int = 0;
+pub const MEMBER_ID: c_int = 2;
+pub const TERM: c_int = 3;
 pub const LEASE_ID: c_int = 4;
 pub const TTL: c_int = 5;
 pub const GRANTED_TTL: c_int = 6;
 pub const COMPACT_REVISION: c_int = 7;
+pub const DB_BYTES: c_int = 8;
+pub const DB_BYTES_IN_USE: c_int = 9;
+pub const LEADER_ID: c_int = 10;
+pub const RAFT_INDEX: c_int = 11;
+pub const APPLIED_INDEX: c_int = 15;
+pub const QUOTA_BYTES: c_int = 16;
+pub const IS_LEARNER: c_int = 17;
 pub const INVALID_ARGUMENT: c_int = 3;
 pub const NOT_FOUND: c_int = 5;
+#[cfg(feature = "async")]
+pub const RESOURCE_EXHAUSTED: c_int = 8;
 pub const FAILED_PRECONDITION: c_int = 9;
 pub const INTERNAL: c_int = 13;
 
@@ -130,12 +165,20 @@ extern "C" {
     pub fn orlop_proclaim(c: *mut client, key: bytes, create_revision: i64, value: bytes) -> *mut request;
     pub fn orlop_release(c: *mut client, key: bytes, create_revision: i64) -> *mut request;
     pub fn orlop_leader(c: *mut client, name: bytes) -> *mut request;
+    pub fn orlop_status(c: *mut client) -> *mut request;
+    pub fn orlop_members(c: *mut client) -> *mut request;
+    pub fn orlop_alarms(c: *mut client) -> *mut request;
+    pub fn orlop_alarm_disarm(c: *mut client, member_id: u64, kind: c_int) -> *mut request;
+    pub fn orlop_snapshot(c: *mut client) -> *mut request;
+    pub fn orlop_snapshot_save(s: *mut stream, path: *const c_char) -> *mut reply;
     pub fn orlop_call(r: *mut request) -> *mut reply;
-    pub fn orlop_open(r: *mut request, each: *const c_void, ctx: *mut c_void) -> *mut stream;
+    pub fn orlop_open(r: *mut request, each: Option<unsafe extern "C" fn(*mut c_void, *mut reply)>, ctx: *mut c_void) -> *mut stream;
     pub fn orlop_read(s: *mut stream, timeout_ms: i64) -> *mut reply;
     pub fn orlop_wait_ready(s: *mut stream, timeout_ms: i64) -> bool;
     pub fn orlop_view(s: *mut stream, revision: i64, timeout_ms: i64) -> *mut reply;
     pub fn orlop_retain(s: *mut stream) -> *mut stream;
+    #[cfg(feature = "async")]
+    pub fn orlop_pause(s: *mut stream, paused: bool);
     pub fn orlop_cancel(s: *mut stream);
     pub fn orlop_close(s: *mut stream);
     pub fn orlop_reply_free(r: *mut reply);
@@ -150,8 +193,12 @@ extern "C" {
     pub fn orlop_more(r: *const reply) -> bool;
     pub fn orlop_answer(r: *const reply, i: usize) -> *const reply;
     pub fn orlop_number(r: *const reply, which: c_int) -> i64;
+    pub fn orlop_chunk(r: *const reply) -> bytes;
+    pub fn orlop_names(r: *const reply, count: *mut usize) -> *const *const c_char;
+    pub fn orlop_member_list(r: *const reply, count: *mut usize) -> *const member;
+    pub fn orlop_alarm_list(r: *const reply, count: *mut usize) -> *const alarm;
     pub fn orlop_server_start(o: *const server_options, why: *mut c_char, size: usize) -> *mut server;
-    pub fn orlop_server_client(s: *mut server) -> *mut client;
+    pub fn orlop_server_client_with(s: *mut server, o: *const options) -> *mut client;
     pub fn orlop_server_endpoint(s: *mut server, why: *mut c_char, size: usize) -> *const c_char;
     pub fn orlop_server_stop(s: *mut server);
 }

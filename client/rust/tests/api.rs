@@ -3,7 +3,7 @@ use std::time::Duration;
 use std::{env, thread};
 
 use orlop::Relation::{Equal, Greater, Less, NotEqual};
-use orlop::{Client, Compare, Delete, Get, KeyValue, Keys, Options, Order, Put, Reply, Result, Server, Txn, WatchOptions};
+use orlop::{AlarmKind, Client, Compare, Delete, Get, KeyValue, Keys, Options, Order, Put, Reply, Result, Server, ServerOptions, Txn, WatchOptions};
 
 fn with_client(test: impl FnOnce(&Client) -> Result<()>) -> Result<()> {
     let endpoint = env::var("TEST_ENDPOINT").unwrap_or_default();
@@ -180,4 +180,44 @@ fn a_canceller_outlives_its_client_and_server() -> Result<()> {
     drop(server);
     cancellers.iter().for_each(orlop::Canceller::cancel);
     Ok(())
+}
+
+#[test]
+fn status_and_snapshot() -> Result<()> {
+    with_client(|c| {
+        let (revision, status, members) = (c.put("status", "v")?, c.status()?, c.members()?);
+        assert_eq!((members.len(), status.member_id, status.leader_id), (1, members[0].id, members[0].id));
+        assert!(status.revision >= revision && status.version.starts_with("3.") && status.applied_index > 0 && !status.is_learner);
+        let path = env::temp_dir().join(format!("orlop-snapshot-{}", std::process::id()));
+        assert_eq!(c.snapshot(&path)?, std::fs::metadata(&path).unwrap().len());
+        std::fs::remove_file(&path).unwrap();
+        assert_eq!(name(c.snapshot(path.join("missing"))), "FAILED_PRECONDITION");
+        Ok(())
+    })
+}
+
+#[test]
+fn a_full_store_is_repaired() -> Result<()> {
+    let server = ServerOptions::new().name("small").memory_budget(256 << 20).flag("--quota-backend-bytes=1000000").start()?;
+    let c = server.client_with_timeout(Duration::from_secs(120));
+    let member = c.members()?.remove(0);
+    assert_eq!((&*member.name, member.peer_urls.len(), c.status()?.quota_bytes), ("small", 1, 1_000_000));
+    assert_eq!(name((0..100).try_for_each(|i| c.put(i.to_string(), vec![0; 400_000]).map(drop))), "RESOURCE_EXHAUSTED");
+    while c.alarms()?.is_empty() {} // the member raises it after the refusal
+    let alarm = c.alarms()?[0];
+    assert_eq!((alarm.member_id, alarm.kind), (member.id, AlarmKind::NOSPACE));
+    assert!(c.status()?.errors[0].contains("NOSPACE"));
+    c.compact_physical(c.execute(Delete::new(Keys::prefix("")))?.revision())?;
+    c.disarm(alarm)?;
+    assert_eq!(c.alarms()?, []);
+    c.put("k", "v").map(drop)
+}
+
+#[test]
+fn server_options_reach_the_library() {
+    let refusal = |options: ServerOptions| options.start().err().unwrap().text;
+    assert!(refusal(ServerOptions::new().name("a").peers(&[("a", "http://127.0.0.1:1")]).tls("ca", "cert", "key")).contains("not use TLS"));
+    assert!(refusal(ServerOptions::new().backup_target("nowhere")).contains("nowhere"));
+    assert!(refusal(ServerOptions::new().memory_budget(1)).contains("--memory-budget"));
+    assert!(refusal(ServerOptions::new().data_dir("a\0b")).contains("zero byte"));
 }

@@ -1,0 +1,154 @@
+//! Requests with one response. Each is written once, for the blocking and the asynchronous client.
+use crate::sys::{self, bytes, with};
+use crate::{Alarm, Client, Compare, KeyValue, Keys, LeaseStatus, Member, Operation, Put, Relation, Reply, Result, Status, Txn};
+
+/// The first closure builds the request from the raw client, and the second reads its `Result<Reply>`.
+macro_rules! requests {
+    ($(
+        $(#[$doc:meta])*
+        fn $name:ident $(<$($generic:ident: $bound:path),*>)? ($($argument:ident: $kind:ty),*) -> $output:ty {
+            |$client:ident| $request:expr, |$reply:ident| $read:expr
+        }
+    )*) => {
+        impl Client<'_> {$(
+            $(#[$doc])*
+            pub fn $name $(<$($generic: $bound),*>)? (&self, $($argument: $kind),*) -> Result<$output> {
+                let $client = self.0;
+                let $reply = Reply::of($request);
+                $read
+            }
+        )*}
+
+        #[cfg(feature = "async")]
+        impl crate::AsyncClient {$(
+            $(#[$doc])*
+            pub async fn $name $(<$($generic: $bound),*>)? (&self, $($argument: $kind),*) -> Result<$output> {
+                let mut replies = self.call(|$client| $request);
+                let $reply = replies.next().await;
+                $read
+            }
+        )*}
+    };
+}
+
+fn get(client: *mut sys::client, key: &[u8], options: &[(i32, i64)]) -> *mut sys::request {
+    with(with(unsafe { sys::orlop_get(client, bytes(key)) }, &[(sys::UNARY, 1)]), options)
+}
+
+fn put(client: *mut sys::client, key: &[u8], value: &[u8], lease: i64) -> *mut sys::request {
+    with(unsafe { sys::orlop_put(client, bytes(key), bytes(value)) }, &[(sys::LEASE, lease)])
+}
+
+fn put_all<K: AsRef<[u8]>, V: AsRef<[u8]>>(client: *mut sys::client, pairs: &[(K, V)]) -> *mut sys::request {
+    let kv = |(k, v): &(K, V)| sys::kv { key: bytes(k.as_ref()), value: bytes(v.as_ref()), create_revision: 0, mod_revision: 0, version: 0, lease: 0 };
+    let kvs: Vec<_> = pairs.iter().map(kv).collect();
+    unsafe { sys::orlop_put_all(client, kvs.as_ptr(), kvs.len()) }
+}
+
+fn replace(key: &[u8], old: Option<&[u8]>, new: &[u8]) -> Operation {
+    let unchanged = match old {
+        None => Compare::version(Keys::key(key), Relation::Equal, 0),
+        Some(value) => Compare::value(Keys::key(key), Relation::Equal, value),
+    };
+    Txn::new().when(unchanged).then(Put::new(key, new)).into()
+}
+
+fn leader(reply: Result<Reply>) -> Result<Option<KeyValue>> {
+    match reply {
+        Err(e) if e.code == sys::NOT_FOUND => Ok(None),
+        found => Ok(found?.first()),
+    }
+}
+
+requests! {
+    /// Runs a [`crate::Get`], [`Put`], [`crate::Delete`] or [`Txn`].
+    fn execute(operation: impl Into<Operation>) -> Reply {
+        |c| operation.into().request(c), |reply| reply
+    }
+    /// The key with its value, revisions, version and lease, if it exists.
+    fn pair(key: impl AsRef<[u8]>) -> Option<KeyValue> {
+        |c| get(c, key.as_ref(), &[]), |reply| Ok(reply?.first())
+    }
+    /// The value of a key, if it exists.
+    fn get(key: impl AsRef<[u8]>) -> Option<Vec<u8>> {
+        |c| get(c, key.as_ref(), &[]), |reply| Ok(reply?.value())
+    }
+    /// The value of a key at a revision; 0 is the latest.
+    fn get_at(key: impl AsRef<[u8]>, revision: i64) -> Option<Vec<u8>> {
+        |c| get(c, key.as_ref(), &[(sys::REVISION, revision)]), |reply| Ok(reply?.value())
+    }
+    /// All pairs whose keys begin with `prefix`: see [`Reply::pairs`].
+    fn list(prefix: impl AsRef<[u8]>) -> Reply {
+        |c| get(c, prefix.as_ref(), &[(sys::PREFIX, 1)]), |reply| reply
+    }
+    /// The number of keys that begin with `prefix`.
+    fn count(prefix: impl AsRef<[u8]>) -> i64 {
+        |c| get(c, prefix.as_ref(), &[(sys::PREFIX, 1), (sys::COUNT_ONLY, 1)]), |reply| Ok(reply?.count())
+    }
+    /// Writes a key and returns the revision of the store.
+    fn put(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) -> i64 {
+        |c| put(c, key.as_ref(), value.as_ref(), 0), |reply| Ok(reply?.revision())
+    }
+    /// Writes a key that is deleted when the lease ends.
+    fn put_with(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>, lease: i64) -> i64 {
+        |c| put(c, key.as_ref(), value.as_ref(), lease), |reply| Ok(reply?.revision())
+    }
+    /// Puts many pairs concurrently, those of one key in order. It is not atomic: after an error, any of them may have been written.
+    fn put_all<K: AsRef<[u8]>, V: AsRef<[u8]>>(pairs: &[(K, V)]) -> i64 {
+        |c| put_all(c, pairs), |reply| Ok(reply?.revision())
+    }
+    /// Returns the number of deleted keys: 0 or 1.
+    fn delete(key: impl AsRef<[u8]>) -> i64 {
+        |c| unsafe { sys::orlop_delete(c, bytes(key.as_ref())) }, |reply| Ok(reply?.count())
+    }
+    /// Compare and swap: puts `new` only if the value is `old`, or with `None` if the key does not exist.
+    fn replace(key: impl AsRef<[u8]>, old: Option<&[u8]>, new: impl AsRef<[u8]>) -> bool {
+        |c| replace(key.as_ref(), old, new.as_ref()).request(c), |reply| Ok(reply?.succeeded())
+    }
+
+    /// Creates a lease of `ttl` seconds and returns its ID.
+    fn grant(ttl: i64) -> i64 {
+        |c| unsafe { sys::orlop_lease_grant(c, ttl, 0) }, |reply| Ok(reply?.number(sys::LEASE_ID))
+    }
+    /// Renews a lease once and returns its TTL. Fails with `NOT_FOUND` if it has ended.
+    fn renew(lease: i64) -> i64 {
+        |c| with(unsafe { sys::orlop_lease_keep(c, lease) }, &[(sys::UNARY, 1)]), |reply| Ok(reply?.number(sys::TTL))
+    }
+    /// None if the lease has expired or was revoked.
+    fn time_to_live(lease: i64, keys: bool) -> Option<LeaseStatus> {
+        |c| with(unsafe { sys::orlop_lease_ttl(c, lease) }, &[(sys::KEYS, keys.into())]), |reply| Ok(LeaseStatus::of(&reply?))
+    }
+    /// Ends a lease, which deletes its keys.
+    fn revoke(lease: i64) -> () {
+        |c| unsafe { sys::orlop_lease_revoke(c, lease) }, |reply| reply.map(drop)
+    }
+    /// The key and value of an election's leader, if it has one.
+    fn leader(name: impl AsRef<[u8]>) -> Option<KeyValue> {
+        |c| with(unsafe { sys::orlop_leader(c, bytes(name.as_ref())) }, &[(sys::UNARY, 1)]), |reply| leader(reply)
+    }
+
+    /// Discards the history before `revision`. Its space is freed in the background.
+    fn compact(revision: i64) -> () {
+        |c| unsafe { sys::orlop_compact(c, revision) }, |reply| reply.map(drop)
+    }
+    /// Like [`Self::compact`], but waits until the space is free.
+    fn compact_physical(revision: i64) -> () {
+        |c| with(unsafe { sys::orlop_compact(c, revision) }, &[(sys::PHYSICAL, 1)]), |reply| reply.map(drop)
+    }
+    /// The state of the member that the client is connected to.
+    fn status() -> Status {
+        |c| unsafe { sys::orlop_status(c) }, |reply| Ok(Status::of(&reply?))
+    }
+    /// The members of the cluster. It needs a quorum.
+    fn members() -> Vec<Member> {
+        |c| unsafe { sys::orlop_members(c) }, |reply| Ok(Member::all(&reply?))
+    }
+    /// The active alarms of all members.
+    fn alarms() -> Vec<Alarm> {
+        |c| unsafe { sys::orlop_alarms(c) }, |reply| Ok(Alarm::all(&reply?))
+    }
+    /// Clears an alarm. Remove its cause first, or it returns.
+    fn disarm(alarm: Alarm) -> () {
+        |c| unsafe { sys::orlop_alarm_disarm(c, alarm.member_id, alarm.kind.0) }, |reply| reply.map(drop)
+    }
+}

@@ -1,0 +1,127 @@
+//! The asynchronous client on tokio: on one thread and on several, in-process and over a socket.
+#![cfg(test)]
+use std::future::Future;
+use std::time::Duration;
+
+use orlop::{AsyncClient, Delete, Event, Get, Keys, Options, Put, Result, ServerOptions, Txn};
+use tokio::runtime::Builder;
+use tokio::time::timeout;
+
+const SHORT: Duration = Duration::from_millis(1);
+
+/// Spawning it proves that the future is `Send` and `'static`.
+fn run<F: Future<Output = Result<()>> + Send + 'static>(test: fn(AsyncClient) -> F) -> Result<()> {
+    for (mut runtime, in_process) in [(Builder::new_current_thread(), false), (Builder::new_multi_thread(), true)] {
+        let server = ServerOptions::new().start()?;
+        let client = if in_process { server.async_client() } else { Options::new(&server.endpoint()?).connect_async()? };
+        let runtime = runtime.enable_time().build().unwrap();
+        runtime.block_on(runtime.spawn(test(client))).unwrap()?;
+    }
+    Ok(())
+}
+
+async fn await_count(client: &AsyncClient, prefix: &str, count: i64) -> Result<()> {
+    let mut cache = client.follow(prefix);
+    while cache.changes().await?.count() != count {}
+    Ok(())
+}
+
+#[test]
+fn many_tasks_share_a_client() -> Result<()> {
+    run(|c| async move {
+        let put = |(i, c): (usize, AsyncClient)| tokio::spawn(async move { c.put(format!("k/{i}"), "v").await });
+        for task in vec![c.clone(); 300].into_iter().enumerate().map(put).collect::<Vec<_>>() {
+            task.await.unwrap()?;
+        }
+        assert_eq!((c.list("k/").await?.pairs().count(), c.count("k/").await?), (300, 300));
+        assert_eq!(c.execute(Get::new(Keys::prefix("k/"))).await?.pairs().count(), 300);
+        assert!(c.replace("k/0", Some(b"v"), "new").await?);
+        assert_eq!((c.get("k/0").await?, c.get("none").await?), (Some("new".into()), None));
+        assert_eq!(c.put("", "v").await.unwrap_err().name, "INVALID_ARGUMENT");
+        assert_eq!(c.status().await?.leader_id, c.members().await?[0].id);
+        Ok(())
+    })
+}
+
+#[test]
+fn a_watch_loses_nothing_to_cancelled_reads() -> Result<()> {
+    run(|c| async move {
+        c.put("k", "before").await?;
+        let mut watch = c.watch("", 0).await?;
+        assert!(timeout(SHORT, watch.next()).await.is_err());
+        let writer = c.clone();
+        let writes = tokio::spawn(async move { writer.put_all(&[("k", "v"); 100]).await });
+        let mut revisions = Vec::new();
+        while revisions.len() < 100 {
+            if let Ok(reply) = timeout(SHORT, watch.next()).await {
+                revisions.extend(reply?.events().map(|(Event::Put(pair) | Event::Delete(pair))| pair.mod_revision()));
+            }
+        }
+        assert_eq!(revisions, (3..=writes.await.unwrap()?).collect::<Vec<_>>());
+
+        c.compact(50).await?;
+        let mut late = c.watch("k", 2).await?;
+        for _ in 0..2 {
+            assert_eq!(late.next().await.err().unwrap().name, "OUT_OF_RANGE");
+        }
+        assert_eq!(late.compact_revision(), Some(50));
+        Ok(())
+    })
+}
+
+#[test]
+fn a_cancelled_waiter_leaves_the_queue_of_a_lock() -> Result<()> {
+    run(|c| async move {
+        let lock = c.acquire("l", 600).await?;
+        let other = c.clone();
+        let waiter = tokio::spawn(async move { other.acquire("l", 600).await });
+        await_count(&c, "l/", 2).await?;
+        waiter.abort();
+        await_count(&c, "l/", 1).await?;
+        assert_eq!(c.try_acquire("l", 600).await.err().unwrap().name, "ALREADY_EXISTS");
+        assert!(c.execute(Txn::new().when(lock.guard()).then(Put::new("k", "v"))).await?.succeeded());
+        lock.release().await?;
+
+        let mut next = c.acquire("l", 600).await?;
+        c.execute(Delete::new(Keys::key(next.key()))).await?;
+        assert_eq!(next.lost().await.name, "NOT_FOUND");
+        Ok(())
+    })
+}
+
+#[test]
+fn sessions_and_elections() -> Result<()> {
+    run(|c| async move {
+        let session = c.session(600).await?;
+        c.put_with("s/k", "v", session.lease()).await?;
+        assert_eq!((c.renew(session.lease()).await?, c.keep_alive(session.lease()).await?.lease()), (600, session.lease()));
+        drop(session);
+        await_count(&c, "s/", 0).await?;
+
+        let leadership = c.campaign("e", "first", 600).await?;
+        let mut leaders = c.observe("e");
+        assert_eq!(leaders.next().await?.value, b"first");
+        leadership.proclaim("second").await?;
+        assert_eq!(leaders.next().await?.value, b"second");
+        leadership.resign().await?;
+        assert_eq!(c.leader("e").await?, None);
+        Ok(())
+    })
+}
+
+#[test]
+fn a_snapshot_is_saved() -> Result<()> {
+    run(|c| async move {
+        let path = std::env::temp_dir().join(format!("orlop-snapshot-{}", std::process::id()));
+        assert_eq!(c.snapshot(&path).await?, std::fs::metadata(&path).unwrap().len());
+        std::fs::remove_file(path).unwrap();
+        Ok(())
+    })
+}
+
+#[test]
+fn a_client_keeps_its_server_running() -> Result<()> {
+    let client = ServerOptions::new().start()?.async_client();
+    assert_eq!(Builder::new_current_thread().build().unwrap().block_on(client.put("k", "v"))?, 2);
+    Ok(())
+}
