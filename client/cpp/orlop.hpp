@@ -1,21 +1,23 @@
-// orlop.hpp -- orlop.h in C++17: what has to be freed frees itself, and errors are exceptions.
-//
-//     orlop::client etcd{"127.0.0.1:2379"};
-//     etcd.put("greeting", "hello");
-//     std::cout << etcd.get("greeting").value_or("nothing") << '\n';
-//
-// Nothing is hidden: a client, a reply and a stream are taken by every function of orlop.h, and a
-// request that has no name here is made there:
-//
-//     orlop::reply members = orlop::call(orlop_members(etcd));
-//
-// Servers, clients, streams and sessions may be destroyed in any order, and close() may be called
-// from any thread. What depends on a closed object throws an error with ORLOP_CANCELLED.
+/// \file
+/// orlop.h for C++17, with RAII and exceptions.
+///
+///     orlop::client etcd{"127.0.0.1:2379"};
+///     etcd.put("greeting", "hello");
+///     std::cout << etcd.get("greeting").value_or("nothing") << '\n';
+///
+/// The functions of orlop.h accept a client, a reply or a stream, so requests without a method here
+/// are built there:
+///
+///     orlop::reply leases = orlop::call(orlop_leases(etcd));
+///
+/// Servers, clients, streams and sessions may be destroyed in any order, and close() may be called
+/// from any thread. What depends on a closed object throws an error with ORLOP_CANCELLED.
 #ifndef ORLOP_HPP
 #define ORLOP_HPP
 
 #include <cstdint>
 #include <initializer_list>
+#include <map>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -37,6 +39,7 @@ inline std::string_view view(orlop_bytes b) noexcept
     return {static_cast<const char *>(b.data), b.len};
 }
 
+/// A failure, with its gRPC status code.
 class error : public std::runtime_error
 {
   public:
@@ -47,7 +50,15 @@ class error : public std::runtime_error
     enum orlop_code code_;
 };
 
-// An array of the library's. It keeps its reply alive, so a loop may run over a temporary's.
+/// Throws if the library would see only the beginning of `s`.
+inline const char *c_string(const std::string &s)
+{
+    if (s.find('\0') != std::string::npos)
+        throw error(ORLOP_INVALID_ARGUMENT, "a flag, option or path contains a zero byte");
+    return s.c_str();
+}
+
+/// An array inside a reply. It keeps the reply alive, so a loop may run over that of a temporary.
 template <class T> class list
 {
   public:
@@ -75,6 +86,7 @@ template <class T, class Free> T *not_moved(const std::unique_ptr<T, Free> &hand
     return handle.get();
 }
 
+/// A response. The accessors of orlop.h accept it too.
 class reply
 {
   public:
@@ -84,7 +96,7 @@ class reply
     operator const orlop_reply *() const noexcept { return r_.get(); }
 
     enum orlop_code code() const noexcept { return orlop_code(r_.get()); }
-    // Throws what went wrong, if something did.
+    /// Throws if it is an error.
     reply checked() &&
     {
         if (code() != ORLOP_OK)
@@ -93,7 +105,10 @@ class reply
     }
     list<orlop_kv> pairs() const { return get<orlop_kv>(orlop_kvs); }
     list<orlop_event> events() const { return get<orlop_event>(orlop_events); }
-    // nullptr: the key is not there
+    list<orlop_member> members() const { return get<orlop_member>(orlop_member_list); }
+    list<orlop_alarm> alarms() const { return get<orlop_alarm>(orlop_alarm_list); }
+    list<const char *> names() const { return get<const char *>(orlop_names); }
+    /// nullptr if the key is absent.
     const orlop_kv *find(std::string_view key) const noexcept { return orlop_find(r_.get(), bytes(key)); }
     std::int64_t count() const noexcept { return orlop_count(r_.get()); }
     std::int64_t number(enum orlop_number which) const noexcept { return orlop_number(r_.get(), which); }
@@ -110,12 +125,13 @@ class reply
     std::shared_ptr<orlop_reply> r_;
 };
 
-// Runs a request; throws if it is refused.
+/// Runs a request, and throws if it fails.
 inline reply call(orlop_request *r)
 {
     return reply(orlop_call(r)).checked();
 }
 
+/// An option of a request, such as `{ORLOP_LIMIT, 10}`.
 struct option {
     orlop_option name;
     std::int64_t value = 1;
@@ -127,23 +143,24 @@ inline orlop_request *with(orlop_request *r, std::initializer_list<option> optio
     return r;
 }
 
+/// A request with many responses, such as a watch.
 class stream
 {
   public:
-    // Waits until the server has created a watch, which then reports every later write. If that fails, next() throws.
+    /// Waits until the server has created a watch, which then reports every later write. If that fails, next() throws.
     explicit stream(orlop_request *r) : s_(orlop_retain(orlop_open(r, nullptr, nullptr))) { orlop_wait_ready(s_.get(), -1); }
-    // Also wakes the threads that wait for it.
+    /// Also wakes the threads that wait for it.
     void close() noexcept { orlop_cancel(s_.get()); }
     operator orlop_stream *() const noexcept { return s_.get(); }
 
-    // Nothing: none came in time (-1: waits for ever), or it has ended well. Throws how it ended badly.
+    /// The next response. Empty after the timeout (-1: none) or the last response. Throws the error that ended the stream.
     std::optional<reply> next(std::int64_t timeout_ms = -1)
     {
         if (orlop_reply *r = orlop_read(not_moved(s_), timeout_ms))
             return reply(r).checked();
         return std::nullopt;
     }
-    // Of client::follow(): everything, as of this revision or a later one.
+    /// For client::follow(): the contents at `revision` or later.
     reply view(std::int64_t revision = 0, std::int64_t timeout_ms = -1)
     {
         return reply(orlop_view(not_moved(s_), revision, timeout_ms)).checked();
@@ -153,12 +170,13 @@ class stream
     std::unique_ptr<orlop_stream, freed_by<orlop_close>> s_;
 };
 
-// A lease that is renewed as long as this object lives. lost() asks whether it still is one.
+/// A lease that is renewed as long as this object lives.
 class session
 {
   public:
     explicit session(orlop_request *r) : stream_(r), lease_(stream_.next()->number(ORLOP_LEASE_ID)) {}
     std::int64_t lease() const noexcept { return lease_; }
+    /// True as soon as the lease may have expired. Waits up to `wait_ms` for that.
     bool lost(std::int64_t wait_ms = 0) { return stream_ == nullptr || reply(orlop_read(stream_, wait_ms)) != nullptr; }
     void close() noexcept { stream_.close(); }
 
@@ -167,7 +185,18 @@ class session
     std::int64_t lease_;
 };
 
-// Closing or destroying it ends its streams and sessions.
+/// The state of one member.
+struct status {
+    std::uint64_t member_id;
+    std::uint64_t leader_id; ///< 0 if the member knows no leader.
+    std::string version;     ///< The etcd version that it implements.
+    std::int64_t revision, term, raft_index, applied_index, db_bytes, db_bytes_in_use;
+    std::int64_t quota_bytes; ///< 0 from etcd before 3.6.
+    bool is_learner;
+    std::vector<std::string> errors; ///< Active alarms, and a missing leader.
+};
+
+/// A thread-safe client. Closing or destroying it ends its streams and sessions.
 class client
 {
   public:
@@ -177,16 +206,18 @@ class client
     operator orlop_client *() const noexcept { return c_.get(); }
     void close() noexcept { orlop_client_shutdown(c_.get()); }
 
+    /// Empty if the key does not exist.
     std::optional<std::string> get(std::string_view key) const
     {
         reply r = call(orlop_get(not_moved(c_), bytes(key)));
         return r.pairs().empty() ? std::nullopt : std::optional<std::string>(orlop::view(r.pairs()[0].value));
     }
-    // The revision of what was done; see stream::view().
+    /// Returns the revision of the store.
     std::int64_t put(std::string_view key, std::string_view value, std::int64_t lease = 0) const
     {
         return call(orlop_with(orlop_put(not_moved(c_), bytes(key), bytes(value)), ORLOP_LEASE, lease)).revision();
     }
+    /// Puts many pairs concurrently, those of one key in order. It is not atomic.
     std::int64_t put_all(const std::vector<std::pair<std::string, std::string>> &pairs) const
     {
         std::vector<orlop_kv> kvs(pairs.size());
@@ -196,7 +227,7 @@ class client
         }
         return call(orlop_put_all(not_moved(c_), kvs.data(), kvs.size())).revision();
     }
-    // How many there were.
+    /// Returns the number of deleted keys.
     std::int64_t remove(std::string_view key, std::initializer_list<option> options = {}) const
     {
         return call(with(orlop_delete(not_moved(c_), bytes(key)), options)).count();
@@ -209,11 +240,42 @@ class client
     {
         return stream(with(orlop_watch(not_moved(c_), bytes(key)), options));
     }
+    /// Starts a watch cache of a prefix: see stream::view().
     stream follow(std::string_view prefix) const
     {
         return stream(orlop_with(orlop_follow(not_moved(c_), bytes(prefix)), ORLOP_PREFIX, 1));
     }
     orlop::session session(std::int64_t ttl) const { return orlop::session(orlop_session(not_moved(c_), ttl)); }
+
+    /// The state of the member that the client is connected to.
+    orlop::status status() const
+    {
+        const reply r = call(orlop_status(not_moved(c_)));
+        const auto errors = r.names();
+
+        return {static_cast<std::uint64_t>(r.number(ORLOP_MEMBER_ID)), static_cast<std::uint64_t>(r.number(ORLOP_LEADER_ID)),
+                std::string(orlop::view(orlop_chunk(r))), r.revision(), r.number(ORLOP_TERM), r.number(ORLOP_RAFT_INDEX),
+                r.number(ORLOP_APPLIED_INDEX), r.number(ORLOP_DB_BYTES), r.number(ORLOP_DB_BYTES_IN_USE),
+                r.number(ORLOP_QUOTA_BYTES), r.number(ORLOP_IS_LEARNER) != 0, {errors.begin(), errors.end()}};
+    }
+    /// The members of the cluster. It needs a quorum.
+    orlop::list<orlop_member> members() const { return call(orlop_members(not_moved(c_))).members(); }
+    /// The active alarms of all members.
+    orlop::list<orlop_alarm> alarms() const { return call(orlop_alarms(not_moved(c_))).alarms(); }
+    /// Clears an alarm. Remove its cause first, or it returns.
+    void disarm(const orlop_alarm &alarm) const { call(orlop_alarm_disarm(not_moved(c_), alarm.member_id, alarm.type)); }
+    /// Discards the history before `revision`. With ORLOP_PHYSICAL, waits until its space is free.
+    void compact(std::int64_t revision, std::initializer_list<option> options = {}) const
+    {
+        call(with(orlop_compact(not_moved(c_), revision), options));
+    }
+    /// Saves an etcd snapshot file and returns its size: see orlop_snapshot_save().
+    std::int64_t snapshot(const std::string &path, std::initializer_list<option> options = {}) const
+    {
+        const char *name = c_string(path);
+
+        return reply(orlop_snapshot_save(stream(with(orlop_snapshot(not_moved(c_)), options)), name)).checked().count();
+    }
 
   private:
     static orlop_options of(const char *endpoints)
@@ -226,33 +288,62 @@ class client
     std::unique_ptr<orlop_client, freed_by<orlop_client_free>> c_;
 };
 
-// A member inside the program. Closing or destroying it closes its clients.
+/// The settings of a server. An empty string or 0 leaves an option unset.
+struct server_options {
+    std::string data_dir; ///< Created if it is missing. Without it, the data is deleted when the server stops.
+    std::string name;     ///< The name of this member.
+    /// The name and peer URL of every member, including this one. The members form the cluster and rejoin it by themselves
+    /// (`--auto-join`). For a host name, the member listens on 0.0.0.0.
+    std::map<std::string, std::string> peers;
+    /// With cert_file and key_file, mutual TLS between the members, and on https client URLs.
+    std::string ca_file, cert_file, key_file;
+    std::string backup_target;       ///< Of the continuous backup: `file:///DIR` or `s3://BUCKET/PREFIX`.
+    std::uint64_t memory_budget = 0; ///< In bytes.
+    std::vector<std::string> flags;  ///< Any server flags, which override the options other than data_dir.
+};
+
+/// An embedded server. Closing or destroying it closes its clients.
 class server
 {
   public:
-    // `data_dir` nullptr: a temporary one. `flags` are etcd's, "--name=a".
+    /// Without `data_dir`, the data is temporary. `flags` are server flags, such as `--name=a`.
     explicit server(const char *data_dir = nullptr, const std::vector<std::string> &flags = {})
     {
-        std::vector<const char *> list;
         orlop_server_options o{};
-        char why[512];
 
-        for (const std::string &flag : flags) {
-            if (flag.find('\0') != std::string::npos)
-                throw error(ORLOP_INVALID_ARGUMENT, "a flag contains a zero byte");
-            list.push_back(flag.c_str());
-        }
-        list.push_back(nullptr);
-        o.struct_size = sizeof o;
         o.data_dir = data_dir;
-        o.flags = list.data();
-        s_.reset(orlop_server_start(&o, why, sizeof why));
-        if (s_ == nullptr)
-            throw error(ORLOP_FAILED_PRECONDITION, why);
+        start(o, {}, flags);
+    }
+    /// Logs only errors, unless a flag sets the log level.
+    explicit server(const server_options &options)
+    {
+        const auto text = [](const std::string &s) { return s.empty() ? nullptr : c_string(s); };
+        orlop_server_options o{};
+        std::string peers;
+
+        for (const auto &[name, url] : options.peers)
+            peers.append(peers.empty() ? "" : ",").append(name).append("=").append(url);
+        o.data_dir = text(options.data_dir);
+        o.name = text(options.name);
+        o.peers = text(peers);
+        o.ca_file = text(options.ca_file);
+        o.cert_file = text(options.cert_file);
+        o.key_file = text(options.key_file);
+        o.backup_target = text(options.backup_target);
+        o.memory_budget = options.memory_budget;
+        start(o, {"--log-level=error"}, options.flags);
     }
     operator orlop_server *() const noexcept { return s_.get(); }
-    orlop::client client() const { return orlop::client(orlop_server_client(not_moved(s_))); }
-    // A URL for any etcd client. The first call opens a free loopback port: see orlop_server_endpoint().
+    /// An in-process client with root access. `timeout_ms` is that of each request; 0 is none.
+    orlop::client client(std::uint64_t timeout_ms = 0) const
+    {
+        orlop_options o{};
+
+        o.struct_size = sizeof o;
+        o.call_timeout_ms = timeout_ms;
+        return orlop::client(orlop_server_client_with(not_moved(s_), &o));
+    }
+    /// A URL for any etcd client. The first call opens a free loopback port: see orlop_server_endpoint().
     std::string endpoint() const
     {
         char why[512];
@@ -265,6 +356,19 @@ class server
     void close() noexcept { orlop_server_shutdown(s_.get()); }
 
   private:
+    void start(orlop_server_options o, std::vector<const char *> list, const std::vector<std::string> &flags)
+    {
+        char why[512];
+
+        for (const std::string &flag : flags)
+            list.push_back(c_string(flag));
+        list.push_back(nullptr);
+        o.struct_size = sizeof o;
+        o.flags = list.data();
+        s_.reset(orlop_server_start(&o, why, sizeof why));
+        if (s_ == nullptr)
+            throw error(ORLOP_FAILED_PRECONDITION, why);
+    }
     std::unique_ptr<orlop_server, freed_by<orlop_server_stop>> s_;
 };
 

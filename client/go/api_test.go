@@ -290,3 +290,19 @@ func TestAPIOfEarlierReleasesCompiles(t *testing.T) {
 	new(Client).Close()
 	new(Watch).Close()
 }
+
+func TestAPIStatusAndSnapshot(t *testing.T) {
+	c := emptied(t)
+	revision := must(c.Put("k", "v"))
+	status, members := must(c.Status(background)), must(c.Members(background))
+	equal(t, []uint64{status.MemberID, status.LeaderID}, []uint64{members[0].ID, members[0].ID})
+	equal(t, []any{status.Revision, status.Version[:2], len(members), len(members[0].PeerURLs)}, []any{revision, "3.", 1, 1})
+
+	path := t.TempDir() + "/saved.db"
+	cancelled, cancel := context.WithCancel(background)
+	cancel()
+	is(t, errorOf(c.Snapshot(cancelled, path)), context.Canceled)
+	is(t, errorOf(os.Stat(path)), os.ErrNotExist)
+	size := must(c.Snapshot(background, path))
+	equal(t, must(os.Stat(path)).Size(), size)
+}

@@ -13,12 +13,35 @@ import (
 	"unsafe"
 )
 
-// Client may be used by any goroutine.
+// cStrings owns the C copies of strings.
+type cStrings []*C.char
+
+func (texts *cStrings) add(s string) *C.char {
+	text := C.CString(s)
+	*texts = append(*texts, text)
+	return text
+}
+
+// option is nil for an empty string.
+func (texts *cStrings) option(s string) *C.char {
+	if s == "" {
+		return nil
+	}
+	return texts.add(s)
+}
+
+func (texts *cStrings) free() {
+	for _, text := range *texts {
+		C.free(unsafe.Pointer(text))
+	}
+}
+
+// Client is a client of a cluster. It is safe for concurrent use.
 type Client struct {
 	h *clientHandle
 }
 
-// Connect never waits: endpoints that cannot be reached are the answer to the first request.
+// Connect never waits: unreachable endpoints are reported by the first request.
 func Connect(o Options) *Client {
 	return ConnectWith(o)
 }
@@ -29,14 +52,9 @@ func ConnectWith(basic Options, more ...ConnectOption) *Client {
 	for _, set := range more {
 		set(&o)
 	}
-	var texts []*C.char
-	text := func(s string) *C.char {
-		if s == "" {
-			return nil
-		}
-		texts = append(texts, C.CString(s))
-		return texts[len(texts)-1]
-	}
+	var texts cStrings
+	defer texts.free()
+	text := texts.option
 	options := C.struct_orlop_options{
 		endpoints: text(o.Endpoints), ca_file: text(o.CAFile), cert_file: text(o.CertFile), key_file: text(o.KeyFile),
 		user: text(o.User), password: text(o.Password), call_timeout_ms: C.uint64_t(timeout(o.Timeout)),
@@ -44,9 +62,6 @@ func ConnectWith(basic Options, more ...ConnectOption) *Client {
 	}
 	options.struct_size = C.size_t(unsafe.Sizeof(options))
 	c := C.orlop_connect(&options)
-	for _, t := range texts {
-		C.free(unsafe.Pointer(t))
-	}
 	h := ownClient(c)
 	if h.refused = o.check(); h.refused != nil {
 		C.orlop_client_shutdown(c) // so that nothing is sent
@@ -56,7 +71,7 @@ func ConnectWith(basic Options, more ...ConnectOption) *Client {
 	return &Client{h}
 }
 
-// Close also ends its calls, sessions, watches and followed prefixes.
+// Close closes the connections, and ends the client's requests, sessions, locks and watches.
 func (c *Client) Close() {
 	if c.h == nil {
 		return
@@ -67,7 +82,7 @@ func (c *Client) Close() {
 	unpinSessionsOf(c.h)
 }
 
-// Get sees every put that has returned. ErrNotFound: there is no such key.
+// Get returns the value of a key, or ErrNotFound. It sees every acknowledged write.
 func (c *Client) Get(key string) ([]byte, error) {
 	return c.GetContext(context.Background(), key)
 }
@@ -77,7 +92,7 @@ func (c *Client) GetContext(ctx context.Context, key string) ([]byte, error) {
 	return c.value(ctx, key, 0)
 }
 
-// GetAt gets it as it was at a revision.
+// GetAt returns the value of a key at a revision.
 func (c *Client) GetAt(key string, revision int64) ([]byte, error) {
 	return c.value(context.Background(), key, revision)
 }
@@ -95,24 +110,24 @@ func run[T any](c *Client, op Op, read func(reply) T) (T, error) {
 	return ask(context.Background(), c.h, op.request(c.h.c), read)
 }
 
-// List returns all pairs below a prefix, by their keys.
+// List returns all pairs below a prefix, sorted by key.
 func (c *Client) List(prefix string) ([]Pair, error) {
 	return run(c, Get{Keys: Prefix(prefix)}, reply.pairs)
 }
 
-// Count says how many List would return.
+// Count returns the number of keys below a prefix.
 func (c *Client) Count(prefix string) (int64, error) {
 	return run(c, Get{Keys: Prefix(prefix), CountOnly: true}, reply.count)
 }
 
 var revisionOnly = Get{Keys: Key("\x00"), CountOnly: true}
 
-// Revision of the store.
+// Revision returns the current revision of the store.
 func (c *Client) Revision() (int64, error) {
 	return run(c, revisionOnly, reply.revision)
 }
 
-// Put returns the revision of the store when the pair is on the disk.
+// Put writes a key durably, and returns the revision of the store.
 func (c *Client) Put(key, value string) (int64, error) {
 	return c.PutContext(context.Background(), key, value)
 }
@@ -122,12 +137,12 @@ func (c *Client) PutContext(ctx context.Context, key, value string) (int64, erro
 	return ask(ctx, c.h, Put{Key: key, Value: value}.request(c.h.c), reply.revision)
 }
 
-// PutWith has the pair go when the lease ends.
+// PutWith writes a key that is deleted when the lease ends.
 func (c *Client) PutWith(key, value string, lease int64) (int64, error) {
 	return run(c, Put{Key: key, Value: value, Lease: lease}, reply.revision)
 }
 
-// PutAll puts many at a time, the same key in order. Key, value and lease are read.
+// PutAll puts many pairs concurrently, those of one key in order. It is not atomic. It reads only Key, Value and Lease.
 func (c *Client) PutAll(pairs []Pair) (int64, error) {
 	return c.PutAllContext(context.Background(), pairs)
 }
@@ -155,7 +170,7 @@ func (c *Client) PutAllContext(ctx context.Context, pairs []Pair) (int64, error)
 	return ask(ctx, c.h, request, reply.revision)
 }
 
-// Delete says how many there were: 0 or 1.
+// Delete returns the number of deleted keys: 0 or 1.
 func (c *Client) Delete(key string) (int64, error) {
 	return c.DeleteContext(context.Background(), key)
 }
@@ -175,7 +190,7 @@ func (c *Client) Replace(key, old, value string) (bool, error) {
 	return run(c, Txn{If: []Compare{Key(key).Value(Equal, old)}, Then: []Op{Put{Key: key, Value: value}}}, reply.succeeded)
 }
 
-// Compact forgets what was before a revision.
+// Compact discards the history before a revision. Its space is freed in the background.
 func (c *Client) Compact(revision int64) error {
 	return c.CompactContext(context.Background(), revision)
 }

@@ -20,7 +20,7 @@ var (
 	ErrCompacted = errors.New("the revision is compacted or not available") // OUT_OF_RANGE, after a compaction or a restore
 )
 
-// Error has gRPC's number, its name, such as "OUT_OF_RANGE", and etcd's text.
+// Error is a gRPC status: its code, the code's name such as "OUT_OF_RANGE", and the message.
 type Error struct {
 	Code       int
 	Name, Text string

@@ -3,6 +3,7 @@ package orlop
 import (
 	"errors"
 	"os/exec"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -51,6 +52,36 @@ func TestOthersReachItByItsEndpoint(t *testing.T) {
 func TestWrongFlagsAreExplained(t *testing.T) {
 	if _, err := Start("--no-such-flag"); err == nil || !strings.Contains(err.Error(), "no-such-flag") {
 		t.Error(err)
+	}
+}
+
+func TestAFullStoreIsRepaired(t *testing.T) {
+	s := must(StartWith(ServerOptions{DataDir: t.TempDir(), Name: "small", Flags: []string{"--quota-backend-bytes=1000000"}}))
+	defer s.Close()
+	for i := 0; errorOf(s.Put(strconv.Itoa(i), strings.Repeat("v", 400000))) == nil; i++ {
+	}
+	for len(must(s.Alarms(background))) == 0 { // the member raises it after the refusal
+	}
+	member := must(s.Members(background))[0]
+	equal(t, []string{member.Name, member.ClientURLs[0]}, []string{"small", s.Endpoint()})
+	equal(t, must(s.Alarms(background)), []Alarm{{member.ID, NoSpace}})
+	equal(t, strings.Contains(must(s.Status(background)).Errors[0], NoSpace.String()), true)
+	equal(t, s.CompactPhysical(background, must(s.Do(background, Delete{Keys: Prefix("")})).Revision), nil)
+	equal(t, s.Disarm(background, Alarm{member.ID, NoSpace}), nil)
+	equal(t, len(must(s.Alarms(background))), 0)
+	must(s.Put("k", "v"))
+}
+
+func TestServerOptionsReachTheLibrary(t *testing.T) {
+	for text, o := range map[string]ServerOptions{
+		"not use TLS":     {Name: "a", Peers: map[string]string{"a": "http://127.0.0.1:1"}, CAFile: "ca", CertFile: "cert", KeyFile: "key"},
+		"nowhere":         {BackupTarget: "nowhere"},
+		"--memory-budget": {MemoryBudget: 1},
+		"zero byte":       {DataDir: "a\x00b"},
+	} {
+		if _, err := StartWith(o); err == nil || !strings.Contains(err.Error(), text) {
+			t.Errorf("expected %q, got %v", text, err)
+		}
 	}
 }
 

@@ -82,12 +82,12 @@ func nextEvents[T any](s *stream, wait time.Duration, convert func(*C.struct_orl
 	return eventsOf(r, convert), nil
 }
 
-// Watch has changes, in order. It goes on over lost connections.
+// Watch reports every change in order, also across lost connections.
 type Watch struct {
 	stream
 }
 
-// Watch tells every change below a prefix from a revision on; 0: every write after Watch has returned.
+// Watch reports every change below a prefix from a revision on; 0: every write after Watch has returned.
 // If the watch could not be created, Next returns the error at once.
 func (c *Client) Watch(prefix string, revision int64) *Watch {
 	return c.WatchContext(context.Background(), Prefix(prefix), WatchOptions{Revision: revision})
@@ -123,12 +123,12 @@ func (w *Watch) CompactRevision() int64 {
 	return w.h.compacted.Load()
 }
 
-// Follow is a prefix that is kept in memory and always current.
+// Follow is a watch cache: a copy of a prefix in memory, which a watch keeps current.
 type Follow struct {
 	stream
 }
 
-// Follow keeps what is below a prefix in memory, always current.
+// Follow starts a watch cache of a prefix.
 func (c *Client) Follow(prefix string) *Follow {
 	return c.FollowContext(context.Background(), Prefix(prefix))
 }
@@ -138,12 +138,13 @@ func (c *Client) FollowContext(ctx context.Context, keys Keys) *Follow {
 	return &Follow{openUntil(ctx, c.h, keys.bound(C.follow(c.h.c, keys.key)))}
 }
 
-// Changes returns what has changed since the last time, at first everything; none: nothing has, in time, or what had was undone. A negative time is for ever.
+// Changes returns the changes since the last call; the first call lists every key. The result is empty after wait, or if the
+// changes cancel out. A negative wait is for ever.
 func (f *Follow) Changes(wait time.Duration) ([]Event, error) {
 	return nextEvents(&f.stream, wait, eventOf)
 }
 
-// View is everything, as of this revision, such as that of a put, or a later one; 0: whatever is there.
+// View returns the contents at a revision, such as that of a put, or later. 0 accepts stale data.
 func (f *Follow) View(revision int64, wait time.Duration) (*View, error) {
 	if err := f.h.client.refused; err != nil {
 		return nil, err
@@ -158,7 +159,7 @@ func (f *Follow) View(revision int64, wait time.Duration) (*View, error) {
 	return &View{h}, nil
 }
 
-// View is what a followed prefix holds, as of one revision. It does not change, and nothing is copied before somebody asks for it.
+// View is the contents of a watch cache at one revision. It is immutable, and copies pairs only on request.
 type View struct {
 	h *viewHandle
 }
@@ -186,7 +187,7 @@ func (v *View) Pairs() []Pair {
 	return v.h.r.pairs()
 }
 
-// Len says how many there are.
+// Len returns the number of pairs.
 func (v *View) Len() int {
 	defer runtime.KeepAlive(v.h)
 	return int(v.h.r.count())

@@ -14,6 +14,11 @@ def cpp_objects_are_destroyed_in_any_order():
 
 
 @test
+def cpp_repairs_and_saves_a_full_store():
+    run(compiled("maintenance.cpp"), env=INSTALLED, cwd=folder())
+
+
+@test
 def python_objects_close_in_any_order():
     python('''
         for order in itertools.permutations(range(3)):

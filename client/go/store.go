@@ -1,0 +1,133 @@
+package orlop
+
+/*
+#include <stdlib.h>
+#include <orlop.h>
+*/
+import "C"
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"sort"
+	"strings"
+	"unsafe"
+)
+
+// Store is an embedded server and an in-process client of it. It is safe for concurrent use.
+type Store struct {
+	Client
+	server   *serverHandle
+	folder   string // of the socket
+	endpoint string
+}
+
+// ServerOptions are the settings of StartWith. Use field names in its literals, because it may gain fields.
+type ServerOptions struct {
+	DataDir string // created if it is missing; without it, Close deletes the data
+	Name    string // of this member
+
+	// Peers has the name and peer URL of every member, including this one. The members form the cluster and rejoin it by
+	// themselves (--auto-join). For a host name, the member listens on 0.0.0.0.
+	Peers map[string]string
+
+	CAFile, CertFile, KeyFile string   // mutual TLS between the members, and on https client URLs; set all three or none
+	BackupTarget              string   // of the continuous backup: file:///DIR or s3://BUCKET/PREFIX
+	MemoryBudget              uint64   // in bytes
+	Flags                     []string // any server flags, which override the options other than DataDir
+}
+
+func (o ServerOptions) peerList() string {
+	var list []string
+	for name, url := range o.Peers {
+		list = append(list, name+"="+url)
+	}
+	sort.Strings(list)
+	return strings.Join(list, ",")
+}
+
+// Start starts an embedded server with server flags. Without --data-dir the data is temporary. It logs only errors by default.
+func Start(flags ...string) (*Store, error) {
+	return StartWith(ServerOptions{Flags: flags})
+}
+
+// StartWith is Start with named options.
+func StartWith(o ServerOptions) (*Store, error) {
+	if strings.Contains(strings.Join(o.Flags, "")+o.DataDir+o.Name+o.peerList()+o.CAFile+o.CertFile+o.KeyFile+o.BackupTarget, "\x00") {
+		return nil, invalid("a flag or option contains a zero byte")
+	}
+	folder, err := os.MkdirTemp("", "orlop-socket-")
+	if err != nil {
+		return nil, err
+	}
+	socket := "unix://" + filepath.Join(folder, "socket")
+	o.Flags = append([]string{"--log-level=error", "--listen-client-urls=" + socket, "--advertise-client-urls=" + socket}, o.Flags...)
+	server, err := o.start()
+	if err != nil {
+		os.RemoveAll(folder)
+		return nil, err
+	}
+	return &Store{Client{ownClient(C.orlop_server_client(server))}, ownServer(server), folder, firstClientURL(o.Flags)}, nil
+}
+
+func (o ServerOptions) start() (*C.struct_orlop_server, error) {
+	var texts cStrings
+	defer texts.free()
+	list := (**C.char)(C.calloc(C.size_t(len(o.Flags)+1), C.size_t(unsafe.Sizeof(uintptr(0)))))
+	defer C.free(unsafe.Pointer(list))
+	for i, flag := range o.Flags {
+		unsafe.Slice(list, len(o.Flags))[i] = texts.add(flag)
+	}
+	options := C.struct_orlop_server_options{
+		flags: list, data_dir: texts.option(o.DataDir), name: texts.option(o.Name), peers: texts.option(o.peerList()),
+		ca_file: texts.option(o.CAFile), cert_file: texts.option(o.CertFile), key_file: texts.option(o.KeyFile),
+		backup_target: texts.option(o.BackupTarget), memory_budget: C.uint64_t(o.MemoryBudget),
+	}
+	options.struct_size = C.size_t(unsafe.Sizeof(options))
+	var why [512]C.char
+	if server := C.orlop_server_start(&options, &why[0], C.size_t(len(why))); server != nil {
+		return server, nil
+	}
+	return nil, errors.New(C.GoString(&why[0]))
+}
+
+// firstClientURL reads the last --listen-client-urls, which overrides earlier ones.
+func firstClientURL(flags []string) (url string) {
+	for i, flag := range flags {
+		name, urls, hasValue := strings.Cut(strings.TrimLeft(flag, "-"), "=")
+		if !hasValue && i+1 < len(flags) {
+			urls = flags[i+1]
+		}
+		if name == "listen-client-urls" {
+			url, _, _ = strings.Cut(urls, ",")
+		}
+	}
+	return url
+}
+
+// Endpoint returns a private Unix socket, for etcd's Go client in a process of the same user, or the first of --listen-client-urls.
+func (s *Store) Endpoint() string {
+	return s.endpoint
+}
+
+// TCPEndpoint returns a URL for any etcd client. Unless the flags configure a TCP listener, the first call opens a free port on
+// 127.0.0.1, which every local user can reach.
+func (s *Store) TCPEndpoint() (string, error) {
+	defer runtime.KeepAlive(s.server)
+	var why [512]C.char
+	url := C.orlop_server_endpoint(s.server.s, &why[0], C.size_t(len(why)))
+	if url == nil {
+		return "", errors.New(C.GoString(&why[0]))
+	}
+	return C.GoString(url), nil
+}
+
+// Close stops the server. Acknowledged writes are durable even without it.
+func (s *Store) Close() error {
+	s.Client.Close()
+	C.orlop_server_shutdown(s.server.s)
+	pinned.Delete(s.server)
+	return os.RemoveAll(s.folder)
+}

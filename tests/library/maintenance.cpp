@@ -1,0 +1,70 @@
+// Fills an embedded store, repairs it, and saves it.
+#include <cassert>
+#include <cstdio>
+#include <filesystem>
+
+#include <orlop.hpp>
+
+template <class F> static bool fails(const char *text, F use)
+{
+    try {
+        use();
+    } catch (const orlop::error &e) {
+        return std::string(e.what()).find(text) != std::string::npos;
+    }
+    return false;
+}
+
+static void fill_and_repair(const orlop::client &c)
+{
+    assert(fails("space exceeded", [&] {
+        for (int i = 0; i < 100; i++)
+            c.put(std::to_string(i), std::string(400000, 'v'));
+    }));
+    while (c.alarms().empty()) { // the member raises it after the refusal
+    }
+    const orlop_alarm alarm = c.alarms()[0];
+    const orlop::status status = c.status();
+
+    assert(alarm.type == ORLOP_NOSPACE && alarm.member_id == status.member_id && status.leader_id == c.members()[0].id);
+    assert(status.quota_bytes == 1000000 && status.errors.size() == 1 && status.version[0] == '3' && !status.is_learner);
+    c.remove("", {{ORLOP_PREFIX}});
+    c.compact(c.status().revision, {{ORLOP_PHYSICAL}});
+    c.disarm(alarm);
+    assert(c.alarms().empty() && c.put("k", "v") > 0);
+}
+
+static void use_and_misuse()
+{
+    orlop::server_options options;
+
+    options.data_dir = "data";
+    options.name = "small";
+    options.flags = {"--quota-backend-bytes=1000000"};
+    const orlop::server server(options);
+    const orlop::client c = server.client(120000);
+
+    assert(c.members()[0].name == options.name && std::filesystem::exists("data"));
+    fill_and_repair(c);
+    const auto size = static_cast<std::uintmax_t>(c.snapshot("saved.db"));
+    assert(size == std::filesystem::file_size("saved.db"));
+
+    options = {};
+    options.memory_budget = 1;
+    assert(fails("--memory-budget", [&] { orlop::server{options}; }));
+    options = {};
+    options.backup_target = "nowhere";
+    assert(fails("nowhere", [&] { orlop::server{options}; }));
+    options.peers = {{"a", "https://127.0.0.1:1"}, {"b", "http://127.0.0.1:2"}};
+    options.ca_file = options.cert_file = options.key_file = "file";
+    assert(fails("http://127.0.0.1:2 would not use TLS", [&] { orlop::server{options}; }));
+}
+
+int main()
+{
+    try {
+        use_and_misuse();
+    } catch (const std::exception &e) {
+        return std::fprintf(stderr, "%s\n", e.what()), 1;
+    }
+}
