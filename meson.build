@@ -49,8 +49,8 @@ curl_headers_dep = dependency('libcurl', include_type: 'system').partial_depende
 criterion_dep = dependency('criterion', include_type: 'system', required: get_option('tests'))
 
 fs = import('fs')
-foreach folder : ['base', 'base/cli', 'proto', 'raft', 'storage', 'watch', 'server/auth', 'server/apply', 'server/etcd', 'server/node', 'server/join', 'server/publisher', 'server/backup',
-    'server/net', 'server/peers', 'server/log', 'server/config', 'server/usage', 'server/rpc', 'server/gateway', 'server/dashboard', 'client/grpc', 'server', 'server/utl', 'client', 'client/ctl', 'bench', 'tests']
+foreach folder : ['base', 'base/cli', 'proto', 'raft', 'storage', 'watch', 'server/auth', 'server/apply', 'server/etcd', 'server/dir', 'server/node', 'server/join', 'server/publisher', 'server/backup',
+    'server/net', 'server/peers', 'server/log', 'server/config', 'server/usage', 'server/rpc', 'server/gateway', 'server/dashboard', 'client/grpc', 'server', 'server/utl', 'server/start', 'client', 'client/ctl', 'bench', 'tests']
     subdir(folder)
 endforeach
 
@@ -79,11 +79,11 @@ server_sources = files('server/main/main.c', 'server/main/subcommand.c') + arm_s
 if get_option('prefer_static')
     # One file with two names, because each would carry its own RocksDB and OpenSSL.
     orlop = executable('orlop', server_sources, utl_sources, static_system, 'server/backup/s3/s3_linked.c',
-        c_args: '-DORLOP_WITH_UTL', dependencies: [utl_deps, dependency('libcurl', include_type: 'system')], install: true)
+        c_args: '-DORLOP_WITH_UTL', dependencies: [start_dep, utl_deps, dependency('libcurl', include_type: 'system')], install: true)
     orloputl = custom_target('orloputl', input: orlop, output: 'orloputl', command: ['ln', '-f', '@INPUT@', '@OUTPUT@'],
         install: true, install_dir: get_option('bindir'))
 else
-    executable('orlop', server_sources, dependencies: in_place_dep, install: true)
+    executable('orlop', server_sources, dependencies: start_dep, install: true)
     orloputl = executable('orloputl', 'server/utl/orloputl.c', utl_sources, arm_sources, dependencies: utl_deps, install: true)
 endif
 orlopctl = executable('orlopctl', ctl_sources, static_system, dependencies: ctl_deps, install: true, install_rpath: lib_from_bin)

@@ -6,7 +6,7 @@ liborlop_parts_dep = declare_dependency(link_with: liborlop_parts, dependencies:
 
 # The member inside a process, which embedded/load.c opens: beside liborlop.so, so that it is found before it is installed, too.
 liborlop_server = shared_library('orlop-server', 'embedded/client.c', 'embedded/endpoint.c', 'embedded/server.c', 'mem_caller.c',
-    dependencies: [member_dep, in_place_dep, proto_dep, thread_dep], version: meson.project_version(), soversion: '0', gnu_symbol_visibility: 'hidden',
+    dependencies: [start_dep, proto_dep, thread_dep], version: meson.project_version(), soversion: '0', gnu_symbol_visibility: 'hidden',
     link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'orlop.map', '-Wl,--gc-sections'],
     link_depends: 'orlop.map', install: true)
 

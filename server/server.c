@@ -1,10 +1,7 @@
 #include "server/server.h"
 
-#include <assert.h>
-#include <errno.h>
 #include <stdio.h>
 #include <sys/random.h>
-#include <sys/stat.h>
 
 #include "base/mem.h"
 #include "base/min.h"
@@ -25,63 +22,58 @@
 #include "server/server_http.h"
 #include "server/server_peers.h"
 #include "server/server_recover.h"
-#include "server/server_tls.h"
 #include "server/server_usage.h"
 #include "server/tracing/tracing.h"
 
 enum {
-    LISTENERS_MAX = 64,
-    STOP_GRACE_MS = 1000,         /* what open calls get when a member stops */
-    PREPARE_STEP_BYTES = 1 << 20, /* of zeroing ahead in the log: under a millisecond */
+    STOP_GRACE_MS = 1000,         /* for open calls, when the member stops */
+    PREPARE_STEP_BYTES = 1 << 20, /* of WAL preallocation; takes less than a millisecond */
     PREPARE_EVERY_MS = 250,
-    REMOVED_GRACE_MS = 1000, /* from its own removal to the stop, as etcd's */
+    REMOVED_GRACE_MS = 1000, /* from the member's removal to its stop, as in etcd */
     TOKEN_TTL_S = 300,       /* for --auth-token-ttl=0 */
 };
 
 struct served {
     struct listener *listener;
-    const char *url, *traffic; /* "grpc+http", ... */
-    bool client, secure;
-    bool also_secure; /* cleartext and TLS at one address */
+    struct server_port port;
 };
 
 struct server {
     struct server_options o;
     const struct config *config;
+    struct logger *logger;
     struct runtime *runtime;
     struct memory_account clients;
-    struct server_tls tls;
     struct server_store store;
-    struct node *node;
+    struct node *node; /* exists whenever the loop runs */
     struct rpc_server *rpc;
-    struct jwt *jwt; /* NULL: tokens are simple ones, or none */
+    struct jwt *jwt; /* NULL: simple tokens, or none */
     struct server_http *http;
     struct io_loops *loops;      /* NULL: none */
     struct publisher *publisher; /* o.publisher or own_publisher; NULL: no other thread reads */
     struct publisher own_publisher;
     struct server_peers *peers;
-    struct server_backup *backup;       /* NULL: none is wanted */
+    struct server_backup *backup;       /* NULL: not configured */
     struct server_auto_join *auto_join; /* likewise */
     struct server_check *check;         /* likewise */
-    struct tracing *tracing;            /* NULL: nobody wants any */
+    struct tracing *tracing;            /* likewise */
     struct usage *usage;                /* likewise */
+    struct slow_calls *slow;            /* likewise */
     struct server_usage *counting;
     struct server_recover recover;
-    atomic_bool closing_pool; /* long work on pool threads should end */
-    struct slow_calls *slow;  /* likewise */
-    struct served served[LISTENERS_MAX];
+    struct served served[SERVER_PORTS_MAX + 1]; /* and an adopted socket */
     size_t served_count, closing;
-    struct runtime_timer *timer, *prepare_timer, *stop_timer, *note_timer;
+    struct runtime_timer *timer, *prepare_timer, *stop_timer, *sample_timer;
     struct runtime_task stop, adopt;
     struct server_socket adopted;
     bool serving;  /* clients */
-    bool replaced; /* its tables, by those of a snapshot: not worth a flush */
+    bool replaced; /* the database, by a snapshot, so it needs no flush */
     bool untrusted, handing_over, removed, stopping, preparing;
-    bool ended; /* what pool threads still finish is nobody's any more */
-    /* written by prepare_work() on its thread; apart, because several flags may be read at once */
+    atomic_bool ended; /* work on pool threads should end, and its results are dropped */
+    /* Written by prepare_work() on its thread. Not beside the flags above, which may be loaded together. */
     err_t prepare_err;
     bool prepare_more;
-    int result; /* what server_run() returns */
+    enum server_end result;
     char why[512];
 };
 
@@ -91,8 +83,8 @@ static bool stage_batch(void *ctx, struct list *items, struct list *done)
 {
     struct server *s = ctx;
 
-    if (s->o.thread != NULL)
-        s->o.thread(s->o.ctx);
+    if (s->o.host.thread != NULL)
+        s->o.host.thread(s->o.host.ctx);
     return stage_run(s->store.booted.stage, items, done);
 }
 
@@ -120,7 +112,7 @@ static void post_work(void *ctx, struct stage_work *w)
     struct server *s = ctx;
 
     if (!runtime_worker_post(s->runtime, (struct worker_item *)(void *)&w->link))
-        stage_work_free(w); /* what came of the last results, when the loop has ended */
+        stage_work_free(w); /* the loop has ended */
 }
 
 /* --- the loop ---------------------------------------------------------------------------------------------------- */
@@ -151,20 +143,20 @@ static void works_done(void *ctx, struct list *done)
 }
 
 /* Work for a thread of the pool. */
-struct aside {
+struct pool_work {
     struct server *s;
     struct stage_work *work;
 };
 
-static void aside_run(void *ctx)
+static void pool_work_run(void *ctx)
 {
-    const struct aside *a = ctx;
+    const struct pool_work *a = ctx;
     a->work->call(a->work->call_ctx);
 }
 
-static void aside_done(void *ctx)
+static void pool_work_done(void *ctx)
 {
-    struct aside *a = ctx;
+    struct pool_work *a = ctx;
     struct list done;
 
     list_init(&done);
@@ -176,13 +168,13 @@ static void aside_done(void *ctx)
     mem_free(a);
 }
 
-static void post_aside(void *ctx, struct stage_work *w)
+static void post_to_pool(void *ctx, struct stage_work *w)
 {
     struct server *s = ctx;
-    struct aside *a = mem_alloc(sizeof *a);
+    struct pool_work *a = mem_alloc(sizeof *a);
 
-    *a = (struct aside){s, w};
-    runtime_offload(s->runtime, aside_run, aside_done, a);
+    *a = (struct pool_work){s, w};
+    runtime_offload(s->runtime, pool_work_run, pool_work_done, a);
 }
 
 static void stop_if_handed_over(struct server *s);
@@ -194,8 +186,6 @@ static void turn(void *ctx)
     uint64_t now_ms = runtime_now_ms(s->runtime);
     bool more;
 
-    if (s->node == NULL)
-        return;
     if (s->untrusted && server_peers_accept_us(s->peers)) {
         s->untrusted = false;
         node_trust(s->node);
@@ -217,8 +207,7 @@ static void paused(void *ctx, uint64_t late_ms)
 {
     struct server *s = ctx;
 
-    if (s->node != NULL)
-        node_log_pause(s->node, runtime_now_ms(s->runtime), late_ms);
+    node_log_pause(s->node, runtime_now_ms(s->runtime), late_ms);
 }
 
 static void timer_fired(void *ctx)
@@ -235,26 +224,31 @@ static void sample_dashboard(void *ctx)
     struct server *s = ctx;
 
     server_http_sample(s->http);
-    runtime_timer_set(s->note_timer, runtime_now_ms(s->runtime) + SERVER_HTTP_SAMPLE_MS);
+    runtime_timer_set(s->sample_timer, runtime_now_ms(s->runtime) + SERVER_HTTP_SAMPLE_MS);
 }
 
-/* Where the disk is to blame, it knows the file. */
+static void end_fatally(struct server *s, const char *message, const char *error)
+{
+    snprintf(s->why, sizeof s->why, "%s", error);
+    log_fatal(s->logger, message, F_STR("error", error));
+    s->result = SERVER_FATAL;
+    s->stopping = true;
+    runtime_stop(s->runtime, 0);
+}
+
+/* If the disk caused the error, it knows the file. */
 static void node_fatal(void *ctx, const char *report)
 {
     struct server *s = ctx;
-    char file[sizeof s->why / 2];
-    err_t err = disk_why(data_dir_disk(s->store.dir), file, sizeof file);
-    bool blamed = err != OK && strstr(report, err_text(err)) != NULL;
+    char file[sizeof s->why / 2], error[sizeof s->why];
+    const err_t err = disk_why(data_dir_disk(s->store.dir), file, sizeof file);
+    const bool blamed = err != OK && strstr(report, err_text(err)) != NULL;
 
-    snprintf(s->why, sizeof s->why, "%s%s%s", report, blamed ? ": " : "", blamed ? file : "");
-    log_fatal(s->o.logger, "fatal error: the member is stopping and acknowledges no more requests",
-              F_STR("error", s->why));
-    s->result = SERVER_FATAL;
-    s->stopping = true;
-    runtime_stop(s->runtime, SERVER_FATAL);
+    snprintf(error, sizeof error, "%s%s%s", report, blamed ? ": " : "", blamed ? file : "");
+    end_fatally(s, "fatal error: the member is stopping and acknowledges no more requests", error);
 }
 
-/* --- zeroing ahead in the raft log ---------------------------------------------------------------------------------- */
+/* --- preallocating the WAL ---------------------------------------------------------------------------------- */
 
 static void prepare_work(void *ctx)
 {
@@ -272,7 +266,7 @@ static void prepare_after(void *ctx)
     if (s->stopping)
         return;
     if (s->prepare_err != OK && s->prepare_err != ERR_NO_SPACE) {
-        /* Also a failed sync of a spare file: a disk that lies once is not asked twice. */
+        /* Even for a spare file: after a failed sync the disk cannot be trusted. */
         char report[128];
 
         snprintf(report, sizeof report, "preallocating the WAL: %s", err_text(s->prepare_err));
@@ -322,118 +316,62 @@ static struct grpc_options grpc_of(struct server *s)
     return o;
 }
 
-struct listen_plan {
-    const struct config_list *urls;
-    bool client, grpc, http;
-    const char *traffic;
-    const int *socket; /* see struct listener_options */
-};
-
-/* Is the same address there with the other scheme? The first bytes of a connection then tell
- * cleartext from TLS. */
-static bool has_twin(const struct config_list *urls, const char *url)
+static err_t open_listener(struct server *s, struct server_port port, const int *socket, char *report, size_t size)
 {
-    for (size_t i = 0; i < urls->count; i++)
-        if (url_is_secure(urls->items[i]) != url_is_secure(url) &&
-            strcmp(strstr(urls->items[i], "://"), strstr(url, "://")) == 0)
-            return true;
-    return false;
-}
-
-static err_t open_one(struct server *s, const struct listen_plan *plan, const char *url, char *report, size_t size)
-{
-    const struct config *c = s->config;
-    bool twin = has_twin(plan->urls, url);
-    struct listener_options o = {
-        .url = url,
-        .tls = url_is_secure(url) || twin ? &s->tls.client : NULL,
-        .socket = plan->socket,
-        .serve_grpc = plan->grpc,
-        .serve_http = plan->http,
-        .reuse_port = c->socket_reuse_port,
-        .reuse_address = c->socket_reuse_address,
-        .grpc = grpc_of(s),
-        .http = plan->client ? server_http_client(s->http) : server_http_metrics(s->http),
-        .cors = c->cors.items,
-        .cors_count = plan->client ? c->cors.count : 0,
-        .host_whitelist = c->host_whitelist.items,
-        .host_whitelist_count = c->host_whitelist.count,
-    };
-    struct served *served;
+    struct listener_options o = server_port_options(&port, socket, s->config, s->o.tls);
+    struct served *served = &s->served[s->served_count];
     err_t err;
 
-    if (twin && url_is_secure(url))
-        return OK; /* by the listener of its twin */
-    if (s->served_count == LISTENERS_MAX) {
-        snprintf(report, size, "more than %d listen URLs", LISTENERS_MAX);
-        return ERR_CONFIG;
-    }
-    served = &s->served[s->served_count];
+    o.grpc = grpc_of(s);
+    o.http = port.use == PORT_METRICS ? server_http_metrics(s->http) : server_http_client(s->http);
     err = listener_open(s->runtime, &o, report, size, &served->listener);
-    if (err == OK && plan->client && plan->socket == NULL) /* else the I/O loops already run */
+    if (err == OK && port.use != PORT_METRICS && s->node == NULL) /* later the I/O loops already run */
         err = io_loops_listen(s->loops, served->listener, &o, report, size);
-    if (err != OK)
-        return err;
-    if (s->o.socket_mode != 0 && url_is_unix(url) && chmod(strstr(url, "://") + 3, s->o.socket_mode) != 0)
-        log_warn(s->o.logger, "cannot set the permissions of a Unix socket", F_STR("url", url),
-                 F_STR("error", strerror(errno)));
-    served->url = url;
-    served->traffic = plan->traffic;
-    served->client = plan->client;
-    served->secure = url_is_secure(url);
-    served->also_secure = twin;
-    s->served_count++;
-    return OK;
+    served->port = port;
+    s->served_count += err == OK;
+    return err;
 }
 
-static err_t open_listeners(struct server *s, char *report, size_t size)
+static void log_serving(const struct server *s, const struct server_port *port, bool secure)
 {
-    const struct config *c = s->config;
-    bool split = c->listen_client_http_urls.count > 0;
-    const struct listen_plan plans[] = {
-        {&c->listen_client_urls, true, true, !split, split ? "grpc" : "grpc+http", NULL},
-        {&c->listen_client_http_urls, true, false, true, "http", NULL},
-        {&c->listen_metrics_urls, false, false, true, "metrics", NULL},
-    };
-
-    for (size_t p = 0; p < ARRAY_LEN(plans); p++) {
-        for (size_t i = 0; i < plans[p].urls->count; i++) {
-            err_t err = open_one(s, &plans[p], plans[p].urls->items[i], report, size);
-            if (err != OK)
-                return err;
-        }
-    }
-    return OK;
-}
-
-static void serve_metrics(struct server *s)
-{
-    for (size_t i = 0; i < s->served_count; i++)
-        if (!s->served[i].client)
-            listener_serve(s->served[i].listener);
-}
-
-static void log_door(const struct server *s, const struct served *door, bool secure)
-{
-    log_info(s->o.logger,
+    log_info(s->logger,
              secure ? "serving client traffic securely"
                     : "serving client traffic insecurely; this is strongly discouraged!",
-             F_STR("traffic", door->traffic), F_STR("address", strstr(door->url, "://") + 3));
+             F_STR("traffic", port->use == PORT_GRPC   ? "grpc"
+                              : port->use == PORT_HTTP ? "http"
+                                                       : "grpc+http"),
+             F_STR("address", strstr(port->url, "://") + 3));
+}
+
+static void serve(const struct server *s, const struct served *served)
+{
+    listener_serve(served->listener);
+    log_serving(s, &served->port, url_is_secure(served->port.url));
+    if (served->port.also_secure)
+        log_serving(s, &served->port, true);
+}
+
+/* While --auto-join keeps the member from being ready. */
+static void serve_probes(void *ctx)
+{
+    struct server *s = ctx;
+
+    for (size_t i = 0; i < s->served_count && !s->serving && !s->stopping; i++)
+        if (s->served[i].port.use != PORT_METRICS)
+            listener_serve_probes(s->served[i].listener, server_http_probes(s->http));
 }
 
 static void adopt_socket(struct runtime_task *t)
 {
     struct server *s = LIST_ENTRY(t, struct server, adopt);
-    const struct listen_plan plan = {&(struct config_list){0}, true, true, true, "grpc+http", &s->adopted.fd};
+    const struct server_port port = {.url = s->adopted.url, .use = PORT_GRPC_AND_HTTP};
     char report[256];
     err_t err = OK;
 
     if (!s->stopping && !s->ended) {
-        err = open_one(s, &plan, s->adopted.url, report, sizeof report);
-        if (err == OK && s->serving) {
-            listener_serve(s->served[s->served_count - 1].listener);
-            log_door(s, &s->served[s->served_count - 1], false);
-        }
+        err = open_listener(s, port, &s->adopted.fd, report, sizeof report);
+        if (err == OK && s->serving)
+            serve(s, &s->served[s->served_count - 1]);
     }
     s->adopted.done(s->adopted.ctx, err == OK ? NULL : report);
 }
@@ -448,25 +386,18 @@ void server_adopt_socket(struct server *s, const struct server_socket *socket)
 static void serve_clients(struct server *s)
 {
     s->serving = true;
-    if (s->auto_join != NULL)
-        s->o.auto_join->has_served = true;
+    s->o.auto_join->has_served = true;
     for (size_t i = 0; i < s->served_count; i++)
-        if (s->served[i].client)
-            log_info0(s->o.logger, "ready to serve client requests");
-    for (size_t i = 0; i < s->served_count; i++) {
-        const struct served *door = &s->served[i];
-        if (!door->client)
-            continue;
-        listener_serve(door->listener);
-        log_door(s, door, door->secure);
-        if (door->also_secure)
-            log_door(s, door, true);
-    }
-    if (s->o.embedded != NULL)
-        embedded_calls_open(s->o.embedded);
-    if (s->o.ready != NULL)
-        s->o.ready(s->o.ctx);
-    /* Not at once: whoever ends a member as soon as it is ready may be removing its directory. */
+        if (s->served[i].port.use != PORT_METRICS)
+            log_info0(s->logger, "ready to serve client requests");
+    for (size_t i = 0; i < s->served_count; i++)
+        if (s->served[i].port.use != PORT_METRICS)
+            serve(s, &s->served[i]);
+    if (s->o.host.embedded != NULL)
+        embedded_calls_open(s->o.host.embedded);
+    if (s->o.host.ready != NULL)
+        s->o.host.ready(s->o.host.ctx);
+    /* Not at once: a program that stops the member as soon as it is ready may be removing its directory. */
     runtime_timer_set(s->prepare_timer, runtime_now_ms(s->runtime) + PREPARE_EVERY_MS);
 }
 
@@ -474,7 +405,7 @@ static void checked(void *ctx, bool differs)
 {
     struct server *s = ctx;
 
-    if (s->stopping) /* told to end meanwhile */
+    if (s->stopping) /* stopped meanwhile */
         return;
     if (differs)
         node_fatal(s, "checkInitialHashKV failed: found data inconsistency with peers");
@@ -491,7 +422,7 @@ static void node_ready(void *ctx)
 {
     struct server *s = ctx;
 
-    ignored_flags_warn(s->config, node_cluster(s->node), s->store.booted.member_id, s->o.logger);
+    ignored_flags_warn(s->config, node_cluster(s->node), s->store.booted.member_id, s->logger);
     server_check_first(s->check, checked, s);
 }
 
@@ -546,34 +477,33 @@ static uint64_t fresh_ms(void *ctx)
     return runtime_fresh_ns() / 1000000;
 }
 
-/* Who was told to end meanwhile does not begin again. */
-static void begin_again(struct server *s)
+/* A stop that has begun is not turned into a restart. */
+static void ask_for_restart(struct server *s, enum server_end reason)
 {
     if (!s->handing_over && !s->stopping)
-        s->result = SERVER_RESTART;
+        s->result = reason;
 }
 
 static void restored_from_snapshot(void *ctx)
 {
     struct server *s = ctx;
 
-    begin_again(s);
+    ask_for_restart(s, SERVER_REOPEN);
     s->replaced = s->stopping = true;
-    runtime_stop(s->runtime, s->result);
+    runtime_stop(s->runtime, 0);
 }
 
-/* What is damaged is closed, and set aside with that. */
+/* boot_close() then quarantines the database. */
 static void tables_damaged(void *ctx)
 {
     struct server *s = ctx;
 
     s->store.booted.damaged = true;
-    begin_again(s);
+    ask_for_restart(s, SERVER_REOPEN);
     stop_politely(s);
 }
 
-/* Somebody removed this member from the cluster. It stays a moment, so that the others hear its
- * last acknowledgements. */
+/* The member keeps running for a moment, so that the others receive its last acknowledgements. */
 static void removed_from_cluster(void *ctx)
 {
     struct server *s = ctx;
@@ -581,12 +511,11 @@ static void removed_from_cluster(void *ctx)
     if (s->stopping || s->removed)
         return;
     s->removed = true;
-    if (s->auto_join != NULL && !s->o.auto_join->has_served) { /* it waits until an operator adds it again */
-        s->o.auto_join->removed_id = s->store.booted.member_id;
-        s->o.auto_join->removed_from = s->store.booted.cluster_id;
-        begin_again(s);
-    }
-    log_warn(s->o.logger, "server has been removed from the cluster: stopping",
+    /* Without a leader it was removed by a recovery, and rejoins. After its start it waits until it is added again. */
+    if (s->auto_join != NULL &&
+        (!s->o.auto_join->has_served || node_leaderless_ms(s->node) > s->config->election_timeout_ms))
+        ask_for_restart(s, SERVER_REJOIN);
+    log_warn(s->logger, "server has been removed from the cluster: stopping",
              F_ID("local-member-id", s->store.booted.member_id));
     runtime_timer_set(s->stop_timer, runtime_now_ms(s->runtime) + REMOVED_GRACE_MS);
 }
@@ -597,7 +526,7 @@ static void backup_finished(void *ctx)
 {
     struct server *s = ctx;
 
-    runtime_stop(s->runtime, s->result);
+    runtime_stop(s->runtime, 0);
 }
 
 static void listener_closed(void *ctx)
@@ -614,6 +543,8 @@ static void stop_now(struct server *s)
         return;
     s->stopping = true;
     s->handing_over = false;
+    if (s->result == SERVER_STOPPED) /* clients are refused at once, and try another member */
+        server_ports_close(s->o.ports);
     runtime_timer_set(s->stop_timer, UINT64_MAX);
     s->closing = s->served_count + 1; /* and the other loops */
     for (size_t i = 0; i < s->served_count; i++)
@@ -621,7 +552,7 @@ static void stop_now(struct server *s)
     io_loops_close(s->loops, STOP_GRACE_MS, listener_closed, s);
 }
 
-/* The next leader stands before this one goes: clients of the others hardly notice. */
+/* A leader transfers its leadership first, so clients of the other members hardly notice. */
 static void stop_politely(struct server *s)
 {
     if (s->handing_over || s->stopping)
@@ -652,10 +583,7 @@ static void stop_asked(struct runtime_task *t)
     struct server *s = LIST_ENTRY(t, struct server, stop);
 
     server_backup_will_stop(s->backup);
-    if (s->node == NULL)
-        runtime_stop(s->runtime, s->result);
-    else
-        stop_politely(s);
+    stop_politely(s);
 }
 
 void server_stop(struct server *s)
@@ -663,79 +591,15 @@ void server_stop(struct server *s)
     runtime_post(s->runtime, &s->stop);
 }
 
-/* --- auto-join ------------------------------------------------------------------------------------------------------------- */
-
-static void serve_probes(void *ctx)
-{
-    struct server *s = ctx;
-
-    for (size_t i = 0; i < s->served_count && !s->serving && !s->stopping; i++)
-        if (s->served[i].client || s->node == NULL)
-            listener_serve_probes(s->served[i].listener, server_http_probes(s->http));
-}
-
-static void auto_join_ended(void *ctx, const char *error)
-{
-    struct server *s = ctx;
-
-    if (error != NULL) {
-        snprintf(s->why, sizeof s->why, "%s", error);
-        log_fatal(s->o.logger, "cannot join the cluster", F_STR("error", error));
-    }
-    s->result = error != NULL ? SERVER_FATAL : SERVER_RESTART;
-    s->stopping = true;
-    runtime_stop(s->runtime, s->result);
-}
-
 static void restart_to_recover(void *ctx)
 {
-    begin_again(ctx);
+    ask_for_restart(ctx, SERVER_REOPEN);
     stop_now(ctx);
 }
 
-static void serve_recover(struct server *s)
+static void join_refused(void *ctx, const char *error)
 {
-    s->recover = (struct server_recover){s->config,    s->runtime,       s->o.logger,        s->node,
-                                         s->o.recover, &s->closing_pool, restart_to_recover, s};
-    if (s->o.recover != NULL)
-        server_peers_attach_recover(s->peers, &s->recover);
-}
-
-/* False: the store is not open, and the member is as it was. */
-static bool open_recovered(struct server *s, const struct auto_join *state, char *report, size_t size)
-{
-    const struct recovery recovery = recover_attempt_recovery(s->o.recover);
-    bool needs_join;
-    const err_t err = server_store_open(s->config, &s->tls, s->o.logger, state, &recovery, &needs_join,
-                                        runtime_fresh_ns, report, size, &s->store);
-
-    recover_attempt_end(s->o.recover, err == OK ? NULL : report);
-    if (err != OK)
-        log_error(s->o.logger, "the recovery failed; starting as a member of the old cluster", F_STR("error", report));
-    return err == OK;
-}
-
-/* With OK and without s->store.dir, the member has no node and waits for --auto-join. */
-static err_t open_store(struct server *s, char *report, size_t size)
-{
-    const struct server_auto_join_options o = {
-        s->config,   s->o.auto_join, s->runtime,      server_peers_transport(s->peers),
-        s->o.logger, serve_probes,   auto_join_ended, s};
-    const struct auto_join *state = s->config->auto_join ? s->o.auto_join : NULL;
-    bool needs_join = false;
-    err_t err = s->config->auto_join ? server_auto_join_open(&o, report, size, &s->auto_join) : OK;
-
-    if (err != OK)
-        return err;
-    server_peers_attach_auto_join(s->peers, s->auto_join);
-    server_http_attach_auto_join(s->http, s->auto_join);
-    if (state != NULL && state->removed_id != 0)
-        return server_auto_join_wait(s->auto_join, ERR_NOT_FOUND, report, size);
-    if (recover_attempt_is_pending(s->o.recover) && open_recovered(s, state, report, size))
-        return OK;
-    err = server_store_open(s->config, &s->tls, s->o.logger, state, NULL, &needs_join, runtime_fresh_ns, report, size,
-                            &s->store);
-    return needs_join ? server_auto_join_wait(s->auto_join, err, report, size) : err;
+    end_fatally(ctx, "cannot join the cluster", error);
 }
 
 /* --- life ------------------------------------------------------------------------------------------------------------------ */
@@ -745,7 +609,7 @@ static uint64_t token_ttl_ms(const struct config *c)
     return (c->auth_token_ttl == 0 ? TOKEN_TTL_S : c->auth_token_ttl) * 1000;
 }
 
-static err_t start_node(struct server *s)
+static err_t start_node(struct server *s, bool reopened)
 {
     const struct config *c = s->config;
     bool revisions = strcmp(c->auto_compaction_mode, "revision") == 0;
@@ -785,7 +649,7 @@ static err_t start_node(struct server *s)
         .untrusted = s->store.booted.untrusted,
         .stage = s->store.booted.stage,
         .post = post_work,
-        .post_aside = post_aside,
+        .post_aside = post_to_pool,
         .send = send_messages,
         .ask = ask_member,
         .send_db = send_database,
@@ -796,7 +660,7 @@ static err_t start_node(struct server *s)
         .wall_ms = wall_ms,
         .removed = removed_from_cluster,
         .repairing = s->store.booted.repairing,
-        .reopened = s->o.reopened,
+        .reopened = reopened,
         .restored = restored_from_snapshot,
         .damaged = tables_damaged,
         .users_changed = users_changed,
@@ -804,7 +668,7 @@ static err_t start_node(struct server *s)
         .fatal = node_fatal,
         .ctx = s,
         .now_ns = runtime_fresh_ns,
-        .logger = s->o.logger,
+        .logger = s->logger,
     };
     err_t err;
 
@@ -819,7 +683,7 @@ static err_t start_node(struct server *s)
     return err;
 }
 
-/* What cannot be is the default, as in etcd. */
+/* An invalid cost means the default, as in etcd. */
 static unsigned bcrypt_cost_of(const struct config *c)
 {
     bool possible = c->bcrypt_cost >= PASSWORD_COST_MIN && c->bcrypt_cost <= PASSWORD_COST_MAX;
@@ -838,7 +702,7 @@ static struct net_memory net_memory_of(struct server *s, const struct config *c)
 static void open_publisher(struct server *s)
 {
     publisher_init(&s->own_publisher);
-    s->publisher = s->o.publisher;
+    s->publisher = s->o.host.publisher;
     if (s->publisher == NULL && s->config->io_threads > 1)
         s->publisher = &s->own_publisher;
 }
@@ -852,7 +716,7 @@ static err_t open_loops(struct server *s, const struct rpc_options *rpc)
         .http = server_http_client(s->http),
         .rpc = *rpc,
         .jwt = s->jwt == NULL ? NULL : s->config->auth_token + 3,
-        .logger = s->o.logger,
+        .logger = s->logger,
         .memory = net_memory_of(s, s->config),
         .publisher = s->publisher,
     };
@@ -862,120 +726,159 @@ static err_t open_loops(struct server *s, const struct rpc_options *rpc)
     return err;
 }
 
-err_t server_start(const struct server_options *o, char *report, size_t report_size, struct server **out)
+static uint64_t leaderless_ms(const struct config *c)
 {
-    struct server *s = mem_zalloc(sizeof *s);
-    const struct memory_shares memory = config_memory(o->config);
-    struct runtime_options runtime = {.logger = o->logger,
-                                      .worker = {stage_batch, stage_brief, works_done, s},
-                                      .turn = turn,
-                                      .paused = paused,
-                                      .turn_ctx = s,
-                                      .memory = net_memory_of(s, o->config),
-                                      .loops = (size_t)o->config->io_threads};
-    struct rpc_options rpc = {.txn_ops_max = clamp_size(o->config->max_txn_ops),
-                              .held_answer_bytes_max = memory.held_answer,
-                              /* A large write is its apply batch, so it has that share too. */
-                              .write_bytes_max = memory.large_write + memory.run,
-                              /* The rest is for writes that do not wait, such as those of locks. */
-                              .writes_bytes_max = memory.proposals / 8 * 7,
-                              .key_bytes_max = memory.key_bytes,
-                              .request_bytes_max = clamp_size(o->config->max_request_bytes),
-                              .quota_shown = o->config->quota_backend_bytes,
-                              .leaderless_ms = 3 * o->config->election_timeout_ms,
-                              .unreachable = o->config->listen_peer_urls.count == 0,
-                              .bcrypt_cost = bcrypt_cost_of(o->config),
-                              .token_ttl_ms = token_ttl_ms(o->config),
-                              .simple_tokens = strncmp(o->config->auth_token, "simple", 6) == 0,
-                              .certificate_users = o->config->client_cert_auth,
-                              .logger = o->logger};
-    err_t err = OK;
+    return 3 * c->election_timeout_ms;
+}
 
-    report[0] = '\0';
-    s->o = *o;
-    s->config = o->config;
-    s->clients.limit = (int64_t)memory.clients;
-    s->stop.run = stop_asked;
-    open_publisher(s);
-    if (strncmp(s->config->auth_token, "jwt", 3) == 0)
-        err = jwt_open(s->config->auth_token + 3, o->logger, report, report_size, &s->jwt);
+static struct rpc_options rpc_options_of(const struct server *s)
+{
+    const struct config *c = s->config;
+    const struct memory_shares memory = config_memory(c);
+
+    return (struct rpc_options){.txn_ops_max = clamp_size(c->max_txn_ops),
+                                .held_answer_bytes_max = memory.held_answer,
+                                /* A large write is its apply batch, so it has that share too. */
+                                .write_bytes_max = memory.large_write + memory.run,
+                                /* The rest is for writes that do not wait, such as those of locks. */
+                                .writes_bytes_max = memory.proposals / 8 * 7,
+                                .key_bytes_max = memory.key_bytes,
+                                .request_bytes_max = clamp_size(c->max_request_bytes),
+                                .quota_shown = c->quota_backend_bytes,
+                                .leaderless_ms = leaderless_ms(c),
+                                .unreachable = c->listen_peer_urls.count == 0,
+                                .bcrypt_cost = bcrypt_cost_of(c),
+                                .token_ttl_ms = token_ttl_ms(c),
+                                .simple_tokens = strncmp(c->auth_token, "simple", 6) == 0,
+                                .certificate_users = c->client_cert_auth,
+                                .logger = s->logger,
+                                .usage = s->usage,
+                                .jwt = s->jwt,
+                                .runtime = s->runtime};
+}
+
+static err_t open_services(struct server *s, char *report, size_t size)
+{
+    const struct config *c = s->config;
+    const struct server_ports *ports = s->o.ports;
+    const struct server_peers_options peers = {
+        c, s->o.tls, ports, s->runtime, s->logger, s->o.snapshots, removed_from_cluster, s};
+    struct rpc_options rpc;
+    err_t err;
+
+    s->slow = c->enable_dashboard ? slow_calls_new() : NULL;
+    s->tracing = tracing_open(c, s->logger);
+    s->usage = c->usage_prefix_depth > 0 ? usage_new((unsigned)c->usage_prefix_depth) : NULL;
+    rpc = rpc_options_of(s);
+    s->rpc = rpc_server_new(&rpc);
+    s->http = server_http_new(&(struct server_http_options){c, s->runtime, s->o.snapshots, s->o.host.publisher,
+                                                            grpc_of(s), s->tracing, s->usage, s->slow});
+    err = server_peers_open(&peers, report, size, &s->peers);
     if (err == OK)
-        err = runtime_new(&runtime, &s->runtime);
-    if (err == OK) {
-        s->slow = s->config->enable_dashboard ? slow_calls_new() : NULL;
-        s->tracing = tracing_open(s->config, o->logger);
-        if (s->config->usage_prefix_depth > 0)
-            s->usage = usage_new((unsigned)s->config->usage_prefix_depth);
-        rpc.usage = s->usage;
-        rpc.jwt = s->jwt;
-        rpc.runtime = s->runtime;
-        s->rpc = rpc_server_new(&rpc);
-        s->http = server_http_new(&(struct server_http_options){s->config, s->runtime, o->snapshots, o->publisher,
-                                                                grpc_of(s), s->tracing, s->usage, s->slow});
-        err = server_tls_open(s->config, report, report_size, &s->tls);
-    }
-    if (err == OK) {
-        struct server_peers_options peers = {
-            s->config, &s->tls, s->runtime, o->logger, o->snapshots, removed_from_cluster, s};
-        err = server_peers_open(&peers, report, report_size, &s->peers);
-    }
-    if (err == OK)
-        err = server_backup_open(s->config, s->runtime, o->logger, report, report_size, &s->backup);
+        err = server_backup_open(c, s->runtime, s->logger, report, size, &s->backup);
     if (err == OK)
         err = open_loops(s, &rpc);
+    for (size_t i = ports->peer_count; err == OK && i < ports->count; i++)
+        err = open_listener(s, ports->ports[i], &ports->sockets[i], report, size);
+    return err;
+}
+
+err_t server_open(const struct server_options *o, char *report, size_t report_size, struct server **out)
+{
+    struct server *s = mem_zalloc(sizeof *s);
+    const struct config *c = o->host.config;
+    const struct runtime_options runtime = {.logger = o->host.logger,
+                                            .worker = {stage_batch, stage_brief, works_done, s},
+                                            .turn = turn,
+                                            .paused = paused,
+                                            .turn_ctx = s,
+                                            .memory = net_memory_of(s, c),
+                                            .loops = (size_t)c->io_threads};
+    err_t err = OK;
+
+    s->o = *o;
+    s->config = c;
+    s->logger = o->host.logger;
+    s->clients.limit = (int64_t)config_memory(c).clients;
+    s->stop.run = stop_asked;
+    open_publisher(s);
+    if (strncmp(c->auth_token, "jwt", 3) == 0)
+        err = jwt_open(c->auth_token + 3, s->logger, report, report_size, &s->jwt);
     if (err == OK)
-        err = open_listeners(s, report, report_size);
+        err = runtime_new(&runtime, &s->runtime);
     if (err == OK)
-        err = open_store(s, report, report_size);
-    if (err == OK && s->store.dir == NULL) {
+        err = open_services(s, report, report_size);
+    if (err == OK)
         *out = s;
-        return OK;
-    }
-    if (err == OK) {
-        if (o->reopened)
-            log_info0(o->logger, "reopened the database");
-        else
-            config_log(s->config, o->logger, !s->store.booted.fresh);
-        err = start_node(s);
-    }
-    if (err == OK && s->publisher != NULL)
-        publisher_attach(s->publisher, &(struct publisher_source){s->node, rpc.leaderless_ms, publish, s});
-    if (err == OK)
-        err = io_loops_start(s->loops, s->node);
-    if (err != OK) {
-        if (report[0] == '\0')
-            snprintf(report, report_size, "starting the member: %s", err_text(err));
+    else
         server_close(s);
-        return err;
-    }
+    return err;
+}
+
+static void start_services(struct server *s)
+{
+    struct peers *transport = server_peers_transport(s->peers);
+    const struct grpc_options grpc = grpc_of(s);
+
     rpc_server_attach(s->rpc, s->node);
     server_http_attach(s->http, s->node, s->rpc, &s->store);
-    server_http_attach_peers(s->http, server_peers_transport(s->peers));
-    s->timer = runtime_timer_new(s->runtime, timer_fired, s);
-    s->prepare_timer = runtime_timer_new(s->runtime, prepare_next, s);
-    s->stop_timer = runtime_timer_new(s->runtime, stop_timer_fired, s);
-    s->note_timer = runtime_timer_new(s->runtime, sample_dashboard, s);
-    sample_dashboard(s);
+    server_http_attach_peers(s->http, transport);
     if (s->usage != NULL)
         s->counting = server_usage_start(
-            &(struct server_usage_options){s->usage, s->runtime, s->node, s->store.booted.store, o->logger});
+            &(struct server_usage_options){s->usage, s->runtime, s->node, s->store.booted.store, s->logger});
     server_peers_start(s->peers, s->node, s->rpc, &s->store);
-    serve_recover(s);
-    s->check = server_check_new(
-        &(struct server_check_options){s->config, s->runtime, server_peers_transport(s->peers), s->node, o->logger});
-    server_backup_start(s->backup, s->node, &s->store, server_peers_transport(s->peers));
+    s->recover = (struct server_recover){s->config,    s->runtime, s->logger,          s->node,
+                                         s->o.recover, &s->ended,  restart_to_recover, s};
+    server_peers_attach_recover(s->peers, &s->recover);
+    s->check = server_check_new(&(struct server_check_options){s->config, s->runtime, transport, s->node, s->logger});
+    server_backup_start(s->backup, s->node, &s->store, transport);
     server_peers_attach_backup(s->peers, s->backup);
     server_peers_attach_report(s->peers, server_http_report, s->http);
     server_http_attach_backup(s->http, s->backup);
-    if (o->embedded != NULL) {
-        struct grpc_options grpc = grpc_of(s);
-        embedded_calls_attach(o->embedded, s->runtime, &grpc);
-    }
-    ignored_flags_warn_of_force(s->config, node_cluster(s->node), s->o.logger);
-    server_auto_join_start(s->auto_join, s->node, &s->store);
-    serve_metrics(s);
+    if (s->o.host.embedded != NULL)
+        embedded_calls_attach(s->o.host.embedded, s->runtime, &grpc);
+    ignored_flags_warn_of_force(s->config, node_cluster(s->node), s->logger);
+    s->auto_join = server_auto_join_new(&(struct server_auto_join_options){{.config = s->config,
+                                                                            .process = s->o.auto_join,
+                                                                            .runtime = s->runtime,
+                                                                            .peers = transport,
+                                                                            .logger = s->logger},
+                                                                           s->node,
+                                                                           &s->store,
+                                                                           serve_probes,
+                                                                           join_refused,
+                                                                           s});
+    server_peers_attach_auto_join(s->peers, s->auto_join);
+    server_http_attach_auto_join(s->http, s->auto_join);
+    for (size_t i = 0; i < s->served_count; i++)
+        if (s->served[i].port.use == PORT_METRICS)
+            listener_serve(s->served[i].listener);
+}
+
+err_t server_start(struct server *s, const struct server_store *store, bool reopened)
+{
+    err_t err;
+
+    s->store = *store;
+    runtime_update_time(s->runtime);
+    if (reopened)
+        log_info0(s->logger, "reopened the database");
+    else
+        config_log(s->config, s->logger, !s->store.booted.fresh);
+    err = start_node(s, reopened);
+    if (err == OK && s->publisher != NULL)
+        publisher_attach(s->publisher, &(struct publisher_source){s->node, leaderless_ms(s->config), publish, s});
+    if (err == OK)
+        err = io_loops_start(s->loops, s->node);
+    if (err != OK)
+        return err;
+    s->timer = runtime_timer_new(s->runtime, timer_fired, s);
+    s->prepare_timer = runtime_timer_new(s->runtime, prepare_next, s);
+    s->stop_timer = runtime_timer_new(s->runtime, stop_timer_fired, s);
+    s->sample_timer = runtime_timer_new(s->runtime, sample_dashboard, s);
+    start_services(s);
+    sample_dashboard(s);
     set_timer(s);
-    *out = s;
     return OK;
 }
 
@@ -989,21 +892,15 @@ const char *server_why(struct server *s)
     return s->why;
 }
 
-bool server_reopens(const struct server *s)
+enum server_end server_run(struct server *s)
 {
-    return s->result == SERVER_RESTART && s->node != NULL && !s->removed;
-}
-
-int server_run(struct server *s)
-{
-    int result = runtime_run(s->runtime);
-
-    if (server_reopens(s))
-        log_info0(s->o.logger, "closing all connections to reopen the database; the process keeps running");
-    if (result == SERVER_RESTART)
-        return result;
-    log_info(s->o.logger, "closed etcd server", F_STR("name", s->config->name), F_STR("data-dir", s->config->data_dir));
-    return result;
+    runtime_run(s->runtime);
+    if (s->result == SERVER_REOPEN)
+        log_info0(s->logger, "closing all connections to reopen the database; the process keeps running");
+    if (s->result <= SERVER_FATAL)
+        log_info(s->logger, "closed etcd server", F_STR("name", s->config->name),
+                 F_STR("data-dir", s->config->data_dir));
+    return s->result;
 }
 
 void server_close(struct server *s)
@@ -1012,19 +909,16 @@ void server_close(struct server *s)
 
     if (s == NULL)
         return;
-    clean = s->node != NULL && s->result >= 0 && !s->replaced;
+    clean = s->node != NULL && s->result == SERVER_STOPPED && !s->replaced;
     s->ended = true;
-    s->closing_pool = true;
-    if (s->timer != NULL)
+    if (s->timer != NULL) {
         runtime_timer_free(s->timer);
-    if (s->prepare_timer != NULL)
         runtime_timer_free(s->prepare_timer);
-    if (s->stop_timer != NULL)
         runtime_timer_free(s->stop_timer);
-    if (s->note_timer != NULL)
-        runtime_timer_free(s->note_timer);
-    if (s->o.embedded != NULL)
-        embedded_calls_detach(s->o.embedded);
+        runtime_timer_free(s->sample_timer);
+    }
+    if (s->o.host.embedded != NULL)
+        embedded_calls_detach(s->o.host.embedded);
     server_usage_stop(s->counting);
     io_loops_stop(s->loops);
     if (s->publisher != NULL)
@@ -1033,10 +927,10 @@ void server_close(struct server *s)
     server_auto_join_stop(s->auto_join);
     server_peers_close(s->peers);
     server_backup_stop(s->backup);
-    runtime_free(s->runtime); /* closes connections, so calls go before what they use */
+    runtime_free(s->runtime); /* closes the connections, before the services that their calls use */
     io_loops_free(s->loops);
     if (s->node != NULL)
-        node_stop(s->node); /* answers who still waits, while there is somebody to tell */
+        node_stop(s->node); /* responds to waiting requests, while the services still exist */
     server_check_free(s->check);
     server_auto_join_free(s->auto_join);
     server_http_free(s->http);
@@ -1048,7 +942,6 @@ void server_close(struct server *s)
     server_store_close(&s->store, clean);
     usage_free(s->usage);
     slow_calls_free(s->slow);
-    server_tls_close(&s->tls);
     publisher_deinit(&s->own_publisher);
     mem_free(s);
 }

@@ -1,54 +1,64 @@
-/* server -- one running member: storage, consensus, services and listeners, put together.
+/* server -- one run of a member: its node, services and listeners, put together. server/start/ drives it:
  *
- * main() runs one; the embedding library and tests may run several in one process: nothing here is
- * global, and signals are the host's. A fatal error stops the member (no further acknowledgement)
- * and ends server_run() with SERVER_FATAL; the host decides what becomes of the process. */
+ *     server_open() ──► server_start() ──► server_run() ──► server_close()
+ *
+ * Nothing here is global, and signals belong to the host, so one process can run several members. A fatal error stops
+ * the member, which then acknowledges nothing more; the host decides what becomes of the process. */
 #ifndef ORLOP_SERVER_SERVER_H
 #define ORLOP_SERVER_SERVER_H
-
-#include <sys/types.h>
 
 #include "base/err.h"
 #include "base/logger.h"
 
-struct auto_join;       /* server/auto_join.h */
+struct auto_join;       /* server/join_link.h */
 struct config;          /* server/config/config.h */
 struct embedded_calls;  /* server/net/grpc/embedded_calls.h */
 struct publisher;       /* server/publisher/publisher.h */
 struct recover_attempt; /* server/server_recover.h */
+struct server_ports;    /* server/server_ports.h */
+struct server_store;    /* server/server_boot.h */
+struct server_tls;      /* server/server_tls.h */
 struct snapshot_stats;  /* server/metrics/snapshot_stats.h */
 struct server;
 
-struct server_options {
-    const struct config *config; /* borrowed for the member's life */
-    struct logger *logger;       /* borrowed */
-    mode_t socket_mode;          /* of unix:// listeners; 0: what the umask makes of it */
-    /* on the loop's thread, once, after `ready to serve client requests`; may be NULL */
-    void (*ready)(void *ctx);
-    void (*thread)(void *ctx); /* before the member's own second thread works; may be NULL */
+/* What the program around the member provides. All is borrowed for the member's life. */
+struct server_host {
+    const struct config *config;
+    struct logger *logger;
+    void (*ready)(void *ctx);  /* on the loop's thread, after `ready to serve client requests`; may be NULL */
+    void (*thread)(void *ctx); /* on the storage thread, before it works; may be NULL */
     void *ctx;
-    struct snapshot_stats *snapshots; /* borrowed; the same one when the member starts again */
-    struct auto_join *auto_join;      /* likewise; NULL: --auto-join is refused */
-    struct recover_attempt *recover;  /* likewise; NULL: `orlopctl recover` is not served */
-    /* For callers inside the process; borrowed, NULL: there are none. Served once the member is
-     * ready. */
+    /* For callers inside the process, which are served once the member is ready. NULL: there are none. */
     struct embedded_calls *embedded;
     struct publisher *publisher;
-    bool reopened; /* server_reopens() of the previous run in this process */
 };
 
-/* Binds the listeners, recovers or bootstraps. On error `report` holds a sentence for people. Logs
- * its progress. */
-MUST_CHECK err_t server_start(const struct server_options *o, char *report, size_t report_size, struct server **out);
+struct server_options { /* all borrowed, and the same for every run in a process */
+    struct server_host host;
+    const struct server_tls *tls;
+    struct server_ports *ports; /* closed as soon as the member begins its last stop */
+    struct snapshot_stats *snapshots;
+    struct auto_join *auto_join;
+    struct recover_attempt *recover;
+};
 
-enum { SERVER_STOPPED = 0, SERVER_FATAL = -1, SERVER_RESTART = -2 };
-/* Runs until stopped. SERVER_RESTART: a snapshot was received, the tables are damaged, or --auto-join or `recover` has
- * decided; close the member and start it again to go on. */
-int server_run(struct server *s);
-/* After server_run(): it ended only to reopen the database. */
-bool server_reopens(const struct server *s);
-/* from any thread, before server_run() returns; hands the lead over first */
+/* Opens everything that needs no node, and so checks the rest of the flags. Serves nothing yet. */
+MUST_CHECK err_t server_open(const struct server_options *o, char *report, size_t report_size, struct server **out);
+/* Starts the node. Takes `store`, also on error. `reopened`: the previous run ended with SERVER_REOPEN. */
+MUST_CHECK err_t server_start(struct server *s, const struct server_store *store, bool reopened);
+
+enum server_end {
+    SERVER_STOPPED, /* by server_stop(), or the member was removed */
+    SERVER_FATAL,   /* see server_why() */
+    /* The member wants another run: */
+    SERVER_REOPEN, /* a snapshot was received, the database is corrupt, or `recover` gave an order */
+    SERVER_REJOIN, /* with --auto-join, it was removed while it could not serve */
+};
+/* After server_start(). */
+enum server_end server_run(struct server *s);
+/* From any thread, before server_close(). A leader first transfers its leadership. */
 void server_stop(struct server *s);
+
 struct server_socket {
     int fd; /* listens at `url`; both are borrowed until `done`, and `url` for the member's life */
     const char *url;
@@ -58,11 +68,8 @@ struct server_socket {
 };
 /* Also serves clients on a socket of the host. From any thread, before server_close(), and not again before `done`. */
 void server_adopt_socket(struct server *s, const struct server_socket *socket);
-/* before server_run(): it needs no other member to serve */
-bool server_is_alone(struct server *s);
-/* after SERVER_FATAL: what made it stop; lives as long as the member */
-const char *server_why(struct server *s);
-/* after server_run() returned, or instead of it; NULL is fine */
-void server_close(struct server *s);
+bool server_is_alone(struct server *s);   /* before server_run(): it needs no other member to serve */
+const char *server_why(struct server *s); /* after SERVER_FATAL; valid until server_close() */
+void server_close(struct server *s);      /* accepts NULL */
 
 #endif

@@ -722,13 +722,16 @@ struct peers *server_peers_transport(struct server_peers *p)
 
 /* --- life ---------------------------------------------------------------------------------------------------------------- */
 
-static struct peers_options options_of(const struct server_peers_options *o)
+struct peers_options server_peers_transport_options(const struct server_peers_options *o)
 {
     const struct config *c = o->config;
 
     return (struct peers_options){
         .runtime = o->runtime,
         .logger = o->logger,
+        .listen_urls = c->listen_peer_urls.items,
+        .listen_count = o->ports == NULL ? 0 : o->ports->peer_count,
+        .listen_sockets = o->ports == NULL ? NULL : o->ports->sockets,
         .advertised_urls = c->initial_advertise_peer_urls.items,
         .advertised_count = c->initial_advertise_peer_urls.count,
         .tls = o->tls->peer_possible ? &o->tls->peer : NULL,
@@ -745,18 +748,11 @@ static struct peers_options options_of(const struct server_peers_options *o)
     };
 }
 
-err_t server_peers_dial_only(const struct server_peers_options *o, char *report, size_t report_size, struct peers **out)
-{
-    struct peers_options peers = options_of(o);
-
-    return peers_open(&peers, report, report_size, out);
-}
-
 err_t server_peers_open(const struct server_peers_options *o, char *report, size_t report_size,
                         struct server_peers **out)
 {
     struct server_peers *p = mem_zalloc(sizeof *p);
-    struct peers_options peers = options_of(o);
+    struct peers_options peers = server_peers_transport_options(o);
     err_t err;
 
     p->runtime = o->runtime;
@@ -768,8 +764,6 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
     list_init(&p->readings);
     list_init(&p->hashes);
     list_init(&p->databases);
-    peers.listen_urls = o->config->listen_peer_urls.items;
-    peers.listen_count = o->config->listen_peer_urls.count;
     peers.on = (struct peers_callbacks){receive, unreachable, peer_down, removed, identity, expected_incarnation,
                                         upload,  handle,      leads};
     peers.ctx = p;
@@ -785,7 +779,7 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
 /* One that was stopped while it joined, before anything came: the others know it. */
 static bool knows_nobody(const struct server_store *store)
 {
-    return store->booted.raft.hard_state.commit == 0 && !store->join.found;
+    return store->booted.raft.hard_state.commit == 0 && store->joined == NULL;
 }
 
 #define CAPABILITIES                                                                                                   \
@@ -807,8 +801,8 @@ void server_peers_start(struct server_peers *p, struct node *node, struct rpc_se
     p->snapshot_in = snapshot_in_new(p->runtime, data_dir_disk(store->dir), "member", p->snapshots);
     peers_start(p->transport, store->booted.member_id, store->booted.cluster_id, data_dir_incarnation(store->dir),
                 capabilities_of(store));
-    for (size_t i = 0; store->join.found && i < store->join.there.count; i++) {
-        const Etcdserverpb__Member *m = store->join.there.members[i];
+    for (size_t i = 0; store->joined != NULL && i < store->joined->count; i++) {
+        const Etcdserverpb__Member *m = store->joined->members[i];
         err_t err = peers_set(p->transport, m->id, (const char *const *)m->peerurls, m->n_peerurls);
         (void)err; /* as below */
     }

@@ -10,7 +10,7 @@
 #include "server/metrics/snapshot_stats.h"
 #include "server/peers/peers.h"
 #include "server/server_boot.h"
-#include "server/server_tls.h"
+#include "server/server_ports.h"
 
 struct rpc_server;
 struct server_auto_join;
@@ -21,21 +21,20 @@ struct server_recover;
 struct server_peers_options { /* all borrowed */
     const struct config *config;
     const struct server_tls *tls;
+    const struct server_ports *ports; /* NULL: it only dials */
     struct runtime *runtime;
     struct logger *logger;
-    /* of those that come and go; NULL: server_peers_dial_only() */
     struct snapshot_stats *snapshots;
     /* a peer says that this member was removed from the cluster */
     void (*removed)(void *ctx);
     void *ctx;
 };
 
-/* Binds the peer listeners; nobody is served before server_peers_start(). */
+/* Opens the peer listeners; nobody is served before server_peers_start(). */
 MUST_CHECK err_t server_peers_open(const struct server_peers_options *o, char *report, size_t report_size,
                                    struct server_peers **out);
-/* A transport that listens nowhere and is nobody, for questions by URL. */
-MUST_CHECK err_t server_peers_dial_only(const struct server_peers_options *o, char *report, size_t report_size,
-                                        struct peers **out);
+/* For a transport without a member; the caller adds the callbacks. */
+struct peers_options server_peers_transport_options(const struct server_peers_options *o);
 /* Borrows all three. */
 void server_peers_start(struct server_peers *p, struct node *node, struct rpc_server *rpc,
                         const struct server_store *store);

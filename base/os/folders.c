@@ -92,3 +92,43 @@ err_t folders_make_above(const char *path, mode_t mode)
 {
     return folders_make_between("", path, mode);
 }
+
+bool folders_are_same(const char *a, const char *b)
+{
+    struct stat x, y;
+
+    return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+/* Cuts the last name off. */
+static size_t go_up(char *path)
+{
+    size_t len = strlen(path);
+
+    while (len > 0 && path[len - 1] != '/')
+        len--;
+    while (len > 1 && path[len - 1] == '/')
+        len--;
+    path[len] = '\0';
+    return len;
+}
+
+size_t folders_existing_length(const char *path)
+{
+    char *part = mem_strdup(path);
+    size_t len = strlen(part);
+
+    while (len > 0 && access(part, F_OK) != 0)
+        len = go_up(part);
+    mem_free(part);
+    return len;
+}
+
+void folders_unmake(const char *path, size_t existing_length)
+{
+    char *part = mem_strdup(path);
+
+    for (size_t len = strlen(part); len > existing_length && rmdir(part) == 0;)
+        len = go_up(part);
+    mem_free(part);
+}

@@ -2,6 +2,7 @@
 #ifndef ORLOP_BASE_FOLDERS_H
 #define ORLOP_BASE_FOLDERS_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 
 #include "base/err.h"
@@ -12,5 +13,11 @@ MUST_CHECK err_t folders_make(const char *path, mode_t mode);
 MUST_CHECK err_t folders_make_above(const char *path, mode_t mode);
 /* Of those the ones below `top`, with which `path` begins: if it is not there, that is an error. */
 MUST_CHECK err_t folders_make_between(const char *top, const char *path, mode_t mode);
+
+/* Whether both exist, and are the same directory or file. */
+bool folders_are_same(const char *a, const char *b);
+/* How much of `path` exists. Given that length, folders_unmake() removes what was made since, if it is empty. */
+size_t folders_existing_length(const char *path);
+void folders_unmake(const char *path, size_t existing_length);
 
 #endif

@@ -20,9 +20,7 @@
 #include "client/embedded/endpoint.h"
 #include "client/orlop_private.h"
 #include "server/config/config.h"
-#include "server/metrics/snapshot_stats.h"
-#include "server/server.h"
-#include "server/utl/in_place.h"
+#include "server/start/start.h"
 
 enum { WHY_BYTES = 1024 };
 
@@ -39,8 +37,7 @@ struct orlop_server {
     bool temporary;
     struct embedded_calls *embedded;
     struct publisher publisher;
-    struct snapshot_stats snapshots;
-    bool reopened; /* for server_options */
+    struct start *start;
     pthread_t thread;
     atomic_uint refs;              /* whoever started it, and each client */
     pthread_mutex_t shutdown_lock; /* held through a shutdown */
@@ -243,67 +240,33 @@ static void begin_thread(void *ctx)
     mem_use(s->allocator);
 }
 
-/* From a start of the member to its end. */
-static int run_once(struct orlop_server *s)
+static void running(void *ctx, struct server *member)
 {
-    struct server_options o = {.config = s->config,
-                               .logger = log_logger(s->log),
-                               .ready = ready,
-                               .thread = begin_thread,
-                               .ctx = s,
-                               .snapshots = &s->snapshots,
-                               .embedded = s->embedded,
-                               .publisher = &s->publisher,
-                               .reopened = s->reopened};
-    struct server *m;
-    int result;
+    struct orlop_server *s = ctx;
 
-    if (server_start(&o, s->why, sizeof s->why, &m) != OK)
-        return SERVER_FATAL;
     pthread_mutex_lock(&s->lock);
-    s->member = m;
+    s->member = member;
     serve_port(s);
-    if (s->stopping)
-        server_stop(m);
     pthread_mutex_unlock(&s->lock);
-    if (!server_is_alone(m))
+    if (member != NULL && !server_is_alone(member))
         set_state(s, UP);
-    result = server_run(m);
-    s->reopened = server_reopens(m);
-    pthread_mutex_lock(&s->lock);
-    s->member = NULL;
-    if (result == SERVER_FATAL)
-        snprintf(s->why, sizeof s->why, "%s", server_why(m));
-    pthread_mutex_unlock(&s->lock);
-    server_close(m);
-    return result;
-}
-
-/* As `orlop` does it; the first start may take as long as there is data. */
-static bool take_over_etcds_data(struct orlop_server *s)
-{
-    return import_in_place(s->config, log_logger(s->log), s->why, sizeof s->why, NULL) == OK;
 }
 
 static void *run(void *arg)
 {
     struct orlop_server *s = arg;
     locale_t locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
-    bool was_up, stopping = false;
-    int result = SERVER_FATAL;
+    enum start_end end;
+    bool was_up, stopping;
 
     begin_thread(s);
     uselocale(locale);
-    if (take_over_etcds_data(s)) {
-        do {
-            result = run_once(s);
-            pthread_mutex_lock(&s->lock);
-            stopping = s->stopping;
-            pthread_mutex_unlock(&s->lock);
-        } while (result == SERVER_RESTART && !stopping);
-    }
-    if (result != SERVER_FATAL)
-        snprintf(s->why, sizeof s->why, "the member was removed from its cluster");
+    end = start_run(s->start);
+    pthread_mutex_lock(&s->lock);
+    stopping = s->stopping;
+    snprintf(s->why, sizeof s->why, "%s",
+             end == START_STOPPED ? "the member was removed from its cluster" : start_why(s->start));
+    pthread_mutex_unlock(&s->lock);
     was_up = s->state == UP; /* only this thread changes it */
     set_state(s, ENDED);
     if (was_up && !stopping) {
@@ -330,6 +293,7 @@ static void unref_server(struct orlop_server *s)
 
     if (atomic_fetch_sub(&s->refs, 1) != 1)
         return;
+    start_free(s->start);
     embedded_calls_free(s->embedded);
     publisher_deinit(&s->publisher);
     config_free(s->config);
@@ -343,8 +307,12 @@ static void unref_server(struct orlop_server *s)
 /* True: it is up. */
 static bool start(struct orlop_server *s)
 {
+    const struct start_options o = {
+        .host = {s->config, log_logger(s->log), ready, begin_thread, s, s->embedded, &s->publisher},
+        .running = running};
     bool up;
 
+    s->start = start_new(&o);
     if (s->host->thread_start(&s->thread, run, s) != OK)
         return refuse(s, "cannot start a thread", strerror(errno));
     pthread_mutex_lock(&s->lock);
@@ -458,9 +426,8 @@ static void stop_member(struct orlop_server *s)
 {
     pthread_mutex_lock(&s->lock);
     s->stopping = true;
-    if (s->member != NULL)
-        server_stop(s->member);
     pthread_mutex_unlock(&s->lock);
+    start_stop(s->start);
     embedded_calls_release(s->embedded);
     pthread_join(s->thread, NULL);
 }

@@ -343,7 +343,7 @@ const struct config_flag config_table[] = {
     OPERATION(
         "auto-restore", TYPE_BOOL, auto_restore, "false", true,
         "orlop: when all initial members are empty, restore the newest point of --backup-target; implies "
-        "--auto-join. Each member restores into auto-restore/ in its data directory, and the cluster forms, under "
+        "--auto-join. Each member restores into orloputl.part/ in its data directory, and the cluster forms, under "
         "a new ID, when all have the same point. A member that crashes meanwhile starts over, or receives the "
         "data from another."),
     OPERATION(

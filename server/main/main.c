@@ -1,9 +1,5 @@
-/* main -- the process around one member: everything that belongs to the whole process and nothing
- * else.
- *
- * Order: configuration, log, process settings, import of what etcd left, member. The member binds
- * its listeners before it recovers, says `ready to serve client requests`, and runs until a signal
- * (server/main/signals.h) or a fatal error. */
+/* main -- the process around one member: arguments, log output, process settings, signals and the init daemon. The member
+ * itself is in server/start/. */
 #include <errno.h>
 #include <fcntl.h>
 #include <locale.h>
@@ -24,17 +20,12 @@
 #endif
 
 #include "base/min.h"
-#include "server/auto_join.h"
 #include "server/config/config.h"
 #include "server/config/redact.h"
 #include "server/main/failpoint_http.h"
 #include "server/main/signals.h"
 #include "server/main/subcommand.h"
-#include "server/metrics/snapshot_stats.h"
-#include "server/server.h"
-#include "server/server_recover.h"
-#include "server/utl/auto_restore.h"
-#include "server/utl/in_place.h"
+#include "server/start/start.h"
 #include "server/utl/owner.h"
 #include "server/utl/utl.h"
 
@@ -245,7 +236,8 @@ static int end_with(int status)
 }
 
 struct life {
-    struct server *server;
+    struct start *member;
+    struct signals *signals;
     struct logger *logger;
 };
 
@@ -255,7 +247,22 @@ static void stop(void *ctx, int signal)
 
     log_info(l->logger, "received signal; shutting down",
              F_STR("signal", signal == SIGINT ? "interrupt" : "terminated"));
-    server_stop(l->server);
+    start_stop(l->member);
+}
+
+static void on_stoppable(void *ctx, bool stoppable)
+{
+    struct life *l = ctx;
+
+    if (stoppable)
+        signals_serve(l->signals, stop, l);
+    else
+        signals_resume(l->signals); /* after a signal the member is already stopping */
+}
+
+static void on_member_ready(void *ctx)
+{
+    on_ready(((const struct life *)ctx)->logger);
 }
 
 static void stop_overdue(void *logger)
@@ -265,72 +272,35 @@ static void stop_overdue(void *logger)
         "the shutdown is taking too long, probably because of the disk: exiting now; the next start replays the WAL");
 }
 
-/* One life of the member after the other. Returns what server_run() did, or the signal that ended it. */
-static int run_member(struct server_options *o, struct signals *signals)
-{
-    struct life life = {.logger = o->logger};
-    char report[2048] = "";
-    int result;
-
-    do {
-        if (server_start(o, report, sizeof report, &life.server) != OK) {
-            log_fatal(o->logger, "cannot start", F_STR("error", report));
-            return SERVER_FATAL;
-        }
-        signals_serve(signals, stop, &life);
-        result = server_run(life.server);
-        o->reopened = server_reopens(life.server);
-        signals_hold(signals);
-        server_close(life.server);
-    } while (result == SERVER_RESTART && signals_resume(signals));
-    return result == SERVER_FATAL ? result : *signals_received(signals);
-}
-
+/* Returns the exit status, or the signal that ended the member. */
 static int run(const struct config *c, mode_t given_umask, struct logger *logger, struct signals *signals)
 {
-    struct snapshot_stats snapshots = {0};
-    struct auto_restore *auto_restore;
-    struct auto_join auto_join = {.notify = on_waiting};
-    struct recover_attempt recover = {0};
-    struct server_options options = {.config = c,
-                                     .logger = logger,
-                                     .socket_mode = 0777 & ~given_umask,
-                                     .ready = on_ready,
-                                     .ctx = logger,
-                                     .snapshots = &snapshots,
-                                     .auto_join = &auto_join,
-                                     .recover = &recover};
-    char report[2048] = "";
-    int result;
+    struct life life = {.signals = signals, .logger = logger};
+    const struct start_options options = {
+        .host = {.config = c, .logger = logger, .ready = on_member_ready, .ctx = &life},
+        .socket_mode = 0777 & ~given_umask,
+        .waiting = on_waiting,
+        .stoppable = on_stoppable};
+    enum start_end end;
 
     if (!owner_assume(c->data_dir))
         log_warn(logger,
                  "the data directory belongs to another user, who will not be able to open the files that root creates",
                  F_STR("data-dir", c->data_dir), F_STR("error", strerror(errno)));
-    signals_hold(signals); /* what was begun is to be removed */
-    if (import_in_place(c, logger, report, sizeof report, signals_received(signals)) != OK &&
-        *signals_received(signals) == 0) {
-        log_fatal(logger, "cannot start", F_STR("error", report));
-        return 1;
-    }
-    if (!signals_resume(signals))
-        return *signals_received(signals);
     if (c->memory_mlock && mlockall(MCL_CURRENT | MCL_FUTURE) != 0) {
         log_fatal(logger, "cannot lock memory (--memory-mlock)", F_STR("error", strerror(errno)),
                   F_STR("needs", "an unlimited RLIMIT_MEMLOCK (LimitMEMLOCK=infinity, ulimit -l) or CAP_IPC_LOCK"));
         return 1;
     }
-    if (auto_restore_open(c, logger, report, sizeof report, &auto_restore) != OK) {
-        log_fatal(logger, "cannot start", F_STR("error", report));
-        return 1;
-    }
-    auto_join.source = auto_restore_source(auto_restore);
+    life.member = start_new(&options);
     signals_set_limit(signals, (struct signals_limit){c->election_timeout_ms + STOP_LIMIT_MS, stop_overdue, logger});
-    result = run_member(&options, signals);
+    end = start_run(life.member);
+    signals_hold(signals);
     signals_set_limit(signals, (struct signals_limit){0});
-    auto_restore_close(auto_restore);
-    auto_join_forget(&auto_join);
-    return result == SERVER_FATAL ? 1 : result;
+    if (end == START_REFUSED)
+        log_fatal(logger, "cannot start", F_STR("error", start_why(life.member)));
+    start_free(life.member);
+    return end == START_STOPPED ? *signals_received(signals) : 1;
 }
 
 static void log_arguments(struct logger *logger, int argc, char **argv)

@@ -5,10 +5,9 @@
  *
  *     STARTING   exit at once, because startup may wait a long time for other members
  *     SERVING    call stop()
- *     HELD       only record the signal; the running operation polls signals_received()
+ *     HELD       only record the signal
  *
- *     STARTING ──signals_serve()──► SERVING ──signals_hold()──► HELD ──signals_resume()──► STARTING
- *         └───────────────────────signals_hold()─────────────────┘ */
+ * signals_serve(), signals_hold() and signals_resume() enter SERVING, HELD and STARTING. */
 #ifndef ORLOP_SERVER_SIGNALS_H
 #define ORLOP_SERVER_SIGNALS_H
 

@@ -3,24 +3,21 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/close_on_fork.h"
 #include "base/os/descriptors.h"
-#include "base/os/resolve.h"
 #include "base/url.h"
 #include "server/net/grpc/h2.h"
 #include "server/net/http/http1.h"
+#include "server/net/listen_socket.h"
 #include "server/net/spread.h"
 #include "server/net/tls/tls.h"
 
@@ -33,150 +30,6 @@ enum {
     KEEPALIVE_INTERVAL_MS = 2 * 60 * 60 * 1000,
     KEEPALIVE_TIMEOUT_MS = 20 * 1000,
 };
-
-/* --- binding ------------------------------------------------------------------------------------------------- */
-
-/* errno stays. */
-static int fail(int fd, char *report, size_t report_size, const char *url, const char *what)
-{
-    int error = errno;
-
-    snprintf(report, report_size, "listen %s: %s: %s", url, what, strerror(error));
-    if (fd >= 0)
-        close(fd);
-    errno = error;
-    return -1;
-}
-
-static int listen_unix(const char *url, const char *path, char *report, size_t report_size)
-{
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    struct stat st;
-    int fd;
-
-    if (strlen(path) >= sizeof address.sun_path) {
-        snprintf(report, report_size, "listen %s: the path is longer than %zu bytes", url, sizeof address.sun_path - 1);
-        return -1;
-    }
-    memcpy(address.sun_path, path, strlen(path));
-    /* A socket of a server that is gone; anything else is not ours to remove. */
-    if (lstat(path, &st) == 0 && S_ISSOCK(st.st_mode))
-        unlink(path);
-    fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return fail(fd, report, report_size, url, "socket");
-    if (bind(fd, (const struct sockaddr *)&address, sizeof address) != 0)
-        return fail(fd, report, report_size, url, "bind");
-    if (listen(fd, SOMAXCONN) != 0)
-        return fail(fd, report, report_size, url, "listen");
-    return fd;
-}
-
-/* A name may have several addresses; the first IPv4 one is taken, as the reference does. */
-static const struct addrinfo *pick(const struct addrinfo *list)
-{
-    for (const struct addrinfo *a = list; a != NULL; a = a->ai_next) {
-        if (a->ai_family == AF_INET)
-            return a;
-    }
-    return list;
-}
-
-static int bind_tcp(const struct listener_options *o, const struct sockaddr *address, socklen_t len, char *report,
-                    size_t report_size)
-{
-    const int on = 1, off = 0;
-    int fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-
-    if (fd < 0)
-        return fail(fd, report, report_size, o->url, "socket");
-    /* On Linux SO_REUSEADDR only lets a restart bind beside old connections in TIME_WAIT, so it is always on. */
-    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    if (o->reuse_port && setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) != 0)
-        return fail(fd, report, report_size, o->url, "SO_REUSEPORT");
-    if (address->sa_family == AF_INET6)
-        setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-    if (bind(fd, address, len) != 0)
-        return fail(fd, report, report_size, o->url, "bind");
-    if (listen(fd, SOMAXCONN) != 0)
-        return fail(fd, report, report_size, o->url, "listen");
-    return fd;
-}
-
-/* 0.0.0.0 or [::], and its port. */
-static bool is_every_address(const struct addrinfo *a, in_port_t *port)
-{
-    const struct sockaddr_in *in = (const struct sockaddr_in *)(const void *)a->ai_addr;
-    const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)(const void *)a->ai_addr;
-
-    *port = a->ai_family == AF_INET6 ? in6->sin6_port : in->sin_port;
-    return a->ai_family == AF_INET6 ? IN6_IS_ADDR_UNSPECIFIED(&in6->sin6_addr) : in->sin_addr.s_addr == INADDR_ANY;
-}
-
-/* Every address is one of both kinds, however it is written, as in the reference; of IPv4 where the machine has no IPv6. */
-static int bind_every_address(const struct listener_options *o, in_port_t port, bool has_mate, char *report,
-                              size_t report_size)
-{
-    const struct sockaddr_in6 both = {.sin6_family = AF_INET6, .sin6_port = port, .sin6_addr = IN6ADDR_ANY_INIT};
-    const struct sockaddr_in old = {.sin_family = AF_INET, .sin_port = port, .sin_addr.s_addr = INADDR_ANY};
-    int fd = bind_tcp(o, (const struct sockaddr *)&both, sizeof both, report, report_size);
-
-    if (fd < 0 && (errno == EAFNOSUPPORT || errno == EADDRNOTAVAIL || (errno == EADDRINUSE && has_mate)))
-        fd = bind_tcp(o, (const struct sockaddr *)&old, sizeof old, report, report_size);
-    return fd;
-}
-
-/* Another listener of ours with this port: for every address one of IPv6, for such a one every address. Whoever lists both means
- * 0.0.0.0 to be of IPv4 alone. */
-static const struct listener *find_mate(const struct listener_loop *loop, const struct listener_options *o,
-                                        in_port_t port, bool is_every)
-{
-    LIST_EACH(it, &loop->listeners) {
-        const struct listener *l = LIST_ENTRY(it, struct listener, link);
-        const struct listener_options *other = &l->options;
-        struct sockaddr_in6 a = {0};
-        socklen_t len = sizeof a;
-
-        if (getsockname(l->fd, (struct sockaddr *)&a, &len) == 0 && a.sin6_family == AF_INET6 && a.sin6_port == port &&
-            IN6_IS_ADDR_UNSPECIFIED(&a.sin6_addr) != is_every && strcspn(other->url, ":") == strcspn(o->url, ":") &&
-            other->serve_grpc == o->serve_grpc && other->serve_http == o->serve_http && other->accepted == o->accepted)
-            return l;
-    }
-    return NULL;
-}
-
-static int listen_tcp(const struct listener_loop *loop, const struct listener_options *o, const char *host_port,
-                      char *report, size_t report_size)
-{
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE}, *list = NULL;
-    const struct addrinfo *a;
-    const struct listener *mate;
-    struct bytes name, port;
-    in_port_t number;
-    char host[256];
-    int fd, rc;
-
-    if (!url_split(bytes_str(host_port), &name, &port) || port.len == 0 || !bytes_to_str(name, host, sizeof host)) {
-        snprintf(report, report_size, "listen %s: expected host:port", o->url);
-        return -1;
-    }
-    rc = resolve(name.len == 0 ? NULL : host, (const char *)port.data, &hints, &list);
-    if (rc != 0) {
-        snprintf(report, report_size, "listen %s: %s", o->url, gai_strerror(rc));
-        return -1;
-    }
-    a = pick(list);
-    if (is_every_address(a, &number)) {
-        fd = bind_every_address(o, number, find_mate(loop, o, number, true) != NULL, report, report_size);
-    } else {
-        fd = bind_tcp(o, a->ai_addr, a->ai_addrlen, report, report_size);
-        mate = fd < 0 && errno == EADDRINUSE && a->ai_family == AF_INET6 ? find_mate(loop, o, number, false) : NULL;
-        if (mate != NULL) /* whose socket has this address, too */
-            fd = fcntl(mate->fd, F_DUPFD_CLOEXEC, 0);
-    }
-    freeaddrinfo(list);
-    return fd;
-}
 
 /* --- accepting ----------------------------------------------------------------------------------------------- */
 
@@ -253,7 +106,7 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
         int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             close_on_fork(fd);
-            if (l->unix_path == NULL)
+            if (!url_is_unix(l->options.url))
                 set_tcp_options(l, fd);
             if (l->options.accepted != NULL)
                 l->options.accepted(l->options.accepted_ctx, fd);
@@ -328,30 +181,21 @@ static void free_listener(struct listener *l)
     mem_free(l);
 }
 
-static int open_io_listener_socket(const struct listener *l, char *report, size_t report_size)
-{
-    int fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-
-    return fd < 0 ? fail(fd, report, report_size, l->options.url, "eventfd") : fd;
-}
-
-static int duplicate_socket(const struct listener_options *o, char *report, size_t report_size)
-{
-    const int fd = fcntl(*o->socket, F_DUPFD_CLOEXEC, 0);
-
-    return fd < 0 ? fail(fd, report, report_size, o->url, "dup") : fd;
-}
-
 static err_t open_socket(struct listener *l, const struct url *url, bool is_io_listener, char *report,
                          size_t report_size)
 {
-    l->fd = is_io_listener              ? open_io_listener_socket(l, report, report_size)
-            : l->options.socket != NULL ? duplicate_socket(&l->options, report, report_size)
-            : url->is_unix              ? listen_unix(l->options.url, url->rest, report, report_size)
-                                        : listen_tcp(l->loop, &l->options, url->rest, report, report_size);
+    const struct listener_options *o = &l->options;
+    const bool binds = !is_io_listener && o->socket == NULL;
+
+    l->fd = binds ? listen_socket_open(&(struct listen_socket_options){.url = o->url, .reuse_port = o->reuse_port},
+                                       report, report_size)
+            : is_io_listener ? eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)
+                             : fcntl(*o->socket, F_DUPFD_CLOEXEC, 0);
+    if (l->fd < 0 && !binds)
+        snprintf(report, report_size, "listen %s: %s", o->url, strerror(errno));
     if (l->fd < 0)
         return ERR_IO;
-    if (url->is_unix && !is_io_listener)
+    if (url->is_unix && binds)
         l->unix_path = mem_strdup(url->rest);
     if (uv_poll_init(&l->r->loop, &l->poll, l->fd) != 0) {
         snprintf(report, report_size, "listen %s: cannot poll the socket", l->options.url);

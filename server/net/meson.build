@@ -18,6 +18,6 @@ net_lib = static_library('net',
     'grpc/embedded_calls.c', 'grpc/grpc_call.c', 'grpc/grpc_held.c', 'grpc/grpc_loop.c', 'grpc/grpc_message.c', 'grpc/grpc_wait.c', 'grpc/h2.c',
     'grpc/h2_http.c', 'grpc/h2_request.c', 'grpc/local_calls.c', 'grpc/method_table.c',
     'relay/relay.c', 'relay/relay_http.c', 'relay/relay_task.c',
-    'listener.c', 'net_stats.c', 'spread.c',
+    'listen_socket.c', 'listener.c', 'net_stats.c', 'spread.c',
     c_args: net_args, dependencies: [base_dep, nghttp2_dep, uv_dep, ssl_dep, crypto_dep, zlib_dep, http_parser_dep, thread_dep])
 net_dep = declare_dependency(link_with: net_lib, dependencies: base_dep)

@@ -611,6 +611,7 @@ static err_t open_listener(struct peers *p, const struct peers_options *o, const
     struct listener_options lo = {
         .url = url,
         .tls = o->tls,
+        .socket = o->listen_sockets == NULL ? NULL : &o->listen_sockets[p->listener_count],
         .reuse_port = o->reuse_port,
         .reuse_address = o->reuse_address,
         .accepted = inbound_accept,

@@ -106,6 +106,7 @@ struct peers_options {
     struct logger *logger;
     const char *const *listen_urls; /* http:// or https:// */
     size_t listen_count;
+    const int *listen_sockets;          /* already bound, one for each URL, and duplicated; NULL: they are bound here */
     const char *const *advertised_urls; /* for X-PeerURLs */
     size_t advertised_count;
     const struct tls_options *tls; /* for listening and dialling; NULL: https is not possible */

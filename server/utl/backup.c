@@ -10,7 +10,6 @@
 #include "server/utl/backup.h"
 #include "server/utl/backup_member.h"
 #include "server/utl/new_cluster.h"
-#include "server/utl/old_member.h"
 #include "server/utl/stored_member.h"
 
 static atomic_bool stop;
@@ -326,23 +325,23 @@ static void print_next_step(const char *file, const struct backup_job *j)
 static err_t restore_file(struct utl *u, struct backup_job *j, const char *file)
 {
     char path[4096], when[32];
-    struct aside dir = {0}, output = {0};
-    err_t err = aside_file(u, file, &output);
+    struct output_file dir = {0}, output = {0};
+    err_t err = output_file_begin(u, file, &output);
 
     snprintf(path, sizeof path, "%s.tables", file);
     if (err == OK)
-        err = aside_dir(u, path, &dir);
+        err = output_dir_begin(u, path, &dir);
     if (err == OK)
         err = backup_job_write_file(u, j, dir.part, output.part);
     if (err == OK)
-        err = aside_commit(u, &output);
+        err = output_file_commit(u, &output);
     if (err == OK) {
         backup_time_text(j->unix_ms, when);
         printf("Restored %s: revision %" PRId64 ", as of %s\n", file, j->revision, when);
         print_next_step(shell_word(&u->arena, file), j);
     }
-    aside_deinit(&dir);
-    aside_deinit(&output);
+    output_file_deinit(&dir);
+    output_file_deinit(&output);
     return err;
 }
 
@@ -367,19 +366,17 @@ static void print_member(const char *data_dir, const struct backup_job *j, const
 static err_t restore_member(struct utl *u, struct backup_job *j, const struct config *config)
 {
     const char *data_dir = line_text(&u->line, "data-dir");
-    const bool replaces = line_has(&u->line, "set-aside");
-    struct old_member old = {.lock = -1};
     struct new_member m = {0};
-    err_t err = replaces ? old_member_open(u, data_dir, &old) : OK;
+    err_t err = new_member_begin(u, data_dir, line_text(&u->line, "wal-dir"),
+                                 line_has(&u->line, "set-aside") ? DIR_REPLACE : DIR_RESTORE, &m);
 
-    if (err == OK)
-        err = new_member_begin(u, data_dir, line_text(&u->line, "wal-dir"), replaces ? old.keep_as : NULL, &m);
     if (err == OK)
         err = backup_job_fill_member(u, j, config, &m);
     if (err == OK)
-        err = replaces ? old_member_replace(u, &old, &m) : new_member_commit(u, &m);
+        err = new_member_commit(u, &m);
+    if (err == OK && m.keep_as[0] != '\0')
+        printf("Moved the old data to %s/%s\n", data_dir, m.keep_as);
     new_member_deinit(&m);
-    old_member_close(&old);
     if (err == OK)
         print_member(data_dir, j, config);
     return err;
@@ -407,8 +404,6 @@ static err_t read_output(struct utl *u, struct backup_job *j, struct new_cluster
             return utl_misused(u, "--%s requires --data-dir", of_member[i]);
     if (!to_member)
         return OK;
-    if (line_has(&u->line, "set-aside") && line_has(&u->line, "wal-dir"))
-        return utl_misused(u, "--set-aside does not work with --wal-dir: move both directories away yourself");
     if (line_int(&u->line, "bump-revision") < 0)
         return utl_misused(u, "--bump-revision must not be negative");
     j->bump = line_given(&u->line, "bump-revision") ? line_int(&u->line, "bump-revision") : BACKUP_BUMP_AUTO;

@@ -5,29 +5,29 @@
 
 #include "base/mem.h"
 #include "server/backup/key_usage.h"
-#include "server/utl/aside.h"
 #include "server/utl/backup.h"
+#include "server/utl/output_file.h"
 
 err_t utl_backup_keygen(struct utl *u)
 {
     const char *file = u->line.args[0];
-    struct aside output = {0};
+    struct output_file output = {0};
     struct buf line = {0};
     uint64_t id = 0;
-    err_t err = aside_file(u, file, &output);
+    err_t err = output_file_begin(u, file, &output);
 
     if (err == OK && backup_key_generate(&line, &id) != OK)
         err = utl_fail(u, ERR_IO, "cannot get random bytes from OpenSSL");
     errno = ENOSPC; /* of a short write */
-    if (err == OK && (write(output.lock, line.data, line.len) != (ssize_t)line.len || fsync(output.lock) != 0))
+    if (err == OK && (write(output.fd, line.data, line.len) != (ssize_t)line.len || fsync(output.fd) != 0))
         err = utl_fail(u, err_of_errno(errno), "cannot write %s: %s", file, strerror(errno));
     if (err == OK)
-        err = aside_commit(u, &output);
+        err = output_file_commit(u, &output);
     if (err == OK)
         printf("Wrote key %016" PRIx64 " to %s. Keep a copy away from the cluster: without it, the backup cannot be "
                "restored.\n",
                id, file);
-    aside_deinit(&output);
+    output_file_deinit(&output);
     buf_deinit(&line);
     return err;
 }

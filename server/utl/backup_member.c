@@ -123,7 +123,7 @@ static err_t load_file(struct utl *u, struct backup_job *j, const struct config 
         j->dropped_keys = summary.dropped_keys;
     }
     if (err == OK)
-        err = new_cluster_write_log(u, m, &b);
+        err = new_member_write_wal(u, m, &b);
     disk_destroy(load.disk);
     arena_deinit(&arena);
     return err;
@@ -132,11 +132,11 @@ static err_t load_file(struct utl *u, struct backup_job *j, const struct config 
 /* By way of a snapshot file, whose loader replaces the membership and bumps the revision. */
 err_t backup_job_fill_member(struct utl *u, struct backup_job *j, const struct config *config, struct new_member *m)
 {
-    char scratch[PATH_MAX], path[PATH_MAX];
+    char scratch[PATH_MAX + 16], path[PATH_MAX + 16];
     err_t err;
 
-    snprintf(scratch, sizeof scratch, "%s/backup", m->data.part);
-    snprintf(path, sizeof path, "%s/backup.db", m->data.part);
+    snprintf(scratch, sizeof scratch, "%s/backup", m->path);
+    snprintf(path, sizeof path, "%s/backup.db", m->path);
     j->copy_damaged = false;
     if (mkdir(scratch, 0700) != 0)
         return utl_fail(u, err_of_errno(errno), "cannot create %s: %s", scratch, strerror(errno));

@@ -1,9 +1,9 @@
-/* Walks what it is given and says what is wrong with it. Nothing is written, nothing settled: the
- * last write of a killed member may be torn, and that is no damage.
+/* `orloputl check` reads a file or a directory and reports what is corrupt. It writes nothing. The last write of a killed
+ * member may be torn, which is not corruption.
  *
  *   file                      the whole tree and every record; the SHA-256 at its end, if it has one
- *   data directory of etcd    the same for member/snap/db; the raft log; whether they fit together
- *   data directory of orlop   the raft log; every block of every table, and whether all rows are there; whether they fit together */
+ *   data directory of etcd    the same for member/snap/db; the WAL; whether they fit together
+ *   data directory of orlop   the WAL; every block and row of the database; whether they fit together */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -26,18 +26,17 @@ struct check {
     struct utl *u;
     struct disk *disk; /* at the working directory */
     unsigned damages;
-    err_t unread;         /* why something could not be looked at: that is no damage */
-    uint64_t last_index;  /* of the raft log */
+    err_t unread;         /* why something could not be read, which is not corruption */
+    uint64_t last_index;  /* of the WAL */
     uint64_t first_index; /* of its entries; 0: none */
 };
 
-/* Everything else says why something could not be looked at, or is not known here. */
 static bool is_damage(err_t err)
 {
     return err == ERR_CORRUPT || err == ERR_MALFORMED;
 }
 
-/* ERR_STOPPED ends it; everything else is a finding, and the rest is looked at, too. */
+/* ERR_STOPPED ends the check. Any other error is reported, and the check goes on. */
 static err_t found(struct check *c, err_t err)
 {
     if (err == OK || err == ERR_STOPPED)
@@ -84,7 +83,7 @@ static err_t check_file(struct check *c, const char *path, bool has_hash)
     return err;
 }
 
-/* --- the raft log ------------------------------------------------------------------------------------------------- */
+/* --- the WAL ------------------------------------------------------------------------------------------------------ */
 
 static err_t check_item(struct check *c, const char *dir, const struct raft_log_item *i)
 {
@@ -126,8 +125,7 @@ static err_t check_log(struct check *c, const char *dir)
     return checked;
 }
 
-/* The tables hold the effect of entry `applied`. Without the log there is nothing to compare
- * with. */
+/* A WAL that could not be read proves nothing. */
 static err_t check_position(struct check *c, const char *tables, uint64_t applied)
 {
     if (applied <= c->last_index || c->unread != OK)
@@ -193,82 +191,54 @@ static err_t check_tables(struct check *c, const char *dir)
     return err;
 }
 
-static err_t check_database(struct check *c, const char *dir)
+/* A running etcd holds an exclusive lock on its database. */
+static err_t check_etcds_dir(struct check *c, const char *dir, const char *wal)
 {
     char path[4096];
-    err_t err;
-
-    snprintf(path, sizeof path, "%s/member/snap/db", dir);
-    err = check_file(c, path, false);
-    return err != OK || c->damages > 0 ? err : check_position(c, path, etcd_db_applied_index(c->disk, path));
-}
-
-/* Shared: a running member holds it exclusively, whichever of the two it is. */
-static err_t lock(struct utl *u, const char *path, int *out)
-{
-    *out = open(path, O_RDONLY | O_CLOEXEC);
-    if (*out < 0)
-        return utl_fail(u, err_of_errno(errno), "cannot open %s: %s", path, strerror(errno));
-    return flock(*out, LOCK_SH | LOCK_NB) == 0 ? OK
-                                               : utl_fail(u, ERR_LOCKED, "%s is in use: stop the member first", path);
-}
-
-/* Another member's WAL says nothing about this one, so that ends the check. */
-static err_t check_pair(struct check *c, const char *dir, const char *wal)
-{
-    char report[DATA_DIR_REPORT_MAX];
-    const err_t err = data_dir_check_wal(dir, wal, report);
-
-    if (err == OK)
-        return OK;
-    utl_fail(c->u, err, "%s", report);
-    return err == ERR_CONFIG ? err : found(c, err);
-}
-
-/* For a directory without a WAL. */
-static err_t check_has_database(struct utl *u, const char *dir)
-{
-    char path[4096];
-
-    snprintf(path, sizeof path, "%s/member/kv/CURRENT", dir);
-    if (access(path, F_OK) == 0 || errno != ENOENT)
-        return OK;
-    return utl_fail(u, ERR_NOT_FOUND,
-                    "%s has no WAL and no database: its first start did not complete, or its files were removed", dir);
-}
-
-static err_t check_dir(struct check *c, const char *dir)
-{
-    char wal[DATA_DIR_PATH_MAX], path[4096], report[DATA_DIR_REPORT_MAX];
-    bool ours;
     int fd;
     err_t err;
 
-    snprintf(path, sizeof path, "%s/member/LOCK", dir);
-    ours = access(path, F_OK) == 0;
-    if (!ours)
-        snprintf(path, sizeof path, "%s/member/snap/db", dir);
-    if (!ours && access(path, F_OK) != 0 && errno == ENOENT)
-        return utl_fail(c->u, ERR_NOT_FOUND,
-                        "%s is not a data directory: it has neither member/LOCK (orlop) nor member/snap/db (etcd)",
-                        dir);
-    err = lock(c->u, path, &fd);
-    if (err == OK && ours)
-        err = stored_member_check_current(c->u, dir);
-    if (err == OK && line_has(&c->u->line, "wal-dir"))
-        snprintf(wal, sizeof wal, "%s", line_text(&c->u->line, "wal-dir"));
-    else if (err == OK && (err = data_dir_find_log(dir, report, wal)) != OK)
-        utl_fail(c->u, err, "%s", report);
+    snprintf(path, sizeof path, "%s/" DIR_ETCD_DB_PATH, dir);
+    fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return utl_fail(c->u, err_of_errno(errno), "cannot open %s: %s", path, strerror(errno));
+    err = flock(fd, LOCK_SH | LOCK_NB) == 0 ? found(c, check_log(c, wal))
+                                            : utl_fail(c->u, ERR_LOCKED, "%s is in use: stop the member first", path);
     if (err == OK)
-        err = found(c, check_log(c, wal));
-    if (err == OK && ours && (c->unread == OK || c->unread == ERR_NOT_FOUND))
-        err = check_pair(c, dir, wal);
-    if (err == OK && ours && c->unread == ERR_NOT_FOUND)
-        err = check_has_database(c->u, dir);
+        err = check_file(c, path, false);
+    if (err == OK && c->damages == 0)
+        err = found(c, check_position(c, path, etcd_db_applied_index(c->disk, path)));
+    close(fd);
+    return err;
+}
+
+static err_t check_member(struct check *c, const char *dir, const struct dir_state *s)
+{
+    const enum dir_action action = dir_decide(s, DIR_READ, c->u->report);
+    char wal[2 * DIR_PATH_MAX];
+    err_t err;
+
+    snprintf(wal, sizeof wal, "%s%s%s", s->wal[0] == '/' ? "" : dir, s->wal[0] == '/' ? "" : "/", s->wal);
+    if (action == DIR_IMPORT)
+        return check_etcds_dir(c, dir, wal);
+    if (action == DIR_REFUSE)
+        return s->kind == DIR_CORRUPT ? found(c, ERR_CORRUPT) : ERR_CONFIG;
+    if (s->kind == DIR_UNWRITTEN)
+        printf("%s was never written, and counts as empty\n", dir);
+    err = found(c, check_log(c, wal));
+    return err == OK ? found(c, check_tables(c, dir)) : err;
+}
+
+static err_t check_dir(struct check *c, const char *path)
+{
+    const struct data_dir_options o = {
+        .data_dir = path, .wal_dir = line_text(&c->u->line, "wal-dir"), .read_only = true};
+    struct data_dir *dir = NULL;
+    err_t err = data_dir_open(&o, c->u->report, &dir);
+
     if (err == OK)
-        err = found(c, ours ? check_tables(c, dir) : check_database(c, dir));
-    if (fd >= 0)
-        close(fd);
+        err = check_member(c, path, data_dir_state(dir));
+    data_dir_close(dir);
     return err;
 }
 

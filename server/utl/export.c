@@ -15,8 +15,8 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "server/etcd/v2_members.h"
-#include "server/utl/aside.h"
 #include "server/utl/db_file.h"
+#include "server/utl/new_member.h"
 #include "server/utl/owner.h"
 #include "server/utl/stored_member.h"
 
@@ -104,18 +104,37 @@ static err_t write_dir(struct utl *u, const char *path, const struct booted *b)
 
 /* --- the command -------------------------------------------------------------------------------------------------- */
 
-static err_t write_aside(struct utl *u, const char *target, const struct booted *b)
+static err_t export_dir(struct utl *u, const char *target, const struct booted *b)
 {
-    struct aside a = {0};
+    char staging[DIR_PATH_MAX + 32];
+    struct data_dir *dir;
+    err_t err = new_member_open_target(u, target, "", DIR_RESTORE, &dir);
+
+    if (err != OK)
+        return err;
+    snprintf(staging, sizeof staging, "%s/" DIR_STAGING_PATH, data_dir_path(dir));
+    err = data_dir_stage(dir, 0, u->report, NULL);
+    if (err == OK) {
+        err = write_dir(u, staging, b);
+        if (err == OK)
+            err = data_dir_replace(dir, "", u->report);
+        data_dir_unstage(dir);
+    }
+    data_dir_close(dir);
+    return err;
+}
+
+static err_t export_file(struct utl *u, const char *target, const struct booted *b)
+{
+    struct output_file file = {0};
     struct disk *here = disk_posix_new(".");
-    bool directory = line_has(&u->line, "directory");
-    err_t err = directory ? aside_data_dir(u, target, "", NULL, &a) : aside_file(u, target, &a);
+    err_t err = output_file_begin(u, target, &file);
 
     if (err == OK)
-        err = directory ? write_dir(u, a.part, b) : db_file_write(u, here, a.part, b->first->view, true);
+        err = db_file_write(u, here, file.part, b->first->view, true);
     if (err == OK)
-        err = aside_commit(u, &a);
-    aside_deinit(&a);
+        err = output_file_commit(u, &file);
+    output_file_deinit(&file);
     disk_destroy(here);
     return err;
 }
@@ -159,7 +178,7 @@ static err_t export_member(struct utl *u, const char *dir, const char *target)
     if (err != OK)
         return err;
     owner_drop();
-    err = write_aside(u, target, &m.booted);
+    err = line_has(&u->line, "directory") ? export_dir(u, target, &m.booted) : export_file(u, target, &m.booted);
     utl_progress_end(u);
     if (err == OK) {
         printf("Exported %s to %s: revision %" PRId64 "\n", dir, target, kv_view_revision(m.booted.first->view));

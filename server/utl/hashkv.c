@@ -70,7 +70,7 @@ static err_t hash_file(struct utl *u, const char *path)
 
     snprintf(scratch, sizeof scratch, "%s/orloputl-%d", where != NULL && where[0] != '\0' ? where : "/var/tmp",
              (int)getpid());
-    err = new_member_begin(u, scratch, "", NULL, &m);
+    err = new_member_begin(u, scratch, "", DIR_RESTORE, &m);
     utl_progress_begin(u, "reading");
     if (err == OK)
         err = new_member_load(u, &m, load, &s);

@@ -105,12 +105,13 @@ static err_t import_new_cluster(struct utl *u, const char *source, import_fn *fi
     err_t err = new_cluster_init(u, &cluster);
 
     if (err == OK)
-        err = new_member_begin(u, line_text(&u->line, "data-dir"), line_text(&u->line, "wal-dir"), NULL, &job.member);
+        err = new_member_begin(u, line_text(&u->line, "data-dir"), line_text(&u->line, "wal-dir"), DIR_RESTORE,
+                               &job.member);
     utl_progress_begin(u, "importing");
     if (err == OK)
         err = fill(&job);
     if (err == OK)
-        err = new_cluster_write_log(u, &job.member, job.cluster);
+        err = new_member_write_wal(u, &job.member, job.cluster);
     if (err == OK)
         err = new_member_verify(u, &job.member, &status);
     utl_progress_end(u);

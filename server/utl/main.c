@@ -258,11 +258,15 @@ static const struct program orloputl = {
 static err_t nothing_to_do(struct utl *u, const char *what)
 {
     const char *dir = line_text(&u->line, "data-dir");
+    struct data_dir *opened = NULL;
     err_t err;
 
     if (*dir == '\0')
         return utl_misused(u, "--data-dir is required");
-    err = stored_member_check(u, dir);
+    err = data_dir_open(&(struct data_dir_options){.data_dir = dir, .read_only = true}, u->report, &opened);
+    if (err == OK)
+        err = stored_member_check(u, opened);
+    data_dir_close(opened);
     if (err == OK)
         printf("Nothing to do: %s\n", what);
     return err;

@@ -1,9 +1,9 @@
-# The server has these, too.
-in_place_lib = static_library('in_place', 'aside.c', 'auto_restore.c', 'backup_member.c', 'db_file.c', 'etcd/etcd_member.c', 'etcd/etcd_v2_state.c', 'etcd/etcd_wal_match.c', 'hash_check.c', 'in_place.c', 'new_cluster.c', 'new_member.c',
-    'owner.c', 'progress.c', 'report.c', 'staged_restore.c', 'staged_wal.c', 'stored_member.c', dependencies: [member_dep, cli_dep])
-in_place_dep = declare_dependency(link_with: in_place_lib, dependencies: [member_dep, cli_dep])
+# What builds a member. The server links it too.
+builder_lib = static_library('builder', 'backup_member.c', 'db_file.c', 'etcd/etcd_member.c', 'etcd/etcd_v2_state.c', 'etcd/etcd_wal_match.c', 'hash_check.c',
+    'new_member.c', 'output_file.c', 'owner.c', 'progress.c', 'report.c', 'stored_member.c', dependencies: [member_dep, cli_dep])
+builder_dep = declare_dependency(link_with: builder_lib, dependencies: [member_dep, cli_dep])
 utl_sources = files('backup.c', 'backup_init.c', 'backup_keys.c', 'backup_list.c', 'backup_time.c', 'backup_verify.c', 'check.c', 'check_tables.c',
-    'export.c', 'hashkv.c', 'import.c', 'main.c', 'old_member.c', 'output.c', 'recover.c', 'restore.c', 'restore_flags.c', 'status.c')
+    'export.c', 'hashkv.c', 'import.c', 'main.c', 'new_cluster.c', 'output.c', 'recover.c', 'restore.c', 'restore_flags.c', 'status.c')
 utl_sources += files('k3s/embedded_etcd.c', 'k3s/kine_endpoint.c', 'k3s/kine_keys.c', 'k3s/kine_sqlite.c',
     'k3s/sqlite_file.c', 'k3s/sqlite_wal.c', 'k3s/zip.c')
-utl_deps = [in_place_dep, client_dep, zlib_dep, dependency('sqlite3', include_type: 'system')]
+utl_deps = [builder_dep, client_dep, zlib_dep, dependency('sqlite3', include_type: 'system')]

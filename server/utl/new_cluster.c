@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "server/join/force_once.h"
 #include "server/server_boot.h"
 
 static const char *const flags[] = {"--name", "--initial-cluster", "--initial-cluster-token",
@@ -47,21 +46,4 @@ void new_cluster_deinit(struct new_cluster *c)
 {
     arena_deinit(&c->arena);
     config_free(c->config);
-}
-
-err_t new_cluster_write_log(struct utl *u, const struct new_member *m, const struct bootstrap *b)
-{
-    struct raft_log_snapshot at = bootstrap_restored(b);
-    struct raft_log_write first = {
-        .snapshot = &at, .restore = true, .state = {at.term, 0, at.index}, .number = 1, .sync = true};
-    struct raft_log_options o = {
-        .disk = m->disk, .dir = m->wal, .member_id = b->member_id, .cluster_id = b->cluster_id, .first = &first};
-    struct raft_log *log;
-    err_t err = raft_log_create(&o, &log);
-
-    if (err != OK)
-        return utl_fail(u, err, "cannot write the new WAL: %s", err_text(err));
-    raft_log_close(log);
-    err = force_once_record(m->disk);
-    return err == OK ? OK : utl_fail(u, err, "cannot write to the new data directory: %s", err_text(err));
 }

@@ -15,7 +15,5 @@ struct new_cluster { /* zeroed: none */
  * without a value has the server's default. Call new_cluster_deinit() also after an error. */
 MUST_CHECK err_t new_cluster_init(struct utl *u, struct new_cluster *c);
 void new_cluster_deinit(struct new_cluster *c);
-/* Writes a WAL that begins after the loaded state: see bootstrap_restored(). */
-MUST_CHECK err_t new_cluster_write_log(struct utl *u, const struct new_member *m, const struct bootstrap *b);
 
 #endif

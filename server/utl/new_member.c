@@ -1,42 +1,68 @@
 #include "server/utl/new_member.h"
 
+#include "server/join/force_once.h"
 #include "server/utl/hash_check.h"
-#include "server/utl/staged_wal.h"
 #include "server/utl/stored_member.h"
 #include "storage/format/format_change.h"
 
 enum { STEP_BYTES = 4 << 20 };
 
-err_t new_member_begin(struct utl *u, const char *data_dir, const char *wal_dir, const char *keep_as,
+err_t new_member_open_target(struct utl *u, const char *data_dir, const char *wal_dir, enum dir_intent intent,
+                             struct data_dir **out)
+{
+    static const char *const staging[] = {DIR_STAGING_PATH, DIR_OLD_IMPORT_PATH, DIR_WAL_STAGING_NAME};
+    struct data_dir *dir = NULL;
+    char path[DIR_PATH_MAX];
+    err_t err = data_dir_open(&(struct data_dir_options){.data_dir = data_dir, .wal_dir = wal_dir, .create = true},
+                              u->report, &dir);
+
+    if (err == OK && dir_decide(data_dir_state(dir), intent, u->report) == DIR_REFUSE)
+        err = ERR_EXISTS;
+    for (size_t i = 0; err == OK && i < ARRAY_LEN(staging); i++)
+        if (dir_path(i + 1 < ARRAY_LEN(staging) ? data_dir : data_dir_wal(dir), staging[i], path) == OK)
+            err = output_check_inputs(u, path);
+    if (err == OK)
+        *out = dir;
+    else
+        data_dir_close(dir);
+    return err;
+}
+
+err_t new_member_begin_in(struct utl *u, struct data_dir *target, const char *keep_as, uint64_t incarnation,
+                          struct new_member *out)
+{
+    char kv[DIR_PATH_MAX + 16];
+    struct data_dir *dir;
+    err_t err = data_dir_stage(target, incarnation, u->report, &dir);
+
+    if (err != OK)
+        return err;
+    *out = (struct new_member){.target = target, .dir = dir, .disk = data_dir_disk(dir)};
+    snprintf(out->keep_as, sizeof out->keep_as, "%s", keep_as);
+    snprintf(out->path, sizeof out->path, "%s", data_dir_path(dir));
+    snprintf(out->wal, sizeof out->wal, "%s", data_dir_wal(dir));
+    snprintf(kv, sizeof kv, "%s/member/kv", out->path);
+    err = utl_tables_open(u, kv, false, &out->tables);
+    if (err != OK)
+        new_member_deinit(out);
+    return err;
+}
+
+err_t new_member_begin(struct utl *u, const char *data_dir, const char *wal_dir, enum dir_intent intent,
                        struct new_member *out)
 {
-    struct new_member m = {0};
-    struct data_dir_options dir = {0};
-    char report[DATA_DIR_REPORT_MAX];
-    err_t err = wal_dir[0] != '\0' ? staged_wal_check(u, data_dir, wal_dir) : OK;
+    struct data_dir *target = NULL;
+    char keep_as[DIR_PATH_MAX] = "";
+    err_t err = new_member_open_target(u, data_dir, wal_dir, intent, &target);
 
+    if (err == OK && dir_decide(data_dir_state(target), intent, u->report) == DIR_KEEP)
+        err = data_dir_name_kept(target, DIR_KEPT_BY_RESTORE, DIR_KEPT_MAX, u->report, keep_as);
     if (err == OK)
-        err = aside_data_dir(u, data_dir, wal_dir, keep_as, &m.data);
-    if (err == OK && staged_wal_is_separate(data_dir, wal_dir))
-        err = aside_wal_dir(u, wal_dir, &m.log);
-    if (err == OK) {
-        dir.data_dir = m.data.part;
-        dir.wal_dir = m.log.part;
-        err = data_dir_open(&dir, report, &m.dir);
-        if (err == OK && m.log.part != NULL)
-            err = data_dir_will_be(m.dir, data_dir, wal_dir, report);
-        if (err != OK)
-            utl_fail(u, err, "%s", report);
-    }
-    if (err == OK) {
-        m.disk = data_dir_disk(m.dir);
-        m.wal = data_dir_wal(m.dir);
-        err = utl_tables_open(u, data_dir_kv(m.dir), false, &m.tables);
-    }
+        err = new_member_begin_in(u, target, keep_as, 0, out);
     if (err == OK)
-        *out = m;
+        out->owns_target = true;
     else
-        new_member_deinit(&m);
+        data_dir_close(target);
     return err;
 }
 
@@ -100,7 +126,24 @@ err_t new_member_load_snapshot(struct utl *u, struct new_member *m, struct etcd_
     return load(u, m, o, true, out);
 }
 
-void new_member_close(struct new_member *m)
+err_t new_member_write_wal(struct utl *u, const struct new_member *m, const struct bootstrap *b)
+{
+    struct raft_log_snapshot at = bootstrap_restored(b);
+    struct raft_log_write first = {
+        .snapshot = &at, .restore = true, .state = {at.term, 0, at.index}, .number = 1, .sync = true};
+    struct raft_log_options o = {
+        .disk = m->disk, .dir = m->wal, .member_id = b->member_id, .cluster_id = b->cluster_id, .first = &first};
+    struct raft_log *log;
+    err_t err = raft_log_create(&o, &log);
+
+    if (err != OK)
+        return utl_fail(u, err, "cannot write the new WAL: %s", err_text(err));
+    raft_log_close(log);
+    err = force_once_record(m->disk);
+    return err == OK ? OK : utl_fail(u, err, "cannot write to the new data directory: %s", err_text(err));
+}
+
+static void close_member(struct new_member *m)
 {
     if (m->tables != NULL)
         m->tables->ops->close(m->tables);
@@ -114,8 +157,8 @@ err_t new_member_verify(struct utl *u, struct new_member *m, struct kv_store_sta
     struct stored_member stored;
     err_t err;
 
-    new_member_close(m);
-    err = stored_member_open(u, m->data.part, m->log.part != NULL ? m->log.part : "", &stored);
+    close_member(m);
+    err = stored_member_open(u, m->path, m->wal[0] == '/' ? m->wal : "", &stored);
     if (err != OK)
         return err;
     kv_store_status(stored.booted.store, out);
@@ -125,13 +168,16 @@ err_t new_member_verify(struct utl *u, struct new_member *m, struct kv_store_sta
 
 err_t new_member_commit(struct utl *u, struct new_member *m)
 {
-    new_member_close(m);
-    return m->log.part != NULL ? staged_wal_commit(u, &m->log, &m->data) : aside_commit(u, &m->data);
+    close_member(m);
+    return data_dir_replace(m->target, m->keep_as, u->report);
 }
 
 void new_member_deinit(struct new_member *m)
 {
-    new_member_close(m);
-    aside_deinit(&m->log);
-    aside_deinit(&m->data);
+    close_member(m);
+    if (m->target != NULL)
+        data_dir_unstage(m->target);
+    if (m->owns_target)
+        data_dir_close(m->target);
+    *m = (struct new_member){0};
 }

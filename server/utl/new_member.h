@@ -1,21 +1,24 @@
-/* new_member -- a data directory that is being made, aside (aside.h).
+/* new_member -- a member that is built in the staging directory of a data directory (server/dir/replace.h).
  *
- *   new_member_begin     directories, empty tables
- *   new_member_load      the tables are filled from a file of etcd's
- *   (the raft log is written to disk and wal)
- *   new_member_commit    it gets its name */
+ *   new_member_begin()       the directories, and an empty database
+ *   new_member_load()        fills the database from a file in etcd's format
+ *   new_member_write_wal()   or the caller writes a WAL to `disk` and `wal`
+ *   new_member_commit()      it becomes `member` */
 #ifndef ORLOP_SERVER_UTL_NEW_MEMBER_H
 #define ORLOP_SERVER_UTL_NEW_MEMBER_H
 
+#include "server/apply/bootstrap.h"
+#include "server/dir/data_dir.h"
 #include "server/etcd/etcd_db.h"
-#include "server/utl/aside.h"
-#include "storage/data_dir.h"
+#include "server/utl/output_file.h"
 
 struct new_member { /* zeroed: none */
-    struct aside data, log;
-    struct data_dir *dir;
-    struct disk *disk; /* borrowed from dir, as is the next one */
-    const char *wal;
+    struct data_dir *target;
+    bool owns_target;
+    char keep_as[DIR_PATH_MAX];                 /* the new name of the old member; "": there is none to keep */
+    char path[DIR_PATH_MAX], wal[DIR_PATH_MAX]; /* of the staging directory, which also takes scratch files */
+    struct data_dir *dir;                       /* the same; NULL once it is closed */
+    struct disk *disk;                          /* borrowed from `dir` */
     struct kv_backend *tables;
 };
 
@@ -25,17 +28,23 @@ struct new_member { /* zeroed: none */
     "wrong "                                                                                                           \
     "one. The new cluster starts without the alarm.\n"
 
-/* `wal_dir` "": inside. `keep_as`: see aside_data_dir(). */
-MUST_CHECK err_t new_member_begin(struct utl *u, const char *data_dir, const char *wal_dir, const char *keep_as,
+/* Locks `data_dir` for DIR_RESTORE or DIR_REPLACE. `wal_dir` may be "". */
+MUST_CHECK err_t new_member_open_target(struct utl *u, const char *data_dir, const char *wal_dir,
+                                        enum dir_intent intent, struct data_dir **out);
+/* The same, and begins the member. */
+MUST_CHECK err_t new_member_begin(struct utl *u, const char *data_dir, const char *wal_dir, enum dir_intent intent,
                                   struct new_member *out);
-/* With progress. o->disk and o->path name the file; its tables and scratch are set here. */
+/* In a server's own directory, which is borrowed. `incarnation` 0: a new one. */
+MUST_CHECK err_t new_member_begin_in(struct utl *u, struct data_dir *target, const char *keep_as, uint64_t incarnation,
+                                     struct new_member *out);
+/* Shows progress. o.disk and o.path name the file; o.tables and the scratch file are set here. */
 MUST_CHECK err_t new_member_load(struct utl *u, struct new_member *m, struct etcd_db_load_options o,
                                  struct etcd_db_summary *out);
 /* The same for a snapshot file, which must end with its SHA-256. */
 MUST_CHECK err_t new_member_load_snapshot(struct utl *u, struct new_member *m, struct etcd_db_load_options o,
                                           struct etcd_db_summary *out);
-/* Lets go of everything that is open inside. */
-void new_member_close(struct new_member *m);
+/* The WAL of a new cluster, which begins with the loaded database. */
+MUST_CHECK err_t new_member_write_wal(struct utl *u, const struct new_member *m, const struct bootstrap *b);
 /* Closes the member, recovers it as the server will, and reports its state. */
 MUST_CHECK err_t new_member_verify(struct utl *u, struct new_member *m, struct kv_store_status *out);
 MUST_CHECK err_t new_member_commit(struct utl *u, struct new_member *m);

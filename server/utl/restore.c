@@ -44,7 +44,7 @@ static err_t restore(struct utl *u, const struct bootstrap *b, const struct rest
                                         .revision_min = flags->revision_min,
                                         .drop_leases = flags->drop_leases};
     struct etcd_db_summary s;
-    err_t err = new_member_begin(u, data_dir, line_text(&u->line, "wal-dir"), NULL, &m);
+    err_t err = new_member_begin(u, data_dir, line_text(&u->line, "wal-dir"), DIR_RESTORE, &m);
 
     utl_progress_begin(u, "restoring");
     if (err == OK && line_has(&u->line, "skip-hash-check"))
@@ -53,7 +53,7 @@ static err_t restore(struct utl *u, const struct bootstrap *b, const struct rest
         err = new_member_load_snapshot(u, &m, load, &s);
     utl_progress_end(u);
     if (err == OK)
-        err = new_cluster_write_log(u, &m, b);
+        err = new_member_write_wal(u, &m, b);
     if (err == OK)
         err = new_member_commit(u, &m);
     new_member_deinit(&m);

@@ -2,17 +2,14 @@
 
 #include <errno.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/mem.h"
 #include "base/os/clock.h"
-#include "base/os/shell.h"
-#include "server/etcd/etcd_db_peek.h"
 #include "server/utl/owner.h"
 
 enum {
     CACHE_BYTES = 32 << 20,
-    WRITE_BUFFER_BYTES = 32 << 20, /* per table */
+    WRITE_BUFFER_BYTES = 32 << 20, /* per column family */
     FLUSH_ENTRIES = 25000,
 };
 
@@ -37,35 +34,8 @@ static err_t open_place(void *ctx, const char *name, bool read_only, char *repor
     const struct stored_member *s = ctx;
     char path[4096 + 64];
 
-    snprintf(path, sizeof path, "%s/../%s", data_dir_kv(s->dir), name);
+    snprintf(path, sizeof path, "%s/member/%s", data_dir_path(s->dir), name);
     return open_rocksdb(path, read_only, report, size, out);
-}
-
-err_t stored_member_check(struct utl *u, const char *data_dir)
-{
-    char path[4096];
-
-    snprintf(path, sizeof path, "%s/member/orlop.format", data_dir);
-    if (access(path, F_OK) == 0)
-        return OK;
-    if (errno != ENOENT)
-        return utl_fail(u, err_of_errno(errno), "cannot open %s: %s", path, strerror(errno));
-    return utl_fail(u, ERR_NOT_FOUND, "%s is not an orlop data directory: %s does not exist", data_dir, path);
-}
-
-err_t stored_member_check_current(struct utl *u, const char *data_dir)
-{
-    struct disk *d = disk_posix_new(data_dir);
-    const bool etcd_ran = d != NULL && etcd_db_applied_index(d, "member/snap/db") > 0;
-
-    disk_destroy(d);
-    if (!etcd_ran)
-        return OK;
-    return utl_fail(u, ERR_CONFIG,
-                    "etcd has run in orlop's data directory %s, so orlop's database there is out of date. Convert "
-                    "etcd's data with `orloputl import %s --data-dir NEW-DIR` and start orlop on NEW-DIR. If other "
-                    "members run orlop, remove this member and add it again instead",
-                    data_dir, shell_word(&u->arena, data_dir));
 }
 
 err_t utl_assume_owner(struct utl *u, const char *data_dir)
@@ -80,7 +50,7 @@ err_t utl_assume_owner(struct utl *u, const char *data_dir)
 
 static err_t open_dir(struct utl *u, const struct data_dir_options *o, struct data_dir **out)
 {
-    char report[DATA_DIR_REPORT_MAX];
+    char report[DIR_REPORT_MAX];
     int64_t waited_ms = 0;
     err_t err, waited = OK;
 
@@ -91,12 +61,21 @@ static err_t open_dir(struct utl *u, const struct data_dir_options *o, struct da
     return err == OK ? OK : utl_fail(u, err, "%s", report);
 }
 
+err_t stored_member_check(struct utl *u, const struct data_dir *dir)
+{
+    const enum dir_action action = dir_decide(data_dir_state(dir), DIR_READ, u->report);
+
+    if (action == DIR_IMPORT)
+        utl_fail(u, ERR_CONFIG, "%s is not an orlop data directory: it holds etcd's data", data_dir_path(dir));
+    return action == DIR_USE ? OK : ERR_CONFIG;
+}
+
 static err_t boot(struct utl *u, struct stored_member *s, const struct recovery *recovery)
 {
     struct boot_options o = {.disk = data_dir_disk(s->dir),
                              .place = s->place,
                              .wal_dir = data_dir_wal(s->dir),
-                             .snap_dir = data_dir_snap(s->dir),
+                             .snap_dir = DIR_SNAP_PATH,
                              .recovery = recovery,
                              .catch_up = true,
                              .raft = {.seed = 1, .heartbeat_ms = 100, .election_ms = 1000},
@@ -104,13 +83,10 @@ static err_t boot(struct utl *u, struct stored_member *s, const struct recovery 
                              .max_learners = 1,
                              .limits = {.flush_entries = FLUSH_ENTRIES},
                              .now_ns = clock_monotonic_ns};
-    bool fresh;
-    err_t err = boot_is_fresh(&o, &fresh);
+    err_t err = stored_member_check(u, s->dir);
 
-    if (err == OK && fresh)
-        return utl_fail(u, ERR_NOT_FOUND, "there is no WAL in %s: if it is in another directory, pass --wal-dir",
-                        o.wal_dir);
-    u->report[0] = '\0';
+    if (err == OK)
+        err = data_dir_init_member(s->dir, 0, u->report);
     if (err == OK)
         err = boot_open(&o, u->report, sizeof u->report, &s->booted);
     if (err != OK && u->report[0] == '\0' && disk_why(o.disk, u->report, sizeof u->report) != err)
@@ -122,13 +98,10 @@ err_t stored_member_open(struct utl *u, const char *data_dir, const char *wal_di
 {
     struct data_dir_options o = {.data_dir = data_dir, .wal_dir = wal_dir};
     struct stored_member *s = out;
-    err_t err = stored_member_check(u, data_dir); /* opening would make one */
+    err_t err;
 
     *s = (struct stored_member){0};
-    if (err == OK)
-        err = stored_member_check_current(u, data_dir);
-    if (err == OK)
-        err = open_dir(u, &o, &s->dir);
+    err = open_dir(u, &o, &s->dir);
     if (err == OK) {
         s->place = mem_zalloc(sizeof *s->place);
         *s->place = (struct kv_place){data_dir_disk(s->dir), "member", open_place, s};

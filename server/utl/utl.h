@@ -1,21 +1,18 @@
-/* utl -- orloputl: works on backup files and on the data directories of stopped members, without a
- * server.
+/* utl -- orloputl: works on backup files and on the data directories of stopped members, without a server.
  *
- *   main.c          the table of commands and their flags; turns an error into a sentence and an exit status
- *   report.c        what went wrong, in words
- *   output.c        results as --write-out wants them
- *   progress.c      how far long work is, and whether somebody wants it to end
- *   aside.c         an output grows under another name and gets its own when it is complete
- *   new_member.c    makes a data directory: tables from a file of etcd's, and a raft log
- *   etcd/           makes one of a stopped etcd's
- *   in_place.c      the same for a server that is started on it
+ *   main.c          the table of commands and their flags; turns an error into a message and an exit status
+ *   report.c        error messages
+ *   output.c        results in the format of --write-out
+ *   progress.c      progress of long operations, and their cancellation
+ *   output_file.c   a file that appears only when it is complete
+ *   new_member.c    builds a member: a database from a file in etcd's format, and a WAL
+ *   etcd/           builds one from the data directory of a stopped etcd
  *   k3s/            reads the datastores of k3s for import.c
  *   status.c, restore.c, ...    one file per command
  *
- * The server links what it needs for the last of these. Only the static one has the commands too.
+ * The server links the files that build a member. Only the static server has the commands too.
  *
- * A command reads everything it is given as foreign bytes. What it makes appears whole or not at
- * all: whoever interrupts it, and every error, finds the names as they were before. */
+ * A command trusts none of its input. Its output appears whole or not at all. */
 #ifndef ORLOP_SERVER_UTL_UTL_H
 #define ORLOP_SERVER_UTL_UTL_H
 

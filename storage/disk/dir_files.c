@@ -8,7 +8,8 @@ enum { COPY_BYTES = 1 << 20 };
 
 err_t dir_path(const char *dir, const char *name, char out[DIR_PATH_MAX])
 {
-    int n = snprintf(out, DIR_PATH_MAX, "%s/%s", dir, name);
+    const int n = strcmp(dir, ".") == 0 ? snprintf(out, DIR_PATH_MAX, "%s", name)
+                                        : snprintf(out, DIR_PATH_MAX, "%s/%s", dir, name);
 
     return n < DIR_PATH_MAX ? OK : ERR_CONFIG;
 }
@@ -59,6 +60,38 @@ err_t dir_remove_all(struct disk *d, const char *parent, const char *prefix)
     return err;
 }
 
+err_t dir_remove_tree(struct disk *d, const char *path)
+{
+    struct buf names = {0};
+    char child[DIR_PATH_MAX];
+    const err_t unlinked = d->ops->unlink(d, path);
+    err_t err = unlinked == OK ? ERR_NOT_FOUND : d->ops->list(d, path, &names);
+
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    if (unlinked != ERR_IS_DIRECTORY && unlinked != ERR_NOT_FOUND)
+        err = unlinked;
+    DIR_EACH_NAME(name, &names)
+        if (err == OK && (err = dir_path(path, name, child)) == OK)
+            err = dir_remove_tree(d, child);
+    buf_deinit(&names);
+    return err == OK ? d->ops->rmdir(d, path) : err;
+}
+
+bool dir_has(struct disk *d, const char *path, err_t *err)
+{
+    struct buf names = {0};
+    bool is_file = false;
+    err_t found = *err != OK ? *err : dir_file_exists(d, path, &is_file);
+
+    if (*err == OK && !is_file && (found == OK || found == ERR_IS_DIRECTORY))
+        found = d->ops->list(d, path, &names);
+    buf_deinit(&names);
+    if (found != ERR_NOT_FOUND && found != ERR_NOT_DIRECTORY)
+        *err = found;
+    return found == OK;
+}
+
 static err_t read_all(struct disk *d, struct disk_file *f, size_t bytes_max, struct buf *out)
 {
     uint64_t bytes;
@@ -100,13 +133,13 @@ err_t dir_file_read(struct disk *d, const char *path, size_t bytes_max, struct b
 
 err_t dir_file_write(struct disk *d, const char *path, struct bytes content)
 {
-    char aside[DIR_PATH_MAX];
+    char temporary[DIR_PATH_MAX];
     struct disk_file *f;
     err_t err = OK;
 
-    if (snprintf(aside, sizeof aside, "%s.tmp", path) >= DIR_PATH_MAX)
+    if (snprintf(temporary, sizeof temporary, "%s.tmp", path) >= DIR_PATH_MAX)
         return ERR_CONFIG;
-    err = d->ops->open(d, aside, DISK_CREATE, &f);
+    err = d->ops->open(d, temporary, DISK_CREATE, &f);
     if (err != OK)
         return err;
     err = d->ops->truncate(d, f, 0);
@@ -116,10 +149,10 @@ err_t dir_file_write(struct disk *d, const char *path, struct bytes content)
         err = d->ops->sync(d, f);
     d->ops->close(d, f);
     if (err == OK)
-        return d->ops->rename(d, aside, path);
+        return d->ops->rename(d, temporary, path);
     if (err != ERR_NO_SPACE && err != ERR_NO_SPACE_LATE)
         return err;
-    (void)!d->ops->unlink(d, aside);
+    (void)!d->ops->unlink(d, temporary);
     return ERR_NO_SPACE;
 }
 

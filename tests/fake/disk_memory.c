@@ -489,27 +489,38 @@ static void dir_forget(struct memory_disk *m, const char *path)
 
 static err_t sync_dir(struct disk *d, const char *path);
 
-/* One without directories in it; nobody needs more. */
+static void dirs_move(struct memory_disk *m, const char *from, const char *to)
+{
+    dir_forget(m, to);
+    for (size_t i = 0; i < m->dir_count; i++) {
+        struct buf path = {0};
+
+        if (strcmp(m->dirs[i], from) != 0 && !is_below(m->dirs[i], from))
+            continue;
+        buf_printf(&path, "%s%s%c", to, m->dirs[i] + strlen(from), 0);
+        mem_free(m->dirs[i]);
+        m->dirs[i] = (char *)path.data;
+    }
+}
+
 static err_t rename_dir(struct memory_disk *m, const char *from, const char *to)
 {
-    err_t err;
+    err_t err = OK;
 
     if (!parent_exists(m, to))
         return ERR_NOT_FOUND;
     if (is_dir(m, to) && dir_has_names(m, to))
         return ERR_EXISTS;
-    for (size_t i = 0; i < m->dir_count; i++)
-        assert(!is_below(m->dirs[i], from));
-    err = sync_dir(&m->base, from);
+    for (size_t i = 0; err == OK && i < m->dir_count; i++)
+        if (strcmp(m->dirs[i], from) == 0 || is_below(m->dirs[i], from))
+            err = sync_dir(&m->base, m->dirs[i]);
     if (err == OK && is_dir(m, to))
         err = sync_dir(&m->base, to);
     if (err != OK)
         return err;
     names_move(&m->now, from, to);
     note_change(m, from, to, NULL);
-    dir_forget(m, from);
-    if (!is_dir(m, to))
-        dir_add(m, to);
+    dirs_move(m, from, to);
     return OK;
 }
 
@@ -714,9 +725,13 @@ static void revive_dir(struct memory_disk *m, const char *path)
 static void crash_names(struct memory_disk *m)
 {
     for (size_t i = 0; i < m->change_count; i++) {
+        struct change *c = &m->changes[i];
+
         if (prng_below(&m->prng, 2) == 0)
-            make_durable(m, &m->changes[i]);
-        change_deinit(&m->changes[i]);
+            make_durable(m, c);
+        else if (c->inode == NULL && m->faults.exact_renames)
+            dirs_move(m, c->to, c->from);
+        change_deinit(c);
     }
     m->change_count = 0;
     names_clear(&m->now);

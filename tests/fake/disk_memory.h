@@ -9,6 +9,8 @@
 struct disk_memory_faults {
     /* the next sync fails with ERR_IO, what it covered may or may not be durable */
     bool fail_sync;
+    /* A lost rename of a directory takes its new name away. Otherwise that stays, as an empty directory. */
+    bool exact_renames;
     uint64_t capacity_bytes; /* 0: endless; else writes beyond it give ERR_NO_SPACE */
 };
 struct disk *disk_memory_new(uint64_t seed);

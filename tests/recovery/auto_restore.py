@@ -22,7 +22,7 @@ int renameat(int from_dir, const char *from, int to_dir, const char *to)
 {
     int (*real)(int, const char *, int, const char *) = dlsym(RTLD_NEXT, "renameat");
     int result = real(from_dir, from, to_dir, to);
-    if (strstr(from, "auto-restore/member/kv") != NULL)
+    if (strcmp(from, "member") == 0)
         _exit(77);
     return result;
 }

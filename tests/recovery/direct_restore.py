@@ -68,14 +68,16 @@ def old_data_is_set_aside_only_for_a_complete_restore():
     expect("is in use" in refused(), "a running member")
     member.kill()
     expect("ends at revision" in refused("--revision=999"), "a revision that the backup lacks")
-    expect("--wal-dir" in refused(f"--wal-dir={folder()}"), "a separate WAL")
     for wrong in os.path.dirname(member.data_dir), f"{member.data_dir}/member":
         expect("is not a data directory" in refused(f"--data-dir={wrong}") and not os.path.exists(f"{wrong}/member"), wrong)
     os.symlink(f"{member.data_dir}/member", f"{(linked := folder())}/member")
     expect("symbolic link" in refused(f"--data-dir={linked}"), "a member on another disk")
-    (split := Member(f"--wal-dir={folder()}/wal")).start().stop()
-    done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", *split.identity_flags(), "--set-aside")
-    expect(done.returncode != 0 and "was used with --wal-dir" in done.stderr, f"a member that had a separate WAL: {done}")
+    split = Member(f"--wal-dir={(wal_dir := folder())}").start()
+    split.put("k", "old")
+    split.stop()
+    restore(target, split, "--set-aside")
+    expect_equal(split.start().contents(), {"k": "last"}, "the keys of a member with a separate WAL")
+    expect(any(name.endswith(".wal") for name in os.listdir(f"{wal_dir}/before-restore-1")), "its old WAL is gone")
 
     restore(target, new := Member(), "--set-aside")
     expect_equal(os.listdir(new.data_dir), ["member"], "a directory that had no data")
@@ -87,12 +89,6 @@ def old_data_is_set_aside_only_for_a_complete_restore():
     shutil.rmtree(f"{member.data_dir}/member")
     os.rename(f"{member.data_dir}/member.before-restore-1", f"{member.data_dir}/member")
     expect_equal(member.start().contents(), {"k": "last"}, "the keys that were set aside")
-    member.kill()
-    killer = preloaded("#include <signal.h>\nint renameat2(void) { return raise(SIGKILL); }")
-    done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", *member.identity_flags(), "--set-aside", f"--revision={first}",
-                   env=killer)
-    expect_equal(done.returncode, -9, "the status of a restore that is killed between its two renames")
-    expect_equal(member.start().contents(), {"k": "last"}, "the keys after the kill")
 
 
 @test

@@ -16,30 +16,20 @@ INTERRUPTER = r"""
 #include <sys/syscall.h>
 #include <unistd.h>
 
-static int interrupt(void)
-{
-    if (strcmp(getenv("ACTION"), "kill") == 0)
-        raise(SIGKILL);
-    errno = EIO;
-    return -1;
-}
-
+/* Counts the renames from the commit point on. */
 int renameat(int from_dir, const char *from, int to_dir, const char *to)
 {
-    static int count;
+    static int count = -1;
 
-    if (from_dir != to_dir && count++ == atoi(getenv("ALLOWED")))
-        return interrupt();
+    if (count >= 0 && count++ == atoi(getenv("ALLOWED"))) {
+        if (strcmp(getenv("ACTION"), "kill") == 0)
+            raise(SIGKILL);
+        errno = EIO;
+        return -1;
+    }
+    if (strcmp(to, "orlop.retiring") == 0)
+        count = 0;
     return (int)syscall(SYS_renameat2, from_dir, from, to_dir, to, 0);
-}
-
-int rename(const char *from, const char *to)
-{
-    const char *name = strrchr(from, '/');
-
-    if (name != NULL && strcmp(name, "/member") == 0)
-        return interrupt();
-    return (int)syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, 0);
 }
 """
 
@@ -49,8 +39,8 @@ def restore_command(member, snapshot, wal_dir):
 
 
 def expect_restored(member, wal_dir):
-    expect_equal(list(Path(wal_dir).glob("*.part")), [], "temporary names")
     member.start(f"--wal-dir={wal_dir}").put("later", "write")
+    expect_equal(list(Path(wal_dir).glob("*.part")), [], "temporary names")
     member.kill()
     expect_equal(member.start().contents(), {"common": "v", "key": "value", "later": "write"}, f"the keys with {wal_dir}")
     member.stop()
@@ -85,42 +75,14 @@ def the_wal_directory_may_be_the_data_directory_or_lie_in_it():
 
 
 @test
-def a_failed_commit_takes_the_wal_back():
+def an_interrupted_commit_is_completed_by_the_next_start():
     snapshot, interrupter = snapshot_after(lambda m: m.put("key", "value")), preloaded(INTERRUPTER)
-    for allowed in 0, 1, 99:
+    for action, allowed, status in ("kill", 0, -9), ("fail", 1, 1), ("kill", 3, -9):
         member, wal_dir = Member(), folder()
-        done = attempt(*restore_command(member, snapshot, wal_dir), env=interrupter | {"ACTION": "fail", "ALLOWED": str(allowed)})
-        expect(done.returncode == 1 and "Input/output error" in done.stderr, f"{done}")
-        expect(os.listdir(wal_dir) == [] and not os.path.exists(member.data_dir), f"leftovers after {allowed} renames")
-
-
-@test
-def a_killed_commit_is_repeated_as_advised():
-    snapshot, interrupter = snapshot_after(lambda m: m.put("key", "value")), preloaded(INTERRUPTER)
-    for allowed in 0, 1, 99:
-        member, wal_dir = Member(), Path(folder())
-        command = restore_command(member, snapshot, wal_dir)
-        expect_equal(attempt(*command, env=interrupter | {"ACTION": "kill", "ALLOWED": str(allowed)}).returncode, -9, "the status")
-        if allowed > 0:
-            expect("Delete orlop.incarnation and the .wal files" in attempt(*command).stderr, f"no advice after {allowed} renames")
-            expect_equal(member.launch(f"--wal-dir={wal_dir}").wait_exit(), 1, "the status of a start on the unfinished restore")
-            for path in wal_dir / "orlop.incarnation", *wal_dir.glob("*.wal"):
-                path.unlink()
-        run(*command)
+        done = attempt(*restore_command(member, snapshot, wal_dir), env=interrupter | {"ACTION": action, "ALLOWED": str(allowed)})
+        expect_equal(done.returncode, status, f"the status after {allowed} renames")
         expect_restored(member, wal_dir)
-        refusal = attempt(*restore_command(Member(), snapshot, wal_dir)).stderr
-        expect("is not empty" in refusal and "Delete" not in refusal, f"the WAL of a member: {refusal}")
-
-
-@test
-def a_wal_that_a_server_has_used_is_never_called_a_leftover():
-    member, wal_dir = Member(), folder()
-    command = restore_command(member, snapshot_after(lambda m: m.put("key", "value")), wal_dir)
-    attempt(*command, env=preloaded(INTERRUPTER) | {"ACTION": "kill", "ALLOWED": "99"})
-    shutil.copytree(f"{member.data_dir}/orloputl.part/member", f"{member.data_dir}/member")
-    member.start(f"--wal-dir={wal_dir}").stop()
-    refusal = attempt(*command).stderr
-    expect("is not empty" in refusal and "Delete" not in refusal, refusal)
+        expect("is not empty" in attempt(*restore_command(Member(), snapshot, wal_dir)).stderr, "the WAL of a member was taken")
 
 
 def expect_outdated(member, *flags):
@@ -278,7 +240,7 @@ def a_young_member_without_its_segments_does_not_start_empty():
 def check_names_the_mount_for_an_unmounted_data_disk():
     member = Member(f"--wal-dir={folder()}")
     member.start().stop()
-    shutil.rmtree(member.data_dir)
+    shutil.rmtree(f"{member.data_dir}/member")
     expect_equal(member.launch().wait_exit(), 1, "the status without the data directory")
     done = attempt(ORLOPUTL, "check", member.data_dir)
     expect(done.returncode == 1 and "disks mounted" in done.stderr and "corrupt" not in done.stderr, f"{done}")

@@ -36,7 +36,8 @@ unit_tests = [
     ['server/gateway/json_test.c', [gateway_dep]],
     ['storage/disk/disk_test.c', [fake_dep]],
     ['storage/disk/disk_space_test.c', [fake_dep]],
-    ['storage/member_dir_test.c', [storage_dep]],
+    ['server/dir/data_dir_test.c', [dir_dep]],
+    ['server/dir/replace_test.c', [dir_dep, fake_dep]],
     ['storage/wal/raft_log_test.c', [fake_dep]],
     ['raft/raft_test.c', [raft_dep]],
     ['raft/raft_cluster_test.c', [raft_dep]],
@@ -106,7 +107,7 @@ unit_tests = [
     ['base/cli/cli_test.c', [cli_dep]],
     ['server/apply/auth_apply_test.c', [node_dep, fake_dep]],
     ['server/auth/auth_store_test.c', [auth_dep]],
-    ['server/rpc/services/auth_calls_test.c', [member_dep, client_dep]],
+    ['server/rpc/services/auth_calls_test.c', [start_dep, client_dep]],
     ['server/auth/auth_secret_test.c', [auth_dep, crypto_dep]],
 ]
 

@@ -425,6 +425,7 @@ void runtime_free(struct runtime *r)
         return;
     if (r->worker != NULL)
         worker_thread_stop(r->worker);
+    r->options.paused = NULL; /* a loop that never ran finds every timer late */
     run_tasks(r);
     close_parts(r);
     uv_prepare_stop(&r->prepare);
@@ -468,6 +469,11 @@ void runtime_flush(struct runtime *r)
 {
     if (flush_output(r))
         runtime_wake(r);
+}
+
+void runtime_update_time(struct runtime *r)
+{
+    uv_update_time(&r->loop);
 }
 
 uint64_t runtime_now_ms(const struct runtime *r)

@@ -63,6 +63,7 @@ void runtime_free(struct runtime *r); /* after runtime_run() returned */
 int runtime_run(struct runtime *r);   /* until runtime_stop(); joins the worker thread; returns the exit code */
 void runtime_stop(struct runtime *r, int exit_code); /* from the loop */
 uint64_t runtime_now_ms(const struct runtime *r);    /* the loop's cached monotonic time */
+void runtime_update_time(struct runtime *r);         /* after a long wait outside the loop */
 uint64_t runtime_fresh_ns(void);                     /* a fresh monotonic reading */
 void runtime_wake(struct runtime *r);                /* from the loop: make sure turn() runs again soon */
 void runtime_flush(struct runtime *r);               /* from the loop: what connections have to send leaves now */

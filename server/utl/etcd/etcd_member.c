@@ -330,7 +330,7 @@ static err_t open_source(struct utl *u, const struct etcd_member_options *o, str
         snprintf(s->wal, sizeof s->wal, "%s/member/wal", s->dir);
     err = refuse_orlop(u, s);
     if (err == OK)
-        err = take_lock(u, s, o->keep_as != NULL);
+        err = take_lock(u, s, o->in_place != NULL);
     return err == OK ? survey(u, s) : err;
 }
 
@@ -410,10 +410,13 @@ err_t etcd_member_import(struct utl *u, const struct etcd_member_options *o, str
 
     utl_progress_begin(u, "importing");
     err = open_source(u, o, &s);
-    if (err == OK && o->keep_as != NULL) /* a server does not fill its disk to find out */
+    if (err == OK && o->in_place != NULL) /* a server does not fill its disk to find out */
         err = check_space(u, &s, o->data_dir);
+    if (o->in_place != NULL && dir_has(data_dir_disk(o->in_place), DIR_KEPT_BY_IMPORT, &err))
+        err = utl_fail(u, ERR_EXISTS, "%s/" DIR_KEPT_BY_IMPORT " already exists: rename or remove it", o->data_dir);
     if (err == OK)
-        err = new_member_begin(u, o->data_dir, o->wal_dir, o->keep_as, &m);
+        err = o->in_place != NULL ? new_member_begin_in(u, o->in_place, DIR_KEPT_BY_IMPORT, 0, &m)
+                                  : new_member_begin(u, o->data_dir, o->wal_dir, DIR_RESTORE, &m);
     if (err == OK)
         err = fill(u, o, &s, &m);
     if (err == OK)

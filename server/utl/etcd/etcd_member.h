@@ -11,13 +11,14 @@
 #ifndef ORLOP_SERVER_UTL_ETCD_MEMBER_H
 #define ORLOP_SERVER_UTL_ETCD_MEMBER_H
 
+#include "server/dir/data_dir.h"
 #include "server/utl/utl.h"
 
 struct etcd_member_options {
     const char *from, *from_wal_dir; /* "": inside, as with the next */
     const char *data_dir, *wal_dir;
-    const char *keep_as; /* see new_member_begin() */
-    bool drop_v2_data;   /* otherwise a source with data of the v2 API is refused */
+    struct data_dir *in_place; /* `from` and `data_dir` are this directory, which a server has locked; or NULL */
+    bool drop_v2_data;         /* otherwise a source with data of the v2 API is refused */
     /* Applies the whole WAL. etcd acknowledges a write before its WAL records the commit, and in a new
      * cluster no leader will commit it again. The result must not rejoin the old cluster. */
     bool commit_all;

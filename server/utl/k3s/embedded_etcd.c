@@ -11,14 +11,14 @@
 #include "server/utl/stored_member.h"
 
 struct scratch_path {
-    char text[PATH_MAX];
+    char text[DIR_PATH_MAX + 32];
 };
 
 static struct scratch_path scratch_path(const struct import_job *job, const char *name)
 {
     struct scratch_path path;
 
-    snprintf(path.text, sizeof path.text, "%s/%s", job->member.data.part, name);
+    snprintf(path.text, sizeof path.text, "%s/%s", job->member.path, name);
     return path;
 }
 
@@ -57,14 +57,14 @@ err_t import_etcd_snapshot(struct import_job *job)
 err_t import_zipped_snapshot(struct import_job *job)
 {
     const struct scratch_path path = scratch_path(job, "snapshot");
-    struct aside snapshot = {0};
-    err_t err = aside_file(job->u, path.text, &snapshot);
+    struct output_file snapshot = {0};
+    err_t err = output_file_begin(job->u, path.text, &snapshot);
 
     if (err == OK)
-        err = zip_extract(job->u, job->source, snapshot.lock);
+        err = zip_extract(job->u, job->source, snapshot.fd);
     if (err == OK)
         err = load_snapshot(job, snapshot.part);
-    aside_deinit(&snapshot);
+    output_file_deinit(&snapshot);
     return err;
 }
 
@@ -92,17 +92,18 @@ static err_t save_snapshot(struct import_job *job, const char *data_dir, const c
 /* etcd's database file lags behind its WAL, so the member is recovered first. */
 static err_t recover_to_snapshot(struct import_job *job, const char *snapshot)
 {
-    const struct scratch_path path = scratch_path(job, "recovered");
-    struct aside recovered = {0};
+    const struct scratch_path path = scratch_path(job, "recovered"),
+                              data_dir = scratch_path(job, "recovered.part/data");
+    struct output_file recovered = {0};
     struct etcd_member_options o = {.from = job->source,
                                     .from_wal_dir = line_text(&job->u->line, "from-wal-dir"),
                                     .wal_dir = "",
                                     .drop_v2_data = line_has(&job->u->line, "drop-v2-data"),
                                     .commit_all = true};
     struct etcd_member_result result;
-    err_t err = aside_dir(job->u, path.text, &recovered);
+    err_t err = output_dir_begin(job->u, path.text, &recovered);
 
-    o.data_dir = recovered.part;
+    o.data_dir = data_dir.text;
     if (err == OK)
         err = etcd_member_import(job->u, &o, &result);
     if (err == ERR_LOCKED)
@@ -112,21 +113,21 @@ static err_t recover_to_snapshot(struct import_job *job, const char *snapshot)
     if (err == OK && result.has_short_wal)
         buf_printf(&job->warnings, ETCD_SHORT_WAL_WARNING);
     if (err == OK)
-        err = save_snapshot(job, recovered.part, snapshot);
-    aside_deinit(&recovered);
+        err = save_snapshot(job, data_dir.text, snapshot);
+    output_file_deinit(&recovered);
     return err;
 }
 
 err_t import_etcd_directory(struct import_job *job)
 {
     const struct scratch_path path = scratch_path(job, "snapshot");
-    struct aside snapshot = {0};
-    err_t err = aside_file(job->u, path.text, &snapshot);
+    struct output_file snapshot = {0};
+    err_t err = output_file_begin(job->u, path.text, &snapshot);
 
     if (err == OK)
         err = recover_to_snapshot(job, snapshot.part);
     if (err == OK)
         err = load_snapshot(job, snapshot.part);
-    aside_deinit(&snapshot);
+    output_file_deinit(&snapshot);
     return err;
 }

@@ -3,6 +3,7 @@
  * it. */
 #include <criterion/criterion.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +17,7 @@
 #include "server/config/config.h"
 #include "server/rpc/rpc_private.h"
 #include "server/rpc/rpc_table.h"
-#include "server/server.h"
+#include "server/start/start.h"
 #include "tests/lib/c/temp_dir.h"
 #include "tests/lib/c/until.h"
 #include "tests/unit/support/leak_check.h"
@@ -100,7 +101,8 @@ enum {
 struct member {
     char dir[32], url[64];
     struct config *config;
-    struct server *server;
+    struct start *server;
+    sem_t ready;
     pthread_t thread;
     struct client_loop *loop;
     struct client *clients[CONNECTIONS], *client; /* the one in use */
@@ -109,8 +111,13 @@ struct member {
 
 static void *run(void *server)
 {
-    server_run(server);
+    cr_expect_eq(start_run(server), START_STOPPED, "%s", start_why(server));
     return NULL;
+}
+
+static void ready(void *semaphore)
+{
+    sem_post(semaphore);
 }
 
 static void start(struct member *m, const char *tokens, const char *threads)
@@ -120,7 +127,6 @@ static void start(struct member *m, const char *tokens, const char *threads)
                           "--bcrypt-cost=4", tokens, threads, NULL};
     char *no_environment[] = {NULL};
     struct config_exit exit;
-    struct server_options o = {.config = NULL};
 
     signal(SIGPIPE, SIG_IGN);
     strcpy(m->dir, "/tmp/orlop-auth-XXXXXX");
@@ -130,9 +136,10 @@ static void start(struct member *m, const char *tokens, const char *threads)
     snprintf(urls, sizeof urls, "--listen-client-urls=%s", m->url);
     cr_assert_eq(config_load(7, (char **)(uintptr_t)argv, no_environment, &m->config, &exit), CONFIG_OK);
     cr_assert_eq(config_close_listeners(m->config, report, sizeof report), OK, "%s", report);
-    o.config = m->config;
-    cr_assert_eq(server_start(&o, report, sizeof report, &m->server), OK, "%s", report);
+    sem_init(&m->ready, 0, 0);
+    m->server = start_new(&(struct start_options){.host = {.config = m->config, .ready = ready, .ctx = &m->ready}});
     cr_assert_eq(pthread_create(&m->thread, NULL, run, m->server), 0);
+    sem_wait(&m->ready);
     m->loop = client_loop_new();
     for (size_t i = 0; i < CONNECTIONS; i++)
         cr_assert_eq(
@@ -145,9 +152,9 @@ static void start(struct member *m, const char *tokens, const char *threads)
 static void stop(struct member *m)
 {
     client_loop_free(m->loop);
-    server_stop(m->server);
+    start_stop(m->server);
     pthread_join(m->thread, NULL);
-    server_close(m->server);
+    start_free(m->server);
     config_free(m->config);
     temp_dir_remove(m->dir);
 }

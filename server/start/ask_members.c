@@ -1,4 +1,4 @@
-#include "server/server_join.h"
+#include "server/start/ask_members.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -13,17 +13,18 @@
 
 enum { RETRY_US = 200000 };
 
-/* One question at a time: the members page of each, then the version of each, then whether a
- * downgrade runs. */
+/* One request at a time: /members until one responds, then /version and /downgrade/enabled of each. */
 struct asking {
     struct runtime *runtime;
     struct peers *peers;
+    struct runtime_timer *timer;
+    const atomic_int *stop;
     const char **urls; /* of the others */
     size_t url_count, at;
     enum { ASK_MEMBERS, ASK_VERSION, ASK_DOWNGRADE, ASKED } phase;
     uint32_t timeout_ms;
     struct arena *arena;
-    struct server_join *out;
+    struct member_answers *out;
 };
 
 static const char *const paths[] = {"/members", "/version", "/downgrade/enabled"};
@@ -118,47 +119,43 @@ static void list_urls(struct asking *a, const struct config *c)
     a->out->version_count = a->url_count;
 }
 
-static bool stage_run_nothing(void *ctx, struct list *items, struct list *done)
+static void check_stop(void *ctx)
 {
-    (void)ctx, (void)items, (void)done;
-    return false;
+    struct asking *a = ctx;
+
+    runtime_timer_set(a->timer, runtime_now_ms(a->runtime) + START_TICK_MS);
+    if (*a->stop) {
+        a->phase = ASKED;
+        runtime_stop(a->runtime, 0);
+    }
 }
 
-static void stage_done_nothing(void *ctx, struct list *done)
+err_t ask_members(struct start *m, const struct config *c, uint32_t timeout_ms, struct member_answers *out)
 {
-    (void)ctx, (void)done;
-}
+    struct asking a = {.timeout_ms = timeout_ms, .stop = &m->stop, .arena = &m->memory, .out = out};
+    struct peers_options transport;
+    err_t err = runtime_new(&(struct runtime_options){.logger = m->logger}, &a.runtime);
 
-static void turn_nothing(void *ctx)
-{
-    (void)ctx;
-}
-
-err_t server_join_ask(const struct config *c, const struct server_tls *tls, struct logger *logger, uint32_t timeout_ms,
-                      struct arena *arena, char *report, size_t report_size, struct server_join *out)
-{
-    struct runtime_options runtime = {
-        .logger = logger, .worker = {.run = stage_run_nothing, .done = stage_done_nothing}, .turn = turn_nothing};
-    struct asking a = {.timeout_ms = timeout_ms, .arena = arena, .out = out};
-    err_t err;
-
-    *out = (struct server_join){0};
-    list_urls(&a, c);
-    err = runtime_new(&runtime, &a.runtime);
+    *out = (struct member_answers){0};
     if (err != OK)
         return err;
-    err = server_peers_dial_only(&(struct server_peers_options){c, tls, a.runtime, logger, NULL, NULL, NULL}, report,
-                                 report_size, &a.peers);
+    list_urls(&a, c);
+    transport = server_peers_transport_options(
+        &(struct server_peers_options){.config = c, .tls = &m->tls, .runtime = a.runtime, .logger = m->logger});
+    err = peers_open(&transport, m->why, sizeof m->why, &a.peers);
     if (err == OK) {
+        a.timer = runtime_timer_new(a.runtime, check_stop, &a);
+        runtime_timer_set(a.timer, runtime_now_ms(a.runtime));
         ask(&a);
         runtime_run(a.runtime);
+        runtime_timer_free(a.timer);
         peers_close(a.peers);
     }
     runtime_free(a.runtime);
-    return err;
+    return m->stop ? ERR_STOPPED : err;
 }
 
-static bool has_responded(const struct server_join *join, const Etcdserverpb__Member *m)
+static bool has_responded(const struct member_answers *join, const Etcdserverpb__Member *m)
 {
     for (size_t i = 0; i < join->version_count; i++)
         for (size_t u = 0; u < m->n_peerurls; u++)
@@ -167,7 +164,7 @@ static bool has_responded(const struct server_join *join, const Etcdserverpb__Me
     return false;
 }
 
-static bool has_majority(const struct server_join *join, const char *name)
+static bool has_quorum(const struct member_answers *join, const char *name)
 {
     size_t voters = 0, running = 0;
 
@@ -180,19 +177,16 @@ static bool has_majority(const struct server_join *join, const char *name)
     return 2 * running > voters;
 }
 
-err_t server_join_await_majority(const struct config *c, const struct server_tls *tls, struct logger *logger,
-                                 uint32_t timeout_ms, char *report, size_t report_size, bool *found)
+err_t ask_members_for_quorum(struct start *m, uint32_t timeout_ms, bool *found)
 {
     const uint64_t deadline_ms = clock_monotonic_ms() + timeout_ms;
 
     for (;;) {
         const bool last = clock_monotonic_ms() >= deadline_ms;
-        struct arena arena = {0};
-        struct server_join others;
-        const err_t err = server_join_ask(c, tls, logger, timeout_ms / 2, &arena, report, report_size, &others);
+        struct member_answers others;
+        const err_t err = ask_members(m, m->config, timeout_ms / 2, &others);
 
-        *found = err == OK && has_majority(&others, c->name);
-        arena_deinit(&arena);
+        *found = err == OK && has_quorum(&others, m->config->name);
         if (err != OK || *found || others.version_count == 0 || last)
             return err;
         usleep(RETRY_US);

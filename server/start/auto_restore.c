@@ -1,4 +1,4 @@
-#include "server/utl/auto_restore.h"
+#include "server/start/auto_restore.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -11,11 +11,11 @@
 #include "server/backup/choice.h"
 #include "server/backup/first_start.h"
 #include "server/backup_owner.h"
-#include "server/utl/staged_restore.h"
+#include "server/utl/backup_member.h"
 
 enum {
-    TEXT_BYTES = 768,
-    ROUND_WAIT_MS = 500, /* most rounds end within one call of propose() */
+    TEXT_BYTES = JOIN_TEXT_MAX,
+    ROUND_PAUSE_MS = 2000,
     NO_RESPONSE_MS = 30000,
     WATCH_MS = 5000, /* a cluster that takes writes changes its backup twice in this time */
     RETRY_MS = 2000, /* after a failed restore; it doubles, because each attempt may download everything */
@@ -32,30 +32,25 @@ struct point {
     uint64_t times;                 /* the sum over all objects: it changes with every write */
 };
 
-struct result {
-    bool proposes;
-    uint64_t cluster_id;
-    char text[TEXT_BYTES]; /* the proposal, or why there is none */
-};
-
 struct auto_restore {
-    struct auto_join_source source;
     const struct config *config;
+    struct data_dir *dir;
     struct logger *logger;
     atomic_bool stop;
     atomic_int stop_signal; /* the same, as utl_progress() wants it */
 
     pthread_t thread;
     bool running;
-    uint64_t overdue_ms; /* of the round */
-    struct result shown;
+    uint64_t due_ms; /* of the next round, or of the end of the running one */
+    struct auto_restore_offer shown;
 
     /* The round's while it runs. */
-    struct result result;
+    struct auto_restore_offer result;
     struct point point;
     uint64_t point_since_ms;
     enum { WATCHING, ANNOUNCED, STAGED } phase;
     struct backup_job job; /* the results of what is staged, also once the point has moved on; zeroed: nothing */
+    struct new_member staged;
     uint64_t retry_ms, retry_at_ms;
 };
 
@@ -63,7 +58,7 @@ __attribute__((format(printf, 2, 3))) static void wait_for(struct auto_restore *
 {
     va_list args;
 
-    a->result.proposes = false;
+    a->result.ready = false;
     va_start(args, format);
     vsnprintf(a->result.text, sizeof a->result.text, format, args);
     va_end(args);
@@ -72,8 +67,8 @@ __attribute__((format(printf, 2, 3))) static void wait_for(struct auto_restore *
 static void wait_for_operator(struct auto_restore *a, const char *reason)
 {
     wait_for(a,
-             "--auto-restore cannot restore the newest point: %s. Correct that, or stop orlop, delete its empty data "
-             "directory and choose a point with `orloputl backup restore --data-dir DIR --history ID`" WITH_IDENTITY,
+             "--auto-restore cannot restore the newest point: %s. Correct that, or stop orlop and "
+             "choose a point with `orloputl backup restore --data-dir DIR --history ID`" WITH_IDENTITY,
              reason);
 }
 
@@ -96,7 +91,7 @@ static void propose_empty(struct auto_restore *a, struct backup_target *t)
         wait_for(a, "--auto-restore finds no backup in the target. If there should be one, check --backup-target and "
                     "its mount. If this cluster is new, run `orloputl backup init --target URL`");
     else
-        a->result = (struct result){.proposes = true};
+        a->result = (struct auto_restore_offer){.ready = true};
 }
 
 static struct point point_of(const struct backup_catalog *c, const struct backup_job *j)
@@ -137,6 +132,17 @@ static bool choose_older_copy(struct auto_restore *a, const struct backup_catalo
     return backup_choose(c, &owner, &j->goal, unused, sizeof unused, &j->route) == OK && j->route.last == a->point.last;
 }
 
+static err_t stage_once(struct auto_restore *a, struct utl *u, struct backup_job *j)
+{
+    err_t err;
+
+    new_member_deinit(&a->staged);
+    err = new_member_begin_in(u, a->dir, "", data_dir_incarnation(a->dir), &a->staged);
+    if (err == OK && (err = backup_job_fill_member(u, j, a->config, &a->staged)) != OK)
+        new_member_deinit(&a->staged);
+    return err;
+}
+
 static void stage(struct auto_restore *a, const struct backup_catalog *c, struct backup_job *j)
 {
     struct utl u = {.logger = a->logger, .told = &a->stop_signal};
@@ -144,8 +150,7 @@ static void stage(struct auto_restore *a, const struct backup_catalog *c, struct
 
     a->job = (struct backup_job){0};
     utl_progress_begin(&u, "auto-restore: restoring the backup");
-    while ((err = staged_restore_make(&u, j, a->config)) == ERR_CORRUPT && j->copy_damaged &&
-           choose_older_copy(a, c, j))
+    while ((err = stage_once(a, &u, j)) == ERR_CORRUPT && j->copy_damaged && choose_older_copy(a, c, j))
         log_warn(a->logger, "auto-restore: trying an older base backup", F_STR("error", u.report));
     if (err == OK) {
         a->phase = STAGED;
@@ -188,11 +193,11 @@ static void propose_point(struct auto_restore *a, const struct backup_catalog *c
             a,
             "--auto-restore waits for the voter %s of the backed-up cluster, which --initial-cluster does not list and "
             "which may still have the data. Start it; if it is empty too, list it on all members. If it is gone "
-            "for good, stop orlop, delete its empty data directory and run `orloputl backup restore --data-dir "
+            "for good, stop orlop and run `orloputl backup restore --data-dir "
             "DIR`" WITH_IDENTITY,
             a->job.unlisted_voter);
     } else if (a->phase == STAGED) {
-        a->result.proposes = true;
+        a->result.ready = true;
         a->result.cluster_id = a->job.cluster_id;
         describe_staged(a, a->result.text);
     }
@@ -247,17 +252,17 @@ static void *run_round(void *ctx)
     return NULL;
 }
 
-/* --- the source ---------------------------------------------------------------------------------------------------- */
+/* --- the main thread ----------------------------------------------------------------------------------------------- */
 
-static void start_round(struct auto_restore *a)
+static void start_round(struct auto_restore *a, uint64_t now_ms)
 {
     const bool may_take_long = a->phase == ANNOUNCED;
     const err_t err = thread_start(&a->thread, run_round, a);
 
     a->running = err == OK;
-    a->overdue_ms = may_take_long ? UINT64_MAX : clock_monotonic_ms() + NO_RESPONSE_MS;
+    a->due_ms = a->running && may_take_long ? UINT64_MAX : now_ms + NO_RESPONSE_MS;
     if (err != OK)
-        wait_for(a, "--auto-restore cannot start a thread: %s", err_text(err));
+        a->shown = (struct auto_restore_offer){.text = "--auto-restore cannot start a thread"};
 }
 
 static void stop_round(struct auto_restore *a)
@@ -267,30 +272,22 @@ static void stop_round(struct auto_restore *a)
     atomic_store(&a->stop, true);
     atomic_store(&a->stop_signal, SIGTERM);
     pthread_join(a->thread, NULL);
-    atomic_store(&a->stop, false);
-    atomic_store(&a->stop_signal, 0);
     a->running = false;
 }
 
-static bool propose(void *ctx, struct buf *proposal, uint64_t *cluster_id, char *why, size_t why_size)
+const struct auto_restore_offer *auto_restore_poll(struct auto_restore *a, uint64_t now_ms)
 {
-    const struct timespec until = clock_deadline(ROUND_WAIT_MS);
-    struct auto_restore *a = ctx;
-
-    if (!a->running)
-        start_round(a);
-    if (a->running && pthread_clockjoin_np(a->thread, NULL, CLOCK_MONOTONIC, &until) == 0)
+    if (a->running && pthread_tryjoin_np(a->thread, NULL) == 0) {
         a->running = false;
-    if (!a->running)
         a->shown = a->result;
-    else if (clock_monotonic_ms() > a->overdue_ms)
-        a->shown = (struct result){.text = "--auto-restore cannot read the backup target: it is not responding"};
-    *cluster_id = a->shown.cluster_id;
-    if (a->shown.proposes)
-        buf_append_str(proposal, a->shown.text);
-    else
-        snprintf(why, why_size, "%s", a->shown.text);
-    return a->shown.proposes;
+        a->due_ms = now_ms + ROUND_PAUSE_MS;
+    } else if (a->running && now_ms >= a->due_ms) {
+        a->shown =
+            (struct auto_restore_offer){.text = "--auto-restore cannot read the backup target: it is not responding"};
+    } else if (now_ms >= a->due_ms) {
+        start_round(a, now_ms);
+    }
+    return &a->shown;
 }
 
 static void log_restored(const struct auto_restore *a)
@@ -304,76 +301,44 @@ static void log_restored(const struct auto_restore *a)
              F_ID("cluster-id", a->job.cluster_id));
 }
 
-static err_t restore(void *ctx, struct bytes proposal, struct data_dir *dir, char *report, size_t report_size)
+err_t auto_restore_install(struct auto_restore *a, const struct joiner *j, char report[DIR_REPORT_MAX])
 {
-    struct auto_restore *a = ctx;
     struct utl u = {.logger = a->logger};
     char staged[TEXT_BYTES];
     err_t err;
 
     stop_round(a);
     describe_staged(a, staged);
-    if (a->job.cluster_id != 0 && bytes_eq(proposal, bytes_str(staged)))
-        err = staged_restore_install(&u, &a->job, a->config, dir);
+    if (a->job.cluster_id != 0 && bytes_eq(joiner_outcome(j)->proposal, bytes_str(staged)))
+        err = joiner_record(j, a->staged.disk, DIR_PEERS_PATH, u.report, sizeof u.report);
     else
         err = utl_fail(&u, ERR_EXISTS, "the backup changed while the members agreed on it; start this member again");
     if (err == OK)
+        err = new_member_commit(&u, &a->staged);
+    if (err == OK)
         log_restored(a);
     else
-        snprintf(report, report_size, "--auto-restore failed: %s", u.report);
-    arena_deinit(&u.arena);
+        snprintf(report, DIR_REPORT_MAX, "--auto-restore failed: %.990s", u.report);
     return err;
 }
 
-static void forget_rounds(struct auto_restore *a)
+struct auto_restore *auto_restore_new(const struct config *config, struct data_dir *dir, struct logger *logger)
 {
-    a->point = (struct point){0};
-    a->job = (struct backup_job){0};
-    a->phase = WATCHING;
+    struct auto_restore *a = mem_zalloc(sizeof *a);
+
+    a->config = config;
+    a->dir = dir;
+    a->logger = logger;
     wait_for(a, "--auto-restore is reading the backup target");
     a->shown = a->result;
+    return a;
 }
 
-static void abandon(void *ctx, struct data_dir *dir)
+void auto_restore_free(struct auto_restore *a)
 {
-    struct auto_restore *a = ctx;
-    struct utl u = {.logger = a->logger};
-
+    if (a == NULL)
+        return;
     stop_round(a);
-    forget_rounds(a);
-    if (staged_restore_discard(&u, dir) != OK)
-        log_warn(a->logger, "auto-restore: cannot clean up", F_STR("error", u.report));
-}
-
-err_t auto_restore_open(const struct config *config, struct logger *logger, char *report, size_t report_size,
-                        struct auto_restore **out)
-{
-    struct utl u = {.logger = logger};
-    const err_t err = staged_restore_recover(&u, config);
-    struct auto_restore *a;
-
-    *out = NULL;
-    if (err != OK)
-        snprintf(report, report_size, "%s", u.report);
-    if (err != OK || !config->auto_restore)
-        return err;
-    a = mem_zalloc(sizeof *a);
-    a->source = (struct auto_join_source){.propose = propose, .restore = restore, .abandon = abandon, .ctx = a};
-    a->config = config;
-    a->logger = logger;
-    forget_rounds(a);
-    *out = a;
-    return OK;
-}
-
-const struct auto_join_source *auto_restore_source(const struct auto_restore *a)
-{
-    return a == NULL ? NULL : &a->source;
-}
-
-void auto_restore_close(struct auto_restore *a)
-{
-    if (a != NULL)
-        stop_round(a);
+    new_member_deinit(&a->staged);
     mem_free(a);
 }

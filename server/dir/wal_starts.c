@@ -1,4 +1,4 @@
-#include "storage/wal_starts.h"
+#include "server/dir/wal_starts.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -8,8 +8,8 @@
  * An old copy of the data directory is accepted as long as its ID is among the newest 100: the WAL brings it up to date,
  * or the start fails on the gap. Older releases ignore both files. In all functions, the disk's root is the data
  * directory. */
-#ifndef ORLOP_STORAGE_WAL_STARTS_H
-#define ORLOP_STORAGE_WAL_STARTS_H
+#ifndef ORLOP_SERVER_DIR_WAL_STARTS_H
+#define ORLOP_SERVER_DIR_WAL_STARTS_H
 
 #include "storage/disk/disk.h"
 

@@ -1,0 +1,466 @@
+#include "server/dir/data_dir.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "base/os/close_on_fork.h"
+#include "base/os/folders.h"
+#include "server/dir/legacy.h"
+#include "server/dir/replace.h"
+#include "server/dir/wal_starts.h"
+#include "storage/format/format_file.h"
+
+enum lock { LOCK_OF_DIR, LOCK_OF_MEMBER, LOCK_OF_WAL, LOCK_COUNT };
+
+struct data_dir {
+    struct disk *disk;
+    char path[DIR_PATH_MAX], wal_dir[DIR_PATH_MAX]; /* the options, as dir_classify() takes them */
+    size_t path_existed, wal_existed;               /* for folders_unmake() */
+    bool read_only;
+    int locks[LOCK_COUNT];
+    struct dir_state state;
+};
+
+__attribute__((format(printf, 3, 4))) static err_t fail(char *report, err_t err, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(report, DIR_REPORT_MAX, format, args);
+    va_end(args);
+    return err;
+}
+
+static err_t fail_errno(char *report, const char *action, const char *path)
+{
+    const err_t err = err_of_errno(errno);
+
+    return fail(report, err, "cannot %s %s: %s%s", action, path, strerror(errno),
+                err == ERR_DENIED ? DIR_DENIED_ADVICE : "");
+}
+
+/* For the result of calls on the disk, which knows the file. */
+static err_t explain(const struct data_dir *m, err_t err, const char *action, char *report)
+{
+    char why[DIR_REPORT_MAX / 2];
+
+    if (err == OK)
+        return OK;
+    return fail(report, err, "cannot %s data directory %s: %s%s", action, m->path,
+                disk_why(m->disk, why, sizeof why) == err ? why : err_text(err),
+                err == ERR_DENIED ? DIR_DENIED_ADVICE : "");
+}
+
+/* "" if the WAL moves with `member`. */
+static const char *separate_wal(const struct data_dir *m)
+{
+    const size_t len = strlen(m->path);
+    const char *wal = m->state.wal;
+
+    return wal[0] != '/' || (strncmp(wal, m->path, len) == 0 && strncmp(wal + len, "/member/", 8) == 0) ? "" : wal;
+}
+
+/* --- locks --- */
+
+/* close() alone keeps the lock while a child of an embedding program has not yet started its own program. */
+static void unlock(struct data_dir *m, enum lock lock)
+{
+    if (m->locks[lock] < 0)
+        return;
+    flock(m->locks[lock], LOCK_UN);
+    close(m->locks[lock]);
+    m->locks[lock] = -1;
+}
+
+/* A missing file needs no lock. */
+static err_t take_lock(struct data_dir *m, enum lock lock, const char *dir, const char *name, char *report)
+{
+    char path[DIR_PATH_MAX];
+    int *fd = &m->locks[lock];
+    err_t err;
+
+    if (*fd >= 0 || dir_path(dir, name, path) != OK)
+        return OK;
+    *fd = open(path, (lock == LOCK_OF_DIR || m->read_only ? O_RDONLY : O_RDWR) | O_CLOEXEC | O_NONBLOCK);
+    if (*fd < 0)
+        return errno == ENOENT ? OK : fail_errno(report, "open", path);
+    close_on_fork(*fd);
+    if (flock(*fd, (m->read_only ? LOCK_SH : LOCK_EX) | LOCK_NB) == 0)
+        return OK;
+    err = errno != EWOULDBLOCK ? fail_errno(report, "lock", path)
+                               : fail(report, ERR_LOCKED, "%s %s is in use by another process: stop that first",
+                                      lock == LOCK_OF_WAL ? "the WAL in" : "data directory", dir);
+    unlock(m, lock);
+    return err;
+}
+
+err_t data_dir_classify(struct data_dir *m, char report[DIR_REPORT_MAX])
+{
+    err_t err = take_lock(m, LOCK_OF_MEMBER, m->path, DIR_LOCK_PATH, report);
+
+    if (err == OK)
+        err = explain(m, dir_classify(m->disk, m->path, m->wal_dir, &m->state), "read", report);
+    if (err == OK && m->state.wal[0] == '/')
+        err = take_lock(m, LOCK_OF_WAL, m->state.wal, DIR_INCARNATION_NAME, report);
+    return err;
+}
+
+/* After the files that were locked may have been replaced. */
+static err_t lock_again(struct data_dir *m, char *report)
+{
+    unlock(m, LOCK_OF_MEMBER);
+    unlock(m, LOCK_OF_WAL);
+    return data_dir_classify(m, report);
+}
+
+/* --- open, close --- */
+
+/* The disk's root is not the working directory. */
+static void make_absolute(const char *path, char out[DIR_PATH_MAX])
+{
+    char here[DIR_PATH_MAX];
+
+    if (path[0] == '/' || getcwd(here, sizeof here) == NULL || dir_path(here, path, out) != OK)
+        snprintf(out, DIR_PATH_MAX, "%s", path);
+    for (size_t len = strlen(out); len > 1 && out[len - 1] == '/'; len--)
+        out[len - 1] = '\0';
+}
+
+static void set_wal_dir(struct data_dir *m, const char *wal_dir)
+{
+    const size_t suffix = strlen("/" DIR_WAL_PATH);
+    char parent[DIR_PATH_MAX];
+    size_t len;
+
+    make_absolute(wal_dir, m->wal_dir);
+    len = strlen(m->wal_dir);
+    m->wal_existed = folders_existing_length(m->wal_dir);
+    snprintf(parent, sizeof parent, "%.*s", (int)(len > suffix ? len - suffix : 0), m->wal_dir);
+    if (len > suffix && strcmp(m->wal_dir + len - suffix, "/" DIR_WAL_PATH) == 0 && folders_are_same(parent, m->path))
+        strcpy(m->wal_dir, DIR_WAL_PATH);
+}
+
+static err_t open_root(struct data_dir *m, const struct data_dir_options *o, char *report)
+{
+    struct stat st;
+    char mode[8];
+
+    if (stat(m->path, &st) == 0 && !S_ISDIR(st.st_mode))
+        return fail(report, ERR_CONFIG, "data directory %s is not a directory", m->path);
+    if (o->create && folders_make(m->path, 0700) != OK)
+        return fail_errno(report, "create data directory", m->path);
+    if (stat(m->path, &st) != 0 || (m->disk = disk_posix_new(m->path)) == NULL)
+        return fail_errno(report, "open data directory", m->path);
+    snprintf(mode, sizeof mode, "%04o", st.st_mode & 07777u);
+    if ((st.st_mode & 0077) != 0)
+        log_warn(o->logger, "the data directory is accessible to other users; 0700 is recommended",
+                 F_STR("data-dir", m->path), F_STR("mode", mode));
+    return take_lock(m, LOCK_OF_DIR, m->path, ".", report);
+}
+
+static err_t recover(struct data_dir *m, struct logger *logger, char *report)
+{
+    bool completed = false;
+    err_t err = legacy_settle(m->disk, m->state.wal);
+
+    if (err == OK)
+        err = replace_recover(m->disk, &completed);
+    if (err == ERR_NOT_FOUND)
+        return fail(report, err,
+                    "cannot complete the interrupted replacement of %s/member: its staged files are missing. Mount "
+                    "the disk of --wal-dir. If they are lost, delete " DIR_RETIRING_PATH " or " DIR_INSTALLING_PATH,
+                    m->path);
+    if (explain(m, err, "complete an interrupted operation in", report) != OK || (err = lock_again(m, report)) != OK)
+        return err;
+    if (completed)
+        log_warn(logger, "completed an interrupted replacement of the member", F_STR("data-dir", m->path));
+    if (completed && m->state.kind == DIR_MEMBER)
+        strcpy(m->state.detail, " (an interrupted restore or import has now been completed there)");
+    return OK;
+}
+
+err_t data_dir_open(const struct data_dir_options *o, char report[DIR_REPORT_MAX], struct data_dir **out)
+{
+    struct data_dir *m = mem_zalloc(sizeof *m);
+    err_t err;
+
+    memset(m->locks, -1, sizeof m->locks);
+    m->read_only = o->read_only;
+    make_absolute(o->data_dir, m->path);
+    m->path_existed = folders_existing_length(m->path);
+    err = open_root(m, o, report);
+    if (err == OK && o->wal_dir != NULL && o->wal_dir[0] != '\0')
+        set_wal_dir(m, o->wal_dir);
+    if (err == OK)
+        err = data_dir_classify(m, report);
+    if (err == OK && !o->read_only && m->state.kind != DIR_NEWER)
+        err = recover(m, o->logger, report);
+    if (err != OK) {
+        data_dir_close(m);
+        return err;
+    }
+    if (m->wal_dir[0] == '\0' && m->state.wal[0] == '/')
+        log_warn(o->logger, "--wal-dir is not set; using the WAL directory of the last start",
+                 F_STR("wal-dir", m->state.wal));
+    *out = m;
+    return OK;
+}
+
+void data_dir_close(struct data_dir *m)
+{
+    if (m == NULL)
+        return;
+    if (m->locks[LOCK_OF_DIR] >= 0 && m->wal_dir[0] == '/')
+        folders_unmake(m->wal_dir, m->wal_existed);
+    if (m->locks[LOCK_OF_DIR] >= 0)
+        folders_unmake(m->path, m->path_existed);
+    for (enum lock lock = LOCK_COUNT; lock > 0; lock--)
+        unlock(m, lock - 1);
+    disk_destroy(m->disk);
+    mem_free(m);
+}
+
+/* --- the member --- */
+
+/* A directory that cannot be written would stop the member later. */
+static err_t make_dir(struct data_dir *m, const char *name, char *report)
+{
+    char path[2 * DIR_PATH_MAX];
+
+    snprintf(path, sizeof path, "%s%s%s", name[0] == '/' ? "" : m->path, name[0] == '/' ? "" : "/", name);
+    if (folders_make(path, 0700) != OK)
+        return fail_errno(report, "create directory", path);
+    return faccessat(AT_FDCWD, path, R_OK | W_OK | X_OK, AT_EACCESS) == 0 ? OK
+                                                                          : fail_errno(report, "use directory", path);
+}
+
+static err_t write_file(struct disk *d, const char *dir, const char *name, const char *text)
+{
+    char path[DIR_PATH_MAX];
+    err_t err = dir_path(dir, name, path);
+
+    if (err == OK)
+        err = dir_file_write(d, path, bytes_str(text));
+    return err == OK ? d->ops->sync_dir(d, dir) : err;
+}
+
+/* Writes the WAL directory of `m` into the member on `d`. */
+static err_t write_wal_note(const struct data_dir *m, struct disk *d)
+{
+    char last[DIR_PATH_MAX], note[2 * DIR_PATH_MAX + 2], *here;
+
+    if (m->state.wal[0] != '/' ||
+        (dir_read_wal_note(d, DIR_WAL_NOTE_PATH, m->path, last) && strcmp(last, m->state.wal) == 0))
+        return OK;
+    here = realpath(m->path, NULL);
+    snprintf(note, sizeof note, "%s\n%s\n", m->state.wal, here != NULL ? here : m->path);
+    free(here);
+    return write_file(d, "member", DIR_WAL_NOTE_PATH + strlen("member/"), note);
+}
+
+/* After a crash the member has no incarnation, or the same one as the WAL directory. */
+static err_t write_incarnation(struct data_dir *m, uint64_t id)
+{
+    char text[32];
+    err_t err = dir_remove_tree(m->disk, "member/" DIR_INCARNATION_NAME);
+
+    while (id == 0)
+        if (getrandom(&id, sizeof id, 0) != sizeof id)
+            return ERR_IO;
+    snprintf(text, sizeof text, "%016" PRIx64 "\n", id);
+    if (err == OK)
+        err = m->disk->ops->sync_dir(m->disk, "member");
+    if (err == OK)
+        err = write_file(m->disk, m->state.wal, DIR_INCARNATION_NAME, text);
+    if (err == OK)
+        err = write_wal_note(m, m->disk);
+    return err == OK ? write_file(m->disk, "member", DIR_INCARNATION_NAME, text) : err;
+}
+
+static err_t write_missing_files(struct data_dir *m, uint64_t incarnation)
+{
+    const struct dir_state *s = &m->state;
+    err_t err = OK;
+
+    if (!s->has_wal && (s->incarnation == 0 || (incarnation != 0 && incarnation != s->incarnation)))
+        err = write_incarnation(m, incarnation);
+    if (!dir_has(m->disk, FORMAT_FILE_PATH, &err) && err == OK)
+        err = format_file_write(m->disk, (struct format_file){1, FORMAT_FILE_AUTO_UPGRADE});
+    if (err == OK)
+        err = m->disk->ops->sync_dir(m->disk, "member");
+    return err == OK ? m->disk->ops->sync_dir(m->disk, ".") : err;
+}
+
+err_t data_dir_init_member(struct data_dir *m, uint64_t incarnation, char report[DIR_REPORT_MAX])
+{
+    const char *const dirs[] = {"member", DIR_SNAP_PATH, "member/kv", m->state.wal};
+    struct disk_file *lock;
+    err_t err = OK;
+
+    for (size_t i = 0; err == OK && i < ARRAY_LEN(dirs); i++)
+        err = make_dir(m, dirs[i], report);
+    if (err != OK ||
+        (err = explain(m, m->disk->ops->open(m->disk, DIR_LOCK_PATH, DISK_CREATE, &lock), "lock", report)) != OK)
+        return err;
+    m->disk->ops->close(m->disk, lock);
+    err = take_lock(m, LOCK_OF_MEMBER, m->path, DIR_LOCK_PATH, report);
+    if (err == OK)
+        err = explain(m, write_missing_files(m, incarnation), "write to", report);
+    if (err != OK || m->state.has_wal)
+        return err;
+    unlock(m, LOCK_OF_WAL);
+    return data_dir_classify(m, report);
+}
+
+err_t data_dir_record_use(struct data_dir *m, char report[DIR_REPORT_MAX])
+{
+    const err_t err = write_wal_note(m, m->disk);
+
+    return explain(m, err == OK ? wal_starts_add(m->disk, m->state.wal) : err, "record the start in", report);
+}
+
+/* --- replacing the member --- */
+
+static err_t check_replaceable(const struct data_dir *m, char *report)
+{
+    if (!m->state.is_pinned)
+        return OK;
+    return fail(report, ERR_CONFIG,
+                "%s/member is a symbolic link or a mount point, and cannot be replaced: move its data away yourself",
+                m->path);
+}
+
+static bool is_free(const struct data_dir *m, const char *dir, const char *name)
+{
+    char path[DIR_PATH_MAX];
+    bool empty;
+
+    return dir_path(dir, name, path) == OK && dir_is_empty(m->disk, path, &empty) == OK && empty;
+}
+
+err_t data_dir_name_kept(struct data_dir *m, const char *prefix, unsigned count_max, char report[DIR_REPORT_MAX],
+                         char name[DIR_PATH_MAX])
+{
+    const char *wal = separate_wal(m);
+
+    for (unsigned number = 1; number <= count_max; number++) {
+        snprintf(name, DIR_PATH_MAX, "%s%u", prefix, number);
+        if (is_free(m, ".", name) && (wal[0] == '\0' || is_free(m, wal, name + strlen("member."))))
+            return check_replaceable(m, report);
+    }
+    return fail(report, ERR_CONFIG,
+                "cannot set the data aside, because %u earlier copies exist; check the disk, and delete those that you "
+                "do not need: %s/%sN%s%s",
+                count_max, m->path, prefix, wal[0] == '\0' ? "" : ", and their WALs in ", wal);
+}
+
+/* A tool of an earlier release locks only its staging directory. */
+static err_t check_staging_unused(const struct data_dir *m, const char *name, char *report)
+{
+    char path[DIR_PATH_MAX];
+    const int fd = dir_path(m->path, name, path) == OK ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
+    const bool is_used = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+
+    if (fd >= 0)
+        close(fd);
+    return is_used ? fail(report, ERR_LOCKED, "%s is being written by another process", path) : OK;
+}
+
+static err_t open_staged(struct data_dir *m, uint64_t incarnation, char *report, struct data_dir **out)
+{
+    char path[DIR_PATH_MAX], wal[DIR_PATH_MAX] = "";
+    err_t err = dir_path(m->path, DIR_STAGING_PATH, path);
+
+    if (err == OK && m->state.wal[0] == '/')
+        err = separate_wal(m)[0] == '\0' ? ERR_CONFIG : dir_path(m->state.wal, DIR_WAL_STAGING_NAME, wal);
+    if (err != OK)
+        return fail(report, err, "cannot build a member in %s with its WAL in %s", m->path, m->state.wal);
+    err = data_dir_open(&(struct data_dir_options){.data_dir = path, .wal_dir = wal}, report, out);
+    if (err != OK)
+        return err;
+    err = data_dir_init_member(*out, incarnation, report);
+    if (err == OK)
+        err = explain(*out, write_wal_note(m, (*out)->disk), "write to", report);
+    if (err != OK) {
+        data_dir_close(*out);
+        *out = NULL;
+    }
+    return err;
+}
+
+err_t data_dir_stage(struct data_dir *m, uint64_t incarnation, char report[DIR_REPORT_MAX], struct data_dir **staged)
+{
+    const char *wal = separate_wal(m);
+    err_t err = check_replaceable(m, report);
+
+    if (err == OK && (err = check_staging_unused(m, DIR_STAGING_PATH, report)) == OK)
+        err = check_staging_unused(m, DIR_OLD_IMPORT_PATH, report);
+    if (err == OK && wal[0] != '\0')
+        err = make_dir(m, wal, report);
+    if (err == OK)
+        err = explain(m, dir_remove_tree(m->disk, DIR_OLD_IMPORT_PATH), "clean up", report);
+    if (err != OK)
+        return err;
+    err = explain(m, replace_stage(m->disk, wal), "write to", report);
+    if (err == OK && staged != NULL)
+        err = open_staged(m, incarnation, report, staged);
+    if (err != OK)
+        data_dir_unstage(m);
+    return err;
+}
+
+/* Other programs do not know the lock of the directory, so the state is checked again before anything is deleted. */
+err_t data_dir_replace(struct data_dir *m, const char *keep_as, char report[DIR_REPORT_MAX])
+{
+    char name[DIR_PATH_MAX];
+    err_t err = data_dir_classify(m, report);
+
+    if (err == OK && keep_as[0] == '\0' && m->state.kind > DIR_UNWRITTEN)
+        err = fail(report, ERR_EXISTS, "another program has written to %s meanwhile: stop it, and try again", m->path);
+    if (err == OK && keep_as[0] == '\0' && m->state.has_foreign) {
+        err = data_dir_name_kept(m, DIR_KEPT_BY_RESTORE, DIR_KEPT_MAX, report, name);
+        keep_as = name;
+    }
+    if (err == OK)
+        err = explain(m, replace_commit(m->disk, separate_wal(m), keep_as), "replace the member in", report);
+    return err == OK ? lock_again(m, report) : err;
+}
+
+void data_dir_unstage(struct data_dir *m)
+{
+    (void)!replace_unstage(m->disk, separate_wal(m));
+}
+
+const struct dir_state *data_dir_state(const struct data_dir *m)
+{
+    return &m->state;
+}
+
+struct disk *data_dir_disk(struct data_dir *m)
+{
+    return m->disk;
+}
+
+const char *data_dir_path(const struct data_dir *m)
+{
+    return m->path;
+}
+
+const char *data_dir_wal(const struct data_dir *m)
+{
+    return m->state.wal;
+}
+
+uint64_t data_dir_incarnation(const struct data_dir *m)
+{
+    return m->state.incarnation;
+}

@@ -1,0 +1,40 @@
+/* layout -- every name that orlop may leave in a data directory or a WAL directory. layout.c has the table. */
+#ifndef ORLOP_SERVER_DIR_LAYOUT_H
+#define ORLOP_SERVER_DIR_LAYOUT_H
+
+/* Paths are relative to the data directory; names are entries of more than one directory. */
+#define DIR_WAL_PATH         "member/wal"
+#define DIR_SNAP_PATH        "member/snap"
+#define DIR_LOCK_PATH        "member/LOCK"
+#define DIR_PEERS_PATH       "member/peers"
+#define DIR_RESERVE_PATH     "member/orlop.reserve"
+#define DIR_WAL_NOTE_PATH    "member/orlop.log-dir"
+#define DIR_ETCD_DB_PATH     "member/snap/db"
+#define DIR_STAGING_PATH     "orloputl.part"
+#define DIR_RETIRING_PATH    "orlop.retiring"
+#define DIR_INSTALLING_PATH  "orlop.installing"
+#define DIR_WAL_STAGING_NAME "orloputl.wal.part"
+#define DIR_INCARNATION_NAME "orlop.incarnation"
+
+/* The names of kept members. The last two are followed by a number. */
+#define DIR_KEPT_BY_IMPORT    "member.etcd"
+#define DIR_KEPT_BY_RESTORE   "member.before-restore-"
+#define DIR_KEPT_BY_AUTO_JOIN "member.aside-"
+
+/* The staging directories of 0.3.0 and earlier (legacy.h). */
+#define DIR_OLD_IMPORT_PATH  "orlop.part"
+#define DIR_OLD_RESTORE_PATH "auto-restore"
+
+enum dir_place { DIR_IN_DATA_DIR, DIR_IN_MEMBER, DIR_IN_SNAP, DIR_IN_WAL };
+
+enum dir_role {
+    DIR_ROLE_FOREIGN, /* not in the table */
+    DIR_ROLE_MEMBER,  /* part of the current member, and replaced with it */
+    DIR_ROLE_KEPT,    /* an earlier member; only an operator deletes it */
+    DIR_ROLE_STAGING, /* a new member that is not complete */
+    DIR_ROLE_NEUTRAL, /* holds no data, and outlasts the member */
+};
+
+enum dir_role dir_role_of(enum dir_place place, const char *name);
+
+#endif

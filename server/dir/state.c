@@ -1,0 +1,249 @@
+#include "server/dir/state.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "base/os/folders.h"
+#include "server/dir/unwritten.h"
+#include "server/dir/wal_starts.h"
+#include "server/etcd/etcd_db_peek.h"
+#include "storage/format/format_file.h"
+#include "storage/wal/raft_log.h"
+
+enum { NOTE_BYTES_MAX = 2 * DIR_PATH_MAX, INCARNATION_BYTES = 16 + 1 };
+
+/* Sets the kind, and appends to the detail. */
+__attribute__((format(printf, 3, 4))) static err_t found(struct dir_state *s, enum dir_kind kind, const char *format,
+                                                         ...)
+{
+    const size_t len = s->kind == kind ? strlen(s->detail) : 0;
+    va_list args;
+
+    s->kind = kind;
+    va_start(args, format);
+    vsnprintf(s->detail + len, sizeof s->detail - len, format, args);
+    va_end(args);
+    return OK;
+}
+
+/* --- small files --- */
+
+err_t dir_read_incarnation(struct disk *d, const char *dir, uint64_t *out)
+{
+    char path[DIR_PATH_MAX];
+    struct buf text = {0};
+    int end = 0;
+    err_t err = dir_path(dir, DIR_INCARNATION_NAME, path);
+
+    *out = 0;
+    if (err == OK)
+        err = dir_file_read(d, path, INCARNATION_BYTES, &text);
+    buf_append_byte(&text, '\0');
+    if (err == ERR_TOO_LARGE || (err == OK && (sscanf((const char *)text.data, "%16" SCNx64 "\n%n", out, &end) != 1 ||
+                                               end != INCARNATION_BYTES || *out == 0)))
+        err = ERR_CORRUPT;
+    buf_deinit(&text);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+bool dir_read_wal_note(struct disk *d, const char *note, const char *path, char wal[DIR_PATH_MAX])
+{
+    char *here = realpath(path, NULL), there[DIR_PATH_MAX] = "";
+    struct buf text = {0};
+    bool is_here;
+
+    wal[0] = '\0';
+    if (dir_file_read(d, note, NOTE_BYTES_MAX, &text) == OK) {
+        buf_append_byte(&text, '\0');
+        sscanf((const char *)text.data, "%4095[^\n]\n%4095[^\n]", wal, there);
+    }
+    is_here = wal[0] == '/' && here != NULL && strcmp(here, there) == 0;
+    buf_deinit(&text);
+    free(here);
+    return is_here;
+}
+
+/* Without --wal-dir the WAL is in `member`, or else where it was at the last start. A copy of the data directory does not
+ * follow the note, because it would write to the WAL of the original. */
+static void find_wal(struct disk *d, const char *wal_dir, struct dir_state *s)
+{
+    char last[DIR_PATH_MAX];
+    uint64_t id;
+
+    snprintf(s->wal, sizeof s->wal, "%s", wal_dir[0] != '\0' ? wal_dir : DIR_WAL_PATH);
+    if (wal_dir[0] == '\0' && dir_read_incarnation(d, DIR_WAL_PATH, &id) == OK && id == 0 &&
+        dir_read_wal_note(d, DIR_WAL_NOTE_PATH, s->path, last) && (dir_read_incarnation(d, last, &id) != OK || id != 0))
+        memcpy(s->wal, last, sizeof last);
+}
+
+static bool is_pinned(const char *path)
+{
+    char member_path[DIR_PATH_MAX];
+    struct stat member, dir;
+
+    return dir_path(path, "member", member_path) == OK && lstat(member_path, &member) == 0 && stat(path, &dir) == 0 &&
+           (S_ISLNK(member.st_mode) || member.st_dev != dir.st_dev);
+}
+
+/* --- whose member it is --- */
+
+/* An etcd that failed to start in orlop's directory leaves a database with nothing applied. */
+static err_t classify_owner(struct disk *d, const char *wal_dir, struct dir_state *s)
+{
+    char why[DIR_REPORT_MAX];
+    struct format_file format;
+    bool has_db;
+    const err_t read = format_file_read(d, s->path, why, sizeof why, &format);
+    const err_t err = dir_file_exists(d, DIR_ETCD_DB_PATH, &has_db);
+
+    if (read == ERR_VERSION || read == ERR_CORRUPT)
+        return found(s, read == ERR_VERSION ? DIR_NEWER : DIR_CORRUPT, "%s", why);
+    if (read != OK && read != ERR_NOT_FOUND)
+        return read;
+    if (has_db && read == ERR_NOT_FOUND)
+        s->kind = wal_dir[0] != '\0' || s->is_pinned ? DIR_ETCD_SPLIT : DIR_ETCD;
+    else if (has_db && etcd_db_applied_index(d, DIR_ETCD_DB_PATH) > 0)
+        s->kind = DIR_ETCD_RAN;
+    return err;
+}
+
+/* --- the member and its WAL --- */
+
+static err_t read_incarnation(struct disk *d, const char *dir, struct dir_state *s, uint64_t *out)
+{
+    const err_t err = dir_read_incarnation(d, dir, out);
+
+    if (err != ERR_CORRUPT || s->kind == DIR_CORRUPT)
+        return err == ERR_CORRUPT ? OK : err;
+    return found(s, DIR_CORRUPT,
+                 "%s/" DIR_INCARNATION_NAME " (of data directory %s) does not contain a valid incarnation id. The WAL "
+                 "directory and member each have a copy of that file: if they belong together, copy the intact one",
+                 dir, s->path);
+}
+
+/* Sets the kind, and adds to the detail where else the WAL may be. */
+static err_t found_wrong_wal(struct disk *d, struct dir_state *s, enum dir_kind kind)
+{
+    char last[DIR_PATH_MAX];
+
+    dir_read_wal_note(d, DIR_WAL_NOTE_PATH, s->path, last);
+    s->kind = kind;
+    return last[0] == '\0' || strcmp(last, s->wal) == 0 ? OK : found(s, kind, ". The last --wal-dir was %s", last);
+}
+
+static err_t classify_pair(struct disk *d, uint64_t of_wal, struct dir_state *s)
+{
+    const enum dir_kind kind = s->incarnation == 0 ? DIR_WAL_ONLY : DIR_WAL_FOREIGN;
+    bool fits;
+    err_t err;
+
+    if (s->incarnation == of_wal && of_wal != 0) {
+        err = wal_starts_check(d, s->wal, &fits);
+        return err != OK || fits ? err : found_wrong_wal(d, s, DIR_WAL_OUTDATED);
+    }
+    if (s->incarnation != 0 && of_wal != 0)
+        found(s, kind, "their incarnation ids are %016" PRIx64 " and %016" PRIx64, of_wal, s->incarnation);
+    else
+        found(s, kind, "%s has an incarnation id (the file " DIR_INCARNATION_NAME ")",
+              of_wal != 0           ? "only the WAL"
+              : s->incarnation != 0 ? "only the data directory"
+                                    : "neither");
+    return found_wrong_wal(d, s, kind);
+}
+
+/* The database of a young member is still empty on disk, so only the record of its start shows that it has run. */
+static err_t classify_member(struct disk *d, struct dir_state *s)
+{
+    uint64_t of_wal = 0;
+    bool has_run;
+    err_t err = read_incarnation(d, "member", s, &s->incarnation);
+
+    if (err == OK)
+        err = read_incarnation(d, s->wal, s, &of_wal);
+    if (err == OK)
+        err = raft_log_exists(d, s->wal, &s->has_wal);
+    if (err == OK && s->kind == DIR_EMPTY && (s->incarnation != 0 || s->has_wal))
+        err = classify_pair(d, of_wal, s);
+    if (err == OK)
+        err = dir_file_exists(d, WAL_STARTS_PATH, &has_run);
+    if (err != OK || s->kind != DIR_EMPTY)
+        return err;
+    if (s->has_wal)
+        s->kind = !s->is_pinned && unwritten_store(d, s->path, s->wal, &s->cluster_id) ? DIR_UNWRITTEN : DIR_MEMBER;
+    else if (has_run || (dir_has(d, "member/kv", &err) && unwritten_database_is_past(d, s->path, 0)))
+        s->kind = DIR_WAL_MISSING;
+    return err;
+}
+
+/* --- what lies beside a member without data --- */
+
+/* The WAL directory may be the data directory, or lie in it. */
+static enum dir_role role_of(const struct dir_state *s, enum dir_place place, const char *name)
+{
+    char path[DIR_PATH_MAX];
+    const enum dir_role role = dir_role_of(place, name);
+
+    if (role != DIR_ROLE_FOREIGN || (place != DIR_IN_DATA_DIR && place != DIR_IN_WAL) || s->wal[0] != '/')
+        return role;
+    if (folders_are_same(s->path, s->wal))
+        return dir_role_of(place == DIR_IN_WAL ? DIR_IN_DATA_DIR : DIR_IN_WAL, name) == DIR_ROLE_FOREIGN
+                   ? role
+                   : DIR_ROLE_NEUTRAL;
+    return dir_path(s->path, name, path) == OK && folders_are_same(path, s->wal) ? DIR_ROLE_NEUTRAL : role;
+}
+
+static void classify_entry(struct dir_state *s, enum dir_place place, const char *dir, const char *name)
+{
+    const enum dir_role role = role_of(s, place, name);
+    const bool is_top = place == DIR_IN_DATA_DIR, in_member = !is_top && dir[0] != '/';
+
+    s->has_foreign = s->has_foreign || (in_member && role != DIR_ROLE_MEMBER);
+    if (s->kind == DIR_INSIDE_MEMBER)
+        return;
+    if (is_top && strcmp(name, "orlop.format") == 0)
+        found(s, DIR_INSIDE_MEMBER, "%s", name);
+    else if (role == DIR_ROLE_KEPT && !s->has_wal)
+        found(s, DIR_KEPT, "%s%s%s%s", s->kind == DIR_KEPT ? " and " : "", is_top ? "" : dir, is_top ? "" : "/", name);
+    else if (role == DIR_ROLE_KEPT || (s->has_foreign && s->has_wal)) /* such as the import of an unwritten etcd */
+        s->kind = DIR_MEMBER;
+    else if (role == DIR_ROLE_STAGING && (s->kind <= DIR_FOREIGN || s->kind == DIR_UNWRITTEN))
+        found(s, DIR_UNFINISHED, "%s", name);
+    else if (role == DIR_ROLE_FOREIGN && s->kind == DIR_EMPTY)
+        found(s, DIR_FOREIGN, "%s%s%s/%s", dir[0] == '/' ? "" : s->path, in_member ? "/" : "", is_top ? "" : dir, name);
+}
+
+static err_t classify_entries(struct disk *d, struct dir_state *s)
+{
+    const char *const dirs[] = {
+        [DIR_IN_DATA_DIR] = ".", [DIR_IN_MEMBER] = "member", [DIR_IN_SNAP] = DIR_SNAP_PATH, [DIR_IN_WAL] = s->wal};
+    err_t err = OK;
+
+    for (enum dir_place place = 0; place < ARRAY_LEN(dirs) && (err == OK || err == ERR_NOT_FOUND); place++) {
+        struct buf names = {0};
+
+        err = d->ops->list(d, dirs[place], &names);
+        DIR_EACH_NAME(name, &names)
+            classify_entry(s, place, dirs[place], name);
+        buf_deinit(&names);
+    }
+    if (s->kind == DIR_MEMBER)
+        s->detail[0] = '\0';
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+err_t dir_classify(struct disk *d, const char *path, const char *wal_dir, struct dir_state *out)
+{
+    err_t err;
+
+    *out = (struct dir_state){.kind = DIR_EMPTY, .path = path, .is_pinned = is_pinned(path)};
+    find_wal(d, wal_dir, out);
+    err = classify_owner(d, wal_dir, out);
+    if (err == OK && out->kind == DIR_EMPTY)
+        err = classify_member(d, out);
+    if (err == OK && out->kind <= DIR_UNWRITTEN)
+        err = classify_entries(d, out);
+    return err;
+}

@@ -1,0 +1,316 @@
+/* The decide phase. Each step ends with a booted store or an error, or it changes the directory and is repeated.
+ *
+ *   dir_decide()   without --auto-join                with --auto-join
+ *   use            boot it                            the same; if it is corrupt or was removed, as below
+ *   refuse         fail                               wait for a quorum, keep the data under another name, repeat
+ *   create         form or join, as the flags say     wait, and then join, form or restore a cluster */
+#include "server/start/start_private.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/random.h>
+
+#include "server/dir/legacy.h"
+#include "server/discovery/discovery.h"
+#include "server/join/force_once.h"
+#include "server/start/ask_members.h"
+
+enum { JOIN_TIMEOUT_MS = 10000, NEW_TIMEOUT_MS = 300, FORCE_TIMEOUT_MS = 5000 };
+
+__attribute__((format(printf, 2, 3))) static err_t refuse(struct start *m, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(m->why, sizeof m->why, format, args);
+    va_end(args);
+    return ERR_CONFIG;
+}
+
+static bool flags_say_new(const struct config *c)
+{
+    return strcmp(c->initial_cluster_state, "new") == 0;
+}
+
+/* `keep_as`: see data_dir_replace(). */
+static err_t empty_directory(struct start *m, const char *keep_as)
+{
+    err_t err = data_dir_stage(m->dir, 0, m->why, NULL);
+
+    if (err == OK && (err = data_dir_replace(m->dir, keep_as, m->why)) != OK)
+        data_dir_unstage(m->dir);
+    return err;
+}
+
+/* --- a member with data --- */
+
+/* Under --auto-join the others would split a cluster that has quorum, or miss a survivor that is not listed. */
+static err_t check_force(struct start *m, struct boot_options *o)
+{
+    const struct config *c = m->config;
+    bool has_quorum;
+    err_t err;
+
+    log_info(m->logger, "--force-new-cluster: waiting to see whether a majority of the members runs",
+             F_UINT("timeout-ms", FORCE_TIMEOUT_MS));
+    err = ask_members_for_quorum(m, FORCE_TIMEOUT_MS, &has_quorum);
+    if (err == OK && has_quorum) {
+        log_error(m->logger, "ignoring --force-new-cluster: a majority of the members is running",
+                  F_STR("advice", "remove the flag and restart; to force this member anyway, stop the others first"));
+        o->force_new_cluster = false;
+    } else if (err == OK && c->initial_member_count > 1 && !config_lists_member(c, c->name)) {
+        err = refuse(
+            m, "cannot force a new cluster: --initial-cluster does not list %s. Add it to the list on all members",
+            c->name);
+    }
+    return err;
+}
+
+/* Members that were each restored without their identity flags would each lead a cluster of one. */
+static err_t check_sole_member(struct start *m, const struct booted *b)
+{
+    const struct cluster_info *cluster = b->first->cluster;
+    const struct member_info *self = cluster_info_member(cluster, b->member_id);
+
+    if (m->config->initial_member_count < 2 || cluster->member_count != 1 || self == NULL || self->name[0] == '\0' ||
+        config_lists_member(m->config, self->name))
+        return OK;
+    return refuse(
+        m,
+        "the data directory holds a cluster of one member named %s, which --initial-cluster does not list. If it "
+        "is the survivor of a forced cluster, add it to --initial-cluster on all members. If it "
+        "was restored, restore it again with this member's --name, --initial-cluster and "
+        "--initial-advertise-peer-urls. To rename the member, start it once with a list of only itself",
+        self->name);
+}
+
+static err_t boot_existing(struct start *m, struct server_store *out)
+{
+    const struct config *c = m->config;
+    struct boot_options o = {
+        .disk = data_dir_disk(m->dir), .force_new_cluster = c->force_new_cluster, .logger = m->logger};
+    err_t err = data_dir_init_member(m->dir, 0, m->why);
+
+    if (err == OK)
+        err = force_once_check(&o, c->auto_join, false, m->why, sizeof m->why);
+    if (err == OK && o.force_new_cluster && c->auto_join)
+        err = check_force(m, &o);
+    if (err == OK)
+        err = server_store_open(c, m->dir, &o, m->why, out);
+    if (err != OK || !c->auto_join)
+        return err;
+    err = o.force_new_cluster ? force_once_record(o.disk) : OK;
+    if (err == OK)
+        err = check_sole_member(m, &out->booted);
+    if (err != OK)
+        server_store_close(out, false);
+    return err;
+}
+
+/* On error the member is as it was, and boots as usual. */
+static void boot_recovered(struct start *m, struct server_store *out)
+{
+    const struct recovery recovery = recover_attempt_recovery(&m->recover);
+    const err_t err = server_store_open(
+        m->config, m->dir, &(struct boot_options){.recovery = &recovery, .logger = m->logger}, m->why, out);
+
+    recover_attempt_end(&m->recover, err == OK ? NULL : m->why);
+    if (err != OK)
+        log_error(m->logger, "the recovery failed; starting as a member of the old cluster", F_STR("error", m->why));
+}
+
+/* A store that was never written counts as empty, unless the flags would create the very same one, or none at all. */
+static bool is_unwanted(struct start *m)
+{
+    const struct config *c = m->config;
+    const struct dir_state *s = data_dir_state(m->dir);
+    const struct initial_cluster initial = member_initial_cluster(&m->memory, c);
+    struct bootstrap b;
+
+    if (s->kind != DIR_UNWRITTEN || m->ended != SERVER_STOPPED || c->force_new_cluster || discovery_wanted(c))
+        return false;
+    if (c->auto_join && !config_lists_member(c, c->name))
+        return true;
+    if (config_check_bootstrap(c, m->why, sizeof m->why) != OK || (!flags_say_new(c) && initial.count < 2) ||
+        bootstrap_new(&m->memory, &initial, c->name, m->why, sizeof m->why, &b) != OK)
+        return false;
+    return b.cluster_id != s->cluster_id;
+}
+
+/* --- a new member --- */
+
+/* The sign of an interrupted restore stays, so that it still keeps an empty cluster from forming. */
+static err_t init_empty(struct start *m)
+{
+    const bool unfinished = data_dir_state(m->dir)->kind == DIR_UNFINISHED;
+    err_t err = OK;
+
+    if (data_dir_state(m->dir)->has_wal) {
+        log_info0(m->logger, "the store in the data directory was never written: starting as an empty member");
+        err = empty_directory(m, "");
+        if (err == OK && unfinished)
+            err = data_dir_stage(m->dir, 0, m->why, NULL);
+    }
+    return err == OK ? data_dir_init_member(m->dir, 0, m->why) : err;
+}
+
+/* Sets o->join for a member that joins. */
+static err_t ask_others(struct start *m, const struct config *c, struct boot_options *o)
+{
+    struct member_answers *others = arena_zalloc(&m->memory, sizeof *others);
+    const bool joins = !flags_say_new(c);
+    struct bootstrap ours;
+    err_t err = OK;
+
+    if (joins || o->initial->count > 1)
+        err = ask_members(m, c, joins ? JOIN_TIMEOUT_MS : NEW_TIMEOUT_MS, others);
+    if (err != OK || (!joins && !others->found))
+        return err;
+    if (!others->found)
+        return refuse(
+            m, "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");
+    if (joins) {
+        o->join = &others->there;
+        return bootstrap_check_versions(others->versions, others->version_count, others->downgrading, m->why,
+                                        sizeof m->why);
+    }
+    err = bootstrap_new(&m->memory, o->initial, c->name, m->why, sizeof m->why, &ours);
+    return err != OK ? err : bootstrap_check_unstarted(&ours, &others->there, m->why, sizeof m->why);
+}
+
+static err_t boot_by_flags(struct start *m, struct server_store *out)
+{
+    const struct config *c = m->config;
+    struct config discovered = {0};
+    struct initial_cluster initial;
+    struct boot_options o = {.initial = &initial, .logger = m->logger};
+    err_t err = OK;
+
+    if (dir_decide(data_dir_state(m->dir), flags_say_new(c) ? DIR_FORM : DIR_JOIN, m->why) != DIR_CREATE)
+        return ERR_CONFIG;
+    if (discovery_wanted(c)) {
+        err = discovery_run(c, m->logger, m->why, sizeof m->why, &discovered);
+        c = &discovered;
+    }
+    initial = member_initial_cluster(&m->memory, c);
+    if (err == OK)
+        err = config_check_bootstrap(c, m->why, sizeof m->why);
+    if (err == OK)
+        err = ask_others(m, c, &o);
+    if (err == OK)
+        err = init_empty(m);
+    if (err == OK)
+        err = server_store_open(m->config, m->dir, &o, m->why, out);
+    config_forget_cluster(&discovered);
+    return err;
+}
+
+/* --- --auto-join --- */
+
+static err_t renew_incarnation(struct start *m)
+{
+    uint64_t id;
+
+    return getrandom(&id, sizeof id, 0) == sizeof id ? data_dir_init_member(m->dir, id | 1, m->why) : ERR_IO;
+}
+
+static err_t boot_by_auto_join(struct start *m, struct server_store *out)
+{
+    struct initial_cluster initial = member_initial_cluster(&m->memory, m->config);
+    struct boot_options o = {
+        .disk = data_dir_disk(m->dir), .force_new_cluster = m->config->force_new_cluster, .logger = m->logger};
+    const struct join_outcome *outcome;
+    err_t err = force_once_check(&o, true, true, m->why, sizeof m->why);
+
+    if (err == OK)
+        err = init_empty(m);
+    if (err == OK)
+        err = start_wait(
+            m, (struct join_identity){.state = JOIN_STATE_EMPTY, .incarnation = data_dir_incarnation(m->dir)});
+    if (err != OK || data_dir_state(m->dir)->has_wal)
+        return err;
+    outcome = joiner_outcome(m->joiner);
+    if (outcome->kind == JOINER_RESET)
+        return renew_incarnation(m);
+    o.initial = &initial;
+    if (outcome->kind == JOINER_JOIN) {
+        o.join = &outcome->cluster;
+        o.admitted_id = outcome->member_id;
+        data_dir_unstage(m->dir);
+    }
+    err = joiner_record(m->joiner, o.disk, DIR_PEERS_PATH, m->why, sizeof m->why);
+    return err == OK ? server_store_open(m->config, m->dir, &o, m->why, out) : err;
+}
+
+static bool has_met_others(struct data_dir *dir)
+{
+    struct incarnations *met = NULL;
+    char report[256];
+    const bool any = incarnations_open(data_dir_disk(dir), DIR_PEERS_PATH, report, sizeof report, &met) != OK ||
+                     incarnations_count(met) > 0;
+
+    incarnations_close(met);
+    return any;
+}
+
+/* `why` says what is wrong with the data, and is the error if no cluster can replace it. */
+static err_t replace_by_auto_join(struct start *m, struct join_identity self)
+{
+    const struct config *c = m->config;
+    const size_t len = strlen(m->why);
+    char report[DIR_REPORT_MAX], name[DIR_PATH_MAX], kept[2 * DIR_PATH_MAX];
+    err_t err;
+
+    if (!c->auto_join || dir_decide(data_dir_state(m->dir), DIR_JOIN, report) == DIR_REFUSE ||
+        (self.state == JOIN_STATE_CORRUPT &&
+         (c->force_new_cluster || (c->initial_member_count < 2 && !has_met_others(m->dir)))))
+        return ERR_CONFIG;
+    if (data_dir_name_kept(m->dir, DIR_KEPT_BY_AUTO_JOIN, LEGACY_SET_ASIDE_MAX, report, name) != OK) {
+        snprintf(m->why + len, sizeof m->why - len, "; %s", report);
+        return ERR_CONFIG;
+    }
+    log_error(m->logger, "auto-join: the data directory cannot be used; it is kept until the cluster replaces it",
+              F_STR("error", m->why));
+    self.incarnation = data_dir_incarnation(m->dir) != 0 ? data_dir_incarnation(m->dir) : m->auto_join.nonce;
+    err = start_wait(m, self);
+    if (err == OK)
+        err = empty_directory(m, name);
+    snprintf(kept, sizeof kept, "%s/%s", c->data_dir, name);
+    if (err == OK)
+        log_warn(m->logger, "auto-join: set the old data aside; delete it when you no longer need it",
+                 F_STR("kept", kept));
+    return err;
+}
+
+/* --- the phase --- */
+
+static err_t step(struct start *m, struct server_store *out)
+{
+    const bool unwanted = is_unwanted(m);
+    const enum dir_action action = dir_decide(data_dir_state(m->dir), DIR_START, m->why);
+    err_t err;
+
+    if (action == DIR_CREATE || unwanted)
+        return m->config->auto_join ? boot_by_auto_join(m, out) : boot_by_flags(m, out);
+    err = action == DIR_USE ? boot_existing(m, out) : ERR_CORRUPT;
+    return err == ERR_CORRUPT ? replace_by_auto_join(m, (struct join_identity){.state = JOIN_STATE_CORRUPT}) : err;
+}
+
+err_t start_decide(struct start *m, struct server_store *out)
+{
+    err_t err = m->ended == SERVER_STOPPED ? OK : data_dir_classify(m->dir, m->why);
+
+    *out = (struct server_store){0};
+    if (err == OK && m->ended == SERVER_REJOIN) {
+        snprintf(m->why, sizeof m->why, "this member was removed from the cluster");
+        err = replace_by_auto_join(m, (struct join_identity){.state = JOIN_STATE_REMOVED,
+                                                             .member_id = m->member_id,
+                                                             .cluster_id = m->cluster_id});
+    }
+    if (err == OK && recover_attempt_is_pending(&m->recover) &&
+        dir_decide(data_dir_state(m->dir), DIR_START, m->why) == DIR_USE)
+        boot_recovered(m, out);
+    while (err == OK && out->dir == NULL)
+        err = step(m, out);
+    return err;
+}

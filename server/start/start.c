@@ -1,0 +1,119 @@
+#include "server/start/start_private.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+
+struct start *start_new(const struct start_options *o)
+{
+    struct start *m = mem_zalloc(sizeof *m);
+
+    m->o = *o;
+    m->config = o->host.config;
+    m->logger = o->host.logger;
+    m->auto_join = (struct auto_join){.notify = o->waiting, .ctx = o->host.ctx};
+    pthread_mutex_init(&m->lock, NULL);
+    return m;
+}
+
+void start_free(struct start *m)
+{
+    if (m != NULL)
+        pthread_mutex_destroy(&m->lock);
+    mem_free(m);
+}
+
+const char *start_why(const struct start *m)
+{
+    return m->why;
+}
+
+void start_set_stoppable(struct start *m, bool stoppable)
+{
+    if (m->o.stoppable != NULL)
+        m->o.stoppable(m->o.host.ctx, stoppable);
+}
+
+void start_stop(struct start *m)
+{
+    pthread_mutex_lock(&m->lock);
+    if (atomic_exchange(&m->stop, 1) == 0 && m->running != NULL)
+        server_stop(m->running);
+    pthread_mutex_unlock(&m->lock);
+}
+
+static void set_running(struct start *m, struct server *s)
+{
+    pthread_mutex_lock(&m->lock);
+    m->running = s;
+    if (s != NULL && m->stop)
+        server_stop(s);
+    pthread_mutex_unlock(&m->lock);
+    if (m->o.running != NULL)
+        m->o.running(m->o.host.ctx, s);
+}
+
+static err_t run(struct start *m, struct server *s, const struct server_store *store)
+{
+    const err_t err = server_start(s, store, m->ended == SERVER_REOPEN && !store->booted.fresh);
+
+    if (err != OK)
+        return err;
+    m->member_id = store->booted.member_id;
+    m->cluster_id = store->booted.cluster_id;
+    start_set_stoppable(m, true);
+    set_running(m, s);
+    m->ended = server_run(s);
+    set_running(m, NULL);
+    if (m->ended == SERVER_FATAL)
+        snprintf(m->why, sizeof m->why, "%s", server_why(s));
+    return OK;
+}
+
+static bool runs_again(const struct start *m)
+{
+    return m->ended > SERVER_FATAL && !m->stop;
+}
+
+/* The server is opened first, so that a wrong flag is refused before the decision changes anything. */
+static err_t decide_and_run(struct start *m)
+{
+    const struct server_options o = {m->o.host, &m->tls, &m->ports, &m->snapshots, &m->auto_join, &m->recover};
+    struct server *s = NULL;
+    struct server_store store;
+    err_t err;
+
+    start_set_stoppable(m, false);
+    m->why[0] = '\0';
+    err = server_open(&o, m->why, sizeof m->why, &s);
+    if (err == OK)
+        err = start_decide(m, &store);
+    if (err == OK) {
+        m->why[0] = '\0';
+        err = run(m, s, &store);
+    }
+    if (err != OK || !runs_again(m))
+        server_ports_close(&m->ports);
+    server_close(s);
+    joiner_free(m->joiner);
+    m->joiner = NULL;
+    arena_reset(&m->memory);
+    return err;
+}
+
+enum start_end start_run(struct start *m)
+{
+    err_t err = start_prepare(m);
+
+    while (err == OK && !m->stop && (err = decide_and_run(m)) == OK && runs_again(m))
+        continue;
+    server_ports_close(&m->ports);
+    server_tls_close(&m->tls);
+    data_dir_close(m->dir);
+    arena_deinit(&m->memory);
+    if (err != OK && m->why[0] == '\0')
+        snprintf(m->why, sizeof m->why, "starting the member: %s", err_text(err));
+    if (err != OK)
+        return err == ERR_STOPPED ? START_STOPPED : START_REFUSED;
+    return m->ended == SERVER_FATAL ? START_FATAL : START_STOPPED;
+}

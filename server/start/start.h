@@ -1,0 +1,48 @@
+/* start -- the life of a member in its process, for `orlop` and for the embedded server.
+ *
+ *     prepare ──► decide ──► run ──► stopped, or failed
+ *                   ▲         │
+ *                   └─────────┘ reopen the database, rejoin, or recover from lost quorum
+ *
+ *   prepare (prepare.c)   once: lock the data directory, import etcd's data, bind the ports
+ *   decide (decide.c)     boot the data, or form, join or restore a cluster; with --auto-join it may wait (wait.c)
+ *   run (server.h)        serve
+ *
+ * Invariants:
+ *   1. The data directory is locked from prepare until start_run() returns.
+ *   2. The ports are bound once.
+ *   3. A server runs only with a node. */
+#ifndef ORLOP_SERVER_START_START_H
+#define ORLOP_SERVER_START_START_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "server/server.h"
+
+struct start;
+
+/* The callbacks get host.ctx, run on the thread of start_run(), and may be NULL. */
+struct start_options {
+    struct server_host host;
+    mode_t socket_mode;                             /* see server_ports_bind() */
+    void (*waiting)(void *ctx, const char *reason); /* see auto_join.notify; NULL: --auto-join is refused */
+    /* Whether start_stop() now takes effect soon. At first it may not: discovery and WAL recovery run to their end. It
+     * is safe to exit the process during them. */
+    void (*stoppable)(void *ctx, bool stoppable);
+    void (*running)(void *ctx, struct server *s); /* before each server_run(), and with NULL after it */
+};
+
+struct start *start_new(const struct start_options *o);
+void start_free(struct start *m); /* accepts NULL */
+
+enum start_end {
+    START_STOPPED, /* by start_stop(), or the member was removed */
+    START_REFUSED, /* it could not start; the reason is not logged */
+    START_FATAL,   /* it failed while it ran */
+};
+enum start_end start_run(struct start *m);    /* call it once */
+const char *start_why(const struct start *m); /* after START_REFUSED and START_FATAL */
+void start_stop(struct start *m);             /* from any thread */
+
+#endif

@@ -1,0 +1,53 @@
+/* start_private -- what outlasts the runs of a member, and the phases that use it. On error they set `why`. */
+#ifndef ORLOP_SERVER_START_START_PRIVATE_H
+#define ORLOP_SERVER_START_START_PRIVATE_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "server/join_link.h"
+#include "server/metrics/snapshot_stats.h"
+#include "server/server_boot.h"
+#include "server/server_ports.h"
+#include "server/server_recover.h"
+#include "server/start/start.h"
+
+enum { START_TICK_MS = 50 }; /* a phase that waits looks at `stop` this often */
+
+struct start {
+    struct start_options o;
+    const struct config *config;
+    struct logger *logger;
+    char why[DIR_REPORT_MAX];
+
+    /* from prepare */
+    struct data_dir *dir;
+    struct server_tls tls;
+    struct server_ports ports;
+    struct auto_join auto_join;
+    struct snapshot_stats snapshots;
+
+    /* from decide: the run borrows from both */
+    struct arena memory;
+    struct joiner *joiner;
+
+    /* from the last run */
+    enum server_end ended; /* SERVER_STOPPED: there was none */
+    uint64_t member_id, cluster_id;
+    struct recover_attempt recover;
+
+    atomic_int stop;      /* start_stop() was called; of this type for utl_progress() */
+    pthread_mutex_t lock; /* of `running` */
+    struct server *running;
+};
+
+MUST_CHECK err_t start_prepare(struct start *m);
+/* ERR_STOPPED: see `stop`. */
+MUST_CHECK err_t start_decide(struct start *m, struct server_store *out);
+/* With --auto-join: responds to probes and to other members until m->joiner has an outcome. If that is a restored
+ * cluster, the data directory then holds it. ERR_STOPPED as above. */
+MUST_CHECK err_t start_wait(struct start *m, struct join_identity self);
+
+void start_set_stoppable(struct start *m, bool stoppable);
+
+#endif

@@ -1,0 +1,207 @@
+/* A member with --auto-join and no usable data runs a joiner on a loop of its own, which also responds to probes. */
+#include "server/start/start_private.h"
+
+#include <stdio.h>
+
+#include "base/url.h"
+#include "server/pages/endpoints.h"
+#include "server/server_peers.h"
+#include "server/start/auto_restore.h"
+
+enum { REDIAL_EXTRA_MS = 2000 };
+
+struct waiter {
+    struct start *m;
+    struct join_link link;
+    struct runtime_timer *timer;
+    struct metrics *metrics;
+    struct endpoints *endpoints;
+    bool is_empty;
+    struct auto_restore *restore;       /* NULL: the flag is off */
+    char why_not_empty[DIR_REPORT_MAX]; /* "": the directory allows a cluster without data */
+};
+
+static uint64_t now_ms(const struct waiter *w)
+{
+    return runtime_now_ms(w->link.runtime);
+}
+
+static void answered(struct join_link *l, uint64_t ask_id, int http_status, struct bytes body)
+{
+    const struct waiter *w = LIST_ENTRY(l, struct waiter, link);
+
+    joiner_answered(w->m->joiner, now_ms(w), ask_id, http_status, body);
+}
+
+static void handle_peer(void *ctx, struct peer_request *r)
+{
+    const struct waiter *w = ctx;
+    struct buf body = {0};
+
+    if (bytes_eq(r->path, BYTES_LIT(JOIN_PATH))) {
+        joiner_respond(w->m->joiner, &body);
+        join_link_reply(r, bytes_eq(r->method, BYTES_LIT("POST")), &body);
+        return;
+    }
+    if (r->from != 0)
+        joiner_dialled(w->m->joiner, now_ms(w), r->peer_urls);
+    peer_request_reply(r, 503, "text/plain; charset=utf-8", "", BYTES_LIT("the member is not running\n"));
+}
+
+static const char *waits_for(void *ctx)
+{
+    return joiner_status(((const struct waiter *)ctx)->m->joiner);
+}
+
+/* The data of a new cluster: a restored backup, or none if none is known to exist. */
+static void propose(struct waiter *w)
+{
+    const struct auto_restore_offer none = {.ready = true};
+    const struct auto_restore_offer *offer = w->restore == NULL ? &none : auto_restore_poll(w->restore, now_ms(w));
+    const char *why_not = offer->ready ? NULL : offer->text;
+
+    if (offer->ready && offer->cluster_id == 0 && w->why_not_empty[0] != '\0')
+        why_not = w->why_not_empty;
+    joiner_propose(w->m->joiner, bytes_str(offer->ready ? offer->text : ""), offer->cluster_id, why_not);
+}
+
+static void tick(void *ctx)
+{
+    struct waiter *w = ctx;
+    struct joiner *j = w->m->joiner;
+
+    if (w->m->stop || joiner_outcome(j)->kind != JOINER_WAITING) {
+        runtime_stop(w->link.runtime, 0);
+        return;
+    }
+    if (w->is_empty && !joiner_sees_cluster(j))
+        propose(w);
+    joiner_remember(j, data_dir_disk(w->m->dir));
+    joiner_timeout(j, now_ms(w));
+    join_link_report(&w->link, joiner_status(j));
+    runtime_timer_set(w->timer, now_ms(w) + START_TICK_MS);
+    runtime_wake(w->link.runtime);
+}
+
+static bool is_local(const char *text)
+{
+    struct bytes host, port;
+    struct url url;
+
+    return url_parse(text, &url) &&
+           (url.is_unix || (url_split(bytes_str(url.rest), &host, &port) &&
+                            (bytes_eq(host, BYTES_LIT("localhost")) || bytes_start_with(host, BYTES_LIT("127.")) ||
+                             bytes_start_with(bytes_str(url.rest), BYTES_LIT("[::1]")))));
+}
+
+/* After a host has vanished, a member first waits for its read timeout, and then perhaps for a dial that got no
+ * response. On the same host, connections fail at once. */
+static uint64_t redial_ms(const struct config *c)
+{
+    for (size_t i = 0; i < c->initial_advertise_peer_urls.count; i++)
+        if (!is_local(c->initial_advertise_peer_urls.items[i]))
+            return (uint64_t)c->raft_read_timeout / 1000000 + REDIAL_EXTRA_MS;
+    return 0;
+}
+
+static void new_joiner(struct waiter *w, struct join_identity self)
+{
+    struct start *m = w->m;
+    struct joiner_options o = join_link_options(&w->link, self);
+    char why[JOIN_TEXT_MAX];
+
+    o.initial = member_initial_cluster(&m->memory, m->config);
+    o.why_not_form = join_link_why_not_form(m->config, why, sizeof why);
+    o.needs_proposal = w->is_empty;
+    o.redial_ms = redial_ms(m->config);
+    joiner_free(m->joiner);
+    m->joiner = joiner_new(&o);
+    joiner_recall(m->joiner, data_dir_disk(m->dir));
+}
+
+static err_t listen_on_ports(struct waiter *w)
+{
+    struct start *m = w->m;
+    struct peers_options peers = server_peers_transport_options(&(struct server_peers_options){
+        .config = m->config, .tls = &m->tls, .ports = &m->ports, .runtime = w->link.runtime, .logger = m->logger});
+    err_t err;
+
+    peers.on.handle = handle_peer;
+    peers.ctx = w;
+    err = peers_open(&peers, m->why, sizeof m->why, &w->link.peers);
+    if (err == OK)
+        peers_serve_unnamed(w->link.peers);
+    for (size_t i = m->ports.peer_count; err == OK && i < m->ports.count; i++) {
+        const struct listener_options o =
+            server_port_options(&m->ports.ports[i], &m->ports.sockets[i], m->config, &m->tls);
+        struct listener *l;
+
+        err = listener_open(w->link.runtime, &o, m->why, sizeof m->why, &l);
+        if (err == OK)
+            listener_serve_probes(l, endpoints_probes(w->endpoints));
+    }
+    return err;
+}
+
+static err_t run_loop(struct waiter *w)
+{
+    err_t err = runtime_new(&(struct runtime_options){.logger = w->m->logger}, &w->link.runtime);
+
+    if (err != OK)
+        return err;
+    w->metrics = metrics_new();
+    w->endpoints =
+        endpoints_new(&(struct endpoint_options){.facts = {.waits_for = waits_for, .ctx = w}, .metrics = w->metrics});
+    w->timer = runtime_timer_new(w->link.runtime, tick, w);
+    runtime_timer_set(w->timer, now_ms(w));
+    err = listen_on_ports(w);
+    if (err == OK)
+        runtime_run(w->link.runtime);
+    w->link.answered = NULL;
+    runtime_timer_free(w->timer);
+    peers_close(w->link.peers);
+    runtime_free(w->link.runtime);
+    endpoints_free(w->endpoints);
+    metrics_free(w->metrics);
+    return err;
+}
+
+static err_t conclude(struct waiter *w)
+{
+    struct start *m = w->m;
+    const struct join_outcome *outcome = joiner_outcome(m->joiner);
+
+    if (m->stop)
+        return ERR_STOPPED;
+    if (outcome->kind == JOINER_REFUSED) {
+        snprintf(m->why, sizeof m->why, "%s", joiner_status(m->joiner));
+        return ERR_CONFIG;
+    }
+    if (outcome->kind != JOINER_RESET)
+        log_info(m->logger,
+                 outcome->kind == JOINER_FORM ? "auto-join: forming a new cluster" : "auto-join: joining the cluster",
+                 F_ID("local-member-id", outcome->member_id), F_ID("cluster-id", outcome->cluster.cluster_id));
+    return outcome->proposal.len > 0 ? auto_restore_install(w->restore, m->joiner, m->why) : OK;
+}
+
+err_t start_wait(struct start *m, struct join_identity self)
+{
+    struct waiter w = {
+        .m = m,
+        .link = {.config = m->config, .process = &m->auto_join, .logger = m->logger, .answered = answered},
+        .is_empty = self.state == JOIN_STATE_EMPTY};
+    err_t err;
+
+    dir_decide(data_dir_state(m->dir), DIR_FORM, w.why_not_empty);
+    if (w.is_empty && m->config->auto_restore)
+        w.restore = auto_restore_new(m->config, m->dir, m->logger);
+    new_joiner(&w, self);
+    start_set_stoppable(m, true);
+    err = run_loop(&w);
+    if (err == OK)
+        err = conclude(&w);
+    auto_restore_free(w.restore);
+    if (err == OK)
+        start_set_stoppable(m, false);
+    return err;
+}
