@@ -11,7 +11,7 @@ enum {
     FILE_BYTES_MAX = WORD_BYTES + BACKUP_ALARMS_MAX * ALARM_BYTES,
 };
 
-/* a->count: there is none. */
+/* Returns a->count if there is no such alarm. */
 static size_t find(const struct backup_alarms *a, uint64_t member)
 {
     size_t i = 0;

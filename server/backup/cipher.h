@@ -21,7 +21,7 @@ enum {
 
 struct backup_cipher;
 
-/* The size in the target of so much content, under the key with this ID. */
+/* The stored size of an object with this much content, under the key with this ID. */
 uint64_t backup_cipher_stored_bytes(uint64_t key_id, uint64_t bytes);
 
 MUST_CHECK err_t backup_cipher_make_header(const struct backup_key *key, uint8_t out[BACKUP_HEADER_BYTES]);

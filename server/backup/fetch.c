@@ -5,7 +5,7 @@
 #include "server/backup/log.h"
 
 enum {
-    LOG_BYTES_MAX = 1 << 30, /* a few MiB, and one entry of any size that a member takes */
+    LOG_BYTES_MAX = 1 << 30, /* a segment is a few MiB, plus one entry of the largest request size */
     FETCH_TRIES = 5,
 };
 

@@ -20,7 +20,7 @@ err_t backup_first_start_is_allowed(struct backup_target *t, bool *out)
     return t->ops->list(t, MARKER_DIR, note_marker, out);
 }
 
-/* Looks first, because a bucket with versioning keeps a record of every deletion. */
+/* Checks for the marker first, because a bucket with versioning keeps a record of every deletion. */
 err_t backup_first_start_end(struct backup_target *t)
 {
     bool allowed;

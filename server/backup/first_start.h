@@ -1,8 +1,8 @@
-/* backup_first_start -- tells a target that is new from one that is missing.
+/* backup_first_start -- distinguishes a new target from a missing one.
  *
  * An unmounted directory and a mistyped prefix look just like a target that was never used. So --auto-restore forms an
  * empty cluster only if `orloputl backup init` has put a marker there. The leader removes the marker after a base
- * backup, so a target that is emptied later permits nothing. All calls block. */
+ * backup, so a target that is emptied later allows no empty cluster. All calls block. */
 #ifndef ORLOP_SERVER_BACKUP_FIRST_START_H
 #define ORLOP_SERVER_BACKUP_FIRST_START_H
 

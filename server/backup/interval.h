@@ -1,7 +1,7 @@
 /* backup_interval -- which of the entries between two marks precede a time.
  *
- * Marks can be far apart, because a leader that cannot reach the target takes its marks with it. The entries carry the
- * leader's stamps (server/apply/revision_times.h), which date them to a time slot. Pure. */
+ * Marks can be far apart, because a leader's marks are lost if it cannot upload them. The entries carry the
+ * leader's timestamps (server/apply/revision_times.h), which date them to a time slot. Pure. */
 #ifndef ORLOP_SERVER_BACKUP_INTERVAL_H
 #define ORLOP_SERVER_BACKUP_INTERVAL_H
 

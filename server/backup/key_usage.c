@@ -8,7 +8,7 @@ static err_t stop_reading(void *ctx, struct bytes part)
     return ERR_TOO_LARGE;
 }
 
-/* ERR_NOT_FOUND: the object is gone or unusable, and tells nothing. */
+/* ERR_NOT_FOUND: the object is gone or unusable, so its key is unknown. */
 static err_t read_key(struct backup_target *t, const struct backup_object *o, uint64_t *out)
 {
     char name[BACKUP_NAME_MAX + 1];
@@ -26,7 +26,7 @@ static err_t read_key(struct backup_target *t, const struct backup_object *o, ui
 }
 
 /* From the end, because `after` and the manifests sort there: they are small, and are never replaced. An object that
- * looks unencrypted or has an unknown key may be corrupt, so a second one is asked. */
+ * looks unencrypted or has an unknown key may be corrupt, so a second object is read. */
 static err_t read_writer(struct backup_target *t, struct backup_object *objects, size_t count)
 {
     uint64_t key_id = 0;

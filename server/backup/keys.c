@@ -131,7 +131,7 @@ err_t backup_keys_parse(struct bytes text, char *report, size_t report_size, str
     return ERR_CONFIG;
 }
 
-/* Returns why it failed, or NULL. */
+/* Returns the cause of a failure, or NULL. */
 static const char *read_file(const char *path, uint8_t text[FILE_BYTES_MAX], size_t *len)
 {
     FILE *f = fopen(path, "re");
@@ -189,7 +189,7 @@ err_t backup_key_generate(struct buf *line, uint64_t *id)
     return OK;
 }
 
-/* --- using them ---------------------------------------------------------------------------------------------------- */
+/* --- key lookup ---------------------------------------------------------------------------------------------------- */
 
 const struct backup_key *backup_keys_find(const struct backup_keys *keys, uint64_t id)
 {

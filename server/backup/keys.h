@@ -32,7 +32,7 @@ void backup_keys_free(struct backup_keys *keys);
 /* Appends a line with a new random key. */
 MUST_CHECK err_t backup_key_generate(struct buf *line, uint64_t *id);
 
-const struct backup_key *backup_keys_find(const struct backup_keys *keys, uint64_t id); /* NULL: not among them */
+const struct backup_key *backup_keys_find(const struct backup_keys *keys, uint64_t id); /* NULL: no key has this ID */
 uint64_t backup_keys_current(const struct backup_keys *keys); /* the ID of the key that encrypts */
 void backup_key_derive(const struct backup_key *key, const char *label, struct bytes context, uint8_t out[32]);
 

@@ -126,7 +126,7 @@ static void apply_alarm(struct backup_catalog *c, const struct backup_object *al
             o->writer > alarm->writer || o->trust == BACKUP_DIVERGED)
             continue;
         member = member_of(c, o);
-        /* An earlier history may be of this very cluster: after an outage, a leader may find no log to continue. */
+        /* An earlier history may belong to the same cluster: after an outage, a leader may find no log to continue. */
         if (member != 0 && member == alarm->member && backup_history_reach(&h, o) != 0)
             o->trust = BACKUP_DIVERGED;
         else if (member == 0 || alarm->member == 0 || member == alarm->member)

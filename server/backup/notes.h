@@ -1,5 +1,5 @@
-/* backup_notes -- facts about a backup that are stored in its target (catalog.h), so that
- * they outlive the leader that learned them. The calls that take a target block. */
+/* backup_notes -- facts about a backup that are stored in its target (catalog.h), so that they outlive the leader that
+ * learned them. The calls that take a target block. */
 #ifndef ORLOP_SERVER_BACKUP_NOTES_H
 #define ORLOP_SERVER_BACKUP_NOTES_H
 

@@ -123,7 +123,7 @@ static bool is_replaced(const struct backup_catalog *c, size_t i)
     const struct backup_object *o = &c->objects[i], *next = o + 1;
 
     return i + 1 < c->count && next->kind == BACKUP_LOG && next->writer == o->writer && next->first == o->first &&
-           o->first <= o->last; /* logs of nothing but marks all have the same `first` */
+           o->first <= o->last; /* segments that hold only marks all have the same `first` */
 }
 
 static size_t list_logs(const struct backup_catalog *c, const struct backup_history *h, uint64_t cluster,
@@ -141,7 +141,7 @@ static size_t list_logs(const struct backup_catalog *c, const struct backup_hist
     return count;
 }
 
-/* A name has the time of the last mark so far. Wanted are the logs in which the time may be crossed, their neighbours,
+/* A name has the time of the last mark so far. The search reads the segments in which the time may be crossed, their neighbours,
  * those in which the clock went back, and the first of each later writer, whose clock may differ. A step back does not
  * show in the name of the first log, which has no predecessor, and may not in that of a writer's last one. */
 static void choose_logs(struct history_log *logs, size_t count, uint64_t unix_ms)
@@ -181,7 +181,8 @@ static err_t scan_marks(struct scan *s, struct backup_target *t, const struct hi
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* A log that is corrupt or cannot be decrypted counts by its name: the restore may not need it. `report` then says which one it was. */
+/* A segment that is corrupt or cannot be decrypted is judged by its name, because the restore may not need it.
+ * `report` then names the segment. */
 static err_t scan_logs(struct scan *s, struct backup_target *t, const struct history_log *logs, size_t count,
                        char *report, size_t report_size)
 {
@@ -210,7 +211,7 @@ static const struct crossing *trusted_crossing(const struct scan *s, uint64_t no
 {
     const struct crossing *loose = &s->loose;
 
-    if (s->tight_count > 0) { /* but not of a clock that was before the whole history and was corrected later */
+    if (s->tight_count > 0) { /* excludes a clock that was behind the whole history and was corrected later */
         const bool corrected = s->unix_ms < s->first_ms && s->last.unix_ms >= s->first_ms;
 
         return s->tight_count == 1 && !corrected ? &s->tight : NULL;
@@ -270,7 +271,7 @@ static err_t judge(const struct scan *s, uint64_t now_unix_ms, struct backup_goa
     return OK;
 }
 
-/* Retention may have removed the marks before the oldest copy, which then stands in for them. */
+/* Retention may have removed the marks before the oldest base backup, whose time then replaces them. */
 static void start_at_copy(struct scan *s, const struct backup_catalog *c, const struct backup_history *h,
                           uint64_t cluster)
 {

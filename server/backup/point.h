@@ -1,4 +1,4 @@
-/* backup_point -- where in the log of one history a time lies.
+/* backup_point -- finds the position of a timestamp in the log of one history.
  *
  * Marks (log.h) carry the leader's wall clock, which may jump. So a time is not compared with single marks. It lies at a
  * crossing: a mark at or before it that is followed by a mark after it. A crossing is tight if the two marks are no
@@ -11,7 +11,7 @@
 #include "server/backup/route.h"
 
 /* Sets g->point for g->unix_ms in the history of g->writer, or leaves it zero if no mark precedes that time. Reads the
- * few logs whose names are near it. Blocks. ERR_EXISTS: the backup cannot vouch for that time. `report` says why on an
+ * few logs whose names are near it. Blocks. ERR_EXISTS: the revision at that time is uncertain. `report` says why on an
  * error. */
 MUST_CHECK err_t backup_point_find(struct backup_target *t, const struct backup_catalog *c, uint64_t now_unix_ms,
                                    struct backup_goal *g, char *report, size_t report_size);

@@ -1,7 +1,7 @@
-/* Encrypts what is put into the target behind it, and decrypts what is read from there (cipher.h). Names pass
- * unchanged. It is there without keys too, to tell an encrypted object from a corrupt one.
+/* Wraps a target: encrypts uploads and decrypts downloads (cipher.h). Names are unchanged. The wrapper is also used
+ * without keys, to distinguish an encrypted object from a corrupt one.
  *
- * A target wants the hash of an object before its bytes, so put reads and encrypts the source twice. get hands on
+ * A target needs the hash of an object before its bytes, so put reads and encrypts the source twice. get delivers
  * authenticated chunks only, but finds a truncation at the end: callers must not use what they got from a failed get. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -76,7 +76,7 @@ static err_t read_encrypted(void *ctx, uint64_t at, size_t len, struct buf *out)
     return err;
 }
 
-/* The target behind can only check the ciphertext, so the source's own hash is checked here. */
+/* The wrapped target can only check the ciphertext, so the source's own hash is checked here. */
 static err_t hash_encrypted(struct backup_target *t, const char *name, struct encryption *e, uint8_t out[32])
 {
     const uint64_t chunks = e->source->bytes / BACKUP_CHUNK_BYTES + 1, step = BACKUP_PART_BYTES / BACKUP_CHUNK_BYTES;

@@ -67,7 +67,7 @@ static void print_key(const struct utl *u, const struct backup_keys *keys, const
     utl_print(u, fields, ARRAY_LEN(fields));
 }
 
-/* Those of the key file first. */
+/* The keys of the key file come first. */
 static void print_keys(const struct utl *u, const struct backup_keys *keys, const struct backup_catalog *c)
 {
     for (size_t i = 0; keys != NULL && i < keys->count; i++)

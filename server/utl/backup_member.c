@@ -129,7 +129,7 @@ static err_t load_file(struct utl *u, struct backup_job *j, const struct config 
     return err;
 }
 
-/* By way of a snapshot file, whose loader replaces the membership and bumps the revision. */
+/* Goes through a snapshot file, whose loader replaces the membership and bumps the revision. */
 err_t backup_job_fill_member(struct utl *u, struct backup_job *j, const struct config *config, struct new_member *m)
 {
     char scratch[PATH_MAX + 16], path[PATH_MAX + 16];

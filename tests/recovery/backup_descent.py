@@ -1,11 +1,13 @@
 """A backup records where each history began, is complete after a clean stop, and notices damage to its target."""
 import os
 import shutil
+import tempfile
 from pathlib import Path
 
 from backup_trust import corrupt, failing, restore, verified
 from backups import copies, restored_revision
-from testlib import ORLOPUTL, Clock, Cluster, Member, attempt, backup_ranges, expect, expect_equal, folder, free_port, run, test, until
+from testlib import (ORLOPUTL, Clock, Cluster, Member, at_end, attempt, backup_ranges, expect, expect_equal, folder, free_port, run, skip,
+                     test, until)
 
 
 def origins(target):
@@ -68,6 +70,31 @@ def a_stop_without_the_target_warns_and_an_emptied_target_is_reported():
     member.start()
     until(lambda: "no longer holds this cluster's earlier backups" in member.server.text(), "the warning")
     until(lambda: restored_revision(f"file://{place}") == last and not failing(member), "a new backup")
+
+
+@test
+def a_target_that_is_not_mounted_after_a_restart_is_reported():
+    """A link to another file system stands in for the mount."""
+    mount_point = Path(folder(), "backup")
+    if not os.access("/dev/shm", os.W_OK) or os.stat("/dev/shm").st_dev == mount_point.parent.stat().st_dev:
+        skip("there is no second file system")
+    disk = tempfile.mkdtemp(dir="/dev/shm")
+    at_end(shutil.rmtree, disk)
+    mount_point.symlink_to(disk)
+    member = Member(f"--backup-target=file://{mount_point}").start()
+    until(lambda: Path(member.data_dir, "member/orlop.backup").exists(), "the member to remember its backup")
+    member.stop()
+    mount_point.unlink()
+    mount_point.mkdir()
+    for _ in range(2):
+        member.start()
+        until(lambda: "Mount it" in member.server.text() and failing(member), "the report")
+        last = member.put("k", "v")
+        member.stop()
+    shutil.rmtree(mount_point)
+    mount_point.symlink_to(disk)
+    member.start()
+    until(lambda: restored_revision(f"file://{disk}") == last and not failing(member), "the backup to continue")
 
 
 @test

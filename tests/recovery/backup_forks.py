@@ -52,6 +52,7 @@ def both_histories_of_a_fork_can_be_restored():
         expect_value(target, *goal, value=b"VALUE-1")
     expect_value(target, old, value=b"VALUE-2")
     expect_value(target, new, f"--revision={contested}", value=b"VALUE-3")
+    until(lambda: member.put("other", "v") and "would need --history" in member.server.text(), "the leader to report two leaves")
     expect_refused(target, "--history=1", reason="is not in the backup")
     member.restart()
     wait_backed_up(target, member.put("k", "VALUE-6"))

@@ -1,4 +1,4 @@
-/* The credentials of an EC2 instance's role, from the instance metadata service. Only IMDSv2 is spoken: a session token
+/* The credentials of an EC2 instance's role, from the instance metadata service. It uses IMDSv2 only: a session token
  * first, then the role's name, then its credentials. Nothing calls this unless --backup-s3-instance-role is set. */
 #include <strings.h>
 
@@ -43,7 +43,7 @@ static const char *advice_for(const struct s3_exchange *x)
     return x->status / 100 == 4 ? ": check that IMDSv2 is enabled for the instance" : "";
 }
 
-/* `token` NULL: asks for one. *out is the response, with a NUL after it. */
+/* `token` NULL: requests a session token. *out is the response, with a NUL after it. */
 static err_t ask(struct s3_http *http, const char *token, const char *path, const char *role, struct buf *out,
                  struct s3_report report)
 {

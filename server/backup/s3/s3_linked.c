@@ -1,5 +1,5 @@
-/* libcurl in a static program, which cannot load it: this is the dlopen() that target_s3.c finds
- * there. It knows nothing else, so OpenSSL loads no modules either. */
+/* A static program cannot load libcurl, so it links this replacement for dlopen(), which target_s3.c calls. It resolves
+ * only libcurl's symbols, so OpenSSL loads no modules either. */
 #include <dlfcn.h>
 
 #include "server/backup/s3/s3_private.h"

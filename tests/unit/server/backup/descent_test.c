@@ -225,3 +225,22 @@ Test(descent, only_recorded_restores_connect_clusters)
     }
     memory_close(&t->base);
 }
+
+Test(descent, a_history_has_the_member_list_of_its_newest_entry)
+{
+    const struct run runs[RUNS_MAX] = {{7, 1, 1, 2, 1, 5, .kind = STARTS},
+                                       {7, 2, 3, 4, 5, 9, .parent = 1, .kind = OLD_RELEASE}};
+    const struct backup_identity grown = {.cluster = 7, .writer = 1, .applied = 15, .members = BYTES_LIT("a=b,c=d")};
+    struct memory_target *t = memory_target_new();
+    struct backup_catalog c;
+    char members[64];
+
+    play_all(t, runs);
+    cr_assert_eq(backup_identity_put(&t->base, &grown), OK);
+    cr_assert_eq(backup_catalog_read(&t->base, 0, &c), OK);
+    cr_assert_eq(backup_members_get(&t->base, &c, 7, 2, members, sizeof members), OK);
+    cr_expect_str_eq(members, "a=b,c=d");
+    cr_expect_eq(backup_members_get(&t->base, &c, 7, 3, members, sizeof members), ERR_NOT_FOUND);
+    backup_catalog_deinit(&c);
+    memory_close(&t->base);
+}
