@@ -269,7 +269,7 @@ static err_t put(struct log_step *l)
 
 static err_t identify(struct log_step *l)
 {
-    const err_t err = kv_origin_get(l->view, &l->identity.origin);
+    const err_t err = kv_origin_get(l->view, &l->identity.start.origin);
 
     return err == OK ? backup_identity_put(l->target, &l->identity) : err;
 }
@@ -390,6 +390,7 @@ static void prepare_identity(struct server_backup *b)
                                            .writer = l->step.writer,
                                            .token = backup_token_hash(b->config->initial_cluster_token),
                                            .owner_token = b->owner.token,
+                                           .start.passed_over = l->step.passed_over,
                                            .applied = kv_view_applied_index(l->view),
                                            .members = buf_bytes(&l->members)};
 }

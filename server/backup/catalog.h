@@ -60,7 +60,7 @@ struct backup_object {
     } kind;
     enum backup_trust { /* of a copy */
                         BACKUP_TRUSTED,
-                        BACKUP_DISPUTED, /* the members' data differed, and it is not known whether this was the wrong data */
+                        BACKUP_DISPUTED, /* the members' data differed, and this may be the wrong data */
                         BACKUP_DIVERGED, /* a CORRUPT alarm named its source: no restore starts from it */
     } trust;
     uint64_t member, token;                           /* notes only */

@@ -471,20 +471,22 @@ static uint64_t first_revision_of(const struct backup_catalog *c, const struct l
 }
 
 /* What the other leaves show about a writer that no restore or recovery explains. 0: it continues its parent. */
-static struct backup_object observe_origin(const struct tree *t, const struct leaf *own)
+static struct backup_object observe_origin(const struct tree *t, const struct leaf *own, bool passed_over)
 {
     const bool is_root = own->history.count == 1;
     struct backup_object origin = {.revision = first_revision_of(t->catalog, own)};
-    uint64_t highest = 0;
+    uint64_t highest = 0, fork;
 
     for (const struct leaf *l = t->leaves; l < t->leaves + t->count; l++) {
         if (l == own || l->by_note != OPEN || is_empty(l) ||
             (!is_root && !holds_writer(l, own->end.cluster, own->history.writers[1].writer)))
             continue;
         highest = max_u64(highest, l->end.revision);
-        if (l->end.cluster == own->end.cluster && l->end.revision > origin.revision && origin.revision > 1) {
+        fork = is_root ? origin.revision : branch_of(t->catalog, own, l).fork_revision;
+        if (l->end.cluster == own->end.cluster && origin.revision > 1 &&
+            l->end.revision > (passed_over ? fork : origin.revision)) {
             origin.reason = BACKUP_RESUMED;
-            origin.source_revision = is_root ? origin.revision : branch_of(t->catalog, own, l).fork_revision;
+            origin.source_revision = fork;
         }
     }
     if (origin.reason == 0 && highest > origin.revision)
@@ -513,16 +515,16 @@ static void record_origin(const struct tree *t, const struct leaf *own, struct b
     add_note(out, own, origin);
 }
 
-static void record(const struct tree *t, const struct leaf *own, const struct kv_origin *stored,
+static void record(const struct tree *t, const struct leaf *own, const struct backup_start *start,
                    struct backup_descent_notes *out)
 {
     const struct backup_object *inherited = origin_of(t->catalog, own->end.cluster, &own->history);
-    struct backup_object origin = note_of(stored);
+    struct backup_object origin = note_of(&start->origin);
 
-    if (stored->kind == KV_ORIGIN_NONE || is_recorded(t->catalog, own->end.cluster, &origin)) {
+    if (start->origin.kind == KV_ORIGIN_NONE || is_recorded(t->catalog, own->end.cluster, &origin)) {
         if (inherited != NULL && inherited->writer == own->end.writer)
             return;
-        origin = observe_origin(t, own);
+        origin = observe_origin(t, own, start->passed_over);
     }
     if (origin.reason != 0)
         record_origin(t, own, origin, out);
@@ -531,7 +533,7 @@ static void record(const struct tree *t, const struct leaf *own, const struct kv
 }
 
 void backup_descent_record(const struct backup_catalog *c, uint64_t cluster, uint64_t writer,
-                           const struct kv_origin *stored, struct backup_descent_notes *out)
+                           const struct backup_start *start, struct backup_descent_notes *out)
 {
     const struct leaf *own;
     struct tree t;
@@ -540,6 +542,6 @@ void backup_descent_record(const struct backup_catalog *c, uint64_t cluster, uin
     tree_init(&t, c, 0);
     own = find_leaf(&t, cluster, writer);
     if (own != NULL && !own->vanished)
-        record(&t, own, stored, out);
+        record(&t, own, start, out);
     tree_deinit(&t);
 }

@@ -53,8 +53,12 @@ struct backup_descent_notes {
     struct backup_object *notes; /* owned; to be stored in this order, because the origin note completes the record */
     size_t count;
 };
-/* The notes that a writer still has to store, once its first log segment is in `c`. `stored` is its store's origin. */
+struct backup_start {        /* what a writer knows about its own beginning */
+    struct kv_origin origin; /* of its store */
+    bool passed_over;        /* it continues an earlier writer, because its WAL did not match a later one's log */
+};
+/* The notes that a writer still has to store, once its first log segment is in `c`. */
 void backup_descent_record(const struct backup_catalog *c, uint64_t cluster, uint64_t writer,
-                           const struct kv_origin *stored, struct backup_descent_notes *out);
+                           const struct backup_start *start, struct backup_descent_notes *out);
 
 #endif

@@ -14,7 +14,8 @@ MUST_CHECK err_t backup_key_usage_check(struct backup_target *t, const struct ba
 
 /* Prepares the catalog of one cluster for a new leader. ERR_CONFIG: it lacks the key of the last writer, and must not
  * write. Base backups from before the last change of the key are left out, so that the leader takes a new one and the
- * newest point needs the current key only. `token`: backup_token_hash(), by which a restored cluster finds its last writer. */
+ * newest point needs the current key only. `token`: backup_token_hash(), by which a restored cluster finds its last
+ * writer. */
 MUST_CHECK err_t backup_key_usage_take_over(struct backup_target *t, uint64_t token, struct backup_catalog *c);
 /* Whether this member could restore what a writer uploads. ERR_NOT_FOUND: the target shows nothing of that writer.
  * ERR_CONFIG: the key is missing, or the writer does not encrypt although this member would. */

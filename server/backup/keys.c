@@ -57,7 +57,7 @@ static struct bytes take_line(struct bytes *text, struct bytes *comment)
     return line;
 }
 
-/* A key that was appended to a file without a final newline. One that was commented out stands apart from other words. */
+/* A key that was appended to a file without a final newline. One that was commented out is a separate word. */
 static bool has_joined_key(struct bytes comment)
 {
     size_t digits = 0;

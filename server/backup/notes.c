@@ -51,7 +51,7 @@ static err_t put_descent(struct backup_target *t, const struct backup_identity *
 
     if (err != OK)
         return err;
-    backup_descent_record(&c, id->cluster, id->writer, &id->origin, &missing);
+    backup_descent_record(&c, id->cluster, id->writer, &id->start, &missing);
     for (size_t i = 0; err == OK && i < missing.count; i++)
         err = backup_note_put(t, &missing.notes[i]);
     mem_free(missing.notes);

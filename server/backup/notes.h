@@ -12,7 +12,7 @@ MUST_CHECK err_t backup_note_remove(struct backup_target *t, const struct backup
 struct backup_identity {
     uint64_t cluster, writer;
     uint64_t token, owner_token; /* backup_token_hash(), and backup_owner.token */
-    struct kv_origin origin;
+    struct backup_start start;
     uint64_t applied;
     struct bytes members; /* the voters at that entry, as in --initial-cluster */
 };

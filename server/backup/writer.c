@@ -49,6 +49,7 @@ struct backup_writer {
     /* how earlier writers ended, newest first */
     struct backup_object *tips;
     size_t tip_count, tip;
+    bool passed_over;           /* as in struct backup_step */
     uint64_t anchor_entries;    /* how far back a new history looks for its first anchor */
     uint64_t mine;              /* the last known writer of this member's cluster; 0: none */
     struct backup_object known; /* the newest tip whose history has it; `writer` 0: none */
@@ -122,6 +123,7 @@ static void begin(struct backup_writer *w, const struct backup_facts *f)
 {
     forget(w);
     w->phase = LOOKS;
+    w->passed_over = false;
     w->anchor_entries = ANCHOR_ENTRIES;
     w->object_ms = NEVER;
     w->due_ms = f->now_ms;
@@ -253,6 +255,7 @@ static void match(struct backup_writer *w, uint64_t now_ms, const struct raft_lo
         return;
     }
     follow(w, tip->writer);
+    w->passed_over = w->tip > 0;
     w->object.last = tip->last;
     w->object.revision = tip->revision;
     w->object.anchor = tip->anchor;
@@ -535,6 +538,7 @@ void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, s
     out->revision = (uint64_t)f->revision;
     if (w->identity != IDENTIFIED && w->put.count > 0 && !w->changed && (w->retry_ms == 0 || f->now_ms >= w->due_ms)) {
         out->kind = BACKUP_IDENTIFY;
+        out->passed_over = w->passed_over;
         return;
     }
     if (f->now_ms < w->due_ms && (!f->flush || w->retry_ms != 0)) {

@@ -54,6 +54,7 @@ struct backup_step {
     uint64_t at_ms;    /* REST: until then */
     uint64_t writer;   /* CHECK, IDENTIFY */
     uint64_t revision; /* CHECK: the member's */
+    bool passed_over;  /* IDENTIFY: as in struct backup_start */
     uint64_t from, to; /* READ: own entries [from, to) */
     char name[BACKUP_NAME_MAX + 1];
     char old[BACKUP_NAME_MAX + 1]; /* PUT: remove this afterwards; "": nothing */

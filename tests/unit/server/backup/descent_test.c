@@ -23,7 +23,7 @@ struct run {
     uint64_t from_minute, to_minute, from_revision, to_revision;
     struct kv_origin stored;
     uint64_t parent;
-    enum { STARTS, GOES_ON, OLD_RELEASE } kind;
+    enum { STARTS, PASSES_OVER, GOES_ON, OLD_RELEASE } kind;
 };
 
 static const struct {
@@ -92,6 +92,17 @@ static const struct {
       {3, 2, 3, 4, B + 30, B + 99, .stored = RESTORED(7, 20, B + 20)}},
      AMBIGUOUS,
      .origin = "started on older data at revision 1000000030"},
+    {"an old copy that is ahead before its first upload",
+     {{7, 1, 1, 2, 1, 5, .kind = STARTS},
+      {7, 2, 3, 4, 6, 7, .parent = 1},
+      {7, 3, 5, 6, 8, 9, .parent = 1, .kind = PASSES_OVER}},
+     AMBIGUOUS,
+     .origin = "started on older data at revision 5"},
+    {"a leader that did not see its predecessor's first upload",
+     {{7, 1, 1, 2, 1, 5, .kind = STARTS}, {7, 2, 3, 4, 6, 7, .parent = 1}, {7, 3, 5, 6, 8, 9, .parent = 1}},
+     3,
+     .origin = "new cluster",
+     true},
     {"started empty by mistake",
      {{7, 1, 1, 2, 1, 50, .kind = STARTS}, {7, 2, 3, 4, 1, 1, .kind = STARTS}},
      1,
@@ -131,8 +142,10 @@ static void put(struct memory_target *t, struct backup_object o, enum backup_kin
 
 static void identify(struct memory_target *t, const struct run *r)
 {
-    const struct backup_identity id = {
-        .cluster = r->cluster, .writer = r->writer, .origin = r->stored, .members = BYTES_LIT("a=b")};
+    const struct backup_identity id = {.cluster = r->cluster,
+                                       .writer = r->writer,
+                                       .start = {r->stored, r->kind == PASSES_OVER},
+                                       .members = BYTES_LIT("a=b")};
 
     cr_assert_eq(backup_identity_put(&t->base, &id), OK);
 }
@@ -152,7 +165,7 @@ static void play(struct memory_target *t, const struct run *r, uint64_t position
         put(t, o, r->parent != 0 ? BACKUP_AFTER : BACKUP_COPY);
     o.last++;
     put(t, o, BACKUP_LOG);
-    if (r->kind == STARTS)
+    if (r->kind == STARTS || r->kind == PASSES_OVER)
         identify(t, r);
     o.first++;
     o.last += 9;
