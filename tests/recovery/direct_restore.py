@@ -6,8 +6,7 @@ from pathlib import Path
 
 from backups import copies
 from moments import moment
-from testlib import (ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, preloaded, run, served, test, until,
-                     wait_backed_up)
+from testlib import ORLOPUTL, Cluster, Member, attempt, expect, expect_equal, folder, run, served, test, until, wait_backed_up
 
 BUMP = 10**9
 

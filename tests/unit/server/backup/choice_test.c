@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "server/backup/choice.h"
-#include "tests/unit/support/backup_target_memory.h"
+#include "tests/unit/support/backup_names.h"
 #include "tests/unit/support/leak_check.h"
 
 TestSuite(choice, .fini = leak_check);
@@ -73,16 +73,6 @@ static const struct {
      0},
 };
 
-static void put(struct memory_target *t, struct backup_object o, enum backup_kind kind)
-{
-    static const uint8_t content[4096];
-    char name[BACKUP_NAME_MAX + 1];
-
-    o.kind = kind;
-    backup_object_name(&o, name);
-    cr_assert_eq(backup_target_put_bytes(&t->base, name, bytes_of(content, sizeof content)), OK);
-}
-
 static void put_writer(struct memory_target *t, const struct writer *w, uint64_t id)
 {
     struct backup_object o = {.cluster = w->cluster,
@@ -94,18 +84,18 @@ static void put_writer(struct memory_target *t, const struct writer *w, uint64_t
                               .unix_ms = w->from_minute * MINUTE_MS};
 
     if (w->state != NO_COPY)
-        put(t, o, BACKUP_COPY);
+        put_named(t, o, BACKUP_COPY);
     if (w->token != 0)
-        put(t, o, BACKUP_TOKEN);
+        put_named(t, o, BACKUP_TOKEN);
     if (w->parent != 0)
-        put(t, o, BACKUP_AFTER);
+        put_named(t, o, BACKUP_AFTER);
     if (w->state == DISPUTED)
-        put(t, o, BACKUP_ALARM);
+        put_named(t, o, BACKUP_ALARM);
     o.first = o.last + (w->state == GAP ? 2 : 1);
     o.last += 10;
     o.revision = w->to_revision;
     o.unix_ms = w->to_minute * MINUTE_MS;
-    put(t, o, BACKUP_LOG);
+    put_named(t, o, BACKUP_LOG);
 }
 
 Test(choice, the_newest_point_is_taken_or_none)

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "server/backup/notes.h"
-#include "tests/unit/support/backup_target_memory.h"
+#include "tests/unit/support/backup_names.h"
 #include "tests/unit/support/leak_check.h"
 
 TestSuite(descent, .fini = leak_check);
@@ -130,16 +130,6 @@ static const struct {
      .origin = "not recorded"},
 };
 
-static void put(struct memory_target *t, struct backup_object o, enum backup_kind kind)
-{
-    static const uint8_t content[4096];
-    char name[BACKUP_NAME_MAX + 1];
-
-    o.kind = kind;
-    backup_object_name(&o, name);
-    cr_assert_eq(backup_target_put_bytes(&t->base, name, bytes_of(content, sizeof content)), OK);
-}
-
 static void identify(struct memory_target *t, const struct run *r)
 {
     const struct backup_identity id = {.cluster = r->cluster,
@@ -162,16 +152,16 @@ static void play(struct memory_target *t, const struct run *r, uint64_t position
                               .unix_ms = r->from_minute * MINUTE_MS};
 
     if (r->kind != GOES_ON)
-        put(t, o, r->parent != 0 ? BACKUP_AFTER : BACKUP_COPY);
+        put_named(t, o, r->parent != 0 ? BACKUP_AFTER : BACKUP_COPY);
     o.last++;
-    put(t, o, BACKUP_LOG);
+    put_named(t, o, BACKUP_LOG);
     if (r->kind == STARTS || r->kind == PASSES_OVER)
         identify(t, r);
     o.first++;
     o.last += 9;
     o.revision = r->to_revision;
     o.unix_ms = r->to_minute * MINUTE_MS;
-    put(t, o, BACKUP_LOG);
+    put_named(t, o, BACKUP_LOG);
 }
 
 static const struct run *play_all(struct memory_target *t, const struct run *runs)
