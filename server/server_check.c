@@ -39,21 +39,21 @@ struct server_check {
     uint64_t period_ms, compaction_ms, period_at_ms, compaction_at_ms; /* UINT64_MAX: never */
     struct runtime_timer *timer;
     bool stopped;
-    uint64_t compactions; /* finished ones that were compared */
+    uint64_t compactions; /* finished scans that were compared */
     unsigned tries;       /* of the last one */
     struct {
         uint64_t poll_at_ms, ended_ms;
         int64_t revision; /* at the last poll: the others have reached it by now */
-        unsigned tries;   /* in a row that were needed soon */
+        unsigned tries;   /* consecutive scans that were urgent */
         bool differed;    /* the last one */
     } scan;
     void (*first_done)(void *ctx, bool differs);
     void *first_ctx;
-    /* the round under way */
+    /* the current round */
     enum occasion occasion;
-    struct kv_view *view; /* hashed on the pool; NULL: not now */
+    struct kv_view *view; /* being hashed on the pool; NULL: none */
     struct answer answers[1 + MEMBERS_MAX];
-    size_t answer_count, waiting; /* waiting > 0: there is one */
+    size_t answer_count, waiting; /* above 0 while a round runs */
 };
 
 /* --- what comes of it ------------------------------------------------------------------------- */
@@ -84,7 +84,7 @@ static void log_difference(const struct server_check *c, const struct answer *a)
               F_UINT("remote-peer-hash", a->is.hash));
 }
 
-/* Those that can be compared with us, and how many of them have what the one at `i` has. */
+/* Counts the members that are comparable with this one, and those among them that agree with member `i`. */
 static size_t count_like(const struct server_check *c, size_t i, size_t *compared)
 {
     size_t like = 0;
@@ -97,8 +97,7 @@ static size_t count_like(const struct server_check *c, size_t i, size_t *compare
     return like;
 }
 
-/* The alarm goes to those that differ from more than half; without such a half nobody knows to
- * whom. */
+/* Members that differ from the majority get the alarm. Without a majority, the alarm names no member. */
 static void raise_alarms(struct server_check *c)
 {
     size_t compared;
@@ -118,7 +117,7 @@ static void plan(struct server_check *c)
     runtime_timer_set(c->timer, min_u64(min_u64(c->period_at_ms, c->compaction_at_ms), c->scan.poll_at_ms));
 }
 
-/* Who is still compacting cannot be compared, and without him it may not be known who differs. */
+/* A member that is still compacting cannot be compared, and without it there may be no majority. */
 static bool tries_again(struct server_check *const c, const size_t compared)
 {
     if (c->occasion != COMPACTION)
@@ -235,7 +234,7 @@ static void ask(struct server_check *c, const struct member_info *member)
     };
 
     *a = (struct answer){.check = c, .member = member->id};
-    if (member->name[0] == '\0') /* it has never started, so a response would come from someone else */
+    if (member->name[0] == '\0') /* it has never started, so a response would come from another member */
         return;
     json_begin_object(&body, NULL);
     json_write_int(&body, "revision", c->answers[0].is.revision);
@@ -328,7 +327,7 @@ static void fired(void *ctx)
     struct node_stats stats;
 
     if (c->waiting > 0)
-        return; /* its end plans the next */
+        return; /* its completion schedules the next one */
     if (now_ms >= c->period_at_ms) {
         c->period_at_ms = now_ms + c->period_ms;
         if (leads(c)) {

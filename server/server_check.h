@@ -1,14 +1,12 @@
-/* server_check -- compares the data of all members by etcd's HashKV, also with members that are an
- * etcd (docs/etcd/behaviour.md 5.6).
+/* server_check -- compares the data of all members, etcd's too, with HashKV (docs/etcd/behaviour.md 5.6).
  *
- * The leader asks every --corrupt-check-time at the current revision, and with the gate
- * CompactHashCheck every --compact-hash-check-time at the newest compaction, which then leaves a
- * hash in a store of any size. Only hashes of equal revision and compact revision say anything. Who
- * differs from most gets the alarm CORRUPT. With the gate InitialCorruptCheck a member compares
- * itself with the others before it serves anybody.
+ * The leader compares the current revision every --corrupt-check-time. With the feature gate CompactHashCheck it also
+ * compares the newest compaction every --compact-hash-check-time. Only hashes of equal revision and compact revision are
+ * comparable. A member that differs from the majority gets a CORRUPT alarm. With the gate InitialCorruptCheck, a member
+ * compares itself with the others before it serves clients.
  *
- * Without any flag, every member also runs the scans that its consistency check asks for
- * (node_compare.h). Their interval grows with the size of the store. */
+ * Without any flag, every member also runs the scans that its consistency check asks for (node_compare.h). Their
+ * interval grows with the size of the store. */
 #ifndef ORLOP_SERVER_SERVER_CHECK_H
 #define ORLOP_SERVER_SERVER_CHECK_H
 
@@ -27,11 +25,9 @@ struct server_check_options { /* all borrowed */
 };
 
 struct server_check *server_check_new(const struct server_check_options *o);
-/* Compares this member with those that answer; `done` from the loop, or at once when there is
- * nothing to compare. */
+/* Compares this member with those that respond. `done` runs on the loop, or at once if there is nothing to compare. */
 void server_check_first(struct server_check *c, void (*done)(void *ctx, bool differs), void *ctx);
-/* No round begins any more, and nothing is done with what is under way; behind it the node may go.
- * NULL is fine. */
+/* Starts no more rounds, and drops the results of the current one. The node may then be freed. Accepts NULL. */
 void server_check_stop(struct server_check *c);
 void server_check_free(struct server_check *c); /* after peers_close() and runtime_free() */
 

@@ -36,8 +36,7 @@ enum {
 
 /* --- the process --- */
 
-/* Few arenas: each keeps what its threads once freed, and the small idle size matters more than
- * malloc's speed, which arenas per request make unimportant. */
+/* Each malloc arena keeps what its threads have freed, and a small idle size matters more than malloc's speed. */
 static void set_up_memory(void)
 {
     mallopt(M_ARENA_MAX, 2);
@@ -55,17 +54,14 @@ static void fit_malloc_to(const struct config *config)
     mallopt(M_TRIM_THRESHOLD, BYTES_MIN + spare / 16);
 }
 
-/* Cached blocks of table files come and go between what lives longer: a third of the heap would be
- * holes. */
+/* Cached SST blocks fragment the heap: without this, a third of it would be holes. */
 static void give_memory_back(void)
 {
     malloc_trim(0);
 }
 
-/* Starting runs a lot of code that never runs again: relocation, option parsing, recovery.
- * Unmapping the pages of all code once gives back some 9 MB; what is needed comes back from the
- * page cache one minor fault at a time. Only executable mappings of files: nobody has written to
- * them. */
+/* Drops about 9 MB of code that only the start needs. These mappings are read-only, so a page that is needed again
+ * comes back from the page cache. */
 static void forget_start_code(void)
 {
     FILE *maps = fopen("/proc/self/maps", "re");
@@ -92,8 +88,7 @@ static void raise_file_limit(void)
     }
 }
 
-/* A descriptor 2 that is closed would become the next file opened, and log lines would end up in
- * the data. */
+/* If stderr were closed, the next file would get its descriptor, and log lines would end up in the data. */
 static void open_standard_files(void)
 {
     for (int fd = 0; fd <= 2; fd++)
@@ -101,8 +96,7 @@ static void open_standard_files(void)
             abort();
 }
 
-/* What a Go program, as etcd is one, takes without a word. Log rotation sends SIGUSR1 to whoever
- * writes a log, and a file size limit is to be an error of the write. */
+/* As etcd does. Log rotation sends SIGUSR1, and a file size limit must fail the write, not kill the process. */
 static void ignore_signals(void)
 {
     static const int numbers[] = {SIGPIPE, SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM,
@@ -120,8 +114,7 @@ static void end_at_once(int number)
     _exit(0);
 }
 
-/* A gateway's loop handles them from then on. The first process of a container hears only of signals
- * that somebody handles, and looking for endpoints may take long. */
+/* Until the gateway's loop handles them. PID 1 gets only signals that have a handler, and discovery may take long. */
 static void handle_signals_of_gateway(void)
 {
     if (getpid() == 1) {
@@ -131,10 +124,10 @@ static void handle_signals_of_gateway(void)
     signals_unblock();
 }
 
-/* Returns the umask that it was given, which is for log files and sockets. */
+/* Returns the original umask, which applies to log files and sockets. */
 static mode_t set_up_process(void)
 {
-    mode_t given = umask(077); /* data is nobody else's business */
+    mode_t given = umask(077); /* data files are private */
 
     signals_block();
     open_standard_files();
@@ -198,7 +191,7 @@ static void on_waiting(void *ctx, const char *reason)
 
 /* --- starting --- */
 
-/* A configuration that cannot be used: said in the default format, as nothing better is known. */
+/* Logs in the default format, because the configuration is unusable. */
 static int refuse(const struct config_exit *e)
 {
     static const char *const outputs[] = {"stderr"};
@@ -226,7 +219,7 @@ static void check_leaks(void)
 #endif
 }
 
-/* The status, unless it was a signal. */
+/* Returns an exit status, or exits by the signal. */
 static int end_with(int status)
 {
     if (status <= 1)
@@ -312,7 +305,7 @@ static void log_arguments(struct logger *logger, int argc, char **argv)
     arena_deinit(&arena);
 }
 
-/* Its log is what a member's is by default. */
+/* It logs with a member's default settings. */
 static int run_subcommand(int argc, char **argv)
 {
     static const char *const outputs[] = {"stderr"};
@@ -358,7 +351,7 @@ static int run_server(int argc, char **argv)
     }
     fit_malloc_to(config);
     log_options = config_log_options(config);
-    umask(given_umask); /* for the log's files, and the folders above them */
+    umask(given_umask); /* for log files and their directories */
     opened = log_open(&log_options, report, sizeof report, &log);
     umask(077);
     if (opened != OK) {

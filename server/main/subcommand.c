@@ -73,7 +73,7 @@ static void add_endpoint(struct endpoints *e, const char *text, size_t len)
     memcpy((char *)(uintptr_t)e->list[e->count++], text, len);
 }
 
-/* Does it show a certificate of this CA? */
+/* Whether the endpoint presents a certificate of this CA. */
 static bool is_trusted(const char *url, const char *ca_file, struct logger *logger)
 {
     struct client_loop *loop = client_loop_new();
@@ -181,7 +181,7 @@ int subcommand_run(int argc, char **argv, struct logger *logger, void (*ready)(v
         err = program_run(&line, why, sizeof why);
     if (err == OK) {
         status = 0;
-    } else if (line.command == program_command("grpc-proxy")) { /* whatever its flags are */
+    } else if (line.command == program_command("grpc-proxy")) { /* with any flags */
         fprintf(stderr, "Error: there is no grpc-proxy: an orlop member serves many watchers efficiently by itself. To "
                         "balance connections, use `orlop gateway`.\n");
     } else if (err != ERR_NOT_FOUND || line.command == NULL) {

@@ -1,5 +1,4 @@
-/* subcommand -- what `orlop` does besides being a member: `orlop gateway start` hands
- * connections on to members, as etcd's does. */
+/* subcommand -- `orlop gateway start`, a TCP proxy to the members, like etcd's. */
 #ifndef ORLOP_SERVER_SUBCOMMAND_H
 #define ORLOP_SERVER_SUBCOMMAND_H
 
@@ -8,8 +7,7 @@
 #include "base/logger.h"
 
 bool subcommand_given(int argc, char *const *argv);
-/* Runs it. Returns the exit status, or above 1 the signal that ended it. `ready` is called once
- * clients are served. */
+/* Returns the exit status, or if above 1 the signal that ended it. `ready` is called once clients are served. */
 int subcommand_run(int argc, char **argv, struct logger *logger, void (*ready)(void *ctx));
 
 #endif

@@ -1,4 +1,4 @@
-/* dir_files -- the few things that are done to a flat directory of files as a whole. */
+/* dir_files -- operations on whole directories and small files. */
 #ifndef ORLOP_STORAGE_DIR_FILES_H
 #define ORLOP_STORAGE_DIR_FILES_H
 

@@ -13,9 +13,9 @@
 #include "base/os/thread.h"
 
 enum {
-    ADVICE_BYTES = 128 << 10, /* of longer advice the kernel may follow the beginning only */
-    STROKE_BYTES = 2 << 20,   /* under way at a time: a sync of the log may wait behind them */
-    PAUSE_MS_MAX = 100,       /* an end waits for it */
+    ADVICE_BYTES = 128 << 10, /* the kernel may follow only the beginning of a longer hint */
+    STROKE_BYTES = 2 << 20,   /* in flight at a time: a WAL sync may wait behind them */
+    PAUSE_MS_MAX = 100,       /* stopping waits this long at most */
 };
 
 struct read_ahead {
@@ -25,7 +25,7 @@ struct read_ahead {
     uint64_t bytes_left;
 };
 
-/* Advice copies nothing and does not wait; reading the last byte does. */
+/* The hint does not block, so reading the last byte waits for the data. */
 static bool read_stroke(int fd, uint64_t from, uint64_t to)
 {
     uint8_t last;

@@ -1,10 +1,9 @@
-/* read_ahead -- brings files into the kernel's page cache, beside whoever reads them.
+/* read_ahead -- loads files into the kernel's page cache, on a background thread.
  *
- * After a reboot or a restore each get waits for the disk: block by block it takes
- * minutes until a large table is in memory. Read in order it takes seconds. The disk is left to others for half of the time,
- * because the log is synced on it, too.
+ * After a reboot or a restore, random reads take minutes to warm the cache of a large database, and sequential reads
+ * take seconds. The thread pauses for half of the time, because the WAL is synced on the same disk.
  *
- * It is advice only. A file that has gone or cannot be read is left out; who needs it will find out. */
+ * It is only a hint: a file that is missing or unreadable is skipped. */
 #ifndef ORLOP_STORAGE_READ_AHEAD_H
 #define ORLOP_STORAGE_READ_AHEAD_H
 
@@ -14,9 +13,9 @@
 
 struct read_ahead;
 
-/* `paths`: each ends with a zero; copied. They are read in this order, `bytes_max` at most. NULL: no thread was to be had. */
+/* Copies `paths`, which are NUL-terminated, and reads at most `bytes_max` in that order. NULL: no thread could start. */
 struct read_ahead *read_ahead_start(struct bytes paths, uint64_t bytes_max);
-/* Ends it where it is. */
+/* Stops reading. */
 void read_ahead_free(struct read_ahead *r);
 
 #endif
