@@ -5,7 +5,7 @@
 #include "server/ignored_flags.h"
 #include "server/join/join_member.h"
 
-enum { TICK_MS = 50, SETTLED_TICK_MS = 1000, SPLIT_WARN_AGAIN_MS = 600000 };
+enum { TICK_MS = 50, SETTLED_TICK_MS = 1000, WARN_AGAIN_MS = 600000 };
 
 struct server_auto_join {
     struct server_auto_join_options o;
@@ -13,7 +13,7 @@ struct server_auto_join {
     struct join_gate *gate;
     struct join_member *member;
     bool may_form, settled, stopped;
-    uint64_t quiet_until_ms, split_warn_at_ms;
+    uint64_t quiet_until_ms, warn_at_ms;
 };
 
 static uint64_t now_ms(const struct server_auto_join *a)
@@ -72,17 +72,36 @@ size_t server_auto_join_split_members(const struct server_auto_join *a)
     return 0;
 }
 
-static void warn_of_split(struct server_auto_join *a)
+/* NULL: none. */
+static const char *listed_but_removed(const struct server_auto_join *a)
+{
+    const struct config *c = a->o.link.config;
+
+    for (size_t i = 0; a->may_form && c->auto_restore && i < c->initial_member_count; i++)
+        if (cluster_info_bars_name(node_cluster(a->o.node), c->initial_members[i].name))
+            return c->initial_members[i].name;
+    return NULL;
+}
+
+static void warn_of_initial_cluster(struct server_auto_join *a)
 {
     const size_t count = server_auto_join_split_members(a);
+    const char *removed = listed_but_removed(a);
 
-    if (count == 0 || now_ms(a) < a->split_warn_at_ms)
+    if ((count == 0 && removed == NULL) || now_ms(a) < a->warn_at_ms)
         return;
-    a->split_warn_at_ms = now_ms(a) + SPLIT_WARN_AGAIN_MS;
-    LOG_AT(a->o.link.logger, count == 1 ? LOG_ERROR : LOG_WARN,
-           "auto-join: --initial-cluster omits voters; if the listed members start empty, they form a second cluster",
-           F_STR("initial-cluster", a->o.link.config->initial_cluster),
-           F_STR("advice", "list all members, or set --initial-cluster-state=existing, and restart this member"));
+    a->warn_at_ms = now_ms(a) + WARN_AGAIN_MS;
+    if (removed != NULL)
+        log_warn(
+            a->o.link.logger,
+            "auto-restore: --initial-cluster lists a removed member; after a total loss, the restore would wait for it",
+            F_STR("name", removed), F_STR("advice", "delete it from --initial-cluster on all members"));
+    if (count > 0)
+        LOG_AT(
+            a->o.link.logger, count == 1 ? LOG_ERROR : LOG_WARN,
+            "auto-join: --initial-cluster omits voters; if the listed members start empty, they form a second cluster",
+            F_STR("initial-cluster", a->o.link.config->initial_cluster),
+            F_STR("advice", "list all members, or set --initial-cluster-state=existing, and restart this member"));
 }
 
 static void proposed(void *ctx, enum join_change change, uint64_t id, const char *name)
@@ -129,7 +148,7 @@ static void tick(void *ctx)
 
     runtime_timer_set(a->timer, now_ms(a) + (a->settled ? SETTLED_TICK_MS : TICK_MS));
     if (a->settled)
-        warn_of_split(a);
+        warn_of_initial_cluster(a);
     else
         settle(a);
     runtime_wake(a->o.link.runtime);

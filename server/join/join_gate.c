@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/min.h"
 #include "base/mutant.h"
 #include "server/join/url_check.h"
 #include "server/node/node_member.h"
@@ -228,7 +229,9 @@ static enum status propose_change(struct visit *v, enum join_change change, uint
     case JOIN_REMOVE:
         return node_member_remove_replaced(n, c, id);
     case JOIN_ADD:
-        return node_member_add_named(n, c, id, v->q->from.name, v->q->urls, v->q->url_count);
+        return node_member_add_named(n, c, id, v->q->from.name, v->q->urls, v->q->url_count,
+                                     (int64_t)max_u64((uint64_t)v->g->o.max_learners,
+                                                      v->cluster->member_count - count_voters(n, NULL).voters + 1));
     case JOIN_UPDATE:
         return node_member_update(n, c, id, v->q->urls, v->q->url_count);
     case JOIN_PROMOTE:
@@ -286,27 +289,6 @@ static bool urls_are_free(struct visit *v, const struct member_info *own)
                    other->id, other->name, other->id);
 }
 
-/* Checked before a removal too, so that the cluster shrinks only when it can grow again. */
-static bool has_room(struct visit *v, const struct member_info *replaced)
-{
-    const struct member_info *learner = NULL;
-    int64_t learners = 0;
-
-    for (const struct member_info *m = v->cluster->members; m < v->cluster->members + v->cluster->member_count; m++) {
-        learners += m->is_learner && m != replaced;
-        learner = m->is_learner && m != replaced ? m : learner;
-    }
-    if (replaced == NULL && count_voters(v->g->o.node, NULL).voters + (size_t)learners >= RAFT_VOTERS_MAX)
-        return respond(v, JOIN_WAIT, "the cluster has the maximum of %d members; remove one", RAFT_VOTERS_MAX);
-    if (learners < v->g->o.max_learners && learners < RAFT_LEARNERS_MAX)
-        return true;
-    if (learner == NULL)
-        return respond(v, JOIN_WAIT, "--max-learners is 0 on the leader, and a member joins as a learner; raise it");
-    return respond(v, JOIN_WAIT,
-                   "--max-learners is reached: waiting until learner %" PRIx64 " (%s) is promoted or removed",
-                   learner->id, learner->name);
-}
-
 static struct silence *silence_of(struct visit *v, uint64_t id)
 {
     struct silence *unused = NULL;
@@ -335,6 +317,49 @@ static bool has_been_silent(struct visit *v, const struct member_info *m)
         *s = (struct silence){m->id, v->raft.term, v->now_ms};
     return v->now_ms >= s->since_ms + election_ms ||
            respond(v, JOIN_WAIT, "the leader is checking that the old member %" PRIx64 " has stopped", m->id);
+}
+
+/* A learner that has caught up, or is dead, puts no load on the leader. */
+static bool is_idle(struct visit *v, const struct member_info *learner)
+{
+    struct raft_peer_status peer;
+
+    return has_been_silent(v, learner) || (node_peer_status(v->g->o.node, learner->id, &peer) &&
+                                           peer.state == RAFT_REPLICATE && peer.match >= v->raft.commit / 10 * 9);
+}
+
+/* etcd applies the addition of a learner by its own --max-learners, not by the limit in the entry. */
+static bool has_etcd_member(const struct visit *v)
+{
+    for (const struct member_info *m = v->cluster->members; m < v->cluster->members + v->cluster->member_count; m++)
+        if (m->client_url_count > 0 && incarnation_of(v, m) == 0)
+            return true;
+    return false;
+}
+
+/* Checked before a removal too, so that the cluster shrinks only when it can grow again. */
+static bool has_room(struct visit *v, const struct member_info *replaced)
+{
+    const struct member_info *counted = NULL;
+    int64_t learners = 0, busy = 0;
+
+    for (const struct member_info *m = v->cluster->members; m < v->cluster->members + v->cluster->member_count; m++) {
+        if (!m->is_learner || m == replaced)
+            continue;
+        if (++learners >= RAFT_LEARNERS_MAX || has_etcd_member(v) || !is_idle(v, m)) {
+            counted = m;
+            busy++;
+        }
+    }
+    if (replaced == NULL && count_voters(v->g->o.node, NULL).voters + (size_t)learners >= RAFT_VOTERS_MAX)
+        return respond(v, JOIN_WAIT, "the cluster has the maximum of %d members; remove one", RAFT_VOTERS_MAX);
+    if (busy < v->g->o.max_learners && learners < RAFT_LEARNERS_MAX)
+        return true;
+    if (counted == NULL)
+        return respond(v, JOIN_WAIT, "--max-learners is 0 on the leader, and a member joins as a learner; raise it");
+    return respond(v, JOIN_WAIT,
+                   "--max-learners is reached: waiting until learner %" PRIx64 " (%s) has caught up or is removed",
+                   counted->id, counted->name);
 }
 
 static bool is_unopposed(struct visit *v)
@@ -468,6 +493,40 @@ static void judge_joiner(struct visit *v)
     }
 }
 
+static bool is_alive(const struct visit *v, const struct member_info *m)
+{
+    struct raft_peer_status peer;
+
+    return m->id == v->g->o.own.from.member_id || (node_peer_status(v->g->o.node, m->id, &peer) && peer.recent_active);
+}
+
+/* Members that have swapped addresses would each wait for the other's URL. So one first registers its new address in
+ * another spelling, with a zero before the port, which frees its old one. False: that does not apply, or is done. */
+static bool move_by_detour(struct visit *v, const struct member_info *m, const struct member_info *holder)
+{
+    const struct join_request *q = v->q;
+    struct join_request detour = *q;
+    struct arena arena = {0};
+    bool applies = holder != NULL && is_alive(v, holder);
+
+    detour.urls = arena_alloc(&arena, q->url_count * sizeof *detour.urls);
+    for (size_t i = 0; i < q->url_count; i++) {
+        const char *url = q->urls[i], *colon = strrchr(url, ':');
+
+        applies = applies && colon != NULL && strncmp(url, "http", 4) == 0;
+        detour.urls[i] = arena_alloc(&arena, strlen(url) + 2);
+        if (applies)
+            snprintf(detour.urls[i], strlen(url) + 2, "%.*s:0%s", (int)(colon - url), url, colon + 1);
+    }
+    applies = applies && !join_has_urls(m, &detour) && is_reachable(v) && is_unopposed(v) && may_change(v, NULL);
+    v->q = &detour;
+    if (applies)
+        propose(v, JOIN_UPDATE, m->id);
+    v->q = q;
+    arena_deinit(&arena);
+    return applies;
+}
+
 static void judge_member(struct visit *v)
 {
     const struct join_identity *from = &v->q->from;
@@ -480,7 +539,8 @@ static void judge_member(struct visit *v)
         respond(v, JOIN_WAIT, "the leader %s does not know this data directory as member %" PRIx64,
                 v->g->o.own.from.name, from->member_id);
     } else if (v->q->wants_urls && !join_has_urls(m, v->q)) {
-        if (urls_are_free(v, m) && is_reachable(v) && is_unopposed(v) && may_change(v, NULL))
+        if (!move_by_detour(v, m, member_at_urls(v, m)) && urls_are_free(v, m) && is_reachable(v) && is_unopposed(v) &&
+            may_change(v, NULL))
             propose(v, JOIN_UPDATE, m->id);
     } else if (v->q->wants_promotion && m->is_learner) {
         if (is_reachable(v) && may_change(v, NULL))

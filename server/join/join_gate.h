@@ -16,7 +16,8 @@
  *      A removed member that has data returns only after a recovery: --force-new-cluster may have been a mistake.
  *   5. Without authenticated peers, nothing is granted while client authentication is on.
  *   6. Nothing is granted to a process with another token, or with a name that several members have.
- *   7. Nothing is proposed for a process until the leader has reached it at each of its peer URLs. */
+ *   7. Nothing is proposed for a process until the leader has reached it at each of its peer URLs.
+ *   8. --max-learners limits the learners that are catching up. A permanent or a dead one blocks nobody. */
 #ifndef ORLOP_SERVER_JOIN_JOIN_GATE_H
 #define ORLOP_SERVER_JOIN_JOIN_GATE_H
 

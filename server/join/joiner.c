@@ -198,8 +198,10 @@ static bool is_empty_like_us(struct joiner *j, const Etcdserverpb__Member *m, co
     const struct join_response *r = t == NULL ? NULL : response_of(j, t);
 
     if (t == NULL || !t->valid)
-        return wait_for(j, "no running cluster was found, and %s: %s at %s does not respond (%s)", goal, m->name,
-                        m->peerurls[0], t == NULL ? "not asked" : t->error);
+        return wait_for(j,
+                        "no running cluster was found, and %s: %s at %s does not respond (%s). Start it, or if it is "
+                        "gone for good, delete it from --initial-cluster on all members",
+                        goal, m->name, m->peerurls[0], t == NULL ? "not asked" : t->error);
     if (r == NULL || strcmp(r->from.name, m->name) != 0)
         return wait_for(j, "%s: %s responds at the URL of %s; correct --initial-cluster", goal, t->response.from.name,
                         m->name);

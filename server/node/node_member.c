@@ -202,7 +202,7 @@ enum status node_member_remove(struct node *n, struct member_change *c, uint64_t
 }
 
 enum status node_member_add_named(struct node *n, struct member_change *c, uint64_t id, const char *name,
-                                  char *const *urls, size_t count)
+                                  char *const *urls, size_t count, int64_t max_learners)
 {
     Etcdserverpb__Member m = ETCDSERVERPB__MEMBER__INIT;
     struct buf context = {0};
@@ -213,7 +213,7 @@ enum status node_member_add_named(struct node *n, struct member_change *c, uint6
     m.peerurls = (char **)(uintptr_t)urls;
     m.n_peerurls = count;
     m.islearner = true;
-    member_json_encode(&m, n->o.max_learners, &context);
+    member_json_encode(&m, max_learners, &context);
     return propose(n, c, RAFTPB__CONF_CHANGE__TYPE__ADD_LEARNER_NODE, id, &context);
 }
 

@@ -38,10 +38,10 @@ enum status node_member_add(struct node *n, struct member_change *c, char *const
 enum status node_member_remove(struct node *n, struct member_change *c, uint64_t id);
 enum status node_member_update(struct node *n, struct member_change *c, uint64_t id, char *const *urls, size_t count);
 enum status node_member_promote(struct node *n, struct member_change *c, uint64_t id);
-/* For --auto-join, which makes its own checks: a learner with this ID and name, a removal that bars no name, and a
+/* For --auto-join, which makes its own checks: a learner with this ID and name within `max_learners`, a removal that bars no name, and a
  * promotion that this leader proposes now or refuses. */
 enum status node_member_add_named(struct node *n, struct member_change *c, uint64_t id, const char *name,
-                                  char *const *urls, size_t count);
+                                  char *const *urls, size_t count, int64_t max_learners);
 enum status node_member_remove_replaced(struct node *n, struct member_change *c, uint64_t id);
 enum status node_member_promote_now(struct node *n, struct member_change *c, uint64_t id);
 void node_member_forget(struct member_change *c); /* the change may still be applied */

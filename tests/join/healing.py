@@ -78,6 +78,41 @@ def one_of_two_disks_is_lost() -> None:
 
 
 @test
+def a_corrupt_incarnation_heals() -> None:
+    cluster = cluster_with_data()
+    cluster[1].kill()
+    Path(cluster[1].data_dir, "member/wal/orlop.incarnation").write_text("nonsense")
+    cluster[1].launch()
+    expect_whole(cluster)
+
+
+@test
+def a_permanent_learner_blocks_no_replacement_alive_or_dead() -> None:
+    cluster = cluster_with_data()
+    learner = cluster.add("standby", learner=True)
+    learner.flags.remove("--auto-join")  # with it, a learner asks for its promotion
+    learner.start()
+    cluster.members.remove(learner)
+    for member in cluster[1], cluster[2]:
+        old = member.id()
+        lose_disk(member)
+        member.launch()
+        await_voter(member)
+        expect(member.id() != old and members_of(cluster[0])["standby"].get("isLearner"), members_of(cluster[0]))
+        learner.kill()
+
+
+@test
+def members_that_swap_addresses_register_them() -> None:
+    cluster = cluster_with_data()
+    cluster.stop()
+    cluster[1].peer_url, cluster[2].peer_url = cluster[2].peer_url, cluster[1].peer_url
+    cluster.start()
+    until(lambda: all(members_of(cluster[0])[m.name]["peerURLs"] == [m.peer_url] for m in cluster), "the new URLs to be registered")
+    expect_whole(cluster)
+
+
+@test
 def an_interrupted_move_aside_is_completed() -> None:
     cluster = cluster_with_data()
     member = cluster[2]

@@ -96,6 +96,20 @@ def a_single_member_comes_back_from_two_lost_disks():
 
 
 @test
+def a_removed_member_in_the_initial_cluster_causes_a_warning():
+    site = Site(size=3)
+    site.start_new()
+    gone = site.cluster[2]
+    site.cluster.remove(gone)
+    site.cluster[0].server.wait_log("lists a removed member")
+    gone.kill()
+    site.lose_all()
+    site.cluster[0].launch()
+    site.cluster[1].launch()
+    await_reason(site.cluster[0], "delete it from --initial-cluster")
+
+
+@test
 def a_target_that_cannot_be_restored_means_waiting():
     keys = key_flag(key := new_key()[0])
     site = Site(keys)
