@@ -212,10 +212,11 @@ err_t incarnations_open(struct disk *d, const char *path, char *report, size_t s
     if (err == ERR_NOT_FOUND)
         err = OK;
     if (err != OK) {
-        snprintf(report, size,
-                 "cannot read %s, which records the other members' incarnation IDs: %s; restore it from a backup, or "
-                 "remove the member and add it again",
-                 path, err_text(err));
+        snprintf(report, size, "cannot read %s, which records the other members' incarnation IDs: %s%s", path,
+                 err_text(err),
+                 err == ERR_DENIED    ? DIR_DENIED_ADVICE
+                 : err == ERR_CORRUPT ? "; restore it from a backup, or remove the member and add it again"
+                                      : "");
         incarnations_close(t);
         return err;
     }

@@ -295,8 +295,10 @@ static err_t write_missing_files(struct data_dir *m, uint64_t incarnation)
         err = write_incarnation(m, incarnation);
     if (!dir_has(m->disk, FORMAT_FILE_PATH, &err) && err == OK)
         err = format_file_write(m->disk, (struct format_file){1, FORMAT_FILE_AUTO_UPGRADE});
-    if (err == OK)
+    if (err == OK) {
+        (void)!m->disk->ops->mkdir(m->disk, DIR_ETCD_BAR_PATH); /* a member on a full disk starts without it */
         err = m->disk->ops->sync_dir(m->disk, "member");
+    }
     return err == OK ? m->disk->ops->sync_dir(m->disk, ".") : err;
 }
 

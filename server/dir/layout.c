@@ -26,10 +26,11 @@ static const struct {
 
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "wal"},
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "snap"},
-    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "kv"},                     /* the database */
-    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "kv-*"},                   /* a snapshot in transit, or a corrupt database */
-    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "backup-trial"},           /* a test restore */
-    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "LOCK"},                   /* data_dir.h */
+    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "kv"},           /* the database */
+    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "kv-*"},         /* a snapshot in transit, or a corrupt database */
+    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "backup-trial"}, /* a test restore */
+    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, ".touch"}, /* a directory: etcd writes a file of that name first, and so exits */
+    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "LOCK"},   /* data_dir.h */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, DIR_INCARNATION_NAME "*"}, /* likewise */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.log-dir*"}, /* the last --wal-dir, and where this directory was then */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.format*"},  /* format_file.h */

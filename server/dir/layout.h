@@ -10,6 +10,7 @@
 #define DIR_RESERVE_PATH     "member/orlop.reserve"
 #define DIR_WAL_NOTE_PATH    "member/orlop.log-dir"
 #define DIR_ETCD_DB_PATH     "member/snap/db"
+#define DIR_ETCD_BAR_PATH    "member/.touch"
 #define DIR_STAGING_PATH     "orloputl.part"
 #define DIR_RETIRING_PATH    "orlop.retiring"
 #define DIR_INSTALLING_PATH  "orlop.installing"

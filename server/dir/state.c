@@ -234,7 +234,7 @@ static err_t classify_entries(struct disk *d, struct dir_state *s)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-err_t dir_classify(struct disk *d, const char *path, const char *wal_dir, struct dir_state *out)
+static err_t classify(struct disk *d, const char *path, const char *wal_dir, struct dir_state *out)
 {
     err_t err;
 
@@ -245,5 +245,20 @@ err_t dir_classify(struct disk *d, const char *path, const char *wal_dir, struct
         err = classify_member(d, out);
     if (err == OK && out->kind <= DIR_UNWRITTEN)
         err = classify_entries(d, out);
+    return err;
+}
+
+/* An unwritten store does not stand in the way of the first --wal-dir either. */
+err_t dir_classify(struct disk *d, const char *path, const char *wal_dir, struct dir_state *out)
+{
+    struct dir_state without;
+    err_t err = classify(d, path, wal_dir, out);
+
+    if (err == OK && out->kind == DIR_WAL_FOREIGN && !out->has_wal && !dir_has(d, DIR_WAL_NOTE_PATH, &err) &&
+        err == OK && classify(d, path, "", &without) == OK && without.kind <= DIR_UNWRITTEN && without.has_wal) {
+        out->kind = without.kind == DIR_UNWRITTEN ? DIR_EMPTY : without.kind;
+        memcpy(out->detail, without.detail, sizeof out->detail);
+        out->has_wal = true;
+    }
     return err;
 }

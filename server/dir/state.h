@@ -58,9 +58,9 @@ struct dir_state {
     char detail[DIR_REPORT_MAX]; /* the evidence, for the message */
     uint64_t incarnation;        /* of `member`; 0: none */
     uint64_t cluster_id;         /* of an unwritten member */
-    bool has_wal;
-    bool has_foreign; /* in the first five states: `member` holds files that are not its own */
-    bool is_pinned;   /* `member` is a symbolic link or a mount point, so it cannot be replaced */
+    bool has_wal;                /* in the first five states: that of an unwritten store, which `create` must delete */
+    bool has_foreign;            /* in the first five states: `member` holds files that are not its own */
+    bool is_pinned;              /* `member` is a symbolic link or a mount point, so it cannot be replaced */
 };
 
 enum dir_intent {

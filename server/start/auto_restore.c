@@ -17,6 +17,7 @@ enum {
     TEXT_BYTES = JOIN_TEXT_MAX,
     ROUND_PAUSE_MS = 2000,
     NO_RESPONSE_MS = 30000,
+    CHECK_MS = 5000, /* the same without --auto-restore */
     WATCH_MS = 5000, /* a cluster that takes writes changes its backup twice in this time */
     RETRY_MS = 2000, /* after a failed restore; it doubles, because each attempt may download everything */
     RETRY_MS_MAX = 60000,
@@ -40,7 +41,7 @@ struct auto_restore {
     atomic_int stop_signal; /* the same, as utl_progress() wants it */
 
     pthread_t thread;
-    bool running;
+    bool running, warned;
     uint64_t due_ms; /* of the next round, or of the end of the running one */
     struct auto_restore_offer shown;
 
@@ -54,11 +55,13 @@ struct auto_restore {
     uint64_t retry_ms, retry_at_ms;
 };
 
+static const struct auto_restore_offer empty_cluster = {.state = OFFER_READY};
+
 __attribute__((format(printf, 2, 3))) static void wait_for(struct auto_restore *a, const char *format, ...)
 {
     va_list args;
 
-    a->result.ready = false;
+    a->result.state = OFFER_NONE;
     va_start(args, format);
     vsnprintf(a->result.text, sizeof a->result.text, format, args);
     va_end(args);
@@ -75,7 +78,8 @@ static void wait_for_operator(struct auto_restore *a, const char *reason)
 static void wait_for_target(struct auto_restore *a, const char *reason)
 {
     a->point = (struct point){0};
-    wait_for(a, "--auto-restore cannot read the backup target: %s", reason);
+    wait_for(a, "%scannot read the backup target: %s", a->config->auto_restore ? "--auto-restore " : "", reason);
+    a->result.state = OFFER_UNREADABLE;
 }
 
 /* --- a round ------------------------------------------------------------------------------------------------------- */
@@ -91,7 +95,7 @@ static void propose_empty(struct auto_restore *a, struct backup_target *t)
         wait_for(a, "--auto-restore finds no backup in the target. If there should be one, check --backup-target and "
                     "its mount. If this cluster is new, run `orloputl backup init --target URL`");
     else
-        a->result = (struct auto_restore_offer){.ready = true};
+        a->result = empty_cluster;
 }
 
 static struct point point_of(const struct backup_catalog *c, const struct backup_job *j)
@@ -197,7 +201,7 @@ static void propose_point(struct auto_restore *a, const struct backup_catalog *c
             "DIR`" WITH_IDENTITY,
             a->job.unlisted_voter);
     } else if (a->phase == STAGED) {
-        a->result.ready = true;
+        a->result.state = OFFER_READY;
         a->result.cluster_id = a->job.cluster_id;
         describe_staged(a, a->result.text);
     }
@@ -229,6 +233,31 @@ static void look_at(struct auto_restore *a, struct backup_target *t)
     backup_catalog_deinit(&c);
 }
 
+static void *check_round(void *ctx)
+{
+    struct auto_restore *a = ctx;
+    struct backup_own own;
+    char report[TEXT_BYTES], when[32];
+    const err_t err = backup_find_own(a->config, &a->stop, report, sizeof report, &own);
+
+    a->result = empty_cluster;
+    if (err != OK && err != ERR_NOT_FOUND)
+        wait_for_target(a, report);
+    if (err != OK)
+        return NULL;
+    backup_time_text(own.unix_ms, when);
+    wait_for(
+        a,
+        "the backup target holds this cluster's data (revision %" PRIu64
+        ", as of %s), so no empty cluster is started. %s%s%s"
+        "If the data is lost, restore it with --auto-restore or `orloputl backup restore`. To start empty, use an "
+        "empty --backup-target",
+        own.revision, when, own.unlisted_voter[0] == '\0' ? "Check that the data disks are mounted. " : "Its voter ",
+        own.unlisted_voter,
+        own.unlisted_voter[0] == '\0' ? "" : " is not in --initial-cluster, and may still run: list all members. ");
+    return NULL;
+}
+
 /* The key file is read again, so that a corrected one needs no restart. */
 static void *run_round(void *ctx)
 {
@@ -257,12 +286,14 @@ static void *run_round(void *ctx)
 static void start_round(struct auto_restore *a, uint64_t now_ms)
 {
     const bool may_take_long = a->phase == ANNOUNCED;
-    const err_t err = thread_start(&a->thread, run_round, a);
+    const err_t err = thread_start(&a->thread, a->dir != NULL ? run_round : check_round, a);
 
     a->running = err == OK;
-    a->due_ms = a->running && may_take_long ? UINT64_MAX : now_ms + NO_RESPONSE_MS;
+    a->due_ms =
+        a->running && may_take_long ? UINT64_MAX : now_ms + (a->config->auto_restore ? NO_RESPONSE_MS : CHECK_MS);
     if (err != OK)
-        a->shown = (struct auto_restore_offer){.text = "--auto-restore cannot start a thread"};
+        a->shown = (struct auto_restore_offer){.state = OFFER_UNREADABLE,
+                                               .text = "cannot start a thread for the backup target"};
 }
 
 static void stop_round(struct auto_restore *a)
@@ -277,17 +308,25 @@ static void stop_round(struct auto_restore *a)
 
 const struct auto_restore_offer *auto_restore_poll(struct auto_restore *a, uint64_t now_ms)
 {
+    if (a == NULL)
+        return &empty_cluster;
     if (a->running && pthread_tryjoin_np(a->thread, NULL) == 0) {
         a->running = false;
         a->shown = a->result;
         a->due_ms = now_ms + ROUND_PAUSE_MS;
     } else if (a->running && now_ms >= a->due_ms) {
-        a->shown =
-            (struct auto_restore_offer){.text = "--auto-restore cannot read the backup target: it is not responding"};
+        a->shown = (struct auto_restore_offer){.state = OFFER_UNREADABLE,
+                                               .text = "cannot read the backup target: it is not responding"};
     } else if (now_ms >= a->due_ms) {
         start_round(a, now_ms);
     }
-    return &a->shown;
+    if (a->shown.state != OFFER_UNREADABLE || a->config->auto_restore)
+        return &a->shown;
+    if (!a->warned)
+        log_warn(a->logger, "starting empty without knowing whether the backup target holds this cluster's data",
+                 F_STR("error", a->shown.text));
+    a->warned = true;
+    return &empty_cluster;
 }
 
 static void log_restored(const struct auto_restore *a)
@@ -324,13 +363,15 @@ err_t auto_restore_install(struct auto_restore *a, const struct joiner *j, char 
 
 struct auto_restore *auto_restore_new(const struct config *config, struct data_dir *dir, struct logger *logger)
 {
-    struct auto_restore *a = mem_zalloc(sizeof *a);
+    struct auto_restore *a;
 
+    if (*config->backup_target == '\0')
+        return NULL;
+    a = mem_zalloc(sizeof *a);
     a->config = config;
     a->dir = dir;
     a->logger = logger;
-    wait_for(a, "--auto-restore is reading the backup target");
-    a->shown = a->result;
+    a->shown = (struct auto_restore_offer){.state = OFFER_PENDING, .text = "reading the backup target"};
     return a;
 }
 

@@ -6,6 +6,9 @@
  *           │               (backup/choice.h)                             (new_member.h)
  *           └── no data, and marked as new (backup/first_start.h) ──► propose an empty cluster
  *
+ * Without the flag a round only makes sure that the target holds no data of this cluster, and then proposes an empty one.
+ * So it does, with a warning, if the target cannot be read: a new cluster does not depend on its backup.
+ *
  * Invariants:
  *   1. A proposal is made only for a point that this member has restored in full, and that a later round chose again.
  *      So the agreement is followed by renames, and a corrupt backup means waiting.
@@ -22,15 +25,15 @@
 struct auto_restore;
 
 struct auto_restore_offer {
-    bool ready;
-    uint64_t cluster_id;      /* 0: an empty cluster */
+    enum { OFFER_PENDING, OFFER_UNREADABLE, OFFER_NONE, OFFER_READY } state; /* pending: no round has ended yet */
+    uint64_t cluster_id;                                                     /* 0: an empty cluster */
     char text[JOIN_TEXT_MAX]; /* if ready, the proposal, which must be equal on all members; else the reason to wait */
 };
 
-/* Borrows all three. The member in `dir` has no WAL. */
+/* Borrows all three. The member in `dir` has no WAL. `dir` NULL: nothing is restored. NULL: there is no target. */
 struct auto_restore *auto_restore_new(const struct config *config, struct data_dir *dir, struct logger *logger);
 void auto_restore_free(struct auto_restore *a); /* accepts NULL; deletes what is staged */
-/* Does not block. The result is valid until the next call. */
+/* Does not block, and accepts NULL. The result is valid until the next call. */
 const struct auto_restore_offer *auto_restore_poll(struct auto_restore *a, uint64_t now_ms);
 /* After all members have agreed: the staged member replaces the empty one, and keeps its incarnation. */
 MUST_CHECK err_t auto_restore_install(struct auto_restore *a, const struct joiner *j, char report[DIR_REPORT_MAX]);

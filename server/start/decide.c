@@ -9,13 +9,16 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/random.h>
+#include <unistd.h>
 
+#include "base/os/clock.h"
 #include "server/dir/legacy.h"
 #include "server/discovery/discovery.h"
 #include "server/join/force_once.h"
 #include "server/start/ask_members.h"
+#include "server/start/auto_restore.h"
 
-enum { JOIN_TIMEOUT_MS = 10000, NEW_TIMEOUT_MS = 300, FORCE_TIMEOUT_MS = 5000 };
+enum { JOIN_TIMEOUT_MS = 10000, NEW_TIMEOUT_MS = 300, FORCE_TIMEOUT_MS = 5000, POLL_US = 2000 };
 
 __attribute__((format(printf, 2, 3))) static err_t refuse(struct start *m, const char *format, ...)
 {
@@ -39,6 +42,20 @@ static err_t empty_directory(struct start *m, const char *keep_as)
 
     if (err == OK && (err = data_dir_replace(m->dir, keep_as, m->why)) != OK)
         data_dir_unstage(m->dir);
+    return err;
+}
+
+/* Fails if the backup target forbids an empty cluster. */
+static err_t check_backup(struct start *m)
+{
+    struct auto_restore *check = auto_restore_new(m->config, NULL, m->logger);
+    const struct auto_restore_offer *offer;
+    err_t err;
+
+    while ((offer = auto_restore_poll(check, clock_monotonic_ms()))->state == OFFER_PENDING && !m->stop)
+        usleep(POLL_US);
+    err = m->stop ? ERR_STOPPED : offer->state == OFFER_READY ? OK : refuse(m, "%s", offer->text);
+    auto_restore_free(check);
     return err;
 }
 
@@ -119,7 +136,8 @@ static void boot_recovered(struct start *m, struct server_store *out)
         log_error(m->logger, "the recovery failed; starting as a member of the old cluster", F_STR("error", m->why));
 }
 
-/* A store that was never written counts as empty, unless the flags would create the very same one, or none at all. */
+/* A store that was never written counts as empty, unless the flags would create none at all, or the very same one while
+ * the backup has nothing better. */
 static bool is_unwanted(struct start *m)
 {
     const struct config *c = m->config;
@@ -134,7 +152,7 @@ static bool is_unwanted(struct start *m)
     if (config_check_bootstrap(c, m->why, sizeof m->why) != OK || (!flags_say_new(c) && initial.count < 2) ||
         bootstrap_new(&m->memory, &initial, c->name, m->why, sizeof m->why, &b) != OK)
         return false;
-    return b.cluster_id != s->cluster_id;
+    return b.cluster_id != s->cluster_id || check_backup(m) != OK;
 }
 
 /* --- a new member --- */
@@ -164,8 +182,10 @@ static err_t ask_others(struct start *m, const struct config *c, struct boot_opt
 
     if (joins || o->initial->count > 1)
         err = ask_members(m, c, joins ? JOIN_TIMEOUT_MS : NEW_TIMEOUT_MS, others);
-    if (err != OK || (!joins && !others->found))
+    if (err != OK)
         return err;
+    if (!joins && !others->found)
+        return check_backup(m);
     if (!others->found)
         return refuse(
             m, "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");

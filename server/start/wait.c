@@ -17,7 +17,7 @@ struct waiter {
     struct metrics *metrics;
     struct endpoints *endpoints;
     bool is_empty;
-    struct auto_restore *restore;       /* NULL: the flag is off */
+    struct auto_restore *restore;       /* may be NULL */
     char why_not_empty[DIR_REPORT_MAX]; /* "": the directory allows a cluster without data */
 };
 
@@ -56,13 +56,12 @@ static const char *waits_for(void *ctx)
 /* The data of a new cluster: a restored backup, or none if none is known to exist. */
 static void propose(struct waiter *w)
 {
-    const struct auto_restore_offer none = {.ready = true};
-    const struct auto_restore_offer *offer = w->restore == NULL ? &none : auto_restore_poll(w->restore, now_ms(w));
-    const char *why_not = offer->ready ? NULL : offer->text;
+    const struct auto_restore_offer *offer = auto_restore_poll(w->restore, now_ms(w));
+    const char *why_not = offer->state == OFFER_READY ? NULL : offer->text;
 
-    if (offer->ready && offer->cluster_id == 0 && w->why_not_empty[0] != '\0')
+    if (why_not == NULL && offer->cluster_id == 0 && w->why_not_empty[0] != '\0')
         why_not = w->why_not_empty;
-    joiner_propose(w->m->joiner, bytes_str(offer->ready ? offer->text : ""), offer->cluster_id, why_not);
+    joiner_propose(w->m->joiner, bytes_str(why_not == NULL ? offer->text : ""), offer->cluster_id, why_not);
 }
 
 static void tick(void *ctx)
@@ -193,8 +192,8 @@ err_t start_wait(struct start *m, struct join_identity self)
     err_t err;
 
     dir_decide(data_dir_state(m->dir), DIR_FORM, w.why_not_empty);
-    if (w.is_empty && m->config->auto_restore)
-        w.restore = auto_restore_new(m->config, m->dir, m->logger);
+    if (w.is_empty)
+        w.restore = auto_restore_new(m->config, m->config->auto_restore ? m->dir : NULL, m->logger);
     new_joiner(&w, self);
     start_set_stoppable(m, true);
     err = run_loop(&w);

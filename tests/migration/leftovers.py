@@ -21,6 +21,7 @@ def snapshot_of_one_key():
 def a_failed_start_of_etcd_does_not_lock_orlop_out():
     member = Member(program=ETCD)
     run(ORLOPUTL, "snapshot", "restore", snapshot_of_one_key(), *member.identity_flags())  # etcd cannot replay this WAL
+    os.rmdir(f"{member.data_dir}/member/.touch")  # as in a directory of 0.3.0
     expect(not member.launch().becomes_ready(), "etcd started")
     expect(os.path.exists(f"{member.data_dir}/member/snap/db"), "etcd left no database")
     run(ORLOPUTL, "check", member.data_dir)
@@ -32,13 +33,15 @@ def a_failed_start_of_etcd_does_not_lock_orlop_out():
 
 
 @test
-def writes_that_etcd_took_in_orlops_directory_are_not_lost():
+def etcd_refuses_orlops_directory_and_writes_that_it_took_are_not_lost():
     member = Member()
     member.data_dir += " it's $HOME"  # the advice must quote it
     member.start()
     member.put("by", "orlop")
     member.stop()
     member.program = ETCD
+    expect(member.launch().wait_exit() != 0 and not os.path.exists(f"{member.data_dir}/member/snap/db"), "etcd did not refuse")
+    os.rmdir(f"{member.data_dir}/member/.touch")  # as in a directory of 0.3.0
     member.start().put("and by", "etcd")
     member.stop()
     member.program = ORLOP

@@ -188,13 +188,16 @@ def a_lost_log_segment_does_not_shorten_the_newest_state():
 
 @test
 def now_is_not_an_empty_history_and_a_second_restore_skips_the_first():
-    target, path = f"file://{folder()}", f"{folder()}/restored.db"
+    place, path = folder(), f"{folder()}/restored.db"
+    target = f"file://{place}"
     member = Member(f"--backup-target={target}").start()
     wanted = member.put("k", "precious")
     wait_backed_up(target, wanted)
     member.kill()
     shutil.rmtree(member.data_dir)
+    os.rename(place, f"{place}.unmounted")  # otherwise it would not start empty
     member.start()
+    os.rename(f"{place}.unmounted", place)
     until(lambda: len(backup_ranges(target)) == 2, "a backup of the empty member")
     member.kill()
     expect_refused(target, "--time=now", reason="Available: revision")

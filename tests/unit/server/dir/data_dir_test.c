@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "server/apply/bootstrap.h"
+#include "server/apply/incarnations.h"
 #include "server/dir/data_dir.h"
 #include "storage/wal/raft_log.h"
 #include "tests/lib/c/temp_dir.h"
@@ -157,6 +158,20 @@ Test(data_dir, that_may_not_be_used_is_not_damaged)
         run(&p, command);
         place_remove(&p);
     }
+}
+
+Test(data_dir, an_unreadable_list_of_peers_needs_chown)
+{
+    struct place p = place_new();
+    struct incarnations *met;
+
+    cr_assert_eq(open_place(&p, false), OK, "%s", p.report);
+    run(&p, "touch $DATA/member/peers && chmod 000 $DATA/member/peers");
+    cr_assert(getuid() != 0 || seteuid(65534) == 0);
+    cr_expect_eq(incarnations_open(data_dir_disk(p.m), DIR_PEERS_PATH, p.report, sizeof p.report, &met), ERR_DENIED);
+    cr_assert(getuid() != 0 || seteuid(0) == 0);
+    cr_expect(strstr(p.report, "chown") != NULL && strstr(p.report, "restore") == NULL, "%s", p.report);
+    place_remove(&p);
 }
 
 Test(data_dir, is_locked_while_it_is_open)
