@@ -3,14 +3,17 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/digest.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "server/dashboard_state.h"
+#include "server/ignored_flags.h"
 #include "server/metrics/process_stats.h"
 #include "server/node/node_compare.h"
+#include "server/server_auto_join.h"
 #include "server/server_backup.h"
 
-enum { POLL_TIMEOUT_MS = 5000, REPORT_AGE_MS_MAX = 10000 };
+enum { POLL_TIMEOUT_MS = 5000, REPORT_AGE_MS_MAX = 10000, HEX_BYTES = 17 };
 
 /* --- this member's report --------------------------------------------------------------------- */
 
@@ -49,18 +52,31 @@ static void report_backup(const struct dashboard_facts *f, struct report *out)
         return;
     server_backup_stats(f->backup, &s);
     out->backup_age_s = s.age == BACKUP_AGE_KNOWN ? (int64_t)s.age_seconds : REPORT_UNKNOWN;
+    out->backup_missing = s.age == BACKUP_AGE_MISSING;
     out->backup_failing = s.failing;
+    out->backup_shares_disk = s.shares_disk;
+    snprintf(out->backup_reason, sizeof out->backup_reason, "%s", s.reason);
     out->backup_verified_unix_s = (int64_t)s.verified_unix_s;
+}
+
+/* Salted and short: enough to compare two members, but of no use for finding the token. */
+static int64_t token_hash(const struct dashboard_facts *f)
+{
+    char salt[HEX_BYTES];
+    uint8_t hash[32];
+
+    snprintf(salt, sizeof salt, "%" PRIx64, f->store->booted.cluster_id);
+    digest_hmac_sha256(bytes_str(salt), bytes_str(f->config->initial_cluster_token), hash);
+    return hash[0] << 16 | hash[1] << 8 | hash[2];
 }
 
 void dashboard_cluster_report(const struct dashboard_facts *f, struct report *out)
 {
     const struct cluster_info *c = node_cluster(f->node);
-    struct disk *disk = data_dir_disk(f->store->dir);
+    const struct dashboard_disks disks = dashboard_disks(f->store);
     const uint64_t resident_bytes = process_stats_resident_bytes();
     struct watch_hub_stats hub;
     struct raft_status raft;
-    uint64_t free_bytes;
 
     node_raft_status(f->node, &raft);
     watch_hub_stats(node_watch_hub(f->node), &hub);
@@ -72,10 +88,25 @@ void dashboard_cluster_report(const struct dashboard_facts *f, struct report *ou
         .is_leader = raft.role == RAFT_LEADER,
         .db_bytes = kv_view_db_bytes(node_view(f->node)),
         .quota_bytes = f->config->quota_backend_bytes > 0 ? f->config->quota_backend_bytes : 0,
-        .disk_free_bytes = disk->ops->free_bytes(disk, &free_bytes) == OK ? (int64_t)free_bytes : REPORT_UNKNOWN,
+        .open_files = REPORT_UNKNOWN, /* too costly to count at every poll */
+        .open_files_max = REPORT_UNKNOWN,
+        .disk_free_bytes = disks.data_free_bytes,
+        .wal_disk_free_bytes = disks.are_separate ? disks.wal_free_bytes : REPORT_UNKNOWN,
+        .disk_hangs = node_log_hangs(f->node) || node_is_stalled(f->node),
+        .fsync_p99_us = hour_sync_p99_us(f->hour, &stage_stats(f->store->booted.stage)->fsync_seconds),
         .disk_full = stage_disk_full(f->store->booted.stage),
         .watchers = (int64_t)hub.watchers,
         .slow_watchers = (int64_t)hub.slow_watchers,
+        .other_history_peers = f->peers == NULL ? 0 : (int64_t)peers_strangers(f->peers),
+        .unsafe_no_fsync = f->config->unsafe_no_fsync,
+        .debug_logging = f->config->log_level == LOG_DEBUG,
+        .force_new_cluster = f->config->force_new_cluster,
+        .force_names_nobody = ignored_flags_force_names_nobody(f->config, c),
+        .auto_join = f->config->auto_join,
+        .auto_restore = f->config->auto_restore,
+        .token_hash = token_hash(f),
+        .split_members = f->auto_join == NULL ? 0 : (int64_t)server_auto_join_split_members(f->auto_join),
+        .urls_pending = f->auto_join != NULL && server_auto_join_urls_pending(f->auto_join),
     };
     report_backup(f, out);
     out->has_sample = hour_newest(f->hour, &out->sample);
@@ -249,7 +280,6 @@ static void find_downtime(const struct dashboard_cluster *c, const struct dashbo
 
 static const char *name_of(const struct member_info *m, struct arena *arena)
 {
-    enum { HEX_BYTES = 17 };
     char *hex;
 
     if (m->name != NULL && m->name[0] != '\0')
@@ -259,22 +289,14 @@ static const char *name_of(const struct member_info *m, struct arena *arena)
     return hex;
 }
 
-/* True: there is an alarm that no member's flags express. */
-static bool mark_alarms(const struct cluster_info *c, struct verdict_member *members)
+static const struct verdict_alarm *alarms_of(const struct cluster_info *c, struct arena *arena)
 {
-    bool other = false;
+    struct verdict_alarm *alarms = arena_alloc(arena, (c->alarm_count + 1) * sizeof *alarms);
 
-    for (size_t i = 0; i < c->alarm_count; i++) {
-        const struct member_info *m = cluster_info_member(c, c->alarms[i].member_id);
-
-        if (m != NULL && c->alarms[i].type == ALARM_NOSPACE)
-            members[m - c->members].no_space = true;
-        else if (m != NULL && c->alarms[i].type == ALARM_CORRUPT)
-            members[m - c->members].is_corrupt = true;
-        else
-            other = true;
-    }
-    return other;
+    for (size_t i = 0; i < c->alarm_count; i++)
+        alarms[i] = (struct verdict_alarm){c->alarms[i].member_id, c->alarms[i].type == ALARM_NOSPACE,
+                                           c->alarms[i].type == ALARM_CORRUPT};
+    return alarms;
 }
 
 /* A member that knows no leader believes the reports of the others. */
@@ -292,6 +314,7 @@ struct dashboard_view dashboard_cluster_view(const struct dashboard_cluster *c, 
     const size_t count = cluster->member_count;
     struct verdict_member *judged = arena_alloc(arena, count * sizeof *judged);
     struct dashboard_member *shown = arena_alloc(arena, count * sizeof *shown);
+    const struct report *leader = NULL;
     struct report *own = arena_alloc(arena, sizeof *own);
     struct raft_status raft;
 
@@ -312,9 +335,16 @@ struct dashboard_view dashboard_cluster_view(const struct dashboard_cluster *c, 
         if (is_self)
             judged[i].report = own;
         judged[i].is_leader = leads(&judged[i], raft.leader);
+        leader = judged[i].is_leader ? judged[i].report : leader;
+        judged[i].version = judged[i].report == NULL ? NULL : judged[i].report->version;
         shown[i] = (struct dashboard_member){.info = m, .etcd_version = p == NULL ? "" : p->etcd_version};
         if (!judged[i].is_up)
             find_downtime(c, f, own, &shown[i]);
     }
-    return (struct dashboard_view){{judged, count, mark_alarms(cluster, judged)}, shown};
+    for (size_t i = 0; i < count; i++) {
+        const struct report_link *link = report_link(leader, judged[i].id);
+
+        judged[i].lag = link == NULL ? REPORT_UNKNOWN : link->lag;
+    }
+    return (struct dashboard_view){{judged, alarms_of(cluster, arena), count, cluster->alarm_count, false}, shown};
 }

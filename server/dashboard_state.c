@@ -1,5 +1,9 @@
 #include "server/dashboard_state.h"
 
+#include <ctype.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
 #include "base/json/write.h"
 #include "base/os/clock.h"
 #include "base/version.h"
@@ -7,6 +11,26 @@
 #include "server/metrics/process_stats.h"
 #include "server/pages/usage_pages.h"
 #include "server/server_backup.h"
+
+struct dashboard_disks dashboard_disks(const struct server_store *store)
+{
+    struct disk *disk = data_dir_disk(store->dir);
+    const char *wal = data_dir_wal(store->dir);
+    struct dashboard_disks d = {REPORT_UNKNOWN, REPORT_UNKNOWN, false};
+    struct stat wal_stat, data_stat;
+    struct statvfs space;
+    uint64_t bytes;
+
+    if (disk->ops->free_bytes(disk, &bytes) == OK)
+        d.data_free_bytes = (int64_t)bytes;
+    d.are_separate = wal[0] == '/' && stat(wal, &wal_stat) == 0 && stat(data_dir_kv(store->dir), &data_stat) == 0 &&
+                     wal_stat.st_dev != data_stat.st_dev;
+    if (!d.are_separate)
+        d.wal_free_bytes = d.data_free_bytes;
+    else if (statvfs(wal, &space) == 0)
+        d.wal_free_bytes = (int64_t)(space.f_bavail * space.f_frsize);
+    return d;
+}
 
 /* Unknown numbers are left out. */
 static void known(struct buf *out, const char *name, int64_t value)
@@ -38,6 +62,7 @@ static void add_report(struct buf *out, const struct report *r)
     known(out, "db_bytes", r->db_bytes);
     known(out, "quota_bytes", r->quota_bytes);
     known(out, "disk_free_bytes", r->disk_free_bytes);
+    known(out, "wal_disk_free_bytes", r->wal_disk_free_bytes);
     known(out, "watchers", r->watchers);
 }
 
@@ -52,7 +77,7 @@ static void add_status(struct buf *out, const struct dashboard_view *view, size_
         json_write_int(out, m->down_is_exact ? "down_since" : "down_before", (int64_t)clock_unix_s() - m->down_s);
         return;
     }
-    known(out, "lag", verdict_lag(&view->input, judged->id));
+    known(out, "lag", judged->lag);
     if (judged->report != NULL)
         add_report(out, judged->report);
     else if (m->etcd_version[0] != '\0')
@@ -84,34 +109,50 @@ static void add_members(struct buf *out, const struct dashboard_facts *f, const 
     json_end_array(out);
 }
 
-static const char *const levels[] = {
-    [VERDICT_GOOD] = "good", [VERDICT_UNKNOWN] = "unknown", [VERDICT_WARN] = "warn", [VERDICT_BAD] = "bad"};
+static const char *const levels[] = {[VERDICT_NOTE] = "note",
+                                     [VERDICT_GOOD] = "good",
+                                     [VERDICT_UNKNOWN] = "unknown",
+                                     [VERDICT_WARN] = "warn",
+                                     [VERDICT_BAD] = "bad"};
 
-static void add_findings(struct buf *out, const struct verdict *v)
+static void add_sentence(struct buf *out, const struct verdict_finding *f)
 {
-    json_begin_array(out, "findings");
-    for (size_t i = 0; i < v->finding_count; i++) {
-        const struct verdict_finding *finding = &v->findings[i];
+    struct buf text = {0};
 
+    if (f->who != NULL)
+        buf_printf(&text, "%s: %s.", f->who, f->text);
+    else
+        buf_printf(&text, "%c%s.", toupper((unsigned char)f->text[0]), f->text + 1);
+    json_write_styled(out, "text", buf_bytes(&text), JSON_STYLE_LOG);
+    buf_deinit(&text);
+}
+
+/* Notes have their own list, so that a healthy cluster has no findings. */
+static void add_findings(struct buf *out, const struct verdict *v, bool notes)
+{
+    json_begin_array(out, notes ? "notes" : "findings");
+    for (const struct verdict_finding *finding = v->findings; finding != NULL; finding = finding->next) {
+        if ((finding->level == VERDICT_NOTE) != notes)
+            continue;
         json_begin_object(out, NULL);
         json_write_text(out, "level", levels[finding->level]);
         json_write_text(out, "code", finding->code);
         if (finding->member != 0)
             json_write_hex(out, "member", finding->member);
-        json_write_text(out, "text", finding->text);
+        add_sentence(out, finding);
         json_write_text(out, "help", finding->help);
         json_end_object(out);
     }
     json_end_array(out);
 }
 
-static void add_health(struct buf *out, const struct dashboard_view *view)
+static void add_health(struct buf *out, const struct dashboard_view *view, struct arena *arena)
 {
     static const char *const results[] = {[REPORT_DATA_VERIFIED] = "verified",
                                           [REPORT_DATA_PARTIAL] = "partial",
                                           [REPORT_DATA_UNKNOWN] = "unknown",
                                           [REPORT_DATA_DIFFERENT] = "different"};
-    struct verdict v;
+    struct verdict v = {.arena = arena};
 
     verdict_make(&view->input, &v);
     json_begin_object(out, "health");
@@ -122,7 +163,8 @@ static void add_health(struct buf *out, const struct dashboard_view *view)
     json_write_int(out, "may_fail", (int64_t)v.may_fail);
     if (view->input.member_count > 1)
         json_write_text(out, "consistency", results[v.data]);
-    add_findings(out, &v);
+    add_findings(out, &v, false);
+    add_findings(out, &v, true);
     if (v.backup != NULL) {
         json_begin_object(out, "backup");
         known(out, "age_s", v.backup->backup_age_s);
@@ -153,8 +195,6 @@ static void add_alarms(struct buf *out, const struct dashboard_facts *f)
 static void add_data(struct buf *out, const struct dashboard_facts *f)
 {
     struct kv_view *view = node_view(f->node);
-    struct disk *disk = data_dir_disk(f->store->dir);
-    uint64_t free_bytes;
     int64_t keys;
 
     json_write_int(out, "revision", kv_view_revision(view));
@@ -164,8 +204,7 @@ static void add_data(struct buf *out, const struct dashboard_facts *f)
     json_write_int(out, "quota_bytes", f->config->quota_backend_bytes);
     if (kv_view_count(view, (struct kv_range){BYTES_LIT("\0"), BYTES_LIT("\0")}, 0, &keys) == OK)
         json_write_int(out, "keys", keys);
-    if (disk->ops->free_bytes(disk, &free_bytes) == OK)
-        json_write_int(out, "disk_free_bytes", (int64_t)free_bytes);
+    known(out, "disk_free_bytes", dashboard_disks(f->store).data_free_bytes);
     json_write_bool(out, "disk_full", stage_disk_full(f->store->booted.stage));
 }
 
@@ -236,7 +275,7 @@ void dashboard_state(const struct dashboard_facts *f, const struct auth_user *us
     json_write_bool(out, "shows_keys", f->shows_keys);
     json_write_bool(out, "auth", node_auth(f->node)->enabled);
     add_members(out, f, &view, &raft);
-    add_health(out, &view);
+    add_health(out, &view, &arena);
     add_alarms(out, f);
     add_data(out, f);
     add_watching(out, f);

@@ -1,16 +1,16 @@
-/* dashboard_state -- what the dashboard shows of this member and its cluster, as one object of
- * JSON. */
+/* dashboard_state -- what the dashboard shows of this member and its cluster, as one JSON object. */
 #ifndef ORLOP_SERVER_DASHBOARD_STATE_H
 #define ORLOP_SERVER_DASHBOARD_STATE_H
 
+#include "base/health/hour.h"
 #include "server/config/config.h"
-#include "server/dashboard/hour.h"
 #include "server/dashboard/slow_calls.h"
 #include "server/dashboard_cluster.h"
 #include "server/peers/peers.h"
 #include "server/server_boot.h"
 
 struct auth_user;
+struct server_auto_join;
 struct server_backup;
 struct usage;
 
@@ -20,8 +20,9 @@ struct dashboard_facts { /* all borrowed */
     struct node *node;
     const struct server_store *store;
     struct peers *peers;
-    const struct server_backup *backup; /* NULL: there is none */
-    struct usage *usage;                /* NULL: nobody counts it */
+    const struct server_backup *backup;       /* NULL: there is none */
+    struct usage *usage;                      /* NULL: it is not counted */
+    const struct server_auto_join *auto_join; /* NULL: the flag is not set */
     /* Filled in by server_dashboard.c: */
     uint64_t started_ms;
     const struct hour *hour, *cluster_hour;
@@ -29,6 +30,12 @@ struct dashboard_facts { /* all borrowed */
     struct slow_calls *slow;
     bool shows_keys; /* this listener may show keys at all */
 };
+
+struct dashboard_disks {
+    int64_t data_free_bytes, wal_free_bytes; /* or REPORT_UNKNOWN */
+    bool are_separate;                       /* the WAL is on another file system */
+};
+struct dashboard_disks dashboard_disks(const struct server_store *store);
 
 /* `user` is the viewer; NULL: authentication is off. */
 void dashboard_state(const struct dashboard_facts *f, const struct auth_user *user, struct buf *out);

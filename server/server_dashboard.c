@@ -4,6 +4,7 @@
 #include "base/url.h"
 #include "server/dashboard/page.h"
 #include "server/gateway/gateway.h"
+#include "server/metrics/process_stats.h"
 
 struct server_dashboard {
     struct server_dashboard_options o;
@@ -22,7 +23,7 @@ struct server_dashboard *server_dashboard_new(const struct server_dashboard_opti
     dashboard_cluster_init(&d->cluster);
     if (!o->config->enable_dashboard)
         return d;
-    /* a certificate stands for nobody here, and its name is in nobody's way */
+    /* Without .auth_enabled, a client certificate neither identifies a user nor causes a refusal. */
     d->gateway = gateway_new(&(struct gateway_options){.runtime = o->runtime, .grpc = o->grpc});
     return d;
 }
@@ -95,16 +96,23 @@ void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_
     dashboard_cluster_poll(&d->cluster, &f);
 }
 
-void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, struct buf *out)
+void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool counts_files,
+                             struct buf *out)
 {
     const struct dashboard_facts f = complete(d, facts);
+    struct process_stats process;
     struct report report;
 
     dashboard_cluster_report(&f, &report);
+    if (counts_files) {
+        process_stats_read(&process);
+        report.open_files = (int64_t)process.fd_count;
+        report.open_files_max = (int64_t)process.fd_limit;
+    }
     report_encode(&report, out);
 }
 
-/* --- who may see it --------------------------------------------------------------------------- */
+/* --- access control --------------------------------------------------------------------------- */
 
 static void refuse(struct http_request *r, int status, const char *why)
 {
@@ -124,7 +132,7 @@ static bool shows_keys(const struct config *c)
     return all_secure(&c->listen_metrics_urls) || (!c->client_cert_auth && *c->trusted_ca_file == '\0');
 }
 
-/* An address, or this machine: no name that somebody else gives out. */
+/* An IP address or localhost, which DNS cannot rebind. */
 static bool is_address(struct bytes host)
 {
     size_t i = 0;
@@ -138,7 +146,7 @@ static bool is_address(struct bytes host)
     return i == host.len || host.data[i] == ':';
 }
 
-/* Those of a list were looked at before the request came here. */
+/* The listener has already enforced a --host-whitelist without "*". */
 bool server_dashboard_host_is_safe(const struct config *c, struct bytes host)
 {
     bool any = false;

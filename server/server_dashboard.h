@@ -1,12 +1,10 @@
-/* server_dashboard -- the dashboard's pages on the listeners for metrics (--enable-dashboard).
+/* server_dashboard -- the dashboard's pages on the metrics listeners (--enable-dashboard), and this member's report.
  *
- * Nothing here changes anything: of the JSON gateway's calls there are the log-in and Range. Who may
- * reach the listener may look; while authentication is on, with a user's token, and keys come with
- * his rights to them. Keys are not shown where clients need a certificate and the listener for
- * metrics does without.
+ * The pages are read-only: of the JSON gateway they offer only Authenticate and Range. With authentication on, a viewer
+ * needs a token, and sees only the keys that its user may read. Keys are hidden if clients need a certificate but the
+ * metrics listener does not.
  *
- * Without TLS a host name other than those of --host-whitelist is refused: a page from elsewhere
- * could have its own name lead here (DNS rebinding). */
+ * Without TLS, a host name that is not in --host-whitelist is refused, to prevent DNS rebinding. */
 #ifndef ORLOP_SERVER_SERVER_DASHBOARD_H
 #define ORLOP_SERVER_SERVER_DASHBOARD_H
 
@@ -28,8 +26,9 @@ struct server_dashboard *server_dashboard_new(const struct server_dashboard_opti
 void server_dashboard_free(struct server_dashboard *d); /* after the runtime; NULL is fine */
 /* Samples the load and polls the other members; call it every few seconds. */
 void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_facts *facts);
-/* Appends the response to POST /orlop/status. */
-void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, struct buf *out);
+/* Appends the response to /orlop/status. Counting open files takes time, so the peers' frequent polls go without. */
+void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool counts_files,
+                             struct buf *out);
 /* facts->node NULL: the member has not started yet. False: not one of its pages. */
 bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,
                            struct http_request *r);

@@ -304,15 +304,16 @@ static void set_stage(struct server_http *h)
     set(h, METRIC_DB_PHYSICAL_SIZE, h->store->booted.tables->ops->disk_bytes(h->store->booted.tables));
 }
 
-/* "Full" is what the member goes by; it begins before the last byte is taken. */
+/* The disk counts as full before its last byte is used. */
 static void set_disk(struct server_http *h)
 {
-    struct disk *disk = data_dir_disk(h->store->dir);
-    uint64_t bytes;
+    const struct dashboard_disks disks = dashboard_disks(h->store);
 
     set(h, METRIC_DISK_FULL, stage_disk_full(h->store->booted.stage));
-    if (disk->ops->free_bytes(disk, &bytes) == OK)
-        set(h, METRIC_DISK_FREE, bytes);
+    if (disks.data_free_bytes != REPORT_UNKNOWN)
+        set(h, METRIC_DISK_FREE, (uint64_t)disks.data_free_bytes);
+    if (disks.wal_free_bytes != REPORT_UNKNOWN)
+        set(h, METRIC_WAL_DISK_FREE, (uint64_t)disks.wal_free_bytes);
 }
 
 static void set_tracing(struct server_http *h)
@@ -510,6 +511,7 @@ static struct dashboard_facts facts(const struct server_http *h)
         .peers = h->peers,
         .backup = h->backup,
         .usage = h->o.usage,
+        .auto_join = h->auto_join,
     };
 }
 
@@ -521,11 +523,14 @@ static bool own_page(void *ctx, bool client, struct http_request *r)
 
     if (!client && server_dashboard_page(h->dashboard, &f, h->rpc, r))
         return true;
-    if (h->o.usage == NULL || !bytes_eq(r->path, BYTES_LIT("/orlop/usage")))
+    if (client && h->node != NULL && bytes_eq(r->path, BYTES_LIT("/orlop/status")))
+        server_dashboard_report(h->dashboard, &f, true, &body);
+    else if (h->o.usage == NULL || !bytes_eq(r->path, BYTES_LIT("/orlop/usage")))
         return false;
-    if (refuses(h, client, r))
+    else if (refuses(h, client, r))
         return true;
-    usage_json(h->o.usage, &body);
+    else
+        usage_json(h->o.usage, &body);
     http_reply(r, 200, "application/json", "Cache-Control: no-store\r\n", buf_bytes(&body));
     buf_deinit(&body);
     return true;
@@ -559,7 +564,7 @@ void server_http_report(void *ctx, struct buf *out)
     const struct server_http *h = ctx;
     const struct dashboard_facts f = facts(h);
 
-    server_dashboard_report(h->dashboard, &f, out);
+    server_dashboard_report(h->dashboard, &f, false, out);
 }
 
 /* --- life ------------------------------------------------------------------------------------------------------------ */

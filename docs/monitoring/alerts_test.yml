@@ -53,6 +53,7 @@ tests:
             exp_annotations:
               summary: The backup of daily has not been verified for three days
               description: The leader runs a test restore every --backup-verify-interval, if it has enough disk space.
+              runbook_url: docs/operate/alerts.md#orlopbackupnottried
   - name: each fault fires its alert with the right labels
     interval: 1m
     input_series:
@@ -71,6 +72,8 @@ tests:
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="c", instance="1", le="0.256"}', values: 0+100x240}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="c", instance="1", le="+Inf"}', values: 0+100x240}
       - {series: 'etcd_server_quota_backend_bytes{job="c", instance="1"}', values: 2e9x240}
+      - {series: 'orlop_disk_free_bytes{job="c", instance="1"}', values: 5e10x240}
+      - {series: 'orlop_wal_disk_free_bytes{job="c", instance="1"}', values: 5e8x240}
       - {series: 'orlop_usage_bytes{job="c", instance="1", prefix="/x/"}', values: 0+5e6x240}
       - {series: 'orlop_usage_bytes{job="c", instance="1", prefix="/y/"}', values: 1e9x240}
     alert_rule_test:
@@ -81,6 +84,7 @@ tests:
             exp_annotations:
               summary: "b has no leader: writes fail"
               description: A quorum of members must be running and able to reach each other.
+              runbook_url: docs/operate/alerts.md#orlopnoleader
       - eval_time: 3h
         alertname: OrlopMemberAlone
         exp_alerts:
@@ -88,6 +92,7 @@ tests:
             exp_annotations:
               summary: 2 has no leader, but other members do
               description: Check the member's network, log and disk.
+              runbook_url: docs/operate/alerts.md#orlopmemberalone
       - eval_time: 3h
         alertname: OrlopMemberDown
         exp_alerts:
@@ -95,6 +100,7 @@ tests:
             exp_annotations:
               summary: Not all of the 3 members of c are running
               description: A missing member still counts towards the quorum. Start it, or remove it from the cluster.
+              runbook_url: docs/operate/alerts.md#orlopmemberdown
       - eval_time: 3h
         alertname: OrlopAlarm
         exp_alerts:
@@ -102,6 +108,7 @@ tests:
             exp_annotations:
               summary: "c has the alarm NOSPACE: writes are rejected"
               description: "NOSPACE: delete keys and compact. CORRUPT: replace the member first."
+              runbook_url: docs/operate/alerts.md#orlopalarm
       - eval_time: 3h
         alertname: OrlopBackupOld
         exp_alerts:
@@ -109,6 +116,7 @@ tests:
             exp_annotations:
               summary: The backup of c is 3h 0m 0s old
               description: Newer writes would be lost with the cluster. The leader's log gives the reason.
+              runbook_url: docs/operate/alerts.md#orlopbackupold
       - eval_time: 3h
         alertname: OrlopBackupFailing
         exp_alerts:
@@ -116,6 +124,7 @@ tests:
             exp_annotations:
               summary: The backup of c is failing
               description: The target cannot be used, or the backup in it cannot be restored. The leader's log says why.
+              runbook_url: docs/operate/alerts.md#orlopbackupfailing
       - eval_time: 3h
         alertname: OrlopBackupUnknown
         exp_alerts:
@@ -123,6 +132,15 @@ tests:
             exp_annotations:
               summary: No restorable backup of c is known
               description: No base backup has completed, or the leader makes no backup.
+              runbook_url: docs/operate/alerts.md#orlopbackupunknown
+      - eval_time: 3h
+        alertname: OrlopDiskFillsUp
+        exp_alerts:
+          - exp_labels: {severity: warning, job: c, instance: "1"}
+            exp_annotations:
+              summary: The data or WAL disk of 1 has 500MB left
+              description: It has less than 1 GB of free space, or will be full within a day.
+              runbook_url: docs/operate/alerts.md#orlopdiskfillsup
       - eval_time: 3h
         alertname: OrlopDiskSlow
         exp_alerts:
@@ -130,6 +148,7 @@ tests:
             exp_annotations:
               summary: p99 WAL fsync latency of 1 is 243.2ms
               description: Every write waits for an fsync. The disk is slow, or shared with other processes.
+              runbook_url: docs/operate/alerts.md#orlopdiskslow
       - eval_time: 3h
         alertname: OrlopPrefixGrows
         exp_alerts:
@@ -137,3 +156,4 @@ tests:
             exp_annotations:
               summary: /x/ of c has grown by 286.1MiB in an hour
               description: That is more than 10% of the quota. `orlopctl top` shows the busiest prefixes.
+              runbook_url: docs/operate/alerts.md#orlopprefixgrows

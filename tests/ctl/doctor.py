@@ -1,8 +1,11 @@
 """orlopctl doctor examines the members that it can reach, and its advice fits the finding."""
+import re
 import shutil
+import urllib.request
+from pathlib import Path
 
 from common import has, lacks
-from testlib import ORLOPCTL, Authority, Cluster, Member, attempt, expect_equal, free_port, metrics, served, test, until
+from testlib import ETCD, ORLOP, ORLOPCTL, Authority, Cluster, Member, attempt, expect_equal, folder, free_port, metrics, released, served, test, until
 
 
 @test
@@ -33,8 +36,11 @@ def doctor_tells_unreachable_members_from_lost_quorum():
     cluster[2].kill()
     until(lambda: "leader" not in cluster[0].status(), "m0 to have no leader")
     report = cluster[0].attempt("doctor").stdout
-    has(report, "quorum lost: 1 of 3 voting members reachable")
-    lacks(report, "member remove")
+    cause, advice = report.splitlines()[:2]
+    expect_equal(cause, "problem  quorum lost: 1 of 3 voting members reachable", "the first line")
+    has(advice, "orlopctl recover")
+    has(report.splitlines()[-1], "summary  ")
+    lacks(report, "member remove", "has no leader")
 
 
 @test
@@ -117,3 +123,34 @@ def doctor_reports_a_member_that_forced_a_cluster_of_its_own():
         done = first.attempt("doctor", f"--endpoints={second.url}")
         has(done.stdout, "different cluster")
         lacks(done.stdout, "good ")
+
+
+@test
+def doctor_compares_the_settings_in_effect():
+    cluster = Cluster("--auto-join").start()
+    cluster[1].env["ETCD_UNSAFE_NO_FSYNC"] = "true"
+    cluster[1].restart("--initial-cluster-token=another-token")
+    cluster[2].restart("--auto-join=false")
+    report = cluster[0].attempt("doctor").stdout
+    has(report, "problem  m1: --unsafe-no-fsync", "problem  m1: its --initial-cluster-token differs from that of m0",
+        "m2: runs without --auto-join, unlike m0")
+    with urllib.request.urlopen(f"{cluster[1].url}/orlop/status") as response:
+        lacks(response.read().decode() + report, "another-token")
+
+
+@test
+def doctor_examines_etcd_and_older_releases():
+    cluster = Cluster("--unsafe-no-fsync", programs=[ORLOP, ETCD, f"{released('2a5c00f')}/orlop"]).start()
+    has(cluster[0].attempt("doctor").stdout, "m1: --unsafe-no-fsync", "m2: --unsafe-no-fsync", "m1: runs etcd 3.", "m2: runs an older orlop",
+        "continuous backup is not configured", "all 3 members are reachable")
+
+
+@test
+def doctor_gives_the_reason_and_the_place_of_a_backup():
+    target = Path(folder(), "target")
+    target.mkdir()
+    member = Member(f"--backup-target=file://{target}").start()
+    until(lambda: "on the same file system as its data directory" in member.attempt("doctor").stdout, "the note on the target")
+    target.rename(target.with_name("gone"))
+    target.write_text("")
+    until(lambda: member.put("k", "v") and re.search(r"backup is failing: .*/target", member.attempt("doctor").stdout), "the reason")

@@ -19,7 +19,7 @@ fuzz_targets = [
     ['etcd_db_fuzz.c', [node_dep, fake_dep]],
     ['backup_fuzz.c', [backup_dep]],
     ['backup_cipher_fuzz.c', [backup_dep]],
-    ['report_fuzz.c', [dashboard_dep]],
+    ['report_fuzz.c', [health_dep]],
     ['jwt_fuzz.c', [auth_dep]],
     ['s3_xml_fuzz.c', [backup_dep, curl_headers_dep]],
     ['reply_fuzz.c', [liborlop_parts_dep, nghttp2_dep, ssl_dep]],

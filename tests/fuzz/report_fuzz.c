@@ -1,7 +1,7 @@
 /* A status report, as another member may send it: an accepted one can be judged, and survives encoding. */
 #include <stdlib.h>
 
-#include "server/dashboard/verdict.h"
+#include "base/health/verdict.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -12,7 +12,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         {.id = 1, .name = "a", .is_up = true, .is_leader = true, .report = &report},
         {.id = 2, .name = "b", .is_up = true, .report = &report},
     };
-    struct verdict verdict;
+    struct arena arena = {0};
+    struct verdict verdict = {.arena = &arena};
     struct buf json = {0};
 
     if (!report_decode(bytes_of(data, size), &report))
@@ -23,5 +24,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         again.link_count != report.link_count)
         abort();
     buf_deinit(&json);
+    arena_deinit(&arena);
     return 0;
 }

@@ -11,13 +11,14 @@ FILES_MAX = 50  # .c and .h files in one directory
 
 # What each layer may include, besides itself. The longest matching prefix is a file's layer, so a subdirectory without a row
 # belongs to its parent's layer.
-BASE = ["base", "base/json", "base/os", "base/recovery", "base/tls"]
+BASE = ["base", "base/health", "base/json", "base/os", "base/recovery", "base/tls"]
 STORAGE = ["storage", "storage/disk", "storage/wal", "storage/kv", "storage/rocksdb", "storage/snapshot", "storage/format"]
 NET = ["server/net", *(f"server/net/{name}" for name in ("loop", "codec", "tls", "conn", "http", "grpc", "relay"))]
 NET_CONN = ["server/net/loop", "server/net/tls", "server/net/conn"]
 CORE = [*BASE, "proto", "raft", *STORAGE, "watch"]
 ALLOWED: dict[str, list[str]] = {
     "base": [],
+    "base/health": ["base", "base/json"],
     "base/json": ["base"],
     "base/os": ["base"],
     "base/tls": ["base", "base/os"],
@@ -104,7 +105,7 @@ NODE_WRITE = re.compile(r"\bn->(?!stats\b|times\b)[\w.]+ ?(?:[-+|&]?=(?!=)|\+\+|
 # One module reads the system's clocks, and the core takes time as an argument. The cache uses time only to choose its size.
 CLOCK_READERS = ("base/os/clock.h", "bench/", "tests/")
 CLOCK_READ = re.compile(r"(?<![\w.>])(?:clock_gettime|gettimeofday|timespec_get|uv_hrtime|time)\((?!\))")
-CLOCKLESS = ("raft/", "watch/", "storage/wal/", "storage/kv/", "server/auth/", "server/apply/", "server/node/", "server/join/")
+CLOCKLESS = ("base/health/", "raft/", "watch/", "storage/wal/", "storage/kv/", "server/auth/", "server/apply/", "server/node/", "server/join/")
 CLOCKLESS_EXCEPT = ("storage/kv/kv_cache.c",)
 COMMENT_OR_STRING = re.compile(r'''/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'\\?.'|//[^\n]*''', re.S)
 

@@ -104,7 +104,7 @@ def a_cluster_moves_and_comes_back():
     writer.start()
     until(lambda: writer.count > 10, "writes")
     cluster[1].stop()
-    says(hosts.adopt(*unattended, status=1, seconds=8), "m1 does not respond: ", "no step was started")
+    says(hosts.adopt(*unattended, status=1, seconds=8), "m1: unreachable: ", "no step was started")
     cluster.start()
     says(hosts.adopt("--dry-run"), "Step 3 of 3: ", "Nothing was changed")
 

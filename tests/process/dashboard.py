@@ -125,8 +125,8 @@ def wait_state(member, condition, what):
 
 
 def codes(state):
-    """Without disk_low, which depends on the machine."""
-    return sorted(f["code"] for f in state["health"]["findings"] if f["code"] != "disk_low")
+    """Without those that depend on the machine."""
+    return sorted(f["code"] for f in state["health"]["findings"] if f["code"] not in ("disk_low", "disk_slow"))
 
 
 def row(state, member):

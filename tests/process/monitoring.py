@@ -2,9 +2,10 @@
 import json
 import os
 import re
+from pathlib import Path
 
 from effects import TESTS_FOLDER
-from testlib import client_url, etcdctl, expect, folder, started, test, until, urls
+from testlib import client_url, etcdctl, expect, expect_equal, folder, started, test, until, urls
 from usage import get, wait_counted
 
 FOLDER = os.path.join(os.path.dirname(TESTS_FOLDER), "docs", "monitoring")
@@ -26,3 +27,18 @@ def dashboards_and_alerts_ask_for_what_there_is():
         wait_counted(url)
         etcdctl(url, "put", "a/b", "c")
         until(lambda: asked <= set(METRIC.findall(get(url, "/metrics")[1])), f"all of the metrics {sorted(asked)}")
+
+
+@test
+def alerts_use_the_thresholds_of_the_verdict_and_name_their_runbooks():
+    root = Path(TESTS_FOLDER).parent
+    limits = {name: int(value) for name, value in re.findall(r"VERDICT_(\w+) = (\d+)", (root / "base/health/verdict.h").read_text())}
+    rules = dict(rule.split("\n", 1) for rule in Path(FOLDER, "alerts.yml").read_text().split("- alert: ")[1:])
+    for alert, pattern, limit in (("OrlopQuotaNearlyReached", r"\) > (\S+)\n", limits["QUOTA_PERCENT"] / 100),
+                                  ("OrlopDiskSlow", r"\) > (\S+)\n", limits["FSYNC_P99_MS"] / 1000),
+                                  ("OrlopBackupOld", r"\) > (\S+)\n", limits["BACKUP_AGE_S"]),
+                                  ("OrlopDiskFillsUp", r"_bytes < (\S+)(?: or|\n)", limits["DISK_FREE_BYTES"])):
+        expect_equal({float(found) for found in re.findall(pattern, rules[alert])}, {limit}, f"the threshold of {alert}")
+    for alert, rule in rules.items():
+        page, anchor = re.search(r"runbook_url: (\S+)#(\S+)", rule).groups()
+        expect(anchor == alert.lower() and f"# {alert}\n" in (root / page).read_text(), f"{alert} has no runbook in {page}")

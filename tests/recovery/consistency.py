@@ -112,7 +112,7 @@ def a_member_that_is_down_is_not_verified() -> None:
     cluster[0].restart()
     until(lambda: (compared(cluster[0], "verified"), compared(cluster[0], "unknown")) == (1, 1), "one unknown member")
     report = cluster[0].attempt("doctor", "--dial-timeout=5s", "--command-timeout=5s").stdout
-    expect("m0: consistency check: its data could not be compared with 1" in report, report)
+    expect("m2: " in report and "all members have the same data" not in report, report)
 
 
 class WrongHashes(ThreadingHTTPServer):

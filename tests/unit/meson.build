@@ -28,6 +28,7 @@ unit_tests = [
     ['server/peers/peers_test.c', [peers_dep, net_fixture_dep]],
     ['base/os/resource_limits_test.c', [base_dep]],
     ['base/base_test.c', [base_dep]],
+    ['base/health/verdict_test.c', [health_dep]],
     ['base/recovery/ranking_test.c', [recovery_dep]],
     ['base/json/read_test.c', [json_read_dep]],
     ['base/json/scan_test.c', [base_dep]],

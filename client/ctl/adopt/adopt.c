@@ -8,20 +8,20 @@
 /* --- who is next ------------------------------------------------------------------------------ */
 
 /* Who has no vote comes first, who leads last. */
-static int rank(const struct patient *p)
+static int rank(const struct probe *p)
 {
     return p->is_learner ? 0 : adopt_leads(p) ? 2 : 1;
 }
 
 /* The first behind `last` in the order of steps, or of all; NULL: there is none any more. */
-static struct patient *next_etcd(const struct adopt *a, const struct patient *last)
+static struct probe *next_etcd(const struct adopt *a, const struct probe *last)
 {
-    struct patient *next = NULL;
+    struct probe *next = NULL;
 
-    for (struct patient *p = a->members; p < a->members + a->count; p++) {
+    for (struct probe *p = a->members; p < a->members + a->count; p++) {
         bool is_later = last == NULL || rank(p) > rank(last) || (rank(p) == rank(last) && p > last);
 
-        if (p->kind != PATIENT_ORLOP && is_later && (next == NULL || rank(p) < rank(next)))
+        if (p->kind != PROBE_ORLOP && is_later && (next == NULL || rank(p) < rank(next)))
             next = p;
     }
     return next;
@@ -32,7 +32,7 @@ static size_t orlops(const struct adopt *a)
     size_t count = 0;
 
     for (size_t i = 0; i < a->count; i++)
-        count += a->members[i].kind == PATIENT_ORLOP;
+        count += a->members[i].kind == PROBE_ORLOP;
     return count;
 }
 
@@ -42,7 +42,7 @@ static void print_members(const struct adopt *a)
 {
     static const char *const kinds[] = {"?", "etcd", "orlop"};
 
-    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
+    for (const struct probe *p = a->members; p < a->members + a->count; p++) {
         printf("  %-10s %-5s %-8s %s%s%s\n", p->name, kinds[p->kind], p->status == NULL ? "" : p->status->version,
                adopt_word(a->c, p->endpoint), adopt_leads(p) ? ", leader" : "", p->is_learner ? ", learner" : "");
     }
@@ -57,7 +57,7 @@ static void print_plan(struct adopt *a)
         puts("There is nothing to migrate.");
         return;
     }
-    for (const struct patient *p = next_etcd(a, NULL); p != NULL; p = next_etcd(a, p)) {
+    for (const struct probe *p = next_etcd(a, NULL); p != NULL; p = next_etcd(a, p)) {
         printf("Step %zu of %zu: %s%s\n", ++step, a->count, p->name,
                adopt_leads(p) && a->count > 1 ? " (leadership is transferred first)" : "");
         adopt_warn_of_flags(a, p);
@@ -71,7 +71,7 @@ static void print_plan(struct adopt *a)
 
 /* --- the way there ---------------------------------------------------------------------------- */
 
-static void move(struct adopt *a, struct patient *p)
+static void move(struct adopt *a, struct probe *p)
 {
     uint64_t id = p->member->id;
 
@@ -87,8 +87,8 @@ static void expect_agreement(struct adopt *a)
     const enum adopt_verdict verdict = adopt_note_hash(a, &why);
 
     adopt_expect_agreement(a, verdict, why);
-    for (const struct patient *p = a->members; p < a->members + a->count; p++)
-        if (p->kind == PATIENT_ORLOP && !p->is_learner)
+    for (const struct probe *p = a->members; p < a->members + a->count; p++)
+        if (p->kind == PROBE_ORLOP && !p->is_learner)
             adopt_expect_same_auth(a, p);
 }
 
@@ -110,7 +110,7 @@ static void print_result(struct adopt *a)
 
 static void move_all(struct adopt *a)
 {
-    for (struct patient *p = next_etcd(a, NULL); p != NULL; p = next_etcd(a, NULL)) {
+    for (struct probe *p = next_etcd(a, NULL); p != NULL; p = next_etcd(a, NULL)) {
         if (adopt_leads(p) && a->count > 1) {
             adopt_move_lead(a, p);
             adopt_settle(a);
@@ -128,17 +128,17 @@ static void move_all(struct adopt *a)
 /* A step may have been under way when this program was ended. */
 static void go_on_or_end(struct adopt *a)
 {
-    struct patient *away = NULL;
+    struct probe *away = NULL;
     size_t count = 0;
 
-    adopt_tell_trouble(a, NULL);
-    for (struct patient *p = a->members; p < a->members + a->count; p++) {
+    fputs(adopt_trouble(a, NULL), stdout);
+    for (struct probe *p = a->members; p < a->members + a->count; p++) {
         if (p->status == NULL) {
             away = p;
             count++;
         }
     }
-    if (count != 1 || *away->endpoint == '\0' || !adopt_is_well(a, away) || !ctl_can_ask() ||
+    if (count != 1 || *away->endpoint == '\0' || *adopt_trouble(a, away) != '\0' || !ctl_can_ask() ||
         line_has(&a->c->line, "run") || line_has(&a->c->line, "dry-run") ||
         !ctl_confirm(a->c, "Is %s down because it is being migrated?", away->name))
         ctl_fail(CTL_ERROR, "no step was started: all members must be healthy first");
@@ -176,7 +176,7 @@ void ctl_adopt(struct ctl *c)
     }
     adopt_look(&a);
     print_members(&a);
-    if (!adopt_is_well(&a, NULL))
+    if (*adopt_trouble(&a, NULL) != '\0')
         go_on_or_end(&a);
     if (line_has(l, "dry-run")) {
         expect_agreement(&a);

@@ -41,7 +41,7 @@ static bool read_leases(struct ctl *c, struct orlop_client *client, struct adopt
     return out->leases != NULL;
 }
 
-bool adopt_read_auth(struct adopt *a, const struct patient *p, struct adopt_auth *out, const char **why)
+bool adopt_read_auth(struct adopt *a, const struct probe *p, struct adopt_auth *out, const char **why)
 {
     struct orlop_client *client = ctl_client_of(a->c, p->endpoint);
     const bool ok = read_auth(a->c, client, out, why) && read_leases(a->c, client, out, why);
@@ -114,14 +114,14 @@ bool adopt_warn_of_changes(const struct adopt_auth *before, const struct adopt_a
     return auth_changed || gone > 0;
 }
 
-static enum adopt_verdict compare_once(struct adopt *a, const struct patient *p, const char **why)
+static enum adopt_verdict compare_once(struct adopt *a, const struct probe *p, const char **why)
 {
     enum adopt_verdict verdict = ADOPT_SAME; /* if there is no other voter */
     struct adopt_auth own, right;
 
     if (!adopt_read_auth(a, p, &own, why))
         return ADOPT_UNKNOWN;
-    for (const struct patient *other = a->members; other < a->members + a->count; other++) {
+    for (const struct probe *other = a->members; other < a->members + a->count; other++) {
         if (other == p || other->is_learner)
             continue;
         if (!adopt_read_auth(a, other, &right, why))
@@ -134,7 +134,7 @@ static enum adopt_verdict compare_once(struct adopt *a, const struct patient *p,
     return verdict;
 }
 
-enum adopt_verdict adopt_compare_auth(struct adopt *a, const struct patient *p, const char **why)
+enum adopt_verdict adopt_compare_auth(struct adopt *a, const struct probe *p, const char **why)
 {
     enum adopt_verdict verdict = compare_once(a, p, why);
 

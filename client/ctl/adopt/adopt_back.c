@@ -11,19 +11,19 @@
 
 enum { JOIN_MS = 60 * 1000, END_MS = 15 * 1000, PAUSE_MS = 1000 };
 
-static struct patient *find(const struct adopt *a, const char *name)
+static struct probe *find(const struct adopt *a, const char *name)
 {
-    for (struct patient *p = a->members; p < a->members + a->count; p++) {
+    for (struct probe *p = a->members; p < a->members + a->count; p++) {
         if (strcmp(p->member->name, name) == 0)
             return p;
     }
     return NULL;
 }
 
-static bool has_other_orlop(const struct adopt *a, const struct patient *but)
+static bool has_other_orlop(const struct adopt *a, const struct probe *but)
 {
-    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
-        if (p != but && p->kind == PATIENT_ORLOP)
+    for (const struct probe *p = a->members; p < a->members + a->count; p++) {
+        if (p != but && p->kind == PROBE_ORLOP)
             return true;
     }
     return false;
@@ -34,7 +34,7 @@ static const char *cluster_of(const struct adopt *a, const char *name)
 {
     const char *all = "";
 
-    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
+    for (const struct probe *p = a->members; p < a->members + a->count; p++) {
         for (size_t i = 0; i < p->member->n_peerurls; i++)
             all = ctl_text(a->c, "%s%s%s=%s", all, *all == '\0' ? "" : ",",
                            *p->member->name == '\0' ? name : p->member->name, p->member->peerurls[i]);
@@ -44,7 +44,7 @@ static const char *cluster_of(const struct adopt *a, const char *name)
 
 /* --- as the same member ----------------------------------------------------------------------- */
 
-static void go_back(struct adopt *a, struct patient *p)
+static void go_back(struct adopt *a, struct probe *p)
 {
     const uint64_t id = p->member->id;
 
@@ -102,7 +102,7 @@ static struct orlop_request *disarming(struct adopt *a, const void *id)
 }
 
 /* An alarm outlives its member, and blocks all writes. */
-static void disarm(struct adopt *a, const struct patient *removed)
+static void disarm(struct adopt *a, const struct probe *removed)
 {
     if (!adopt_is_corrupt(a, removed))
         return;
@@ -112,16 +112,16 @@ static void disarm(struct adopt *a, const struct patient *removed)
 }
 
 /* It ends by itself. Until then messages for its successor, at the same URL, would reach it. */
-static void await_end(struct adopt *a, const struct patient *p)
+static void await_end(struct adopt *a, const struct probe *p)
 {
     int64_t until_ms = ctl_now_ms() + END_MS;
 
-    while (doctor_kind(a->c, p) != PATIENT_UNKNOWN && ctl_now_ms() < until_ms)
+    while (probe_find_kind(a->c, p) != PROBE_UNKNOWN && ctl_now_ms() < until_ms)
         (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
 }
 
 /* Nobody but us knows the URLs in between, so no signal ends the program there. */
-static void leave_and_join(struct adopt *a, const struct patient *p)
+static void leave_and_join(struct adopt *a, const struct probe *p)
 {
     const char *urls = "";
     sigset_t all, before;
@@ -140,9 +140,9 @@ static void leave_and_join(struct adopt *a, const struct patient *p)
     printf("%s has left the cluster and was added again as a learner.\n", p->name);
 }
 
-static struct patient *newcomer(const struct adopt *a)
+static struct probe *newcomer(const struct adopt *a)
 {
-    for (struct patient *p = a->members; p < a->members + a->count; p++) {
+    for (struct probe *p = a->members; p < a->members + a->count; p++) {
         if (*p->member->name == '\0')
             return p;
     }
@@ -165,7 +165,7 @@ static void expect_name(struct ctl *c, uint64_t id, const char *name)
     }
 }
 
-static void take_in(struct adopt *a, struct patient *p, const char *name, bool votes)
+static void take_in(struct adopt *a, struct probe *p, const char *name, bool votes)
 {
     uint64_t id = p->member->id;
     Etcdserverpb__Member *named = arena_alloc(&a->c->arena, sizeof *named);
@@ -184,9 +184,9 @@ static void take_in(struct adopt *a, struct patient *p, const char *name, bool v
     adopt_compare(a, adopt_member(a, id));
 }
 
-static void replace(struct adopt *a, struct patient *p)
+static void replace(struct adopt *a, struct probe *p)
 {
-    const char *name = p->member->name, *settings = p->settings;
+    const char *name = p->member->name, *settings = p->vars;
     bool votes = !p->is_learner;
 
     if (!line_has(&a->c->line, "yes")) {
@@ -205,14 +205,14 @@ static void replace(struct adopt *a, struct patient *p)
     p = newcomer(a);
     if (p == NULL)
         ctl_fail(CTL_ERROR, "the membership was changed by another client meanwhile; check `orlopctl member list`");
-    p->settings = settings;
+    p->vars = settings;
     take_in(a, p, name, votes);
 }
 
 /* --- which of the two ------------------------------------------------------------------------- */
 
 /* Why the member cannot go back with its own data; NULL: it can, and its hash is noted. */
-static const char *reason_to_replace(struct adopt *a, const struct patient *p)
+static const char *reason_to_replace(struct adopt *a, const struct probe *p)
 {
     const char *why = "";
     enum adopt_verdict verdict;
@@ -240,7 +240,7 @@ static const char *reason_to_replace(struct adopt *a, const struct patient *p)
     return NULL;
 }
 
-static void roll_back(struct adopt *a, struct patient *p, const char *name)
+static void roll_back(struct adopt *a, struct probe *p, const char *name)
 {
     const bool has_left = *p->member->name == '\0';
     const char *reason = has_left ? NULL : reason_to_replace(a, p);
@@ -266,7 +266,7 @@ static void roll_back(struct adopt *a, struct patient *p, const char *name)
 /* --- the command ------------------------------------------------------------------------------ */
 
 /* An earlier run may have ended because the member's data was wrong. */
-static void recheck(struct adopt *a, const struct patient *p)
+static void recheck(struct adopt *a, const struct probe *p)
 {
     if (p->is_learner)
         ctl_fail(
@@ -282,9 +282,9 @@ static void recheck(struct adopt *a, const struct patient *p)
 }
 
 /* An interrupted run leaves a learner that has no name yet. NULL: there is none. */
-static struct patient *find_interrupted(struct adopt *a, const char *name)
+static struct probe *find_interrupted(struct adopt *a, const char *name)
 {
-    struct patient *p = newcomer(a);
+    struct probe *p = newcomer(a);
 
     if (p == NULL)
         return NULL;
@@ -300,7 +300,7 @@ static struct patient *find_interrupted(struct adopt *a, const char *name)
 
 void adopt_back(struct adopt *a, const char *name)
 {
-    struct patient *p;
+    struct probe *p;
 
     a->goes_back = true;
     adopt_look(a);
@@ -309,11 +309,11 @@ void adopt_back(struct adopt *a, const char *name)
         p = find_interrupted(a, name);
     if (p == NULL)
         ctl_fail(CTL_BAD_ARGUMENTS, "no member is named %s; see `orlopctl member list`", adopt_word(a->c, name));
-    if (!adopt_is_well(a, p)) {
-        adopt_tell_trouble(a, p);
+    if (*adopt_trouble(a, p) != '\0') {
+        fputs(adopt_trouble(a, p), stdout);
         ctl_fail(CTL_ERROR, "no step was started: all other members must be healthy first");
     }
-    if (p->kind == PATIENT_ETCD)
+    if (p->kind == PROBE_ETCD)
         recheck(a, p);
     else
         roll_back(a, p, name);

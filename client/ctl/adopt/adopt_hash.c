@@ -14,21 +14,21 @@ enum {
 };
 
 /* Learners refuse HashKV. */
-static bool is_asked(const struct patient *p, const struct patient *but)
+static bool is_asked(const struct probe *p, const struct probe *but)
 {
     return !p->is_learner && p != but;
 }
 
-static size_t voters(const struct adopt *a, const struct patient *but)
+static size_t voters(const struct adopt *a, const struct probe *but)
 {
     size_t count = 0;
 
-    for (const struct patient *p = a->members; p < a->members + a->count; p++)
+    for (const struct probe *p = a->members; p < a->members + a->count; p++)
         count += is_asked(p, but);
     return count;
 }
 
-static int64_t revision_of(const struct patient *p)
+static int64_t revision_of(const struct probe *p)
 {
     return p->status == NULL ? 0 : p->status->header->revision;
 }
@@ -42,7 +42,7 @@ static struct adopt_hash hash_of(const Etcdserverpb__HashKVResponse *m, int64_t 
 }
 
 /* Asks all voters except `but`; revision 0 is each one's newest. NULL: one did not answer, see `why`. */
-static const struct adopt_hash *ask(struct adopt *a, const struct patient *but, int64_t revision, const char **why)
+static const struct adopt_hash *ask(struct adopt *a, const struct probe *but, int64_t revision, const char **why)
 {
     Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
     struct answer *all = arena_zalloc(&a->c->arena, (a->count + 1) * sizeof *all);
@@ -51,7 +51,7 @@ static const struct adopt_hash *ask(struct adopt *a, const struct patient *but, 
     size_t count = 0, good = 0;
     bool is_denied = false;
 
-    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
+    for (const struct probe *p = a->members; p < a->members + a->count; p++) {
         if (is_asked(p, but))
             all[count++].client = ctl_client_of(a->c, p->endpoint);
     }
@@ -88,11 +88,11 @@ static enum adopt_verdict judge(const struct adopt_hash *one, const struct adopt
 /* --- several voters: they are compared with each other ----------------------------------------- */
 
 /* The newest revision that all have. *is_idle: none has a newer one. */
-static int64_t common_revision(const struct adopt *a, const struct patient *but, bool *is_idle)
+static int64_t common_revision(const struct adopt *a, const struct probe *but, bool *is_idle)
 {
     int64_t least = INT64_MAX, most = 0;
 
-    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
+    for (const struct probe *p = a->members; p < a->members + a->count; p++) {
         if (is_asked(p, but)) {
             least = revision_of(p) < least ? revision_of(p) : least;
             most = revision_of(p) > most ? revision_of(p) : most;
@@ -104,15 +104,15 @@ static int64_t common_revision(const struct adopt *a, const struct patient *but,
 
 /* For the revision of a compaction, a member may return a hash that it stored before compacting. Revision 0 avoids
  * that, but gives the same revision on all members only in an idle cluster. */
-static enum adopt_verdict compare_once(struct adopt *a, const struct patient *but, bool is_retry,
-                                       struct adopt_hash *out, const char **why)
+static enum adopt_verdict compare_once(struct adopt *a, const struct probe *but, bool is_retry, struct adopt_hash *out,
+                                       const char **why)
 {
     enum adopt_verdict verdict = ADOPT_SAME;
     const struct adopt_hash *hashes;
     int64_t revision;
     bool is_idle;
 
-    doctor_ask(a->c, a->members, a->count);
+    probe_status(a->c, a->members, a->count);
     revision = common_revision(a, but, &is_idle);
     if (revision == 0 || revision < a->before.revision) {
         *why = revision == 0
@@ -130,7 +130,7 @@ static enum adopt_verdict compare_once(struct adopt *a, const struct patient *bu
     return verdict;
 }
 
-static enum adopt_verdict compare_voters(struct adopt *a, const struct patient *but, struct adopt_hash *out,
+static enum adopt_verdict compare_voters(struct adopt *a, const struct probe *but, struct adopt_hash *out,
                                          const char **why)
 {
     enum adopt_verdict verdict = ADOPT_SAME;
@@ -148,9 +148,9 @@ static enum adopt_verdict compare_voters(struct adopt *a, const struct patient *
 
 /* --- one voter: it is compared with what it had before ----------------------------------------- */
 
-static const struct patient *only_voter(const struct adopt *a)
+static const struct probe *only_voter(const struct adopt *a)
 {
-    const struct patient *p = a->members;
+    const struct probe *p = a->members;
 
     while (p->is_learner)
         p++;
@@ -172,7 +172,7 @@ static bool note_only_voter(struct adopt *a, const char **why)
     return ok;
 }
 
-void adopt_refresh_hash(struct adopt *a, const struct patient *p)
+void adopt_refresh_hash(struct adopt *a, const struct probe *p)
 {
     const struct adopt_hash noted = a->before;
     const struct adopt_auth noted_auth = a->auth_before;
@@ -181,19 +181,19 @@ void adopt_refresh_hash(struct adopt *a, const struct patient *p)
     if (voters(a, NULL) > 1 || p->is_learner || ctl_now_ms() < a->refresh_at_ms)
         return;
     /* The hash counts only if it is of the old server, with all of its data. */
-    if (note_only_voter(a, &why) && (doctor_kind(a->c, p) != p->kind || a->before.revision < noted.revision ||
+    if (note_only_voter(a, &why) && (probe_find_kind(a->c, p) != p->kind || a->before.revision < noted.revision ||
                                      adopt_auth_loss(a, &noted_auth, &a->auth_before) != NULL)) {
         a->before = noted;
         a->auth_before = noted_auth;
     }
 }
 
-static enum adopt_verdict compare_with_before(struct adopt *a, const struct patient *p, const char **why)
+static enum adopt_verdict compare_with_before(struct adopt *a, const struct probe *p, const char **why)
 {
     for (int i = 0; i < TRIES; i++) {
         const struct adopt_hash *now;
 
-        doctor_ask(a->c, a->members, a->count);
+        probe_status(a->c, a->members, a->count);
         if (p->status != NULL && revision_of(p) < a->before.revision)
             adopt_fail_lost(a, p,
                             ctl_text(a->c, "it is at revision %" PRId64 ", and was at %" PRId64 " before",
@@ -236,7 +236,7 @@ void adopt_expect_agreement(struct adopt *a, enum adopt_verdict verdict, const c
                  a->before.revision, a->before.revision);
 }
 
-bool adopt_others_agree(struct adopt *a, const struct patient *but)
+bool adopt_others_agree(struct adopt *a, const struct probe *but)
 {
     struct adopt_hash agreed;
     const char *why;
@@ -254,7 +254,7 @@ bool adopt_warn_if_alone(const struct adopt *a)
     return true;
 }
 
-void adopt_fail_lost(struct adopt *a, const struct patient *p, const char *evidence)
+void adopt_fail_lost(struct adopt *a, const struct probe *p, const char *evidence)
 {
     ctl_fail(CTL_ERROR,
              "%s does not have the data that it had before: %s. Stop it now, so that clients do not use it, and check "
@@ -264,7 +264,7 @@ void adopt_fail_lost(struct adopt *a, const struct patient *p, const char *evide
                           : "in the old data directory, as member or member.etcd");
 }
 
-static void compare_only_voter(struct adopt *a, const struct patient *p)
+static void compare_only_voter(struct adopt *a, const struct probe *p)
 {
     const char *why = "", *same;
     const enum adopt_verdict verdict = compare_with_before(a, p, &why);
@@ -284,13 +284,13 @@ static void compare_only_voter(struct adopt *a, const struct patient *p)
            a->before.revision);
 }
 
-static const char *replacement_advice(struct adopt *a, const struct patient *p)
+static const char *replacement_advice(struct adopt *a, const struct probe *p)
 {
     return a->goes_back ? "Remove it and add it again with an empty data directory"
                         : ctl_text(a->c, "Replace it with a new etcd member: orlopctl adopt --back %s", p->name);
 }
 
-void adopt_expect_same_auth(struct adopt *a, const struct patient *p)
+void adopt_expect_same_auth(struct adopt *a, const struct probe *p)
 {
     const char *why = "";
     const enum adopt_verdict verdict = adopt_compare_auth(a, p, &why);
@@ -305,7 +305,7 @@ void adopt_expect_same_auth(struct adopt *a, const struct patient *p)
                  replacement_advice(a, p));
 }
 
-static void compare_with_others(struct adopt *a, const struct patient *p)
+static void compare_with_others(struct adopt *a, const struct probe *p)
 {
     struct adopt_hash agreed = {0};
     const char *why = "";
@@ -329,7 +329,7 @@ static void compare_with_others(struct adopt *a, const struct patient *p)
            agreed.revision);
 }
 
-void adopt_compare(struct adopt *a, const struct patient *p)
+void adopt_compare(struct adopt *a, const struct probe *p)
 {
     if (p->is_learner)
         printf("%s is a learner, and learners do not report a hash: its data was not verified.\n", p->name);

@@ -5,11 +5,11 @@
 enum { LEAD_MS = 20 * 1000, PAUSE_MS = 200 };
 
 /* Rather one of orlop, which stays; of those who has most. */
-static const struct patient *heir(const struct adopt *a, const struct patient *from)
+static const struct probe *heir(const struct adopt *a, const struct probe *from)
 {
-    const struct patient *best = NULL;
+    const struct probe *best = NULL;
 
-    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
+    for (const struct probe *p = a->members; p < a->members + a->count; p++) {
         bool can = p != from && p->status != NULL && !p->is_learner;
 
         if (can && (best == NULL || p->kind > best->kind ||
@@ -21,7 +21,7 @@ static const struct patient *heir(const struct adopt *a, const struct patient *f
 
 /* A new leader that is etcd or an older release drops membership changes without an answer until it has applied an
  * entry of its own term. A linearizable read waits for that entry. */
-static bool has_settled(struct adopt *a, const struct patient *leader)
+static bool has_settled(struct adopt *a, const struct probe *leader)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     struct orlop_client *client = ctl_client_of(a->c, leader->endpoint);
@@ -35,9 +35,9 @@ static bool has_settled(struct adopt *a, const struct patient *leader)
     return settled;
 }
 
-void adopt_move_lead(struct adopt *a, const struct patient *from)
+void adopt_move_lead(struct adopt *a, const struct probe *from)
 {
-    const struct patient *to = heir(a, from);
+    const struct probe *to = heir(a, from);
     struct orlop_client *client;
     int64_t until_ms = ctl_now_ms() + LEAD_MS;
     const char *why;
@@ -50,7 +50,7 @@ void adopt_move_lead(struct adopt *a, const struct patient *from)
         ctl_fail(CTL_ERROR, "cannot transfer leadership from %s to %s: %s", from->name, to->name, why);
     orlop_client_free(client);
     do {
-        doctor_ask(a->c, a->members, a->count);
+        probe_status(a->c, a->members, a->count);
         if (to->status != NULL && to->status->leader != 0 && to->status->leader != from->member->id &&
             has_settled(a, to)) {
             printf("Leadership was transferred from %s to %s.\n", from->name, to->name);

@@ -4,14 +4,13 @@
 #include "client/ctl/adopt/adopt.h"
 
 enum {
-    BEHIND_MAX = 1000,      /* entries: who has much to do is always a few behind */
-    OLDEST_MINOR = 6,       /* 3.6: an older one does not say of which revision its hash is; */
-    OLDEST_MINOR_ALONE = 5, /* there is nobody to compare with */
+    OLDEST_MINOR = 6,       /* before etcd 3.6, HashKV does not return the revision that it covers */
+    OLDEST_MINOR_ALONE = 5, /* a single member needs no comparison */
     SETTLE_MS = 30 * 1000,
     PAUSE_MS = 500,
 };
 
-/* The member that stops next is not the one to ask. */
+/* Any member may be the next to stop, so the client uses all of them. */
 static void talk_to_all(struct ctl *c, const Etcdserverpb__MemberListResponse *m)
 {
     const char *all = "";
@@ -37,20 +36,20 @@ void adopt_look(struct adopt *a)
     a->count = m->n_members;
     a->members = arena_zalloc(&c->arena, (a->count + 1) * sizeof *a->members);
     for (size_t i = 0; i < a->count; i++) {
-        doctor_admit(c, m->members[i], &a->members[i]);
+        probe_init(c, m->members[i], &a->members[i]);
         a->members[i].name = adopt_word(c, a->members[i].name);
     }
     talk_to_all(c, m);
-    doctor_ask(c, a->members, a->count);
+    probe_status(c, a->members, a->count);
     for (size_t i = 0; i < a->count; i++) {
-        a->members[i].kind = doctor_kind(c, &a->members[i]);
-        a->members[i].settings = doctor_settings(c, &a->members[i]);
+        a->members[i].kind = probe_find_kind(c, &a->members[i]);
+        a->members[i].vars = a->members[i].status == NULL ? "" : probe_page(c, &a->members[i], "/debug/vars");
     }
 }
 
-struct patient *adopt_member(const struct adopt *a, uint64_t id)
+struct probe *adopt_member(const struct adopt *a, uint64_t id)
 {
-    struct patient *p = a->members;
+    struct probe *p = a->members;
 
     while (p < a->members + a->count && p->member->id != id)
         p++;
@@ -59,21 +58,14 @@ struct patient *adopt_member(const struct adopt *a, uint64_t id)
     return p;
 }
 
-bool adopt_leads(const struct patient *p)
+bool adopt_leads(const struct probe *p)
 {
     return p->status != NULL && p->status->leader == p->member->id;
 }
 
-uint64_t adopt_behind(const struct adopt *a, const struct patient *p)
+uint64_t adopt_behind(const struct adopt *a, const struct probe *p)
 {
-    uint64_t newest = p->status == NULL ? 0 : p->status->raftappliedindex, own = newest;
-
-    for (size_t i = 0; i < a->count; i++) {
-        const Etcdserverpb__StatusResponse *s = a->members[i].status;
-
-        newest = s != NULL && s->raftappliedindex > newest ? s->raftappliedindex : newest;
-    }
-    return newest - own;
+    return probe_lag(a->members, a->count, p);
 }
 
 /* --- what forbids a step ---------------------------------------------------------------------- */
@@ -85,58 +77,30 @@ static bool is_older(const char *version, int than)
     return sscanf(version, "%d.%d", &major, &minor) == 2 && (major < 3 || (major == 3 && minor < than));
 }
 
-/* Every member lists the alarms of all, as "memberID:1234 alarm:CORRUPT". */
-static bool is_corrupt_alarm_of(const char *error, const struct patient *p)
+bool adopt_is_corrupt(const struct adopt *a, const struct probe *p)
 {
-    char id[32];
+    struct verdict_member *members;
+    const struct verdict_input in = probe_input(a->c, a->members, a->count, &members);
 
-    snprintf(id, sizeof id, "memberID:%" PRIu64 " ", p->member->id);
-    return strstr(error, id) != NULL && strstr(error, "alarm:CORRUPT") != NULL;
-}
-
-bool adopt_is_corrupt(const struct adopt *a, const struct patient *p)
-{
-    for (const struct patient *other = a->members; other < a->members + a->count; other++) {
-        for (size_t i = 0; other != p && other->status != NULL && i < other->status->n_errors; i++) {
-            if (is_corrupt_alarm_of(other->status->errors[i], p))
-                return true;
-        }
-    }
+    for (size_t i = 0; i < in.alarm_count; i++)
+        if (in.alarms[i].is_corrupt && in.alarms[i].member == p->member->id)
+            return a->count > 1 || members[0].id != p->member->id;
     return false;
 }
 
-/* A rollback of `but` replaces its data, so its CORRUPT alarm is no obstacle. NULL: there is no other alarm. */
-static const char *alarm_at(const struct adopt *a, const struct patient *p, const struct patient *but)
-{
-    for (size_t i = 0; i < p->status->n_errors; i++) {
-        if (!a->goes_back || but == NULL || !is_corrupt_alarm_of(p->status->errors[i], but))
-            return p->status->errors[i];
-    }
-    return NULL;
-}
-
-/* NULL: nothing. */
-static const char *trouble_of(struct adopt *a, const struct patient *p, const struct patient *but)
+/* What forbids a step although the member is healthy; NULL: nothing. */
+static const char *obstacle_of(struct adopt *a, const struct probe *p)
 {
     const Etcdserverpb__StatusResponse *s = p->status;
-    int oldest = a->count == 1 ? OLDEST_MINOR_ALONE : OLDEST_MINOR;
+    const int oldest = a->count == 1 ? OLDEST_MINOR_ALONE : OLDEST_MINOR;
 
     if (*p->endpoint == '\0')
-        return ctl_text(a->c, "has not been started yet. Start it, or run: orlopctl member remove %" PRIx64,
-                        p->member->id);
+        return ctl_text(a->c, "must be started, or removed with: orlopctl member remove %" PRIx64, p->member->id);
     if (s == NULL)
-        return ctl_text(a->c, "does not respond: %s", p->why);
-    if (s->header->member_id != p->member->id)
-        return ctl_text(a->c, "is not the member that responds at %s", p->endpoint);
-    if (s->leader == 0)
-        return "has no leader";
-    if (alarm_at(a, p, but) != NULL)
-        return ctl_text(a->c, "has an alarm: %s", alarm_at(a, p, but));
-    if (adopt_behind(a, p) > BEHIND_MAX)
-        return ctl_text(a->c, "is %" PRIu64 " entries behind", adopt_behind(a, p));
+        return NULL;
     if (s->downgradeinfo != NULL && s->downgradeinfo->enabled && !a->goes_back)
         return "is in a downgrade; end it with `orlopctl downgrade cancel`";
-    if (p->kind == PATIENT_UNKNOWN)
+    if (p->kind == PROBE_UNKNOWN)
         return ctl_text(a->c, "does not serve HTTP at %s, so adopt cannot tell whether it runs etcd or orlop",
                         p->endpoint);
     if (is_older(s->version, oldest))
@@ -144,27 +108,43 @@ static const char *trouble_of(struct adopt *a, const struct patient *p, const st
     return NULL;
 }
 
-bool adopt_is_well(struct adopt *a, const struct patient *but)
+/* `but` is about to be stopped, or is stopped already. Its rollback replaces its data, and so ends its CORRUPT alarm. */
+static bool forbids_step(const struct adopt *a, const struct verdict_finding *f, const struct probe *but)
 {
-    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
-        if (p != but && trouble_of(a, p, but) != NULL)
-            return false;
-    }
-    return true;
+    const bool is_excused = but != NULL && (f->member == but->member->id || a->count == 1);
+
+    if (f->topic == VERDICT_ALARM)
+        return !(is_excused && a->goes_back && strcmp(f->code, "alarm_corrupt") == 0);
+    return f->topic == VERDICT_SERVICE && !is_excused;
 }
 
-void adopt_tell_trouble(struct adopt *a, const struct patient *but)
+struct verdict adopt_judge(const struct adopt *a)
 {
-    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
-        const char *trouble = p == but ? NULL : trouble_of(a, p, but);
+    struct verdict_member *members;
+    const struct verdict_input in = probe_input(a->c, a->members, a->count, &members);
+    struct verdict v = {.arena = &a->c->arena};
 
-        if (trouble != NULL)
-            printf("%s %s.\n", p->name, trouble);
-        if (p != but && p->kind == PATIENT_ORLOP && adopt_is_corrupt(a, p))
-            printf("%s has different data than the other members. Replace it with a new etcd member: orlopctl adopt "
-                   "--back %s\n",
-                   p->name, p->name);
+    verdict_make(&in, &v);
+    return v;
+}
+
+const char *adopt_trouble(struct adopt *a, const struct probe *but)
+{
+    const char *all = "";
+
+    for (const struct verdict_finding *f = adopt_judge(a).findings; f != NULL; f = f->next)
+        if (forbids_step(a, f, but))
+            all = ctl_text(a->c, "%s%s%s%s.\n", all, f->who ?: "", f->who == NULL ? "" : ": ", f->text);
+    for (const struct probe *p = a->members; p < a->members + a->count; p++) {
+        if (p != but && obstacle_of(a, p) != NULL)
+            all = ctl_text(a->c, "%s%s %s.\n", all, p->name, obstacle_of(a, p));
+        if (p != but && p->kind == PROBE_ORLOP && adopt_is_corrupt(a, p))
+            all = ctl_text(a->c,
+                           "%s%s has different data than the other members. Replace it with a new etcd member: "
+                           "orlopctl adopt --back %s\n",
+                           all, p->name, p->name);
     }
+    return all;
 }
 
 void adopt_settle(struct adopt *a)
@@ -173,12 +153,12 @@ void adopt_settle(struct adopt *a)
 
     for (;;) {
         adopt_look(a);
-        if (adopt_is_well(a, NULL))
+        if (*adopt_trouble(a, NULL) == '\0')
             return;
         if (ctl_now_ms() > until_ms)
             break;
         (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
     }
-    adopt_tell_trouble(a, NULL);
+    fputs(adopt_trouble(a, NULL), stdout);
     ctl_fail(CTL_ERROR, "stopped because the cluster is not healthy; run this command again when it is");
 }

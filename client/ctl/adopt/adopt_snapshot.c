@@ -8,17 +8,17 @@
 #include "client/ctl/commands.h"
 
 /* Higher is better: a member that the run has not changed yet, and then a follower. */
-static int fitness(const struct adopt *a, const struct patient *p)
+static int fitness(const struct adopt *a, const struct probe *p)
 {
-    return 2 * (p->kind == (a->goes_back ? PATIENT_ORLOP : PATIENT_ETCD)) + !adopt_leads(p);
+    return 2 * (p->kind == (a->goes_back ? PROBE_ORLOP : PROBE_ETCD)) + !adopt_leads(p);
 }
 
 /* Learners refuse the request. */
-static const struct patient *source(const struct adopt *a, const struct patient *but)
+static const struct probe *source(const struct adopt *a, const struct probe *but)
 {
-    const struct patient *best = NULL;
+    const struct probe *best = NULL;
 
-    for (const struct patient *p = a->members; p < a->members + a->count; p++) {
+    for (const struct probe *p = a->members; p < a->members + a->count; p++) {
         if (p != but && p->status != NULL && !p->is_learner && (best == NULL || fitness(a, p) > fitness(a, best)))
             best = p;
     }
@@ -41,7 +41,7 @@ static const char *unused_path(struct ctl *c, const char *wanted)
 }
 
 /* As `orlopctl snapshot save FILE`. */
-static void save(struct ctl *c, const struct patient *from, const char *path)
+static void save(struct ctl *c, const struct probe *from, const char *path)
 {
     const char *endpoints = line_text(&c->line, "endpoints");
     struct line *l = &c->line;
@@ -61,7 +61,7 @@ static void save(struct ctl *c, const struct patient *from, const char *path)
     (void)line_set(l, "endpoints", endpoints);
 }
 
-bool adopt_save_snapshot(struct adopt *a, const struct patient *but)
+bool adopt_save_snapshot(struct adopt *a, const struct probe *but)
 {
     const char *path = line_text(&a->c->line, "snapshot");
 

@@ -15,7 +15,7 @@ const char *adopt_word(struct ctl *c, const char *text)
     return shell_word(&c->arena, text);
 }
 
-const char *adopt_host(struct ctl *c, const struct patient *p)
+const char *adopt_host(struct ctl *c, const struct probe *p)
 {
     const char *url = p->member->n_peerurls > 0 ? p->member->peerurls[0] : p->endpoint;
     struct url parsed;
@@ -35,12 +35,12 @@ struct keeper {                   /* what starts the member there */
     const char *to_orlop, *to_etcd, *patience;
 };
 
-static bool is_pod(const struct patient *p)
+static bool is_pod(const struct probe *p)
 {
-    return strstr(p->settings, "/etc/kubernetes/") != NULL;
+    return strstr(p->vars, "/etc/kubernetes/") != NULL;
 }
 
-static const struct keeper *keeper_of(const struct patient *p)
+static const struct keeper *keeper_of(const struct probe *p)
 {
     static const struct keeper service = {
         .change = "systemctl edit --full etcd",
@@ -83,9 +83,9 @@ static void last(const char *command, const char *remark)
 }
 
 /* A relative path is of no use: the server's working directory is not known. */
-static const char *path_of(struct ctl *c, const struct patient *p, const char *flag, const char *placeholder)
+static const char *path_of(struct ctl *c, const struct probe *p, const char *flag, const char *placeholder)
 {
-    const char *path = adopt_flag(c, p, flag);
+    const char *path = probe_flag(c, p, flag);
 
     if (path != NULL && path[0] == '/')
         return adopt_word(c, path);
@@ -93,16 +93,16 @@ static const char *path_of(struct ctl *c, const struct patient *p, const char *f
     return placeholder;
 }
 
-static bool has_wal_dir(struct ctl *c, const struct patient *p)
+static bool has_wal_dir(struct ctl *c, const struct probe *p)
 {
-    const char *dir = adopt_flag(c, p, "wal-dir");
+    const char *dir = probe_flag(c, p, "wal-dir");
 
     return dir != NULL && *dir != '\0';
 }
 
 /* A start on etcd's data does not import a WAL in a separate directory. The commands leave the data directory as
  * such a start would. */
-static void explain_import(struct ctl *c, const struct patient *p)
+static void explain_import(struct ctl *c, const struct probe *p)
 {
     const struct keeper *k = keeper_of(p);
     const char *refused = adopt_refused_flags(c, p), *dir, *wal_dir;
@@ -126,14 +126,14 @@ static void explain_import(struct ctl *c, const struct patient *p)
 }
 
 /* The old WAL directory holds orlop's WAL. Without --data-dir on the command line, it may be set elsewhere. */
-static const char *flags_to_drop(struct ctl *c, const struct patient *p)
+static const char *flags_to_drop(struct ctl *c, const struct probe *p)
 {
-    return has_wal_dir(c, p) || adopt_flag(c, p, "data-dir") == NULL ? "without --wal-dir and orlop-only flags"
+    return has_wal_dir(c, p) || probe_flag(c, p, "data-dir") == NULL ? "without --wal-dir and orlop-only flags"
                                                                      : "without orlop-only flags";
 }
 
 /* What lies there is kept; the directory itself may be a mount, and belongs to who runs etcd. */
-static void explain_export(struct ctl *c, const struct patient *p)
+static void explain_export(struct ctl *c, const struct probe *p)
 {
     const struct keeper *k = keeper_of(p);
     const char *dir = path_of(c, p, "data-dir", "DATA-DIR");
@@ -151,7 +151,7 @@ static void explain_export(struct ctl *c, const struct patient *p)
          "  it imports the exported data.");
 }
 
-static void explain_empty(struct ctl *c, const struct patient *p, const char *cluster)
+static void explain_empty(struct ctl *c, const struct probe *p, const char *cluster)
 {
     const struct keeper *k = keeper_of(p);
 
@@ -167,12 +167,12 @@ static void explain_empty(struct ctl *c, const struct patient *p, const char *cl
 }
 
 /* For the layout of the Debian packages, where orlop and etcd each have a service, settings and a data directory. */
-static void explain_own_service(struct ctl *c, const struct patient *p, enum adopt_step step, const char *cluster)
+static void explain_own_service(struct ctl *c, const struct probe *p, enum adopt_step step, const char *cluster)
 {
-    const char *flag = adopt_flag(c, p, "data-dir");
+    const char *flag = probe_flag(c, p, "data-dir");
     const char *dir = flag != NULL && flag[0] == '/' ? adopt_word(c, flag) : "/var/lib/orlop/data";
     const char *wal_dir =
-        has_wal_dir(c, p) ? ctl_text(c, " --wal-dir %s", adopt_word(c, adopt_flag(c, p, "wal-dir"))) : "";
+        has_wal_dir(c, p) ? ctl_text(c, " --wal-dir %s", adopt_word(c, probe_flag(c, p, "wal-dir"))) : "";
 
     puts("\nIf orlop has a service of its own, run these commands instead. The paths are those of\n"
          "the Debian packages; change them if yours differ.\n");
@@ -194,7 +194,7 @@ static void explain_own_service(struct ctl *c, const struct patient *p, enum ado
     last("systemctl enable --now etcd", NULL);
 }
 
-void adopt_explain(struct adopt *a, const struct patient *p, enum adopt_step step, const char *cluster)
+void adopt_explain(struct adopt *a, const struct probe *p, enum adopt_step step, const char *cluster)
 {
     const bool may_have_service = step != ADOPT_IMPORT && !is_pod(p);
 
@@ -218,7 +218,7 @@ void adopt_explain(struct adopt *a, const struct patient *p, enum adopt_step ste
 
 /* --- what else the operator must know ---------------------------------------------------------- */
 
-void adopt_explain_more(struct adopt *a, const struct patient *p, const char *name)
+void adopt_explain_more(struct adopt *a, const struct probe *p, const char *name)
 {
     const char *size =
         p->status == NULL ? "" : ctl_text(a->c, " (%s)", print_size(&a->c->arena, (uint64_t)p->status->dbsize));
@@ -239,13 +239,13 @@ void adopt_explain_more(struct adopt *a, const struct patient *p, const char *na
            size, keeper_of(p)->patience, name);
 }
 
-void adopt_warn_of_flags(struct adopt *a, const struct patient *p)
+void adopt_warn_of_flags(struct adopt *a, const struct probe *p)
 {
     const char *refused = adopt_refused_flags(a->c, p);
 
     if (*refused != '\0')
         printf("%s runs with flags that orlop refuses, as etcd 3.7 does. Remove: %s\n", p->name, refused);
-    if (adopt_flag(a->c, p, "enable-v2") != NULL)
+    if (probe_flag(a->c, p, "enable-v2") != NULL)
         puts("orlop has no v2 API. If etcd holds v2 keys, orlop refuses to start and changes nothing;\n"
              "see `orloputl import --help`.");
 }
@@ -268,7 +268,7 @@ static bool read_cluster_version(struct adopt *a, unsigned *major, unsigned *min
 {
     bool known = false;
 
-    for (const struct patient *p = a->members; !known && p < a->members + a->count; p++) {
+    for (const struct probe *p = a->members; !known && p < a->members + a->count; p++) {
         struct buf page = {0};
         const bool has_page = p->status != NULL && http_get(a->c, p->endpoint, "/version", &page) == NULL;
         struct json_object *json = has_page ? json_read(bytes_str((const char *)page.data)) : NULL;

@@ -7,21 +7,28 @@
 
 enum {
     PAUSE_MS = 500,
-    CLOSE = 100, /* entries behind: it has caught up, and others write on */
+    CLOSE = 100, /* a lag, in entries, that counts as caught up while clients keep writing */
 };
 
-/* --- what happens there ----------------------------------------------------------------------- */
+/* --- waiting for a step ----------------------------------------------------------------------- */
 
-static const char *state_of(const struct adopt *a, const struct patient *p, enum patient_kind wanted)
+static bool has_quorum(const struct adopt *a)
 {
-    const char *wish = wanted == PATIENT_ORLOP ? "orlop" : "etcd", *other = wanted == PATIENT_ORLOP ? "etcd" : "orlop";
+    const struct verdict v = adopt_judge(a);
 
-    if (doctor_refuses_login(p))
+    return v.voters_up >= v.quorum;
+}
+
+static const char *state_of(const struct adopt *a, const struct probe *p, enum probe_kind wanted)
+{
+    const char *wish = wanted == PROBE_ORLOP ? "orlop" : "etcd", *other = wanted == PROBE_ORLOP ? "etcd" : "orlop";
+
+    if (probe_refuses_login(p))
         return ctl_text(a->c, "runs %s as a learner", p->kind == wanted ? wish : other);
     if (p->status == NULL)
-        return doctor_has_majority(a->members, a->count) ? "is down; the other members are serving"
-                                                         : "is down; the cluster is unavailable until it is back";
-    if (p->kind == PATIENT_UNKNOWN)
+        return has_quorum(a) ? "is down; the other members are serving"
+                             : "is down; the cluster is unavailable until it is back";
+    if (p->kind == PROBE_UNKNOWN)
         return "does not respond to HTTP requests";
     if (p->kind != wanted)
         return ctl_text(a->c, "still runs %s", other);
@@ -30,16 +37,16 @@ static const char *state_of(const struct adopt *a, const struct patient *p, enum
     return ctl_text(a->c, adopt_behind(a, p) > CLOSE ? "runs %s and is catching up" : "runs %s", wish);
 }
 
-static bool is_ready(const struct adopt *a, const struct patient *p, enum patient_kind wanted)
+static bool is_ready(const struct adopt *a, const struct probe *p, enum probe_kind wanted)
 {
     /* The leader promotes it only when it has caught up, and it is verified after that. */
-    if (doctor_refuses_login(p))
+    if (probe_refuses_login(p))
         return p->kind == wanted;
     return p->status != NULL && p->kind == wanted && p->status->leader != 0 && adopt_behind(a, p) <= CLOSE;
 }
 
-/* Where it serves its clients is known when it has joined. */
-static void find_endpoint(struct ctl *c, struct patient *p)
+/* A new member has no client URL until it has joined. */
+static void find_endpoint(struct ctl *c, struct probe *p)
 {
     const char *why;
     const Etcdserverpb__MemberListResponse *m =
@@ -52,7 +59,7 @@ static void find_endpoint(struct ctl *c, struct patient *p)
 }
 
 /* On an empty directory, the same flags may start a cluster of its own. */
-static void expect_same_member(struct adopt *a, const struct patient *p)
+static void expect_same_member(struct adopt *a, const struct probe *p)
 {
     if (p->status != NULL && p->status->header->member_id != p->member->id)
         adopt_fail_lost(a, p,
@@ -60,8 +67,8 @@ static void expect_same_member(struct adopt *a, const struct patient *p)
                                  p->status->header->member_id, p->member->id));
 }
 
-/* Tells each change as a line, and in between how long it has been so. */
-static void await(struct adopt *a, struct patient *p, enum patient_kind wanted)
+/* Prints a line for each change of state, and shows progress in between. */
+static void await(struct adopt *a, struct probe *p, enum probe_kind wanted)
 {
     int64_t until_ms = ctl_now_ms() + line_ms(&a->c->line, "wait"), since_ms = 0;
     struct progress progress = {0};
@@ -76,10 +83,10 @@ static void await(struct adopt *a, struct patient *p, enum patient_kind wanted)
                      p->name, state);
         if (*p->endpoint == '\0')
             find_endpoint(a->c, p);
-        doctor_ask(a->c, a->members, a->count);
-        p->kind = doctor_kind(a->c, p);
+        probe_status(a->c, a->members, a->count);
+        p->kind = probe_find_kind(a->c, p);
         expect_same_member(a, p);
-        if (p->kind != wanted && p->kind != PATIENT_UNKNOWN)
+        if (p->kind != wanted && p->kind != PROBE_UNKNOWN)
             adopt_refresh_hash(a, p);
         now = state_of(a, p, wanted);
         if (strcmp(now, state) != 0) {
@@ -100,9 +107,9 @@ static void await(struct adopt *a, struct patient *p, enum patient_kind wanted)
     progress_end(&progress);
 }
 
-/* --- who does it ------------------------------------------------------------------------------ */
+/* --- running a step --------------------------------------------------------------------------- */
 
-static void run(struct adopt *a, const struct patient *p, enum adopt_step step, const char *cluster)
+static void run(struct adopt *a, const struct probe *p, enum adopt_step step, const char *cluster)
 {
     static const char *const steps[] = {[ADOPT_IMPORT] = "import", [ADOPT_EXPORT] = "export", [ADOPT_EMPTY] = "empty"};
     struct ctl *c = a->c;
@@ -125,7 +132,7 @@ static void run(struct adopt *a, const struct patient *p, enum adopt_step step, 
                  status < 0 ? strerror(errno) : ctl_text(c, "exit status %d", status));
 }
 
-void adopt_work(struct adopt *a, struct patient *p, enum adopt_step step, const char *cluster)
+void adopt_work(struct adopt *a, struct probe *p, enum adopt_step step, const char *cluster)
 {
     if (step == ADOPT_IMPORT)
         adopt_warn_of_flags(a, p);
@@ -136,5 +143,5 @@ void adopt_work(struct adopt *a, struct patient *p, enum adopt_step step, const 
     if (step == ADOPT_IMPORT && !line_has(&a->c->line, "run"))
         adopt_explain_more(a, p, p->name);
     fflush(stdout);
-    await(a, p, step == ADOPT_IMPORT ? PATIENT_ORLOP : PATIENT_ETCD);
+    await(a, p, step == ADOPT_IMPORT ? PROBE_ORLOP : PROBE_ETCD);
 }

@@ -1,63 +1,44 @@
 /* doctor -- what is wrong with a cluster, and what to do about it.
  *
- * Every member is asked for its status, its metrics and its settings (doctor.c); each thing that
- * may be wrong is looked at by a function of its own (symptoms.c), which tells what it has found.
- * Works with members of orlop and etcd. */
+ * The rules are in base/health/verdict.h. doctor adds only what no member can see:
+ *
+ *   addresses.c  finds the members, and checks that every address leads to this cluster
+ *   outside.c    access, linearizable reads, clocks and certificates
+ *   doctor.c     the order of the steps, and the output */
 #ifndef ORLOP_CLIENT_CTL_DOCTOR_H
 #define ORLOP_CLIENT_CTL_DOCTOR_H
 
-#include "client/ctl/http.h"
-
-enum patient_kind { PATIENT_UNKNOWN, PATIENT_ETCD, PATIENT_ORLOP };
-
-struct patient { /* a member */
-    const char *name, *endpoint;
-    const Etcdserverpb__Member *member;         /* NULL: only the endpoint is known */
-    const Etcdserverpb__StatusResponse *status; /* NULL: it does not answer, `why` says why not */
-    const char *why;
-    const char *read_error;         /* why a linearizable read timed out on it; NULL: none did */
-    bool disk_hangs;                /* by its /readyz */
-    const char *metrics, *settings; /* "": nothing came */
-    enum patient_kind kind;
-    struct http_facts facts;
-    int64_t asked_s; /* our own time then */
-    bool is_learner;
-};
+#include "client/ctl/probe.h"
 
 struct doctor {
     struct ctl *c;
-    struct patient *patients;
+    struct probe *members; /* none if the member list could not be read */
     size_t count;
-    bool knows_members; /* false: the member list could not be read, and the patients are the endpoints */
-    const Etcdserverpb__AlarmResponse *alarms; /* NULL: they could not be read, for the reason in `alarms_why` */
-    const char *alarms_why;
-    bool is_split;   /* the addresses lead to more than one cluster, so nothing is reported as good */
-    struct buf good; /* what is in order, in a few words each */
-    size_t problems, notes;
+    struct verdict verdict;
+    bool clocks_agree;
+    int64_t certificates_end_s; /* the earliest expiry; 0: there is no certificate */
 };
 
-/* Not asked yet; its texts are the member's. */
-void doctor_admit(struct ctl *c, const Etcdserverpb__Member *member, struct patient *out);
-/* For their status, all at once. */
-void doctor_ask(struct ctl *c, struct patient *patients, size_t count);
-/* For metrics, settings and what they are, those that have answered. */
-void doctor_read(struct ctl *c, struct patient *patients, size_t count);
-const char *doctor_settings(struct ctl *c, struct patient *p);
-/* It runs as a learner, which accepts no login: with a password, its status cannot be read. */
-bool doctor_refuses_login(const struct patient *p);
-enum patient_kind doctor_kind(struct ctl *c, const struct patient *p);
-bool doctor_has_majority(const struct patient *patients, size_t count); /* of those who answer */
+#define DOCTOR_EACH(p, d) for (struct probe *p = (d)->members; p < (d)->members + (d)->count; p++)
 
-/* Something is wrong, or only worth knowing. `who`: a member, or NULL for all of it. */
-void doctor_tell(struct doctor *d, bool is_problem, const char *who, const char *what, const char *todo);
-/* False: its /readyz does not say that it waits for --auto-join, and nothing was reported. */
-bool doctor_tell_waiting(struct doctor *d, const struct patient *p);
-void doctor_praise(struct doctor *d, const char *what); /* it is in order */
+/* `who`: a member or an address, or NULL for the cluster. */
+static inline void doctor_add(struct doctor *d, enum verdict_level level, enum verdict_topic topic, const char *who,
+                              const char *text, const char *help)
+{
+    verdict_add(&d->verdict,
+                (struct verdict_finding){.level = level, .topic = topic, .who = who, .text = text, .help = help});
+}
+
+void doctor_find_members(struct doctor *d);
+
 /* What to do if the error `why` is about credentials or TLS, which says nothing about a member's health; else NULL. */
 const char *doctor_access_advice(const char *why);
-/* The same for a request about the whole cluster, which a learner refuses with any credentials. */
-const char *doctor_cluster_advice(const char *why);
-
-void symptoms_look(struct doctor *d); /* at everything */
+/* False: its /readyz does not say that it waits for --auto-join, and nothing was added. */
+bool doctor_check_waiting(struct doctor *d, const struct probe *p);
+/* Adds a finding and amends `m` if a member that does not respond is not simply down. */
+void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict_member *m);
+bool doctor_check_reads(struct doctor *d); /* true: one has succeeded */
+void doctor_check_clocks(struct doctor *d);
+void doctor_check_tls(struct doctor *d);
 
 #endif

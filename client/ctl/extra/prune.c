@@ -4,12 +4,12 @@
 
 #include "base/status.h"
 #include "client/ctl/commands.h"
-#include "client/ctl/doctor/doctor.h"
+#include "client/ctl/probe.h"
 
 enum { REFUSAL_MS = 30 * 1000, PAUSE_MS = 200 };
 
 struct group {
-    struct patient *members;
+    struct probe *members;
     size_t count;
 };
 
@@ -31,7 +31,7 @@ static void read_members(struct ctl *c, struct group *kept, struct group *surplu
     for (size_t i = 0; i < m->n_members; i++) {
         struct group *g = is_named(c, m->members[i]->name) ? kept : surplus;
 
-        doctor_admit(c, m->members[i], &g->members[g->count++]);
+        probe_init(c, m->members[i], &g->members[g->count++]);
     }
 }
 
@@ -50,7 +50,7 @@ static void check_names(const struct ctl *c, const struct group *kept)
 }
 
 /* NULL if the member can be part of a quorum. */
-static const char *fault_of(const struct patient *p)
+static const char *fault_of(const struct probe *p)
 {
     if (p->is_learner)
         return "it is a learner";
@@ -63,8 +63,8 @@ static const char *fault_of(const struct patient *p)
 
 static void check_health(struct ctl *c, struct group *kept)
 {
-    doctor_ask(c, kept->members, kept->count);
-    for (const struct patient *p = kept->members; p < kept->members + kept->count; p++) {
+    probe_status(c, kept->members, kept->count);
+    for (const struct probe *p = kept->members; p < kept->members + kept->count; p++) {
         if (fault_of(p) != NULL)
             ctl_fail(CTL_ERROR, "no member was removed: %s would remain but is not healthy (%s); repair it first",
                      p->name, fault_of(p));
@@ -72,7 +72,7 @@ static void check_health(struct ctl *c, struct group *kept)
 }
 
 /* Removing the leader would stop writes until the next election. */
-static void transfer_leadership(struct ctl *c, const struct patient *from, const struct patient *to)
+static void transfer_leadership(struct ctl *c, const struct probe *from, const struct probe *to)
 {
     struct orlop_client *client = ctl_client_of(c, from->endpoint);
 
@@ -82,7 +82,7 @@ static void transfer_leadership(struct ctl *c, const struct patient *from, const
 }
 
 /* The server refuses a removal until the members have been connected for a few seconds. */
-static void remove_member(struct ctl *c, const struct patient *p, const struct patient *through)
+static void remove_member(struct ctl *c, const struct probe *p, const struct probe *through)
 {
     struct orlop_client *client = ctl_client_of(c, through->endpoint);
     const int64_t until_ms = ctl_now_ms() + REFUSAL_MS;
@@ -102,29 +102,29 @@ static void remove_member(struct ctl *c, const struct patient *p, const struct p
 }
 
 /* Unreachable members go first, because the reachable ones may be needed for the quorum until then. */
-static void remove_all(struct ctl *c, struct group *surplus, const struct patient *heir)
+static void remove_all(struct ctl *c, struct group *surplus, const struct probe *heir)
 {
-    const struct patient *end = surplus->members + surplus->count;
+    const struct probe *end = surplus->members + surplus->count;
 
-    doctor_ask(c, surplus->members, surplus->count);
-    for (const struct patient *p = surplus->members; p < end; p++) {
+    probe_status(c, surplus->members, surplus->count);
+    for (const struct probe *p = surplus->members; p < end; p++) {
         if (fault_of(p) == NULL && p->status->leader == p->member->id)
             transfer_leadership(c, p, heir);
     }
-    for (const struct patient *p = surplus->members; p < end; p++) {
+    for (const struct probe *p = surplus->members; p < end; p++) {
         if (fault_of(p) != NULL)
             remove_member(c, p, heir);
     }
-    for (const struct patient *p = surplus->members; p < end; p++) {
+    for (const struct probe *p = surplus->members; p < end; p++) {
         if (fault_of(p) == NULL)
             remove_member(c, p, heir);
     }
 }
 
 /* The leader if it remains, otherwise the member that takes over. */
-static const struct patient *heir_among(const struct group *kept)
+static const struct probe *heir_among(const struct group *kept)
 {
-    for (const struct patient *p = kept->members; p < kept->members + kept->count; p++) {
+    for (const struct probe *p = kept->members; p < kept->members + kept->count; p++) {
         if (p->status->leader == p->member->id)
             return p;
     }

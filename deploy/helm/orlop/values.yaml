@@ -52,6 +52,7 @@ backup:
 monitoring:
   enabled: false  # a PodMonitor, and a PrometheusRule with the alerts for this release; needs the Prometheus Operator
   labels: {}  # for both, so that Prometheus selects them
+  runbookBaseUrl: ""  # put before each runbook_url: the address of a copy of orlop's source tree, with a final slash
 
 # A ValidatingAdmissionPolicy that rejects `kubectl scale`, except to 0 and back. Creating it needs cluster-wide permissions.
 scaleGuard: true

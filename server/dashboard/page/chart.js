@@ -22,7 +22,7 @@ function path(values, x, y) {
 }
 
 /** `every` and `range` are in seconds. */
-export function chart({ id, title, note, unit, every, range, now, lines, show }) {
+export function chart({ id, title, note, unit, tick = tickNumber.format, every, range, now, lines, show }) {
   const steps = range / every, series = lines.map((l) => l.values.slice(-steps - 1)), last = series[0].length - 1;
   const heading = el("div", { class: "title" }, el("h2", { id }, title), el("p", { class: "note" }, note));
   if (last < 0) return el("section", { class: "card", "aria-labelledby": id }, heading, el("p", { class: "empty" }, `The first sample takes ${every} seconds.`));
@@ -46,7 +46,7 @@ export function chart({ id, title, note, unit, every, range, now, lines, show })
     el("ul", { class: "legend" }, lines.map((l, n) => el("li", { class: `line-${n}` }, l.label, " ", numbers[n])), moment),
     el("div", { class: "plot" },
       el("p", { class: "unit", "aria-hidden": "true" }, unit),
-      el("p", { class: "y axis", "aria-hidden": "true" }, [1, 0.5, 0].map((part) => el("span", {}, tickNumber.format(part * top)))),
+      el("p", { class: "y axis", "aria-hidden": "true" }, [1, 0.5, 0].map((part) => el("span", {}, tick(part * top)))),
       drawing,
       el("p", { class: "x axis", "aria-hidden": "true" }, Array.from({ length: TICKS + 1 }, (_, i) => el("span", {}, minute(now - range + (i * range) / TICKS))))));
 }

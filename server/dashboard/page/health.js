@@ -3,7 +3,7 @@
 import { downtime } from "/dashboard/members.js";
 import { el, plural } from "/dashboard/dom.js";
 
-const ORDER = ["bad", "warn", "unknown"];
+const SHOWN_ELSEWHERE = ["one_voter", "backup_off", "learner", "data_partial"];  // by the headline, a tile or the member table
 
 export const quorumIsLost = (s) => s.health.voters_up < s.health.quorum;
 
@@ -16,9 +16,9 @@ export function status(s) {
 }
 
 function tolerance({ voters, voters_up, may_fail }) {
-  if (voters === 1) return "one voting member, so no failure is tolerated";
+  if (voters === 1) return "one voting member, tolerates no failure";
   const more = voters_up < voters ? "more " : "";
-  return may_fail === 0 ? `no ${more}members may fail` : `${plural(may_fail, `${more}member`)} may fail`;
+  return may_fail === 0 ? `tolerates no ${more}failures` : `tolerates ${plural(may_fail, `${more}failure`)}`;
 }
 
 function finding(s, f) {
@@ -29,7 +29,7 @@ function finding(s, f) {
 
 export function headline(s) {
   const h = s.health, lost = quorumIsLost(s);
-  const findings = h.findings.filter((f) => f.code !== "quorum_lost").toSorted((a, b) => ORDER.indexOf(a.level) - ORDER.indexOf(b.level) || a.text.localeCompare(b.text));
+  const findings = [...h.findings.filter((f) => f.code !== "quorum_lost"), ...(h.level === "bad" ? [] : h.notes.filter((f) => !SHOWN_ELSEWHERE.includes(f.code)))];
   return el("section", { class: `card headline ${h.level}${lost ? " lost" : ""}`, "aria-labelledby": "headline" },
     el("h1", { id: "headline" }, lost ? "Quorum lost" : `${status(s)}: ${tolerance(h)}`),
     el("p", {}, `${h.voters_up} of ${plural(h.voters, "voting member")} ${lost ? `reachable from ${s.name}` : "up"}; quorum is ${h.quorum}. `,

@@ -21,7 +21,7 @@ export function charts(s, again) {
     el("div", { class: "pair" },
       chart({ ...about, id: "rates", title: "Requests", note: whole ? "whole cluster" : alone ? s.name : `${s.name} only; it applies all writes`, unit: "per second", show: rate,
         lines: [line("writes", "Writes"), line("reads", "Reads"), line("events", "Watch events")] }),
-      chart({ ...about, id: "latency", title: "Latency (p99)", note: whole ? "slowest member" : alone ? s.name : `${s.name} only`, unit: "milliseconds", show: millis,
+      chart({ ...about, id: "latency", title: "Latency (p99)", note: whole ? "slowest member" : alone ? s.name : `${s.name} only`, unit: "milliseconds", tick: (ms) => ms.toLocaleString("en"), show: millis,
         lines: [line("write_p99", "Writes"), line("read_p99", "Reads"), line("sync_p99", "WAL fsync")] })));
 }
 

@@ -1,5 +1,6 @@
 # Prometheus alerts for orlop, in addition to etcd's alerts, which work unchanged. The rules aggregate by `job`,
-# so use one job per cluster. The runbooks are in docs/operate/alerts.md.
+# so use one job per cluster. `orlopctl doctor` and the dashboard use the same thresholds.
+# Each runbook_url is relative to orlop's source tree: put the address of your copy in front of it.
 groups:
   - name: orlop
     rules:
@@ -10,6 +11,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no leader: writes fail"
           description: A quorum of members must be running and able to reach each other.
+          runbook_url: docs/operate/alerts.md#orlopnoleader
       - alert: OrlopMemberAlone
         expr: etcd_server_has_leader == 0 and on (job) max by (job) (etcd_server_has_leader) == 1
         for: 2m
@@ -17,6 +19,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no leader, but other members do"
           description: Check the member's network, log and disk.
+          runbook_url: docs/operate/alerts.md#orlopmemberalone
       - alert: OrlopMemberDown
         # The series of a removed member stays, at 0.
         expr: max by (job) (count by (job, instance) (etcd_network_known_peers == 1)) > count by (job) (etcd_server_has_leader)
@@ -25,6 +28,7 @@ groups:
         annotations:
           summary: "Not all of the {{ $value }} members of {{ $labels.job }} are running"
           description: A missing member still counts towards the quorum. Start it, or remove it from the cluster.
+          runbook_url: docs/operate/alerts.md#orlopmemberdown
       - alert: OrlopAlarm
         expr: max by (job, server_id, alarm_type) (etcd_debugging_server_alarms) == 1
         for: 1m
@@ -32,19 +36,25 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has the alarm {{ $labels.alarm_type }}: writes are rejected"
           description: "NOSPACE: delete keys and compact. CORRUPT: replace the member first."
+          runbook_url: docs/operate/alerts.md#orlopalarm
       - alert: OrlopDiskFull
         expr: orlop_disk_full == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} rejects writes because its disk is full"
           description: Free disk space. Writes then resume automatically.
+          runbook_url: docs/operate/alerts.md#orlopdiskfull
       - alert: OrlopDiskFillsUp
-        expr: predict_linear(orlop_disk_free_bytes[6h], 86400) < 0 and orlop_disk_free_bytes < 10e9
+        expr: |
+          orlop_disk_free_bytes < 1e9 or orlop_wal_disk_free_bytes < 1e9
+            or orlop_disk_free_bytes < 10e9 and predict_linear(orlop_disk_free_bytes[6h], 86400) < 0
+            or orlop_wal_disk_free_bytes < 10e9 and predict_linear(orlop_wal_disk_free_bytes[6h], 86400) < 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} will be full within a day"
-          description: "Predicted free space in 24 hours: {{ $value | humanize }} bytes."
+          summary: "The data or WAL disk of {{ $labels.instance }} has {{ $value | humanize }}B left"
+          description: It has less than 1 GB of free space, or will be full within a day.
+          runbook_url: docs/operate/alerts.md#orlopdiskfillsup
       - alert: OrlopQuotaNearlyReached
         expr: etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.8
         for: 10m
@@ -52,13 +62,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota"
           description: "At 100% writes are rejected. `orlopctl du` shows the usage. Compact, or raise --quota-backend-bytes."
+          runbook_url: docs/operate/alerts.md#orlopquotanearlyreached
       - alert: OrlopDiskSlow
-        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.064
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "p99 WAL fsync latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           description: Every write waits for an fsync. The disk is slow, or shared with other processes.
+          runbook_url: docs/operate/alerts.md#orlopdiskslow
       - alert: OrlopBackupOld
         expr: max by (job) (orlop_backup_age_seconds) > 300
         for: 5m
@@ -66,6 +78,7 @@ groups:
         annotations:
           summary: "The backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
           description: Newer writes would be lost with the cluster. The leader's log gives the reason.
+          runbook_url: docs/operate/alerts.md#orlopbackupold
       - alert: OrlopBackupFailing
         expr: max by (job) (orlop_backup_failing) == 1
         for: 10m
@@ -73,6 +86,7 @@ groups:
         annotations:
           summary: "The backup of {{ $labels.job }} is failing"
           description: The target cannot be used, or the backup in it cannot be restored. The leader's log says why.
+          runbook_url: docs/operate/alerts.md#orlopbackupfailing
       - alert: OrlopBackupUnknown
         # NaN is the only value that differs from itself.
         expr: count by (job) (orlop_backup_age_seconds != orlop_backup_age_seconds or orlop_backup_age_seconds == Inf) > 0
@@ -81,6 +95,7 @@ groups:
         annotations:
           summary: "No restorable backup of {{ $labels.job }} is known"
           description: No base backup has completed, or the leader makes no backup.
+          runbook_url: docs/operate/alerts.md#orlopbackupunknown
       - alert: OrlopBackupNotTried
         # Not where verification is off, or where a long interval has not passed twice.
         expr: |
@@ -93,6 +108,7 @@ groups:
         annotations:
           summary: "The backup of {{ $labels.job }} has not been verified for three days"
           description: The leader runs a test restore every --backup-verify-interval, if it has enough disk space.
+          runbook_url: docs/operate/alerts.md#orlopbackupnottried
       - alert: OrlopPrefixGrows
         expr: |
           max by (job, prefix) (delta(orlop_usage_bytes[1h]))
@@ -102,3 +118,4 @@ groups:
         annotations:
           summary: "{{ $labels.prefix }} of {{ $labels.job }} has grown by {{ $value | humanize1024 }}B in an hour"
           description: That is more than 10% of the quota. `orlopctl top` shows the busiest prefixes.
+          runbook_url: docs/operate/alerts.md#orlopprefixgrows

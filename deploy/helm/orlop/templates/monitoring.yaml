@@ -5,6 +5,7 @@
 {{- $rules := .Files.Get "files/alerts.yml" | fromYaml }}
 {{- range $rules.groups }}{{ range .rules }}
 {{- $_ := set . "expr" (regexReplaceAll "\\b((?:etcd|orlop)_[a-z_]+)" .expr $scoped | replace "\"}{" "\", ") }}
+{{- $_ := set .annotations "runbook_url" (print ($.Values.monitoring.runbookBaseUrl | default "") .annotations.runbook_url) }}
 {{- end }}{{ end -}}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor

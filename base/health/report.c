@@ -1,5 +1,6 @@
-#include "server/dashboard/report.h"
+#include "base/health/report.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/err.h"
@@ -12,30 +13,23 @@ struct field {
     const char *name;
     size_t offset; /* of an int64_t */
 };
-#define FIELD(type, name)                                                                                              \
-    {                                                                                                                  \
-#name, offsetof(struct type, name)                                                                             \
-    }
-
+/* clang-format off */
+#define R(name) {#name, offsetof(struct report, name)}
+#define L(name) {#name, offsetof(struct report_link, name)}
 static const struct field report_fields[] = {
-    FIELD(report, uptime_s),        FIELD(report, memory_bytes),
-    FIELD(report, has_leader),      FIELD(report, is_leader),
-    FIELD(report, db_bytes),        FIELD(report, quota_bytes),
-    FIELD(report, disk_free_bytes), FIELD(report, disk_full),
-    FIELD(report, watchers),        FIELD(report, slow_watchers),
-    FIELD(report, has_backup),      FIELD(report, backup_age_s),
-    FIELD(report, backup_failing),  FIELD(report, backup_verified_unix_s),
+    R(uptime_s), R(memory_bytes), R(open_files), R(open_files_max), R(has_leader), R(is_leader), R(db_bytes),
+    R(quota_bytes), R(disk_free_bytes), R(disk_full), R(disk_hangs), R(fsync_p99_us), R(wal_disk_free_bytes),
+    R(watchers), R(slow_watchers), R(other_history_peers), R(has_backup), R(backup_age_s), R(backup_failing),
+    R(backup_verified_unix_s), R(backup_shares_disk), R(backup_missing), R(unsafe_no_fsync), R(debug_logging),
+    R(force_new_cluster), R(force_names_nobody), R(auto_join), R(auto_restore), R(token_hash), R(split_members),
+    R(urls_pending),
 };
-static const struct field link_fields[] = {
-    FIELD(report_link, connected),
-    FIELD(report_link, silent_s),
-    FIELD(report_link, lag),
-    FIELD(report_link, data),
-};
+static const struct field link_fields[] = {L(connected), L(silent_s), L(lag), L(data)};
+/* clang-format on */
 
 const struct report_link *report_link(const struct report *r, uint64_t id)
 {
-    for (size_t i = 0; i < r->link_count; i++)
+    for (size_t i = 0; r != NULL && i < r->link_count; i++)
         if (r->links[i].id == id)
             return &r->links[i];
     return NULL;
@@ -68,6 +62,8 @@ void report_encode(const struct report *r, struct buf *out)
     json_begin_object(out, NULL);
     json_write_text(out, "version", r->version);
     encode_fields(r, report_fields, ARRAY_LEN(report_fields), out);
+    if (r->backup_reason[0] != '\0')
+        json_write_styled(out, "backup_reason", bytes_str(r->backup_reason), JSON_STYLE_LOG);
     if (r->has_sample) {
         encode_floats("per_1000_s", r->sample.per_second, HOUR_COUNTERS, out);
         encode_floats("p50_us", r->sample.median_ms, HOUR_TIMES, out);
@@ -100,6 +96,12 @@ static void decode_fields(const struct json_object *json, const struct field *fi
 
         memcpy((char *)object + fields[i].offset, &value, sizeof value);
     }
+}
+
+void report_init(struct report *r)
+{
+    *r = (struct report){0};
+    decode_fields(NULL, report_fields, ARRAY_LEN(report_fields), r);
 }
 
 static bool decode_floats(const struct json_object *json, const char *name, float *values, size_t count)
@@ -150,6 +152,8 @@ bool report_decode(struct bytes json, struct report *out)
 
     if (is_report) {
         decode_fields(root, report_fields, ARRAY_LEN(report_fields), out);
+        snprintf(out->backup_reason, sizeof out->backup_reason, "%s",
+                 json_as_text(json_get(root, "backup_reason")) ?: "");
         out->has_sample = decode_floats(root, "per_1000_s", out->sample.per_second, HOUR_COUNTERS) &&
                           decode_floats(root, "p50_us", out->sample.median_ms, HOUR_TIMES) &&
                           decode_floats(root, "p99_us", out->sample.slowest_ms, HOUR_TIMES);

@@ -1,4 +1,4 @@
-#include "server/dashboard/hour.h"
+#include "base/health/hour.h"
 
 #include <stdio.h>
 
@@ -12,9 +12,10 @@ void hour_add(struct hour_buckets *b, const struct histogram *h)
         b->counts[i] += atomic_load_explicit(&h->counts[i], memory_order_relaxed);
 }
 
-/* Within a bucket everything counts as evenly spread, as in Prometheus; what is above the last bound
- * as the bound. */
-static float quantile_ms(const struct hour_buckets *now, const struct hour_buckets *before, double part)
+/* Interpolates linearly within a bucket, as Prometheus does. A value above the last bound counts as that bound.
+ * -1: there are fewer than `count_min` observations. */
+static float quantile_ms(const struct hour_buckets *now, const struct hour_buckets *before, double part,
+                         uint64_t count_min)
 {
     uint64_t total = 0, below = 0;
     double low = 0, high, wanted;
@@ -23,7 +24,7 @@ static float quantile_ms(const struct hour_buckets *now, const struct hour_bucke
         return -1;
     for (size_t i = 0; i <= now->like->buckets; i++)
         total += now->counts[i] - before->counts[i];
-    if (total == 0)
+    if (total < count_min)
         return -1;
     wanted = (double)total * part;
     high = (double)now->like->first;
@@ -65,16 +66,30 @@ void hour_note(struct hour *h, uint64_t now_ms, const struct hour_counts *now)
         for (size_t i = 0; i < HOUR_COUNTERS; i++)
             s.per_second[i] = (float)((double)(now->counters[i] - h->before.counters[i]) / seconds);
         for (size_t i = 0; i < HOUR_TIMES; i++) {
-            s.median_ms[i] = quantile_ms(&now->times[i], &h->before.times[i], 0.5);
-            s.slowest_ms[i] = quantile_ms(&now->times[i], &h->before.times[i], 0.99);
+            s.median_ms[i] = quantile_ms(&now->times[i], &h->before.times[i], 0.5, 1);
+            s.slowest_ms[i] = quantile_ms(&now->times[i], &h->before.times[i], 0.99, 1);
         }
         hour_push(h, &s);
+        if (h->next % HOUR_SYNC_WINDOW == 0) {
+            h->syncs[0] = h->syncs[1];
+            h->syncs[1] = now->times[HOUR_SYNC];
+        }
     }
     h->before = *now;
     h->at_ms = now_ms;
 }
 
-/* `at`: of the number in a sample. */
+int64_t hour_sync_p99_us(const struct hour *h, const struct histogram *syncs)
+{
+    struct hour_buckets now = {0};
+    float ms;
+
+    hour_add(&now, syncs);
+    ms = quantile_ms(&now, &h->syncs[0], 0.99, HOUR_SYNCS_MIN);
+    return ms < 0 ? -1 : (int64_t)(ms * 1000);
+}
+
+/* `at` is the offset of the value in a sample. */
 static void append_list(const struct hour *h, const char *name, const char *end, size_t at, struct buf *out)
 {
     char text[64];

@@ -1,17 +1,15 @@
-/* hour -- how busy and how quick a member was during the last hour: one sample every ten seconds, in
- * a ring.
+/* hour -- a member's load and latencies during the last hour: a ring with one sample for every ten seconds.
  *
- * Whoever samples hands over counters and histograms as they stand; a sample is what was added to
- * them since the one before. */
-#ifndef ORLOP_SERVER_DASHBOARD_HOUR_H
-#define ORLOP_SERVER_DASHBOARD_HOUR_H
+ * The caller passes cumulative counters and histograms. A sample is their difference from the previous call. */
+#ifndef ORLOP_BASE_HEALTH_HOUR_H
+#define ORLOP_BASE_HEALTH_HOUR_H
 
 #include <stdbool.h>
 
 #include "base/buf.h"
 #include "base/histogram.h"
 
-enum { HOUR_EVERY_MS = 10000, HOUR_SAMPLES = 360 };
+enum { HOUR_EVERY_MS = 10000, HOUR_SAMPLES = 360, HOUR_SYNC_WINDOW = 30 /* samples */, HOUR_SYNCS_MIN = 100 };
 
 #define HOUR_COUNTER_LIST(X)                                                                                           \
     X(WRITES, "writes")                                                                                                \
@@ -27,7 +25,7 @@ enum hour_counter { HOUR_COUNTER_LIST(HOUR_ENUM) HOUR_COUNTERS };
 enum hour_time { HOUR_TIME_LIST(HOUR_ENUM) HOUR_TIMES };
 #undef HOUR_ENUM
 
-struct hour_buckets { /* the sum of histograms with the same ones */
+struct hour_buckets { /* the sum of histograms with equal bucket bounds */
     const struct histogram *like;
     uint64_t counts[HISTOGRAM_BUCKETS_MAX + 1];
 };
@@ -39,11 +37,11 @@ struct hour_counts {
 
 struct hour { /* zeroed: no sample yet */
     struct hour_counts before;
-    uint64_t at_ms; /* when that was; 0: never */
+    uint64_t at_ms;               /* when `before` was noted; 0: never */
+    struct hour_buckets syncs[2]; /* at the start of the previous window, and of the current one */
     struct hour_sample {
         float per_second[HOUR_COUNTERS];
-        float median_ms[HOUR_TIMES],
-            slowest_ms[HOUR_TIMES]; /* the latter: all but one in a hundred; below 0: there was none */
+        float median_ms[HOUR_TIMES], slowest_ms[HOUR_TIMES]; /* p50 and p99; below 0: nothing was observed */
     } samples[HOUR_SAMPLES];
     size_t count, next;
 };
@@ -54,6 +52,8 @@ void hour_note(struct hour *h, uint64_t now_ms, const struct hour_counts *now);
 /* Adds a finished sample, in a ring that does not use hour_note(). Values below 0 are unknown. */
 void hour_push(struct hour *h, const struct hour_sample *s);
 bool hour_newest(const struct hour *h, struct hour_sample *out); /* false: there is none yet */
+/* The p99 fsync latency of the last five to ten minutes; -1: there were fewer than HOUR_SYNCS_MIN. */
+int64_t hour_sync_p99_us(const struct hour *h, const struct histogram *syncs);
 /* An object of lists, oldest sample first: "writes": [1.5, ...], "write_p50": [2.1, null, ...],
  * "write_p99", ... */
 void hour_json(const struct hour *h, struct buf *out);

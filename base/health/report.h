@@ -1,0 +1,58 @@
+/* report -- what a member knows about its own health: POST /orlop/status on the peer port, GET on the client port.
+ *
+ * Both ports may be open to callers without credentials. A report therefore never holds a key, a prefix, a user, a
+ * client address or a token.
+ *
+ * It is a JSON object. A reader ignores unknown fields and takes missing ones as unknown, so fields can be added.
+ * Times are durations, so the members' clocks need not agree. */
+#ifndef ORLOP_BASE_HEALTH_REPORT_H
+#define ORLOP_BASE_HEALTH_REPORT_H
+
+#include "base/health/hour.h"
+
+enum { REPORT_UNKNOWN = -1, REPORT_LINKS_MAX = 64, REPORT_VERSION_BYTES = 32, REPORT_REASON_BYTES = 1024 };
+enum { REPORT_BYTES_MAX = 64 * 1024 };
+
+/* Results of the consistency check, from best to worst. The numbers are sent to other members. */
+enum report_data { REPORT_DATA_VERIFIED, REPORT_DATA_PARTIAL, REPORT_DATA_UNKNOWN, REPORT_DATA_DIFFERENT };
+
+/* Every number may be REPORT_UNKNOWN. Flags are 0 or 1. */
+struct report_link { /* the sender's view of another member */
+    uint64_t id;
+    int64_t connected;
+    int64_t silent_s; /* since its last message */
+    int64_t lag;      /* log entries that it lacks; only the leader knows */
+    int64_t data;     /* enum report_data */
+};
+
+struct report {
+    char version[REPORT_VERSION_BYTES];
+    int64_t uptime_s, memory_bytes, open_files, open_files_max, has_leader, is_leader;
+    int64_t db_bytes, quota_bytes, disk_free_bytes, disk_full, disk_hangs, fsync_p99_us;
+    int64_t wal_disk_free_bytes; /* only if the WAL is on another file system */
+    int64_t watchers, slow_watchers;
+    int64_t other_history_peers; /* callers with this cluster's ID but other data */
+    int64_t has_backup, backup_age_s, backup_failing, backup_verified_unix_s, backup_shares_disk;
+    int64_t backup_missing;                  /* the age has been unknown for too long */
+    char backup_reason[REPORT_REASON_BYTES]; /* why it fails, or a warning; may be empty */
+    /* Settings in effect, whether from flags, the environment or a file. */
+    int64_t unsafe_no_fsync, debug_logging, force_new_cluster, force_names_nobody, auto_join, auto_restore;
+    int64_t token_hash;    /* of --initial-cluster-token */
+    int64_t split_members; /* how many members would form a second cluster by its flags if they started empty */
+    int64_t urls_pending;  /* --auto-join has not registered its peer URLs */
+    bool has_sample;
+    struct hour_sample sample; /* the newest */
+    struct report_link links[REPORT_LINKS_MAX];
+    size_t link_count;
+};
+
+void report_init(struct report *r); /* everything is unknown */
+void report_encode(const struct report *r, struct buf *out);
+/* False: `json` is not a report, and *out is unchanged. */
+bool report_decode(struct bytes json, struct report *out);
+/* Takes the server version from the response to GET /version. False: there is none. */
+bool report_decode_etcd_version(struct bytes json, char out[REPORT_VERSION_BYTES]);
+/* NULL: the report does not mention that member, or `r` is NULL. */
+const struct report_link *report_link(const struct report *r, uint64_t id);
+
+#endif

@@ -1,0 +1,447 @@
+#include "base/health/verdict.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { TEXT_BYTES = 2048, CONNECT_S = 10 /* a member that has just started is still dialling its peers */ };
+
+#define EACH_MEMBER(m, in)                                                                                             \
+    for (const struct verdict_member *m = (in)->members; m < (in)->members + (in)->member_count; m++)
+
+#define FREE_QUOTA "Find large prefixes with orlopctl du, and free space with orlopctl del and orlopctl compaction. "
+
+/* clang-format off */
+#define RULE(code, level, topic, help) \
+    static const struct verdict_finding code##_rule = {VERDICT_##level, VERDICT_##topic, #code, help, .next = NULL}
+
+RULE(two_histories, BAD, SPLIT, "One side started with empty or restored data; this member's log names the callers. "
+     "Stop the side that you do not want now, because clients may write to either.");
+RULE(disk_hangs, BAD, SERVICE, "Check the device that holds its WAL, and the kernel log. The member resumes when the "
+     "disk responds. While a quorum has working disks, the other members accept writes.");
+RULE(quorum_lost, BAD, SERVICE, "Writes fail. Start the other members or repair the network. If they are permanently "
+     "lost, run orlopctl recover, which shows its plan and changes nothing without --yes.");
+RULE(no_leader, BAD, SERVICE, "Check that the members reach each other's peer URLs, and read their logs.");
+RULE(member_down, WARN, SERVICE, "Start it, or read its log. If it is permanently lost, replace it: orlopctl member "
+     "remove, then orlopctl member add. With --auto-join, skip both, and start it with an empty data directory.");
+RULE(member_error, WARN, SERVICE, "Read its log.");
+RULE(member_leaderless, WARN, SERVICE, "Check that it and the other members reach each other's peer URLs.");
+RULE(member_lags, WARN, SERVICE, "This is normal just after a start. Otherwise check its disk and network latency.");
+RULE(link_down, WARN, SERVICE, "Check the network and the peer certificates.");
+RULE(alarm_nospace, BAD, ALARM, FREE_QUOTA "If the alarm is still there ten seconds later, run orlopctl alarm disarm.");
+RULE(alarm_corrupt, BAD, ALARM, "Replace it: orlopctl member remove, orlopctl member add, start it with an empty data "
+     "directory. With --auto-join, skip the two commands. If the alarm stays, run orlopctl alarm disarm.");
+RULE(alarm, BAD, ALARM, "Run orlopctl alarm list.");
+RULE(backup_failing, BAD, BACKUP, "The backup resumes when the cause is fixed. The leader's log has the details.");
+RULE(backup_old, BAD, BACKUP, "Newer writes would be lost with the cluster. The leader's log gives the reason.");
+RULE(backup_target, BAD, BACKUP, "Give every member the same --backup-target and --backup-key-file, and check that the "
+     "target is mounted.");
+RULE(backup_partly_off, NOTE, BACKUP, "Run orlop with the same --backup-target on every member.");
+RULE(backup_unknown, WARN, BACKUP, "The first base backup may still be running, or the leader is etcd or an older "
+     "release. orloputl backup list shows what the target holds.");
+RULE(backup_warning, NOTE, BACKUP, "orloputl backup list shows what the target holds.");
+RULE(backup_pending, UNKNOWN, BACKUP, "The first base backup may still be running.");
+RULE(backup_shares_disk, NOTE, BACKUP, "The loss of that disk loses both. If the target should be a mount, mount it. "
+     "Otherwise move --backup-target to another disk or to S3.");
+RULE(backup_off, NOTE, BACKUP, "Start the members with --backup-target, or run orlopctl snapshot save on a schedule.");
+RULE(disk_full, BAD, OTHER, "Free disk space. Writes then resume.");
+RULE(disk_low, WARN, OTHER, "Free disk space or enlarge the volume. Writes are rejected when the disk is full.");
+RULE(disk_slow, WARN, OTHER, "Use a dedicated SSD for the data directory, or only for the WAL: stop the member, move "
+     "the files in member/wal to a directory on the SSD, and start it with that as --wal-dir.");
+RULE(quota_high, WARN, OTHER, FREE_QUOTA "Or set --auto-compaction-at-quota, or raise --quota-backend-bytes.");
+RULE(files_high, WARN, OTHER, "Raise LimitNOFILE in its systemd unit, or find the client with so many connections.");
+RULE(slow_watchers, NOTE, OTHER, "Their clients read slowly, or are catching up on history.");
+RULE(data_differs, BAD, OTHER, "Follow the advice for the CORRUPT alarm. The members' logs say which data differs.");
+RULE(data_unverified, UNKNOWN, OTHER, "This is normal just after a start. Otherwise check the peer connections.");
+RULE(data_partial, NOTE, OTHER, "Compare the keys of etcd members with orlopctl endpoint hashkv --cluster. Leases and "
+     "users are compared only between current orlop members. If all are, search their logs for \"consistency check\".");
+RULE(no_report, UNKNOWN, OTHER, "Its disk, memory and load are unknown. etcd and older releases do not report them.");
+RULE(same_name, WARN, OTHER, "Restart one of them with its own --name. Until then --auto-join replaces neither.");
+RULE(no_fsync, WARN, OTHER, "Remove this flag from its command line, environment or configuration file; restart it.");
+RULE(forced, WARN, OTHER, "Remove this flag, or --force-new-cluster-on, from its command line, environment or "
+     "configuration file; restart it.");
+RULE(can_split, WARN, OTHER, "List all members in --initial-cluster, or set --initial-cluster-state=existing; restart it.");
+RULE(urls_pending, WARN, OTHER, "The leader must reach it at these URLs. Search its log for \"auto-join: waiting\".");
+RULE(token_differs, WARN, OTHER, "Give every member the same token. Otherwise --auto-join and --auto-restore refuse a "
+     "member that has lost its data.");
+RULE(setting_differs, NOTE, OTHER, "Set it on every member. Otherwise recovery depends on which member fails or leads.");
+RULE(debug_logging, NOTE, OTHER, "Restart it with --log-level info.");
+RULE(learner, NOTE, OTHER, "When it has caught up, promote it with orlopctl member promote.");
+RULE(one_voter, NOTE, OTHER, "Three members tolerate one failure. Add each with orlopctl member add --learner, start it, "
+     "and promote it.");
+RULE(even_voters, NOTE, OTHER, "Use an odd number: add or remove one member.");
+RULE(version_differs, NOTE, OTHER, "Finish the rolling upgrade, or the migration with orlopctl adopt. Until then the "
+     "cluster has only the features of its oldest member.");
+/* clang-format on */
+
+struct verdict_finding *verdict_add(struct verdict *v, struct verdict_finding finding)
+{
+    struct verdict_finding **at = &v->findings;
+
+    while (*at != NULL && (*at)->level >= finding.level)
+        at = &(*at)->next;
+    finding.next = *at;
+    *at = arena_alloc(v->arena, sizeof **at);
+    **at = finding;
+    v->has_problem[finding.topic] |= finding.level >= VERDICT_WARN;
+    return *at;
+}
+
+/* `m` NULL: the finding is about the cluster. */
+__attribute__((format(printf, 4, 5))) static struct verdict_finding *
+add(struct verdict *v, struct verdict_finding rule, const struct verdict_member *m, const char *format, ...)
+{
+    char text[TEXT_BYTES];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    rule.text = (const char *)arena_copy(v->arena, bytes_of(text, strlen(text) + 1)).data;
+    rule.member = m == NULL ? 0 : m->id;
+    rule.who = m == NULL ? NULL : m->name;
+    return verdict_add(v, rule);
+}
+
+const struct verdict_member *verdict_leader(const struct verdict_input *in)
+{
+    EACH_MEMBER(m, in)
+        if (m->is_leader)
+            return m;
+    return NULL;
+}
+
+int64_t verdict_quota_percent(const struct report *r)
+{
+    return r == NULL || r->quota_bytes <= 0 || r->db_bytes < 0
+               ? REPORT_UNKNOWN
+               : (int64_t)((double)r->db_bytes * 100 / (double)r->quota_bytes);
+}
+
+/* --- service ---------------------------------------------------------------------------------- */
+
+/* What can stop a running member. These findings come first, because most others may follow from them. */
+static void check_causes(const struct verdict_member *m, const struct report *r, struct verdict *v)
+{
+    if (r->other_history_peers > 0)
+        add(v, two_histories_rule, m,
+            "there are two histories: %" PRId64 " member(s) with the same cluster ID but other data dial it",
+            r->other_history_peers);
+    if (r->disk_hangs == 1)
+        add(v, disk_hangs_rule, m, "its disk is not completing writes");
+    if (r->disk_full == 1)
+        add(v, disk_full_rule, m, "its disk is full, so it rejects writes");
+}
+
+/* Returns whether the cluster has a leader and a quorum, as far as is known. */
+static bool check_quorum(const struct verdict_input *in, struct verdict *v)
+{
+    size_t usable = 0, led = 0, leaderless = 0;
+
+    EACH_MEMBER(m, in) {
+        const struct report *r = m->report;
+
+        led += r != NULL && r->has_leader == 1;
+        leaderless += r != NULL && r->has_leader == 0;
+        v->voters += !m->is_learner;
+        v->voters_up += !m->is_learner && m->is_up;
+        usable += !m->is_learner && m->is_up && (r == NULL || (r->disk_full != 1 && r->disk_hangs != 1));
+    }
+    v->quorum = v->voters / 2 + 1;
+    v->may_fail = usable > v->quorum ? usable - v->quorum : 0;
+    if (v->voters == 1)
+        add(v, one_voter_rule, NULL, "the cluster has one voting member and tolerates no failure");
+    else if (v->voters % 2 == 0)
+        add(v, even_voters_rule, NULL, "%zu voting members tolerate no more failures than %zu", v->voters,
+            v->voters - 1);
+    if (v->voters_up < v->quorum && !in->has_quorum)
+        add(v, quorum_lost_rule, NULL, "quorum lost: %zu of %zu voting members reachable", v->voters_up, v->voters);
+    else if (leaderless > 0 && led == 0)
+        add(v, no_leader_rule, NULL, "the cluster has no leader and cannot accept writes");
+    else
+        return true;
+    return false;
+}
+
+static void check_service(const struct verdict_member *m, bool cluster_serves, struct verdict *v)
+{
+    if (!m->is_up && !m->is_explained) {
+        struct verdict_finding *f =
+            add(v, member_down_rule, m, "unreachable%s%s", m->error == NULL ? "" : ": ", m->error ?: "");
+
+        if (!cluster_serves) /* a membership change needs quorum */
+            f->help = "Start it, or read its log.";
+    }
+    if (m->is_up && m->report == NULL && !m->is_explained)
+        add(v, no_report_rule, m, "is running, but has not reported its status");
+    if (m->report != NULL && m->error != NULL)
+        add(v, member_error_rule, m, "reports an error: %s", m->error);
+    if (m->report != NULL && m->report->has_leader == 0 && cluster_serves)
+        add(v, member_leaderless_rule, m, "has no leader and cannot accept writes");
+    if (m->is_up && m->lag > VERDICT_LAG_MAX)
+        add(v, member_lags_rule, m, "is %" PRId64 " Raft entries behind", m->lag);
+    if (m->is_learner)
+        add(v, learner_rule, m, "is a learner and does not vote");
+}
+
+static bool all_have_room(const struct verdict_input *in)
+{
+    EACH_MEMBER(m, in) {
+        const int64_t percent = verdict_quota_percent(m->report);
+
+        if (percent == REPORT_UNKNOWN || percent >= VERDICT_QUOTA_PERCENT || m->report->disk_full == 1)
+            return false;
+    }
+    return true;
+}
+
+static void check_alarm(const struct verdict_input *in, const struct verdict_alarm *alarm, struct verdict *v)
+{
+    const struct verdict_member *owner = NULL;
+
+    EACH_MEMBER(m, in)
+        owner = m->id == alarm->member ? m : owner;
+    if (alarm->no_space && all_have_room(in))
+        add(v, alarm_nospace_rule, owner, "alarm NOSPACE: writes are rejected")->help =
+            "Every member is well below its quota, so the cause is gone or it was set by hand. Run orlopctl alarm "
+            "disarm.";
+    else if (alarm->no_space)
+        add(v, alarm_nospace_rule, owner, "alarm NOSPACE: writes are rejected");
+    else if (!alarm->is_corrupt)
+        add(v, alarm_rule, owner, "an alarm of an unknown type is active");
+    else if (alarm->member == 0)
+        add(v, alarm_corrupt_rule, NULL, "alarm CORRUPT: the members' data differs, and no majority agrees")->help =
+            "Decide which member has the right data, save a snapshot of it with orlopctl snapshot save, and restore "
+            "all "
+            "members from that file. If they already agree, run orlopctl alarm disarm.";
+    else if (owner == NULL)
+        add(v, alarm_corrupt_rule, NULL, "alarm CORRUPT: member %" PRIx64 " was removed, but its alarm blocks writes",
+            alarm->member)
+            ->help = "Run orlopctl alarm disarm.";
+    else
+        add(v, alarm_corrupt_rule, owner, "alarm CORRUPT: its data differs from that of the other members");
+}
+
+static bool has_just_started(const struct report *r)
+{
+    return r != NULL && r->uptime_s != REPORT_UNKNOWN && r->uptime_s < CONNECT_S;
+}
+
+/* Its connections to the other running members, and its comparisons with them. */
+static void check_links(const struct verdict_input *in, const struct verdict_member *m, struct verdict *v)
+{
+    enum report_data worst = REPORT_DATA_VERIFIED;
+
+    EACH_MEMBER(other, in) {
+        const struct report_link *link = report_link(m->report, other->id);
+        const enum report_data data = link == NULL ? REPORT_DATA_UNKNOWN : (enum report_data)link->data;
+
+        if (other == m || !other->is_up)
+            continue;
+        if (link != NULL && link->connected == 0 && other->report != NULL && !has_just_started(m->report) &&
+            !has_just_started(other->report))
+            add(v, link_down_rule, m, "cannot reach %s", other->name);
+        worst = data > worst ? data : worst;
+    }
+    if (worst == REPORT_DATA_DIFFERENT)
+        add(v, data_differs_rule, m, "consistency check: its data differs from that of other members");
+    v->data = worst > v->data ? worst : v->data;
+}
+
+/* --- resources and settings ------------------------------------------------------------------- */
+
+static void check_resources(const struct verdict_member *m, const struct report *r, struct verdict *v)
+{
+    if (r->disk_full != 1 && r->disk_free_bytes >= 0 && r->disk_free_bytes < VERDICT_DISK_FREE_BYTES)
+        add(v, disk_low_rule, m, "only %" PRId64 " MB of disk space is free", r->disk_free_bytes / 1000000);
+    if (r->wal_disk_free_bytes >= 0 && r->wal_disk_free_bytes < VERDICT_DISK_FREE_BYTES)
+        add(v, disk_low_rule, m, "only %" PRId64 " MB is free on the disk of its WAL",
+            r->wal_disk_free_bytes / 1000000);
+    if (r->fsync_p99_us > VERDICT_FSYNC_P99_MS * INT64_C(1000))
+        add(v, disk_slow_rule, m, "p99 WAL fsync latency is above %d ms", VERDICT_FSYNC_P99_MS);
+    if (verdict_quota_percent(r) >= VERDICT_QUOTA_PERCENT)
+        add(v, quota_high_rule, m, "%" PRId64 " %% of the storage quota is used", verdict_quota_percent(r));
+    if (r->open_files_max > 0 && r->open_files * 100 > r->open_files_max * VERDICT_FILES_PERCENT)
+        add(v, files_high_rule, m, "%" PRId64 " of %" PRId64 " file descriptors are in use", r->open_files,
+            r->open_files_max);
+    if (r->slow_watchers > 0)
+        add(v, slow_watchers_rule, m, "%" PRId64 " of %" PRId64 " watchers are behind", r->slow_watchers, r->watchers);
+}
+
+static void check_settings(const struct verdict_member *m, const struct report *r, struct verdict *v)
+{
+    if (r->unsafe_no_fsync == 1)
+        add(v, no_fsync_rule, m, "--unsafe-no-fsync: a power failure can lose acknowledged writes");
+    if (r->force_new_cluster == 1)
+        add(v, forced_rule, m, "--force-new-cluster is still set: a later start can remove all other members");
+    if (r->force_names_nobody == 1)
+        add(v, forced_rule, m, "--force-new-cluster-on names no member, so it has no effect");
+    if (r->split_members == 1)
+        add(v, can_split_rule, m,
+            "its --initial-cluster lists only itself: if it starts empty, it forms a second cluster");
+    if (r->split_members > 1) {
+        struct verdict_finding unlikely = can_split_rule;
+
+        unlikely.level = VERDICT_NOTE;
+        add(v, unlikely, m,
+            "its --initial-cluster omits voters: if all listed members start empty, they form a second cluster");
+    }
+    if (r->urls_pending == 1)
+        add(v, urls_pending_rule, m, "the cluster has not registered its --initial-advertise-peer-urls");
+    if (r->debug_logging == 1)
+        add(v, debug_logging_rule, m, "debug logging is on, which costs CPU time and disk space");
+}
+
+/* Only --auto-join and --auto-restore read the token once a cluster exists. */
+static bool uses_token(const struct report *r)
+{
+    return r != NULL && r->token_hash != REPORT_UNKNOWN && (r->auto_join == 1 || r->auto_restore == 1);
+}
+
+/* Compares each member with the first one that has the setting. */
+static void check_agreement(const struct verdict_input *in, struct verdict *v)
+{
+    const struct verdict_member *versioned = NULL, *joins = NULL, *restores = NULL, *has_token = NULL;
+
+    EACH_MEMBER(m, in) {
+        versioned = versioned ?: m->version != NULL ? m : NULL;
+        joins = joins ?: m->report != NULL && m->report->auto_join == 1 ? m : NULL;
+        restores = restores ?: m->report != NULL && m->report->auto_restore == 1 ? m : NULL;
+        has_token = has_token ?: uses_token(m->report) ? m : NULL;
+    }
+    EACH_MEMBER(m, in) {
+        for (const struct verdict_member *other = in->members; other < m; other++)
+            if (strcmp(other->name, m->name) == 0)
+                add(v, same_name_rule, m, "members %" PRIx64 " and %" PRIx64 " have the same name", other->id, m->id);
+        if (versioned != NULL && m->version != NULL && strcmp(m->version, versioned->version) != 0)
+            add(v, version_differs_rule, m, "runs %s, but %s runs %s", m->version, versioned->name, versioned->version);
+        if (has_token != NULL && uses_token(m->report) && m->report->token_hash != has_token->report->token_hash)
+            add(v, token_differs_rule, m, "its --initial-cluster-token differs from that of %s", has_token->name);
+        if (joins != NULL && m->report != NULL && m->report->auto_join == 0)
+            add(v, setting_differs_rule, m, "runs without --auto-join, unlike %s", joins->name);
+        if (restores != NULL && m->report != NULL && m->report->auto_restore == 0)
+            add(v, setting_differs_rule, m, "runs without --auto-restore, unlike %s", restores->name);
+    }
+}
+
+/* --- backup ----------------------------------------------------------------------------------- */
+
+static const char *reason_of(const struct report *r)
+{
+    return r->backup_reason[0] != '\0' ? r->backup_reason : "its log gives the reason";
+}
+
+/* A follower reports a failure by itself when its target does not show the leader's backup. */
+static void check_backup_target(const struct verdict_member *m, const struct report *r, bool leader_works,
+                                struct verdict *v)
+{
+    if (r->has_backup == 0 && m->is_leader)
+        add(v, backup_target_rule, m, "is the leader and has no --backup-target, so nothing is being backed up");
+    else if (r->has_backup == 0)
+        add(v, backup_partly_off_rule, m, "has no --backup-target, so the backup stops whenever it leads");
+    else if (r->backup_failing == 1 && leader_works)
+        add(v, backup_target_rule, m, "its backup is failing, although the leader's works: %s", reason_of(r));
+    if (r->backup_shares_disk == 1)
+        add(v, backup_shares_disk_rule, m, "its backup target is on the same file system as its data directory");
+}
+
+/* The leader makes the backup. If its report has none, the other members still know the age of the last one. */
+static void check_backup(const struct verdict_input *in, struct verdict *v)
+{
+    const struct verdict_member *source = NULL;
+    size_t without = 0;
+
+    EACH_MEMBER(m, in) {
+        without += m->report != NULL && m->report->has_backup == 0;
+        if (m->report != NULL && m->report->has_backup == 1 && (source == NULL || m->is_leader))
+            source = m;
+    }
+    if (without == in->member_count)
+        add(v, backup_off_rule, NULL, "continuous backup is not configured");
+    if (source == NULL)
+        return;
+    v->backup = source->report;
+    EACH_MEMBER(m, in)
+        if (m->report != NULL)
+            check_backup_target(m, m->report, source->is_leader && v->backup->backup_failing == 0, v);
+    if (v->backup->backup_failing == 1)
+        add(v, backup_failing_rule, NULL, "the continuous backup is failing: %s", reason_of(v->backup));
+    else if (v->backup->backup_reason[0] != '\0')
+        add(v, backup_warning_rule, NULL, "backup: %s", v->backup->backup_reason);
+    if (v->backup->backup_age_s > VERDICT_BACKUP_AGE_S)
+        add(v, backup_old_rule, NULL, "the newest backup is %" PRId64 " minutes old", v->backup->backup_age_s / 60);
+    else if (v->backup->backup_age_s == REPORT_UNKNOWN && v->backup->backup_failing != 1)
+        add(v, v->backup->backup_missing == 1 ? backup_unknown_rule : backup_pending_rule, NULL,
+            "no restorable backup is known");
+}
+
+/* --- the verdict ------------------------------------------------------------------------------ */
+
+void verdict_make(const struct verdict_input *in, struct verdict *v)
+{
+    size_t up = 0;
+    bool serves;
+
+    EACH_MEMBER(m, in)
+        if (m->report != NULL)
+            check_causes(m, m->report, v);
+    serves = check_quorum(in, v);
+    for (size_t i = 0; i < in->alarm_count; i++)
+        check_alarm(in, &in->alarms[i], v);
+    EACH_MEMBER(m, in) {
+        up += m->is_up;
+        check_service(m, serves, v);
+    }
+    EACH_MEMBER(m, in) {
+        if (m->report == NULL)
+            continue;
+        check_links(in, m, v);
+        check_resources(m, m->report, v);
+        check_settings(m, m->report, v);
+    }
+    check_agreement(in, v);
+    check_backup(in, v);
+    if (up < 2 && in->member_count > 1)
+        v->data = REPORT_DATA_UNKNOWN; /* nothing to compare with; the members that are down are findings already */
+    else if (v->data == REPORT_DATA_UNKNOWN)
+        add(v, data_unverified_rule, NULL, "consistency check: there is no recent result");
+    else if (v->data == REPORT_DATA_PARTIAL)
+        add(v, data_partial_rule, NULL, "consistency check: not all data could be compared between the members");
+    v->level = v->findings != NULL && v->findings->level > VERDICT_GOOD ? v->findings->level : VERDICT_GOOD;
+}
+
+static float higher(float a, float b)
+{
+    return a > b ? a : b;
+}
+
+struct hour_sample verdict_load(const struct verdict_input *in)
+{
+    const struct verdict_member *leader = verdict_leader(in);
+    struct hour_sample unknown, sum;
+    bool is_complete = true;
+
+    for (size_t i = 0; i < HOUR_COUNTERS; i++)
+        unknown.per_second[i] = -1;
+    for (size_t i = 0; i < HOUR_TIMES; i++)
+        unknown.median_ms[i] = unknown.slowest_ms[i] = -1;
+    if (leader != NULL && leader->report != NULL && leader->report->has_sample)
+        unknown.per_second[HOUR_WRITES] = leader->report->sample.per_second[HOUR_WRITES];
+    sum = unknown;
+    sum.per_second[HOUR_READS] = sum.per_second[HOUR_EVENTS] = 0;
+    for (size_t i = 0; i < in->member_count; i++) {
+        const struct report *r = in->members[i].report;
+
+        if (r == NULL || !r->has_sample) {
+            is_complete = is_complete && !in->members[i].is_up;
+            continue;
+        }
+        sum.per_second[HOUR_READS] += r->sample.per_second[HOUR_READS];
+        sum.per_second[HOUR_EVENTS] += r->sample.per_second[HOUR_EVENTS];
+        for (size_t t = 0; t < HOUR_TIMES; t++) {
+            sum.median_ms[t] = higher(sum.median_ms[t], r->sample.median_ms[t]);
+            sum.slowest_ms[t] = higher(sum.slowest_ms[t], r->sample.slowest_ms[t]);
+        }
+    }
+    return is_complete ? sum : unknown;
+}

@@ -1,0 +1,81 @@
+/* verdict -- the health rules: a pure function from the members' reports to findings.
+ *
+ * `orlopctl doctor`, `orlopctl adopt` and the dashboard differ only in how they collect the input. A finding that merely
+ * follows from another is left out, and the rest are sorted by level, with causes before their effects.
+ * tests/process/monitoring.py holds the Prometheus alerts to the thresholds below. */
+#ifndef ORLOP_BASE_HEALTH_VERDICT_H
+#define ORLOP_BASE_HEALTH_VERDICT_H
+
+#include "base/arena.h"
+#include "base/health/report.h"
+
+enum {
+    VERDICT_LAG_MAX = 5000, /* log entries */
+    VERDICT_QUOTA_PERCENT = 80,
+    VERDICT_FILES_PERCENT = 80,
+    VERDICT_BACKUP_AGE_S = 300,
+    VERDICT_FSYNC_P99_MS = 64, /* a bucket bound of the histogram, so every way to estimate the quantile agrees */
+    VERDICT_DISK_FREE_BYTES = 1000000000,
+};
+
+struct verdict_member {
+    uint64_t id;
+    const char *name;    /* the ID in hex, if it has never started */
+    const char *version; /* such as "etcd 3.6.4"; NULL: unknown */
+    bool is_learner, is_leader;
+    bool is_up;                  /* it responds, or a reporting member is connected to it */
+    bool is_explained;           /* the caller has a finding of its own on why there is no report */
+    int64_t lag;                 /* log entries that it lacks, or REPORT_UNKNOWN */
+    const char *error;           /* why it is down, or an error that it reports; may be NULL */
+    const struct report *report; /* NULL: there is no recent one */
+};
+
+struct verdict_alarm {
+    uint64_t member;
+    bool no_space, is_corrupt; /* neither: of another type */
+};
+
+struct verdict_input {
+    const struct verdict_member *members;
+    const struct verdict_alarm *alarms;
+    size_t member_count, alarm_count;
+    bool has_quorum; /* proven by a linearizable read, however few members are known to be up */
+};
+
+/* From VERDICT_WARN on, a finding is a problem. A note does not raise the level of the verdict. */
+enum verdict_level { VERDICT_NOTE, VERDICT_GOOD, VERDICT_UNKNOWN, VERDICT_WARN, VERDICT_BAD };
+enum verdict_topic { VERDICT_SPLIT, VERDICT_SERVICE, VERDICT_ALARM, VERDICT_BACKUP, VERDICT_OTHER, VERDICT_TOPICS };
+
+struct verdict_finding {
+    enum verdict_level level;
+    enum verdict_topic topic;
+    const char *code; /* for programs */
+    const char *help;
+    uint64_t member; /* 0: the cluster */
+    const char *who; /* NULL: the cluster */
+    const char *text;
+    struct verdict_finding *next;
+};
+
+struct verdict { /* starts zeroed, except for the arena */
+    struct arena *arena;
+    struct verdict_finding *findings;
+    bool has_problem[VERDICT_TOPICS];
+    enum verdict_level level; /* of the worst finding */
+    size_t voters, voters_up, quorum;
+    size_t may_fail; /* further voters that can fail without loss of quorum */
+    enum report_data data;
+    const struct report *backup; /* the report that describes the backup; NULL: none does */
+};
+
+/* Adds to the findings that `v` has. */
+void verdict_make(const struct verdict_input *in, struct verdict *v);
+/* Inserts a copy after the findings of its level. The texts are borrowed. */
+struct verdict_finding *verdict_add(struct verdict *v, struct verdict_finding finding);
+const struct verdict_member *verdict_leader(const struct verdict_input *in); /* NULL: there is none */
+int64_t verdict_quota_percent(const struct report *r);                       /* or REPORT_UNKNOWN; accepts NULL */
+/* The cluster's load: the leader's writes, which every member applies; the sum of the reads and of the watch events;
+ * and the highest latencies. All but the writes are unknown while a running member has no sample. */
+struct hour_sample verdict_load(const struct verdict_input *in);
+
+#endif

@@ -1,0 +1,186 @@
+#include <inttypes.h>
+#include <openssl/pem.h>
+#include <openssl/x509.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "base/os/clock.h"
+#include "client/ctl/doctor/doctor.h"
+#include "client/ctl/etcdctl/endpoint.h"
+
+enum { CLOCK_S = 2, CERTIFICATE_DAYS = 30, DAY_S = 24 * 60 * 60 };
+
+const char *doctor_access_advice(const char *why)
+{
+    static const char credentials[] =
+        "Authentication is enabled. Run doctor with --user root, or with root's certificate.";
+    static const char tls[] =
+        "Check --cacert, --cert and --key, and that the member's certificate is valid for this address.";
+    static const char *const rows[][2] = {
+        {"etcdserver: user name is empty", credentials},
+        {"etcdserver: authentication failed", credentials},
+        {"etcdserver: permission denied", credentials},
+        {"etcdserver: invalid auth token", credentials},
+        {"etcdserver: rpc not supported for learner",
+         "A learner accepts no login. Use root's certificate, or promote it."},
+        {"certificate", tls},
+        {"TLS", tls},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        if (strstr(why, rows[i][0]) != NULL)
+            return rows[i][1];
+    }
+    return NULL;
+}
+
+bool doctor_check_waiting(struct doctor *d, const struct probe *p)
+{
+    static const char mark[] = "[-]auto_join failed: ";
+    const char *text = probe_page(d->c, p, "/readyz");
+
+    if (strncmp(text, mark, strlen(mark)) != 0)
+        return false;
+    text += strlen(mark);
+    doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, p->name,
+               ctl_text(d->c, "is waiting (--auto-join): %.*s", (int)strcspn(text, "\n"), text),
+               "Do what the reason says. The member continues by itself when the obstacle is gone.");
+    return true;
+}
+
+static bool is_seen_by_peers(const struct doctor *d, const struct probe *p)
+{
+    DOCTOR_EACH(peer, d) {
+        const struct report_link *link = report_link(peer->report, p->member->id);
+
+        if (link != NULL && link->connected == 1)
+            return true;
+    }
+    return false;
+}
+
+void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict_member *m)
+{
+    const char *text = "connected to its peers, but has not finished joining";
+    const char *help = "It needs a leader, and time to catch up. If this lasts, read its log.";
+
+    if (p->status != NULL && p->report == NULL)
+        doctor_add(d, VERDICT_NOTE, VERDICT_OTHER, p->name,
+                   "cannot read /metrics: its disk, settings and backup were not checked",
+                   "Give --endpoints an http:// or https:// URL on which the member serves /metrics.");
+    m->is_explained = (p->status == NULL || p->is_learner) && doctor_check_waiting(d, p);
+    if (p->status != NULL || m->is_explained || (doctor_access_advice(p->why) == NULL && !is_seen_by_peers(d, p)))
+        return;
+    if (doctor_access_advice(p->why) != NULL) {
+        text = ctl_text(d->c, "not checked: %s", p->why);
+        help = doctor_access_advice(p->why);
+    } else if (p->member->n_clienturls > 0) {
+        text = ctl_text(d->c, "not checked: connected to its peers, but unreachable from this host: %s", p->why);
+        help = "If it has only just stopped responding, run doctor again in a minute. Otherwise add an address that "
+               "reaches it to --endpoints, or correct its --advertise-client-urls.";
+    }
+    doctor_add(d, VERDICT_WARN, VERDICT_SERVICE, p->name, text, help);
+    m->is_up = m->is_explained = true;
+}
+
+/* A member that hears the leader but cannot reach it reports a normal status. */
+bool doctor_check_reads(struct doctor *d)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    struct answer *all = arena_zalloc(&d->c->arena, (d->count + 1) * sizeof *all);
+    const char **names = arena_alloc(&d->c->arena, (d->count + 1) * sizeof *names);
+    size_t count = 0;
+    bool served = false;
+
+    DOCTOR_EACH(p, d) {
+        if (p->status == NULL || p->status->leader == 0 || p->is_learner)
+            continue;
+        all[count].client = ctl_client_of(d->c, p->endpoint);
+        names[count++] = p->name;
+    }
+    request.key = pb_binary(BYTES_LIT("health"));
+    endpoint_ask(d->c, all, count, "/etcdserverpb.KV/Range", &request.base, &etcdserverpb__range_response__descriptor);
+    for (size_t i = 0; i < count; i++) {
+        const char *why = all[i].why ?: "";
+
+        served |= all[i].message != NULL;
+        if (strstr(why, "deadline exceeded") != NULL || strstr(why, "timed out") != NULL)
+            doctor_add(d, VERDICT_WARN, VERDICT_SERVICE, names[i],
+                       ctl_text(d->c, "cannot serve a linearizable read: %s", why),
+                       "Check that it and the leader reach each other's peer URLs in both directions, and that its "
+                       "disk responds.");
+        orlop_client_free(all[i].client);
+    }
+    return served;
+}
+
+void doctor_check_clocks(struct doctor *d)
+{
+    bool known = false, wrong = false;
+
+    DOCTOR_EACH(p, d) {
+        const int64_t off = p->facts.now_s - p->asked_s;
+
+        known |= p->facts.now_s != 0;
+        if (p->facts.now_s == 0 || (off >= -CLOCK_S && off <= CLOCK_S + ctl_timeout_ms(d->c) / 1000))
+            continue;
+        wrong = true;
+        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, p->name,
+                   ctl_text(d->c, "its clock is %" PRId64 " s %s this host's", off < 0 ? -off : off,
+                            off < 0 ? "behind" : "ahead of"),
+                   "Synchronize both hosts with NTP. Certificates, tokens and backups depend on the clock.");
+    }
+    d->clocks_agree = known && !wrong;
+}
+
+static void check_certificate(struct doctor *d, const char *who, const char *what, int64_t ends_s, const char *help)
+{
+    const int64_t left_s = ends_s - clock_unix_s();
+
+    if (ends_s == 0)
+        return;
+    if (d->certificates_end_s == 0 || ends_s < d->certificates_end_s)
+        d->certificates_end_s = ends_s;
+    if (left_s < 0)
+        doctor_add(d, VERDICT_BAD, VERDICT_OTHER, who, ctl_text(d->c, "%s has expired", what), help);
+    else if (left_s / DAY_S < CERTIFICATE_DAYS)
+        doctor_add(d, VERDICT_WARN, VERDICT_OTHER, who,
+                   ctl_text(d->c, "%s expires in %" PRId64 " days", what, left_s / DAY_S), help);
+}
+
+/* 0: the file cannot be read. */
+static int64_t expiry_of(const char *path)
+{
+    FILE *in = *path == '\0' ? NULL : fopen(path, "re");
+    X509 *certificate = in == NULL ? NULL : PEM_read_X509(in, NULL, NULL, NULL);
+    struct tm end;
+    int64_t ends_s = 0;
+
+    if (certificate != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1)
+        ends_s = timegm(&end);
+    X509_free(certificate);
+    if (in != NULL)
+        fclose(in);
+    return ends_s;
+}
+
+void doctor_check_tls(struct doctor *d)
+{
+    const char *cert = line_text(&d->c->line, "cert"), *ca = line_text(&d->c->line, "cacert");
+
+    check_certificate(
+        d, NULL, ctl_text(d->c, "the CA certificate %s", ca), expiry_of(ca),
+        "Rotate the CA: add a new CA certificate to the trusted CA files of all members and clients, reissue their "
+        "certificates, then remove the old CA.");
+    check_certificate(d, NULL, ctl_text(d->c, "the client certificate %s", cert), expiry_of(cert),
+                      "Issue a new client certificate. On a kubeadm host: kubeadm certs renew.");
+    DOCTOR_EACH(p, d) {
+        check_certificate(
+            d, p->name, "its server certificate", p->facts.certificate_ends_s,
+            "Replace the certificate and key files; no restart is needed. On a kubeadm host: kubeadm certs renew.");
+        if (strncmp(p->endpoint, "http://", 7) == 0 && strncmp(p->endpoint, "http://127.", 11) != 0 &&
+            strncmp(p->endpoint, "http://localhost", 16) != 0 && strncmp(p->endpoint, "http://[::1]", 12) != 0)
+            doctor_add(d, VERDICT_NOTE, VERDICT_OTHER, p->name, "client traffic is not encrypted",
+                       "Enable TLS with --cert-file, --key-file, --trusted-ca-file and --client-cert-auth.");
+    }
+}

@@ -1,0 +1,41 @@
+/* probe -- asks members about their state, and turns the responses into the input of base/health/verdict.h.
+ *
+ * Works with etcd and with every release of orlop. Results live until the command ends. */
+#ifndef ORLOP_CLIENT_CTL_PROBE_H
+#define ORLOP_CLIENT_CTL_PROBE_H
+
+#include "base/health/verdict.h"
+#include "client/ctl/http.h"
+
+enum probe_kind { PROBE_UNKNOWN, PROBE_ETCD, PROBE_ORLOP };
+
+struct probe {
+    const char *name, *endpoint;
+    const Etcdserverpb__Member *member;         /* NULL: only the endpoint is known */
+    const Etcdserverpb__StatusResponse *status; /* NULL: it does not respond, for the reason in `why` */
+    const char *why;
+    const char *vars; /* its /debug/vars; "": it could not be read */
+    enum probe_kind kind;
+    bool is_learner;
+    /* Set by probe_report(): */
+    const struct report *report; /* NULL: there is only the status */
+    struct http_facts facts;
+    int64_t asked_s; /* this host's time at that request */
+};
+
+void probe_init(struct ctl *c, const Etcdserverpb__Member *member, struct probe *out); /* borrows `member` */
+void probe_status(struct ctl *c, struct probe *probes, size_t count);                  /* in parallel */
+void probe_report(struct ctl *c, struct probe *p);                                     /* also sets `kind` */
+enum probe_kind probe_find_kind(struct ctl *c, const struct probe *p);
+const char *probe_page(struct ctl *c, const struct probe *p,
+                       const char *path); /* with any HTTP status; "": no response */
+/* The last value of a flag ("data-dir") on the command line in `vars`; NULL: it is not there. */
+const char *probe_flag(struct ctl *c, const struct probe *p, const char *name);
+/* It runs as a learner, which accepts no login: with a password, its status cannot be read. */
+bool probe_refuses_login(const struct probe *p);
+uint64_t probe_lag(const struct probe *probes, size_t count, const struct probe *p); /* in log entries */
+/* Every probe needs its `member`. `members` receives the same array as the result, for the caller to amend. */
+struct verdict_input probe_input(struct ctl *c, const struct probe *probes, size_t count,
+                                 struct verdict_member **members);
+
+#endif

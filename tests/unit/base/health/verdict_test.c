@@ -1,0 +1,276 @@
+/* The last hour of samples, reports, and the health rules. */
+#include <criterion/criterion.h>
+
+#include "base/err.h"
+#include "base/health/hour.h"
+#include "base/health/verdict.h"
+#include "base/mem.h"
+#include "tests/unit/support/leak_check.h"
+
+TestSuite(verdict, .fini = leak_check);
+
+static void expect_text(struct buf *out, const char *wanted)
+{
+    cr_expect(bytes_eq(buf_bytes(out), bytes_str(wanted)), "%.*s", (int)out->len, out->data);
+    buf_deinit(out);
+}
+
+Test(verdict, a_sample_is_what_came_since_the_one_before)
+{
+    struct hour *h = mem_zalloc(sizeof *h);
+    struct histogram writes = {0};
+    struct hour_counts now = {.counters = {[HOUR_WRITES] = 1000}};
+    struct buf out = {0};
+
+    histogram_init(&writes, 1000000, 14, HISTOGRAM_SECONDS);
+    for (int i = 0; i < 500; i++)
+        histogram_observe(&writes, 900000000);
+    hour_add(&now.times[HOUR_WRITE], &writes);
+    cr_expect(hour_is_due(h, 5));
+    hour_note(h, 5, &now);
+    cr_expect(!hour_is_due(h, 10004) && hour_is_due(h, 10005));
+    now = (struct hour_counts){.counters = {[HOUR_WRITES] = 1025, [HOUR_READS] = 10}};
+    for (int i = 0; i < 100; i++)
+        histogram_observe(&writes, i < 50 ? 900000 : 3900000); /* up to 1 ms, and from 2 to 4 */
+    hour_add(&now.times[HOUR_WRITE], &writes);
+    hour_note(h, 10005, &now);
+    hour_note(h, 20005, &now);
+    hour_json(h, &out);
+    expect_text(&out,
+                "{\"writes\":[2.5,0],\"reads\":[1,0],\"events\":[0,0],\"write_p50\":[1,null],\"write_p99\":[3.96,null],"
+                "\"read_p50\":[null,null],\"read_p99\":[null,null],\"sync_p50\":[null,null],\"sync_p99\":[null,null]}");
+    mem_free(h);
+}
+
+Test(verdict, an_hour_is_kept_and_no_more)
+{
+    struct hour *h = mem_zalloc(sizeof *h);
+    struct hour_counts now = {0};
+    struct buf out = {0};
+
+    for (uint64_t i = 0; i <= HOUR_SAMPLES + 2; i++) {
+        hour_note(h, 1 + i * HOUR_EVERY_MS, &now);
+        now.counters[HOUR_WRITES] += (i + 1) * HOUR_EVERY_MS / 1000;
+    }
+    cr_expect_eq(h->count, HOUR_SAMPLES);
+    hour_json(h, &out);
+    cr_expect(memcmp(out.data, "{\"writes\":[3,4,5,", 17) == 0, "%.*s", 30, out.data);
+    buf_deinit(&out);
+    mem_free(h);
+}
+
+Test(verdict, a_report_survives_encoding)
+{
+    const struct report sent = {
+        .version = "0.2.0",
+        .backup_reason = "cannot open \"x\"",
+        .db_bytes = 1LL << 40,
+        .disk_free_bytes = REPORT_UNKNOWN,
+        .has_sample = true,
+        .sample = {.per_second = {1.5F, 0, 7}, .slowest_ms = {-1, 0.25F, 3}},
+        .links = {{.id = UINT64_MAX, .connected = 1, .lag = REPORT_UNKNOWN, .data = REPORT_DATA_PARTIAL}},
+        .link_count = 1};
+    struct report got;
+    struct buf json = {0};
+
+    report_encode(&sent, &json);
+    cr_assert(report_decode(buf_bytes(&json), &got));
+    cr_expect(got.db_bytes == sent.db_bytes && got.disk_free_bytes == REPORT_UNKNOWN && got.has_sample);
+    cr_expect(got.sample.per_second[0] == 1.5F && got.sample.slowest_ms[0] < 0 && got.sample.slowest_ms[1] == 0.25F);
+    cr_expect_str_eq(got.backup_reason, sent.backup_reason);
+    cr_expect(got.link_count == 1 && memcmp(got.links, sent.links, sizeof *got.links) == 0);
+    for (size_t len = 0; len < json.len; len++)
+        cr_expect(!report_decode(bytes_of(json.data, len), &got), "%zu bytes", len);
+    buf_deinit(&json);
+}
+
+Test(verdict, bad_values_in_a_report_are_unknown)
+{
+    struct report got;
+
+    cr_expect(!report_decode(BYTES_LIT("[1]"), &got) && !report_decode(BYTES_LIT("{\"version\":\"<b>\"}"), &got));
+    cr_assert(report_decode(BYTES_LIT("{\"version\":\"9\",\"db_bytes\":1e99,\"watchers\":\"1\",\"new\":1,\"p99_us\":7,"
+                                      "\"links\":[3,{\"id\":\"a\",\"data\":9}]}"),
+                            &got));
+    cr_expect(got.db_bytes == REPORT_UNKNOWN && got.watchers == REPORT_UNKNOWN && !got.has_sample);
+    cr_expect(got.link_count == 1 && got.links[0].data == REPORT_DATA_UNKNOWN);
+}
+
+struct fixture {
+    struct arena arena;
+    struct report reports[5];
+    struct verdict_member members[5];
+    struct verdict_input in;
+};
+
+/* One letter for each member: u up, d down, e up without a report, f disk full, l learner. The first one leads. */
+static void set_up(struct fixture *f, const char *letters)
+{
+    static const char *const names[] = {"m1", "m2", "m3", "m4", "m5"};
+    const size_t count = strlen(letters);
+
+    *f = (struct fixture){.in = {.members = f->members, .member_count = count}};
+    for (size_t m = 0; m < count; m++) {
+        struct report *r = &f->reports[m];
+
+        report_init(r);
+        r->has_leader = 1;
+        r->disk_full = letters[m] == 'f';
+        for (; r->link_count < count; r->link_count++)
+            r->links[r->link_count] =
+                (struct report_link){.id = r->link_count + 1, .connected = letters[r->link_count] != 'd'};
+        f->members[m] = (struct verdict_member){.id = m + 1,
+                                                .name = names[m],
+                                                .is_leader = m == 0,
+                                                .is_learner = letters[m] == 'l',
+                                                .is_up = letters[m] != 'd',
+                                                .report = letters[m] == 'd' || letters[m] == 'e' ? NULL : r};
+    }
+}
+
+/* `wanted`: the codes in order, each with its member and a space. */
+static void expect_findings(struct fixture *f, const char *wanted)
+{
+    struct verdict v = {.arena = &f->arena};
+    struct buf codes = {0};
+
+    verdict_make(&f->in, &v);
+    for (const struct verdict_finding *at = v.findings; at != NULL; at = at->next)
+        buf_printf(&codes, "%s:%s ", at->code, at->who ?: "");
+    expect_text(&codes, wanted);
+    arena_deinit(&f->arena);
+}
+
+Test(verdict, the_verdict_counts_the_failures_that_quorum_allows)
+{
+    static const struct {
+        const char *members;
+        size_t may_fail;
+        enum verdict_level level;
+    } rows[] = {
+        {"u", 0, VERDICT_GOOD},     {"uu", 0, VERDICT_GOOD},    {"uuu", 1, VERDICT_GOOD},    {"uuuu", 1, VERDICT_GOOD},
+        {"uuuuu", 2, VERDICT_GOOD}, {"uuuud", 1, VERDICT_WARN}, {"uud", 0, VERDICT_WARN},    {"udd", 0, VERDICT_BAD},
+        {"uul", 0, VERDICT_GOOD},   {"udl", 0, VERDICT_BAD},    {"uue", 1, VERDICT_UNKNOWN}, {"uuf", 0, VERDICT_BAD},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fixture f;
+        struct verdict v = {.arena = &f.arena};
+
+        set_up(&f, rows[i].members);
+        verdict_make(&f.in, &v);
+        cr_expect(v.may_fail == rows[i].may_fail && v.level == rows[i].level, "%s: %zu, level %d", rows[i].members,
+                  v.may_fail, v.level);
+        arena_deinit(&f.arena);
+    }
+}
+
+Test(verdict, each_rule_fires_at_its_threshold_and_not_before)
+{
+#define AT(field) offsetof(struct report, field)
+    static const struct {
+        size_t offset;
+        int64_t good, bad;
+        const char *finding;
+    } rows[] = {
+        {AT(disk_free_bytes), VERDICT_DISK_FREE_BYTES, VERDICT_DISK_FREE_BYTES - 1, "disk_low:m2 "},
+        {AT(wal_disk_free_bytes), VERDICT_DISK_FREE_BYTES, 0, "disk_low:m2 "},
+        {AT(fsync_p99_us), 64000, 64001, "disk_slow:m2 "},
+        {AT(db_bytes), 79, 80, "quota_high:m2 "},
+        {AT(open_files), 80, 81, "files_high:m2 "},
+        {AT(disk_hangs), 0, 1, "disk_hangs:m2 "},
+        {AT(has_leader), 1, 0, "member_leaderless:m2 "},
+        {AT(other_history_peers), 0, 1, "two_histories:m2 "},
+        {AT(unsafe_no_fsync), 0, 1, "no_fsync:m2 "},
+        {AT(force_new_cluster), 0, 1, "forced:m2 "},
+        {AT(split_members), 0, 1, "can_split:m2 "},
+        {AT(token_hash), 7, 8, "token_differs:m2 "},
+        {AT(auto_join), 1, 0, "setting_differs:m2 "},
+        {AT(auto_restore), 1, 0, "setting_differs:m2 "},
+        {AT(has_backup), 1, 0, "backup_partly_off:m2 "},
+        {AT(backup_failing), 0, 1, "backup_target:m2 "},
+        {AT(backup_shares_disk), 0, 1, "backup_shares_disk:m2 "},
+    };
+
+    for (size_t i = 0; i < 3 * ARRAY_LEN(rows); i++) {
+        const int64_t values[] = {REPORT_UNKNOWN, rows[i / 3].good, rows[i / 3].bad};
+        struct fixture f;
+
+        set_up(&f, "uuu");
+        for (struct report *r = f.reports; r < f.reports + 3; r++) {
+            r->quota_bytes = r->open_files_max = 100;
+            r->auto_join = r->auto_restore = r->has_backup = r->backup_age_s = 1;
+            r->backup_failing = 0;
+            r->token_hash = 7;
+        }
+        memcpy((char *)&f.reports[1] + rows[i / 3].offset, &values[i % 3], sizeof *values);
+        expect_findings(&f, i % 3 == 2 ? rows[i / 3].finding : "");
+    }
+}
+
+Test(verdict, causes_come_first_and_their_effects_are_left_out)
+{
+    struct fixture f;
+
+    set_up(&f, "udd");
+    f.reports[0].has_leader = 0;
+    f.reports[0].debug_logging = f.reports[0].unsafe_no_fsync = 1;
+    expect_findings(&f, "quorum_lost: member_down:m2 member_down:m3 no_fsync:m1 debug_logging:m1 ");
+    set_up(&f, "udd");
+    f.in.has_quorum = f.members[1].is_explained = true;
+    expect_findings(&f, "member_down:m3 ");
+    set_up(&f, "uuf");
+    f.members[2].lag = VERDICT_LAG_MAX + 1;
+    f.in.alarms = &(struct verdict_alarm){.member = 3, .no_space = true};
+    f.in.alarm_count = 1;
+    expect_findings(&f, "disk_full:m3 alarm_nospace:m3 member_lags:m3 ");
+}
+
+Test(verdict, tokens_may_differ_where_nothing_reads_them)
+{
+    struct fixture f;
+
+    set_up(&f, "uuu");
+    for (size_t m = 0; m < 3; m++) {
+        f.reports[m].auto_join = f.reports[m].auto_restore = 0;
+        f.reports[m].token_hash = (int64_t)m;
+    }
+    expect_findings(&f, "");
+}
+
+Test(verdict, slow_fsyncs_are_forgotten_after_ten_minutes)
+{
+    struct hour *h = mem_zalloc(sizeof *h);
+    struct histogram syncs = {0};
+
+    histogram_init(&syncs, 1000000, 14, HISTOGRAM_SECONDS);
+    cr_expect_eq(hour_sync_p99_us(h, &syncs), -1);
+    for (uint64_t i = 0; i <= UINT64_C(2) * HOUR_SYNC_WINDOW; i++) {
+        struct hour_counts now = {0};
+
+        cr_expect(i == 0 || hour_sync_p99_us(h, &syncs) > 64000);
+        for (int n = 0; n < HOUR_SYNCS_MIN; n++)
+            histogram_observe(&syncs, i == 0 ? 100000000 : 500000);
+        hour_add(&now.times[HOUR_SYNC], &syncs);
+        hour_note(h, 1 + i * HOUR_EVERY_MS, &now);
+    }
+    cr_expect(hour_sync_p99_us(h, &syncs) > 0 && hour_sync_p99_us(h, &syncs) <= 1000);
+    mem_free(h);
+}
+
+Test(verdict, the_load_counts_writes_once_and_adds_reads)
+{
+    const struct report a = {.has_sample = true, .sample = {.per_second = {10, 1, 2}, .slowest_ms = {5, -1, 1}}};
+    const struct report b = {.has_sample = true, .sample = {.per_second = {11, 3, 4}, .slowest_ms = {2, -1, 9}}};
+    struct verdict_member members[] = {
+        {.is_up = true, .is_leader = true, .report = &a}, {.is_up = true, .report = &b}, {0}};
+    const struct verdict_input in = {.members = members, .member_count = ARRAY_LEN(members)};
+    struct hour_sample load = verdict_load(&in);
+
+    cr_expect(load.per_second[HOUR_WRITES] == 10 && load.per_second[HOUR_READS] == 4 &&
+              load.per_second[HOUR_EVENTS] == 6);
+    cr_expect(load.slowest_ms[HOUR_WRITE] == 5 && load.slowest_ms[HOUR_READ] < 0 && load.slowest_ms[HOUR_SYNC] == 9);
+    members[2].is_up = true;
+    load = verdict_load(&in);
+    cr_expect(load.per_second[HOUR_WRITES] == 10 && load.per_second[HOUR_READS] < 0 && load.slowest_ms[HOUR_WRITE] < 0);
+}
