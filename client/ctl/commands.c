@@ -326,10 +326,10 @@ static const struct command commands[] = {
 
     WITH("lock", "NAME [PROGRAM ...]", "hold a lock while PROGRAM runs, or until Ctrl-C", ctl_lock, lock_flags,
          "PROGRAM gets the lock's key in ETCD_LOCK_KEY and its revision in ETCD_LOCK_REV.\n"
-         "If the lease is revoked or cannot be renewed in time, PROGRAM and its descendants get SIGTERM, and\n"
-         "SIGKILL five seconds later, and the exit status is 1. Another client may hold the lock before they have\n"
-         "stopped, so use ETCD_LOCK_REV as a fencing token. PROGRAM keeps running without the lock if the key is\n"
-         "deleted, or if orlopctl is killed with SIGKILL. To take a lock away, revoke its lease.\n"),
+         "If that key is deleted, or its lease is revoked or cannot be renewed in time, PROGRAM and its descendants\n"
+         "get SIGTERM, and SIGKILL five seconds later, and the exit status is 1. Another client may hold the lock\n"
+         "before they have stopped, so use ETCD_LOCK_REV as a fencing token. PROGRAM keeps running without the lock\n"
+         "if orlopctl is killed with SIGKILL.\n"),
     COMMAND("elect", "NAME [PROPOSAL]", "campaign in an election and lead until Ctrl-C", ctl_elect, elect_flags),
 
     GROUP("member", "manage the members of the cluster"),

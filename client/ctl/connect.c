@@ -185,6 +185,7 @@ struct orlop_client *ctl_client_of(struct ctl *c, const char *endpoints)
         .connect_timeout_ms = (uint64_t)line_ms(l, "dial-timeout"),
         .keepalive_ms = (uint64_t)line_ms(l, "keepalive-time"),
         .keepalive_timeout_ms = (uint64_t)line_ms(l, "keepalive-timeout"),
+        .call_timeout_ms = c->limits_calls ? (uint64_t)ctl_timeout_ms(c) : 0,
         .own_loop = true,
         .start_wait_ms = ctl_start_wait_ms(c),
         .log = line_has(l, "debug") ? log_line : NULL,

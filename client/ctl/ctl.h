@@ -44,6 +44,7 @@ struct ctl {
     int signal, signal_fd; /* see ctl_catch_signals() */
     bool quits_on_q;       /* the key q ends the waits below, as SIGINT does */
     bool seeks_the_dead;   /* who does not listen is not waited for: it is what the command wants to know */
+    bool limits_calls;     /* --command-timeout also limits the calls that liborlop makes for a stream */
     struct arena arena;
 };
 

@@ -35,6 +35,15 @@ def a_revoked_lock_stops_the_program_even_if_it_ignores_sigterm():
 
 
 @test
+def a_deleted_lock_key_stops_the_program():
+    member = Member().start()
+    process, lease, descendant = locked(member, f"sleep {3 * PATIENCE}")
+    member.ctl("del", f"job/{lease}")
+    expect_stopped(process, descendant)
+    until(lambda: lease not in member.ctl("lease", "list"), "the lease to be revoked")
+
+
+@test
 def a_lock_that_cannot_be_renewed_stops_the_program():
     member = Member().start()
     process, _, descendant = locked(member, f"sleep {3 * PATIENCE}")

@@ -1,8 +1,6 @@
-/* session -- lock and elect: a lease that is renewed as long as this program runs, and a key that
- * goes with it.
+/* session -- lock and elect. liborlop renews the lease and watches the ownership key.
  *
- * Whatever ends the wait, the lease is revoked, so that the next one need not wait until it runs
- * out. */
+ * However the command ends, the lease is revoked, so that the next waiter need not wait for it to expire. */
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -14,58 +12,48 @@
 enum { ELECTION_TTL = 60 };
 
 struct session {
-    int64_t lease;
-    struct orlop_stream *renewal;
+    struct orlop_stream *hold; /* fails when the lock or leadership is lost */
+    struct orlop_bytes key;
+    int64_t revision;
 };
 
-static struct session begin(struct ctl *c, int64_t ttl)
+/* Freeing the client waits for the revocation of the lease. */
+static void end(struct ctl *c, const struct session *s)
 {
-    const Etcdserverpb__LeaseGrantResponse *m =
-        ctl_call(c, orlop_lease_grant(ctl_client(c), ttl, 0), &etcdserverpb__lease_grant_response__descriptor);
-    struct session s = {.lease = m->id};
-
-    s.renewal = orlop_open(orlop_lease_keep(ctl_client(c), m->id), NULL, NULL);
-    ctl_catch_signals(c);
-    return s;
+    orlop_close(s->hold);
+    orlop_client_free(c->client);
+    c->client = NULL;
 }
 
-/* False: the lease had already expired or been revoked. */
-static bool end(struct ctl *c, const struct session *s)
+/* False: it had been lost before. */
+static bool release(struct ctl *c, const struct session *s)
 {
-    struct orlop_reply *reply;
-    bool existed;
+    struct orlop_reply *reply = orlop_call(orlop_release(c->client, s->key, s->revision));
+    const bool was_held = orlop_code(reply) != ORLOP_NOT_FOUND;
 
-    orlop_close(s->renewal);
-    reply = orlop_call(orlop_with(orlop_lease_revoke(c->client, s->lease), ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
-    existed = orlop_code(reply) != ORLOP_NOT_FOUND;
     orlop_reply_free(reply);
-    return existed;
+    end(c, s);
+    return was_held;
 }
 
-/* Waits for the key that stands for the lock or the lead, and returns it. */
-static struct orlop_bytes acquire(struct ctl *c, const struct session *s, struct orlop_request *r, int64_t *revision)
+static struct session acquire(struct ctl *c, struct orlop_request *r)
 {
-    struct orlop_stream *wait = orlop_open(r, NULL, NULL);
-    struct orlop_reply *reply = ctl_next(c, c->client, wait, -1);
+    struct session s = {.hold = orlop_open(r, NULL, NULL)};
+    struct orlop_reply *reply;
     const struct orlop_kv *kv;
-    size_t count = 0;
-    struct bytes key;
+    size_t count;
 
-    if (reply == NULL) {
-        orlop_close(wait);
-        end(c, s);
-        ctl_fail(CTL_ERROR, "context canceled");
+    ctl_catch_signals(c);
+    reply = ctl_next(c, c->client, s.hold, -1);
+    if (reply == NULL || orlop_code(reply) != ORLOP_OK) {
+        end(c, &s);
+        ctl_fail_call(reply == NULL ? "context canceled" : orlop_text(reply));
     }
     kv = orlop_kvs(reply, &count);
-    if (orlop_code(reply) != ORLOP_OK || count == 0) {
-        end(c, s);
-        ctl_fail(CTL_ERROR, "%s", orlop_text(reply));
-    }
-    key = arena_copy(&c->arena, ctl_from(kv->key));
-    *revision = kv->create_revision;
+    s.key = ctl_bytes(arena_copy(&c->arena, ctl_from(kv->key)));
+    s.revision = kv->create_revision;
     orlop_reply_free(reply);
-    orlop_close(wait);
-    return ctl_bytes(key);
+    return s;
 }
 
 static void print_range(struct ctl *c, const Etcdserverpb__RangeResponse *m)
@@ -77,39 +65,43 @@ static void print_range(struct ctl *c, const Etcdserverpb__RangeResponse *m)
     fflush(stdout);
 }
 
-/* Prints the key and keeps it until a signal comes, or the lease is lost. */
-static void hold(struct ctl *c, const struct session *s, struct orlop_bytes key)
+/* Prints the key, and holds it until a signal arrives or it is lost. */
+static void hold(struct ctl *c, const struct session *s)
 {
-    struct orlop_reply *reply;
-    bool lost = false;
+    const char *why;
+    const Etcdserverpb__RangeResponse *m =
+        ctl_try(c, orlop_get(c->client, s->key), &etcdserverpb__range_response__descriptor, &why);
 
-    print_range(c, ctl_call(c, orlop_get(c->client, key), &etcdserverpb__range_response__descriptor));
-    while (!lost && (reply = ctl_next(c, c->client, s->renewal, -1)) != NULL) {
-        lost = orlop_code(reply) != ORLOP_OK;
-        orlop_reply_free(reply);
+    if (m == NULL) {
+        end(c, s);
+        ctl_fail_call(why);
     }
-    end(c, s);
-    if (lost)
+    print_range(c, m);
+    if (ctl_next(c, c->client, s->hold, -1) != NULL) {
+        end(c, s);
         ctl_fail(CTL_ERROR, "session expired");
+    }
+    (void)release(c, s);
 }
 
 /* --- lock ------------------------------------------------------------------------------------- */
 
-static int run_locked(struct ctl *c, const struct session *s, struct orlop_bytes key, int64_t revision)
+static int run_locked(struct ctl *c, const struct session *s)
 {
     char name[1024], number[64], *variables[] = {name, number, NULL};
     int status;
 
-    snprintf(name, sizeof name, "ETCD_LOCK_KEY=%.*s", (int)key.len, (const char *)key.data);
-    snprintf(number, sizeof number, "ETCD_LOCK_REV=%" PRId64, revision);
+    snprintf(name, sizeof name, "ETCD_LOCK_KEY=%.*s", (int)s->key.len, (const char *)s->key.data);
+    snprintf(number, sizeof number, "ETCD_LOCK_REV=%" PRId64, s->revision);
     fflush(stdout);
-    status = ctl_run_guarded(c, c->client, s->renewal, c->line.args + 1, variables);
+    status = ctl_run_guarded(c, c->client, s->hold, c->line.args + 1, variables);
     if (status == CTL_RUN_STOPPED) {
         end(c, s);
-        ctl_fail(CTL_ERROR,
-                 "the lock was lost, because its lease expired or was revoked; %s was stopped. Check its work, and "
-                 "raise --ttl if the cluster was unreachable",
-                 c->line.args[1]);
+        ctl_fail(
+            CTL_ERROR,
+            "the lock was lost, because its key was deleted or its lease ended; %s was stopped. Check its work, and "
+            "raise --ttl if the cluster was unreachable",
+            c->line.args[1]);
     }
     if (status < 0) {
         fprintf(stderr, "Error: cannot run %s: %s\n", c->line.args[1], strerror(errno));
@@ -122,29 +114,29 @@ static int run_locked(struct ctl *c, const struct session *s, struct orlop_bytes
 
 void ctl_lock(struct ctl *c)
 {
-    int64_t ttl = line_int(&c->line, "ttl"), revision;
+    const int64_t ttl = line_int(&c->line, "ttl");
     struct session s;
-    struct orlop_bytes key;
     int status;
 
     if (c->line.arg_count == 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "lock takes a lock name argument and an optional command to execute");
-    s = begin(c, ttl > 0 ? ttl : 60);
-    key = acquire(c, &s, orlop_lock(c->client, orlop_str(c->line.args[0]), s.lease), &revision);
+    c->limits_calls = true;
+    s = acquire(c, orlop_hold_lock(ctl_client(c), orlop_str(c->line.args[0]), ttl > 0 ? ttl : 60));
     if (c->line.arg_count == 1) {
-        hold(c, &s, key);
+        hold(c, &s);
         return;
     }
-    status = run_locked(c, &s, key, revision);
-    if (!end(c, &s))
+    status = run_locked(c, &s);
+    if (!release(c, &s))
         ctl_fail(status != 0 ? (enum ctl_exit)status : CTL_ERROR,
-                 "the lock was lost, possibly before %s ended: its lease expired or was revoked", c->line.args[1]);
+                 "the lock was lost, possibly before %s ended: its key was deleted or its lease ended",
+                 c->line.args[1]);
     ctl_end(c, status);
 }
 
 /* --- elect ------------------------------------------------------------------------------------ */
 
-/* Says who leads, and who comes next. */
+/* Prints the current leader, and each later one. */
 static void observe(struct ctl *c)
 {
     struct orlop_stream *s;
@@ -166,7 +158,6 @@ void ctl_elect(struct ctl *c)
 {
     bool listen = line_has(&c->line, "listen");
     size_t args = c->line.arg_count;
-    int64_t revision;
     struct session s;
 
     if (args != 1 && args != 2)
@@ -179,8 +170,8 @@ void ctl_elect(struct ctl *c)
         observe(c);
         return;
     }
-    s = begin(c, ELECTION_TTL);
-    hold(c, &s,
-         acquire(c, &s, orlop_campaign(c->client, orlop_str(c->line.args[0]), s.lease, orlop_str(c->line.args[1])),
-                 &revision));
+    c->limits_calls = true;
+    s = acquire(
+        c, orlop_hold_leadership(ctl_client(c), orlop_str(c->line.args[0]), ELECTION_TTL, orlop_str(c->line.args[1])));
+    hold(c, &s);
 }
