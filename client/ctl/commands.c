@@ -89,6 +89,7 @@ static const struct flag restore_flags[] = {
     SWITCH("from-key", "all keys greater than or equal to KEY"),
     REVISION("restore to this revision"),
     TEXT("time", NULL, "restore to this time: 10m (ten minutes ago), 14:30, 2026-01-31T14:30"),
+    SWITCH("skip-leased", "leave alone the keys that have or had a lease, such as those of locks"),
     SWITCH("dry-run", "show the changes without making them"),
     SWITCH("yes", "do not ask for confirmation"),
     INT("max-txn-ops", "128", "maximum number of operations per transaction"),
@@ -99,6 +100,7 @@ static const struct flag dump_flags[] = {
     END,
 };
 static const struct flag load_flags[] = {
+    SWITCH("skip-leased", "leave out the keys that had a lease, such as those of locks"),
     INT("max-txn-ops", "128", "maximum number of operations per transaction"),
     END,
 };
@@ -290,7 +292,7 @@ static const struct command commands[] = {
     WITH("restore", "KEY [END]", "restore keys to an earlier revision or time", ctl_restore, restore_flags,
          "  orlopctl restore app/ --prefix --time 10m\n"
          "Shows the changes and asks for confirmation. Keys that another client modifies in the meantime are\n"
-         "skipped and reported. Keys are restored without their leases.\n"
+         "skipped and reported. Keys are restored without their leases, so they never expire.\n"
          "Keys that were created since then are deleted. If a member with a small --memory-budget rejects a batch,\n"
          "run the command again with a lower --max-txn-ops.\n"),
     WITH("edit", "KEY", "edit a value in $EDITOR", ctl_edit, NULL,

@@ -1,5 +1,6 @@
-"""orlopctl restore."""
-from testlib import Member, expect_equal, test
+"""orlopctl restore, and the leased keys of restore and load."""
+from common import has
+from testlib import Member, expect_equal, folder, test
 
 
 @test
@@ -11,3 +12,20 @@ def restore_takes_away_a_lease_that_was_attached_later():
     member.ctl("restore", "k", f"--rev={then}", "--yes")
     member.ctl("lease", "revoke", lease)
     expect_equal(member.contents(), {"k": "permanent"}, "the keys")
+
+
+@test
+def restore_and_load_can_leave_leased_keys_out():
+    member, dump = Member().start(), f"{folder()}/dump.jsonl"
+    old, new = (member.ctl("lease", "grant", 600).split()[1] for _ in range(2))
+    member.ctl("put", "a/old-lock", "v", f"--lease={old}")
+    then = member.put("a/plain", "v")
+    member.ctl("dump", "a/", dump)
+    member.ctl("lease", "revoke", old)
+    member.ctl("put", "a/new-lock", "v", f"--lease={new}")
+    for words in ("restore", "a/", "--prefix", f"--rev={then}", "--yes"), ("load", dump):
+        member.ctl("del", "a/plain")
+        has(member.attempt(*words, "--skip-leased").stderr, "had a lease", "left out")
+        expect_equal(member.contents(), {"a/new-lock": "v", "a/plain": "v"}, f"the keys after {words[0]}")
+    has(member.attempt("restore", "a/", "--prefix", f"--rev={then}", "--dry-run").stderr, "1 of them had a lease", "--skip-leased")
+    has(member.attempt("load", dump).stderr, "1 of them had a lease", "--skip-leased")

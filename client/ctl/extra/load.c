@@ -1,8 +1,8 @@
-/* load -- writes the keys of a file that `dump` made, or anybody else: one JSON object on a line,
- * with "key" and "value", or "key_base64" and "value_base64". Other fields are not looked at.
+/* load -- writes the keys of a dump: one JSON object per line, with "key" and "value", or "key_base64" and
+ * "value_base64". A "lease" field marks a key that had a lease. Other fields are ignored.
  *
  * A file is read to its end before anything is written, so that an invalid or oversized line changes
- * nothing. What comes through a pipe is written as it comes. */
+ * nothing. Input from a pipe is written as it arrives. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,7 +25,7 @@ enum field { KEY, VALUE, FIELDS, NONE };
 struct pair {
     struct buf fields[FIELDS];
     bool has[FIELDS], leased;
-    enum field at; /* whose value is next */
+    enum field at; /* the field that the next value belongs to */
     bool base64;
 };
 
@@ -99,14 +99,14 @@ static const char *read_pair(struct pair *p, const char *line, size_t len)
     return p->has[VALUE] ? NULL : "the value is missing";
 }
 
-/* --- all of them ------------------------------------------------------------------------------ */
+/* --- all lines ------------------------------------------------------------------------------ */
 
 struct load {
     struct ctl *c;
     FILE *in;
     const char *name;
-    off_t begin, size;   /* 0: nobody knows */
-    struct batch *batch; /* NULL: the lines are only looked at */
+    off_t begin, size;   /* 0: unknown */
+    struct batch *batch; /* NULL: the lines are only checked */
     uint64_t leased;
     struct batch_change largest; /* of the lines that were checked; in `arena` */
     struct arena arena;
@@ -120,6 +120,8 @@ static void take_pair(struct load *load, const struct pair *pair, uint64_t line)
                                .line = line};
 
     load->leased += pair->leased;
+    if (pair->leased && line_has(&load->c->line, "skip-leased"))
+        return;
     if (load->batch != NULL) {
         batch_add(load->batch, &put);
     } else if (put.key.len + put.value.len > load->largest.key.len + load->largest.value.len) {
@@ -140,7 +142,7 @@ static void read_lines(struct load *load)
     ssize_t len;
 
     while ((len = getline(&line, &room, load->in)) > 0) {
-        size_t mark = number++ == 0 && strncmp(line, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* some editors begin so */
+        size_t mark = number++ == 0 && strncmp(line, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* a byte-order mark */
         const char *why;
 
         if (strspn(line + mark, " \t\r\n") == (size_t)len - mark)
@@ -192,8 +194,12 @@ void ctl_load(struct ctl *c)
     read_lines(&load);
     batch_flush(&batch);
     printf("%" PRIu64 " keys were written\n", batch.done);
-    if (load.leased > 0)
-        fprintf(stderr, "%" PRIu64 " of them had a lease. They were loaded without one and will not expire.\n",
+    if (load.leased > 0 && line_has(l, "skip-leased"))
+        fprintf(stderr, "%" PRIu64 " keys had a lease and were left out.\n", load.leased);
+    else if (load.leased > 0)
+        fprintf(stderr,
+                "%" PRIu64 " of them had a lease. They were loaded without one and will not expire, so a lock among "
+                           "them blocks until you delete it. --skip-leased leaves such keys out.\n",
                 load.leased);
     batch_deinit(&batch);
     if (!is_input)

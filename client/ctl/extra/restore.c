@@ -1,8 +1,7 @@
-/* restore -- puts keys back as they were at a revision, or a time.
+/* restore -- resets keys to their state at an earlier revision or time.
  *
- * The state now and the state then, both pinned to a revision, are read side by side: once to show
- * what would change, and once more to change it. Each change is made only if its key is still as it
- * was when it was shown, so that nobody's newer write is lost. */
+ * The current and the earlier state, each at a fixed revision, are merged twice: once to show the changes, and once to
+ * make them. Each write is conditional on the key's mod revision, so a concurrent write is never overwritten. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -24,6 +23,7 @@ struct restore {
     struct ctl *c;
     int64_t now, then;
     uint64_t puts, deletes, leases, left;
+    uint64_t skipped; /* by --skip-leased */
 };
 
 static void open_states(const struct restore *r, struct difference *d)
@@ -39,12 +39,17 @@ static void open_states(const struct restore *r, struct difference *d)
 }
 
 /* The next key with another value, or with a lease that it did not have then and that would delete it. */
-static bool next_change(struct difference *d, const struct orlop_kv **now, const struct orlop_kv **then)
+static bool next_change(struct restore *r, struct difference *d, const struct orlop_kv **now,
+                        const struct orlop_kv **then)
 {
     while (difference_next(d, now, then)) {
-        if (*now == NULL || *then == NULL || !bytes_eq(ctl_from((*now)->value), ctl_from((*then)->value)) ||
-            ((*now)->lease != 0 && (*now)->lease != (*then)->lease))
+        if (*now != NULL && *then != NULL && bytes_eq(ctl_from((*now)->value), ctl_from((*then)->value)) &&
+            ((*now)->lease == 0 || (*now)->lease == (*then)->lease))
+            continue;
+        if (!line_has(&r->c->line, "skip-leased") ||
+            ((*now == NULL || (*now)->lease == 0) && (*then == NULL || (*then)->lease == 0)))
             return true;
+        r->skipped++;
     }
     return false;
 }
@@ -58,7 +63,7 @@ static uint64_t show(struct restore *r)
     uint64_t count;
 
     open_states(r, &d);
-    while (next_change(&d, &now, &then)) {
+    while (next_change(r, &d, &now, &then)) {
         if (!asks || r->puts + r->deletes < SHOWN_MAX)
             difference_print(r->c, now, then);
         r->puts += then != NULL;
@@ -76,7 +81,8 @@ static void tell_left(void *ctx, struct bytes key)
 {
     struct restore *r = ctx;
 
-    fprintf(stderr, "left as it is, somebody has changed it meanwhile: %.*s\n", (int)key.len, (const char *)key.data);
+    fprintf(stderr, "skipped, because another client changed it meanwhile: %.*s\n", (int)key.len,
+            (const char *)key.data);
     r->left++;
 }
 
@@ -95,7 +101,7 @@ static void change(struct restore *r, uint64_t count)
 
     open_states(r, &d);
     snprintf(text, sizeof text, "%" PRIu64 " keys", count);
-    while (next_change(&d, &now, &then)) {
+    while (next_change(r, &d, &now, &then)) {
         const struct orlop_kv *either = then == NULL ? now : then;
         struct batch_change one = {.key = ctl_from(either->key),
                                    .value = then == NULL ? bytes_of(NULL, 0) : ctl_from(then->value),
@@ -139,7 +145,7 @@ static int64_t wanted_revision(struct ctl *c)
     int64_t revision;
 
     if ((*rev == '\0') == (*time == '\0'))
-        ctl_fail(CTL_BAD_ARGUMENTS, "say one of --rev and --time: the revision, or the time, that keys go back to");
+        ctl_fail(CTL_BAD_ARGUMENTS, "pass exactly one of --rev and --time, to say which state to restore");
     if (value_parse_int(text, &revision) != NULL || (text == time && revision >= UNIX_S_MIN))
         return revision_at(c, text);
     if (text == time)
@@ -165,15 +171,22 @@ void ctl_restore(struct ctl *c)
     if (r.then <= 0 || r.then > r.now)
         ctl_fail(CTL_BAD_ARGUMENTS, "there is no revision %" PRId64 "; the newest one is %" PRId64, r.then, r.now);
     count = show(&r);
+    if (r.skipped > 0)
+        fprintf(stderr, "%" PRIu64 " keys differ, but have or had a lease and are left out.\n", r.skipped);
+    if (count == 0 && r.skipped > 0)
+        return;
     if (count == 0) {
         fprintf(stderr, "Nothing differs from revision %" PRId64 ".%s\n", r.then,
                 l->arg_count > 1 || line_has(l, "prefix") || line_has(l, "from-key")
                     ? ""
-                    : " That was one key; --prefix means all that begin so.");
+                    : " Only that key was compared; add --prefix for all keys that begin with it.");
         return;
     }
     if (r.leases > 0)
-        fprintf(stderr, "%" PRIu64 " of them had a lease then; what is restored has none and stays.\n", r.leases);
+        fprintf(stderr,
+                "%" PRIu64 " of them had a lease. They are restored without one and will not expire, so a lock among "
+                           "them blocks until you delete it. --skip-leased leaves such keys out.\n",
+                r.leases);
     if (line_has(l, "dry-run"))
         return;
     if (!line_has(l, "yes")) {
