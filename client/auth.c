@@ -1,12 +1,13 @@
-/* auth -- as whom requests go: the token that stands for user and password, or one that the program
- * brings.
+/* auth -- the token that requests carry: from a login with user and password, or supplied by the program.
  *
- *   none --the first request--> login ----> token --a call that was sent with it is refused--> none
- *                                 +-------> not wanted --somebody is asked for his name------> none
+ *   none --first request--> login ----> token --------------a call is refused--> none
+ *                             +-------> authentication is off --likewise-------> none
  *
- * Requests that need a token wait for the one login that is under way. Tokens are numbered, so that
- * of all calls which were refused with one, only the first gets another. What is refused was not
- * done: it is sent again, whatever it changes. */
+ * Requests that need a token wait for the one login in flight. Tokens are numbered, so that of all calls refused with one
+ * token, only the first causes a login. A refused call was not applied, so it is always sent again.
+ *
+ * While authentication is off, calls carry a placeholder, which the server ignores. Once it is enabled the server refuses
+ * the placeholder, whereas it would run a call without a token as the user that the client certificate names. */
 #include "base/mem.h"
 #include "client/orlop_private.h"
 
@@ -20,7 +21,7 @@ static void give_up_waiting(struct client_timer *t)
     run_end(s, reply_error(ORLOP_UNAVAILABLE, BYTES_LIT("not sent: authentication timed out")));
 }
 
-/* They go on, or end as the login did: nothing of theirs was sent. */
+/* Starts the waiting requests, or ends them with the login's error. None of them has been sent. */
 static void end_waiting(struct orlop_client *c, const struct client_status *failure)
 {
     struct list waiting;
@@ -58,6 +59,7 @@ static void logged_in(void *ctx, struct orlop_stream *login, struct orlop_reply 
         memcpy(c->token, reply->chunk.data, reply->chunk.len);
     } else if (strcmp(reply->text, "etcdserver: authentication is not enabled") == 0) {
         c->no_auth = true;
+        c->token = c->no_auth_refused ? NULL : mem_strdup("none");
     }
     c->token_number++;
     c->login = NULL;
@@ -104,16 +106,17 @@ bool run_token_refused(struct orlop_stream *s, struct bytes why)
     if (i == ARRAY_LEN(texts) && !(s->skipped_login && bytes_eq(why, BYTES_LIT("etcdserver: permission denied"))))
         return false;
     if (s->token_number != c->token_number)
-        return true; /* there is another one since */
+        return true; /* a newer token exists already */
     if (c->user == NULL)
         return false;
     mem_free(c->token);
     c->token = NULL;
+    c->no_auth_refused = c->no_auth;
     c->no_auth = false;
     return true;
 }
 
-/* --- another user, or another token ----------------------------------------------------------- */
+/* --- changing the user or the token ----------------------------------------------------------- */
 
 static void replace(char **kept, const char *text)
 {

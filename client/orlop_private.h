@@ -358,8 +358,9 @@ struct orlop_client {
     bool is_master; /* it was created with neither user nor token */
     /* `is_master`, and it has neither now: see transport_private.h. Also read without the lock */
     atomic_bool by_master;
-    uint64_t token_number;       /* grows with each */
-    bool no_auth;                /* the cluster does not want one */
+    uint64_t token_number; /* grows with each */
+    bool no_auth;          /* authentication was off at the last login */
+    bool no_auth_refused;  /* if it is still off at the next, the server is an old etcd that accepts no placeholder */
     struct orlop_stream *login;  /* under way */
     struct list waits_for_token; /* streams */
     orlop_log_fn *log;

@@ -57,3 +57,25 @@ def a_client_with_a_certificate_logs_in_when_authentication_is_enabled():
         etcd.put("k", "v")
         assert watch.next().value == b"v"
     ''', member.start().url, *identity, ORLOPCTL)
+
+
+@test
+def a_client_with_roots_certificate_acts_as_its_password_user_once_authentication_is_enabled():
+    identity = Authority().issue("root")
+    member = Member("--bcrypt-cost=4", *identity.server_flags(), f"--trusted-ca-file={identity.ca}", "--client-cert-auth")
+    member.url = member.url.replace("http:", "https:")
+    python('''
+        import subprocess
+        url, cert, key, ca, ctl = sys.argv[1:]
+        etcd = orlop.Client(url, cert_file=cert, key_file=key, ca_file=ca, user="guest", password="secret", timeout=120)
+        etcd.put("k", "v")
+        for words in "user add root:other", "user add guest:secret", "auth enable":
+            subprocess.run([ctl, f"--endpoints={url}", f"--cert={cert}", f"--key={key}", f"--cacert={ca}", "--dial-timeout=120s",
+                            "--command-timeout=120s", *words.split()], check=True, capture_output=True)
+        try:
+            etcd.put("k", "as root")
+        except orlop.Error as error:
+            assert "permission denied" in str(error), error
+        else:
+            raise AssertionError("the write was made as the certificate's user")
+    ''', member.start().url, *identity, ORLOPCTL)
