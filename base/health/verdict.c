@@ -298,16 +298,33 @@ static bool uses_token(const struct report *r)
     return r != NULL && r->token_hash != REPORT_UNKNOWN && (r->auto_join == 1 || r->auto_restore == 1);
 }
 
+/* A member with the most common token; NULL: no member uses one. */
+static const struct verdict_member *with_usual_token(const struct verdict_input *in)
+{
+    const struct verdict_member *usual = NULL;
+    size_t most = 0;
+
+    EACH_MEMBER(m, in) {
+        size_t same = 0;
+
+        EACH_MEMBER(other, in)
+            same += uses_token(m->report) && uses_token(other->report) &&
+                    m->report->token_hash == other->report->token_hash;
+        usual = same > most ? m : usual;
+        most = same > most ? same : most;
+    }
+    return usual;
+}
+
 /* Compares each member with the first one that has the setting. */
 static void check_agreement(const struct verdict_input *in, struct verdict *v)
 {
-    const struct verdict_member *versioned = NULL, *joins = NULL, *restores = NULL, *has_token = NULL;
+    const struct verdict_member *versioned = NULL, *joins = NULL, *restores = NULL, *has_token = with_usual_token(in);
 
     EACH_MEMBER(m, in) {
         versioned = versioned ?: m->version != NULL ? m : NULL;
         joins = joins ?: m->report != NULL && m->report->auto_join == 1 ? m : NULL;
         restores = restores ?: m->report != NULL && m->report->auto_restore == 1 ? m : NULL;
-        has_token = has_token ?: uses_token(m->report) ? m : NULL;
     }
     EACH_MEMBER(m, in) {
         for (const struct verdict_member *other = in->members; other < m; other++)

@@ -111,11 +111,11 @@ static const char *obstacle_of(struct adopt *a, const struct probe *p)
 /* `but` is about to be stopped, or is stopped already. Its rollback replaces its data, and so ends its CORRUPT alarm. */
 static bool forbids_step(const struct adopt *a, const struct verdict_finding *f, const struct probe *but)
 {
-    const bool is_excused = but != NULL && (f->member == but->member->id || a->count == 1);
+    const bool is_its_own = but != NULL && f->member == but->member->id;
 
     if (f->topic == VERDICT_ALARM)
-        return !(is_excused && a->goes_back && strcmp(f->code, "alarm_corrupt") == 0);
-    return f->topic == VERDICT_SERVICE && !is_excused;
+        return !(is_its_own && a->goes_back && strcmp(f->code, "alarm_corrupt") == 0);
+    return f->topic == VERDICT_SERVICE && f->level >= VERDICT_WARN && !is_its_own && (but == NULL || a->count > 1);
 }
 
 struct verdict adopt_judge(const struct adopt *a)

@@ -1,4 +1,5 @@
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "base/status.h"
 #include "client/ctl/doctor/doctor.h"
@@ -208,6 +209,11 @@ static void explain_no_list(struct doctor *d, const struct probe *addresses, siz
     doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, NULL, ctl_text(d->c, "cannot read the member list: %s", why), help);
 }
 
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(((const struct probe *)a)->name, ((const struct probe *)b)->name);
+}
+
 /* The list is read without consensus, because a cluster that has lost quorum must be examined too. */
 void doctor_find_members(struct doctor *d)
 {
@@ -228,6 +234,7 @@ void doctor_find_members(struct doctor *d)
         probe_init(c, m->members[i], &d->members[i]);
         locate(c, &d->members[i], cluster_id, addresses, count);
     }
+    qsort(d->members, d->count, sizeof *d->members, by_name);
     for (size_t i = 0; i < count && addresses[i].name != NULL; i++) /* only those of --endpoints have a name */
         check_endpoint(d, &addresses[i], cluster_id);
     check_leaders(d);

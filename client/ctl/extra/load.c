@@ -199,7 +199,7 @@ void ctl_load(struct ctl *c)
     else if (load.leased > 0)
         fprintf(stderr,
                 "%" PRIu64 " of them had a lease. They were loaded without one and will not expire, so a lock among "
-                           "them blocks until you delete it. --skip-leased leaves such keys out.\n",
+                "them blocks until you delete it. --skip-leased leaves such keys out.\n",
                 load.leased);
     batch_deinit(&batch);
     if (!is_input)

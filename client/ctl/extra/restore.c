@@ -185,7 +185,7 @@ void ctl_restore(struct ctl *c)
     if (r.leases > 0)
         fprintf(stderr,
                 "%" PRIu64 " of them had a lease. They are restored without one and will not expire, so a lock among "
-                           "them blocks until you delete it. --skip-leased leaves such keys out.\n",
+                "them blocks until you delete it. --skip-leased leaves such keys out.\n",
                 r.leases);
     if (line_has(l, "dry-run"))
         return;

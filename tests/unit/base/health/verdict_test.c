@@ -226,16 +226,19 @@ Test(verdict, causes_come_first_and_their_effects_are_left_out)
     expect_findings(&f, "disk_full:m3 alarm_nospace:m3 member_lags:m3 ");
 }
 
-Test(verdict, tokens_may_differ_where_nothing_reads_them)
+Test(verdict, the_odd_token_is_named_but_only_where_tokens_are_read)
 {
     struct fixture f;
 
     set_up(&f, "uuu");
     for (size_t m = 0; m < 3; m++) {
         f.reports[m].auto_join = f.reports[m].auto_restore = 0;
-        f.reports[m].token_hash = (int64_t)m;
+        f.reports[m].token_hash = m == 0;
     }
     expect_findings(&f, "");
+    for (size_t m = 0; m < 3; m++)
+        f.reports[m].auto_join = 1;
+    expect_findings(&f, "token_differs:m1 ");
 }
 
 Test(verdict, slow_fsyncs_are_forgotten_after_ten_minutes)
