@@ -44,7 +44,7 @@ bool doctor_check_waiting(struct doctor *d, const struct probe *p)
     text += strlen(mark);
     doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, p->name,
                ctl_text(d->c, "is waiting (--auto-join): %.*s", (int)strcspn(text, "\n"), text),
-               "Do what the reason says. The member continues by itself when the obstacle is gone.");
+               "Do what the reason says. The manual's Troubleshooting page explains each one.");
     return true;
 }
 
