@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 
-enum { BATCH_BYTES = 1024 * 1024 /* servers take 1.5 MiB */, CHANGE_BYTES = 64, OPS_MAX = 100000 };
+enum { BATCH_BYTES = 1024 * 1024 /* servers accept 1.5 MiB */, CHANGE_BYTES = 64, OPS_MAX = 100000 };
 
 size_t batch_ops_max(const struct line *l)
 {
@@ -32,7 +32,7 @@ static _Noreturn void fail(const struct batch *b, const struct batch_change *cha
     ctl_fail(CTL_ERROR, "%s%s: %s (%" PRIu64 " keys were written before)", b->refused, where, why, b->done);
 }
 
-/* The transaction of some changes. False: a guard did not hold, or these lines are too large for one request. */
+/* Commits these changes in one transaction. False: a guard failed, or they are too large for one request. */
 static bool write_some(struct batch *b, const struct batch_change *changes, size_t count)
 {
     struct orlop_request *txn = orlop_txn(b->to);

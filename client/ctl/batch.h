@@ -1,8 +1,8 @@
-/* batch -- many changes in few transactions.
+/* batch -- groups many changes into few transactions.
  *
- * Changes gather until a transaction is full, and are copied until then. One that has a guard is
- * made only while its key is as it was when somebody looked: a batch in which a guard does not hold
- * is tried again in halves, so that the others are made, and what is left is told of. */
+ * Changes are copied and buffered until a transaction is full. A guarded change is made only if its key's mod
+ * revision is unchanged. A batch with a failed guard is bisected, so the other changes are made, and the skipped
+ * keys are reported. */
 #ifndef ORLOP_CLIENT_CTL_BATCH_H
 #define ORLOP_CLIENT_CTL_BATCH_H
 
@@ -21,16 +21,16 @@ struct batch {
     struct ctl *c;
     struct orlop_client *to;
     size_t ops_max;
-    const char *refused;                       /* leads an error of the server: "cannot load FILE" */
-    void (*left)(void *ctx, struct bytes key); /* a guard did not hold; NULL: there are none */
+    const char *refused;                       /* the prefix of a server error: "cannot load FILE" */
+    void (*left)(void *ctx, struct bytes key); /* called when a guard fails; NULL: there are no guards */
     void *ctx;
     uint64_t done;
-    struct batch_change *changes; /* the rest zeroed, and its own */
+    struct batch_change *changes; /* private; starts zeroed */
     size_t count, bytes;
     struct arena arena;
 };
 
-size_t batch_ops_max(const struct line *l); /* --max-txn-ops; ends the program when it cannot be */
+size_t batch_ops_max(const struct line *l); /* --max-txn-ops; ends the program if it is invalid */
 void batch_add(struct batch *b, const struct batch_change *change);
 /* Writes nothing, but ends the program if the server would reject this put. */
 void batch_rehearse(const struct batch *b, const struct batch_change *put);

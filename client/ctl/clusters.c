@@ -17,8 +17,8 @@
 
 enum { CLUSTERS_MAX = 1000, FILE_BYTES_MAX = 1 << 20 };
 
-/* What a cluster can say; the first ones also say who to talk to, the last ones how long
- * to wait, which a variable may say beside it. */
+/* The settings of a cluster. The first ones select the endpoints; the last ones are timeouts, which the environment
+ * may also set. */
 static const char *const settings[] = {
     "endpoints",
     "discovery-srv",
@@ -82,7 +82,7 @@ static const char **value_of(struct cluster *cluster, const char *name)
     return NULL;
 }
 
-/* Without blanks around it; cuts the text. */
+/* Strips leading and trailing blanks, in place. */
 static char *trimmed(char *text)
 {
     size_t len;
@@ -296,7 +296,7 @@ static void take(struct ctl *c, const struct clusters *s, const struct cluster *
     }
 }
 
-/* kubeadm's etcd serves there, and this certificate is made to look after it. */
+/* The address of kubeadm's etcd, and the client certificate that kubeadm issues for its health checks. */
 static void take_kubeadm(struct ctl *c)
 {
 #define PKI "/etc/kubernetes/pki/etcd/"
@@ -373,8 +373,8 @@ static struct cluster *known(struct clusters *s, const char *name)
     return cluster;
 }
 
-/* The settings typed with `cluster add`. Files are known by their whole path, since the next
- * command may come from elsewhere. */
+/* The settings given to `cluster add`. File names are made absolute, because later commands may run in another
+ * directory. */
 static void read_settings(struct ctl *c, struct cluster *cluster)
 {
     for (size_t i = 0; i < SETTINGS; i++) {

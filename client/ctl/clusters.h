@@ -1,4 +1,4 @@
-/* clusters -- settings by name, so that nobody types endpoints and certificates twice.
+/* clusters -- named connection settings, so that endpoints and certificates are typed only once.
  *
  * They are in $XDG_CONFIG_HOME/orlopctl/clusters (~/.config), which only its owner can read:
  *
@@ -10,20 +10,20 @@
  *
  * Values may be in quotes, and a comment starts at a # or ; after a blank.
  *
- * A cluster counts as a whole: what it says nothing of is not taken from the environment, which may
- * speak of another one. Only flags on the command line come before it. Passwords are not kept.
+ * A cluster's settings apply as a whole: missing ones are not taken from the environment, which may describe
+ * another cluster. Only flags on the command line override them. Passwords are not stored.
  *
- * On a host of kubeadm's, where nobody names anything, etcd's certificates there are taken. */
+ * On a kubeadm host without any settings, kubeadm's etcd certificates are used. */
 #ifndef ORLOP_CLIENT_CTL_CLUSTERS_H
 #define ORLOP_CLIENT_CTL_CLUSTERS_H
 
 #include "client/ctl/ctl.h"
 
-/* Sets the flags of the cluster that is meant: by -c, by $ORLOPCTL_CLUSTER, or, where nothing else
- * says who to talk to, the current one. Ends the program when it is not known. */
+/* Sets the flags of the selected cluster: by -c, by $ORLOPCTL_CLUSTER, or the current one if no endpoint is given
+ * otherwise. Ends the program if the name is unknown. */
 void clusters_apply(struct ctl *c);
 bool clusters_has_address(const struct line *l); /* --endpoints or --discovery-srv is on the command line */
-/* Each name, with `begun` as it is. */
+/* Calls the function with each cluster name, and passes `begun` through. */
 void clusters_names(struct ctl *c, const char *begun, void (*each)(const char *begun, const char *name));
 
 #endif

@@ -1,4 +1,4 @@
-/* confirm -- asks people before much is changed. Scripts are not asked. */
+/* confirm -- asks for confirmation before a large change. Scripts are not asked. */
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,7 @@
-/* output -- a file that is there when it is whole.
+/* output -- writes a file atomically.
  *
- * It grows without a name, so that nothing is left of one that is not finished, whatever ends the
- * program; it gets its name, and takes the place of what was there, when it is complete and on
- * disk. A FIFO, a device and standard output are written in place. */
+ * The file is written without a name (O_TMPFILE), so an unfinished one leaves nothing behind. It replaces the old
+ * file when it is complete and synced. A FIFO, a device and standard output are written in place. */
 #ifndef ORLOP_CLIENT_CTL_OUTPUT_H
 #define ORLOP_CLIENT_CTL_OUTPUT_H
 
@@ -15,7 +14,7 @@ struct output {
     const char *folder;
     int fd;
     bool in_place;
-    bool named; /* `part` exists: this file system has no files without a name */
+    bool named; /* `part` exists, because this file system lacks O_TMPFILE */
 };
 
 /* Where the symbolic link `path` leads, even if nothing is there yet. output_open() would replace the link itself, as
@@ -24,10 +23,10 @@ const char *output_follow_links(struct ctl *c, const char *path);
 /* Where a command reports its result: standard error if the data goes to standard output. */
 FILE *output_messages(const struct output *o);
 
-/* What fails ends the program. */
+/* These end the program on failure. */
 void output_open(struct ctl *c, const char *path, struct output *o);
 void output_write(const struct output *o, struct bytes b);
 void output_commit(struct output *o);
-void output_abandon(const struct output *o); /* before the program ends otherwise */
+void output_abandon(const struct output *o); /* call it before exiting without a result */
 
 #endif

@@ -1,5 +1,5 @@
-/* page -- the dashboard as a browser gets it: the files of page/, which are built into the program.
- * They ask for nothing that another server has, and a browser is told to refuse that. */
+/* page -- serves the files of page/, which are built into the program. They load nothing from other servers, and
+ * the Content-Security-Policy forbids it. */
 #ifndef ORLOP_SERVER_DASHBOARD_PAGE_H
 #define ORLOP_SERVER_DASHBOARD_PAGE_H
 

@@ -72,7 +72,7 @@ static void metrics_page(struct endpoints *e, struct http_request *r, bool clien
     buf_deinit(&body);
 }
 
-/* As the kernel keeps it: the arguments, each with its NUL. */
+/* /proc/self/cmdline holds the arguments, each terminated by NUL. */
 static void append_command_line(struct buf *b)
 {
     char text[16384];
@@ -235,7 +235,7 @@ static void client_gone(struct http_request *r)
 {
     struct probe *p = r->handler_state;
 
-    p->request = NULL; /* the reads under way end as they may */
+    p->request = NULL; /* the pending reads still complete */
 }
 
 static void fail(struct probe *p, enum check check, const char *text)

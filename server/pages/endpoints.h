@@ -1,9 +1,8 @@
-/* endpoints -- the HTTP pages beside gRPC: /version, /health, /livez, /readyz, /metrics,
- * /debug/vars, and our own, such as /orlop/revision.
+/* endpoints -- the HTTP endpoints next to gRPC: /version, /health, /livez, /readyz, /metrics, /debug/vars, and
+ * orlop's own, such as /orlop/revision.
  *
- * What they say about the member they ask through a struct of functions, so that this file knows
- * HTTP and nothing else. Everything runs on the loop's thread. A page that needs a read waits for
- * it; a client that went away meanwhile costs nothing but that read. */
+ * They get the member's state through callbacks, so this module knows only HTTP. Everything runs on the loop's
+ * thread. An endpoint that needs a read waits for it; if its client disconnects, the result is dropped. */
 #ifndef ORLOP_SERVER_ENDPOINTS_H
 #define ORLOP_SERVER_ENDPOINTS_H
 
@@ -17,7 +16,7 @@ enum { ENDPOINT_ALARM_NOSPACE = 1, ENDPOINT_ALARM_CORRUPT = 2, ENDPOINT_ALARM_OT
 
 struct endpoint_facts {
     unsigned (*alarms)(
-        /* active ones, of any member; and whether this one refuses writes for want of disk space */
+        /* the active alarms of all members, and whether this member's disk is full */
         void *ctx);
     bool (*has_leader)(void *ctx);
     bool (*is_learner)(void *ctx);
@@ -28,9 +27,9 @@ struct endpoint_facts {
     void (*read)(void *ctx, bool serializable, struct endpoint_read *r);
     void (*raft_status)(void *ctx, struct buf *out);     /* a JSON object */
     void (*revision)(void *ctx, struct http_request *r); /* responds to GET /orlop/revision, now or later */
-    /* `client`: for a client listener, which everybody may reach who has keys here */
+    /* `client`: the request came to a client listener, which every client can reach */
     void (*metrics)(void *ctx, bool client, struct buf *out);
-    /* Pages that etcd does not have. False: this is none. NULL: there are none. */
+    /* Endpoints that etcd lacks. False: the path is not one of them. May be NULL. */
     bool (*own)(void *ctx, bool client, struct http_request *r);
     /* Why --auto-join keeps the member from being ready; NULL: it does not. The function may be NULL too. */
     const char *(*waits_for)(void *ctx);
@@ -46,10 +45,10 @@ struct endpoint_options {
 };
 
 struct endpoints *endpoints_new(const struct endpoint_options *o);
-/* No request may be open, no read under way. NULL is fine. */
+/* No request or read may be pending. Accepts NULL. */
 void endpoints_free(struct endpoints *e);
 
-/* The pages of a client listener; of --listen-metrics-urls. */
+/* The endpoints of a client listener, and of --listen-metrics-urls. */
 struct http_options endpoints_client(struct endpoints *e);
 struct http_options endpoints_metrics(struct endpoints *e);
 /* For a member that serves no clients yet: it is alive, and every other page says what it waits for. */

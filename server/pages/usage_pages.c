@@ -8,12 +8,12 @@
 #include "server/metrics/metrics_text.h"
 #include "server/net/codec/grpc_text.h"
 
-/* A prefix ends with a slash or is empty, so this is none. */
+/* This cannot collide with a prefix, which is empty or ends with a slash. */
 static const char others[] = "other";
 
 static const struct {
     const char *name, *type, *help;
-    size_t at; /* of the number in a line */
+    size_t at; /* offset of the value in a row */
 } families[] = {
     {"orlop_usage_bytes", "gauge", "Bytes of current keys and their values, by prefix.",
      offsetof(struct usage_line, bytes)},
@@ -24,7 +24,7 @@ static const struct {
     {"orlop_usage_writes_total", "counter", "Puts and deletes, by prefix.", offsetof(struct usage_line, writes)},
 };
 
-/* What is text stays as it is. */
+/* Valid text is copied unchanged. */
 static struct bytes printable(struct arena *arena, struct bytes prefix)
 {
     const char *quoted = grpc_quote(arena, prefix);

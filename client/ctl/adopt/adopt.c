@@ -5,15 +5,15 @@
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
 
-/* --- who is next ------------------------------------------------------------------------------ */
+/* --- the order of the members ----------------------------------------------------------------- */
 
-/* Who has no vote comes first, who leads last. */
+/* Learners come first, and the leader last. */
 static int rank(const struct probe *p)
 {
     return p->is_learner ? 0 : adopt_leads(p) ? 2 : 1;
 }
 
-/* The first behind `last` in the order of steps, or of all; NULL: there is none any more. */
+/* The member after `last` in the order of steps, or the first one; NULL: there is none left. */
 static struct probe *next_etcd(const struct adopt *a, const struct probe *last)
 {
     struct probe *next = NULL;
@@ -69,7 +69,7 @@ static void print_plan(struct adopt *a)
          "the member's data before the next one.");
 }
 
-/* --- the way there ---------------------------------------------------------------------------- */
+/* --- the migration ---------------------------------------------------------------------------- */
 
 static void move(struct adopt *a, struct probe *p)
 {
@@ -114,7 +114,7 @@ static void move_all(struct adopt *a)
         if (adopt_leads(p) && a->count > 1) {
             adopt_move_lead(a, p);
             adopt_settle(a);
-            continue; /* whoever leads now may be another etcd */
+            continue; /* the new leader may be another etcd member */
         }
         expect_agreement(a);
         printf("\nStep %zu of %zu: %s\n", orlops(a) + 1, a->count, p->name);

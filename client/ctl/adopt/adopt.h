@@ -99,7 +99,7 @@ bool adopt_warn_of_changes(const struct adopt_auth *before, const struct adopt_a
 enum adopt_verdict adopt_compare_auth(struct adopt *a, const struct probe *p, const char **why);
 
 /* --- adopt_flags.c */
-/* Those of its flags that etcd 3.5 has and orlop refuses, as a list for people; "": none. */
+/* Its flags that etcd 3.5 has and orlop refuses, separated by commas; "": none. */
 const char *adopt_refused_flags(struct ctl *c, const struct probe *p);
 
 /* --- adopt_work.c: `cluster` is for ADOPT_EMPTY, the list of members that it joins */

@@ -1,6 +1,6 @@
-/* What orlop has met under an id as one of orlop never may be an etcd again: it could be one that
- * has lost its data. So a member goes back as it is only where all others are etcd; among others of
- * orlop it leaves the cluster and joins it anew, with nothing. */
+/* orlop refuses an etcd under a member ID that it has known as orlop, because that could be a member that has lost
+ * its data. A member therefore keeps its data in a rollback only if all others run etcd. Otherwise it is removed,
+ * and joins again empty. */
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -58,10 +58,10 @@ static void go_back(struct adopt *a, struct probe *p)
     adopt_compare(a, adopt_member(a, id));
 }
 
-/* --- as a new one ----------------------------------------------------------------------------- */
+/* --- as a new member -------------------------------------------------------------------------- */
 
-/* An etcd refuses changes for some seconds after the last one, and learners that are behind. A try whose answer was
- * lost may have taken effect: the next one is then refused with `done`. */
+/* etcd refuses a membership change for a few seconds after the last one, and refuses to promote a lagging learner.
+ * An attempt whose response was lost may have succeeded; the next one then fails with `done`. */
 static void insist(struct adopt *a, struct orlop_request *(*request)(struct adopt *a, const void *what),
                    const void *what, const ProtobufCMessageDescriptor *kind, const enum status done,
                    const char *otherwise)
@@ -111,7 +111,8 @@ static void disarm(struct adopt *a, const struct probe *removed)
     printf("The CORRUPT alarm of the removed member was disarmed.\n");
 }
 
-/* It ends by itself. Until then messages for its successor, at the same URL, would reach it. */
+/* A removed member exits by itself. Until then it would receive the messages for its successor, which has the same
+ * URL. */
 static void await_end(struct adopt *a, const struct probe *p)
 {
     int64_t until_ms = ctl_now_ms() + END_MS;
@@ -120,7 +121,7 @@ static void await_end(struct adopt *a, const struct probe *p)
         (void)ctl_next(a->c, NULL, NULL, PAUSE_MS);
 }
 
-/* Nobody but us knows the URLs in between, so no signal ends the program there. */
+/* Between the removal and the addition only this process knows the URLs, so signals are deferred. */
 static void leave_and_join(struct adopt *a, const struct probe *p)
 {
     const char *urls = "";
@@ -209,7 +210,7 @@ static void replace(struct adopt *a, struct probe *p)
     take_in(a, p, name, votes);
 }
 
-/* --- which of the two ------------------------------------------------------------------------- */
+/* --- choosing the method ---------------------------------------------------------------------- */
 
 /* Why the member cannot go back with its own data; NULL: it can, and its hash is noted. */
 static const char *reason_to_replace(struct adopt *a, const struct probe *p)

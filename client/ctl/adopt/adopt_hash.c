@@ -6,9 +6,9 @@
 #include "client/ctl/etcdctl/endpoint.h"
 
 enum {
-    TRIES = 60, /* members that compact just now cannot be compared */
+    TRIES = 60, /* members cannot be compared during a compaction */
     PAUSE_MS = 500,
-    WRONG_MIN = 3,             /* in a row: nothing is said lightly */
+    WRONG_MIN = 3,             /* consecutive mismatches before the data counts as different */
     REFRESH_MIN_MS = 5 * 1000, /* between two hashes of the only voter, while a person works on its host */
     REFRESH_IDLE_RATIO = 10,   /* hashing takes at most a tenth of that member's time */
 };
@@ -56,7 +56,7 @@ static const struct adopt_hash *ask(struct adopt *a, const struct probe *but, in
             all[count++].client = ctl_client_of(a->c, p->endpoint);
     }
     request.revision = revision;
-    (void)line_set(&a->c->line, "command-timeout", "10m"); /* everything is read for it */
+    (void)line_set(&a->c->line, "command-timeout", "10m"); /* a hash reads the whole database */
     endpoint_ask(a->c, all, count, "/etcdserverpb.Maintenance/HashKV", &request.base,
                  &etcdserverpb__hash_kvresponse__descriptor);
     (void)line_set(&a->c->line, "command-timeout", patience);

@@ -4,7 +4,7 @@
 
 enum { LEAD_MS = 20 * 1000, PAUSE_MS = 200 };
 
-/* Rather one of orlop, which stays; of those who has most. */
+/* Prefers an orlop member, which will not be restarted, and then the most advanced one. */
 static const struct probe *heir(const struct adopt *a, const struct probe *from)
 {
     const struct probe *best = NULL;
@@ -44,7 +44,7 @@ void adopt_move_lead(struct adopt *a, const struct probe *from)
 
     if (to == NULL)
         return;
-    client = ctl_client_of(a->c, from->endpoint); /* only the leader takes the order */
+    client = ctl_client_of(a->c, from->endpoint); /* only the leader accepts this request */
     if (ctl_try(a->c, orlop_move_leader(client, to->member->id), &etcdserverpb__move_leader_response__descriptor,
                 &why) == NULL)
         ctl_fail(CTL_ERROR, "cannot transfer leadership from %s to %s: %s", from->name, to->name, why);

@@ -7,9 +7,9 @@
 #include "client/ctl/adopt/adopt.h"
 #include "client/ctl/print/print.h"
 
-/* --- texts of others -------------------------------------------------------------------------- */
+/* --- text from the members -------------------------------------------------------------------- */
 
-/* They are typed by an administrator, so nothing in them may be more than a word. */
+/* The operator pastes this text into a shell, so it must stay one word. */
 const char *adopt_word(struct ctl *c, const char *text)
 {
     return shell_word(&c->arena, text);
@@ -29,8 +29,8 @@ const char *adopt_host(struct ctl *c, const struct probe *p)
 
 /* --- commands --------------------------------------------------------------------------------- */
 
-struct keeper {                   /* what starts the member there */
-    const char *change, *restart; /* NULL: it does so by itself */
+struct keeper {                   /* a service manager */
+    const char *change, *restart; /* NULL: it needs no command */
     const char *stop, *edit, *start;
     const char *to_orlop, *to_etcd, *patience;
 };
@@ -132,7 +132,8 @@ static const char *flags_to_drop(struct ctl *c, const struct probe *p)
                                                                      : "without orlop-only flags";
 }
 
-/* What lies there is kept; the directory itself may be a mount, and belongs to who runs etcd. */
+/* The old contents are kept. The directory itself stays, because it may be a mount point, and is owned by etcd's
+ * user. */
 static void explain_export(struct ctl *c, const struct probe *p)
 {
     const struct keeper *k = keeper_of(p);

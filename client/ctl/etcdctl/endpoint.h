@@ -1,5 +1,4 @@
-/* endpoint -- the same question to several members, all at once: dead ones cost their timeout
- * once. */
+/* endpoint -- sends one request to several members in parallel, so that dead members cost one timeout in total. */
 #ifndef ORLOP_CLIENT_CTL_ENDPOINT_H
 #define ORLOP_CLIENT_CTL_ENDPOINT_H
 
@@ -7,13 +6,13 @@
 
 struct answer {
     const char *endpoint;
-    const void *message; /* NULL: none came, `why` says why not */
+    const void *message; /* NULL: there was no response, for the reason in `why` */
     const char *why, *took;
-    struct orlop_client *client; /* the owner's, of this endpoint alone */
-    struct orlop_stream *stream; /* NULL: it has answered */
+    struct orlop_client *client; /* the caller's client for this endpoint only */
+    struct orlop_stream *stream; /* NULL: the request has ended */
 };
 
-/* Answers live until the command ends. */
+/* Responses live until the command ends. */
 void endpoint_ask(struct ctl *c, struct answer *all, size_t count, const char *path, const ProtobufCMessage *request,
                   const ProtobufCMessageDescriptor *kind);
 

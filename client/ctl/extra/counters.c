@@ -8,7 +8,7 @@
 
 static const char page_path[] = "/orlop/usage";
 
-/* Where authentication is on, names of prefixes are for those who may read every key. */
+/* With authentication enabled, only users who may read every key see the prefixes. */
 static void log_in(struct ctl *c)
 {
     Etcdserverpb__AuthenticateRequest q = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
@@ -106,7 +106,7 @@ bool counters_tell(const struct counters *all, struct bytes prefix, int64_t dept
 {
     int64_t parts = 0;
 
-    for (size_t i = 1; i < prefix.len; i++) /* one in front ends no part */
+    for (size_t i = 1; i < prefix.len; i++) /* a leading separator does not end a component */
         parts += prefix.data[i] == '/';
     return strcmp(separator, "/") == 0 && (prefix.len == 0 || prefix.data[prefix.len - 1] == '/') &&
            parts + depth <= (int64_t)all->depth;

@@ -1,5 +1,4 @@
-/* counters -- what members count by prefix (--usage-prefix-depth), which tells in a moment what
- * otherwise takes a look at every key. */
+/* counters -- the members' usage by prefix (--usage-prefix-depth), which saves a scan of all keys. */
 #ifndef ORLOP_CLIENT_CTL_COUNTERS_H
 #define ORLOP_CLIENT_CTL_COUNTERS_H
 
@@ -14,18 +13,17 @@ struct counters { /* in an arena */
     unsigned depth;
     struct counter *items; /* by prefix */
     size_t count;
-    struct counter others; /* of prefixes that have none of their own */
+    struct counter others; /* the sum of the prefixes without their own counters */
 };
 
-/* Of all endpoints: reads are added up, the rest is the same everywhere. False: one of them does
- * not count, has not counted all yet, or does not tell this user. */
+/* Reads the counters of all endpoints. Reads are summed; the rest is equal on all members. False: one of them does
+ * not count, has not finished counting, or refuses this user. */
 bool counters_read(struct ctl *c, struct arena *arena, struct counters *out);
-/* Whether they say of every key below `prefix` which one it belongs to, when keys are cut behind
- * `depth` parts. */
+/* Whether the counters are fine enough to group the keys under `prefix` by their first `depth` components. */
 bool counters_tell(const struct counters *all, struct bytes prefix, int64_t depth, const char *separator);
-/* That part of a key; all of --separator and --depth. */
+/* The group of a key, by --separator and --depth. */
 struct bytes counters_group(const struct line *l, struct bytes key, size_t prefix_len);
-/* In the simple format, with a newline: what is no text never reaches a terminal. */
+/* Prints in the simple format, with a newline. Binary data is escaped for a terminal. */
 void counters_print_prefix(const struct ctl *c, struct bytes prefix);
 
 #endif

@@ -8,7 +8,7 @@
 #include "base/cli/progress.h"
 #include "client/ctl/commands.h"
 
-enum { PART_KEYS_MAX = 4096 }; /* a part holds other writes up for some milliseconds */
+enum { PART_KEYS_MAX = 4096 }; /* a part delays other writes by a few milliseconds */
 
 struct deletion {
     struct ctl *c;

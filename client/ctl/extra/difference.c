@@ -11,7 +11,7 @@
 #include "client/ctl/print/print.h"
 #include "client/ctl/print/view.h"
 
-enum { SHARED_SHOWN = 8 }; /* bytes of what two values begin with, before what differs */
+enum { SHARED_SHOWN = 8 }; /* bytes of the common prefix that are shown before the first difference */
 
 void difference_open(struct difference *d, struct orlop_request *before, struct orlop_request *after)
 {
@@ -82,7 +82,7 @@ void print_short(struct orlop_bytes b)
     buf_deinit(&out);
 }
 
-/* The columns behind so many and a tab; a file has as many as anybody wants. */
+/* The columns left after this many and a tab; unlimited if the output is not a terminal. */
 static size_t room_behind(size_t used)
 {
     size_t rows, columns;
@@ -115,7 +115,7 @@ void print_value(struct orlop_bytes value, size_t used)
     buf_deinit(&line);
 }
 
-/* Both in `room`. What they begin with is left out where the difference would not be seen for it. */
+/* Fits both values into `room`. Their common prefix is cut if it would hide the difference. */
 static void print_both(struct orlop_bytes before, struct orlop_bytes after, size_t room)
 {
     struct buf a = {0}, b = {0};

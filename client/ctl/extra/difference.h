@@ -1,7 +1,6 @@
-/* difference -- what differs between two states of a range.
+/* difference -- the differences between two states of a range.
  *
- * Both come in the order of their keys and are read side by side, page by page: memory does not
- * grow with the number of keys. */
+ * Both states are read page by page in key order and merged, so memory does not grow with the number of keys. */
 #ifndef ORLOP_CLIENT_CTL_DIFFERENCE_H
 #define ORLOP_CLIENT_CTL_DIFFERENCE_H
 
@@ -10,21 +9,21 @@
 struct difference {
     struct pieces before, after;
     const struct orlop_kv *a, *b; /* the next ones; NULL: there are none */
-    bool used_a, used_b;          /* they are behind us */
+    bool used_a, used_b;          /* already returned */
 };
 
 /* Takes the requests. */
 void difference_open(struct difference *d, struct orlop_request *before, struct orlop_request *after);
-/* The next key that was written between the two: NULL where there was none. They are good until the
- * following call. False: there is no more. */
+/* The next key that changed between the two states; a side is NULL if the key did not exist. Valid until the next
+ * call. False: there are no more. */
 bool difference_next(struct difference *d, const struct orlop_kv **before, const struct orlop_kv **after);
 void difference_close(struct difference *d);
 
-/* --- how they look */
+/* --- printing */
 enum mark { ADDED, REMOVED, CHANGED };
 void print_coloured(enum mark mark, const char *text);
-void print_short(struct orlop_bytes b); /* as it is when it is one line, else quoted */
-/* The same, on a terminal only as much as fits behind `used` columns and a tab. */
+void print_short(struct orlop_bytes b); /* unchanged if it is one line of text, otherwise quoted */
+/* The same, but on a terminal cut to the width that is left after `used` columns and a tab. */
 void print_value(struct orlop_bytes value, size_t used);
 Mvccpb__KeyValue pair_message(const struct orlop_kv *kv); /* borrows */
 /* Ends the program unless the format is simple, json or jsonl. */

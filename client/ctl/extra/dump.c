@@ -1,6 +1,6 @@
-/* dump -- keys as lines of jsonl, into a file or to standard output. `load` (load.c) reads them.
+/* dump -- exports keys as JSON lines, to a file or to standard output. `load` (load.c) imports them.
  *
- * All of them are of one revision. Memory does not grow with their number. */
+ * All keys are read at one revision. Memory does not grow with their number. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>

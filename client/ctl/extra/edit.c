@@ -1,7 +1,7 @@
-/* edit -- a value in somebody's own editor.
+/* edit -- edits a value in the user's editor.
  *
- * What comes back is written only if the key is still as it was. What cannot be written stays in
- * its file, so that no typing is lost. */
+ * The result is written only if the key has not changed meanwhile. Otherwise it stays in its temporary file, so the
+ * edit is not lost. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -27,7 +27,7 @@ static const char *editor(void)
     return "vi";
 }
 
-/* Its owner alone may read it. */
+/* The file is readable only by its owner. */
 static char *write_file(struct ctl *c, struct bytes value)
 {
     const char *folder = getenv("TMPDIR");
@@ -45,7 +45,7 @@ static char *write_file(struct ctl *c, struct bytes value)
     return copy;
 }
 
-/* By name: many editors write a new file. */
+/* Opens the file by name, because many editors replace it. */
 static struct bytes read_file(struct ctl *c, const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -66,7 +66,7 @@ static struct bytes read_file(struct ctl *c, const char *path)
     return all;
 }
 
-/* Editors end the last line; a value that had no such end gets none. */
+/* Editors add a final newline, which is removed if the value had none. */
 static struct bytes without_added_end(struct bytes before, struct bytes after)
 {
     bool had = before.len > 0 && before.data[before.len - 1] == '\n';
@@ -112,7 +112,7 @@ static void save(struct ctl *c, struct orlop_bytes key, struct bytes value, cons
     struct orlop_reply *reply;
 
     if (before != NULL)
-        orlop_with(put, ORLOP_IGNORE_LEASE, 1); /* it keeps the one that it has */
+        orlop_with(put, ORLOP_IGNORE_LEASE, 1); /* the key keeps its lease */
     orlop_txn_if(txn, key, none, ORLOP_MOD_REVISION_OF, ORLOP_EQUAL, before == NULL ? 0 : before->mod_revision);
     reply = orlop_call(orlop_with(orlop_txn_then(txn, put), ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
     if (orlop_code(reply) != ORLOP_OK)
@@ -155,7 +155,7 @@ void ctl_edit(struct ctl *c)
         refuse_binary(shell_word(&c->arena, c->line.args[0]));
     path = write_file(c, value);
     run_editor(c, path, value);
-    orlop_client_free(c->client); /* nobody has looked after its connection meanwhile */
+    orlop_client_free(c->client); /* the connection was not serviced while the editor ran */
     c->client = NULL;
     edited = without_added_end(value, read_file(c, path));
     if (bytes_eq(edited, value)) {

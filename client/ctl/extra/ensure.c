@@ -25,7 +25,7 @@ static bool is_status(const char *why, enum status status)
     return strstr(why, status_text(status)) != NULL;
 }
 
-/* Someone who removes members meanwhile no longer wants the later ones. */
+/* If another client removes members meanwhile, the remaining additions are no longer wanted. */
 static void check_still_members(struct ctl *c, size_t count)
 {
     for (size_t i = 0; i < count; i++) {

@@ -1,7 +1,7 @@
-/* ls -- keys as if they were files: one level at a time, with how many keys are in each folder.
+/* ls -- lists keys like files: one level at a time, with the number of keys in each directory.
  *
- * A folder is counted by the server and then jumped over, so that the time depends on what is
- * printed, and not on the number of keys. */
+ * The server counts a directory, and the listing then skips it, so the time depends on the output and not on the
+ * number of keys. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -16,13 +16,13 @@ enum { PAGE = 1000, NAMES_MAX = 200 };
 
 struct ls {
     struct ctl *c;
-    struct bytes separator, path; /* what all names begin with; it is not printed */
-    int64_t revision;             /* 0 until the first answer */
+    struct bytes separator, path; /* the common prefix, which is not printed */
+    int64_t revision;             /* 0 until the first response */
     uint64_t printed;
-    void (*each)(const char *begun, const char *name); /* takes the names; NULL: they are printed */
+    void (*each)(const char *begun, const char *name); /* receives the names; NULL: they are printed */
 };
 
-/* The keys from `from` on, or how many there are up to `end`. */
+/* Reads the keys from `from` on, or counts them up to `end`. */
 static struct orlop_reply *ask(struct ls *ls, struct bytes from, struct bytes end, bool count)
 {
     struct orlop_request *r = orlop_get(ctl_client(ls->c), ctl_bytes(from));
@@ -41,8 +41,8 @@ static struct orlop_reply *ask(struct ls *ls, struct bytes from, struct bytes en
     return reply;
 }
 
-/* Whether the key lies in a folder behind the path; *name is the folder's with its separator, or the
- * key's. A separator that leads a key, as all of Kubernetes' have one, ends no folder. */
+/* Whether the key is in a directory below the path. *name is the directory's name with its separator, or the key's.
+ * A leading separator, as in Kubernetes' keys, does not end a directory. */
 static bool is_in_folder(const struct ls *ls, struct bytes key, struct bytes *name)
 {
     size_t at = ls->path.len;
@@ -80,7 +80,7 @@ static void print_entry(struct ls *ls, struct bytes name, bool is_folder, int64_
     puts(coloured ? "\033[0m" : "");
 }
 
-/* Prints what the keys of one page belong to; `folder` is the last one that was printed. */
+/* Prints the entries for one page of keys; `folder` is the last directory that was printed. */
 static void print_page(struct ls *ls, const struct orlop_kv *kvs, size_t count, struct buf *folder)
 {
     for (size_t i = 0; i < count; i++) {
@@ -115,7 +115,7 @@ static void list(struct ls *ls)
 
     buf_append_bytes(&from, ls->path);
     if (from.len == 0)
-        buf_append_byte(&from, 0); /* the first key that there can be */
+        buf_append_byte(&from, 0); /* the lowest possible key */
     while (more) {
         struct orlop_reply *reply = ask(ls, buf_bytes(&from), end, false);
         size_t count;
@@ -137,7 +137,7 @@ static void list(struct ls *ls)
     buf_deinit(&folder);
 }
 
-/* "/registry" means what is in it. */
+/* "/registry" lists the contents of that directory. */
 static struct bytes path_of(struct ctl *c, struct bytes typed, struct bytes separator)
 {
     struct buf path = {0};

@@ -88,7 +88,7 @@ int64_t ctl_revision_now(struct ctl *c)
     struct orlop_reply *reply = orlop_call(orlop_with(r, ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
     int64_t revision;
 
-    if (orlop_code(reply) == ORLOP_PERMISSION_DENIED) { /* what the member has will do */
+    if (orlop_code(reply) == ORLOP_PERMISSION_DENIED) { /* the member's local state is enough */
         orlop_reply_free(reply);
         reply = orlop_call(orlop_with(orlop_status(ctl_client(c)), ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
     }

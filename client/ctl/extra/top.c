@@ -1,4 +1,4 @@
-/* top -- where a cluster is busy: writes and reads by prefix, and how much is there. */
+/* top -- the writes, reads and size of the busiest prefixes. */
 #include "client/ctl/extra/top.h"
 
 #include <inttypes.h>
@@ -34,11 +34,11 @@ const char *top_begin(void)
 /* --- from counters ---------------------------------------------------------------------------- */
 
 struct row {
-    struct bytes group;                  /* data NULL: the others */
-    uint64_t keys, bytes, writes, reads; /* the last two: since the page before */
+    struct bytes group;                  /* data NULL: all other prefixes */
+    uint64_t keys, bytes, writes, reads; /* the last two count from the previous page */
 };
 
-struct look { /* at the counters, at some time */
+struct look { /* one sample of the counters */
     struct arena arena;
     struct counters all;
     int64_t at_ms;
@@ -59,7 +59,7 @@ static const struct counter *find(const struct counters *all, struct bytes prefi
     return NULL;
 }
 
-/* A member that was started anew counts from 0. */
+/* A restarted member counts from 0. */
 static uint64_t growth(uint64_t now, uint64_t before)
 {
     return now >= before ? now - before : now;
@@ -104,7 +104,7 @@ static void print_row(const struct ctl *c, const struct row *r, double seconds)
     arena_deinit(&arena);
 }
 
-/* Prefixes of one group stand beside each other. */
+/* The prefixes of one group are adjacent. */
 static size_t make_rows(const struct ctl *c, struct bytes prefix, const struct look *before, const struct look *now,
                         struct row *rows)
 {
@@ -152,7 +152,7 @@ static void print_page(const struct ctl *c, struct bytes prefix, const struct lo
 
 static void top_of_counters(struct ctl *c, struct bytes prefix, struct look *looks, int64_t interval_ms, int64_t left)
 {
-    /* who looks at a terminal wants to see something at once */
+    /* on a terminal, the first page appears at once */
     int64_t wait_ms = isatty(STDOUT_FILENO) && interval_ms > FIRST_PAGE_MS ? FIRST_PAGE_MS : interval_ms;
 
     for (size_t i = 1; c->signal == 0; i++) {

@@ -1,13 +1,13 @@
-/* top -- what both kinds of pages share: from counters (top.c) and from a watch (changes.c). */
+/* top -- shared by the two kinds of pages: from counters (top.c) and from a watch (changes.c). */
 #ifndef ORLOP_CLIENT_CTL_TOP_H
 #define ORLOP_CLIENT_CTL_TOP_H
 
 #include "client/ctl/ctl.h"
 
-size_t top_rows(void);       /* that have room below a heading */
-const char *top_begin(void); /* what makes a terminal empty, or "" */
+size_t top_rows(void);       /* rows that fit below a heading */
+const char *top_begin(void); /* the escape sequence that clears a terminal, or "" */
 
-/* `left` pages; 0: until a signal comes. */
+/* Shows `left` pages; 0: until a signal arrives. */
 void top_of_changes(struct ctl *c, struct bytes prefix, int64_t interval_ms, int64_t left);
 
 #endif

@@ -1,4 +1,4 @@
-/* usage -- du: keys and bytes by prefix. Keys are cut behind the separator, like paths. */
+/* usage -- du: key count and size by prefix. Keys are split at the separator, like paths. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -24,8 +24,8 @@ struct sum {
     uint64_t keys, bytes;
 };
 
-/* A prefix is complete when a key comes that is not below it. So the open ones lie in each other,
- * and there are never more than parts in a key. */
+/* A prefix is complete at the first key outside it. The open prefixes are therefore nested, and form a stack no
+ * deeper than a key has components. */
 struct sums {
     struct ctl *c;
     struct progress progress;
@@ -81,7 +81,7 @@ static void add(struct sums *s, struct bytes group, uint64_t keys, uint64_t byte
     s->all.bytes += bytes;
 }
 
-/* False: no member has counted that. */
+/* False: the members' counters cannot answer this. */
 static bool add_counters(struct sums *s, struct bytes prefix)
 {
     const struct line *l = &s->c->line;

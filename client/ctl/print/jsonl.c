@@ -1,8 +1,8 @@
-/* jsonl -- answers for jq and scripts: one object on a line for each key, event or member.
+/* jsonl -- output for jq and scripts: one JSON object per line for each key, event or member.
  *
- * Bytes are text where they are UTF-8, else base64 under the name with "_base64" behind it; ids are
- * texts as the other commands take them. What is zero stands there, too, so that every line of a
- * kind has the same fields. */
+ * Bytes are written as text if they are UTF-8, otherwise as base64 with "_base64" appended to the name. IDs are
+ * strings in the form that other commands accept. Zero values are included, so all lines of a kind have the same
+ * fields. */
 #include "client/ctl/print/print.h"
 
 #include <inttypes.h>
@@ -11,7 +11,7 @@
 #include "base/json/write.h"
 #include "client/ctl/print/kubernetes.h"
 
-/* A 0 byte is no text: what reads the line may end there. */
+/* A zero byte counts as binary, because a reader may stop at it. */
 bool print_is_text(struct bytes b)
 {
     for (size_t i = 0; i < b.len;) {
@@ -137,7 +137,7 @@ static void append_field(struct buf *out, const ProtobufCFieldDescriptor *f, con
     }
 }
 
-/* Of lists there are those of messages, texts and bytes. */
+/* Repeated fields hold messages, strings or bytes. */
 static void append_item(struct buf *out, const ProtobufCFieldDescriptor *f, const uint8_t *values, size_t i)
 {
     if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
@@ -197,13 +197,13 @@ void jsonl_message(struct buf *out, const ProtobufCMessage *m)
 
 void jsonl_header(struct buf *out, const ProtobufCMessage *answer)
 {
-    /* The header is the first field of every answer. */
+    /* The header is the first field of every response. */
     const Etcdserverpb__ResponseHeader *h = ((const Etcdserverpb__CompactionResponse *)(const void *)answer)->header;
 
     if (h == NULL)
         return;
     json_write_hex(out, "member_id", h->member_id);
-    if (h->revision > 0) /* answers about members have none */
+    if (h->revision > 0) /* membership responses have none */
         json_write_int(out, "revision", h->revision);
 }
 
@@ -213,7 +213,7 @@ void jsonl_print(struct buf *out)
     json_print(out);
 }
 
-/* The list that an answer is about; NULL: it is about itself. */
+/* The repeated field that is printed line by line; NULL: the response is one line. */
 static const ProtobufCFieldDescriptor *list_of(const ProtobufCMessage *m)
 {
     static const struct {

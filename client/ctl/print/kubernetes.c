@@ -41,7 +41,7 @@ static struct bytes unwrap(struct bytes value)
 
 enum kind { TEXT, NUMBER, TIME, MAP, LIST };
 
-/* What people look for, by its number. */
+/* The commonly needed metadata, by field number. */
 static const struct {
     uint64_t number;
     const char *name;
@@ -75,7 +75,7 @@ static void append_time(struct buf *out, const char *name, struct bytes time)
         jsonl_text(out, name, text);
 }
 
-/* All fields with this number: entries of a map, or texts. */
+/* All fields with this number: map entries, or strings. */
 static void append_all(struct buf *out, const char *name, struct bytes meta, uint64_t number, bool is_map)
 {
     struct wire_field f;

@@ -1,12 +1,11 @@
-/* kubernetes -- what Kubernetes stores, as far as it describes itself.
+/* kubernetes -- decodes the self-describing part of stored Kubernetes objects.
  *
- * Its API server writes most objects as "k8s\0" and a message runtime.Unknown:
+ * The API server writes most objects as "k8s\0" and a runtime.Unknown message:
  *
  *   1 typeMeta     1 apiVersion, 2 kind
- *   2 raw          the object; its field 1 is an ObjectMeta, what else it has depends on its kind
+ *   2 raw          the object; its field 1 is an ObjectMeta, and the rest depends on its kind
  *
- * So type, name, labels and the like can be read of every object, and the rest of none. Nothing
- * here changes what is stored. */
+ * The type and the metadata of every object can therefore be decoded without a schema, and nothing else. */
 #ifndef ORLOP_CLIENT_CTL_KUBERNETES_H
 #define ORLOP_CLIENT_CTL_KUBERNETES_H
 

@@ -13,7 +13,7 @@
 
 enum {
     LINE_MIN = 20,     /* columns for a value, however narrow the screen is */
-    BYTES_A_COLUMN = 8 /* that are looked at: accents have some of their own */
+    BYTES_A_COLUMN = 8 /* bytes examined per column; combining marks take bytes but no column */
 };
 
 bool view_is_wanted(const struct ctl *c)
@@ -45,7 +45,7 @@ void view_cut(struct buf *out, struct bytes line, size_t columns, size_t bytes)
     buf_printf(out, "… (%s)", size);
 }
 
-/* The first line, as far as it fits, and how much there is if that is not all. */
+/* Prints the first line as far as it fits, and the total size if anything was cut. */
 static void append_short(struct buf *out, struct bytes value, size_t columns)
 {
     size_t len = value.len < BYTES_A_COLUMN * columns ? value.len : BYTES_A_COLUMN * columns;
@@ -68,7 +68,7 @@ static void append_short(struct buf *out, struct bytes value, size_t columns)
     buf_deinit(&all);
 }
 
-/* False: there is no pager, or nobody wants one. */
+/* False: there is no pager, or it is disabled. */
 static bool page(struct bytes text)
 {
     FILE *out = popen("pager=${PAGER-less}; [ -n \"$pager\" ] && command -v ${pager%% *} >/dev/null 2>&1 || exit 126\n"
@@ -78,8 +78,8 @@ static bool page(struct bytes text)
 
     if (out == NULL)
         return false;
-    signal(SIGINT, SIG_IGN);  /* it is the pager's */
-    signal(SIGPIPE, SIG_IGN); /* who has seen enough ends it */
+    signal(SIGINT, SIG_IGN);  /* the pager handles it */
+    signal(SIGPIPE, SIG_IGN); /* the user may quit the pager early */
     fwrite(text.data, 1, text.len, out);
     status = pclose(out);
     return !WIFEXITED(status) || WEXITSTATUS(status) != 126;

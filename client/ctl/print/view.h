@@ -1,15 +1,15 @@
-/* view -- keys and values for eyes: only where standard output is a terminal.
+/* view -- human-readable keys and values, used only if standard output is a terminal.
  *
- * One key is shown whole, of several each value has one line. What is no text is quoted, so that
- * nothing stored can move a cursor; an object of Kubernetes' says what it is. What does not fit the
- * screen goes through $PAGER, or less. */
+ * A single key is shown in full; with several, each value gets one line. Binary data is quoted, so stored escape
+ * sequences cannot control the terminal. A Kubernetes object is shown by type and name. Long output goes through
+ * $PAGER, or less. */
 #ifndef ORLOP_CLIENT_CTL_VIEW_H
 #define ORLOP_CLIENT_CTL_VIEW_H
 
 #include "client/ctl/ctl.h"
 
 bool view_is_wanted(const struct ctl *c);
-/* The beginning of a line that does not fit, and how many bytes there are of all. */
+/* Prints the start of a line that is too long, and its total size. */
 void view_cut(struct buf *out, struct bytes line, size_t columns, size_t bytes);
 void view_keys(Mvccpb__KeyValue *const *kvs, size_t count, bool with_values);
 

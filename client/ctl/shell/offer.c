@@ -7,7 +7,7 @@
 #include "client/ctl/clusters.h"
 #include "client/ctl/commands.h"
 
-/* `begun`: what stands there of the word already. */
+/* `begun` is the part of the word that has been typed. */
 static void offer(const char *begun, const char *word)
 {
     if (strncmp(word, begun, strlen(begun)) == 0)
@@ -25,7 +25,7 @@ static const struct flag *flag_in(const struct flag *flags, const char *word)
     return NULL;
 }
 
-/* The flag that the next word is the value of; NULL: it is none. */
+/* The flag whose value is the next word; NULL: there is none. */
 static const struct flag *flag_before(const struct command *command, const char *word)
 {
     const struct flag *f = word[0] != '-' ? NULL : command == NULL ? NULL : flag_in(command->flags, word);
@@ -82,8 +82,7 @@ static bool takes_keys(const struct command *command)
     return false;
 }
 
-/* A key may hold anything, and the shell reads the line: one that would mean more to it than itself
- * is not offered. */
+/* Keys with shell metacharacters are not offered, because the shell would interpret them. */
 static bool is_harmless(const char *key)
 {
     for (; *key != '\0'; key++) {
@@ -108,7 +107,7 @@ static void offer_keys(struct ctl *c, const struct command *command, char **word
     clusters_apply(c);
     if (*line_text(&c->line, "user") != '\0' && strchr(line_text(&c->line, "user"), ':') == NULL &&
         *line_text(&c->line, "password") == '\0')
-        return; /* nobody is there to type it */
+        return; /* completion cannot prompt for it */
     line_set(&c->line, "dial-timeout", "1s");
     line_set(&c->line, "command-timeout", "1s");
     ctl_ls_names(c, begun, offer_key);

@@ -1,8 +1,7 @@
-/* offer -- what may stand at the end of a line that somebody is typing: commands, flags, what flags
- * take, and keys.
+/* offer -- completion of commands, flags, flag values and keys.
  *
- * `orlopctl --offer LINE` prints it, a word on each line, for shells and for the prompt. It asks
- * nobody for anything and waits for a server one second at most. */
+ * `orlopctl --offer LINE` prints one candidate per line, for shells and for the prompt. It never prompts, and waits
+ * at most one second for a server. */
 #ifndef ORLOP_CLIENT_CTL_OFFER_H
 #define ORLOP_CLIENT_CTL_OFFER_H
 

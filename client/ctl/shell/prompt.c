@@ -22,14 +22,14 @@ struct prompt {
     char **flags; /* of the prompt's own command line */
     size_t flag_count;
     const char *text;         /* "prod> " */
-    History *history, *saved; /* all lines of this session; those for the file */
+    History *history, *saved; /* all lines of this session, and those that are saved */
     const char *history_file; /* NULL: none */
 };
 
 /* --- processes -------------------------------------------------------------------------------- */
 
-/* `out`: where it writes instead of the terminal, and then without a word about errors; -1: none.
- * Ctrl-C is for this process alone. */
+/* With `out` other than -1, the command writes there instead of the terminal, and its errors are discarded. Ctrl-C
+ * reaches only the command. */
 static pid_t start(char **words, int out)
 {
     posix_spawn_file_actions_t files;
@@ -63,13 +63,13 @@ static void await(pid_t pid)
 
     while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
         ;
-    if (WIFSIGNALED(status)) /* its line has no end */
+    if (WIFSIGNALED(status)) /* its output has no final newline */
         puts("");
 }
 
 /* --- completion ------------------------------------------------------------------------------- */
 
-/* What --offer says of the line up to the cursor, with the prompt's flags in front. */
+/* The output of --offer for the line up to the cursor, preceded by the prompt's flags. */
 static void read_offers(const struct prompt *p, struct bytes typed, struct buf *out)
 {
     struct buf line = {0};
@@ -97,7 +97,7 @@ static void read_offers(const struct prompt *p, struct bytes typed, struct buf *
     buf_deinit(&line);
 }
 
-/* How much all lines begin with. */
+/* The length of the common prefix of all lines. */
 static size_t common_len(const char *lines, size_t *count)
 {
     size_t common = strcspn(lines, "\n");
@@ -131,14 +131,14 @@ static unsigned char complete(EditLine *editor, int key)
     buf_append_byte(&offers, 0);
     more = (char *)offers.data;
     common = common_len(more, &count);
-    if (count > 1 && common <= begun) { /* nothing to add: shows what there is */
+    if (count > 1 && common <= begun) { /* nothing to add, so the candidates are listed */
         printf("\n%s", more);
         fflush(stdout);
         buf_deinit(&offers);
         return CC_REDISPLAY;
     }
     if (count == 1 && common > 0 && more[common - 1] != '/')
-        more[common++] = ' '; /* the word is whole; its line's end made room */
+        more[common++] = ' '; /* the word is complete; a space replaces its newline */
     more[common] = '\0';
     if (common > begun)
         el_insertstr(editor, more + begun);
@@ -156,7 +156,7 @@ static char *prompt_text(EditLine *editor)
     return (char *)(uintptr_t)p->text;
 }
 
-/* Ctrl-C forgets the line. */
+/* Ctrl-C discards the line. */
 static unsigned char forget(EditLine *editor, int key)
 {
     const LineInfo *line = el_line(editor);
@@ -190,7 +190,7 @@ static EditLine *open_editor(struct prompt *p)
     el_set(editor, EL_PROMPT, prompt_text);
     el_set(editor, EL_EDITOR, "emacs");
     el_set(editor, EL_HIST, history, p->history);
-    /* wide: the other one copies the names, and nobody frees the copies */
+    /* the narrow variant leaks copies of the names */
     el_wset(editor, EL_ADDFN, L"complete", L"complete the word", complete);
     el_set(editor, EL_BIND, "^I", "complete", NULL);
     el_wset(editor, EL_ADDFN, L"forget", L"forget the line", forget);
@@ -272,7 +272,7 @@ static void run_command(struct ctl *c, const struct line *l, char **typed, size_
     await(start(words, -1));
 }
 
-/* False: it was the last one. */
+/* False: the prompt should exit. */
 static bool run(struct ctl *c, const struct prompt *p, const char *text)
 {
     size_t count;
@@ -328,7 +328,7 @@ void prompt(struct ctl *c, char **flags, size_t count)
     p.saved = open_history(p.history_file);
     setenv(CTL_PROMPT_PID, ctl_text(c, "%d", (int)getpid()), 1);
     p.text = ctl_text(c, "%s> ", *cluster == '\0' ? program.name : cluster);
-    signal(SIGINT, SIG_IGN); /* of a command that runs */
+    signal(SIGINT, SIG_IGN); /* it belongs to the running command */
     editor = open_editor(&p);
     if (editor == NULL)
         ctl_fail(CTL_ERROR, "cannot open the interactive prompt on this terminal; `%s --help` lists the commands",
