@@ -73,7 +73,7 @@ static int64_t token_hash(const struct dashboard_facts *f)
 void dashboard_cluster_report(const struct dashboard_facts *f, struct report *out)
 {
     const struct cluster_info *c = node_cluster(f->node);
-    const struct dashboard_disks disks = dashboard_disks(f->store);
+    const struct dashboard_disks disks = dashboard_disks(f->config, f->store);
     const uint64_t resident_bytes = process_stats_resident_bytes();
     struct watch_hub_stats hub;
     struct raft_status raft;

@@ -12,7 +12,7 @@
 #include "server/pages/usage_pages.h"
 #include "server/server_backup.h"
 
-struct dashboard_disks dashboard_disks(const struct server_store *store)
+struct dashboard_disks dashboard_disks(const struct config *config, const struct server_store *store)
 {
     struct disk *disk = data_dir_disk(store->dir);
     const char *wal = data_dir_wal(store->dir);
@@ -23,7 +23,7 @@ struct dashboard_disks dashboard_disks(const struct server_store *store)
 
     if (disk->ops->free_bytes(disk, &bytes) == OK)
         d.data_free_bytes = (int64_t)bytes;
-    d.are_separate = wal[0] == '/' && stat(wal, &wal_stat) == 0 && stat(data_dir_kv(store->dir), &data_stat) == 0 &&
+    d.are_separate = wal[0] == '/' && stat(wal, &wal_stat) == 0 && stat(config->data_dir, &data_stat) == 0 &&
                      wal_stat.st_dev != data_stat.st_dev;
     if (!d.are_separate)
         d.wal_free_bytes = d.data_free_bytes;
@@ -204,7 +204,7 @@ static void add_data(struct buf *out, const struct dashboard_facts *f)
     json_write_int(out, "quota_bytes", f->config->quota_backend_bytes);
     if (kv_view_count(view, (struct kv_range){BYTES_LIT("\0"), BYTES_LIT("\0")}, 0, &keys) == OK)
         json_write_int(out, "keys", keys);
-    known(out, "disk_free_bytes", dashboard_disks(f->store).data_free_bytes);
+    known(out, "disk_free_bytes", dashboard_disks(f->config, f->store).data_free_bytes);
     json_write_bool(out, "disk_full", stage_disk_full(f->store->booted.stage));
 }
 

@@ -35,7 +35,7 @@ struct dashboard_disks {
     int64_t data_free_bytes, wal_free_bytes; /* or REPORT_UNKNOWN */
     bool are_separate;                       /* the WAL is on another file system */
 };
-struct dashboard_disks dashboard_disks(const struct server_store *store);
+struct dashboard_disks dashboard_disks(const struct config *config, const struct server_store *store);
 
 /* `user` is the viewer; NULL: authentication is off. */
 void dashboard_state(const struct dashboard_facts *f, const struct auth_user *user, struct buf *out);

@@ -307,7 +307,7 @@ static void set_stage(struct server_http *h)
 /* The disk counts as full before its last byte is used. */
 static void set_disk(struct server_http *h)
 {
-    const struct dashboard_disks disks = dashboard_disks(h->store);
+    const struct dashboard_disks disks = dashboard_disks(h->o.config, h->store);
 
     set(h, METRIC_DISK_FULL, stage_disk_full(h->store->booted.stage));
     if (disks.data_free_bytes != REPORT_UNKNOWN)

@@ -1,11 +1,15 @@
 """orlopctl doctor examines the members that it can reach, and its advice fits the finding."""
+import json
+import os
 import re
 import shutil
+import tempfile
 import urllib.request
 from pathlib import Path
 
 from common import has, lacks
-from testlib import ETCD, ORLOP, ORLOPCTL, Authority, Cluster, Member, attempt, expect_equal, folder, free_port, metrics, released, served, test, until
+from testlib import (ETCD, ORLOP, ORLOPCTL, Authority, Cluster, Member, attempt, expect, expect_equal, folder, free_port, metrics, released, served,
+                     skip, test, until)
 
 
 @test
@@ -100,6 +104,7 @@ def doctor_reports_endpoints_that_are_dead_or_of_another_cluster():
 @test
 def doctor_reports_two_processes_on_copies_of_one_directory():
     member, twin = Member().start(), Member(name="twin")
+    member.put("k", "v")  # a store that was never written counts as empty
     member.stop()
     shutil.copytree(member.data_dir, twin.data_dir)
     for first, second in (member.start(), twin.start()), (twin, member):
@@ -154,3 +159,16 @@ def doctor_gives_the_reason_and_the_place_of_a_backup():
     target.rename(target.with_name("gone"))
     target.write_text("")
     until(lambda: member.put("k", "v") and re.search(r"backup is failing: .*/target", member.attempt("doctor").stdout), "the reason")
+
+
+@test
+def a_member_reports_the_disk_of_its_wal_dir():
+    if not os.access("/dev/shm", os.W_OK) or os.stat("/dev/shm").st_dev == os.stat(folder()).st_dev:
+        skip("there is no second file system at /dev/shm")
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as wal:
+        member = Member(f"--wal-dir={wal}").start()
+        with urllib.request.urlopen(f"{member.url}/orlop/status") as response:
+            reported = json.load(response)["wal_disk_free_bytes"]
+        for free in reported, metrics(member.url)["orlop_wal_disk_free_bytes"]:
+            expect(0 < free <= shutil.disk_usage(wal).total, f"{free} bytes are free on the WAL's disk")
+        member.stop()
