@@ -2,23 +2,29 @@
  *
  *   embed_bench DIR SECONDS
  *
- * One thread gets values of 256 bytes, one after the other, then two and eight do, then one puts
- * them, then puts while a watch runs and waits for each event. All that is about a thousand keys;
+ * One thread gets values of 256 bytes, one after the other, then two and eight do, then one and eight
+ * put them (beside a bare fsync), then one puts while a watch runs and waits for each event. All that is about a thousand keys;
  * then one thread gets keys here and there among a hundred thousand, most of which it has not read
  * lately.
  *
  * CPU is that of the whole process: callers and member. Prints one JSON object;
  * tests/tools/clients/embed_bench does the same with etcd. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include "bench/die.h"
 #include "bench/latency.h"
 #include "client/orlop.h"
 
 enum { KEYS = 1000, MANY_KEYS = 100000, FILL_KEYS = 100, VALUE_BYTES = 256, THREADS_MAX = 8 };
+enum { SYNC_FILE_BYTES = 4 << 20 };
 
 static const char value[VALUE_BYTES];
 
@@ -26,6 +32,7 @@ static const char value[VALUE_BYTES];
 struct bench {
     _Alignas(128) struct orlop_client *client;
     struct orlop_stream *watch;
+    int fd; /* for the bare fsync */
     uint64_t keys;
     void (*once)(struct bench *b);
     double seconds;
@@ -99,6 +106,30 @@ static void put_and_event(struct bench *b)
     expect_ok("event", orlop_next(b->watch, -1));
 }
 
+/* What a durable put cannot avoid: one small write to a file that has its size already, and its fdatasync. */
+static void sync_once(struct bench *b)
+{
+    const off_t at = (off_t)(b->keys++ % (SYNC_FILE_BYTES / sizeof value) * sizeof value);
+
+    if (pwrite(b->fd, value, sizeof value, at) != (ssize_t)sizeof value || fdatasync(b->fd) != 0)
+        die("fsync", strerror(errno));
+}
+
+static int open_sync_file(const char *dir)
+{
+    char path[PATH_MAX];
+    int fd;
+
+    snprintf(path, sizeof path, "%s.fsync", dir);
+    fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    for (size_t at = 0; at < SYNC_FILE_BYTES; at += sizeof value)
+        if (write(fd, value, sizeof value) != (ssize_t)sizeof value)
+            die(path, strerror(errno));
+    if (fsync(fd) != 0)
+        die(path, strerror(errno));
+    return fd;
+}
+
 static void *run(void *arg)
 {
     struct bench *b = arg;
@@ -149,7 +180,9 @@ static void measure_calls(struct bench *b)
     measure(b, "get", get, 1, ", ");
     measure(b, "get by 2 threads", get, 2, ", ");
     measure(b, "get by 8 threads", get, 8, ", ");
+    measure(b, "bare fsync", sync_once, 1, ", ");
     measure(b, "put", put, 1, ", ");
+    measure(b, "put by 8 threads", put, 8, ", ");
     b->watch = orlop_open(orlop_with(orlop_watch(b->client, orlop_str("/")), ORLOP_PREFIX, 1), NULL, NULL);
     expect_ok("progress", orlop_call(orlop_get(b->client, orlop_str("x"))));
     measure(b, "put and its event", put_and_event, 1, ", ");
@@ -177,8 +210,11 @@ int main(int argc, char **argv)
     b.client = orlop_server_client(server);
     expect_ok("get", orlop_call(orlop_get(b.client, orlop_str("x"))));
     printf("{\"start_ms\": %.1f", (double)(now_ns() - began) / 1e6);
-    if (seconds > 0)
+    if (seconds > 0) {
+        b.fd = open_sync_file(argv[1]);
         measure_calls(&b);
+        close(b.fd);
+    }
     puts("}");
     orlop_client_free(b.client);
     orlop_server_stop(server);

@@ -27,13 +27,18 @@ static void on_signalled(uv_poll_t *handle, int status, int events)
     (void)status, (void)events, (void)n; /* it woke the poll; on_check() collects */
 }
 
-static void signal_loop(void *ctx)
+static void signal_loop(struct runtime *r)
 {
-    struct runtime *r = ctx;
     const uint64_t one = 1;
     ssize_t n = write(r->signal_fd, &one, sizeof one);
 
     assert(n == (ssize_t)sizeof one || errno == EAGAIN); /* EAGAIN: 2^64 signals are waiting, it will wake up */
+}
+
+static void worker_wants_turn(void *ctx, bool idle)
+{
+    if (!idle || !runtime_shared_turn(ctx))
+        signal_loop(ctx);
 }
 
 static err_t open_signal(struct runtime *r)
@@ -58,7 +63,7 @@ void runtime_post(struct runtime *r, struct runtime_task *t)
     list_add_tail(&r->tasks, &t->link);
     atomic_store_explicit(&r->has_task, true, memory_order_release);
     pthread_mutex_unlock(&r->tasks_lock);
-    if (first)
+    if (first && !(atomic_load(&r->shared.asleep) && worker_thread_ask_for_turn(r->worker)))
         signal_loop(r);
 }
 
@@ -135,7 +140,7 @@ static bool flush_output(struct runtime *r)
     return r->output != NULL && r->output->flush(r->output);
 }
 
-static void settle(struct runtime *r)
+void runtime_settle(struct runtime *r)
 {
     bool again = take_turns(r);
 
@@ -157,14 +162,14 @@ static void on_prepare(uv_prepare_t *handle)
     struct runtime *r = handle->data;
 
     if (r->unsettled)
-        settle(r);
+        runtime_settle(r);
     if (r->unsettled) /* by what was flushed last */
         uv_idle_start(&r->busy, stay_awake);
 }
 
 static void on_check(uv_check_t *handle)
 {
-    settle(handle->data);
+    runtime_settle(handle->data);
 }
 
 /* --- timers ------------------------------------------------------------------------------------------------- */
@@ -369,12 +374,13 @@ err_t runtime_new(const struct runtime_options *o, struct runtime **out)
         mem_free(r);
         return ERR_IO;
     }
+    pthread_mutex_init(&r->shared.owner, NULL);
     init_handles(r);
     r->read_buffer = mem_alloc(READ_BYTES);
     r->plain_buffer = mem_alloc(READ_BYTES);
     err = open_signal(r);
     if (err == OK && o->worker.run != NULL)
-        err = worker_thread_start(&r->options.worker, signal_loop, r, &r->worker);
+        err = worker_thread_start(&r->options.worker, worker_wants_turn, r, &r->worker);
     if (err != OK) {
         runtime_free(r);
         return err;
@@ -390,7 +396,9 @@ int runtime_run(struct runtime *r)
 
     if (pthread_getcpuclockid(pthread_self(), &clock) == 0)
         atomic_store_explicit(&r->clock, clock, memory_order_relaxed);
-    if (!r->stopping)
+    if (r->worker != NULL && r->options.share.before_turn != NULL)
+        runtime_shared_run(r);
+    else if (!r->stopping)
         uv_run(&r->loop, UV_RUN_DEFAULT);
     if (r->worker == NULL)
         return r->exit_code;
@@ -438,6 +446,7 @@ void runtime_free(struct runtime *r)
     worker_thread_free(r->worker);
     if (r->signal_fd >= 0)
         close(r->signal_fd);
+    pthread_mutex_destroy(&r->shared.owner);
     pthread_mutex_destroy(&r->tasks_lock);
     heap_deinit(&r->timers);
     free_parts(r);
@@ -462,7 +471,7 @@ void runtime_wake(struct runtime *r)
 {
     r->unsettled = true;
     r->woken = true;
-    uv_idle_start(&r->busy, stay_awake); /* settle() decides again */
+    uv_idle_start(&r->busy, stay_awake); /* runtime_settle() decides again */
 }
 
 void runtime_flush(struct runtime *r)

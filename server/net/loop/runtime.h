@@ -53,6 +53,12 @@ struct runtime_options {
     /* On the loop, with turn_ctx: a timer is late because the loop has not run. May be NULL. */
     void (*paused)(void *ctx, uint64_t late_ms);
     void *turn_ctx;
+    /* For a loop that mostly serves threads of its own process: while it sleeps, an idle worker thread takes its turns,
+     * and "on the loop" may then mean on that thread. */
+    struct {
+        void (*before_turn)(void *ctx); /* on the worker thread, to set thread-local state; NULL: it takes no turns */
+        void *ctx;
+    } share;
     struct net_memory memory;
     size_t loops; /* that serve the same listeners, and so share that memory; 0: this one alone */
 };

@@ -81,7 +81,7 @@ struct runtime {
     struct worker_thread *worker;
     bool stage_ended;
     struct list posted; /* struct worker_item, not handed over yet */
-    bool unsettled;     /* something happened since the last settle() */
+    bool unsettled;     /* something happened since the last runtime_settle() */
     bool woken;         /* turn() was asked for */
     bool stopping;
     int exit_code;
@@ -96,6 +96,12 @@ struct runtime {
     atomic_int clock;           /* of its thread's processor time, for other loops; 0: it does not run yet */
     uint8_t *read_buffer;       /* READ_BYTES */
     uint8_t *plain_buffer;      /* READ_BYTES, decrypted input */
+
+    struct { /* runtime_shared.c */
+        pthread_mutex_t owner;
+        atomic_bool asleep; /* the loop's thread has released `owner` */
+        uint64_t wake_ms;   /* when it wakes without an event */
+    } shared;
 
     /* runtime_memory.c */
     struct memory_account requests, responses; /* this loop's part of options.memory */
@@ -119,6 +125,13 @@ static inline void stat_add(uint64_t *at, uint64_t n)
 {
     __atomic_store_n(at, __atomic_load_n(at, __ATOMIC_RELAXED) + n, __ATOMIC_RELAXED);
 }
+
+void runtime_settle(struct runtime *r); /* the steps of a turn that follow epoll */
+
+/* runtime_shared.c */
+void runtime_shared_run(struct runtime *r); /* until runtime_stop() */
+/* On the worker thread. False: the loop's thread must be woken, because no turn was taken or it has left work. */
+bool runtime_shared_turn(struct runtime *r);
 
 /* runtime_memory.c */
 void runtime_memory_init(struct runtime *r);

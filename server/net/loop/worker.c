@@ -12,52 +12,72 @@
 
 struct worker_thread {
     struct worker_ops ops;
-    void (*signal)(void *ctx);
-    void *signal_ctx;
+    void (*wants_turn)(void *ctx, bool idle);
+    void *ctx;
     pthread_t thread;
     pthread_mutex_t mutex;
     sem_t posted; /* not a condition variable: its wait leaves the mutex so that the next unlock is a system call */
     /* under the mutex: */
     struct list queue, done;
-    bool sleeping, stop;
+    bool sleeping, stop, asked_for_turn;
     bool more;            /* run() has something to go on with */
     bool joined;          /* loop thread */
     atomic_bool has_done; /* a hint: the list can be looked at without the mutex */
 };
 
+static bool has_work(const struct worker_thread *s)
+{
+    return !list_empty(&s->queue) || s->more;
+}
+
+/* With the mutex, which is released meanwhile. */
+static void sleep_once(struct worker_thread *s)
+{
+    bool idle;
+
+    s->sleeping = true;
+    pthread_mutex_unlock(&s->mutex);
+    while (sem_wait(&s->posted) != 0)
+        assert(errno == EINTR);
+    pthread_mutex_lock(&s->mutex);
+    s->sleeping = false;
+    if (!s->asked_for_turn)
+        return;
+    s->asked_for_turn = false;
+    idle = !has_work(s);
+    pthread_mutex_unlock(&s->mutex);
+    s->wants_turn(s->ctx, idle);
+    pthread_mutex_lock(&s->mutex);
+}
+
 /* Waits for work. False: asked to stop, and there is none. */
 static bool take_queue(struct worker_thread *s, struct list *items)
 {
-    bool more;
+    bool found;
 
     pthread_mutex_lock(&s->mutex);
-    while (list_empty(&s->queue) && !s->more && !s->stop) {
-        s->sleeping = true;
-        pthread_mutex_unlock(&s->mutex);
-        while (sem_wait(&s->posted) != 0)
-            assert(errno == EINTR);
-        pthread_mutex_lock(&s->mutex);
-    }
-    s->sleeping = false;
-    more = s->more;
+    while (!has_work(s) && !s->stop)
+        sleep_once(s);
+    found = has_work(s);
     s->more = false;
     list_move_all(items, &s->queue);
     pthread_mutex_unlock(&s->mutex);
-    return more || !list_empty(items);
+    return found;
 }
 
-static void give_done(struct worker_thread *s, struct list *done)
+static void give_done(struct worker_thread *s, struct list *done, bool more)
 {
-    bool tell;
+    bool tell, idle;
 
     pthread_mutex_lock(&s->mutex);
     tell = list_empty(&s->done) && !list_empty(done);
+    idle = !more && !has_work(s);
     list_move_all(&s->done, done);
     if (!list_empty(&s->done))
         atomic_store_explicit(&s->has_done, true, memory_order_release);
     pthread_mutex_unlock(&s->mutex);
     if (tell)
-        s->signal(s->signal_ctx);
+        s->wants_turn(s->ctx, idle);
 }
 
 static void *stage_main(void *arg)
@@ -72,7 +92,7 @@ static void *stage_main(void *arg)
         do {
             more = s->ops.run(s->ops.ctx, &items, &done);
             assert(list_empty(&items));
-            give_done(s, &done);
+            give_done(s, &done, more);
             if (more)
                 sched_yield(); /* whoever waits for what is done comes first, also when all share one core */
         } while (more);
@@ -80,14 +100,14 @@ static void *stage_main(void *arg)
     return NULL;
 }
 
-err_t worker_thread_start(const struct worker_ops *ops, void (*signal)(void *ctx), void *signal_ctx,
+err_t worker_thread_start(const struct worker_ops *ops, void (*wants_turn)(void *ctx, bool idle), void *ctx,
                           struct worker_thread **out)
 {
     struct worker_thread *s = mem_zalloc(sizeof *s);
 
     s->ops = *ops;
-    s->signal = signal;
-    s->signal_ctx = signal_ctx;
+    s->wants_turn = wants_turn;
+    s->ctx = ctx;
     list_init(&s->queue);
     list_init(&s->done);
     pthread_mutex_init(&s->mutex, NULL);
@@ -100,6 +120,20 @@ err_t worker_thread_start(const struct worker_ops *ops, void (*signal)(void *ctx
     pthread_setname_np(s->thread, "stage");
     *out = s;
     return OK;
+}
+
+bool worker_thread_ask_for_turn(struct worker_thread *s)
+{
+    bool wake;
+
+    pthread_mutex_lock(&s->mutex);
+    wake = s->sleeping && !s->stop;
+    s->asked_for_turn |= wake;
+    s->sleeping = false;
+    pthread_mutex_unlock(&s->mutex);
+    if (wake)
+        sem_post(&s->posted);
+    return wake;
 }
 
 /* Hands over `items`, and what was left to do of earlier ones. */
@@ -117,8 +151,8 @@ static void hand_over(struct worker_thread *s, struct list *items, bool more)
         sem_post(&s->posted);
 }
 
-/* Two changes of threads less on the way of a write that somebody waits for. The thread sleeps, and only this one wakes it: what
- * is its own is ours until then. */
+/* Saves two thread switches for a write that somebody waits for. The thread sleeps, and only the loop gives it work, so
+ * its state is ours until then. */
 static bool run_here(struct worker_thread *s, struct list *items)
 {
     bool idle, more;

@@ -130,6 +130,7 @@ func measureCalls(ctx context.Context, client *clientv3.Client, seconds float64,
 	results["get by 2 threads"] = measure(get, 2, seconds)
 	results["get by 8 threads"] = measure(get, 8, seconds)
 	results["put"] = measure(put, 1, seconds)
+	results["put by 8 threads"] = measure(put, 8, seconds)
 	events := client.Watch(ctx, "/", clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 	<-events
 	results["put and its event"] = measure(func(key string) error {

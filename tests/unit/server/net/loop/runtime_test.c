@@ -1,5 +1,8 @@
-/* runtime: work for the stage that is done on the loop. */
+/* runtime: work that moves between the loop and the worker thread. */
 #include <criterion/criterion.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <unistd.h>
 
 #include "server/net/loop/runtime.h"
 #include "tests/unit/support/leak_check.h"
@@ -99,4 +102,112 @@ Test(runtime, a_chain_of_brief_work_never_stands_still)
         most = c.on_loop > most ? c.on_loop : most;
     }
     cr_expect_gt(most, STEPS / 2);
+}
+
+/* --- a loop that is shared with its worker --- */
+
+struct shared {
+    struct runtime *r;
+    struct runtime_task request;
+    struct worker_item item;
+    struct runtime_timer *timeout;
+    sem_t responded, disk;
+    bool disk_hangs;
+    pthread_t loop;
+    int on_worker; /* requests that the loop's thread had no part in */
+    bool began_on_worker;
+};
+
+static void take_request(struct runtime_task *t)
+{
+    struct shared *s = LIST_ENTRY(t, struct shared, request);
+
+    s->began_on_worker = !pthread_equal(pthread_self(), s->loop);
+    if (s->disk_hangs)
+        runtime_timer_set(s->timeout, runtime_now_ms(s->r) + 1);
+    cr_assert(runtime_worker_post(s->r, &s->item));
+}
+
+static bool write_to_disk(void *ctx, struct list *items, struct list *written)
+{
+    struct shared *s = ctx;
+
+    if (s->disk_hangs)
+        sem_wait(&s->disk);
+    list_move_all(written, items);
+    return false;
+}
+
+static void respond(void *ctx, struct list *items)
+{
+    struct shared *s = ctx;
+
+    list_remove(items->next);
+    s->on_worker += s->began_on_worker && !pthread_equal(pthread_self(), s->loop);
+    if (s->on_worker == STEPS)
+        runtime_stop(s->r, 0);
+    sem_post(&s->responded);
+}
+
+static void time_out(void *ctx)
+{
+    sem_post(&((struct shared *)ctx)->disk);
+}
+
+static void no_thread_state(void *ctx)
+{
+    (void)ctx;
+}
+
+static void *call_until_served_by_worker(void *ctx)
+{
+    struct shared *s = ctx;
+
+    while (s->on_worker < STEPS) {
+        usleep(200); /* lets both threads fall asleep, most of the time */
+        runtime_post(s->r, &s->request);
+        sem_wait(&s->responded);
+    }
+    return NULL;
+}
+
+static void *call_until_begun_by_worker(void *ctx)
+{
+    struct shared *s = ctx;
+
+    while (!s->began_on_worker) {
+        usleep(200);
+        runtime_post(s->r, &s->request);
+        sem_wait(&s->responded);
+    }
+    s->disk_hangs = false;
+    return call_until_served_by_worker(s);
+}
+
+static void run_shared(bool disk_hangs, void *(*caller)(void *))
+{
+    struct shared s = {.request.run = take_request, .disk_hangs = disk_hangs, .loop = pthread_self()};
+    const struct runtime_options o = {.worker = {write_to_disk, NULL, respond, &s}, .share = {no_thread_state, NULL}};
+    pthread_t thread;
+
+    sem_init(&s.responded, 0, 0);
+    sem_init(&s.disk, 0, 0);
+    cr_assert_eq(runtime_new(&o, &s.r), OK);
+    s.timeout = runtime_timer_new(s.r, time_out, &s);
+    cr_assert_eq(pthread_create(&thread, NULL, caller, &s), 0);
+    cr_expect_eq(runtime_run(s.r), 0);
+    pthread_join(thread, NULL);
+    cr_expect_eq(s.on_worker, STEPS);
+    runtime_timer_free(s.timeout);
+    runtime_free(s.r);
+}
+
+Test(runtime, the_worker_serves_a_caller_and_stops_the_loop_while_it_sleeps, .timeout = 120)
+{
+    run_shared(false, call_until_served_by_worker);
+}
+
+Test(runtime, a_timer_that_the_worker_has_set_fires_while_its_disk_hangs, .timeout = 120)
+{
+    run_shared(true, call_until_begun_by_worker);
 }
