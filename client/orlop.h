@@ -572,16 +572,24 @@ struct orlop_server_options {
 };
 #define ORLOP_SERVER_OPTIONS .struct_size = sizeof(struct orlop_server_options)
 
-/* Starts a member on its own threads. Blocks until it serves requests or, if it needs other members
- * for a quorum, until it is running. On error returns NULL and writes the reason to `why` (if not
- * NULL). Several servers may run in one process. To form one cluster, they need their own --name,
- * --listen-peer-urls and --initial-advertise-peer-urls, and the same --initial-cluster.
+/* Starts a member on its own threads. Blocks until it serves requests, or until it has to wait for
+ * other members or for its backup: see orlop_server_wait(). Only etcd's --discovery-token blocks it
+ * until all members have registered. On error returns NULL and writes the reason to `why` (if not
+ * NULL). Several servers may run in one process, also as one cluster.
+ *
+ * Unless the flags say otherwise, --auto-compaction-at-quota is on: history is kept until the quota
+ * is nearly reached, so only live data can fill the store.
  *
  * The server never exits the process. After a fatal error, requests return ORLOP_UNAVAILABLE until
  * it is stopped. A child of fork() does not inherit its ports, connections or directory lock, so
  * the server can restart while the child lives. */
 ORLOP_API struct orlop_server *orlop_server_start(const struct orlop_server_options *options, char *why,
                                                   size_t why_size);
+/* Waits until the member has joined its cluster and begun to serve, for at most `timeout_ms` (0: it
+ * only asks; -1: no timeout). After ORLOP_DEADLINE_EXCEEDED, `why` (if not NULL) says what it waits
+ * for, and it goes on trying. ORLOP_UNAVAILABLE: it has failed, or was shut down, which any thread
+ * may do to cancel the start. Requests that are made earlier wait, up to their own timeouts. */
+ORLOP_API enum orlop_code orlop_server_wait(struct orlop_server *s, int64_t timeout_ms, char *why, size_t why_size);
 /* Returns an in-process client, which uses no socket. It is shut down with the server. It has root
  * access, even with authentication enabled. A single-key get runs on the calling thread, waits for
  * no other request, and sees every acknowledged put. */

@@ -31,6 +31,7 @@ struct embedded {
     void (*shut_down)(struct orlop_server *s);
     void (*unref)(struct orlop_server *s); /* the reference of whoever started it */
     const char *(*endpoint)(struct orlop_server *s, char *why, size_t why_size);
+    enum orlop_code (*wait)(struct orlop_server *s, int64_t timeout_ms, char *why, size_t why_size);
 };
 
 #define EMBEDDED_LIBRARY "liborlop-server.so.0"

@@ -180,6 +180,16 @@ const char *orlop_server_endpoint(struct orlop_server *s, char *why, size_t why_
     return NULL;
 }
 
+enum orlop_code orlop_server_wait(struct orlop_server *s, int64_t timeout_ms, char *why, size_t why_size)
+{
+    if (why == NULL)
+        why_size = 0;
+    if (!engine_is_inherited())
+        return embedded_of(s)->wait(s, timeout_ms, why, why_size);
+    snprintf(why, why_size, "this server belongs to the parent process; wait for it before fork()");
+    return ORLOP_UNAVAILABLE;
+}
+
 void orlop_server_shutdown(struct orlop_server *s)
 {
     if (s != NULL && !engine_is_inherited())

@@ -15,6 +15,9 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/min.h"
+#include "base/os/clock.h"
+#include "base/os/thread.h"
 #include "base/version.h"
 #include "client/embedded/client.h"
 #include "client/embedded/endpoint.h"
@@ -23,6 +26,7 @@
 #include "server/start/start.h"
 
 enum { WHY_BYTES = 1024 };
+static const uint64_t FOR_EVER_MS = UINT64_C(1000) << 30; /* 34 years, which fit a 32-bit time_t */
 
 extern ORLOP_API const struct embedded orlop_embedded;
 
@@ -39,6 +43,7 @@ struct orlop_server {
     struct publisher publisher;
     struct start *start;
     pthread_t thread;
+    locale_t locale;               /* "C", for every thread that runs the member */
     atomic_uint refs;              /* whoever started it, and each client */
     pthread_mutex_t shutdown_lock; /* held through a shutdown */
     pthread_mutex_t lock;          /* of these: */
@@ -47,7 +52,9 @@ struct orlop_server {
     struct server *member; /* that runs now */
     bool closed;           /* to new clients */
     bool stopping;
-    struct list clients; /* struct attachment, until the client is shut down */
+    bool ready, joined;    /* in its current run; `joined` is for --auto-join */
+    char waits[WHY_BYTES]; /* the reason that --auto-join gave last; "": none */
+    struct list clients;   /* struct attachment, until the client is shut down */
     char why[WHY_BYTES];
     /* The port of orlop_server_endpoint(). It stays bound while the member restarts. */
     struct {
@@ -96,6 +103,8 @@ static bool load_config(struct orlop_server *s, const char *const *flags)
     if (s->config->memory_mlock)
         return refuse(s, "--memory-mlock",
                       "an embedded server cannot lock the memory of its host program; call mlockall() in the program");
+    if (!config_given(s->config, "auto-compaction-at-quota"))
+        s->config->auto_compaction_at_quota = true;
     return config_close_listeners(s->config, s->why, sizeof s->why) == OK;
 }
 
@@ -201,7 +210,7 @@ static const char *find_endpoint(struct orlop_server *s, char *why, size_t why_s
 
     if (url == NULL && !s->closed && s->state == UP && (s->port.state == PORT_CLOSED || s->port.state == PORT_FAILED))
         open_port(s);
-    while (s->port.state == PORT_OPENING)
+    while (s->port.state == PORT_OPENING && s->member != NULL) /* otherwise connections wait for the member */
         pthread_cond_wait(&s->changed, &s->lock);
     if (s->closed)
         snprintf(why, why_size, "the embedded server was stopped");
@@ -209,7 +218,7 @@ static const char *find_endpoint(struct orlop_server *s, char *why, size_t why_s
         snprintf(why, why_size, "the embedded server has failed: %s", s->why);
     else if (url != NULL && strcmp(strrchr(url, ':'), ":0") == 0)
         snprintf(why, why_size, "no client can connect to %s: for a free port, remove the client URL flags", url);
-    else if (url == NULL && s->port.state != PORT_SERVED)
+    else if (url == NULL && s->port.state == PORT_FAILED)
         snprintf(why, why_size, "%s", s->port.why);
     else
         return url != NULL ? url : s->port.url;
@@ -231,13 +240,31 @@ static void set_state(struct orlop_server *s, int state)
 
 static void ready(void *ctx)
 {
-    set_state(ctx, UP);
+    struct orlop_server *s = ctx;
+
+    pthread_mutex_lock(&s->lock);
+    s->ready = true;
+    pthread_mutex_unlock(&s->lock);
+    set_state(s, UP);
+}
+
+static void waiting(void *ctx, const char *reason)
+{
+    struct orlop_server *s = ctx;
+
+    pthread_mutex_lock(&s->lock);
+    s->joined = reason == NULL;
+    snprintf(s->waits, sizeof s->waits, "%s", reason == NULL ? "" : reason);
+    pthread_mutex_unlock(&s->lock);
+    set_state(s, UP);
 }
 
 static void begin_thread(void *ctx)
 {
     struct orlop_server *s = ctx;
+
     mem_use(s->allocator);
+    uselocale(s->locale);
 }
 
 static void running(void *ctx, struct server *member)
@@ -246,7 +273,11 @@ static void running(void *ctx, struct server *member)
 
     pthread_mutex_lock(&s->lock);
     s->member = member;
+    s->waits[0] = '\0';
+    if (member == NULL)
+        s->ready = s->joined = false;
     serve_port(s);
+    pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
     if (member != NULL && !server_is_alone(member))
         set_state(s, UP);
@@ -255,12 +286,11 @@ static void running(void *ctx, struct server *member)
 static void *run(void *arg)
 {
     struct orlop_server *s = arg;
-    locale_t locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
     enum start_end end;
     bool was_up, stopping;
 
+    s->locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
     begin_thread(s);
-    uselocale(locale);
     end = start_run(s->start);
     pthread_mutex_lock(&s->lock);
     stopping = s->stopping;
@@ -275,7 +305,7 @@ static void *run(void *arg)
         embedded_calls_refuse(s->embedded);
     }
     uselocale(LC_GLOBAL_LOCALE);
-    freelocale(locale);
+    freelocale(s->locale);
     return NULL;
 }
 
@@ -309,6 +339,7 @@ static bool start(struct orlop_server *s)
 {
     const struct start_options o = {
         .host = {s->config, log_logger(s->log), ready, begin_thread, s, s->embedded, &s->publisher},
+        .waiting = waiting,
         .running = running};
     bool up;
 
@@ -343,7 +374,7 @@ static struct orlop_server *start_server(const struct embedded_host *host, const
     list_init(&s->clients);
     pthread_mutex_init(&s->shutdown_lock, NULL);
     pthread_mutex_init(&s->lock, NULL);
-    pthread_cond_init(&s->changed, NULL);
+    thread_cond_init(&s->changed);
     s->embedded = embedded_calls_new();
     publisher_init(&s->publisher);
     if (load_config(s, o->flags) && choose_directory(s, o->data_dir) && open_log(s) && start(s))
@@ -410,6 +441,7 @@ static void shut_clients_down(struct orlop_server *s)
 {
     pthread_mutex_lock(&s->lock);
     s->closed = true;
+    pthread_cond_broadcast(&s->changed);
     while (!list_empty(&s->clients)) {
         struct orlop_client *c = LIST_ENTRY(s->clients.next, struct attachment, link)->client;
 
@@ -455,4 +487,36 @@ static const char *endpoint(struct orlop_server *s, char *why, size_t why_size)
     return url;
 }
 
-const struct embedded orlop_embedded = {ORLOP_VERSION, start_server, new_client, shut_down, unref_server, endpoint};
+static enum orlop_code report_state(const struct orlop_server *s, char *why, size_t why_size)
+{
+    if (s->closed || s->state == ENDED) {
+        snprintf(why, why_size, "the embedded server %s%s",
+                 s->closed ? "was stopped" : "has failed: ", s->closed ? "" : s->why);
+        return ORLOP_UNAVAILABLE;
+    }
+    if (s->ready && (s->joined || !s->config->auto_join))
+        return ORLOP_OK;
+    snprintf(why, why_size, "the member does not serve yet: %s",
+             s->waits[0] != '\0' ? s->waits
+             : s->member == NULL ? "it is opening its data"
+                                 : "it needs a leader, and so a quorum of the members");
+    return ORLOP_DEADLINE_EXCEEDED;
+}
+
+static enum orlop_code wait_until_serving(struct orlop_server *s, int64_t timeout_ms, char *why, size_t why_size)
+{
+    const uint64_t until_ms = clock_monotonic_ns() / 1000000 + min_u64((uint64_t)timeout_ms, FOR_EVER_MS);
+    const struct timespec until = {(time_t)(until_ms / 1000), (long)(until_ms % 1000) * 1000000};
+    enum orlop_code code;
+
+    pthread_mutex_lock(&s->lock);
+    while (report_state(s, NULL, 0) == ORLOP_DEADLINE_EXCEEDED &&
+           pthread_cond_timedwait(&s->changed, &s->lock, &until) == 0)
+        continue;
+    code = report_state(s, why, why_size);
+    pthread_mutex_unlock(&s->lock);
+    return code;
+}
+
+const struct embedded orlop_embedded = {ORLOP_VERSION, start_server, new_client,        shut_down,
+                                        unref_server,  endpoint,     wait_until_serving};

@@ -42,10 +42,6 @@ err_t start_prepare(struct start *m)
         .data_dir = c->data_dir, .wal_dir = c->wal_dir, .create = true, .logger = m->logger};
     err_t err;
 
-    if (c->auto_join && m->o.waiting == NULL) {
-        snprintf(m->why, sizeof m->why, "--auto-join is not available in an embedded server");
-        return ERR_CONFIG;
-    }
     if (c->auto_join && getrandom(&m->auto_join.nonce, sizeof m->auto_join.nonce, 0) != sizeof m->auto_join.nonce)
         return ERR_IO;
     err = data_dir_open(&dir, m->why, &m->dir);

@@ -22,11 +22,11 @@
 
 struct start;
 
-/* The callbacks get host.ctx, run on the thread of start_run(), and may be NULL. */
+/* The callbacks get host.ctx and run on the member's threads. The last two may be NULL. */
 struct start_options {
     struct server_host host;
     mode_t socket_mode;                             /* see server_ports_bind() */
-    void (*waiting)(void *ctx, const char *reason); /* see auto_join.notify; NULL: --auto-join is refused */
+    void (*waiting)(void *ctx, const char *reason); /* see auto_join.notify */
     /* Whether start_stop() now takes effect soon. At first it may not: discovery and WAL recovery run to their end. It
      * is safe to exit the process during them. */
     void (*stoppable)(void *ctx, bool stoppable);
