@@ -13,7 +13,11 @@
 //!
 //! The feature `async` adds `AsyncClient`, for tokio or another runtime.
 #[cfg(feature = "async")]
-mod asynchronous;
+mod async_client;
+#[cfg(feature = "async")]
+mod async_replies;
+#[cfg(feature = "async")]
+mod async_streams;
 mod client;
 mod error;
 mod lease;
@@ -28,7 +32,9 @@ mod stream;
 mod sys;
 
 #[cfg(feature = "async")]
-pub use asynchronous::{AsyncClient, AsyncFollow, AsyncLeadership, AsyncLock, AsyncObserver, AsyncSession, AsyncWatch};
+pub use async_client::AsyncClient;
+#[cfg(feature = "async")]
+pub use async_streams::{AsyncFollow, AsyncLeadership, AsyncLock, AsyncObserver, AsyncSession, AsyncWatch};
 pub use client::Client;
 pub use error::{Error, Result};
 pub use lease::{LeaseStatus, Session};

@@ -1,18 +1,14 @@
 //! The asynchronous client. The library's own thread does the I/O and wakes the tasks, so no runtime is linked.
-mod replies;
-mod streams;
-
 use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 
+use crate::async_replies::{Inbox, Replies};
 use crate::error::error;
 use crate::maintenance::save;
 use crate::server::Running;
 use crate::stream::Stream;
 use crate::{sys, Client, Options, Result};
-use replies::{Inbox, Replies};
-pub use streams::{AsyncFollow, AsyncLeadership, AsyncLock, AsyncObserver, AsyncSession, AsyncWatch};
 
 /// The client is dropped first, so that it can release its locks.
 struct Shared {

@@ -1,7 +1,7 @@
 //! Watches, sessions, locks and elections of the asynchronous client.
 use std::ops::{Deref, DerefMut};
 
-use super::replies::Replies;
+use crate::async_replies::Replies;
 use crate::lock::owner;
 use crate::sys::{self, bytes, with};
 use crate::{AsyncClient, Compare, Error, Get, KeyValue, Keys, Relation, Reply, Result, WatchOptions};

@@ -16,7 +16,7 @@ struct Queue {
 }
 
 #[derive(Default)]
-pub(super) struct Inbox {
+pub(crate) struct Inbox {
     queue: Mutex<Queue>,
     /// For backpressure: it is paused after each reply, until the reader has emptied the queue. Null until it is open.
     stream: AtomicPtr<sys::stream>,
@@ -24,7 +24,7 @@ pub(super) struct Inbox {
 }
 
 impl Inbox {
-    pub(super) fn push(&self, reply: Result<Reply>) {
+    pub(crate) fn push(&self, reply: Result<Reply>) {
         let mut queue = self.queue.lock().unwrap();
         queue.replies.push_back(reply);
         let waker = queue.waker.take();
@@ -34,7 +34,7 @@ impl Inbox {
         }
     }
     /// An error is the last reply, and every later call returns it again.
-    pub(super) fn next(&self) -> impl Future<Output = Result<Reply>> + '_ {
+    pub(crate) fn next(&self) -> impl Future<Output = Result<Reply>> + '_ {
         Next(self)
     }
     fn pause(&self, paused: bool) {
@@ -79,11 +79,11 @@ unsafe extern "C" fn deliver(inbox: *mut c_void, reply: *mut sys::reply) {
 /// A running request. Dropping it cancels the request.
 pub(crate) struct Replies {
     inbox: Arc<Inbox>,
-    pub(super) client: AsyncClient,
+    pub(crate) client: AsyncClient,
 }
 
 impl Replies {
-    pub(super) fn open(client: AsyncClient, request: *mut sys::request) -> Self {
+    pub(crate) fn open(client: AsyncClient, request: *mut sys::request) -> Self {
         let inbox = Arc::new(Inbox::default());
         let stream = unsafe { sys::orlop_open(request, Some(deliver), Arc::as_ptr(&inbox) as *mut c_void) };
         inbox.stream.store(stream, Ordering::Release);
@@ -92,7 +92,7 @@ impl Replies {
     pub(crate) async fn next(&mut self) -> Result<Reply> {
         self.inbox.next().await
     }
-    pub(super) fn compact_revision(&self) -> Option<i64> {
+    pub(crate) fn compact_revision(&self) -> Option<i64> {
         *self.inbox.compact_revision.lock().unwrap()
     }
 }
