@@ -33,6 +33,8 @@ def _environment_without(*names: str) -> dict[str, str]:
 
 def _import_error(project: Path, *unset: str) -> str:
     """Why the package in this directory cannot be imported without these variables; empty if it can."""
+    if "_PYTHON_HOST_PLATFORM" in os.environ and os.environ.get("ORLOP_LIBRARY"):  # a cross build, whose library cannot be loaded
+        return ""
     done = subprocess.run([sys.executable, "-B", "-c", "import sys; sys.path.insert(0, '.'); import orlop"], cwd=project,
                           env=_environment_without(*unset), capture_output=True, text=True, check=False)
     return "" if done.returncode == 0 else done.stderr.strip().rpartition("\n")[2] or f"exit status {done.returncode}"

@@ -1,4 +1,5 @@
 """Each route, with the manual's commands, up to a program that runs an embedded server."""
+import platform
 import re
 import shutil
 import sys
@@ -53,8 +54,8 @@ def served():
 
 @fixture
 def wheel():
-    run(f"{ROOT}/dev", "package", "wheel", seconds=SECONDS)
-    (path,) = Path(BUILD, "packages").glob("orlop-*-manylinux_*.whl")
+    run(f"{ROOT}/dev", "package", "wheel", run("dpkg", "--print-architecture").strip(), seconds=SECONDS)
+    (path,) = Path(BUILD, "packages").glob(f"orlop-*-manylinux_*_{platform.machine()}.whl")
     return path
 
 
@@ -135,7 +136,7 @@ def every_route_lists_the_same_missing_packages():
 def an_installed_library_needs_no_build_dependencies():
     system = workstation(toolchains())
     shutil.unpack_archive(wheel(), system.path("/opt"), "zip")
-    system.run("""printf '%s\\n' /opt/orlop /opt/orlop.libs >/etc/ld.so.conf.d/orlop.conf; ldconfig
+    system.run("""echo /opt/orlop >/etc/ld.so.conf.d/orlop.conf; ldconfig
                   ln -s /opt/orlop/liborlop.so.0 /usr/local/lib/liborlop.so""")
     system.run(manual("Python from git"))
     expect_hello(system, PYTHON)

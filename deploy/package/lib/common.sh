@@ -11,6 +11,7 @@ export CCACHE_BASEDIR=$ROOT CCACHE_NOHASHDIR=1
 has_apt || die "packages, static builds and cross builds use Debian's libraries: run this on Debian 12 or 13"
 NATIVE=$(dpkg --print-architecture)
 ARCHITECTURES=(amd64 arm64 armhf)
+WHEEL_GLIBC=2.28 # the oldest on which a wheel installs: RHEL 8, Debian 10
 VERSION=$(sed -n "s/^    version: '\(.*\)',$/\1/p" "$ROOT/meson.build")
 
 # Sets ARCH, TRIPLET (the prefix of its compiler), CPU (Meson's name) and EMULATOR.
