@@ -410,6 +410,9 @@ static const struct command commands[] = {
 
     GROUP("auth", "enable or disable authentication"),
     PLAIN("auth enable", "", "require a password or certificate from clients", ctl_auth_enable),
+    WITH("auth ensure", "", "set root's password and enable authentication, repeatably", ctl_auth_ensure, NULL,
+         "Takes the password from ORLOPCTL_ROOT_PASSWORD, and creates the user root if authentication is off.\n"
+         "If root already logs in with that password, its tokens stay valid.\n"),
     PLAIN("auth disable", "", "give every client full access", ctl_auth_disable),
     PLAIN("auth status", "", "show whether authentication is enabled", ctl_auth_status),
     GROUP("user", "manage users"),

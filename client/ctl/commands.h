@@ -107,6 +107,7 @@ void ctl_elect(struct ctl *c);
 
 /* auth.c */
 void ctl_auth_enable(struct ctl *c);
+void ctl_auth_ensure(struct ctl *c);
 void ctl_auth_disable(struct ctl *c);
 void ctl_auth_status(struct ctl *c);
 void ctl_user_add(struct ctl *c);

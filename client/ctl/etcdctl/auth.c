@@ -34,20 +34,83 @@ static void make_root(struct ctl *c)
     CALL(c, "UserGrantRole", grant, user_grant_role);
 }
 
-void ctl_auth_enable(struct ctl *c)
+static void enable(struct ctl *c)
 {
     Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
     const char *why = "";
     const void *m;
 
-    want(c, 0, 0, "auth enable command does not accept any arguments");
     m = ctl_try(c, ctl_raw(ctl_client(c), "/etcdserverpb.Auth/AuthEnable", &request.base),
                 &etcdserverpb__auth_enable_response__descriptor, &why);
     if (m == NULL && strcmp(why, "etcdserver: root user does not have root role") == 0)
         make_root(c);
     if (m == NULL)
         CALL(c, "AuthEnable", request, enable);
+}
+
+void ctl_auth_enable(struct ctl *c)
+{
+    want(c, 0, 0, "auth enable command does not accept any arguments");
+    enable(c);
     puts("Authentication Enabled"); /* in every format, as etcdctl does */
+}
+
+static bool logs_in(struct ctl *c, char *name, char *password, const char **why)
+{
+    Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
+
+    request.name = name;
+    request.password = password;
+    return ctl_try(c, ctl_raw(ctl_client(c), "/etcdserverpb.Auth/Authenticate", &request.base),
+                   &etcdserverpb__authenticate_response__descriptor, why) != NULL;
+}
+
+/* Only while authentication is off. A new user, because one that was created with --no-password ignores a change. */
+static void create_user_again(struct ctl *c, char *name, char *password)
+{
+    Etcdserverpb__AuthUserDeleteRequest old = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
+    Etcdserverpb__AuthUserAddRequest request = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    const char *why;
+
+    old.name = request.name = name;
+    request.password = password;
+    ctl_try(c, ctl_raw(ctl_client(c), "/etcdserverpb.Auth/UserDelete", &old.base),
+            &etcdserverpb__auth_user_delete_response__descriptor, &why); /* it may not exist */
+    CALL(c, "UserAdd", request, user_add);
+}
+
+static void change_password(struct ctl *c, char *name, char *password)
+{
+    Etcdserverpb__AuthUserChangePasswordRequest request = ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+    const char *why;
+
+    request.name = name;
+    request.password = password;
+    CALL(c, "UserChangePassword", request, user_change_password);
+    if (!logs_in(c, name, password, &why))
+        ctl_fail(CTL_ERROR, "%s cannot log in: %s. If it has --no-password, run `auth disable`, and then this again",
+                 name, why);
+}
+
+void ctl_auth_ensure(struct ctl *c)
+{
+    char *password = (char *)(uintptr_t)line_environment("root-password");
+    char root[] = "root";
+    const char *why = "";
+
+    want(c, 0, 0, "auth ensure does not accept any arguments");
+    if (password == NULL || *password == '\0')
+        ctl_fail(CTL_BAD_ARGUMENTS, "auth ensure requires root's password in ORLOPCTL_ROOT_PASSWORD");
+    if (logs_in(c, root, password, &why)) {
+        puts("Root already has this password");
+    } else if (strcmp(why, "etcdserver: authentication is not enabled") == 0) {
+        create_user_again(c, root, password);
+        enable(c);
+        puts("Authentication Enabled");
+    } else {
+        change_password(c, root, password);
+        puts("Password updated");
+    }
 }
 
 void ctl_auth_disable(struct ctl *c)
