@@ -1,29 +1,37 @@
 """The chart under the real Helm, API server and controllers. Its pods run in podman."""
 import json
+import os
 import re
 import secrets
 import shlex
+import shutil
 import textwrap
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from control_plane import ControlPlane
-from engine import CHART
+from engine import CHART, IMAGE
 from kubelet import Kubelet
-from testlib import ORLOP, ROOT, Failed, Server, attempt, backup_ranges, expect, expect_equal, run, test, until
+from testlib import ORLOP, ROOT, Failed, Server, attempt, backup_ranges, expect, expect_equal, folder, run, test, until
 
 CONTROLLERS = "statefulset,job,garbagecollector,disruption,serviceaccount,pvc-protection"
 CLAIM = """{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backup},
             spec: {accessModes: [ReadWriteMany], resources: {requests: {storage: 1Gi}}}}"""
+CLASS = "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: growing}, provisioner: none, allowVolumeExpansion: true}"
 CRD = """{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: PLURAL.monitoring.coreos.com},
           spec: {group: monitoring.coreos.com, scope: Namespaced, names: {kind: KIND, plural: PLURAL}, versions: [{name: v1, served: true,
           storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}"""
+# `kubectl logs` needs a real kubelet.
+KUBECTL = """#!/bin/sh
+[ "$1" = logs ] || exec {kubectl} "$@"
+for pod in $({kubectl} get pods "$2" "$3" -o name); do cat "{logs}/${{pod#pod/}}"; done
+"""
 
 
 def manual(section):
     """The `sh` blocks of a section of the manual, each as a list of commands, of which none may fail."""
     text = Path(ROOT, "docs/deploy/helm.md").read_text().split(f"\n## {section}\n")[1].split("\n## ")[0]
-    return [textwrap.dedent(block).replace("\\\n", "").replace(" &&\n", "\n").splitlines()
+    return [textwrap.dedent(block).replace("\\\n", "").splitlines()
             for block in re.findall(r"```sh\n(.*?) *```", text, re.S)]
 
 
@@ -38,9 +46,12 @@ class Release:
                program="kube-controller-manager")
         self.plane.kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")
         self.kubelet = Kubelet(self.plane, "default")
+        (kubectl := Path(folder(), "kubectl")).write_text(KUBECTL.format(kubectl=shutil.which("kubectl"), logs=self.kubelet.logs))
+        kubectl.chmod(0o755)
+        self.env = {**self.plane.env, "PATH": f"{kubectl.parent}:{os.environ['PATH']}"}
 
     def run(self, *words, fails=False):
-        process = Server(words[1:], program=words[0], env=self.plane.env, cwd=ROOT)
+        process = Server(words[1:], program=words[0], env=self.env, cwd=ROOT)
         self.kubelet.wait(lambda: not process.running, str(words))
         said = process.output() + process.text()
         logs = [pod.container.text()[-500:] for pod in self.kubelet.pods.values() if pod.reported[0] == "Failed"]
@@ -49,12 +60,6 @@ class Release:
 
     def helm(self, *words, **options):
         return self.run("helm", *words, **options)
-
-    def _logs(self, words):
-        jobs = words[:2] if words[0] == "-l" else [words[0].removeprefix("job/")]
-        uids = re.findall(r"controller-uid: (\S+)", self.plane.kubectl("get", "jobs", *jobs, "-o=yaml"))
-        containers = [pod.container for pod in self.kubelet.pods.values() if pod.labels.get("controller-uid") in uids]
-        return "".join(container.output() + container.text() for container in containers)
 
     def _exec(self, pod, command):
         """Waits for success, as the manual does for `doctor`."""
@@ -69,20 +74,10 @@ class Release:
             raise Failed(f"{results[-1:]}: {failure}") from None
         return results[-1].stdout
 
-    def follow(self, commands, fails=False):
-        """Runs a block of the manual, and returns the output. `fails`: its first command must fail.
-
-        `kubectl logs` and `kubectl exec` need a real kubelet, so podman does their work."""
-        said = ""
-        for command in commands:
-            words = shlex.split(command)
-            if words[:2] == ["kubectl", "logs"]:
-                said += self._logs(words[2:])
-            elif words[:2] == ["kubectl", "exec"]:
-                said += self._exec(words[2], words[4:])
-            else:
-                said += self.run(*words, fails=fails and command == commands[0])
-        return said
+    def follow(self, commands):
+        """Runs a block of the manual, and returns the output. `kubectl exec` needs a real kubelet, so podman does its work."""
+        return "".join(self._exec(words[2], words[4:]) if words[:2] == ["kubectl", "exec"] else self.run(*words)
+                       for words in map(shlex.split, commands))
 
     def upgrade(self, settings, **options):
         return self.helm("upgrade", "--install", "orlop", CHART, "--reuse-values", f"--set={settings}", **options)
@@ -247,13 +242,11 @@ def an_encrypted_backup_is_restored_after_a_total_loss():
 
 
 class BackedUpRelease(Release):
-    """With an encrypted backup in a claim, and the steps of "Restore" in the manual."""
+    """With an encrypted backup in a claim."""
     SETTINGS = "backup.existingClaim=backup,backup.keySecret=backup-key"
 
     def __init__(self):
         super().__init__()
-        self.list_step, self.stop_step, self.restore_step, self.start_step, check_step = manual("Restore")
-        self.start_step += check_step
         self.key = secrets.token_hex(32)
         self.plane.kubectl("create", "-f-", stdin=CLAIM)
         self.set_key(self.key)
@@ -272,15 +265,13 @@ class BackedUpRelease(Release):
         return revision
 
     def history_of(self, revision):
-        rows = re.findall(r"(\d+) │ +\S+ │ +(\d+) │ +\d+ │ +(\w+) │$", said := self.follow(self.list_step), re.M)
+        rows = re.findall(r"(\d+) │ +\S+ │ +(\d+) │ +\d+ │ +(\w+) │", said := self.restore("--list"))
         found = [history for first, last, history in rows if int(first) <= revision <= int(last)]
         expect(len(found) == 1, f"the history of revision {revision}: {said}")
         return found[0]
 
-    def restore(self, history, point="", **options):
-        *reset, install, logs = self.restore_step
-        self.follow(reset)
-        return self.follow([install.replace("HISTORY", history) + (point and f" --set {point}"), logs], **options)
+    def restore(self, *flags, **options):
+        return self.run(f"{ROOT}/deploy/helm/restore", "orlop", *flags, **options)
 
     def data(self):
         """The entries of the three data directories."""
@@ -301,42 +292,29 @@ def the_manual_restores_earlier_and_newest_points():
     until(lambda: datetime.now(UTC) > then, "that time to pass")
     release.settle(3)
     last, last_keys = release.backed_up_revision(), dict(release.keys)
-    history = release.history_of(early)
-    expect("stopped=true first" in release.restore(history, fails=True), "a restore began under running members")
 
-    release.follow(release.stop_step)
-    before = release.data()
-    expect("a date and a zone" in release.restore(history, "time=10m", fails=True), "a relative time was accepted")
-    release.follow(release.start_step[:1], fails=True)
-    expect("ends at revision" in release.restore(history, "revision=999999", fails=True), "a revision that the backup lacks")
+    before, pods = release.data(), {uid for uid, pod in release.kubelet.pods.items() if pod.spec["restartPolicy"] == "Always"}
+    expect(f"Restored revision {early}," in release.restore(f"--revision={early}"), "the test without --yes")
+    expect("a date and a zone" in release.restore("--time=10m", "--yes", fails=True), "a relative time was accepted")
+    expect("ends at revision" in release.restore("--revision=999999", "--yes", fails=True), "a revision that the backup lacks")
     release.set_key(secrets.token_hex(32))
-    expect("encrypted with key" in release.restore(history, fails=True), "a wrong key")
+    expect("encrypted with key" in release.restore("--yes", fails=True), "a wrong key")
     release.set_key(release.key)
-    expect_equal(release.data(), before, "the volumes after the failures")
+    expect(release.data() == before and pods <= release.kubelet.pods.keys(), "a test or a failure changed the cluster")
 
-    (obstacle := release.kubelet.claim("data-orlop-1") / "data/member/LOCK").chmod(0)
-    expect_equal(release.restore(history, fails=True).count("Restored revision"), 2, "the Jobs that succeeded")
-    obstacle.chmod(0o600)
-    release.follow(release.start_step[:1], fails=True)
-    expect("has not succeeded" in release.follow(release.start_step[1:2], fails=True), "the members started after a partial restore")
-
-    release.run("kubectl", "delete", "job", "-l", "app.kubernetes.io/instance=orlop-restore")
-    release.run("kubectl", "delete", "pvc", "data-orlop-2")
-    said = release.restore(history, f"time={then.isoformat(timespec='milliseconds')}")
-    expect_equal(re.findall(r"Restored revision (\d+)", said), [str(early)] * 3, "the restored revisions")
-    expect_equal([sum("before-restore" in name for name in names) for names in release.data()], [2, 1, 0], "the copies of old data")
-    release.follow(release.start_step)
+    history = release.history_of(last)
+    commands, = manual("Restore")
+    said = release.follow(re.sub(r"--time \S+", f"--time {then.isoformat(timespec='milliseconds')}", line) for line in commands)
+    expect_equal(re.findall(r"Restored revision (\d+)", said), [str(early)] * 4, "the revisions of the test and the members")
     release.keys = early_keys
     release.settle(3)
     served = release.backed_up_revision()
     expect(served > last, f"the revision went back from {last} to {served}")
 
     release.lose_everything()
-    release.upgrade(f"{release.SETTINGS},backup.autoRestore=true,stopped=true")
-    history = release.history_of(last)
-    release.follow(release.stop_step)
-    release.restore(history)
-    release.follow(release.start_step)
+    release.upgrade(f"{release.SETTINGS},backup.autoRestore=true")
+    release.settle(3)
+    release.restore("--history", history, "--yes", "--", "--allow-diverged")
     release.keys = last_keys
     release.settle(3)
     expect(release.backed_up_revision() > served + 1000, "the second restore reused revisions of the first")
@@ -356,11 +334,9 @@ def no_member_starts_after_a_failed_restore():
     """Not even without Helm. On empty volumes they would form an empty cluster."""
     release = BackedUpRelease()
     revision = release.backed_up_revision()
-    release.set_key(secrets.token_hex(32))
-    expect("encrypted with key" in release.follow(release.list_step, fails=True), "the list did not check the key")
-    release.set_key(release.key)
-    history = release.history_of(revision)
-    release.follow(release.stop_step)
+    direct = "upgrade", "--install", "orlop-restore", f"{CHART}-restore", f"--set=history={release.history_of(revision)}"
+    expect("stopped=true first" in release.helm(*direct, fails=True), "a restore began under running members")
+    release.upgrade("stopped=true")
     release.helm("rollback", "orlop", fails=True)
     refusal = release.upgrade("stopped=false", fails=True)
     expect("another operation (install/upgrade/rollback) is in progress" in refusal, f"an upgrade after a failed rollback: {refusal}")
@@ -369,18 +345,87 @@ def no_member_starts_after_a_failed_restore():
     release.plane.kubectl("create", "configmap", "orlop-force-new-cluster", "--from-literal=pod=orlop-1")
     release.plane.kubectl("create", "-f-", stdin=CLAIM.replace("backup", "data-orlop-3"))
     for leftover in "configmap orlop-force-new-cluster", "pvc data-orlop-3":
-        expect((remedy := f"kubectl delete {leftover}") in release.restore(history, fails=True), f"the {leftover} was overlooked")
+        expect((remedy := f"kubectl delete {leftover}") in release.restore("--yes", fails=True), f"the {leftover} was overlooked")
         release.follow([remedy])
-    release.restore(history, f"revision={revision + 1}", fails=True)
+    (obstacle := release.kubelet.claim("data-orlop-1") / "data/member/LOCK").chmod(0)
+    expect("the members stay stopped" in release.restore("--yes", fails=True), "a restore that failed on one volume")
+    obstacle.chmod(0o600)
+    expect("has not succeeded" in release.upgrade("stopped=false", fails=True), "an upgrade after a partial restore")
     release.run("kubectl", "scale", "statefulset/orlop", "--replicas=3")
     members = release.kubelet.wait(lambda: [p.container for p in release.kubelet.pods.values() if p.name == "orlop-0"], "a pod")
     expect(members[0].wait_exit() != 0 and "has not succeeded" in members[0].text(), members[0].text()[:500])
 
-    release.run("kubectl", "delete", "job,configmap", "-l", "app.kubernetes.io/instance=orlop-restore")
+    release.run("kubectl", "scale", "statefulset/orlop", "--replicas=0")
+    release.kubelet.wait(lambda: all(pod.spec["restartPolicy"] == "Never" for pod in release.kubelet.pods.values()), "the members to go")
+    release.run("kubectl", "delete", "pvc", "data-orlop-2")
+    expect("stopped=false" in release.restore("--yes"), "the members of a stopped release were started")
+    release.helm(*direct)  # as in 0.3.0
     expect("orlop-remove-members" in release.plane.kubectl("get", "jobs"), "the rollback has left no Job")
-    release.follow(release.start_step[1:])
+    release.helm("upgrade", "orlop", CHART, "--reuse-values", "--set=stopped=false", "--force-conflicts")
     expect("orlop-remove-members" not in release.plane.kubectl("get", "jobs"), "the Job of a failed rollback outlives an upgrade")
     release.settle(3)
+
+
+@test
+def the_volumes_grow_without_a_restart():
+    release = Release()
+    release.plane.kubectl("create", "-f-", stdin=CLASS)
+    release.upgrade("storage.className=growing")
+    release.settle(3)
+    for pod in range(3):  # only a bound claim can grow
+        release.plane.kubectl("patch", "pvc", f"data-orlop-{pod}", "--subresource=status",
+                              '-p={"status": {"phase": "Bound", "capacity": {"storage": "16Gi"}}}')
+    expect("storage.size=16Gi" in release.upgrade("storage.size=32Gi", fails=True), "the default size")
+    expect("replaced by an empty one" in release.upgrade("fullnameOverride=other", fails=True), "the cluster was renamed")
+    pods = [release.kubelet.pod(f"orlop-{i}") for i in range(3)]
+    release.follow(*manual("Grow the volumes"))
+    release.settle(3)
+    expect_equal([release.kubelet.pod(f"orlop-{i}") for i in range(3)], pods, "the pods")
+    release.lose_volume("orlop-2")
+    release.settle(3)
+    claims = release.kubelet.get("persistentvolumeclaims")["items"]
+    expect_equal([claim["spec"]["resources"]["requests"]["storage"] for claim in claims], ["32Gi"] * 3, "the claims")
+
+
+@test
+def a_release_of_0_3_0_is_upgraded_and_gets_a_root_password():
+    release, old = Release(), folder()
+    run("sh", "-c", 'git -C "$0" archive 2a5c00f:deploy/helm/orlop | tar -xC "$1"', ROOT, old)
+    tag = IMAGE.rpartition(":")[2]
+    release.helm("install", "orlop", old, f"--set=image.tag={tag}")
+    release.settle(3)
+    release.plane.kubectl("create", "secret", "generic", "root", "--from-literal=password=a secret:1")
+    release.upgrade("auth.rootPasswordSecret=root,networkPolicy.enabled=true")  # with the old chart's defaults
+    release.settle(3)
+    release.kubelet.wait(lambda: "true" in release.ctl("auth", "status"), "authentication")
+    release.helm("upgrade", "orlop", CHART, "--reset-then-reuse-values", "--set=tls.requireClientCert=false")
+    release.settle(3)
+    refused = release.kubelet.pod("orlop-0").container.exec("orlopctl", "--password=wrong", "get", "key0")
+    expect("authentication failed" in refused.stderr, f"a wrong password: {refused}")
+    release.lose_volume("orlop-1")
+    release.settle(3)
+    claim = release.kubelet.get("persistentvolumeclaims", "data-orlop-1")
+    expect_equal(claim["spec"]["resources"]["requests"]["storage"], "8Gi", "the size after the upgrades")
+
+
+@test
+def a_parent_chart_scales_through_kustomize():
+    release, home = Release(), Path(folder())
+    shutil.copytree(CHART, home / "shop/charts/orlop")
+    (home / "shop/Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0, "
+                                          "dependencies: [{name: orlop, version: '*', condition: orlop.enabled}]}")
+    (home / "kustomization.yaml").write_text("resources: [all.yaml]")
+
+    def apply(size):
+        (home / "all.yaml").write_text(run("helm", "template", "shop", home / "shop", "--kube-version=1.36.0", "--set=orlop.enabled=true",
+                                           f"--set=orlop.fullnameOverride=orlop,orlop.tls.enabled=false,orlop.replicas={size}"))
+        release.run("kubectl", "apply", "-k", str(home))
+        release.settle(size)
+    apply(3)
+    release.run("kubectl", "delete", "job", "--all", "--cascade=foreground")
+    release.ctl("member", "prune", "orlop-0")
+    apply(1)
+    apply(3)
 
 
 @test
@@ -389,7 +434,14 @@ def the_api_server_accepts_every_option():
     for settings in ("tls.enabled=false,scaleGuard=false,replicas=7,antiAffinity=required,autoCompactionRetention=0",
                      "tls.memberSecret=a,tls.clientSecret=b,backup.target=s3://a/b,backup.credentialsSecret=c,backup.keySecret=d,"
                      "storage.className=e,image.pullSecrets={f},extraArgs={--log-level=warn},extraEnv[0].name=G,extraEnv[0].value=h,"
-                     "nodeSelector.i=j,tolerations[0].operator=Exists,podAnnotations.k=l,priorityClassName=m,serviceAccountName=n"):
+                     "nodeSelector.i=j,tolerations[0].operator=Exists,podAnnotations.k=l,priorityClassName=m,serviceAccountName=n",
+                     f"nameOverride=kv,image.digest=sha256:{'0' * 64},service.type=LoadBalancer,service.annotations.a=b,podLabels.c=d,"
+                     "networkPolicy.enabled=true,auth.rootPasswordSecret=e,tls.requireClientCert=false,tls.extraNames={f.example,10.0.0.9},"
+                     "extraEnvFrom[0].configMapRef.name=g,extraVolumes[0].name=h,extraVolumes[0].configMap.name=i,"
+                     "extraVolumeMounts[0].name=h,extraVolumeMounts[0].mountPath=/h,topologySpreadConstraints[0].maxSkew=1,"
+                     "topologySpreadConstraints[0].topologyKey=zone,topologySpreadConstraints[0].whenUnsatisfiable=DoNotSchedule,"
+                     "affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=zone,"
+                     "affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].labelSelector.matchLabels.j=k"):
         rendered = run("helm", "template", "x" * 39, CHART, "--kube-version=1.36.0", f"--set={settings}")
         done = attempt("kubectl", "create", "--dry-run=server", "--validate=strict", "-f-", stdin=rendered, env=plane.env)
         expect_equal((done.returncode, done.stderr), (0, ""), settings)
@@ -411,6 +463,8 @@ def bad_values_are_refused():
     for settings, reason in (("replicas=2", "replicas"), ("replica=5", "replica"), ("backup.target=file:///x", "target"),
                              ("backup.autoRestore=true", "need backup.target"), ("tls.memberSecret=a", "or neither"),
                              ("backup.target=s3://a,backup.existingClaim=b", "not both"),
+                             ("auth.rootPasswordSecret=a,tls.enabled=false", "needs tls.enabled"), ("image.digest=abc", "digest"),
+                             ("tls.requireClientCert=false", "full access"), (r"podLabels.app\.kubernetes\.io/name=a", "cannot set"),
                              ("extraArgs={--force-new-cluster}", "would split"),
                              ("extraEnv[0].name=ETCD_FORCE_NEW_CLUSTER", "would split")):
         done = attempt("helm", "template", "orlop", CHART, "--kube-version=1.36.0", f"--set={settings}")

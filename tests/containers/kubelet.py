@@ -54,6 +54,9 @@ class Pod:
                 if found and source["key"] in found.get("data", {}):
                     env[variable["name"]] = found["data"][source["key"]]
                 continue
+            if source := variable.get("valueFrom", {}).get("secretKeyRef"):
+                env[variable["name"]] = base64.b64decode(self.kubelet.get("secrets", source["name"])["data"][source["key"]]).decode()
+                continue
             field = variable.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath")
             env[variable["name"]] = self.name if field == "metadata.name" else expand(variable["value"])
         mounts = [f"--volume={self._volume(m['name'])}:{m['mountPath']}:{'ro' if m.get('readOnly') else 'rw'}"
@@ -71,6 +74,7 @@ class Pod:
         if self.container is None or (not self.container.running and self.spec["restartPolicy"] == "Always"):
             self.start()
         if not self.container.running:
+            (self.kubelet.logs / self.name).write_text(self.container.output() + self.container.text())
             return "Failed" if self.container.wait_exit() else "Succeeded", False
         return "Running", "readinessProbe" in self.spec["containers"][0] and self._probe("readinessProbe") == 200
 
@@ -93,6 +97,7 @@ class Kubelet:
         self.pending = set()  # the names of pods that no node takes
         self.hosts = self.volumes / "hosts"
         self.hosts.touch()
+        self.logs = Path(folder())  # the output of each finished pod, under its name
 
     def get(self, resource, name=""):
         return self.plane.get(f"/api/v1/namespaces/{self.namespace}/{resource}/{name}")

@@ -1,4 +1,6 @@
-# A release whose name lacks "orlop" gets objects named RELEASE-orlop, and its restore is RELEASE-orlop-restore.
+# Objects are named RELEASE-orlop, or RELEASE if that contains "orlop". The names cannot change on a running cluster.
+nameOverride: ""  # replaces "orlop", also in the labels; two clusters in one parent chart need different ones
+fullnameOverride: ""  # replaces the whole name
 
 # The number of members: 1, 3, 5 or 7. Change it with `helm upgrade`, never with `kubectl scale`.
 replicas: 3
@@ -7,6 +9,7 @@ stopped: false  # true: no pod runs, and the members keep their volumes
 image:
   repository: localhost/orlop/etcd
   tag: ""  # default: the chart's appVersion
+  digest: ""  # sha256:...; takes precedence over the tag
   pullPolicy: IfNotPresent
   pullSecrets: []  # names of Secrets
 
@@ -20,9 +23,14 @@ autoCompactionRetention: 24h
 autoCompactionAtQuota: null
 extraArgs: []
 extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
 
-storage:  # Kubernetes does not allow changes after the installation
-  size: 8Gi
+storage:  # to change these later, see "Grow the volumes" in docs/deploy/helm.md
+  # Eight times the quota. Default: 16Gi for a new release; an upgrade keeps what the release has.
+  # `helm template` cannot tell them apart and uses 8Gi, so set it there.
+  size: ""
   className: ""  # default: the cluster's default class
 
 tls:
@@ -40,6 +48,27 @@ tls:
   # - The client certificate needs clientAuth and the common name root, which must have the root role if authentication is on.
   memberSecret: ""
   clientSecret: ""
+  # Further host names and IP addresses for the member certificate when the chart issues it, such as a load balancer's.
+  extraNames: []
+  # false: clients need only ca.crt and a password, so auth.rootPasswordSecret is required. Members still use certificates.
+  requireClientCert: true
+
+auth:
+  # After each installation and upgrade, a Job gives the user root this password, and enables authentication. It needs TLS.
+  # Removing the value does not disable authentication. To change the password, change the Secret and run `helm upgrade`.
+  # With requireClientCert=false, run `orlopctl user passwd root` before that, and restart the pods afterwards.
+  rootPasswordSecret: ""
+  rootPasswordKey: password
+
+service:  # for clients
+  type: ClusterIP
+  annotations: {}
+
+networkPolicy:  # limits ingress; only members reach the peer port
+  enabled: false
+  # Lists of NetworkPolicyPeer. An empty list admits only the chart's own pods.
+  clients: [{podSelector: {}}]  # the release's namespace
+  metrics: [{namespaceSelector: {}}]  # every namespace
 
 backup:
   target: ""  # s3://BUCKET/PREFIX
@@ -63,11 +92,13 @@ resources:  # orlop's memory budget is three quarters of the limit
 
 # "required" never puts two members on one node, so it needs as many nodes as members.
 antiAffinity: preferred
+affinity: {}  # a podAntiAffinity here replaces antiAffinity
 nodeSelector: {}
 tolerations: []
-topologySpreadConstraints: []
+topologySpreadConstraints: []  # labelSelector defaults to the members
 priorityClassName: ""
 serviceAccountName: ""
+podLabels: {}  # also for the pods of Jobs
 podAnnotations: {}
 podSecurityContext:
   runAsNonRoot: true

@@ -19,6 +19,8 @@
 {{- toJson $set }}
 {{- end }}
 
+{{- define "restore.action" }}{{ .Values.action | default (empty .Values.history | ternary "list" "restore") }}{{ end }}
+
 {{/* Takes a weight. A hook is never run by a rollback, and replaces the object of the previous run. */}}
 {{- define "restore.hook" -}}
 helm.sh/hook: pre-install,pre-upgrade
@@ -30,7 +32,7 @@ helm.sh/hook-weight: {{ quote . }}
      suffix      of the Job's name
      args        the subcommand and its flags
      flags       a pattern for the members' other flags that it gets too
-     member      the pod whose claim it mounts; "": none */}}
+     member      the pod whose claim it mounts; "": an empty scratch volume */}}
 {{- define "restore.job" -}}
 {{- $labels := dict "app.kubernetes.io/name" "orlop-restore" "app.kubernetes.io/instance" .root.Release.Name
     "app.kubernetes.io/component" (first .args) }}
@@ -55,7 +57,7 @@ helm.sh/hook-weight: {{ quote . }}
 {{- $_ = set $pod "restartPolicy" "Never" }}
 
 {{- /* A new volume is created where its first pod runs, so the Jobs spread out as the members do. */}}
-{{- $apart := $pod.affinity.podAntiAffinity }}
+{{- $apart := dig "affinity" "podAntiAffinity" dict $pod }}
 {{- $terms := concat ($apart.requiredDuringSchedulingIgnoredDuringExecution | default list) ($pod.topologySpreadConstraints | default list) }}
 {{- range $apart.preferredDuringSchedulingIgnoredDuringExecution }}{{ $terms = append $terms .podAffinityTerm }}{{ end }}
 {{- range $terms }}{{ $_ = set . "labelSelector" (dict "matchLabels" $labels) }}{{ end -}}
@@ -73,7 +75,7 @@ spec:
   ttlSecondsAfterFinished: 3600
   template:
     metadata:
-      labels: {{ toJson $labels }}
+      labels: {{ merge (deepCopy $labels) .set.spec.template.metadata.labels | toJson }}
       annotations: {{ toJson (.set.spec.template.metadata.annotations | default dict) }}
     spec: {{ toJson $pod }}
 {{- end }}

@@ -1,9 +1,11 @@
-{{- if .Values.history }}
+{{- $action := include "restore.action" . }}
+{{- if ne $action "list" }}
 {{- $name := include "restore.name" . }}
 {{- $set := include "restore.set" . | fromJson }}
 {{- $count := get $set.metadata.annotations "orlop/members" | int }}
 
-{{- $args := list "restore" "--set-aside" (printf "--history=%v" .Values.history) }}
+{{- $args := list "restore" }}
+{{- with .Values.history }}{{ $args = append $args (printf "--history=%v" .) }}{{ end }}
 {{- with .Values.revision }}{{ $args = append $args (printf "--revision=%d" (int64 .)) }}{{ end }}
 {{- with .Values.time }}
 {{- /* A time such as 10m would be another point for each Job. */}}
@@ -14,12 +16,6 @@
 {{- end }}
 {{- $args = concat $args .Values.extraArgs }}
 
-{{- if $set.spec.replicas }}{{ fail (printf "%s runs. If you have just restored it, you are done: another restore discards every write since. To restore anyway, upgrade its release with --reuse-values --set stopped=true first" $name) }}{{ end }}
-{{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
-{{- if regexMatch (printf "^%s-\\d$" $name) .metadata.name }}
-{{- fail (printf "the pod %s still exists: wait until it is gone" .metadata.name) }}
-{{- end }}
-{{- end }}
 {{- if lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-force-new-cluster" $name) }}
 {{- fail (printf "an earlier recovery is unfinished: kubectl delete configmap %s-force-new-cluster" $name) }}
 {{- end }}
@@ -33,8 +29,18 @@
 {{- end }}
 {{- $claims = append $claims .metadata.name }}
 {{- end }}
-{{- end -}}
+{{- end }}
 
+{{- if eq $action "test" }}
+{{ include "restore.job" (dict "root" . "set" $set "suffix" "test" "args" (append $args "--data-dir=/var/lib/etcd/data") "flags" "" "member" "") }}
+{{- else }}
+{{- if $set.spec.replicas }}{{ fail (printf "%s runs. If you have just restored it, you are done: another restore discards every write since. To restore anyway, upgrade its release with --reuse-values --set stopped=true first" $name) }}{{ end }}
+{{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
+{{- if regexMatch (printf "^%s-\\d$" $name) .metadata.name }}
+{{- fail (printf "the pod %s still exists: wait until it is gone" .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- $args = append $args "--set-aside" }}
 # No member starts while this ConfigMap has its entry: see the StatefulSet.
 apiVersion: v1
 kind: ConfigMap
@@ -80,4 +86,5 @@ metadata:
   annotations:
     {{- include "restore.hook" 2 | nindent 4 }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- end }}
 {{- end }}

@@ -1,11 +1,36 @@
+{{/* `helm upgrade --reuse-values` keeps the defaults of the chart that was installed. So a value that a later version added
+     may be missing, with its parent, and the templates repeat its default. */}}
+
+{{- define "orlop.app" }}{{ .Values.nameOverride | default "orlop" }}{{ end }}
+
 {{- define "orlop.name" -}}
-{{- $name := ternary .Release.Name (printf "%s-orlop" .Release.Name) (contains "orlop" .Release.Name) -}}
-{{- if gt (len $name) 45 }}{{ fail "the release name is too long for the names of the pods and jobs; use at most 39 characters" }}{{ end -}}
+{{- $app := include "orlop.app" . -}}
+{{- $name := .Values.fullnameOverride | default (ternary .Release.Name (printf "%s-%s" .Release.Name $app) (contains $app .Release.Name)) -}}
+{{- if gt (len $name) 45 }}{{ fail (printf "the name %s is too long for the pods and jobs; set a fullnameOverride of at most 45 characters" $name) }}{{ end -}}
 {{- $name -}}
 {{- end }}
 
+{{/* Empty under `helm template`, which cannot look up objects, and whose users run no rollback or upgrade hooks. */}}
+{{- define "orlop.online" }}{{ if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}true{{ end }}{{ end }}
+
+{{/* The settings that an upgrade must know, as annotations. */}}
+{{- define "orlop.state" -}}
+orlop/members: {{ quote .Values.replicas }}
+orlop/identity: {{ include "orlop.identity" . | quote }}
+orlop/auto-compaction-at-quota: {{ include "orlop.compactsAtQuota" . | quote }}
+orlop/storage: {{ include "orlop.storage" . | quote }}
+{{- end }}
+
+{{/* The running release's orlop.state as JSON; {} if there is none. The headless Service has a copy, because the StatefulSet
+     must be deleted to change its claim template. */}}
+{{- define "orlop.running" -}}
+{{- $name := include "orlop.name" . -}}
+{{- $holder := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | default (lookup "v1" "Service" .Release.Namespace (printf "%s-peers" $name)) -}}
+{{- pick (dig "metadata" "annotations" dict $holder) "orlop/members" "orlop/identity" "orlop/auto-compaction-at-quota" "orlop/storage" | toJson -}}
+{{- end }}
+
 {{- define "orlop.labels" -}}
-app.kubernetes.io/name: orlop
+app.kubernetes.io/name: {{ include "orlop.app" . | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
@@ -62,7 +87,7 @@ imagePullSecrets:
 {{- end }}
 
 {{- define "orlop.container" -}}
-image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ with .Values.image.digest }}@{{ . }}{{ end }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
@@ -71,20 +96,31 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
+{{- define "orlop.requiresClientCert" }}{{ if and .Values.tls.enabled (dig "requireClientCert" true .Values.tls) }}true{{ end }}{{ end }}
+
+{{- define "orlop.rootPassword" -}}
+{secretKeyRef: {name: {{ quote .Values.auth.rootPasswordSecret }}, key: {{ .Values.auth.rootPasswordKey | default "password" | quote }}}}
+{{- end }}
+
 {{/* Lets orlopctl and etcdctl run in a container without flags. */}}
 {{- define "orlop.clientEnv" -}}
 {{- if .Values.tls.enabled }}
 - {name: ETCDCTL_CACERT, value: /etc/orlop/client/ca.crt}
+{{- if include "orlop.requiresClientCert" . }}
 - {name: ETCDCTL_CERT, value: /etc/orlop/client/tls.crt}
 - {name: ETCDCTL_KEY, value: /etc/orlop/client/tls.key}
+{{- else }}
+- {name: ETCDCTL_USER, value: root}
+- {name: ETCDCTL_PASSWORD, valueFrom: {{ include "orlop.rootPassword" . }}}
+{{- end }}
 {{- end }}
 {{- end }}
 
-{{/* The pod template of a Job that runs orlopctl. Takes a list: the chart's context and the arguments. */}}
+{{/* The pod template of a Job that runs orlopctl. Takes a list: the chart's context, the arguments, and any further variables. */}}
 {{- define "orlop.jobTemplate" -}}
 {{- $root := first . -}}
 metadata:
-  labels: {{- include "orlop.labels" $root | nindent 4 }}
+  labels: {{ merge (include "orlop.labels" $root | fromYaml) ($root.Values.podLabels | default dict) | toJson }}
 spec:
   {{- include "orlop.pod" $root | nindent 2 }}
   restartPolicy: Never
@@ -93,7 +129,7 @@ spec:
     - name: orlopctl
       {{- include "orlop.container" $root | nindent 6 }}
       command: [orlopctl, --command-timeout=60s, --dial-timeout=10s]
-      args: {{ last . | toJson }}
+      args: {{ index . 1 | toJson }}
       resources:
         requests: {cpu: 10m, memory: 64Mi}
         limits: {memory: 64Mi}
@@ -101,6 +137,9 @@ spec:
         - name: ETCDCTL_ENDPOINTS
           value: {{ (include "orlop.members" $root | fromJson).clientURLs | join "," }}
         {{- include "orlop.clientEnv" $root | indent 8 }}
+        {{- range rest (rest .) }}
+        - {{ toJson . }}
+        {{- end }}
   {{- if $root.Values.tls.enabled }}
       volumeMounts:
         - {name: client, mountPath: /etc/orlop/client, readOnly: true}
@@ -117,16 +156,37 @@ spec:
 tls.enabled={{ .Values.tls.enabled }} clusterDomain={{ .Values.clusterDomain }} clusterToken={{ include "orlop.token" . }}
 {{- end }}
 
-{{- define "orlop.storage" }}storage.size={{ .Values.storage.size }} storage.className={{ .Values.storage.className }}{{ end }}
+{{/* The value if it is set, else what the running release has. A claim template cannot change, so `helm template`, which
+     cannot tell a new release from an old one, keeps the default of the first chart. */}}
+{{- define "orlop.storageSize" -}}
+{{- $running := get (include "orlop.running" . | fromJson) "orlop/storage" | splitList " " | first | trimPrefix "storage.size=" -}}
+{{- .Values.storage.size | default $running | default (include "orlop.online" . | empty | ternary "8Gi" "16Gi") -}}
+{{- end }}
+
+{{- define "orlop.storage" }}storage.size={{ include "orlop.storageSize" . }} storage.className={{ .Values.storage.className }}{{ end }}
 
 {{- /* The value if it is set, else what the running release has, else whether this is an installation. */}}
 {{- define "orlop.compactsAtQuota" -}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "orlop.name" .) -}}
+{{- $running := include "orlop.running" . | fromJson -}}
 {{- if kindIs "bool" .Values.autoCompactionAtQuota -}}
 {{- .Values.autoCompactionAtQuota -}}
 {{- else if $running -}}
-{{- dig "metadata" "annotations" "orlop/auto-compaction-at-quota" "false" $running -}}
+{{- dig "orlop/auto-compaction-at-quota" "false" $running -}}
 {{- else -}}
 {{- .Release.IsInstall -}}
 {{- end -}}
+{{- end }}
+
+{{/* Adds the members' selector to what the values say about their placement. */}}
+{{- define "orlop.placement" -}}
+{{- $members := dict "labelSelector" (dict "matchLabels" (include "orlop.selector" . | fromYaml)) -}}
+{{- $term := merge (dict "topologyKey" "kubernetes.io/hostname") $members -}}
+{{- $apart := dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term)) -}}
+{{- if eq .Values.antiAffinity "required" }}{{ $apart = dict "requiredDuringSchedulingIgnoredDuringExecution" (list $term) }}{{ end -}}
+{{- $affinity := deepCopy (.Values.affinity | default dict) -}}
+{{- $_ := set $affinity "podAntiAffinity" ($affinity.podAntiAffinity | default $apart) -}}
+{{- $spread := deepCopy (.Values.topologySpreadConstraints | default list) -}}
+{{- range $spread }}{{ $_ := set . "labelSelector" (.labelSelector | default $members.labelSelector) }}{{ end -}}
+affinity: {{ toJson $affinity }}
+topologySpreadConstraints: {{ toJson $spread }}
 {{- end }}

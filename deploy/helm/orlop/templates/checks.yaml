@@ -9,6 +9,15 @@
 {{- fail "set both tls.memberSecret and tls.clientSecret, or neither" }}
 {{- end }}
 {{- if and .Values.tls.memberSecret (not .Values.tls.enabled) }}{{ fail "tls.memberSecret needs tls.enabled" }}{{ end }}
+{{- if and (.Values.auth).rootPasswordSecret (not .Values.tls.enabled) }}
+{{- fail "auth.rootPasswordSecret needs tls.enabled: with authentication on, members can rejoin only with TLS" }}
+{{- end }}
+{{- if and .Values.tls.enabled (not (include "orlop.requiresClientCert" .)) (not (.Values.auth).rootPasswordSecret) }}
+{{- fail "tls.requireClientCert=false needs auth.rootPasswordSecret, or every client would have full access" }}
+{{- end }}
+{{- if pick (.Values.podLabels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" }}
+{{- fail "podLabels cannot set app.kubernetes.io/name, instance or component, which select the members" }}
+{{- end }}
 {{- if regexMatch "--force-new-cluster|ETCD_FORCE_NEW_CLUSTER" (toJson (list .Values.extraArgs .Values.extraEnv)) }}
 {{- fail "extraArgs and extraEnv reach every pod, so --force-new-cluster there would split the cluster; see \"Recover from lost quorum\" in docs/deploy/helm.md" }}
 {{- end }}
@@ -19,13 +28,19 @@
 {{- with lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-force-new-cluster" (include "orlop.name" .)) }}
 {{- if not $.Values.stopped }}{{ fail (printf "a recovery from lost quorum is unfinished: kubectl delete configmap %s" .metadata.name) }}{{ end }}
 {{- end }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "orlop.name" .) }}
-{{- if ne (dig "metadata" "annotations" "orlop/identity" "" .) (include "orlop.identity" $) }}
-{{- fail (printf "tls.enabled, clusterDomain and clusterToken cannot change on a running cluster, which has %q; pass the values of the installation again, or --reuse-values" (dig "metadata" "annotations" "orlop/identity" "" .)) }}
+{{- with include "orlop.running" . | fromJson }}
+{{- if ne (get . "orlop/identity") (include "orlop.identity" $) }}
+{{- fail (printf "tls.enabled, clusterDomain and clusterToken cannot change on a running cluster, which has %q; pass the values of the installation again, or --reuse-values" (get . "orlop/identity")) }}
 {{- end }}
+{{- end }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- $storage := dig "metadata" "annotations" "orlop/storage" "" . }}
+{{- if eq .metadata.name (include "orlop.name" $) }}
 {{- /* Kubernetes would refuse this too, but only after the hook has removed members. */}}
-{{- $storage := dig "metadata" "annotations" "orlop/storage" (include "orlop.storage" $) . }}
 {{- if ne $storage (include "orlop.storage" $) }}
-{{- fail (printf "storage cannot change on a running cluster, which has %q" $storage) }}
+{{- fail (printf "storage cannot change while the StatefulSet exists, which has %q; see \"Grow the volumes\" in docs/deploy/helm.md" $storage) }}
+{{- end }}
+{{- else if and $storage (eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $.Release.Name) (eq (dig "metadata" "annotations" "orlop/chart" "orlop" .) $.Chart.Name) }}
+{{- fail (printf "nameOverride and fullnameOverride cannot change: the cluster %s would be replaced by an empty one" .metadata.name) }}
 {{- end }}
 {{- end }}

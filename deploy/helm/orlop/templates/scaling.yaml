@@ -1,6 +1,8 @@
 {{- $name := include "orlop.name" . }}
 {{- $members := include "orlop.members" . | fromJson }}
-{{- $running := dig "metadata" "annotations" "orlop/members" "0" (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) | int -}}
+{{- $running := get (include "orlop.running" . | fromJson) "orlop/members" | int }}
+{{- $online := include "orlop.online" . }}
+{{- if $online }}
 # Removes members from the cluster before their pods are deleted. If it fails, Helm changes nothing else.
 # A rollback runs the hook as it was stored, so it cannot depend on the size at that time.
 apiVersion: batch/v1
@@ -46,18 +48,20 @@ metadata:
 spec:
   completions: 0
   template: {{- include "orlop.jobTemplate" (list . (list "version")) | nindent 4 }}
+{{- end }}
 {{- if and (gt (int .Values.replicas) 1) (not .Values.stopped) }}
+{{- $pod := include "orlop.jobTemplate" (list . (concat (list "member" "ensure") $members.peerURLs)) }}
 ---
 # A member that was removed does not join by itself, so this job adds it when the cluster grows again.
-# It waits for pods, so it cannot be a hook.
+# It waits for pods, so it cannot be a hook. A Job cannot change, so without the hook above, its name follows its content.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-add-members
+  name: {{ $name }}-add-members{{ if not $online }}-{{ sha256sum $pod | trunc 5 }}{{ end }}
   {{- include "orlop.metadata" . | nindent 2 }}
   annotations:
     argocd.argoproj.io/sync-options: Force=true,Replace=true
 spec:
   backoffLimit: 20
-  template: {{- include "orlop.jobTemplate" (list . (concat (list "member" "ensure") $members.peerURLs)) | nindent 4 }}
+  template: {{- $pod | nindent 4 }}
 {{- end }}

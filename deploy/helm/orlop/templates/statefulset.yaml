@@ -8,10 +8,9 @@ metadata:
   name: {{ $name }}
   {{- include "orlop.metadata" . | nindent 2 }}
   annotations:
-    orlop/members: {{ quote .Values.replicas }}
-    orlop/identity: {{ include "orlop.identity" . | quote }}
-    orlop/storage: {{ include "orlop.storage" . | quote }}
-    orlop/auto-compaction-at-quota: {{ include "orlop.compactsAtQuota" . | quote }}
+    {{- include "orlop.state" . | nindent 4 }}
+    orlop/chart: {{ quote .Chart.Name }}
+    orlop/stopped: {{ quote .Values.stopped }}
 spec:
   replicas: {{ if .Values.stopped }}0{{ else }}{{ .Values.replicas }}{{ end }}
   serviceName: {{ $name }}-peers
@@ -21,21 +20,13 @@ spec:
     matchLabels: {{- include "orlop.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "orlop.selector" . | nindent 8 }}
+      labels: {{ merge (include "orlop.selector" . | fromYaml) (.Values.podLabels | default dict) | toJson }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       {{- include "orlop.pod" . | nindent 6 }}
       priorityClassName: {{ quote .Values.priorityClassName }}
       serviceAccountName: {{ quote .Values.serviceAccountName }}
-      topologySpreadConstraints: {{ toJson .Values.topologySpreadConstraints }}
-      affinity:
-        podAntiAffinity:
-          {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "orlop.selector" . | fromYaml)) }}
-          {{- if eq .Values.antiAffinity "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $term }}]
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ toJson $term }}}]
-          {{- end }}
+      {{- include "orlop.placement" . | nindent 6 }}
       containers:
         - name: orlop
           {{- include "orlop.container" . | nindent 10 }}
@@ -56,8 +47,10 @@ spec:
             {{- if .Values.tls.enabled }}
             - --cert-file=/etc/orlop/member/tls.crt
             - --key-file=/etc/orlop/member/tls.key
+            {{- if include "orlop.requiresClientCert" . }}
             - --trusted-ca-file=/etc/orlop/member/ca.crt
             - --client-cert-auth
+            {{- end }}
             - --peer-cert-file=/etc/orlop/member/tls.crt
             - --peer-key-file=/etc/orlop/member/tls.key
             - --peer-trusted-ca-file=/etc/orlop/member/ca.crt
@@ -108,10 +101,13 @@ spec:
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
-          {{- with $backup.credentialsSecret }}
           envFrom:
+            {{- with $backup.credentialsSecret }}
             - secretRef: {name: {{ quote . }}}
-          {{- end }}
+            {{- end }}
+            {{- range .Values.extraEnvFrom }}
+            - {{ toJson . }}
+            {{- end }}
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
@@ -142,6 +138,9 @@ spec:
             {{- if $backup.existingClaim }}
             - {name: backup, mountPath: /backup}
             {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         {{- if .Values.tls.enabled }}
         - name: member
@@ -157,6 +156,9 @@ spec:
         - name: backup
           persistentVolumeClaim: {claimName: {{ quote . }}}
         {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
   # Claims are never deleted automatically: with whenScaled=Delete, scaling to 0 would destroy all data.
   volumeClaimTemplates:
     - metadata:
@@ -167,4 +169,4 @@ spec:
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
-          requests: {storage: {{ .Values.storage.size }}}
+          requests: {storage: {{ include "orlop.storageSize" . }}}
