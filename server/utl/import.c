@@ -76,6 +76,13 @@ static void print_start_command(struct utl *u)
            "server/db/etcd exists: move that directory away first.\n");
 }
 
+static void print_notice(void)
+{
+    puts("The source is not changed, and gets no later writes: a rollback to it loses everything written after this "
+         "import.");
+    fflush(stdout);
+}
+
 static void print_result(struct import_job *job, const struct config *config, const struct kv_store_status *status)
 {
     printf("Imported revision %" PRId64 " of %s to %s: member %s (%" PRIx64 ") of the new cluster %" PRIx64
@@ -104,6 +111,10 @@ static err_t import_new_cluster(struct utl *u, const char *source, import_fn *fi
     struct kv_store_status status;
     err_t err = new_cluster_init(u, &cluster);
 
+    if (err == OK) {
+        job.max_request_bytes = cluster.config->max_request_bytes;
+        print_notice();
+    }
     if (err == OK)
         err = new_member_begin(u, line_text(&u->line, "data-dir"), line_text(&u->line, "wal-dir"), DIR_RESTORE,
                                &job.member);

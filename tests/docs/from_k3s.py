@@ -11,9 +11,11 @@ def migrate_from_k3s(site: Site) -> None:
     host = site.admin
     (server_dir := host.dir / "var/lib/rancher/k3s/server").mkdir(parents=True)
     (host.dir / "etc/default/orlop").touch()
-    site.shell("systemctl start orlop")
     kine = Kine(directory=str(server_dir))
     host.services["k3s"] = kine.server
     kine.put("/bootstrap/0123456789ab", b"bundle")
     site.follow(PAGE, "One server")
     expect_equal(site.shell("orlopctl get /bootstrap/0123456789ab --print-value-only").strip(), "bundle", "the bootstrap key")
+    site.follow("docs/operate/backup.md", "Back up a single member")
+    site.shell("until orloputl backup verify --target file:///mnt/backup --backup-key-file /etc/orlop/backup.key; do sleep 0.2; done")
+    site.follow(PAGE, "Back up, and rehearse a restore")

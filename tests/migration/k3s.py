@@ -4,6 +4,7 @@ import glob
 import io
 import json
 import os
+import re
 import shutil
 import signal
 import sqlite3
@@ -20,8 +21,8 @@ EVENT = b"/registry/events/default/e"
 WAL_HEADER, FRAME_HEADER, PAGE = 32, 24, 4096
 
 
-def fill(kine):
-    """Returns what kine serves afterwards, and its revision, which is that of a delete."""
+def write_keys(kine):
+    """Returns kine's revision, which is that of a delete."""
     kine.put("/bootstrap/0123456789ab", bytes(range(256)) * 200)
     for number in range(70):  # several pages of a list
         kine.put(f"/registry/pods/default/p{number}", b"pod %d" % number)
@@ -35,13 +36,21 @@ def fill(kine):
     kine.put("/no-longer-expires", b"2", kine.put("/no-longer-expires", b"1", ttl=600))
     for version in range(3):
         kine.note_compaction(version, 40 + version)
-    revision = kine.delete("/deleted", kine.put("/deleted", b"gone"))
+    return kine.delete("/deleted", kine.put("/deleted", b"gone"))
+
+
+def served_keys(kine):
     keys = {**kine.get("\x01", "\U0010ffff"), **kine.get("compact_rev_key")}
     keys.pop(b"compact_rev_key_apiserver", None)
     for kv in keys.values():  # kine reports no versions
         kv.setdefault("version", 1 if kv["create_revision"] == kv["mod_revision"] else 2)
     expect_equal(len(keys), 84, "the number of keys in kine")
-    return keys, revision
+    return keys
+
+
+def fill(kine):
+    revision = write_keys(kine)
+    return served_keys(kine), revision
 
 
 @fixture
@@ -75,6 +84,7 @@ def imported(*source, member=None):
     member = member or Member()
     done = attempt(ORLOPUTL, "import", *source, *member.identity_flags())
     expect(done.returncode == 0, done.stderr)
+    expect("a rollback to it loses everything" in done.stdout.splitlines()[0], f"the first line: {done.stdout}")
     expect_equal(os.listdir(member.data_dir), ["member"], "the new directory")
     return member.start(), done.stderr
 
@@ -218,22 +228,53 @@ def sqlite_with_the_wal_of_an_earlier_copy_is_refused():
     expect(b"/new" in keys_of(imported(newer)[0]), "the copy in an empty directory lacks the new key")
 
 
+def root_of(database, name):
+    with contextlib.closing(sqlite3.connect(database)) as connection:
+        return (connection.execute("SELECT rootpage FROM sqlite_master WHERE name = ?", (name,)).fetchone()[0] - 1) * PAGE
+
+
+@test
+def sqlite_with_a_corrupt_index_is_read_from_its_table():
+    _, keys, revision = crashed()
+    with contextlib.closing(sqlite3.connect(intact := checkpointed("VACUUM"))) as connection:
+        indexes = [name for name, in connection.execute("SELECT name FROM sqlite_master WHERE type = 'index'")]
+    content, root = intact.read_bytes(), root_of(intact, "kine_name_index")
+    renamed = "kine_name_index", content.index(b"/registry/pods/default/p33", root, root + PAGE), b"/x"
+    for index, at, data in renamed, *((index, root_of(intact, index), bytes(PAGE)) for index in indexes):
+        overwrite(database := shutil.copy(intact, folder()), at, data)
+        member, warnings = imported(database)
+        expect(f"the index {index} of" in warnings, f"{index}: {warnings}")
+        expect_keys(member, keys, revision)
+        member.stop()
+
+
+@test
+def objects_that_are_too_large_to_update_are_named():
+    key, value = "/registry/example.org/reports/nightly", "v" * 1_780_000
+    member, warnings = imported(checkpointed(f"INSERT INTO kine VALUES (NULL, '{key}', 1, 0, 0, 0, 0, '{value}', NULL)"))
+    expect(f"1 of the objects may be too large to update under orlop's default request limit. The largest is {key}." in warnings, warnings)
+    member.restart(re.findall(r"--max-request-bytes=\d+", warnings)[0])
+    member.put(key, value + "more")
+
+
 @test
 def corrupt_sqlite_is_refused():
-    def root_of(database, name):
-        with contextlib.closing(sqlite3.connect(database)) as connection:
-            return (connection.execute("SELECT rootpage FROM sqlite_master WHERE name = ?", (name,)).fetchone()[0] - 1) * PAGE
-
-    def rename_in_one_place(database):
-        overwrite(database, database.read_bytes().index(b"/registry/pods/default/p33"), b"/x")
+    def rename_in_the_table(database):
+        content = database.read_bytes()
+        overwrite(database, content.rindex(b"/registry/pods/default/p33", 0, content.index(b"pod 33")), b"/x")
 
     for reason, damage in (("is corrupt", lambda db: os.truncate(db, db.stat().st_size - PAGE)),
                            ("is corrupt", lambda db: os.truncate(db, db.stat().st_size - 1)),
                            ("is corrupt", lambda db: overwrite(db, root_of(db, "kine"), bytes(PAGE))),
-                           ("is corrupt", rename_in_one_place),
+                           ("is corrupt", rename_in_the_table),
                            ("not a SQLite database", lambda db: os.truncate(db, 0))):
         damage(database := checkpointed("VACUUM"))
         refused(reason, database)
+    undeleted = checkpointed("PRAGMA writable_schema = ON", "CREATE TEMP TABLE hidden AS SELECT * FROM sqlite_master WHERE type = 'index'",
+                             "DELETE FROM sqlite_master WHERE type = 'index'", "PRAGMA writable_schema = RESET",
+                             "UPDATE kine SET deleted = 0 WHERE name = '/deleted'", "PRAGMA writable_schema = ON",
+                             "INSERT INTO sqlite_master SELECT * FROM hidden")  # changes the table, and no index
+    refused("is corrupt", undeleted)
     refused("no table `kine`", checkpointed("DROP TABLE kine"))
     refused("holds no keys", checkpointed("DELETE FROM kine"))
     refused("has no name", checkpointed("UPDATE kine SET name = NULL WHERE name = 'above'"))
@@ -293,18 +334,32 @@ def large_sqlite_takes_bounded_memory():
 
 # --- a running kine ---
 
+# As kine created it before it set the collation.
+OLD_TABLE = """CREATE TABLE kine (id SERIAL PRIMARY KEY, name VARCHAR(630), created INTEGER, deleted INTEGER, create_revision INTEGER,
+               prev_revision INTEGER, lease INTEGER, value bytea, old_value bytea)"""
+
+
+@fixture
+def english_locale():
+    """A LOCPATH with en_US.UTF-8."""
+    os.chmod(directory := folder(), 0o755)
+    run("localedef", "--inputfile=en_US", "--charmap=UTF-8", f"{directory}/en_US.UTF-8")
+    return directory
+
+
 def postgres():
-    """The URL of a new PostgreSQL."""
+    """The URL of a new PostgreSQL, with the locale that most installations have."""
     programs = os.path.dirname(max(glob.glob("/usr/lib/postgresql/*/bin/initdb")))
     directory, port = folder(), free_port()
     user = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if os.getuid() == 0 else []  # PostgreSQL refuses root
+    env = {"LOCPATH": english_locale()}
     os.chmod(directory, 0o777)
-    run(*user, f"{programs}/initdb", "--no-sync", "-U", "k3s", "-A", "trust", "-E", "UTF8", "--locale=C", f"{directory}/data", cwd="/")
+    run(*user, f"{programs}/initdb", "--no-sync", "-U", "k3s", "-A", "trust", "--locale=en_US.UTF-8", f"{directory}/data", cwd="/", env=env)
     server = Server(["-D", f"{directory}/data", "-p", str(port), "-k", directory, "-h", "127.0.0.1", "-F"], program=f"{programs}/postgres",
-                    cwd=directory, wrap=user)
+                    cwd=directory, wrap=user, env=env)
     server.wait_log("ready to accept connections")
     at_end(server.stop, signal.SIGQUIT)
-    return f"postgres://k3s@127.0.0.1:{port}/k3s?sslmode=disable"
+    return f"postgres://k3s@127.0.0.1:{port}/postgres?sslmode=disable"
 
 
 def endpoint_import(endpoint):
@@ -317,6 +372,19 @@ def endpoint_import(endpoint):
 
 add_test("endpoint_on_sqlite", lambda: endpoint_import(""))
 add_test("endpoint_on_postgres", lambda: endpoint_import(postgres()))
+
+
+@test
+def endpoint_on_an_old_postgres_table_is_refused_until_its_collation_is_changed():
+    run("psql", url := postgres(), "-c", OLD_TABLE)
+    revision = write_keys(kine := Kine(endpoint=url))
+    remedy, = re.findall(r"`(ALTER .*)`", refused("collation", f"--from-endpoint={kine.url}"))
+    kine.kill()
+    run("psql", url, "-c", remedy)
+    kine = Kine(endpoint=url)
+    member, _ = imported(f"--from-endpoint={kine.url}")
+    found = keys_of(member)
+    expect(all(found.get(key) == kv for key, kv in served_keys(kine).items()) and member.revision() >= revision + BUMP, "the keys differ")
 
 
 @test

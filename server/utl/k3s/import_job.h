@@ -1,7 +1,7 @@
 /* import_job -- an import that starts a new cluster: what the readers of k3s's datastores share.
  *
- *   kine_sqlite.c     state.db, through sqlite_file.c and sqlite_wal.c  \  kine_keys.c
- *   kine_endpoint.c   a running kine                                    /
+ *   kine_sqlite.c     state.db, through sqlite_*.c and kine_indexes.c  \  kine_keys.c
+ *   kine_endpoint.c   a running kine                                   /
  *   embedded_etcd.c   db/etcd, a snapshot, or a snapshot in zip.c
  *
  * Each fills the empty tables of `member`. The result is compacted at the source's revision plus
@@ -16,7 +16,8 @@ struct import_job {
     struct utl *u;
     const char *source; /* a path or a URL */
     const struct bootstrap *cluster;
-    int64_t bump_revision; /* above 0 */
+    int64_t bump_revision;      /* above 0 */
+    uint64_t max_request_bytes; /* the server's default */
     struct new_member member;
     struct buf warnings; /* lines, printed if the import succeeds */
 };

@@ -1,7 +1,8 @@
 /* Reads a running kine through the etcd API, in pages, all at one revision.
  *
  * kine passes the bounds of a range to SQL as text, so there is no range that means "all keys".
- * Older releases also treat every range as a directory, and list only keys that begin with "/". */
+ * Older releases also treat every range as a directory, and list only keys that begin with "/".
+ * The column's collation decides what lies in a range, so a key that was read by name must also be listed. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -9,6 +10,7 @@
 #include "client/grpc/client.h"
 #include "server/utl/k3s/kine_keys.h"
 
+#define HEALTH_KEY        "/registry/health"
 #define HIGHEST_CHARACTER "\xf4\x8f\xbf\xbf"
 #define HIGHEST_ASCII     "\x7f"
 enum {
@@ -28,6 +30,7 @@ struct reader {
     struct kine_keys *keys;
     int64_t revision; /* 0: not chosen yet */
     bool lists_all;   /* kine's own key was listed, which does not begin with "/" */
+    bool lists_health;
 
     /* of the last request */
     bool closed;
@@ -114,7 +117,7 @@ static err_t range(struct reader *r, struct bytes key, struct bytes end, int64_t
 /* kine creates this key when it starts. For a key that exists the revision comes from the database, and not from a cache. */
 static err_t read_revision(struct reader *r, int64_t *out)
 {
-    const err_t err = range(r, BYTES_LIT("/registry/health"), (struct bytes){0}, 0, 0);
+    const err_t err = range(r, BYTES_LIT(HEALTH_KEY), (struct bytes){0}, 0, 0);
 
     if (err != OK)
         return err;
@@ -143,6 +146,7 @@ static err_t add_listed_key(struct reader *r, const Mvccpb__KeyValue *kv)
 {
     const struct bytes key = pb_bytes(kv->key);
 
+    r->lists_health |= bytes_eq(key, BYTES_LIT(HEALTH_KEY));
     if (!bytes_eq(key, BYTES_LIT(KINE_COMPACT_KEY)) && !bytes_eq(key, BYTES_LIT(KINE_APISERVER_COMPACT_KEY)))
         return add_key(r, kv);
     r->lists_all = true;
@@ -213,6 +217,18 @@ static err_t read_range(struct reader *r, const char *start, const char *end)
     return err;
 }
 
+/* kine creates the health key at each start, and it is under "/registry/" like Kubernetes' keys. */
+static err_t check_list_is_complete(const struct reader *r)
+{
+    if (r->lists_health)
+        return OK;
+    return utl_fail(r->job->u, ERR_CONFIG,
+                    "%s does not list all of its keys: " HEALTH_KEY " is missing. In PostgreSQL, the table of an older "
+                    "kine has the database's collation. Stop kine, run `ALTER TABLE kine ALTER COLUMN name TYPE text "
+                    "COLLATE \"C\"` in that database, start kine, and import again",
+                    r->job->source);
+}
+
 static err_t read_keys(struct reader *r)
 {
     /* On MySQL keys are ASCII, and a bound that is not can be an error. */
@@ -225,6 +241,8 @@ static err_t read_keys(struct reader *r)
         err = read_range(r, "/", "0");
     if (err == OK)
         err = read_range(r, "0", ascii_only ? HIGHEST_ASCII : HIGHEST_CHARACTER);
+    if (err == OK)
+        err = check_list_is_complete(r);
     if (err == OK && !r->lists_all)
         buf_printf(&r->job->warnings,
                    "Warning: this release of kine lists only keys that begin with \"/\". k3s and Kubernetes store no "

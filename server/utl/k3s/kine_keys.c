@@ -10,6 +10,10 @@
 enum {
     SORT_BYTES = 16 << 20,
     INDEX_STEP_ROWS = 1000, /* between two checks for a signal */
+    MIB = 1 << 20,
+    /* An update repeats the key in its condition and in both branches. The rest is for the encoding, and a small change. */
+    UPDATE_KEY_COPIES = 3,
+    UPDATE_EXTRA_BYTES = 4096,
 };
 static const int64_t ttl_s_max = 9000000000; /* the longest lease that etcd grants */
 
@@ -20,6 +24,8 @@ struct kine_keys {
     struct buf record;
     uint64_t count;
     bool has_bootstrap;
+    struct buf largest_key;
+    uint64_t largest_update_bytes, oversized_count; /* updates above the server's default limit */
 };
 
 static err_t written(const struct kine_keys *keys, err_t err)
@@ -55,6 +61,7 @@ void kine_keys_free(struct kine_keys *keys)
     kv_load_free(keys->load);
     kv_sort_free(keys->records);
     buf_deinit(&keys->record);
+    buf_deinit(&keys->largest_key);
     mem_free(keys);
 }
 
@@ -89,6 +96,30 @@ static struct kv_version version_of(const struct kine_key *k)
     return v;
 }
 
+/* kine accepts larger writes than etcd and orlop do by default. */
+static void note_size(struct kine_keys *keys, const struct kine_key *k)
+{
+    const uint64_t update_bytes = (uint64_t)k->value.len + UPDATE_KEY_COPIES * k->key.len + UPDATE_EXTRA_BYTES;
+
+    keys->oversized_count += update_bytes > keys->job->max_request_bytes;
+    if (update_bytes <= keys->largest_update_bytes)
+        return;
+    keys->largest_update_bytes = update_bytes;
+    buf_clear(&keys->largest_key);
+    buf_append_bytes(&keys->largest_key, k->key);
+}
+
+static void warn_of_oversized(const struct kine_keys *keys)
+{
+    if (keys->oversized_count > 0)
+        buf_printf(&keys->job->warnings,
+                   "Warning: %" PRIu64
+                   " of the objects may be too large to update under orlop's default request limit. "
+                   "The largest is %.*s. Start orlop with --max-request-bytes=%" PRIu64 ".\n",
+                   keys->oversized_count, (int)keys->largest_key.len, (const char *)keys->largest_key.data,
+                   (keys->largest_update_bytes / MIB + 2) * MIB);
+}
+
 err_t kine_keys_add(struct kine_keys *keys, const struct kine_key *key)
 {
     const struct kv_version v = version_of(key);
@@ -100,6 +131,7 @@ err_t kine_keys_add(struct kine_keys *keys, const struct kine_key *key)
     if (v.create <= 0 || v.create > v.main)
         return corrupt(keys, v.main, "has an impossible create revision");
     keys->count++;
+    note_size(keys, key);
     keys->has_bootstrap |= bytes_start_with(key->key, BYTES_LIT("/bootstrap/"));
     buf_clear(&keys->record);
     kv_record_head(key->key, &v, &keys->record);
@@ -178,6 +210,7 @@ err_t kine_keys_finish(struct kine_keys *keys, int64_t revision)
                         job->source, revision, job->bump_revision);
     if (!keys->has_bootstrap)
         buf_printf(&job->warnings, "Warning: %s has no /bootstrap/ key, which every k3s datastore has.\n", job->source);
+    warn_of_oversized(keys);
     at.revision = at.compact_rev = revision + job->bump_revision;
     err = load_records(keys);
     if (err == OK && kv_load_revision(keys->load) > revision)

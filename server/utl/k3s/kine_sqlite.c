@@ -11,12 +11,14 @@
 #include <unistd.h>
 
 #include "base/cli/line.h"
+#include "server/utl/k3s/kine_indexes.h"
 #include "server/utl/k3s/kine_keys.h"
 #include "server/utl/k3s/sqlite_file.h"
 
+/* No query uses an index, because one may be corrupt. */
 static const char live_rows_sql[] =
-    "SELECT name, value, CASE WHEN created THEN id ELSE create_revision END, id, lease FROM kine"
-    " WHERE id IN (SELECT max(id) FROM kine GROUP BY name) AND deleted IS NOT 1"
+    "SELECT name, value, CASE WHEN created THEN id ELSE create_revision END, id, lease FROM kine NOT INDEXED"
+    " WHERE id IN (SELECT max(id) FROM kine NOT INDEXED GROUP BY name) AND deleted IS NOT 1"
     " AND name IS NOT '" KINE_COMPACT_KEY "' AND name IS NOT 'gap-' || id";
 enum { COLUMN_NAME, COLUMN_VALUE, COLUMN_CREATE_REVISION, COLUMN_ID, COLUMN_LEASE };
 
@@ -31,6 +33,13 @@ static err_t select_number(struct sqlite_file *f, const char *sql, int64_t *out)
         err = sqlite_file_fail(f);
     sqlite3_finalize(s);
     return err;
+}
+
+static err_t check_integrity(struct sqlite_file *f)
+{
+    const err_t err = sqlite_file_check_integrity(f);
+
+    return err == ERR_CORRUPT ? kine_indexes_excuse(f) : err;
 }
 
 static err_t check_table(struct sqlite_file *f)
@@ -50,7 +59,7 @@ static err_t check_table(struct sqlite_file *f)
 static err_t read_revision(struct sqlite_file *f, int64_t *out)
 {
     int64_t has_sequence = 0, assigned = 0;
-    err_t err = select_number(f, "SELECT max(id) FROM kine", out);
+    err_t err = select_number(f, "SELECT max(id) FROM kine NOT INDEXED", out);
 
     if (err == OK)
         err = select_number(f, "SELECT count(*) FROM sqlite_master WHERE name = 'sqlite_sequence'", &has_sequence);
@@ -154,6 +163,8 @@ err_t import_kine_sqlite(struct import_job *job)
     int64_t revision = 0;
     err_t err = sqlite_file_open(job, &f);
 
+    if (err == OK)
+        err = check_integrity(&f);
     if (err == OK)
         err = check_table(&f);
     if (err == OK)

@@ -170,7 +170,7 @@ static err_t check_header(const struct sqlite_file *f, bool *wal_mode)
     return err;
 }
 
-static err_t check_integrity(struct sqlite_file *f)
+err_t sqlite_file_check_integrity(struct sqlite_file *f)
 {
     sqlite3_stmt *s = NULL;
     const char *result, *last_line;
@@ -205,9 +205,7 @@ err_t sqlite_file_open(struct import_job *job, struct sqlite_file *f)
         err = check_header(f, &wal_mode);
     if (err == OK && wal_mode)
         err = sqlite_wal_check(job, f->path);
-    if (err == OK)
-        err = open_connection(f, wal_mode && f->wal_before.st_size == 0);
-    return err == OK ? check_integrity(f) : err;
+    return err == OK ? open_connection(f, wal_mode && f->wal_before.st_size == 0) : err;
 }
 
 err_t sqlite_file_reopen(struct sqlite_file *f, bool with_wal)

@@ -22,8 +22,10 @@ struct sqlite_file {
     struct stat db_before, wal_before; /* zeroed: no such file */
 };
 
-/* Opens job->source and checks its integrity. Call sqlite_file_close() also after an error. */
+/* Opens job->source. Call sqlite_file_close() also after an error. */
 MUST_CHECK err_t sqlite_file_open(struct import_job *job, struct sqlite_file *f);
+/* SQLite's own check of every table and index. */
+MUST_CHECK err_t sqlite_file_check_integrity(struct sqlite_file *f);
 /* Only if there is a -wal file. Without it, the database may be inconsistent. */
 MUST_CHECK err_t sqlite_file_reopen(struct sqlite_file *f, bool with_wal);
 /* Reports the connection's last error. */
