@@ -1,4 +1,4 @@
-"""Three members under the load of an idle k3s cluster, where wake-ups and the wear of an SD card count."""
+"""Servers under the load of an idle k3s cluster, where wake-ups and the wear of an SD card count."""
 import contextlib
 import glob
 import re
@@ -6,8 +6,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from device import Device, own_device
-from report import beside_etcd
-from servers import Server, Trio, say
+from report import beside_etcd, ratio, table
+from servers import Run, Server, Trio, median, say
 from sizes import KUBE_LOAD, both
 
 NODES = 20  # kube_load then writes 2.8 times a second, mostly leases
@@ -62,3 +62,24 @@ def idle(rounds: int, seconds: float) -> list[str]:
             " Each member has its own loop device with ext4."
             f" A wake-up is a voluntary context switch of any thread. The bytes per day are extrapolated from {seconds:g} s,"
             " so they omit rarer work, such as compactions, memtable flushes and new WAL segments."]
+
+
+def measure_alone(kind: str, seconds: float) -> dict[str, float]:
+    with own_device() as device, Run(kind, parent=device.directory) as s, ThreadPoolExecutor() as pool:
+        s.load(f"fill --nodes {NODES}", 0, KUBE_LOAD)
+        load = pool.submit(s.load, f"run --nodes {NODES} --speed 1", WARM_UP_S + seconds + 1, KUBE_LOAD)
+        time.sleep(WARM_UP_S)
+        before, began = counters(s, device), time.monotonic()
+        time.sleep(seconds)
+        after, took = counters(s, device), time.monotonic() - began
+        load.result()
+        return {"memory (MiB)": s.rss_kib() / 1024} | {name: (after[name] - before[name]) / took for name in before}
+
+
+def beside_kine(rounds: int, seconds: float) -> list[str]:
+    seconds = max(SECONDS_MIN, seconds)
+    found = {kind: [measure_alone(kind, seconds) for _ in range(rounds)] for kind in ("kine", "orlop")}
+    pairs = {name: [median(results, name) for results in found.values()] for name in found["kine"][0]}
+    return [*table(["one idle server", *found, "orlop / kine"], ([name, a, b, ratio(b, a)] for name, (a, b) in pairs.items())), "",
+            f"The load is that of the group `idle`, and the bytes per day are extrapolated from {seconds:g} s."
+            " kine runs as a process of its own, not inside k3s. Unlike orlop, it does not sync each write to disk."]
