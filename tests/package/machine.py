@@ -48,10 +48,11 @@ class Machine:
     def run(self, *command):
         return run(*self._enter(), *command)
 
-    def install(self, files):
+    def install(self, files, wrap=()):
+        """In a network namespace, so that no port of this machine is seen. `wrap` runs dpkg there."""
         for file in files:
             shutil.copy(file, self.path(WORK))
-        self.run("dpkg", "--no-triggers", "-i", *[f"{WORK}/{file.name}" for file in files])
+        return self.run("unshare", "--net", *wrap, "dpkg", "--no-triggers", "-i", *[f"{WORK}/{file.name}" for file in files])
 
     def configure(self, **variables):
         with self.path(DEFAULTS).open("a") as settings:

@@ -46,6 +46,31 @@ def an_upgrade_and_a_purge_keep_the_data():
 
 
 @test
+def an_installation_leaves_the_ports_of_etcd_and_k3s_alone():
+    m = Machine()
+    server = [package for package in packages() if package.name.startswith("orlop-server")]
+    enabled = m.path("/etc/systemd/system/multi-user.target.wants/orlop.service").is_symlink
+    m.path("/etc/systemd/system/k3s.service").touch()
+    m.install(server)
+    expect(enabled(), "an upgrade beside k3s has disabled the service")
+    m.path("/etc/systemd/system/k3s.service").unlink()
+
+    def stays_disabled(sign, wrap=()):
+        m.run("dpkg", "--no-triggers", "--remove", "orlop-server")
+        said = m.install(server, wrap)
+        expect(not enabled() and sign in said, f"an installation with {sign}: {said}")
+    for name in "/lib/systemd/system/etcd.service", "/etc/systemd/system/k3s.service", "/usr/local/lib/systemd/system/rke2-server.service":
+        m.path(name).parent.mkdir(parents=True, exist_ok=True)
+        m.path(name).touch()
+        stays_disabled(name)
+        m.path(name).unlink()
+    listen = "import socket, subprocess, sys; s = socket.create_server(('', 2380)); sys.exit(subprocess.call(sys.argv[1:]))"
+    stays_disabled("port 2379 or 2380", ("python3", "-c", listen))
+    m.install(server)
+    expect(not enabled(), "an upgrade has enabled the service")
+
+
+@test
 def the_service_takes_a_configuration_file():
     """The file overrides all variables, the unit's data directory included."""
     m = Machine()

@@ -28,7 +28,7 @@ def orlop_takes_over_and_etcd_is_purged():
 
     host.install(current_packages())
     expect_equal((host.show("MainPID", "etcd"), host.run("etcdctl get k")), (etcd, "k\nfrom-etcd\n"), "etcd after orlop's installation")
-    host.run("systemctl stop orlop; rm -rf /var/lib/orlop/data")
+    expect_equal((host.show("ActiveState"), host.show("UnitFileState")), ("inactive", "disabled"), "orlop's service beside etcd")
     if "Version: 3.4" in host.run("etcd --version"):
         upgrade_from_3_4(host)
     host.run(switch_script())
