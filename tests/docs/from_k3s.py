@@ -11,6 +11,7 @@ def migrate_from_k3s(site: Site) -> None:
     host = site.admin
     (server_dir := host.dir / "var/lib/rancher/k3s/server").mkdir(parents=True)
     (host.dir / "etc/default/orlop").touch()
+    site.shell("systemctl start orlop")  # leaves a store that was never written
     kine = Kine(directory=str(server_dir))
     host.services["k3s"] = kine.server
     kine.put("/bootstrap/0123456789ab", b"bundle")
