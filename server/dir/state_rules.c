@@ -8,8 +8,8 @@
 #define NOT_EMPTY "$D already exists and is not empty$X: choose another directory"
 #define IN_USE    "$D already exists and is not empty: choose another directory"
 #define NO_MEMBER                                                                                                      \
-    "$D is not a data directory: it has no member, or its first start did not complete. Check the path, with all "     \
-    "disks mounted"
+    ("$D is not a data directory: it has no member, or its first start did not complete. Check the path, with all "    \
+     "disks mounted")
 #define NO_PAIR "the WAL in $W and the data directory $D do not belong together: "
 #define FIND_PAIR                                                                                                      \
     "; pass the directories this member had, with their disks mounted. A new --wal-dir must hold the files of the "    \
@@ -18,8 +18,11 @@
 #define CONVERT                                                                                                        \
     "data directory $D holds an etcd database (member/snap/db). Convert it with `orloputl import $Q --data-dir "       \
     "NEW-DIR` (add --from-wal-dir if etcd had --wal-dir), and start orlop on NEW-DIR without etcd's --wal-dir"
-#define STOP_ETCD                                                                                                      \
-    "$D holds etcd's data: stop etcd, and move it away yourself" /* a running etcd holds no lock of ours */
+#define WRONG_DIRECTORY                                                                                                \
+    ("$D is not a data directory: it has no member, but there is $X. Pass the server's --data-dir, or an "             \
+     "empty directory")
+/* A running etcd holds none of our locks. */
+#define STOP_ETCD "$D holds etcd's data: stop etcd, and move it away yourself"
 
 #define CREATES_TO_START [DIR_START] = DIR_CREATE, [DIR_JOIN] = DIR_CREATE
 #define KEEPS            [DIR_JOIN] = DIR_KEEP, [DIR_REPLACE] = DIR_KEEP
@@ -34,8 +37,7 @@ static const struct {
     [DIR_FOREIGN] = {{CREATES_TO_START, [DIR_FORM] = DIR_CREATE},
                      NO_MEMBER,
                      {[DIR_RESTORE] = "the directory of $X already exists and is not empty: choose another directory",
-                      [DIR_REPLACE] = "$D is not a data directory: it has no member, but there is $X. Pass the "
-                                      "server's --data-dir, or an empty directory"}},
+                      [DIR_REPLACE] = WRONG_DIRECTORY}},
     [DIR_UNFINISHED] = {{CREATES_TO_START, [DIR_RESTORE] = DIR_CREATE, [DIR_REPLACE] = DIR_CREATE},
                         "data directory $D has no data, but it has $X, so no empty cluster is started: a restore or "
                         "an import was interrupted. Run it again. To start empty, delete $X",
