@@ -244,23 +244,24 @@ struct orlop_stream {
     struct orlop_request *request; /* owned */
     const struct runner *runner;
     void *state;
-    struct transport_call *call; /* the one under way; NULL: none */
-    bool heard;                  /* it has brought a message */
-    struct client_timer timer;   /* for the runner, and to try again */
-    uint64_t deadline_ms;        /* 0: none */
-    uint64_t retry_until_ms;     /* without a deadline: the client's call timeout, for the start of a stream */
-    uint64_t attempt_ms;         /* for one attempt; 0: as long as the deadline allows */
-    unsigned failures;           /* in a row */
-    unsigned refusals;           /* those of them with a rejected token or at a learner */
-    uint64_t absent_ms;          /* since when nobody listens anywhere; 0: somebody did */
-    uint64_t denied_ms;          /* since when its logins fail; 0: they do not */
-    bool skipped_login;          /* its call went without a token, because authentication was off */
-    bool lasting;                /* it was there once: without a deadline it is tried for ever */
-    struct list waits_for_token; /* in the client's list */
-    uint64_t token_number;       /* of the client's, when the call was sent */
-    struct list starting;        /* in the client's list */
-    uint64_t ready_by_ms;        /* of orlop_wait_ready(); 0: none */
-    struct list answers;         /* struct orlop_reply, not taken yet */
+    struct transport_call *call;    /* the one under way; NULL: none */
+    bool heard;                     /* it has brought a message */
+    struct client_timer timer;      /* for the runner, and to try again */
+    struct client_timer call_timer; /* see transport.overdue_ms */
+    uint64_t deadline_ms;           /* 0: none */
+    uint64_t retry_until_ms;        /* without a deadline: the client's call timeout, for the start of a stream */
+    uint64_t attempt_ms;            /* for one attempt; 0: as long as the deadline allows */
+    unsigned failures;              /* in a row */
+    unsigned refusals;              /* those of them with a rejected token or at a learner */
+    uint64_t absent_ms;             /* since when nobody listens anywhere; 0: somebody did */
+    uint64_t denied_ms;             /* since when its logins fail; 0: they do not */
+    bool skipped_login;             /* its call went without a token, because authentication was off */
+    bool lasting;                   /* it was there once: without a deadline it is tried for ever */
+    struct list waits_for_token;    /* in the client's list */
+    uint64_t token_number;          /* of the client's, when the call was sent */
+    struct list starting;           /* in the client's list */
+    uint64_t ready_by_ms;           /* of orlop_wait_ready(); 0: none */
+    struct list answers;            /* struct orlop_reply, not taken yet */
     size_t answer_bytes;
     bool ended;                /* its last answer is in `answers`, or was taken */
     bool halted;               /* its runner is stopped: nothing of it touches the loop or the transport */

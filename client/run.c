@@ -225,7 +225,18 @@ static void call_closed(void *ctx, const struct client_status *status)
     if (s->call == NULL)
         return; /* cancelled by us */
     s->call = NULL;
+    client_timer_clear(s->client->loop, &s->call_timer);
     s->runner->closed(s, status->code == GRPC_OK && !s->heard && must_answer ? &no_answer : status);
+}
+
+static void call_overdue(struct client_timer *t)
+{
+    static const struct client_status overdue = {.code = GRPC_DEADLINE_EXCEEDED,
+                                                 .text = BYTES_LIT("context deadline exceeded")};
+    struct orlop_stream *s = LIST_ENTRY(t, struct orlop_stream, call_timer);
+
+    run_cancel_call(s);
+    s->runner->closed(s, &overdue);
 }
 
 void run_begin_call(struct orlop_stream *s, const char *path, struct bytes message, bool last)
@@ -235,6 +246,9 @@ void run_begin_call(struct orlop_stream *s, const char *path, struct bytes messa
 
     if (s->attempt_ms > 0 && s->attempt_ms < left)
         left = s->attempt_ms;
+    s->call_timer.due = call_overdue;
+    if (left != UINT64_MAX && c->transport->overdue_ms > 0)
+        client_timer_set(c->loop, &s->call_timer, client_now_ms() + left + c->transport->overdue_ms);
     s->heard = false;
     s->token_number = c->token_number;
     s->skipped_login = c->no_auth;
@@ -258,6 +272,7 @@ void run_cancel_call(struct orlop_stream *s)
     struct transport_call *call = s->call;
 
     s->call = NULL;
+    client_timer_clear(s->client->loop, &s->call_timer);
     if (call != NULL)
         s->client->transport->cancel(call);
 }

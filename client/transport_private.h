@@ -64,6 +64,9 @@ struct transport {
     void (*free)(struct transport *t);
     /* members that can be asked: so often is a failed call tried at least */
     size_t choices;
+    /* If not 0, the client ends a call that is this much past its timeout. An embedded member keeps the timeouts only
+     * while it runs, and not while it waits to join or opens its data. */
+    uint64_t overdue_ms;
 };
 
 /* A handle over `t`, which it owns and stops. `o` as in orlop_connect(); what speaks of endpoints

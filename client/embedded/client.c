@@ -5,6 +5,8 @@
 #include "proto/pb.h"
 #include "server/apply/range.h"
 
+enum { OVERDUE_MS = 100 }; /* a running member responds first, and knows more */
+
 struct embedded_transport {
     struct transport transport;
     struct embedded_client_options o;
@@ -136,7 +138,8 @@ struct orlop_client *embedded_client(const struct embedded_client_options *o)
                                       .get = get,
                                       .stop = stop,
                                       .free = free_transport,
-                                      .choices = 1};
+                                      .choices = 1,
+                                      .overdue_ms = OVERDUE_MS};
     t->o = *o;
     t->allocator = *o->client.allocator;
     t->caller = embedded_caller_new(o->embedded, &(struct embedded_caller_options){enter, leave, t});

@@ -35,9 +35,10 @@ def python(source, *arguments):
     expect(done.returncode == 0 and not done.stderr, f"exit status {done.returncode}: {done.stderr[-1000:]}")
 
 
-def spawn_python(source, *arguments):
+def spawn_python(source, *arguments, env=None):
     directory = folder()
-    return spawn(sys.executable, "-c", PRELUDE + textwrap.dedent(source), *arguments, env={**INSTALLED, "TMPDIR": directory}, cwd=directory)
+    return spawn(sys.executable, "-c", PRELUDE + textwrap.dedent(source), *arguments, env={**INSTALLED, "TMPDIR": directory, **(env or {})},
+                 cwd=directory)
 
 
 def compiled(name):

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Optional, TypeVar, Union
 
-from ._arguments import Path, _c_string, _limit_ms, _uint64
+from ._arguments import Path, _c_string, _limit_ms, _slices, _uint64
 from ._async_client import AsyncClient
 from ._c import Handle, deferred, lib, structs
 from ._client import Client
-from ._errors import Code, Error
+from ._errors import Code, Error, _error
 from ._options import _paths, _texts
 from ._streams import _pinned
 
@@ -29,7 +29,7 @@ class Server:
     def __init__(self, data_dir: Optional[Path] = None, flags: Iterable[str] = (), *, name: Optional[str] = None,
                  peers: Union[Mapping[str, str], str, None] = None, ca_file: Optional[Path] = None, cert_file: Optional[Path] = None,
                  key_file: Optional[Path] = None, backup_target: Optional[str] = None, memory_budget: int = 0) -> None:
-        """Starts the server.
+        """Starts the server. It does not wait for other members or for a backup: see wait().
 
         :param data_dir: is created if it is missing. Without it, close() deletes the data, so a server that is never closed leaves
             a temporary directory behind. An empty `data_dir` counts as None, with a warning.
@@ -58,6 +58,20 @@ class Server:
         if self._server.is_null():
             raise Error(Code.FAILED_PRECONDITION, why.value.decode(errors="replace"))
         _pinned[self._server] = None
+
+    def wait(self, timeout: Optional[float] = None) -> None:
+        """Waits until the member has joined its cluster and serves requests. With a `timeout` of 0, it only checks.
+
+        Timeout says what the member waits for, and the member goes on trying. Unavailable means that it has failed or was closed,
+        which any thread may do to cancel the start. In a coroutine, use `await asyncio.to_thread(server.wait, timeout)`.
+        """
+        why = c.create_string_buffer(1024)
+        for wait in _slices(None if timeout is None else max(timeout, 0)):
+            code = lib.orlop_server_wait(self._server, wait, c.cast(why, c.c_void_p), len(why))
+            if code != Code.DEADLINE_EXCEEDED:
+                break
+        if code != Code.OK:
+            raise _error(code, why.value.decode(errors="replace"))
 
     def _client(self, kind: type[_C], timeout: Optional[float]) -> _C:
         client = kind.__new__(kind)
