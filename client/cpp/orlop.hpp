@@ -334,6 +334,16 @@ class server
         start(o, {"--log-level=error"}, options.flags);
     }
     operator orlop_server *() const noexcept { return s_.get(); }
+    /// Waits until the member has joined its cluster and serves requests. 0 only checks, and -1 has no timeout.
+    /// An error with ORLOP_DEADLINE_EXCEEDED says what the member waits for. close() cancels the start.
+    void wait(std::int64_t timeout_ms = -1) const
+    {
+        char why[1024];
+        const enum orlop_code code = orlop_server_wait(not_moved(s_), timeout_ms, why, sizeof why);
+
+        if (code != ORLOP_OK)
+            throw error(code, why);
+    }
     /// An in-process client with root access. `timeout_ms` is that of each request; 0 is none.
     orlop::client client(std::uint64_t timeout_ms = 0) const
     {

@@ -1,11 +1,13 @@
 package orlop
 
 import (
+	"context"
 	"errors"
 	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestWhatIsPutIsThereAndStays(t *testing.T) {
@@ -83,6 +85,19 @@ func TestServerOptionsReachTheLibrary(t *testing.T) {
 			t.Errorf("expected %q, got %v", text, err)
 		}
 	}
+}
+
+func TestAMemberWaitsForItsPeer(t *testing.T) {
+	peers := map[string]string{"a": "unix://" + t.TempDir() + "/a", "b": "unix://" + t.TempDir() + "/b"}
+	a := must(StartWith(ServerOptions{Name: "a", Peers: peers}))
+	defer a.Close()
+	ctx, cancel := context.WithTimeout(background, time.Millisecond)
+	defer cancel()
+	is(t, a.Wait(ctx), context.DeadlineExceeded)
+	b := must(StartWith(ServerOptions{Name: "b", Peers: peers}))
+	defer b.Close()
+	equal(t, []error{a.Wait(background), b.Wait(background)}, []error{nil, nil})
+	equal(t, len(must(a.Members(background))), 2)
 }
 
 func BenchmarkGet(b *testing.B) {

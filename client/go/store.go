@@ -7,7 +7,9 @@ package orlop
 import "C"
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -53,7 +55,7 @@ func Start(flags ...string) (*Store, error) {
 	return StartWith(ServerOptions{Flags: flags})
 }
 
-// StartWith is Start with named options.
+// StartWith is Start with named options. Neither waits for other members or for a backup: see Wait.
 func StartWith(o ServerOptions) (*Store, error) {
 	if strings.Contains(strings.Join(o.Flags, "")+o.DataDir+o.Name+o.peerList()+o.CAFile+o.CertFile+o.KeyFile+o.BackupTarget, "\x00") {
 		return nil, invalid("a flag or option contains a zero byte")
@@ -105,6 +107,24 @@ func firstClientURL(flags []string) (url string) {
 		}
 	}
 	return url
+}
+
+// Wait waits until the member has joined its cluster and serves requests. If ctx ends first, the error wraps ctx.Err() and says
+// what the member waits for, and the member goes on trying. Close cancels the start.
+func (s *Store) Wait(ctx context.Context) error {
+	const sliceMs = 50
+	defer runtime.KeepAlive(s.server)
+	var why [1024]C.char
+	for wait := C.int64_t(0); ; wait = sliceMs {
+		switch code := C.orlop_server_wait(s.server.s, wait, &why[0], C.size_t(len(why))); {
+		case code == C.ORLOP_OK:
+			return nil
+		case code != C.ORLOP_DEADLINE_EXCEEDED:
+			return newError(code, C.GoString(&why[0]))
+		case ctx.Err() != nil:
+			return fmt.Errorf("%w: %s", ctx.Err(), C.GoString(&why[0]))
+		}
+	}
 }
 
 // Endpoint returns a private Unix socket, for etcd's Go client in a process of the same user, or the first of --listen-client-urls.

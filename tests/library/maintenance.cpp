@@ -49,6 +49,12 @@ static void use_and_misuse()
     const auto size = static_cast<std::uintmax_t>(c.snapshot("saved.db"));
     assert(size == std::filesystem::file_size("saved.db"));
 
+    server.wait(0);
+    options = {};
+    options.name = "a";
+    options.peers = {{"a", "unix://a:1"}, {"b", "unix://b:1"}};
+    assert(fails("does not serve yet", [&] { orlop::server{options}.wait(0); }));
+
     options = {};
     options.memory_budget = 1;
     assert(fails("--memory-budget", [&] { orlop::server{options}; }));

@@ -79,7 +79,7 @@ impl ServerOptions {
         self.flags.push(flag.into());
         self
     }
-    /// Starts the server.
+    /// Starts the server. It does not wait for other members or for a backup: see [`Server::wait`].
     pub fn start(&self) -> Result<Server> {
         self.start_with(["--log-level=error"].into_iter().chain(self.flags.iter().map(String::as_str)))
     }
@@ -130,6 +130,17 @@ impl Server {
     /// Starts it with server flags, such as `--data-dir=store`; without that one the data is temporary. See also [`ServerOptions`].
     pub fn start(flags: &[&str]) -> Result<Server> {
         ServerOptions::new().start_with(flags.iter().copied())
+    }
+    /// Blocks until the member has joined its cluster and serves requests. With a timeout of zero, it only checks.
+    ///
+    /// `DEADLINE_EXCEEDED` says what the member waits for, and the member goes on trying. Drop the server to cancel the start.
+    /// `UNAVAILABLE` means that it has failed. Asynchronous code need not call this, because requests wait too.
+    pub fn wait(&self, timeout: Option<Duration>) -> Result<()> {
+        let mut why = [0; 1024];
+        match unsafe { sys::orlop_server_wait(self.0 .0, sys::milliseconds(timeout), why.as_mut_ptr(), why.len()) } {
+            0 => Ok(()),
+            code => Err(error(code, unsafe { CStr::from_ptr(why.as_ptr()) }.to_string_lossy())),
+        }
     }
     /// A URL for any etcd client. Unless the flags configure a TCP listener, the first call opens a free port on 127.0.0.1.
     pub fn endpoint(&self) -> Result<String> {

@@ -198,6 +198,7 @@ extern "C" {
     pub fn orlop_member_list(r: *const reply, count: *mut usize) -> *const member;
     pub fn orlop_alarm_list(r: *const reply, count: *mut usize) -> *const alarm;
     pub fn orlop_server_start(o: *const server_options, why: *mut c_char, size: usize) -> *mut server;
+    pub fn orlop_server_wait(s: *mut server, timeout_ms: i64, why: *mut c_char, size: usize) -> c_int;
     pub fn orlop_server_client_with(s: *mut server, o: *const options) -> *mut client;
     pub fn orlop_server_endpoint(s: *mut server, why: *mut c_char, size: usize) -> *const c_char;
     pub fn orlop_server_stop(s: *mut server);

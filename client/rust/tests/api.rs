@@ -221,3 +221,14 @@ fn server_options_reach_the_library() {
     assert!(refusal(ServerOptions::new().memory_budget(1)).contains("--memory-budget"));
     assert!(refusal(ServerOptions::new().data_dir("a\0b")).contains("zero byte"));
 }
+
+#[test]
+fn a_member_waits_for_its_peer() -> Result<()> {
+    let peers = ["a", "b"].map(|name| (name, format!("unix://{}/orlop-{}-{name}", env::temp_dir().display(), std::process::id())));
+    let a = ServerOptions::new().name("a").peers(&peers).start()?;
+    assert_eq!(name(a.wait(Some(Duration::ZERO))), "DEADLINE_EXCEEDED");
+    let b = ServerOptions::new().name("b").peers(&peers).start()?;
+    a.wait(None)?;
+    assert_eq!(b.client().members()?.len(), 2);
+    Ok(())
+}
