@@ -267,6 +267,8 @@ int main(void)
 
     if (s == NULL)
         return fprintf(stderr, "%s\n", why), 1;
+    if (orlop_server_wait(s, 60000, why, sizeof why) != ORLOP_OK)
+        return fprintf(stderr, "%s\n", why), 1;
     printf("liborlop %s\n", orlop_version());
     orlop_client_set_token(remote, "made elsewhere"); /* without a request it never connects */
     orlop_client_free(remote);
