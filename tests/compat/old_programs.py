@@ -3,6 +3,9 @@ from content import content
 from stored_data import stored, unpacked
 from testlib import BUILD, RELEASES, Member, expect, expect_equal, folder, metrics, released, run, test
 
+# It expects an error for the word after its options struct, which is now an option. The current version of the test covers that rule.
+SETS_A_FUTURE_OPTION = "options_without_their_size_start_nothing"
+
 
 @test
 def a_released_program_runs_with_the_current_library() -> None:
@@ -12,7 +15,7 @@ def a_released_program_runs_with_the_current_library() -> None:
         program = f"{released(release)}/tests/unit/embedded_test"
         used = run("ldd", program, env=env)
         expect(f"{BUILD}/client/liborlop.so" in used, f"it does not use the current library: {used}")
-        run(program, "--jobs", "1", env=env, cwd=folder())
+        run(program, "--jobs", "1", "--filter", f"embedded/!({SETS_A_FUTURE_OPTION})", env=env, cwd=folder())
 
 
 def symbols(build: str) -> set[str]:
