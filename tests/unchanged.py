@@ -47,7 +47,7 @@ class Unchanged:
 
     def _place(self, command: dict[str, str]) -> Path | None:
         files = self.inputs.get(command["output"])
-        if not files:
+        if not files or not all(os.path.exists(os.path.join(self.build, file)) for file in files):  # a stale object may name a deleted one
             return None
         key = hashlib.sha256(f"{self.about}\0{command['command']}".replace(ROOT, "").encode())
         for file in files:
