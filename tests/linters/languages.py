@@ -47,7 +47,8 @@ def mypy():
     program, cache = python_tool("mypy", "pytest"), f"--cache-dir={CACHE}/mypy"
     run(program, cache, "--strict", "client/python/orlop", "client/python/pytest_orlop.py", "client/python/build_backend.py", cwd=ROOT)
     scripts = [name for name in files_of(".py") if not name.startswith(("tests/", "client/python/"))]
-    run(program, cache, "--disallow-untyped-defs", "--follow-imports=silent", "--scripts-are-modules", *scripts, cwd=ROOT)
+    run(program, cache, "--disallow-untyped-defs", "--follow-imports=silent", "--scripts-are-modules", *scripts, cwd=ROOT,
+        env={"MYPYPATH": "client/python"})
 
 
 @test
