@@ -152,18 +152,14 @@ void join_gate_explain_no_leader(const struct join_gate *g, char out[JOIN_TEXT_M
                  g->o.own.from.name, g->o.own.from.name, g->o.own.from.name, kv_view_revision(node_view(g->o.node)),
                  g->o.own.from.cluster_id);
     else
-        snprintf(
-            out, JOIN_TEXT_MAX,
-            "the cluster has no quorum: %s has data and reaches %zu of %zu voters. Its revision is %" PRId64
-            ", in cluster %" PRIx64 ". Start the "
-            "missing members. If they run, and this log says \"cluster ID mismatch\", there are two clusters, as "
-            "after a restore or a start with empty disks. Check whether the running one has your keys. If so, move "
-            "the data directory of %s away and restart it; if not, stop the others and start them on their old "
-            "disks. Only if no other member serves and their data is lost for good, follow \"Lost quorum\" in the "
-            "manual before you restore or use --force-new-cluster: another survivor or the backup may have newer "
-            "writes",
-            g->o.own.from.name, c.connected, c.voters, kv_view_revision(node_view(g->o.node)), g->o.own.from.cluster_id,
-            g->o.own.from.name);
+        snprintf(out, JOIN_TEXT_MAX,
+                 "the cluster has no quorum: %s has data and reaches %zu of %zu voters. Its revision is %" PRId64
+                 ", in cluster %" PRIx64
+                 ". Start the missing members. If their data is lost for good, run `orlopctl recover`. "
+                 "If they run, and the log of %s says \"cluster ID mismatch\", there are two clusters: see "
+                 "Troubleshooting in the manual",
+                 g->o.own.from.name, c.connected, c.voters, kv_view_revision(node_view(g->o.node)),
+                 g->o.own.from.cluster_id, g->o.own.from.name);
 }
 
 /* --- one change at a time --- */

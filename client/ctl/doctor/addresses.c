@@ -193,7 +193,7 @@ static void explain_no_list(struct doctor *d, const struct probe *addresses, siz
     const char *help = doctor_access_advice(why)
                            ?: "Check that --endpoints names a running, voting member, and read its log. A member that "
                               "has just started does not respond until a quorum runs. If most members are permanently "
-                              "lost, run orlopctl recover.";
+                              "lost, run orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR.";
 
     for (const struct probe *a = addresses; a < addresses + count; a++) {
         if (a->status == NULL && doctor_check_waiting(d, a)) {

@@ -97,8 +97,10 @@ static const char *ranking_refusal(struct ctl *c, const struct survey *s)
                         "survivor",
                         r->running_voters, r->voters);
     case RANKING_NO_DATA:
-        return "no running member has usable data. Start every member that still has its data, and run this again. If "
-               "there is none, restore a backup with `orloputl backup restore` or --auto-restore";
+        return "no running member has usable data. If one runs, check that --peer-urls names its peer port, usually "
+               "2380. "
+               "Start every member that still has its data, and run this again. If there is none, restore a backup "
+               "with `orloputl backup restore` or --auto-restore";
     case RANKING_RECOVER:
         break;
     }

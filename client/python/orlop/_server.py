@@ -60,7 +60,8 @@ class Server:
         _pinned[self._server] = None
 
     def wait(self, timeout: Optional[float] = None) -> None:
-        """Waits until the member has joined its cluster and serves requests. With a `timeout` of 0, it only checks.
+        """Waits until the member has joined its cluster and begun to serve. It does not notice a later loss of quorum. With a `timeout`
+        of 0, it only checks.
 
         Timeout says what the member waits for, and the member goes on trying. Unavailable means that it has failed or was closed,
         which any thread may do to cancel the start. In a coroutine, use `await asyncio.to_thread(server.wait, timeout)`.
