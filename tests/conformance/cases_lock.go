@@ -46,7 +46,14 @@ func (s *side) begin(path, method string, fields pbFields, limit time.Duration) 
 	if s.over != nil { // picked here, not when the call gets its turn
 		conn = s.over.conns[s.over.pickForLease(fieldOf(req, "lease").Int())]
 	}
-	go func() { w.done <- conn.Invoke(ctx, path+method, req, w.resp) }()
+	go func() {
+		err := conn.Invoke(ctx, path+method, req, w.resp)
+		// At the deadline, etcd's Canceled can arrive before the client's own timer fires.
+		if deadline, _ := ctx.Deadline(); status.Code(err) == codes.Canceled && !time.Now().Before(deadline) {
+			err = status.Error(codes.DeadlineExceeded, context.DeadlineExceeded.Error())
+		}
+		w.done <- err
+	}()
 	return w
 }
 
