@@ -117,7 +117,7 @@ def a_member_with_a_corrupt_alarm_is_rolled_back():
     served(cluster[0].url, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": odd.id()})
     until(lambda: all(member.status().get("errors") for member in cluster), "the alarm on all members")
     expect_end(adopt(cluster[0]), 1, "orlopctl adopt --back m2")
-    expect_end(adopt(cluster[0], "--back=m1"), 1, "alarm:CORRUPT")
+    expect_end(adopt(cluster[0], "--back=m1"), 1, "alarm CORRUPT")
     process = adopt(cluster[0], "--back=m2", "--yes")
     settings = paste_for_own_service(process, odd) / "etc/default/etcd"
     odd.start(*("--" + name[5:].lower().replace("_", "-") + "=" + value
