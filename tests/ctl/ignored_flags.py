@@ -6,6 +6,7 @@ from testlib import Cluster, Member, test
 @test
 def a_member_alone_warns_of_an_ignored_initial_cluster():
     member = Member().start()
+    member.put("key", "value")  # a store that was never written follows the flags
     member.restart()
     lacks(member.server.text(), "ignoring --initial")
     member.restart(f"--initial-cluster=m0={member.peer_url},m1=http://127.0.0.1:1")
