@@ -505,7 +505,7 @@ static enum orlop_code report_state(const struct orlop_server *s, char *why, siz
 
 static enum orlop_code wait_until_serving(struct orlop_server *s, int64_t timeout_ms, char *why, size_t why_size)
 {
-    const uint64_t until_ms = clock_monotonic_ns() / 1000000 + min_u64((uint64_t)timeout_ms, FOR_EVER_MS);
+    const uint64_t until_ms = clock_monotonic_ms() + min_u64((uint64_t)timeout_ms, FOR_EVER_MS);
     const struct timespec until = {(time_t)(until_ms / 1000), (long)(until_ms % 1000) * 1000000};
     enum orlop_code code;
 
