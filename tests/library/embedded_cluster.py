@@ -57,7 +57,7 @@ def a_waiting_member_says_why_and_can_be_cancelled():
         fails("DEADLINE_EXCEEDED", server.client(timeout=0.1).put, "k", "v")
         threading.Timer(0.1, server.close).start()
         assert "stopped" in fails("UNAVAILABLE", server.wait)
-    """, three_peers())
+    """, three_peers().rpartition(",")[0])  # of two missing members, the reason may name either
 
 
 @test
