@@ -263,8 +263,8 @@ static const struct flag adopt_flags[] = {
 
 static const struct command commands[] = {
     WITH("get", "KEY [END]", "print a key, or the keys from KEY up to END", ctl_get, get_flags,
-         "--history prints each change as revision, PUT or DELETE, key and value, from --rev on. Compacted history\n"
-         "appears as the state at the compaction revision.\n"),
+         "--history prints each change as revision, PUT or DELETE, key and value, from\n"
+         "--rev on. Compacted history appears as the state at the compaction revision.\n"),
     WITH("put", "KEY [VALUE]", "write a key", ctl_put, put_flags,
          "If VALUE is omitted, it is read from standard input. Put '--' before a VALUE that begins with '-':\n"
          "  orlopctl put temperature -- -3\n"),
