@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/buf.h"
 #include "base/mem.h"
 
 #if defined(__SANITIZE_ADDRESS__)
@@ -88,6 +89,16 @@ struct bytes arena_copy(struct arena *a, struct bytes b)
     p = arena_alloc(a, b.len);
     memcpy(p, b.data, b.len);
     return bytes_of(p, b.len);
+}
+
+char *arena_take_text(struct arena *a, struct buf *text)
+{
+    char *copy;
+
+    buf_append_byte(text, '\0');
+    copy = memcpy(arena_alloc(a, text->len), text->data, text->len);
+    buf_deinit(text);
+    return copy;
 }
 
 void arena_join(struct arena *a, struct arena *from)

@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 
 struct arena_block;
+struct buf;
 struct arena {
     struct arena_block *blocks; /* newest first */
     uint8_t *next, *end;        /* free part of the newest block */
@@ -22,6 +23,8 @@ void arena_reserve(struct arena *a, size_t size);
 void *arena_alloc(struct arena *a, size_t size) __attribute__((returns_nonnull));
 void *arena_zalloc(struct arena *a, size_t size) __attribute__((returns_nonnull));
 struct bytes arena_copy(struct arena *a, struct bytes b);
+/* Moves the contents of `text` into the arena as a C string, and frees the buffer. */
+char *arena_take_text(struct arena *a, struct buf *text) __attribute__((returns_nonnull));
 /* What `from` holds lives in `a` from now on; `from` is empty then. */
 void arena_join(struct arena *a, struct arena *from);
 /* Frees what was allocated; keeps one block of the default size for the next request. */

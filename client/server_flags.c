@@ -15,16 +15,6 @@ struct flags {
     size_t count;
 };
 
-static const char *keep(struct arena *arena, struct buf *text)
-{
-    const char *copy;
-
-    buf_append_byte(text, 0);
-    copy = (const char *)arena_copy(arena, buf_bytes(text)).data;
-    buf_deinit(text);
-    return copy;
-}
-
 static void add(struct flags *f, const char *name, const char *value)
 {
     struct buf text = {0};
@@ -32,7 +22,7 @@ static void add(struct flags *f, const char *name, const char *value)
     if (value == NULL)
         return;
     buf_printf(&text, "--%s=%s", name, value);
-    f->items[f->count++] = keep(f->arena, &text);
+    f->items[f->count++] = arena_take_text(f->arena, &text);
 }
 
 static bool can_listen_on(struct bytes host)
@@ -55,7 +45,7 @@ static const char *listen_url(struct arena *arena, const char *advertised)
         can_listen_on(host))
         return advertised;
     buf_printf(&text, "%s://0.0.0.0:%.*s", url.secure ? "https" : "http", (int)port.len, (const char *)port.data);
-    return keep(arena, &text);
+    return arena_take_text(arena, &text);
 }
 
 /* Returns the URL of this member, or NULL after adding to `wrong`. */
@@ -123,7 +113,7 @@ static void add_named(struct flags *f, const struct orlop_server_options *o, str
         struct buf text = {0};
 
         buf_printf(&text, "%" PRIu64, o->memory_budget);
-        add(f, "memory-budget", keep(f->arena, &text));
+        add(f, "memory-budget", arena_take_text(f->arena, &text));
     }
     if (o->ca_file != NULL || o->cert_file != NULL || o->key_file != NULL)
         add_tls(f, o, wrong);

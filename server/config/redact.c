@@ -16,16 +16,6 @@ static bool mentions(struct bytes name, const char *word)
     return false;
 }
 
-static const char *take_text(struct arena *arena, struct buf *b)
-{
-    const char *text;
-
-    buf_append_byte(b, 0);
-    text = (const char *)arena_copy(arena, buf_bytes(b)).data;
-    buf_deinit(b);
-    return text;
-}
-
 /* scheme://user:password@host. A password may hold any character, so it ends at the last '@' before the next URL. */
 static void append_urls(struct buf *out, const char *text)
 {
@@ -55,7 +45,7 @@ const char *redact_value(struct arena *arena, struct bytes name, const char *val
         buf_printf(&b, "%.*s:%s", (int)(colon - value), value, hidden);
     else
         append_urls(&b, value);
-    return take_text(arena, &b);
+    return arena_take_text(arena, &b);
 }
 
 const char *redact_assignment(struct arena *arena, const char *text)
@@ -66,7 +56,7 @@ const char *redact_assignment(struct arena *arena, const char *text)
     if (text[len] == '\0')
         return text;
     buf_printf(&b, "%.*s=%s", (int)len, text, redact_value(arena, bytes_of(text, len), text + len + 1));
-    return take_text(arena, &b);
+    return arena_take_text(arena, &b);
 }
 
 static bool may_take_next_argument(const char *argument)

@@ -36,9 +36,7 @@ static char *write_file(struct ctl *c, struct bytes value)
     int fd;
 
     buf_printf(&path, "%s/orlopctl-XXXXXX", folder == NULL || *folder == '\0' ? "/tmp" : folder);
-    buf_append_byte(&path, 0);
-    copy = (char *)(uintptr_t)arena_copy(&c->arena, buf_bytes(&path)).data;
-    buf_deinit(&path);
+    copy = arena_take_text(&c->arena, &path);
     fd = mkostemp(copy, O_CLOEXEC);
     if (fd < 0 || write(fd, value.data, value.len) != (ssize_t)value.len || close(fd) != 0)
         ctl_fail(CTL_IO, "cannot write %s: %s", copy, strerror(errno));

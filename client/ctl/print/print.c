@@ -137,10 +137,7 @@ const char *print_escaped(struct ctl *c, const char *text)
             buf_append(&out, b.data + i, len);
         }
     }
-    buf_append_byte(&out, 0);
-    text = (const char *)arena_copy(&c->arena, buf_bytes(&out)).data;
-    buf_deinit(&out);
-    return text;
+    return arena_take_text(&c->arena, &out);
 }
 
 void field_text(const char *name, const char *value)

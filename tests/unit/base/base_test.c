@@ -131,6 +131,19 @@ Test(base, u64_map_races_a_plain_array)
     u64_map_deinit(&m);
 }
 
+Test(base, arena_takes_the_text_of_a_buffer)
+{
+    struct arena a = {0};
+    struct buf text = {0};
+    const char *empty = arena_take_text(&a, &text), *word;
+
+    buf_append_str(&text, "word");
+    word = arena_take_text(&a, &text);
+    cr_expect_str_eq(empty, "");
+    cr_expect_str_eq(word, "word");
+    arena_deinit(&a);
+}
+
 Test(base, arena_hands_out_aligned_memory_of_any_size)
 {
     struct arena a = {0};
