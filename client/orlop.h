@@ -573,9 +573,8 @@ struct orlop_server_options {
 #define ORLOP_SERVER_OPTIONS .struct_size = sizeof(struct orlop_server_options)
 
 /* Starts a member on its own threads. Blocks until it serves requests, or until it has to wait for
- * other members or for its backup: see orlop_server_wait(). Only etcd's --discovery-token blocks it
- * until all members have registered. On error returns NULL and writes the reason to `why` (if not
- * NULL). Several servers may run in one process, also as one cluster.
+ * other members or for its backup: see orlop_server_wait(). On error returns NULL and writes the
+ * reason to `why` (if not NULL). Several servers may run in one process, also as one cluster.
  *
  * Unless the flags say otherwise, --auto-compaction-at-quota is on: history is kept until the quota
  * is nearly reached, so only live data can fill the store.

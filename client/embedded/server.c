@@ -53,7 +53,7 @@ struct orlop_server {
     bool closed;           /* to new clients */
     bool stopping;
     bool ready, joined;    /* in its current run; `joined` is for --auto-join */
-    char waits[WHY_BYTES]; /* the reason that --auto-join gave last; "": none */
+    char waits[WHY_BYTES]; /* the reason that --auto-join or discovery gave last; "": none */
     struct list clients;   /* struct attachment, until the client is shut down */
     char why[WHY_BYTES];
     /* The port of orlop_server_endpoint(). It stays bound while the member restarts. */

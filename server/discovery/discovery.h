@@ -9,14 +9,24 @@
 #ifndef ORLOP_SERVER_DISCOVERY_H
 #define ORLOP_SERVER_DISCOVERY_H
 
+#include <stdatomic.h>
+
 #include "base/buf.h"
 #include "server/config/config.h"
+
+struct discovery_host {
+    struct logger *logger;
+    const atomic_int *stop; /* not 0: discovery by token ends with ERR_STOPPED */
+    /* Called repeatedly during a wait that has no timeout, and with NULL once that wait has succeeded. */
+    void (*waiting)(void *ctx, const char *reason);
+    void *ctx;
+};
 
 bool discovery_wanted(const struct config *c);
 /* `out` is `c` with the discovered members; release it with config_forget_cluster(). Blocks on DNS, or until the other
  * members have registered. On error `report` has a message for the operator. */
-MUST_CHECK err_t discovery_run(const struct config *c, struct logger *logger, char *report, size_t report_size,
-                               struct config *out);
+MUST_CHECK err_t discovery_run(const struct config *c, const struct discovery_host *host, char *report,
+                               size_t report_size, struct config *out);
 
 struct discovered {
     struct buf cluster; /* "name=url,name=url" */
@@ -25,7 +35,7 @@ struct discovered {
 /* The two methods. The caller frees `out`, even after an error. */
 MUST_CHECK err_t discovery_srv(const struct config *c, struct logger *logger, char *report, size_t report_size,
                                struct discovered *out);
-MUST_CHECK err_t discovery_token(const struct config *c, struct logger *logger, char *report, size_t report_size,
-                                 struct discovered *out);
+MUST_CHECK err_t discovery_token(const struct config *c, const struct discovery_host *host, char *report,
+                                 size_t report_size, struct discovered *out);
 
 #endif

@@ -9,6 +9,7 @@
  * others. The service must give its first response within a few tries. After that the member retries through any
  * outage, and logs in again when its token expires. */
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -24,26 +25,52 @@
 
 enum {
     TRIES_MAX = 5, /* of the first request, at all endpoints in turn; and of logins for one request */
-    PAUSE_US = 1000000,
+    PAUSE_MS = 1000,
+    STOP_CHECK_MS = 50,
     WARN_EVERY_TRIES = 60,
     VALUE_BYTES_MAX = 16 * 1024, /* of one member, with all its URLs */
 };
 
 struct registry {
     const struct config *config;
-    struct logger *logger;
+    const struct discovery_host *host;
     struct client_loop *loop;
     struct client *client; /* NULL: not connected */
     size_t next_endpoint;
     const char *endpoint;
     struct buf auth_token; /* with its NUL; empty: none */
-    bool has_responded;
+    bool has_responded, has_waited;
     struct arena kept;  /* until the end */
     struct arena arena; /* for one poll of the registry */
     uint64_t size;
     char *report;
     size_t report_size;
 };
+
+/* --- waiting ---------------------------------------------------------------------------------- */
+
+static bool is_stopped(const struct registry *r)
+{
+    return *r->host->stop != 0;
+}
+
+static void pause_unless_stopped(const struct registry *r)
+{
+    for (int ms = 0; ms < PAUSE_MS && !is_stopped(r); ms += STOP_CHECK_MS)
+        usleep(STOP_CHECK_MS * 1000);
+}
+
+__attribute__((format(printf, 2, 3))) static void report_wait(struct registry *r, const char *format, ...)
+{
+    char reason[512];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(reason, sizeof reason, format, args);
+    va_end(args);
+    r->has_waited = true;
+    r->host->waiting(r->host->ctx, reason);
+}
 
 /* --- requests --------------------------------------------------------------------------------- */
 
@@ -88,8 +115,10 @@ static void ask_once(struct registry *r, const char *path, struct bytes request,
     struct client_call *call = client_call_start(r->client, &o);
 
     client_call_send(call, request, true);
-    while (!a->closed)
-        client_loop_step(r->loop, -1);
+    while (!a->closed && !is_stopped(r))
+        client_loop_step(r->loop, STOP_CHECK_MS);
+    if (!a->closed)
+        client_call_cancel(call);
 }
 
 static const char *or_null(const char *text)
@@ -138,7 +167,7 @@ static void ask_until_answered(struct registry *r, const char *path, const Proto
 {
     struct bytes encoded = pb_encode_arena(request, &r->arena);
 
-    for (uint64_t tries = 1;; tries++) {
+    for (uint64_t tries = 1; !is_stopped(r); tries++) {
         a->closed = false;
         if (r->client != NULL || connect_to_next(r, a))
             ask_once(r, path, encoded, a);
@@ -148,9 +177,11 @@ static void ask_until_answered(struct registry *r, const char *path, const Proto
         if (!r->has_responded && tries == TRIES_MAX)
             return;
         if (r->has_responded && tries % WARN_EVERY_TRIES == 1)
-            log_warn(r->logger, "the discovery service is unavailable; retrying", F_STR("endpoint", r->endpoint),
+            log_warn(r->host->logger, "the discovery service is unavailable; retrying", F_STR("endpoint", r->endpoint),
                      F_STR("error", a->why));
-        usleep(PAUSE_US);
+        if (r->has_responded)
+            report_wait(r, "the discovery service %s is unavailable: %s", r->endpoint, a->why);
+        pause_unless_stopped(r);
     }
     r->has_responded = true;
 }
@@ -161,6 +192,8 @@ static err_t take_reply(struct registry *r, struct answer *a, const ProtobufCMes
     ProtobufCMessage *reply = a->code == GRPC_OK ? pb_decode(kind, &r->arena, buf_bytes(&a->message)) : NULL;
 
     buf_deinit(&a->message);
+    if (is_stopped(r))
+        return ERR_STOPPED;
     if (reply == NULL) {
         snprintf(r->report, r->report_size, "discovery service %s: %s", r->endpoint,
                  a->code == GRPC_OK ? "not a valid etcd response" : a->why);
@@ -344,12 +377,13 @@ static err_t wait_for_all(struct registry *r, struct bytes own, struct discovere
         if (members->n_kvs >= r->size)
             return join_values(r, members, out);
         if (members->n_kvs != seen)
-            log_info(r->logger, "waiting for peers from discovery service",
+            log_info(r->host->logger, "waiting for peers from discovery service",
                      F_STR("discovery-token", r->config->discovery_token), F_UINT("clusterSize", r->size),
                      F_UINT("found-peers", members->n_kvs));
         seen = members->n_kvs;
         arena_reset(&r->arena);
-        usleep(PAUSE_US);
+        report_wait(r, "%zu of %" PRIu64 " members have registered with the discovery service", seen, r->size);
+        pause_unless_stopped(r);
     }
 }
 
@@ -374,16 +408,18 @@ static err_t join(struct registry *r, struct discovered *out)
     return err != OK ? err : wait_for_all(r, own, out);
 }
 
-err_t discovery_token(const struct config *c, struct logger *logger, char *report, size_t report_size,
+err_t discovery_token(const struct config *c, const struct discovery_host *host, char *report, size_t report_size,
                       struct discovered *out)
 {
     struct registry r = {
-        .config = c, .logger = logger, .loop = client_loop_new(), .report = report, .report_size = report_size};
+        .config = c, .host = host, .loop = client_loop_new(), .report = report, .report_size = report_size};
     err_t err;
 
-    log_info(logger, "Bootstrapping cluster using v3 discovery.", F_STR("discovery-token", c->discovery_token),
+    log_info(host->logger, "Bootstrapping cluster using v3 discovery.", F_STR("discovery-token", c->discovery_token),
              F_STRS("discovery-endpoints", c->discovery_endpoints.items, c->discovery_endpoints.count));
     err = join(&r, out);
+    if (err == OK && r.has_waited)
+        host->waiting(host->ctx, NULL);
     disconnect(&r);
     buf_deinit(&r.auth_token);
     client_loop_free(r.loop);

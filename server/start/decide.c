@@ -209,7 +209,9 @@ static err_t boot_by_flags(struct start *m, struct server_store *out)
     if (dir_decide(data_dir_state(m->dir), flags_say_new(c) ? DIR_FORM : DIR_JOIN, m->why) != DIR_CREATE)
         return ERR_CONFIG;
     if (discovery_wanted(c)) {
-        err = discovery_run(c, m->logger, m->why, sizeof m->why, &discovered);
+        const struct discovery_host host = {m->logger, &m->stop, m->o.waiting, m->o.host.ctx};
+
+        err = discovery_run(c, &host, m->why, sizeof m->why, &discovered);
         c = &discovered;
     }
     initial = member_initial_cluster(&m->memory, c);

@@ -26,9 +26,9 @@ struct start;
 struct start_options {
     struct server_host host;
     mode_t socket_mode;                             /* see server_ports_bind() */
-    void (*waiting)(void *ctx, const char *reason); /* see auto_join.notify */
-    /* Whether start_stop() now takes effect soon. At first it may not: discovery and WAL recovery run to their end. It
-     * is safe to exit the process during them. */
+    void (*waiting)(void *ctx, const char *reason); /* see auto_join.notify and discovery_host */
+    /* Whether start_stop() now takes effect soon. At first it may not: DNS lookups and WAL recovery run to their end.
+     * It is safe to exit the process during them. */
     void (*stoppable)(void *ctx, bool stoppable);
     void (*running)(void *ctx, struct server *s); /* before each server_run(), and with NULL after it */
 };

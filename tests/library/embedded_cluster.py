@@ -61,6 +61,23 @@ def a_waiting_member_says_why_and_can_be_cancelled():
 
 
 @test
+def discovery_does_not_block_the_start_and_can_be_cancelled():
+    python("""
+        peers = dict(peer.split("=") for peer in sys.argv[1].split(","))
+        registry = orlop.Server("registry")
+        registry.client().put("/_etcd/registry/token/_config/size", "2")
+        def start(name):
+            return orlop.Server(name, ["--log-level=fatal", "--discovery-token=token", f"--discovery-endpoints={registry.endpoint()}",
+                                       f"--listen-peer-urls={peers[name]}", f"--initial-advertise-peer-urls={peers[name]}"], name=name)
+        with start("a") as a:
+            until(lambda: "1 of 2 members have registered" in fails("DEADLINE_EXCEEDED", a.wait, 0), "the reason")
+        with registry, start("a") as a, start("b") as b:
+            a.wait(), b.wait()
+            assert len(a.client().members()) == 2
+    """, three_peers())
+
+
+@test
 def an_embedded_cluster_recovers_from_lost_quorum():
     python("""
         import subprocess
