@@ -28,6 +28,28 @@ def a_store_with_default_settings_takes_ten_times_its_quota_in_overwrites():
 
 
 @test
+def overwrites_of_ten_times_the_quota_take_flat_memory():
+    python("""
+        quota, value = 16 << 20, os.urandom(100_000)
+        def resident_bytes():
+            with open("/proc/self/status") as status:
+                return next(int(line.split()[1]) << 10 for line in status if line.startswith("RssAnon:"))
+        def write_one_quota():
+            samples = []
+            for n in range(quota // len(value)):
+                store.put(f"key-{n % 10}", value)
+                samples.append(resident_bytes())
+            return samples
+        # With a larger budget the memtables grow with the write rate, which depends on the machine's load.
+        with orlop.Server("data", [f"--quota-backend-bytes={quota}"], memory_budget=64 << 20) as server, server.client() as store:
+            rounds = [write_one_quota() for _ in range(10)]
+        # Memtables fill and are flushed, so the lowest late sample is compared with the highest early one.
+        early, late = max(map(max, rounds[:3])), min(map(min, rounds[-2:]))
+        assert late < early + quota, f"memory grew from {early} to {late} bytes"
+    """)
+
+
+@test
 def a_closed_store_is_in_its_backup_and_restores_itself():
     target, peers, clock = f"file://{folder()}", f"a=http://127.0.0.1:{free_port()}", Clock()
     run(ORLOPUTL, "backup", "init", f"--target={target}")
