@@ -146,7 +146,8 @@ struct replay {
     int64_t lease_min_ttl; /* of the applier */
     uint64_t applied, last;
     int64_t revision;
-    bool dated; /* the time of the goal's revision is known */
+    int64_t bumped_from; /* the revision before the last bump */
+    bool dated;          /* the time of the goal's revision is known */
     struct raft_entry batch[BATCH_ENTRIES];
     size_t count;
 };
@@ -165,7 +166,7 @@ static err_t apply_batch(struct replay *p)
     return OK;
 }
 
-/* An entry takes one revision at most, so this many cannot pass the goal. A revision bump ends its batch. */
+/* An entry takes one revision at most, so this many cannot pass the goal. A revision bump is applied alone. */
 static size_t batch_max(const struct replay *p)
 {
     int64_t goal = p->restore->goal.revision, left = goal - p->revision;
@@ -175,14 +176,21 @@ static size_t batch_max(const struct replay *p)
 
 static err_t replay_entry(struct replay *p, const struct raft_log_entry *e)
 {
+    const bool is_bump = request_is_revision_bump(e->data);
+    err_t err;
+
     if (e->index <= p->applied || e->index > p->last || batch_max(p) == 0)
         return OK;
     if (e->index != p->applied + 1)
         return fail(p->restore, ERR_CORRUPT, "log entry %" PRIu64 " is missing from the backup", p->applied + 1);
+    if (is_bump && (err = apply_batch(p)) != OK)
+        return err;
+    if (is_bump)
+        p->bumped_from = p->revision;
     p->batch[p->count++] =
         (struct raft_entry){.term = e->term, .index = e->index, .type = (enum raft_entry_type)e->type, .data = e->data};
     p->applied = e->index;
-    return p->count >= batch_max(p) || request_is_revision_bump(e->data) ? apply_batch(p) : OK;
+    return p->count >= batch_max(p) || is_bump ? apply_batch(p) : OK;
 }
 
 static err_t open_applier(struct replay *p, int64_t lease_min_ttl)
@@ -249,6 +257,20 @@ static err_t replay_log(struct replay *p, const struct backup_stretch *s)
     return err;
 }
 
+static err_t check_goal_reached(const struct replay *p)
+{
+    const int64_t goal = p->restore->goal.revision;
+
+    if (goal == 0 || p->revision == goal)
+        return OK;
+    if (p->revision < goal)
+        return fail(p->restore, ERR_NOT_FOUND, "the backup ends at revision %" PRId64, p->revision);
+    return fail(p->restore, ERR_NOT_FOUND,
+                "revision %" PRId64 " is not in the backup: a recovery raised the revision from %" PRId64 " to %" PRId64
+                ". Pass --revision %" PRId64 " for the last state before it",
+                goal, p->bumped_from, p->revision, p->bumped_from);
+}
+
 static err_t replay_logs(struct backup_restore *r, struct replay *p)
 {
     err_t err = OK;
@@ -258,9 +280,7 @@ static err_t replay_logs(struct backup_restore *r, struct replay *p)
         if (err == OK)
             err = advance(r, i + 1, r->route->count);
     }
-    if (err == OK && r->goal.revision != 0 && p->revision != r->goal.revision)
-        err = fail(r, ERR_NOT_FOUND, "the backup ends at revision %" PRId64, p->revision);
-    return err;
+    return err == OK ? check_goal_reached(p) : err;
 }
 
 static err_t replay(struct backup_restore *r)

@@ -70,27 +70,26 @@ err_t utl_backup_cluster(struct utl *u, uint64_t *out)
     return utl_misused(u, "invalid --cluster \"%s\": expected a cluster ID as shown by `orloputl backup list`", text);
 }
 
-/* The only cluster that has the goal's revision or time; 0: none or several. */
-static uint64_t cluster_with_point(const struct backup_catalog *c, const struct backup_ranges *all,
-                                   struct backup_goal goal)
+/* Counts the clusters that have the goal's revision or time, and sets `cluster` to one of them. */
+static size_t clusters_with_point(const struct backup_catalog *c, const struct backup_ranges *all,
+                                  struct backup_goal goal, uint64_t *cluster)
 {
-    uint64_t found = 0;
+    size_t count = 0;
     char unused[64];
 
     for (size_t i = 0; i < all->count; i++) {
         struct backup_route route = {0};
-        err_t err;
 
         if (all->ranges[i].cluster == goal.cluster)
             continue;
         goal.cluster = all->ranges[i].cluster;
-        err = backup_route_find(c, &goal, unused, sizeof unused, &route);
+        if (backup_route_find(c, &goal, unused, sizeof unused, &route) != ERR_NOT_FOUND) {
+            *cluster = goal.cluster;
+            count++;
+        }
         backup_route_deinit(&route);
-        if (err != ERR_NOT_FOUND && found != 0)
-            return 0;
-        found = err != ERR_NOT_FOUND ? goal.cluster : found;
     }
-    return found;
+    return count;
 }
 
 static err_t ask_for_cluster(struct utl *u, const char *why)
@@ -101,6 +100,18 @@ static err_t ask_for_cluster(struct utl *u, const char *why)
                        line_text(&u->line, "target"), why);
 }
 
+static err_t choose_by_point(struct utl *u, const struct backup_catalog *c, const struct backup_ranges *all,
+                             struct backup_goal *goal)
+{
+    const size_t count = clusters_with_point(c, all, *goal, &goal->cluster);
+
+    if (count > 0)
+        return count == 1 ? OK : ask_for_cluster(u, "more than one of them has that point");
+    utl_fail(u, ERR_NOT_FOUND, "the requested point is not in the backup");
+    backup_ranges_tell(c, 0, u->report, sizeof u->report);
+    return ERR_NOT_FOUND;
+}
+
 /* Among clusters that were restored from each other. */
 static err_t choose_cluster(struct utl *u, const struct backup_catalog *c, const struct backup_ranges *all,
                             struct backup_goal *goal)
@@ -109,10 +120,8 @@ static err_t choose_cluster(struct utl *u, const struct backup_catalog *c, const
     char why[768];
     err_t err;
 
-    if (!goal->newest && (goal->revision != 0 || goal->unix_ms != 0)) {
-        goal->cluster = cluster_with_point(c, all, *goal);
-        return goal->cluster != 0 ? OK : ask_for_cluster(u, "none or several of them have that point");
-    }
+    if (!goal->newest && (goal->revision != 0 || goal->unix_ms != 0))
+        return choose_by_point(u, c, all, goal);
     err = backup_descent_current(c, 0, why, sizeof why, &current);
     if (err != OK || current.presumed)
         return ask_for_cluster(u, err != OK ? why : "no record shows that one of them succeeds all others");

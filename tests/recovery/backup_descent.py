@@ -7,7 +7,7 @@ from pathlib import Path
 from backup_trust import corrupt, failing, restore, verified
 from backups import copies, restored_revision
 from testlib import (ORLOPUTL, Clock, Cluster, Member, at_end, attempt, backup_ranges, expect, expect_equal, folder, free_port, run, skip,
-                     test, until)
+                     test, until, wait_backed_up)
 
 
 def origins(target):
@@ -42,6 +42,23 @@ def the_newest_state_follows_restores_and_recoveries_whatever_the_clock_says():
     member.stop()
     expect(f"forced recovery at revision {kept}" in origins(target), f"the origins: {origins(target)}")
     expect_equal(restored_revision(target), last, "the newest state after a recovery")
+
+
+@test
+def a_point_that_no_restored_cluster_has_is_refused_with_the_ranges():
+    target = f"file://{folder()}"
+    member = Member(f"--backup-target={target}").start()
+    wait_backed_up(target, before := member.put("k", "before"))
+    member.stop()
+    shutil.rmtree(member.data_dir)
+    run(ORLOPUTL, "backup", "restore", f"--target={target}", *member.identity_flags(), "--initial-cluster-token=second")
+    wait_backed_up(target, after := member.start().put("k", "after"))
+    member.stop()
+    expect_equal(len({row["cluster"] for row in backup_ranges(target)}), 2, "the number of clusters")
+    for point in f"--revision={before + 1}", f"--revision={after + 1}", "--time=2001-01-01T00:00:00Z":
+        done = attempt(ORLOPUTL, "backup", "restore", f"--target={target}", point, f"{folder()}/db")
+        phrases = "is not in the backup", f" to {before} (", f" to {after} ("
+        expect(done.returncode == 1 and all(phrase in done.stderr for phrase in phrases), f"{point}: {done}")
 
 
 @test

@@ -80,6 +80,8 @@ def recover_takes_what_only_the_backup_has() -> None:
         restored = Member()
         run(ORLOPUTL, "backup", "restore", f"--target={target}", *goal, *restored.identity_flags())
         expect_equal(restored.start().contents(), keys, f"a restore across the recovery, with {goal}")
+    for point, reason in (revision + 1, f"from {revision} to {revision + BUMP}"), (first + 2, f"ends at revision {first + 1}"):
+        expect_says(attempt(ORLOPUTL, "backup", "restore", f"--target={target}", f"--revision={point}", f"{folder()}/db"), 1, reason)
 
 
 @test
