@@ -2,6 +2,8 @@
 
 #include <curl/curl.h>
 #include <openssl/ssl.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "base/os/unreadable.h"
 #include "base/tls/trust.h"
@@ -91,6 +93,17 @@ static void take_certificate(CURL *curl, struct http_facts *facts)
     }
 }
 
+/* curl reports the same timeout for a host that is gone and for a TLS handshake that gets no response. */
+static int close_socket(void *ctx, curl_socket_t fd)
+{
+    struct http_facts *facts = ctx;
+    struct sockaddr_storage address;
+    socklen_t len = sizeof address;
+
+    facts->connected |= getpeername(fd, (struct sockaddr *)&address, &len) == 0;
+    return close(fd);
+}
+
 const char *http_send(struct ctl *c, const char *endpoint, const struct http_request *r, struct buf *page,
                       struct http_facts *facts)
 {
@@ -127,6 +140,8 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
     *facts = (struct http_facts){0};
     curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, take_header);
     curl_easy_setopt(curl, CURLOPT_HEADERDATA, facts);
+    curl_easy_setopt(curl, CURLOPT_CLOSESOCKETFUNCTION, close_socket);
+    curl_easy_setopt(curl, CURLOPT_CLOSESOCKETDATA, facts);
     curl_easy_setopt(curl, CURLOPT_CERTINFO, 1L);
     code = curl_easy_perform(curl);
     take_certificate(curl, facts);

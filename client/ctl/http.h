@@ -15,6 +15,7 @@ struct http_facts { /* Unix time; 0: nobody said */
     int64_t now_s, certificate_ends_s;
     long status;
     bool unreachable; /* no connection, or no response in time; unlike a failure of TLS or HTTP */
+    bool connected;   /* a TCP connection was open until the end, so a process listens there */
 };
 /* The same, and what else the answer says. */
 const char *http_look(struct ctl *c, const char *endpoint, const char *path, struct buf *page,

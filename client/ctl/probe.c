@@ -48,7 +48,7 @@ bool probe_refuses_login(const struct probe *p)
     return p->status == NULL && p->why != NULL && strstr(p->why, status_text(STATUS_LEARNER)) != NULL;
 }
 
-static const char *fetch(struct ctl *c, const struct probe *p, const char *path, struct http_facts *facts)
+const char *probe_fetch(struct ctl *c, const struct probe *p, const char *path, struct http_facts *facts)
 {
     struct buf page = {0};
     const char *text = "";
@@ -62,7 +62,7 @@ static const char *fetch(struct ctl *c, const struct probe *p, const char *path,
 
 const char *probe_page(struct ctl *c, const struct probe *p, const char *path)
 {
-    return fetch(c, p, path, &(struct http_facts){0});
+    return probe_fetch(c, p, path, &(struct http_facts){0});
 }
 
 /* Only orlop has this page. */
@@ -204,7 +204,7 @@ void probe_report(struct ctl *c, struct probe *p)
 
     report_init(r);
     p->asked_s = clock_unix_s();
-    if (report_decode(bytes_str(fetch(c, p, "/orlop/status", &p->facts)), r)) {
+    if (report_decode(bytes_str(probe_fetch(c, p, "/orlop/status", &p->facts)), r)) {
         p->kind = PROBE_ORLOP;
         p->report = r;
         return;

@@ -29,6 +29,8 @@ void probe_report(struct ctl *c, struct probe *p);                              
 enum probe_kind probe_find_kind(struct ctl *c, const struct probe *p);
 const char *probe_page(struct ctl *c, const struct probe *p,
                        const char *path); /* with any HTTP status; "": no response */
+const char *probe_fetch(struct ctl *c, const struct probe *p, const char *path,
+                        struct http_facts *facts); /* likewise */
 /* The last value of a flag ("data-dir") on the command line in `vars`; NULL: it is not there. */
 const char *probe_flag(struct ctl *c, const struct probe *p, const char *name);
 /* It runs as a learner, which accepts no login: with a password, its status cannot be read. */

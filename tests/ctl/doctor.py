@@ -48,6 +48,21 @@ def doctor_tells_unreachable_members_from_lost_quorum():
 
 
 @test
+def doctor_does_not_call_a_restarted_lone_survivor_unreachable():
+    cluster = Cluster().start()
+    for member in cluster:
+        member.kill()
+    survivor = cluster[0]
+    survivor.launch().wait_log("recovered the WAL")
+    for url in survivor.url, survivor.url.replace("http:", "https:"):  # it does not begin a TLS handshake either
+        report = attempt(ORLOPCTL, "doctor", f"--endpoints={url}", "--dial-timeout=2s", "--command-timeout=2s").stdout
+        cause, advice = report.splitlines()[:2]
+        has(cause, "is listening but does not serve", "no quorum")
+        has(advice, "orlopctl recover")
+        lacks(report, "unreachable", "--cacert")
+
+
+@test
 def doctor_asks_for_credentials_instead_of_replacing_members():
     member = Member("--bcrypt-cost=4").start()
     member.ctl("user", "add", "root:secret")

@@ -142,7 +142,7 @@ static void check_endpoint(struct doctor *d, const struct probe *a, uint64_t clu
 {
     const Etcdserverpb__ResponseHeader *h = a->status == NULL ? NULL : a->status->header;
 
-    if (a->status == NULL && !belongs_to_member(d, a) && !doctor_check_waiting(d, a))
+    if (a->status == NULL && !belongs_to_member(d, a) && doctor_check_waiting(d, a) != DOCTOR_AUTO_JOIN)
         doctor_add(d, VERDICT_WARN, VERDICT_OTHER, a->name,
                    ctl_text(d->c, "this endpoint does not respond: %s", a->why),
                    doctor_access_advice(a->why)
@@ -188,17 +188,27 @@ static void check_leaders(struct doctor *d)
     }
 }
 
+static const char silent_advice[] =
+    "Start the other members. If most are permanently lost, run orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR. "
+    "If they run, read this member's log: it may be opening its data, or be paused.";
+
 static void explain_no_list(struct doctor *d, const struct probe *addresses, size_t count, const char *why)
 {
     const char *help = doctor_access_advice(why)
-                           ?: "Check that --endpoints names a running, voting member, and read its log. A member that "
-                              "has just started does not respond until a quorum runs. If most members are permanently "
-                              "lost, run orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR.";
+                           ?: "Check that --endpoints names a running, voting member, and read its log. If most "
+                              "members are permanently lost, run orlopctl recover --peer-urls=PEER-URL-OF-A-SURVIVOR.";
 
     for (const struct probe *a = addresses; a < addresses + count; a++) {
-        if (a->status == NULL && doctor_check_waiting(d, a)) {
+        const enum doctor_wait wait = a->status == NULL ? doctor_check_waiting(d, a) : DOCTOR_NO_WAIT;
+
+        if (wait == DOCTOR_AUTO_JOIN) {
             why = "members are waiting"; /* they close gRPC connections, which the client takes for a wrong scheme */
             help = "Run doctor again when they have started.";
+        } else if (wait == DOCTOR_SILENT) {
+            doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, a->name,
+                       "is listening but does not serve: it has probably had no quorum since its start", silent_advice);
+            why = "no member serves clients";
+            help = "Run doctor again when a quorum runs.";
         } else if (a->status == NULL && doctor_access_advice(a->why) == NULL) {
             doctor_add(d, VERDICT_WARN, VERDICT_SERVICE, a->name, ctl_text(d->c, "unreachable: %s", a->why),
                        "Check that a member is running and listens on this address.");

@@ -33,8 +33,12 @@ void doctor_find_members(struct doctor *d);
 
 /* What to do if the error `why` is about credentials or TLS, which says nothing about a member's health; else NULL. */
 const char *doctor_access_advice(const char *why);
-/* False: its /readyz does not say that it waits for --auto-join, and nothing was added. */
-bool doctor_check_waiting(struct doctor *d, const struct probe *p);
+enum doctor_wait {
+    DOCTOR_NO_WAIT,
+    DOCTOR_SILENT,    /* it listens but does not respond, like any member that has had no quorum since its start */
+    DOCTOR_AUTO_JOIN, /* its /readyz says what it waits for; only this adds a finding */
+};
+enum doctor_wait doctor_check_waiting(struct doctor *d, const struct probe *p);
 /* Adds a finding and amends `m` if a member that does not respond is not simply down. */
 void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict_member *m);
 bool doctor_check_reads(struct doctor *d); /* true: one has succeeded */

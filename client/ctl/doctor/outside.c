@@ -34,18 +34,19 @@ const char *doctor_access_advice(const char *why)
     return NULL;
 }
 
-bool doctor_check_waiting(struct doctor *d, const struct probe *p)
+enum doctor_wait doctor_check_waiting(struct doctor *d, const struct probe *p)
 {
     static const char mark[] = "[-]auto_join failed: ";
-    const char *text = probe_page(d->c, p, "/readyz");
+    struct http_facts facts = {0};
+    const char *text = probe_fetch(d->c, p, "/readyz", &facts);
 
     if (strncmp(text, mark, strlen(mark)) != 0)
-        return false;
+        return facts.connected && facts.unreachable ? DOCTOR_SILENT : DOCTOR_NO_WAIT;
     text += strlen(mark);
     doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, p->name,
                ctl_text(d->c, "is waiting (--auto-join): %.*s", (int)strcspn(text, "\n"), text),
                "Do what the reason says. The manual's Troubleshooting page explains each one.");
-    return true;
+    return DOCTOR_AUTO_JOIN;
 }
 
 static bool is_seen_by_peers(const struct doctor *d, const struct probe *p)
@@ -68,7 +69,7 @@ void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict
         doctor_add(d, VERDICT_NOTE, VERDICT_OTHER, p->name,
                    "cannot read /metrics: its disk, settings and backup were not checked",
                    "Give --endpoints an http:// or https:// URL on which the member serves /metrics.");
-    m->is_explained = (p->status == NULL || p->is_learner) && doctor_check_waiting(d, p);
+    m->is_explained = (p->status == NULL || p->is_learner) && doctor_check_waiting(d, p) == DOCTOR_AUTO_JOIN;
     if (p->status != NULL || m->is_explained || (doctor_access_advice(p->why) == NULL && !is_seen_by_peers(d, p)))
         return;
     if (doctor_access_advice(p->why) != NULL) {
