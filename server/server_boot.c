@@ -115,6 +115,11 @@ static uint64_t unflushed_bytes(void *ctx)
     return min_u64(UNFLUSHED_FACTOR * stats.live_bytes, tables->ops->flush_bytes_max(tables));
 }
 
+static err_t check_files(void *dir, char *report, size_t report_size)
+{
+    return data_dir_check_present(dir, report, report_size);
+}
+
 static struct boot_options with_flags(struct boot_options o, const struct config *c, const struct server_store *s)
 {
     const struct memory_shares memory = config_memory(c);
@@ -151,6 +156,7 @@ static struct boot_options with_flags(struct boot_options o, const struct config
     o.quota_bytes = c->quota_backend_bytes < 0 ? INT64_MAX : c->quota_backend_bytes;
     o.quota_counts_live_data = c->auto_compaction_at_quota;
     o.space = s->space;
+    o.files = (struct stage_files){check_files, s->dir};
     o.now_ns = clock_monotonic_ns;
     return o;
 }

@@ -330,6 +330,29 @@ err_t data_dir_record_use(struct data_dir *m, char report[DIR_REPORT_MAX])
     return explain(m, err == OK ? wal_starts_add(m->disk, m->state.wal) : err, "record the start in", report);
 }
 
+/* Relative to the locked directory, because a new one may have taken its path. */
+static bool lacks_incarnation(const struct data_dir *m, const char *dir)
+{
+    char path[DIR_PATH_MAX];
+    struct stat st;
+
+    return dir_path(dir, DIR_INCARNATION_NAME, path) == OK && fstatat(m->locks[LOCK_OF_DIR], path, &st, 0) != 0 &&
+           errno == ENOENT;
+}
+
+err_t data_dir_check_present(const struct data_dir *m, char *report, size_t report_size)
+{
+    const bool lacks_member = lacks_incarnation(m, "member");
+
+    if (!lacks_member && !lacks_incarnation(m, m->state.wal))
+        return OK;
+    snprintf(report, report_size,
+             "the member's files were deleted or moved while it ran; put them back, replace the member, or restore a "
+             "backup: %s",
+             lacks_member || m->state.wal[0] != '/' ? m->path : m->state.wal);
+    return ERR_NOT_FOUND;
+}
+
 /* --- replacing the member --- */
 
 static err_t check_replaceable(const struct data_dir *m, char *report)

@@ -41,6 +41,8 @@ MUST_CHECK err_t data_dir_init_member(struct data_dir *m, uint64_t incarnation, 
 /* For a server, once it has recovered the WAL and again at a clean stop. Records where the WAL is, and marks earlier
  * copies of it as outdated (wal_starts.h). Tools do not call it, because they may be given a copy. */
 MUST_CHECK err_t data_dir_record_use(struct data_dir *m, char report[DIR_REPORT_MAX]);
+/* ERR_NOT_FOUND: the files of the running member or of its WAL were deleted. Two system calls, from any thread. */
+MUST_CHECK err_t data_dir_check_present(const struct data_dir *m, char *report, size_t report_size);
 
 /* The first free name PREFIX1, PREFIX2, ... for the current member. Fails if there are `count_max` already, or if the
  * member cannot be replaced. */

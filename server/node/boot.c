@@ -273,6 +273,7 @@ static void open_stage(const struct boot_options *o, struct booted *b, struct ra
                                   .member_id = b->member_id,
                                   .limits = o->limits,
                                   .space = o->space,
+                                  .files = o->files,
                                   .logger = o->logger,
                                   .now_ns = o->now_ns};
 

@@ -65,6 +65,7 @@ struct boot_options {
     int64_t max_learners;
     struct stage_limits limits;
     struct disk_space *space; /* of the disk; NULL: nobody looks after it */
+    struct stage_files files;
     uint64_t (*now_ns)(void);
     struct logger *logger;
 };

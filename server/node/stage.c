@@ -607,7 +607,9 @@ static void maintain(struct stage *s, struct stage_work *w)
     err_t err;
 
     tend_space(s);
-    err = kv_store_persisted_index(s->o.store, &persisted);
+    err = s->o.files.check == NULL ? OK : s->o.files.check(s->o.files.ctx, w->report, sizeof w->report);
+    if (err == OK)
+        err = kv_store_persisted_index(s->o.store, &persisted);
     if (err == OK && s->applied_index - persisted > s->o.limits.flush_entries && has_room(s)) {
         err = s->o.tables->ops->flush_soon(s->o.tables);
         if (err == OK)

@@ -84,6 +84,12 @@ struct stage_limits {
     struct relaxed_prefixes relaxed;
 };
 
+/* Open files stay writable after they are deleted, so maintenance asks whether a restart would still find them. */
+struct stage_files {
+    err_t (*check)(void *ctx, char *report, size_t report_size); /* NULL: never. An error stops the member */
+    void *ctx;
+};
+
 struct stage_options {
     struct raft_log *log;         /* taken */
     uint64_t next_write_number;   /* of the log, from recovery */
@@ -98,6 +104,7 @@ struct stage_options {
     uint64_t member_id;
     struct stage_limits limits;
     struct disk_space *space; /* borrowed; NULL: nobody looks after it */
+    struct stage_files files;
     struct logger *logger;
     /* for the histograms and the warning about slow applies; NULL: none */
     uint64_t (*now_ns)(void);
