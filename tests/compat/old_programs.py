@@ -3,7 +3,8 @@ from content import content
 from stored_data import stored, unpacked
 from testlib import BUILD, RELEASES, Member, expect, expect_equal, folder, metrics, released, run, test
 
-# It expects an error for the word after its options struct, which is now an option. The current version of the test covers that rule.
+# It poses as a newer program: it overstates struct_size, and expects an error for the extra word, which is now an option.
+# A real program gives its own size, and nothing beyond that is read. The current embedded_test covers both rules.
 SETS_A_FUTURE_OPTION = "options_without_their_size_start_nothing"
 
 

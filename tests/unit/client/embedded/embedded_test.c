@@ -398,6 +398,24 @@ Test(embedded, options_without_their_size_start_nothing)
     cr_expect_null(orlop_server_start(NULL, NULL, 0));
 }
 
+/* Up to 0.3.0 the struct ended with `ctx`. */
+Test(embedded, memory_after_the_options_of_an_older_program_is_ignored)
+{
+    const size_t released_size = 7 * sizeof(void *);
+    const struct orlop_server_options known = {
+        .struct_size = released_size, .data_dir = folder, .flags = (const char *const[]){"--log-level=error", NULL}};
+    struct orlop_server_options given;
+    struct orlop_server *s;
+    char why[1024] = "";
+
+    cr_assert_eq(offsetof(struct orlop_server_options, name), released_size);
+    memset(&given, 0xa5, sizeof given);
+    memcpy(&given, &known, released_size);
+    s = orlop_server_start(&given, why, sizeof why);
+    cr_assert_not_null(s, "%s", why);
+    orlop_server_stop(s);
+}
+
 Test(embedded, events_of_two_clients_meet)
 {
     struct orlop_server *s = start(NULL, NULL);
