@@ -20,7 +20,7 @@ uint64_t client_now_ms(void)
 struct client_loop *client_loop_new(void)
 {
     struct client_loop *loop = mem_zalloc(sizeof *loop);
-    struct epoll_event wake = {.events = EPOLLIN};
+    struct epoll_event wake = {.events = EPOLLIN | EPOLLET}; /* each write is an edge, so nothing has to read it */
 
     loop->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     loop->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -219,10 +219,8 @@ static int sleep_ms(const struct client_loop *loop, int timeout_ms)
 static void react(struct client_loop *loop, const struct epoll_event *e)
 {
     struct client *c = e->data.ptr;
-    eventfd_t count;
 
     if (c == NULL) {
-        eventfd_read(loop->wake_fd, &count);
         client_lookups_end(loop);
     } else if (!c->lost && c->state < CLIENT_SECURING) {
         client_connect_ready(c);

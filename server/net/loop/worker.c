@@ -20,6 +20,7 @@ struct worker_thread {
     /* under the mutex: */
     struct list queue, done;
     bool sleeping, stop, asked_for_turn;
+    bool finishing;       /* it hands over its last results, and looks at `asked_for_turn` before it sleeps or works */
     bool more;            /* run() has something to go on with */
     bool joined;          /* loop thread */
     atomic_bool has_done; /* a hint: the list can be looked at without the mutex */
@@ -33,18 +34,22 @@ static bool has_work(const struct worker_thread *s)
 /* With the mutex, which is released meanwhile. */
 static void sleep_once(struct worker_thread *s)
 {
-    bool idle;
-
     s->sleeping = true;
     pthread_mutex_unlock(&s->mutex);
     while (sem_wait(&s->posted) != 0)
         assert(errno == EINTR);
     pthread_mutex_lock(&s->mutex);
     s->sleeping = false;
+}
+
+/* Likewise. */
+static void take_asked_turn(struct worker_thread *s)
+{
+    const bool idle = !has_work(s);
+
     if (!s->asked_for_turn)
         return;
     s->asked_for_turn = false;
-    idle = !has_work(s);
     pthread_mutex_unlock(&s->mutex);
     s->wants_turn(s->ctx, idle);
     pthread_mutex_lock(&s->mutex);
@@ -56,8 +61,12 @@ static bool take_queue(struct worker_thread *s, struct list *items)
     bool found;
 
     pthread_mutex_lock(&s->mutex);
-    while (!has_work(s) && !s->stop)
+    s->finishing = false;
+    take_asked_turn(s);
+    while (!has_work(s) && !s->stop) {
         sleep_once(s);
+        take_asked_turn(s);
+    }
     found = has_work(s);
     s->more = false;
     list_move_all(items, &s->queue);
@@ -72,6 +81,7 @@ static void give_done(struct worker_thread *s, struct list *done, bool more)
     pthread_mutex_lock(&s->mutex);
     tell = list_empty(&s->done) && !list_empty(done);
     idle = !more && !has_work(s);
+    s->finishing = idle;
     list_move_all(&s->done, done);
     if (!list_empty(&s->done))
         atomic_store_explicit(&s->has_done, true, memory_order_release);
@@ -124,16 +134,17 @@ err_t worker_thread_start(const struct worker_ops *ops, void (*wants_turn)(void 
 
 bool worker_thread_ask_for_turn(struct worker_thread *s)
 {
-    bool wake;
+    bool accepted, wake;
 
     pthread_mutex_lock(&s->mutex);
-    wake = s->sleeping && !s->stop;
-    s->asked_for_turn |= wake;
+    accepted = (s->sleeping || s->finishing) && !s->stop;
+    wake = accepted && s->sleeping;
+    s->asked_for_turn |= accepted;
     s->sleeping = false;
     pthread_mutex_unlock(&s->mutex);
     if (wake)
         sem_post(&s->posted);
-    return wake;
+    return accepted;
 }
 
 /* Hands over `items`, and what was left to do of earlier ones. */

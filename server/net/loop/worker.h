@@ -15,7 +15,7 @@ struct worker_thread;
  * after worker_thread_ask_for_turn(). `idle`: it has nothing else to do. */
 MUST_CHECK err_t worker_thread_start(const struct worker_ops *ops, void (*wants_turn)(void *ctx, bool idle), void *ctx,
                                      struct worker_thread **out);
-/* From any thread: wakes it to call `wants_turn`. False: it is not asleep, and will not call it for this. */
+/* From any thread: has it call `wants_turn` at once. False: it is busy, and will not call it for this. */
 bool worker_thread_ask_for_turn(struct worker_thread *s);
 /* Moves all of `items` to the thread's queue, in order. True: they were brief, and something may be collected. */
 bool worker_thread_submit(struct worker_thread *s, struct list *items);

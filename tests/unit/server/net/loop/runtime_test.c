@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "server/net/loop/runtime.h"
+#include "server/net/loop/worker.h"
 #include "tests/unit/support/leak_check.h"
 
 TestSuite(runtime, .fini = leak_check);
@@ -210,4 +211,44 @@ Test(runtime, the_worker_serves_a_caller_and_stops_the_loop_while_it_sleeps, .ti
 Test(runtime, a_timer_that_the_worker_has_set_fires_while_its_disk_hangs, .timeout = 120)
 {
     run_shared(true, call_until_begun_by_worker);
+}
+
+/* A caller that was woken by its response, and sends the next request before the worker is asleep again. */
+struct quick_caller {
+    struct worker_thread *worker;
+    int turns;
+    sem_t served;
+};
+
+static bool complete_all(void *ctx, struct list *items, struct list *completed)
+{
+    (void)ctx;
+    list_move_all(completed, items);
+    return false;
+}
+
+static void ask_during_first_turn(void *ctx, bool idle)
+{
+    struct quick_caller *c = ctx;
+
+    if (++c->turns > 1 || !idle || !worker_thread_ask_for_turn(c->worker))
+        sem_post(&c->served);
+}
+
+Test(runtime, a_worker_that_is_still_responding_takes_the_next_request, .timeout = 120)
+{
+    struct quick_caller c = {0};
+    struct worker_item item;
+    struct list items;
+
+    sem_init(&c.served, 0, 0);
+    list_init(&items);
+    list_add_tail(&items, &item.link);
+    cr_assert_eq(worker_thread_start(&(struct worker_ops){.run = complete_all}, ask_during_first_turn, &c, &c.worker),
+                 OK);
+    worker_thread_submit(c.worker, &items);
+    sem_wait(&c.served);
+    worker_thread_stop(c.worker);
+    cr_expect_eq(c.turns, 2);
+    worker_thread_free(c.worker);
 }
