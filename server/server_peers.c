@@ -31,7 +31,9 @@ struct server_peers {
     struct snapshot_in *snapshot_in;      /* NULL: not started, or stopped */
     struct snapshot_stats *snapshots;
     uint64_t election_ms;
-    bool accepted; /* a request of another member has shown that it accepts our incarnation */
+    bool accepted;   /* a request of another member has shown that it accepts our incarnation */
+    bool superseded; /* by a recovered cluster: the old members must not elect a leader before they stop */
+    struct logger *logger;
     void (*removed)(void *ctx);
     void *ctx;
     void (*report)(void *report_ctx, struct buf *out);
@@ -562,7 +564,7 @@ static bool receive(void *ctx, struct raft_message *m)
 {
     struct server_peers *p = ctx;
 
-    if (p->node == NULL)
+    if (p->node == NULL || p->superseded)
         return false;
     node_receive(p->node, runtime_now_ms(p->runtime), m);
     return true;
@@ -639,9 +641,24 @@ static bool leads(void *ctx)
     return status.role == RAFT_LEADER;
 }
 
-static void removed(void *ctx)
+static void record_removal(const struct server_peers *p)
+{
+    const struct server_store *s = p->store;
+    const err_t err = dir_record_removal(data_dir_disk(s->dir), s->booted.member_id, s->booted.cluster_id);
+
+    if (err != OK)
+        log_error(p->logger, "cannot record the removal of this member; do not start it on this data again",
+                  F_STR("error", err_text(err)));
+}
+
+/* A removal by --force-new-cluster may be a mistake, so it is not recorded: as with etcd, a restart undoes it. */
+static void removed(void *ctx, bool recovered)
 {
     struct server_peers *p = ctx;
+
+    p->superseded = recovered;
+    if (recovered)
+        record_removal(p);
     p->removed(p->ctx);
 }
 
@@ -673,6 +690,7 @@ void server_peers_members(struct server_peers *p, const struct cluster_info *c)
         err_t err = peers_set(p->transport, m->id, (const char *const *)m->peer_urls, m->peer_url_count);
         (void)err;
     }
+    peers_set_recovered(p->transport, c->recovered);
     drop_the_rest(p, c);
 }
 
@@ -758,6 +776,7 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
     p->runtime = o->runtime;
     p->snapshots = o->snapshots;
     p->election_ms = o->config->election_timeout_ms;
+    p->logger = o->logger;
     p->removed = o->removed;
     p->ctx = o->ctx;
     list_init(&p->questions);

@@ -38,6 +38,7 @@ static const struct {
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.starts*"},  /* wal_starts.h */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.forced*"},  /* force_once.h */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.joined*"},  /* joiner.h */
+    {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.removed*"}, /* state.h */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.backup*"},  /* what the backup must remember */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "orlop.aside-*"},  /* legacy.h */
     {DIR_IN_MEMBER, DIR_ROLE_MEMBER, "peers*"},         /* incarnations.h */

@@ -7,6 +7,7 @@
 #define DIR_SNAP_PATH        "member/snap"
 #define DIR_LOCK_PATH        "member/LOCK"
 #define DIR_PEERS_PATH       "member/peers"
+#define DIR_REMOVED_PATH     "member/orlop.removed"
 #define DIR_RESERVE_PATH     "member/orlop.reserve"
 #define DIR_WAL_NOTE_PATH    "member/orlop.log-dir"
 #define DIR_ETCD_DB_PATH     "member/snap/db"

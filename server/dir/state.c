@@ -13,7 +13,7 @@
 #include "storage/format/format_file.h"
 #include "storage/wal/raft_log.h"
 
-enum { NOTE_BYTES_MAX = 2 * DIR_PATH_MAX, INCARNATION_BYTES = 16 + 1 };
+enum { NOTE_BYTES_MAX = 2 * DIR_PATH_MAX, INCARNATION_BYTES = 16 + 1, REMOVAL_BYTES = 2 * (16 + 1) };
 
 /* Sets the kind, and appends to the detail. */
 __attribute__((format(printf, 3, 4))) static err_t found(struct dir_state *s, enum dir_kind kind, const char *format,
@@ -47,6 +47,16 @@ err_t dir_read_incarnation(struct disk *d, const char *dir, uint64_t *out)
         err = ERR_CORRUPT;
     buf_deinit(&text);
     return err == ERR_NOT_FOUND ? OK : err;
+}
+
+err_t dir_record_removal(struct disk *d, uint64_t member_id, uint64_t cluster_id)
+{
+    char text[REMOVAL_BYTES + 1];
+    err_t err;
+
+    snprintf(text, sizeof text, "%016" PRIx64 "\n%016" PRIx64 "\n", member_id, cluster_id);
+    err = dir_file_write(d, DIR_REMOVED_PATH, bytes_str(text));
+    return err == OK ? d->ops->sync_dir(d, "member") : err;
 }
 
 bool dir_read_wal_note(struct disk *d, const char *note, const char *path, char wal[DIR_PATH_MAX])
@@ -178,6 +188,21 @@ static err_t classify_member(struct disk *d, struct dir_state *s)
     return err;
 }
 
+/* The file counts even if the IDs in it are unreadable. */
+static err_t classify_removal(struct disk *d, struct dir_state *s)
+{
+    struct buf text = {0};
+    const err_t err = dir_file_read(d, DIR_REMOVED_PATH, REMOVAL_BYTES, &text);
+
+    buf_append_byte(&text, '\0');
+    if (err == OK || err == ERR_TOO_LARGE) {
+        s->kind = DIR_REMOVED;
+        sscanf((const char *)text.data, "%16" SCNx64 "\n%16" SCNx64, &s->member_id, &s->cluster_id);
+    }
+    buf_deinit(&text);
+    return s->kind == DIR_REMOVED || err == ERR_NOT_FOUND ? OK : err;
+}
+
 /* --- what lies beside a member without data --- */
 
 /* The WAL directory may be the data directory, or lie in it. */
@@ -243,6 +268,8 @@ static err_t classify(struct disk *d, const char *path, const char *wal_dir, str
     err = classify_owner(d, wal_dir, out);
     if (err == OK && out->kind == DIR_EMPTY)
         err = classify_member(d, out);
+    if (err == OK && out->kind == DIR_MEMBER)
+        err = classify_removal(d, out);
     if (err == OK && out->kind <= DIR_UNWRITTEN)
         err = classify_entries(d, out);
     return err;

@@ -7,6 +7,7 @@
  *   KEPT             create   -        create   -        create   -       EMPTY, beside an earlier member
  *   UNWRITTEN        use      create   create   create   create   use     a sole member that no client has written to
  *   MEMBER           use      -        keep     -        keep     use
+ *   REMOVED          -        -        keep     -        keep     use     a recovered cluster runs without this member
  *   WAL_ONLY         -        -        keep     -        keep     -       a WAL whose member is gone
  *   WAL_MISSING      -        -        keep     -        keep     -       a member that has run, without segments
  *   WAL_FOREIGN      -        -        keep     -        keep     -       the incarnations differ
@@ -38,6 +39,7 @@ enum dir_kind {
     DIR_KEPT,
     DIR_UNWRITTEN,
     DIR_MEMBER,
+    DIR_REMOVED,
     DIR_WAL_ONLY,
     DIR_WAL_MISSING,
     DIR_WAL_FOREIGN,
@@ -57,7 +59,8 @@ struct dir_state {
     char wal[DIR_PATH_MAX];      /* DIR_WAL_PATH, or an absolute path */
     char detail[DIR_REPORT_MAX]; /* the evidence, for the message */
     uint64_t incarnation;        /* of `member`; 0: none */
-    uint64_t cluster_id;         /* of an unwritten member */
+    uint64_t cluster_id;         /* of an unwritten or a removed member */
+    uint64_t member_id;          /* of a removed member */
     bool has_wal;                /* in the first five states: that of an unwritten store, which `create` must delete */
     bool has_foreign;            /* in the first five states: `member` holds files that are not its own */
     bool is_pinned;              /* `member` is a symbolic link or a mount point, so it cannot be replaced */
@@ -87,6 +90,9 @@ MUST_CHECK err_t dir_classify(struct disk *d, const char *path, const char *wal_
 /* Pure. `message` is empty unless the action is DIR_REFUSE. */
 enum dir_action dir_decide(const struct dir_state *s, enum dir_intent intent, char message[DIR_REPORT_MAX]);
 
+/* Makes a member DIR_REMOVED, durably. Its own log never gets the entries of the recovery, so it could otherwise form a
+ * quorum with other old members. */
+MUST_CHECK err_t dir_record_removal(struct disk *d, uint64_t member_id, uint64_t cluster_id);
 /* The incarnation in `dir`. *out 0: there is none. ERR_CORRUPT: the file holds no ID. */
 MUST_CHECK err_t dir_read_incarnation(struct disk *d, const char *dir, uint64_t *out);
 /* The last --wal-dir, from the file `note`; "": none. True: the data directory was then at `path`, so this is no copy. */

@@ -49,6 +49,11 @@ static const struct {
                   {[DIR_RESTORE] = IN_USE, [DIR_READ] = NO_MEMBER}},
     [DIR_UNWRITTEN] = {{DIR_USE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_USE}},
     [DIR_MEMBER] = {{KEEPS, [DIR_START] = DIR_USE, [DIR_READ] = DIR_USE}, NOT_EMPTY},
+    [DIR_REMOVED] = {{KEEPS, [DIR_READ] = DIR_USE},
+                     "the member in $D was removed from the cluster, which has been recovered from lost quorum. Empty "
+                     "the directory, and add the member again. Only if the recovered cluster is lost for good, "
+                     "delete " DIR_REMOVED_PATH " to use this old data",
+                     {[DIR_RESTORE] = IN_USE}},
     [DIR_WAL_ONLY] = {{KEEPS},
                       NO_PAIR "$X" FIND_PAIR,
                       {[DIR_RESTORE] = "$W already exists and is not empty: choose another directory"}},

@@ -208,6 +208,11 @@ void peers_reset(struct peers *p)
     p->removed_ids = (struct u64_map){0};
 }
 
+void peers_set_recovered(struct peers *p, bool recovered)
+{
+    p->recovered = recovered;
+}
+
 bool peers_is_removed(const struct peers *p, uint64_t id)
 {
     return id != 0 && u64_map_get(&p->removed_ids, id) != NULL;
@@ -298,8 +303,10 @@ void peers_down(struct peer *peer, const char *why)
     runtime_wake(peer->p->r);
 }
 
-void peers_we_are_removed(struct peers *p)
+void peers_we_are_removed(struct peers *p, struct bytes refusal)
 {
+    p->say_recovered |=
+        refusal.len > 0 && memmem(refusal.data, refusal.len, PEERS_RECOVERED, strlen(PEERS_RECOVERED)) != NULL;
     p->say_removed = true;
     runtime_wake(p->r);
 }
@@ -462,7 +469,7 @@ static bool on_flush(struct net_flusher *f)
 
     if (p->say_removed && !p->removed_said) {
         p->removed_said = true;
-        p->o.on.removed(p->o.ctx);
+        p->o.on.removed(p->o.ctx, p->say_recovered);
     }
     report_lost(p);
     report_down(p);

@@ -83,8 +83,9 @@ struct peers_callbacks {
      * refused or closed without a response, or another process has introduced itself with its ID.
      * Once per outage. A proxy or a firewall can cause this too. NULL: nobody cares. */
     void (*down)(void *ctx, uint64_t id);
-    /* A peer says that we were removed from the cluster (410 or 403). Once. */
-    void (*removed)(void *ctx);
+    /* A peer says that we were removed from the cluster (410 or 403). Once. `recovered`: see
+     * peers_set_recovered(). */
+    void (*removed)(void *ctx, bool recovered);
     /* A peer shows who it is: `incarnation` is 0 when it sent none (etcd), and `expected` is the
      * incarnation that it expects of us, or 0. false: it is refused with 412. May be called from
      * peers.c at any request; must not call back into peers. NULL: everybody. */
@@ -144,6 +145,8 @@ MUST_CHECK err_t peers_set(struct peers *p, uint64_t id, const char *const *urls
 /* Drops it and remembers that it was removed: it hears 410 and 403 from now on. Also for ids never
  * set. */
 void peers_remove(struct peers *p, uint64_t id);
+/* Whether those refusals add that the cluster has been recovered from lost quorum. */
+void peers_set_recovered(struct peers *p, bool recovered);
 /* Drops every peer, and what was remembered of removed ones: before the members of a received
  * snapshot are set. */
 void peers_reset(struct peers *p);

@@ -205,9 +205,9 @@ static void refused(struct stream_in *s)
         text.len--;
     snprintf(why, sizeof why, "the peer rejected the request with status %d: %.*s", status, (int)text.len,
              (const char *)text.data);
-    stream_in_drop(s, why);
     if (status == 410)
-        peers_we_are_removed(s->peer->p);
+        peers_we_are_removed(s->peer->p, text);
+    stream_in_drop(s, why);
 }
 
 static void on_complete(struct http_reader *h)

@@ -263,7 +263,8 @@ static void check_stream(struct inbound *in, struct bytes path)
     in->from = id;
     peer = peers_find(p, id);
     if (peers_is_removed(p, id)) {
-        refuse(in, 410, "the member was removed\n");
+        refuse(in, 410,
+               p->recovered ? "the member was removed, and " PEERS_RECOVERED "\n" : "the member was removed\n");
     } else if (peer == NULL || peer->remote) {
         peers_learn_remote(p, id, http_reader_header(&in->http, "x-peerurls"));
         peers_note_stranger(p, id, true, http_reader_header(&in->http, "x-peerurls"));
@@ -287,7 +288,9 @@ static void check_post(struct inbound *in)
     else if (!cluster_fits(in))
         refuse(in, 412, "cluster ID mismatch\n");
     else if (peers_is_removed(p, in->from)) {
-        refuse(in, 403, "{\"message\":\"the member has been permanently removed from the cluster\"}\n");
+        refuse(in, 403,
+               p->recovered ? "{\"message\":\"the member was removed, and " PEERS_RECOVERED "\"}\n"
+                            : "{\"message\":\"the member has been permanently removed from the cluster\"}\n");
         in->refused_type = text_json;
     } else if (in->from != 0 && !peers_note_identity(p, in->from, &in->http)) {
         refuse(in, 412, "incarnation mismatch\n");

@@ -192,6 +192,8 @@ struct peers {
     struct net_flusher flusher;
     struct net_timer timer;
     bool any_lost, any_down, say_removed, removed_said;
+    bool recovered;     /* see peers_set_recovered() */
+    bool say_recovered; /* with say_removed: the refusal had PEERS_RECOVERED */
 };
 
 /* peers_strangers.c: a stream was refused, as that of an unknown member or of another incarnation. */
@@ -203,7 +205,8 @@ struct peer *peers_find(const struct peers *p, uint64_t id); /* NULL: unknown */
 void peers_bury(struct peers *p, struct grave *g, void (*release)(struct grave *g));
 void peers_lost(struct peer *peer);
 void peers_down(struct peer *peer, const char *why);
-void peers_we_are_removed(struct peers *p);
+#define PEERS_RECOVERED "the cluster was recovered" /* part of the protocol */
+void peers_we_are_removed(struct peers *p, struct bytes refusal);
 /* Remembers a sender nobody told us about, by its X-PeerURLs. */
 void peers_learn_remote(struct peers *p, uint64_t id, struct bytes urls);
 /* What `h` says about its sender; false: refused by the member. */

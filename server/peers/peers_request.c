@@ -526,7 +526,7 @@ static void on_posted(void *ctx, const struct peers_response *response)
 
     mem_free(posted);
     if (response->status == 403)
-        peers_we_are_removed(p);
+        peers_we_are_removed(p, response->body);
     if (response->status != 204 && peer != NULL)
         peers_lost(peer);
 }

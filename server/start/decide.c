@@ -304,16 +304,25 @@ static err_t replace_by_auto_join(struct start *m, struct join_identity self)
     return err;
 }
 
+static err_t replace_removed(struct start *m, uint64_t member_id, uint64_t cluster_id)
+{
+    return replace_by_auto_join(
+        m, (struct join_identity){.state = JOIN_STATE_REMOVED, .member_id = member_id, .cluster_id = cluster_id});
+}
+
 /* --- the phase --- */
 
 static err_t step(struct start *m, struct server_store *out)
 {
     const bool unwanted = is_unwanted(m);
-    const enum dir_action action = dir_decide(data_dir_state(m->dir), DIR_START, m->why);
+    const struct dir_state *s = data_dir_state(m->dir);
+    const enum dir_action action = dir_decide(s, DIR_START, m->why);
     err_t err;
 
     if (action == DIR_CREATE || unwanted)
         return m->config->auto_join ? boot_by_auto_join(m, out) : boot_by_flags(m, out);
+    if (s->kind == DIR_REMOVED)
+        return replace_removed(m, s->member_id, s->cluster_id);
     err = action == DIR_USE ? boot_existing(m, out) : ERR_CORRUPT;
     return err == ERR_CORRUPT ? replace_by_auto_join(m, (struct join_identity){.state = JOIN_STATE_CORRUPT}) : err;
 }
@@ -325,9 +334,7 @@ err_t start_decide(struct start *m, struct server_store *out)
     *out = (struct server_store){0};
     if (err == OK && m->ended == SERVER_REJOIN) {
         snprintf(m->why, sizeof m->why, "this member was removed from the cluster");
-        err = replace_by_auto_join(m, (struct join_identity){.state = JOIN_STATE_REMOVED,
-                                                             .member_id = m->member_id,
-                                                             .cluster_id = m->cluster_id});
+        err = replace_removed(m, m->member_id, m->cluster_id);
     }
     if (err == OK && recover_attempt_is_pending(&m->recover) &&
         dir_decide(data_dir_state(m->dir), DIR_START, m->why) == DIR_USE)

@@ -225,6 +225,8 @@ static err_t check_member(struct check *c, const char *dir, const struct dir_sta
         return s->kind == DIR_CORRUPT ? found(c, ERR_CORRUPT) : ERR_CONFIG;
     if (s->kind == DIR_UNWRITTEN)
         printf("%s was never written, and counts as empty\n", dir);
+    if (s->kind == DIR_REMOVED)
+        printf("%s belongs to a member that was removed from a recovered cluster, and does not start\n", dir);
     err = found(c, check_log(c, wal));
     return err == OK ? found(c, check_tables(c, dir)) : err;
 }

@@ -99,7 +99,7 @@ err_t utl_recover(struct utl *u)
     if (err != OK)
         return err;
     s = booted_survivor(&m.booted, &u->arena);
-    err = show_plan(u, &s);
+    err = dir_decide(data_dir_state(m.dir), DIR_START, u->report) == DIR_USE ? show_plan(u, &s) : ERR_CONFIG;
     if (err == OK && !line_has(&u->line, "yes")) {
         printf("Nothing was changed. To recover, run this again with --yes.\n");
     } else if (err == OK) {

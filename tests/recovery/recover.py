@@ -54,6 +54,29 @@ def recover_takes_the_best_survivor_and_the_others_rejoin() -> None:
     expect_says(recover(best, "--yes"), 1, "the cluster has quorum")
 
 
+@test
+def old_members_remember_that_a_recovery_removed_them() -> None:
+    survivor, *old = cluster = Cluster().start()
+    survivor.put("k", "v")
+    kill(*cluster)
+    run(ORLOPUTL, "recover", survivor.data_dir, "--yes")
+    survivor.start().put("after", "the recovery")
+    for member in old:
+        member.launch().wait_exit()
+    survivor.kill()
+    for server in [member.launch() for member in old]:
+        expect_equal(server.wait_exit(), 1, "the exit status of an old member")
+        expect("has been recovered from lost quorum" in server.text(), server.text())
+    expect_says(attempt(ORLOPUTL, "recover", old[0].data_dir, "--yes"), 1, "delete member/orlop.removed")
+    expect_says(attempt(ORLOPUTL, "check", old[0].data_dir), 0, "removed from a recovered cluster")
+    for member in old:
+        member.launch("--auto-join").wait_log("auto-join: waiting")
+    await_voters(survivor.start("--auto-join"), 3)
+    for member in old:
+        member.server.wait_ready()
+        expect_equal(member.contents(), {"k": "v", "after": "the recovery"}, member.name)
+
+
 def lagging_survivor(target: str) -> tuple[Member, dict[str, str], int]:
     """The other members are dead, and the backup has writes that it lacks."""
     cluster = Cluster(f"--backup-target={target}").start()

@@ -374,7 +374,7 @@ static const char *const actions[DIR_KIND_COUNT] = {
     [DIR_WAL_ONLY] = "--k-k-",      [DIR_WAL_MISSING] = "--k-k-", [DIR_WAL_FOREIGN] = "--k-k-",
     [DIR_WAL_OUTDATED] = "--k-k-",  [DIR_CORRUPT] = "--k-k-",     [DIR_NEWER] = "----k-",
     [DIR_ETCD] = "i----i",          [DIR_ETCD_SPLIT] = "-----i",  [DIR_ETCD_RAN] = "----k-",
-    [DIR_INSIDE_MEMBER] = "------",
+    [DIR_INSIDE_MEMBER] = "------", [DIR_REMOVED] = "--k-ku",
 };
 
 Test(data_dir, every_state_and_intent_has_an_action_or_a_message)
@@ -425,6 +425,8 @@ static const struct {
     {UNWRITTEN, "mkdir member.etcd", DIR_MEMBER},
     {UNWRITTEN, "echo unreadable >member/kv/000001.sst", DIR_MEMBER},
     {UNWRITTEN, "mv member ../elsewhere && ln -s ../elsewhere member", DIR_MEMBER},
+    {WRITTEN, "touch member/orlop.removed", DIR_REMOVED},
+    {WRITTEN, "seq 100 >member/orlop.removed", DIR_REMOVED},
     {WRITTEN, "rm member/orlop.incarnation", DIR_WAL_ONLY},
     {WRITTEN, "rm $WAL/*.wal && touch member/orlop.starts", DIR_WAL_MISSING},
     {WRITTEN, "echo 0123456789abcdef >$WAL/orlop.incarnation", DIR_WAL_FOREIGN},

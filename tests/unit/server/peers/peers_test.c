@@ -32,6 +32,7 @@ struct server {
     char url[96];
     struct raft_messages got;
     size_t unreachable, down, removed;
+    bool recovered;
     uint64_t refuse_incarnation;
     struct peer_request *held, *all_held[8];
     size_t held_count;
@@ -115,8 +116,9 @@ static void down(void *ctx, uint64_t id)
     ((struct server *)ctx)->down++;
 }
 
-static void removed(void *ctx)
+static void removed(void *ctx, bool recovered)
 {
+    ((struct server *)ctx)->recovered = recovered;
     ((struct server *)ctx)->removed++;
 }
 
@@ -1135,9 +1137,11 @@ Test(peers, a_removed_member_hears_so_by_its_stream_and_by_its_messages)
     cr_expect_eq(w->members[1].removed, 0u);
     /* By POST alone: 3 is cut off from 1's answer to its GETs because 1 dials nobody it has
      * removed. */
+    peers_set_recovered(w->members[1].p, true);
     peers_remove(w->members[1].p, 3);
     send_one(w, heartbeat(3, 1, 1));
     TURN_UNTIL(w, w->members[3].removed == 1);
+    cr_expect(!w->members[2].recovered && w->members[3].recovered);
     world_end(w);
 }
 
