@@ -174,10 +174,38 @@
     X(LATE_PUBLISH_IGNORED, "a member becomes ready only if its first write takes less than the request timeout")      \
     X(MATCH_NEVER_LOWERED, "the leader insists on entries that a follower has acknowledged and lost")
 
+/* Those of the witness, for the witness mode of raft_sim, */
+#define WITNESS_RAFT_MUTANTS(X)                                                                                        \
+    X(WITNESS_VOTES_TWICE, "the witness votes in a term in which it has voted, or in an older one")                    \
+    X(WITNESS_ELECTS_SHORT_LOG, "the witness votes for a member that lacks writes")                                    \
+    X(CLAIM_BEFORE_SYNC, "a candidate claims the witness before its own vote is durable")                              \
+    X(CLAIM_BY_READING, "a leader counts a claim that it has only read")                                               \
+    X(CLAIM_OUTLIVES_TERM, "a claim counts in later terms")                                                            \
+    X(CLAIM_NEVER_RELEASED, "a leader stays alone although the other voter has caught up")                             \
+    X(RELEASED_CLAIM_COUNTS, "a claim counts until its release is confirmed")                                          \
+    X(RELEASE_TOO_LOW, "a release names less than what is committed")                                                  \
+    X(LOST_WITNESS_VOTES, "an emptied witness is a fresh voter")                                                       \
+    X(WITNESS_VOTES_PAST_CONF, "the witness elects a log with an unapplied configuration")                             \
+    X(WITNESS_COMMITS_PAST_CONF, "the witness commits beyond an unapplied configuration")                              \
+    X(WITNESS_READS_PAST_CONF, "the witness confirms a leader that has an unapplied configuration")
+
+/* of cluster_sim, */
+#define WITNESS_MEMBER_MUTANTS(X)                                                                                      \
+    X(WITNESS_ROW_LOST, "the witness's row is not in the batch")                                                       \
+    X(WITNESS_NOT_RENEWED, "a lost witness is not set up again")
+
+/* and of its liveness mode. */
+#define WITNESS_LIVENESS_MUTANTS(X)                                                                                    \
+    X(WITNESS_REFUSES_OWNER, "a member that ran alone cannot lead after its restart")                                  \
+    X(WITNESS_AWAITS_TRUST, "a restarted member stays silent until the other one is back")                             \
+    X(LAGGING_PARTNER_AWAITED, "a leader waits for a follower whose disk hangs")                                       \
+    X(STALLED_PARTNER_STAYS, "one of two voters keeps the lead although its disk hangs")
+
 enum mutant {
     MUTANT_NONE,
 #define MUTANT_ENUM(name, text) MUTANT_##name,
     RAFT_MUTANTS(MUTANT_ENUM) MEMBER_MUTANTS(MUTANT_ENUM) JOIN_MUTANTS(MUTANT_ENUM) LIVENESS_MUTANTS(MUTANT_ENUM)
+        WITNESS_RAFT_MUTANTS(MUTANT_ENUM) WITNESS_MEMBER_MUTANTS(MUTANT_ENUM) WITNESS_LIVENESS_MUTANTS(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 

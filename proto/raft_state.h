@@ -14,6 +14,7 @@ enum { RAFT_VOTERS_MAX = 16, RAFT_LEARNERS_MAX = 16 };
 struct raft_conf {
     uint64_t voters[RAFT_VOTERS_MAX], learners[RAFT_LEARNERS_MAX];
     uint32_t voter_count, learner_count;
+    uint64_t witness; /* its ID, with two voters only; 0: none. Not part of raftpb.ConfState */
 };
 
 #endif

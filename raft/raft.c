@@ -106,6 +106,9 @@ static err_t on_event(struct raft *r, const struct raft_event *e)
     case RAFT_LOADED:
         raft_on_loaded(r, e->loaded.term, &e->loaded.entries);
         return OK;
+    case RAFT_WITNESSED:
+        raft_on_witnessed(r, e->witnessed);
+        return OK;
     }
     assert(false && "an event that exists");
     return OK;
@@ -221,6 +224,7 @@ err_t raft_step(struct raft *r, const struct raft_event *event, struct raft_read
         return err;
     r->applied = r->applied_told < r->commit ? r->applied_told : r->commit;
     raft_maybe_campaign(r);
+    raft_witness_step(r);
     fill_apply(r, &out); /* first: it closes the gap that keeps fill_write() from the quick way */
     fill_write(r, &out);
     fill_reads(r, &out);
@@ -231,6 +235,8 @@ err_t raft_step(struct raft *r, const struct raft_event *event, struct raft_read
     raft_tail_drop(r);
     out.load = r->load_due ? &r->load : NULL;
     r->load_due = false;
+    out.witness = r->witness.call_due ? &r->witness.call : NULL;
+    r->witness.call_due = false;
     out.notice = r->notice;
     out.deadline_ms = raft_deadline_ms(r);
     if (r->note_at_ms != 0 && r->note_at_ms < out.deadline_ms)
@@ -264,6 +270,7 @@ static void take_options(struct raft *r, const struct raft_options *o)
     r->election_ms = o->election_ms == 0 ? 1000 : o->election_ms;
     r->pre_vote = o->pre_vote;
     r->never_campaign = o->never_campaign;
+    r->uses_witness = o->uses_witness;
     r->append_bytes_max = o->append_bytes_max == 0 ? 1 << 20 : o->append_bytes_max;
     r->inflight_max = o->inflight_max == 0 ? 512 : o->inflight_max;
     r->inflight_bytes_max = o->inflight_bytes_max == 0 ? 64 << 20 : o->inflight_bytes_max;
@@ -334,12 +341,13 @@ void raft_status(const struct raft *r, struct raft_status *out)
         .first_index = r->base_index + 1,
         .pending_bytes = r->bytes - r->done_bytes,
         .transferee = r->transferee,
-        .confirmed_ms = !leads               ? 0
-                        : raft_sole_voter(r) ? r->now_ms
-                                             : r->confirmed_ms,
+        .confirmed_ms = !leads                                           ? 0
+                        : raft_sole_voter(r) || raft_witness_confirms(r) ? r->now_ms
+                                                                         : r->confirmed_ms,
         .hold_index = raft_backlog_hold_index(r),
         .early_campaigns = r->early_campaigns,
         .term_committed = leads && r->commit >= r->term_start,
+        .witness = raft_witness_status(r),
     };
 }
 

@@ -65,6 +65,7 @@
 #include "base/err.h"
 #include "base/trace.h"
 #include "proto/raft_state.h"
+#include "raft/witness.h"
 
 struct raft;
 
@@ -112,6 +113,7 @@ struct raft_options {
     struct raft_entries entries;
     bool pre_vote;
     bool never_campaign; /* follows and votes only */
+    bool uses_witness;   /* the caller carries out ready.witness */
     /* of entries in one message, but at least one entry; 0: 1 MiB */
     size_t append_bytes_max;
     size_t inflight_max;       /* appends on their way to one follower; 0: 512 */
@@ -212,6 +214,7 @@ struct raft_event {
         RAFT_SNAPSHOT_STATUS, /* the snapshot for `peer` arrived (`ok`) or not */
         RAFT_PEER_DOWN,       /* the process of `peer` seems to have exited; may be false */
         RAFT_LOADED,          /* the result of ready.load; exactly one for each */
+        RAFT_WITNESSED,       /* likewise, of ready.witness */
     } type;
     uint64_t now_ms; /* monotonic; the only clock raft knows */
     union {
@@ -221,11 +224,12 @@ struct raft_event {
             size_t count;
             bool this_term_only; /* forward as RAFT_MSG_TERM_PROP; the leader must know that type */
         } propose;
-        uint64_t persisted;                 /* write number */
-        uint64_t applied;                   /* index */
-        const struct raft_conf *conf;       /* borrowed for the call */
-        uint64_t read_id;                   /* comes back in ready.reads */
-        const struct raft_message *message; /* borrowed; raft takes references of what it keeps */
+        uint64_t persisted;                     /* write number */
+        uint64_t applied;                       /* index */
+        const struct raft_conf *conf;           /* borrowed for the call */
+        uint64_t read_id;                       /* comes back in ready.reads */
+        const struct raft_message *message;     /* borrowed; raft takes references of what it keeps */
+        const struct witness_result *witnessed; /* borrowed */
         struct {
             uint64_t peer;
             bool ok;
@@ -277,9 +281,17 @@ struct raft_ready {
     struct raft_entries apply;     /* 2. committed and durable here, in order, each once */
     const struct raft_read *reads; /* 3. */
     size_t read_count;
-    const struct raft_load *load; /* NULL: none. Borrowed until the next step */
+    const struct raft_load *load;       /* NULL: none. Borrowed until the next step */
+    const struct witness_call *witness; /* likewise */
     struct raft_notice notice;
     uint64_t deadline_ms; /* 4. send RAFT_TIMEOUT at or after this time; UINT64_MAX: never */
+};
+
+struct raft_witness_status { /* all zero without one */
+    enum witness_state state;
+    bool claimed;     /* this leader commits without the other voter */
+    bool one_copy;    /* that, or it is beginning or ending */
+    uint64_t awaited; /* there is no leader, and the witness would vote only for this other member; else 0 */
 };
 
 struct raft_status {
@@ -294,6 +306,7 @@ struct raft_status {
     uint64_t hold_index;      /* keep the log on disk from this entry on, for a follower; UINT64_MAX: no need */
     uint64_t early_campaigns; /* started before the election timeout, since raft_open() */
     bool term_committed;      /* leader: an entry of its own term is committed */
+    struct raft_witness_status witness;
 };
 struct raft_peer_status {
     enum { RAFT_PROBE, RAFT_REPLICATE, RAFT_SNAPSHOT } state;

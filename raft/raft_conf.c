@@ -26,7 +26,7 @@ bool raft_conf_valid(const struct raft_conf *c)
     for (uint32_t i = 0; i < c->learner_count; i++)
         if (among(c->voters, c->voter_count, c->learners[i]))
             return false;
-    return true;
+    return c->witness == 0 || c->voter_count == 2;
 }
 
 bool raft_conf_votes(const struct raft_conf *c, uint64_t id)
@@ -66,6 +66,8 @@ void raft_conf_set(struct raft *r, const struct raft_conf *c)
     uint64_t next = raft_tail_last(r) > 1 ? raft_tail_last(r) : 1;
 
     memcpy(old, r->peers, old_count * sizeof old[0]);
+    if (c->witness != r->conf.witness)
+        raft_witness_reset(r);
     r->conf = *c;
     r->peer_count = 0;
     for (uint32_t i = 0; i < c->voter_count + c->learner_count; i++) {

@@ -100,7 +100,20 @@ void raft_heard_leader(struct raft *r)
     if (!MUTANT(SUSPICION_KEPT))
         raft_failover_end(r);
     r->heard_ms = r->run_ms;
-    r->election_at_ms = r->run_ms + r->election_timeout_ms;
+    /* A sole follower has no rival, so it needs no random delay. */
+    r->election_at_ms = r->run_ms + (raft_witness_partner(r) != NULL ? r->election_ms : r->election_timeout_ms);
+}
+
+/* Half an election timeout, so that the leader reaches the witness first when only the link has failed. */
+static void expect_response(const struct raft *r, struct peer *p)
+{
+    p->silent_at_ms = r->run_ms + r->election_ms / 2;
+}
+
+void raft_heard_peer(const struct raft *r, struct peer *p)
+{
+    p->recent_active = true;
+    expect_response(r, p);
 }
 
 /* #6286: only while a leader is known. A leader keeps its own until it steps down. */
@@ -114,8 +127,10 @@ static void become_leader(struct raft *r)
     leave_role(r);
     r->role = RAFT_LEADER;
     r->leader = r->id;
-    for (size_t i = 0; i < r->peer_count; i++)
+    for (size_t i = 0; i < r->peer_count; i++) {
         raft_progress_init(&r->peers[i], raft_tail_last(r) + 1);
+        expect_response(r, &r->peers[i]);
+    }
     /* Changes of the configuration may lie anywhere in the log: none more before all of it is
      * applied (#9073: without looking). The own entry counts as one too, because a change may only
      * start from a committed entry of the own term; a sole voter commits in order by itself. */
@@ -221,6 +236,12 @@ static void become_candidate(struct raft *r, bool transfer)
     ask_for_votes(r, RAFT_MSG_VOTE, r->term);
 }
 
+void raft_campaign(struct raft *r)
+{
+    r->early_campaigns += r->failover.polling;
+    become_candidate(r, false);
+}
+
 /* Nobody else is asked, so nobody waits for the disk: what goes out is held, what is committed is
  * synced first. */
 void raft_maybe_campaign(struct raft *r)
@@ -255,14 +276,13 @@ void raft_poll(struct raft *r)
 
     if (!counts_pre_votes(r) || (!raft_conf_votes(&r->conf, r->id) && !MUTANT(LEARNER_CAMPAIGNS)))
         return;
-    if (candidate && quorum_says(r, false, VOTE_GRANTED)) {
+    if (candidate && (quorum_says(r, false, VOTE_GRANTED) || raft_witness_claimed(r))) {
         if (raft_vote_pending(r) && !MUTANT(LEADS_BEFORE_SYNC))
             return;
         become_leader(r);
         trace(r->tracer, "a quorum of votes -> leader at term %" PRIu64 ", no-op %" PRIu64, r->term, r->term_start);
     } else if (quorum_says(r, true, VOTE_GRANTED)) {
-        r->early_campaigns += r->failover.polling;
-        become_candidate(r, false);
+        raft_campaign(r);
     } else if (!r->failover.polling && quorum_says(r, !candidate, VOTE_REFUSED)) {
         raft_become_follower(r, r->term, 0);
     }
@@ -322,6 +342,7 @@ void raft_on_vote_resp(struct raft *r, const struct raft_message *m)
     if (*vote != VOTE_NONE)
         return;
     *vote = m->reject ? VOTE_REFUSED : VOTE_GRANTED;
+    expect_response(r, p);
     trace(r->tracer, "%s of %" PRIx64 ": %s", pre ? "pre-vote" : "vote", m->from, m->reject ? "no" : "yes");
     raft_poll(r);
 }
@@ -400,6 +421,8 @@ void raft_on_timeout_now(struct raft *r, const struct raft_message *m)
 {
     if (r->role != RAFT_FOLLOWER || (r->leader != 0 && r->leader != m->from) || !raft_may_campaign(r))
         return;
+    for (size_t i = 0; i < r->peer_count; i++)
+        expect_response(r, &r->peers[i]);
     become_candidate(r, true);
 }
 
@@ -413,7 +436,7 @@ static uint64_t heard_from(const struct peer *p)
 static void check_quorum(struct raft *r)
 {
     r->quorum_at_ms = r->run_ms + r->election_ms;
-    if (raft_quorum_number(r, 1, heard_from) == 0 && !MUTANT(NO_CHECK_QUORUM)) {
+    if (raft_quorum_number(r, 1, heard_from) == 0 && !raft_witness_claimed(r) && !MUTANT(NO_CHECK_QUORUM)) {
         trace(r->tracer, "no quorum was heard for %" PRIu32 " ms -> step down", r->election_ms);
         raft_become_follower(r, r->term, 0);
         return;

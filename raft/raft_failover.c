@@ -104,6 +104,7 @@ void raft_on_peer_down(struct raft *r, uint64_t id)
     if (p == NULL)
         return;
     p->down_ms = r->now_ms;
+    p->silent_at_ms = 0;
     if (id != r->leader || r->failover.suspects)
         return;
     trace(r->tracer, "the leader %" PRIx64 " seems down -> probe it", id);

@@ -6,6 +6,7 @@
  *   raft_election.c   roles, terms, votes, timers, the hand-over of the lead
  *   raft_failover.c   early elections, when the leader's process seems to have exited
  *   raft_stall.c      a leader with a stalled disk hands over
+ *   raft_witness.c    the third vote for two voters
  *   raft_backlog.c    entries from the disk, for a follower that continues from a snapshot
  *   raft_progress.c   how far each follower is; what is on its way to it
  *   raft_replicate.c  leader: proposals, appends, acknowledgements, commit
@@ -85,7 +86,8 @@ struct peer {
     bool paused; /* probe: one append is out */
     bool nudge;  /* send an append even if it is empty: its answer tells how far the follower is */
     bool recent_active;
-    uint64_t sent_commit; /* #171: known to the follower, if nothing was lost */
+    uint64_t silent_at_ms; /* run_ms from which a witness may take its place */
+    uint64_t sent_commit;  /* #171: known to the follower, if nothing was lost */
     /* somebody there waits for the commit of these indexes, from .. to */
     uint64_t awaited, awaited_last;
     bool unwatched; /* nobody there waits for any other */
@@ -124,10 +126,21 @@ struct stall { /* of a leader; times are run_ms */
     uint64_t retry_at_ms;
 };
 
+struct witness { /* times are run_ms */
+    enum witness_state state;
+    struct witness_record record; /* the newest that is known */
+    struct witness_call call;     /* the last one */
+    bool busy, call_due;          /* it has no result yet; it is not handed out yet */
+    uint64_t retry_at_ms, poll_at_ms, probe_at_ms;
+    uint64_t claimed_term;              /* 0: none */
+    uint64_t goal_index, goal_until_ms; /* the other voter has caught up if it gets there by then */
+    struct timed commit;                /* since when the commit index has waited for the other voter */
+};
+
 struct raft {
     uint64_t id;
     uint32_t heartbeat_ms, election_ms;
-    bool pre_vote, never_campaign;
+    bool pre_vote, never_campaign, uses_witness;
     size_t append_bytes_max, inflight_max, inflight_bytes_max, keep_entries, keep_bytes;
     const struct tracer *tracer;
     struct prng prng;
@@ -175,6 +188,7 @@ struct raft {
 
     struct failover failover;
     uint64_t early_campaigns;
+    struct witness witness;
 
     /* Candidate. */
     bool transfer_campaign;
@@ -255,6 +269,7 @@ err_t raft_on_configure(struct raft *r, const struct raft_conf *c);
 /* --- raft_election.c --- */
 void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader);
 void raft_heard_leader(struct raft *r);
+void raft_heard_peer(const struct raft *r, struct peer *p); /* a follower has responded */
 bool raft_in_lease(const struct raft *r);
 void raft_on_timeout(struct raft *r);
 bool raft_may_campaign(const struct raft *r);
@@ -262,6 +277,7 @@ bool raft_vote_pending(const struct raft *r); /* the current term or vote is not
 void raft_on_vote_durable(struct raft *r);
 void raft_clear_pre_votes(struct raft *r);
 void raft_ask_for_vote(struct raft *r, enum raft_message_type type, uint64_t to, uint64_t term);
+void raft_campaign(struct raft *r);       /* a quorum would vote for this member */
 void raft_maybe_campaign(struct raft *r); /* as the sole voter */
 void raft_poll(struct raft *r);           /* has the candidacy come to an end? */
 void raft_on_vote(struct raft *r, const struct raft_message *m);
@@ -284,6 +300,17 @@ void raft_failover_support(struct raft *r, uint64_t candidate); /* it got our pr
 
 /* --- raft_stall.c --- */
 void raft_stall_step(struct raft *r); /* once per step, after its write */
+
+/* --- raft_witness.c --- */
+void raft_witness_step(struct raft *r); /* once per step, before its duties */
+void raft_on_witnessed(struct raft *r, const struct witness_result *result);
+void raft_witness_reset(struct raft *r);           /* the configuration has another one, or none */
+bool raft_witness_claimed(const struct raft *r);   /* this member has its vote in this term */
+uint64_t raft_witness_match(const struct raft *r); /* leader: how far it and the witness commit by themselves */
+bool raft_witness_confirms(const struct raft *r);  /* leader: nobody else can have been elected */
+/* The other voter, if the witness is ready to stand in for either; else NULL. */
+const struct peer *raft_witness_partner(const struct raft *r);
+struct raft_witness_status raft_witness_status(const struct raft *r);
 
 /* --- raft_backlog.c --- */
 void raft_backlog_hold(struct raft *r, struct peer *p);  /* it is about to get a snapshot */

@@ -77,7 +77,7 @@ void raft_on_heartbeat_resp(struct raft *r, const struct raft_message *m)
 
     if (r->role != RAFT_LEADER || p == NULL)
         return;
-    p->recent_active = true;
+    raft_heard_peer(r, p);
     if (round <= r->round && round > p->acked_round)
         p->acked_round = MUTANT(ECHO_COUNTS_FOR_NEWEST) ? r->round : round;
     raft_backlog_heard(r, p);
@@ -220,14 +220,15 @@ static void give_rounds(struct raft *r)
 
 void raft_serve_reads(struct raft *r)
 {
-    bool sole = raft_sole_voter(r) || MUTANT(READ_WITHOUT_ROUND);
     size_t done = 0, before = r->read_count;
+    bool sole;
 
     if (r->role != RAFT_LEADER)
         return;
     confirm_rounds(r);
     if (r->reads_waiting_count == 0 || (!term_committed(r) && !MUTANT(READ_BEFORE_TERM_COMMIT)))
         return;
+    sole = raft_sole_voter(r) || raft_witness_confirms(r) || MUTANT(READ_WITHOUT_ROUND);
     if (!sole)
         give_rounds(r);
     while (done < r->reads_waiting_count) {

@@ -107,6 +107,7 @@ void raft_commit_by_quorum(struct raft *r)
     if (r->role != RAFT_LEADER)
         return;
     index = raft_quorum_number(r, MUTANT(OWN_UNSYNCED) ? raft_tail_last(r) : r->persisted, match_of);
+    index = raft_max(index, raft_witness_match(r));
     if (index > r->commit && (raft_term_at(r, index) == r->term || MUTANT(COMMIT_OLDER_TERM)))
         r->commit = index;
 }
@@ -193,7 +194,7 @@ void raft_on_app_resp(struct raft *r, const struct raft_message *m)
 
     if (r->role != RAFT_LEADER || p == NULL)
         return;
-    p->recent_active = true;
+    raft_heard_peer(r, p);
     p->unwatched = raft_marked(m);
     if (m->reject && !MUTANT(REJECT_RAISES_MATCH)) {
         on_reject(r, p, m);

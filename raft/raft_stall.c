@@ -22,6 +22,14 @@ static bool is_timing(const struct stall *s)
     return s->timing.index > s->done.index;
 }
 
+/* With a witness, the other voter could commit what it has. */
+static uint64_t quorum_index(const struct raft *r)
+{
+    const struct peer *partner = raft_witness_partner(r);
+
+    return partner == NULL || MUTANT(STALLED_PARTNER_STAYS) ? r->commit : raft_max(r->commit, partner->match);
+}
+
 static void time_commits(struct raft *r)
 {
     struct stall *s = &r->stall;
@@ -30,7 +38,7 @@ static void time_commits(struct raft *r)
         s->newest = (struct timed){r->issued, r->run_ms};
     if (!is_timing(s))
         s->timing = s->newest;
-    if (is_timing(s) && r->commit >= s->timing.index)
+    if (is_timing(s) && quorum_index(r) >= s->timing.index)
         s->done = (struct timed){s->timing.index, r->run_ms - s->timing.ms};
     if (s->done.ms > s->slowest_ms || r->run_ms >= s->slowest_at_ms + (uint64_t)RECENT_ELECTIONS * r->election_ms) {
         s->slowest_ms = s->done.ms;

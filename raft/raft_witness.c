@@ -1,0 +1,255 @@
+/* A witness for two voters: a third voter that stores no entries, and is asked only when the other voter is missing.
+ *
+ *                claim: the other voter is silent, or lags
+ *   both copies -----------------------------------------------------------------> one copy
+ *               <-----------------------------------------------------------------
+ *                release: the other voter has caught up
+ *
+ * A claim is the witness's vote for a term, and its acknowledgement of every entry and round of that term. So a leader
+ * that holds one commits and serves reads by itself. No clock is involved: the other voter can then be elected only
+ * with this leader's vote. tests/model/witness.pml checks these rules:
+ *
+ *   1. The witness votes once per term, and never for an older term. The claimant's own vote is durable first.
+ *   2. It votes only for the owner of its record, or for a log that reaches the record's term and index.
+ *   3. A claim counts only once this member has written it as a new record. That defeats any release still in flight.
+ *   4. A leader stops counting the witness before it sends a release, which names its commit index.
+ *   5. A lost witness does not vote.
+ *   6. The witness counts for nothing beyond a configuration entry that is not applied: not for a candidate's log, a commit
+ *      or a read. So that entry may change the voters and drop the witness at once. */
+#include "raft/raft_private.h"
+
+enum {
+    PROBE_ELECTIONS = 5, /* between the reads that only check that the witness is there */
+    LAG_ELECTIONS = 2,   /* that a commit may wait for a voter that does respond */
+};
+
+static bool is_in_use(const struct raft *r)
+{
+    return r->conf.witness != 0 && r->uses_witness && raft_conf_votes(&r->conf, r->id);
+}
+
+static const struct peer *other_voter(const struct raft *r)
+{
+    const struct peer *p = r->peers;
+
+    while (p->learner)
+        p++;
+    return p;
+}
+
+/* UINT64_MAX: there is none. */
+static uint64_t unapplied_conf_index(const struct raft *r)
+{
+    const uint64_t last = r->role == RAFT_LEADER ? r->pending_conf_index : raft_tail_last(r);
+
+    for (uint64_t i = r->applied + 1; i <= last; i++)
+        if (raft_tail_at(r, i)->type != RAFT_ENTRY_NORMAL)
+            return i;
+    return UINT64_MAX;
+}
+
+/* --- what the witness counts for --- */
+
+bool raft_witness_claimed(const struct raft *r)
+{
+    return r->witness.claimed_term != 0 && (r->witness.claimed_term == r->term || MUTANT(CLAIM_OUTLIVES_TERM));
+}
+
+uint64_t raft_witness_match(const struct raft *r)
+{
+    if (!raft_witness_claimed(r))
+        return 0;
+    return MUTANT(WITNESS_COMMITS_PAST_CONF) ? r->persisted : min_u64(r->persisted, unapplied_conf_index(r));
+}
+
+bool raft_witness_confirms(const struct raft *r)
+{
+    return raft_witness_claimed(r) && (unapplied_conf_index(r) == UINT64_MAX || MUTANT(WITNESS_READS_PAST_CONF));
+}
+
+const struct peer *raft_witness_partner(const struct raft *r)
+{
+    return is_in_use(r) && r->witness.state == WITNESS_READY ? other_voter(r) : NULL;
+}
+
+/* --- its vote --- */
+
+static bool log_reaches_record(const struct raft *r)
+{
+    const struct witness_record *record = &r->witness.record;
+    const uint64_t last_term = raft_tail_last_term(r);
+
+    return (record->owner == r->id && !MUTANT(WITNESS_REFUSES_OWNER)) || last_term > record->term ||
+           (last_term == record->term && raft_tail_last(r) >= record->index) || MUTANT(WITNESS_ELECTS_SHORT_LOG);
+}
+
+static bool may_claim(const struct raft *r, uint64_t term)
+{
+    const struct witness_record *record = &r->witness.record;
+
+    if (r->witness.state == WITNESS_LOST || (raft_vote_pending(r) && !MUTANT(CLAIM_BEFORE_SYNC)))
+        return false;
+    if (r->role != RAFT_LEADER && unapplied_conf_index(r) != UINT64_MAX && !MUTANT(WITNESS_VOTES_PAST_CONF))
+        return false;
+    if (term <= record->term)
+        return (term == record->term && record->owner == r->id) || MUTANT(WITNESS_VOTES_TWICE);
+    return log_reaches_record(r);
+}
+
+static bool is_polling(const struct raft *r)
+{
+    return r->role == RAFT_PRE_CANDIDATE || r->failover.polling;
+}
+
+static bool record_is_own_claim(const struct raft *r)
+{
+    const struct witness_record *record = &r->witness.record;
+
+    return record->term == r->term && record->owner == r->id && record->index == WITNESS_CLAIMED;
+}
+
+static bool call_made_claim(const struct raft *r)
+{
+    const struct witness *w = &r->witness;
+
+    return record_is_own_claim(r) && w->call.op == WITNESS_WRITE &&
+           memcmp(&w->call.record, &w->record, sizeof w->record) == 0;
+}
+
+void raft_on_witnessed(struct raft *r, const struct witness_result *result)
+{
+    struct witness *w = &r->witness;
+
+    w->busy = false;
+    if (w->call.witness != r->conf.witness)
+        return;
+    w->state = result->state == WITNESS_LOST && MUTANT(LOST_WITNESS_VOTES) ? WITNESS_READY : result->state;
+    w->probe_at_ms = r->run_ms + (uint64_t)PROBE_ELECTIONS * r->election_ms;
+    if (w->state != WITNESS_READY) {
+        trace(r->tracer, "the witness is %s", w->state == WITNESS_LOST ? "lost" : "unreachable");
+        w->retry_at_ms = r->run_ms + r->election_ms / 2;
+        return;
+    }
+    w->record = result->record;
+    trace(r->tracer, "witness record %" PRIu64 ": %" PRIx64 " at %" PRIu64 "^%" PRId64, w->record.version,
+          w->record.owner, w->record.term, (int64_t)w->record.index);
+    if (is_polling(r) && raft_may_campaign(r) && may_claim(r, r->term + 1)) {
+        raft_campaign(r);
+    } else if (call_made_claim(r)) {
+        w->claimed_term = r->term;
+        w->goal_until_ms = 0;
+        raft_poll(r);
+    }
+}
+
+/* --- when a leader needs it --- */
+
+static bool partner_is_silent(const struct raft *r)
+{
+    return r->run_ms >= other_voter(r)->silent_at_ms;
+}
+
+static bool partner_lags(struct raft *r)
+{
+    struct witness *w = &r->witness;
+
+    if (r->commit >= r->persisted || r->commit != w->commit.index)
+        w->commit = (struct timed){r->commit, r->run_ms};
+    return r->run_ms >= w->commit.ms + (uint64_t)LAG_ELECTIONS * r->election_ms && !MUTANT(LAGGING_PARTNER_AWAITED);
+}
+
+/* Under steady writes it is always a little behind, so it must reach what was committed within an election timeout. */
+static bool partner_has_caught_up(struct raft *r)
+{
+    struct witness *w = &r->witness;
+
+    if (r->run_ms >= w->goal_until_ms) {
+        w->goal_index = raft_max(r->commit, r->term_start);
+        w->goal_until_ms = r->run_ms + r->election_ms;
+    }
+    return !partner_is_silent(r) && other_voter(r)->match >= w->goal_index && !MUTANT(CLAIM_NEVER_RELEASED);
+}
+
+/* --- calls --- */
+
+static bool may_call(const struct raft *r)
+{
+    return !r->witness.busy && r->run_ms >= r->witness.retry_at_ms;
+}
+
+static void call(struct raft *r, enum witness_op op, struct witness_record record)
+{
+    if (!may_call(r))
+        return;
+    r->witness.call = (struct witness_call){op, r->conf.witness, record};
+    r->witness.busy = r->witness.call_due = true;
+}
+
+static void write_record(struct raft *r, uint64_t index)
+{
+    if (MUTANT(CLAIM_BY_READING) && index == WITNESS_CLAIMED && record_is_own_claim(r))
+        r->witness.claimed_term = r->term;
+    else if (may_claim(r, r->term))
+        call(r, WITNESS_WRITE, (struct witness_record){r->witness.record.version + 1, r->term, r->id, index});
+}
+
+static void lead(struct raft *r)
+{
+    if (raft_witness_claimed(r)) {
+        raft_commit_by_quorum(r);
+        if (!partner_has_caught_up(r))
+            return;
+        if (!MUTANT(RELEASED_CLAIM_COUNTS) || !record_is_own_claim(r))
+            r->witness.claimed_term = 0;
+    }
+    if (partner_lags(r) || partner_is_silent(r))
+        write_record(r, WITNESS_CLAIMED);
+    else if (record_is_own_claim(r))
+        write_record(r, MUTANT(RELEASE_TOO_LOW) ? other_voter(r)->match : r->commit);
+}
+
+void raft_witness_step(struct raft *r)
+{
+    struct witness *w = &r->witness;
+
+    if (!is_in_use(r))
+        return;
+    if (r->role == RAFT_LEADER) {
+        lead(r);
+    } else if (r->role == RAFT_CANDIDATE && partner_is_silent(r)) {
+        write_record(r, WITNESS_CLAIMED);
+    } else if (is_polling(r) && r->run_ms >= w->poll_at_ms && may_call(r)) {
+        w->poll_at_ms = r->run_ms + r->election_ms;
+        call(r, WITNESS_READ, w->record);
+    }
+    if (r->run_ms >= w->probe_at_ms)
+        call(r, WITNESS_READ, w->record);
+}
+
+void raft_witness_reset(struct raft *r)
+{
+    r->witness = (struct witness){.busy = r->witness.busy, .call = r->witness.call};
+}
+
+/* The claim of an earlier term ends when the other voter has an entry of this one. */
+static bool excludes_partner(const struct raft *r)
+{
+    const struct witness *w = &r->witness;
+
+    return record_is_own_claim(r) || (w->busy && w->call.op == WITNESS_WRITE) ||
+           (w->record.owner == r->id && w->record.index == WITNESS_CLAIMED && r->commit < r->term_start);
+}
+
+struct raft_witness_status raft_witness_status(const struct raft *r)
+{
+    const bool leads = r->role == RAFT_LEADER, ready = r->witness.state == WITNESS_READY;
+
+    if (!is_in_use(r))
+        return (struct raft_witness_status){0};
+    return (struct raft_witness_status){
+        .state = r->witness.state,
+        .claimed = leads && raft_witness_claimed(r),
+        .one_copy = leads && (raft_witness_claimed(r) || (ready && excludes_partner(r))),
+        .awaited = r->leader == 0 && !log_reaches_record(r) ? r->witness.record.owner : 0,
+    };
+}
