@@ -10,6 +10,7 @@
 #include "server/ignored_flags.h"
 #include "server/metrics/process_stats.h"
 #include "server/node/node_compare.h"
+#include "server/node/witness/node_witness.h"
 #include "server/server_auto_join.h"
 #include "server/server_backup.h"
 
@@ -107,7 +108,11 @@ void dashboard_cluster_report(const struct dashboard_facts *f, struct report *ou
         .token_hash = token_hash(f),
         .split_members = f->auto_join == NULL ? 0 : (int64_t)server_auto_join_split_members(f->auto_join),
         .urls_pending = f->auto_join != NULL && server_auto_join_urls_pending(f->auto_join),
+        .has_witness = node_needs_witness(f->node),
+        .one_copy = raft.witness.one_copy,
+        .lacks_writes = raft.witness.awaited != 0,
     };
+    snprintf(out->witness_problem, sizeof out->witness_problem, "%s", node_witness_problem(f->node) ?: "");
     report_backup(f, out);
     out->has_sample = hour_newest(f->hour, &out->sample);
     for (size_t i = 0; i < c->member_count && out->link_count < REPORT_LINKS_MAX; i++)

@@ -13,6 +13,7 @@
 #include "server/ignored_flags.h"
 #include "server/io_loops.h"
 #include "server/net/grpc/embedded_calls.h"
+#include "server/node/witness/node_witness.h"
 #include "server/publisher/publisher.h"
 #include "server/rpc/rpc.h"
 #include "server/server_auto_join.h"
@@ -24,13 +25,15 @@
 #include "server/server_recover.h"
 #include "server/server_usage.h"
 #include "server/tracing/tracing.h"
+#include "server/witness/link.h"
 
 enum {
     STOP_GRACE_MS = 1000,         /* for open calls, when the member stops */
     PREPARE_STEP_BYTES = 1 << 20, /* of WAL preallocation; takes less than a millisecond */
     PREPARE_EVERY_MS = 250,
-    REMOVED_GRACE_MS = 1000, /* from the member's removal to its stop, as in etcd */
-    TOKEN_TTL_S = 300,       /* for --auth-token-ttl=0 */
+    REMOVED_GRACE_MS = 1000,    /* from the member's removal to its stop, as in etcd */
+    WITNESS_TIMEOUT_MS = 10000, /* of a call, which may be dozens of requests after a start */
+    TOKEN_TTL_S = 300,          /* for --auth-token-ttl=0 */
 };
 
 struct served {
@@ -55,6 +58,7 @@ struct server {
     struct server_peers *peers;
     struct server_backup *backup;       /* NULL: not configured */
     struct server_auto_join *auto_join; /* likewise */
+    struct witness_link *witness;       /* likewise */
     struct server_check *check;         /* likewise */
     struct tracing *tracing;            /* likewise */
     struct usage *usage;                /* likewise */
@@ -447,6 +451,22 @@ static void send_database(void *ctx, uint64_t to, uint64_t ask_id, struct kv_vie
     server_peers_send_db(s->peers, to, ask_id, view, message);
 }
 
+static void call_witness(void *ctx, const struct witness_call *call)
+{
+    struct server *s = ctx;
+
+    if (!s->ended)
+        witness_link_call(s->witness, s->store.booted.cluster_id, call);
+}
+
+static void witnessed(void *ctx, const struct witness_result *result, const char *error)
+{
+    struct server *s = ctx;
+
+    node_witnessed(s->node, runtime_now_ms(s->runtime), result, error);
+    runtime_wake(s->runtime);
+}
+
 static uint64_t connected_ms(void *ctx, uint64_t peer)
 {
     struct server *s = ctx;
@@ -653,6 +673,7 @@ static err_t start_node(struct server *s, bool reopened)
         .send = send_messages,
         .ask = ask_member,
         .send_db = send_database,
+        .call_witness = s->witness == NULL ? NULL : call_witness,
         .connected_ms = connected_ms,
         .members = members_changed,
         .knows = member_knows,
@@ -757,6 +778,20 @@ static struct rpc_options rpc_options_of(const struct server *s)
                                 .runtime = s->runtime};
 }
 
+static err_t open_witness(struct server *s, char *report, size_t size)
+{
+    const struct config *c = s->config;
+    const struct witness_link_options o = {
+        .access = {.url = c->witness,
+                   .instance_role = c->backup_s3_instance_role && strncmp(c->witness, "s3:", 3) == 0},
+        .runtime = s->runtime,
+        .timeout_ms = WITNESS_TIMEOUT_MS,
+        .done = witnessed,
+        .ctx = s};
+
+    return *c->witness == '\0' ? OK : witness_link_open(&o, report, size, &s->witness);
+}
+
 static err_t open_services(struct server *s, char *report, size_t size)
 {
     const struct config *c = s->config;
@@ -776,6 +811,8 @@ static err_t open_services(struct server *s, char *report, size_t size)
     err = server_peers_open(&peers, report, size, &s->peers);
     if (err == OK)
         err = server_backup_open(c, s->runtime, s->logger, report, size, &s->backup);
+    if (err == OK)
+        err = open_witness(s, report, size);
     if (err == OK)
         err = open_loops(s, &rpc);
     for (size_t i = ports->peer_count; err == OK && i < ports->count; i++)
@@ -928,6 +965,7 @@ void server_close(struct server *s)
     server_auto_join_stop(s->auto_join);
     server_peers_close(s->peers);
     server_backup_stop(s->backup);
+    witness_link_close(s->witness);
     runtime_free(s->runtime); /* closes the connections, before the services that their calls use */
     io_loops_free(s->loops);
     if (s->node != NULL)

@@ -11,6 +11,7 @@
 #include "server/io_loops.h"
 #include "server/metrics/metrics_peers.h"
 #include "server/node/node_compare.h"
+#include "server/node/witness/node_witness.h"
 #include "server/pages/usage_pages.h"
 #include "server/publisher/publisher.h"
 #include "server/revision_page.h"
@@ -420,6 +421,15 @@ static void show_times(struct server_http *h)
     set(h, METRIC_DISK_FETCHES, atomic_load_explicit(&node->disk_fetches, memory_order_relaxed));
 }
 
+static void set_witness(struct server_http *h)
+{
+    struct raft_status raft;
+
+    node_raft_status(h->node, &raft);
+    set(h, METRIC_WITNESS_FAILING, node_witness_problem(h->node) != NULL);
+    set(h, METRIC_WITNESS_ONE_COPY, raft.witness.one_copy);
+}
+
 static void set_peers(struct server_http *h)
 {
     enum { PEERS_MAX = 64 };
@@ -431,6 +441,7 @@ static void set_peers(struct server_http *h)
     set(h, METRIC_FORCE_SET, h->o.config->force_new_cluster);
     set(h, METRIC_FORCE_UNKNOWN, ignored_flags_force_names_nobody(h->o.config, node_cluster(h->node)));
     set(h, METRIC_OTHER_HISTORY, peers_strangers(h->peers));
+    set_witness(h);
     if (h->auto_join != NULL) {
         set(h, METRIC_AUTO_JOIN_SPLIT, server_auto_join_split_members(h->auto_join));
         set(h, METRIC_AUTO_JOIN_URLS_PENDING, server_auto_join_urls_pending(h->auto_join));

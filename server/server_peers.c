@@ -34,6 +34,7 @@ struct server_peers {
     bool accepted;   /* a request of another member has shown that it accepts our incarnation */
     bool superseded; /* by a recovered cluster: the old members must not elect a leader before they stop */
     struct logger *logger;
+    bool uses_witness;
     void (*removed)(void *ctx);
     void *ctx;
     void (*report)(void *report_ctx, struct buf *out);
@@ -725,7 +726,8 @@ bool server_peers_knows(const struct server_peers *p, uint64_t peer, const char 
 
     if (peers_stats_of(p->transport, peer, &s) && s.incarnation != 0)
         return has_word(s.capabilities, capability);
-    return strcmp(capability, CAPABILITY_FORMAT_2) != 0 && (row == NULL || row->incarnation == 0);
+    return strcmp(capability, CAPABILITY_FORMAT_2) != 0 && strcmp(capability, CAPABILITY_WITNESS) != 0 &&
+           (row == NULL || row->incarnation == 0);
 }
 
 bool server_peers_accept_us(const struct server_peers *p)
@@ -777,6 +779,7 @@ err_t server_peers_open(const struct server_peers_options *o, char *report, size
     p->snapshots = o->snapshots;
     p->election_ms = o->config->election_timeout_ms;
     p->logger = o->logger;
+    p->uses_witness = *o->config->witness != '\0';
     p->removed = o->removed;
     p->ctx = o->ctx;
     list_init(&p->questions);
@@ -804,10 +807,13 @@ static bool knows_nobody(const struct server_store *store)
 #define CAPABILITIES                                                                                                   \
     "snapshot-pull," CAPABILITY_USERS "," CAPABILITY_CHECKPOINTS "," CAPABILITY_FAILOVER "," KV_QUICK_HASHES
 
-static const char *capabilities_of(const struct server_store *store)
+static const char *capabilities_of(const struct server_peers *p)
 {
-    const bool format_2 = stage_format_plan(store->booted.stage).accepted >= KV_FORMAT_REFERENCES;
+    const bool format_2 = stage_format_plan(p->store->booted.stage).accepted >= KV_FORMAT_REFERENCES;
 
+    if (p->uses_witness)
+        return format_2 ? CAPABILITIES "," CAPABILITY_WITNESS "," CAPABILITY_FORMAT_2
+                        : CAPABILITIES "," CAPABILITY_WITNESS;
     return format_2 ? CAPABILITIES "," CAPABILITY_FORMAT_2 : CAPABILITIES;
 }
 
@@ -819,7 +825,7 @@ void server_peers_start(struct server_peers *p, struct node *node, struct rpc_se
     p->store = store;
     p->snapshot_in = snapshot_in_new(p->runtime, data_dir_disk(store->dir), "member", p->snapshots);
     peers_start(p->transport, store->booted.member_id, store->booted.cluster_id, data_dir_incarnation(store->dir),
-                capabilities_of(store));
+                capabilities_of(p));
     for (size_t i = 0; store->joined != NULL && i < store->joined->count; i++) {
         const Etcdserverpb__Member *m = store->joined->members[i];
         err_t err = peers_set(p->transport, m->id, (const char *const *)m->peerurls, m->n_peerurls);

@@ -22,7 +22,7 @@ static const struct field report_fields[] = {
     R(watchers), R(slow_watchers), R(other_history_peers), R(has_backup), R(backup_age_s), R(backup_failing),
     R(backup_verified_unix_s), R(backup_shares_disk), R(backup_missing), R(unsafe_no_fsync), R(debug_logging),
     R(force_new_cluster), R(force_names_nobody), R(auto_join), R(auto_restore), R(token_hash), R(split_members),
-    R(urls_pending),
+    R(urls_pending), R(has_witness), R(one_copy), R(lacks_writes),
 };
 static const struct field link_fields[] = {L(connected), L(silent_s), L(lag), L(data)};
 /* clang-format on */
@@ -64,6 +64,8 @@ void report_encode(const struct report *r, struct buf *out)
     encode_fields(r, report_fields, ARRAY_LEN(report_fields), out);
     if (r->backup_reason[0] != '\0')
         json_write_styled(out, "backup_reason", bytes_str(r->backup_reason), JSON_STYLE_LOG);
+    if (r->witness_problem[0] != '\0')
+        json_write_styled(out, "witness_problem", bytes_str(r->witness_problem), JSON_STYLE_LOG);
     if (r->has_sample) {
         encode_floats("per_1000_s", r->sample.per_second, HOUR_COUNTERS, out);
         encode_floats("p50_us", r->sample.median_ms, HOUR_TIMES, out);
@@ -154,6 +156,8 @@ bool report_decode(struct bytes json, struct report *out)
         decode_fields(root, report_fields, ARRAY_LEN(report_fields), out);
         snprintf(out->backup_reason, sizeof out->backup_reason, "%s",
                  json_as_text(json_get(root, "backup_reason")) ?: "");
+        snprintf(out->witness_problem, sizeof out->witness_problem, "%s",
+                 json_as_text(json_get(root, "witness_problem")) ?: "");
         out->has_sample = decode_floats(root, "per_1000_s", out->sample.per_second, HOUR_COUNTERS) &&
                           decode_floats(root, "p50_us", out->sample.median_ms, HOUR_TIMES) &&
                           decode_floats(root, "p99_us", out->sample.slowest_ms, HOUR_TIMES);

@@ -33,8 +33,12 @@ struct report {
     int64_t watchers, slow_watchers;
     int64_t other_history_peers; /* callers with this cluster's ID but other data */
     int64_t has_backup, backup_age_s, backup_failing, backup_verified_unix_s, backup_shares_disk;
-    int64_t backup_missing;                  /* the age has been unknown for too long */
-    char backup_reason[REPORT_REASON_BYTES]; /* why it fails, or a warning; may be empty */
+    int64_t backup_missing;                    /* the age has been unknown for too long */
+    char backup_reason[REPORT_REASON_BYTES];   /* why it fails, or a warning; may be empty */
+    int64_t has_witness;                       /* it runs with one, and is one of two voters */
+    int64_t one_copy;                          /* it leads with the witness's vote */
+    int64_t lacks_writes;                      /* it has no leader, and the other voter went on without it */
+    char witness_problem[REPORT_REASON_BYTES]; /* why the witness cannot vote; empty: it can */
     /* Settings in effect, whether from flags, the environment or a file. */
     int64_t unsafe_no_fsync, debug_logging, force_new_cluster, force_names_nobody, auto_join, auto_restore;
     int64_t token_hash;    /* of --initial-cluster-token */

@@ -21,6 +21,11 @@ RULE(disk_hangs, BAD, SERVICE, "Check the device that holds its WAL, and the ker
      "disk responds. While a quorum has working disks, the other members accept writes.");
 RULE(quorum_lost, BAD, SERVICE, "Writes fail. Start the other members or repair the network. If they are permanently "
      "lost, run orlopctl recover, which shows its plan and changes nothing without --yes.");
+RULE(lacks_writes, BAD, SERVICE, "Start the other member or repair the network. If its data is permanently lost, run "
+     "orlopctl recover, which shows what would be lost.");
+RULE(one_copy, WARN, SERVICE, "Bring the other member back. Until it has caught up, the loss of this disk loses writes.");
+RULE(witness_away, WARN, OTHER, "There is no failover until this is fixed. Both members need the same --witness, and "
+     "write access to it.");
 RULE(no_leader, BAD, SERVICE, "Check that the members reach each other's peer URLs, and read their logs.");
 RULE(member_down, WARN, SERVICE, "Start it, or read its log. If it is permanently lost, replace it: orlopctl member "
      "remove, then orlopctl member add. With --auto-join, skip both, and start it with an empty data directory.");
@@ -133,9 +138,37 @@ static void check_causes(const struct verdict_member *m, const struct report *r,
         add(v, disk_full_rule, m, "its disk is full, so it rejects writes");
 }
 
+enum witness_role { WITNESS_OFF, WITNESS_FAILS, WITNESS_STANDS_BY, WITNESS_VOTES };
+
+static enum witness_role check_witness(const struct verdict_input *in, struct verdict *v)
+{
+    bool configured = false, ready = true, one_copy = false;
+
+    EACH_MEMBER(m, in)
+        configured = configured || (m->report != NULL && m->report->has_witness == 1);
+    EACH_MEMBER(m, in) {
+        const struct report *r = m->report;
+
+        if (r == NULL || m->is_learner || !configured)
+            continue;
+        if (r->lacks_writes == 1)
+            add(v, lacks_writes_rule, m, "cannot lead: the other member went on alone, and may have newer writes");
+        if (r->one_copy == 1)
+            add(v, one_copy_rule, m, "leads with the witness's vote: writes are stored on this member only");
+        if (r->has_witness != 1)
+            add(v, witness_away_rule, m, "runs without --witness");
+        else if (r->witness_problem[0] != '\0')
+            add(v, witness_away_rule, m, "cannot use the witness: %s", r->witness_problem);
+        ready = ready && r->has_witness == 1 && r->witness_problem[0] == '\0' && r->lacks_writes != 1;
+        one_copy = one_copy || r->one_copy == 1;
+    }
+    return !configured ? WITNESS_OFF : one_copy ? WITNESS_VOTES : ready ? WITNESS_STANDS_BY : WITNESS_FAILS;
+}
+
 /* Returns whether the cluster has a leader and a quorum, as far as is known. */
 static bool check_quorum(const struct verdict_input *in, struct verdict *v)
 {
+    const enum witness_role witness = check_witness(in, v);
     size_t usable = 0, led = 0, leaderless = 0;
 
     EACH_MEMBER(m, in) {
@@ -147,11 +180,12 @@ static bool check_quorum(const struct verdict_input *in, struct verdict *v)
         v->voters_up += !m->is_learner && m->is_up;
         usable += !m->is_learner && m->is_up && (r == NULL || (r->disk_full != 1 && r->disk_hangs != 1));
     }
-    v->quorum = v->voters / 2 + 1;
-    v->may_fail = usable > v->quorum ? usable - v->quorum : 0;
+    v->quorum = witness >= WITNESS_STANDS_BY ? 1 : v->voters / 2 + 1;
+    v->may_fail = usable > v->quorum && witness != WITNESS_VOTES ? usable - v->quorum : 0;
+    v->can_fail_over = witness == WITNESS_STANDS_BY && v->may_fail > 0 && led == in->member_count;
     if (v->voters == 1)
         add(v, one_voter_rule, NULL, "the cluster has one voting member and tolerates no failure");
-    else if (v->voters % 2 == 0)
+    else if (v->voters % 2 == 0 && witness == WITNESS_OFF)
         add(v, even_voters_rule, NULL, "%zu voting members tolerate no more failures than %zu", v->voters,
             v->voters - 1);
     if (v->voters_up < v->quorum && !in->has_quorum)

@@ -63,7 +63,8 @@ struct verdict { /* starts zeroed, except for the arena */
     bool has_problem[VERDICT_TOPICS];
     enum verdict_level level; /* of the worst finding */
     size_t voters, voters_up, quorum;
-    size_t may_fail; /* further voters that can fail without loss of quorum */
+    size_t may_fail;    /* further voters that can fail without loss of quorum */
+    bool can_fail_over; /* both of two voters report that the witness would vote for them */
     enum report_data data;
     const struct report *backup; /* the report that describes the backup; NULL: none does */
 };

@@ -54,6 +54,7 @@ void survivor_encode(const struct survivor *s, struct buf *out)
     json_write_uint(out, "clusterID", s->cluster_id);
     json_write_text(out, "name", s->name);
     json_write_uint(out, "leader", s->leader);
+    json_write_uint(out, "ranAlone", s->ran_alone);
     write_end(out, "end", &s->end);
     json_write_text(out, "unusable", s->unusable);
     json_write_bool(out, "autoJoin", s->auto_join);
@@ -99,6 +100,7 @@ bool survivor_decode(struct bytes text, struct arena *arena, struct survivor *ou
                        read_membership(json, arena, &s) && json_as_uint(json_get(json, "attempt"), &s.attempt) &&
                        read_text(json, "attemptError", arena, &s.attempt_error);
 
+    (void)json_as_uint(json_get(json, "ranAlone"), &s.ran_alone);
     json_read_free(json);
     if (valid)
         *out = s;

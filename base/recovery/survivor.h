@@ -30,7 +30,8 @@ struct known_member {
 struct survivor {
     uint64_t id, cluster_id;
     const char *name;
-    uint64_t leader; /* 0: none */
+    uint64_t leader;    /* 0: none */
+    uint64_t ran_alone; /* another member that went on with the witness, and without this one; 0: none */
     struct log_end end;
     const char *unusable; /* why no cluster can be formed from its data; "": one can */
     bool auto_join, has_backup;

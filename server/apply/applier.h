@@ -85,6 +85,7 @@ struct cluster_info { /* immutable once handed out; counted */
     size_t removed_count;
     struct buf barred_names;  /* of members that an operator removed, each with its NUL; --auto-join refuses them */
     bool recovered;           /* the last forced removal of members was a recovery's, so they may rejoin */
+    uint64_t retired_witness; /* the last witness, if the voters have changed since; else 0 */
     char cluster_version[16]; /* "3.7.0"; "" = not decided */
     struct downgrade_info downgrade;
 };

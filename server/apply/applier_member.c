@@ -13,6 +13,7 @@
 #include "base/version.h"
 #include "server/apply/applier_private.h"
 #include "server/apply/bootstrap.h"
+#include "server/apply/conf_change.h"
 #include "server/apply/member_json.h"
 #include "storage/kv/kv_origin.h"
 
@@ -181,6 +182,7 @@ static void conf_store(struct applier *a)
     bool fits = applier_derive_conf(a, &a->conf);
 
     assert(fits); /* checked before the change */
+    applier_witness_follow_voters(a);
     state.n_voters = a->conf.voter_count;
     state.voters = a->conf.voters;
     state.n_learners = a->conf.learner_count;
@@ -349,6 +351,8 @@ static bool is_add(const Raftpb__ConfChange *change, const struct member_context
 
 static enum status change_members(struct applier *a, const Raftpb__ConfChange *change, const struct member_context *c)
 {
+    if (conf_change_witness(change) != 0)
+        return applier_witness_set(a, conf_change_witness(change));
     if (applier_was_removed(a, change->node_id))
         return STATUS_MEMBER_NOT_FOUND;
     switch (change->type) {

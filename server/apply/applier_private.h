@@ -15,6 +15,10 @@ struct member_row {
     uint64_t incarnation; /* of its data directory; 0: not published */
 };
 
+struct witness_row {
+    uint64_t id, voters[2];
+};
+
 struct applier {
     struct applier_options o;
     uint64_t applied_index, applied_term;
@@ -30,6 +34,7 @@ struct applier {
     struct buf barred_names; /* as in cluster_info */
     bool recovered;          /* likewise */
     struct raft_conf conf;   /* always what the members say */
+    struct witness_row witness;
     char cluster_version[16];
     struct downgrade_info downgrade;
     bool cluster_changed;
@@ -65,6 +70,10 @@ void applier_downgrade(struct applier *a, const Internalpb__DowngradeInfoSetRequ
 bool applier_derive_conf(struct applier *a, struct raft_conf *out);
 void applier_set_recovered(struct applier *a, bool recovered);
 bool applier_was_removed(const struct applier *a, uint64_t id);
+
+bool applier_witness_load(struct applier *a, struct bytes row); /* after the configuration. False: it is corrupt */
+enum status applier_witness_set(struct applier *a, uint64_t id);
+void applier_witness_follow_voters(struct applier *a); /* a->conf was derived again */
 
 /* Whether the author of a request has the rights that it needs now; everybody does while
  * authentication is off. */

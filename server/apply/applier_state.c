@@ -53,6 +53,7 @@ struct cluster_info *applier_cluster_info(struct applier *a)
         memcpy(c->removed, a->removed, a->removed_count * sizeof *c->removed);
     buf_append_bytes(&c->barred_names, buf_bytes(&a->barred_names));
     c->recovered = a->recovered;
+    c->retired_witness = a->conf.witness == 0 ? a->witness.id : 0;
     memcpy(c->cluster_version, a->cluster_version, sizeof c->cluster_version);
     c->downgrade = a->downgrade;
     return c;
@@ -209,6 +210,8 @@ static bool load_cluster(void *ctx, struct bytes key, struct bytes value)
         load_downgrade(a, value);
     else if (bytes_eq(key, BYTES_LIT("confState")))
         l->damaged = !load_conf(a, value);
+    else if (bytes_eq(key, BYTES_LIT(KV_WITNESS_KEY)))
+        l->damaged = !applier_witness_load(a, value);
     else if (bytes_eq(key, recovered_key))
         a->recovered = true;
     else if (bytes_start_with(key, BYTES_LIT(KV_BARRED_NAME_PREFIX)))

@@ -11,8 +11,8 @@ static const char *after(const char *url, const char *scheme)
     return strncmp(url, scheme, len) == 0 ? url + len : NULL;
 }
 
-static err_t open_place(const struct backup_access *a, const atomic_bool *stop, char *report, size_t report_size,
-                        struct backup_target **out)
+err_t backup_target_open_bare(const struct backup_access *a, const atomic_bool *stop, char *report, size_t report_size,
+                              struct backup_target **out)
 {
     const char *url = a->url, *dir = after(url, "file://"), *bucket = after(url, "s3://");
 
@@ -33,7 +33,7 @@ err_t backup_target_open(const struct backup_access *a, const atomic_bool *stop,
 {
     atomic_bool *behind_stop = mem_zalloc(sizeof *behind_stop);
     struct backup_target *behind;
-    err_t err = open_place(a, behind_stop, report, report_size, &behind);
+    err_t err = backup_target_open_bare(a, behind_stop, report, report_size, &behind);
 
     if (err == OK)
         *out = target_encrypted_new(target_apart_new(behind, behind_stop, stop), a->keys);
@@ -56,12 +56,22 @@ static err_t read_bytes(void *ctx, uint64_t at, size_t len, struct buf *out)
     return OK;
 }
 
-err_t backup_target_put_bytes(struct backup_target *t, const char *name, struct bytes content)
+static err_t put_bytes(struct backup_target *t, const char *name, struct bytes content, bool only_new)
 {
-    struct backup_source s = {.bytes = content.len, .read = read_bytes, .ctx = &content};
+    struct backup_source s = {.bytes = content.len, .read = read_bytes, .ctx = &content, .only_new = only_new};
 
     digest_sha256(content, s.sha256);
     return t->ops->put(t, name, &s);
+}
+
+err_t backup_target_put_bytes(struct backup_target *t, const char *name, struct bytes content)
+{
+    return put_bytes(t, name, content, false);
+}
+
+err_t backup_target_create_bytes(struct backup_target *t, const char *name, struct bytes content)
+{
+    return put_bytes(t, name, content, true);
 }
 
 struct gathered {

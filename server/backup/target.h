@@ -25,6 +25,7 @@ struct backup_source { /* the bytes of an object; borrowed for the call */
     /* Appends `len` bytes from `at`. */
     err_t (*read)(void *ctx, uint64_t at, size_t len, struct buf *out);
     void *ctx;
+    bool only_new; /* put() fails atomically with ERR_EXISTS if the name is taken; not with encryption */
 };
 
 struct backup_target_ops {
@@ -69,10 +70,15 @@ struct backup_access {
  * of the place yet. */
 MUST_CHECK err_t backup_target_open(const struct backup_access *a, const atomic_bool *stop, char *report,
                                     size_t report_size, struct backup_target **out);
+/* The same without encryption, and with calls on the caller's thread, which a network file system may block for ever. */
+MUST_CHECK err_t backup_target_open_bare(const struct backup_access *a, const atomic_bool *stop, char *report,
+                                         size_t report_size, struct backup_target **out);
 void backup_target_close(struct backup_target *t); /* NULL is fine */
 
 /* An object that is in memory. */
 MUST_CHECK err_t backup_target_put_bytes(struct backup_target *t, const char *name, struct bytes content);
+/* ERR_EXISTS: the name is taken. */
+MUST_CHECK err_t backup_target_create_bytes(struct backup_target *t, const char *name, struct bytes content);
 /* The same way back; ERR_TOO_LARGE above `bytes_max`. */
 MUST_CHECK err_t backup_target_get_bytes(struct backup_target *t, const char *name, size_t bytes_max, struct buf *out);
 /* Sets the report, and returns ERR_CONFIG. */

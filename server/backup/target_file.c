@@ -112,14 +112,14 @@ static err_t file_put(struct backup_target *t, const char *name, const struct ba
     err = copy_in(t, fd, part, s);
     if (close(fd) != 0 && err == OK)
         err = failed(t, "write", part);
-    if (err == OK && rename(part, path) != 0)
-        err = failed(t, "rename", part);
-    if (err != OK) {
+    if (err == OK && (s->only_new ? link(part, path) : rename(part, path)) != 0)
+        err = failed(t, s->only_new ? "make a hard link to" : "rename", part);
+    if (err != OK || s->only_new)
         unlink(part);
+    if (err != OK && err != ERR_EXISTS)
         return err;
-    }
     *strrchr(path, '/') = '\0';
-    return sync_dir(t, path);
+    return sync_dir(t, path) ?: err; /* an existing name may be that of an attempt whose sync failed */
 }
 
 static err_t file_get(struct backup_target *t, const char *name, err_t (*take)(void *ctx, struct bytes part), void *ctx)

@@ -134,6 +134,7 @@ struct config {
     int64_t watch_progress_notify_interval; /* >= 100 ms */
     int64_t warning_apply_duration, warning_unary_request_duration, downgrade_check_time;
     const char *v2_deprecation;
+    const char *witness;         /* our own; "": none */
     const char *backup_target;   /* our own; "": none */
     const char *backup_key_file; /* "": none */
     bool backup_s3_instance_role, auto_restore;

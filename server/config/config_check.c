@@ -633,6 +633,14 @@ static bool check_storage_format(struct config *c, struct config_exit *exit)
     return config_refuse(c, exit, "--storage-format must be auto, 1 or 2, not \"%s\"", c->storage_format_text);
 }
 
+static bool check_witness(struct config *c, struct config_exit *exit)
+{
+    if (*c->witness == '\0' || strncmp(c->witness, "file:///", 8) == 0 ||
+        (strncmp(c->witness, "s3://", 5) == 0 && strcspn(c->witness + 5, "/") > 0))
+        return true;
+    return config_refuse(c, exit, "--witness must be file:///DIR or s3://BUCKET/PREFIX");
+}
+
 static bool check_auto_restore(struct config *c, struct config_exit *exit)
 {
     if (!c->auto_restore)
@@ -678,5 +686,6 @@ bool config_check(struct config *c, struct config_exit *exit)
     derive_numbers(c);
     derive_names(c);
     c->force_new_cluster |= *c->force_new_cluster_on != '\0' && strcmp(c->force_new_cluster_on, c->name) == 0;
-    return config_check_cluster(c, exit) && check_auto_restore(c, exit) && check_auto_join(c, exit);
+    return config_check_cluster(c, exit) && check_auto_restore(c, exit) && check_auto_join(c, exit) &&
+           check_witness(c, exit);
 }

@@ -59,7 +59,7 @@ void config_log(const struct config *c, struct logger *logger, bool member_initi
         F_UINT("max-request-bytes", c->max_request_bytes), F_UINT("max-txn-ops", c->max_txn_ops),
         F_UINT("max-concurrent-streams", c->max_concurrent_streams),
         F_INT("memory-budget-bytes", c->memory_budget_bytes), F_UINT("io-threads", c->io_threads),
-        F_STR("relaxed-prefix", joined(&scratch, &c->relaxed_prefix)),
+        F_STR("relaxed-prefix", joined(&scratch, &c->relaxed_prefix)), REDACTED(&scratch, "witness", c->witness),
         REDACTED(&scratch, "backup-target", c->backup_target), F_BOOL("auto-restore", c->auto_restore),
         F_STR("backup-key-file", c->backup_key_file), F_BOOL("backup-s3-instance-role", c->backup_s3_instance_role),
         F_BOOL("pre-vote", c->pre_vote), F_BOOL("auto-join", c->auto_join), F_STR("feature-gates", c->feature_gates),

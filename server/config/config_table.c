@@ -330,6 +330,10 @@ const struct config_flag config_table[] = {
         "and byte counts are exact and cover live keys. Reads are the Range requests that this member served. The "
         "256 largest prefixes are named; the rest, and requests that span prefixes, count as 'other'. When a "
         "prefix outgrows 'other', the member scans again."),
+    OPERATION("witness", TYPE_STR, witness, "", false,
+              "orlop: the store that casts the deciding vote while the cluster has two voting members: file:///DIR on "
+              "a network share with hard links, or s3://BUCKET/PREFIX with conditional writes. Set the same store on "
+              "every member. S3 is configured as for --backup-target."),
     OPERATION("backup-target", TYPE_STR, backup_target, "", true,
               "orlop: destination of the leader's continuous backup: file:///DIR or s3://BUCKET/PREFIX."),
     OPERATION("backup-key-file", TYPE_STR, backup_key_file, "", false,

@@ -266,7 +266,7 @@ static bool may_change(struct visit *v, const struct member_info *replaced)
     const struct contact c = count_voters(g->o.node, replaced);
     const bool confirmed = node_is_alone(g->o.node) || v->raft.confirmed_ms + g->o.election_ms > v->now_ms;
 
-    if ((c.connected <= c.voters / 2 || !confirmed) && !MUTANT(JOIN_WITHOUT_QUORUM))
+    if ((c.connected + v->raft.witness.claimed <= c.voters / 2 || !confirmed) && !MUTANT(JOIN_WITHOUT_QUORUM))
         return respond(v, JOIN_WAIT, "the leader %s is not in contact with a quorum: it reaches %zu of %zu voters",
                        g->o.own.from.name, c.connected, c.voters);
     if (is_busy(v) || node_term(g->o.node) != v->raft.term || v->raft.transferee != 0)

@@ -159,6 +159,10 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "Compressed bytes of the SST blocks that scans and value reads have loaded.")                                    \
     X(READ_ROWS, "orlop_read_rows_total", COUNTER, 0, 0, "Rows that scans have stepped over, deleted ones included.")  \
     X(READ_VALUES, "orlop_read_values_total", COUNTER, 0, 0, "Values read from the history.")                          \
+    X(WITNESS_FAILING, "orlop_witness_failing", GAUGE, 0, 0,                                                           \
+      "1 while this member's witness is unreachable, lost or not set up.")                                             \
+    X(WITNESS_ONE_COPY, "orlop_witness_one_copy", GAUGE, 0, 0,                                                         \
+      "1 while this member leads with the witness's vote, and alone stores the writes.")                               \
     X(TRACE_SPANS_SENT, "orlop_trace_spans_sent_total", COUNTER, 0, 0, "Trace spans accepted by the collector.")       \
     X(TRACE_SPANS_DROPPED, "orlop_trace_spans_dropped_total", COUNTER, 0, 0,                                           \
       "Trace spans dropped because the collector was slow or unreachable.")

@@ -4,6 +4,6 @@ node_sources = files('boot.c', 'catch_up.c', 'committed.c', 'lessor.c', 'node.c'
     'node_stamps.c', 'node_state.c', 'node_sync.c', 'node_times.c', 'node_transfer.c', 'node_upkeep.c', 'node_users.c', 'node_version.c',
     'node_watch.c', 'node_work.c', 'stage.c', 'unsynced.c', 'health/node_events.c', 'health/node_stall.c', 'health/node_survivor.c', 'snapshots/node_backlog.c',
     'snapshots/node_repair.c',
-    'snapshots/node_snapshot_receive.c', 'snapshots/node_snapshot_send.c')
+    'snapshots/node_snapshot_receive.c', 'snapshots/node_snapshot_send.c', 'witness/node_witness.c')
 node_lib = static_library('node', node_sources, dependencies: [etcd_dep, raft_codec_dep])
 node_dep = declare_dependency(link_with: node_lib, dependencies: [etcd_dep, raft_codec_dep])

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "server/node/node_private.h"
+#include "server/node/witness/node_witness.h"
 
 const struct node_part *const node_parts[PART_COUNT] = {
 #define PART_ROW(id, name) &node_##name##_part,
@@ -178,6 +179,12 @@ void node_peer_down(struct node *n, uint64_t now_ms, uint64_t peer)
         node_step(n, &(struct raft_event){.type = RAFT_PEER_DOWN, .now_ms = now_ms, .peer = peer});
 }
 
+void node_witnessed(struct node *n, uint64_t now_ms, const struct witness_result *result, const char *error)
+{
+    n->now_ms = now_ms;
+    node_witness_done(n, result, error);
+}
+
 /* --- life ------------------------------------------------------------------------------------- */
 
 void node_set_life(struct node *n, enum node_life next)
@@ -223,6 +230,7 @@ err_t node_new(const struct node_options *o, struct applied_run *first, struct n
     err_t err;
 
     n->o = *o;
+    n->o.raft.uses_witness = o->call_witness != NULL;
     err = raft_open(&n->o.raft, &n->raft);
     if (err != OK) {
         mem_free(n);

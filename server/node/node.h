@@ -57,6 +57,7 @@ enum node_question {
 #define CAPABILITY_FORMAT_2    "format-2"    /* it accepts storage format 2; an etcd does not */
 /* As a leader it accepts RAFT_MSG_TERM_PROP, and expects early elections. etcd does neither. */
 #define CAPABILITY_FAILOVER "failover"
+#define CAPABILITY_WITNESS  "witness" /* it runs with --witness; an etcd does not */
 
 struct node_options {
     uint64_t member_id, cluster_id;
@@ -107,6 +108,8 @@ struct node_options {
     /* A snapshot for a member that is an etcd: `message` is the raft message that goes with `view`
      * (borrowed). Answered like a question; status 204: it was taken. */
     void (*send_db)(void *ctx, uint64_t to, uint64_t ask_id, struct kv_view *view, struct bytes message);
+    /* One at a time; node_witnessed() takes the result. NULL: this member uses no witness. */
+    void (*call_witness)(void *ctx, const struct witness_call *call);
     /* How long the link to a member has been up, 0: it is down. */
     uint64_t (*connected_ms)(void *ctx, uint64_t peer);
     /* they changed: the transport follows */

@@ -29,6 +29,7 @@
     X(LEASE_CALLS, lease_calls)                                                                                        \
     X(TRANSFERS, transfers)                                                                                            \
     X(APPLY, apply) /* after all parts that may wait for committed entries */                                          \
+    X(WITNESS, witness)                                                                                                \
     X(SNAPSHOT_SEND, snapshot_send)                                                                                    \
     X(BACKLOG, backlog)                                                                                                \
     X(SNAPSHOT_RECEIVE, snapshot_receive)                                                                              \
@@ -170,6 +171,10 @@ void node_snapshot_restored(struct node *n);    /* its record is durable */
 
 /* backlog */
 void node_backlog_ready(struct node *n, const struct raft_load *load); /* after each step; NULL: nothing to read */
+
+/* witness */
+void node_witness_call(struct node *n, const struct witness_call *call);
+void node_witness_done(struct node *n, const struct witness_result *result, const char *error);
 
 /* repair */
 /* False: the error is of another kind, and fatal. */

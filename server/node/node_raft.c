@@ -111,6 +111,8 @@ static void do_ready(struct node *n, struct raft_ready *ready)
     raft_status(n->raft, &n->status);
     log_notice(n, &ready->notice);
     node_backlog_ready(n, ready->load);
+    if (ready->witness != NULL)
+        node_witness_call(n, ready->witness);
     /* As in etcd, also for a sole voter, which sends no entries. */
     if (n->status.role == RAFT_LEADER && (ready->messages.count > 0 || ready->append.count > 0))
         FAILPOINT(raftBeforeLeaderSend);

@@ -310,9 +310,10 @@ err_t kv_view_hash_kv(struct kv_view *v, int64_t rev, uint32_t *hash, int64_t *c
 static bool is_replicated(struct bytes key)
 {
     const uint8_t table = key.data[0];
+    const struct bytes name = bytes_of(key.data + 1, key.len - 1);
 
     if (table == KV_META_CLUSTER &&
-        bytes_start_with(bytes_of(key.data + 1, key.len - 1), BYTES_LIT(KV_BARRED_NAME_PREFIX)))
+        (bytes_start_with(name, BYTES_LIT(KV_BARRED_NAME_PREFIX)) || bytes_eq(name, BYTES_LIT(KV_WITNESS_KEY))))
         return false;
     return table != KV_META_LOCAL && table != KV_META_FENCE;
 }

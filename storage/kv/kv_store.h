@@ -63,6 +63,8 @@ struct kv_range {
 /* The first byte of a key of KV_META; the numbers are on disk. */
 /* In KV_META_CLUSTER, followed by a member's name. Outside of kv_view_hash(), because older releases write no such row. */
 #define KV_BARRED_NAME_PREFIX "removed-name/"
+/* In KV_META_CLUSTER, and outside every hash: server/apply/applier_witness.c. */
+#define KV_WITNESS_KEY "witness"
 /* The value of an alarm that a quota raised, here and in etcd's file. Outside of kv_view_hash() for the same reason. */
 #define KV_ALARM_BY_QUOTA "quota"
 

@@ -60,6 +60,8 @@ static void list_facts(const struct doctor *d, const struct verdict_input *in, s
         buf_printf(out, "; %s is the leader", print_escaped(d->c, leader->name));
     if (reached > 1 && !v->has_problem[VERDICT_SERVICE])
         buf_printf(out, "; no member is lagging");
+    if (v->can_fail_over)
+        buf_printf(out, "; either member can take over");
     if (version != NULL && *version != '\0')
         buf_printf(out, "; version %s", print_escaped(d->c, version));
     if (reached > 1 && reached == d->count && v->data == REPORT_DATA_VERIFIED)

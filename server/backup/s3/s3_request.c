@@ -186,6 +186,8 @@ static enum verdict judge_error(struct work *w, const struct answer_error *e, er
     *err = tell(w, e);
     if (w->x->status == 404 && strcmp(e->code, "NoSuchKey") == 0)
         *err = ERR_NOT_FOUND;
+    else if (w->x->status == 412 && w->q->source != NULL && w->q->source->only_new)
+        *err = ERR_EXISTS;
     else if (w->moves < MOVES_MAX && (move_to_region(w, e) || move_to_host(w) || change_keys(w, e)))
         return AT_ONCE;
     else if (passes(w->x->status, e->code))
@@ -327,6 +329,8 @@ static void add_headers(const struct work *w, struct s3_exchange *x, const char 
             s3_exchange_header(x, "if-match", w->etag);
         s3_exchange_header(x, "range", range);
     }
+    if (x->source != NULL && x->source->only_new)
+        s3_exchange_header(x, "if-none-match", "*");
     if (x->source != NULL && w->s->settings.checksums) /* a bucket with Object Lock takes nothing without one */
         s3_exchange_header(x, "x-amz-checksum-sha256", sums->base64);
     s3_exchange_header(x, "x-amz-content-sha256", sums->hex);

@@ -29,6 +29,22 @@ groups:
           summary: "Not all of the {{ $value }} members of {{ $labels.job }} are running"
           description: A missing member still counts towards the quorum. Start it, or remove it from the cluster.
           runbook_url: docs/operate/alerts.md#orlopmemberdown
+      - alert: OrlopOneCopy
+        expr: orlop_witness_one_copy == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Writes of {{ $labels.job }} are stored only on {{ $labels.instance }}"
+          description: It leads with the witness's vote. Bring the other member back.
+          runbook_url: docs/operate/alerts.md#orloponecopy
+      - alert: OrlopWitnessFailing
+        expr: orlop_witness_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the witness"
+          description: It could not take over if the other member failed.
+          runbook_url: docs/operate/alerts.md#orlopwitnessfailing
       - alert: OrlopAlarm
         expr: max by (job, server_id, alarm_type) (etcd_debugging_server_alarms) == 1
         for: 1m

@@ -1,0 +1,216 @@
+#include "server/node/witness/node_witness.h"
+
+#include <stdio.h>
+
+#include "base/mutant.h"
+#include "base/prng.h"
+#include "server/apply/conf_change.h"
+#include "server/node/node_private.h"
+
+enum { RETRY_ELECTIONS = 5, ERROR_BYTES = 512 };
+
+struct witness_part {
+    struct witness_call call, held; /* under way; Raft's, which waits for it. witness 0: none */
+    struct prng ids;
+    uint64_t retry_at_ms; /* of this part's own calls */
+    uint64_t retired;
+    struct node_request proposal;
+    bool proposing;
+    char error[ERROR_BYTES]; /* of the last call */
+    bool logged_one_copy, logged_ready;
+    struct log_limit problem_log, wait_log;
+};
+
+static struct witness_part *part_of(const struct node *n)
+{
+    return n->parts[PART_WITNESS];
+}
+
+static uint64_t other_voter(const struct node *n)
+{
+    return n->conf.voters[n->conf.voters[0] == n->o.member_id];
+}
+
+bool node_needs_witness(const struct node *n)
+{
+    return n->o.call_witness != NULL && n->conf.voter_count == 2 &&
+           (n->conf.voters[0] == n->o.member_id || n->conf.voters[1] == n->o.member_id);
+}
+
+const char *node_witness_problem(const struct node *n)
+{
+    if (!node_needs_witness(n) || n->status.witness.state == WITNESS_READY)
+        return NULL;
+    if (part_of(n)->error[0] != '\0')
+        return part_of(n)->error;
+    return n->conf.witness == 0 ? "it is not set up yet: every member must be running with --witness"
+                                : "it has not responded yet";
+}
+
+/* --- calls ------------------------------------------------------------------------------------ */
+
+void node_witness_call(struct node *n, const struct witness_call *call)
+{
+    struct witness_part *w = part_of(n);
+
+    if (w->call.witness != 0) {
+        w->held = *call;
+        return;
+    }
+    w->call = *call;
+    n->o.call_witness(n->o.ctx, call);
+}
+
+static void proposal_done(struct node_request *r, enum status status, struct bytes reply)
+{
+    struct witness_part *w = LIST_ENTRY(r, struct witness_part, proposal);
+
+    (void)reply;
+    w->proposing = false;
+    if (status == STATUS_OK)
+        w->retry_at_ms = 0;
+}
+
+static bool may_set_up(const struct node *n)
+{
+    const bool lost = n->status.witness.state == WITNESS_LOST && !MUTANT(WITNESS_NOT_RENEWED);
+    struct raft_peer_status peer;
+
+    return node_needs_witness(n) && (n->conf.witness == 0 || lost) && n->status.term_committed &&
+           node_peer_status(n, other_voter(n), &peer) && peer.state == RAFT_REPLICATE &&
+           node_connected_ms(n, other_voter(n)) > 0 && node_members_know(n, CAPABILITY_WITNESS);
+}
+
+/* Raft drops the entry silently while another change is pending, so each attempt replaces the last. */
+static void propose(struct node *n, uint64_t id)
+{
+    struct witness_part *w = part_of(n);
+    uint8_t context[CONF_CHANGE_WITNESS_BYTES];
+    Raftpb__ConfChange change = conf_change_of_witness(id, context);
+
+    if (w->proposing)
+        node_forget(n, &w->proposal);
+    w->proposal = (struct node_request){.done = proposal_done};
+    w->proposing = node_propose_conf(n, &w->proposal, &change) == STATUS_OK;
+}
+
+static void own_call_done(struct node *n, const struct witness_call *call, bool ok)
+{
+    struct witness_part *w = part_of(n);
+
+    if (ok && call->op == WITNESS_RETIRE) {
+        w->retired = call->witness;
+        return;
+    }
+    w->retry_at_ms = n->now_ms + (uint64_t)RETRY_ELECTIONS * n->o.raft.election_ms;
+    if (ok && may_set_up(n))
+        propose(n, call->witness);
+}
+
+void node_witness_done(struct node *n, const struct witness_result *result, const char *error)
+{
+    struct witness_part *w = part_of(n);
+    const struct witness_call call = w->call, held = w->held;
+
+    w->call.witness = w->held.witness = 0;
+    snprintf(w->error, sizeof w->error, "%s", result->state == WITNESS_READY ? "" : error);
+    if (held.witness != 0)
+        node_witness_call(n, &held);
+    if (call.op == WITNESS_READ || call.op == WITNESS_WRITE)
+        node_step(n, &(struct raft_event){.type = RAFT_WITNESSED, .now_ms = n->now_ms, .witnessed = result});
+    else
+        own_call_done(n, &call, result->state == WITNESS_READY);
+}
+
+static void maintain(struct node *n)
+{
+    struct witness_part *w = part_of(n);
+    const uint64_t retired = n->cluster->retired_witness;
+
+    if (w->call.witness != 0 || n->now_ms < w->retry_at_ms)
+        return;
+    if (may_set_up(n))
+        node_witness_call(n, &(struct witness_call){.op = WITNESS_CREATE, .witness = prng_next(&w->ids) | 1});
+    else if (retired != 0 && retired != w->retired)
+        node_witness_call(n, &(struct witness_call){.op = WITNESS_RETIRE, .witness = retired});
+}
+
+/* --- the log ---------------------------------------------------------------------------------- */
+
+static void log_copies(const struct node *n)
+{
+    struct witness_part *w = part_of(n);
+    const bool one_copy = n->status.witness.claimed;
+
+    if (one_copy && !w->logged_one_copy)
+        log_warn(n->o.logger, "continuing with the witness's vote: writes are stored on this member only",
+                 F_ID("remote-peer-id", other_voter(n)), F_UINT("term", n->status.term));
+    if (!one_copy && w->logged_one_copy && n->status.role == RAFT_LEADER && n->conf.witness != 0)
+        log_info(n->o.logger, "the other member has caught up: writes are stored on both members again",
+                 F_ID("remote-peer-id", other_voter(n)));
+    w->logged_one_copy = one_copy;
+}
+
+static void log_problem(const struct node *n)
+{
+    struct witness_part *w = part_of(n);
+
+    if (n->status.witness.state == WITNESS_READY && !w->logged_ready) {
+        log_info(n->o.logger, "the witness is ready", F_ID("witness-id", n->conf.witness));
+        w->logged_ready = true;
+    }
+    if (node_witness_problem(n) == NULL || w->error[0] == '\0' || !log_limit_take(&w->problem_log, n->now_ms))
+        return;
+    log_warn(n->o.logger, "the witness cannot vote, so there is no failover", F_STR("error", w->error));
+    w->logged_ready = false;
+}
+
+static void log_wait(const struct node *n)
+{
+    const struct member_info *awaited = cluster_info_member(n->cluster, n->status.witness.awaited);
+    const char *problem = node_witness_problem(n);
+
+    if (node_leaderless_ms(n) < 2 * (uint64_t)n->o.raft.election_ms || (awaited == NULL && problem == NULL) ||
+        !log_limit_take(&part_of(n)->wait_log, n->now_ms))
+        return;
+    if (awaited != NULL)
+        log_warn(n->o.logger,
+                 "no leader: the other member ran alone and may have writes that this one lacks; start it or repair "
+                 "the network, or run `orlopctl recover` if its data is lost",
+                 F_STR("waiting-for", awaited->name));
+    else
+        log_warn(n->o.logger, "no leader: writes fail until the other member or the witness is back",
+                 F_STR("witness-error", problem));
+}
+
+/* --- the part --------------------------------------------------------------------------------- */
+
+/* A directory that replaces a lost one gets no entries, so one with the witness's entry is the member's own. */
+static void trust_own_data(struct node *n)
+{
+    if (n->life == LIFE_UNTRUSTED && n->conf.witness != 0 && !MUTANT(WITNESS_AWAITS_TRUST))
+        node_trust(n);
+}
+
+static void turn(struct node *n)
+{
+    if (n->o.call_witness == NULL || n->life > LIFE_READY)
+        return;
+    trust_own_data(n);
+    maintain(n);
+    log_copies(n);
+    log_problem(n);
+    log_wait(n);
+}
+
+static void init(struct node *n, const struct applied_run *first)
+{
+    (void)first;
+    prng_init(&part_of(n)->ids, n->o.seed);
+}
+
+const struct node_part node_witness_part = {
+    .bytes = sizeof(struct witness_part),
+    .init = init,
+    .turn = turn,
+};

@@ -1,0 +1,18 @@
+/* node_witness -- connects Raft to the witness (raft/witness.h), sets one up, and says what state it is in.
+ *
+ * A leader sets up a new witness while the cluster has two voters and none that works, the other voter responds, and all
+ * members announce CAPABILITY_WITNESS. When the voters change, every member retires the old one. So a server that was
+ * removed by a recovery cannot be elected by it. */
+#ifndef ORLOP_SERVER_NODE_WITNESS_NODE_WITNESS_H
+#define ORLOP_SERVER_NODE_WITNESS_NODE_WITNESS_H
+
+#include "server/node/node.h"
+
+/* The result of node_options.call_witness: exactly one for each call, and never from inside it. */
+void node_witnessed(struct node *n, uint64_t now_ms, const struct witness_result *result, const char *error);
+
+bool node_needs_witness(const struct node *n); /* it runs with one, and is one of two voters */
+/* Why the witness that it needs could not vote now; NULL: it could, or none is needed. Borrowed for this turn. */
+const char *node_witness_problem(const struct node *n);
+
+#endif
