@@ -13,21 +13,32 @@ static_assert(ARRAY_LEN(cover) <= SEEDS_COVER_MAX, "they are counted there");
 #ifdef MUTATIONS
 enum mutant mutant_on;
 
-static const struct seeds_mutant mutants[] = {{"NONE", "the members as they are", false},
-#define MUTANT_ROW(name, text) {#name, text, false},
-                                              MEMBER_MUTANTS(MUTANT_ROW) JOIN_MUTANTS(MUTANT_ROW)
-                                                  RESET_MUTANTS(MUTANT_ROW)
-#undef MUTANT_ROW
-#define MUTANT_ROW(name, text) {#name, text, true},
-                                                      LIVENESS_MUTANTS(MUTANT_ROW)
-#undef MUTANT_ROW
+/* By the modes that catch them. */
+#define ROW_ANY(name, text)      {#name, text, false, false},
+#define ROW_LIVENESS(name, text) {#name, text, true, false},
+#define ROW_WITNESS(name, text)  {#name, text, false, true},
+#define ROW_BOTH(name, text)     {#name, text, true, true},
+#define NUMBER(name, text)       MUTANT_##name,
+/* clang-format off */
+static const struct seeds_mutant mutants[] = {
+    {"NONE", "the members as they are", false, false},
+    MEMBER_MUTANTS(ROW_ANY)
+    JOIN_MUTANTS(ROW_ANY)
+    RESET_MUTANTS(ROW_ANY)
+    LIVENESS_MUTANTS(ROW_LIVENESS)
+    WITNESS_MEMBER_MUTANTS(ROW_WITNESS)
+    WITNESS_LIVENESS_MUTANTS(ROW_BOTH)
 };
-static const enum mutant numbers[] = {MUTANT_NONE,
-#define MUTANT_NUMBER(name, text) MUTANT_##name,
-                                      MEMBER_MUTANTS(MUTANT_NUMBER) JOIN_MUTANTS(MUTANT_NUMBER)
-                                          RESET_MUTANTS(MUTANT_NUMBER) LIVENESS_MUTANTS(MUTANT_NUMBER)
-#undef MUTANT_NUMBER
+static const enum mutant numbers[] = {
+    MUTANT_NONE,
+    MEMBER_MUTANTS(NUMBER)
+    JOIN_MUTANTS(NUMBER)
+    RESET_MUTANTS(NUMBER)
+    LIVENESS_MUTANTS(NUMBER)
+    WITNESS_MEMBER_MUTANTS(NUMBER)
+    WITNESS_LIVENESS_MUTANTS(NUMBER)
 };
+/* clang-format on */
 
 static void switch_on(size_t mutant)
 {
@@ -41,6 +52,7 @@ static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals
 
     s->seed = a->seed;
     s->totals = totals;
+    s->has_witness = a->witness;
     s->liveness = a->liveness;
     s->tracing = a->tracing;
     s->trace_all = a->trace_all;

@@ -34,6 +34,7 @@
 #include "server/node/node_member.h"
 #include "tests/sim/cluster_sim_model.h"
 #include "tests/sim/seeds.h"
+#include "tests/sim/witness_model.h"
 
 enum {
     CS_MEMBERS_MAX = 16, /* places that one run may use up; an id never comes back */
@@ -164,7 +165,9 @@ enum {
     X(LIVE_ONE_WAY, "liveness: runs with one-way partitions")                                                          \
     X(LIVE_CATCH_UP, "liveness: runs with a snapshot under steady writes")                                             \
     X(LIVE_LOST_TAIL, "liveness: runs with a WAL that lost its end")                                                   \
+    X(LIVE_SURVIVOR, "witness mode: runs with one member that restarts alone")                                         \
     X(LIVE_COMMITS, "liveness: commits within the bound")                                                              \
+    X(WITNESS_RECORDS, "witness mode: claims and releases")                                                            \
     X(HEALED, "runs that healed")
 
 enum cs_cover {
@@ -290,6 +293,7 @@ struct cs_member {
     struct node_transfer transfer;
     bool transferring;
     struct cs_join join;
+    uint64_t witness; /* the one that its Raft called last */
 };
 
 enum cs_event_kind {
@@ -323,6 +327,9 @@ enum cs_event_kind {
     CS_CALM,
     CS_LIVE,
     CS_LASTING,
+    CS_WITNESS_LANDS,
+    CS_WITNESSED,
+    CS_WITNESS_EMPTIED,
 };
 
 struct cs_event {
@@ -469,7 +476,8 @@ struct cs {
     } * terms; /* by term */
     size_t term_cap;
     uint64_t led_us; /* since when the last leader leads */
-    bool liveness, healing, finished;
+    bool liveness, has_witness, healing, finished;
+    struct witness_model witness;
     struct cs_live live;
     uint64_t heal_us;
     uint64_t goal_index; /* everybody must reach it */
@@ -599,6 +607,14 @@ void cs_lasting_begin(struct cs *s);
 void cs_lasting_event(struct cs *s, const struct cs_event *e);
 bool cs_lasting_is_done(struct cs *s, uint64_t bound_us); /* checks what the fault demands beside commits */
 void cs_lasting_end(struct cs *s);
+
+/* cluster_sim_witness */
+void cs_witness_options(struct cs *s);
+void cs_witness_call(void *ctx, const struct witness_call *call);
+void cs_witness_event(struct cs *s, const struct cs_event *e);
+void cs_witness_respond(struct cs_member *m, const struct cs_event *e);
+bool cs_witness_is_claimed_by(const struct cs_member *m);
+bool cs_witness_stands_by(struct cs *s); /* it would elect each running member that needs it */
 
 /* cluster_sim_calm */
 void cs_calm_start(struct cs *s); /* the cluster has healed; it ends the run */

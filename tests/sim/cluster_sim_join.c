@@ -128,7 +128,7 @@ static void answered(struct cs *s, const struct cs_event *e)
 static void check_quorum(struct cs_member *leader, uint64_t replaced)
 {
     const struct cluster_info *c = node_cluster(leader->node);
-    size_t voters = 0, linked = 0;
+    size_t voters = 0, linked = cs_witness_is_claimed_by(leader);
 
     for (const struct member_info *row = c->members; row < c->members + c->member_count; row++) {
         voters += !row->is_learner;

@@ -105,7 +105,7 @@ static bool may_lose(struct cs *s, const struct cs_member *m)
 
     if (s->options.members == 1 && keeps_quorum) /* a sole founder too must find its way back */
         return true;
-    return may_lose_data(s, m) && (s->options.loses_quorum || s->roster[0] == 0 || keeps_quorum);
+    return may_lose_data(s, m) && (s->options.loses_quorum || s->has_witness || s->roster[0] == 0 || keeps_quorum);
 }
 
 static void lose_disk(struct cs *s, struct cs_member *m)

@@ -18,7 +18,8 @@ enum kind {
     PAUSE_SOME,
     ONE_WAY,
     CATCH_UP,
-    LOST_TAIL
+    LOST_TAIL,
+    SURVIVOR /* with a witness only */
 };
 enum step { STEP_RESTART_LEADER, STEP_PAUSE, STEP_RETURN, STEP_ROLL_BACK, STEP_JOIN_CORE };
 
@@ -116,7 +117,7 @@ static void restart_leader(struct cs *s)
     cs_member_crash(leader, draw(s, 2) == 1);
     s->live.target_us = s->now_us;
     s->live.crash_rev = s->live.target_rev;
-    if (draw(s, 2) == 0 || s->live.kind == SLOW_ELECTIONS) {
+    if (draw(s, 2) == 0 || s->live.kind == SLOW_ELECTIONS || s->has_witness) {
         cs_schedule(s, CS_START, draw_us(s, 10, 1000), leader);
         later(s, STEP_RESTART_LEADER, draw_us(s, 2000, 5000));
         return;
@@ -210,6 +211,8 @@ void cs_lasting_draw(struct cs *s)
     struct cs_options *o = &s->options;
 
     s->live.kind = kinds[tape_draw(&s->tape, TAPE_OPTIONS, ARRAY_LEN(kinds))];
+    if (s->has_witness && tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3)
+        s->live.kind = SURVIVOR;
     o->keep_entries += 200; /* a slow member keeps up without snapshots */
     if (s->live.kind != CATCH_UP)
         return;
@@ -221,7 +224,7 @@ void cs_lasting_draw(struct cs *s)
 
 bool cs_lasting_needs_leader(const struct cs *s)
 {
-    return s->live.kind != SLOW_DISKS && s->live.kind != ONE_WAY;
+    return s->has_witness || (s->live.kind != SLOW_DISKS && s->live.kind != ONE_WAY);
 }
 
 void cs_lasting_begin(struct cs *s)
@@ -272,6 +275,11 @@ void cs_lasting_begin(struct cs *s)
         choose_follower(s);
         cs_member_crash(first_victim(s), true);
         later(s, STEP_RETURN, draw_us(s, 4000, 6000));
+        break;
+    case SURVIVOR:
+        choose_minority(s, 1);
+        cs_member_crash(first_victim(s), true);
+        later(s, STEP_RESTART_LEADER, draw_us(s, 3000, 6000));
         break;
     case LOST_TAIL:
         keep_term(s);

@@ -51,6 +51,14 @@ static bool in_core(const struct cs *s, uint32_t place)
     return (s->live.core >> place & 1) != 0;
 }
 
+/* With the witness's vote, either of two members is the whole core. NULL: nobody leads so. */
+static struct cs_member *lone_leader(struct cs *s)
+{
+    struct cs_member *leader = cs_leader(s);
+
+    return leader != NULL && cs_witness_is_claimed_by(leader) ? leader : NULL;
+}
+
 static uint64_t bound_us(const struct cs *s)
 {
     uint64_t sync = 0, trip = 0, commit;
@@ -90,6 +98,7 @@ static void probe(struct cs *s)
     do
         m = &s->members[s->live.probed++ % s->member_count];
     while (!in_core(s, m->place));
+    m = lone_leader(s) ?: m;
     if (!m->up || m->closing || m->paused_until_us > s->now_us)
         return;
     cs_live_forget(m);
@@ -112,6 +121,8 @@ static bool must_work(struct cs *s, const struct cs_member *m)
     const struct cs_member *leader = cs_leader(s);
     uint32_t reached = 0;
 
+    if (lone_leader(s) != NULL)
+        return m == leader;
     if (leader == NULL || !in_core(s, m->place) || reaches(s, leader->place, m->place))
         return in_core(s, m->place);
     for (uint32_t i = 0; i < s->member_count; i++)
@@ -191,7 +202,7 @@ static bool is_settled(struct cs *s)
             kv_view_applied_index(node_view(m->node)) + 2 < s->model.commit_count)
             return false;
     }
-    return true;
+    return cs_witness_stands_by(s);
 }
 
 static void begin(struct cs *s)

@@ -361,6 +361,7 @@ static void open_node(struct cs_member *m)
         .post = post,
         .send = cs_net_send,
         .ask = cs_net_ask,
+        .call_witness = s->has_witness ? cs_witness_call : NULL,
         .send_db = cs_format_send_db,
         .knows = cs_format_knows,
         .connected_ms = cs_net_connected_ms,
@@ -997,6 +998,9 @@ void cs_member_event(struct cs_member *m, struct cs_event *e)
         return;
     case CS_STAGE_DONE:
         stage_done(m);
+        break;
+    case CS_WITNESSED:
+        cs_witness_respond(m, e);
         break;
     case CS_PREPARE:
         prepare(m);

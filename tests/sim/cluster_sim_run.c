@@ -165,6 +165,10 @@ static void dispatch(struct cs *s, struct cs_event *e)
     case CS_CALM:
         cs_calm_event(s, e);
         break;
+    case CS_WITNESS_LANDS:
+    case CS_WITNESS_EMPTIED:
+        cs_witness_event(s, e);
+        break;
     case CS_LIVE:
         cs_live_event(s);
         break;
@@ -214,6 +218,8 @@ static const char *not_there(struct cs *s)
         if (!m->up || !m->ready || kv_view_applied_index(node_view(m->node)) != index)
             return text;
     }
+    if (!cs_witness_stands_by(s))
+        return "the witness is not ready for both voters";
     if (!cs_watch_complete(s)) {
         for (uint32_t i = 0; i < CS_WATCHERS; i++)
             if (s->watchers[i].next_rev <= s->model.rev)
@@ -386,6 +392,8 @@ void cs_options_draw(struct cs *s)
     }
     if (s->liveness)
         cs_live_options(s);
+    if (s->has_witness)
+        cs_witness_options(s);
 }
 
 void cs_options_print(const struct cs *s)
@@ -504,6 +512,7 @@ void cs_close(struct cs *s)
     for (uint32_t i = 0; i < CS_WATCHERS; i++)
         buf_deinit(&s->watchers[i].parts);
     cs_model_deinit(&s->model);
+    witness_model_deinit(&s->witness);
     tape_deinit(&s->tape);
     mem_free(s->terms);
     mem_free(s->lines);

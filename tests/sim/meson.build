@@ -8,17 +8,18 @@ test('damage_sim_deaf', damage_sim, suite: 'sim', args: ['--seeds', '10', '--dea
 
 raft_sim_sources = files('raft_sim.c', 'raft_sim_check.c', 'raft_sim_check_lead.c',
     'raft_sim_check_message.c', 'raft_sim_disk.c', 'raft_sim_load.c', 'raft_sim_member.c',
-    'raft_sim_net.c', 'raft_sim_reset.c', 'raft_sim_run.c', 'seeds.c', 'tape.c')
+    'raft_sim_net.c', 'raft_sim_reset.c', 'raft_sim_run.c', 'raft_sim_witness.c', 'seeds.c', 'tape.c', 'witness_model.c')
 raft_sim = executable('raft_sim', raft_sim_sources, dependencies: raft_dep)
 # The same with a copy of raft/ that has deliberate mistakes in it.
 raft_sim_mutants = executable('raft_sim_mutants', raft_sim_sources, raft_sources, c_args: '-DMUTATIONS',
     dependencies: base_dep)
 test('raft_sim', raft_sim, suite: 'sim', args: ['--seeds', '30'], timeout: 600)
+test('raft_sim_witness', raft_sim, suite: 'sim', args: ['--witness', '--seeds', '20'], timeout: 600)
 
 cluster_sim_sources = files('cluster_sim.c', 'cluster_sim_calm.c', 'cluster_sim_conf.c', 'cluster_sim_fault.c', 'cluster_sim_format.c', 'cluster_sim_live.c', 'cluster_sim_lasting.c', 'cluster_sim_load.c',
     'cluster_sim_join.c', 'cluster_sim_join_fault.c', 'cluster_sim_loops.c', 'cluster_sim_loss.c', 'cluster_sim_member.c', 'cluster_sim_recover.c', 'cluster_sim_restore.c',
     'cluster_sim_model.c', 'cluster_sim_net.c', 'cluster_sim_quota.c', 'cluster_sim_run.c', 'cluster_sim_times.c', 'cluster_sim_users.c',
-    'cluster_sim_watch.c', 'seeds.c', 'tape.c')
+    'cluster_sim_watch.c', 'cluster_sim_witness.c', 'seeds.c', 'tape.c', 'witness_model.c')
 cluster_sim = executable('cluster_sim', cluster_sim_sources, io_loop_sources, dependencies: [node_dep, join_dep, recovery_dep, fake_dep])
 # The same with copies of these folders that have deliberate mistakes in them.
 cluster_sim_mutants = executable('cluster_sim_mutants', cluster_sim_sources, io_loop_sources, apply_sources, etcd_sources, join_sources, node_sources, storage_sources,
@@ -26,3 +27,4 @@ cluster_sim_mutants = executable('cluster_sim_mutants', cluster_sim_sources, io_
     c_args: '-DMUTATIONS',
     dependencies: [auth_dep, base_dep, proto_dep, raft_dep, raft_codec_dep, thread_dep, rocksdb_dep, json_read_dep])
 test('cluster_sim', cluster_sim, suite: 'sim', args: ['--seeds', '10'], timeout: 600)
+test('cluster_sim_witness', cluster_sim, suite: 'sim', args: ['--witness', '--seeds', '4'], timeout: 600)

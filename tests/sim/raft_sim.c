@@ -17,16 +17,22 @@ static_assert(ARRAY_LEN(cover) <= SEEDS_COVER_MAX, "they are counted there");
 #ifdef MUTATIONS
 enum mutant mutant_on;
 
-static const struct seeds_mutant mutants[] = {{"NONE", "raft as it is", false},
-#define MUTANT_ROW(name, text) {#name, text, false},
-                                              RAFT_MUTANTS(MUTANT_ROW)
-#undef MUTANT_ROW
+/* By the modes that catch them. */
+#define ROW_ANY(name, text)     {#name, text, false, false},
+#define ROW_WITNESS(name, text) {#name, text, false, true},
+#define NUMBER(name, text)      MUTANT_##name,
+/* clang-format off */
+static const struct seeds_mutant mutants[] = {
+    {"NONE", "raft as it is", false, false},
+    RAFT_MUTANTS(ROW_ANY)
+    WITNESS_RAFT_MUTANTS(ROW_WITNESS)
 };
-static const enum mutant numbers[] = {MUTANT_NONE,
-#define MUTANT_NUMBER(name, text) MUTANT_##name,
-                                      RAFT_MUTANTS(MUTANT_NUMBER)
-#undef MUTANT_NUMBER
+static const enum mutant numbers[] = {
+    MUTANT_NONE,
+    RAFT_MUTANTS(NUMBER)
+    WITNESS_RAFT_MUTANTS(NUMBER)
 };
+/* clang-format on */
 
 static void switch_on(size_t mutant)
 {
@@ -40,6 +46,7 @@ static void *open_run(const struct seeds_attempt *a, struct seeds_totals *totals
 
     sim->seed = a->seed;
     sim->totals = totals;
+    sim->has_witness = a->witness;
     sim->tracing = a->tracing;
     sim->trace_all = a->trace_all;
     tape_init(&sim->tape, a->seed, a->replay, a->recording);

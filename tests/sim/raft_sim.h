@@ -24,6 +24,7 @@
 #include "base/heap.h"
 #include "raft/raft.h"
 #include "tests/sim/seeds.h"
+#include "tests/sim/witness_model.h"
 
 enum {
     SIM_MEMBERS_MAX = 20, /* ids that one run may use up; an id never comes back */
@@ -84,6 +85,8 @@ enum {
     X(MESSAGES_LOST, "messages lost")                                                                                  \
     X(MESSAGES_DUPLICATED, "messages duplicated")                                                                      \
     X(MESSAGES_REPLAYED, "old messages replayed")                                                                      \
+    X(WITNESS_CLAIMS, "witness mode: claims")                                                                          \
+    X(WITNESS_RELEASES, "witness mode: releases")                                                                      \
     X(CONFIRMED, "leads confirmed by a quorum")
 
 enum sim_cover {
@@ -180,6 +183,9 @@ enum sim_event_kind {
     EVENT_LOAD,
     EVENT_FAULT,
     EVENT_GOAL,
+    EVENT_WITNESS_LANDS,
+    EVENT_WITNESSED,
+    EVENT_WITNESS_UPKEEP,
 };
 
 struct sim_event {
@@ -289,6 +295,8 @@ struct sim {
     struct sim_packet *old[SIM_OLD_PACKETS];
     uint64_t old_count;
     uint64_t next_proposal;
+    bool has_witness;
+    struct witness_model witness;
     bool healing;
     /* Healing: what is asked of every member, and where the entry proposed for it landed. */
     uint64_t healed_us, heal_us, goal_asked_us, goal_proposal, goal_index, goal_read[SIM_MEMBERS_MAX];
@@ -372,7 +380,7 @@ uint64_t sim_member_ms(const struct sim_member *m);
 uint64_t sim_member_real_us(const struct sim_member *m, uint64_t local_ms);
 
 /* The toy state machine's requests: kind, id. */
-enum sim_conf_kind { CONF_ADD_VOTER, CONF_ADD_LEARNER, CONF_PROMOTE, CONF_REMOVE };
+enum sim_conf_kind { CONF_ADD_VOTER, CONF_ADD_LEARNER, CONF_PROMOTE, CONF_REMOVE, CONF_WITNESS };
 enum { SIM_DATA_BYTES = 16 };
 bool sim_conf_has(const uint64_t *ids, uint32_t count, uint64_t id);
 bool sim_conf_member(const struct raft_conf *c, uint64_t id);
@@ -390,6 +398,12 @@ void sim_goal(struct sim *sim);
 void sim_stop_removed(struct sim_member *m);
 uint64_t sim_propose(struct sim_member *m, enum raft_entry_type type, uint64_t a, uint64_t b, size_t len);
 uint64_t sim_read(struct sim_member *m); /* its id; 0: refused */
+
+/* raft_sim_witness */
+void sim_witness_stepped(struct sim_member *m, const struct witness_call *call); /* NULL: the step made none */
+void sim_witness_land(struct sim *sim, size_t flight);
+void sim_witness_respond(struct sim_member *m, size_t flight);
+void sim_witness_upkeep(struct sim *sim);
 
 /* raft_sim_reset */
 void sim_reset(struct sim *sim);

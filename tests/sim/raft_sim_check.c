@@ -218,7 +218,7 @@ static bool durable_at(const struct sim_member *m, uint64_t index, uint64_t term
 static void check_quorum_durable(struct sim_member *m, uint64_t index, uint64_t term)
 {
     const struct raft_conf *c = &m->told_conf;
-    uint32_t have = 0;
+    uint32_t have = durable_at(m, index, term) && witness_model_is_claimed(&m->sim->witness, c->witness, m->id, term);
 
     for (uint32_t i = 0; i < c->voter_count; i++) {
         const struct sim_member *voter = sim_member(m->sim, c->voters[i]);

@@ -132,7 +132,7 @@ static void check_heard_quorum(struct sim_member *m)
 {
     const struct sim_options *o = &m->sim->options;
     uint64_t patience = 3 * (uint64_t)o->election_ms + o->late_timer_us / 50;
-    uint32_t heard = 0;
+    uint32_t heard = m->status.witness.claimed;
 
     for (uint32_t i = 0; i < m->told_conf.voter_count; i++) {
         uint64_t id = m->told_conf.voters[i];

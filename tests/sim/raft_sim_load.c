@@ -420,7 +420,7 @@ static void ask_again(struct sim *sim, struct sim_member *l)
 /* NULL, or what is still missing. */
 static const char *missing(struct sim *sim, const struct sim_member *l)
 {
-    static const char *const words[] = {"a leader", "an entry", "a member that follows", "a read"};
+    static const char *const words[] = {"a leader", "an entry", "a member that follows", "a read", "the second copy"};
 
     if (l == NULL || !l->status.term_committed)
         return words[0];
@@ -436,7 +436,7 @@ static const char *missing(struct sim *sim, const struct sim_member *l)
         if (!answered(sim, sim->goal_read[i]))
             return words[3];
     }
-    return NULL;
+    return l->status.witness.one_copy ? words[4] : NULL;
 }
 
 /* What no rule of Raft can help: one of two voters is removed, the other crashes before it knows that this committed,
@@ -492,6 +492,8 @@ void sim_load_start(struct sim *sim)
     for (enum load kind = LOAD_PROPOSE; kind <= LOAD_TRANSFER; kind++)
         if (load_us(sim, kind) > 0)
             sim_schedule(sim, EVENT_LOAD, 1000 + load_us(sim, kind), NULL)->number = kind;
+    if (sim->has_witness)
+        sim_witness_upkeep(sim);
     if (sim->options.reset_ms != 0)
         sim_schedule(sim, EVENT_RESET, 1000, NULL);
     for (enum fault kind = FAULT_PARTITION; kind <= FAULT_REPLAY; kind++)

@@ -96,7 +96,7 @@ void sim_data_put(uint8_t out[SIM_DATA_BYTES], uint64_t a, uint64_t b)
 }
 
 /* A change that makes no sense is an entry like any other, and changes nothing. */
-static bool change_conf(struct sim_state *s, uint64_t kind, uint64_t id)
+static bool change_members(struct sim_state *s, uint64_t kind, uint64_t id)
 {
     struct raft_conf *c = &s->conf;
     bool voter = sim_conf_has(c->voters, c->voter_count, id), member = sim_conf_member(c, id);
@@ -127,8 +127,21 @@ static bool change_conf(struct sim_state *s, uint64_t kind, uint64_t id)
         remove_id(c->voters, &c->voter_count, id);
         s->removed |= (uint64_t)1 << id;
         return true;
+    case CONF_WITNESS:
+        break;
     }
     return false;
+}
+
+static bool change_conf(struct sim_state *s, uint64_t kind, uint64_t id)
+{
+    const bool changed = kind == CONF_WITNESS || change_members(s, kind, id);
+
+    if (kind == CONF_WITNESS)
+        s->conf.witness = id;
+    if (s->conf.voter_count != 2)
+        s->conf.witness = 0;
+    return changed;
 }
 
 bool sim_state_apply(struct sim_state *s, const struct raft_entry *e)
@@ -355,6 +368,7 @@ static struct raft_options options_of(struct sim_member *m)
         .conf = m->disk.applied.conf,
         .applied_index = m->disk.applied.index,
         .pre_vote = s->pre_vote,
+        .uses_witness = m->sim->has_witness,
         .append_bytes_max = s->append_bytes_max,
         .inflight_max = s->inflight_max,
         .inflight_bytes_max = s->inflight_bytes_max,
@@ -503,6 +517,7 @@ static void do_duties(struct sim_member *m, struct raft_ready *ready, const stru
         m->load = *ready->load;
         sim_schedule(m->sim, EVENT_LOADED, tape_exponential(&m->sim->tape, TAPE_DISK, m->sim->options.disk_us), m);
     }
+    sim_witness_stepped(m, ready->witness);
     set_timer(m, ready->deadline_ms);
 }
 

@@ -134,8 +134,12 @@ void sim_options_draw(struct sim *sim)
     o->transfer_ms = sometimes(sim, 200, 12800);
     o->data_max = ONE_OF(sim, 17, 64, 300);
     draw_faults(sim);
-    if (tape_draw(&sim->tape, TAPE_OPTIONS, 8) == 7)
+    if (sim->has_witness) {
+        o->members = 2;
+        witness_model_draw(&sim->witness, &sim->tape);
+    } else if (tape_draw(&sim->tape, TAPE_OPTIONS, 8) == 7) {
         draw_calm(sim);
+    }
 }
 
 void sim_options_print(const struct sim *sim)
@@ -279,6 +283,9 @@ static void member_event(struct sim_member *m, struct sim_event *e)
     case EVENT_LOADED:
         sim_disk_load(m);
         break;
+    case EVENT_WITNESSED:
+        sim_witness_respond(m, (size_t)e->number);
+        break;
     case EVENT_PEER_DOWN:
         sim_reset_deliver(m, e->number);
         break;
@@ -304,6 +311,12 @@ static void dispatch(struct sim *sim, struct sim_event *e)
         break;
     case EVENT_RESET:
         sim_reset(sim);
+        break;
+    case EVENT_WITNESS_LANDS:
+        sim_witness_land(sim, (size_t)e->number);
+        break;
+    case EVENT_WITNESS_UPKEEP:
+        sim_witness_upkeep(sim);
         break;
     case EVENT_GOAL:
         sim_goal(sim);
@@ -376,6 +389,7 @@ void sim_close(struct sim *sim)
         if (sim->members[i].exists)
             sim_member_deinit(&sim->members[i]);
     sim_checks_deinit(&sim->checks);
+    witness_model_deinit(&sim->witness);
     tape_deinit(&sim->tape);
     mem_free(sim->lines);
 }

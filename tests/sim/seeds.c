@@ -30,7 +30,7 @@ enum {
 struct arguments {
     const struct seeds_simulator *simulator;
     uint64_t seed, seeds, seconds, wall_seconds, jobs;
-    bool trace, shrink, mutations, liveness;
+    bool trace, shrink, mutations, liveness, witness;
     const char *mutation;
 };
 
@@ -80,8 +80,10 @@ static struct seeds_attempt attempt_of(const struct arguments *args, uint64_t se
 {
     const bool mixed = args->mutation == NULL;
 
-    return (struct seeds_attempt){
-        .seed = seed, .seconds = args->seconds, .liveness = args->liveness || (mixed && seed % LIVENESS_EVERY == 0)};
+    return (struct seeds_attempt){.seed = seed,
+                                  .seconds = args->seconds,
+                                  .liveness = args->liveness || (mixed && seed % LIVENESS_EVERY == 0),
+                                  .witness = args->witness};
 }
 
 /* The caller closes it. */
@@ -251,9 +253,10 @@ static bool repeats(const struct arguments *args, const struct seeds_attempt *a,
 static void print_failure(const struct arguments *args, uint64_t seed, const struct seeds_end *end)
 {
     printf("seed %" PRIu64 ": FAILED: %s: %s\n", seed, end->failure, end->reason);
-    printf("  run alone: %s --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s [--trace] [--shrink]\n",
+    printf("  run alone: %s --seed %" PRIu64 " --seconds %" PRIu64 "%s%s%s%s [--trace] [--shrink]\n",
            args->simulator->name, seed, args->seconds, args->liveness ? " --liveness" : "",
-           args->mutation == NULL ? "" : " --mutation ", args->mutation == NULL ? "" : args->mutation);
+           args->witness ? " --witness" : "", args->mutation == NULL ? "" : " --mutation ",
+           args->mutation == NULL ? "" : args->mutation);
     if (!args->trace)
         explain(args, seed, end->failure);
 }
@@ -437,7 +440,8 @@ static uint64_t hunt(const struct arguments *args, const struct seeds_mutant *m,
     struct seeds_totals totals = {0};
 
     for (uint64_t n = 1; n <= args->seeds; n++) {
-        struct seeds_attempt a = {.seed = args->seed + n - 1, .seconds = args->seconds, .liveness = m->liveness};
+        struct seeds_attempt a = {
+            .seed = args->seed + n - 1, .seconds = args->seconds, .liveness = m->liveness, .witness = m->witness};
         struct seeds_end end;
         bool ok;
         void *run = attempt(args, &a, &totals, &ok, &end);
@@ -459,7 +463,7 @@ static void work_on_mutants(const struct arguments *args, struct board *b, size_
         char check[CHECK_BYTES] = "";
         uint64_t seeds;
 
-        if (args->liveness && !m->liveness)
+        if ((args->liveness && !m->liveness) || (args->witness && !m->witness))
             continue;
         args->simulator->switch_on(mutant);
         b->totals[worker].work++;
@@ -494,6 +498,7 @@ static bool choose_mutant(struct arguments *args)
     for (size_t i = 0; i < s->mutant_count; i++)
         if (strcmp(args->mutation, s->mutants[i].name) == 0) {
             args->liveness = args->liveness || s->mutants[i].liveness;
+            args->witness = args->witness || s->mutants[i].witness;
             s->switch_on(i);
             return true;
         }
@@ -533,6 +538,8 @@ static bool parse(int argc, char **argv, struct arguments *a)
             a->shrink = true;
         else if (strcmp(argv[i], "--liveness") == 0)
             a->liveness = true;
+        else if (strcmp(argv[i], "--witness") == 0)
+            a->witness = true;
         else if (strcmp(argv[i], "--mutations") == 0)
             a->mutations = true;
         else if (strcmp(argv[i], "--mutation") == 0 && i + 1 < argc)
@@ -558,7 +565,7 @@ int seeds_main(const struct seeds_simulator *s, int argc, char **argv)
     if (!parse(argc, argv, &args)) {
         fprintf(stderr,
                 "usage: %s [--seeds N] [--seed S] [--seconds T] [--for W] [--jobs N]\n"
-                "       [--liveness] [--trace] [--shrink] [--mutation NAME | --mutations]\n",
+                "       [--liveness] [--witness] [--trace] [--shrink] [--mutation NAME | --mutations]\n",
                 s->name);
         return 2;
     }

@@ -5,6 +5,7 @@
  *   [--for W] [--jobs N]            ends after W seconds of real time; in N processes, not in as many as there are cores
  *   [--trace] [--shrink]            prints every event; makes a failing run smaller before it prints its end
  *   [--liveness]                    every seed in the liveness mode, not one in four; for a simulator that has one
+ *   [--witness]                     every seed has two voters and a witness
  *   [--mutation NAME | --mutations] one deliberate mistake, or the table of all
  *
  * Every 50th seed runs twice, and must leave the same trace. A failure prints its seed, options and
@@ -24,7 +25,7 @@ enum { SEEDS_LINE_BYTES = 240, SEEDS_COVER_MAX = 128 };
 struct seeds_attempt { /* one run of a seed */
     uint64_t seed, seconds;
     const struct tape_values *replay; /* NULL: the seed decides everything */
-    bool liveness, recording, tracing, trace_all;
+    bool liveness, witness, recording, tracing, trace_all;
 };
 
 struct seeds_totals { /* over all runs */
@@ -45,7 +46,7 @@ struct seeds_end {                /* of a run; borrowed from it */
 
 struct seeds_mutant {
     const char *name, *text;
-    bool liveness; /* only that mode can catch it */
+    bool liveness, witness; /* only these modes can catch it */
 };
 
 struct seeds_simulator {

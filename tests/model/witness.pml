@@ -1,0 +1,136 @@
+/* Two voters and a witness, with the numbered rules of raft/raft_witness.c, for the model checker Spin.
+ *
+ * Checked: a term has one leader, a committed entry is never replaced, and a read sees every committed entry.
+ * -DWITHOUT=NAME removes one rule.
+ *
+ * Timers and failure detection are left to chance, so any member may campaign, claim, release or restart at any time.
+ * A write to the witness may land at any later time or never, also after a restart. Of the writes that follow one record
+ * at most one lands, so the model keeps one per member and needs no versions. A lost witness is one where none lands.
+ * An entry may remove member 0 and drop the witness.
+ *
+ * Simplified: a member's writes are durable at once, and a request between members arrives at once or never. Its response
+ * takes effect at any later time. The simulators cover both. */
+#define CLAIMED 9
+#define NOBODY 2
+#define other (1 - i)
+
+#define ONE_VOTE 1
+#define LOG_CHECK 2
+#define CLAIM_WRITTEN 3
+#define STOP_BEFORE_RELEASE 4
+#define RELEASE_AT_COMMIT 5
+#define LOSS_NOTICED 6
+#define CONF_STOPS_VOTES 7
+#define CONF_STOPS_COMMITS 8
+#define CONF_STOPS_READS 9
+#define READ_NEEDS_CLAIM 10
+#ifndef WITHOUT
+#define WITHOUT 0
+#endif
+#define RULE(name, condition) (WITHOUT == name || (condition))
+
+mtype = { follower, candidate, leader };
+typedef Record { byte term, owner, index };
+typedef Member {
+    mtype role = follower;
+    byte term, last, log[ENTRIES + 1]; /* an entry is its term */
+    byte match, commit;                /* a leader's; commit is 0 until an entry of its term is committed */
+    byte conf;                         /* the index of the configuration entry; 0: none */
+    bool applied, granted, claimed;
+    Record call                        /* its write that may still land; term 0: none */
+};
+
+Member m[2];
+Record witness;
+byte decided[ENTRIES + 1], decided_last, led; /* for the checks; `led` has a bit per term */
+hidden byte k, to;
+
+#define last_term(x) m[x].log[m[x].last]
+#define reaches(x, t, n) (last_term(x) > t || (last_term(x) == t && m[x].last >= n))
+#define sole (i == 1 && m[i].applied)
+#define own_claim (witness.term == m[i].term && witness.owner == i && witness.index == CLAIMED)
+#define witness_votes \
+    (!m[i].applied && RULE(CONF_STOPS_VOTES, m[i].role == leader || m[i].conf == 0) && \
+     (m[i].term > witness.term -> RULE(LOG_CHECK, witness.owner == i || reaches(i, witness.term, witness.index)) \
+                                : RULE(ONE_VOTE, m[i].term == witness.term && witness.owner == i)))
+
+inline set(r, T, O, N) { r.term = T; r.owner = O; r.index = N }
+inline void_writes() { set(m[0].call, 0, 0, 0); set(m[1].call, 0, 0, 0) }
+
+inline follow(x, T) {
+    m[x].role = follower; m[x].term = T;
+    m[x].match = 0; m[x].commit = 0; m[x].granted = false; m[x].claimed = false
+}
+
+inline append() { m[i].last++; m[i].log[m[i].last] = m[i].term }
+
+inline advance_commit() { /* up to `to` */
+    if
+    :: to > m[i].commit && m[i].log[to] == m[i].term ->
+        for (k : 1 .. to) {
+            assert(k > decided_last || decided[k] == m[i].log[k]);
+            decided[k] = m[i].log[k]
+        }
+        m[i].commit = to;
+        decided_last = (to > decided_last -> to : decided_last)
+    :: else
+    fi
+}
+
+inline replicate_one() {
+    follow(other, m[i].term);
+    to = 1;
+    do
+    :: to < m[i].last && m[other].log[to] == m[i].log[to] -> to++
+    :: else -> break
+    od;
+    if
+    :: m[other].log[to] != m[i].log[to] ->
+        for (k : to .. ENTRIES) { m[other].log[k] = 0 }
+        m[other].last = to; m[other].log[to] = m[i].log[to];
+        m[other].conf = (m[i].conf <= to -> m[i].conf : 0)
+    :: else
+    fi;
+    m[i].match = to
+}
+
+active [2] proctype member() {
+    bit i = _pid;
+end:
+    do
+    /* Raft. A member that has a term has voted in it. */
+    :: d_step { m[i].term < TERMS && m[i].last < ENTRIES && (!m[i].applied || sole) ->
+            follow(i, m[i].term + 1); m[i].role = candidate }
+    :: d_step { m[i].role == candidate && m[other].term < m[i].term ->
+            follow(other, m[i].term); m[i].granted = reaches(i, last_term(other), m[other].last) }
+    :: d_step { m[i].role == candidate && (m[i].granted || m[i].claimed || sole) ->
+            assert((led >> m[i].term & 1) == 0);
+            led = led | 1 << m[i].term; m[i].role = leader; m[i].granted = false; append() }
+    :: d_step { m[i].role != follower -> follow(i, m[i].term) } /* it restarts or steps down */
+    :: d_step { m[i].role == leader && m[i].last < ENTRIES -> append() }
+    :: d_step { m[i].role == leader && m[other].term <= m[i].term -> replicate_one() }
+    :: d_step { m[i].role == leader -> to = (sole -> m[i].last : m[i].match); advance_commit() }
+    :: d_step { m[i].role == leader && m[i].commit > 0 && m[i].conf == 0 && m[i].last < ENTRIES ->
+            append(); m[i].conf = m[i].last }
+    :: d_step { m[i].conf != 0 && !m[i].applied && decided[m[i].conf] == m[i].log[m[i].conf] ->
+            m[i].applied = true; follow(i, m[i].term) }
+
+    /* A read is confirmed by the other voter, or by a claim. */
+    :: d_step { m[i].commit > 0 &&
+                (sole || m[other].term <= m[i].term ||
+                 (RULE(READ_NEEDS_CLAIM, m[i].claimed) && RULE(CONF_STOPS_READS, m[i].conf == 0))) ->
+            assert(m[i].commit == decided_last) }
+    :: d_step { m[i].role == leader && m[i].claimed ->
+            to = (RULE(CONF_STOPS_COMMITS, m[i].conf == 0) -> m[i].last : m[i].conf); advance_commit() }
+
+    :: d_step { m[i].role != follower && !m[i].claimed && witness_votes -> set(m[i].call, m[i].term, i, CLAIMED) }
+    :: d_step { m[i].role == leader && own_claim && witness_votes ->
+            m[i].claimed = m[i].claimed && WITHOUT == STOP_BEFORE_RELEASE;
+            set(m[i].call, m[i].term, i, (WITHOUT == RELEASE_AT_COMMIT -> 0 : m[i].commit)) }
+    :: d_step { m[i].call.term != 0 -> /* it lands; a lost response is a claim that is never used */
+            m[i].claimed = m[i].claimed || (m[i].role != follower && m[i].call.term == m[i].term && m[i].call.index == CLAIMED);
+            witness.term = m[i].call.term; witness.owner = i; witness.index = m[i].call.index; void_writes() }
+    :: d_step { WITHOUT == CLAIM_WRITTEN && m[i].role != follower && own_claim -> m[i].claimed = true }
+    :: d_step { WITHOUT == LOSS_NOTICED -> set(witness, 0, NOBODY, 0); void_writes() }
+    od
+}

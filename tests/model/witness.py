@@ -1,0 +1,33 @@
+"""witness.pml holds with all its rules, and fails without any one of them."""
+import functools
+import re
+from pathlib import Path
+
+from testlib import LONG, add_test, expect, folder, run, test
+
+MODEL = Path(__file__).with_name("witness.pml")
+RULES = re.findall(r"^#define (\w+) \d+$", MODEL.read_text().partition("#define other")[2].partition("#ifndef")[0], re.M)
+BOUNDS = {"TERMS": 4, "ENTRIES": 4} if LONG else {"TERMS": 3, "ENTRIES": 3}
+
+
+def search(**defines):
+    place = folder()
+    run("spin", *(f"-D{name}={value}" for name, value in defines.items()), "-a", MODEL, cwd=place)
+    run("cc", "-O2" if LONG else "-O0", "-w", "-DSAFETY", "-DNOREDUCE", "-DMEMLIM=8000", "-o", "pan", "pan.c", cwd=place)
+    return run("./pan", "-n", cwd=place, seconds=3600)
+
+
+@test
+def the_witness_is_safe():
+    report = search(**BOUNDS)
+    expect("errors: 0" in report and "not completed" not in report and "too small" not in report, report)
+    print(re.search(r"\S+ states, stored", report)[0])
+
+
+def fails_without(rule):
+    report = search(TERMS=2, ENTRIES=3, WITHOUT=rule)
+    expect("assertion violated" in report and "invalid array index" not in report, report)
+
+
+for name in RULES:
+    add_test(f"the_witness_needs_{name.lower()}", functools.partial(fails_without, name))
