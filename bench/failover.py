@@ -5,6 +5,7 @@ import os
 import statistics
 import subprocess
 import sys
+from collections.abc import Callable
 
 from report import ratio, table
 from servers import ROOT, Trio, say
@@ -14,16 +15,17 @@ WRITERS = {"concurrent": "a new put every 10 ms, at the followers", "follower": 
            "all": "one put at a time, with all endpoints"}
 
 
-def one_round(kind: str, kills: int) -> list[dict[str, float]]:
+def one_round(trio: Trio, kills: int, settle: Callable[[Trio], None] = lambda _: None) -> list[dict[str, float]]:
     """The gap of each writer in milliseconds, for each kill."""
     found = []
-    with Trio(kind) as trio, subprocess.Popen([os.path.join(ROOT, "tests/cluster/run"), "gaps", *(m.url for m in trio.members)],
-                                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as writers:
+    with subprocess.Popen([os.path.join(ROOT, "tests/cluster/run"), "gaps", *(m.url for m in trio.members)],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as writers:
         assert writers.stdout is not None
         for _ in range(kills):
+            settle(trio)
             leader = trio.find_leader()
             print(leader.pid, leader.url, file=writers.stdin, flush=True)
-            found.append(json.loads(writers.stdout.readline() or sys.exit(f"bench: {kind}: the writers failed")))
+            found.append(json.loads(writers.stdout.readline() or sys.exit(f"bench: {leader.kind}: the writers failed")))
             leader.process.wait()
             leader.start()
     return found
@@ -33,7 +35,8 @@ def failover(rounds: int) -> list[str]:
     found: dict[str, list[dict[str, float]]] = {"etcd": [], "orlop": []}
     for n in range(rounds):
         for kind in list(found)[::1 if n % 2 == 0 else -1]:
-            found[kind] += one_round(kind, KILLS_PER_ROUND)
+            with Trio(kind) as trio:
+                found[kind] += one_round(trio, KILLS_PER_ROUND)
             say(f"  {kind}: {len(found[kind])} kills")
     rows: list[list[float | str]] = []
     for key, writer in WRITERS.items():

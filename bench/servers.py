@@ -198,12 +198,13 @@ class Member(Server):
 
 
 class Trio:
-    """Three members; `slow` is put in front of the third. `apart_ms`: what a message and its answer take between two of them.
+    """Three members, or `size`; `slow` is put in front of the third. `apart_ms`: what a message and its answer take between two of them.
     `disks`: a directory for each member's data, which the caller removes."""
 
-    def __init__(self, kind, slow=(), apart_ms=0, flags=(), disks=()):
+    def __init__(self, kind, slow=(), apart_ms=0, flags=(), disks=(), size=3):
         self.directory = tempfile.mkdtemp(prefix="bench-", dir=BENCH_DIR)
-        self.members = [Member(kind, disks[i - 1] if disks else self.directory, f"m{i}", slow if i == 3 else (), flags) for i in (1, 2, 3)]
+        self.members = [Member(kind, disks[i - 1] if disks else self.directory, f"m{i}", slow if i == 3 else (), flags)
+                        for i in range(1, size + 1)]
         self.doors = self.open_doors(apart_ms) if apart_ms else None
         for m in self.members:
             m.initial = ",".join(f"{n.name}=http://127.0.0.1:{n.door}" for n in self.members)

@@ -43,7 +43,7 @@ func gaps(urls []string) error {
 func gapsAroundKill(pid int, leader string, urls []string) (map[string]float64, error) {
 	followers := slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return url == leader })
 	var clients []*clientv3.Client
-	for _, endpoints := range [][]string{followers[:1], followers[1:], urls} {
+	for _, endpoints := range [][]string{followers[:1], followers[len(followers)-1:], urls} {
 		client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
 		if err != nil {
 			return nil, err

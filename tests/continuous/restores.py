@@ -2,13 +2,12 @@
 import contextlib
 import json
 import os
-import socket
 import subprocess
 import time
 from pathlib import Path
 
-from testlib import (CLIENTS, ORLOPUTL, Cluster, Member, Server, attempt, backup_ranges, expect, expect_equal, folder, free_port, metric,
-                     run, served, test, until, wait_backed_up)
+from testlib import (CLIENTS, ORLOPUTL, Cluster, Member, Server, attempt, backup_ranges, expect, expect_equal, folder, metric,
+                     run, served, start_s3, test, until, wait_backed_up)
 
 ENDLESS = 1000000
 
@@ -152,22 +151,6 @@ def an_older_copy_replaces_a_damaged_one():
     member.kill()
     expect(corrupt(data_files(place) - old) > 0, "a later base backup to bring a file")
     expect_equal(restore(target)[1], last, "the restored revision")
-
-
-def listens(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
-def start_s3():
-    """Returns the directory that holds the bucket, and the environment that leads to it."""
-    port, place = free_port(), folder()
-    env = {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret/+", "AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}"}
-    Path(place, "bucket").mkdir()
-    Server(["--port", f"127.0.0.1:{port}", "posix", place], program=f"{CLIENTS}/versitygw",
-           env={"ROOT_ACCESS_KEY": "key", "ROOT_SECRET_KEY": "secret/+"})
-    until(lambda: listens(port), "the S3 gateway")
-    return place, env
 
 
 @test

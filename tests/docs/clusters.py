@@ -12,6 +12,7 @@ DEPLOY = "docs/deploy/cluster.md"
 ALERTS, BACKUP, RESTORE = "docs/operate/alerts.md", "docs/operate/backup.md", "docs/operate/restore.md"
 AUTO_RESTORE = "docs/operate/auto-restore.md"
 FROM_ETCD, ROLL_BACK = "docs/migrate/from-etcd.md", "docs/migrate/roll-back.md"
+TWO_SERVERS = "docs/deploy/two-servers.md"
 CERTIFICATES = "--cacert ca.crt --cert root.crt --key root.key"
 
 
@@ -152,6 +153,16 @@ def back_up_to_an_s3_server_at_home(site: Site) -> None:
     site.follow(BACKUP, "An S3 server at home")
     site.shell("orlopctl put greeting hello; set -a; . /etc/default/orlop;"
                "until orloputl backup restore has-it.db --target $ETCD_BACKUP_TARGET --revision 2; do sleep 0.2; done", "m1")
+
+
+@procedure((TWO_SERVERS,))
+def fail_over_between_two_servers(site: Site) -> None:
+    for host in site.members:
+        host.settings |= {"ETCD_ELECTION_TIMEOUT": "4000"}  # a paused member does not count as failed
+    site.follow(DEPLOY, "Create the certificates")
+    site.follow(DEPLOY, "Start the members", 1)
+    site.follow(TWO_SERVERS, "Set up the store")
+    site.follow(TWO_SERVERS, "Run a failover drill")
 
 
 @procedure(("docs/operate/auto-join.md",))

@@ -15,6 +15,7 @@ from .programs import BUILD, CLIENTS, ETCD, ETCDCTL, ETCDUTL, ORLOP, ORLOPCTL, O
 from .proxy import PeerProxy
 from .releases import CACHE, RELEASES, old_etcd, released
 from .runner import LONG, Failed, add_test, at_end, cleanups, expect, expect_equal, fixture, folder, main, skip, test
+from .s3 import start_s3
 from .server import Server, ended, started
 from .standalone import client_url, etcdctl, port_of, urls
 from .terminal import Terminal

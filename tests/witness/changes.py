@@ -1,0 +1,47 @@
+"""Taking a witness and dropping it."""
+from pathlib import Path
+
+from pairs import PATIENT, doctor, failing, pair, settled, takes_over
+from testlib import ORLOP, Cluster, expect, expect_equal, folder, released, test, until
+
+
+@test
+def one_member_grows_to_two_and_three():
+    share = folder()
+    cluster = Cluster(PATIENT, f"--witness=file://{share}", size=1).start()
+    expect(not failing(cluster[0]), "a single member misses its witness")
+    cluster.add("second")
+    settled(cluster)
+    cluster.add("third").start()
+    until(lambda: not list(Path(share).glob("witness/*/00000000")), "the witness to be retired")
+    expect("witness" not in doctor(*cluster), "three members report a witness")
+    cluster.remove(cluster[2])
+    leader, follower = settled(cluster)
+    leader.kill()
+    takes_over(follower)
+
+
+@test
+def the_last_release_delays_the_witness_and_opens_its_data():
+    old = f"{released('2a5c00f')}/orlop"
+    cluster = pair(programs=[ORLOP, old])
+    new_flags = cluster[1].flags
+    cluster[1].flags = old_flags = [flag for flag in new_flags if not flag.startswith("--witness")]
+    cluster.start().transfer_leadership(cluster[0])
+    cluster[0].put("k", "v")
+    expect("every member must be running with --witness" in doctor(*cluster), "doctor does not say what is missing")
+    cluster[1].program, cluster[1].flags = ORLOP, new_flags
+    cluster[1].stop()
+    settled(cluster)
+    cluster[1].program, cluster[1].flags = old, old_flags
+    cluster[1].kill()
+    cluster.start()
+    expect_equal(cluster[1].contents(), {"k": "v"}, "the keys after a rollback")
+
+
+@test
+def two_different_stores_are_reported():
+    cluster = pair()
+    cluster[1].flags.append(f"--witness=file://{folder()}")
+    cluster.start()
+    until(lambda: "--witness names different stores" in doctor(*cluster), "doctor to notice")

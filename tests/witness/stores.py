@@ -1,0 +1,70 @@
+"""Stores that are unfit, silent, corrupt or old."""
+import http.server
+import socket
+import threading
+from pathlib import Path
+
+from pairs import doctor, leave_follower_behind, pair, records
+from testlib import Member, at_end, ended, expect, expect_equal, folder, test, until
+
+
+def s3_at(port):
+    return {"AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}"}
+
+
+class AcceptsEveryPut(http.server.BaseHTTPRequestHandler):
+    def do_PUT(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response(200)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+@test
+def a_store_that_ignores_the_condition_is_refused():
+    """At the start, or at its first use if the start did not wait for a slow store."""
+    store = http.server.ThreadingHTTPServer(("127.0.0.1", 0), AcceptsEveryPut)
+    threading.Thread(target=store.serve_forever, daemon=True).start()
+    at_end(store.shutdown)
+    servers = [member.launch() for member in pair(url="s3://bucket/shop", env=s3_at(store.server_port))]
+    until(lambda: any("in spite of If-None-Match" in server.text() for server in servers), "the refusal")
+    expect(not any("the witness is ready" in server.text() for server in servers), "the store is used")
+
+
+@test
+def a_silent_store_stops_neither_the_start_nor_the_stop():
+    with socket.create_server(("127.0.0.1", 0)) as store:
+        cluster = pair(url="s3://bucket/shop", env=s3_at(store.getsockname()[1])).start()
+        cluster[0].put("k", "v")
+        until(lambda: "a request to it timed out" in doctor(*cluster), "doctor to report the timeout")
+        cluster.stop()
+
+
+@test
+def a_wrong_url_is_refused():
+    for url in ("/mnt/share", "file://share", "s3://", "s3:///prefix"):
+        status, _, errors = ended(Member(f"--witness={url}").arguments())
+        expect(status != 0 and "--witness must be" in errors, f"{url}: {errors}")
+
+
+@test
+def a_corrupt_record_is_no_vote():
+    share = folder()
+    _, older = leave_follower_behind(pair(url=f"file://{share}"))
+    records(share)[-1].write_text("")
+    older.launch().wait_log("writes fail until the other member or the witness is back")
+    expect("missing or corrupt" in older.server.text(), older.server.text())
+
+
+@test
+def the_newest_of_many_records_is_found():
+    share = folder()
+    newer, _ = leave_follower_behind(pair(url=f"file://{share}"))
+    last = records(share)[-1]
+    for version in range(int(last.name) + 1, 1000):
+        Path(last.parent, f"{version:08}").write_bytes(last.read_bytes())
+    newer.start()
+    expect_equal(records(share)[-1].name, "00001000", "the record of its new claim")
