@@ -190,12 +190,11 @@
     X(WITNESS_READS_PAST_CONF, "the witness confirms a leader that has an unapplied configuration")
 
 /* of cluster_sim, */
-#define WITNESS_MEMBER_MUTANTS(X)                                                                                      \
-    X(WITNESS_ROW_LOST, "the witness's row is not in the batch")                                                       \
-    X(WITNESS_NOT_RENEWED, "a lost witness is not set up again")
+#define WITNESS_MEMBER_MUTANTS(X) X(WITNESS_NOT_RENEWED, "a lost witness is not set up again")
 
 /* and of its liveness mode. */
 #define WITNESS_LIVENESS_MUTANTS(X)                                                                                    \
+    X(WITNESS_ROW_LOST, "the witness's row is not in the batch")                                                       \
     X(WITNESS_REFUSES_OWNER, "a member that ran alone cannot lead after its restart")                                  \
     X(WITNESS_AWAITS_TRUST, "a restarted member stays silent until the other one is back")                             \
     X(LAGGING_PARTNER_AWAITED, "a leader waits for a follower whose disk hangs")                                       \

@@ -15,7 +15,8 @@ LOADS = {"puts/s, 1 client": "put --conns 1 --clients 1", "puts/s, 100 clients":
 
 def await_both_copies(cluster: Trio) -> None:
     deadline = time.monotonic() + SETTLE_S
-    while len(cluster.members) == 2 and any(metric(m, f"orlop_witness_{name}") for m in cluster.members for name in ("failing", "one_copy")):
+    names = ("orlop_witness_failing", "orlop_witness_one_copy")
+    while any(metric(m, name) for m in cluster.members for name in names):
         if time.monotonic() > deadline:
             sys.exit("bench: the witness did not become ready")
         time.sleep(0.05)
@@ -33,7 +34,8 @@ def measure(kind: str, size: int, seconds: float) -> list[float]:
 
 def witness(rounds: int, seconds: float) -> list[str]:
     found = [{name: measure(kind, size, seconds) for name, (kind, size) in CLUSTERS.items()} for _ in range(rounds)]
-    rows: list[list[float | str]] = [[name, *map(statistics.median, zip(*(one[name] for one in found), strict=True))] for name in CLUSTERS]
+    rows: list[list[float | str]] = [[name, *map(statistics.median, zip(*(one[name] for one in found), strict=True))]
+                                     for name in CLUSTERS]
     return [f"Medians of {rounds} rounds. The gap is the longest time without a successful put after kill -9 of the leader, "
             f"{KILLS_PER_ROUND} times per round. The witness is a local directory; a remote one adds about six round trips.", "",
             *table(["cluster", *LOADS, "failover gap (ms)"], rows)]

@@ -10,7 +10,7 @@
  * with this leader's vote. tests/model/witness.pml checks these rules:
  *
  *   1. The witness votes once per term, and never for an older term. The claimant's own vote is durable first.
- *   2. It votes only for the owner of its record, or for a log that reaches the record's term and index.
+ *   2. It votes only for the owner of its claim, or for a log that reaches the record's term and index.
  *   3. A claim counts only once this member has written it as a new record. That defeats any release still in flight.
  *   4. A leader stops counting the witness before it sends a release, which names its commit index.
  *   5. A lost witness does not vote.
@@ -79,8 +79,9 @@ static bool log_reaches_record(const struct raft *r)
     const struct witness_record *record = &r->witness.record;
     const uint64_t last_term = raft_tail_last_term(r);
 
-    return (record->owner == r->id && !MUTANT(WITNESS_REFUSES_OWNER)) || last_term > record->term ||
-           (last_term == record->term && raft_tail_last(r) >= record->index) || MUTANT(WITNESS_ELECTS_SHORT_LOG);
+    return (record->owner == r->id && record->index == WITNESS_CLAIMED && !MUTANT(WITNESS_REFUSES_OWNER)) ||
+           last_term > record->term || (last_term == record->term && raft_tail_last(r) >= record->index) ||
+           MUTANT(WITNESS_ELECTS_SHORT_LOG);
 }
 
 static bool may_claim(const struct raft *r, uint64_t term)
@@ -204,7 +205,7 @@ static void lead(struct raft *r)
     }
     if (partner_lags(r) || partner_is_silent(r))
         write_record(r, WITNESS_CLAIMED);
-    else if (record_is_own_claim(r))
+    else if (record_is_own_claim(r) && r->commit >= r->term_start)
         write_record(r, MUTANT(RELEASE_TOO_LOW) ? other_voter(r)->match : r->commit);
 }
 
@@ -250,6 +251,7 @@ struct raft_witness_status raft_witness_status(const struct raft *r)
         .state = r->witness.state,
         .claimed = leads && raft_witness_claimed(r),
         .one_copy = leads && (raft_witness_claimed(r) || (ready && excludes_partner(r))),
-        .awaited = r->leader == 0 && !log_reaches_record(r) ? r->witness.record.owner : 0,
+        .awaited =
+            r->leader == 0 && r->witness.record.owner != r->id && !log_reaches_record(r) ? r->witness.record.owner : 0,
     };
 }

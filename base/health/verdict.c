@@ -73,8 +73,8 @@ RULE(setting_differs, NOTE, OTHER, "Set it on every member. Otherwise recovery d
 RULE(debug_logging, NOTE, OTHER, "Restart it with --log-level info.");
 RULE(learner, NOTE, OTHER, "When it has caught up, promote it with orlopctl member promote.");
 RULE(one_voter, NOTE, OTHER, "Three members tolerate one failure. Add each with orlopctl member add --learner, start it, "
-     "and promote it.");
-RULE(even_voters, NOTE, OTHER, "Use an odd number: add or remove one member.");
+     "and promote it. Two are enough with --witness.");
+RULE(even_voters, NOTE, OTHER, "Use an odd number: add or remove one member. Two members can use --witness.");
 RULE(version_differs, NOTE, OTHER, "Finish the rolling upgrade, or the migration with orlopctl adopt. Until then the "
      "cluster has only the features of its oldest member.");
 /* clang-format on */
@@ -155,10 +155,8 @@ static enum witness_role check_witness(const struct verdict_input *in, struct ve
             add(v, lacks_writes_rule, m, "cannot lead: the other member went on alone, and may have newer writes");
         if (r->one_copy == 1)
             add(v, one_copy_rule, m, "leads with the witness's vote: writes are stored on this member only");
-        if (r->has_witness != 1)
-            add(v, witness_away_rule, m, "runs without --witness");
-        else if (r->witness_problem[0] != '\0')
-            add(v, witness_away_rule, m, "cannot use the witness: %s", r->witness_problem);
+        if (r->witness_problem[0] != '\0')
+            add(v, witness_away_rule, m, "reports a failing witness: %s", r->witness_problem);
         ready = ready && r->has_witness == 1 && r->witness_problem[0] == '\0' && r->lacks_writes != 1;
         one_copy = one_copy || r->one_copy == 1;
     }

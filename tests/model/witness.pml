@@ -49,9 +49,10 @@ hidden byte k, to;
 #define reaches(x, t, n) (last_term(x) > t || (last_term(x) == t && m[x].last >= n))
 #define sole (i == 1 && m[i].applied)
 #define own_claim (witness.term == m[i].term && witness.owner == i && witness.index == CLAIMED)
+#define reaches_record ((witness.owner == i && witness.index == CLAIMED) || reaches(i, witness.term, witness.index))
 #define witness_votes \
     (!m[i].applied && RULE(CONF_STOPS_VOTES, m[i].role == leader || m[i].conf == 0) && \
-     (m[i].term > witness.term -> RULE(LOG_CHECK, witness.owner == i || reaches(i, witness.term, witness.index)) \
+     (m[i].term > witness.term -> RULE(LOG_CHECK, reaches_record) \
                                 : RULE(ONE_VOTE, m[i].term == witness.term && witness.owner == i)))
 
 inline set(r, T, O, N) { r.term = T; r.owner = O; r.index = N }

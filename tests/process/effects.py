@@ -44,6 +44,7 @@ ELSEWHERE = {
     "recovery/encryption.py": "backup-key-file",
     "continuous/instance_role.py": "backup-s3-instance-role",
     "join/healing.py": "auto-join",
+    "witness/pairs.py": "witness",
     "compat/storage_format.py": "storage-format",
     "recovery/disk_space.py": "max-wals",
     "etcdctl/cases.go": "auth-token",

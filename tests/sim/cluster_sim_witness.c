@@ -6,7 +6,6 @@
 void cs_witness_options(struct cs *s)
 {
     s->options.members = 2;
-    s->options.format_held = 0; /* a snapshot in etcd's format has no witness */
     witness_model_draw(&s->witness, &s->tape);
     if (s->witness.empty_ms != 0)
         cs_schedule(s, CS_WITNESS_EMPTIED, 1000 * tape_exponential(&s->tape, TAPE_FAULT, s->witness.empty_ms), NULL);

@@ -2,7 +2,7 @@
 from pathlib import Path
 
 from pairs import PATIENT, doctor, failing, pair, settled, takes_over
-from testlib import ORLOP, Cluster, expect, expect_equal, folder, released, test, until
+from testlib import ORLOP, RELEASES, Cluster, expect, expect_equal, folder, released, test, until
 
 
 @test
@@ -23,7 +23,7 @@ def one_member_grows_to_two_and_three():
 
 @test
 def the_last_release_delays_the_witness_and_opens_its_data():
-    old = f"{released('2a5c00f')}/orlop"
+    old = f"{released(RELEASES[2])}/orlop"
     cluster = pair(programs=[ORLOP, old])
     new_flags = cluster[1].flags
     cluster[1].flags = old_flags = [flag for flag in new_flags if not flag.startswith("--witness")]
@@ -37,6 +37,7 @@ def the_last_release_delays_the_witness_and_opens_its_data():
     cluster[1].kill()
     cluster.start()
     expect_equal(cluster[1].contents(), {"k": "v"}, "the keys after a rollback")
+    until(lambda: failing(cluster[0]), "the metric to show that the other member cannot take over")
 
 
 @test

@@ -96,7 +96,7 @@ def an_absent_witness_matters_only_when_a_server_fails():
     leader, follower = settled(pair(url=f"file://{share}"))
     os.rename(share, f"{share}.away")
     until(lambda: failing(leader) and failing(follower), "both to miss the witness")
-    expect("cannot use the witness" in doctor(leader), "doctor does not report the witness")
+    expect("reports a failing witness" in doctor(leader), "doctor does not report the witness")
     leader.put("k", "v")
     leader.kill()
     follower.server.wait_log("writes fail until the other member or the witness is back")

@@ -19,7 +19,8 @@ REQUEST_ERRORS = (OSError, http.client.HTTPException)
 
 class ApiServer:
     def __init__(self, cluster):
-        programs, own, self.port = run(f"{ROOT}/tests/kubernetes/build", "controlplane", seconds=3600).strip(), Authority().issue(), free_port()
+        programs = run(f"{ROOT}/tests/kubernetes/build", "controlplane", seconds=3600).strip()
+        own, self.port = Authority().issue(), free_port()
         trust = ssl.create_default_context(cafile=own.ca)
         trust.load_cert_chain(own.cert, own.key)
         self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust))

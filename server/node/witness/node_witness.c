@@ -14,6 +14,7 @@ struct witness_part {
     struct prng ids;
     uint64_t retry_at_ms; /* of this part's own calls */
     uint64_t retired;
+    uint64_t lacks_since_ms; /* follower_lacks_witness() */
     struct node_request proposal;
     bool proposing;
     char error[ERROR_BYTES]; /* of the last call */
@@ -39,8 +40,12 @@ bool node_needs_witness(const struct node *n)
 
 const char *node_witness_problem(const struct node *n)
 {
-    if (!node_needs_witness(n) || n->status.witness.state == WITNESS_READY)
+    if (!node_needs_witness(n))
         return NULL;
+    if (n->status.witness.state == WITNESS_READY)
+        return node_connected_ms(n, other_voter(n)) > 0 && !node_member_knows(n, other_voter(n), CAPABILITY_WITNESS)
+                   ? "the other member runs without --witness"
+                   : NULL;
     if (part_of(n)->error[0] != '\0')
         return part_of(n)->error;
     return n->conf.witness == 0 ? "it is not set up yet: every member must be running with --witness"
@@ -71,14 +76,33 @@ static void proposal_done(struct node_request *r, enum status status, struct byt
         w->retry_at_ms = 0;
 }
 
-static bool may_set_up(const struct node *n)
+static uint64_t retry_ms(const struct node *n)
+{
+    return (uint64_t)RETRY_ELECTIONS * n->o.raft.election_ms;
+}
+
+/* Only the leader replaces a lost witness, or two members with different stores would do so in turn for ever. */
+static bool leader_wants_witness(const struct node *n)
 {
     const bool lost = n->status.witness.state == WITNESS_LOST && !MUTANT(WITNESS_NOT_RENEWED);
     struct raft_peer_status peer;
 
-    return node_needs_witness(n) && (n->conf.witness == 0 || lost) && n->status.term_committed &&
-           node_peer_status(n, other_voter(n), &peer) && peer.state == RAFT_REPLICATE &&
-           node_connected_ms(n, other_voter(n)) > 0 && node_members_know(n, CAPABILITY_WITNESS);
+    return (n->conf.witness == 0 || lost) && n->status.term_committed && node_peer_status(n, other_voter(n), &peer) &&
+           peer.state == RAFT_REPLICATE;
+}
+
+/* It has applied the entry under an older release, or received a snapshot in etcd's format. */
+static bool follower_lacks_witness(const struct node *n)
+{
+    return node_needs_witness(n) && n->conf.witness == 0 && n->life == LIFE_READY && n->status.leader == other_voter(n);
+}
+
+static bool may_set_up(const struct node *n)
+{
+    const bool overdue = follower_lacks_witness(n) && n->now_ms >= part_of(n)->lacks_since_ms + 2 * retry_ms(n);
+
+    return node_needs_witness(n) && (leader_wants_witness(n) || overdue) && node_connected_ms(n, other_voter(n)) > 0 &&
+           node_members_know(n, CAPABILITY_WITNESS);
 }
 
 /* Raft drops the entry silently while another change is pending, so each attempt replaces the last. */
@@ -102,7 +126,7 @@ static void own_call_done(struct node *n, const struct witness_call *call, bool 
         w->retired = call->witness;
         return;
     }
-    w->retry_at_ms = n->now_ms + (uint64_t)RETRY_ELECTIONS * n->o.raft.election_ms;
+    w->retry_at_ms = n->now_ms + retry_ms(n);
     if (ok && may_set_up(n))
         propose(n, call->witness);
 }
@@ -127,6 +151,8 @@ static void maintain(struct node *n)
     struct witness_part *w = part_of(n);
     const uint64_t retired = n->cluster->retired_witness;
 
+    if (!follower_lacks_witness(n))
+        w->lacks_since_ms = n->now_ms;
     if (w->call.witness != 0 || n->now_ms < w->retry_at_ms)
         return;
     if (may_set_up(n))

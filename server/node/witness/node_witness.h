@@ -12,7 +12,7 @@
 void node_witnessed(struct node *n, uint64_t now_ms, const struct witness_result *result, const char *error);
 
 bool node_needs_witness(const struct node *n); /* it runs with one, and is one of two voters */
-/* Why the witness that it needs could not vote now; NULL: it could, or none is needed. Borrowed for this turn. */
+/* What keeps the witness from covering a failure; NULL: nothing, or none is needed. Borrowed for this turn. */
 const char *node_witness_problem(const struct node *n);
 
 #endif

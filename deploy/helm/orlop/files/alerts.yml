@@ -42,8 +42,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot use the witness"
-          description: It could not take over if the other member failed.
+          summary: "{{ $labels.instance }} reports a failing witness"
+          description: The failure of one member could stop the cluster.
           runbook_url: docs/operate/alerts.md#orlopwitnessfailing
       - alert: OrlopAlarm
         expr: max by (job, server_id, alarm_type) (etcd_debugging_server_alarms) == 1

@@ -42,6 +42,7 @@ static const struct sample {
     {.name = "tls-max-version", .value = "TLS1.2", .wrong = "SSLv3"},
     {.name = "auth-token", .value = "simple,a=b", .wrong = "word"},
     {.name = "logger", .value = "zap", .wrong = "word"},
+    {.name = "witness", .value = "file:///w"},
     {.name = "log-level", .value = "debug", .wrong = "loud"},
     {.name = "log-format", .value = "console", .wrong = "xml"},
     {.name = "log-outputs", .value = "stdout,stderr", .wrong = "default,stderr"},
