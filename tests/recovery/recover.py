@@ -23,8 +23,12 @@ def kill(*members: Member) -> None:
         member.kill()
 
 
-def await_voters(member: Member, count: int) -> None:
+def await_voters(member: Member, cluster: Cluster) -> None:
+    count = len(cluster.members)
+
     def voters() -> int:
+        for other in cluster:
+            other.server.notifications()  # a member blocks once ten of them are unread
         return sum(not m.get("isLearner") for m in json.loads(member.ctl("member", "list", "-w", "json"))["members"])
 
     until(lambda: voters() == count, f"{count} voters")
@@ -46,7 +50,7 @@ def recover_takes_the_best_survivor_and_the_others_rejoin() -> None:
     shutil.rmtree(lost[0].data_dir)
     for member in lost:
         member.launch()
-    await_voters(best, 5)
+    await_voters(best, cluster)
     for member in cluster:
         member.server.wait_ready()
         expect_equal((member.contents(), member.revision()), (contents, revision + BUMP), member.name)
@@ -71,7 +75,7 @@ def old_members_remember_that_a_recovery_removed_them() -> None:
     expect_says(attempt(ORLOPUTL, "check", old[0].data_dir), 0, "removed from a recovered cluster")
     for member in old:
         member.launch("--auto-join").wait_log("auto-join: waiting")
-    await_voters(survivor.start("--auto-join"), 3)
+    await_voters(survivor.start("--auto-join"), cluster)
     for member in old:
         member.server.wait_ready()
         expect_equal(member.contents(), {"k": "v", "after": "the recovery"}, member.name)
