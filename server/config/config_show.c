@@ -21,14 +21,10 @@ const char *config_duration_text(struct config *c, int64_t ns)
 static const char *joined(struct arena *a, const struct config_list *list)
 {
     struct buf b = {0};
-    const char *text;
 
     for (size_t i = 0; i < list->count; i++)
         buf_printf(&b, "%s%s", i == 0 ? "" : ",", list->items[i]);
-    buf_append_byte(&b, 0);
-    text = (const char *)arena_copy(a, buf_bytes(&b)).data;
-    buf_deinit(&b);
-    return text;
+    return arena_take_text(a, &b);
 }
 
 void config_log(const struct config *c, struct logger *logger, bool member_initialized)
