@@ -27,9 +27,7 @@ def await_voters(member: Member, cluster: Cluster) -> None:
     count = len(cluster.members)
 
     def voters() -> int:
-        for other in cluster:
-            other.server.notifications()  # a member blocks once ten of them are unread
-        return sum(not m.get("isLearner") for m in json.loads(member.ctl("member", "list", "-w", "json"))["members"])
+        return sum(not m.get("isLearner") for m in json.loads(member.ctl("member", "list", "--consistency=s", "-w", "json"))["members"])
 
     until(lambda: voters() == count, f"{count} voters")
 

@@ -5,13 +5,14 @@ import os
 import signal
 import socket
 import subprocess
+import threading
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from .programs import ORLOP, environment
 from .runner import Failed, at_end, expect, folder
-from .wait import PATIENCE, until
+from .wait import CHORES, PATIENCE, until
 
 
 class Server:
@@ -23,6 +24,7 @@ class Server:
         self.dir = cwd or folder()
         self._files = Path(folder())
         self._notifications: list[str] = []
+        self._reading = threading.Lock()
         self._notify = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._notify.bind(str(self._files / "notify"))
         self._notify.setblocking(False)
@@ -30,6 +32,7 @@ class Server:
         with open(self._files / "out", "wb") as out, open(self._files / "err", "wb") as err:
             self.process = subprocess.Popen([*wrap, program or ORLOP, *arguments], cwd=self.dir, env=variables,
                                             stdin=subprocess.DEVNULL, stdout=out, stderr=err)
+        CHORES.add(self.notifications)  # a server blocks once ten of them are unread
         at_end(self.close)
 
     @property
@@ -38,7 +41,7 @@ class Server:
 
     def notifications(self) -> list[str]:
         """Every line that the server has sent to systemd's socket."""
-        with contextlib.suppress(OSError):  # nothing more to read, or closed
+        with self._reading, contextlib.suppress(OSError):  # nothing more to read, or closed
             while True:
                 self._notifications += self._notify.recv(4096).decode().splitlines()
         return self._notifications
@@ -101,7 +104,9 @@ class Server:
         self.process.kill()
         self.process.wait()
         self.notifications()
-        self._notify.close()
+        CHORES.discard(self.notifications)
+        with self._reading:
+            self._notify.close()
 
     def __enter__(self) -> "Server":
         return self

@@ -8,6 +8,7 @@ from .runner import Failed
 PATIENCE = 120  # seconds; only a failing test waits this long, so it can be generous enough for a loaded machine
 
 T = TypeVar("T")
+CHORES: set[Callable[[], object]] = set()  # called at every poll
 
 
 def until(condition: Callable[[], T | None], what: str, seconds: float = PATIENCE, poll_seconds: float = 0.2) -> T:
@@ -16,6 +17,8 @@ def until(condition: Callable[[], T | None], what: str, seconds: float = PATIENC
     pause = min(0.005, poll_seconds)
     while True:
         late = time.monotonic() > deadline  # read first: the last poll starts after the deadline, even if we were paused
+        for chore in CHORES.copy():
+            chore()
         value = condition()
         if value:
             return value
