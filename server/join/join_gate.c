@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "server/join/url_check.h"
 #include "server/node/node_member.h"
+#include "server/node/witness/node_witness.h"
 
 enum { MEMBERS_MAX = RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX };
 
@@ -137,6 +138,16 @@ static struct contact count_voters(const struct node *n, const struct member_inf
     return c;
 }
 
+static const char *witness_remark(const struct node *n)
+{
+    struct raft_status raft;
+
+    node_raft_status(n, &raft);
+    if (raft.witness.awaited != 0)
+        return ". The other member went on alone with the witness, and may have newer writes";
+    return node_witness_problem(n) != NULL ? ". The witness cannot vote, and the log says why" : "";
+}
+
 void join_gate_explain_no_leader(const struct join_gate *g, char out[JOIN_TEXT_MAX])
 {
     const struct contact c = count_voters(g->o.node, NULL);
@@ -155,11 +166,11 @@ void join_gate_explain_no_leader(const struct join_gate *g, char out[JOIN_TEXT_M
         snprintf(out, JOIN_TEXT_MAX,
                  "the cluster has no quorum: %s has data and reaches %zu of %zu voters. Its revision is %" PRId64
                  ", in cluster %" PRIx64
-                 ". Start the missing members. If their data is lost for good, run `orlopctl recover`. "
+                 "%s. Start the missing members. If their data is lost for good, run `orlopctl recover`. "
                  "If they run, and the log of %s says \"cluster ID mismatch\", there are two clusters: see "
                  "Troubleshooting in the manual",
                  g->o.own.from.name, c.connected, c.voters, kv_view_revision(node_view(g->o.node)),
-                 g->o.own.from.cluster_id, g->o.own.from.name);
+                 g->o.own.from.cluster_id, witness_remark(g->o.node), g->o.own.from.name);
 }
 
 /* --- one change at a time --- */

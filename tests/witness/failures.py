@@ -3,7 +3,7 @@ import os
 import shutil
 
 from pairs import doctor, failing, leave_follower_behind, one_copy, pair, records, settled, takes_over
-from testlib import ORLOPCTL, PeerProxy, b64, expect, expect_equal, folder, post, run, served, start_s3, test, until
+from testlib import ORLOPCTL, PeerProxy, b64, expect, expect_equal, folder, get_text, post, run, served, start_s3, test, until
 
 
 @test
@@ -47,6 +47,8 @@ def one_side_of_a_partition_goes_on():
     winner.put("k", "v")
     until(lambda: "the other member went on alone" in doctor(loser), "the other side to say why it waits")
     expect("code" in post(loser.url, "kv/range", {"key": b64("k")}), "a stale read was served")
+    refusal = winner.attempt("recover", f"--peer-urls={loser.listen_peer_url}", "--yes")
+    expect(refusal.returncode == 1 and "serves with the witness's vote" in refusal.stderr, refusal)
     for proxy in proxies:
         proxy.start()
     settled(cluster)
@@ -55,8 +57,9 @@ def one_side_of_a_partition_goes_on():
 
 @test
 def only_the_server_that_ran_alone_may_lead():
-    newer, older = leave_follower_behind(pair())
+    newer, older = leave_follower_behind(pair("--auto-join"))
     older.launch().wait_log("the other member ran alone")
+    until(lambda: "went on alone with the witness" in get_text(f"{older.url}/readyz"), "its probe to give the reason")
     expect("READY=1" not in older.server.notifications(), "the member that lacks writes serves")
     older.kill()
     expect_equal(newer.start().contents(), {"both": "1", "alone": "1"}, "the keys after a restart alone")
@@ -68,7 +71,7 @@ def a_recovery_names_the_loss_and_fences_the_other_server():
     newer, older = leave_follower_behind(pair(url=f"file://{share}"))
     first = records(share)[0]
     older.launch().wait_log("the other member ran alone")
-    plan = run(ORLOPCTL, "recover", f"--peer-urls={older.peer_url}", "--command-timeout=30s", "--yes")
+    plan = run(ORLOPCTL, "recover", f"--endpoints={newer.url}", f"--peer-urls={older.peer_url}", "--command-timeout=30s", "--yes")
     expect("the other server went on alone" in plan and f"reached only {newer.name}" in plan, plan)
     older.server.wait_ready()
     expect_equal(older.contents(), {"both": "1"}, "the recovered keys")

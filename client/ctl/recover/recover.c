@@ -7,6 +7,7 @@
 #include "base/os/clock.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/http.h"
+#include "client/ctl/probe.h"
 
 enum {
     POLL_MS = 250,
@@ -33,6 +34,25 @@ static void survey_until_settled(struct ctl *c, struct survey *s)
             return;
         last = ctl_now_ms() >= until_ms;
     }
+}
+
+/* A member that leads with the witness's vote may be cut off on its peer port only. NULL: no endpoint shows that. */
+static const char *lone_leader_refusal(struct ctl *c, const struct survivor *best)
+{
+    c->seeks_the_dead = true;
+    if (best->ran_alone == 0)
+        return NULL;
+    for (const char **endpoint = ctl_endpoints(c); *endpoint != NULL; endpoint++) {
+        struct probe p = {.endpoint = *endpoint};
+
+        probe_status(c, &p, 1);
+        if (p.status != NULL && p.status->leader == best->ran_alone)
+            return ctl_text(c,
+                            "the cluster has quorum: %s serves with the witness's vote. A recovery would split it. "
+                            "Repair the network between the members",
+                            *endpoint);
+    }
+    return NULL;
 }
 
 /* Without a response the member may have taken the order, so only a refusal ends the command. */
@@ -112,7 +132,7 @@ void ctl_recover(struct ctl *c)
         survey_backup(c, s);
     plan_print_survivors(c, s);
     fflush(stdout);
-    refusal = plan_refusal(c, s);
+    refusal = plan_refusal(c, s) ?: lone_leader_refusal(c, s->ranking.best);
     if (refusal != NULL)
         ctl_fail(CTL_ERROR, "%s", refusal);
     plan_print(c, s);
