@@ -27,7 +27,7 @@ class ApiServer:
         Server([f"--etcd-servers={cluster.endpoints()}", "--bind-address=127.0.0.1", f"--secure-port={self.port}",
                 "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.0.0.0/24",
                 f"--tls-cert-file={own.cert}", f"--tls-private-key-file={own.key}", f"--client-ca-file={own.ca}",
-                "--authorization-mode=AlwaysAllow", "--service-account-issuer=test", f"--service-account-key-file={own.key}",
+                "--authorization-mode=AlwaysAllow", "--service-account-issuer=test", f"--service-account-key-file={own.cert}",
                 f"--service-account-signing-key-file={own.key}"], program=f"{programs}/kube-apiserver")
         until(lambda: self.request("/readyz"), "the API server")
 
