@@ -62,9 +62,22 @@ cached() {
         rm -rf "$1.part"
         mkdir "$1.part"
         cd "$1.part" || exit
-        "$2" >&2
+        # RocksDB and OpenSSL record when they were built. The result outlives a commit, so the date is fixed: 1980.
+        SOURCE_DATE_EPOCH=315532800 "$2" >&2
         mv "$1.part" "$1"
     ) 9>"$1.lock"
+}
+
+need_micromamba() {
+    command -v micromamba >/dev/null ||
+        die "some build tools come from conda-forge: install micromamba (https://mamba.readthedocs.io), then try again"
+}
+
+# conda_install DIRECTORY PACKAGE...: for a function that `cached DIRECTORY` runs. The programs will be in DIRECTORY/env/bin.
+conda_install() {
+    need_micromamba
+    say "downloading conda-forge's ${*:2} into $1"
+    quietly micromamba create --yes --prefix "$PWD/env" --relocate-prefix "$1/env" --override-channels --channel conda-forge "${@:2}"
 }
 
 # private_apt_update deb|deb-src [SUITE]: sets up an apt for ARCH in ./apt, with this machine's Debian mirrors, for its
