@@ -1,0 +1,67 @@
+# Builds a release from a version tag. The files go to the repository's releases, the image and the chart also to its registry.
+name: release
+
+on:
+  push:
+    tags: ['v[0-9]+.[0-9]+.[0-9]+']
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: debian:13
+      options: --privileged # for the mounts of the chroot
+    steps:
+      - name: Install git
+        run: |
+          apt-get update
+          apt-get install -y --no-install-recommends ca-certificates git
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Build
+        run: RELEASE_TAG=$GITHUB_REF_NAME IMAGE_REPOSITORY=ghcr.io/${GITHUB_REPOSITORY,,}/etcd ./dev release
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: dist
+          if-no-files-found: error
+
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          name: release
+      - name: Verify the files
+        run: sha256sum --check SHA256SUMS
+      - name: Push the image and the chart
+        run: |
+          name=orlop-${GITHUB_REF_NAME#v}
+          registry=ghcr.io/${GITHUB_REPOSITORY,,}
+          tag=$(helm show chart "$name.tgz" | sed -n 's/^appVersion: //p')
+          skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          skopeo copy --all --preserve-digests "oci-archive:$name.oci.tar" "docker://$registry/etcd:$tag"
+          helm push "$name.tgz" "oci://$registry/charts"
+      - name: Create the release
+        run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes ./*
