@@ -35,8 +35,10 @@ in_root() {
         "$BUILD_ROOT" env -i "${variables[@]}" "$@"
 }
 
-# Downloads in the root use this machine's name servers and certificate authorities.
+# Downloads in the root use this machine's name servers and certificate authorities. A mirror that is a snapshot of the archive
+# has expired indexes: the root accepts them only if this machine's apt does.
 copy_host_settings() {
+    apt-config dump Acquire::Check-Valid-Until >"$BUILD_ROOT/etc/apt/apt.conf.d/host"
     cp --remove-destination /etc/{hosts,resolv.conf} "$BUILD_ROOT/etc"
     cp "${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}" "$BUILD_ROOT$HOST_CERTIFICATES"
     install "$(command -v micromamba)" "$BUILD_ROOT/usr/local/bin"
