@@ -54,6 +54,7 @@ prepare_root() {
     flock 8
     copy_host_settings
     say "installing security updates in $BUILD_ROOT"
+    quietly in_root dpkg --configure --pending # after an interrupted run
     quietly in_root apt-get update --error-on=any
     quietly in_root apt-get dist-upgrade -y --no-install-recommends
 }
