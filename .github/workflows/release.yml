@@ -8,6 +8,9 @@ on:
 permissions:
   contents: read
 
+env:
+  REGISTRY: ${{ vars.REGISTRY }} # the host of the container registry that accepts the workflow's token
+
 defaults:
   run:
     shell: bash
@@ -32,7 +35,7 @@ jobs:
         with:
           init-shell: none
       - name: Build
-        run: RELEASE_TAG=$GITHUB_REF_NAME IMAGE_REPOSITORY=ghcr.io/${GITHUB_REPOSITORY,,}/etcd ./dev release
+        run: RELEASE_TAG=$GITHUB_REF_NAME IMAGE_REPOSITORY=${REGISTRY:?}/${GITHUB_REPOSITORY,,}/etcd ./dev release
       - uses: actions/upload-artifact@v4
         with:
           name: release
@@ -57,10 +60,10 @@ jobs:
       - name: Push the image and the chart
         run: |
           name=orlop-${GITHUB_REF_NAME#v}
-          registry=ghcr.io/${GITHUB_REPOSITORY,,}
+          registry=$REGISTRY/${GITHUB_REPOSITORY,,}
           tag=$(helm show chart "$name.tgz" | sed -n 's/^appVersion: //p')
-          skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          skopeo login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          helm registry login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           skopeo copy --all --preserve-digests "oci-archive:$name.oci.tar" "docker://$registry/etcd:$tag"
           helm push "$name.tgz" "oci://$registry/charts"
       - name: Create the release
