@@ -5,13 +5,13 @@ import re
 import secrets
 import shlex
 import shutil
-import textwrap
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from control_plane import ControlPlane
 from engine import CHART, IMAGE
 from kubelet import Kubelet
+from manual import blocks
 from testlib import ORLOP, ROOT, Failed, Server, attempt, backup_ranges, expect, expect_equal, folder, run, test, until
 
 CONTROLLERS = "statefulset,job,garbagecollector,disruption,serviceaccount,pvc-protection"
@@ -26,13 +26,6 @@ KUBECTL = """#!/bin/sh
 [ "$1" = logs ] || exec {kubectl} "$@"
 for pod in $({kubectl} get pods "$2" "$3" -o name); do cat "{logs}/${{pod#pod/}}"; done
 """
-
-
-def manual(section):
-    """The `sh` blocks of a section of the manual, each as a list of commands, of which none may fail."""
-    text = Path(ROOT, "docs/deploy/helm.md").read_text().split(f"\n## {section}\n")[1].split("\n## ")[0]
-    return [textwrap.dedent(block).replace("\\\n", "").splitlines()
-            for block in re.findall(r"```sh\n(.*?) *```", text, re.S)]
 
 
 class Release:
@@ -123,7 +116,7 @@ def the_cluster_survives_a_lost_volume_and_scaling():
     release.upgrade("replicas=3")
     first = release.settle(3)
     certificates = release.kubelet.get("secrets", "orlop-member")["data"]
-    release.follow(*manual("Replace a lost volume"))
+    release.follow(*blocks("helm", "Replace a lost volume"))
     expect("isLearner" not in release.ctl("member", "list", "-w=json"), "the procedure ended before the member was a voter")
     second = release.settle(3)
     expect_equal([name for name in first if first[name] != second[name]], ["orlop-2"], "the members with a new ID")
@@ -163,7 +156,7 @@ def release_without_quorum():
 @test
 def a_lost_quorum_is_recovered_from_one_pod():
     release = release_without_quorum()
-    expect("Recovered: orlop-1" in release.follow(*manual("Recover from lost quorum")), "another pod was recovered")
+    expect("Recovered: orlop-1" in release.follow(*blocks("helm", "Recover from lost quorum")), "another pod was recovered")
     release.settle(3)
 
 
@@ -303,7 +296,7 @@ def the_manual_restores_earlier_and_newest_points():
     expect(release.data() == before and pods <= release.kubelet.pods.keys(), "a test or a failure changed the cluster")
 
     history = release.history_of(last)
-    commands, = manual("Restore")
+    commands, = blocks("helm", "Restore")
     said = release.follow(re.sub(r"--time \S+", f"--time {then.isoformat(timespec='milliseconds')}", line) for line in commands)
     expect_equal(re.findall(r"Restored revision (\d+)", said), [str(early)] * 4, "the revisions of the test and the members")
     release.keys = early_keys
@@ -378,7 +371,7 @@ def the_volumes_grow_without_a_restart():
     expect("storage.size=16Gi" in release.upgrade("storage.size=32Gi", fails=True), "the default size")
     expect("replaced by an empty one" in release.upgrade("fullnameOverride=other", fails=True), "the cluster was renamed")
     pods = [release.kubelet.pod(f"orlop-{i}") for i in range(3)]
-    release.follow(*manual("Grow the volumes"))
+    release.follow(*blocks("helm", "Grow the volumes"))
     release.settle(3)
     expect_equal([release.kubelet.pod(f"orlop-{i}") for i in range(3)], pods, "the pods")
     release.lose_volume("orlop-2")
