@@ -1,0 +1,43 @@
+"""Third-party software for the guest and the control plane. It is downloaded into the cache once, before the network is cut off."""
+import hashlib
+import platform
+
+from testlib import installed, old_etcd, run
+
+KUBERNETES, OLD_KUBERNETES = "1.34.3", "1.33.4"
+DEBIAN = "trixie"
+PACKAGES = ("linux-image-cloud-amd64,tiny-initramfs,mount,kmod,iproute2,iptables,procps,dropbear-bin,busybox-static,"
+            "containerd,crun,containernetworking-plugins")
+
+
+def _conda(*packages):
+    return installed("conda", packages, ("micromamba", "create", "-y", "-p", "./env", "-c", "conda-forge", *packages)) / "env/bin"
+
+
+def kubernetes(version=KUBERNETES):
+    return _conda(f"kubernetes-server={version}", f"kubernetes-client={version}")
+
+
+def helm_and_coredns():
+    return _conda("kubernetes-helm=4.2.0", "coredns=1.8.4")
+
+
+def etcd():
+    """The minor version that OLD_KUBERNETES comes with."""
+    return old_etcd("3.5")
+
+
+def debian():
+    """A root directory, from this machine's mirror."""
+    release = platform.freedesktop_os_release()["VERSION_CODENAME"]
+    mirror = run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Origin: Debian", f"Codename: {release}")
+    bootstrap = "unshare", "--mount", "mmdebstrap", "--variant=essential", f"--include={PACKAGES}", DEBIAN, "root", mirror.split()[0]
+    return installed("vm", (DEBIAN, hashlib.sha256(PACKAGES.encode()).hexdigest()[:16]), ("rm", "-rf", "root"), bootstrap) / "root"
+
+
+def download():
+    debian()
+    kubernetes()
+    kubernetes(OLD_KUBERNETES)
+    helm_and_coredns()
+    etcd()
