@@ -224,7 +224,7 @@ def a_competing_history_is_reported_while_the_cluster_runs_and_never_passed_over
     site.expect_state("first", revision + BUMP)
     wait_backed_up(site.target, revision + BUMP)
     successor = next(path.parent for path in site.place.glob("*/files") if path.parent != original)
-    until(lambda: list(successor.glob("*/log-*[0-9a-f]")), "a log segment of the restored cluster")
+    until(lambda: any("." not in path.name for path in successor.glob("*/log-*")), "a log segment of the restored cluster")
     site.lose_all()
 
     for manifest in successor.glob("*/copy-*"):

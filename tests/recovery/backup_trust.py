@@ -131,17 +131,20 @@ def a_failed_verification_outlives_the_process():
     member = Member(f"--backup-target=file://{place}", "--backup-copy-interval=1s", "--backup-verify-interval=1s").start()
     member.put("large", os.urandom(400000))
 
+    def doubts():
+        return [path for path in place.glob("*/*/doubt-*") if "." not in path.name]  # not one that is still being written
+
     def corrupt_until_noted():
         for path in place.glob("*/files/*"):
             with contextlib.suppress(FileNotFoundError):
                 if "." not in path.name and path.stat().st_size > 400000:
                     corrupt(path)
-        return list(place.glob("*/*/doubt-*"))
+        return doubts()
 
     until(corrupt_until_noted, "a note of the failed verification")
     member.kill()
     member.start("--backup-copy-interval=1h", "--backup-verify-interval=24h")
-    until(lambda: not list(place.glob("*/*/doubt-*")) and not failing(member), "a repair, long before the next base backup is due")
+    until(lambda: not doubts() and not failing(member), "a repair, long before the next base backup is due")
     done, _ = restore(f"file://{place}")
     expect(done.returncode == 0 and "corrupt" not in done.stderr, f"the restore: {done}")
 
