@@ -18,6 +18,7 @@
  * until its timeout, or once per member if it has no timeout. A write that may have been applied is
  * not retried: read the key to find out, or use a transaction that cannot succeed twice. An endpoint
  * that responds without a gRPC status, such as a proxy without a backend, counts as unavailable.
+ * Until its first response, a client with several endpoints prefers a member that has a leader.
  *
  * Connections. The addresses of a host name are tried 250 ms apart, while earlier attempts continue.
  * Name resolution uses the system's timeout, up to 30 seconds. The library buffers only a few MiB

@@ -255,6 +255,7 @@ struct orlop_stream {
     unsigned refusals;              /* those of them with a rejected token or at a learner */
     uint64_t absent_ms;             /* since when nobody listens anywhere; 0: somebody did */
     uint64_t denied_ms;             /* since when its logins fail; 0: they do not */
+    bool seeks_leader;              /* its call skips a member without a leader, although it does not need one */
     bool skipped_login;             /* its call went without a token, because authentication was off */
     bool lasting;                   /* it was there once: without a deadline it is tried for ever */
     struct list waits_for_token;    /* in the client's list */
@@ -354,6 +355,7 @@ struct orlop_client {
     struct list starting;
     int64_t held_revision; /* the highest create revision of a lock that it has acquired */
     uint64_t call_timeout_ms, start_wait_ms;
+    bool had_response;
     struct prng prng; /* so that clients do not all do the same at the same time */
     char *user, *password, *token;
     bool is_master; /* it was created with neither user nor token */

@@ -174,13 +174,18 @@ static bool awaits_new_password(struct orlop_stream *s, const struct client_stat
     return client_now_ms() - s->denied_ms < NEW_PASSWORD_MS;
 }
 
+/* The member has not begun the call, and another one may. */
+static bool belongs_elsewhere(const struct orlop_stream *s, const struct client_status *status)
+{
+    return says(status, "etcdserver: rpc not supported for learner") || says(status, status_text(STATUS_STALLED)) ||
+           (s->seeks_leader && status->code == GRPC_UNAVAILABLE && says(status, status_text(STATUS_NO_LEADER)));
+}
+
 bool run_again(struct orlop_stream *s, const struct client_status *status, bool repeatable)
 {
     struct orlop_client *c = s->client;
     bool refused = run_token_refused(s, status->text);
-    /* The member has not begun it, and another one may. */
-    bool elsewhere =
-        says(status, "etcdserver: rpc not supported for learner") || says(status, status_text(STATUS_STALLED));
+    bool elsewhere = belongs_elsewhere(s, status);
     size_t mending = refused ? REFUSALS_MAX : elsewhere ? ELSEWHERE_TRIES : 0;
     uint64_t left = run_left_ms(s), start_left = start_wait_left_ms(s, status), wait = 0;
     size_t round = c->transport->choices;
@@ -211,7 +216,7 @@ static void call_message(void *ctx, struct bytes message)
 {
     struct orlop_stream *s = ctx;
 
-    s->heard = true;
+    s->heard = s->client->had_response = true;
     s->runner->message(s, message);
 }
 
@@ -239,6 +244,17 @@ static void call_overdue(struct client_timer *t)
     s->runner->closed(s, &overdue);
 }
 
+/* A member without a leader holds a call until it times out. Later calls then go elsewhere, but a short-lived program
+ * has none. So a new client asks each member once whether it has a leader. Not for a snapshot or a raw stream, which
+ * the member would end when it loses the leader. */
+static bool should_seek_leader(const struct orlop_stream *s)
+{
+    size_t members = s->client->transport->choices;
+
+    return !s->client->had_response && members > 1 && s->failures < members && !s->runner->needs_leader &&
+           s->runner != &run_messages;
+}
+
 void run_begin_call(struct orlop_stream *s, const char *path, struct bytes message, bool last)
 {
     struct orlop_client *c = s->client;
@@ -250,20 +266,21 @@ void run_begin_call(struct orlop_stream *s, const char *path, struct bytes messa
     if (left != UINT64_MAX && c->transport->overdue_ms > 0)
         client_timer_set(c->loop, &s->call_timer, client_now_ms() + left + c->transport->overdue_ms);
     s->heard = false;
+    s->seeks_leader = should_seek_leader(s);
     s->token_number = c->token_number;
     s->skipped_login = c->no_auth;
-    s->call =
-        c->transport->start(c->transport, &(struct transport_call_options){.path = path,
-                                                                           .timeout_ms = left == UINT64_MAX ? 0
-                                                                                         : left > 0         ? left
-                                                                                                            : 1,
-                                                                           .needs_leader = s->runner->needs_leader,
-                                                                           .repeatable = s->request->repeatable,
-                                                                           .token = c->token,
-                                                                           .by_master = atomic_load(&c->by_master),
-                                                                           .message = call_message,
-                                                                           .closed = call_closed,
-                                                                           .ctx = s});
+    s->call = c->transport->start(
+        c->transport, &(struct transport_call_options){.path = path,
+                                                       .timeout_ms = left == UINT64_MAX ? 0
+                                                                     : left > 0         ? left
+                                                                                        : 1,
+                                                       .needs_leader = s->runner->needs_leader || s->seeks_leader,
+                                                       .repeatable = s->request->repeatable,
+                                                       .token = c->token,
+                                                       .by_master = atomic_load(&c->by_master),
+                                                       .message = call_message,
+                                                       .closed = call_closed,
+                                                       .ctx = s});
     c->transport->send(s->call, message, last);
 }
 
