@@ -27,11 +27,11 @@ VOLUMES = [f"volume-{i}" for i in range(30)]  # none is used twice
 
 
 class HostedCluster:
-    def __init__(self):
+    def __init__(self, *archives):
         self.plane, self.home = ControlPlane(), Path(folder())
         (self.home / "deploy").symlink_to(f"{ROOT}/deploy")
         self._start_control_plane()
-        self.node = Node(self._node_files(), [images.pause()])
+        self.node = Node(self._node_files(), [images.pause(), *archives])
         self.node.wait(lambda: " Ready " in self.run("kubectl get nodes"), "the node to be ready")
         storage = CLASS, *(VOLUME.replace("NAME", name) for name in VOLUMES)
         self.plane.kubectl("create", "-f-", stdin="".join(f"---\n{text}\n" for text in storage))

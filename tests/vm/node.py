@@ -52,8 +52,7 @@ echo 1 > /sys/fs/cgroup/system/cgroup.procs
 """
 START_KUBELET = """#!/bin/sh -e
 until [ -f /var/lib/kubelet/config.yaml ] && [ -S /run/containerd/containerd.sock ]; do sleep 3; done
-[ ! -f /etc/kubernetes/kubelet.conf ] || set -- --kubeconfig=/etc/kubernetes/kubelet.conf
-exec /usr/local/bin/kubelet --config=/var/lib/kubelet/config.yaml --housekeeping-interval=60s "$@"
+exec /usr/local/bin/kubelet --config=/var/lib/kubelet/config.yaml --housekeeping-interval=60s --kubeconfig=/etc/kubernetes/kubelet.conf
 """
 INITTAB = """::sysinit:/etc/boot
 ::respawn:env GOGC=400 containerd >> /var/log/containerd 2>&1
@@ -95,6 +94,9 @@ class Node(Machine):
 
     def succeeds(self, script):
         return attempt("ssh", *self._ssh, SHELL + script, seconds=SECONDS).returncode == 0
+
+    def wait_for_certificate(self, pem, address):
+        self.wait(lambda: pem in attempt("openssl", "s_client", "-connect", address).stdout, f"the new certificate on {address}")
 
     def start(self, script):
         return Server([*self._ssh, SHELL + script], program="ssh")

@@ -2,7 +2,7 @@
 import hashlib
 import platform
 
-from testlib import installed, old_etcd, run
+from testlib import RELEASES, installed, old_etcd, released, run
 
 KUBERNETES, OLD_KUBERNETES = "1.34.3", "1.33.4"
 DEBIAN = "trixie"
@@ -27,6 +27,11 @@ def etcd():
     return old_etcd("3.5")
 
 
+def last_release():
+    """orlop's build directory."""
+    return released(RELEASES[-1])
+
+
 def debian():
     """A root directory, from this machine's mirror."""
     release = platform.freedesktop_os_release()["VERSION_CODENAME"]
@@ -41,3 +46,4 @@ def download():
     kubernetes(OLD_KUBERNETES)
     helm_and_coredns()
     etcd()
+    last_release()
