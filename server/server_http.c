@@ -20,6 +20,8 @@
 #include "server/server_dashboard.h"
 #include "server/tracing/tracing.h"
 
+enum { PEER_WAIT_MS = 60000 }; /* Kubernetes' DNS usually keeps a pod's old address for 30 s */
+
 struct server_http {
     struct server_http_options o;
     struct node *node; /* NULL until attached */
@@ -38,6 +40,7 @@ struct server_http {
     uint64_t known_gets;       /* cache hits of publisher_get(), noted already */
     char version_shown[16];    /* of the cluster */
     struct revision_page revision_page;
+    uint64_t peer_wait_ends_ms;
 };
 
 /* --- facts ----------------------------------------------------------------------------------------------------- */
@@ -74,6 +77,37 @@ static const char *waits_for(void *ctx)
 {
     const struct server_http *h = ctx;
     return server_auto_join_status(h->auto_join);
+}
+
+/* Each member dials the other one, so a stale DNS entry breaks one direction. */
+static bool is_connected_both_ways(const struct server_http *h, uint64_t id)
+{
+    struct peer_stats peer;
+
+    return h->peers != NULL && peers_stats_of(h->peers, id, &peer) && peer.active && peer.writable_message;
+}
+
+/* A rollout stops the next member when this one is ready, so by then this one must reach more than the leader.
+ * A leader does not wait, so that a cluster with quorum always has a ready member. */
+static const char *awaited_peer(void *ctx)
+{
+    struct server_http *h = ctx;
+    const struct cluster_info *cluster;
+    struct raft_status status;
+
+    if (h->node == NULL || runtime_now_ms(h->o.runtime) >= h->peer_wait_ends_ms)
+        return NULL;
+    cluster = node_cluster(h->node);
+    node_raft_status(h->node, &status);
+    for (size_t i = 0; i < cluster->member_count && status.role != RAFT_LEADER; i++) {
+        const struct member_info *m = &cluster->members[i];
+
+        if (m->id != h->store->booted.member_id && !m->is_learner && !is_connected_both_ways(h, m->id))
+            return m->name;
+    }
+    if (node_is_ready(h->node))
+        h->peer_wait_ends_ms = 0; /* the next member's restart must not make this one unready */
+    return NULL;
 }
 
 static const char *cluster_version(void *ctx)
@@ -595,6 +629,7 @@ struct server_http *server_http_new(const struct server_http_options *o)
                   .metrics = render,
                   .own = own_page,
                   .waits_for = waits_for,
+                  .awaited_peer = awaited_peer,
                   .ctx = h},
     };
 
@@ -638,6 +673,7 @@ void server_http_attach(struct server_http *h, struct node *node, struct rpc_ser
     h->node = h->revision_page.node = node;
     h->rpc = rpc;
     h->store = store;
+    h->peer_wait_ends_ms = runtime_now_ms(h->o.runtime) + PEER_WAIT_MS;
     set_constants(h);
     stats = stage_stats(store->booted.stage);
     times = node_times(node);

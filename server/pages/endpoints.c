@@ -113,10 +113,17 @@ static void vars_page(struct endpoints *e, struct http_request *r)
 
 /* --- pages that need a read --- */
 
-enum check { CHECK_DATA_CORRUPTION, CHECK_SERIALIZABLE_READ, CHECK_LINEARIZABLE_READ, CHECK_NON_LEARNER, CHECK_COUNT };
+enum check {
+    CHECK_DATA_CORRUPTION,
+    CHECK_SERIALIZABLE_READ,
+    CHECK_LINEARIZABLE_READ,
+    CHECK_NON_LEARNER,
+    CHECK_PEERS,
+    CHECK_COUNT
+};
 
 static const char *const check_names[CHECK_COUNT] = {"data_corruption", "serializable_read", "linearizable_read",
-                                                     "non_learner"};
+                                                     "non_learner", "peers"};
 static const bool livez_checks[CHECK_COUNT] = {[CHECK_SERIALIZABLE_READ] = true};
 static const bool readyz_checks[CHECK_COUNT] = {true, true, true, true};
 
@@ -244,6 +251,18 @@ static void fail(struct probe *p, enum check check, const char *text)
     snprintf(p->checks[check].error, sizeof p->checks[check].error, "%s", text);
 }
 
+static void check_peers(struct probe *p)
+{
+    const struct endpoint_facts *f = &p->endpoints->options.facts;
+    const char *peer = f->awaited_peer(f->ctx);
+    char text[sizeof p->checks[0].error];
+
+    if (peer == NULL)
+        return;
+    snprintf(text, sizeof text, "not yet connected with %s", peer);
+    fail(p, CHECK_PEERS, text);
+}
+
 static void start_check(struct probe *p, enum check check)
 {
     const struct endpoint_facts *f = &p->endpoints->options.facts;
@@ -256,6 +275,9 @@ static void start_check(struct probe *p, enum check check)
     case CHECK_NON_LEARNER:
         if (f->is_learner(f->ctx))
             fail(p, check, "not supported for learner");
+        break;
+    case CHECK_PEERS:
+        check_peers(p);
         break;
     case CHECK_SERIALIZABLE_READ:
     case CHECK_LINEARIZABLE_READ:
@@ -341,6 +363,8 @@ static bool checks_page(struct endpoints *e, struct http_request *r, const char 
         return false;
     if (!require_get(r))
         return true;
+    if (path_is(r, "/readyz"))
+        http_query_value(r, "peers", &checks[CHECK_PEERS]);
     http_query_value(r, "verbose", &verbose);
     start_probe(e, r, root + 1, checks, verbose);
     return true;

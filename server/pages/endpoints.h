@@ -33,6 +33,8 @@ struct endpoint_facts {
     bool (*own)(void *ctx, bool client, struct http_request *r);
     /* Why --auto-join keeps the member from being ready; NULL: it does not. The function may be NULL too. */
     const char *(*waits_for)(void *ctx);
+    /* For /readyz?peers: the name of a voter that this member, just started, waits for; NULL: none. */
+    const char *(*awaited_peer)(void *ctx);
     void *ctx;
 };
 

@@ -122,7 +122,8 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
+            # DNS caches keep the old address of a restarted pod. Without `peers`, a rollout would go on while it reaches only the leader.
+            httpGet: {path: "/readyz?peers", port: metrics}
             periodSeconds: 2
             timeoutSeconds: 5
           resources: {{ toJson .Values.resources }}
