@@ -393,7 +393,7 @@ def a_release_of_0_3_0_is_upgraded_and_gets_a_root_password():
     release.kubelet.wait(lambda: "true" in release.ctl("auth", "status"), "authentication")
     release.helm("upgrade", "orlop", CHART, "--reset-then-reuse-values", "--set=tls.requireClientCert=false")
     release.settle(3)
-    refused = release.kubelet.pod("orlop-0").container.exec("orlopctl", "--password=wrong", "get", "key0")
+    refused = release.kubelet.pod("orlop-0").container.exec("orlopctl", "--user=root:wrong", "get", "key0")
     expect("authentication failed" in refused.stderr, f"a wrong password: {refused}")
     release.lose_volume("orlop-1")
     release.settle(3)

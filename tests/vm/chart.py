@@ -71,10 +71,18 @@ def install_the_last_release(release):
     install(release, chart.parent)
 
 
+def peers_reached_before(release, pod, time):
+    lines = map(json.loads, release.run(f"kubectl logs {pod}").splitlines())
+    return {line["peer-id"] for line in lines if line["msg"] == "peer became active" and line["ts"] < time}
+
+
 def upgrade(release):
+    """The last pod may stop only when the others have found each other's new addresses, or the quorum is lost."""
     with writing(release.plane):
         release.run(inline("helm", "Upgrade", "helm upgrade"), ROLLOUT)
     expect_equal(release.pods("spec.containers[0].image"), [IMAGE] * 3, "the images")
+    replaced = release.pods("metadata.creationTimestamp")[0]
+    expect_equal(len(peers_reached_before(release, "orlop-1", replaced)), 2, "the peers of orlop-1 when orlop-0 was replaced")
     expect_equal(release.check(), [], "the new members")
 
 
@@ -160,14 +168,22 @@ def back_up(release):
     release.run(f"{UPGRADE} {inline('helm', 'Back up', '--set')}", ROLLOUT, *blocks("helm", "Back up")[1])
 
 
+def require_a_password(release):
+    release.run("kubectl create secret generic root --from-literal=password='a secret:$(1)'",
+                f"{UPGRADE} --set auth.rootPasswordSecret=root,tls.requireClientCert=false --wait --wait-for-jobs --timeout={SECONDS}s")
+
+
 def restore_to_a_time(release):
+    """Authentication was off at that time."""
     outlast(1)  # a point may lack the writes of its last 250 ms
     then, keys = datetime.fromtimestamp(float(release.node.run("date +%s.%N")), UTC), dict(release.keys)
     release.ctl("del key0")
     del release.keys["key0"]
+    require_a_password(release)
     release.check()
     release.wait_backed_up()
     release.follow("Restore", r"--time \S+", f"--time {then.isoformat(timespec='milliseconds')}")
+    expect("Status: true" in release.ctl("auth status --user 'root:a secret:$(1)'"), "the restore turned authentication off")
     release.keys = keys
     release.check()
 

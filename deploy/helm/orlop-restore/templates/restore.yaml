@@ -19,16 +19,19 @@
 {{- if lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-force-new-cluster" $name) }}
 {{- fail (printf "an earlier recovery is unfinished: kubectl delete configmap %s-force-new-cluster" $name) }}
 {{- end }}
-{{- $claims := list }}
+{{- $claims := list }}{{ $surplus := list }}
 {{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
 {{- if regexMatch (printf "^data-%s-\\d$" $name) .metadata.name }}
 {{- if .metadata.deletionTimestamp }}
 {{- fail (printf "the claim %s is being deleted: delete the Jobs that use it, and wait until it is gone" .metadata.name) }}
 {{- else if ge (splitList "-" .metadata.name | last | int) $count }}
-{{- fail (printf "the claim of a removed member would bring the old cluster's data back at the next scale-up: kubectl delete pvc %s" .metadata.name) }}
+{{- $surplus = append $surplus .metadata.name }}
 {{- end }}
 {{- $claims = append $claims .metadata.name }}
 {{- end }}
+{{- end }}
+{{- with $surplus }}
+{{- fail (printf "the claim of a removed member would bring the old cluster's data back at the next scale-up: kubectl delete pvc %s" (join " " .)) }}
 {{- end }}
 
 {{- if eq $action "test" }}

@@ -98,25 +98,25 @@ securityContext:
 
 {{- define "orlop.requiresClientCert" }}{{ if and .Values.tls.enabled (dig "requireClientCert" true .Values.tls) }}true{{ end }}{{ end }}
 
-{{- define "orlop.rootPassword" -}}
-{secretKeyRef: {name: {{ quote .Values.auth.rootPasswordSecret }}, key: {{ .Values.auth.rootPasswordKey | default "password" | quote }}}}
-{{- end }}
-
 {{/* Lets orlopctl and etcdctl run in a container without flags. */}}
 {{- define "orlop.clientEnv" -}}
+{{- with (.Values.auth).rootPasswordSecret }}
+- name: ORLOPCTL_ROOT_PASSWORD
+  valueFrom: {secretKeyRef: {name: {{ quote . }}, key: {{ $.Values.auth.rootPasswordKey | default "password" | quote }}}}
+{{- end }}
 {{- if .Values.tls.enabled }}
 - {name: ETCDCTL_CACERT, value: /etc/orlop/client/ca.crt}
 {{- if include "orlop.requiresClientCert" . }}
 - {name: ETCDCTL_CERT, value: /etc/orlop/client/tls.crt}
 - {name: ETCDCTL_KEY, value: /etc/orlop/client/tls.key}
 {{- else }}
-- {name: ETCDCTL_USER, value: root}
-- {name: ETCDCTL_PASSWORD, valueFrom: {{ include "orlop.rootPassword" . }}}
+{{- /* One variable, so that --user replaces the password too. */}}
+- {name: ETCDCTL_USER, value: "root:$(ORLOPCTL_ROOT_PASSWORD)"}
 {{- end }}
 {{- end }}
 {{- end }}
 
-{{/* The pod template of a Job that runs orlopctl. Takes a list: the chart's context, the arguments, and any further variables. */}}
+{{/* The pod template of a Job that runs orlopctl. Takes a list: the chart's context and the arguments. */}}
 {{- define "orlop.jobTemplate" -}}
 {{- $root := first . -}}
 metadata:
@@ -137,9 +137,6 @@ spec:
         - name: ETCDCTL_ENDPOINTS
           value: {{ (include "orlop.members" $root | fromJson).clientURLs | join "," }}
         {{- include "orlop.clientEnv" $root | indent 8 }}
-        {{- range rest (rest .) }}
-        - {{ toJson . }}
-        {{- end }}
   {{- if $root.Values.tls.enabled }}
       volumeMounts:
         - {name: client, mountPath: /etc/orlop/client, readOnly: true}

@@ -1,6 +1,5 @@
 {{- if and (.Values.auth).rootPasswordSecret (not .Values.stopped) }}
-{{- $password := dict "name" "ORLOPCTL_ROOT_PASSWORD" "valueFrom" (include "orlop.rootPassword" . | fromYaml) }}
-{{- $pod := include "orlop.jobTemplate" (list . (list "auth" "ensure") $password) -}}
+{{- $pod := include "orlop.jobTemplate" (list . (list "auth" "ensure")) -}}
 # Waits for the members, so it cannot be a hook. Its name makes it run again at each upgrade.
 apiVersion: batch/v1
 kind: Job
