@@ -89,6 +89,6 @@ def a_scanner_finds_the_libraries_of_debian_13():
 def a_second_build_gives_the_same_bytes():
     """It compiles orlop again. With --long it also installs another root, and compiles the bundled libraries again."""
     cache = {"ORLOP_CACHE": folder()} if LONG else {}
-    builds = dist(), build("077", CCACHE_DISABLE="1", TZ="Asia/Tokyo", CFLAGS="-O0", **cache)
+    builds = dist(), build("077", CCACHE_RECACHE="1", TZ="Asia/Tokyo", CFLAGS="-O0", **cache)
     first, second = (set((each / "SHA256SUMS").read_text().splitlines()) for each in builds)
     expect_equal(sorted({line.split()[1] for line in first ^ second}), [], "the files that differ")

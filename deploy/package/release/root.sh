@@ -27,7 +27,7 @@ bootstrap() {
 in_root() {
     local name variables=(PATH=/usr/local/bin:/usr/sbin:/usr/bin HOME=/root DEBIAN_FRONTEND=noninteractive
         {SSL_CERT_FILE,PIP_CERT,MAMBA_SSL_VERIFY}"=$HOST_CERTIFICATES")
-    for name in http_proxy https_proxy no_proxy CCACHE_DISABLE; do
+    for name in http_proxy https_proxy no_proxy CCACHE_RECACHE; do
         [ -z "${!name:-}" ] || variables+=("$name=${!name}")
     done
     # shellcheck disable=SC2016 # the inner shell's arguments
