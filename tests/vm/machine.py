@@ -11,8 +11,6 @@ SECONDS = 10 * PATIENCE  # emulation is that much slower
 FASTER = "norandmaps mitigations=off init_on_alloc=0 cryptomgr.notests lsm=capability nowatchdog tsc=reliable no_timer_check"
 INIT = f"""#!/bin/sh -e
 export PATH=/usr/local/bin:/usr/sbin:/usr/bin
-mount -t proc proc /proc
-mount -t devtmpfs dev /dev
 modprobe virtio_net
 ip link set lo up
 ip address add {GUEST}/24 dev eth0
@@ -57,9 +55,9 @@ class Machine:
                              "/etc/hosts": f"127.0.0.1 localhost\n{GUEST} guest\n", **programs, **files})
         self._arguments = [
             "-accel", "tcg", "-cpu", "Nehalem,+rdrand", "-m", memory, "-nodefaults", "-no-reboot", "-display", "none",
-            "-serial", "stdio", "-kernel", f"{supplies.debian()}/vmlinuz",
-            "-append", f"root=/dev/nvme0n1 rootwait rw init=/start console=ttyS0 loglevel=0 panic=-1 {FASTER}",
-            "-drive", f"file={disk},if=none,id=disk,cache=unsafe", "-device", "nvme,drive=disk,serial=1",  # needs no initramfs
+            "-serial", "stdio", "-kernel", f"{supplies.debian()}/vmlinuz", "-initrd", f"{supplies.debian()}/initramfs",
+            "-append", f"root=/dev/vda rootwait rw init=/start console=ttyS0 loglevel=0 panic=-1 {FASTER}",
+            "-drive", f"file={disk},if=virtio,cache=unsafe",  # not NVMe: QEMU's loses the FUA write that ends an ext4 commit
             "-nic", "tap,ifname=guest,script=no,downscript=no,model=virtio-net-pci"]
         self.power_on()
 
@@ -69,8 +67,12 @@ class Machine:
     def cut_power(self):
         self._qemu.close()
 
+    def console(self):
+        """Since the last start."""
+        return self._qemu.output()
+
     def wait(self, condition, what):
         try:
             return until(lambda: expect(self._qemu.running, "the machine stopped") or condition(), what, SECONDS, poll_seconds=2)
         except Failed as failure:
-            raise Failed(f"{failure}; the console ends: {self._qemu.output()[-3000:]} {self._qemu.text()}") from None
+            raise Failed(f"{failure}; the console ends: {self.console()[-3000:]} {self._qemu.text()}") from None

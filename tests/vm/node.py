@@ -35,7 +35,6 @@ mount -t cgroup2 cgroup /sys/fs/cgroup
 mount -t tmpfs run /run
 mount --make-rshared /
 mkdir -p /etc/dropbear
-ln -s nvme0n1 /dev/root
 echo guest > /proc/sys/kernel/hostname
 echo 1 > /proc/sys/net/ipv4/ip_forward
 modprobe overlay

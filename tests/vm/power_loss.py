@@ -4,6 +4,7 @@ import http.client
 import itertools
 import json
 import random
+import re
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
@@ -63,6 +64,17 @@ def cut_under_load(machine, cut):
 def count_lost(cut, acknowledged):
     rows = served(URL, "kv/range", {"key": b64(f"{cut}/"), "range_end": b64(f"{cut}0")}).get("kvs", [])
     return len(acknowledged.items() - {(row["key"], (row["value"], row["mod_revision"])) for row in rows})
+
+
+@test
+def the_emulated_disk_keeps_what_was_synced():
+    """Without orlop. If this fails, the next test blames orlop for the emulator's fault."""
+    script = "#!/bin/sh\nprintf x | dd of=/starts oflag=append conv=notrunc,fsync\necho synced $(cat /starts).\nexec sleep 1000000\n"
+    machine = Machine("/count", {"/count": script}, memory="512M")
+    for wanted in "x", "xx", "xxx":
+        expect_equal(machine.wait(lambda: re.findall(r"synced (x*)\.", machine.console()), "the fsync"), [wanted], "the file")
+        machine.cut_power()
+        machine.power_on()
 
 
 @test

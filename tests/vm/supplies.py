@@ -7,7 +7,8 @@ from testlib import RELEASES, installed, old_etcd, released, run
 KUBERNETES, OLD_KUBERNETES = "1.34.3", "1.33.4"
 DEBIAN = "trixie"
 PACKAGES = ("linux-image-cloud-amd64,tiny-initramfs,mount,kmod,iproute2,iptables,procps,dropbear-bin,busybox-static,"
-            "containerd,crun,containernetworking-plugins")
+            "containerd,crun,containernetworking-plugins,xz-utils")
+INITRAMFS = "chroot", "root", "sh", "-c", "mktirfs -o /initramfs -m no -M no --include-modules=virtio_blk $(ls /lib/modules)"
 
 
 def _conda(*packages):
@@ -37,7 +38,8 @@ def debian():
     release = platform.freedesktop_os_release()["VERSION_CODENAME"]
     mirror = run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Origin: Debian", f"Codename: {release}")
     bootstrap = "unshare", "--mount", "mmdebstrap", "--variant=essential", f"--include={PACKAGES}", DEBIAN, "root", mirror.split()[0]
-    return installed("vm", (DEBIAN, hashlib.sha256(PACKAGES.encode()).hexdigest()[:16]), ("rm", "-rf", "root"), bootstrap) / "root"
+    version = hashlib.sha256(f"{PACKAGES} {INITRAMFS}".encode()).hexdigest()[:16]
+    return installed("vm", (DEBIAN, version), ("rm", "-rf", "root"), bootstrap, INITRAMFS) / "root"
 
 
 def download():
