@@ -1,4 +1,5 @@
 """One member on ext4, whose machine loses power under write load."""
+import base64
 import contextlib
 import http.client
 import itertools
@@ -61,9 +62,16 @@ def cut_under_load(machine, cut):
     return acknowledged
 
 
+def rows_of(cut):
+    """In pages, which fit the member's small memory budget."""
+    start = f"{cut}/"
+    while rows := served(URL, "kv/range", {"key": b64(start), "range_end": b64(f"{cut}0"), "limit": 50}).get("kvs"):
+        yield from rows
+        start = base64.b64decode(rows[-1]["key"]) + b"\0"
+
+
 def count_lost(cut, acknowledged):
-    rows = served(URL, "kv/range", {"key": b64(f"{cut}/"), "range_end": b64(f"{cut}0")}).get("kvs", [])
-    return len(acknowledged.items() - {(row["key"], (row["value"], row["mod_revision"])) for row in rows})
+    return len(acknowledged.items() - {(row["key"], (row["value"], row["mod_revision"])) for row in rows_of(cut)})
 
 
 @test
