@@ -244,15 +244,25 @@ static void call_overdue(struct client_timer *t)
     s->runner->closed(s, &overdue);
 }
 
+/* By path, because nothing else is known about a request from orlop_raw(). */
+static bool is_long_stream(const char *path)
+{
+    static const char *const methods[] = {"/Snapshot", "/Watch", "/LeaseKeepAlive", "/Observe"};
+
+    for (size_t i = 0; i < ARRAY_LEN(methods); i++)
+        if (strstr(path, methods[i]) != NULL)
+            return true;
+    return false;
+}
+
 /* A member without a leader holds a call until it times out. Later calls then go elsewhere, but a short-lived program
- * has none. So a new client asks each member once whether it has a leader. Not for a snapshot or a raw stream, which
- * the member would end when it loses the leader. */
-static bool should_seek_leader(const struct orlop_stream *s)
+ * has none. So a new client asks each member once whether it has a leader. Not for a long stream, which the member
+ * would then end when it loses the leader. */
+static bool should_seek_leader(const struct orlop_stream *s, const char *path)
 {
     size_t members = s->client->transport->choices;
 
-    return !s->client->had_response && members > 1 && s->failures < members && !s->runner->needs_leader &&
-           s->runner != &run_messages;
+    return !s->client->had_response && members > 1 && s->failures < members && !is_long_stream(path);
 }
 
 void run_begin_call(struct orlop_stream *s, const char *path, struct bytes message, bool last)
@@ -266,7 +276,7 @@ void run_begin_call(struct orlop_stream *s, const char *path, struct bytes messa
     if (left != UINT64_MAX && c->transport->overdue_ms > 0)
         client_timer_set(c->loop, &s->call_timer, client_now_ms() + left + c->transport->overdue_ms);
     s->heard = false;
-    s->seeks_leader = should_seek_leader(s);
+    s->seeks_leader = should_seek_leader(s, path);
     s->token_number = c->token_number;
     s->skipped_login = c->no_auth;
     s->call = c->transport->start(

@@ -24,6 +24,9 @@ def a_member_without_a_leader_is_the_last_choice():
     expect_equal(healthy.revision(), 2, "the revision after one write")
     for flags in [], ["--prefix"], ["--consistency=s"]:
         expect_equal(ctl([*leaderless, healthy], "get", "k", *flags), ["k", "new"], f"a read with {flags}")
+    for command in "member list", "alarm list", "role add r":
+        ctl([*leaderless, healthy], *command.split())
+    expect_equal(healthy.ctl("role", "list").split(), ["r"], "the roles")
     healthy.stop()
     for members in leaderless, [healthy, *leaderless], [*leaderless, healthy]:
         expect_equal(ctl(members, "get", "k", "--consistency=s"), ["k", "old"], "a read that needs no leader")
