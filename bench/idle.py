@@ -13,6 +13,8 @@ from sizes import KUBE_LOAD, both
 NODES = 20  # kube_load then writes 2.8 times a second, mostly leases
 WARM_UP_S, SECONDS_MIN = 3, 10
 DAY_S = 86400
+SINGLE_SERVERS: dict[str, tuple[str, list[str]]] = {
+    "kine": ("kine", []), "orlop": ("orlop", []), "orlop, relaxed": ("orlop", ["--relaxed-prefix=/registry/events/,/registry/leases/"])}
 
 
 def wake_ups(s: Server) -> int:
@@ -64,8 +66,8 @@ def idle(rounds: int, seconds: float) -> list[str]:
             " so they omit rarer work, such as compactions, memtable flushes and new WAL segments."]
 
 
-def measure_alone(kind: str, seconds: float) -> dict[str, float]:
-    with own_device() as device, Run(kind, parent=device.directory) as s, ThreadPoolExecutor() as pool:
+def measure_alone(kind: str, flags: list[str], seconds: float) -> dict[str, float]:
+    with own_device() as device, Run(kind, flags=flags, parent=device.directory) as s, ThreadPoolExecutor() as pool:
         s.load(f"fill --nodes {NODES}", 0, KUBE_LOAD)
         load = pool.submit(s.load, f"run --nodes {NODES} --speed 1", WARM_UP_S + seconds + 1, KUBE_LOAD)
         time.sleep(WARM_UP_S)
@@ -78,8 +80,9 @@ def measure_alone(kind: str, seconds: float) -> dict[str, float]:
 
 def beside_kine(rounds: int, seconds: float) -> list[str]:
     seconds = max(SECONDS_MIN, seconds)
-    found = {kind: [measure_alone(kind, seconds) for _ in range(rounds)] for kind in ("kine", "orlop")}
-    pairs = {name: [median(results, name) for results in found.values()] for name in found["kine"][0]}
-    return [*table(["one idle server", *found, "orlop / kine"], ([name, a, b, ratio(b, a)] for name, (a, b) in pairs.items())), "",
+    with ThreadPoolExecutor(rounds * len(SINGLE_SERVERS)) as pool:  # idle servers do not disturb each other
+        found = [[pool.submit(measure_alone, kind, flags, seconds) for _ in range(rounds)] for kind, flags in SINGLE_SERVERS.values()]
+    rows = [[name, *(median([run.result() for run in runs], name) for runs in found)] for name in found[0][0].result()]
+    return [*table(["one idle server", *SINGLE_SERVERS, "orlop / kine"], ([*row, ratio(row[2], row[1])] for row in rows)), "",
             f"The load is that of the group `idle`, and the bytes per day are extrapolated from {seconds:g} s."
             " kine runs as a process of its own, not inside k3s. Unlike orlop, it does not sync each write to disk."]
