@@ -82,7 +82,8 @@ def beside_kine(rounds: int, seconds: float) -> list[str]:
     seconds = max(SECONDS_MIN, seconds)
     with ThreadPoolExecutor(rounds * len(SINGLE_SERVERS)) as pool:  # idle servers do not disturb each other
         found = [[pool.submit(measure_alone, kind, flags, seconds) for _ in range(rounds)] for kind, flags in SINGLE_SERVERS.values()]
-    rows = [[name, *(median([run.result() for run in runs], name) for runs in found)] for name in found[0][0].result()]
-    return [*table(["one idle server", *SINGLE_SERVERS, "orlop / kine"], ([*row, ratio(row[2], row[1])] for row in rows)), "",
+    medians = {name: [median([run.result() for run in runs], name) for runs in found] for name in found[0][0].result()}
+    rows = ([name, *figures, ratio(figures[1], figures[0])] for name, figures in medians.items())
+    return [*table(["one idle server", *SINGLE_SERVERS, "orlop / kine"], rows), "",
             f"The load is that of the group `idle`, and the bytes per day are extrapolated from {seconds:g} s."
             " kine runs as a process of its own, not inside k3s. Unlike orlop, it does not sync each write to disk."]

@@ -137,7 +137,7 @@ static void set_up(void)
     metrics = metrics_new();
     endpoints = endpoints_new(
         &(struct endpoint_options){.facts = {get_alarms, get_leader, get_learner, get_cluster, get_storage, do_read,
-                                             get_raft, get_revision, get_metrics, NULL, NULL},
+                                             get_raft, get_revision, get_metrics, NULL, NULL, NULL},
                                    .metrics = metrics,
                                    .gateway = say_gateway});
 }
