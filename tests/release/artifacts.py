@@ -77,6 +77,13 @@ def the_chart_names_the_published_image():
 
 
 @test
+def the_chart_comes_with_its_restore_command():
+    run("tar", "-xzf", artifact("*.tgz"), cwd=(here := folder()))
+    expect("restore NAME" in run("bash", "orlop/restore", "--help", cwd=here), "it does not explain itself")
+    run("diff", "-r", f"{ROOT}/deploy/helm/orlop-restore", f"{here}/orlop/orlop-restore")
+
+
+@test
 def a_scanner_finds_the_libraries_of_debian_13():
     read = json.loads(run(tool("syft"), "convert", artifact("*.cdx.json"), "-o", "syft-json", env={"SYFT_CHECK_FOR_APP_UPDATE": "false"}))
     expect_equal((read["distro"]["id"], read["distro"]["versionID"]), ("debian", "13"), "the distribution")
