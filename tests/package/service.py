@@ -59,7 +59,8 @@ def an_installation_leaves_the_ports_of_etcd_and_k3s_alone():
         m.run("dpkg", "--no-triggers", "--remove", "orlop-server")
         said = m.install(server, wrap)
         expect(not enabled() and sign in said, f"an installation with {sign}: {said}")
-    for name in "/lib/systemd/system/etcd.service", "/etc/systemd/system/k3s.service", "/usr/local/lib/systemd/system/rke2-server.service":
+    for name in ("/lib/systemd/system/etcd.service", "/etc/systemd/system/etcd3.service", "/etc/systemd/system/k3s.service",
+                 "/usr/local/lib/systemd/system/rke2-server.service"):
         m.path(name).parent.mkdir(parents=True, exist_ok=True)
         m.path(name).touch()
         stays_disabled(name)
