@@ -20,3 +20,11 @@ def migrate_from_k3s(site: Site) -> None:
     site.follow("docs/operate/backup.md", "Back up a single member")
     site.shell("until orloputl backup verify --target file:///mnt/backup --backup-key-file /etc/orlop/backup.key; do sleep 0.2; done")
     site.follow(PAGE, "Back up, and rehearse a restore")
+
+    site.follow(PAGE, "Roll back")
+    kine = Kine(directory=str(server_dir))
+    host.services["k3s"] = kine.server
+    kine.put("/registry/later", b"new")
+    (host.dir / "etc/default/orlop").write_text("")  # without the old backup target
+    site.follow(PAGE, "One server")
+    expect_equal(site.shell("orlopctl get /registry/later --print-value-only").strip(), "new", "a key from after the rollback")
