@@ -441,6 +441,34 @@ def the_api_server_accepts_every_option():
 
 
 @test
+def jobs_get_the_settings_of_pods():
+    rendered = run("helm", "template", "orlop", CHART, "--kube-version=1.36.0", "--show-only=templates/auth.yaml",
+                   "--set=auth.rootPasswordSecret=a,serviceAccountName=b,priorityClassName=c,jobAnnotations.d=e")
+    for line in 'serviceAccountName: "b"', 'priorityClassName: "c"', 'annotations: {"d":"e"}':
+        expect(line in rendered, f"{line} is missing: {rendered}")
+
+
+@test
+def two_clusters_of_a_parent_chart_need_their_own_names():
+    shutil.copytree(CHART, (home := Path(folder())) / "charts/orlop")
+    (home / "Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0, "
+                                     "dependencies: [{name: orlop, version: '*', alias: a}, {name: orlop, version: '*', alias: b}]}")
+    render = ("helm", "template", "shop", home, "--kube-version=1.36.0")
+    expect("its own nameOverride" in attempt(*render).stderr, "two clusters have one name")
+    expect_equal(run(*render, "--set=b.nameOverride=locks").count("\nkind: StatefulSet"), 2, "the number of clusters")
+
+
+@test
+def a_restore_acts_where_helm_does():
+    release, restore = Release(), (f"{ROOT}/deploy/helm/restore", "orlop", "--yes")
+    release.helm("install", "orlop", CHART, "--set=stopped=true,backup.existingClaim=backup")
+    for flags, variables in (((), {"HELM_NAMESPACE": "elsewhere"}), ((), {"HELM_KUBECONTEXT": "elsewhere"}),
+                             (("-n", "elsewhere"), {}), (("--context=elsewhere",), {})):
+        done = attempt(*restore, *flags, env={**release.env, **variables})
+        expect(done.returncode != 0 and "elsewhere" in done.stderr and not done.stdout, f"{flags} {variables}: {done}")
+
+
+@test
 def only_a_new_release_compacts_at_the_quota_by_default():
     for options, wanted in (([], True), (["--is-upgrade"], False), (["--set=autoCompactionAtQuota=false"], False),
                             (["--is-upgrade", "--set=autoCompactionAtQuota=true"], True)):
@@ -459,6 +487,7 @@ def bad_values_are_refused():
                              ("auth.rootPasswordSecret=a,tls.enabled=false", "needs tls.enabled"), ("image.digest=abc", "digest"),
                              ("tls.requireClientCert=false", "full access"), (r"podLabels.app\.kubernetes\.io/name=a", "cannot set"),
                              ("extraArgs={--force-new-cluster}", "would split"),
-                             ("extraEnv[0].name=ETCD_FORCE_NEW_CLUSTER", "would split")):
+                             ("extraEnv[0].name=ETCD_FORCE_NEW_CLUSTER", "would split"),
+                             ("extraEnv[0].name=ETCD_AUTO_COMPACTION_RETENTION,extraEnv[0].value=1h", "get --auto-compaction-retention")):
         done = attempt("helm", "template", "orlop", CHART, "--kube-version=1.36.0", f"--set={settings}")
         expect(done.returncode != 0 and reason in done.stderr, f"{settings}: {done.stderr}")

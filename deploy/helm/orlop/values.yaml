@@ -101,6 +101,7 @@ priorityClassName: ""
 serviceAccountName: ""
 podLabels: {}  # also for the pods of Jobs
 podAnnotations: {}
+jobAnnotations: {}  # instead of podAnnotations, for the pods of the Jobs that manage members and authentication
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

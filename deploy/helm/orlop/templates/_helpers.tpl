@@ -78,6 +78,8 @@ enableServiceLinks: false {{- /* a Service named etcd would set ETCD_* variables
 securityContext: {{ toJson .Values.podSecurityContext }}
 nodeSelector: {{ toJson .Values.nodeSelector }}
 tolerations: {{ toJson .Values.tolerations }}
+priorityClassName: {{ quote .Values.priorityClassName }}
+serviceAccountName: {{ quote .Values.serviceAccountName }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}
@@ -121,6 +123,7 @@ securityContext:
 {{- $root := first . -}}
 metadata:
   labels: {{ merge (include "orlop.labels" $root | fromYaml) ($root.Values.podLabels | default dict) | toJson }}
+  annotations: {{ $root.Values.jobAnnotations | default dict | toJson }}
 spec:
   {{- include "orlop.pod" $root | nindent 2 }}
   restartPolicy: Never

@@ -21,6 +21,22 @@
 {{- if regexMatch "--force-new-cluster|ETCD_FORCE_NEW_CLUSTER" (toJson (list .Values.extraArgs .Values.extraEnv)) }}
 {{- fail "extraArgs and extraEnv reach every pod, so --force-new-cluster there would split the cluster; see \"Recover from lost quorum\" in docs/deploy/helm.md" }}
 {{- end }}
+{{- /* Like etcd, orlop exits if a setting is both a flag and a variable. */}}
+{{- $members := include (print .Template.BasePath "/statefulset.yaml") . | fromYaml }}
+{{- range $variable := .Values.extraEnv }}
+{{- range (first $members.spec.template.spec.containers).args }}
+{{- $flag := splitList "=" . | first }}
+{{- if and (or $variable.value $variable.valueFrom) (eq $variable.name (trimPrefix "--" $flag | replace "-" "_" | upper | print "ETCD_")) }}
+{{- fail (printf "extraEnv cannot set %s, because the members already get %s: use the matching value in values.yaml" $variable.name $flag) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- /* The charts of one release share only .Release. Helm would merge two clusters of the same name without an error. */}}
+{{- $claim := print "orlop/" (include "orlop.name" .) }}
+{{- if ne (get .Release $claim | default .Template.BasePath) .Template.BasePath }}
+{{- fail (printf "two dependencies create the cluster %s: give each its own nameOverride" (include "orlop.name" .)) }}
+{{- end }}
+{{- $_ := set .Release $claim .Template.BasePath }}
 {{- with dig "data" "unfinished" "" (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-restore" (include "orlop.name" .))) }}
 {{- if not $.Values.stopped }}{{ fail . }}{{ end }}
 {{- end }}

@@ -24,8 +24,6 @@ spec:
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       {{- include "orlop.pod" . | nindent 6 }}
-      priorityClassName: {{ quote .Values.priorityClassName }}
-      serviceAccountName: {{ quote .Values.serviceAccountName }}
       {{- include "orlop.placement" . | nindent 6 }}
       containers:
         - name: orlop
