@@ -369,7 +369,7 @@ def the_volumes_grow_without_a_restart():
         release.plane.kubectl("patch", "pvc", f"data-orlop-{pod}", "--subresource=status",
                               '-p={"status": {"phase": "Bound", "capacity": {"storage": "16Gi"}}}')
     expect("storage.size=16Gi" in release.upgrade("storage.size=32Gi", fails=True), "the default size")
-    expect("replaced by an empty one" in release.upgrade("fullnameOverride=other", fails=True), "the cluster was renamed")
+    expect("lose the cluster orlop" in release.upgrade("fullnameOverride=other", fails=True), "the cluster was renamed")
     pods = [release.kubelet.pod(f"orlop-{i}") for i in range(3)]
     release.follow(*blocks("helm", "Grow the volumes"))
     release.settle(3)
@@ -449,13 +449,22 @@ def jobs_get_the_settings_of_pods():
 
 
 @test
-def two_clusters_of_a_parent_chart_need_their_own_names():
-    shutil.copytree(CHART, (home := Path(folder())) / "charts/orlop")
-    (home / "Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0, "
-                                     "dependencies: [{name: orlop, version: '*', alias: a}, {name: orlop, version: '*', alias: b}]}")
-    render = ("helm", "template", "shop", home, "--kube-version=1.36.0")
-    expect("its own nameOverride" in attempt(*render).stderr, "two clusters have one name")
-    expect_equal(run(*render, "--set=b.nameOverride=locks").count("\nkind: StatefulSet"), 2, "the number of clusters")
+def two_clusters_of_a_parent_chart_keep_their_own_names():
+    release, home = Release(), Path(folder())
+    shutil.copytree(CHART, home / "charts/app/charts/orlop")
+    for directory, name, needs in ((home, "shop", "{name: app, version: '*', alias: a}, {name: app, version: '*', alias: b}"),
+                                   (home / "charts/app", "app", "{name: orlop, version: '*'}")):
+        (directory / "Chart.yaml").write_text(f"{{apiVersion: v2, name: {name}, version: 1.0.0, dependencies: [{needs}]}}")
+
+    def apply(settings, **options):
+        return release.helm("upgrade", "--install", "shop", str(home), "--no-hooks", "--render-subchart-notes",
+                            f"--set=a.orlop.stopped=true,b.orlop.stopped=true,{settings}", **options)
+    expect("have the name shop-orlop" in apply("", fails=True), "two clusters have one name")
+    expect("have the label" in apply("b.orlop.fullnameOverride=locks", fails=True), "two clusters have one selector")
+    for _ in "install", "upgrade":
+        expect("--set b.orlop.stopped=false" in apply("b.orlop.nameOverride=locks"), "the notes name another value")
+    for settings in "b.orlop.nameOverride=other", "b.orlop.nameOverride=other,b.orlop.fullnameOverride=shop-locks":
+        expect("lose the cluster shop-locks" in apply(settings, fails=True), f"{settings} is accepted")
 
 
 @test
@@ -488,6 +497,7 @@ def bad_values_are_refused():
                              ("tls.requireClientCert=false", "full access"), (r"podLabels.app\.kubernetes\.io/name=a", "cannot set"),
                              ("extraArgs={--force-new-cluster}", "would split"),
                              ("extraEnv[0].name=ETCD_FORCE_NEW_CLUSTER", "would split"),
-                             ("extraEnv[0].name=ETCD_AUTO_COMPACTION_RETENTION,extraEnv[0].value=1h", "get --auto-compaction-retention")):
+                             ("extraEnv[0].name=ETCD_AUTO_COMPACTION_RETENTION,extraEnv[0].value=1h", "would exit"),
+                             ("extraArgs={--auto-compaction-at-quota=false}", "would exit")):
         done = attempt("helm", "template", "orlop", CHART, "--kube-version=1.36.0", f"--set={settings}")
         expect(done.returncode != 0 and reason in done.stderr, f"{settings}: {done.stderr}")

@@ -10,6 +10,16 @@
 {{- $name -}}
 {{- end }}
 
+{{/* Where a parent chart has this chart's values, such as orlop or shop.cache. Without a parent, the chart's name. */}}
+{{- define "orlop.path" -}}
+{{ regexReplaceAll "^[^/]+/charts/" (dir .Template.BasePath) "" | replace "/charts/" "." }}
+{{- end }}
+
+{{/* For messages: the command that changes a value, up to the value's name. */}}
+{{- define "orlop.set" -}}
+helm -n {{ .Release.Namespace }} upgrade {{ .Release.Name }} CHART --reuse-values --set {{ if contains "/charts/" .Template.BasePath }}{{ include "orlop.path" . }}.{{ end }}
+{{- end }}
+
 {{/* Empty under `helm template`, which cannot look up objects, and whose users run no rollback or upgrade hooks. */}}
 {{- define "orlop.online" }}{{ if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}true{{ end }}{{ end }}
 

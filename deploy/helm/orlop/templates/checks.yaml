@@ -21,22 +21,22 @@
 {{- if regexMatch "--force-new-cluster|ETCD_FORCE_NEW_CLUSTER" (toJson (list .Values.extraArgs .Values.extraEnv)) }}
 {{- fail "extraArgs and extraEnv reach every pod, so --force-new-cluster there would split the cluster; see \"Recover from lost quorum\" in docs/deploy/helm.md" }}
 {{- end }}
-{{- /* Like etcd, orlop exits if a setting is both a flag and a variable. */}}
-{{- $members := include (print .Template.BasePath "/statefulset.yaml") . | fromYaml }}
-{{- range $variable := .Values.extraEnv }}
-{{- range (first $members.spec.template.spec.containers).args }}
+{{- $container := first (include (print .Template.BasePath "/statefulset.yaml") . | fromYaml).spec.template.spec.containers }}
+{{- range $variable := $container.env }}
+{{- range $container.args }}
 {{- $flag := splitList "=" . | first }}
-{{- if and (or $variable.value $variable.valueFrom) (eq $variable.name (trimPrefix "--" $flag | replace "-" "_" | upper | print "ETCD_")) }}
-{{- fail (printf "extraEnv cannot set %s, because the members already get %s: use the matching value in values.yaml" $variable.name $flag) }}
+{{- if and $variable.value (eq $variable.name (trimPrefix "--" $flag | replace "-" "_" | upper | print "ETCD_")) }}
+{{- fail (printf "the members would exit, because they get both %s and %s: remove the one in extraEnv or extraArgs, and see values.yaml for the chart's own settings" $variable.name $flag) }}
 {{- end }}
 {{- end }}
 {{- end }}
-{{- /* The charts of one release share only .Release. Helm would merge two clusters of the same name without an error. */}}
-{{- $claim := print "orlop/" (include "orlop.name" .) }}
-{{- if ne (get .Release $claim | default .Template.BasePath) .Template.BasePath }}
-{{- fail (printf "two dependencies create the cluster %s: give each its own nameOverride" (include "orlop.name" .)) }}
+{{- /* The charts of one release share only .Release. Helm would accept two clusters with the same objects or the same selector. */}}
+{{- range list (print "the name " (include "orlop.name" .)) (print "the label app.kubernetes.io/name=" (include "orlop.app" .)) }}
+{{- if ne (get $.Release . | default $.Template.BasePath) $.Template.BasePath }}
+{{- fail (printf "two clusters of this release have %s: set another nameOverride for the new one, and never for one that runs" .) }}
 {{- end }}
-{{- $_ := set .Release $claim .Template.BasePath }}
+{{- $_ := set $.Release . $.Template.BasePath }}
+{{- end }}
 {{- with dig "data" "unfinished" "" (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-restore" (include "orlop.name" .))) }}
 {{- if not $.Values.stopped }}{{ fail . }}{{ end }}
 {{- end }}
@@ -51,12 +51,12 @@
 {{- end }}
 {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
 {{- $storage := dig "metadata" "annotations" "orlop/storage" "" . }}
-{{- if eq .metadata.name (include "orlop.name" $) }}
+{{- if and (eq .metadata.name (include "orlop.name" $)) (eq (dig "metadata" "labels" "app.kubernetes.io/name" "" .) (include "orlop.app" $)) }}
 {{- /* Kubernetes would refuse this too, but only after the hook has removed members. */}}
 {{- if ne $storage (include "orlop.storage" $) }}
 {{- fail (printf "storage cannot change while the StatefulSet exists, which has %q; see \"Grow the volumes\" in docs/deploy/helm.md" $storage) }}
 {{- end }}
-{{- else if and $storage (eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $.Release.Name) (eq (dig "metadata" "annotations" "orlop/chart" "orlop" .) $.Chart.Name) }}
-{{- fail (printf "nameOverride and fullnameOverride cannot change: the cluster %s would be replaced by an empty one" .metadata.name) }}
+{{- else if and $storage (eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $.Release.Name) (eq (dig "metadata" "annotations" "orlop/chart" "orlop" .) (include "orlop.path" $)) }}
+{{- fail (printf "nameOverride and fullnameOverride cannot change: clients would lose the cluster %s and its data" .metadata.name) }}
 {{- end }}
 {{- end }}

@@ -23,7 +23,7 @@ spec:
         (object.kind == 'Scale' ? {{ .Values.replicas }} : int(object.metadata.annotations['orlop/members']))
       message: >-
         scaling the pods alone does not change the cluster's membership, and can cost the quorum;
-        use helm -n {{ .Release.Namespace }} upgrade {{ .Release.Name }} CHART --reuse-values --set replicas=N
+        use {{ include "orlop.set" . }}replicas=N
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -9,7 +9,7 @@ metadata:
   {{- include "orlop.metadata" . | nindent 2 }}
   annotations:
     {{- include "orlop.state" . | nindent 4 }}
-    orlop/chart: {{ quote .Chart.Name }}
+    orlop/chart: {{ include "orlop.path" . | quote }}
     orlop/stopped: {{ quote .Values.stopped }}
 spec:
   replicas: {{ if .Values.stopped }}0{{ else }}{{ .Values.replicas }}{{ end }}
