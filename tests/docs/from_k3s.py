@@ -25,6 +25,6 @@ def migrate_from_k3s(site: Site) -> None:
     kine = Kine(directory=str(server_dir))
     host.services["k3s"] = kine.server
     kine.put("/registry/later", b"new")
-    expect_equal(site.shell("grep -o '^ETCD_[A-Z_]*' /etc/default/orlop").split(), ["ETCD_INITIAL_CLUSTER_TOKEN"], "the settings that remain")
+    expect_equal(site.shell("grep -o '^ETCD_[A-Z_]*' /etc/default/orlop").split(), ["ETCD_INITIAL_CLUSTER_TOKEN"], "the settings")
     site.follow(PAGE, "One server")
     expect_equal(site.shell("orlopctl get /registry/later --print-value-only").strip(), "new", "a key from after the rollback")
