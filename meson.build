@@ -49,7 +49,7 @@ curl_headers_dep = dependency('libcurl', include_type: 'system').partial_depende
 criterion_dep = dependency('criterion', include_type: 'system', required: get_option('tests'))
 
 fs = import('fs')
-foreach folder : ['base', 'base/cli', 'proto', 'raft', 'storage', 'watch', 'server/auth', 'server/apply', 'server/etcd', 'server/dir', 'server/node', 'server/join', 'server/publisher', 'server/backup',
+foreach folder : ['base', 'base/cli', 'admin', 'proto', 'raft', 'storage', 'watch', 'server/auth', 'server/apply', 'server/etcd', 'server/dir', 'server/node', 'server/join', 'server/publisher', 'server/backup',
     'server/net', 'server/peers', 'server/log', 'server/config', 'server/usage', 'server/rpc', 'server/gateway', 'server/dashboard', 'client/grpc', 'server', 'server/utl', 'server/start', 'client', 'client/ctl', 'bench', 'tests']
     subdir(folder)
 endforeach

@@ -9,10 +9,3 @@ base_dep = declare_dependency(link_with: base_lib, include_directories: top_inc)
 # Separate, so that liborlop does not need json-c.
 json_read_lib = static_library('json_read', 'json/read.c', dependencies: [base_dep, json_c_dep])
 json_read_dep = declare_dependency(link_with: json_read_lib, dependencies: base_dep)
-
-recovery_sources = files('recovery/ranking.c', 'recovery/survivor.c')
-recovery_lib = static_library('recovery', recovery_sources, dependencies: json_read_dep)
-recovery_dep = declare_dependency(link_with: recovery_lib, dependencies: json_read_dep)
-
-health_lib = static_library('health', 'health/hour.c', 'health/report.c', 'health/verdict.c', dependencies: json_read_dep)
-health_dep = declare_dependency(link_with: health_lib, dependencies: json_read_dep)

@@ -1,4 +1,4 @@
-/* dashboard_cluster -- collects the reports of all members (base/health/report.h) for the dashboard.
+/* dashboard_cluster -- collects the reports of all members (admin/health/report.h) for the dashboard.
  *
  * A member with a dashboard polls every connected member. A report is dropped when its member disconnects or has not
  * responded for a few polls, so old values are never shown as current. etcd and older versions of orlop respond
@@ -6,8 +6,8 @@
 #ifndef ORLOP_SERVER_DASHBOARD_CLUSTER_H
 #define ORLOP_SERVER_DASHBOARD_CLUSTER_H
 
+#include "admin/health/verdict.h"
 #include "base/arena.h"
-#include "base/health/verdict.h"
 #include "base/list.h"
 
 struct dashboard_facts;

@@ -2,7 +2,7 @@
 #ifndef ORLOP_SERVER_DASHBOARD_STATE_H
 #define ORLOP_SERVER_DASHBOARD_STATE_H
 
-#include "base/health/hour.h"
+#include "admin/health/hour.h"
 #include "server/config/config.h"
 #include "server/dashboard/slow_calls.h"
 #include "server/dashboard_cluster.h"

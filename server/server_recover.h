@@ -1,11 +1,11 @@
-/* server_recover -- a member's side of `orlopctl recover`: the routes of base/recovery/survivor.h.
+/* server_recover -- a member's side of `orlopctl recover`: the routes of admin/recovery/survivor.h.
  *
  * An accepted order restarts the node inside the process, and is carried out by that one boot (server/node/catch_up.h).
  * Nothing on disk records it, so it cannot act twice. */
 #ifndef ORLOP_SERVER_SERVER_RECOVER_H
 #define ORLOP_SERVER_SERVER_RECOVER_H
 
-#include "base/recovery/survivor.h"
+#include "admin/recovery/survivor.h"
 #include "server/config/config.h"
 #include "server/node/catch_up.h"
 #include "server/node/node.h"

@@ -1,10 +1,10 @@
-/* probe -- asks members about their state, and turns the responses into the input of base/health/verdict.h.
+/* probe -- asks members about their state, and turns the responses into the input of admin/health/verdict.h.
  *
  * Works with etcd and with every release of orlop. Results live until the command ends. */
 #ifndef ORLOP_CLIENT_CTL_PROBE_H
 #define ORLOP_CLIENT_CTL_PROBE_H
 
-#include "base/health/verdict.h"
+#include "admin/health/verdict.h"
 #include "client/ctl/http.h"
 
 enum probe_kind { PROBE_UNKNOWN, PROBE_ETCD, PROBE_ORLOP };

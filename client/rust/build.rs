@@ -88,7 +88,7 @@ fn build_from_source(out: &Path) -> io::Result<()> {
 
 /// For a path dependency. This crate's own directory is left out, because it may hold cargo's output.
 fn watch_sources() -> io::Result<()> {
-    for name in ["meson.build", "base", "proto", "raft", "server", "storage", "watch"] {
+    for name in ["meson.build", "admin", "base", "proto", "raft", "server", "storage", "watch"] {
         println!("cargo:rerun-if-changed=../../{name}");
     }
     for entry in fs::read_dir("..")? {

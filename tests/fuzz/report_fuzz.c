@@ -1,7 +1,7 @@
 /* A status report, as another member may send it: an accepted one can be judged, and survives encoding. */
 #include <stdlib.h>
 
-#include "base/health/verdict.h"
+#include "admin/health/verdict.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

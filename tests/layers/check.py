@@ -11,19 +11,18 @@ FILES_MAX = 50  # .c and .h files in one directory
 
 # What each layer may include, besides itself. The longest matching prefix is a file's layer, so a subdirectory without a row
 # belongs to its parent's layer.
-BASE = ["base", "base/health", "base/json", "base/os", "base/recovery", "base/tls"]
+BASE = ["base", "base/json", "base/os", "base/tls"]
 STORAGE = ["storage", "storage/disk", "storage/wal", "storage/kv", "storage/rocksdb", "storage/snapshot", "storage/format"]
 NET = ["server/net", *(f"server/net/{name}" for name in ("loop", "codec", "tls", "conn", "http", "grpc", "relay"))]
 NET_CONN = ["server/net/loop", "server/net/tls", "server/net/conn"]
 CORE = [*BASE, "proto", "raft", *STORAGE, "watch"]
 ALLOWED: dict[str, list[str]] = {
     "base": [],
-    "base/health": ["base", "base/json"],
     "base/json": ["base"],
     "base/os": ["base"],
     "base/tls": ["base", "base/os"],
     "base/cli": ["base", "base/os"],
-    "base/recovery": ["base", "base/json"],
+    "admin": ["base", "base/json"],
     "proto": ["base"],
     "raft": ["base", "proto"],
     "watch": ["base", "proto"],
@@ -38,7 +37,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/apply": [*CORE, "server/auth"],
     "server/etcd": [*CORE, "server/apply"],
     "server/dir": [*CORE, "server/apply", "server/etcd"],
-    "server/node": [*CORE, "server/auth", "server/apply", "server/etcd"],
+    "server/node": [*CORE, "admin", "server/auth", "server/apply", "server/etcd"],
     "server/join": [*CORE, "server/apply", "server/node"],
     "server/publisher": [*CORE, "server/node"],
     "server/backup": [*CORE, "server/apply"],
@@ -63,8 +62,8 @@ ALLOWED: dict[str, list[str]] = {
     "server/discovery": [*BASE, "proto", "server/apply", "server/config", "client/grpc"],
     "server/rpc": [*CORE, *NET, "server/auth", "server/apply", "server/etcd", "server/node", "server/publisher", "server/usage"],
     "server/gateway": [*BASE, "proto", *NET],
-    "server": [*CORE, *NET, "server/auth", "server/apply", "server/etcd", "server/node", "server/backup", "server/peers", "server/log",
-               "server/config", "server/usage", "server/dashboard", "server/metrics", "server/pages", "server/tracing", "server/discovery",
+    "server": [*CORE, *NET, "admin", "server/auth", "server/apply", "server/etcd", "server/node", "server/backup", "server/peers",
+               "server/log", "server/config", "server/usage", "server/dashboard", "server/metrics", "server/pages", "server/tracing", "server/discovery",
                "server/publisher", "server/rpc", "server/gateway", "server/join", "server/dir", "server/witness"],
     "server/utl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server",
                    "server/join", "server/dir", "server/utl/etcd", "server/utl/k3s"],
@@ -75,7 +74,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/main": [*BASE, "base/cli", *NET, "server/config", "server/start", "server/utl", "client/grpc"],
     "client/grpc": BASE,
     "client": [*BASE, "proto", "client/grpc"],
-    "client/ctl": [*BASE, "base/cli", "proto", "client"],
+    "client/ctl": [*BASE, "admin", "base/cli", "proto", "client"],
     # The one place where the client meets the server: a member inside the host's process.
     "client/embedded": [*BASE, "proto", *NET, "client", "client/grpc", "server", "server/apply", "server/config", "server/metrics",
                         "server/publisher", "server/start"],
@@ -106,7 +105,7 @@ NODE_WRITE = re.compile(r"\bn->(?!stats\b|times\b)[\w.]+ ?(?:[-+|&]?=(?!=)|\+\+|
 # One module reads the system's clocks, and the core takes time as an argument. The cache uses time only to choose its size.
 CLOCK_READERS = ("base/os/clock.h", "bench/", "tests/")
 CLOCK_READ = re.compile(r"(?<![\w.>])(?:clock_gettime|gettimeofday|timespec_get|uv_hrtime|time)\((?!\))")
-CLOCKLESS = ("base/health/", "raft/", "watch/", "storage/wal/", "storage/kv/", "server/auth/", "server/apply/", "server/node/", "server/join/")
+CLOCKLESS = ("admin/", "raft/", "watch/", "storage/wal/", "storage/kv/", "server/auth/", "server/apply/", "server/node/", "server/join/")
 CLOCKLESS_EXCEPT = ("storage/kv/kv_cache.c",)
 COMMENT_OR_STRING = re.compile(r'''/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'\\?.'|//[^\n]*''', re.S)
 

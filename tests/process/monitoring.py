@@ -32,7 +32,7 @@ def dashboards_and_alerts_ask_for_what_there_is():
 @test
 def alerts_use_the_thresholds_of_the_verdict_and_name_their_runbooks():
     root = Path(TESTS_FOLDER).parent
-    limits = {name: int(value) for name, value in re.findall(r"VERDICT_(\w+) = (\d+)", (root / "base/health/verdict.h").read_text())}
+    limits = {name: int(value) for name, value in re.findall(r"VERDICT_(\w+) = (\d+)", (root / "admin/health/verdict.h").read_text())}
     rules = dict(rule.split("\n", 1) for rule in Path(FOLDER, "alerts.yml").read_text().split("- alert: ")[1:])
     for alert, pattern, limit in (("OrlopQuotaNearlyReached", r"\) > (\S+)\n", limits["QUOTA_PERCENT"] / 100),
                                   ("OrlopDiskSlow", r"\) > (\S+)\n", limits["FSYNC_P99_MS"] / 1000),

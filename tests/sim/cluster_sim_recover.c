@@ -1,8 +1,8 @@
 /* `orlopctl recover` at the end of a run: some members survive, and sometimes the WAL of a lost one serves as the backup.
  *
  * The model says what may be lost: only entries that neither a ranked survivor nor the backup had committed. */
+#include "admin/recovery/ranking.h"
 #include "base/mem.h"
-#include "base/recovery/ranking.h"
 #include "server/node/catch_up.h"
 #include "server/node/health/node_survivor.h"
 #include "tests/fake/disk_memory.h"

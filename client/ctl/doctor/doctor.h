@@ -1,6 +1,6 @@
 /* doctor -- what is wrong with a cluster, and what to do about it.
  *
- * The rules are in base/health/verdict.h. doctor adds only what no member can see:
+ * The rules are in admin/health/verdict.h. doctor adds only what no member can see:
  *
  *   addresses.c  finds the members, and checks that every address leads to this cluster
  *   outside.c    access, linearizable reads, clocks and certificates

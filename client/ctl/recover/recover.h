@@ -1,12 +1,12 @@
 /* recover -- `orlopctl recover`: finds the survivors of a lost quorum, and turns the best one into a cluster of one.
  *
- *   survey.c    asks the members over their peer ports (base/recovery/survivor.h)
+ *   survey.c    asks the members over their peer ports (admin/recovery/survivor.h)
  *   plan.c      prints the survivors, the plan, and the reasons to refuse
  *   recover.c   the command */
 #ifndef ORLOP_CLIENT_CTL_RECOVER_RECOVER_H
 #define ORLOP_CLIENT_CTL_RECOVER_RECOVER_H
 
-#include "base/recovery/ranking.h"
+#include "admin/recovery/ranking.h"
 #include "client/ctl/ctl.h"
 
 enum { SURVEY_PEERS_MAX = 64 };

@@ -2,7 +2,7 @@
 #ifndef ORLOP_SERVER_NODE_HEALTH_NODE_SURVIVOR_H
 #define ORLOP_SERVER_NODE_HEALTH_NODE_SURVIVOR_H
 
-#include "base/recovery/survivor.h"
+#include "admin/recovery/survivor.h"
 #include "server/node/boot.h"
 
 /* Both leave the settings and the last attempt empty. The result lives in the arena, and borrows its strings from the

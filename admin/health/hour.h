@@ -1,8 +1,8 @@
 /* hour -- a member's load and latencies during the last hour: a ring with one sample for every ten seconds.
  *
  * The caller passes cumulative counters and histograms. A sample is their difference from the previous call. */
-#ifndef ORLOP_BASE_HEALTH_HOUR_H
-#define ORLOP_BASE_HEALTH_HOUR_H
+#ifndef ORLOP_ADMIN_HEALTH_HOUR_H
+#define ORLOP_ADMIN_HEALTH_HOUR_H
 
 #include <stdbool.h>
 

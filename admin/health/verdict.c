@@ -1,4 +1,4 @@
-#include "base/health/verdict.h"
+#include "admin/health/verdict.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

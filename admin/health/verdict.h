@@ -3,11 +3,11 @@
  * `orlopctl doctor`, `orlopctl adopt` and the dashboard differ only in how they collect the input. A finding that merely
  * follows from another is left out, and the rest are sorted by level, with causes before their effects.
  * tests/process/monitoring.py holds the Prometheus alerts to the thresholds below. */
-#ifndef ORLOP_BASE_HEALTH_VERDICT_H
-#define ORLOP_BASE_HEALTH_VERDICT_H
+#ifndef ORLOP_ADMIN_HEALTH_VERDICT_H
+#define ORLOP_ADMIN_HEALTH_VERDICT_H
 
+#include "admin/health/report.h"
 #include "base/arena.h"
-#include "base/health/report.h"
 
 enum {
     VERDICT_LAG_MAX = 5000, /* log entries */

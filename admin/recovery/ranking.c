@@ -1,4 +1,4 @@
-#include "base/recovery/ranking.h"
+#include "admin/recovery/ranking.h"
 
 #include "base/mutant.h"
 

@@ -1,4 +1,4 @@
-#include "base/recovery/survivor.h"
+#include "admin/recovery/survivor.h"
 
 #include "base/json/read.h"
 #include "base/json/write.h"

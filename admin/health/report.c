@@ -1,4 +1,4 @@
-#include "base/health/report.h"
+#include "admin/health/report.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,9 +1,9 @@
 /* The last hour of samples, reports, and the health rules. */
 #include <criterion/criterion.h>
 
+#include "admin/health/hour.h"
+#include "admin/health/verdict.h"
 #include "base/err.h"
-#include "base/health/hour.h"
-#include "base/health/verdict.h"
 #include "base/mem.h"
 #include "tests/unit/support/leak_check.h"
 

@@ -1,5 +1,5 @@
 /* The choice among the survivors of a lost quorum, and their reports on the wire. */
-#include "base/recovery/ranking.h"
+#include "admin/recovery/ranking.h"
 
 #include <criterion/criterion.h>
 

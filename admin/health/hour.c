@@ -1,4 +1,4 @@
-#include "base/health/hour.h"
+#include "admin/health/hour.h"
 
 #include <stdio.h>
 

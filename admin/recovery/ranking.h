@@ -3,10 +3,10 @@
  * Logs are compared as in an election: by the term of the last entry, then by its index. The best log therefore holds
  * every entry that any ranked log has committed. A member that another one knows as removed is not ranked: its log may
  * belong to a history that the cluster has left. */
-#ifndef ORLOP_BASE_RECOVERY_RANKING_H
-#define ORLOP_BASE_RECOVERY_RANKING_H
+#ifndef ORLOP_ADMIN_RECOVERY_RANKING_H
+#define ORLOP_ADMIN_RECOVERY_RANKING_H
 
-#include "base/recovery/survivor.h"
+#include "admin/recovery/survivor.h"
 
 enum ranking_verdict {
     RANKING_RECOVER,          /* from `best` */

@@ -5,8 +5,8 @@
  *   GET  RECOVER_PATH          a struct survivor
  *   GET  RECOVER_BACKUP_PATH   the struct log_end of its backup; any other status has the reason as text
  *   POST RECOVER_PATH          a struct recover_order; status 202: the member restarts as a cluster of one */
-#ifndef ORLOP_BASE_RECOVERY_SURVIVOR_H
-#define ORLOP_BASE_RECOVERY_SURVIVOR_H
+#ifndef ORLOP_ADMIN_RECOVERY_SURVIVOR_H
+#define ORLOP_ADMIN_RECOVERY_SURVIVOR_H
 
 #include "base/arena.h"
 #include "base/buf.h"

@@ -5,10 +5,10 @@
  *
  * It is a JSON object. A reader ignores unknown fields and takes missing ones as unknown, so fields can be added.
  * Times are durations, so the members' clocks need not agree. */
-#ifndef ORLOP_BASE_HEALTH_REPORT_H
-#define ORLOP_BASE_HEALTH_REPORT_H
+#ifndef ORLOP_ADMIN_HEALTH_REPORT_H
+#define ORLOP_ADMIN_HEALTH_REPORT_H
 
-#include "base/health/hour.h"
+#include "admin/health/hour.h"
 
 enum { REPORT_UNKNOWN = -1, REPORT_LINKS_MAX = 64, REPORT_VERSION_BYTES = 32, REPORT_REASON_BYTES = 1024 };
 enum { REPORT_BYTES_MAX = 64 * 1024 };
