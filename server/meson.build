@@ -2,8 +2,9 @@ server_base_lib = static_library('server_base', 'main/signals.c', 'pages/endpoin
     'metrics/process_stats.c', 'metrics/snapshot_stats.c', 'pages/usage_pages.c', dependencies: [config_dep, net_dep, usage_dep, json_read_dep])
 server_base_dep = declare_dependency(link_with: server_base_lib, dependencies: config_dep)
 failpoint_http_sources = get_option('failpoints') ? files('main/failpoint_http.c') : []
-member_lib = static_library('member', failpoint_http_sources, 'backup_owner.c', 'dashboard_cluster.c', 'dashboard_state.c', 'discovery/discovery.c', 'discovery/discovery_srv.c', 'discovery/discovery_token.c', 'ignored_flags.c', 'io_loops.c', 'join_link.c', 'revision_page.c', 'server.c', 'server_auto_join.c', 'server_backup.c', 'server_backup_jobs.c', 'server_boot.c', 'server_check.c', 'server_dashboard.c', 'server_http.c', 'server_peers.c', 'server_ports.c',
-    'server_recover.c', 'server_snapshot.c', 'server_tls.c', 'server_usage.c', 'witness/link.c', 'witness/store.c',
+subdir('drivers')
+member_lib = static_library('member', 'server.c', driver_sources, failpoint_http_sources,
+    'discovery/discovery.c', 'discovery/discovery_srv.c', 'discovery/discovery_token.c', 'witness/link.c', 'witness/store.c',
     'tracing/tracing.c', 'tracing/tracing_export.c', 'tracing/tracing_request.c', 'tracing/tracing_resource.c',
     dependencies: [server_base_dep, rpc_dep, gateway_dep, dashboard_dep, dir_dep, node_dep, join_dep, backup_dep, net_dep, peers_dep, json_read_dep, recovery_dep, client_dep])
 member_dep = declare_dependency(link_with: member_lib, dependencies: [server_base_dep, rpc_dep, dir_dep, node_dep, join_dep, backup_dep, net_dep, peers_dep])

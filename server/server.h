@@ -10,14 +10,14 @@
 #include "base/err.h"
 #include "base/logger.h"
 
-struct auto_join;       /* server/join_link.h */
+struct auto_join;       /* server/drivers/join_link.h */
 struct config;          /* server/config/config.h */
 struct embedded_calls;  /* server/net/grpc/embedded_calls.h */
 struct publisher;       /* server/publisher/publisher.h */
-struct recover_attempt; /* server/server_recover.h */
-struct server_ports;    /* server/server_ports.h */
-struct server_store;    /* server/server_boot.h */
-struct server_tls;      /* server/server_tls.h */
+struct recover_attempt; /* server/drivers/server_recover.h */
+struct server_ports;    /* server/drivers/server_ports.h */
+struct server_store;    /* server/drivers/server_boot.h */
+struct server_tls;      /* server/drivers/server_tls.h */
 struct snapshot_stats;  /* server/metrics/snapshot_stats.h */
 struct server;
 

@@ -4,7 +4,7 @@
  * a new ID. It is chosen only if both of these hold:
  *   1. The history is this cluster's: one of its leaders had this --initial-cluster-token, or it has the cluster ID that
  *      the flags give. The token outlives membership changes and restores. The default token does not count
- *      (server/backup_owner.h).
+ *      (server/drivers/backup_owner.h).
  *   2. Its newest logged revision can be restored, from a base backup that no CORRUPT alarm disputes. */
 #ifndef ORLOP_SERVER_BACKUP_CHOICE_H
 #define ORLOP_SERVER_BACKUP_CHOICE_H

@@ -10,7 +10,7 @@
 #include "base/os/thread.h"
 #include "server/backup/choice.h"
 #include "server/backup/first_start.h"
-#include "server/backup_owner.h"
+#include "server/drivers/backup_owner.h"
 #include "server/utl/backup_member.h"
 
 enum {

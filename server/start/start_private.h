@@ -5,11 +5,11 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "server/join_link.h"
+#include "server/drivers/join_link.h"
+#include "server/drivers/server_boot.h"
+#include "server/drivers/server_ports.h"
+#include "server/drivers/server_recover.h"
 #include "server/metrics/snapshot_stats.h"
-#include "server/server_boot.h"
-#include "server/server_ports.h"
-#include "server/server_recover.h"
 #include "server/start/start.h"
 
 enum { START_TICK_MS = 50 }; /* a phase that waits looks at `stop` this often */

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "base/url.h"
+#include "server/drivers/server_peers.h"
 #include "server/pages/endpoints.h"
-#include "server/server_peers.h"
 #include "server/start/auto_restore.h"
 
 enum { REDIAL_EXTRA_MS = 2000 };

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "base/digest.h"
-#include "server/backup_owner.h"
-#include "server/server_boot.h"
+#include "server/drivers/backup_owner.h"
+#include "server/drivers/server_boot.h"
 #include "server/utl/db_file.h"
 #include "server/utl/new_cluster.h"
 #include "server/utl/stored_member.h"

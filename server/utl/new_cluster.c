@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "server/server_boot.h"
+#include "server/drivers/server_boot.h"
 
 static const char *const flags[] = {"--name", "--initial-cluster", "--initial-cluster-token",
                                     "--initial-advertise-peer-urls"};

@@ -16,6 +16,9 @@ STORAGE = ["storage", "storage/disk", "storage/wal", "storage/kv", "storage/rock
 NET = ["server/net", *(f"server/net/{name}" for name in ("loop", "codec", "tls", "conn", "http", "grpc", "relay"))]
 NET_CONN = ["server/net/loop", "server/net/tls", "server/net/conn"]
 CORE = [*BASE, "proto", "raft", *STORAGE, "watch"]
+MEMBER = [*CORE, *NET, "admin", "server/auth", "server/apply", "server/etcd", "server/node", "server/backup", "server/peers",
+          "server/log", "server/config", "server/usage", "server/dashboard", "server/metrics", "server/pages", "server/tracing",
+          "server/discovery", "server/publisher", "server/rpc", "server/gateway", "server/join", "server/dir", "server/witness"]
 ALLOWED: dict[str, list[str]] = {
     "base": [],
     "base/json": ["base"],
@@ -62,15 +65,14 @@ ALLOWED: dict[str, list[str]] = {
     "server/discovery": [*BASE, "proto", "server/apply", "server/config", "client/grpc"],
     "server/rpc": [*CORE, *NET, "server/auth", "server/apply", "server/etcd", "server/node", "server/publisher", "server/usage"],
     "server/gateway": [*BASE, "proto", *NET],
-    "server": [*CORE, *NET, "admin", "server/auth", "server/apply", "server/etcd", "server/node", "server/backup", "server/peers",
-               "server/log", "server/config", "server/usage", "server/dashboard", "server/metrics", "server/pages", "server/tracing", "server/discovery",
-               "server/publisher", "server/rpc", "server/gateway", "server/join", "server/dir", "server/witness"],
-    "server/utl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server",
+    "server/drivers": MEMBER,
+    "server": [*MEMBER, "server/drivers"],
+    "server/utl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server/drivers",
                    "server/join", "server/dir", "server/utl/etcd", "server/utl/k3s"],
     "server/utl/etcd": [*CORE, "server/dir", "server/etcd", "server/utl"],
     "server/utl/k3s": [*CORE, "base/cli", "server/utl", "server/utl/etcd", "client/grpc"],
     "server/start": [*CORE, *NET, "server", "server/apply", "server/backup", "server/config", "server/dir", "server/discovery", "server/join",
-                     "server/metrics", "server/pages", "server/peers", "server/utl", "server/utl/etcd"],
+                     "server/drivers", "server/metrics", "server/pages", "server/peers", "server/utl", "server/utl/etcd"],
     "server/main": [*BASE, "base/cli", *NET, "server/config", "server/start", "server/utl", "client/grpc"],
     "client/grpc": BASE,
     "client": [*BASE, "proto", "client/grpc"],

@@ -1,4 +1,4 @@
-/* Simulated I/O loops (server/io_loops.h), on which clients also read and watch. They run the server's own publisher.h, io_loop.h
+/* Simulated I/O loops (server/drivers/io_loops.h), on which clients also read and watch. They run the server's own publisher.h, io_loop.h
  * and io_loop_watch.h. Threads and mailboxes are replaced by events, and the seed decides how late each loop runs. */
 #include "server/net/relay/relay.h"
 #include "server/rpc/rpc_private.h"

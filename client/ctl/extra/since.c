@@ -1,5 +1,5 @@
 /* since -- revisions by time. etcd records no times; an orlop member answers at /orlop/revision
- * (server/revision_page.h). */
+ * (server/drivers/revision_page.h). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

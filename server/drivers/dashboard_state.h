@@ -1,0 +1,43 @@
+/* dashboard_state -- what the dashboard shows of this member and its cluster, as one JSON object. */
+#ifndef ORLOP_SERVER_DRIVERS_DASHBOARD_STATE_H
+#define ORLOP_SERVER_DRIVERS_DASHBOARD_STATE_H
+
+#include "admin/health/hour.h"
+#include "server/config/config.h"
+#include "server/dashboard/slow_calls.h"
+#include "server/drivers/dashboard_cluster.h"
+#include "server/drivers/server_boot.h"
+#include "server/peers/peers.h"
+
+struct auth_user;
+struct server_auto_join;
+struct server_backup;
+struct usage;
+
+struct dashboard_facts { /* all borrowed */
+    const struct config *config;
+    const struct runtime *runtime;
+    struct node *node;
+    const struct server_store *store;
+    struct peers *peers;
+    const struct server_backup *backup;       /* NULL: there is none */
+    struct usage *usage;                      /* NULL: it is not counted */
+    const struct server_auto_join *auto_join; /* NULL: the flag is not set */
+    /* Filled in by server_dashboard.c: */
+    uint64_t started_ms;
+    const struct hour *hour, *cluster_hour;
+    const struct dashboard_cluster *cluster;
+    struct slow_calls *slow;
+    bool shows_keys; /* this listener may show keys at all */
+};
+
+struct dashboard_disks {
+    int64_t data_free_bytes, wal_free_bytes; /* or REPORT_UNKNOWN */
+    bool are_separate;                       /* the WAL is on another file system */
+};
+struct dashboard_disks dashboard_disks(const struct config *config, const struct server_store *store);
+
+/* `user` is the viewer; NULL: authentication is off. */
+void dashboard_state(const struct dashboard_facts *f, const struct auth_user *user, struct buf *out);
+
+#endif

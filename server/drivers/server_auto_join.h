@@ -1,0 +1,33 @@
+/* server_auto_join -- --auto-join for a member that runs: it admits other members, and asks for its own promotion and peer
+ * URLs (server/join/). A member without data waits in server/start/wait.c instead. */
+#ifndef ORLOP_SERVER_DRIVERS_SERVER_AUTO_JOIN_H
+#define ORLOP_SERVER_DRIVERS_SERVER_AUTO_JOIN_H
+
+#include "server/drivers/join_link.h"
+#include "server/drivers/server_boot.h"
+
+struct server_auto_join;
+
+struct server_auto_join_options { /* all borrowed */
+    struct join_link link;        /* without `answered` */
+    struct node *node;
+    const struct server_store *store;
+    void (*waits)(void *ctx); /* once: the member will not be ready soon, so probes should be answered */
+    void (*refused)(void *ctx, const char *error); /* the member must stop */
+    void *ctx;
+};
+
+/* NULL: the flag is off. The functions below accept that, except the two for metrics. */
+struct server_auto_join *server_auto_join_new(const struct server_auto_join_options *o);
+/* False: not a request for this module, and not answered. */
+bool server_auto_join_handle(struct server_auto_join *a, struct peer_request *r);
+/* What keeps the member from serving as a voter; NULL: nothing that --auto-join knows of. */
+const char *server_auto_join_status(const struct server_auto_join *a);
+bool server_auto_join_urls_pending(const struct server_auto_join *a); /* a ready member may wait for this too */
+/* How many members would form a second cluster by this member's flags if they all started empty; 0: none can. */
+size_t server_auto_join_split_members(const struct server_auto_join *a);
+
+void server_auto_join_stop(struct server_auto_join *a); /* before the transport and the loop close */
+void server_auto_join_free(struct server_auto_join *a); /* after them */
+
+#endif

@@ -1,0 +1,658 @@
+#include "server/drivers/server_backup.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "base/mem.h"
+#include "base/min.h"
+#include "base/os/clock.h"
+#include "server/backup/key_usage.h"
+#include "server/drivers/backup_owner.h"
+#include "server/drivers/server_backup_private.h"
+
+enum {
+    ASK_TIMEOUT_MS = 5000,
+    AGE_PENDING_MS = 60000,
+    CHOOSE_AGAIN_MS = 60000,
+    FINISH_MS = 5000,
+    /* The leader's report: the age in milliseconds BE8, verified_unix_s BE8, failing. Newer releases add the writer ID
+     * BE8 (0: not current), and then the reason. */
+    REPORT_WRITER_AT = 17,
+    REPORT_REASON_AT = 25,
+};
+
+static bool leads(const struct server_backup *b)
+{
+    struct raft_status raft;
+
+    node_raft_status(b->node, &raft);
+    return raft.role == RAFT_LEADER && node_term(b->node) == raft.term;
+}
+
+void server_backup_note(struct server_backup *b, struct backup_event e)
+{
+    backup_health_step(&b->health, runtime_now_ms(b->runtime), &e);
+}
+
+static struct backup_verdict verdict(const struct server_backup *b)
+{
+    return backup_health_verdict(&b->health, runtime_now_ms(b->runtime), leads(b));
+}
+
+/* --- state in the data directory ---------------------------------------------------------------------------------- */
+
+static void save_file(void *ctx)
+{
+    struct server_backup *b = ctx;
+    struct state_files *f = &b->files;
+    struct disk *disk = data_dir_disk(b->store->dir);
+
+    f->err =
+        f->state == FILES_SAVING_ALARMS ? backup_alarms_save(&f->alarms, disk) : backup_memory_save(disk, &f->memory);
+}
+
+static void file_saved(void *ctx)
+{
+    struct server_backup *b = ctx;
+
+    if (b->files.err != OK)
+        log_warn(b->logger, "cannot save the state of the backup in the data directory; a restart would lose it",
+                 F_STR("state", b->files.state == FILES_SAVING_ALARMS ? "CORRUPT alarms" : "target"),
+                 F_STR("error", err_text(b->files.err)));
+    b->files.state = FILES_IDLE;
+}
+
+static void save_changed_file(struct server_backup *b)
+{
+    struct state_files *f = &b->files;
+
+    if (f->state != FILES_IDLE)
+        return;
+    if (f->saved_version != f->alarms_version) {
+        f->state = FILES_SAVING_ALARMS;
+        f->alarms = b->alarms;
+        f->saved_version = f->alarms_version;
+    } else if (memcmp(&f->memory, &b->memory, sizeof f->memory) != 0) {
+        f->state = FILES_SAVING_MEMORY;
+        f->memory = b->memory;
+    }
+    if (f->state != FILES_IDLE)
+        runtime_offload(b->runtime, save_file, file_saved, b);
+}
+
+static void doubt_for_alarm(struct server_backup *b)
+{
+    server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_DOUBT, .detail = "a CORRUPT alarm was raised"});
+}
+
+static void load_files(struct server_backup *b)
+{
+    struct disk *disk = data_dir_disk(b->store->dir);
+    err_t err = backup_alarms_load(&b->alarms, disk);
+
+    if (err != OK)
+        log_warn(b->logger, "cannot read the saved CORRUPT alarms; the backup will not note them",
+                 F_STR("error", err_text(err)));
+    if (b->alarms.count > 0)
+        doubt_for_alarm(b);
+    err = backup_memory_load(disk, b->config->backup_target, &b->memory);
+    if (err != OK)
+        log_warn(b->logger, "cannot read member/orlop.backup; a target that has lost its backup will not be noticed",
+                 F_STR("error", err_text(err)));
+    b->files.memory = b->memory;
+}
+
+void server_backup_forget_alarms(struct server_backup *b, const struct backup_alarms *noted)
+{
+    b->files.alarms_version += backup_alarms_forget(&b->alarms, noted);
+}
+
+/* What is written to a bare mount point is not remembered, so the history continues when the disk is back. */
+void server_backup_saw_target(struct server_backup *b, const struct backup_target *t, uint64_t writer)
+{
+    const bool shares_disk = t->device != 0 && t->device == b->data_device;
+    const bool unmounted = shares_disk && b->memory.on_other_disk;
+
+    b->stats.shares_disk = shares_disk;
+    server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_MOUNT, .err = unmounted ? ERR_NOT_FOUND : OK});
+    if (writer != 0 && !unmounted)
+        b->memory = (struct backup_memory){b->memory.target, writer, !shares_disk};
+}
+
+/* --- the leader's report ------------------------------------------------------------------------------------------ */
+
+bool server_backup_health(const struct server_backup *b, struct buf *out)
+{
+    uint8_t report[REPORT_REASON_AT];
+
+    if (b == NULL || b->writer == NULL || !leads(b))
+        return false;
+    be64_encode(report, backup_writer_age_ms(b->writer, runtime_now_ms(b->runtime)));
+    be64_encode(report + 8, b->stats.verified_unix_s);
+    report[16] = verdict(b).failing;
+    be64_encode(report + REPORT_WRITER_AT, backup_writer_is_current(b->writer) ? backup_writer_id(b->writer) : 0);
+    buf_append(out, report, sizeof report);
+    buf_append_str(out, verdict(b).reason);
+    return true;
+}
+
+static void take_report(struct server_backup *b, struct bytes report)
+{
+    const uint64_t verified_unix_s = be64_decode(report.data + 8);
+    char reason[BACKUP_REASON_BYTES] = "";
+    struct backup_event e = {BACKUP_ON_LEADER_REPORT, report.data[16] != 0 ? ERR_IO : OK, reason, 0};
+
+    if (report.len >= REPORT_REASON_AT) {
+        e.writer = be64_decode(report.data + REPORT_WRITER_AT);
+        memcpy(reason, report.data + REPORT_REASON_AT, min_size(report.len - REPORT_REASON_AT, sizeof reason - 1));
+    }
+    backup_writer_heard(b->writer, b->asked_ms, be64_decode(report.data));
+    backup_writer_belongs_to(b->writer, e.writer);
+    b->stats.verified_unix_s = verified_unix_s != 0 ? verified_unix_s : b->stats.verified_unix_s;
+    server_backup_note(b, e);
+    if (e.err == OK) /* the leader has dealt with them */
+        server_backup_forget_alarms(b, &b->alarms);
+}
+
+static void leader_responded(void *ctx, const struct peers_response *r)
+{
+    struct server_backup *b = ctx;
+
+    if (r->status != 0 && !atomic_load(&b->stop) && !leads(b)) {
+        if (r->status == 200 && r->body.len >= REPORT_WRITER_AT)
+            take_report(b, r->body);
+        else
+            server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_NO_REPORT});
+    }
+    b->asked_ms = 0;
+}
+
+static void ask_leader(struct server_backup *b, const struct raft_status *raft)
+{
+    if (b->asked_ms != 0 || raft->leader == 0 || raft->role == RAFT_LEADER || b->life != BACKUP_RUNNING)
+        return;
+    b->asked_ms = runtime_now_ms(b->runtime);
+    peers_request(b->peers, &(struct peers_request){.peer = raft->leader,
+                                                    .method = "POST",
+                                                    .path = "/orlop/backup",
+                                                    .content_type = "application/octet-stream",
+                                                    .timeout_ms = ASK_TIMEOUT_MS,
+                                                    .done = leader_responded,
+                                                    .ctx = b});
+}
+
+/* --- the writer's steps, on other threads ------------------------------------------------------------------------- */
+
+static err_t list(struct server_backup *b)
+{
+    struct log_step *l = &b->log;
+    const err_t err = backup_catalog_read(l->target, b->store->booted.cluster_id, &l->catalog);
+
+    l->listed_copies = 0;
+    for (size_t i = 0; i < l->catalog.count; i++)
+        l->listed_copies += l->catalog.objects[i].kind == BACKUP_COPY;
+    return err;
+}
+
+static err_t look(struct server_backup *b)
+{
+    const err_t err = list(b);
+
+    return err != OK ? err
+                     : backup_key_usage_take_over(b->log.target, backup_token_hash(b->config->initial_cluster_token),
+                                                  &b->log.catalog);
+}
+
+/* ERR_EXISTS: there is no single choice. Gaps and missing files are left to the check of the own history. */
+static err_t choose(const struct server_backup *b, const struct backup_catalog *all, char *report, size_t size,
+                    struct backup_current *out)
+{
+    struct backup_route route = {0};
+    struct backup_goal goal = {0};
+    err_t err;
+
+    if (!b->config->auto_restore)
+        return backup_descent_current(all, backup_descent_is_one_tree(all) ? 0 : b->store->booted.cluster_id, report,
+                                      size, out);
+    err = backup_choose(all, &b->owner, &goal, report, size, &route);
+    *out = (struct backup_current){.cluster = goal.cluster, .writer = goal.writer, .revision = route.revision};
+    backup_route_deinit(&route);
+    return err;
+}
+
+/* Another history with the same revision will do. Only --auto-restore must be able to list the whole target. */
+static err_t test_choice(struct server_backup *b, char *report, size_t size)
+{
+    struct backup_current chosen;
+    struct backup_catalog all;
+    err_t err = backup_catalog_read(b->log.target, 0, &all);
+
+    if (err != OK) {
+        snprintf(report, size, "%s", backup_target_why(b->log.target, err));
+        return b->config->auto_restore ? err : OK;
+    }
+    err = choose(b, &all, report, size, &chosen);
+    if (err == OK && (chosen.cluster != b->store->booted.cluster_id ||
+                      (chosen.writer != b->log.step.writer && chosen.revision > b->log.step.revision))) {
+        snprintf(report, size, "the newest history is %" PRIx64 " of cluster %" PRIx64 ", up to revision %" PRIu64,
+                 chosen.writer, chosen.cluster, chosen.revision);
+        err = ERR_EXISTS;
+    }
+    backup_catalog_deinit(&all);
+    return err == ERR_EXISTS ? err : OK;
+}
+
+static err_t check(struct server_backup *b)
+{
+    struct log_step *l = &b->log;
+    err_t err = list(b);
+
+    if (err == OK)
+        err = backup_copies_check(l->target, l->step.writer, &l->catalog);
+    if (err == OK && l->choice.detail != NULL)
+        l->choice.err = test_choice(b, l->choice_report, sizeof l->choice_report);
+    return err;
+}
+
+static err_t put(struct log_step *l)
+{
+    const err_t err = backup_target_put_bytes(l->target, l->step.name, l->step.content);
+
+    if (err == OK && l->step.old[0] != '\0') {
+        const err_t removed = l->target->ops->remove(l->target, l->step.old);
+
+        (void)removed; /* retention finds it */
+    }
+    return err;
+}
+
+static err_t identify(struct log_step *l)
+{
+    const err_t err = kv_origin_get(l->view, &l->identity.start.origin);
+
+    return err == OK ? backup_identity_put(l->target, &l->identity) : err;
+}
+
+/* READ runs on the storage thread, which owns the WAL. A MiB that was just written takes a millisecond. */
+static void run_step(void *ctx)
+{
+    struct server_backup *b = ctx;
+    struct log_step *l = &b->log;
+
+    if (l->step.kind == BACKUP_READ)
+        l->err = raft_log_read(stage_log(b->store->booted.stage), l->step.from, l->step.to, BACKUP_READ_BYTES,
+                               &l->storage, &l->entries, &l->count);
+    else if (l->step.kind == BACKUP_IDENTIFY)
+        l->err = identify(l);
+    else
+        l->err = l->step.kind == BACKUP_LOOK ? look(b) : l->step.kind == BACKUP_CHECK ? check(b) : put(l);
+}
+
+/* --- their results ------------------------------------------------------------------------------------------------ */
+
+static void note_if_emptied(struct server_backup *b)
+{
+    if (b->memory.writer != 0 && b->log.listed_copies == 0)
+        server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_EMPTIED});
+}
+
+static void looked(struct server_backup *b, uint64_t now_ms)
+{
+    struct log_step *l = &b->log;
+
+    if (l->err == OK) {
+        server_backup_saw_target(b, l->target, 0);
+        note_if_emptied(b);
+    }
+    if (b->alarms.count > 0)
+        doubt_for_alarm(b);
+    else if (backup_notes_have_doubt(&l->catalog))
+        server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_DOUBT,
+                                                    .detail = "an earlier leader found it corrupt, or had an alarm"});
+    b->choice_ms = 0;
+    backup_writer_looked(b->writer, now_ms, l->err, &l->catalog);
+}
+
+static void checked(struct server_backup *b, uint64_t now_ms)
+{
+    struct log_step *l = &b->log;
+
+    if (l->err == OK)
+        server_backup_saw_target(b, l->target, 0);
+    if (l->err == OK && l->choice.detail != NULL) {
+        server_backup_note(b, l->choice);
+        b->choice_ms = l->choice.err == OK ? now_ms + CHOOSE_AGAIN_MS : 0;
+    }
+    if (backup_writer_checked(b->writer, now_ms, l->err, &l->catalog)) {
+        b->stats.failures++;
+        server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_VANISHED});
+        note_if_emptied(b);
+    }
+}
+
+static void take_result(struct server_backup *b)
+{
+    struct log_step *l = &b->log;
+    const uint64_t now_ms = runtime_now_ms(b->runtime);
+
+    if (l->step.kind == BACKUP_READ) {
+        backup_writer_read(b->writer, now_ms, l->err, l->entries, l->count);
+        return;
+    }
+    b->stats.failures += l->err != OK;
+    server_backup_note(b, (struct backup_event){l->step.kind == BACKUP_CHECK ? BACKUP_ON_LISTING : BACKUP_ON_UPLOAD,
+                                                l->err, backup_target_why(l->target, l->err), 0});
+    if (l->step.kind == BACKUP_LOOK) {
+        looked(b, now_ms);
+    } else if (l->step.kind == BACKUP_CHECK) {
+        checked(b, now_ms);
+    } else if (l->step.kind == BACKUP_IDENTIFY) {
+        backup_writer_identified(b->writer, now_ms, l->err);
+    } else {
+        b->stats.put_bytes += l->err == OK ? l->step.content.len : 0;
+        backup_writer_put(b->writer, now_ms, l->err);
+    }
+}
+
+static void release_step(struct log_step *l)
+{
+    backup_catalog_deinit(&l->catalog);
+    buf_deinit(&l->storage);
+    buf_deinit(&l->members);
+    mem_free(l->entries);
+    kv_view_unref(l->view);
+    l->entries = NULL;
+    l->view = NULL;
+    l->count = 0;
+    l->silent_ms = 0;
+}
+
+static void step_ended(void *ctx)
+{
+    struct server_backup *b = ctx;
+
+    if (!atomic_load(&b->stop))
+        take_result(b);
+    release_step(&b->log);
+    server_backup_turn(b);
+}
+
+/* --- a turn ------------------------------------------------------------------------------------------------------- */
+
+static void prepare_identity(struct server_backup *b)
+{
+    struct log_step *l = &b->log;
+
+    l->view = kv_view_ref(node_view(b->node));
+    backup_owner_list_voters(node_cluster(b->node), &l->members);
+    l->identity = (struct backup_identity){.cluster = b->store->booted.cluster_id,
+                                           .writer = l->step.writer,
+                                           .token = backup_token_hash(b->config->initial_cluster_token),
+                                           .owner_token = b->owner.token,
+                                           .start.passed_over = l->step.passed_over,
+                                           .applied = kv_view_applied_index(l->view),
+                                           .members = buf_bytes(&l->members)};
+}
+
+static void start_step(struct server_backup *b, uint64_t now_ms)
+{
+    struct log_step *l = &b->log;
+
+    l->silent_ms = now_ms + BACKUP_SILENT_MS;
+    l->choice = (struct backup_event){
+        .kind = BACKUP_ON_CHOICE,
+        .detail = backup_writer_is_current(b->writer) && now_ms >= b->choice_ms ? l->choice_report : NULL};
+    if (l->step.kind == BACKUP_IDENTIFY)
+        prepare_identity(b);
+    if (l->step.kind == BACKUP_READ)
+        node_call(b->node, run_step, step_ended, b);
+    else
+        runtime_offload(b->runtime, run_step, step_ended, b);
+}
+
+static uint64_t hash_of_voters(const struct cluster_info *cluster)
+{
+    struct buf list = {0};
+    uint64_t hash;
+
+    backup_owner_list_voters(cluster, &list);
+    buf_append_byte(&list, '\0');
+    hash = backup_token_hash((const char *)list.data);
+    buf_deinit(&list);
+    return hash;
+}
+
+/* A deposed leader finishes its upload only if no successor may do it. */
+static struct backup_facts facts(const struct server_backup *b, const struct raft_status *raft)
+{
+    struct kv_view *view = node_view(b->node);
+    const bool leading = leads(b);
+
+    return (struct backup_facts){
+        .now_ms = runtime_now_ms(b->runtime),
+        .unix_ms = clock_unix_ms(),
+        .leads = leading,
+        .flush = b->life == BACKUP_FINISHING || (!leading && (b->life != BACKUP_RUNNING || raft->leader == 0)),
+        .applied = kv_view_applied_index(view),
+        .revision = kv_view_revision(view),
+        .voters = leading ? hash_of_voters(node_cluster(b->node)) : 0,
+    };
+}
+
+static void watch_cluster(struct server_backup *b, uint64_t applied)
+{
+    const struct cluster_info *cluster = node_cluster(b->node);
+    const struct member_info *m = b->config->auto_restore ? backup_owner_unlisted_voter(b->config, cluster) : NULL;
+
+    server_backup_note(
+        b, (struct backup_event){BACKUP_ON_VOTERS, m != NULL ? ERR_CONFIG : OK, m != NULL ? m->name : NULL, 0});
+    if (backup_alarms_update(&b->alarms, cluster, applied)) {
+        b->files.alarms_version++;
+        doubt_for_alarm(b);
+    }
+}
+
+static struct backup_situation situation(const struct server_backup *b, const struct backup_facts *f)
+{
+    struct backup_situation s = {f->now_ms, BACKUP_NOT_READY,
+                                 backup_alarms_accuse(&b->alarms, b->store->booted.member_id)};
+
+    if (b->life != BACKUP_RUNNING)
+        s.role = backup_writer_lacks_copy(b->writer) && backup_writer_copy_due(b->writer, f->now_ms)
+                     ? BACKUP_BASE_AT_STOP
+                     : BACKUP_NOT_READY;
+    else if (!f->leads)
+        s.role = BACKUP_FOLLOWING;
+    else if (backup_writer_copy_due(b->writer, UINT64_MAX))
+        s.role = backup_writer_copy_due(b->writer, f->now_ms) ? BACKUP_BASE_DUE : BACKUP_WRITING;
+    return s;
+}
+
+static void advance(struct server_backup *b)
+{
+    struct log_step *l = &b->log;
+    struct raft_status raft;
+    struct backup_facts now;
+
+    node_raft_status(b->node, &raft);
+    now = facts(b, &raft);
+    watch_cluster(b, now.applied);
+    if (backup_writer_is_current(b->writer)) {
+        server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_CURRENT});
+        server_backup_saw_target(b, l->target, backup_writer_id(b->writer));
+    }
+    save_changed_file(b);
+    ask_leader(b, &raft);
+    backup_writer_next(b->writer, &now, &l->step);
+    stage_hold_log(b->store->booted.stage, STAGE_HOLD_BACKUP, backup_writer_hold(b->writer));
+    if (l->step.kind != BACKUP_REST)
+        start_step(b, now.now_ms);
+    server_backup_start_job(b, situation(b, &now));
+}
+
+/* It ends with the last upload, with the first failure, or at its deadline. */
+static void end_finish_if_over(struct server_backup *b, uint64_t now_ms)
+{
+    const bool complete = b->log.silent_ms == 0 && backup_writer_is_flushed(b->writer);
+
+    if (!complete && now_ms < b->finish.deadline_ms && b->stats.failures == b->finish.failures)
+        return;
+    if (!complete)
+        log_warn(b->logger, "stopping although the backup may lack the last writes",
+                 F_STR("reason", verdict(b).failing ? verdict(b).reason : "the upload did not finish in time"));
+    b->life = BACKUP_FINISHED;
+    b->finish.done(b->finish.ctx);
+}
+
+void server_backup_turn(void *ctx)
+{
+    struct server_backup *b = ctx;
+    const struct log_step *l = &b->log;
+    uint64_t now_ms, next_ms;
+
+    if (atomic_load(&b->stop) || b->life == BACKUP_FINISHED)
+        return;
+    now_ms = runtime_now_ms(b->runtime);
+    if (l->silent_ms == 0)
+        advance(b);
+    else if (now_ms >= l->silent_ms && l->step.kind != BACKUP_READ)
+        server_backup_note(b, (struct backup_event){.kind = BACKUP_ON_SILENCE});
+    next_ms = l->silent_ms == 0 ? l->step.at_ms : now_ms < l->silent_ms ? l->silent_ms : UINT64_MAX;
+    runtime_timer_set(b->timer, b->life == BACKUP_FINISHING ? min_u64(next_ms, b->finish.deadline_ms) : next_ms);
+    if (b->life == BACKUP_FINISHING)
+        end_finish_if_over(b, now_ms);
+}
+
+/* --- life --------------------------------------------------------------------------------------------------------- */
+
+err_t server_backup_open(const struct config *config, struct runtime *runtime, struct logger *logger, char *report,
+                         size_t report_size, struct server_backup **out)
+{
+    struct backup_access access = {.url = config->backup_target, .instance_role = config->backup_s3_instance_role};
+    struct server_backup *b;
+    err_t err;
+
+    *out = NULL;
+    if (config->backup_target[0] == '\0')
+        return OK;
+    b = mem_zalloc(sizeof *b);
+    b->config = config;
+    b->runtime = runtime;
+    b->logger = logger;
+    b->owner = backup_owner_of(config);
+    err = backup_keys_load(config->backup_key_file, report, report_size, &b->keys);
+    access.keys = b->keys;
+    if (err == OK)
+        err = backup_target_open(&access, &b->stop, report, report_size, &b->log.target);
+    if (err == OK)
+        err = backup_target_open(&access, &b->stop, report, report_size, &b->job.target);
+    if (err == OK)
+        *out = b;
+    else
+        server_backup_free(b);
+    return err;
+}
+
+static void log_settings(const struct server_backup *b)
+{
+    char key_id[17];
+
+    snprintf(key_id, sizeof key_id, "%016" PRIx64, backup_keys_current(b->keys));
+    if (backup_keys_current(b->keys) != 0)
+        log_info(b->logger, "backups are encrypted", F_STR("key-id", key_id));
+    if (b->config->backup_retention == 0)
+        log_warn0(b->logger, "--backup-retention is 0, so each base backup deletes all earlier restore points; give a "
+                             "long period to keep them");
+}
+
+void server_backup_start(struct server_backup *b, struct node *node, struct server_store *store, struct peers *peers)
+{
+    struct stat data_dir;
+
+    if (b == NULL)
+        return;
+    b->node = node;
+    b->store = store;
+    b->peers = peers;
+    b->started_ms = runtime_now_ms(b->runtime);
+    b->data_device = stat(b->config->data_dir, &data_dir) == 0 ? data_dir.st_dev : 0;
+    b->job.sample_cursor = clock_unix_ms(); /* so that frequent restarts do not check the same part each time */
+    log_settings(b);
+    backup_health_init(&b->health,
+                       &(struct backup_health_options){
+                           .verify_every_ms = ((uint64_t)b->config->backup_verify_interval + 999999) / 1000000,
+                           .retention_ms = (uint64_t)b->config->backup_retention / 1000000,
+                           .encrypts = backup_keys_current(b->keys) != 0,
+                           .auto_restores = b->config->auto_restore,
+                           .logger = b->logger,
+                           .target = b->config->backup_target},
+                       b->started_ms);
+    load_files(b);
+    b->writer =
+        backup_writer_new(store->booted.cluster_id, (uint64_t)b->config->backup_copy_interval / 1000000,
+                          store->booted.lease_min_ttl, b->keys, data_dir_incarnation(store->dir) ^ clock_unix_ms());
+    backup_writer_belongs_to(b->writer, b->memory.writer);
+    b->timer = runtime_timer_new(b->runtime, server_backup_turn, b);
+    runtime_timer_set(b->timer, b->started_ms);
+}
+
+void server_backup_will_stop(struct server_backup *b)
+{
+    if (b != NULL && b->life == BACKUP_RUNNING)
+        b->life = BACKUP_STOPPING;
+}
+
+void server_backup_finish(struct server_backup *b, void (*done)(void *ctx), void *ctx)
+{
+    if (b == NULL || b->writer == NULL || b->life != BACKUP_STOPPING) {
+        done(ctx);
+        return;
+    }
+    b->life = BACKUP_FINISHING;
+    b->finish.done = done;
+    b->finish.ctx = ctx;
+    b->finish.failures = b->stats.failures;
+    b->finish.deadline_ms =
+        min_u64(runtime_now_ms(b->runtime) + FINISH_MS, b->log.silent_ms != 0 ? b->log.silent_ms : UINT64_MAX);
+    backup_writer_retry_now(b->writer);
+    server_backup_turn(b);
+}
+
+void server_backup_stop(struct server_backup *b)
+{
+    if (b == NULL)
+        return;
+    atomic_store(&b->stop, true);
+    if (b->timer != NULL)
+        runtime_timer_free(b->timer);
+    b->timer = NULL;
+}
+
+void server_backup_free(struct server_backup *b)
+{
+    if (b == NULL)
+        return;
+    kv_send_free(b->job.copy.send);
+    kv_view_unref(b->job.view);
+    mem_free(b->job.garbage.files);
+    release_step(&b->log);
+    backup_writer_free(b->writer);
+    backup_target_close(b->log.target);
+    backup_target_close(b->job.target);
+    backup_keys_free(b->keys);
+    mem_free(b);
+}
+
+void server_backup_stats(const struct server_backup *b, struct server_backup_stats *out)
+{
+    const uint64_t now_ms = runtime_now_ms(b->runtime), age_ms = backup_writer_age_ms(b->writer, now_ms);
+
+    *out = b->stats;
+    out->failing = verdict(b).failing;
+    out->reason = verdict(b).reason;
+    if (age_ms != BACKUP_AGE_UNKNOWN)
+        out->age_seconds = age_ms / 1000;
+    else
+        out->age = now_ms - b->started_ms < AGE_PENDING_MS ? BACKUP_AGE_PENDING : BACKUP_AGE_MISSING;
+}

@@ -1,0 +1,94 @@
+/* What server_backup.c (the log upload, reports and the life cycle) shares with server_backup_jobs.c (maintenance).
+ *
+ * While a pool thread runs a step or a job, it owns that struct. Everything else belongs to the main loop. */
+#ifndef ORLOP_SERVER_DRIVERS_SERVER_BACKUP_PRIVATE_H
+#define ORLOP_SERVER_DRIVERS_SERVER_BACKUP_PRIVATE_H
+
+#include "server/backup/choice.h"
+#include "server/backup/copy.h"
+#include "server/backup/health.h"
+#include "server/backup/memory.h"
+#include "server/backup/notes.h"
+#include "server/drivers/server_backup.h"
+
+struct log_step {
+    struct backup_target *target;
+    struct backup_step step;
+    uint64_t silent_ms; /* when it counts as hanging; 0: no step is running */
+    err_t err;
+    struct backup_catalog catalog; /* LOOK, CHECK */
+    size_t listed_copies;          /* LOOK, CHECK: the base backups that the listing showed */
+    struct backup_event choice;    /* CHECK: with a `detail` if the choice of a restore is to be tested */
+    char choice_report[768];
+    struct buf storage; /* READ */
+    struct raft_log_entry *entries;
+    size_t count;
+    struct backup_identity identity; /* IDENTIFY */
+    struct buf members;
+    struct kv_view *view;
+};
+
+struct maintenance_job {
+    struct backup_target *target;
+    struct backup_job_plan plan; /* BACKUP_JOB_NONE: none is running */
+    err_t err, verify_err, retention_err;
+    char report[512], verify_report[512];
+    struct backup_copy copy;
+    uint64_t number, frozen_ms;
+    struct kv_view *view;  /* what a test restore is compared with */
+    uint64_t paused_bytes; /* how much a test restore had read at its last pause */
+    struct backup_garbage garbage;
+    uint64_t sample_cursor;
+};
+
+struct state_files {
+    struct backup_alarms alarms; /* saved, or being saved */
+    uint64_t alarms_version, saved_version;
+    struct backup_memory memory; /* saved, or being saved */
+    enum { FILES_IDLE, FILES_SAVING_ALARMS, FILES_SAVING_MEMORY } state;
+    err_t err;
+};
+
+struct server_backup {
+    const struct config *config;
+    struct runtime *runtime;
+    struct logger *logger;
+    struct node *node;
+    struct server_store *store;
+    struct peers *peers;
+    struct backup_keys *keys; /* NULL: none */
+    struct backup_owner owner;
+    struct runtime_timer *timer;
+    atomic_bool stop;
+    enum { BACKUP_RUNNING, BACKUP_STOPPING, BACKUP_FINISHING, BACKUP_FINISHED } life;
+    struct {
+        void (*done)(void *ctx);
+        void *ctx;
+        uint64_t deadline_ms, failures; /* `failures`: stats.failures at its start */
+    } finish;
+
+    struct backup_writer *writer;
+    struct backup_health health;
+    struct backup_alarms alarms;
+    struct backup_memory memory;
+    struct server_backup_stats stats;
+    uint64_t data_device;
+    uint64_t started_ms;
+    uint64_t asked_ms;  /* when the leader was asked for its report; 0: no request is under way */
+    uint64_t choice_ms; /* when the choice of a restore is tested next */
+
+    struct log_step log;
+    struct maintenance_job job;
+    struct state_files files;
+};
+
+void server_backup_note(struct server_backup *b, struct backup_event e);
+/* After a listing through this target. `writer`: its backup was seen there; 0: none was. */
+void server_backup_saw_target(struct server_backup *b, const struct backup_target *t, uint64_t writer);
+void server_backup_forget_alarms(struct server_backup *b, const struct backup_alarms *noted);
+void server_backup_turn(void *ctx);
+
+/* Starts the maintenance job that is due, if none runs. */
+void server_backup_start_job(struct server_backup *b, struct backup_situation situation);
+
+#endif

@@ -1,0 +1,218 @@
+#include "server/drivers/server_dashboard.h"
+
+#include "base/mem.h"
+#include "base/url.h"
+#include "server/dashboard/page.h"
+#include "server/gateway/gateway.h"
+#include "server/metrics/process_stats.h"
+
+struct server_dashboard {
+    struct server_dashboard_options o;
+    struct gateway *gateway; /* NULL: the pages are off */
+    uint64_t started_ms;
+    struct hour hour, cluster_hour;
+    struct dashboard_cluster cluster;
+};
+
+struct server_dashboard *server_dashboard_new(const struct server_dashboard_options *o)
+{
+    struct server_dashboard *d = mem_zalloc(sizeof *d);
+
+    d->o = *o;
+    d->started_ms = runtime_now_ms(o->runtime);
+    dashboard_cluster_init(&d->cluster);
+    if (!o->config->enable_dashboard)
+        return d;
+    /* Without .auth_enabled, a client certificate neither identifies a user nor causes a refusal. */
+    d->gateway = gateway_new(&(struct gateway_options){.runtime = o->runtime, .grpc = o->grpc});
+    return d;
+}
+
+void server_dashboard_free(struct server_dashboard *d)
+{
+    if (d == NULL)
+        return;
+    gateway_free(d->gateway);
+    dashboard_cluster_deinit(&d->cluster);
+    mem_free(d);
+}
+
+/* --- the last hour ---------------------------------------------------------------------------- */
+
+static void sample_load(struct server_dashboard *d, const struct dashboard_facts *f)
+{
+    static const enum request_op writes[] = {REQUEST_OP_PUT, REQUEST_OP_DELETE_RANGE, REQUEST_OP_TXN};
+    uint64_t now_ms = runtime_now_ms(d->o.runtime);
+    const struct node_times *times = node_times(f->node);
+    struct hour_counts now = {0};
+    struct watch_hub_stats hub;
+    struct node_stats s;
+
+    node_stats(f->node, &s);
+    watch_hub_stats(node_watch_hub(f->node), &hub);
+    now.counters[HOUR_WRITES] = s.puts + s.deletes;
+    now.counters[HOUR_READS] = s.ranges;
+    now.counters[HOUR_EVENTS] = hub.events_sent;
+    for (size_t i = 0; i < ARRAY_LEN(writes); i++)
+        hour_add(&now.times[HOUR_WRITE], &times->requests.seconds[writes[i]][true]);
+    hour_add(&now.times[HOUR_READ], &times->range_seconds[true]);
+    hour_add(&now.times[HOUR_SYNC], &stage_stats(f->store->booted.stage)->fsync_seconds);
+    hour_note(&d->hour, now_ms, &now);
+}
+
+static struct dashboard_facts complete(const struct server_dashboard *d, const struct dashboard_facts *facts)
+{
+    struct dashboard_facts f = *facts;
+
+    f.started_ms = d->started_ms;
+    f.hour = &d->hour;
+    f.cluster_hour = &d->cluster_hour;
+    f.cluster = &d->cluster;
+    f.slow = d->o.slow;
+    return f;
+}
+
+static void sample_cluster_load(struct server_dashboard *d, const struct dashboard_facts *f)
+{
+    struct arena arena = {0};
+    const struct dashboard_view view = dashboard_cluster_view(&d->cluster, f, &arena);
+    const struct hour_sample load = verdict_load(&view.input);
+
+    hour_push(&d->cluster_hour, &load);
+    arena_deinit(&arena);
+}
+
+void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_facts *facts)
+{
+    const struct dashboard_facts f = complete(d, facts);
+    const bool is_due = hour_is_due(&d->hour, runtime_now_ms(d->o.runtime));
+
+    if (is_due)
+        sample_load(d, &f);
+    if (!d->o.config->enable_dashboard)
+        return;
+    if (is_due && d->hour.count > 0)
+        sample_cluster_load(d, &f);
+    dashboard_cluster_poll(&d->cluster, &f);
+}
+
+void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool counts_files,
+                             struct buf *out)
+{
+    const struct dashboard_facts f = complete(d, facts);
+    struct process_stats process;
+    struct report report;
+
+    dashboard_cluster_report(&f, &report);
+    if (counts_files) {
+        process_stats_read(&process);
+        report.open_files = (int64_t)process.fd_count;
+        report.open_files_max = (int64_t)process.fd_limit;
+    }
+    report_encode(&report, out);
+}
+
+/* --- access control --------------------------------------------------------------------------- */
+
+static void refuse(struct http_request *r, int status, const char *why)
+{
+    http_reply(r, status, "text/plain; charset=utf-8", "X-Content-Type-Options: nosniff\r\n", bytes_str(why));
+}
+
+static bool all_secure(const struct config_list *urls)
+{
+    for (size_t i = 0; i < urls->count; i++)
+        if (!url_is_secure(urls->items[i]) && !url_is_unix(urls->items[i]))
+            return false;
+    return true;
+}
+
+static bool shows_keys(const struct config *c)
+{
+    return all_secure(&c->listen_metrics_urls) || (!c->client_cert_auth && *c->trusted_ca_file == '\0');
+}
+
+/* An IP address or localhost, which DNS cannot rebind. */
+static bool is_address(struct bytes host)
+{
+    size_t i = 0;
+
+    if (host.len > 0 && host.data[0] == '[')
+        return true;
+    while (i < host.len && ((host.data[i] >= '0' && host.data[i] <= '9') || host.data[i] == '.'))
+        i++;
+    if (i == 0 && host.len >= 9 && memcmp(host.data, "localhost", 9) == 0)
+        i = 9;
+    return i == host.len || host.data[i] == ':';
+}
+
+/* The listener has already enforced a --host-whitelist without "*". */
+bool server_dashboard_host_is_safe(const struct config *c, struct bytes host)
+{
+    bool any = false;
+
+    for (size_t i = 0; i < c->host_whitelist.count; i++)
+        any = any || strcmp(c->host_whitelist.items[i], "*") == 0;
+    return !any || all_secure(&c->listen_metrics_urls) || is_address(host);
+}
+
+/* --- pages ------------------------------------------------------------------------------------ */
+
+static void state_page(const struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,
+                       struct http_request *r)
+{
+    struct dashboard_facts f = complete(d, facts);
+    const struct auth_user *user;
+    struct buf body = {0};
+    enum status status;
+
+    if (f.node == NULL) {
+        refuse(r, 503, "this member is starting");
+        return;
+    }
+    status = rpc_token_user(rpc, r->headers[HTTP_AUTHORIZATION], &user);
+    if (status != STATUS_OK) {
+        refuse(r, 401, status_text(status));
+        return;
+    }
+    f.shows_keys = shows_keys(d->o.config);
+    dashboard_state(&f, user, &body);
+    http_reply(r, 200, "application/json", "Cache-Control: no-store\r\n", buf_bytes(&body));
+    buf_deinit(&body);
+}
+
+static void key_page(const struct server_dashboard *d, struct http_request *r)
+{
+    if (shows_keys(d->o.config))
+        gateway_handle(d->gateway, r);
+    else
+        refuse(r, 403, "keys are hidden because clients need a certificate: use https in every --listen-metrics-urls");
+}
+
+static bool is_call(struct bytes path, bool *of_keys)
+{
+    *of_keys = bytes_eq(path, BYTES_LIT("/v3/kv/range"));
+    return *of_keys || bytes_eq(path, BYTES_LIT("/v3/auth/authenticate"));
+}
+
+bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,
+                           struct http_request *r)
+{
+    bool is_state = bytes_eq(r->path, BYTES_LIT("/dashboard.json")), of_keys, calls = is_call(r->path, &of_keys);
+
+    if (!d->o.config->enable_dashboard)
+        return false;
+    if (!is_state && !calls)
+        return dashboard_page(r);
+    if (!server_dashboard_host_is_safe(d->o.config, r->host))
+        refuse(r, 421, "this host name is not allowed: use an IP address or https, or add it to --host-whitelist");
+    else if (is_state)
+        state_page(d, facts, rpc, r);
+    else if (facts->node == NULL)
+        refuse(r, 503, "this member is starting");
+    else if (of_keys)
+        key_page(d, r);
+    else
+        gateway_handle(d->gateway, r);
+    return true;
+}

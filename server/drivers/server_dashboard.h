@@ -1,0 +1,38 @@
+/* server_dashboard -- the dashboard's pages on the metrics listeners (--enable-dashboard), and this member's report.
+ *
+ * The pages are read-only: of the JSON gateway they offer only Authenticate and Range. With authentication on, a viewer
+ * needs a token, and sees only the keys that its user may read. Keys are hidden if clients need a certificate but the
+ * metrics listener does not.
+ *
+ * Without TLS, a host name that is not in --host-whitelist is refused, to prevent DNS rebinding. */
+#ifndef ORLOP_SERVER_DRIVERS_SERVER_DASHBOARD_H
+#define ORLOP_SERVER_DRIVERS_SERVER_DASHBOARD_H
+
+#include "server/drivers/dashboard_state.h"
+#include "server/net/http/http.h"
+#include "server/rpc/rpc.h"
+
+struct server_dashboard;
+
+struct server_dashboard_options { /* borrowed */
+    const struct config *config;
+    struct runtime *runtime;
+    struct grpc_options grpc;
+    struct slow_calls *slow;
+};
+
+/* Every member has one, because it reports to the dashboards of the others. Only --enable-dashboard adds the pages. */
+struct server_dashboard *server_dashboard_new(const struct server_dashboard_options *o);
+void server_dashboard_free(struct server_dashboard *d); /* after the runtime; NULL is fine */
+/* Samples the load and polls the other members; call it every few seconds. */
+void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_facts *facts);
+/* Appends the response to /orlop/status. Counting open files takes time, so the peers' frequent polls go without. */
+void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool counts_files,
+                             struct buf *out);
+/* facts->node NULL: the member has not started yet. False: not one of its pages. */
+bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,
+                           struct http_request *r);
+/* Whether a request to a metrics listener may see keys or their prefixes, by the rule against DNS rebinding above. */
+bool server_dashboard_host_is_safe(const struct config *c, struct bytes host);
+
+#endif
