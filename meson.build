@@ -50,7 +50,7 @@ criterion_dep = dependency('criterion', include_type: 'system', required: get_op
 
 fs = import('fs')
 foreach folder : ['base', 'base/cli', 'admin', 'proto', 'raft', 'storage', 'watch', 'server/auth', 'server/apply', 'server/etcd', 'server/dir', 'server/node', 'server/join', 'server/publisher', 'server/backup',
-    'server/net', 'server/peers', 'server/log', 'server/config', 'server/usage', 'server/rpc', 'server/gateway', 'server/dashboard', 'client/grpc', 'server', 'server/utl', 'server/start', 'client', 'client/ctl', 'bench', 'tests']
+    'server/net', 'server/peers', 'server/log', 'server/config', 'server/usage', 'server/rpc', 'server/gateway', 'server/dashboard', 'client/grpc', 'server', 'server/builder', 'server/utl', 'server/start', 'client', 'client/ctl', 'bench', 'tests']
     subdir(folder)
 endforeach
 

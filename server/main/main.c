@@ -20,13 +20,13 @@
 #endif
 
 #include "base/min.h"
+#include "server/builder/owner.h"
 #include "server/config/config.h"
 #include "server/config/redact.h"
 #include "server/main/failpoint_http.h"
 #include "server/main/signals.h"
 #include "server/main/subcommand.h"
 #include "server/start/start.h"
-#include "server/utl/owner.h"
 #include "server/utl/utl.h"
 
 enum {

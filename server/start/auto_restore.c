@@ -10,8 +10,8 @@
 #include "base/os/thread.h"
 #include "server/backup/choice.h"
 #include "server/backup/first_start.h"
+#include "server/builder/backup_member.h"
 #include "server/drivers/backup_owner.h"
-#include "server/utl/backup_member.h"
 
 enum {
     TEXT_BYTES = JOIN_TEXT_MAX,
@@ -38,7 +38,7 @@ struct auto_restore {
     struct data_dir *dir;
     struct logger *logger;
     atomic_bool stop;
-    atomic_int stop_signal; /* the same, as utl_progress() wants it */
+    atomic_int stop_signal; /* the same, as task_progress() wants it */
 
     pthread_t thread;
     bool running, warned;
@@ -136,26 +136,26 @@ static bool choose_older_copy(struct auto_restore *a, const struct backup_catalo
     return backup_choose(c, &owner, &j->goal, unused, sizeof unused, &j->route) == OK && j->route.last == a->point.last;
 }
 
-static err_t stage_once(struct auto_restore *a, struct utl *u, struct backup_job *j)
+static err_t stage_once(struct auto_restore *a, struct task *task, struct backup_job *j)
 {
     err_t err;
 
     new_member_deinit(&a->staged);
-    err = new_member_begin_in(u, a->dir, "", data_dir_incarnation(a->dir), &a->staged);
-    if (err == OK && (err = backup_job_fill_member(u, j, a->config, &a->staged)) != OK)
+    err = new_member_begin_in(task, a->dir, "", data_dir_incarnation(a->dir), &a->staged);
+    if (err == OK && (err = backup_job_fill_member(task, j, a->config, &a->staged)) != OK)
         new_member_deinit(&a->staged);
     return err;
 }
 
 static void stage(struct auto_restore *a, const struct backup_catalog *c, struct backup_job *j)
 {
-    struct utl u = {.logger = a->logger, .told = &a->stop_signal};
+    struct task task = {.logger = a->logger, .told = &a->stop_signal};
     err_t err;
 
     a->job = (struct backup_job){0};
-    utl_progress_begin(&u, "auto-restore: restoring the backup");
-    while ((err = stage_once(a, &u, j)) == ERR_CORRUPT && j->copy_damaged && choose_older_copy(a, c, j))
-        log_warn(a->logger, "auto-restore: trying an older base backup", F_STR("error", u.report));
+    task_progress_begin(&task, "auto-restore: restoring the backup");
+    while ((err = stage_once(a, &task, j)) == ERR_CORRUPT && j->copy_damaged && choose_older_copy(a, c, j))
+        log_warn(a->logger, "auto-restore: trying an older base backup", F_STR("error", task.report));
     if (err == OK) {
         a->phase = STAGED;
         a->job = *j;
@@ -164,9 +164,9 @@ static void stage(struct auto_restore *a, const struct backup_catalog *c, struct
     } else {
         a->retry_ms = min_u64(a->retry_ms == 0 ? RETRY_MS : 2 * a->retry_ms, RETRY_MS_MAX);
         a->retry_at_ms = clock_monotonic_ms() + a->retry_ms;
-        wait_for_operator(a, u.report[0] != '\0' ? u.report : err_text(err));
+        wait_for_operator(a, task.report[0] != '\0' ? task.report : err_text(err));
     }
-    arena_deinit(&u.arena);
+    arena_deinit(&task.arena);
 }
 
 static void describe_staged(const struct auto_restore *a, char out[TEXT_BYTES])
@@ -342,22 +342,23 @@ static void log_restored(const struct auto_restore *a)
 
 err_t auto_restore_install(struct auto_restore *a, const struct joiner *j, char report[DIR_REPORT_MAX])
 {
-    struct utl u = {.logger = a->logger};
+    struct task task = {.logger = a->logger};
     char staged[TEXT_BYTES];
     err_t err;
 
     stop_round(a);
     describe_staged(a, staged);
     if (a->job.cluster_id != 0 && bytes_eq(joiner_outcome(j)->proposal, bytes_str(staged)))
-        err = joiner_record(j, a->staged.disk, DIR_PEERS_PATH, u.report, sizeof u.report);
+        err = joiner_record(j, a->staged.disk, DIR_PEERS_PATH, task.report, sizeof task.report);
     else
-        err = utl_fail(&u, ERR_EXISTS, "the backup changed while the members agreed on it; start this member again");
+        err =
+            task_fail(&task, ERR_EXISTS, "the backup changed while the members agreed on it; start this member again");
     if (err == OK)
-        err = new_member_commit(&u, &a->staged);
+        err = new_member_commit(&task, &a->staged);
     if (err == OK)
         log_restored(a);
     else
-        snprintf(report, DIR_REPORT_MAX, "--auto-restore failed: %.990s", u.report);
+        snprintf(report, DIR_REPORT_MAX, "--auto-restore failed: %.990s", task.report);
     return err;
 }
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <sys/random.h>
 
-#include "server/utl/etcd/etcd_member.h"
+#include "server/builder/etcd/etcd_member.h"
 
 enum { LOCK_TIMEOUT_MS = 1 }; /* a start does not wait for etcd, as it does not for another orlop */
 
@@ -12,18 +12,18 @@ static err_t import_in_place(struct start *m)
     const char *data_dir = m->config->data_dir;
     const struct etcd_member_options o = {
         .from = data_dir, .from_wal_dir = "", .data_dir = data_dir, .in_place = m->dir};
-    struct utl u = {.logger = m->logger, .lock_timeout_ms = LOCK_TIMEOUT_MS, .told = &m->stop};
+    struct task task = {.logger = m->logger, .lock_timeout_ms = LOCK_TIMEOUT_MS, .told = &m->stop};
     struct etcd_member_result r;
     char kept[DIR_PATH_MAX];
     err_t err;
 
     log_info(m->logger, "the data directory belongs to etcd: importing it", F_STR("data-dir", data_dir));
     start_set_stoppable(m, true);
-    err = etcd_member_import(&u, &o, &r);
-    arena_deinit(&u.arena);
+    err = etcd_member_import(&task, &o, &r);
+    arena_deinit(&task.arena);
     if (err != OK) {
         snprintf(m->why, sizeof m->why, "cannot import etcd's data directory %s: %.900s", data_dir,
-                 u.report[0] != '\0' ? u.report : err_text(err));
+                 task.report[0] != '\0' ? task.report : err_text(err));
         return err;
     }
     snprintf(kept, sizeof kept, "%s/" DIR_KEPT_BY_IMPORT, data_dir);

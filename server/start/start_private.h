@@ -36,7 +36,7 @@ struct start {
     uint64_t member_id, cluster_id;
     struct recover_attempt recover;
 
-    atomic_int stop;      /* start_stop() was called; of this type for utl_progress() */
+    atomic_int stop;      /* start_stop() was called; of this type for task_progress() */
     pthread_mutex_t lock; /* of `running` */
     struct server *running;
 };

@@ -7,22 +7,24 @@
 #include "base/os/shell.h"
 #include "server/backup/fetch.h"
 #include "server/backup/point.h"
+#include "server/builder/backup_member.h"
+#include "server/builder/stored_member.h"
 #include "server/utl/backup.h"
-#include "server/utl/backup_member.h"
 #include "server/utl/new_cluster.h"
-#include "server/utl/stored_member.h"
+#include "server/utl/output_file.h"
+#include "server/utl/restore_flags.h"
 
 static atomic_bool stop;
 static struct backup_keys *keys;
 
-/* A target may take minutes to respond, and utl_progress() runs only between two parts. */
+/* A target may take minutes to respond, and task_progress() runs only between two parts. */
 static void *wait_for_signal(void *ctx)
 {
     struct utl *u = ctx;
     int number = 0;
 
-    sigwait(&u->signals, &number);
-    u->signal = number;
+    sigwait(&u->task.signals, &number);
+    u->task.signal = number;
     atomic_store(&stop, true);
     return NULL;
 }
@@ -40,10 +42,10 @@ err_t utl_backup_open(struct utl *u, struct backup_target **out)
         return utl_misused(u, "--backup-key-file is empty");
     if (pthread_create(&thread, NULL, wait_for_signal, u) == 0)
         pthread_detach(thread);
-    err = backup_keys_load(line_text(&u->line, "backup-key-file"), u->report, sizeof u->report, &keys);
+    err = backup_keys_load(line_text(&u->line, "backup-key-file"), u->task.report, sizeof u->task.report, &keys);
     access.keys = keys;
     if (err == OK)
-        err = backup_target_open(&access, &stop, u->report, sizeof u->report, out);
+        err = backup_target_open(&access, &stop, u->task.report, sizeof u->task.report, out);
     return err;
 }
 
@@ -108,7 +110,7 @@ static err_t choose_by_point(struct utl *u, const struct backup_catalog *c, cons
     if (count > 0)
         return count == 1 ? OK : ask_for_cluster(u, "more than one of them has that point");
     utl_fail(u, ERR_NOT_FOUND, "the requested point is not in the backup");
-    backup_ranges_tell(c, 0, u->report, sizeof u->report);
+    backup_ranges_tell(c, 0, u->task.report, sizeof u->task.report);
     return ERR_NOT_FOUND;
 }
 
@@ -209,7 +211,7 @@ static err_t find_source(struct utl *u, const struct backup_catalog *c, struct b
 /* Appends to the report how far the route leads before its first corrupt log. */
 static void advise_on_corrupt_log(struct utl *u, struct backup_target *t, const struct backup_route *route)
 {
-    const size_t len = strlen(u->report);
+    const size_t len = strlen(u->task.report);
     uint64_t revision = route->copy.revision;
     struct buf object = {0};
     struct bytes rest;
@@ -222,7 +224,7 @@ static void advise_on_corrupt_log(struct utl *u, struct backup_target *t, const 
     }
     buf_deinit(&object);
     if (err == ERR_CORRUPT)
-        snprintf(u->report + len, sizeof u->report - len,
+        snprintf(u->task.report + len, sizeof u->task.report - len,
                  "; pass --revision %" PRIu64 " --history %" PRIx64 " to restore the newest state before the damage",
                  revision, route->writer);
 }
@@ -230,12 +232,12 @@ static void advise_on_corrupt_log(struct utl *u, struct backup_target *t, const 
 static err_t find_by_names(struct utl *u, struct backup_target *t, const struct backup_catalog *c,
                            struct backup_goal *goal, struct backup_route *out)
 {
-    const err_t err = backup_route_find(c, goal, u->report, sizeof u->report, out);
+    const err_t err = backup_route_find(c, goal, u->task.report, sizeof u->task.report, out);
 
     if (err != ERR_EXISTS || goal->writer != 0 || goal->unix_ms == 0)
         return err;
     goal->writer = backup_point_history(t, c, goal);
-    return goal->writer == 0 ? err : backup_route_find(c, goal, u->report, sizeof u->report, out);
+    return goal->writer == 0 ? err : backup_route_find(c, goal, u->task.report, sizeof u->task.report, out);
 }
 
 /* Replaces a route that was found by the times in the names by one to the exact place in that history. */
@@ -245,13 +247,13 @@ static err_t refine_route(struct utl *u, struct backup_target *t, const struct b
     err_t err;
 
     goal->writer = route->writer;
-    err = backup_point_find(t, c, clock_unix_ms(), goal, u->report, sizeof u->report);
+    err = backup_point_find(t, c, clock_unix_ms(), goal, u->task.report, sizeof u->task.report);
     if (err == ERR_CORRUPT)
         advise_on_corrupt_log(u, t, route);
     backup_route_deinit(route);
     if (err == ERR_EXISTS)
-        backup_ranges_tell(c, goal->cluster, u->report, sizeof u->report);
-    return err == OK ? backup_route_find(c, goal, u->report, sizeof u->report, route) : err;
+        backup_ranges_tell(c, goal->cluster, u->task.report, sizeof u->task.report);
+    return err == OK ? backup_route_find(c, goal, u->task.report, sizeof u->task.report, route) : err;
 }
 
 /* Applies --allow-diverged. Returns whether base backups remain excluded. */
@@ -309,7 +311,7 @@ static err_t find_route(struct utl *u, struct backup_target *t, struct backup_go
     if (err == OK)
         warn_about(&c, goal, out);
     if ((err == ERR_NOT_FOUND || err == ERR_EXISTS) && excluded)
-        snprintf(u->report + strlen(u->report), sizeof u->report - strlen(u->report),
+        snprintf(u->task.report + strlen(u->task.report), sizeof u->task.report - strlen(u->task.report),
                  ". Base backups from a member with a CORRUPT alarm were left out; --allow-diverged uses them");
     backup_catalog_deinit(&c);
     return err;
@@ -341,13 +343,13 @@ static err_t restore_file(struct utl *u, struct backup_job *j, const char *file)
     if (err == OK)
         err = output_dir_begin(u, path, &dir);
     if (err == OK)
-        err = backup_job_write_file(u, j, dir.part, output.part);
+        err = backup_job_write_file(&u->task, j, dir.part, output.part);
     if (err == OK)
         err = output_file_commit(u, &output);
     if (err == OK) {
         backup_time_text(j->unix_ms, when);
         printf("Restored %s: revision %" PRId64 ", as of %s\n", file, j->revision, when);
-        print_next_step(shell_word(&u->arena, file), j);
+        print_next_step(shell_word(&u->task.arena, file), j);
     }
     output_file_deinit(&dir);
     output_file_deinit(&output);
@@ -376,13 +378,13 @@ static err_t restore_member(struct utl *u, struct backup_job *j, const struct co
 {
     const char *data_dir = line_text(&u->line, "data-dir");
     struct new_member m = {0};
-    err_t err = new_member_begin(u, data_dir, line_text(&u->line, "wal-dir"),
+    err_t err = new_member_begin(&u->task, data_dir, line_text(&u->line, "wal-dir"),
                                  line_has(&u->line, "set-aside") ? DIR_REPLACE : DIR_RESTORE, &m);
 
     if (err == OK)
-        err = backup_job_fill_member(u, j, config, &m);
+        err = backup_job_fill_member(&u->task, j, config, &m);
     if (err == OK)
-        err = new_member_commit(u, &m);
+        err = new_member_commit(&u->task, &m);
     if (err == OK && m.keep_as[0] != '\0')
         printf("Moved the old data to %s/%s\n", data_dir, m.keep_as);
     new_member_deinit(&m);
@@ -419,7 +421,7 @@ static err_t read_output(struct utl *u, struct backup_job *j, struct new_cluster
     err = new_cluster_init(u, cluster);
     if (err == OK)
         err = restore_flags_read(u, cluster->bootstrap.member_count, &j->flags);
-    return err == OK ? utl_assume_owner(u, line_text(&u->line, "data-dir")) : err;
+    return err == OK ? task_assume_owner(&u->task, line_text(&u->line, "data-dir")) : err;
 }
 
 static err_t restore(struct utl *u, struct backup_job *j, const struct config *config)
@@ -434,7 +436,7 @@ static err_t restore(struct utl *u, struct backup_job *j, const struct config *c
             advise_on_corrupt_log(u, j->target, &j->route);
         if (!j->copy_damaged)
             return err;
-        fprintf(stderr, "Warning: %s; trying an older base backup\n", u->report);
+        fprintf(stderr, "Warning: %s; trying an older base backup\n", u->task.report);
         j->goal.copies_before = j->route.copy.last;
         j->goal.writer = j->route.writer;
         backup_route_deinit(&j->route);
@@ -468,10 +470,10 @@ err_t utl_backup_restore(struct utl *u)
         err = utl_backup_open(u, &j.target);
     if (err == OK && line_has(&u->line, "allow-unencrypted"))
         j.target->accepts_plain = true;
-    utl_progress_begin(u, "restoring");
+    task_progress_begin(&u->task, "restoring");
     if (err == OK)
         err = restore(u, &j, cluster.config);
-    utl_progress_end(u);
+    task_progress_end(&u->task);
     if (err == OK)
         warn_of_whole_second(&j);
     backup_route_deinit(&j.route);

@@ -1,7 +1,7 @@
 /* Marks a target as new, for the first start of a cluster with --auto-restore. */
 #include "server/backup/first_start.h"
+#include "server/builder/stored_member.h"
 #include "server/utl/backup.h"
-#include "server/utl/stored_member.h"
 
 err_t utl_backup_init(struct utl *u)
 {
@@ -15,7 +15,7 @@ err_t utl_backup_init(struct utl *u)
     if (err == OK && (c.count > 0 || c.file_count > 0))
         err = utl_fail(u, ERR_EXISTS, "%s already holds a backup: give a new cluster a target of its own", url);
     if (err == OK && strncmp(url, "file://", 7) == 0)
-        err = utl_assume_owner(u, url + 7);
+        err = task_assume_owner(&u->task, url + 7);
     if (err == OK && (err = backup_first_start_allow(t)) != OK)
         utl_fail(u, err, "%s", backup_target_why(t, err));
     if (err == OK)

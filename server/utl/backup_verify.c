@@ -10,7 +10,7 @@ struct tally {
 
 static void report_problem(struct utl *u, struct tally *tally, const char *text)
 {
-    utl_progress_end(u);
+    task_progress_end(&u->task);
     printf("%s\n", text);
     tally->problems++;
 }
@@ -37,7 +37,7 @@ static err_t verify_objects(struct utl *u, struct backup_verifier *v, const stru
 
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];
-        err_t err = utl_progress(u, i, c->count);
+        err_t err = task_progress(&u->task, i, c->count);
 
         if (err == OK && o->kind != BACKUP_AFTER)
             err = backup_verify_object(v, o);
@@ -74,9 +74,9 @@ static err_t verify(struct utl *u, struct backup_target *t, const struct backup_
     err_t err;
 
     backup_ranges_find(c, 0, &all);
-    utl_progress_begin(u, "verifying");
+    task_progress_begin(&u->task, "verifying");
     err = verify_objects(u, &verifier, c, &tally);
-    utl_progress_end(u);
+    task_progress_end(&u->task);
     if (err == OK)
         verify_histories(u, c, &all, &tally);
     fflush(stdout); /* before the error, where both go to one file */

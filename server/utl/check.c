@@ -12,11 +12,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "server/builder/stored_member.h"
 #include "server/etcd/etcd_db_hash.h"
 #include "server/etcd/etcd_db_peek.h"
 #include "server/utl/check_tables.h"
 #include "server/utl/status.h"
-#include "server/utl/stored_member.h"
 #include "storage/snapshot/kv_snapshot.h"
 #include "storage/wal/raft_log_walk.h"
 
@@ -41,8 +41,8 @@ static err_t found(struct check *c, err_t err)
 {
     if (err == OK || err == ERR_STOPPED)
         return err;
-    printf("%s\n", c->u->report[0] != '\0' ? c->u->report : err_text(err));
-    c->u->report[0] = '\0';
+    printf("%s\n", c->u->task.report[0] != '\0' ? c->u->task.report : err_text(err));
+    c->u->task.report[0] = '\0';
     if (is_damage(err))
         c->damages++;
     else
@@ -59,14 +59,14 @@ static err_t check_hash(struct check *c, const char *path)
     bool more = true;
     err_t err = etcd_db_hash_new(c->disk, path, &h);
 
-    utl_progress_begin(c->u, "hashing");
+    task_progress_begin(&c->u->task, "hashing");
     while (err == OK && more) {
         err = etcd_db_hash_step(h, STEP_BYTES, &more);
         etcd_db_hash_progress(h, &done, &total);
-        if (err == OK && (err = utl_progress(c->u, done, total)) != OK)
+        if (err == OK && (err = task_progress(&c->u->task, done, total)) != OK)
             break;
     }
-    utl_progress_end(c->u);
+    task_progress_end(&c->u->task);
     if (err != OK && err != ERR_STOPPED)
         utl_fail(c->u, err, "%s: %s", path, etcd_db_hash_report(h));
     etcd_db_hash_free(h);
@@ -111,14 +111,14 @@ static err_t check_log(struct check *c, const char *dir)
         return utl_fail(c->u, err, "%s: %s", dir,
                         err == ERR_NOT_FOUND ? "no WAL found; if it is in another directory, pass --wal-dir"
                                              : err_text(err));
-    utl_progress_begin(c->u, "reading the WAL");
+    task_progress_begin(&c->u->task, "reading the WAL");
     while (checked == OK && (err = raft_log_walk_next(w, &i)) == OK) {
         raft_log_walk_progress(w, &done, &total);
         checked = check_item(c, dir, &i);
         if (checked == OK)
-            checked = utl_progress(c->u, done, total);
+            checked = task_progress(&c->u->task, done, total);
     }
-    utl_progress_end(c->u);
+    task_progress_end(&c->u->task);
     if (checked == OK && err != ERR_NOT_FOUND)
         checked = utl_fail(c->u, err, "%s", raft_log_walk_report(w));
     raft_log_walk_free(w);
@@ -183,7 +183,7 @@ static err_t check_tables(struct check *c, const char *dir)
     err_t err;
 
     snprintf(path, sizeof path, "%s/member/kv", dir);
-    err = utl_tables_open(c->u, path, true, &tables);
+    err = task_tables_open(&c->u->task, path, true, &tables);
     if (err != OK)
         return err;
     err = check_store(c, path, tables);
@@ -214,7 +214,7 @@ static err_t check_etcds_dir(struct check *c, const char *dir, const char *wal)
 
 static err_t check_member(struct check *c, const char *dir, const struct dir_state *s)
 {
-    const enum dir_action action = dir_decide(s, DIR_READ, c->u->report);
+    const enum dir_action action = dir_decide(s, DIR_READ, c->u->task.report);
     char wal[2 * DIR_PATH_MAX];
     err_t err;
 
@@ -236,7 +236,7 @@ static err_t check_dir(struct check *c, const char *path)
     const struct data_dir_options o = {
         .data_dir = path, .wal_dir = line_text(&c->u->line, "wal-dir"), .read_only = true};
     struct data_dir *dir = NULL;
-    err_t err = data_dir_open(&o, c->u->report, &dir);
+    err_t err = data_dir_open(&o, c->u->task.report, &dir);
 
     if (err == OK)
         err = check_member(c, path, data_dir_state(dir));

@@ -14,11 +14,12 @@
 
 #include "base/mem.h"
 #include "base/version.h"
+#include "server/builder/db_file.h"
+#include "server/builder/new_member.h"
+#include "server/builder/owner.h"
+#include "server/builder/stored_member.h"
 #include "server/etcd/v2_members.h"
-#include "server/utl/db_file.h"
-#include "server/utl/new_member.h"
-#include "server/utl/owner.h"
-#include "server/utl/stored_member.h"
+#include "server/utl/output_file.h"
 
 /* --- a data directory --------------------------------------------------------------------------------------------- */
 
@@ -68,7 +69,7 @@ static err_t write_log(struct disk *d, const struct booted *b, const struct raft
 /* "3.7.0", or "" for a cluster that has not decided on a version yet. */
 static const char *version_written(const struct utl *u, const struct booted *b)
 {
-    return u->etcd_version != NULL ? u->etcd_version : b->first->cluster->cluster_version;
+    return u->task.etcd_version != NULL ? u->task.etcd_version : b->first->cluster->cluster_version;
 }
 
 static err_t write_dir(struct utl *u, const char *path, const struct booted *b)
@@ -95,7 +96,7 @@ static err_t write_dir(struct utl *u, const char *path, const struct booted *b)
     if (err != OK)
         utl_fail(u, err, "cannot write the new WAL: %s", err_text(err));
     if (err == OK)
-        err = db_file_write(u, d, "member/snap/db", b->first->view, false);
+        err = db_file_write(&u->task, d, "member/snap/db", b->first->view, false);
     for (size_t i = ARRAY_LEN(dirs); err == OK && i > 0; i--)
         err = d->ops->sync_dir(d, dirs[i - 1]);
     disk_destroy(d);
@@ -108,16 +109,16 @@ static err_t export_dir(struct utl *u, const char *target, const struct booted *
 {
     char staging[DIR_PATH_MAX + 32];
     struct data_dir *dir;
-    err_t err = new_member_open_target(u, target, "", DIR_RESTORE, &dir);
+    err_t err = new_member_open_target(&u->task, target, "", DIR_RESTORE, &dir);
 
     if (err != OK)
         return err;
     snprintf(staging, sizeof staging, "%s/" DIR_STAGING_PATH, data_dir_path(dir));
-    err = data_dir_stage(dir, 0, u->report, NULL);
+    err = data_dir_stage(dir, 0, u->task.report, NULL);
     if (err == OK) {
         err = write_dir(u, staging, b);
         if (err == OK)
-            err = data_dir_replace(dir, "", u->report);
+            err = data_dir_replace(dir, "", u->task.report);
         data_dir_unstage(dir);
     }
     data_dir_close(dir);
@@ -131,7 +132,7 @@ static err_t export_file(struct utl *u, const char *target, const struct booted 
     err_t err = output_file_begin(u, target, &file);
 
     if (err == OK)
-        err = db_file_write(u, here, file.part, b->first->view, true);
+        err = db_file_write(&u->task, here, file.part, b->first->view, true);
     if (err == OK)
         err = output_file_commit(u, &file);
     output_file_deinit(&file);
@@ -146,8 +147,9 @@ static void print_version(const struct utl *u, const struct booted *b)
     if (!version_parse(version_written(u, b), &major, &minor))
         return;
     printf("The export is for etcd %u.%u.%s\n", major, minor,
-           u->etcd_version == NULL && minor > UTL_OLDEST_MINOR ? " For an older etcd, export again with --etcd-version."
-                                                               : "");
+           u->task.etcd_version == NULL && minor > UTL_OLDEST_MINOR
+               ? " For an older etcd, export again with --etcd-version."
+               : "");
 }
 
 /* An orlop member refuses a peer that it knew as orlop and that returns with another data directory. */
@@ -170,23 +172,23 @@ static void print_next_steps(const struct booted *b)
 static err_t export_member(struct utl *u, const char *dir, const char *target)
 {
     struct stored_member m;
-    err_t err = utl_assume_owner(u, dir), closing;
+    err_t err = task_assume_owner(&u->task, dir), closing;
 
-    utl_progress_begin(u, "exporting");
+    task_progress_begin(&u->task, "exporting");
     if (err == OK)
-        err = stored_member_open(u, dir, line_text(&u->line, "wal-dir"), &m);
+        err = stored_member_open(&u->task, dir, line_text(&u->line, "wal-dir"), &m);
     if (err != OK)
         return err;
     owner_drop();
     err = line_has(&u->line, "directory") ? export_dir(u, target, &m.booted) : export_file(u, target, &m.booted);
-    utl_progress_end(u);
+    task_progress_end(&u->task);
     if (err == OK) {
         printf("Exported %s to %s: revision %" PRId64 "\n", dir, target, kv_view_revision(m.booted.first->view));
         print_version(u, &m.booted);
         if (line_has(&u->line, "directory"))
             print_next_steps(&m.booted);
     }
-    closing = utl_assume_owner(u, dir);
+    closing = task_assume_owner(&u->task, dir);
     stored_member_close(&m);
     return err != OK ? err : closing;
 }
@@ -221,9 +223,9 @@ err_t utl_export(struct utl *u)
         if (err != OK)
             return err;
         snprintf(version, sizeof version, "3.%u.0", minor);
-        u->etcd_version = version;
+        u->task.etcd_version = version;
     }
     err = export_member(u, line_text(&u->line, "data-dir"), u->line.args[0]);
-    u->etcd_version = NULL;
+    u->task.etcd_version = NULL;
     return err;
 }

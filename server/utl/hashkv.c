@@ -7,8 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "server/utl/new_member.h"
-#include "server/utl/stored_member.h"
+#include "server/builder/new_member.h"
+#include "server/builder/stored_member.h"
+#include "server/utl/utl.h"
 
 static err_t hash_view(struct utl *u, struct kv_view *view)
 {
@@ -31,10 +32,10 @@ static err_t hash_view(struct utl *u, struct kv_view *view)
 static err_t hash_member(struct utl *u, const char *path)
 {
     struct stored_member m;
-    err_t err = utl_assume_owner(u, path);
+    err_t err = task_assume_owner(&u->task, path);
 
     if (err == OK)
-        err = stored_member_open(u, path, line_text(&u->line, "wal-dir"), &m);
+        err = stored_member_open(&u->task, path, line_text(&u->line, "wal-dir"), &m);
     if (err != OK)
         return err;
     err = hash_view(u, m.booted.first->view);
@@ -47,7 +48,7 @@ static err_t hash_tables(struct utl *u, struct kv_backend *tables)
     struct kv_store_options o = {.backend = tables};
     struct kv_store *store;
     struct kv_view *view;
-    err_t err = kv_store_open(&o, u->report, sizeof u->report, &store);
+    err_t err = kv_store_open(&o, u->task.report, sizeof u->task.report, &store);
 
     if (err != OK)
         return err;
@@ -70,11 +71,11 @@ static err_t hash_file(struct utl *u, const char *path)
 
     snprintf(scratch, sizeof scratch, "%s/orloputl-%d", where != NULL && where[0] != '\0' ? where : "/var/tmp",
              (int)getpid());
-    err = new_member_begin(u, scratch, "", DIR_RESTORE, &m);
-    utl_progress_begin(u, "reading");
+    err = new_member_begin(&u->task, scratch, "", DIR_RESTORE, &m);
+    task_progress_begin(&u->task, "reading");
     if (err == OK)
-        err = new_member_load(u, &m, load, &s);
-    utl_progress_end(u);
+        err = new_member_load(&u->task, &m, load, &s);
+    task_progress_end(&u->task);
     if (err == OK)
         err = hash_tables(u, m.tables);
     new_member_deinit(&m);

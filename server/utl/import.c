@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include "base/os/shell.h"
-#include "server/utl/etcd/etcd_member.h"
+#include "server/builder/etcd/etcd_member.h"
+#include "server/builder/stored_member.h"
 #include "server/utl/k3s/import_job.h"
 #include "server/utl/k3s/zip.h"
 #include "server/utl/new_cluster.h"
-#include "server/utl/stored_member.h"
 
 typedef err_t import_fn(struct import_job *job);
 
@@ -42,7 +42,7 @@ static err_t import_same_member(struct utl *u)
     struct etcd_member_result r;
     err_t err;
 
-    err = etcd_member_import(u, &o, &r);
+    err = etcd_member_import(&u->task, &o, &r);
     if (err != OK)
         return err;
     printf("Imported %s to %s: member %" PRIx64 " of cluster %" PRIx64 ", revision %" PRId64 "\n", o.from, o.data_dir,
@@ -71,7 +71,7 @@ static void print_start_command(struct utl *u)
     printf("Start orlop with these flags and your listen URLs, as the user that owns the new files:\n ");
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
         if (line_has(&u->line, flags[i]))
-            printf(" --%s=%s", flags[i], shell_word(&u->arena, line_text(&u->line, flags[i])));
+            printf(" --%s=%s", flags[i], shell_word(&u->task.arena, line_text(&u->line, flags[i])));
     printf("\nIf the data is from k3s, then start k3s with --datastore-endpoint. k3s ignores that flag while\n"
            "server/db/etcd exists: move that directory away first.\n");
 }
@@ -116,18 +116,18 @@ static err_t import_new_cluster(struct utl *u, const char *source, import_fn *fi
         print_notice();
     }
     if (err == OK)
-        err = new_member_begin(u, line_text(&u->line, "data-dir"), line_text(&u->line, "wal-dir"), DIR_RESTORE,
+        err = new_member_begin(&u->task, line_text(&u->line, "data-dir"), line_text(&u->line, "wal-dir"), DIR_RESTORE,
                                &job.member);
-    utl_progress_begin(u, "importing");
+    task_progress_begin(&u->task, "importing");
     if (err == OK)
         err = fill(&job);
     if (err == OK)
-        err = new_member_write_wal(u, &job.member, job.cluster);
+        err = new_member_write_wal(&u->task, &job.member, job.cluster);
     if (err == OK)
-        err = new_member_verify(u, &job.member, &status);
-    utl_progress_end(u);
+        err = new_member_verify(&u->task, &job.member, &status);
+    task_progress_end(&u->task);
     if (err == OK)
-        err = new_member_commit(u, &job.member);
+        err = new_member_commit(&u->task, &job.member);
     if (err == OK)
         print_result(&job, cluster.config, &status);
     new_member_deinit(&job.member);
@@ -214,7 +214,7 @@ err_t utl_import(struct utl *u)
     err_t err = check_flags(u, is_endpoint, S_ISREG(st.st_mode));
 
     if (err == OK)
-        err = utl_assume_owner(u, line_text(&u->line, "data-dir"));
+        err = task_assume_owner(&u->task, line_text(&u->line, "data-dir"));
     if (err != OK)
         return err;
     if (is_endpoint)

@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "base/version.h"
+#include "server/builder/stored_member.h"
 #include "server/utl/k3s/zip.h"
-#include "server/utl/stored_member.h"
 
 enum { EXIT_BAD_ARGUMENTS = 128 }; /* as etcdutl */
 
@@ -263,9 +263,9 @@ static err_t nothing_to_do(struct utl *u, const char *what)
 
     if (*dir == '\0')
         return utl_misused(u, "--data-dir is required");
-    err = data_dir_open(&(struct data_dir_options){.data_dir = dir, .read_only = true}, u->report, &opened);
+    err = data_dir_open(&(struct data_dir_options){.data_dir = dir, .read_only = true}, u->task.report, &opened);
     if (err == OK)
-        err = stored_member_check(u, opened);
+        err = stored_member_check(&u->task, opened);
     data_dir_close(opened);
     if (err == OK)
         printf("Nothing to do: %s\n", what);
@@ -308,31 +308,44 @@ err_t utl_migrate(struct utl *u)
 /* The parent sees what ended us. */
 static int end_by_signal(const struct utl *u)
 {
-    signal(u->signal, SIG_DFL);
-    raise(u->signal);
-    sigprocmask(SIG_UNBLOCK, &u->signals, NULL);
-    return 128 + u->signal;
+    signal(u->task.signal, SIG_DFL);
+    raise(u->task.signal);
+    sigprocmask(SIG_UNBLOCK, &u->task.signals, NULL);
+    return 128 + u->task.signal;
 }
 
 static int end(const struct utl *u, err_t err)
 {
     if (err == OK)
         return fflush(stdout) == 0 ? 0 : 1;
-    if (err == ERR_STOPPED && u->signal != 0) {
+    if (err == ERR_STOPPED && u->task.signal != 0) {
         fprintf(stderr, "Interrupted: nothing was changed.\n");
         return end_by_signal(u);
     }
     if (u->misused) {
-        line_refuse(&u->line, u->report);
+        line_refuse(&u->line, u->task.report);
         return EXIT_BAD_ARGUMENTS;
     }
-    fprintf(stderr, "Error: %s\n", u->report[0] != '\0' ? u->report : err_text(err));
+    fprintf(stderr, "Error: %s\n", u->task.report[0] != '\0' ? u->task.report : err_text(err));
     return 1;
 }
 
 static bool reads_snapshot(const struct command *c)
 {
     return c->run.utl == utl_status || c->run.utl == utl_restore || c->run.utl == utl_check || c->run.utl == utl_hashkv;
+}
+
+/* No command may delete a path that the command line names. */
+static void note_inputs(struct utl *u)
+{
+    const struct line *l = &u->line;
+    const size_t count = l->arg_count + LINE_FLAGS_MAX;
+    const char **inputs = arena_alloc(&u->task.arena, count * sizeof *inputs);
+
+    for (size_t i = 0; i < count; i++)
+        inputs[i] = i < l->arg_count ? l->args[i] : l->values[i - l->arg_count];
+    u->task.inputs = inputs;
+    u->task.input_count = count;
 }
 
 static err_t run(struct utl *u)
@@ -348,8 +361,9 @@ static err_t run(struct utl *u)
     if (reads_snapshot(c) && u->line.arg_count == 1 && zip_is_archive(u->line.args[0]))
         return utl_fail(u, ERR_MALFORMED, "%s is a zip archive: extract the snapshot first, or use `orloputl import`",
                         u->line.args[0]);
-    u->lock_timeout_ms = line_ms(&u->line, "timeout");
-    sigprocmask(SIG_BLOCK, &u->signals, NULL);
+    u->task.lock_timeout_ms = line_ms(&u->line, "timeout");
+    note_inputs(u);
+    sigprocmask(SIG_BLOCK, &u->task.signals, NULL);
     return c->run.utl(u);
 }
 
@@ -361,15 +375,15 @@ int utl_main(int argc, char **argv)
 
     program = orloputl;
     umask(077); /* data is nobody else's business */
-    sigemptyset(&u.signals);
-    sigaddset(&u.signals, SIGINT);
-    sigaddset(&u.signals, SIGTERM);
-    sigaddset(&u.signals, SIGHUP);
-    err = line_read(&u.line, argv + 1, (size_t)argc - 1, &u.arena, u.report, sizeof u.report);
+    sigemptyset(&u.task.signals);
+    sigaddset(&u.task.signals, SIGINT);
+    sigaddset(&u.task.signals, SIGTERM);
+    sigaddset(&u.task.signals, SIGHUP);
+    err = line_read(&u.line, argv + 1, (size_t)argc - 1, &u.task.arena, u.task.report, sizeof u.task.report);
     if (err == OK)
-        err = program_run(&u.line, u.report, sizeof u.report);
+        err = program_run(&u.line, u.task.report, sizeof u.task.report);
     u.misused = err != OK && err != ERR_NOT_FOUND;
     status = end(&u, err == ERR_NOT_FOUND ? run(&u) : err);
-    arena_deinit(&u.arena);
+    arena_deinit(&u.task.arena);
     return status;
 }

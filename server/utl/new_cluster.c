@@ -24,7 +24,7 @@ static err_t read_settings(struct utl *u, struct config **out)
         argv[argc++] = line_text(&u->line, name);
     }
     if (config_load(argc, (char *const *)argv, environment, out, &exit) == CONFIG_OK)
-        return config_check_bootstrap(*out, u->report, sizeof u->report);
+        return config_check_bootstrap(*out, u->task.report, sizeof u->task.report);
     if (exit.log_value != NULL)
         return utl_fail(u, ERR_CONFIG, "%s", exit.log_value);
     /* Behind its first line comes how the server is used. */
@@ -39,7 +39,7 @@ err_t new_cluster_init(struct utl *u, struct new_cluster *c)
     if (err != OK)
         return err;
     initial = member_initial_cluster(&c->arena, c->config);
-    return bootstrap_new(&c->arena, &initial, c->config->name, u->report, sizeof u->report, &c->bootstrap);
+    return bootstrap_new(&c->arena, &initial, c->config->name, u->task.report, sizeof u->task.report, &c->bootstrap);
 }
 
 void new_cluster_deinit(struct new_cluster *c)

@@ -2,8 +2,9 @@
 #ifndef ORLOP_SERVER_UTL_NEW_CLUSTER_H
 #define ORLOP_SERVER_UTL_NEW_CLUSTER_H
 
+#include "server/builder/new_member.h"
 #include "server/config/config.h"
-#include "server/utl/new_member.h"
+#include "server/utl/utl.h"
 
 struct new_cluster { /* zeroed: none */
     struct config *config;

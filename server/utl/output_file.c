@@ -39,36 +39,6 @@ static err_t lock(struct utl *u, struct output_file *f, int flags)
     return utl_fail(u, ERR_LOCKED, "%s is being written by another process", f->part);
 }
 
-/* Whether `word` is a path or file URL that leads to `root` or below it. */
-static bool leads_into(const char *word, const char *root)
-{
-    static const char scheme[] = "file://";
-    const size_t len = strlen(root);
-    char path[PATH_MAX];
-
-    if (strncmp(word, scheme, strlen(scheme)) == 0)
-        word += strlen(scheme);
-    return realpath(word, path) != NULL && strncmp(path, root, len) == 0 && (path[len] == '\0' || path[len] == '/');
-}
-
-err_t output_check_inputs(struct utl *u, const char *part)
-{
-    const struct line *l = &u->line;
-    char root[PATH_MAX];
-
-    if (realpath(part, root) == NULL)
-        return OK;
-    for (size_t i = 0; i < l->arg_count + LINE_FLAGS_MAX; i++) {
-        const char *word = i < l->arg_count ? l->args[i] : l->values[i - l->arg_count];
-
-        if (word != NULL && leads_into(word, root))
-            return utl_fail(u, ERR_EXISTS,
-                            "cannot use %s: the output is built in %s, which is deleted first. Move it elsewhere", word,
-                            part);
-    }
-    return OK;
-}
-
 static err_t remove_leftover(struct utl *u, struct output_file *f, bool directory)
 {
     struct stat st;
@@ -76,7 +46,7 @@ static err_t remove_leftover(struct utl *u, struct output_file *f, bool director
 
     if (stat(f->part, &st) != 0)
         return OK;
-    err = output_check_inputs(u, f->part);
+    err = task_check_inputs(&u->task, f->part);
     if (err == OK && S_ISDIR(st.st_mode) != directory)
         err = utl_fail(u, ERR_EXISTS, "cannot build the output in %s: something else has that name. Move it elsewhere",
                        f->part);

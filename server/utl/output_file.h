@@ -24,7 +24,4 @@ MUST_CHECK err_t output_dir_begin(struct utl *u, const char *path, struct output
 MUST_CHECK err_t output_file_commit(struct utl *u, struct output_file *f);
 void output_file_deinit(struct output_file *f); /* deletes what was not committed */
 
-/* Before a leftover `part` is deleted: refuses if a path of the command line lies in it. */
-MUST_CHECK err_t output_check_inputs(struct utl *u, const char *part);
-
 #endif

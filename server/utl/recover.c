@@ -6,9 +6,10 @@
 
 #include "base/os/resolve.h"
 #include "base/url.h"
+#include "server/builder/stored_member.h"
 #include "server/node/catch_up.h"
 #include "server/node/health/node_survivor.h"
-#include "server/utl/stored_member.h"
+#include "server/utl/utl.h"
 
 enum { CONNECT_TIMEOUT_S = 2 };
 
@@ -92,18 +93,19 @@ err_t utl_recover(struct utl *u)
     const char *path = u->line.args[0];
     struct stored_member m;
     struct survivor s;
-    err_t err = utl_assume_owner(u, path);
+    err_t err = task_assume_owner(&u->task, path);
 
     if (err == OK)
-        err = stored_member_open(u, path, line_text(&u->line, "wal-dir"), &m);
+        err = stored_member_open(&u->task, path, line_text(&u->line, "wal-dir"), &m);
     if (err != OK)
         return err;
-    s = booted_survivor(&m.booted, &u->arena);
-    err = dir_decide(data_dir_state(m.dir), DIR_START, u->report) == DIR_USE ? show_plan(u, &s) : ERR_CONFIG;
+    s = booted_survivor(&m.booted, &u->task.arena);
+    err = dir_decide(data_dir_state(m.dir), DIR_START, u->task.report) == DIR_USE ? show_plan(u, &s) : ERR_CONFIG;
     if (err == OK && !line_has(&u->line, "yes")) {
         printf("Nothing was changed. To recover, run this again with --yes.\n");
     } else if (err == OK) {
-        err = stored_member_recover(u, &m, &(struct recovery){.last_term = s.end.term, .last_index = s.end.index});
+        err =
+            stored_member_recover(&u->task, &m, &(struct recovery){.last_term = s.end.term, .last_index = s.end.index});
         if (err == OK)
             printf("Recovered: the member is a cluster of one, at revision %" PRId64 ". Start it as usual.\n",
                    kv_view_revision(m.booted.first->view));

@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "server/builder/stored_member.h"
 #include "server/utl/new_cluster.h"
 #include "server/utl/restore_flags.h"
-#include "server/utl/stored_member.h"
 
 static err_t check_revision_flags(struct utl *u)
 {
@@ -44,18 +44,18 @@ static err_t restore(struct utl *u, const struct bootstrap *b, const struct rest
                                         .revision_min = flags->revision_min,
                                         .drop_leases = flags->drop_leases};
     struct etcd_db_summary s;
-    err_t err = new_member_begin(u, data_dir, line_text(&u->line, "wal-dir"), DIR_RESTORE, &m);
+    err_t err = new_member_begin(&u->task, data_dir, line_text(&u->line, "wal-dir"), DIR_RESTORE, &m);
 
-    utl_progress_begin(u, "restoring");
+    task_progress_begin(&u->task, "restoring");
     if (err == OK && line_has(&u->line, "skip-hash-check"))
-        err = new_member_load(u, &m, load, &s);
+        err = new_member_load(&u->task, &m, load, &s);
     else if (err == OK)
-        err = new_member_load_snapshot(u, &m, load, &s);
-    utl_progress_end(u);
+        err = new_member_load_snapshot(&u->task, &m, load, &s);
+    task_progress_end(&u->task);
     if (err == OK)
-        err = new_member_write_wal(u, &m, b);
+        err = new_member_write_wal(&u->task, &m, b);
     if (err == OK)
-        err = new_member_commit(u, &m);
+        err = new_member_commit(&u->task, &m);
     new_member_deinit(&m);
     disk_destroy(load.disk);
     if (err == OK)
@@ -84,7 +84,7 @@ err_t utl_restore(struct utl *u)
         snprintf(data_dir, sizeof data_dir, "%s", line_text(&u->line, "data-dir"));
     else
         snprintf(data_dir, sizeof data_dir, "%s.etcd", line_text(&u->line, "name"));
-    err = utl_assume_owner(u, data_dir);
+    err = task_assume_owner(&u->task, data_dir);
     if (err == OK)
         err = new_cluster_init(u, &cluster);
     if (err == OK)

@@ -2,12 +2,8 @@
 #ifndef ORLOP_SERVER_UTL_RESTORE_FLAGS_H
 #define ORLOP_SERVER_UTL_RESTORE_FLAGS_H
 
+#include "server/builder/new_member.h"
 #include "server/utl/utl.h"
-
-struct restore_flags { /* as in struct etcd_db_load_options */
-    int64_t revision_min;
-    bool drop_leases;
-};
 
 /* `member_count` is that of the new cluster. */
 MUST_CHECK err_t restore_flags_read(struct utl *u, size_t member_count, struct restore_flags *out);

@@ -129,7 +129,7 @@ static err_t walk_all(struct walk *w)
         if (i.key.len > 0 && bytes_eq(i.bucket, BYTES_LIT("key")))
             err = take_record(w, i.key, i.value);
         if (err == OK && ++items % ITEMS_BETWEEN_PROGRESS == 0)
-            err = utl_progress(w->u, bbolt_pages_seen(w->file) * info->page_bytes, w->out->bytes);
+            err = task_progress(&w->u->task, bbolt_pages_seen(w->file) * info->page_bytes, w->out->bytes);
         if (err != OK)
             return err;
     }
@@ -140,16 +140,16 @@ err_t utl_read_status(struct utl *u, struct disk *d, const char *path, struct ut
 {
     struct utl_file_status status = {.path = path};
     struct walk w = {.u = u, .out = &status, .scheduled_rev = -1, .finished_rev = -1};
-    err_t err = bbolt_open(d, path, u->report, sizeof u->report, &w.file);
+    err_t err = bbolt_open(d, path, u->task.report, sizeof u->task.report, &w.file);
 
     if (err != OK)
         return err;
     status.bytes = bbolt_info(w.file)->pages * bbolt_info(w.file)->page_bytes;
-    utl_progress_begin(u, "reading");
+    task_progress_begin(&u->task, "reading");
     err = read_meta(&w);
     if (err == OK)
         err = walk_all(&w);
-    utl_progress_end(u);
+    task_progress_end(&u->task);
     u64_map_deinit(&w.seen);
     bbolt_close(w.file);
     if (err == OK)

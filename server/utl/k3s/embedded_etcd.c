@@ -4,11 +4,12 @@
 #include <limits.h>
 #include <string.h>
 
-#include "server/utl/db_file.h"
-#include "server/utl/etcd/etcd_member.h"
+#include "server/builder/db_file.h"
+#include "server/builder/etcd/etcd_member.h"
+#include "server/builder/stored_member.h"
 #include "server/utl/k3s/import_job.h"
 #include "server/utl/k3s/zip.h"
-#include "server/utl/stored_member.h"
+#include "server/utl/output_file.h"
 
 struct scratch_path {
     char text[DIR_PATH_MAX + 32];
@@ -25,11 +26,11 @@ static struct scratch_path scratch_path(const struct import_job *job, const char
 /* The user knows the source, and not the temporary file at the start of the loader's report. */
 static void report_as_source(const struct import_job *job, const char *path)
 {
-    char reason[sizeof job->u->report];
+    char reason[sizeof job->u->task.report];
 
-    if (strncmp(job->u->report, path, strlen(path)) != 0)
+    if (strncmp(job->u->task.report, path, strlen(path)) != 0)
         return;
-    snprintf(reason, sizeof reason, "%s", job->u->report + strlen(path));
+    snprintf(reason, sizeof reason, "%s", job->u->task.report + strlen(path));
     utl_fail(job->u, ERR_CORRUPT, "%s%s%s", job->source, reason,
              strstr(reason, "--skip-hash-check") != NULL ? ". Only `orloputl snapshot restore` has that flag" : "");
 }
@@ -39,7 +40,7 @@ static err_t load_snapshot(struct import_job *job, const char *path)
     const struct etcd_db_load_options o = {
         .disk = disk_posix_new("."), .path = path, .new_cluster = job->cluster, .bump_revision = job->bump_revision};
     struct etcd_db_summary summary;
-    const err_t err = new_member_load_snapshot(job->u, &job->member, o, &summary);
+    const err_t err = new_member_load_snapshot(&job->u->task, &job->member, o, &summary);
 
     if (err != OK)
         report_as_source(job, path);
@@ -72,7 +73,7 @@ static err_t save_snapshot(struct import_job *job, const char *data_dir, const c
 {
     struct stored_member m;
     struct disk *here;
-    err_t err = stored_member_open(job->u, data_dir, "", &m);
+    err_t err = stored_member_open(&job->u->task, data_dir, "", &m);
 
     if (err != OK)
         return err;
@@ -83,7 +84,7 @@ static err_t save_snapshot(struct import_job *job, const char *data_dir, const c
             "Keep all of them stopped, import each, and use the result with the highest revision.\n",
             job->source, m.booted.first->cluster->member_count);
     here = disk_posix_new(".");
-    err = db_file_write(job->u, here, path, m.booted.first->view, true);
+    err = db_file_write(&job->u->task, here, path, m.booted.first->view, true);
     disk_destroy(here);
     stored_member_close(&m);
     return err;
@@ -105,7 +106,7 @@ static err_t recover_to_snapshot(struct import_job *job, const char *snapshot)
 
     o.data_dir = data_dir.text;
     if (err == OK)
-        err = etcd_member_import(job->u, &o, &result);
+        err = etcd_member_import(&job->u->task, &o, &result);
     if (err == ERR_LOCKED)
         utl_fail(job->u, err, "%s is in use: stop k3s, RKE2 or etcd first", job->source);
     if (err == OK && result.dropped_v2_data)

@@ -10,7 +10,8 @@
 #ifndef ORLOP_SERVER_UTL_K3S_IMPORT_JOB_H
 #define ORLOP_SERVER_UTL_K3S_IMPORT_JOB_H
 
-#include "server/utl/new_member.h"
+#include "server/builder/new_member.h"
+#include "server/utl/utl.h"
 
 struct import_job {
     struct utl *u;

@@ -66,7 +66,7 @@ static void on_closed(void *ctx, struct client_call *call, const struct client_s
 static err_t step(struct reader *r)
 {
     client_loop_step(r->loop, STEP_MS);
-    return utl_progress(r->job->u, 0, 0);
+    return task_progress(&r->job->u->task, 0, 0);
 }
 
 static err_t take_response(struct reader *r)
@@ -290,7 +290,7 @@ static err_t open_client(struct reader *r)
                                      .server_name = flag_or_null(u, "tls-server-name"),
                                      .skip_verify = line_has(&u->line, "insecure-skip-tls-verify"),
                                      .connect_timeout_ms =
-                                         u->lock_timeout_ms > 0 ? u->lock_timeout_ms : REQUEST_TIMEOUT_MS};
+                                         u->task.lock_timeout_ms > 0 ? u->task.lock_timeout_ms : REQUEST_TIMEOUT_MS};
     const bool tls = bytes_start_with(bytes_str(o.url), BYTES_LIT("https:")) ||
                      bytes_start_with(bytes_str(o.url), BYTES_LIT("unixs:"));
 

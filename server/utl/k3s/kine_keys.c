@@ -152,7 +152,7 @@ static err_t load_records(struct kine_keys *keys)
         err = kv_load_record(keys->load, revision, record);
         if (err == ERR_CORRUPT)
             return corrupt(keys, kv_load_revision(keys->load), "shares that revision with another key");
-        err = err == OK ? utl_progress(keys->job->u, ++done, 2 * keys->count) : written(keys, err);
+        err = err == OK ? task_progress(&keys->job->u->task, ++done, 2 * keys->count) : written(keys, err);
         if (err != OK)
             return err;
     }
@@ -189,7 +189,7 @@ static err_t build_index(struct kine_keys *keys, const struct kv_load_position *
     for (uint64_t done = 0; err == OK && more; done += INDEX_STEP_ROWS) {
         err = written(keys, kv_load_finish(keys->load, at, INDEX_STEP_ROWS, &more));
         if (err == OK)
-            err = utl_progress(keys->job->u, keys->count + done, 2 * keys->count);
+            err = task_progress(&keys->job->u->task, keys->count + done, 2 * keys->count);
     }
     return err;
 }

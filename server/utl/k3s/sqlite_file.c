@@ -69,7 +69,7 @@ static err_t wait_until_unused(const struct sqlite_file *f)
     err_t err, waited = OK;
 
     while (waited == OK && (err = check_unused(f)) == ERR_LOCKED)
-        waited = utl_wait_for_lock(f->job->u, &waited_ms);
+        waited = task_wait_for_lock(&f->job->u->task, &waited_ms);
     return waited == ERR_STOPPED ? waited : err;
 }
 
@@ -119,9 +119,9 @@ static int vfs_delete(sqlite3_vfs *vfs, const char *name, int sync_dir)
     return SQLITE_READONLY;
 }
 
-static int is_interrupted(void *u)
+static int is_interrupted(void *task)
 {
-    return utl_progress(u, 0, 0) != OK;
+    return task_progress(task, 0, 0) != OK;
 }
 
 /* `immutable` tells SQLite not to look for a WAL, which it would otherwise have to create. */
@@ -143,7 +143,7 @@ static err_t open_connection(struct sqlite_file *f, bool immutable)
     code = sqlite3_open_v2((const char *)uri.data, &f->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, f->vfs.zName);
     buf_deinit(&uri);
     if (code == SQLITE_OK) {
-        sqlite3_progress_handler(f->db, PROGRESS_INSTRUCTIONS, is_interrupted, f->job->u);
+        sqlite3_progress_handler(f->db, PROGRESS_INSTRUCTIONS, is_interrupted, &f->job->u->task);
         sqlite3_db_config(f->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
         /* In exclusive mode the WAL index is on the heap, and not in the -shm file. */
         code = sqlite3_exec(f->db, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA cell_size_check = ON", NULL, NULL, NULL);

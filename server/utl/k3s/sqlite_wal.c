@@ -80,7 +80,7 @@ static err_t scan_frames(struct utl *u, FILE *file, struct scan *s)
             s->committed_frames = number;
         else if (current && be32_decode(frame->database_pages) != 0)
             s->lost_commits++;
-        err = utl_progress(u, 0, 0);
+        err = task_progress(&u->task, 0, 0);
     }
     s->torn = s->torn || (valid && got > 0);
     mem_free(frame);

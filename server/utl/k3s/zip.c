@@ -76,7 +76,7 @@ static err_t write_chunk(struct archive *a, const uint8_t *data, size_t len)
             return utl_fail(a->u, err_of_errno(errno), "cannot extract %s: %s", a->path, strerror(errno));
         done += (size_t)written;
     }
-    return utl_progress(a->u, a->at, a->size);
+    return task_progress(&a->u->task, a->at, a->size);
 }
 
 static err_t check_one_entry(struct archive *a)

@@ -1,4 +1,4 @@
-#include "server/utl/etcd/etcd_wal_match.h"
+#include "server/builder/etcd/etcd_wal_match.h"
 
 #include <inttypes.h>
 
@@ -102,17 +102,18 @@ static void scan_item(struct scan *s, const struct raft_log_item *i, uint64_t ap
         scan_request(s, i->entry.data);
 }
 
-static err_t scan_wal(struct utl *u, const struct etcd_wal_match *m, struct scan *s)
+static err_t scan_wal(struct task *task, const struct etcd_wal_match *m, struct scan *s)
 {
     struct raft_log_walk *w;
     struct raft_log_item i;
     err_t err = raft_log_walk_new(m->disk, m->wal, &w);
 
     if (err != OK)
-        return utl_fail(u, err, "cannot read the WAL in %s: %s", m->wal, err_text(err));
+        return task_fail(task, err, "cannot read the WAL in %s: %s", m->wal, err_text(err));
     while (!s->found && (err = raft_log_walk_next(w, &i)) == OK)
         scan_item(s, &i, m->summary->at.index);
-    err = s->found || err == ERR_NOT_FOUND ? OK : utl_fail(u, err, "cannot read the WAL: %s", raft_log_walk_report(w));
+    err = s->found || err == ERR_NOT_FOUND ? OK
+                                           : task_fail(task, err, "cannot read the WAL: %s", raft_log_walk_report(w));
     raft_log_walk_free(w);
     return err;
 }
@@ -129,53 +130,53 @@ static bool lists_a_voter(const struct etcd_wal_match *m)
     return conf->voter_count == 0;
 }
 
-static err_t refuse(struct utl *u, const struct etcd_wal_match *m, const char *evidence)
+static err_t refuse(struct task *task, const struct etcd_wal_match *m, const char *evidence)
 {
-    return utl_fail(
-        u, ERR_CONFIG,
+    return task_fail(
+        task, ERR_CONFIG,
         "the WAL in %s does not match the database %s: %s. Pass the WAL directory that etcd used with this "
         "database to `orloputl import` as --from-wal-dir. If etcd did use this one, the database is corrupt",
         m->wal, m->db, evidence);
 }
 
 /* The WAL does not say whether a put succeeded. If all failed, the database's last put may be older than the WAL. */
-static err_t doubt(struct utl *u, const struct etcd_wal_match *m, const char *evidence)
+static err_t doubt(struct task *task, const struct etcd_wal_match *m, const char *evidence)
 {
-    return utl_fail(u, ERR_CONFIG,
-                    "the WAL in %s may belong to another database than %s: %s. Check --from-wal-dir. It is the right "
-                    "one only if every put has failed since the member was created or received a snapshot; then copy "
-                    "it to member/wal in etcd's data directory, and import without that flag",
-                    m->wal, m->db, evidence);
+    return task_fail(task, ERR_CONFIG,
+                     "the WAL in %s may belong to another database than %s: %s. Check --from-wal-dir. It is the right "
+                     "one only if every put has failed since the member was created or received a snapshot; then copy "
+                     "it to member/wal in etcd's data directory, and import without that flag",
+                     m->wal, m->db, evidence);
 }
 
-static err_t check_last_put(struct utl *u, const struct etcd_wal_match *m, const struct last_put *put)
+static err_t check_last_put(struct task *task, const struct etcd_wal_match *m, const struct last_put *put)
 {
     const bool is_provable = m->snapshot->index == 0 && put->revision != 0; /* the WAL has every entry */
     struct scan s = {.wanted = put};
     char evidence[128] = "the WAL has puts, and the database has never had a key";
-    const err_t err = is_provable || m->is_named ? scan_wal(u, m, &s) : OK;
+    const err_t err = is_provable || m->is_named ? scan_wal(task, m, &s) : OK;
 
     if (err != OK || s.found)
         return err;
     if (put->revision != 0)
         snprintf(evidence, sizeof evidence, "the database's last put, at revision %" PRId64 ", is not in the WAL",
                  put->revision);
-    return is_provable ? refuse(u, m, evidence) : s.first_put != 0 ? doubt(u, m, evidence) : OK;
+    return is_provable ? refuse(task, m, evidence) : s.first_put != 0 ? doubt(task, m, evidence) : OK;
 }
 
-err_t etcd_wal_match_check(struct utl *u, const struct etcd_wal_match *m)
+err_t etcd_wal_match_check(struct task *task, const struct etcd_wal_match *m)
 {
     struct arena arena = {0};
     struct last_put put = {0};
     err_t err;
 
     if (m->trusts_members && !lists_a_voter(m))
-        return refuse(u, m, "they have no member in common");
+        return refuse(task, m, "they have no member in common");
     err = find_last_put(m, &arena, &put);
     if (err != OK)
-        utl_fail(u, err, "cannot read the new database: %s", err_text(err));
+        task_fail(task, err, "cannot read the new database: %s", err_text(err));
     else if (put.revision != 0 || m->summary->revision == 1)
-        err = check_last_put(u, m, &put);
+        err = check_last_put(task, m, &put);
     arena_deinit(&arena);
     return err;
 }

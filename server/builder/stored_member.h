@@ -1,12 +1,12 @@
 /* stored_member -- the member of a stopped data directory, recovered as by a start, with all committed entries applied.
  *
  * Like a start it truncates a torn end of the WAL, and keeps the directory locked. It never takes part in a cluster. */
-#ifndef ORLOP_SERVER_UTL_STORED_MEMBER_H
-#define ORLOP_SERVER_UTL_STORED_MEMBER_H
+#ifndef ORLOP_SERVER_BUILDER_STORED_MEMBER_H
+#define ORLOP_SERVER_BUILDER_STORED_MEMBER_H
 
+#include "server/builder/task.h"
 #include "server/dir/data_dir.h"
 #include "server/node/boot.h"
-#include "server/utl/utl.h"
 
 struct stored_member { /* zeroed: none */
     struct data_dir *dir;
@@ -15,17 +15,17 @@ struct stored_member { /* zeroed: none */
 };
 
 /* owner_assume(), for a command that is about to write in `data_dir`. */
-MUST_CHECK err_t utl_assume_owner(struct utl *u, const char *data_dir);
+MUST_CHECK err_t task_assume_owner(struct task *task, const char *data_dir);
 /* Fails unless `dir` holds a member that orlop can read. */
-MUST_CHECK err_t stored_member_check(struct utl *u, const struct data_dir *dir);
+MUST_CHECK err_t stored_member_check(struct task *task, const struct data_dir *dir);
 /* Waits for the lock as --timeout says. `wal_dir` may be "". */
-MUST_CHECK err_t stored_member_open(struct utl *u, const char *data_dir, const char *wal_dir,
+MUST_CHECK err_t stored_member_open(struct task *task, const char *data_dir, const char *wal_dir,
                                     struct stored_member *out);
 /* Opens it again as a cluster of one (server/node/catch_up.h). Close it also after an error. */
-MUST_CHECK err_t stored_member_recover(struct utl *u, struct stored_member *s, const struct recovery *recovery);
+MUST_CHECK err_t stored_member_recover(struct task *task, struct stored_member *s, const struct recovery *recovery);
 void stored_member_close(struct stored_member *s);
 
 /* Opens the database in `path`. Unless `read_only`, a missing one is created. */
-MUST_CHECK err_t utl_tables_open(struct utl *u, const char *path, bool read_only, struct kv_backend **out);
+MUST_CHECK err_t task_tables_open(struct task *task, const char *path, bool read_only, struct kv_backend **out);
 
 #endif

@@ -4,13 +4,13 @@
  *   new_member_load()        fills the database from a file in etcd's format
  *   new_member_write_wal()   or the caller writes a WAL to `disk` and `wal`
  *   new_member_commit()      it becomes `member` */
-#ifndef ORLOP_SERVER_UTL_NEW_MEMBER_H
-#define ORLOP_SERVER_UTL_NEW_MEMBER_H
+#ifndef ORLOP_SERVER_BUILDER_NEW_MEMBER_H
+#define ORLOP_SERVER_BUILDER_NEW_MEMBER_H
 
 #include "server/apply/bootstrap.h"
+#include "server/builder/task.h"
 #include "server/dir/data_dir.h"
 #include "server/etcd/etcd_db.h"
-#include "server/utl/output_file.h"
 
 struct new_member { /* zeroed: none */
     struct data_dir *target;
@@ -22,6 +22,11 @@ struct new_member { /* zeroed: none */
     struct kv_backend *tables;
 };
 
+struct restore_flags { /* as in struct etcd_db_load_options */
+    int64_t revision_min;
+    bool drop_leases;
+};
+
 /* For a file with has_corrupt_alarm that founds a new cluster, which starts without the alarm. */
 #define NEW_MEMBER_CORRUPT_WARNING                                                                                     \
     "Warning: the source has a CORRUPT alarm: the data of its cluster's members differed, and this copy may be the "   \
@@ -29,25 +34,25 @@ struct new_member { /* zeroed: none */
     "one. The new cluster starts without the alarm.\n"
 
 /* Locks `data_dir` for DIR_RESTORE or DIR_REPLACE. `wal_dir` may be "". */
-MUST_CHECK err_t new_member_open_target(struct utl *u, const char *data_dir, const char *wal_dir,
+MUST_CHECK err_t new_member_open_target(struct task *task, const char *data_dir, const char *wal_dir,
                                         enum dir_intent intent, struct data_dir **out);
 /* The same, and begins the member. */
-MUST_CHECK err_t new_member_begin(struct utl *u, const char *data_dir, const char *wal_dir, enum dir_intent intent,
+MUST_CHECK err_t new_member_begin(struct task *task, const char *data_dir, const char *wal_dir, enum dir_intent intent,
                                   struct new_member *out);
 /* In a server's own directory, which is borrowed. `incarnation` 0: a new one. */
-MUST_CHECK err_t new_member_begin_in(struct utl *u, struct data_dir *target, const char *keep_as, uint64_t incarnation,
-                                     struct new_member *out);
+MUST_CHECK err_t new_member_begin_in(struct task *task, struct data_dir *target, const char *keep_as,
+                                     uint64_t incarnation, struct new_member *out);
 /* Shows progress. o.disk and o.path name the file; o.tables and the scratch file are set here. */
-MUST_CHECK err_t new_member_load(struct utl *u, struct new_member *m, struct etcd_db_load_options o,
+MUST_CHECK err_t new_member_load(struct task *task, struct new_member *m, struct etcd_db_load_options o,
                                  struct etcd_db_summary *out);
 /* The same for a snapshot file, which must end with its SHA-256. */
-MUST_CHECK err_t new_member_load_snapshot(struct utl *u, struct new_member *m, struct etcd_db_load_options o,
+MUST_CHECK err_t new_member_load_snapshot(struct task *task, struct new_member *m, struct etcd_db_load_options o,
                                           struct etcd_db_summary *out);
 /* The WAL of a new cluster, which begins with the loaded database. */
-MUST_CHECK err_t new_member_write_wal(struct utl *u, const struct new_member *m, const struct bootstrap *b);
+MUST_CHECK err_t new_member_write_wal(struct task *task, const struct new_member *m, const struct bootstrap *b);
 /* Closes the member, recovers it as the server will, and reports its state. */
-MUST_CHECK err_t new_member_verify(struct utl *u, struct new_member *m, struct kv_store_status *out);
-MUST_CHECK err_t new_member_commit(struct utl *u, struct new_member *m);
+MUST_CHECK err_t new_member_verify(struct task *task, struct new_member *m, struct kv_store_status *out);
+MUST_CHECK err_t new_member_commit(struct task *task, struct new_member *m);
 void new_member_deinit(struct new_member *m); /* removes what was not committed */
 
 #endif

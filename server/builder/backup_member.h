@@ -2,13 +2,12 @@
  *
  * The point is mixed into the cluster ID. So members that were restored to different points refuse each other, and
  * they refuse the members of the old cluster. */
-#ifndef ORLOP_SERVER_UTL_BACKUP_MEMBER_H
-#define ORLOP_SERVER_UTL_BACKUP_MEMBER_H
+#ifndef ORLOP_SERVER_BUILDER_BACKUP_MEMBER_H
+#define ORLOP_SERVER_BUILDER_BACKUP_MEMBER_H
 
 #include "server/backup/restore.h"
+#include "server/builder/new_member.h"
 #include "server/config/config.h"
-#include "server/utl/new_member.h"
-#include "server/utl/restore_flags.h"
 
 #define BACKUP_BUMP_AUTO INT64_MIN
 
@@ -33,12 +32,12 @@ struct backup_job {
 /* A multiple of 1,000,000,000 that takes the restored revision well past `highest`. */
 int64_t backup_job_bump(const struct backup_job *j);
 /* Writes a snapshot file at `path`. `scratch` is an empty directory, and is removed. */
-MUST_CHECK err_t backup_job_write_file(struct utl *u, struct backup_job *j, const char *scratch, const char *path);
+MUST_CHECK err_t backup_job_write_file(struct task *task, struct backup_job *j, const char *scratch, const char *path);
 /* Fills `m`, which is then ready for new_member_commit(). `config` gives the name, the members and the token. */
-MUST_CHECK err_t backup_job_fill_member(struct utl *u, struct backup_job *j, const struct config *config,
+MUST_CHECK err_t backup_job_fill_member(struct task *task, struct backup_job *j, const struct config *config,
                                         struct new_member *m);
 /* The identity of that member, once the job has run. */
-MUST_CHECK err_t backup_job_name_cluster(struct utl *u, const struct backup_job *j, const struct config *config,
+MUST_CHECK err_t backup_job_name_cluster(struct task *task, const struct backup_job *j, const struct config *config,
                                          struct arena *arena, struct bootstrap *out);
 
 #endif

@@ -1,4 +1,4 @@
-#include "server/utl/owner.h"
+#include "server/builder/owner.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -1,4 +1,4 @@
-#include "server/utl/backup_member.h"
+#include "server/builder/backup_member.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -6,11 +6,10 @@
 #include <unistd.h>
 
 #include "base/digest.h"
+#include "server/builder/db_file.h"
+#include "server/builder/stored_member.h"
 #include "server/drivers/backup_owner.h"
 #include "server/drivers/server_boot.h"
-#include "server/utl/db_file.h"
-#include "server/utl/new_cluster.h"
-#include "server/utl/stored_member.h"
 
 int64_t backup_job_bump(const struct backup_job *j)
 {
@@ -20,7 +19,7 @@ int64_t backup_job_bump(const struct backup_job *j)
 }
 
 struct tables { /* of a restore that is under way */
-    struct utl *u;
+    struct task *task;
     struct kv_place place;
 };
 
@@ -32,15 +31,15 @@ static err_t open_tables(void *ctx, const char *name, bool read_only, char *repo
     err_t err;
 
     snprintf(path, sizeof path, "%s/%s", t->place.dir, name);
-    err = utl_tables_open(t->u, path, read_only, out);
+    err = task_tables_open(t->task, path, read_only, out);
     if (err != OK)
-        snprintf(report, size, "%s", t->u->report);
+        snprintf(report, size, "%s", t->task->report);
     return err;
 }
 
 static err_t progress(void *ctx, uint64_t done, uint64_t total)
 {
-    return utl_progress(ctx, done, total);
+    return task_progress(ctx, done, total);
 }
 
 static void note_unlisted_voter(struct backup_job *j, const struct cluster_info *cluster)
@@ -53,40 +52,41 @@ static void note_unlisted_voter(struct backup_job *j, const struct cluster_info 
                  m->peer_url_count > 0 ? m->peer_urls[0] : "");
 }
 
-err_t backup_job_write_file(struct utl *u, struct backup_job *j, const char *scratch, const char *path)
+err_t backup_job_write_file(struct task *task, struct backup_job *j, const char *scratch, const char *path)
 {
     struct disk *here = disk_posix_new(".");
-    struct tables tables = {u, {.disk = here, .dir = scratch, .open = open_tables, .ctx = &tables}};
+    struct tables tables = {task, {.disk = here, .dir = scratch, .open = open_tables, .ctx = &tables}};
     struct backup_restore r = {.target = j->target,
                                .route = &j->route,
                                .goal = j->goal,
                                .place = &tables.place,
                                .progress = progress,
-                               .ctx = u};
+                               .ctx = task};
     err_t err = backup_restore(&r), removed;
 
     j->copy_damaged = r.copy_damaged;
     j->log_damaged = err == ERR_CORRUPT && !r.copy_damaged;
     if (err != OK && err != ERR_STOPPED)
-        utl_fail(u, err, "%s", r.report[0] != '\0' ? r.report : err_text(err));
+        task_fail(task, err, "%s", r.report[0] != '\0' ? r.report : err_text(err));
     if (err == OK) {
         j->revision = kv_view_revision(r.view);
         j->index = kv_view_applied_index(r.view);
         j->unix_ms = r.unix_ms;
         note_unlisted_voter(j, r.cluster);
-        err = db_file_write(u, here, path, r.view, true);
+        err = db_file_write(task, here, path, r.view, true);
     }
     backup_restore_close(&r);
     removed = backup_restore_remove(&tables.place);
     disk_destroy(here);
-    return err != OK || removed == OK ? err : utl_fail(u, removed, "cannot remove %s: %s", scratch, err_text(removed));
+    return err != OK || removed == OK ? err
+                                      : task_fail(task, removed, "cannot remove %s: %s", scratch, err_text(removed));
 }
 
-err_t backup_job_name_cluster(struct utl *u, const struct backup_job *j, const struct config *config,
+err_t backup_job_name_cluster(struct task *task, const struct backup_job *j, const struct config *config,
                               struct arena *arena, struct bootstrap *out)
 {
     const struct initial_cluster initial = member_initial_cluster(arena, config);
-    const err_t err = bootstrap_new(arena, &initial, config->name, u->report, sizeof u->report, out);
+    const err_t err = bootstrap_new(arena, &initial, config->name, task->report, sizeof task->report, out);
     uint8_t point[6][8] = {0}, sha256[32];
 
     if (err != OK)
@@ -102,7 +102,7 @@ err_t backup_job_name_cluster(struct utl *u, const struct backup_job *j, const s
     return OK;
 }
 
-static err_t load_file(struct utl *u, struct backup_job *j, const struct config *config, const char *path,
+static err_t load_file(struct task *task, struct backup_job *j, const struct config *config, const char *path,
                        struct new_member *m)
 {
     struct arena arena = {0};
@@ -114,23 +114,23 @@ static err_t load_file(struct utl *u, struct backup_job *j, const struct config 
                                         .drop_leases = j->flags.drop_leases,
                                         .source_cluster = j->goal.cluster};
     struct etcd_db_summary summary = {0};
-    err_t err = backup_job_name_cluster(u, j, config, &arena, &b);
+    err_t err = backup_job_name_cluster(task, j, config, &arena, &b);
 
     if (err == OK) {
         j->member_id = b.member_id;
         j->cluster_id = b.cluster_id;
-        err = new_member_load_snapshot(u, m, load, &summary);
+        err = new_member_load_snapshot(task, m, load, &summary);
         j->dropped_keys = summary.dropped_keys;
     }
     if (err == OK)
-        err = new_member_write_wal(u, m, &b);
+        err = new_member_write_wal(task, m, &b);
     disk_destroy(load.disk);
     arena_deinit(&arena);
     return err;
 }
 
 /* Goes through a snapshot file, whose loader replaces the membership and bumps the revision. */
-err_t backup_job_fill_member(struct utl *u, struct backup_job *j, const struct config *config, struct new_member *m)
+err_t backup_job_fill_member(struct task *task, struct backup_job *j, const struct config *config, struct new_member *m)
 {
     char scratch[PATH_MAX + 16], path[PATH_MAX + 16];
     err_t err;
@@ -139,16 +139,16 @@ err_t backup_job_fill_member(struct utl *u, struct backup_job *j, const struct c
     snprintf(path, sizeof path, "%s/backup.db", m->path);
     j->copy_damaged = false;
     if (mkdir(scratch, 0700) != 0)
-        return utl_fail(u, err_of_errno(errno), "cannot create %s: %s", scratch, strerror(errno));
-    err = backup_job_write_file(u, j, scratch, path);
+        return task_fail(task, err_of_errno(errno), "cannot create %s: %s", scratch, strerror(errno));
+    err = backup_job_write_file(task, j, scratch, path);
     if (err != OK)
         return err;
     if (j->bump == BACKUP_BUMP_AUTO)
         j->bump = backup_job_bump(j);
     if (j->bump < j->flags.revision_min - j->revision)
         j->bump = j->flags.revision_min - j->revision;
-    err = load_file(u, j, config, path, m);
+    err = load_file(task, j, config, path, m);
     if (err == OK && unlink(path) != 0)
-        err = utl_fail(u, err_of_errno(errno), "cannot remove %s: %s", path, strerror(errno));
+        err = task_fail(task, err_of_errno(errno), "cannot remove %s: %s", path, strerror(errno));
     return err;
 }

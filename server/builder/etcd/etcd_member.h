@@ -11,8 +11,8 @@
 #ifndef ORLOP_SERVER_UTL_ETCD_MEMBER_H
 #define ORLOP_SERVER_UTL_ETCD_MEMBER_H
 
+#include "server/builder/task.h"
 #include "server/dir/data_dir.h"
-#include "server/utl/utl.h"
 
 struct etcd_member_options {
     const char *from, *from_wal_dir; /* "": inside, as with the next */
@@ -37,6 +37,7 @@ struct etcd_member_result {
     "the "                                                                                                             \
     "newest writes: compare its file sizes with the original.\n"
 
-MUST_CHECK err_t etcd_member_import(struct utl *u, const struct etcd_member_options *o, struct etcd_member_result *out);
+MUST_CHECK err_t etcd_member_import(struct task *task, const struct etcd_member_options *o,
+                                    struct etcd_member_result *out);
 
 #endif

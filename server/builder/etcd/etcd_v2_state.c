@@ -1,4 +1,4 @@
-#include "server/utl/etcd/etcd_v2_state.h"
+#include "server/builder/etcd/etcd_v2_state.h"
 
 #include <inttypes.h>
 
@@ -16,7 +16,7 @@ struct changes {
     size_t count;
 };
 
-static err_t load_snap_file(struct utl *u, const struct etcd_v2_source *from, struct v2_store *store)
+static err_t load_snap_file(struct task *task, const struct etcd_v2_source *from, struct v2_store *store)
 {
     char path[DIR_PATH_MAX];
     struct buf file = {0};
@@ -30,10 +30,11 @@ static err_t load_snap_file(struct utl *u, const struct etcd_v2_source *from, st
     buf_deinit(&file);
     if (err == OK)
         return OK;
-    return utl_fail(u, err,
-                    "cannot read the cluster membership, which etcd 3.5 keeps in %s: %s. Restore that file, or start a "
-                    "new cluster from a snapshot with `orloputl snapshot restore`",
-                    path, err == ERR_CORRUPT ? "the file is corrupt or does not match the WAL" : err_text(err));
+    return task_fail(
+        task, err,
+        "cannot read the cluster membership, which etcd 3.5 keeps in %s: %s. Restore that file, or start a "
+        "new cluster from a snapshot with `orloputl snapshot restore`",
+        path, err == ERR_CORRUPT ? "the file is corrupt or does not match the WAL" : err_text(err));
 }
 
 static void note_entry(struct changes *all, const struct etcd_v2_source *from, const struct raft_log_entry *e)
@@ -47,21 +48,21 @@ static void note_entry(struct changes *all, const struct etcd_v2_source *from, c
     all->items[all->count++].data = arena_copy(&all->arena, e->data);
 }
 
-static err_t read_wal(struct utl *u, const struct etcd_v2_source *from, struct v2_store *store, struct changes *all)
+static err_t read_wal(struct task *task, const struct etcd_v2_source *from, struct v2_store *store, struct changes *all)
 {
     struct raft_log_walk *w;
     struct raft_log_item i;
     err_t err = raft_log_walk_new(from->disk, from->wal, &w);
 
     if (err != OK)
-        return utl_fail(u, err, "cannot read the WAL in %s: %s", from->wal, err_text(err));
+        return task_fail(task, err, "cannot read the WAL in %s: %s", from->wal, err_text(err));
     while ((err = raft_log_walk_next(w, &i)) == OK) {
         if (i.kind == LOG_ITEM_ENTRY && i.entry.index > from->snapshot->index) {
             note_entry(all, from, &i.entry);
             v2_store_note_client_write(store, &i.entry);
         }
     }
-    err = err == ERR_NOT_FOUND ? OK : utl_fail(u, err, "cannot read the WAL: %s", raft_log_walk_report(w));
+    err = err == ERR_NOT_FOUND ? OK : task_fail(task, err, "cannot read the WAL: %s", raft_log_walk_report(w));
     raft_log_walk_free(w);
     return err;
 }
@@ -73,19 +74,20 @@ static bool is_listed(void *ctx, uint64_t id)
     return etcd_db_lists_member(from->disk, from->db, id);
 }
 
-err_t etcd_v2_state_read(struct utl *u, const struct etcd_v2_source *from, struct v2_store *out)
+err_t etcd_v2_state_read(struct task *task, const struct etcd_v2_source *from, struct v2_store *out)
 {
     struct etcd_v2_source source = *from;
     struct changes all = {0};
-    err_t err = from->snapshot->index > 0 ? load_snap_file(u, from, out) : OK;
+    err_t err = from->snapshot->index > 0 ? load_snap_file(task, from, out) : OK;
 
     if (err == OK)
-        err = read_wal(u, from, out, &all);
+        err = read_wal(task, from, out, &all);
     for (size_t i = 0; err == OK && i < all.count; i++) {
         err = v2_store_apply(out, &all.items[i], is_listed, &source);
         if (err != OK)
-            utl_fail(u, err, "the WAL in %s is corrupt: the membership change in entry %" PRIu64 " cannot be decoded",
-                     from->wal, all.items[i].index);
+            task_fail(task, err,
+                      "the WAL in %s is corrupt: the membership change in entry %" PRIu64 " cannot be decoded",
+                      from->wal, all.items[i].index);
     }
     mem_free(all.items);
     arena_deinit(&all.arena);

@@ -1,4 +1,4 @@
-#include "server/utl/hash_check.h"
+#include "server/builder/hash_check.h"
 
 #include "base/mem.h"
 #include "base/os/thread.h"
@@ -41,12 +41,12 @@ static void stop_thread(struct hash_check *c)
     c->has_thread = false;
 }
 
-static err_t result(struct utl *u, const struct hash_check *c)
+static err_t result(struct task *task, const struct hash_check *c)
 {
-    return c->err == OK ? OK : utl_fail(u, c->err, "%s: %s", c->path, etcd_db_hash_report(c->hash));
+    return c->err == OK ? OK : task_fail(task, c->err, "%s: %s", c->path, etcd_db_hash_report(c->hash));
 }
 
-err_t hash_check_start(struct utl *u, struct disk *d, const char *path, struct hash_check **out)
+err_t hash_check_start(struct task *task, struct disk *d, const char *path, struct hash_check **out)
 {
     struct hash_check *const c = mem_zalloc(sizeof *c);
     err_t err;
@@ -54,7 +54,7 @@ err_t hash_check_start(struct utl *u, struct disk *d, const char *path, struct h
     c->path = path;
     c->more = true;
     c->err = etcd_db_hash_new(d, path, &c->hash);
-    err = result(u, c);
+    err = result(task, c);
     if (err != OK) {
         hash_check_free(c);
         return err;
@@ -64,14 +64,14 @@ err_t hash_check_start(struct utl *u, struct disk *d, const char *path, struct h
     return OK;
 }
 
-err_t hash_check_finish(struct utl *u, struct hash_check *c)
+err_t hash_check_finish(struct task *task, struct hash_check *c)
 {
     err_t err = OK;
 
     stop_thread(c);
     while (err == OK && step(c))
-        err = utl_progress(u, 0, 0);
-    return err != OK ? err : result(u, c);
+        err = task_progress(task, 0, 0);
+    return err != OK ? err : result(task, c);
 }
 
 void hash_check_free(struct hash_check *c)

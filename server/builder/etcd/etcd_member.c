@@ -1,4 +1,4 @@
-#include "server/utl/etcd/etcd_member.h"
+#include "server/builder/etcd/etcd_member.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,11 +11,11 @@
 
 #include "base/mem.h"
 #include "base/os/shell.h"
+#include "server/builder/etcd/etcd_v2_state.h"
+#include "server/builder/etcd/etcd_wal_match.h"
+#include "server/builder/new_member.h"
+#include "server/builder/stored_member.h"
 #include "server/etcd/etcd_db_peek.h"
-#include "server/utl/etcd/etcd_v2_state.h"
-#include "server/utl/etcd/etcd_wal_match.h"
-#include "server/utl/new_member.h"
-#include "server/utl/stored_member.h"
 #include "storage/wal/raft_log_walk.h"
 
 enum { BATCH_BYTES = 1 << 20, BATCH_ENTRIES = 1000 };
@@ -36,42 +36,42 @@ struct source {
 /* --- locks ------------------------------------------------------------------------------------------------- */
 
 /* An etcd that failed to start in a directory of orlop leaves a database with nothing applied. */
-static err_t refuse_orlop(struct utl *u, const struct source *s)
+static err_t refuse_orlop(struct task *task, const struct source *s)
 {
     char format[sizeof s->db];
 
     snprintf(format, sizeof format, "%s/member/orlop.format", s->dir);
     if (access(format, F_OK) != 0 || etcd_db_applied_index(s->disk, s->db) > 0)
         return OK;
-    return utl_fail(u, ERR_EXISTS, "%s is already an orlop data directory: start orlop on it", s->dir);
+    return task_fail(task, ERR_EXISTS, "%s is already an orlop data directory: start orlop on it", s->dir);
 }
 
-static err_t refuse_source(struct utl *u, const struct source *s, int error)
+static err_t refuse_source(struct task *task, const struct source *s, int error)
 {
     if (error == ENOTDIR)
-        return utl_fail(u, ERR_NOT_DIRECTORY,
-                        "%s is a file, not a data directory: use `orloputl snapshot restore` for a snapshot file",
-                        s->dir);
+        return task_fail(task, ERR_NOT_DIRECTORY,
+                         "%s is a file, not a data directory: use `orloputl snapshot restore` for a snapshot file",
+                         s->dir);
     if (error == ENOENT)
-        return utl_fail(u, ERR_NOT_FOUND, "%s is not an etcd data directory: %s does not exist", s->dir, s->db);
-    return utl_fail(u, err_of_errno(error), "cannot open %s: %s", s->db, strerror(error));
+        return task_fail(task, ERR_NOT_FOUND, "%s is not an etcd data directory: %s does not exist", s->dir, s->db);
+    return task_fail(task, err_of_errno(error), "cannot open %s: %s", s->db, strerror(error));
 }
 
 /* `alone`: nobody else may read it either, because it will be moved. */
-static err_t take_lock(struct utl *u, struct source *s, bool alone)
+static err_t take_lock(struct task *task, struct source *s, bool alone)
 {
     int64_t waited_ms = 0;
     err_t err = OK;
 
     s->lock = open(s->db, (alone ? O_RDWR : O_RDONLY) | O_CLOEXEC);
     if (s->lock < 0)
-        return refuse_source(u, s, errno);
+        return refuse_source(task, s, errno);
     while (err == OK && flock(s->lock, (alone ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0) {
         if (errno != EWOULDBLOCK)
-            return utl_fail(u, err_of_errno(errno), "cannot lock %s: %s", s->db, strerror(errno));
-        err = utl_wait_for_lock(u, &waited_ms);
+            return task_fail(task, err_of_errno(errno), "cannot lock %s: %s", s->db, strerror(errno));
+        err = task_wait_for_lock(task, &waited_ms);
     }
-    return err == ERR_LOCKED ? utl_fail(u, err, "%s is in use: stop etcd first", s->dir) : err;
+    return err == ERR_LOCKED ? task_fail(task, err, "%s is in use: stop etcd first", s->dir) : err;
 }
 
 /* --- its raft log ------------------------------------------------------------------------------------------- */
@@ -90,14 +90,14 @@ static void note_snapshot(struct snapshots *all, const struct raft_log_snapshot 
     all->items[all->count++] = *s;
 }
 
-static err_t walk_error(struct utl *u, const struct raft_log_walk *w, err_t err)
+static err_t walk_error(struct task *task, const struct raft_log_walk *w, err_t err)
 {
-    return utl_fail(u, err, "etcd's WAL %s: %s", err == ERR_CORRUPT ? "is corrupt" : "cannot be read",
-                    raft_log_walk_report(w));
+    return task_fail(task, err, "etcd's WAL %s: %s", err == ERR_CORRUPT ? "is corrupt" : "cannot be read",
+                     raft_log_walk_report(w));
 }
 
 /* What the log says as a whole. */
-static err_t survey(struct utl *u, struct source *s)
+static err_t survey(struct task *task, struct source *s)
 {
     struct snapshots all = {0};
     struct raft_log_walk *w;
@@ -105,12 +105,12 @@ static err_t survey(struct utl *u, struct source *s)
     err_t err = raft_log_walk_new(s->disk, s->wal, &w);
 
     if (err == ERR_NOT_FOUND)
-        return utl_fail(u, err,
-                        "there is no WAL in %s. If etcd ran with --wal-dir, pass that directory to `orloputl import` "
-                        "as --from-wal-dir",
-                        s->wal);
+        return task_fail(task, err,
+                         "there is no WAL in %s. If etcd ran with --wal-dir, pass that directory to `orloputl import` "
+                         "as --from-wal-dir",
+                         s->wal);
     if (err != OK)
-        return utl_fail(u, err, "cannot read the WAL in %s: %s", s->wal, err_text(err));
+        return task_fail(task, err, "cannot read the WAL in %s: %s", s->wal, err_text(err));
     while ((err = raft_log_walk_next(w, &i)) == OK)
         if (i.kind == LOG_ITEM_STATE)
             s->state = i.state;
@@ -128,7 +128,7 @@ static err_t survey(struct utl *u, struct source *s)
             if (all.items[k].index <= s->state.commit && all.items[k].index >= s->snapshot.index)
                 s->snapshot = all.items[k];
     } else {
-        walk_error(u, w, err);
+        walk_error(task, w, err);
     }
     mem_free(all.items);
     raft_log_walk_free(w);
@@ -138,7 +138,7 @@ static err_t survey(struct utl *u, struct source *s)
 /* --- our raft log ------------------------------------------------------------------------------------------- */
 
 struct copy {
-    struct utl *u;
+    struct task *task;
     struct raft_log *log;
     /* of all writes but the last one: it may not commit what is replaced further on */
     struct raft_hard_state state;
@@ -159,7 +159,7 @@ static err_t write_batch(struct copy *c, struct raft_hard_state state, bool sync
     err = raft_log_append(c->log, &w);
     c->count = 0;
     buf_clear(&c->data);
-    return err == OK ? OK : utl_fail(c->u, err, "cannot write the new WAL: %s", err_text(err));
+    return err == OK ? OK : task_fail(c->task, err, "cannot write the new WAL: %s", err_text(err));
 }
 
 static err_t copy_entry(struct copy *c, const struct raft_log_entry *e)
@@ -167,8 +167,8 @@ static err_t copy_entry(struct copy *c, const struct raft_log_entry *e)
     err_t err = OK;
 
     if (e->index > c->last_index + 1)
-        return utl_fail(c->u, ERR_CORRUPT, "etcd's WAL is corrupt: entry %" PRIu64 " follows entry %" PRIu64, e->index,
-                        c->last_index);
+        return task_fail(c->task, ERR_CORRUPT, "etcd's WAL is corrupt: entry %" PRIu64 " follows entry %" PRIu64,
+                         e->index, c->last_index);
     if (c->count == BATCH_ENTRIES || c->data.len >= BATCH_BYTES || (c->count > 0 && e->index != c->last_index + 1))
         err = write_batch(c, c->state, false);
     c->last_index = e->index;
@@ -192,7 +192,7 @@ static err_t copy_item(struct copy *c, const struct source *s, const struct raft
         return OK;
     err = copy_entry(c, &i->entry);
     raft_log_walk_progress(w, &done, &total);
-    return err == OK ? utl_progress(c->u, done, total) : err;
+    return err == OK ? task_progress(c->task, done, total) : err;
 }
 
 static err_t copy_entries(struct copy *c, const struct source *s)
@@ -202,17 +202,17 @@ static err_t copy_entries(struct copy *c, const struct source *s)
     err_t err = raft_log_walk_new(s->disk, s->wal, &w), copied = OK;
 
     if (err != OK)
-        return utl_fail(c->u, err, "%s: %s", s->wal, err_text(err));
+        return task_fail(c->task, err, "%s: %s", s->wal, err_text(err));
     while (copied == OK && (err = raft_log_walk_next(w, &i)) == OK)
         copied = copy_item(c, s, w, &i);
     if (copied == OK && err != ERR_NOT_FOUND)
-        copied = walk_error(c->u, w, err);
+        copied = walk_error(c->task, w, err);
     raft_log_walk_free(w);
     return copied;
 }
 
 /* `applied`: what the tables hold. Its entry may be committed without the log saying so. */
-static err_t copy_log(struct utl *u, const struct source *s, const struct new_member *m, uint64_t applied,
+static err_t copy_log(struct task *task, const struct source *s, const struct new_member *m, uint64_t applied,
                       bool commit_all)
 {
     struct copy *c = mem_zalloc(sizeof *c);
@@ -230,19 +230,19 @@ static err_t copy_log(struct utl *u, const struct source *s, const struct new_me
     err_t err;
 
     *c = (struct copy){
-        .u = u, .state = first.state, .number = s->snapshot.index > 0 ? 2 : 1, .last_index = s->snapshot.index};
+        .task = task, .state = first.state, .number = s->snapshot.index > 0 ? 2 : 1, .last_index = s->snapshot.index};
     if (last.commit < applied)
         last.commit = applied;
     err = raft_log_create(&o, &c->log);
     if (err != OK)
-        utl_fail(u, err, "cannot write the new WAL: %s", err_text(err));
+        task_fail(task, err, "cannot write the new WAL: %s", err_text(err));
     if (err == OK)
         err = copy_entries(c, s);
     if (err == OK && c->last_index < last.commit)
-        err = utl_fail(u, ERR_CORRUPT,
-                       "etcd's WAL is incomplete, or belongs to another database: %s ends at entry %" PRIu64
-                       ", but entry %" PRIu64 " was committed",
-                       s->wal, c->last_index, last.commit);
+        err = task_fail(task, ERR_CORRUPT,
+                        "etcd's WAL is incomplete, or belongs to another database: %s ends at entry %" PRIu64
+                        ", but entry %" PRIu64 " was committed",
+                        s->wal, c->last_index, last.commit);
     if (commit_all)
         last.commit = c->last_index;
     if (err == OK)
@@ -256,12 +256,12 @@ static err_t copy_log(struct utl *u, const struct source *s, const struct new_me
 /* --- the backend file ------------------------------------------------------------------------------------------ */
 
 /* Only what the bucket `meta` says. */
-static err_t read_summary(struct utl *u, const struct source *s, const struct new_member *m,
+static err_t read_summary(struct task *task, const struct source *s, const struct new_member *m,
                           struct etcd_db_summary *out)
 {
     struct etcd_db_load_options o = {.disk = s->disk, .path = s->db, .tables = m->tables};
     struct etcd_db_loader *l;
-    err_t err = etcd_db_loader_new(&o, u->report, sizeof u->report, &l);
+    err_t err = etcd_db_loader_new(&o, task->report, sizeof task->report, &l);
 
     if (err != OK)
         return err;
@@ -272,23 +272,23 @@ static err_t read_summary(struct utl *u, const struct source *s, const struct ne
 
 /* A snapshot from the leader may have come when etcd stopped: then its file is beside the old one,
  * which it was about to replace. */
-static err_t choose_file(struct utl *u, struct source *s, const struct new_member *m, struct etcd_db_summary *out)
+static err_t choose_file(struct task *task, struct source *s, const struct new_member *m, struct etcd_db_summary *out)
 {
-    err_t err = read_summary(u, s, m, out);
+    err_t err = read_summary(task, s, m, out);
 
     if (err != OK || s->snapshot.index <= out->at.index)
         return err;
     snprintf(s->db, sizeof s->db, "%s/member/snap/%016" PRIx64 ".snap.db", s->dir, s->snapshot.index);
     if (access(s->db, F_OK) == 0)
-        return read_summary(u, s, m, out);
+        return read_summary(task, s, m, out);
     if (errno != ENOENT)
-        return utl_fail(u, err_of_errno(errno), "cannot open %s: %s", s->db, strerror(errno));
-    return utl_fail(u, ERR_CORRUPT,
-                    "etcd's data is incomplete: the WAL starts after entry %" PRIu64
-                    ", the database ends at entry %" PRIu64
-                    ", and the snapshot between them (%s) is missing. Check that this WAL belongs to this database. If "
-                    "it does, restore a backup, or remove the member and add it again",
-                    s->snapshot.index, out->at.index, s->db);
+        return task_fail(task, err_of_errno(errno), "cannot open %s: %s", s->db, strerror(errno));
+    return task_fail(
+        task, ERR_CORRUPT,
+        "etcd's data is incomplete: the WAL starts after entry %" PRIu64 ", the database ends at entry %" PRIu64
+        ", and the snapshot between them (%s) is missing. Check that this WAL belongs to this database. If "
+        "it does, restore a backup, or remove the member and add it again",
+        s->snapshot.index, out->at.index, s->db);
 }
 
 /* --- the v2 store of etcd 3.5 --------------------------------------------------------------------------------- */
@@ -299,24 +299,24 @@ static bool is_of_3_5(const struct etcd_db_summary *file)
     return file->storage_version[0] == '\0' || strncmp(file->storage_version, "3.5.", strlen("3.5.")) == 0;
 }
 
-static err_t read_v2_store(struct utl *u, const struct etcd_member_options *o, struct source *s, uint64_t applied)
+static err_t read_v2_store(struct task *task, const struct etcd_member_options *o, struct source *s, uint64_t applied)
 {
     const struct etcd_v2_source from = {
         .disk = s->disk, .dir = s->dir, .wal = s->wal, .db = s->db, .snapshot = &s->snapshot, .applied_index = applied};
-    err_t err = etcd_v2_state_read(u, &from, &s->v2);
+    err_t err = etcd_v2_state_read(task, &from, &s->v2);
 
     if (err != OK || s->v2.client_key[0] == '\0' || o->drop_v2_data)
         return err;
-    return utl_fail(u, ERR_VERSION,
-                    "clients have written to etcd's v2 store (for example %s), and orlop has no v2 API. Copy what you "
-                    "need to the v3 API with etcd, then import without the v2 data: `orloputl import %s --data-dir "
-                    "NEW-DIR --drop-v2-data`",
-                    s->v2.client_key, shell_word(&u->arena, s->dir));
+    return task_fail(task, ERR_VERSION,
+                     "clients have written to etcd's v2 store (for example %s), and orlop has no v2 API. Copy what you "
+                     "need to the v3 API with etcd, then import without the v2 data: `orloputl import %s --data-dir "
+                     "NEW-DIR --drop-v2-data`",
+                     s->v2.client_key, shell_word(&task->arena, s->dir));
 }
 
 /* --- all of it --------------------------------------------------------------------------------------------------- */
 
-static err_t open_source(struct utl *u, const struct etcd_member_options *o, struct source *s)
+static err_t open_source(struct task *task, const struct etcd_member_options *o, struct source *s)
 {
     err_t err;
 
@@ -328,10 +328,10 @@ static err_t open_source(struct utl *u, const struct etcd_member_options *o, str
         snprintf(s->wal, sizeof s->wal, "%s", o->from_wal_dir);
     else
         snprintf(s->wal, sizeof s->wal, "%s/member/wal", s->dir);
-    err = refuse_orlop(u, s);
+    err = refuse_orlop(task, s);
     if (err == OK)
-        err = take_lock(u, s, o->in_place != NULL);
-    return err == OK ? survey(u, s) : err;
+        err = take_lock(task, s, o->in_place != NULL);
+    return err == OK ? survey(task, s) : err;
 }
 
 static void close_source(struct source *s)
@@ -344,26 +344,26 @@ static void close_source(struct source *s)
 
 /* Values are in two tables, compressed if they can be: no more than this is needed, and mostly
  * less. */
-static err_t check_space(struct utl *u, const struct source *s, const char *data_dir)
+static err_t check_space(struct task *task, const struct source *s, const char *data_dir)
 {
     struct stat db;
     struct statvfs disk;
     uint64_t needed, there;
 
     if (stat(s->db, &db) != 0 || statvfs(data_dir, &disk) != 0)
-        return utl_fail(u, err_of_errno(errno), "cannot determine the free disk space: %s", strerror(errno));
+        return task_fail(task, err_of_errno(errno), "cannot determine the free disk space: %s", strerror(errno));
     needed = 2 * (uint64_t)db.st_size + s->entry_bytes;
     there = (uint64_t)disk.f_bavail * disk.f_frsize;
     if (there >= needed)
         return OK;
-    return utl_fail(
-        u, ERR_NO_SPACE,
+    return task_fail(
+        task, ERR_NO_SPACE,
         "no space left on its disk: the import needs up to %" PRIu64 " MiB and %" PRIu64
         " MiB are free. Free some space, or import to another disk with `orloputl import %s --data-dir NEW-DIR`",
-        (needed >> 20) + 1, there >> 20, shell_word(&u->arena, s->dir));
+        (needed >> 20) + 1, there >> 20, shell_word(&task->arena, s->dir));
 }
 
-static err_t check_wal_matches(struct utl *u, const struct etcd_member_options *o, const struct source *s,
+static err_t check_wal_matches(struct task *task, const struct etcd_member_options *o, const struct source *s,
                                const struct new_member *m, const struct etcd_db_summary *summary)
 {
     const struct etcd_wal_match match = {.disk = s->disk,
@@ -375,55 +375,55 @@ static err_t check_wal_matches(struct utl *u, const struct etcd_member_options *
                                          .is_named = o->from_wal_dir[0] != '\0',
                                          .trusts_members = !is_of_3_5(summary)};
 
-    return etcd_wal_match_check(u, &match);
+    return etcd_wal_match_check(task, &match);
 }
 
-static err_t fill(struct utl *u, const struct etcd_member_options *o, struct source *s, struct new_member *m)
+static err_t fill(struct task *task, const struct etcd_member_options *o, struct source *s, struct new_member *m)
 {
     struct etcd_db_load_options load = {.disk = s->disk, .path = s->db};
     struct etcd_db_summary summary;
-    err_t err = choose_file(u, s, m, &summary);
+    err_t err = choose_file(task, s, m, &summary);
 
     if (err == OK && summary.at.term == 0)
-        err = utl_fail(
-            u, ERR_VERSION,
+        err = task_fail(
+            task, ERR_VERSION,
             "%s was written by etcd 3.4 or older, or by an etcd that was killed before its first commit: start "
             "etcd 3.5 or later on it, stop it cleanly, and try again",
             s->db);
     if (err == OK && is_of_3_5(&summary)) {
-        err = read_v2_store(u, o, s, summary.at.index);
+        err = read_v2_store(task, o, s, summary.at.index);
         load.membership = &s->v2.membership;
     }
     if (err == OK)
-        err = new_member_load(u, m, load, &summary);
+        err = new_member_load(task, m, load, &summary);
     if (err == OK)
-        err = copy_log(u, s, m, summary.at.index, o->commit_all);
-    return err == OK ? check_wal_matches(u, o, s, m, &summary) : err;
+        err = copy_log(task, s, m, summary.at.index, o->commit_all);
+    return err == OK ? check_wal_matches(task, o, s, m, &summary) : err;
 }
 
-err_t etcd_member_import(struct utl *u, const struct etcd_member_options *o, struct etcd_member_result *out)
+err_t etcd_member_import(struct task *task, const struct etcd_member_options *o, struct etcd_member_result *out)
 {
     struct source s = {0};
     struct new_member m = {0};
     struct kv_store_status status;
     err_t err;
 
-    utl_progress_begin(u, "importing");
-    err = open_source(u, o, &s);
+    task_progress_begin(task, "importing");
+    err = open_source(task, o, &s);
     if (err == OK && o->in_place != NULL) /* a server does not fill its disk to find out */
-        err = check_space(u, &s, o->data_dir);
+        err = check_space(task, &s, o->data_dir);
     if (o->in_place != NULL && dir_has(data_dir_disk(o->in_place), DIR_KEPT_BY_IMPORT, &err))
-        err = utl_fail(u, ERR_EXISTS, "%s/" DIR_KEPT_BY_IMPORT " already exists: rename or remove it", o->data_dir);
+        err = task_fail(task, ERR_EXISTS, "%s/" DIR_KEPT_BY_IMPORT " already exists: rename or remove it", o->data_dir);
     if (err == OK)
-        err = o->in_place != NULL ? new_member_begin_in(u, o->in_place, DIR_KEPT_BY_IMPORT, 0, &m)
-                                  : new_member_begin(u, o->data_dir, o->wal_dir, DIR_RESTORE, &m);
+        err = o->in_place != NULL ? new_member_begin_in(task, o->in_place, DIR_KEPT_BY_IMPORT, 0, &m)
+                                  : new_member_begin(task, o->data_dir, o->wal_dir, DIR_RESTORE, &m);
     if (err == OK)
-        err = fill(u, o, &s, &m);
+        err = fill(task, o, &s, &m);
     if (err == OK)
-        err = new_member_verify(u, &m, &status);
-    utl_progress_end(u);
+        err = new_member_verify(task, &m, &status);
+    task_progress_end(task);
     if (err == OK)
-        err = new_member_commit(u, &m);
+        err = new_member_commit(task, &m);
     if (err == OK)
         *out = (struct etcd_member_result){s.member_id, s.cluster_id, status.revision, s.v2.client_key[0] != '\0',
                                            s.has_short_wal};

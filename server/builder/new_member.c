@@ -1,26 +1,26 @@
-#include "server/utl/new_member.h"
+#include "server/builder/new_member.h"
 
+#include "server/builder/hash_check.h"
+#include "server/builder/stored_member.h"
 #include "server/join/force_once.h"
-#include "server/utl/hash_check.h"
-#include "server/utl/stored_member.h"
 #include "storage/format/format_change.h"
 
 enum { STEP_BYTES = 4 << 20 };
 
-err_t new_member_open_target(struct utl *u, const char *data_dir, const char *wal_dir, enum dir_intent intent,
+err_t new_member_open_target(struct task *task, const char *data_dir, const char *wal_dir, enum dir_intent intent,
                              struct data_dir **out)
 {
     static const char *const staging[] = {DIR_STAGING_PATH, DIR_OLD_IMPORT_PATH, DIR_WAL_STAGING_NAME};
     struct data_dir *dir = NULL;
     char path[DIR_PATH_MAX];
     err_t err = data_dir_open(&(struct data_dir_options){.data_dir = data_dir, .wal_dir = wal_dir, .create = true},
-                              u->report, &dir);
+                              task->report, &dir);
 
-    if (err == OK && dir_decide(data_dir_state(dir), intent, u->report) == DIR_REFUSE)
+    if (err == OK && dir_decide(data_dir_state(dir), intent, task->report) == DIR_REFUSE)
         err = ERR_EXISTS;
     for (size_t i = 0; err == OK && i < ARRAY_LEN(staging); i++)
         if (dir_path(i + 1 < ARRAY_LEN(staging) ? data_dir : data_dir_wal(dir), staging[i], path) == OK)
-            err = output_check_inputs(u, path);
+            err = task_check_inputs(task, path);
     if (err == OK)
         *out = dir;
     else
@@ -28,12 +28,12 @@ err_t new_member_open_target(struct utl *u, const char *data_dir, const char *wa
     return err;
 }
 
-err_t new_member_begin_in(struct utl *u, struct data_dir *target, const char *keep_as, uint64_t incarnation,
+err_t new_member_begin_in(struct task *task, struct data_dir *target, const char *keep_as, uint64_t incarnation,
                           struct new_member *out)
 {
     char kv[DIR_PATH_MAX + 16];
     struct data_dir *dir;
-    err_t err = data_dir_stage(target, incarnation, u->report, &dir);
+    err_t err = data_dir_stage(target, incarnation, task->report, &dir);
 
     if (err != OK)
         return err;
@@ -42,23 +42,23 @@ err_t new_member_begin_in(struct utl *u, struct data_dir *target, const char *ke
     snprintf(out->path, sizeof out->path, "%s", data_dir_path(dir));
     snprintf(out->wal, sizeof out->wal, "%s", data_dir_wal(dir));
     snprintf(kv, sizeof kv, "%s/member/kv", out->path);
-    err = utl_tables_open(u, kv, false, &out->tables);
+    err = task_tables_open(task, kv, false, &out->tables);
     if (err != OK)
         new_member_deinit(out);
     return err;
 }
 
-err_t new_member_begin(struct utl *u, const char *data_dir, const char *wal_dir, enum dir_intent intent,
+err_t new_member_begin(struct task *task, const char *data_dir, const char *wal_dir, enum dir_intent intent,
                        struct new_member *out)
 {
     struct data_dir *target = NULL;
     char keep_as[DIR_PATH_MAX] = "";
-    err_t err = new_member_open_target(u, data_dir, wal_dir, intent, &target);
+    err_t err = new_member_open_target(task, data_dir, wal_dir, intent, &target);
 
-    if (err == OK && dir_decide(data_dir_state(target), intent, u->report) == DIR_KEEP)
-        err = data_dir_name_kept(target, DIR_KEPT_BY_RESTORE, DIR_KEPT_MAX, u->report, keep_as);
+    if (err == OK && dir_decide(data_dir_state(target), intent, task->report) == DIR_KEEP)
+        err = data_dir_name_kept(target, DIR_KEPT_BY_RESTORE, DIR_KEPT_MAX, task->report, keep_as);
     if (err == OK)
-        err = new_member_begin_in(u, target, keep_as, 0, out);
+        err = new_member_begin_in(task, target, keep_as, 0, out);
     if (err == OK)
         out->owns_target = true;
     else
@@ -66,7 +66,7 @@ err_t new_member_begin(struct utl *u, const char *data_dir, const char *wal_dir,
     return err;
 }
 
-static err_t load_all(struct utl *u, struct new_member *m, struct etcd_db_loader *l)
+static err_t load_all(struct task *task, struct new_member *m, struct etcd_db_loader *l)
 {
     uint64_t done, total;
     bool more = true;
@@ -76,16 +76,16 @@ static err_t load_all(struct utl *u, struct new_member *m, struct etcd_db_loader
         err = etcd_db_load(l, STEP_BYTES, &more);
         etcd_db_loader_progress(l, &done, &total);
         if (err != OK)
-            utl_fail(u, err, "%s", etcd_db_loader_report(l));
+            task_fail(task, err, "%s", etcd_db_loader_report(l));
         else
-            err = utl_progress(u, done, total);
+            err = task_progress(task, done, total);
     }
     if (err == OK && (err = format_change_admit(m->disk, etcd_db_loader_format(l), NULL)) != OK)
-        utl_fail(u, err, "cannot write " FORMAT_FILE_PATH ": %s", err_text(err));
+        task_fail(task, err, "cannot write " FORMAT_FILE_PATH ": %s", err_text(err));
     return err;
 }
 
-static err_t load(struct utl *u, struct new_member *m, struct etcd_db_load_options o, bool hashed,
+static err_t load(struct task *task, struct new_member *m, struct etcd_db_load_options o, bool hashed,
                   struct etcd_db_summary *out)
 {
     struct hash_check *check = NULL;
@@ -95,16 +95,16 @@ static err_t load(struct utl *u, struct new_member *m, struct etcd_db_load_optio
     o.tables = m->tables;
     o.scratch_disk = m->disk;
     o.scratch = "member/rows";
-    err = etcd_db_loader_new(&o, u->report, sizeof u->report, &l);
+    err = etcd_db_loader_new(&o, task->report, sizeof task->report, &l);
     if (err != OK)
         return err;
     if (hashed)
-        err = hash_check_start(u, o.disk, o.path, &check);
+        err = hash_check_start(task, o.disk, o.path, &check);
     if (err == OK)
-        err = load_all(u, m, l);
+        err = load_all(task, m, l);
     /* A wrong hash explains whatever else is wrong with the file. */
     if (check != NULL && err != ERR_STOPPED) {
-        const err_t checked = hash_check_finish(u, check);
+        const err_t checked = hash_check_finish(task, check);
 
         err = checked != OK ? checked : err;
     }
@@ -115,18 +115,19 @@ static err_t load(struct utl *u, struct new_member *m, struct etcd_db_load_optio
     return err;
 }
 
-err_t new_member_load(struct utl *u, struct new_member *m, struct etcd_db_load_options o, struct etcd_db_summary *out)
+err_t new_member_load(struct task *task, struct new_member *m, struct etcd_db_load_options o,
+                      struct etcd_db_summary *out)
 {
-    return load(u, m, o, false, out);
+    return load(task, m, o, false, out);
 }
 
-err_t new_member_load_snapshot(struct utl *u, struct new_member *m, struct etcd_db_load_options o,
+err_t new_member_load_snapshot(struct task *task, struct new_member *m, struct etcd_db_load_options o,
                                struct etcd_db_summary *out)
 {
-    return load(u, m, o, true, out);
+    return load(task, m, o, true, out);
 }
 
-err_t new_member_write_wal(struct utl *u, const struct new_member *m, const struct bootstrap *b)
+err_t new_member_write_wal(struct task *task, const struct new_member *m, const struct bootstrap *b)
 {
     struct raft_log_snapshot at = bootstrap_restored(b);
     struct raft_log_write first = {
@@ -137,10 +138,10 @@ err_t new_member_write_wal(struct utl *u, const struct new_member *m, const stru
     err_t err = raft_log_create(&o, &log);
 
     if (err != OK)
-        return utl_fail(u, err, "cannot write the new WAL: %s", err_text(err));
+        return task_fail(task, err, "cannot write the new WAL: %s", err_text(err));
     raft_log_close(log);
     err = force_once_record(m->disk);
-    return err == OK ? OK : utl_fail(u, err, "cannot write to the new data directory: %s", err_text(err));
+    return err == OK ? OK : task_fail(task, err, "cannot write to the new data directory: %s", err_text(err));
 }
 
 static void close_member(struct new_member *m)
@@ -152,13 +153,13 @@ static void close_member(struct new_member *m)
     m->dir = NULL;
 }
 
-err_t new_member_verify(struct utl *u, struct new_member *m, struct kv_store_status *out)
+err_t new_member_verify(struct task *task, struct new_member *m, struct kv_store_status *out)
 {
     struct stored_member stored;
     err_t err;
 
     close_member(m);
-    err = stored_member_open(u, m->path, m->wal[0] == '/' ? m->wal : "", &stored);
+    err = stored_member_open(task, m->path, m->wal[0] == '/' ? m->wal : "", &stored);
     if (err != OK)
         return err;
     kv_store_status(stored.booted.store, out);
@@ -166,10 +167,10 @@ err_t new_member_verify(struct utl *u, struct new_member *m, struct kv_store_sta
     return OK;
 }
 
-err_t new_member_commit(struct utl *u, struct new_member *m)
+err_t new_member_commit(struct task *task, struct new_member *m)
 {
     close_member(m);
-    return data_dir_replace(m->target, m->keep_as, u->report);
+    return data_dir_replace(m->target, m->keep_as, task->report);
 }
 
 void new_member_deinit(struct new_member *m)

@@ -2,8 +2,8 @@
 #ifndef ORLOP_SERVER_UTL_ETCD_V2_STATE_H
 #define ORLOP_SERVER_UTL_ETCD_V2_STATE_H
 
+#include "server/builder/task.h"
 #include "server/etcd/v2_store.h"
-#include "server/utl/utl.h"
 
 struct etcd_v2_source {
     struct disk *disk;
@@ -14,6 +14,6 @@ struct etcd_v2_source {
 
 /* The membership is that at applied_index; clients' writes count up to the end of the WAL. `out` is
  * empty before the call, and must be deinitialised after an error too. */
-MUST_CHECK err_t etcd_v2_state_read(struct utl *u, const struct etcd_v2_source *from, struct v2_store *out);
+MUST_CHECK err_t etcd_v2_state_read(struct task *task, const struct etcd_v2_source *from, struct v2_store *out);
 
 #endif

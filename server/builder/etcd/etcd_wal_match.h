@@ -6,8 +6,8 @@
 #ifndef ORLOP_SERVER_UTL_ETCD_WAL_MATCH_H
 #define ORLOP_SERVER_UTL_ETCD_WAL_MATCH_H
 
+#include "server/builder/task.h"
 #include "server/etcd/etcd_db.h"
-#include "server/utl/utl.h"
 
 struct etcd_wal_match {
     struct disk *disk;
@@ -20,6 +20,6 @@ struct etcd_wal_match {
 };
 
 /* ERR_CONFIG: they are not of one cluster. */
-MUST_CHECK err_t etcd_wal_match_check(struct utl *u, const struct etcd_wal_match *m);
+MUST_CHECK err_t etcd_wal_match_check(struct task *task, const struct etcd_wal_match *m);
 
 #endif

@@ -1,11 +1,11 @@
-#include "server/utl/stored_member.h"
+#include "server/builder/stored_member.h"
 
 #include <errno.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "base/os/clock.h"
-#include "server/utl/owner.h"
+#include "server/builder/owner.h"
 
 enum {
     CACHE_BYTES = 32 << 20,
@@ -24,9 +24,9 @@ static err_t open_rocksdb(const char *path, bool read_only, char *report, size_t
     return rocksdb_backend_open(&o, report, size, out);
 }
 
-err_t utl_tables_open(struct utl *u, const char *path, bool read_only, struct kv_backend **out)
+err_t task_tables_open(struct task *task, const char *path, bool read_only, struct kv_backend **out)
 {
-    return open_rocksdb(path, read_only, u->report, sizeof u->report, out);
+    return open_rocksdb(path, read_only, task->report, sizeof task->report, out);
 }
 
 static err_t open_place(void *ctx, const char *name, bool read_only, char *report, size_t size, struct kv_backend **out)
@@ -38,39 +38,39 @@ static err_t open_place(void *ctx, const char *name, bool read_only, char *repor
     return open_rocksdb(path, read_only, report, size, out);
 }
 
-err_t utl_assume_owner(struct utl *u, const char *data_dir)
+err_t task_assume_owner(struct task *task, const char *data_dir)
 {
     if (owner_assume(data_dir))
         return OK;
-    return utl_fail(u, ERR_DENIED,
-                    "%s belongs to another user, and root cannot create files as that user (%s): run this command as "
-                    "the directory's owner",
-                    data_dir, strerror(errno));
+    return task_fail(task, ERR_DENIED,
+                     "%s belongs to another user, and root cannot create files as that user (%s): run this command as "
+                     "the directory's owner",
+                     data_dir, strerror(errno));
 }
 
-static err_t open_dir(struct utl *u, const struct data_dir_options *o, struct data_dir **out)
+static err_t open_dir(struct task *task, const struct data_dir_options *o, struct data_dir **out)
 {
     char report[DIR_REPORT_MAX];
     int64_t waited_ms = 0;
     err_t err, waited = OK;
 
     while (waited == OK && (err = data_dir_open(o, report, out)) == ERR_LOCKED)
-        waited = utl_wait_for_lock(u, &waited_ms);
+        waited = task_wait_for_lock(task, &waited_ms);
     if (waited == ERR_STOPPED)
         return waited;
-    return err == OK ? OK : utl_fail(u, err, "%s", report);
+    return err == OK ? OK : task_fail(task, err, "%s", report);
 }
 
-err_t stored_member_check(struct utl *u, const struct data_dir *dir)
+err_t stored_member_check(struct task *task, const struct data_dir *dir)
 {
-    const enum dir_action action = dir_decide(data_dir_state(dir), DIR_READ, u->report);
+    const enum dir_action action = dir_decide(data_dir_state(dir), DIR_READ, task->report);
 
     if (action == DIR_IMPORT)
-        utl_fail(u, ERR_CONFIG, "%s is not an orlop data directory: it holds etcd's data", data_dir_path(dir));
+        task_fail(task, ERR_CONFIG, "%s is not an orlop data directory: it holds etcd's data", data_dir_path(dir));
     return action == DIR_USE ? OK : ERR_CONFIG;
 }
 
-static err_t boot(struct utl *u, struct stored_member *s, const struct recovery *recovery)
+static err_t boot(struct task *task, struct stored_member *s, const struct recovery *recovery)
 {
     struct boot_options o = {.disk = data_dir_disk(s->dir),
                              .place = s->place,
@@ -83,39 +83,39 @@ static err_t boot(struct utl *u, struct stored_member *s, const struct recovery 
                              .max_learners = 1,
                              .limits = {.flush_entries = FLUSH_ENTRIES},
                              .now_ns = clock_monotonic_ns};
-    err_t err = stored_member_check(u, s->dir);
+    err_t err = stored_member_check(task, s->dir);
 
     if (err == OK)
-        err = data_dir_init_member(s->dir, 0, u->report);
+        err = data_dir_init_member(s->dir, 0, task->report);
     if (err == OK)
-        err = boot_open(&o, u->report, sizeof u->report, &s->booted);
-    if (err != OK && u->report[0] == '\0' && disk_why(o.disk, u->report, sizeof u->report) != err)
-        utl_fail(u, err, "cannot open the data directory: %s", err_text(err));
+        err = boot_open(&o, task->report, sizeof task->report, &s->booted);
+    if (err != OK && task->report[0] == '\0' && disk_why(o.disk, task->report, sizeof task->report) != err)
+        task_fail(task, err, "cannot open the data directory: %s", err_text(err));
     return err;
 }
 
-err_t stored_member_open(struct utl *u, const char *data_dir, const char *wal_dir, struct stored_member *out)
+err_t stored_member_open(struct task *task, const char *data_dir, const char *wal_dir, struct stored_member *out)
 {
     struct data_dir_options o = {.data_dir = data_dir, .wal_dir = wal_dir};
     struct stored_member *s = out;
     err_t err;
 
     *s = (struct stored_member){0};
-    err = open_dir(u, &o, &s->dir);
+    err = open_dir(task, &o, &s->dir);
     if (err == OK) {
         s->place = mem_zalloc(sizeof *s->place);
         *s->place = (struct kv_place){data_dir_disk(s->dir), "member", open_place, s};
-        err = boot(u, s, NULL);
+        err = boot(task, s, NULL);
     }
     if (err != OK)
         stored_member_close(s);
     return err;
 }
 
-err_t stored_member_recover(struct utl *u, struct stored_member *s, const struct recovery *recovery)
+err_t stored_member_recover(struct task *task, struct stored_member *s, const struct recovery *recovery)
 {
     boot_close(&s->booted, true);
-    return boot(u, s, recovery);
+    return boot(task, s, recovery);
 }
 
 void stored_member_close(struct stored_member *s)

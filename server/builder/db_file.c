@@ -1,4 +1,4 @@
-#include "server/utl/db_file.h"
+#include "server/builder/db_file.h"
 
 #include "base/digest.h"
 #include "server/etcd/etcd_db.h"
@@ -13,15 +13,15 @@ struct output {
     const char *version;
 };
 
-static err_t put(struct utl *u, struct output *o, struct bytes part)
+static err_t put(struct task *task, struct output *o, struct bytes part)
 {
     err_t err = o->disk->ops->write(o->disk, o->file, o->at, &part, 1);
 
     o->at += part.len;
-    return err == OK ? OK : utl_fail(u, err, "cannot write the output file: %s", err_text(err));
+    return err == OK ? OK : task_fail(task, err, "cannot write the output file: %s", err_text(err));
 }
 
-static err_t write_pages(struct utl *u, struct output *o, struct kv_view *view)
+static err_t write_pages(struct task *task, struct output *o, struct kv_view *view)
 {
     struct buf pages = {0};
     struct etcd_db_writer *w = etcd_db_writer_new(view, &pages);
@@ -32,37 +32,37 @@ static err_t write_pages(struct utl *u, struct output *o, struct kv_view *view)
     while (err == OK && more) {
         err = etcd_db_write(w, STEP_BYTES, &more);
         if (err != OK)
-            utl_fail(u, err, "cannot read the database: %s", err_text(err));
+            task_fail(task, err, "cannot read the database: %s", err_text(err));
         digest_add(o->digest, buf_bytes(&pages));
         if (err == OK)
-            err = put(u, o, buf_bytes(&pages));
+            err = put(task, o, buf_bytes(&pages));
         buf_clear(&pages);
         if (err == OK)
-            err = utl_progress(u, o->at, etcd_db_writer_bytes(w));
+            err = task_progress(task, o->at, etcd_db_writer_bytes(w));
     }
     etcd_db_writer_free(w);
     buf_deinit(&pages);
     return err;
 }
 
-err_t db_file_write(struct utl *u, struct disk *d, const char *path, struct kv_view *view, bool with_hash)
+err_t db_file_write(struct task *task, struct disk *d, const char *path, struct kv_view *view, bool with_hash)
 {
-    struct output o = {.disk = d, .digest = digest_sha256_new(), .version = u->etcd_version};
+    struct output o = {.disk = d, .digest = digest_sha256_new(), .version = task->etcd_version};
     uint8_t sha256[SHA256_BYTES];
     err_t err = d->ops->open(d, path, DISK_CREATE, &o.file);
 
     if (err != OK) {
         digest_free(o.digest);
-        return utl_fail(u, err, "cannot create %s: %s", path, err_text(err));
+        return task_fail(task, err, "cannot create %s: %s", path, err_text(err));
     }
-    err = write_pages(u, &o, view);
+    err = write_pages(task, &o, view);
     digest_finish(o.digest, sha256);
     if (err == OK && with_hash)
-        err = put(u, &o, bytes_of(sha256, sizeof sha256));
+        err = put(task, &o, bytes_of(sha256, sizeof sha256));
     if (err == OK) {
         err = d->ops->sync(d, o.file);
         if (err != OK)
-            utl_fail(u, err, "cannot sync %s: %s", path, err_text(err));
+            task_fail(task, err, "cannot sync %s: %s", path, err_text(err));
     }
     d->ops->close(d, o.file);
     return err;

@@ -4,8 +4,8 @@
  * cannot open. The thread's file system ids are switched and its capabilities are kept, so root can
  * still access everything, and a crash leaves no file with the wrong owner. Threads that are started
  * in between, such as RocksDB's, inherit the ids and keep them. */
-#ifndef ORLOP_SERVER_UTL_OWNER_H
-#define ORLOP_SERVER_UTL_OWNER_H
+#ifndef ORLOP_SERVER_BUILDER_OWNER_H
+#define ORLOP_SERVER_BUILDER_OWNER_H
 
 #include <stdbool.h>
 
