@@ -1,7 +1,7 @@
 /* clock -- the only place where the product reads the system's clocks.
  *
  * Every reading goes through libc's clock_gettime(), which tests replace by preloading a library. The core takes time
- * as an argument instead, and tests/layers/check.py enforces both rules. */
+ * as an argument instead, and tests/lint/layers.py enforces both rules. */
 #ifndef ORLOP_BASE_OS_CLOCK_H
 #define ORLOP_BASE_OS_CLOCK_H
 

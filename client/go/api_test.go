@@ -14,7 +14,7 @@ import (
 
 var background = context.Background()
 
-// connected is a client of the server that tests/library has started, or else of an embedded one.
+// connected is a client of the server that tests/client has started, or else of an embedded one.
 func connected(t *testing.T) *Client {
 	if endpoint := os.Getenv("TEST_ENDPOINT"); endpoint != "" {
 		o := Options{Endpoints: endpoint, CAFile: os.Getenv("TEST_CA"), CertFile: os.Getenv("TEST_CERT"), KeyFile: os.Getenv("TEST_KEY"),

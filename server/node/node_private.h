@@ -1,5 +1,5 @@
 /* What a node is made of: this, which node.c and node_raft.c write and everybody reads
- * (tests/layers/check.py), and its parts. */
+ * (tests/lint/layers.py), and its parts. */
 #ifndef ORLOP_SERVER_NODE_NODE_PRIVATE_H
 #define ORLOP_SERVER_NODE_NODE_PRIVATE_H
 

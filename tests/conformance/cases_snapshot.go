@@ -1,4 +1,4 @@
-// Maintenance.Snapshot: not what is in the file (tests/backup asks etcd's tools for that), but how it comes.
+// Maintenance.Snapshot: not what is in the file (tests/recovery asks etcd's tools for that), but how it comes.
 package main
 
 import (

@@ -1,7 +1,7 @@
 """An orlop member joins a cluster that etcd leads, serves, fails and leaves; snapshots travel both ways."""
 import re
 
-from testlib import ETCD, Cluster, expect, expect_equal, finish, get_text, served, test, until
+from testlib import ETCD, ORLOP, Cluster, expect, expect_equal, finish, get_text, served, test, until
 
 
 def etcd_alone():
@@ -119,3 +119,12 @@ def gets_the_database_of_an_etcd_and_sends_its_own():
     expect(any("receive_success{From}" in name for name in snapshot_metrics(ours)), snapshot_metrics(ours))
     # A sender counts a snapshot only after the receiver has responded, which may be after it has applied it.
     until(lambda: snapshot_metrics(ours) == snapshot_metrics(theirs, third), "the same snapshot metrics as etcd's")
+
+
+@test
+def a_mixed_cluster_survives_its_leader():
+    cluster = Cluster(programs=[ORLOP, ORLOP, ETCD]).start()
+    cluster.transfer_leadership(cluster[0])
+    cluster[0].put("k", "v")
+    cluster[0].kill()
+    expect_equal(cluster.leader().contents(), {"k": "v"}, "the keys")

@@ -1,4 +1,4 @@
-//! The API against the server that tests/library has started, or else an embedded one. Each test has its own keys.
+//! The API against the server that tests/client has started, or else an embedded one. Each test has its own keys.
 use std::time::Duration;
 use std::{env, thread};
 

@@ -1,5 +1,5 @@
 /* Files of etcd's format: what is written reads back, and nothing hostile gets further than a
- * report. (That etcd's own tools take them is shown by tests/backup.) */
+ * report. (That etcd's own tools take them is shown by tests/recovery.) */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>

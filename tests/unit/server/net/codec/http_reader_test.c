@@ -1,4 +1,4 @@
-/* The HTTP/1.x reader. tests/headers also runs this against llhttp, so every row holds for both libraries. */
+/* The HTTP/1.x reader. tests/lint/headers.py also runs this against llhttp, so every row holds for both libraries. */
 #include <criterion/criterion.h>
 
 #include "server/net/codec/http_reader.h"

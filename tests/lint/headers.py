@@ -1,9 +1,7 @@
-#!/usr/bin/env python3
 """Compiles the product against the headers of the next Debian, so that a changed library is noticed before its users do.
 Also runs the unit test of the HTTP reader against that release's llhttp, which the current one lacks.
 
-The headers come from Debian's packages, are unpacked into a folder of their own and kept; nothing is installed. ./dev says what a
-part's runner gets and prints.
+The headers come from Debian's packages, are unpacked into a folder of their own and kept; nothing is installed.
 """
 import concurrent.futures
 import hashlib
@@ -11,14 +9,11 @@ import json
 import os
 import shlex
 import subprocess
-import sys
 import tempfile
-import time
 from pathlib import Path
 
-sys.dont_write_bytecode = True  # no __pycache__ beside the sources
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
-from unchanged import Unchanged  # noqa: E402
+from testlib import CACHE, expect, test
+from unchanged import Unchanged
 
 NEXT = "trixie"
 PACKAGES = ["librocksdb-dev", "liblz4-dev", "libnghttp2-dev", "libuv1-dev", "libprotobuf-c-dev", "libssl-dev", "libyaml-dev", "libjson-c-dev", "zlib1g-dev",
@@ -27,7 +22,6 @@ DEFINES = ["-DHAVE_LLHTTP"]  # what meson defines there and not here
 KEYS = "/usr/share/keyrings/debian-archive-keyring.gpg"
 SOURCE = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ["BUILD"])
-CACHE = Path(os.environ["ORLOP_CACHE"])
 
 
 def mirror() -> str:
@@ -103,31 +97,20 @@ def test_llhttp(root: Path) -> str:
     return ""
 
 
-def report(name: str, began: float, faults: list[str]) -> bool:
-    for fault in faults:
-        print(fault)
-    if faults:
-        print(f"FAIL {name}: {len(faults)} errors -- run alone: ./dev test headers")
-    else:
-        print(f"ok {name} ({time.monotonic() - began:.1f}s)")
-    return not faults
-
-
-def main() -> int:
-    began, faults = time.monotonic(), []
+@test
+def the_source_compiles_against_the_next_debian():
     root = headers()
     commands = [c for c in json.loads((BUILD / "compile_commands.json").read_text())
                 if c["file"].startswith("../") and not c["file"].startswith(("../tests/", "../bench/")) and c["file"].endswith(".c")]
+    expect(commands, "the build lists no files")
     version = subprocess.run(["cc", "--version"], check=True, capture_output=True, text=True).stdout
     known = Unchanged(str(BUILD), "headers", version + root.name)
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         faults = [fault for fault in pool.map(lambda c: compile_against(c, root, known), commands) if fault]
-    results = [report(f"{len(commands)}_files_compile_against_{NEXT}", began, faults if commands else ["the build lists no files"])]
-    began, fault = time.monotonic(), test_llhttp(root)
-    results.append(report(f"the_http_reader_works_with_llhttp_of_{NEXT}", began, [fault] if fault else []))
-    print(f"{results.count(True)} passed, {results.count(False)} failed")
-    return 0 if all(results) else 1
+    expect(not faults, "".join(faults))
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+@test
+def the_http_reader_works_with_llhttp_of_the_next_debian():
+    fault = test_llhttp(headers())
+    expect(not fault, fault)

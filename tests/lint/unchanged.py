@@ -8,8 +8,8 @@ import subprocess
 import time
 from pathlib import Path
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-CACHE = Path(os.environ.get("ORLOP_CACHE") or os.path.expanduser("~/.cache/orlop"))
+from testlib import CACHE, ROOT
+
 KEPT_SECONDS = 30 * 24 * 3600  # after the last use
 
 

@@ -1,7 +1,7 @@
 """A library that reported success wrongly would hide the failures of every part."""
 import time
 
-from testlib import ETCD, ORLOP, Authority, Clock, Cluster, Failed, expect, expect_equal, run, test, until
+from testlib import Authority, Clock, Failed, expect, run, test, until
 
 
 def fails(function):
@@ -34,12 +34,3 @@ def a_certificate_verifies_against_its_authority_only():
     identity = Authority().issue("alice")
     run("openssl", "verify", "-purpose", "sslclient", "-CAfile", identity.ca, identity.cert)
     expect(fails(lambda: run("openssl", "verify", "-CAfile", Authority().cert, identity.cert)), "another CA verified it")
-
-
-@test
-def a_mixed_cluster_survives_its_leader():
-    cluster = Cluster(programs=[ORLOP, ORLOP, ETCD]).start()
-    cluster.transfer_leadership(cluster[0])
-    cluster[0].put("k", "v")
-    cluster[0].kill()
-    expect_equal(cluster.leader().contents(), {"k": "v"}, "the keys")

@@ -34,7 +34,7 @@ def rust(program):
 
 
 def rust_on_tokio():
-    done = attempt("cargo", "test", "--quiet", "--locked", cwd=f"{ROOT}/tests/library/tokio",
+    done = attempt("cargo", "test", "--quiet", "--locked", cwd=f"{ROOT}/tests/client/tokio",
                    env=BUILDING | {"TMPDIR": folder()}, seconds=600)
     expect(done.returncode == 0, done.stdout[-1500:] + done.stderr[-1500:])
 
@@ -43,5 +43,5 @@ if shutil.which("cargo"):
     add_test("rust_on_tokio", rust_on_tokio)
 for server, path in ("orlop", ORLOP), ("etcd", ETCD):
     add_test(f"go_api_on_{server}", lambda path=path: go(path))
-    if shutil.which("cargo"):  # ./dev installs Rust only with the part linters
+    if shutil.which("cargo"):
         add_test(f"rust_api_on_{server}", lambda path=path: rust(path))

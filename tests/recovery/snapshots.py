@@ -1,7 +1,7 @@
 """A snapshot saved by etcdctl under load is restored by etcdutl and served by etcd, with the same contents."""
 import json
 
-from testlib import ETCD, ETCDUTL, Member, expect, expect_equal, finish, fixture, folder, run, served, test, until
+from testlib import ETCD, ETCDUTL, Member, expect, expect_equal, finish, folder, run, served, test, until
 
 PUTS = ("--conns=10", "--clients=100", "put", "--val-size=300", "--key-space-size=5000")
 
@@ -28,7 +28,6 @@ def write_history(member):
     member.etcdctl("put", "leased", "again", "--lease", lease)
 
 
-@fixture
 def saved_under_load():
     """The member, the snapshot file and etcdutl's status of it."""
     member, file = Member().start(), f"{folder()}/snapshot.db"
@@ -42,16 +41,11 @@ def saved_under_load():
 
 
 @test
-def etcdctl_saves_under_load():
-    member, _, status = saved_under_load()
-    expect(status["revision"] > 20000, status)
-    expect_equal(status["totalKey"], len(member.contents(revision=status["revision"])), "the number of keys")
-    expect_equal(status["version"], "3.7.0", "the storage version")
-
-
-@test
-def etcd_runs_on_it():
+def etcd_runs_on_a_snapshot_that_was_saved_under_load():
     ours, file, status = saved_under_load()
+    expect(status["revision"] > 20000, status)
+    expect_equal(status["totalKey"], len(ours.contents(revision=status["revision"])), "the number of keys")
+    expect_equal(status["version"], "3.7.0", "the storage version")
     theirs = Member(program=ETCD)
     run(ETCDUTL, "snapshot", "restore", file, *theirs.identity_flags())
     theirs.start()
