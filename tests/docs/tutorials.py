@@ -68,7 +68,7 @@ def install_and_embed(site: Site) -> None:
     site.follow("docs/embed/python.md", "asyncio")
 
 
-@procedure(("docs/embed/rust.md",), needs="cargo")  # ./dev installs Rust only with the part linters
+@procedure(("docs/embed/rust.md",), needs="cargo")
 def embed_in_rust(site: Site) -> None:
     install(site)
     site.follow("docs/embed/rust.md", "Use liborlop from Rust")
