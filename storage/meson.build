@@ -43,6 +43,7 @@ storage_sources = files(
     'kv/kv_skip.c',
     'kv/kv_value.c',
     'kv/kv_visit.c',
+    'kv/kv_work.c',
     'snapshot/kv_swap.c',
     'rocksdb/kv_table_blocks.c',
     'rocksdb/kv_table_file.c',

@@ -17,6 +17,7 @@
 #include "base/err.h"
 #include "base/logger.h"
 #include "storage/disk/disk.h"
+#include "storage/kv/kv_work.h"
 
 enum kv_table { KV_META, KV_LATEST, KV_HISTORY, KV_KEY_HISTORY, KV_TABLE_COUNT };
 
@@ -31,13 +32,6 @@ struct kv_record {
     struct bytes bytes; /* valid until the next get_record or release_record */
     void *pinned;       /* the backend's */
     struct buf copy;
-};
-
-/* The work of all reads since the open. Tests compare it with the size of a response. */
-struct kv_work {
-    _Atomic uint64_t rows;        /* that iterators stepped over or sought, hidden and deleted ones included */
-    _Atomic uint64_t records;     /* of `history`, each with its value */
-    _Atomic uint64_t block_bytes; /* read from SST files and decompressed, as stored; without RocksDB's point lookups */
 };
 
 struct kv_backend_ops {

@@ -213,12 +213,10 @@ static void note_use(const struct kv_iter *i, struct kv_block_count now)
 static void note_work(const struct kv_iter *i, struct kv_block_count now)
 {
     static _Thread_local struct kv_block_count noted;
-    struct kv_work *work = &i->backend->base.work;
 
-    atomic_fetch_add_explicit(&work->rows, now.steps - noted.steps + i->seeks, memory_order_relaxed);
-    atomic_fetch_add_explicit(&work->block_bytes, now.read_bytes - noted.read_bytes, memory_order_relaxed);
-    if (i->family == KV_HISTORY)
-        atomic_fetch_add_explicit(&work->records, i->moves, memory_order_relaxed);
+    kv_work_add(&i->backend->base.work, (struct kv_cost){.rows = now.steps - noted.steps + i->seeks,
+                                                         .records = i->family == KV_HISTORY ? i->moves : 0,
+                                                         .block_bytes = now.read_bytes - noted.read_bytes});
     noted = now;
 }
 

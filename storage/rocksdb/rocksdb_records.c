@@ -93,8 +93,7 @@ static bool read_directly(struct rocksdb_backend *b, struct bytes key, struct kv
     const bool found = record_reader_get(b->records.reader, key, &block, &r->bytes, &read_bytes);
 
     r->pinned = block;
-    if (read_bytes > 0)
-        atomic_fetch_add_explicit(&b->base.work.block_bytes, read_bytes, memory_order_relaxed);
+    kv_work_add(&b->base.work, (struct kv_cost){.block_bytes = read_bytes});
     return found;
 }
 
@@ -104,7 +103,7 @@ err_t kv_rocksdb_get_record(struct kv_backend *base, const struct kv_snapshot *s
     struct rocksdb_backend *b = kv_rocksdb_self(base);
     err_t err;
 
-    atomic_fetch_add_explicit(&base->work.records, 1, memory_order_relaxed);
+    kv_work_add(&base->work, (struct kv_cost){.records = 1});
     if (read_directly(b, key, r) || (refresh_files(b, clock_coarse_ms()) && read_directly(b, key, r)))
         return OK;
     buf_clear(&r->copy);

@@ -1,14 +1,10 @@
 """Keys that are on the disk alone are fetched by other threads, and answered as all others."""
 import base64
-import contextlib
-import glob
-import os
 import random
-import resource
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
-from testlib import Failed, client_url, expect, metric, served, started, test, until, urls
+from testlib import Failed, client_url, evict_sst_files, expect, metric, served, started, test, until, urls
 from testlib.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, Connection, frame, message, request
 
 KEYS, VALUE_BYTES, PER_BLOCK = 1500, 6000, 3  # too little to be read ahead
@@ -26,20 +22,6 @@ def value(n: int) -> bytes:
 
 def put(n: int, **more: bool) -> dict:
     return {"key": base64.b64encode(key(n)).decode(), "value": base64.b64encode(value(n)).decode(), **more}
-
-
-def forget_files(data: str) -> bool:
-    """Takes the tables out of the kernel's cache. False: this file system has no disk below it."""
-    files = []
-    for name in glob.glob(f"{data}/member/kv/*.sst"):
-        with contextlib.suppress(FileNotFoundError):  # merged meanwhile
-            files.append(os.open(name, os.O_RDONLY))
-    before = resource.getrusage(resource.RUSAGE_THREAD).ru_inblock
-    for fd in files:
-        os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
-        os.pread(fd, 1, 0)
-        os.close(fd)
-    return resource.getrusage(resource.RUSAGE_THREAD).ru_inblock > before
 
 
 def get_all(c: Connection, numbers: range) -> None:
@@ -68,7 +50,7 @@ def get_on_many_connections(url: str) -> None:
 
 def list_with_fetches(url: str, data: str) -> None:
     """The first client reads nothing. That stops the loop after a few parts, and leaves the next values to the pool."""
-    has_disk = forget_files(data)
+    has_disk = evict_sst_files(data)
     with Connection(int(url.rsplit(":", 1)[1])) as c:
         c.send(frame(HEADERS, END_HEADERS, 1, request("/etcdserverpb.KV/Range")) +
                frame(DATA, END_STREAM, 1, message(b"\x0a\x01k\x12\x01l")))
@@ -83,7 +65,7 @@ def write_until_fetched(url: str, data: str) -> None:
     for n in range(KEYS - 1, 0, -2 * PER_BLOCK):
         for _ in range(255):  # so that each of these is a sample
             served(url, "kv/deleterange", {"key": base64.b64encode(b"none").decode()})
-        forget_files(data)
+        evict_sst_files(data)
         expect(base64.b64decode(served(url, "kv/put", put(n, prev_kv=True))["prev_kv"]["value"]) == value(n), f"another value of {n}")
         if metric(url, FETCHES) > before:
             return
@@ -100,7 +82,7 @@ def keys_on_the_disk_alone_are_fetched_beside_the_loop() -> None:
                 served(url, "kv/txn", {"success": [{"request_put": put(n)} for n in range(first, first + 50)]})
             server.stop()
         with started(arguments) as server:
-            has_disk = forget_files(data)
+            has_disk = evict_sst_files(data)
             get_on_many_connections(url)
             fetched = metric(url, FETCHES)
             expect(fetched > 0 or not has_disk, "no get was fetched")

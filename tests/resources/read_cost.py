@@ -5,11 +5,12 @@ import random
 import urllib.request
 
 from common import BUDGET_MIB, PATIENT, RANGE, TXN, channel, expect_ok, expect_within_budget, number, put, small_member, txn_of_puts
-from testlib import PATIENCE, Member, b64, expect, expect_equal, metrics, served, test
+from testlib import PATIENCE, Member, b64, evict_sst_files, expect, expect_equal, metric, metrics, served, skip, test, until
 from testlib.http2 import field
 
 KEYS, VALUE_BYTES = 4000, 4096
 ALL = {"key": b64("o/"), "range_end": b64("o0")}
+FORMAT_2 = "--storage-format=2"  # from the start, so that no conversion reads rows in the background
 EDGE_ROWS = 1600  # a count steps over part of the fence at each end of its range, and checks that against the whole fence
 
 
@@ -27,7 +28,7 @@ def write(member, keys, value_bytes=VALUE_BYTES):
 
 def store_with_history():
     """Returns the member and a revision at which every key had its first value. All rows are in SST files."""
-    member, keys = Member(*PATIENT).start(), [name(i) for i in range(KEYS)]
+    member, keys = Member(*PATIENT, FORMAT_2).start(), [name(i) for i in range(KEYS)]
     random.Random(0).shuffle(keys)
     member.put("quiet/key", "first")
     write(member, keys)
@@ -74,6 +75,18 @@ def a_range_reads_only_the_values_that_it_returns():
     expect_equal(len(keys_only["kvs"]), KEYS, "keys")
     comparison = {"compare": [ALL | {"target": "VERSION", "result": "EQUAL", "version": 2}]}
     expect(expect_cost(member, "comparison", lambda: served(member.url, "kv/txn", comparison), 0, 2 * whole)["succeeded"], "comparison")
+
+
+@test
+def a_list_from_disk_counts_its_prefetches_apart():
+    member, limit = Member(*PATIENT, FORMAT_2).start(), 500
+    write(member, [name(i) for i in range(2 * limit)])  # too little for the read-ahead after a start
+    member.restart()
+    if not evict_sst_files(member.data_dir):
+        skip("the temporary directory is not on a disk")
+    expect_cost(member, "a list", lambda: served(member.url, "kv/range", ALL | {"limit": limit}), limit, 2 * (limit + EDGE_ROWS))
+    prefetched = until(lambda: metric(member.url, "orlop_read_prefetched_values_total"), "a prefetch")
+    expect(prefetched <= limit, f"{prefetched:.0f} values were prefetched for a limit of {limit}")
 
 
 def events_from(member, watch, count):

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/min.h"
 #include "server/rpc/rpc_private.h"
+#include "storage/kv/kv_work.h"
 
 enum {
     IN_A_ROW = 16,              /* this many handoffs cost as much as one read from a fast disk */
@@ -33,6 +34,20 @@ static long blocks_of_thread(void)
 
     (void)getrusage(RUSAGE_THREAD, &used); /* cannot fail */
     return used.ru_inblock;
+}
+
+/* A pool thread calls these two around its reads. */
+static long reads_begin(void)
+{
+    kv_work_set_prefetching(true);
+    return blocks_of_thread();
+}
+
+/* Returns whether they used the disk. */
+static bool reads_end(long before)
+{
+    kv_work_set_prefetching(false);
+    return blocks_of_thread() != before;
 }
 
 /* Since the last call. */
@@ -72,7 +87,7 @@ static struct prefetch *prefetch_new(struct grpc_call *call, struct rpc_server *
 static void prefetch_run(void *ctx)
 {
     struct prefetch *const f = ctx;
-    const long before = blocks_of_thread();
+    const long before = reads_begin();
     struct arena arena = {0};
     struct kv_pair pair;
 
@@ -81,7 +96,7 @@ static void prefetch_run(void *ctx)
     else
         (void)!kv_view_get(f->get.view, bytes_of(f->key, f->key_len), f->rev, &arena, &pair);
     arena_deinit(&arena);
-    f->read_disk = blocks_of_thread() != before;
+    f->read_disk = reads_end(before);
 }
 
 static void prefetch_end(void *ctx)
@@ -199,7 +214,7 @@ static uint64_t segment_find(struct segment *g)
 static void segment_run(void *ctx)
 {
     struct segment *const g = ctx;
-    const long before = blocks_of_thread();
+    const long before = reads_begin();
     uint64_t left = segment_find(g);
     struct kv_scan *scan = NULL;
     struct kv_pair pair;
@@ -208,7 +223,7 @@ static void segment_run(void *ctx)
         while (left > 0 && kv_scan_next(scan, &pair) == OK)
             left--;
     kv_scan_close(scan);
-    g->read_disk = blocks_of_thread() != before;
+    g->read_disk = reads_end(before);
 }
 
 static void segment_end(void *ctx)

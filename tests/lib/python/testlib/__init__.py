@@ -10,6 +10,7 @@ from .clock import Clock
 from .cluster import Cluster, Member
 from .gateway import b64, get_text, metric, metrics, post, post_text, served
 from .network import Room
+from .page_cache import evict_sst_files
 from .ports import free_port, free_ports
 from .programs import BUILD, CLIENTS, ETCD, ETCDCTL, ETCDUTL, ORLOP, ORLOPCTL, ORLOPUTL, ROOT, attempt, finish, preloaded, run, spawn
 from .proxy import PeerProxy
