@@ -317,6 +317,7 @@ static void set_node(struct server_http *h)
     set(h, METRIC_DB_SIZE_IN_USE, (uint64_t)kv_view_db_bytes(view));
     set(h, METRIC_DB_LIVE_SIZE, (uint64_t)kv_view_db_bytes_in_use(view));
     set(h, METRIC_READ_BLOCK_BYTES, kv_view_work(view)->block_bytes);
+    set(h, METRIC_READ_FALLBACKS, kv_view_work(view)->fallbacks);
     set(h, METRIC_READ_PREFETCHED, kv_view_work(view)->prefetched_records);
     set(h, METRIC_READ_ROWS, kv_view_work(view)->rows);
     set(h, METRIC_READ_VALUES, kv_view_work(view)->records);

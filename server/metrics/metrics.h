@@ -157,6 +157,9 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "Proposals that were lost in a leader change and submitted again.")                                              \
     X(READ_BLOCK_BYTES, "orlop_read_block_bytes_total", COUNTER, 0, 0,                                                 \
       "Compressed bytes of the SST blocks that scans and value reads have loaded.")                                    \
+    X(READ_FALLBACKS, "orlop_read_fallbacks_total", COUNTER, 0, 0,                                                     \
+      "Value lookups that fell back to RocksDB: the value was not flushed yet, or its SST file could not be read "     \
+      "directly.")                                                                                                     \
     X(READ_PREFETCHED, "orlop_read_prefetched_values_total", COUNTER, 0, 0,                                            \
       "Values that prefetches have read. The other orlop_read metrics leave prefetches out.")                          \
     X(READ_ROWS, "orlop_read_rows_total", COUNTER, 0, 0, "Rows that scans have stepped over, deleted ones included.")  \

@@ -18,6 +18,7 @@ void kv_work_add(struct kv_work *w, struct kv_cost cost)
     }
     add(&w->rows, cost.rows);
     add(&w->records, cost.records);
+    add(&w->fallbacks, cost.fallbacks);
     add(&w->block_bytes, cost.block_bytes);
 }
 

@@ -11,11 +11,12 @@
 struct kv_cost {
     uint64_t rows;        /* that iterators stepped over or sought, hidden and deleted ones included */
     uint64_t records;     /* of `history`, each with its value */
+    uint64_t fallbacks;   /* records that RocksDB looked up, because record_reader.h did not find them */
     uint64_t block_bytes; /* read from SST files and decompressed, as stored; without RocksDB's point lookups */
 };
 
 struct kv_work { /* the sums since the open */
-    _Atomic uint64_t rows, records, block_bytes;
+    _Atomic uint64_t rows, records, fallbacks, block_bytes;
     _Atomic uint64_t prefetched_records;
 };
 

@@ -106,6 +106,7 @@ err_t kv_rocksdb_get_record(struct kv_backend *base, const struct kv_snapshot *s
     kv_work_add(&base->work, (struct kv_cost){.records = 1});
     if (read_directly(b, key, r) || (refresh_files(b, clock_coarse_ms()) && read_directly(b, key, r)))
         return OK;
+    kv_work_add(&base->work, (struct kv_cost){.fallbacks = 1});
     buf_clear(&r->copy);
     err = base->ops->get(base, snap, KV_HISTORY, key, &r->copy);
     r->bytes = buf_bytes(&r->copy);

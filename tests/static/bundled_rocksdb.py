@@ -1,12 +1,10 @@
 """The static programs contain another RocksDB than the system's. Files must move between the two in both directions."""
 import json
-import os
 import random
 import re
-from collections import Counter
 from pathlib import Path
 
-from testlib import ORLOP, ROOT, Member, add_test, expect, expect_equal, run, test
+from testlib import ORLOP, ROOT, Member, add_test, expect, expect_equal, metrics, run, test
 
 STATIC = f"{ROOT}/build-static/orlop"
 DIRECTIONS = {"static_to_system": (STATIC, ORLOP), "system_to_static": (ORLOP, STATIC)}
@@ -59,10 +57,13 @@ def a_data_directory_goes_to_the_system_rocksdb_and_back():
         expect_equal(history_hash(member), before, f"the hash after turn {turn}")
 
 
-def files_read_directly(member):
-    """record_reader.c opens an SST file a second time, and closes it if it cannot parse it. RocksDB would then hide the fault."""
-    opened = Counter(os.path.realpath(fd) for fd in Path(f"/proc/{member.server.process.pid}/fd").iterdir())
-    return [path for path, count in opened.items() if path.endswith(".sst") and count > 1]
+def expect_no_fallback(member, model):
+    """orlop decodes SST files itself. RocksDB's lookup would hide a format that it does not know."""
+    before = metrics(member.url)
+    expect(member.contents() == model, f"{member.program} lists other values")
+    after = metrics(member.url)
+    values, fallbacks = (after[name] - before[name] for name in ("orlop_read_values_total", "orlop_read_fallbacks_total"))
+    expect_equal((values, fallbacks), (len(model), 0), f"the values that {member.program} read, and its fallbacks")
 
 
 def large_values_go(writing, reading):
@@ -75,8 +76,8 @@ def large_values_go(writing, reading):
     for program in writing, reading:
         member.program = program
         member.restart()  # a clean stop flushes the memtables
-        expect(member.contents() == model, f"{program} lists other values")
-        expect(files_read_directly(member), f"{program} read no SST file directly")
+        member.contents()  # opens the files; a read falls back while another thread opens its file
+        expect_no_fallback(member, model)
 
 
 def a_snapshot_goes(leading, joining):

@@ -231,3 +231,38 @@ Test(record_reader, the_backend_uses_it_below_newer_files_of_deletions)
     b->ops->close(b);
     temp_dir_remove(directory);
 }
+
+static uint64_t fallbacks_of_all(struct kv_backend *b)
+{
+    struct kv_record record = {0};
+
+    for (int i = 0; i < RECORDS; i++) {
+        uint8_t key[KV_TOMBSTONE_REVISION_BYTES];
+
+        cr_assert_eq(b->ops->get_record(b, NULL, key_of(i, key), &record), OK);
+        cr_assert(bytes_eq(record.bytes, value_of(i)), "record %d", i);
+    }
+    b->ops->release_record(&record);
+    return b->work.fallbacks;
+}
+
+/* If this fails with a new RocksDB, that version writes SST files in a form that record_file.c does not know. */
+Test(record_reader, the_backend_falls_back_to_rocksdb_only_before_the_flush)
+{
+    for (int two_levels = 0; two_levels < 2; two_levels++) {
+        char directory[] = "/tmp/record_reader-XXXXXX";
+        const size_t cache_bytes = two_levels ? 0 : 8 << 20;
+        struct kv_backend *b;
+
+        temp_dir_make(directory);
+        b = open_at(directory, cache_bytes);
+        write_records(b, 0, 1, false);
+        cr_expect_eq(fallbacks_of_all(b), RECORDS);
+        cr_assert_eq(b->ops->flush(b), OK);
+        b->ops->close(b);
+        b = open_at(directory, cache_bytes);
+        cr_expect_eq(fallbacks_of_all(b), 0, "two levels: %d", two_levels);
+        b->ops->close(b);
+        temp_dir_remove(directory);
+    }
+}
