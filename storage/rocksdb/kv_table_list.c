@@ -10,12 +10,12 @@ static bool take(struct bytes *in, uint64_t *out)
     return varint_read(in, VARINT_BYTES_MAX, out);
 }
 
-/* The uncompressed length as a varint, followed by the LZ4 data. */
+/* The uncompressed length as a varint, followed by the LZ4 data. No block is empty. */
 bool kv_table_unpacked_bytes(struct bytes packed, size_t *bytes)
 {
     uint64_t size;
 
-    if (!take(&packed, &size) || size > KV_TABLE_BLOCK_BYTES_MAX || packed.len > KV_TABLE_BLOCK_BYTES_MAX)
+    if (!take(&packed, &size) || size == 0 || size > KV_TABLE_BLOCK_BYTES_MAX || packed.len > KV_TABLE_BLOCK_BYTES_MAX)
         return false;
     *bytes = (size_t)size;
     return true;
