@@ -6,6 +6,7 @@ fuzz_targets = [
     ['bbolt_fuzz.c', [fake_dep, etcd_dep]],
     ['kv_row_fuzz.c', [storage_dep]],
     ['kv_manifest_fuzz.c', [storage_dep]],
+    ['sst_fuzz.c', [fake_dep, declare_dependency(link_args: '-Wl,--wrap=kv_table_block_good')]],
     ['raft_log_fuzz.c', [fake_dep]],
     ['config_fuzz.c', [server_base_dep]],
     ['raftpb_fuzz.c', [raft_codec_dep]],
