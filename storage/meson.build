@@ -56,7 +56,6 @@ storage_sources = files(
     'rocksdb/rocksdb_merge.c',
     'rocksdb/rocksdb_files.c',
     'rocksdb/rocksdb_iter.c',
-    'rocksdb/rocksdb_new.c',
     'rocksdb/rocksdb_tables.c',
 )
 storage_lib = static_library('storage', storage_sources, dependencies: [base_dep, proto_dep, thread_dep, rocksdb_dep])

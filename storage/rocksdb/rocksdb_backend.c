@@ -668,8 +668,6 @@ err_t rocksdb_backend_open(const struct rocksdb_backend_options *from, char *rep
         options[f] = make_options(b, from, f);
     if (!from->read_only)
         remove_empty_wals(b->path);
-    if (from->create)
-        kv_rocksdb_begin(b->path);
     open_database(b, from, options, &text);
     for (int f = 0; f < FAMILY_COUNT; f++)
         rocksdb_options_destroy(options[f]);

@@ -2,8 +2,8 @@
  *
  *   rocksdb_backend  open, close, batches, single rows     rocksdb_files   flush, checkpoints, verification
  *   rocksdb_iter     iterators                             rocksdb_tables  SST file options, and bulk loading
- *   rocksdb_memory   sizes of cache and write buffers      rocksdb_new     an empty store
- *   rocksdb_merge    compactions for space, and for lists  rocksdb_records single records of history
+ *   rocksdb_memory   sizes of cache and write buffers      rocksdb_records single records of history
+ *   rocksdb_merge    compactions for space, and for lists
  *
  * RocksDB's own functions are called rocksdb_*; ours kv_rocksdb_*. */
 #ifndef ORLOP_STORAGE_ROCKSDB_PRIVATE_H
@@ -127,9 +127,6 @@ char *kv_rocksdb_iter_error_text(const struct kv_iter *i); /* RocksDB's; NULL: n
 MUST_CHECK err_t kv_rocksdb_iter_error(const struct kv_iter *i);
 bool kv_rocksdb_iter_read_files(const struct kv_iter *i);
 void kv_rocksdb_iter_free(struct kv_iter *i);
-
-/* Creates an empty store if there is none. If that fails, RocksDB's open tries it and reports the error. */
-void kv_rocksdb_begin(const char *path);
 
 /* rocksdb_files.c. link_refused: the file system does not allow the hard link, which is not an error. */
 bool kv_rocksdb_link_refused(const char *text);
