@@ -80,6 +80,13 @@ conda_install() {
     quietly micromamba create --yes --prefix "$PWD/env" --relocate-prefix "$1/env" --override-channels --channel conda-forge "${@:2}"
 }
 
+# mirror LABEL: where this machine's apt gets that archive.
+mirror() {
+    # shellcheck disable=SC2016 # apt's variable
+    apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' "Label: $1" | sed -n 1p | grep . ||
+        die "apt has no package lists of the archive $1: add it to apt's sources, run 'apt-get update', then try again"
+}
+
 # private_apt_update deb|deb-src [SUITE]: sets up an apt for ARCH in ./apt, with this machine's Debian mirrors, for its
 # own release or for SUITE. It needs no root and changes nothing outside that directory.
 private_apt_update() {

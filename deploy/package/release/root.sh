@@ -6,13 +6,6 @@ SUITE=trixie
 BUILD_ROOT=$ORLOP_CACHE/release-$SUITE
 HOST_CERTIFICATES=/etc/host-certificates.crt
 
-# mirror LABEL: where this machine's apt gets that archive.
-mirror() {
-    # shellcheck disable=SC2016 # apt's variable
-    apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' "Label: $1" | sed -n 1p | grep . ||
-        die "apt has no package lists of the archive $1: add it to apt's sources, run 'apt-get update', then try again"
-}
-
 bootstrap() {
     local main security
     need_packages debootstrap
@@ -27,7 +20,7 @@ bootstrap() {
 in_root() {
     local name variables=(PATH=/usr/local/bin:/usr/sbin:/usr/bin HOME=/root DEBIAN_FRONTEND=noninteractive
         {SSL_CERT_FILE,PIP_CERT,MAMBA_SSL_VERIFY}"=$HOST_CERTIFICATES")
-    for name in http_proxy https_proxy no_proxy CCACHE_RECACHE; do
+    for name in http_proxy https_proxy no_proxy CCACHE_RECACHE NUM_JOBS; do
         [ -z "${!name:-}" ] || variables+=("$name=${!name}")
     done
     # shellcheck disable=SC2016 # the inner shell's arguments
