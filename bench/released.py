@@ -17,7 +17,7 @@ from scenarios import Effect, Work, conditional, fixed, update
 from servers import PROGRAMS, ROOT, say, scratch
 from stores import ALL, OBJECTS, Store, one, quiet_prefix, under
 
-RELEASE, TOLERANCE = "2a5c00f", 0.05
+TOLERANCE = 0.05
 STORES = (Store(2000, 256, updates=2000, shuffled=True, leases=10), Store(600, 4096, updates=600, shuffled=True, leases=10))
 
 
@@ -74,8 +74,8 @@ def instructions(kind: str, store: Store) -> dict[str, float]:
 
 def release_program() -> str:
     sys.path.append(os.path.join(ROOT, "tests/lib/python"))
-    from testlib import released  # type: ignore[import-not-found]
-    return f"{released(RELEASE)}/orlop"
+    from testlib import RELEASES, released  # type: ignore[import-not-found]
+    return f"{released(RELEASES[-1])}/orlop"
 
 
 def beside_release(other: str | None) -> list[str]:
@@ -87,4 +87,5 @@ def beside_release(other: str | None) -> list[str]:
         for name in old:
             change = new[name] / old[name] - 1
             rows.append([name, old[name], new[name], f"{100 * change:+.1f}", "yes" if change > TOLERANCE else ""])
-    return table(["instructions per request", "other" if other else RELEASE, "this build", "change (%)", f"worse by {TOLERANCE:.0%}"], rows)
+    return table(["instructions per request", "other" if other else "last release", "this build", "change (%)",
+                  f"worse by {TOLERANCE:.0%}"], rows)

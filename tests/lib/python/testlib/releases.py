@@ -2,6 +2,7 @@
 import fcntl
 import hashlib
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -9,7 +10,9 @@ from .programs import ROOT, attempt, run
 from .runner import expect
 
 CACHE = Path(os.environ.get("ORLOP_CACHE", Path.home() / ".cache/orlop"))
-RELEASES = ("eacd8c9", "d60e420", "2a5c00f")  # oldest first
+# The commit of each released version, oldest first.
+VERSIONS: dict[str, str] = dict(re.findall(r"^\| ([\d.]+) \| (\w+) \|$", Path(ROOT, "docs/reference/compatibility.md").read_text(), re.M))
+RELEASES = tuple(VERSIONS.values())
 
 
 def released(commit: str) -> str:
