@@ -6,8 +6,10 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 #include <time.h>
+#include <unistd.h>
 
 enum {
     /* for one certificate: who connects may send as many CAs of one name as he likes */
@@ -118,6 +120,32 @@ static err_t add_file(X509_STORE *store, const char *file, char *report, size_t 
     return err;
 }
 
+const char *trust_system_bundle(void)
+{
+    static const char *const bundles[] = {
+        "/etc/ssl/certs/ca-certificates.crt", /* Debian, Alpine, Arch */
+        "/etc/pki/tls/certs/ca-bundle.crt",   /* Red Hat */
+        "/etc/ssl/ca-bundle.pem",             /* SUSE */
+        "/etc/ssl/cert.pem",
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(bundles); i++) {
+        if (access(bundles[i], R_OK) == 0)
+            return bundles[i];
+    }
+    return NULL;
+}
+
+/* A bundled OpenSSL, as in the wheel, has the default paths of another distribution. */
+static void add_system(X509_STORE *store)
+{
+    const char *bundle = trust_system_bundle();
+
+    X509_STORE_set_default_paths(store);
+    if (bundle != NULL && getenv("SSL_CERT_FILE") == NULL && access(X509_get_default_cert_file(), R_OK) != 0)
+        X509_STORE_load_file(store, bundle);
+}
+
 err_t trust_open(const char *ca_file, char *report, size_t report_size, X509_STORE **out)
 {
     X509_STORE *store = X509_STORE_new();
@@ -129,7 +157,7 @@ err_t trust_open(const char *ca_file, char *report, size_t report_size, X509_STO
     if (ca_file != NULL)
         err = add_file(store, ca_file, report, report_size);
     else
-        X509_STORE_set_default_paths(store);
+        add_system(store);
     ERR_clear_error();
     if (err != OK) {
         X509_STORE_free(store);

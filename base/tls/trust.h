@@ -26,6 +26,8 @@ enum { TRUST_SECURITY_LEVEL = 1 };
  * file and what is wrong with it. It is filled with OK, too, when a part of the file cannot be read
  * and was left out; else it is empty. */
 MUST_CHECK err_t trust_open(const char *ca_file, char *report, size_t report_size, X509_STORE **out);
+/* The file with the CA certificates of this Linux distribution; NULL: there is none. */
+const char *trust_system_bundle(void);
 
 /* 1 or 0, with the error in `ctx`. For servers: certificates of clients; for clients: certificates of servers. They must be for
  * the name that trust_expect() has set, if there is one. */
