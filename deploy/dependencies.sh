@@ -103,6 +103,19 @@ cannot_install() {
 
 has_apt() { command -v dpkg-query >/dev/null && command -v apt-get >/dev/null; }
 
+# with_apt_lock COMMAND...: waits up to 15 minutes while another process, such as unattended-upgrades, holds a lock of apt.
+# apt's own DPkg::Lock::Timeout does not cover the locks of the package lists and the downloads.
+with_apt_lock() {
+    local errors previous='' deadline=$((SECONDS + 900))
+    until errors=$("$@" 2>&1 >&3 3>&-); do
+        [ "$errors" = "$previous" ] || printf '%s\n' "$errors"
+        [[ $errors == *'Could not get lock'* && $SECONDS -lt $deadline ]] || return 1
+        [ -n "$previous" ] || say "waiting for the other process to release apt's lock"
+        previous=$errors
+        sleep 1
+    done >&2 3>&2
+}
+
 # Makes sure the given packages are installed, or stops with the line that installs them.
 need_packages() {
     if ! has_apt; then
@@ -120,8 +133,8 @@ need_packages() {
         [ -t 0 ] || as_root=(sudo -n) # nobody is there to type a password
     fi
     say "installing ${missing[*]}" >&2
-    { "${as_root[@]}" apt-get update -q &&
-        "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${missing[@]}"; } >&2 ||
+    local apt=("${as_root[@]}" env LC_ALL=C DEBIAN_FRONTEND=noninteractive apt-get -q)
+    { with_apt_lock "${apt[@]}" update && with_apt_lock "${apt[@]}" install -y --no-install-recommends "${missing[@]}"; } ||
         cannot_install "${missing[@]}"
 }
 
