@@ -39,12 +39,12 @@ def the_sbom_lists_the_libraries_of_each_artifact():
     here = Path(folder())
     pack_image(here / "a.oci.tar", amd64="zlib  1:1.3+a  Zlib", arm64="sqlite3  3.46  public domain")
     with zipfile.ZipFile(here / "b.whl", "w") as wheel:
-        wheel.writestr("b.dist-info/THIRD-PARTY-LICENSES", notice("lz4  1.10  BSD-2-Clause"))
+        wheel.writestr("b.dist-info/THIRD-PARTY-LICENSES", notice("lz4  1.10  BSD-2-Clause\nllhttp  9.2.1  MIT"))
     run(f"{SCRIPTS}/release/sbom", "1", here)
     rows = json.loads((here / "orlop-1.cdx.json").read_text())["dependencies"]
     found = {row["ref"]: [purl.partition("?")[0] for purl in row["dependsOn"]] for row in rows}
     expect_equal(found["a.oci.tar"], ["pkg:deb/debian/sqlite3@3.46", "pkg:deb/debian/zlib@1%3A1.3%2Ba"], "the image's libraries")
-    expect_equal(found["b.whl"], ["pkg:deb/debian/lz4@1.10"], "the wheel's libraries")
+    expect_equal(found["b.whl"], ["pkg:npm/llhttp@9.2.1", "pkg:deb/debian/lz4@1.10"], "the wheel's libraries")
 
     zipfile.ZipFile(here / "c.whl", "w").close()
     done = attempt(f"{SCRIPTS}/release/sbom", "1", here)
