@@ -18,7 +18,7 @@ defaults:
 jobs:
   build:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 240
     container:
       image: debian:13
       options: --privileged # for the mounts of the chroot
@@ -34,8 +34,11 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - name: Build
-        run: RELEASE_TAG=$GITHUB_REF_NAME IMAGE_REPOSITORY=${REGISTRY:?}/${GITHUB_REPOSITORY,,}/etcd ./dev release
+      - name: Build the files, and test them
+        run: |
+          export IMAGE_REPOSITORY=${REGISTRY:?}/${GITHUB_REPOSITORY,,}/etcd
+          RELEASE_TAG=$GITHUB_REF_NAME ./dev release
+          DIST=dist ./dev test release
       - uses: actions/upload-artifact@v4
         with:
           name: release

@@ -1,13 +1,20 @@
-"""The files of a release of the last commit, and the workflow that publishes them."""
+"""The files of a release of the last commit, and the workflow that publishes them.
+
+With DIST=DIRECTORY, it tests the files that ./dev release has written there, instead of building its own."""
 import json
+import os
 import re
 import sys
+import tarfile
+import zipfile
 from pathlib import Path
 
-from testlib import LONG, ROOT, Member, expect, expect_equal, fixture, folder, installed, run, test
+from testlib import LONG, ROOT, Member, add_test, expect, expect_equal, fixture, folder, installed, run, skip, test
 
 NATIVE = run("dpkg", "--print-architecture").strip()
-REPOSITORY = "registry.example/orlop/etcd"
+DIST = os.environ.get("DIST")
+REPOSITORY = os.environ.get("IMAGE_REPOSITORY", "localhost/orlop/etcd" if DIST else "registry.example/orlop/etcd")
+CPUS = {"amd64": "x86_64", "arm64": "aarch64", "armhf": "arm"}
 TOOLS = ("actionlint=1.7.12", "kubernetes-helm=4.2.0", "syft=1.44.0")
 SECONDS = 4 * 3600
 USE_THE_WHEEL = """
@@ -32,12 +39,21 @@ def build(umask, **env):
 
 @fixture
 def dist():
-    return build("022")
+    return Path(ROOT, DIST) if DIST else build("022")
 
 
 def artifact(pattern):
     (file,) = dist().glob(pattern)
     return file
+
+
+def architectures():
+    return [name for name in CPUS if list(dist().glob(f"*-linux-{name}.tar.gz"))]
+
+
+def programs(architecture):
+    run("tar", "-xzf", artifact(f"*-linux-{architecture}.tar.gz"), "--strip-components=1", cwd=(here := folder()))
+    return here
 
 
 @test
@@ -49,22 +65,46 @@ def the_workflow_passes_actionlint():
 def every_file_has_a_checksum():
     checked = run("sha256sum", "--check", "SHA256SUMS", cwd=dist()).split()[::2]
     expect_equal(sorted([*checked, "SHA256SUMS:"]), sorted(f"{file.name}:" for file in dist().iterdir()), "the files")
-    expect_equal(len(list(dist().glob("*.deb"))), 5, "the number of Debian packages")
+    expect_equal(len(list(dist().glob("*.deb"))), 4 * len(architectures()) + 1, "the number of Debian packages")
 
 
 @test
-def the_tarball_serves_grpc_and_http():
-    run("tar", "-xzf", artifact("*.tar.gz"), "--strip-components=1", cwd=(here := folder()))
-    member = Member(program=f"{here}/orlop").start()
-    run(f"{here}/orlopctl", f"--endpoints={member.url}", "put", "k", "v")
-    found = json.loads(run("curl", "--fail", f"{member.url}/v3/kv/range", "--data", '{"key": "aw=="}'))
-    expect_equal(found["kvs"][0]["value"], "dg==", "the value")
+def every_tarball_serves_grpc_and_http_after_a_restart():
+    for architecture in {NATIVE, *architectures()}:
+        here, emulator = programs(architecture), [] if architecture == NATIVE else [f"qemu-{CPUS[architecture]}"]
+        member = Member(program=f"{here}/orlop").start(wrap=emulator)
+        run(*emulator, f"{here}/orlopctl", f"--endpoints={member.url}", "--dial-timeout=120s", "--command-timeout=120s", "put", "k", "v")
+        member.stop()
+        expect_equal(member.start(wrap=emulator).contents(), {"k": "v"}, f"the keys on {architecture}")
+
+
+def the_programs_pass(part, *names):
+    """The image has the same programs as the tarball."""
+    here = programs(NATIVE)
+    run(f"{ROOT}/tests/{part}/run", *names, env={"BUILD": here, "ORLOP": f"{here}/orlop"}, seconds=SECONDS)
+
+
+for words in (("conformance",), ("etcdctl",), ("crash",),
+              ("compat", "a_data_directory_opens", "the_wal_of_a_killed_member_opens", "a_snapshot_is_restored",
+               "a_continuous_backup_is_restored", "an_encrypted_backup_is_restored")):
+    add_test(f"the_programs_pass_{words[0]}", lambda words=words: the_programs_pass(*words))
 
 
 @test
 def the_wheel_runs_a_server():
-    run(sys.executable, "-m", "zipfile", "--extract", artifact("*.whl"), here := folder())
+    run(sys.executable, "-m", "zipfile", "--extract", artifact(f"*_{CPUS[NATIVE]}.whl"), here := folder())
     run(sys.executable, "-c", USE_THE_WHEEL, cwd=here)
+
+
+@test
+def the_libraries_under_the_lgpl_are_declared_and_come_with_their_source():
+    wheel = zipfile.ZipFile(artifact(f"*_{CPUS[NATIVE]}.whl"))
+    (metadata,) = (wheel.read(name).decode() for name in wheel.namelist() if name.endswith("/METADATA"))
+    expect(re.search(r"^License: Apache-2.0 AND .*LGPL-2.1-or-later", metadata, re.M), metadata[:500])
+    listed = re.findall(r"^(\S+) +(\S+) +LGPL-", Path(programs(NATIVE), "THIRD-PARTY-LICENSES").read_text(), re.M)
+    with tarfile.open(artifact("*-lgpl-sources.tar")) as sources:
+        packed = [(name, sources.extractfile(f"{name}/debian/changelog").readline().decode().split()[1].strip("()")) for name, _ in listed]
+    expect(listed and packed == listed, f"the programs contain {listed}, and the sources are {packed}")
 
 
 @test
@@ -89,12 +129,15 @@ def a_scanner_finds_the_libraries_of_debian_13():
     expect_equal((read["distro"]["id"], read["distro"]["versionID"]), ("debian", "13"), "the distribution")
     names = {package["name"] for package in read["artifacts"] if package["type"] == "deb"}
     expect({"curl", "glibc", "nghttp2", "openssl", "rocksdb"} <= names, f"the libraries: {names}")
+    expect("llhttp" in {package["name"] for package in read["artifacts"]} and "node-undici" not in names, "llhttp has another name")
     expect("http-parser" not in names, "http-parser is no longer maintained")
 
 
 @test
 def a_second_build_gives_the_same_bytes():
     """It compiles orlop again. With --long it also installs another root, and compiles the bundled libraries again."""
+    if DIST:
+        skip("DIST names a finished build")
     cache = {"ORLOP_CACHE": folder()} if LONG else {}
     builds = dist(), build("077", CCACHE_RECACHE="1", TZ="Asia/Tokyo", CFLAGS="-O0", **cache)
     first, second = (set((each / "SHA256SUMS").read_text().splitlines()) for each in builds)
