@@ -1,4 +1,4 @@
-"""Storage format 2: when members change to it, what the last release makes of it, and the way back."""
+"""Storage format 2: when members change to it, what release 0.2.0 makes of it, and the way back."""
 import json
 import os
 from pathlib import Path
@@ -45,8 +45,8 @@ def wait_holdout(member: Member, holdout: Member, reason: str) -> None:
 
 def expect_refused_by_old(member: Member) -> None:
     done = attempt(old(), *member.arguments())
-    expect(done.returncode != 0 and "format version 2" in done.stderr, f"the last release on format 2: {done}")
-    expect(attempt(old("orloputl"), "check", member.data_dir).returncode != 0, "the last release checks format 2")
+    expect(done.returncode != 0 and "format version 2" in done.stderr, f"0.2.0 on format 2: {done}")
+    expect(attempt(old("orloputl"), "check", member.data_dir).returncode != 0, "0.2.0 checks format 2")
 
 
 @test
@@ -204,10 +204,10 @@ def stored_directories_of_format_2_open() -> None:
 
 
 @test
-def a_backup_of_format_2_is_refused_by_the_last_release_and_restored_for_it() -> None:
+def a_backup_of_format_2_is_refused_by_0_2_0_and_restored_for_it() -> None:
     there, member = unpacked("backup"), Member(program=old())
     target = f"--target=file://{there}/backup"
     done = attempt(old("orloputl"), "backup", "restore", there / "old.db", target)
-    expect(done.returncode != 0 and "96 bytes instead of 88" in done.stderr, f"the last release restores format 2: {done}")
+    expect(done.returncode != 0 and "96 bytes instead of 88" in done.stderr, f"0.2.0 restores format 2: {done}")
     run(ORLOPUTL, "backup", "restore", target, "--bump-revision=0", *member.identity_flags())
     expect_stored(member.start(), but=("cluster",))

@@ -6,7 +6,7 @@ import shutil
 import signal
 
 from hosts import Site, procedure
-from testlib import BUILD, Clock, expect, expect_equal, released, until
+from testlib import BUILD, RELEASES, Clock, expect, expect_equal, released, until
 
 DEPLOY = "docs/deploy/cluster.md"
 ALERTS, BACKUP, RESTORE = "docs/operate/alerts.md", "docs/operate/backup.md", "docs/operate/restore.md"
@@ -203,7 +203,7 @@ def replace_a_member(site: Site) -> None:
 @procedure(("docs/operate/upgrade.md",))
 def rolling_upgrade_from_the_last_release(site: Site) -> None:
     for host in site.members:
-        host.install(released("d60e420"))
+        host.install(released(RELEASES[-1]))
     deploy(site)
     site.follow("docs/operate/upgrade.md", "Rolling upgrade")
     for host in site.members:

@@ -7,8 +7,8 @@ import threading
 from pathlib import Path
 
 from joining import FLAGS, await_reason, await_voter, cluster_with_data, corrupt_wal, expect_whole, lose_disk, members_of, newcomer
-from testlib import (ETCD, LONG, ORLOP, Authority, Cluster, at_end, b64, expect, expect_equal, folder, free_port, post, released, served,
-                     test, until)
+from testlib import (ETCD, LONG, ORLOP, RELEASES, Authority, Cluster, at_end, b64, expect, expect_equal, folder, free_port, post, released,
+                     served, test, until)
 
 
 @test
@@ -173,7 +173,7 @@ def peer_certificates_authorise_a_join() -> None:
 
 @test
 def etcd_and_the_last_release_follow_a_replacement() -> None:
-    programs = [ORLOP, ORLOP, ETCD, f"{released('d60e420')}/orlop"]
+    programs = [ORLOP, ORLOP, ETCD, f"{released(RELEASES[-1])}/orlop"]
     cluster = Cluster("--strict-reconfig-check=false", programs=programs)
     for member in cluster.members[:2]:
         member.flags.append("--auto-join")

@@ -4,7 +4,8 @@ import threading
 from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from testlib import ETCD, ORLOP, ORLOPUTL, Cluster, Member, at_end, expect, expect_equal, folder, metric, released, run, served, test, until
+from testlib import (ETCD, ORLOP, ORLOPUTL, RELEASES, Cluster, Member, at_end, expect, expect_equal, folder, metric, released, run, served,
+                     test, until)
 
 
 def compared(member: Member, result: str) -> float:
@@ -55,6 +56,12 @@ def another_value_at_the_same_revision_is_found() -> None:
 
 @test
 def another_value_is_found_in_a_member_of_the_last_release() -> None:
+    expect_found(lambda m: m.put("k", "a"), lambda m: m.put("k", "b"), (ORLOP, ORLOP, f"{released(RELEASES[-1])}/orlop"))
+
+
+@test
+def another_value_is_found_in_a_member_of_0_2_0() -> None:
+    """The check covers that release only in part."""
     expect_found(lambda m: m.put("k", "a"), lambda m: m.put("k", "b"), (ORLOP, ORLOP, f"{released('d60e420')}/orlop"))
 
 

@@ -63,7 +63,7 @@ def an_encrypted_backup_shows_nothing_and_detects_changes():
     wrong = key_flag(new_key()[0])
     expect_refused(target, wrong, reason=f"key {key_id}, which is not in --backup-key-file")
     expect_equal(attempt(ORLOPUTL, "backup", "list", f"--target={target}", wrong).returncode, 1, "list with a wrong key")
-    expect(restore_of_release(target).returncode == 1, "the last release restores something")
+    expect(restore_of_release(target).returncode == 1, "0.2.0 restores something")
 
     log, manifest = max(place.glob("*/*/log-*[0-9a-f]")), next(place.glob("*/*/copy-*"))
     file = max(place.glob("*/files/*"), key=lambda path: path.stat().st_size)
@@ -151,7 +151,7 @@ def a_leader_without_the_key_writes_nothing():
 
 
 @test
-def a_leader_of_the_last_release_is_reported_and_deletes_nothing():
+def a_leader_of_0_2_0_is_reported_and_deletes_nothing():
     place, keys = Path(folder()), key_flag(new_key()[0])
     target = f"file://{place}"
     cluster = Cluster(f"--backup-target={target}", "--backup-verify-interval=0", size=2)

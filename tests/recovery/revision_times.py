@@ -2,8 +2,8 @@
 import json
 
 from moments import moment, moment_ms
-from testlib import (ETCD, ORLOP, ORLOPUTL, Clock, Cluster, Member, expect, expect_equal, folder, get_text, metric, released,
-                     run, served, test, until)
+from testlib import (ETCD, ORLOP, ORLOPUTL, RELEASES, Clock, Cluster, Member, expect, expect_equal, folder, get_text, metric, released, run,
+                     served, test, until)
 
 
 def lookup(member, unix_ms):
@@ -107,7 +107,7 @@ def a_time_before_a_restore_is_an_error():
 
 
 @test
-def etcd_and_the_last_release_skip_the_stamps():
+def etcd_and_0_2_0_skip_the_stamps():
     cluster = Cluster(programs=[ORLOP, ETCD, f"{released('d60e420')}/orlop"]).start()
     ours, etcd, old = cluster
     history = {}
@@ -126,7 +126,16 @@ def etcd_and_the_last_release_skip_the_stamps():
 
 
 @test
-def the_last_release_opens_the_directory_and_its_writes_have_no_times():
+def the_last_release_keeps_the_times():
+    member, history = Member(), {}
+    for member.program in ORLOP, f"{released(RELEASES[-1])}/orlop", ORLOP:
+        history |= write_history([member.start()])
+        expect_revisions(member, history)
+        member.stop()
+
+
+@test
+def release_0_2_0_opens_the_directory_and_its_writes_have_no_times():
     member = Member().start()
     history = write_history([member] * 2)
     member.put("k", "new")

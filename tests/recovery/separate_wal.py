@@ -4,7 +4,7 @@ import shutil
 from pathlib import Path
 
 from consistency import snapshot_after
-from testlib import ORLOPUTL, Member, attempt, expect, expect_equal, folder, preloaded, released, run, test, until
+from testlib import ORLOPUTL, RELEASES, Member, attempt, expect, expect_equal, folder, preloaded, released, run, test, until
 
 # Lets $ALLOWED renames out of the WAL's temporary directory pass. The next one, or else the rename of the member, runs $ACTION.
 INTERRUPTER = r"""
@@ -120,7 +120,7 @@ def an_old_data_directory_and_the_last_release_use_the_current_wal():
     member.stop()
     shutil.rmtree(member.data_dir)
     shutil.move(old, member.data_dir)
-    for program in member.program, f"{released('d60e420')}/orlop", member.program:
+    for program in member.program, f"{released(RELEASES[-1])}/orlop", member.program:
         member.program = program
         expect_equal(sorted(member.start().contents()), ["first", "second"], f"the keys under {program}")
         member.stop()
@@ -142,7 +142,7 @@ def a_lost_wal_is_replaced_by_its_copy_as_advised():
 
 @test
 def a_failed_start_on_an_old_copy_does_not_outdate_the_right_wal():
-    """The last release records no starts, so only the recovery can refuse the copy."""
+    """0.2.0 records no starts, so only the recovery can refuse the copy."""
     member, right, copy = Member(), folder(), f"{folder()}/wal"
     current, member.program = member.program, f"{released('d60e420')}/orlop"
     member.start(f"--wal-dir={right}").stop()

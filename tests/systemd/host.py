@@ -7,7 +7,7 @@ import shutil
 import signal
 from pathlib import Path
 
-from testlib import BUILD, CACHE, ROOT, at_end, attempt, fixture, folder, released, run, spawn, until
+from testlib import BUILD, CACHE, RELEASES, ROOT, at_end, attempt, fixture, folder, released, run, spawn, until
 
 FIRST_ID = 200000
 SECONDS = 3000
@@ -29,9 +29,9 @@ def current_packages():
 
 @fixture
 def released_packages():
-    build = Path(released("d60e420"))
+    build = Path(released(RELEASES[-1]))
     if not service_packages(build / "packages"):
-        run(build.parent / "dev", "package", seconds=SECONDS)
+        run(build.parent / "dev", "package", "deb", run("dpkg", "--print-architecture").strip(), seconds=SECONDS)
     return service_packages(build / "packages")
 
 

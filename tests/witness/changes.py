@@ -2,7 +2,7 @@
 from pathlib import Path
 
 from pairs import PATIENT, doctor, failing, pair, settled, takes_over
-from testlib import ORLOP, RELEASES, Cluster, expect, expect_equal, folder, released, test, until
+from testlib import ORLOP, Cluster, expect, expect_equal, folder, released, test, until
 
 
 @test
@@ -22,8 +22,8 @@ def one_member_grows_to_two_and_three():
 
 
 @test
-def the_last_release_delays_the_witness_and_opens_its_data():
-    old = f"{released(RELEASES[2])}/orlop"
+def release_0_3_0_delays_the_witness_and_opens_its_data():
+    old = f"{released('2a5c00f')}/orlop"
     cluster = pair(programs=[ORLOP, old])
     new_flags = cluster[1].flags
     cluster[1].flags = old_flags = [flag for flag in new_flags if not flag.startswith("--witness")]
