@@ -13,7 +13,7 @@ APP = "--user=app:app-secret"
 
 
 def files_of(release: str) -> Path:
-    """0.3.0 writes format 2 by default."""
+    """From 0.3.0 on, a release writes format 2 by default."""
     return (FILES if release in ("eacd8c9", "d60e420") else ENCRYPTED_FILES) / release
 
 

@@ -5,7 +5,7 @@ import threading
 from collections.abc import Sequence
 
 from content import APP, credentials, enable_authentication
-from testlib import ORLOP, ORLOPCTL, RELEASES, Cluster, Member, at_end, attempt, expect, expect_equal, released, test, until
+from testlib import ORLOP, ORLOPCTL, RELEASES, Cluster, Member, add_test, at_end, attempt, expect, expect_equal, released, test, until
 
 
 class Writer(threading.Thread):
@@ -84,14 +84,8 @@ def upgrade_and_roll_back(release: str) -> None:
     expect_same_data(cluster.members, writer.acknowledged, root)
 
 
-@test
-def a_rolling_upgrade_from_d60e420_and_its_rollback() -> None:
-    upgrade_and_roll_back("d60e420")
-
-
-@test
-def a_rolling_upgrade_from_2a5c00f_and_its_rollback() -> None:
-    upgrade_and_roll_back("2a5c00f")
+for commit in RELEASES[1:]:
+    add_test(f"a_rolling_upgrade_from_{commit}_and_its_rollback", lambda commit=commit: upgrade_and_roll_back(commit))
 
 
 def a_snapshot_goes_to(joining: str, leading: str) -> None:

@@ -84,8 +84,8 @@ def a_cluster_restored_into_the_target_of_a_release_succeeds_it() -> None:
         member.start(f"--backup-target={target}").ctl("put", "new", "write", *credentials(release))
         member.stop()
         own = [row for row in backup_ranges(target) if row["origin"].startswith("restored from revision")][-1]
-        for program, flags in (ORLOPUTL, []), (f"{released(RELEASES[-1])}/orloputl", [f"--cluster={own['cluster']}"]):
-            said = run(program, "backup", "restore", f"{folder()}/newest.db", f"--target={target}", *flags)
+        for program in ORLOPUTL, f"{released(RELEASES[-1])}/orloputl":
+            said = run(program, "backup", "restore", f"{folder()}/newest.db", f"--target={target}")
             expect(f"revision {own['toRevision']}," in said, f"{program} on the target of {release}: {said}")
 
 

@@ -1,0 +1,68 @@
+"""The witness records and the backup descent of a release have the same meaning for the current version, and the reverse."""
+from testlib import (BUILD, ORLOP, ORLOPUTL, RELEASES, VERSIONS, Cluster, Member, add_test, backup_ranges, expect_equal, folder,
+                     metric, released, run, test, until, wait_backed_up)
+
+
+def goes_on_alone(member: Member, keys: list[str]) -> None:
+    until(lambda: metric(member.url, "orlop_witness_one_copy") == 1, f"{member.name} to go on alone")
+    expect_equal(sorted(member.contents()), keys, f"the keys of {member.name}")
+
+
+def settle(cluster: Cluster) -> None:
+    cluster.start()
+    until(lambda: "either member can take over" in cluster[0].attempt("doctor").stdout, "the witness to stand by")
+
+
+def a_witness_is_shared_with(release: str) -> None:
+    cluster = Cluster("--election-timeout=4000", f"--witness=file://{folder()}", programs=[f"{released(release)}/orlop"] * 2)
+    settle(cluster)
+    upgraded, (old,) = cluster.leader(), cluster.followers()
+    old.kill()
+    goes_on_alone(upgraded, [])
+    upgraded.put("a", "under the release's claim")
+    upgraded.kill()
+    upgraded.program = ORLOP
+    goes_on_alone(upgraded.start(), ["a"])
+    upgraded.put("b", "under the current version's claim")
+    settle(cluster)
+    upgraded.kill()
+    goes_on_alone(old, ["a", "b"])
+
+
+def restored(build: str, target: str, *flags: str) -> Member:
+    member = Member(f"--backup-target={target}", program=f"{build}/orlop")
+    run(f"{build}/orloputl", "backup", "restore", f"--target={target}", *flags, *member.identity_flags())
+    return member.start()
+
+
+def the_descent_is_read_from(release: str) -> None:
+    """The history with the highest revision is one that a restore has replaced."""
+    old, target = released(release), f"file://{folder()}"
+    first = Member(f"--backup-target={target}", program=f"{old}/orlop").start()
+    wait_backed_up(target, good := first.put("k", "good"))
+    wait_backed_up(target, first.put("k", "mistake"))
+    first.stop()
+    second = restored(old, target, f"--revision={good}", "--bump-revision=0")
+    until(lambda: any(f"restored from revision {good} " in row["origin"] for row in backup_ranges(target)), "the origin note")
+    second.stop()
+    expect_equal(restored(BUILD, target).contents(), {"k": "good"}, "the keys")
+
+
+for commit in RELEASES[RELEASES.index(VERSIONS["0.4.0"]):]:
+    add_test(f"a_witness_is_shared_with_{commit}", lambda commit=commit: a_witness_is_shared_with(commit))
+    add_test(f"the_descent_is_read_from_{commit}", lambda commit=commit: the_descent_is_read_from(commit))
+
+
+@test
+def the_last_release_restores_an_encrypted_backup_of_format_2() -> None:
+    old, target, key = released(RELEASES[-1]), f"file://{folder()}", f"{folder()}/key"
+    run(ORLOPUTL, "backup", "keygen", key)
+    member = Member("--storage-format=2").start()
+    member.put("large", "x" * 3000)
+    expect_equal(member.storage_format(), 2, "the format")
+    member.restart(f"--backup-target={target}", f"--backup-key-file={key}")
+    member.put("small", "x")
+    member.stop()
+    back = Member(program=f"{old}/orlop")
+    run(f"{old}/orloputl", "backup", "restore", f"--target={target}", f"--backup-key-file={key}", *back.identity_flags())
+    expect_equal(back.start().contents(), {"large": "x" * 3000, "small": "x"}, "the keys")
