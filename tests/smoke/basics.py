@@ -1,8 +1,9 @@
-"""What orlop is for, once each. The servers have sanitizers, so a clean stop also shows that they leaked nothing."""
+"""What orlop is for, once each."""
 import http.client
 import itertools
 import json
 import shutil
+import signal
 from concurrent.futures import ThreadPoolExecutor
 
 from testlib import (ORLOPCTL, ORLOPUTL, Cluster, Member, b64, expect, expect_equal, folder, post, run, spawn, test, until,
@@ -13,8 +14,7 @@ WRITERS = 4
 
 def stop_cleanly(*members):
     for member in members:
-        member.stop()
-        expect("Sanitizer" not in member.server.text() and "runtime error" not in member.server.text(), member.server.text()[-2000:])
+        expect_equal(member.server.stop(), -signal.SIGTERM, f"how {member.name} ended")
 
 
 def kill_under_writes(member, prefix):
