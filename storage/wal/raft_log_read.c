@@ -85,6 +85,56 @@ err_t raft_log_sector_missing(struct raft_log_reader *r, uint64_t at, uint64_t l
     return err;
 }
 
+/* The state record that frame bytes at `at` hold, if they do, whatever the chain says. */
+static err_t state_at(struct raft_log_reader *r, uint64_t at, bool *found, struct state_mark *mark)
+{
+    uint64_t len, padding;
+    struct record rec;
+    struct raft_hard_state state;
+    const uint8_t *p;
+    err_t err = raft_log_reader_view(r, at, FRAME_LENGTH_BYTES, &p);
+
+    *found = false;
+    if (err != OK)
+        return err;
+    if (!frame_length_decode(p, &len, &padding) || len == 0 || len > STATE_BYTES_MAX + FRAME_EXTRA_MAX)
+        return OK;
+    if (len > r->bytes - at - FRAME_LENGTH_BYTES)
+        return OK;
+    err = raft_log_reader_view(r, at + FRAME_LENGTH_BYTES, (size_t)len, &p);
+    if (err != OK)
+        return err;
+    *found = record_decode(bytes_of(p, (size_t)len), &rec) == OK && rec.type == RECORD_STATE &&
+             state_decode(rec.data, (struct frame_place){r->segment.sequence, at}, &state, mark) == OK;
+    return OK;
+}
+
+err_t raft_log_scan_rest(struct raft_log_reader *r, uint64_t at, uint64_t number, struct raft_log_rest *out)
+{
+    const uint8_t *p;
+    bool found;
+
+    *out = (struct raft_log_rest){.dirty = r->bytes % 8 != 0}; /* a never-zeroed file that ends anyhow */
+    for (uint64_t i = at, step; i + 8 <= r->bytes; i += step) {
+        err_t err;
+
+        step = min_u64(r->bytes - i, 4096);
+        err = raft_log_reader_view(r, i, (size_t)step, &p);
+        if (err != OK)
+            return err;
+        if (raft_log_all_zero(p, (size_t)step))
+            continue;
+        out->dirty = true;
+        for (out->at = i; out->at + 8 <= i + step; out->at += 8) {
+            err = state_at(r, out->at, &found, &out->mark);
+            out->has_later_write = found && out->mark.synced > number;
+            if (err != OK || out->has_later_write)
+                return err;
+        }
+    }
+    return OK;
+}
+
 void raft_log_entries_push(struct raft_log_entries *e, const struct raft_log_entry *entry)
 {
     if (e->count == e->cap) {

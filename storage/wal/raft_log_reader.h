@@ -24,6 +24,16 @@ bool raft_log_all_zero(const uint8_t *p, size_t len);
  * sector came. */
 MUST_CHECK err_t raft_log_sector_missing(struct raft_log_reader *r, uint64_t at, uint64_t len, bool *missing);
 
+struct raft_log_rest {
+    bool dirty;           /* it has something else than zeros */
+    bool has_later_write; /* then `mark` is that write's, and `at` the offset of its state record */
+    struct state_mark mark;
+    uint64_t at;
+};
+/* Searches the segment from `at` on for a write that was issued when one after write `number` was durable. That proves
+ * a bad frame at `at` to be corrupt, and not torn: rule (a) of raft_log.h. */
+MUST_CHECK err_t raft_log_scan_rest(struct raft_log_reader *r, uint64_t at, uint64_t number, struct raft_log_rest *out);
+
 /* Entries on their way to a caller: their data is copied into one buffer that may still move. */
 struct raft_log_entries {
     /* data.data is an offset into `storage` until raft_log_entries_settle() */

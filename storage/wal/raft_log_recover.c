@@ -436,62 +436,19 @@ static err_t read_frame(struct scan *s, uint64_t *at, enum verdict *verdict)
 
 /* --- the end of the log --- */
 
-/* The state record that frame bytes at `at` hold, if they do, whatever the chain says. */
-static err_t state_at(struct scan *s, uint64_t at, bool *found, struct state_mark *mark)
-{
-    struct raft_log_reader *r = &s->reader;
-    uint64_t len, padding;
-    struct record rec;
-    struct raft_hard_state state;
-    const uint8_t *p;
-    err_t err = raft_log_reader_view(r, at, FRAME_LENGTH_BYTES, &p);
-
-    *found = false;
-    if (err != OK)
-        return err;
-    if (!frame_length_decode(p, &len, &padding) || len == 0 || len > STATE_BYTES_MAX + FRAME_EXTRA_MAX)
-        return OK;
-    if (len > r->bytes - at - FRAME_LENGTH_BYTES)
-        return OK;
-    err = raft_log_reader_view(r, at + FRAME_LENGTH_BYTES, (size_t)len, &p);
-    if (err != OK)
-        return err;
-    *found = record_decode(bytes_of(p, (size_t)len), &rec) == OK && rec.type == RECORD_STATE &&
-             state_decode(rec.data, (struct frame_place){r->segment.sequence, at}, &state, mark) == OK;
-    return OK;
-}
-
 /* Rule (a). *dirty: something else than zeros lies behind `at`. */
 static err_t look_behind(struct scan *s, uint64_t at, bool *dirty)
 {
-    struct raft_log_reader *r = &s->reader;
-    const uint8_t *p;
-    struct state_mark mark;
-    bool found;
+    struct raft_log_rest rest;
+    const err_t err = raft_log_scan_rest(&s->reader, at, s->log->mark.number, &rest);
 
-    *dirty = r->bytes % 8 != 0; /* a never-zeroed file that ends anyhow */
-    for (uint64_t i = at, step; i + 8 <= r->bytes; i += step) {
-        err_t err;
-
-        step = r->bytes - i < 4096 ? r->bytes - i : 4096;
-        err = raft_log_reader_view(r, i, (size_t)step, &p);
-        if (err != OK)
-            return err;
-        if (raft_log_all_zero(p, (size_t)step))
-            continue;
-        *dirty = true;
-        for (uint64_t j = i; j + 8 <= i + step; j += 8) {
-            err = state_at(s, j, &found, &mark);
-            if (err != OK)
-                return err;
-            if (found && mark.synced > s->log->mark.number)
-                return damaged(s, at,
-                               "it ends here, but write %" PRIu64 " at offset %" PRIu64
-                               " was issued when write %" PRIu64 " was durable (last good one: %" PRIu64 ")",
-                               mark.number, j, mark.synced, s->log->mark.number);
-        }
-    }
-    return OK;
+    *dirty = rest.dirty;
+    if (err != OK || !rest.has_later_write)
+        return err;
+    return damaged(s, at,
+                   "it ends here, but write %" PRIu64 " at offset %" PRIu64 " was issued when write %" PRIu64
+                   " was durable (last good one: %" PRIu64 ")",
+                   rest.mark.number, rest.at, rest.mark.synced, s->log->mark.number);
 }
 
 /* Rule (c), and what else must hold for the whole log. */

@@ -17,6 +17,7 @@ struct raft_log_walk {
     bool any_record;
     bool ran_out; /* the last read wanted bytes beyond the end of the segment */
     uint64_t member_id, cluster_id;
+    struct state_mark mark; /* of the last write; zero if etcd wrote it */
     char report[512];
 };
 
@@ -63,11 +64,22 @@ static err_t open_segment(struct raft_log_walk *w)
     return err;
 }
 
+/* ERR_NOT_FOUND: the WAL does end here. */
+static err_t check_end(struct raft_log_walk *w)
+{
+    struct raft_log_rest rest = {0};
+    const err_t err = w->mark.number == 0 ? OK : raft_log_scan_rest(&w->reader, w->at, w->mark.number, &rest);
+
+    if (err != OK)
+        return (damaged(w, "it cannot be read: %s", err_text(err)), err);
+    return rest.has_later_write ? damaged(w, "a bad frame before the last write") : ERR_NOT_FOUND;
+}
+
 /* ERR_NOT_FOUND: that was the last one. */
 static err_t next_segment(struct raft_log_walk *w)
 {
     if (w->segment + 1 == w->log->segment_count)
-        return ERR_NOT_FOUND;
+        return check_end(w);
     raft_log_reader_close(&w->reader);
     w->segment++;
     return open_segment(w);
@@ -146,7 +158,8 @@ static err_t take_ids(struct raft_log_walk *w, struct bytes data)
 }
 
 /* *found false: a record of the segment's own. */
-static err_t take_record(struct raft_log_walk *w, const struct record *r, struct raft_log_item *out, bool *found)
+static err_t take_record(struct raft_log_walk *w, const struct record *r, uint64_t at, struct raft_log_item *out,
+                         bool *found)
 {
     *found = r->type != RECORD_CRC && r->type != RECORD_METADATA;
     switch (r->type) {
@@ -159,6 +172,9 @@ static err_t take_record(struct raft_log_walk *w, const struct record *r, struct
         return entry_decode(r->data, &out->entry) == OK ? OK : damaged(w, "cannot decode an entry");
     case RECORD_STATE:
         out->kind = LOG_ITEM_STATE;
+        if (state_decode(r->data, (struct frame_place){w->reader.segment.sequence, at}, &out->state, &w->mark) == OK)
+            return OK;
+        w->mark = (struct state_mark){0};
         return hard_state_decode(r->data, &out->state) ? OK : damaged(w, "cannot decode a state record");
     case RECORD_SNAPSHOT:
         out->kind = LOG_ITEM_SNAPSHOT;
@@ -174,9 +190,11 @@ err_t raft_log_walk_next(struct raft_log_walk *w, struct raft_log_item *out)
     err_t err = OK;
 
     while (err == OK && !found) {
+        const uint64_t at = w->at;
+
         err = read_frame(w, &r);
         if (err == OK)
-            err = take_record(w, &r, out, &found);
+            err = take_record(w, &r, at, out, &found);
         else if (err == ERR_NOT_FOUND)
             err = next_segment(w);
     }
