@@ -1,3 +1,5 @@
+#include <stdio.h>
+
 #include "base/url.h"
 #include "client/ctl/http.h"
 #include "client/ctl/recover/recover.h"
@@ -191,6 +193,8 @@ void survey_backup(struct ctl *c, struct survey *s)
         s->backup.state = BACKUP_IGNORED;
         return;
     }
+    fprintf(stderr, "Waiting up to a minute for %s to read the backup. If the target hangs, pass --ignore-backup.\n",
+            survey_peer(s, s->ranking.best)->name);
     error = http_send(c, survey_peer(s, s->ranking.best)->url, &request, &page, &facts);
     if (error == NULL && facts.status == 200 && log_end_decode(bytes_of(page.data, page.len - 1), &s->backup.end)) {
         s->backup.state = BACKUP_FOUND;
