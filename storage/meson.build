@@ -10,6 +10,7 @@ storage_sources = files(
     'wal/raft_log_prepare.c',
     'wal/raft_log_read.c',
     'wal/raft_log_recover.c',
+    'wal/raft_log_salvage.c',
     'wal/raft_log_walk.c',
     'disk/read_ahead.c',
     'wal/snap_file.c',

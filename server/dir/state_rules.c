@@ -3,8 +3,11 @@
 #include <stdio.h>
 
 #include "base/os/shell.h"
+#include "storage/wal/raft_log_salvage.h"
 
-/* In a message $D is the data directory, $Q the same as a shell word, $W the WAL directory and $X the detail. */
+/* In a message $D is the data directory, $Q the same as a shell word, $W the WAL directory, $F its flag if it needs
+ * one, and $X the detail. */
+#define IF_LOST   ". If the WAL is lost, " RAFT_LOG_SALVAGE_ADVICE("$Q$F")
 #define NOT_EMPTY "$D already exists and is not empty$X: choose another directory"
 #define IN_USE    "$D already exists and is not empty: choose another directory"
 #define NO_MEMBER                                                                                                      \
@@ -13,8 +16,7 @@
 #define NO_PAIR "the WAL in $W and the data directory $D do not belong together: "
 #define FIND_PAIR                                                                                                      \
     "; pass the directories this member had, with their disks mounted. A new --wal-dir must hold the files of the "    \
-    "old WAL directory. If one of them is lost, remove the member and add it again; if it is the only member, "        \
-    "restore a backup with --set-aside"
+    "old WAL directory"
 #define CONVERT                                                                                                        \
     "data directory $D holds an etcd database (member/snap/db). Convert it with `orloputl import $Q --data-dir "       \
     "NEW-DIR` (add --from-wal-dir if etcd had --wal-dir), and start orlop on NEW-DIR without etcd's --wal-dir"
@@ -50,23 +52,22 @@ static const struct {
     [DIR_UNWRITTEN] = {{DIR_USE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_CREATE, DIR_USE}},
     [DIR_MEMBER] = {{KEEPS, [DIR_START] = DIR_USE, [DIR_READ] = DIR_USE}, NOT_EMPTY},
     [DIR_REMOVED] = {{KEEPS, [DIR_READ] = DIR_USE},
-                     "the member in $D was removed from the cluster, which has been recovered from lost quorum. Empty "
-                     "the directory, and add the member again. Only if the recovered cluster is lost for good, "
+                     "the member in $D was removed from the cluster, which has been recovered from lost quorum. Move "
+                     "the directory away, and add the member again. Only if the recovered cluster is lost for good, "
                      "delete " DIR_REMOVED_PATH " to use this old data",
                      {[DIR_RESTORE] = IN_USE}},
     [DIR_WAL_ONLY] = {{KEEPS},
-                      NO_PAIR "$X" FIND_PAIR,
+                      NO_PAIR "$X" FIND_PAIR ". If only member/" DIR_INCARNATION_NAME
+                              " is lost, copy it from the WAL. If the database is lost, remove the member and add it "
+                              "again; if it is the only member, restore a backup with --set-aside",
                       {[DIR_RESTORE] = "$W already exists and is not empty: choose another directory"}},
     [DIR_WAL_MISSING] = {{KEEPS},
-                         "the WAL in $W is missing, but this member has run; put its .wal files back, or remove the "
-                         "whole data directory $D to start empty",
+                         "the WAL in $W is missing, but this member has run; put its .wal files back" IF_LOST,
                          {[DIR_RESTORE] = IN_USE}},
-    [DIR_WAL_FOREIGN] = {{KEEPS}, NO_PAIR "$X" FIND_PAIR, {[DIR_RESTORE] = IN_USE}},
+    [DIR_WAL_FOREIGN] = {{KEEPS}, NO_PAIR "$X" FIND_PAIR IF_LOST, {[DIR_RESTORE] = IN_USE}},
     [DIR_WAL_OUTDATED] = {{KEEPS},
                           "the WAL in $W is an outdated copy: it does not list the last start or stop of $D$X. Mount "
-                          "the disk of the WAL that was used then, or pass that as --wal-dir. If it is lost, remove "
-                          "the member and add it again, or restore a backup. To try this WAL anyway, without any "
-                          "writes that it lacks, delete member/orlop.starts",
+                          "the disk of the WAL that was used then, or pass that as --wal-dir" IF_LOST,
                           {[DIR_RESTORE] = IN_USE}},
     [DIR_CORRUPT] = {{KEEPS}, "$X", {[DIR_RESTORE] = IN_USE}},
     [DIR_NEWER] = {{[DIR_REPLACE] = DIR_KEEP}, "$X", {[DIR_RESTORE] = IN_USE}},
@@ -94,6 +95,9 @@ static void expand(const struct dir_state *s, const char *text, char out[DIR_REP
             buf_append_byte(&b, (uint8_t)*text);
         else if (*++text == 'Q')
             buf_append_str(&b, shell_word(&arena, s->path));
+        else if (*text == 'F')
+            buf_printf(&b, "%s%s", s->wal[0] == '/' ? " --wal-dir " : "",
+                       s->wal[0] == '/' ? shell_word(&arena, s->wal) : "");
         else
             buf_append_str(&b, *text == 'D' ? s->path : *text == 'W' ? s->wal : s->detail);
     }

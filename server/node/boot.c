@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "server/node/catch_up.h"
 #include "server/node/unsynced.h"
+#include "storage/wal/raft_log_salvage.h"
 
 enum {
     KEEP_ENTRIES = 10000, /* of the log's tail in memory, while there are followers */
@@ -108,8 +109,8 @@ static err_t create_log(const struct boot_options *o, const struct raft_log_opti
 {
     if (applied != 0) {
         snprintf(report, size,
-                 "the WAL in %s is missing, but the database has applied entry %llu; restore the WAL, or remove the "
-                 "whole data directory to start empty",
+                 "the WAL in %s is missing, but the database has applied entry %llu; put it back. If it is "
+                 "lost, " RAFT_LOG_SALVAGE_ADVICE("DATA-DIR"),
                  o->wal_dir, (unsigned long long)applied);
         return ERR_CORRUPT;
     }
@@ -164,6 +165,7 @@ static err_t open_log(const struct boot_options *o, const struct raft_log_snapsh
 {
     struct raft_log_options log_options = log_options_of(o);
     struct kv_store_status status;
+    char why[512];
     bool fresh;
     err_t err = boot_is_fresh(o, &fresh);
 
@@ -182,6 +184,9 @@ static err_t open_log(const struct boot_options *o, const struct raft_log_snapsh
     err = raft_log_open(&log_options, repair != NULL ? repair->index : status.applied_index, rec, log);
     if (err == ERR_CORRUPT && rec->report[0] != '\0')
         snprintf(report, size, "%s", rec->report);
+    if (err == ERR_IO && disk_why(o->disk, why, sizeof why) == err)
+        snprintf(report, size, "%s; check the disk. If the WAL stays unreadable, " RAFT_LOG_SALVAGE_ADVICE("DATA-DIR"),
+                 why);
     if (err == OK) {
         b->member_id = rec->member_id;
         b->cluster_id = rec->cluster_id;

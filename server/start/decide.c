@@ -134,6 +134,8 @@ static void boot_recovered(struct start *m, struct server_store *out)
     recover_attempt_end(&m->recover, err == OK ? NULL : m->why);
     if (err != OK)
         log_error(m->logger, "the recovery failed; starting as a member of the old cluster", F_STR("error", m->why));
+    else /* a database without the bump would reuse its revisions after a loss of the WAL */
+        (void)!kv_store_flush(out->booted.store);
 }
 
 /* A store that was never written counts as empty, unless the flags would create none at all, or the very same one while

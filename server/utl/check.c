@@ -264,7 +264,8 @@ err_t utl_check(struct utl *u)
         return err;
     if (c.damages > 0)
         return utl_fail(u, ERR_CORRUPT, "%s is corrupt: %s", path,
-                        S_ISDIR(st.st_mode) ? "restore a backup, or in a cluster remove the member and add it again"
+                        S_ISDIR(st.st_mode) ? "restore a backup, or in a cluster remove the member and add it again. "
+                                              "If orlop's database is intact, `orloputl recover` keeps its data"
                                             : "use another backup");
     if (c.unread != OK)
         return utl_fail(u, c.unread, "%s could not be read completely, so it was not verified", path);

@@ -17,7 +17,7 @@
 #include "server/builder/db_file.h"
 #include "server/builder/new_member.h"
 #include "server/builder/owner.h"
-#include "server/builder/stored_member.h"
+#include "server/builder/salvage.h"
 #include "server/etcd/v2_members.h"
 #include "server/utl/output_file.h"
 
@@ -168,28 +168,47 @@ static void print_next_steps(const struct booted *b)
          "Once etcd has run, do not start orlop on the old directory: two members would have the same ID.");
 }
 
+/* --salvage helps wherever a refusal advises `recover`. */
+static err_t open_member(struct utl *u, const char *dir, struct salvage *s)
+{
+    const char *wal_dir = line_text(&u->line, "wal-dir");
+    size_t len;
+    err_t err;
+
+    if (line_has(&u->line, "salvage"))
+        return salvage_open(&u->task, dir, wal_dir, s);
+    err = stored_member_open(&u->task, dir, wal_dir, &s->member);
+    len = strlen(u->task.report);
+    if (err != OK && strstr(u->task.report, "`orloputl recover ") != NULL)
+        snprintf(u->task.report + len, sizeof u->task.report - len, ". To export what is intact, pass --salvage");
+    return err;
+}
+
 /* The output belongs to the user who asked for it; whatever recovery writes in `dir` belongs to that directory's owner. */
 static err_t export_member(struct utl *u, const char *dir, const char *target)
 {
-    struct stored_member m;
+    struct salvage s = {0};
+    const struct booted *b = &s.member.booted;
     err_t err = task_assume_owner(&u->task, dir), closing;
 
     task_progress_begin(&u->task, "exporting");
     if (err == OK)
-        err = stored_member_open(&u->task, dir, line_text(&u->line, "wal-dir"), &m);
+        err = open_member(u, dir, &s);
     if (err != OK)
         return err;
     owner_drop();
-    err = line_has(&u->line, "directory") ? export_dir(u, target, &m.booted) : export_file(u, target, &m.booted);
+    err = line_has(&u->line, "directory") ? export_dir(u, target, b) : export_file(u, target, b);
     task_progress_end(&u->task);
     if (err == OK) {
-        printf("Exported %s to %s: revision %" PRId64 "\n", dir, target, kv_view_revision(m.booted.first->view));
-        print_version(u, &m.booted);
+        if (s.damaged != NULL)
+            utl_print_salvage(&s);
+        printf("Exported %s to %s: revision %" PRId64 "\n", dir, target, kv_view_revision(b->first->view));
+        print_version(u, b);
         if (line_has(&u->line, "directory"))
-            print_next_steps(&m.booted);
+            print_next_steps(b);
     }
     closing = task_assume_owner(&u->task, dir);
-    stored_member_close(&m);
+    salvage_close(&s);
     return err != OK ? err : closing;
 }
 
@@ -216,6 +235,9 @@ err_t utl_export(struct utl *u)
 
     if (!line_has(&u->line, "data-dir"))
         return utl_misused(u, "export requires --data-dir, the directory to read");
+    if (line_has(&u->line, "salvage") && line_has(&u->line, "directory"))
+        return utl_misused(u,
+                           "--salvage writes only a snapshot file, because the member may have lost votes and writes");
     if (is_in_member(line_text(&u->line, "data-dir"), u->line.args[0]))
         return utl_misused(u, "%s is among the files that export reads: choose another place", u->line.args[0]);
     if (line_given(&u->line, "etcd-version")) {

@@ -96,6 +96,8 @@ static const struct flag export_flags[] = {
     {"wal-dir", 0, FLAG_TEXT, NULL, "the member's WAL directory, if it is separate"},
     {"directory", 0, FLAG_SWITCH, NULL, "write an etcd data directory instead of a snapshot file"},
     {"etcd-version", 0, FLAG_TEXT, NULL, "write for this etcd, such as 3.5; default: the cluster version"},
+    {"salvage", 0, FLAG_SWITCH, NULL,
+     "if the WAL is corrupt or lost, export what is intact, as `recover` would keep it"},
     {0},
 };
 static const struct flag check_flags[] = {
@@ -212,12 +214,15 @@ static const struct command commands[] = {
      "Reads all data, of orlop or of etcd, and changes nothing. Exit status 0 means that the data is intact.\n"},
     {"recover",
      "DIR",
-     "turn a stopped member into a cluster of one, after lost quorum",
+     "turn a stopped member into a cluster of one, after lost quorum or a lost WAL",
      {.utl = utl_recover},
      recover_flags,
      "Without --yes it prints the member's term, index and revision, and the plan. Of several survivors, take the one\n"
      "with the highest term, then the highest index. `orlopctl recover` does that for you, and also reads the "
-     "backup.\n"},
+     "backup.\n"
+     "If the WAL is corrupt or lost, it takes the database and the entries that follow it without a gap, and keeps "
+     "the\n"
+     "old files as member.before-restore-N. In a cluster with quorum, replace the member instead.\n"},
     {"hashkv",
      "DIR|FILE",
      "hash the key history, as the HashKV RPC does",

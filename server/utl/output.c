@@ -1,8 +1,10 @@
 #include <assert.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/cli/table.h"
 #include "base/json/write.h"
+#include "server/builder/salvage.h"
 #include "server/utl/utl.h"
 
 enum { FIELDS_MAX = 8 };
@@ -65,4 +67,20 @@ void utl_print(const struct utl *u, const struct utl_field *fields, size_t count
         print_table(titles, count, cells, 1);
     else
         print_rows(count, cells, 1);
+}
+
+void utl_print_salvage(const struct salvage *s)
+{
+    const int64_t revision = kv_view_revision(s->member.booted.first->view);
+
+    printf("The WAL in %s is corrupt, outdated or missing. If its disk is only not mounted, mount it instead.\n",
+           data_dir_wal(s->damaged));
+    printf("Kept: every write up to revision %" PRId64 ". The database has revision %" PRId64 ", and %" PRIu64
+           " intact WAL entries follow it.\n",
+           revision, s->database_revision, s->taken_count);
+    if (s->lost_count > 0)
+        printf("Lost: all later writes, which are at least %" PRIu64 " WAL entries.\n", s->lost_count);
+    else
+        printf("Lost: any later writes. What is left of the WAL shows none.\n");
+    printf("If there is a backup, compare its last revision: `orloputl backup list`.\n");
 }

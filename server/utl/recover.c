@@ -1,4 +1,4 @@
-/* `orloputl recover`: the offline form of `orlopctl recover`, for one stopped member. */
+/* `orloputl recover`: the offline form of `orlopctl recover`, for one stopped member, even without its WAL. */
 #include <inttypes.h>
 #include <sys/socket.h>
 #include <sys/time.h>
@@ -6,7 +6,7 @@
 
 #include "base/os/resolve.h"
 #include "base/url.h"
-#include "server/builder/stored_member.h"
+#include "server/builder/salvage.h"
 #include "server/node/catch_up.h"
 #include "server/node/health/node_survivor.h"
 #include "server/utl/utl.h"
@@ -47,20 +47,27 @@ static bool listens(const char *peer_url)
 }
 
 /* Without the member's certificates, an open peer port is all that can be seen of another member. */
-static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s)
+static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool lost_wal)
 {
     size_t voters = 0, running = 0;
+    bool others_run = false;
 
     for (const struct known_member *m = s->members; m < s->members + s->member_count; m++) {
         const bool listening = m->id != s->id && listens(m->peer_url);
 
         if (m->id != s->id)
             printf("Other member: %s at %s, %s\n", m->name, m->peer_url, listening ? "running" : "unreachable");
+        others_run = others_run || listening;
         voters += !m->is_learner;
         running += !m->is_learner && (listening || m->id == s->id);
     }
     fflush(stdout);
-    if (running <= voters / 2)
+    if (lost_wal && others_run)
+        return utl_fail(u, ERR_CONFIG,
+                        "another member runs, and may have the writes that this one lost. If the others have quorum, "
+                        "remove this member and add it again. Otherwise run `orlopctl recover`. To recover from this "
+                        "member anyway, stop the others first");
+    if (lost_wal || running <= voters / 2)
         return OK;
     if (voters == 1 && s->member_count == 1)
         return utl_fail(u, ERR_CONFIG, "%s is a cluster of one already: start it", s->name);
@@ -70,7 +77,22 @@ static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s)
                     running, voters);
 }
 
-static err_t show_plan(struct utl *u, const struct survivor *s)
+static void show_salvage_plan(const struct salvage *m, const struct survivor *s)
+{
+    utl_print_salvage(m);
+    if (m->lacks_members)
+        printf("Warning: members have joined that this data does not list. Make sure that they do not run.\n");
+    if (m->lacks_members || s->member_count > 1)
+        printf("If another member has an intact WAL, use that member instead. Old members that form a quorum would\n"
+               "go on as a second cluster.\n");
+    if (m->lacks_ids)
+        printf("The cluster ID was lost with the WAL, so %" PRIx64 " may be a new one.\n", s->cluster_id);
+    printf("The plan: %s becomes a cluster of one with a new WAL, and the old files are kept. Its revision grows by\n"
+           "1,000,000,000 and its history is compacted, so that clients that have seen lost revisions resync.\n",
+           s->name);
+}
+
+static err_t show_plan(struct utl *u, const struct salvage *m, const struct survivor *s)
 {
     err_t err;
 
@@ -79,8 +101,10 @@ static err_t show_plan(struct utl *u, const struct survivor *s)
     if (*s->unusable != '\0')
         return utl_fail(u, ERR_CONFIG, "cannot recover from this member: %s. Use another survivor, or a backup",
                         s->unusable);
-    err = check_quorum_is_lost(u, s);
-    if (err == OK)
+    err = check_quorum_is_lost(u, s, m->damaged != NULL);
+    if (err == OK && m->damaged != NULL)
+        show_salvage_plan(m, s);
+    else if (err == OK)
         printf("The plan: %s removes all other members, and becomes a cluster of one. Its revision grows by\n"
                "1,000,000,000 and its history is compacted, so that watchers resync.\n"
                "Lost: writes that only other members or the backup have. `orlopctl recover` would compare them.\n",
@@ -88,28 +112,50 @@ static err_t show_plan(struct utl *u, const struct survivor *s)
     return err;
 }
 
+static err_t check_and_show_plan(struct utl *u, const struct salvage *m, const struct survivor *s)
+{
+    struct dir_state state = *data_dir_state(m->member.dir);
+
+    if (m->damaged != NULL)
+        state.path = data_dir_path(m->damaged);
+    return dir_decide(&state, DIR_START, u->task.report) == DIR_USE ? show_plan(u, m, s) : ERR_CONFIG;
+}
+
+static err_t carry_out(struct utl *u, struct salvage *m, const struct survivor *s)
+{
+    const struct recovery recovery = {.last_term = s->end.term, .last_index = s->end.index};
+    char kept[DIR_PATH_MAX];
+    int64_t revision;
+    err_t err = stored_member_recover(&u->task, &m->member, &recovery);
+
+    if (err != OK)
+        return err;
+    revision = kv_view_revision(m->member.booted.first->view);
+    if (m->damaged != NULL && (err = salvage_commit(&u->task, m, kept)) == OK)
+        printf("The old files are kept in %s/%s%s.\n", data_dir_path(m->damaged), kept,
+               data_dir_wal(m->damaged)[0] == '/' ? ", and in a subdirectory of the WAL directory" : "");
+    if (err == OK)
+        printf("Recovered: the member is a cluster of one, at revision %" PRId64 ". Start it as usual.\n", revision);
+    return err;
+}
+
 err_t utl_recover(struct utl *u)
 {
     const char *path = u->line.args[0];
-    struct stored_member m;
+    struct salvage m;
     struct survivor s;
     err_t err = task_assume_owner(&u->task, path);
 
     if (err == OK)
-        err = stored_member_open(&u->task, path, line_text(&u->line, "wal-dir"), &m);
+        err = salvage_open(&u->task, path, line_text(&u->line, "wal-dir"), &m);
     if (err != OK)
         return err;
-    s = booted_survivor(&m.booted, &u->task.arena);
-    err = dir_decide(data_dir_state(m.dir), DIR_START, u->task.report) == DIR_USE ? show_plan(u, &s) : ERR_CONFIG;
-    if (err == OK && !line_has(&u->line, "yes")) {
+    s = booted_survivor(&m.member.booted, &u->task.arena);
+    err = check_and_show_plan(u, &m, &s);
+    if (err == OK && !line_has(&u->line, "yes"))
         printf("Nothing was changed. To recover, run this again with --yes.\n");
-    } else if (err == OK) {
-        err =
-            stored_member_recover(&u->task, &m, &(struct recovery){.last_term = s.end.term, .last_index = s.end.index});
-        if (err == OK)
-            printf("Recovered: the member is a cluster of one, at revision %" PRId64 ". Start it as usual.\n",
-                   kv_view_revision(m.booted.first->view));
-    }
-    stored_member_close(&m);
+    else if (err == OK)
+        err = carry_out(u, &m, &s);
+    salvage_close(&m);
     return err;
 }

@@ -44,6 +44,10 @@ MUST_CHECK err_t utl_check_format(struct utl *u);
 void utl_print(const struct utl *u, const struct utl_field *fields, size_t count);
 void utl_number(struct utl_field *f, int64_t n); /* shown and exact */
 
+/* What was kept of a member with a damaged WAL, and what is lost. */
+struct salvage;
+void utl_print_salvage(const struct salvage *s);
+
 /* --- commands --- */
 
 enum { UTL_OLDEST_MINOR = 5 }; /* etcd 3.5 */

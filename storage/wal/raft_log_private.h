@@ -3,6 +3,7 @@
  *   raft_log.c          create, append, trim          raft_log_recover.c  open: finds the end, or the damage
  *   raft_log_prepare.c  zeroes the next segment       raft_log_walk.c     reads segments in order, for tools and recovery
  *   raft_log_read.c     entries for a backup          raft_log_frame.c    records as bytes
+ *   raft_log_salvage.c  reads past damage
  *
  *   segments  |  oldest  |   ...   |  last: frames, then zeros  |     spare: retired or new, being zeroed
  *                                     `at` ^

@@ -135,8 +135,8 @@ def a_lost_wal_is_replaced_by_its_copy_as_advised():
     shutil.copytree(wal_dir, copy)
     member.start().kill()
     expect_outdated(member, f"--wal-dir={copy}")
-    expect("delete member/orlop.starts" in member.server.text(), "no advice")
-    Path(member.data_dir, "member/orlop.starts").unlink()
+    expect(f"orloputl recover {member.data_dir} --wal-dir {copy}" in member.server.text(), "no advice")
+    run(ORLOPUTL, "recover", member.data_dir, "--wal-dir", copy, "--yes")
     expect_equal(member.start(f"--wal-dir={copy}").contents(), {"kept": "v"}, "the keys")
 
 

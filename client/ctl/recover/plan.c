@@ -100,7 +100,8 @@ static const char *ranking_refusal(struct ctl *c, const struct survey *s)
         return "no running member has usable data. If one runs, check that --peer-urls names its peer port, usually "
                "2380. "
                "Start every member that still has its data, and run this again. If there is none, restore a backup "
-               "with `orloputl backup restore` or --auto-restore";
+               "with `orloputl backup restore` or --auto-restore. For a member whose WAL is corrupt, use `orloputl "
+               "recover`";
     case RANKING_RECOVER:
         break;
     }
@@ -177,6 +178,6 @@ void plan_print_next_steps(const struct survey *s)
     if (s->ranking.best->auto_join)
         printf("The other members were removed. Start each with an empty data directory, and it rejoins by itself.\n");
     else
-        printf("The other members were removed. For each, empty its data directory and run `orlopctl member add`.\n");
+        printf("The other members were removed. For each, move its data away and run `orlopctl member add`.\n");
     printf("Until they are back, the cluster tolerates no failure.\n");
 }
