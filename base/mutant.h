@@ -143,6 +143,7 @@
     X(JOIN_REUSES_ID, "a member that lost its directory is admitted under its old ID")                                 \
     X(JOIN_REPLACES_LIVE, "a second process replaces a member that is alive")                                          \
     X(JOIN_DUPLICATE_WAITS, "a second process with the name of a live member is not refused")                          \
+    X(JOIN_COPY_TAKES_PART, "a copy of a live member's directory takes part in Raft until it is refused")              \
     X(JOIN_NAME_TAKEN, "a member with data takes the name of another member")                                          \
     X(JOIN_WITHOUT_QUORUM, "a leader that reaches no quorum proposes a membership change")                             \
     X(JOIN_CHANGES_AT_ONCE, "a leader proposes a membership change while its last one is pending")                     \

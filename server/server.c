@@ -190,10 +190,8 @@ static void turn(void *ctx)
     uint64_t now_ms = runtime_now_ms(s->runtime);
     bool more;
 
-    if (s->untrusted && server_peers_accept_us(s->peers)) {
-        s->untrusted = false;
-        node_trust(s->node);
-    }
+    if (s->untrusted && server_peers_accept_us(s->peers))
+        s->untrusted = !node_trust(s->node);
     more = node_idle(s->node, now_ms);
     more = rpc_server_step(s->rpc) || more;
     server_peers_turn(s->peers);
@@ -622,6 +620,13 @@ static void join_refused(void *ctx, const char *error)
     end_fatally(ctx, "cannot join the cluster", error);
 }
 
+static bool may_be_copy(void *ctx)
+{
+    const struct server *s = ctx;
+
+    return server_auto_join_may_be_copy(s->auto_join);
+}
+
 /* --- life ------------------------------------------------------------------------------------------------------------------ */
 
 static uint64_t token_ttl_ms(const struct config *c)
@@ -677,6 +682,7 @@ static err_t start_node(struct server *s, bool reopened)
         .connected_ms = connected_ms,
         .members = members_changed,
         .knows = member_knows,
+        .may_be_copy = may_be_copy,
         .fresh_ms = fresh_ms,
         .wall_ms = wall_ms,
         .removed = removed_from_cluster,

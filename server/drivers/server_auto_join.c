@@ -61,6 +61,11 @@ bool server_auto_join_urls_pending(const struct server_auto_join *a)
     return !a->stopped && join_member_urls_pending(a->member);
 }
 
+bool server_auto_join_may_be_copy(const struct server_auto_join *a)
+{
+    return a != NULL && (a->stopped || join_member_may_be_copy(a->member));
+}
+
 size_t server_auto_join_split_members(const struct server_auto_join *a)
 {
     const struct cluster_info *c = a->may_form && !a->stopped ? node_cluster(a->o.node) : NULL;

@@ -23,6 +23,7 @@ struct server_auto_join *server_auto_join_new(const struct server_auto_join_opti
 bool server_auto_join_handle(struct server_auto_join *a, struct peer_request *r);
 /* What keeps the member from serving as a voter; NULL: nothing that --auto-join knows of. */
 const char *server_auto_join_status(const struct server_auto_join *a);
+bool server_auto_join_may_be_copy(const struct server_auto_join *a);  /* for node_options */
 bool server_auto_join_urls_pending(const struct server_auto_join *a); /* a ready member may wait for this too */
 /* How many members would form a second cluster by this member's flags if they all started empty; 0: none can. */
 size_t server_auto_join_split_members(const struct server_auto_join *a);

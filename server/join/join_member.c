@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/mutant.h"
 
 enum { LOOK_MS = 100 };
 
@@ -112,6 +113,18 @@ const char *join_member_status(const struct join_member *m)
 bool join_member_is_duplicate(const struct join_member *m)
 {
     return joiner_outcome(m->joiner)->kind == JOINER_REFUSED;
+}
+
+bool join_member_may_be_copy(const struct join_member *m)
+{
+    struct raft_status raft;
+
+    if (MUTANT(JOIN_COPY_TAKES_PART))
+        return false;
+    node_raft_status(m->o.node, &raft);
+    if (cluster_info_member(node_cluster(m->o.node), m->o.joiner.request.from.member_id) == NULL)
+        return raft.applied < raft.commit; /* its old URLs may be in the part of the WAL that is still replayed */
+    return join_member_is_duplicate(m) || (join_member_urls_pending(m) && !joiner_has_ended_round(m->joiner));
 }
 
 struct join_member *join_member_new(const struct join_member_options *o)

@@ -2,7 +2,10 @@
  *
  * From its start until it has settled, it asks the leader to register its peer URLs, and to promote it if it is a
  * learner that joined through --auto-join. Any other learner stays one. Afterwards it does nothing, so a later
- * `member update` is not undone. */
+ * `member update` is not undone.
+ *
+ * A member with new peer URLs has either moved, or is a copy of one that still runs. It stays out of Raft until it has
+ * asked at the old URLs, so a copy that is refused has not voted, acknowledged or published anything. */
 #ifndef ORLOP_SERVER_JOIN_JOIN_MEMBER_H
 #define ORLOP_SERVER_JOIN_JOIN_MEMBER_H
 
@@ -29,5 +32,6 @@ void join_member_answered(struct join_member *m, uint64_t now_ms, uint64_t ask_i
 const char *join_member_status(const struct join_member *m); /* what it waits for; NULL: it has settled */
 bool join_member_urls_pending(const struct join_member *m);  /* the cluster has other peer URLs for it */
 bool join_member_is_duplicate(const struct join_member *m);  /* a copy of its directory runs; it must stop */
+bool join_member_may_be_copy(const struct join_member *m);   /* that is not ruled out yet; for node_options */
 
 #endif

@@ -569,6 +569,11 @@ bool joiner_sees_cluster(const struct joiner *j)
     return j->sees_cluster;
 }
 
+bool joiner_has_ended_round(const struct joiner *j)
+{
+    return j->round > (j->pending > 0 ? 1 : 0);
+}
+
 err_t joiner_record(const struct joiner *j, struct disk *disk, const char *path, char *report, size_t size)
 {
     const struct existing_cluster *c = &j->outcome.cluster;

@@ -80,6 +80,7 @@ void joiner_remember(struct joiner *j, struct disk *disk);
 const struct join_outcome *joiner_outcome(const struct joiner *j);
 const char *joiner_status(const struct joiner *j);
 bool joiner_sees_cluster(const struct joiner *j); /* a running member responded in the last round */
+bool joiner_has_ended_round(const struct joiner *j);
 /* Makes the outcome durable; call it before the WAL is written. It replaces the incarnations at `path`
  * (incarnations.h), and after JOINER_JOIN creates the empty file member/orlop.joined. */
 MUST_CHECK err_t joiner_record(const struct joiner *j, struct disk *disk, const char *path, char *report, size_t size);

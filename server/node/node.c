@@ -151,9 +151,12 @@ uint64_t node_next_ask(struct node *n)
     return ++n->last_ask_id;
 }
 
-void node_trust(struct node *n)
+bool node_trust(struct node *n)
 {
+    if (n->o.may_be_copy != NULL && n->o.may_be_copy(n->o.ctx))
+        return false;
     node_set_life(n, LIFE_STARTING);
+    return true;
 }
 
 void node_unreachable(struct node *n, uint64_t now_ms, uint64_t peer)

@@ -117,6 +117,8 @@ struct node_options {
     /* Whether a member has said that it can do this, or is an etcd that can. NULL:
      * they all can. */
     bool (*knows)(void *ctx, uint64_t peer, const char *capability);
+    /* Another process may be running on a copy of this data directory. NULL: nobody looks for one. */
+    bool (*may_be_copy)(void *ctx);
     uint64_t (*fresh_ms)(void *ctx); /* the same clock as now_ms, read anew */
     uint64_t (*wall_ms)(void *ctx);  /* Unix time, which may jump. NULL: entries get no stamps */
     /* A received snapshot waits in the log and beside the tables: close this node and its store and
@@ -256,7 +258,8 @@ bool node_hand_over(struct node *n);
 /* --- other members ------------------------------------------------------------------------------------------------------ */
 
 void node_receive(struct node *n, uint64_t now_ms, struct raft_message *m); /* takes what m owns */
-void node_trust(struct node *n); /* another member has accepted this one for who it says it is */
+/* Another member has accepted this one's incarnation. False: o.may_be_copy() still holds it back; call again later. */
+bool node_trust(struct node *n);
 void node_unreachable(struct node *n, uint64_t now_ms, uint64_t peer);
 void node_peer_down(struct node *n, uint64_t now_ms, uint64_t peer); /* its process seems to have exited */
 /* A question of another member. Embed; `done` once, perhaps from inside node_asked(). http_status

@@ -150,6 +150,7 @@ enum {
     X(AUTO_PROMOTED, "auto-join: promotions proposed")                                                                 \
     X(AUTO_UPDATED, "auto-join: new URLs proposed")                                                                    \
     X(AUTO_SET_ASIDE, "auto-join: corrupt directories set aside")                                                      \
+    X(AUTO_COPY_REFUSED, "auto-join: copies refused")                                                                  \
     X(AUTO_REFUSED, "auto-join: processes refused")                                                                    \
     X(AUTO_MISNAMED, "auto-join: starts under another member's name")                                                  \
     X(AUTO_FOUNDER_BACK, "auto-join: sole founders that rejoined")                                                     \
@@ -231,7 +232,9 @@ struct cs_join {                                                                
     const char *wrong_name; /* NULL: it starts under its own */
     bool served;            /* a leader has proposed a change for this data directory, or one that it set aside */
     bool crashes;           /* at its next tick, between the removal of its old ID and the addition of the new one */
-    uint64_t dialled_us;    /* when a member last dialled it while it waited; 0: never */
+    char original_url[32];  /* before its last move */
+    bool is_copy, asked_original; /* it plays a copy, whose original responds at that URL; it has asked there */
+    uint64_t dialled_us;          /* when a member last dialled it while it waited; 0: never */
     uint64_t change_term, change_after, change_ms; /* of its last proposal; the end of its log then */
 };
 
@@ -645,6 +648,8 @@ void cs_join_wait(struct cs_member *m, enum join_state state);
 bool cs_join_decided(struct cs_member *m, struct boot_options *o); /* for an empty place; false: it waits */
 void cs_join_kill(struct cs_member *m);                            /* a process that is not up */
 void cs_join_started(struct cs_member *m);
+bool cs_join_is_copy(struct cs_member *m);
+bool cs_join_may_be_copy(void *ctx);
 void cs_join_forget(struct cs_member *m); /* before its node goes */
 void cs_join_event(struct cs *s, struct cs_event *e);
 

@@ -53,12 +53,44 @@ static bool is_lost(struct cs *s, uint32_t from, uint32_t to)
     return s->cut[from][to] || (!s->healing && tape_chance(&s->tape, TAPE_NET, s->options.loss / 4));
 }
 
+/* A copy counts as moved if its committed log lacks the original's URL, or if it is the only voter and waits for nobody. */
+bool cs_join_is_copy(struct cs_member *m)
+{
+    const struct member_info *row;
+    struct raft_status st;
+
+    if (!m->join.is_copy || !m->up)
+        return false;
+    row = cluster_info_member(node_cluster(m->node), m->id);
+    node_raft_status(m->node, &st);
+    m->join.is_copy = m->booted.untrusted && !node_is_alone(m->node) &&
+                      (row == NULL ? st.applied < st.commit : strcmp(row->peer_urls[0], m->join.original_url) == 0);
+    return m->join.is_copy;
+}
+
+/* The model cannot follow two nodes with one ID, so the original is only this response, which may be slow. */
+static void respond_as_original(struct cs_member *m, uint64_t ask_id, uint64_t timeout_ms)
+{
+    struct cs *s = m->sim;
+    const struct join_response r = {
+        .from = {JOIN_STATE_RUNNING, m->name, UINT64_MAX, m->incarnation, m->id, m->booted.cluster_id}, .text = ""};
+    struct cs_event *e = send_later(s, CS_JOIN_ANSWERED, m, ask_id, tape_draw(&s->tape, TAPE_NET, 1000) * timeout_ms);
+
+    m->join.asked_original = true;
+    e->status = 200;
+    join_response_encode(&r, node_cluster(m->node), m->booted.incarnations, &e->bytes);
+}
+
 static void ask(void *ctx, const char *url, uint64_t ask_id, struct bytes body, uint64_t timeout_ms)
 {
     struct cs_member *m = ctx, *to = NULL;
     struct cs *s = m->sim;
     struct cs_event *e;
 
+    if (cs_join_is_copy(m) && strcmp(m->join.original_url, url) == 0) {
+        respond_as_original(m, ask_id, timeout_ms);
+        return;
+    }
     for (uint32_t i = 0; i < s->member_count; i++)
         if (runs(&s->members[i]) && strcmp(s->members[i].url, url) == 0)
             to = &s->members[i];
@@ -439,6 +471,15 @@ void cs_join_started(struct cs_member *m)
                                                         .proposed = proposed,
                                                         .ctx = m});
     j->member = join_member_new(&(struct join_member_options){m->node, j->gate, o, joiner_has_joined(m->disk), true});
+    j->asked_original = false;
+}
+
+bool cs_join_may_be_copy(void *ctx)
+{
+    struct cs_member *m = ctx;
+
+    (void)cs_join_is_copy(m); /* before it can hear of a newer member list */
+    return m->join.member != NULL && join_member_may_be_copy(m->join.member);
 }
 
 void cs_join_forget(struct cs_member *m)
@@ -460,6 +501,18 @@ static void check_urls(struct cs_member *m)
                  "%s is registered at a URL where nothing listens", row->name);
 }
 
+/* The operator stops the original, and starts the copy again. */
+static void end_copy(struct cs_member *m)
+{
+    struct cs *s = m->sim;
+
+    CS_CHECK(s, "J6 alive", m->join.asked_original, "%s takes itself for a copy", m->name);
+    cs_cover(s, CS_COVER_AUTO_COPY_REFUSED);
+    cs_member_crash(m, true);
+    m->join.is_copy = false;
+    cs_schedule(s, CS_START, TICK_US, m);
+}
+
 static void tick(struct cs *s)
 {
     for (struct cs_member *m = s->members; m < s->members + s->member_count; m++) {
@@ -471,7 +524,10 @@ static void tick(struct cs *s)
         }
         check_urls(m);
         join_member_timeout(m->join.member, cs_member_ms(m));
-        CS_CHECK(s, "J6 alive", !join_member_is_duplicate(m->join.member), "%s takes itself for a copy", m->name);
+        if (join_member_is_duplicate(m->join.member))
+            end_copy(m);
+        else if (m->trusted)
+            node_trust(m->node);
     }
     cs_schedule(s, CS_JOIN_TICK, TICK_US, NULL);
 }

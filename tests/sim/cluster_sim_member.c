@@ -364,6 +364,7 @@ static void open_node(struct cs_member *m)
         .call_witness = s->has_witness ? cs_witness_call : NULL,
         .send_db = cs_format_send_db,
         .knows = cs_format_knows,
+        .may_be_copy = cs_join_may_be_copy,
         .connected_ms = cs_net_connected_ms,
         .members = cs_net_members,
         .fresh_ms = fresh_ms,

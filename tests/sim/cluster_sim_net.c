@@ -154,7 +154,7 @@ static void meet(struct cs_member *m, struct cs_member *from)
     for (int i = 0; i < 2; i++) {
         struct cs_member *one = i == 0 ? m : from;
         if (!one->trusted)
-            node_trust(one->node);
+            node_trust(one->node); /* --auto-join repeats it at every tick */
         one->trusted = true;
         cs_member_touch(one);
     }
@@ -222,6 +222,7 @@ static void send_one(struct cs_member *from, const struct raft_message *m)
 
     if (to == NULL || to == from)
         return;
+    CS_CHECK(s, "J13 copy", !cs_join_is_copy(from), "a copy of %s sends a Raft message", from->name);
     note_vote(from, m);
     from->promised = from->promised || m->type == RAFT_MSG_APP ||
                      (!m->reject && (m->type == RAFT_MSG_VOTE_RESP || m->type == RAFT_MSG_APP_RESP));
