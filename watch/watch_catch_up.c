@@ -55,6 +55,15 @@ static void turn_begin(struct watch_hub *h)
     h->turn.revs = h->turn.read_bytes = 0;
 }
 
+/* Clients resume after the header's revision, so it claims no event that is still to come. Only a response with the
+ * maximum of revisions has the store's revision, as in etcd. */
+static int64_t header_revision(const struct watch_hub *h)
+{
+    if (h->turn.rev > h->rev)
+        return h->turn.rev - 1;
+    return h->turn.revs == RESPONSE_REVS_MAX ? h->o.source.revision(h->o.source.ctx) : h->turn.last_rev;
+}
+
 /* Sends what was gathered: `w` has had everything below turn.rev. */
 static void turn_end(struct watch_hub *h)
 {
@@ -62,7 +71,7 @@ static void turn_end(struct watch_hub *h)
 
     h->turn.watcher = NULL;
     if (h->turn.frames.count > 0)
-        watch_events_send(w, &h->turn.frames, h->o.source.revision(h->o.source.ctx));
+        watch_events_send(w, &h->turn.frames, header_revision(h));
     watcher_move_on(w, h->turn.rev);
     if (w->next_rev > h->rev)
         watcher_go_live(w);

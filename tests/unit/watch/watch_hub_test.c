@@ -873,7 +873,10 @@ Test(watch_hub, catch_up_responses_are_smaller_when_many_are_behind)
         cr_assert_lt(steps, 27, "those who get nothing do not hold up the others for long");
     }
     for (int i = 0; i < 3; i++) {
-        cr_expect_gt(next(c)->n_events, 0);
+        const Etcdserverpb__WatchResponse *r = next(c);
+
+        cr_assert_gt(r->n_events, 0);
+        cr_expect_eq(r->header->revision, r->events[r->n_events - 1]->kv->mod_revision);
         cr_expect_geq(c->got_bytes[c->read - 1], 256 * 1024);
         cr_expect_lt(c->got_bytes[c->read - 1], 260 * 1024);
     }
@@ -1066,6 +1069,7 @@ static void large_take(void *ctx, struct bytes response)
         cr_expect(response.len < CLIENTS_TAKE || alone, "%s: %zu bytes", l->name, response.len);
         cr_expect(l->next_event == 0 || r->fragment, "%s: a revision is cut", l->name);
         cr_expect_geq(r->header->revision, l->next_rev - (l->next_event == 0), "%s", l->name);
+        cr_expect(r->fragment || r->header->revision < l->next_rev, "%s: the header is ahead", l->name);
         l->messages++;
     }
     arena_deinit(&arena);
@@ -1689,8 +1693,10 @@ static void model_events(struct model *m, struct model_watcher *w, const Etcdser
     }
     if (!r->fragment) { /* a revision is whole: the next change the watcher wants is of a later one */
         const struct change *after = model_next(m, w);
-        if (after != NULL)
+        if (after != NULL) {
             cr_assert_gt(after->rev, w->last_rev, "half of revision %d", (int)w->last_rev);
+            cr_assert(revs == 1000 || after->rev > r->header->revision, "the header claims %d", (int)after->rev);
+        }
     }
 }
 
