@@ -89,7 +89,12 @@ static const ProtobufCFieldDescriptor *known_field(const ProtobufCMessageDescrip
 
 /* --- validation --------------------------------------------------------------------------------------------------- */
 
-/* A plain message is what an encoder writes: known fields in order, each once or as a list. */
+static bool is_default(const ProtobufCFieldDescriptor *const f, const struct wire_field *const w)
+{
+    return pb_omits_default(f) && (w->kind == WIRE_VARINT ? w->value : w->bytes.len) == 0;
+}
+
+/* A plain message is what an encoder writes: known fields in order, each once or as a list, and no default values. */
 static enum pb_verdict judge(const ProtobufCMessageDescriptor *const kind, const enum pb_mode mode, struct bytes in,
                              const int levels, bool *const plain)
 {
@@ -102,7 +107,7 @@ static enum pb_verdict judge(const ProtobufCMessageDescriptor *const kind, const
         if (!take_field(&in, mode, &w, 0))
             return PB_MALFORMED;
         f = known_field(kind, &w);
-        if (f == NULL || (w.number <= last && f->label != PROTOBUF_C_LABEL_REPEATED))
+        if (f == NULL || is_default(f, &w) || (w.number <= last && f->label != PROTOBUF_C_LABEL_REPEATED))
             *plain = false;
         last = w.number > last ? w.number : last;
         if (f != NULL && f->type == PROTOBUF_C_TYPE_MESSAGE)
@@ -227,6 +232,8 @@ static void write_field(const ProtobufCFieldDescriptor *const f, const struct pi
 {
     const struct wire_field *const last = &given.items[given.count - 1];
 
+    if (is_default(f, last))
+        return;
     if (f->type == PROTOBUF_C_TYPE_MESSAGE) {
         const size_t at = out->len;
 

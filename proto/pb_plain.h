@@ -2,7 +2,8 @@
  *
  * A request enters the Raft log as bytes, and an etcd member stops permanently at an entry that its parser rejects. So
  * the request is validated as strictly as in etcd, and everything that parsers disagree on is removed: unknown fields,
- * fields with the wrong wire type, and submessages that are split into several occurrences.
+ * fields with the wrong wire type, submessages that are split into several occurrences, and fields with their default
+ * value. etcd 3.6 tells an empty range_end from a missing one, and takes it for "all keys from this one on".
  *
  * Logs of etcd and of older versions hold requests as they came, and must still be read. The lenient mode is for them:
  * it accepts varints of more than 64 bits and groups that end with another number, does not check UTF-8, and removes
@@ -25,6 +26,12 @@ enum pb_verdict pb_make_plain(const ProtobufCMessageDescriptor *kind, enum pb_mo
 /* Guards protobuf-c, which recurses once per level. Also false if `message` is malformed in the lenient mode. */
 bool pb_nests_within(const ProtobufCMessageDescriptor *kind, struct bytes message, int levels);
 bool pb_field_number_valid(uint64_t number);
+/* Whether an encoder leaves the field out if it is 0 or empty. In a list, a oneof or a submessage, presence counts. */
+static inline bool pb_omits_default(const ProtobufCFieldDescriptor *f)
+{
+    return f->label == PROTOBUF_C_LABEL_NONE && f->type != PROTOBUF_C_TYPE_MESSAGE &&
+           (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0;
+}
 /* Whether the structs and lists that decoding allocates, keys and values aside, fit into `bytes_max`. Allocates nothing. */
 bool pb_decodes_within(const ProtobufCMessageDescriptor *kind, struct bytes message, size_t bytes_max);
 /* Looks at the top-level strings of `message`, which must be valid. C code would cut a name at a zero byte, and so read

@@ -1,6 +1,7 @@
 #include "proto/pb_read.h"
 
 #include "base/encoding/varint.h"
+#include "proto/pb_plain.h"
 
 enum {
     READ_BYTES_MAX = 64 << 10, /* if values are copied: a late fallback allocates them twice */
@@ -147,8 +148,9 @@ static bool read_field(const ProtobufCFieldDescriptor *f, const struct pb_place 
     if ((f->label != PROTOBUF_C_LABEL_NONE && !listed) || !choose(f, base))
         return false;
     if (wire == 0)
-        return varint_read(in, VARINT_BYTES_MAX, &v) && set_number(f, base + f->offset, v);
-    if (wire != 2 || !read_piece(in, &piece))
+        return varint_read(in, VARINT_BYTES_MAX, &v) && (v != 0 || !pb_omits_default(f)) &&
+               set_number(f, base + f->offset, v);
+    if (wire != 2 || !read_piece(in, &piece) || (piece.len == 0 && pb_omits_default(f)))
         return false;
     switch (f->type) {
     case PROTOBUF_C_TYPE_BYTES:

@@ -1,8 +1,8 @@
 /* pb_read -- a single-pass decoder for messages in the form that clients normally write.
  *
  * protobuf-c's parser makes three passes, and supports features that clients do not use: split fields, packed lists,
- * groups and unknown fields. A message with any of these, or a malformed one, is declined here, and pb_decode() falls
- * back to that parser. */
+ * groups, unknown fields and explicit default values. A message with any of these, or a malformed one, is declined
+ * here, and pb_decode() falls back to that parser. */
 #ifndef ORLOP_PROTO_PB_READ_H
 #define ORLOP_PROTO_PB_READ_H
 

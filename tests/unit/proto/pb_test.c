@@ -112,6 +112,15 @@ Test(pb, a_request_is_made_plain)
         {"pieces", BYTES_LIT("\x12\x06\x12\x01v\x0a\x01j\x12\x03\x0a\x01k"), BYTES_LIT("\x12\x06\x0a\x01k\x12\x01v")},
         {"another one between", BYTES_LIT("\x12\x03\x12\x01v\x0a\x00\x12\x03\x0a\x01k"),
          BYTES_LIT("\x12\x03\x0a\x01k")},
+        {"an empty range_end", BYTES_LIT("\x1a\x05\x0a\x01k\x12\x00"), BYTES_LIT("\x1a\x03\x0a\x01k")},
+        {"emptied later", BYTES_LIT("\x1a\x08\x0a\x01k\x12\x01z\x12\x00"), BYTES_LIT("\x1a\x03\x0a\x01k")},
+        {"a zero", BYTES_LIT("\x12\x05\x0a\x01k\x18\x00"), BYTES_LIT("\x12\x03\x0a\x01k")},
+        {"in a nested transaction", BYTES_LIT("\x22\x09\x12\x07\x0a\x05\x0a\x01k\x12\x00"),
+         BYTES_LIT("\x22\x07\x12\x05\x0a\x03\x0a\x01k")},
+        {"a comparison keeps its empty value", BYTES_LIT("\x22\x07\x0a\x05\x3a\x00\x82\x04\x00"),
+         BYTES_LIT("\x22\x04\x0a\x02\x3a\x00")},
+        {"and its version 0", BYTES_LIT("\x22\x06\x0a\x04\x08\x00\x20\x00"), BYTES_LIT("\x22\x04\x0a\x02\x20\x00")},
+        {"an empty operation stays", BYTES_LIT("\x1a\x02\x12\x00"), BYTES_LIT("\x1a\x00")},
     };
     struct arena a = {0};
 
