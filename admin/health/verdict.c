@@ -70,6 +70,8 @@ RULE(urls_pending, WARN, OTHER, "The leader must reach it at these URLs. Search 
 RULE(token_differs, WARN, OTHER, "Give every member the same token. Otherwise --auto-join and --auto-restore refuse a "
      "member that has lost its data.");
 RULE(setting_differs, NOTE, OTHER, "Set it on every member. Otherwise recovery depends on which member fails or leads.");
+RULE(quota_differs, NOTE, OTHER, "Give every member the same --quota-backend-bytes. The smallest quota limits the whole "
+     "cluster.");
 RULE(debug_logging, NOTE, OTHER, "Restart it with --log-level info.");
 RULE(learner, NOTE, OTHER, "When it has caught up, promote it with orlopctl member promote.");
 RULE(one_voter, NOTE, OTHER, "Three members tolerate one failure. Add each with orlopctl member add --learner, start it, "
@@ -373,6 +375,24 @@ static void check_agreement(const struct verdict_input *in, struct verdict *v)
     }
 }
 
+static void check_quotas(const struct verdict_input *in, struct verdict *v)
+{
+    const struct verdict_member *least = NULL;
+
+    EACH_MEMBER(m, in)
+        if (m->report != NULL && m->report->quota_bytes > 0 &&
+            (least == NULL || m->report->quota_bytes < least->report->quota_bytes))
+            least = m;
+    EACH_MEMBER(m, in) {
+        if (least == NULL || m->report == NULL || m->report->quota_bytes == REPORT_UNKNOWN ||
+            m->report->quota_bytes == least->report->quota_bytes)
+            continue;
+        add(v, quota_differs_rule, least, "its quota of %" PRId64 " bytes is smaller than that of %s",
+            least->report->quota_bytes, m->name);
+        return;
+    }
+}
+
 /* --- backup ----------------------------------------------------------------------------------- */
 
 static const char *reason_of(const struct report *r)
@@ -449,6 +469,7 @@ void verdict_make(const struct verdict_input *in, struct verdict *v)
         check_settings(m, m->report, v);
     }
     check_agreement(in, v);
+    check_quotas(in, v);
     check_backup(in, v);
     if (up < 2 && in->member_count > 1)
         v->data = REPORT_DATA_UNKNOWN; /* nothing to compare with; the members that are down are findings already */

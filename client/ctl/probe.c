@@ -260,7 +260,7 @@ static void read_status(struct ctl *c, const struct probe *p, struct verdict_mem
         report_init(r);
     r->has_leader = s->leader != 0;
     r->db_bytes = s->dbsize;
-    r->quota_bytes = s->dbsizequota;
+    r->quota_bytes = s->dbsizequota == 0 ? REPORT_UNKNOWN : s->dbsizequota < 0 ? 0 : s->dbsizequota;
     m->report = r;
     m->is_up = true;
     m->is_leader = s->leader == m->id;

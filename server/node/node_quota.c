@@ -1,8 +1,9 @@
 /* The quota: which writes it rejects, and how --auto-compaction-at-quota makes room.
  *
  * Without that flag the quota counts live data and history. With it, only live data gets a write rejected. History may
- * use the rest, and is compacted in rounds, oldest first, while the database is above a threshold. Every member proposes
- * by its own size, so it depends on no leader's flags. Writers that outrun the removal wait here. */
+ * use the rest, and is compacted in rounds, oldest first, while the database is above a threshold. Every voter proposes
+ * by its own size, so it depends on no leader's flags. A learner takes no writes, and does not decide how much history
+ * the cluster keeps. Writers that outrun the removal wait here. */
 #include <assert.h>
 
 #include "base/min.h"
@@ -102,8 +103,8 @@ static bool can_compact(const struct node *n)
 
 static bool wants_round(const struct node *n)
 {
-    return node_quota_presses(n) && n->life == LIFE_READY && !quota_of(n)->compaction.in_flight &&
-           !node_compact_runs(n) && can_compact(n);
+    return node_quota_presses(n) && n->life == LIFE_READY && !node_is_learner(n) &&
+           !quota_of(n)->compaction.in_flight && !node_compact_runs(n) && can_compact(n);
 }
 
 /* A round keeps the newer half of the revisions. If that frees little, the bytes are in the newest revisions, and the

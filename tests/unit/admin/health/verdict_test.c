@@ -177,6 +177,8 @@ Test(verdict, each_rule_fires_at_its_threshold_and_not_before)
         {AT(wal_disk_free_bytes), VERDICT_DISK_FREE_BYTES, 0, "disk_low:m2 "},
         {AT(fsync_p99_us), 64000, 64001, "disk_slow:m2 "},
         {AT(db_bytes), 79, 80, "quota_high:m2 "},
+        {AT(quota_bytes), 100, 99, "quota_differs:m2 "},
+        {AT(quota_bytes), 100, 0, "quota_differs:m1 "}, /* no quota */
         {AT(open_files), 80, 81, "files_high:m2 "},
         {AT(disk_hangs), 0, 1, "disk_hangs:m2 "},
         {AT(has_leader), 1, 0, "member_leaderless:m2 "},
