@@ -65,6 +65,7 @@ struct server {
     struct slow_calls *slow;            /* likewise */
     struct server_usage *counting;
     struct server_recover recover;
+    struct shared_ca shared_ca;
     struct served served[SERVER_PORTS_MAX + 1]; /* and an adopted socket */
     size_t served_count, closing;
     struct runtime_timer *timer, *prepare_timer, *stop_timer, *sample_timer;
@@ -813,7 +814,7 @@ static err_t open_services(struct server *s, char *report, size_t size)
     rpc = rpc_options_of(s);
     s->rpc = rpc_server_new(&rpc);
     s->http = server_http_new(&(struct server_http_options){c, s->runtime, s->o.snapshots, s->o.host.publisher,
-                                                            grpc_of(s), s->tracing, s->usage, s->slow});
+                                                            grpc_of(s), s->tracing, s->usage, s->slow, &s->shared_ca});
     err = server_peers_open(&peers, report, size, &s->peers);
     if (err == OK)
         err = server_backup_open(c, s->runtime, s->logger, report, size, &s->backup);
@@ -843,6 +844,7 @@ err_t server_open(const struct server_options *o, char *report, size_t report_si
     s->o = *o;
     s->config = c;
     s->logger = o->host.logger;
+    s->shared_ca = (struct shared_ca){.config = c, .logger = s->logger};
     s->clients.limit = (int64_t)config_memory(c).clients;
     s->stop.run = stop_asked;
     open_publisher(s);
@@ -871,7 +873,7 @@ static void start_services(struct server *s)
         s->counting = server_usage_start(
             &(struct server_usage_options){s->usage, s->runtime, s->node, s->store.booted.store, s->logger});
     server_peers_start(s->peers, s->node, s->rpc, &s->store);
-    s->recover = (struct server_recover){s->config,    s->runtime, s->logger,          s->node,
+    s->recover = (struct server_recover){s->config,    s->runtime, s->logger,          s->node, &s->shared_ca,
                                          s->o.recover, &s->ended,  restart_to_recover, s};
     server_peers_attach_recover(s->peers, &s->recover);
     s->check = server_check_new(&(struct server_check_options){s->config, s->runtime, transport, s->node, s->logger});
@@ -889,6 +891,7 @@ static void start_services(struct server *s)
                                                                             .logger = s->logger},
                                                                            s->node,
                                                                            &s->store,
+                                                                           &s->shared_ca,
                                                                            serve_probes,
                                                                            join_refused,
                                                                            s});
@@ -987,6 +990,7 @@ void server_close(struct server *s)
     server_store_close(&s->store, clean);
     usage_free(s->usage);
     slow_calls_free(s->slow);
+    shared_ca_deinit(&s->shared_ca);
     publisher_deinit(&s->own_publisher);
     mem_free(s);
 }

@@ -22,6 +22,7 @@ static const struct field report_fields[] = {
     R(watchers), R(slow_watchers), R(other_history_peers), R(has_backup), R(backup_age_s), R(backup_failing),
     R(backup_verified_unix_s), R(backup_shares_disk), R(backup_missing), R(unsafe_no_fsync), R(debug_logging),
     R(force_new_cluster), R(force_names_nobody), R(auto_join), R(auto_restore), R(token_hash), R(split_members),
+    R(peer_port_admits_clients), R(auth_enabled),
     R(urls_pending), R(has_witness), R(one_copy), R(lacks_writes),
 };
 static const struct field link_fields[] = {L(connected), L(silent_s), L(lag), L(data)};

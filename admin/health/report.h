@@ -44,6 +44,7 @@ struct report {
     int64_t token_hash;    /* of --initial-cluster-token */
     int64_t split_members; /* how many members would form a second cluster by its flags if they started empty */
     int64_t urls_pending;  /* --auto-join has not registered its peer URLs */
+    int64_t peer_port_admits_clients, auth_enabled; /* the first: it accepts a client's certificate */
     bool has_sample;
     struct hour_sample sample; /* the newest */
     struct report_link links[REPORT_LINKS_MAX];

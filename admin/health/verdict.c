@@ -67,6 +67,8 @@ RULE(forced, WARN, OTHER, "Remove this flag, or --force-new-cluster-on, from its
      "configuration file; restart it.");
 RULE(can_split, WARN, OTHER, "List all members in --initial-cluster, or set --initial-cluster-state=existing; restart it.");
 RULE(urls_pending, WARN, OTHER, "The leader must reach it at these URLs. Search its log for \"auto-join: waiting\".");
+RULE(shared_ca, WARN, OTHER, "On every member, set --peer-cert-allowed-cn to the common names of the members' "
+     "certificates, or give the peers their own CA. Restart one member at a time.");
 RULE(token_differs, WARN, OTHER, "Give every member the same token. Otherwise --auto-join and --auto-restore refuse a "
      "member that has lost its data.");
 RULE(setting_differs, NOTE, OTHER, "Set it on every member. Otherwise recovery depends on which member fails or leads.");
@@ -322,6 +324,13 @@ static void check_settings(const struct verdict_member *m, const struct report *
     }
     if (r->urls_pending == 1)
         add(v, urls_pending_rule, m, "the cluster has not registered its --initial-advertise-peer-urls");
+    if (r->peer_port_admits_clients == 1) {
+        struct verdict_finding rule = shared_ca_rule;
+
+        if (r->auth_enabled != 1) /* clients have full access anyway */
+            rule.level = VERDICT_NOTE;
+        add(v, rule, m, "its peer port accepts client certificates, so a client can bypass users and roles");
+    }
     if (r->debug_logging == 1)
         add(v, debug_logging_rule, m, "debug logging is on, which costs CPU time and disk space");
 }

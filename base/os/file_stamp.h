@@ -3,6 +3,7 @@
 #define ORLOP_BASE_FILE_STAMP_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <sys/stat.h>
 
 struct file_stamp {

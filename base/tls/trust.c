@@ -168,6 +168,42 @@ err_t trust_open(const char *ca_file, char *report, size_t report_size, X509_STO
     return OK;
 }
 
+static bool vouches_for(const X509 *ca, X509 *other)
+{
+    EVP_PKEY *key = X509_get0_pubkey(ca);
+
+    return EVP_PKEY_eq(key, X509_get0_pubkey(other)) == 1 || (is_issued_by(other, ca) && X509_verify(other, key) == 1);
+}
+
+static bool stores_overlap(X509_STORE *store, X509_STORE *other_store)
+{
+    STACK_OF(X509) *cas = X509_STORE_get1_all_certs(store), *others = X509_STORE_get1_all_certs(other_store);
+    bool found = false;
+
+    for (int i = 0; i < sk_X509_num(cas); i++)
+        for (int k = 0; k < sk_X509_num(others) && !found; k++)
+            found = vouches_for(sk_X509_value(cas, i), sk_X509_value(others, k));
+    sk_X509_pop_free(cas, X509_free);
+    sk_X509_pop_free(others, X509_free);
+    ERR_clear_error();
+    return found;
+}
+
+err_t trust_files_overlap(const char *ca_file, const char *other_file, bool *out)
+{
+    X509_STORE *store = NULL, *other = NULL;
+    char report[1];
+    err_t err = trust_open(ca_file, report, sizeof report, &store);
+
+    if (err == OK)
+        err = trust_open(other_file, report, sizeof report, &other);
+    if (err == OK)
+        *out = stores_overlap(store, other);
+    X509_STORE_free(store);
+    X509_STORE_free(other);
+    return err;
+}
+
 /* --- the way to it --------------------------------------------------------------------------------------------------- */
 
 struct search {

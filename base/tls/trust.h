@@ -29,6 +29,9 @@ MUST_CHECK err_t trust_open(const char *ca_file, char *report, size_t report_siz
 /* The file with the CA certificates of this Linux distribution; NULL: there is none. */
 const char *trust_system_bundle(void);
 
+/* *out: `ca_file` trusts the certificates that a CA of `other_file` issues, because it has that CA or its issuer. */
+MUST_CHECK err_t trust_files_overlap(const char *ca_file, const char *other_file, bool *out);
+
 /* 1 or 0, with the error in `ctx`. For servers: certificates of clients; for clients: certificates of servers. They must be for
  * the name that trust_expect() has set, if there is one. */
 int trust_verify_client(X509_STORE_CTX *ctx, void *unused);

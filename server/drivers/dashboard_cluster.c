@@ -10,6 +10,7 @@
 #include "server/drivers/ignored_flags.h"
 #include "server/drivers/server_auto_join.h"
 #include "server/drivers/server_backup.h"
+#include "server/drivers/shared_ca.h"
 #include "server/metrics/process_stats.h"
 #include "server/node/node_compare.h"
 #include "server/node/witness/node_witness.h"
@@ -108,6 +109,8 @@ void dashboard_cluster_report(const struct dashboard_facts *f, struct report *ou
         .token_hash = token_hash(f),
         .split_members = f->auto_join == NULL ? 0 : (int64_t)server_auto_join_split_members(f->auto_join),
         .urls_pending = f->auto_join != NULL && server_auto_join_urls_pending(f->auto_join),
+        .peer_port_admits_clients = shared_ca_admits_clients(f->shared_ca),
+        .auth_enabled = node_auth(f->node)->enabled,
         .has_witness = node_needs_witness(f->node),
         .one_copy = raft.witness.one_copy,
         .lacks_writes = raft.witness.awaited != 0,

@@ -12,6 +12,7 @@
 struct auth_user;
 struct server_auto_join;
 struct server_backup;
+struct shared_ca;
 struct usage;
 
 struct dashboard_facts { /* all borrowed */
@@ -23,6 +24,7 @@ struct dashboard_facts { /* all borrowed */
     const struct server_backup *backup;       /* NULL: there is none */
     struct usage *usage;                      /* NULL: it is not counted */
     const struct server_auto_join *auto_join; /* NULL: the flag is not set */
+    struct shared_ca *shared_ca;
     /* Filled in by server_dashboard.c: */
     uint64_t started_ms;
     const struct hour *hour, *cluster_hour;

@@ -32,11 +32,14 @@ static void answered(struct join_link *l, uint64_t ask_id, int http_status, stru
 bool server_auto_join_handle(struct server_auto_join *a, struct peer_request *r)
 {
     struct buf body = {0};
+    bool may_be_client;
 
     if (a == NULL || a->stopped || !bytes_eq(r->path, BYTES_LIT(JOIN_PATH)))
         return false;
-    join_link_reply(r, bytes_eq(r->method, BYTES_LIT("POST")) && join_gate_asked(a->gate, now_ms(a), r->body, &body),
-                    &body);
+    may_be_client = shared_ca_refuses(a->o.shared_ca, a->o.node, now_ms(a), r);
+    join_link_reply(
+        r, bytes_eq(r->method, BYTES_LIT("POST")) && join_gate_asked(a->gate, now_ms(a), r->body, may_be_client, &body),
+        &body);
     runtime_wake(a->o.link.runtime);
     return true;
 }

@@ -5,6 +5,7 @@
 
 #include "server/drivers/join_link.h"
 #include "server/drivers/server_boot.h"
+#include "server/drivers/shared_ca.h"
 
 struct server_auto_join;
 
@@ -12,6 +13,7 @@ struct server_auto_join_options { /* all borrowed */
     struct join_link link;        /* without `answered` */
     struct node *node;
     const struct server_store *store;
+    struct shared_ca *shared_ca;
     void (*waits)(void *ctx); /* once: the member will not be ready soon, so probes should be answered */
     void (*refused)(void *ctx, const char *error); /* the member must stop */
     void *ctx;

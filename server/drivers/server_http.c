@@ -559,6 +559,7 @@ static struct dashboard_facts facts(const struct server_http *h)
         .backup = h->backup,
         .usage = h->o.usage,
         .auto_join = h->auto_join,
+        .shared_ca = h->o.shared_ca,
     };
 }
 

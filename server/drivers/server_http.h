@@ -14,6 +14,7 @@ struct server_auto_join;
 struct server_backup;
 struct server_http;
 struct publisher;
+struct shared_ca;
 struct slow_calls;
 struct snapshot_stats;
 struct usage;
@@ -27,6 +28,7 @@ struct server_http_options {
     struct tracing *tracing;                /* borrowed; NULL: none */
     struct usage *usage;                    /* borrowed; NULL: nobody counts it */
     struct slow_calls *slow;                /* borrowed; for the dashboard */
+    struct shared_ca *shared_ca;            /* borrowed */
 };
 
 /* Made before the listeners; says "no leader" until it is attached. */

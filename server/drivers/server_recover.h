@@ -7,6 +7,7 @@
 
 #include "admin/recovery/survivor.h"
 #include "server/config/config.h"
+#include "server/drivers/shared_ca.h"
 #include "server/node/catch_up.h"
 #include "server/node/node.h"
 #include "server/peers/peers.h"
@@ -27,6 +28,7 @@ struct server_recover { /* all borrowed */
     struct runtime *runtime;
     struct logger *logger;
     struct node *node;
+    struct shared_ca *shared_ca;
     struct recover_attempt *attempt;
     const atomic_bool *stop;    /* ends a read of the backup */
     void (*restart)(void *ctx); /* the order in `attempt` is accepted */

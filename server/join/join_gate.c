@@ -557,7 +557,7 @@ static void judge_member(struct visit *v)
     }
 }
 
-static void judge(struct visit *v)
+static void judge(struct visit *v, bool may_be_client)
 {
     const struct join_gate_options *o = &v->g->o;
     const struct join_request *q = v->q;
@@ -566,6 +566,12 @@ static void judge(struct visit *v)
         respond(v, JOIN_REFUSED,
                 "client authentication is on, so --auto-join requires peer certificates: use https peer URLs with "
                 "--peer-client-cert-auth on every member");
+    else if (may_be_client)
+        respond(v, JOIN_WAIT,
+                "the peers' CA also signs client certificates, and this process's certificate names no member. For a "
+                "new member, run `orlopctl member add %s --learner --peer-urls=%s`; for a member that has moved, issue "
+                "a certificate with its name as the common name",
+                q->from.name, q->urls[0]);
     else if (q->from.cluster_id != 0 && q->from.cluster_id != o->own.from.cluster_id)
         respond(v, JOIN_WAIT,
                 "this data directory belongs to cluster %" PRIx64 ", but %s is in cluster %" PRIx64
@@ -581,7 +587,8 @@ static void judge(struct visit *v)
         judge_joiner(v);
 }
 
-bool join_gate_asked(struct join_gate *g, uint64_t now_ms, struct bytes request, struct buf *response)
+bool join_gate_asked(struct join_gate *g, uint64_t now_ms, struct bytes request, bool may_be_client,
+                     struct buf *response)
 {
     struct arena arena = {0};
     struct join_request q;
@@ -591,7 +598,7 @@ bool join_gate_asked(struct join_gate *g, uint64_t now_ms, struct bytes request,
 
     if (valid) {
         node_raft_status(g->o.node, &v.raft);
-        judge(&v);
+        judge(&v, may_be_client);
         v.r.text = v.text;
         v.r.from_leader = v.raft.role == RAFT_LEADER;
         join_response_encode(&v.r, v.cluster, g->o.met, response);

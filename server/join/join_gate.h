@@ -14,7 +14,8 @@
  *   3. A member ID is given only to the data directory that it is bound to, and only until that member has started.
  *   4. A name that an operator removed is not added. The gate's own removals are marked, and bar no name.
  *      A removed member that has data returns only after a recovery: --force-new-cluster may have been a mistake.
- *   5. Without authenticated peers, nothing is granted while client authentication is on.
+ *   5. Without authenticated peers, nothing is granted while client authentication is on. Nothing is granted to
+ *      a caller whose certificate may be a client's.
  *   6. Nothing is granted to a process with another token, or with a name that several members have.
  *   7. Nothing is proposed for a process until the leader has reached it at each of its peer URLs.
  *   8. --max-learners limits the learners that are catching up. A permanent or a dead one blocks nobody. */
@@ -47,7 +48,8 @@ struct join_gate *join_gate_new(const struct join_gate_options *o);
 void join_gate_free(struct join_gate *g); /* before the node; NULL is fine */
 
 /* Appends the response. False: the request is invalid. node_turn() must follow. */
-bool join_gate_asked(struct join_gate *g, uint64_t now_ms, struct bytes request, struct buf *response);
+bool join_gate_asked(struct join_gate *g, uint64_t now_ms, struct bytes request, bool may_be_client,
+                     struct buf *response);
 /* The end of a request on `transport`. False: it was not the gate's. */
 bool join_gate_answered(struct join_gate *g, uint64_t now_ms, uint64_t ask_id, int http_status, struct bytes body);
 /* Why this member has no leader, and the remedy. */

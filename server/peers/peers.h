@@ -33,6 +33,7 @@
 #include "server/net/tls/tls_options.h"
 
 struct peers;
+struct tls_session;
 
 enum {
     PEER_MESSAGES_MAX = 4096,                  /* waiting for one stream, as etcd has it */
@@ -58,6 +59,8 @@ struct peer_request {
     struct bytes peer_urls; /* X-PeerURLs; or empty */
     void *handler_state;    /* the handler's own */
 };
+/* The caller's session, or NULL without TLS. Only inside peers_callbacks.handle, and before the answer. */
+struct tls_session *peer_request_tls(struct peer_request *r);
 /* After peers_callbacks.upload said to wait. */
 void peer_request_resume(struct peer_request *r);
 /* Answers and ends the request; at once or later, exactly once. If the connection is gone by then:

@@ -415,6 +415,11 @@ static bool take_upload(struct inbound *in, struct bytes part)
     return in->state == INBOUND_READING; /* it may have been answered */
 }
 
+struct tls_session *peer_request_tls(struct peer_request *r)
+{
+    return LIST_ENTRY(r, struct inbound_request, request)->in->l->tls;
+}
+
 void peer_request_resume(struct peer_request *r)
 {
     struct inbound *in = LIST_ENTRY(r, struct inbound_request, request)->in;

@@ -220,6 +220,8 @@ def deploy_and_secure_a_cluster(site: Site) -> None:
     site.follow(RESTORE, "Restore keys")
     expect_everywhere(site, {"greeting": "hello"})
     site.follow("docs/operate/security.md", "Enable authentication")
+    report = site.shell("orlopctl doctor || true")
+    expect("members are reachable" in report and "peer port" not in report, f"doctor: {report}")
     serials = re.findall(r"^serial=(\w+)$", site.follow("docs/operate/security.md", "Renew certificates"), re.M)
     expect(len(serials) == 2 and serials[0] == serials[1], f"the member presents another certificate: {serials}")
     site.follow("docs/deploy/systemd.md", "Allow another directory")

@@ -125,7 +125,7 @@ static void asked(struct cs *s, const struct cs_event *request)
         return;
     s->asker = &s->members[request->from];
     if (m->up)
-        CS_CHECK(s, "codec", join_gate_asked(m->join.gate, cs_member_ms(m), buf_bytes(&request->bytes), &body),
+        CS_CHECK(s, "codec", join_gate_asked(m->join.gate, cs_member_ms(m), buf_bytes(&request->bytes), false, &body),
                  "%s cannot decode a join request", m->name);
     else
         joiner_respond(m->join.joiner, &body);

@@ -110,6 +110,22 @@ int tls_peer_read(struct tls_session *s, uint8_t *out, size_t cap)
     return -1;
 }
 
+bool tls_peer_is_valid_for(const struct tls_session *s, const char *host)
+{
+    return trust_name_fits(SSL_get0_peer_certificate(s->ssl), host);
+}
+
+bool tls_peer_shares_common_name(struct tls_session *s)
+{
+    struct buf own = {0};
+    bool same;
+
+    trust_common_name(SSL_CTX_get0_certificate(s->loaded->dial), &own);
+    same = own.len > 0 && bytes_eq(buf_bytes(&own), tls_common_name(s));
+    buf_deinit(&own);
+    return same;
+}
+
 void tls_peer_log_rejected(const struct tls_session *s, struct logger *logger, int fd, const char *why)
 {
     tls_log_rejected(s, logger, fd, true, why);

@@ -33,6 +33,11 @@ struct tls_address_question *tls_peer_question(const struct tls_session *s, int 
 bool tls_peer_resolve(struct tls_address_question *q); /* true: it fits; for a pool thread */
 void tls_peer_question_free(struct tls_address_question *q);
 
+/* Of an accepted session with a verified certificate: it is valid for `host`; it has the common name that this member
+ * dials with, which is not empty. */
+bool tls_peer_is_valid_for(const struct tls_session *s, const char *host);
+bool tls_peer_shares_common_name(struct tls_session *s);
+
 /* Logs `rejected connection on peer endpoint`. */
 void tls_peer_log_rejected(const struct tls_session *s, struct logger *logger, int fd, const char *why);
 

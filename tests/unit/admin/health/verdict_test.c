@@ -186,6 +186,7 @@ Test(verdict, each_rule_fires_at_its_threshold_and_not_before)
         {AT(unsafe_no_fsync), 0, 1, "no_fsync:m2 "},
         {AT(force_new_cluster), 0, 1, "forced:m2 "},
         {AT(split_members), 0, 1, "can_split:m2 "},
+        {AT(peer_port_admits_clients), 0, 1, "shared_ca:m2 "},
         {AT(token_hash), 7, 8, "token_differs:m2 "},
         {AT(auto_join), 1, 0, "setting_differs:m2 "},
         {AT(auto_restore), 1, 0, "setting_differs:m2 "},
