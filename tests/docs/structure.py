@@ -59,6 +59,13 @@ def the_manual_stays_short():
 
 
 @test
+def no_unit_setting_names_the_share():
+    """systemd accesses such a path before it starts the member, and hangs while the share is down."""
+    setting = re.compile(r"(Paths|MountsFor)=-?/mnt/backup")
+    expect_equal([page for page in WRITTEN if setting.search(Path(ROOT, page).read_text())], [], "pages with such a setting")
+
+
+@test
 def every_alert_has_a_runbook():
     alerts = re.findall(r"alert: (\w+)", Path(ROOT, "docs/monitoring/alerts.yml").read_text())
     expect(alerts, "alerts.yml has no alerts")

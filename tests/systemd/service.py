@@ -42,7 +42,7 @@ def the_sandbox_is_tight_and_allows_backups():
 
     host.run(r"""install -d -o orlop /mnt/backup
         mkdir /etc/systemd/system/orlop.service.d
-        printf '[Service]\nReadWritePaths=/mnt/backup\n' >/etc/systemd/system/orlop.service.d/paths.conf
+        printf '[Service]\nReadWritePaths=/mnt\n' >/etc/systemd/system/orlop.service.d/paths.conf
         echo ETCD_BACKUP_TARGET=file:///mnt/backup >>/etc/default/orlop
         systemctl daemon-reload; systemctl restart orlop
         orlopctl put k v; orlopctl defrag; orlopctl snapshot save /tmp/saved.db""")
