@@ -186,15 +186,22 @@
     X(RELEASED_CLAIM_COUNTS, "a claim counts until its release is confirmed")                                          \
     X(RELEASE_TOO_LOW, "a release names less than what is committed")                                                  \
     X(LOST_WITNESS_VOTES, "an emptied witness is a fresh voter")                                                       \
+    X(PULSE_IGNORED, "the witness elects a disk that was rolled back")                                                 \
+    X(REVOKED_CLAIM_COUNTS, "a leader goes on alone after a recovery, or after its claim was overwritten")             \
+    X(STOPPING_MEMBER_CLAIMS, "a member takes a claim with it when it stops")                                          \
     X(WITNESS_VOTES_PAST_CONF, "the witness elects a log with an unapplied configuration")                             \
     X(WITNESS_COMMITS_PAST_CONF, "the witness commits beyond an unapplied configuration")                              \
     X(WITNESS_READS_PAST_CONF, "the witness confirms a leader that has an unapplied configuration")
 
 /* of cluster_sim, */
-#define WITNESS_MEMBER_MUTANTS(X) X(WITNESS_NOT_RENEWED, "a lost witness is not set up again")
+#define WITNESS_MEMBER_MUTANTS(X)                                                                                      \
+    X(WITNESS_NOT_RENEWED, "a lost witness is not set up again")                                                       \
+    X(FUTURE_RECORD_KEPT, "a witness stays in use after both disks were rolled back")                                  \
+    X(WITNESS_NOT_SHARED, "a witness is set up in a store that the other voter does not use")
 
 /* and of its liveness mode. */
 #define WITNESS_LIVENESS_MUTANTS(X)                                                                                    \
+    X(OLD_DISK_ELECTED, "the witness elects a member whose whole disk was rolled back")                                \
     X(WITNESS_ROW_LOST, "the witness's row is not in the batch")                                                       \
     X(WITNESS_REFUSES_OWNER, "a member that ran alone cannot lead after its restart")                                  \
     X(WITNESS_AWAITS_TRUST, "a restarted member stays silent until the other one is back")                             \

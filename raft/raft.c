@@ -109,6 +109,9 @@ static err_t on_event(struct raft *r, const struct raft_event *e)
     case RAFT_WITNESSED:
         raft_on_witnessed(r, e->witnessed);
         return OK;
+    case RAFT_STOPPING:
+        r->stopping = true;
+        return OK;
     }
     assert(false && "an event that exists");
     return OK;

@@ -215,6 +215,7 @@ struct raft_event {
         RAFT_PEER_DOWN,       /* the process of `peer` seems to have exited; may be false */
         RAFT_LOADED,          /* the result of ready.load; exactly one for each */
         RAFT_WITNESSED,       /* likewise, of ready.witness */
+        RAFT_STOPPING,        /* the member will stop soon */
     } type;
     uint64_t now_ms; /* monotonic; the only clock raft knows */
     union {
@@ -287,11 +288,20 @@ struct raft_ready {
     uint64_t deadline_ms; /* 4. send RAFT_TIMEOUT at or after this time; UINT64_MAX: never */
 };
 
-struct raft_witness_status { /* all zero without one */
-    enum witness_state state;
-    bool claimed;     /* this leader commits without the other voter */
-    bool one_copy;    /* that, or it is beginning or ending */
-    uint64_t awaited; /* there is no leader, and the witness would vote only for this other member; else 0 */
+enum raft_partner { /* what the other voter's pulse says while that voter holds the claim */
+                    RAFT_PARTNER_STILL,
+                    RAFT_PARTNER_UNKNOWN, /* it was not watched for long enough */
+                    RAFT_PARTNER_SERVES,
+};
+
+struct raft_witness_status {  /* all zero unless this is one of two voters; without a witness, all but `shared` */
+    enum witness_state state; /* also WITNESS_LOST if this leader's history cannot explain its newest record */
+    bool shared;              /* the other voter has stored a pulse of this term, so both use the same store */
+    bool claimed;             /* this leader commits without the other voter */
+    bool one_copy;            /* that, or it is beginning or ending */
+    bool outdated;            /* a pulse names an entry that this log lacks, although no claim explains that */
+    uint64_t awaited;         /* there is no leader, and the witness would vote only for this other member; else 0 */
+    enum raft_partner partner;
 };
 
 struct raft_status {

@@ -66,7 +66,7 @@ void raft_conf_set(struct raft *r, const struct raft_conf *c)
     uint64_t next = raft_tail_last(r) > 1 ? raft_tail_last(r) : 1;
 
     memcpy(old, r->peers, old_count * sizeof old[0]);
-    if (c->witness != r->conf.witness)
+    if (c->witness != r->conf.witness || c->voter_count != r->conf.voter_count)
         raft_witness_reset(r);
     r->conf = *c;
     r->peer_count = 0;

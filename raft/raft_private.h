@@ -132,6 +132,10 @@ struct witness { /* times are run_ms */
     struct witness_call call;     /* the last one */
     bool busy, call_due;          /* it has no result yet; it is not handed out yet */
     uint64_t retry_at_ms, poll_at_ms, probe_at_ms;
+    uint64_t pulsed_term, pulsed_since_ms; /* of this member's last pulse, and its first one of that term */
+    struct witness_pulse pulses[2];        /* this member's and the other voter's, as last read */
+    uint64_t read_ms, beat_ms;             /* when that was, and when the other's beat was first read; 0: never */
+    bool beat_changed;
     uint64_t claimed_term;              /* 0: none */
     uint64_t goal_index, goal_until_ms; /* the other voter has caught up if it gets there by then */
     struct timed commit;                /* since when the commit index has waited for the other voter */
@@ -140,7 +144,7 @@ struct witness { /* times are run_ms */
 struct raft {
     uint64_t id;
     uint32_t heartbeat_ms, election_ms;
-    bool pre_vote, never_campaign, uses_witness;
+    bool pre_vote, never_campaign, uses_witness, stopping;
     size_t append_bytes_max, inflight_max, inflight_bytes_max, keep_entries, keep_bytes;
     const struct tracer *tracer;
     struct prng prng;

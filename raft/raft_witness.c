@@ -15,17 +15,29 @@
  *   4. A leader stops counting the witness before it sends a release, which names its commit index.
  *   5. A lost witness does not vote.
  *   6. The witness counts for nothing beyond a configuration entry that is not applied: not for a candidate's log, a commit
- *      or a read. So that entry may change the voters and drop the witness at once. */
+ *      or a read. So that entry may change the voters and drop the witness at once.
+ *
+ * Those rules trust the disks and the store. These two limit the damage when that trust is misplaced:
+ *
+ *   7. A member whose log lacks an entry that a pulse names does not claim: its disk was rolled back.
+ *   8. A claim ends when a probe shows that it was revoked or is not the newest record. */
 #include "raft/raft_private.h"
 
 enum {
-    PROBE_ELECTIONS = 5, /* between the reads that only check that the witness is there */
-    LAG_ELECTIONS = 2,   /* that a commit may wait for a voter that does respond */
+    PROBE_ELECTIONS = 5,     /* between probes, which store a pulse and read the witness; 1 under a claim */
+    FIRST_PROBE_DIVISOR = 4, /* in a new term the interval starts at this part of an election timeout, and doubles */
+    STILL_ELECTIONS = 5,     /* without a new pulse, after which the holder of a claim counts as stopped */
+    LAG_ELECTIONS = 2,       /* that a commit may wait for a voter that does respond */
 };
+
+static bool is_one_of_two(const struct raft *r)
+{
+    return r->uses_witness && r->conf.voter_count == 2 && raft_conf_votes(&r->conf, r->id);
+}
 
 static bool is_in_use(const struct raft *r)
 {
-    return r->conf.witness != 0 && r->uses_witness && raft_conf_votes(&r->conf, r->id);
+    return r->conf.witness != 0 && is_one_of_two(r);
 }
 
 static const struct peer *other_voter(const struct raft *r)
@@ -72,6 +84,42 @@ const struct peer *raft_witness_partner(const struct raft *r)
     return is_in_use(r) && r->witness.state == WITNESS_READY ? other_voter(r) : NULL;
 }
 
+/* --- pulses --- */
+
+/* Without a witness it must also be certain that none is about to be set up: see struct witness_call. */
+static bool has_pulse(const struct raft *r)
+{
+    return r->leader != 0 && raft_term_at(r, r->commit) == r->term && r->term != 0 &&
+           (r->conf.witness != 0 || (!r->restoring && unapplied_conf_index(r) == UINT64_MAX));
+}
+
+static bool log_reaches_pulses(const struct raft *r)
+{
+    for (const struct witness_pulse *p = r->witness.pulses; p < r->witness.pulses + 2; p++)
+        if (p->index > r->commit && raft_term_at(r, p->index) != p->term)
+            return MUTANT(PULSE_IGNORED) || MUTANT(OLD_DISK_ELECTED);
+    return true;
+}
+
+static void take_pulses(struct raft *r, const struct witness_pulse pulses[2])
+{
+    struct witness *w = &r->witness;
+
+    if (w->read_ms == 0 || pulses[1].beat != w->pulses[1].beat) {
+        w->beat_changed = w->read_ms != 0;
+        w->beat_ms = r->run_ms;
+    }
+    w->read_ms = raft_max(r->run_ms, 1);
+    memcpy(w->pulses, pulses, sizeof w->pulses);
+}
+
+static uint64_t probe_interval_ms(const struct raft *r)
+{
+    const uint64_t longest = (uint64_t)(raft_witness_claimed(r) ? 1 : PROBE_ELECTIONS) * r->election_ms;
+
+    return min_u64(raft_max(r->run_ms - r->witness.pulsed_since_ms, r->election_ms / FIRST_PROBE_DIVISOR), longest);
+}
+
 /* --- its vote --- */
 
 static bool log_reaches_record(const struct raft *r)
@@ -89,6 +137,8 @@ static bool may_claim(const struct raft *r, uint64_t term)
     const struct witness_record *record = &r->witness.record;
 
     if (r->witness.state == WITNESS_LOST || (raft_vote_pending(r) && !MUTANT(CLAIM_BEFORE_SYNC)))
+        return false;
+    if (!log_reaches_pulses(r))
         return false;
     if (r->role != RAFT_LEADER && unapplied_conf_index(r) != UINT64_MAX && !MUTANT(WITNESS_VOTES_PAST_CONF))
         return false;
@@ -114,33 +164,47 @@ static bool call_made_claim(const struct raft *r)
     const struct witness *w = &r->witness;
 
     return record_is_own_claim(r) && w->call.op == WITNESS_WRITE &&
-           memcmp(&w->call.record, &w->record, sizeof w->record) == 0;
+           memcmp(&w->call.record, &w->record, sizeof w->record) == 0 && log_reaches_pulses(r);
 }
 
-void raft_on_witnessed(struct raft *r, const struct witness_result *result)
+static void take_record(struct raft *r, const struct witness_record *record)
 {
     struct witness *w = &r->witness;
 
-    w->busy = false;
-    if (w->call.witness != r->conf.witness)
-        return;
-    w->state = result->state == WITNESS_LOST && MUTANT(LOST_WITNESS_VOTES) ? WITNESS_READY : result->state;
-    w->probe_at_ms = r->run_ms + (uint64_t)PROBE_ELECTIONS * r->election_ms;
-    if (w->state != WITNESS_READY) {
-        trace(r->tracer, "the witness is %s", w->state == WITNESS_LOST ? "lost" : "unreachable");
-        w->retry_at_ms = r->run_ms + r->election_ms / 2;
-        return;
-    }
-    w->record = result->record;
+    w->record = *record;
     trace(r->tracer, "witness record %" PRIu64 ": %" PRIx64 " at %" PRIu64 "^%" PRId64, w->record.version,
           w->record.owner, w->record.term, (int64_t)w->record.index);
-    if (is_polling(r) && raft_may_campaign(r) && may_claim(r, r->term + 1)) {
+    if (!record_is_own_claim(r) && !MUTANT(REVOKED_CLAIM_COUNTS))
+        w->claimed_term = 0;
+    if (is_polling(r) && raft_may_campaign(r) && may_claim(r, r->term + 1) && !r->stopping) {
         raft_campaign(r);
     } else if (call_made_claim(r)) {
         w->claimed_term = r->term;
         w->goal_until_ms = 0;
         raft_poll(r);
     }
+}
+
+/* A store that is away or empty does not end a claim: the other voter cannot use it either. */
+void raft_on_witnessed(struct raft *r, const struct witness_result *result)
+{
+    struct witness *w = &r->witness;
+
+    w->busy = false;
+    if (!is_one_of_two(r) || w->call.witness != r->conf.witness || w->call.voters[1] != other_voter(r)->id)
+        return;
+    w->state = result->state == WITNESS_LOST && MUTANT(LOST_WITNESS_VOTES) ? WITNESS_READY : result->state;
+    if (w->state != WITNESS_UNREACHABLE)
+        take_pulses(r, result->pulses);
+    if (result->revoked && !MUTANT(REVOKED_CLAIM_COUNTS))
+        w->claimed_term = 0;
+    if (w->state != WITNESS_READY) {
+        trace(r->tracer, "the witness is %s", w->state == WITNESS_LOST ? "lost" : "unreachable");
+        w->retry_at_ms = r->run_ms + r->election_ms / 2;
+    } else if (is_in_use(r)) {
+        take_record(r, &result->record);
+    }
+    w->probe_at_ms = r->run_ms + probe_interval_ms(r);
 }
 
 /* --- when a leader needs it --- */
@@ -171,6 +235,12 @@ static bool partner_has_caught_up(struct raft *r)
     return !partner_is_silent(r) && other_voter(r)->match >= w->goal_index && !MUTANT(CLAIM_NEVER_RELEASED);
 }
 
+/* A member that stops takes no claim with it that it did not need, so that the other can start alone. */
+static bool leaves_needless_claim(const struct raft *r)
+{
+    return r->stopping && other_voter(r)->match >= r->commit && r->commit >= r->term_start;
+}
+
 /* --- calls --- */
 
 static bool may_call(const struct raft *r)
@@ -180,10 +250,29 @@ static bool may_call(const struct raft *r)
 
 static void call(struct raft *r, enum witness_op op, struct witness_record record)
 {
+    struct witness *w = &r->witness;
+
     if (!may_call(r))
         return;
-    r->witness.call = (struct witness_call){op, r->conf.witness, record};
-    r->witness.busy = r->witness.call_due = true;
+    w->call = (struct witness_call){
+        .op = op, .witness = r->conf.witness, .record = record, .voters = {r->id, other_voter(r)->id}};
+    w->busy = w->call_due = true;
+}
+
+static void probe(struct raft *r)
+{
+    struct witness *w = &r->witness;
+    const bool pulses = has_pulse(r), first = pulses && w->pulsed_term != r->term;
+
+    if (!may_call(r) || (r->run_ms < w->probe_at_ms && !first) || (!pulses && r->conf.witness == 0))
+        return;
+    call(r, WITNESS_READ, w->record);
+    if (pulses)
+        w->call.pulse = (struct witness_pulse){r->term, r->commit, r->now_ms};
+    if (first) {
+        w->pulsed_term = r->term;
+        w->pulsed_since_ms = r->run_ms;
+    }
 }
 
 static void write_record(struct raft *r, uint64_t index)
@@ -198,33 +287,37 @@ static void lead(struct raft *r)
 {
     if (raft_witness_claimed(r)) {
         raft_commit_by_quorum(r);
-        if (!partner_has_caught_up(r))
+        if (!partner_has_caught_up(r) && !leaves_needless_claim(r))
             return;
         if (!MUTANT(RELEASED_CLAIM_COUNTS) || !record_is_own_claim(r))
             r->witness.claimed_term = 0;
     }
-    if (partner_lags(r) || partner_is_silent(r))
+    if ((partner_lags(r) || partner_is_silent(r)) && (!r->stopping || MUTANT(STOPPING_MEMBER_CLAIMS)))
         write_record(r, WITNESS_CLAIMED);
     else if (record_is_own_claim(r) && r->commit >= r->term_start)
         write_record(r, MUTANT(RELEASE_TOO_LOW) ? other_voter(r)->match : r->commit);
 }
 
-void raft_witness_step(struct raft *r)
+static void seek_vote(struct raft *r)
 {
     struct witness *w = &r->witness;
 
-    if (!is_in_use(r))
-        return;
-    if (r->role == RAFT_LEADER) {
-        lead(r);
-    } else if (r->role == RAFT_CANDIDATE && partner_is_silent(r)) {
+    if (r->role == RAFT_CANDIDATE && partner_is_silent(r) && !r->stopping) {
         write_record(r, WITNESS_CLAIMED);
     } else if (is_polling(r) && r->run_ms >= w->poll_at_ms && may_call(r)) {
         w->poll_at_ms = r->run_ms + r->election_ms;
         call(r, WITNESS_READ, w->record);
     }
-    if (r->run_ms >= w->probe_at_ms)
-        call(r, WITNESS_READ, w->record);
+}
+
+void raft_witness_step(struct raft *r)
+{
+    if (is_in_use(r) && r->role == RAFT_LEADER)
+        lead(r);
+    else if (is_in_use(r))
+        seek_vote(r);
+    if (is_one_of_two(r))
+        probe(r);
 }
 
 void raft_witness_reset(struct raft *r)
@@ -241,17 +334,45 @@ static bool excludes_partner(const struct raft *r)
            (w->record.owner == r->id && w->record.index == WITNESS_CLAIMED && r->commit < r->term_start);
 }
 
+/* Both disks were rolled back, or this leader has been replaced. In the first case the witness would vote for nobody. */
+static bool record_is_unexplained(const struct raft *r)
+{
+    const struct witness_record *record = &r->witness.record;
+
+    return r->role == RAFT_LEADER && r->commit >= r->term_start && !MUTANT(FUTURE_RECORD_KEPT) &&
+           (!log_reaches_record(r) || record->term > r->term || (record->term == r->term && record->owner != r->id));
+}
+
+static enum raft_partner partner_of(const struct raft *r)
+{
+    const struct witness *w = &r->witness;
+
+    if (w->state == WITNESS_UNKNOWN)
+        return RAFT_PARTNER_UNKNOWN;
+    if (w->state != WITNESS_READY || w->record.owner != other_voter(r)->id || w->record.index != WITNESS_CLAIMED ||
+        w->read_ms >= w->beat_ms + (uint64_t)STILL_ELECTIONS * r->election_ms)
+        return RAFT_PARTNER_STILL;
+    return w->beat_changed ? RAFT_PARTNER_SERVES : RAFT_PARTNER_UNKNOWN;
+}
+
 struct raft_witness_status raft_witness_status(const struct raft *r)
 {
-    const bool leads = r->role == RAFT_LEADER, ready = r->witness.state == WITNESS_READY;
+    const struct witness *w = &r->witness;
+    const bool leads = r->role == RAFT_LEADER, ready = w->state == WITNESS_READY;
+    const bool shared = is_one_of_two(r) && w->state != WITNESS_UNREACHABLE && w->pulses[1].term == r->term;
+    bool behind, outdated;
 
     if (!is_in_use(r))
-        return (struct raft_witness_status){0};
+        return (struct raft_witness_status){.shared = shared};
+    behind = w->record.owner != r->id && !log_reaches_record(r);
+    outdated = !behind && !log_reaches_pulses(r);
     return (struct raft_witness_status){
-        .state = r->witness.state,
+        .state = ready && record_is_unexplained(r) ? WITNESS_LOST : w->state,
+        .shared = shared,
         .claimed = leads && raft_witness_claimed(r),
         .one_copy = leads && (raft_witness_claimed(r) || (ready && excludes_partner(r))),
-        .awaited =
-            r->leader == 0 && r->witness.record.owner != r->id && !log_reaches_record(r) ? r->witness.record.owner : 0,
+        .outdated = outdated,
+        .awaited = r->leader == 0 && (behind || outdated) ? other_voter(r)->id : 0,
+        .partner = partner_of(r),
     };
 }

@@ -156,7 +156,8 @@ static enum witness_role check_witness(const struct verdict_input *in, struct ve
         if (r == NULL || m->is_learner || !configured)
             continue;
         if (r->lacks_writes == 1)
-            add(v, lacks_writes_rule, m, "cannot lead: the other member went on alone, and may have newer writes");
+            add(v, lacks_writes_rule, m,
+                "cannot lead: the other member went on alone or this disk was rolled back, so it may lack writes");
         if (r->one_copy == 1)
             add(v, one_copy_rule, m, "leads with the witness's vote: writes are stored on this member only");
         if (r->witness_problem[0] != '\0')

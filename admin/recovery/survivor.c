@@ -55,6 +55,8 @@ void survivor_encode(const struct survivor *s, struct buf *out)
     json_write_text(out, "name", s->name);
     json_write_uint(out, "leader", s->leader);
     json_write_uint(out, "ranAlone", s->ran_alone);
+    json_write_bool(out, "otherServes", s->other_serves);
+    json_write_bool(out, "otherUnknown", s->other_unknown);
     write_end(out, "end", &s->end);
     json_write_text(out, "unusable", s->unusable);
     json_write_bool(out, "autoJoin", s->auto_join);
@@ -92,6 +94,8 @@ bool survivor_decode(struct bytes text, struct arena *arena, struct survivor *ou
 {
     struct json_object *json = json_read_large(text);
     struct survivor s = {.auto_join = json_is_true(json_get(json, "autoJoin")),
+                         .other_serves = json_is_true(json_get(json, "otherServes")),
+                         .other_unknown = json_is_true(json_get(json, "otherUnknown")),
                          .has_backup = json_is_true(json_get(json, "hasBackup"))};
     const bool valid = json_as_uint(json_get(json, "id"), &s.id) &&
                        json_as_uint(json_get(json, "clusterID"), &s.cluster_id) &&

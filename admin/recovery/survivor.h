@@ -14,6 +14,11 @@
 #define RECOVER_PATH        "/orlop/recover"
 #define RECOVER_BACKUP_PATH "/orlop/recover/backup"
 
+#define RECOVER_OTHER_SERVES                                                                                           \
+    "the other server still serves with the witness's vote, as its pulse in the witness shows. A recovery would "      \
+    "split "                                                                                                           \
+    "the cluster. Repair the network between the servers, or switch the other one off"
+
 struct log_end {
     uint64_t term, index; /* of the last entry, committed or not */
     int64_t revision;     /* the newest one that is known to be committed */
@@ -32,6 +37,8 @@ struct survivor {
     const char *name;
     uint64_t leader;    /* 0: none */
     uint64_t ran_alone; /* another member that went on with the witness, and without this one; 0: none */
+    /* By its pulse in the witness, that member still serves; or the pulse has not been watched for long enough. */
+    bool other_serves, other_unknown;
     struct log_end end;
     const char *unusable; /* why no cluster can be formed from its data; "": one can */
     bool auto_join, has_backup;

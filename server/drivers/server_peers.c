@@ -805,7 +805,8 @@ static bool knows_nobody(const struct server_store *store)
 }
 
 #define CAPABILITIES                                                                                                   \
-    "snapshot-pull," CAPABILITY_USERS "," CAPABILITY_CHECKPOINTS "," CAPABILITY_FAILOVER "," KV_QUICK_HASHES
+    "snapshot-pull," CAPABILITY_USERS "," CAPABILITY_CHECKPOINTS "," CAPABILITY_FAILOVER "," CAPABILITY_PULSE          \
+    "," KV_QUICK_HASHES
 
 static const char *capabilities_of(const struct server_peers *p)
 {

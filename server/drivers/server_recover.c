@@ -163,6 +163,10 @@ static const char *why_refused(const struct server_recover *s, const struct surv
         return "the order is for another member";
     if (self->leader != 0)
         return "it has a leader now, so the cluster has quorum";
+    if (self->other_serves)
+        return RECOVER_OTHER_SERVES;
+    if (self->other_unknown)
+        return "it cannot tell yet whether the other server still serves; run this again in a few seconds";
     if (recover_attempt_is_pending(s->attempt))
         return "another recovery is in progress";
     if (order->end.term != self->end.term || order->end.index != self->end.index)

@@ -143,7 +143,7 @@ static const char *witness_remark(const struct node *n)
     struct raft_status raft;
 
     node_raft_status(n, &raft);
-    if (raft.witness.awaited != 0)
+    if (raft.witness.awaited != 0 && !raft.witness.outdated)
         return ". The other member went on alone with the witness, and may have newer writes";
     return node_witness_problem(n) != NULL ? ". The witness cannot vote, and the log says why" : "";
 }

@@ -58,6 +58,7 @@ enum node_question {
 /* As a leader it accepts RAFT_MSG_TERM_PROP, and expects early elections. etcd does neither. */
 #define CAPABILITY_FAILOVER "failover"
 #define CAPABILITY_WITNESS  "witness" /* it runs with --witness; an etcd does not */
+#define CAPABILITY_PULSE    "pulse"   /* with --witness, it stores pulses (raft/witness.h) */
 
 struct node_options {
     uint64_t member_id, cluster_id;
@@ -251,8 +252,8 @@ struct node_transfer {
 /* not OK: refused at once */
 enum status node_move_leader(struct node *n, struct node_transfer *t, uint64_t target);
 void node_transfer_forget(struct node_transfer *t);
-/* Before a stop: offers the lead to the voter that is furthest. false: nobody to give it to, or not
- * the leader. */
+/* Before a stop: offers the lead to the voter that is furthest. It also releases a needless claim
+ * on the witness. false: there is nothing to wait for. */
 bool node_hand_over(struct node *n);
 
 /* --- other members ------------------------------------------------------------------------------------------------------ */

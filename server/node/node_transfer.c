@@ -52,10 +52,12 @@ bool node_hand_over(struct node *n)
 {
     struct raft_event event = {.type = RAFT_TRANSFER, .now_ms = n->now_ms};
 
-    if (n->status.role != RAFT_LEADER)
+    if (node_try_step(n, &(struct raft_event){.type = RAFT_STOPPING, .now_ms = n->now_ms}) != OK ||
+        n->status.role != RAFT_LEADER)
         return false;
     event.peer = raft_successor(n->raft);
-    return event.peer != 0 && node_try_step(n, &event) == OK;
+    return (event.peer != 0 && node_try_step(n, &event) == OK) ||
+           (n->status.witness.one_copy && !n->status.witness.claimed);
 }
 
 /* --- the part --------------------------------------------------------------------------------- */

@@ -13,12 +13,12 @@ struct witness_link {
     struct witness_link_options o;
     /* The loop's. */
     struct runtime_timer *timer;
-    struct witness_call call; /* that has no result yet; witness 0: none */
+    struct witness_call call; /* that has no result yet */
     uint64_t cluster_id;
     bool job_out; /* from the start of the thread until job_done() */
     /* The thread's while it runs. */
     struct witness_store store;
-    struct witness_call job; /* witness 0: only test the store */
+    struct witness_call job; /* WITNESS_NO_CALL: only test the store */
     struct witness_result result;
     err_t test_err;
     struct runtime_task task;
@@ -33,6 +33,8 @@ struct witness_link {
 static void link_free(struct witness_link *l)
 {
     backup_target_close(l->store.target);
+    for (size_t i = 0; i < FITNESS_RIVALS; i++)
+        backup_target_close(l->store.fitness.rivals[i]);
     pthread_cond_destroy(&l->ended);
     pthread_mutex_destroy(&l->lock);
     mem_free(l);
@@ -43,8 +45,8 @@ static void *run_job(void *arg)
     struct witness_link *l = arg;
     bool closed;
 
-    if (l->job.witness == 0)
-        l->test_err = witness_store_test(&l->store, clock_monotonic_ms());
+    if (l->job.op == WITNESS_NO_CALL)
+        l->test_err = fitness_test_condition(l->store.target);
     else
         l->result = witness_store_call(&l->store, clock_monotonic_ms(), &l->job);
     pthread_mutex_lock(&l->lock);
@@ -90,7 +92,7 @@ static void finish_call(struct witness_link *l, struct witness_result result, co
     char copy[sizeof l->store.target->report];
 
     snprintf(copy, sizeof copy, "%s", error);
-    l->call.witness = 0;
+    l->call.op = WITNESS_NO_CALL;
     runtime_timer_set(l->timer, UINT64_MAX);
     l->o.done(l->o.ctx, &result, copy);
 }
@@ -105,7 +107,7 @@ static void job_done(struct runtime_task *t)
         link_free(l);
     else if (!l->abandoned)
         finish_call(l, l->result, backup_target_why(l->store.target, ERR_IO));
-    else if (l->call.witness != 0)
+    else if (l->call.op != WITNESS_NO_CALL)
         start_job(l);
 }
 
@@ -147,9 +149,12 @@ err_t witness_link_open(const struct witness_link_options *o, char *report, size
     l->o = *o;
     l->task.run = job_done;
     l->timer = runtime_timer_new(o->runtime, timed_out, l);
+    prng_init(&l->store.fitness.names, clock_unix_ms() ^ clock_monotonic_ms() << 32 ^ (uintptr_t)l);
     pthread_mutex_init(&l->lock, NULL);
     thread_cond_init(&l->ended);
     err = backup_target_open_bare(&o->access, &l->abandoned, why, sizeof why, &l->store.target);
+    for (size_t i = 0; err == OK && i < FITNESS_RIVALS; i++)
+        err = backup_target_open_bare(&o->access, &l->abandoned, why, sizeof why, &l->store.fitness.rivals[i]);
     if (err == OK)
         err = test_store(l, why, sizeof why);
     if (err != OK) {

@@ -19,7 +19,7 @@ struct witness_link_options {
     void *ctx;
 };
 
-/* ERR_CONFIG: the URL is wrong, or the store is unfit. A store that is away is no error. */
+/* ERR_CONFIG: the URL is wrong, or the store ignores the condition. A store that is away is no error. */
 MUST_CHECK err_t witness_link_open(const struct witness_link_options *o, char *report, size_t size,
                                    struct witness_link **out);
 void witness_link_call(struct witness_link *l, uint64_t cluster_id, const struct witness_call *call);

@@ -3,10 +3,11 @@ import functools
 import re
 from pathlib import Path
 
-from testlib import LONG, add_test, expect, folder, run, test
+from testlib import LONG, add_test, expect, folder, run
 
 MODEL = Path(__file__).with_name("witness.pml")
 RULES = re.findall(r"^#define (\w+) \d+$", MODEL.read_text().partition("#define other")[2].partition("#ifndef")[0], re.M)
+EVENTS = {"PULSE_CHECK": "ROLLBACK", "OVERWRITE_NOTICED": "TWO_WINNERS", "RETIREMENT_NOTICED": "RECOVERY"}  # that need the rule
 BOUNDS = {"TERMS": 4, "ENTRIES": 4} if LONG else {"TERMS": 3, "ENTRIES": 3}
 
 
@@ -17,17 +18,19 @@ def search(**defines):
     return run("./pan", "-n", cwd=place, seconds=3600)
 
 
-@test
-def the_witness_is_safe():
-    report = search(**BOUNDS)
+def is_safe(event):
+    report = search(**BOUNDS, EVENT=event)
     expect("errors: 0" in report and "not completed" not in report and "too small" not in report, report)
     print(re.search(r"\S+ states, stored", report)[0])
 
 
 def fails_without(rule):
-    report = search(TERMS=2, ENTRIES=3, WITHOUT=rule)
+    report = search(TERMS=3 if rule in EVENTS else 2, ENTRIES=3, WITHOUT=rule, EVENT=EVENTS.get(rule, 0))
     expect("assertion violated" in report and "invalid array index" not in report, report)
 
 
+add_test("the_witness_is_safe", functools.partial(is_safe, 0))
+for name in "AHEAD", *EVENTS.values():
+    add_test(f"the_witness_is_safe_after_{name.lower()}", functools.partial(is_safe, name))
 for name in RULES:
     add_test(f"the_witness_needs_{name.lower()}", functools.partial(fails_without, name))

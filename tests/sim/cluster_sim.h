@@ -167,6 +167,7 @@ enum {
     X(LIVE_CATCH_UP, "liveness: runs with a snapshot under steady writes")                                             \
     X(LIVE_LOST_TAIL, "liveness: runs with a WAL that lost its end")                                                   \
     X(LIVE_SURVIVOR, "witness mode: runs with one member that restarts alone")                                         \
+    X(LIVE_OLD_DISK, "witness mode: runs in which a disk is rolled back, and boots first")                             \
     X(LIVE_COMMITS, "liveness: commits within the bound")                                                              \
     X(WITNESS_RECORDS, "witness mode: claims and releases")                                                            \
     X(HEALED, "runs that healed")
@@ -332,7 +333,7 @@ enum cs_event_kind {
     CS_LASTING,
     CS_WITNESS_LANDS,
     CS_WITNESSED,
-    CS_WITNESS_EMPTIED,
+    CS_WITNESS_FAULT,
 };
 
 struct cs_event {

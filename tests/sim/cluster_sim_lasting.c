@@ -19,9 +19,10 @@ enum kind {
     ONE_WAY,
     CATCH_UP,
     LOST_TAIL,
-    SURVIVOR /* with a witness only */
+    SURVIVOR, /* with a witness only, */
+    OLD_DISK  /* and this one too */
 };
-enum step { STEP_RESTART_LEADER, STEP_PAUSE, STEP_RETURN, STEP_ROLL_BACK, STEP_JOIN_CORE };
+enum step { STEP_RESTART_LEADER, STEP_PAUSE, STEP_RETURN, STEP_ROLL_BACK, STEP_POWER_CUT, STEP_JOIN_CORE };
 
 enum {
     SYNC_MIN_MS = 200,
@@ -187,7 +188,7 @@ static void return_slowly(struct cs *s)
 }
 
 /* As after a power loss on a disk that only claimed to sync. The term has not changed since the copy. */
-static void roll_back(struct cs *s)
+static void roll_back(struct cs *s, uint64_t join_us)
 {
     struct cs_member *m = first_victim(s);
 
@@ -199,7 +200,20 @@ static void roll_back(struct cs *s)
     m->written_index = 0;
     CS_TRACE(s, "%s loses its last writes", m->name);
     cs_schedule(s, CS_START, draw_us(s, 10, 500), m);
-    later(s, STEP_JOIN_CORE, 500000);
+    later(s, STEP_JOIN_CORE, join_us);
+}
+
+/* Both lose power, and the one with the old disk boots first. By now a pulse is newer than that disk. */
+static void boot_old_disk_first(struct cs *s)
+{
+    struct cs_member *other = &s->members[first_victim(s)->place == 0];
+    const uint64_t later_us = draw_us(s, 1000, 6000);
+
+    s->live.kept_term = 0;
+    s->live.core = 0;
+    cs_member_crash(other, true);
+    cs_schedule(s, CS_START, later_us, other);
+    roll_back(s, later_us);
 }
 
 /* --- all of it ---------------------------------------------------------------------------------------------------- */
@@ -211,8 +225,8 @@ void cs_lasting_draw(struct cs *s)
     struct cs_options *o = &s->options;
 
     s->live.kind = kinds[tape_draw(&s->tape, TAPE_OPTIONS, ARRAY_LEN(kinds))];
-    if (s->has_witness && tape_draw(&s->tape, TAPE_OPTIONS, 4) == 3)
-        s->live.kind = SURVIVOR;
+    if (s->has_witness && tape_draw(&s->tape, TAPE_OPTIONS, 3) == 2)
+        s->live.kind = SURVIVOR + tape_draw(&s->tape, TAPE_OPTIONS, 2);
     o->keep_entries += 200; /* a slow member keeps up without snapshots */
     if (s->live.kind != CATCH_UP)
         return;
@@ -287,6 +301,12 @@ void cs_lasting_begin(struct cs *s)
         s->live.old_disk = disk_memory_copy(first_victim(s)->disk);
         later(s, STEP_ROLL_BACK, draw_us(s, 300, 5000));
         break;
+    case OLD_DISK:
+        keep_term(s);
+        s->live.victims = 1u << draw(s, 2);
+        s->live.old_disk = disk_memory_copy(first_victim(s)->disk);
+        later(s, STEP_POWER_CUT, draw_us(s, 8000, 10000));
+        break;
     }
 }
 
@@ -305,10 +325,13 @@ void cs_lasting_event(struct cs *s, const struct cs_event *e)
         return_slowly(s);
         break;
     case STEP_ROLL_BACK:
-        roll_back(s);
+        roll_back(s, 500000);
+        break;
+    case STEP_POWER_CUT:
+        boot_old_disk_first(s);
         break;
     case STEP_JOIN_CORE:
-        s->live.core |= s->live.victims;
+        s->live.core = (1u << s->member_count) - 1;
         s->live.target_us = s->live.began_us = s->now_us;
         break;
     }
@@ -331,6 +354,8 @@ bool cs_lasting_is_done(struct cs *s, uint64_t bound_us)
                  first_victim(s)->name);
     if (l->kind == SLOW_ELECTIONS)
         return l->crashes >= CRASHES_MIN && l->target_rev != l->crash_rev;
+    if (l->kind == OLD_DISK)
+        return l->old_disk == NULL && l->core != 0;
     return (l->kind != CATCH_UP && l->kind != LOST_TAIL) || (l->core & l->victims) != 0;
 }
 

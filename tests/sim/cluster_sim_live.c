@@ -241,7 +241,7 @@ void cs_live_event(struct cs *s)
         CS_TRACE(s, "-- the lasting fault ends");
         cs_heal_within(s, s->now_us);
         return;
-    } else {
+    } else if (s->live.core != 0) {
         probe(s);
     }
     cs_schedule(s, CS_LIVE, TICK_US, NULL);

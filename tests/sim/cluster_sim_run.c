@@ -166,7 +166,7 @@ static void dispatch(struct cs *s, struct cs_event *e)
         cs_calm_event(s, e);
         break;
     case CS_WITNESS_LANDS:
-    case CS_WITNESS_EMPTIED:
+    case CS_WITNESS_FAULT:
         cs_witness_event(s, e);
         break;
     case CS_LIVE:

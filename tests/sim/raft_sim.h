@@ -85,6 +85,8 @@ enum {
     X(MESSAGES_LOST, "messages lost")                                                                                  \
     X(MESSAGES_DUPLICATED, "messages duplicated")                                                                      \
     X(MESSAGES_REPLAYED, "old messages replayed")                                                                      \
+    X(WITNESS_REVOKED, "witness mode: revocations that a member has read")                                             \
+    X(WITNESS_ROLLBACKS, "witness mode: disks rolled back")                                                            \
     X(WITNESS_CLAIMS, "witness mode: claims")                                                                          \
     X(WITNESS_RELEASES, "witness mode: releases")                                                                      \
     X(CONFIRMED, "leads confirmed by a quorum")
@@ -157,11 +159,19 @@ struct sim_disk {
     uint64_t sync_end_us, next_end_us; /* of the sync that runs, and of the one that waits for it */
 };
 
+struct sim_image {   /* a snapshot of a member's disk */
+    uint64_t member; /* 0: none */
+    struct sim_log log;
+    struct raft_hard_state hard_state;
+    struct sim_state applied;
+};
+
 /* --- messages and events --- */
 
 struct sim_packet { /* a message under way, and the snapshot behind it */
     struct raft_message message;
     struct sim_state state;
+    uint64_t sent_us;
     bool copy; /* a duplicate or a replay: no transport reports its fate */
 };
 
@@ -232,7 +242,7 @@ struct sim_member {
 
     struct raft_status status; /* after its last step */
     uint64_t checked_confirmed_ms;
-    bool timeout_now_received;
+    bool timeout_now_received, stopping;
     bool restoring;                     /* raft took a snapshot that is not durable yet */
     uint64_t leader_heard_ms;           /* follower: last message of its leader */
     uint64_t suspects_ms;               /* follower: told since then that its leader is down; 0: not */
@@ -297,6 +307,8 @@ struct sim {
     uint64_t next_proposal;
     bool has_witness;
     struct witness_model witness;
+    struct sim_image image;
+    uint64_t forgotten_us; /* older packets are not delivered */
     bool healing;
     /* Healing: what is asked of every member, and where the entry proposed for it landed. */
     uint64_t healed_us, heal_us, goal_asked_us, goal_proposal, goal_index, goal_read[SIM_MEMBERS_MAX];

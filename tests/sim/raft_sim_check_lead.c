@@ -132,7 +132,7 @@ static void check_heard_quorum(struct sim_member *m)
 {
     const struct sim_options *o = &m->sim->options;
     uint64_t patience = 3 * (uint64_t)o->election_ms + o->late_timer_us / 50;
-    uint32_t heard = m->status.witness.claimed;
+    uint32_t heard = 0;
 
     for (uint32_t i = 0; i < m->told_conf.voter_count; i++) {
         uint64_t id = m->told_conf.voters[i];
@@ -282,6 +282,8 @@ void sim_check_lead(struct sim_member *m, const struct raft_event *event)
         check_confirmed(m);
         check_progress(m);
         check_conf(m);
+        if (m->status.witness.claimed)
+            sim_check_heard_all(m);
         if (event->type == RAFT_TIMEOUT)
             check_heard_quorum(m);
     }

@@ -113,6 +113,7 @@ void sim_net_send(struct sim_member *m, struct raft_message *message)
     struct sim_packet *p = mem_zalloc(sizeof *p);
     size_t from = (size_t)(m->id - 1), to = (size_t)(message->to - 1);
 
+    p->sent_us = sim->now_us;
     p->message = *message;
     message->entries = (struct raft_entries){0};
     if (message->type == RAFT_MSG_SNAP) {
@@ -172,7 +173,7 @@ void sim_net_deliver(struct sim *sim, struct sim_event *e)
 
     if (message->type == RAFT_MSG_SNAP && !e->packet->copy)
         tell_arrived(sim, message, m->up);
-    if (!m->up)
+    if (!m->up || e->packet->sent_us < sim->forgotten_us)
         return;
     sim_cover(sim, COVER_MESSAGES);
     if (message->type == RAFT_MSG_SNAP)

@@ -389,6 +389,7 @@ void sim_close(struct sim *sim)
         if (sim->members[i].exists)
             sim_member_deinit(&sim->members[i]);
     sim_checks_deinit(&sim->checks);
+    sim_log_deinit(&sim->image.log);
     witness_model_deinit(&sim->witness);
     tape_deinit(&sim->tape);
     mem_free(sim->lines);

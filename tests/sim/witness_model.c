@@ -13,13 +13,14 @@ void witness_model_draw(struct witness_model *w, struct tape *t)
 
     w->delay_us = 500u << tape_draw(t, TAPE_OPTIONS, 11);
     w->failures = failures[tape_draw(t, TAPE_OPTIONS, 4)];
-    w->empty_ms = tape_draw(t, TAPE_OPTIONS, 3) == 2 ? 10000 : 0;
+    w->fault_ms = tape_draw(t, TAPE_OPTIONS, 2) == 1 ? 5000 : 0;
 }
 
 void witness_model_deinit(struct witness_model *w)
 {
     mem_free(w->witnesses);
     mem_free(w->flights);
+    mem_free(w->pulses);
 }
 
 void witness_model_create(struct witness_model *w, uint64_t id)
@@ -28,10 +29,54 @@ void witness_model_create(struct witness_model *w, uint64_t id)
     w->witnesses[w->witness_count++] = (struct model_witness){.id = id};
 }
 
-void witness_model_empty(struct witness_model *w)
+static struct witness_pulse *pulse_of(struct witness_model *w, uint64_t member)
 {
+    for (size_t i = 0; i < w->pulse_count; i++)
+        if (w->pulses[i].member == member)
+            return &w->pulses[i].pulse;
+    w->pulses = mem_realloc_array(w->pulses, w->pulse_count + 1, sizeof *w->pulses);
+    w->pulses[w->pulse_count] = (struct model_pulse){.member = member};
+    return &w->pulses[w->pulse_count++].pulse;
+}
+
+/* To the members, this is the same as a rollback of both disks to a moment without a claim. */
+static void move_ahead(struct witness_model *w, struct tape *t, struct model_witness *at, uint64_t owner)
+{
+    at->ahead = true;
+    at->newest = (struct witness_record){at->newest.version + 1, at->newest.term + 1 + tape_draw(t, TAPE_FAULT, 20),
+                                         owner, 1 + tape_draw(t, TAPE_FAULT, 2000)};
+    for (size_t i = 0; i < w->pulse_count; i++)
+        w->pulses[i].pulse = (struct witness_pulse){at->newest.term, at->newest.index, 1};
+}
+
+const char *witness_model_fault(struct witness_model *w, struct tape *t)
+{
+    const uint32_t kind = tape_draw(t, TAPE_FAULT, 4);
+    struct model_witness *at;
+    uint64_t member;
+
+    w->unmounted = 0;
+    if (w->witness_count == 0 || w->pulse_count == 0)
+        return "is left alone";
+    at = &w->witnesses[w->witness_count - 1];
+    member = w->pulses[tape_draw(t, TAPE_FAULT, (uint32_t)w->pulse_count)].member;
+    if (kind == 0) {
+        w->unmounted = member;
+        return "is unmounted on one member";
+    }
+    if (kind == 1 && at->newest.index != WITNESS_CLAIMED) {
+        move_ahead(w, t, at, member);
+        return "is ahead of both disks";
+    }
+    if (kind != 3) {
+        at->lost = at->revoked = true;
+        return "is retired by a recovery, or its record is overwritten by a second winner";
+    }
     for (size_t i = 0; i < w->witness_count; i++)
-        w->witnesses[i].lost = true;
+        w->witnesses[i] =
+            (struct model_witness){.id = w->witnesses[i].id, .lost = true, .newest = w->witnesses[i].newest};
+    w->pulse_count = 0;
+    return "is emptied";
 }
 
 struct model_witness *witness_model_find(const struct witness_model *w, uint64_t id)
@@ -47,10 +92,13 @@ static uint64_t draw_delay(const struct witness_model *w, struct tape *t, bool f
     return 1 + min_u64(tape_exponential(t, TAPE_NET, faults ? w->delay_us : FAST_US), TIMEOUT_US);
 }
 
-size_t witness_model_call(struct witness_model *w, struct tape *t, const struct witness_call *call, bool faults)
+size_t witness_model_call(struct witness_model *w, struct tape *t, uint64_t caller, const struct witness_call *call,
+                          bool faults)
 {
-    struct witness_flight f = {.call = *call, .result.state = WITNESS_UNREACHABLE};
+    struct witness_flight f = {.caller = caller, .call = *call, .result.state = WITNESS_UNREACHABLE};
 
+    if (!faults)
+        w->unmounted = 0;
     f.effect_us = draw_delay(w, t, faults);
     f.response_us = f.effect_us + draw_delay(w, t, faults);
     f.stale = faults && tape_chance(t, TAPE_NET, w->failures);
@@ -66,25 +114,47 @@ size_t witness_model_call(struct witness_model *w, struct tape *t, const struct 
     return w->flight_count++;
 }
 
+static void exchange_pulses(struct witness_model *w, struct witness_flight *f)
+{
+    if (f->call.pulse.term != 0)
+        *pulse_of(w, f->caller) = f->call.pulse;
+    for (size_t i = 0; i < 2; i++)
+        f->result.pulses[i] = *pulse_of(w, f->call.voters[i]);
+}
+
 bool witness_model_land(struct witness_model *w, size_t flight)
 {
     struct witness_flight *f = &w->flights[flight];
+    const bool by_raft = f->call.op == WITNESS_READ || f->call.op == WITNESS_WRITE, apart = f->caller == w->unmounted;
     struct model_witness *at;
     bool adds;
 
     f->landed = true;
     if (f->dropped)
         return false;
-    if (f->call.op == WITNESS_CREATE)
+    f->result = (struct witness_result){.state = WITNESS_READY, .record = f->call.record};
+    if (f->call.op == WITNESS_CREATE) {
         witness_model_create(w, f->call.witness);
+        witness_model_find(w, f->call.witness)->lost = apart;
+    }
+    if (by_raft && !apart)
+        exchange_pulses(w, f);
+    if (f->call.witness == 0)
+        return false;
     at = witness_model_find(w, f->call.witness);
     assert(at != NULL);
-    at->lost = at->lost || f->call.op == WITNESS_RETIRE;
-    adds = !at->lost && f->call.op == WITNESS_WRITE && f->call.record.version == at->newest.version + 1;
+    if (f->call.op == WITNESS_RETIRE && !apart && !at->lost)
+        at->lost = at->revoked = true;
+    if (by_raft && (at->lost || apart)) {
+        f->result.state = WITNESS_LOST;
+        f->result.revoked = at->revoked && !apart && f->call.record.version > (f->call.op == WITNESS_WRITE);
+        return false;
+    }
+    adds = f->call.op == WITNESS_WRITE && f->call.record.version == at->newest.version + 1;
     if (adds)
         at->newest = f->call.record;
-    f->result.state = at->lost && f->call.op != WITNESS_RETIRE ? WITNESS_LOST : WITNESS_READY;
-    f->result.record = at->lost || (f->stale && f->call.op == WITNESS_READ) ? f->call.record : at->newest;
+    if (!f->stale || f->call.op != WITNESS_READ)
+        f->result.record = at->newest;
     return adds;
 }
 

@@ -1,11 +1,12 @@
 """Stores that are unfit, silent, corrupt or old."""
 import http.server
+import json
 import socket
 import threading
 from pathlib import Path
 
-from pairs import doctor, leave_follower_behind, pair, records
-from testlib import Member, at_end, ended, expect, expect_equal, folder, test, until
+from pairs import doctor, leave_follower_behind, pair, records, settled, takes_over
+from testlib import Member, at_end, b64, ended, expect, expect_equal, folder, post, test, until
 
 
 def s3_at(port):
@@ -32,6 +33,59 @@ def a_store_that_ignores_the_condition_is_refused():
     servers = [member.launch() for member in pair(url="s3://bucket/shop", env=s3_at(store.server_port))]
     until(lambda: any("in spite of If-None-Match" in server.text() for server in servers), "the refusal")
     expect(not any("the witness is ready" in server.text() for server in servers), "the store is used")
+
+
+class ChecksThenWrites(http.server.BaseHTTPRequestHandler):
+    """Keeps only the names. A race waits for its second writer."""
+    names, overlap = set(), threading.Condition()
+    waiting = []
+
+    def do_PUT(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        with self.overlap:
+            taken = self.path in self.names and "If-None-Match" in self.headers
+            if "/test/" in self.path and not self.path.endswith("exclusive"):
+                self.waiting.append(self.path)
+                self.overlap.notify_all()
+                self.overlap.wait_for(lambda: self.waiting.count(self.path) > 1)
+            self.names.add(self.path)
+        self.respond(412 if taken else 200)
+
+    def do_DELETE(self):
+        self.respond(204)
+
+    def respond(self, status):
+        self.send_response(status)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+@test
+def a_store_that_lets_two_writers_win_gets_no_vote():
+    store = http.server.ThreadingHTTPServer(("127.0.0.1", 0), ChecksThenWrites)
+    threading.Thread(target=store.serve_forever, daemon=True).start()
+    at_end(store.shutdown)
+    cluster = pair(url="s3://bucket/shop", env=s3_at(store.server_port)).start()
+    until(lambda: doctor(*cluster).count("let two writers create the same object") == 2, "both members to refuse the store")
+    cluster[0].put("k", "v")
+
+
+@test
+def a_server_whose_claim_was_overwritten_stops():
+    share = folder()
+    leader, follower = settled(pair(url=f"file://{share}"))
+    owner = follower.id()
+    follower.kill()
+    takes_over(leader)
+    leader.put("alone", "1")
+    claim = records(share)[-1]
+    Path(share, "other").write_text(json.dumps(json.loads(claim.read_text()) | {"owner": owner}))
+    Path(share, "other").rename(claim)
+    leader.server.wait_log("let two writers create the same object")
+    expect("code" in post(leader.url, "kv/put", {"key": b64("k")}), "it still accepts writes")
 
 
 @test

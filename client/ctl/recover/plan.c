@@ -145,8 +145,8 @@ static void print_loss(struct ctl *c, const struct survey *s)
         printf("Lost: later writes that reached only %s%s.\n", lost,
                s->backup.state == BACKUP_IGNORED ? " or the backup" : "");
     if (s->ranking.best->ran_alone != 0)
-        printf("The witness shows that the other server went on alone. It may have acknowledged any number of such\n"
-               "writes.\n");
+        printf("The witness shows that the other server went on alone, or that this disk was rolled back. There may\n"
+               "be any number of such writes.\n");
     for (const struct survivor *r = s->survivors; r < s->survivors + s->survivor_count; r++)
         if (*r->unusable != '\0' && !is_outdated(s, r) && log_end_is_newer(&r->end, end))
             printf("Lost: the entries up to index %" PRIu64 " that only %s has, because %s.\n", r->end.index,

@@ -28,18 +28,26 @@ static void survey_until_settled(struct ctl *c, struct survey *s)
     const char **urls = survey_first_urls(c);
     const int64_t until_ms = ctl_now_ms() + SETTLE_MS;
 
-    for (bool last = false;; usleep(POLL_MS * 1000)) {
+    for (bool last = false, told = false;; usleep(POLL_MS * 1000)) {
         survey_members(c, urls, s);
-        if (last || !may_change_soon(&s->ranking))
+        if (s->ranking.verdict == RANKING_RECOVER && s->ranking.best->other_unknown) {
+            if (!told)
+                fprintf(stderr, "Watching the witness, to see whether the other server still serves ...\n");
+            told = true;
+        } else if (last || !may_change_soon(&s->ranking)) {
             return;
+        }
         last = ctl_now_ms() >= until_ms;
     }
 }
 
-/* A member that leads with the witness's vote may be cut off on its peer port only. NULL: no endpoint shows that. */
+/* A member that leads with the witness's vote may be cut off on its peer port only. Release 0.4.0 has no pulse,
+ * so the endpoints are asked too. NULL: nothing shows such a member. */
 static const char *lone_leader_refusal(struct ctl *c, const struct survivor *best)
 {
     c->seeks_the_dead = true;
+    if (best->other_serves)
+        return RECOVER_OTHER_SERVES;
     if (best->ran_alone == 0)
         return NULL;
     for (const char **endpoint = ctl_endpoints(c); *endpoint != NULL; endpoint++) {

@@ -50,6 +50,8 @@ struct survivor node_survivor(const struct node *n, struct arena *arena)
     s.cluster_id = n->o.cluster_id;
     s.leader = n->status.leader;
     s.ran_alone = n->status.witness.awaited;
+    s.other_serves = n->status.witness.partner == RAFT_PARTNER_SERVES;
+    s.other_unknown = n->status.witness.partner == RAFT_PARTNER_UNKNOWN;
     s.end.index = n->status.last_index;
     s.end.term = raft_term_at(n->raft, n->status.last_index);
     if (n->o.repairing)

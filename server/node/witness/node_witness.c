@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/crc32c.h"
 #include "base/mutant.h"
 #include "base/prng.h"
 #include "server/apply/conf_change.h"
@@ -10,10 +11,10 @@
 enum { RETRY_ELECTIONS = 5, ERROR_BYTES = 512 };
 
 struct witness_part {
-    struct witness_call call, held; /* under way; Raft's, which waits for it. witness 0: none */
+    struct witness_call call, held; /* under way; Raft's, which waits for it */
     struct prng ids;
-    uint64_t retry_at_ms; /* of this part's own calls */
-    uint64_t retired;
+    uint64_t retry_at_ms;    /* of this part's own calls */
+    uint64_t retired;        /* UINT64_MAX: nothing yet */
     uint64_t lacks_since_ms; /* follower_lacks_witness() */
     struct node_request proposal;
     bool proposing;
@@ -38,32 +39,60 @@ bool node_needs_witness(const struct node *n)
            (n->conf.voters[0] == n->o.member_id || n->conf.voters[1] == n->o.member_id);
 }
 
+static bool store_is_shared(const struct node *n)
+{
+    return n->status.witness.shared || !node_member_knows(n, other_voter(n), CAPABILITY_PULSE) ||
+           MUTANT(WITNESS_NOT_SHARED);
+}
+
+static const char *why_not_set_up(const struct node *n)
+{
+    if (node_connected_ms(n, other_voter(n)) == 0 || !node_members_know(n, CAPABILITY_WITNESS) || store_is_shared(n))
+        return "it is not set up yet: every member must be running with --witness";
+    return "it is not set up yet, because the other member has written nothing to it: either that member cannot reach "
+           "it, or --witness names different stores on the two members";
+}
+
 const char *node_witness_problem(const struct node *n)
 {
+    const struct raft_witness_status *s = &n->status.witness;
+
     if (!node_needs_witness(n))
         return NULL;
-    if (n->status.witness.state == WITNESS_READY)
+    if (s->state == WITNESS_READY && s->outdated)
+        return "it shows writes that this member lacks, so this member's disk was rolled back";
+    if (s->state == WITNESS_READY)
         return node_connected_ms(n, other_voter(n)) > 0 && !node_member_knows(n, other_voter(n), CAPABILITY_WITNESS)
                    ? "the other member runs without --witness"
                    : NULL;
     if (part_of(n)->error[0] != '\0')
         return part_of(n)->error;
-    return n->conf.witness == 0 ? "it is not set up yet: every member must be running with --witness"
-                                : "it has not responded yet";
+    if (s->state == WITNESS_LOST)
+        return "it is ahead of this member's data. It is set up again when both members run";
+    return n->conf.witness == 0 ? why_not_set_up(n) : "it has not responded yet";
 }
 
 /* --- calls ------------------------------------------------------------------------------------ */
+
+static uint32_t own_address(const struct node *n)
+{
+    const struct member_info *self = cluster_info_member(n->cluster, n->o.member_id);
+    const struct bytes url = bytes_str(self != NULL && self->peer_url_count > 0 ? self->peer_urls[0] : "");
+
+    return crc32c_update(0, url.data, url.len);
+}
 
 void node_witness_call(struct node *n, const struct witness_call *call)
 {
     struct witness_part *w = part_of(n);
 
-    if (w->call.witness != 0) {
+    if (w->call.op != WITNESS_NO_CALL) {
         w->held = *call;
         return;
     }
     w->call = *call;
-    n->o.call_witness(n->o.ctx, call);
+    w->call.address = own_address(n);
+    n->o.call_witness(n->o.ctx, &w->call);
 }
 
 static void proposal_done(struct node_request *r, enum status status, struct bytes reply)
@@ -102,7 +131,7 @@ static bool may_set_up(const struct node *n)
     const bool overdue = follower_lacks_witness(n) && n->now_ms >= part_of(n)->lacks_since_ms + 2 * retry_ms(n);
 
     return node_needs_witness(n) && (leader_wants_witness(n) || overdue) && node_connected_ms(n, other_voter(n)) > 0 &&
-           node_members_know(n, CAPABILITY_WITNESS);
+           node_members_know(n, CAPABILITY_WITNESS) && store_is_shared(n);
 }
 
 /* Raft drops the entry silently while another change is pending, so each attempt replaces the last. */
@@ -136,9 +165,9 @@ void node_witness_done(struct node *n, const struct witness_result *result, cons
     struct witness_part *w = part_of(n);
     const struct witness_call call = w->call, held = w->held;
 
-    w->call.witness = w->held.witness = 0;
+    w->call.op = w->held.op = WITNESS_NO_CALL;
     snprintf(w->error, sizeof w->error, "%s", result->state == WITNESS_READY ? "" : error);
-    if (held.witness != 0)
+    if (held.op != WITNESS_NO_CALL)
         node_witness_call(n, &held);
     if (call.op == WITNESS_READ || call.op == WITNESS_WRITE)
         node_step(n, &(struct raft_event){.type = RAFT_WITNESSED, .now_ms = n->now_ms, .witnessed = result});
@@ -146,6 +175,7 @@ void node_witness_done(struct node *n, const struct witness_result *result, cons
         own_call_done(n, &call, result->state == WITNESS_READY);
 }
 
+/* Data that names no witness may be restored from a cluster that had one. Of two voters, the probes retire that. */
 static void maintain(struct node *n)
 {
     struct witness_part *w = part_of(n);
@@ -153,11 +183,11 @@ static void maintain(struct node *n)
 
     if (!follower_lacks_witness(n))
         w->lacks_since_ms = n->now_ms;
-    if (w->call.witness != 0 || n->now_ms < w->retry_at_ms)
+    if (w->call.op != WITNESS_NO_CALL || n->now_ms < w->retry_at_ms)
         return;
     if (may_set_up(n))
         node_witness_call(n, &(struct witness_call){.op = WITNESS_CREATE, .witness = prng_next(&w->ids) | 1});
-    else if (retired != 0 && retired != w->retired)
+    else if (retired != w->retired && (retired != 0 || (n->life == LIFE_READY && n->conf.voter_count != 2)))
         node_witness_call(n, &(struct witness_call){.op = WITNESS_RETIRE, .witness = retired});
 }
 
@@ -171,7 +201,8 @@ static void log_copies(const struct node *n)
     if (one_copy && !w->logged_one_copy)
         log_warn(n->o.logger, "continuing with the witness's vote: writes are stored on this member only",
                  F_ID("remote-peer-id", other_voter(n)), F_UINT("term", n->status.term));
-    if (!one_copy && w->logged_one_copy && n->status.role == RAFT_LEADER && n->conf.witness != 0)
+    if (!one_copy && w->logged_one_copy && n->status.role == RAFT_LEADER && n->conf.witness != 0 &&
+        node_connected_ms(n, other_voter(n)) > 0)
         log_info(n->o.logger, "the other member has caught up: writes are stored on both members again",
                  F_ID("remote-peer-id", other_voter(n)));
     w->logged_one_copy = one_copy;
@@ -199,7 +230,12 @@ static void log_wait(const struct node *n)
     if (node_leaderless_ms(n) < 2 * (uint64_t)n->o.raft.election_ms || (awaited == NULL && problem == NULL) ||
         !log_limit_take(&part_of(n)->wait_log, n->now_ms))
         return;
-    if (awaited != NULL)
+    if (awaited != NULL && n->status.witness.outdated)
+        log_warn(n->o.logger,
+                 "no leader: the witness shows writes that this member lacks, so its disk was rolled back; start the "
+                 "other member, or run `orlopctl recover` if that one's data is lost",
+                 F_STR("waiting-for", awaited->name));
+    else if (awaited != NULL)
         log_warn(n->o.logger,
                  "no leader: the other member ran alone and may have writes that this one lacks; start it or repair "
                  "the network, or run `orlopctl recover` if its data is lost",
@@ -232,6 +268,7 @@ static void turn(struct node *n)
 static void init(struct node *n, const struct applied_run *first)
 {
     (void)first;
+    part_of(n)->retired = UINT64_MAX;
     prng_init(&part_of(n)->ids, n->o.seed);
 }
 

@@ -1,8 +1,8 @@
 /* node_witness -- connects Raft to the witness (raft/witness.h), sets one up, and says what state it is in.
  *
- * A leader sets up a new witness while the cluster has two voters and none that works, the other voter responds, and all
- * members announce CAPABILITY_WITNESS. When the voters change, every member retires the old one. So a server that was
- * removed by a recovery cannot be elected by it. */
+ * A leader sets up a new witness while the cluster has two voters and none that works, all members announce
+ * CAPABILITY_WITNESS, and the other voter responds and has stored a pulse in the same store. When the voters change, every
+ * member retires the old one. So a server that was removed by a recovery stops, or cannot be elected. */
 #ifndef ORLOP_SERVER_NODE_WITNESS_NODE_WITNESS_H
 #define ORLOP_SERVER_NODE_WITNESS_NODE_WITNESS_H
 
