@@ -86,13 +86,22 @@ void node_witness_call(struct node *n, const struct witness_call *call)
 {
     struct witness_part *w = part_of(n);
 
-    if (w->call.op != WITNESS_NO_CALL) {
+    if (w->call.op != WITNESS_NO_CALL || n->life == LIFE_UNTRUSTED) { /* it may be a copy of a running member */
         w->held = *call;
         return;
     }
     w->call = *call;
     w->call.address = own_address(n);
     n->o.call_witness(n->o.ctx, &w->call);
+}
+
+static void make_held_call(struct node *n)
+{
+    const struct witness_call held = part_of(n)->held;
+
+    part_of(n)->held.op = WITNESS_NO_CALL;
+    if (held.op != WITNESS_NO_CALL)
+        node_witness_call(n, &held);
 }
 
 static void proposal_done(struct node_request *r, enum status status, struct bytes reply)
@@ -163,12 +172,11 @@ static void own_call_done(struct node *n, const struct witness_call *call, bool 
 void node_witness_done(struct node *n, const struct witness_result *result, const char *error)
 {
     struct witness_part *w = part_of(n);
-    const struct witness_call call = w->call, held = w->held;
+    const struct witness_call call = w->call;
 
-    w->call.op = w->held.op = WITNESS_NO_CALL;
+    w->call.op = WITNESS_NO_CALL;
     snprintf(w->error, sizeof w->error, "%s", result->state == WITNESS_READY ? "" : error);
-    if (held.op != WITNESS_NO_CALL)
-        node_witness_call(n, &held);
+    make_held_call(n);
     if (call.op == WITNESS_READ || call.op == WITNESS_WRITE)
         node_step(n, &(struct raft_event){.type = RAFT_WITNESSED, .now_ms = n->now_ms, .witnessed = result});
     else
@@ -259,6 +267,9 @@ static void turn(struct node *n)
     if (n->o.call_witness == NULL || n->life > LIFE_READY)
         return;
     trust_own_data(n);
+    if (n->life == LIFE_UNTRUSTED)
+        return;
+    make_held_call(n);
     maintain(n);
     log_copies(n);
     log_problem(n);
