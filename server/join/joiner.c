@@ -614,7 +614,8 @@ static const char *why_no_plan(const struct joiner_options *o)
 {
     switch (o->request.from.state) {
     case JOIN_STATE_CORRUPT:
-        return "this member keeps its corrupt data until a quorum of the others runs; if none will, restore a backup";
+        return "this member keeps its corrupt data until a quorum of the others runs; if none will, run `orloputl "
+               "recover` on it, or restore a backup";
     case JOIN_STATE_REMOVED:
         return "this member was removed from its cluster";
     case JOIN_STATE_RUNNING:
