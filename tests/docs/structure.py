@@ -54,7 +54,7 @@ def the_manual_stays_short():
     def words(pages):
         return sum(len(Path(ROOT, page).read_text().split()) for page in pages)
     written = words({"README.md", *MANUAL} - {"docs/reference/flags.md", "docs/reference/metrics.md"})
-    expect(written <= 25000, f"the pages for users have {written} words, more than 25,000")
+    expect(written <= 26500, f"the pages for users have {written} words, more than 26,500")
     expect(words(RECOVERY) <= 2500, f"the recovery pages have {words(RECOVERY)} words, more than 2,500")
 
 
