@@ -113,6 +113,7 @@ static bool has_settled_conf(const struct sim_member *m, uint64_t witness)
     return m->disk.applied.conf.witness == witness;
 }
 
+/* With any number of voters, an old disk may lead a term again of which the others hold no entry. */
 static bool may_roll_back(const struct sim_member *m, const struct sim_member *other)
 {
     const struct sim *sim = m->sim;
@@ -120,7 +121,7 @@ static bool may_roll_back(const struct sim_member *m, const struct sim_member *o
     const uint64_t witness = sim->image.applied.conf.witness;
 
     return has_settled_conf(m, witness) && has_settled_conf(other, witness) &&
-           other->disk.hard_state.term >= m->status.term &&
+           sim_log_term(&other->disk.log, sim_log_last(&other->disk.log)) >= m->status.term &&
            sim_log_term(&other->disk.log, c->committed_count) == c->committed[c->committed_count - 1].term &&
            pulse_is_newer(sim, m, other);
 }
