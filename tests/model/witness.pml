@@ -10,9 +10,9 @@
  *
  * -DEVENT=NAME adds something that happens to a whole machine, once:
  *
- *   ROLLBACK     both stop, and member 0 returns to an earlier disk. Member 1 has every committed entry and the newest term,
+ *   ROLLBACK     both stop, and member 0 returns to an earlier disk. Member 1 has every committed entry and one of the newest term,
  *                and a pulse is newer than that disk.
- *   AHEAD        both disks were rolled back to a moment without a claim: the witness has a record from their future.
+ *   AHEAD        both disks were rolled back to a moment at which both had everything: the witness has a record from their future.
  *   TWO_WINNERS  the store lets both writes land.
  *   RECOVERY     member 1 is recovered beside member 0, and retires the witness.
  *
@@ -74,8 +74,10 @@ hidden byte k, to;
 #define own_claim (witness.term == m[i].term && witness.owner == i && witness.index == CLAIMED)
 #define reaches_record ((witness.owner == i && witness.index == CLAIMED) || reaches(i, witness.term, witness.index))
 #define claims(x) (m[x].role != follower && m[x].call.term == m[x].term && m[x].call.index == CLAIMED)
+#define reaches_pulse RULE(PULSE_CHECK, m[i].log[pulse] == decided[pulse])
+#define has_all(x) (m[x].log[decided_last] == decided[decided_last])
 #define witness_votes \
-    (!m[i].applied && RULE(PULSE_CHECK, m[i].log[pulse] == decided[pulse]) && \
+    (!m[i].applied && reaches_pulse && \
      RULE(CONF_STOPS_VOTES, m[i].role == leader || m[i].conf == 0) && \
      (m[i].term > witness.term -> RULE(LOG_CHECK, reaches_record) \
                                 : RULE(ONE_VOTE, m[i].term == witness.term && witness.owner == i)))
@@ -155,7 +157,7 @@ end:
             m[i].claimed = m[i].claimed && WITHOUT == STOP_BEFORE_RELEASE;
             set(m[i].call, m[i].term, i, (WITHOUT == RELEASE_AT_COMMIT -> 0 : m[i].commit)) }
     :: d_step { !split && m[i].call.term != 0 -> /* it lands; a lost response is a claim that is never used */
-            m[i].claimed = m[i].claimed || (m[i].role != follower && m[i].call.term == m[i].term && m[i].call.index == CLAIMED);
+            m[i].claimed = m[i].claimed || (claims(i) && reaches_pulse);
             witness.term = m[i].call.term; witness.owner = i; witness.index = m[i].call.index; void_writes() }
     :: d_step { !split && WITHOUT == CLAIM_WRITTEN && m[i].role != follower && own_claim -> m[i].claimed = true }
     :: d_step { !split && WITHOUT == LOSS_NOTICED -> set(witness, 0, NOBODY, 0); void_writes() }
@@ -163,11 +165,11 @@ end:
     :: d_step { EVENT == ROLLBACK && m[i].commit > pulse -> pulse = m[i].commit }
     :: d_step { EVENT == ROLLBACK && i == 0 && !happened && old_term == 0 ->
             old_term = m[0].term; old_last = m[0].last; for (k : 1 .. ENTRIES) { old_log[k] = m[0].log[k] }; skip }
-    :: d_step { EVENT == ROLLBACK && i == 0 && !happened && old_log[pulse] != decided[pulse] && m[1].term >= m[0].term &&
-                m[1].log[decided_last] == decided[decided_last] ->
+    :: d_step { EVENT == ROLLBACK && i == 0 && !happened && old_log[pulse] != decided[pulse] && last_term(1) >= m[0].term &&
+                has_all(1) ->
             happened = true; follow(1, m[1].term); follow(0, old_term); m[0].last = old_last; old_term = 0; old_last = 0;
             for (k : 1 .. ENTRIES) { m[0].log[k] = old_log[k]; old_log[k] = 0 }; skip }
-    :: d_step { EVENT == AHEAD && !happened && witness.index != CLAIMED && witness.term + 1 < TERMS ->
+    :: d_step { EVENT == AHEAD && !happened && witness.index != CLAIMED && has_all(0) && has_all(1) && witness.term < TERMS ->
             happened = true; witness.term++; witness.owner = i; witness.index = 1; void_writes() }
     :: d_step { EVENT == TWO_WINNERS && !split && claims(i) && claims(other) -> /* this one's write lands last */
             split = true; m[0].claimed = true; m[1].claimed = true; set(witness, m[i].term, i, CLAIMED); void_writes() }
