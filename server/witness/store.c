@@ -125,7 +125,7 @@ static err_t find_newest(struct witness_store *s, uint64_t witness, struct witne
 
 /* After a call, because a store that was emptied before it lets every write succeed. A retired witness lacks
  * only its first record. */
-static err_t check_intact(struct witness_store *s, const struct witness_call *call, bool *revoked)
+static err_t check_intact(struct witness_store *s, const struct witness_call *call, struct witness_result *result)
 {
     const uint64_t version = call->record.version - (call->op == WITNESS_WRITE);
     struct witness_record known;
@@ -133,6 +133,8 @@ static err_t check_intact(struct witness_store *s, const struct witness_call *ca
     bool overwritten;
     err_t err;
 
+    if (version == 0 && call->op == WITNESS_READ)
+        result->revoked = first == ERR_NOT_FOUND && result->record.version > 0;
     if (version == 0 || (first != OK && first != ERR_NOT_FOUND))
         return first;
     err = get_record(s, call->witness, version, &known);
@@ -140,8 +142,8 @@ static err_t check_intact(struct witness_store *s, const struct witness_call *ca
         return err;
     overwritten = call->op == WITNESS_READ && memcmp(&known, &call->record, sizeof known) != 0;
     s->fitness.unfit = s->fitness.unfit || overwritten;
-    *revoked = first != OK || overwritten;
-    return *revoked ? ERR_NOT_FOUND : OK;
+    result->revoked = first != OK || overwritten;
+    return result->revoked ? ERR_NOT_FOUND : OK;
 }
 
 /* A record that was created is read back, in case the store has let the other voter create it too. */
@@ -157,7 +159,7 @@ static err_t exchange_records(struct witness_store *s, const struct witness_call
 {
     const err_t err = (call->op == WITNESS_WRITE ? write_next : find_newest)(s, call->witness, &result->record);
 
-    return err != OK ? err : check_intact(s, call, &result->revoked);
+    return err != OK ? err : check_intact(s, call, result);
 }
 
 /* --- pulses and addresses --- */
@@ -192,7 +194,7 @@ static err_t note_address(struct witness_store *s, const struct witness_call *ca
     struct name name;
     err_t err;
 
-    if (s->noted.op != WITNESS_NO_CALL && s->noted.witness == call->witness && s->noted.address == call->address)
+    if (call->witness != 0 && s->noted.witness == call->witness && s->noted.address == call->address)
         return OK;
     snprintf(name.text, sizeof name.text, "witness/address/%08" PRIx32, call->address);
     if (call->witness != 0)
@@ -251,7 +253,7 @@ struct witness_result witness_store_call(struct witness_store *s, uint64_t now_m
     }
     if (err == OK)
         return result;
-    s->noted.op = WITNESS_NO_CALL;
+    s->noted.witness = 0;
     if (result.revoked)
         return explained(s, result, WITNESS_LOST,
                          "it was retired, because the cluster was recovered or restored without this member, or has "

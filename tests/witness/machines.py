@@ -121,16 +121,21 @@ def a_recovery_is_refused_beside_a_serving_member_or_stops_it():
 
 
 @test
-def a_restore_retires_the_old_witness():
+def a_restore_retires_the_old_witness_even_if_the_share_is_late():
     share, file = folder(), f"{folder()}/snapshot.db"
     newer, older = leave_follower_behind(pair(url=f"file://{share}"))
     first = records(share)[0]
     newer.start().ctl("snapshot", "save", file)
     newer.kill()
-    restored = Member(f"--witness=file://{share}", name=older.name)
+    mount = f"{folder()}/mount"
+    os.mkdir(mount)
+    restored = Member(f"--witness=file://{mount}", name=older.name)
     restored.peer_url = older.peer_url
     run(ORLOPUTL, "snapshot", "restore", file, *restored.identity_flags())
     restored.start()
+    until(lambda: Path(mount, "witness/test/exclusive").exists(), "it to use the empty mount point")
+    os.rename(mount, f"{mount}.empty")
+    run("ln", "-sfT", share, mount)
     until(lambda: not first.exists(), "the old witness to be retired")
     restored.stop()
-    newer.launch().wait_log("writes fail until the other member or the witness is back")
+    newer.launch().wait_log("This member cannot serve alone any more")

@@ -13,8 +13,7 @@ enum { RETRY_ELECTIONS = 5, ERROR_BYTES = 512 };
 struct witness_part {
     struct witness_call call, held; /* under way; Raft's, which waits for it */
     struct prng ids;
-    uint64_t retry_at_ms;    /* of this part's own calls */
-    uint64_t retired;        /* UINT64_MAX: nothing yet */
+    uint64_t create_at_ms, retire_at_ms;
     uint64_t lacks_since_ms; /* follower_lacks_witness() */
     struct node_request proposal;
     bool proposing;
@@ -111,7 +110,7 @@ static void proposal_done(struct node_request *r, enum status status, struct byt
     (void)reply;
     w->proposing = false;
     if (status == STATUS_OK)
-        w->retry_at_ms = 0;
+        w->create_at_ms = 0;
 }
 
 static uint64_t retry_ms(const struct node *n)
@@ -160,11 +159,11 @@ static void own_call_done(struct node *n, const struct witness_call *call, bool 
 {
     struct witness_part *w = part_of(n);
 
-    if (ok && call->op == WITNESS_RETIRE) {
-        w->retired = call->witness;
+    if (call->op == WITNESS_RETIRE) {
+        w->retire_at_ms = n->now_ms + retry_ms(n);
         return;
     }
-    w->retry_at_ms = n->now_ms + retry_ms(n);
+    w->create_at_ms = n->now_ms + retry_ms(n);
     if (ok && may_set_up(n))
         propose(n, call->witness);
 }
@@ -183,7 +182,8 @@ void node_witness_done(struct node *n, const struct witness_result *result, cons
         own_call_done(n, &call, result->state == WITNESS_READY);
 }
 
-/* Data that names no witness may be restored from a cluster that had one. Of two voters, the probes retire that. */
+/* Data that names no witness may be restored from a cluster that had one. Of two voters, the probes retire that.
+ * A retirement is repeated for as long as there is no witness, because it also succeeds on an empty mount point. */
 static void maintain(struct node *n)
 {
     struct witness_part *w = part_of(n);
@@ -191,11 +191,11 @@ static void maintain(struct node *n)
 
     if (!follower_lacks_witness(n))
         w->lacks_since_ms = n->now_ms;
-    if (w->call.op != WITNESS_NO_CALL || n->now_ms < w->retry_at_ms)
+    if (w->call.op != WITNESS_NO_CALL)
         return;
-    if (may_set_up(n))
+    if (n->now_ms >= w->create_at_ms && may_set_up(n))
         node_witness_call(n, &(struct witness_call){.op = WITNESS_CREATE, .witness = prng_next(&w->ids) | 1});
-    else if (retired != w->retired && (retired != 0 || (n->life == LIFE_READY && n->conf.voter_count != 2)))
+    else if (n->now_ms >= w->retire_at_ms && (retired != 0 || (n->life == LIFE_READY && n->conf.voter_count != 2)))
         node_witness_call(n, &(struct witness_call){.op = WITNESS_RETIRE, .witness = retired});
 }
 
@@ -279,7 +279,6 @@ static void turn(struct node *n)
 static void init(struct node *n, const struct applied_run *first)
 {
     (void)first;
-    part_of(n)->retired = UINT64_MAX;
     prng_init(&part_of(n)->ids, n->o.seed);
 }
 
