@@ -57,6 +57,8 @@ void survivor_encode(const struct survivor *s, struct buf *out)
     json_write_uint(out, "ranAlone", s->ran_alone);
     json_write_bool(out, "otherServes", s->other_serves);
     json_write_bool(out, "otherUnknown", s->other_unknown);
+    if (s->witness_problem != NULL)
+        json_write_text(out, "witnessProblem", s->witness_problem);
     write_end(out, "end", &s->end);
     json_write_text(out, "unusable", s->unusable);
     json_write_bool(out, "autoJoin", s->auto_join);
@@ -104,6 +106,7 @@ bool survivor_decode(struct bytes text, struct arena *arena, struct survivor *ou
                        read_membership(json, arena, &s) && json_as_uint(json_get(json, "attempt"), &s.attempt) &&
                        read_text(json, "attemptError", arena, &s.attempt_error);
 
+    (void)read_text(json, "witnessProblem", arena, &s.witness_problem);
     (void)json_as_uint(json_get(json, "ranAlone"), &s.ran_alone);
     json_read_free(json);
     if (valid)

@@ -19,6 +19,10 @@
     "split "                                                                                                           \
     "the cluster. Repair the network between the servers, or switch the other one off"
 
+#define RECOVER_WITNESS_UNREAD                                                                                         \
+    "Warning: the witness cannot show whether the other server still serves: %s.\n"                                    \
+    "Make sure that the other server is off, or both will accept writes.\n"
+
 struct log_end {
     uint64_t term, index; /* of the last entry, committed or not */
     int64_t revision;     /* the newest one that is known to be committed */
@@ -39,6 +43,7 @@ struct survivor {
     uint64_t ran_alone; /* another member that went on with the witness, and without this one; 0: none */
     /* By its pulse in the witness, that member still serves; or the pulse has not been watched for long enough. */
     bool other_serves, other_unknown;
+    const char *witness_problem; /* why it cannot read the witness of its cluster; NULL: it can, or there is none */
     struct log_end end;
     const char *unusable; /* why no cluster can be formed from its data; "": one can */
     bool auto_join, has_backup;

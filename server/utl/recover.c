@@ -109,6 +109,8 @@ static err_t show_plan(struct utl *u, const struct salvage *m, const struct surv
                "1,000,000,000 and its history is compacted, so that watchers resync.\n"
                "Lost: writes that only other members or the backup have. `orlopctl recover` would compare them.\n",
                s->name);
+    if (err == OK && s->witness_problem != NULL)
+        printf(RECOVER_WITNESS_UNREAD, s->witness_problem);
     return err;
 }
 

@@ -114,7 +114,7 @@ def a_recovery_is_refused_beside_a_serving_member_or_stops_it():
     refusal = attempt(ORLOPCTL, "recover", f"--endpoints={waiting.url}", f"--peer-urls={waiting.listen_peer_url}", "--yes")
     expect(refusal.returncode == 1 and "as its pulse in the witness shows" in refusal.stderr, refusal)
     waiting.stop()
-    run(ORLOPUTL, "recover", waiting.data_dir, "--yes")
+    expect("Make sure that the other server is off" in run(ORLOPUTL, "recover", waiting.data_dir, "--yes"), "there is no warning")
     waiting.start()
     alone.server.wait_log("This member cannot serve alone any more")
     expect("code" in post(alone.url, "kv/put", {"key": b64("k")}), "the replaced member accepts a write")

@@ -144,6 +144,8 @@ static void print_loss(struct ctl *c, const struct survey *s)
     if (lost != NULL)
         printf("Lost: later writes that reached only %s%s.\n", lost,
                s->backup.state == BACKUP_IGNORED ? " or the backup" : "");
+    if (s->ranking.best->witness_problem != NULL)
+        printf(RECOVER_WITNESS_UNREAD, s->ranking.best->witness_problem);
     if (s->ranking.best->ran_alone != 0)
         printf("The witness shows that the other server went on alone, or that this disk was rolled back. There may\n"
                "be any number of such writes.\n");

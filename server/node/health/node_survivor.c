@@ -2,6 +2,7 @@
 
 #include "server/apply/revision_times.h"
 #include "server/node/node_private.h"
+#include "server/node/witness/node_witness.h"
 
 static const char *why_unusable(const struct cluster_info *c, uint64_t id)
 {
@@ -52,6 +53,8 @@ struct survivor node_survivor(const struct node *n, struct arena *arena)
     s.ran_alone = n->status.witness.awaited;
     s.other_serves = n->status.witness.partner == RAFT_PARTNER_SERVES;
     s.other_unknown = n->status.witness.partner == RAFT_PARTNER_UNKNOWN;
+    if (n->conf.witness != 0 && n->status.witness.state != WITNESS_READY)
+        s.witness_problem = node_witness_problem(n);
     s.end.index = n->status.last_index;
     s.end.term = raft_term_at(n->raft, n->status.last_index);
     if (n->o.repairing)
@@ -67,6 +70,8 @@ struct survivor booted_survivor(const struct booted *b, struct arena *arena)
     struct survivor s = describe(b->first->cluster, b->member_id, b->first->view, arena);
 
     s.cluster_id = b->cluster_id;
+    if (b->raft.conf.witness != 0)
+        s.witness_problem = "only a running member reads it";
     s.end.index = b->raft.snapshot_index + tail->count;
     s.end.term = tail->count > 0 ? tail->items[tail->count - 1].term : b->raft.snapshot_term;
     return s;
