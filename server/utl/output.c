@@ -81,6 +81,6 @@ void utl_print_salvage(const struct salvage *s)
     if (s->lost_count > 0)
         printf("Lost: all later writes, which are at least %" PRIu64 " WAL entries.\n", s->lost_count);
     else
-        printf("Lost: any later writes. What is left of the WAL shows none.\n");
-    printf("If there is a backup, compare its last revision: `orloputl backup list`.\n");
+        printf("Lost: any later writes. Their number is unknown, because the WAL does not show them.\n");
+    printf("If there is a backup, compare its last revision: `orloputl backup list --target TARGET`.\n");
 }

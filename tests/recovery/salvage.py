@@ -101,8 +101,8 @@ def expect_recovered(member: Member, count: int) -> None:
 def recover_takes_the_entries_that_follow_the_database_without_a_gap() -> None:
     member, original = killed_member(), f"{folder()}/original"
     shutil.move(member.data_dir, original)
-    for damage, count, loss in ((lambda wal: overwrite(*block_of(wal, 8)), 20, "shows none"),
-                                (lambda wal: overwrite(segments(wal)[0], 0, b"\xff"), 20, "shows none"),
+    for damage, count, loss in ((lambda wal: overwrite(*block_of(wal, 8)), 20, "number is unknown"),
+                                (lambda wal: overwrite(segments(wal)[0], 0, b"\xff"), 20, "number is unknown"),
                                 (lambda wal: overwrite(*block_of(wal, 15), b"?"), 15, "at least"),
                                 (lambda wal: [path.unlink() for path in segments(wal)], 10, "any later writes"),
                                 (shutil.rmtree, 10, "may be a new one")):
