@@ -10,8 +10,8 @@
  *
  * -DEVENT=NAME adds something that happens to a whole machine, once:
  *
- *   ROLLBACK     both stop, and member 0 returns to an earlier disk. Member 1 has every committed entry and one of the newest term,
- *                and a pulse is newer than that disk.
+ *   ROLLBACK     both stop, and member 0 returns to an earlier disk. Member 1 has every committed entry, and there was
+ *                no commit and no election since the last pulse.
  *   AHEAD        both disks were rolled back to a moment at which both had everything: the witness has a record from their future.
  *   TWO_WINNERS  the store lets both writes land.
  *   RECOVERY     member 1 is recovered beside member 0, and retires the witness.
@@ -165,8 +165,8 @@ end:
     :: d_step { EVENT == ROLLBACK && m[i].commit > pulse -> pulse = m[i].commit }
     :: d_step { EVENT == ROLLBACK && i == 0 && !happened && old_term == 0 ->
             old_term = m[0].term; old_last = m[0].last; for (k : 1 .. ENTRIES) { old_log[k] = m[0].log[k] }; skip }
-    :: d_step { EVENT == ROLLBACK && i == 0 && !happened && old_log[pulse] != decided[pulse] && last_term(1) >= m[0].term &&
-                has_all(1) ->
+    :: d_step { EVENT == ROLLBACK && i == 0 && !happened && pulse == decided_last && decided[pulse] == m[0].term &&
+                decided[pulse] == m[1].term && has_all(1) ->
             happened = true; follow(1, m[1].term); follow(0, old_term); m[0].last = old_last; old_term = 0; old_last = 0;
             for (k : 1 .. ENTRIES) { m[0].log[k] = old_log[k]; old_log[k] = 0 }; skip }
     :: d_step { EVENT == AHEAD && !happened && witness.index != CLAIMED && has_all(0) && has_all(1) && witness.term < TERMS ->

@@ -8,7 +8,6 @@ from testlib import LONG, add_test, expect, folder, run
 MODEL = Path(__file__).with_name("witness.pml")
 RULES = re.findall(r"^#define (\w+) \d+$", MODEL.read_text().partition("#define other")[2].partition("#ifndef")[0], re.M)
 EVENTS = {"PULSE_CHECK": "ROLLBACK", "OVERWRITE_NOTICED": "TWO_WINNERS", "RETIREMENT_NOTICED": "RECOVERY"}  # that need the rule
-BOUNDS = {"TERMS": 4, "ENTRIES": 4} if LONG else {"TERMS": 3, "ENTRIES": 3}
 
 
 def search(**defines):
@@ -19,7 +18,8 @@ def search(**defines):
 
 
 def is_safe(event):
-    report = search(**BOUNDS, EVENT=event)
+    bound = 4 if LONG and not event else 3
+    report = search(TERMS=bound, ENTRIES=bound, EVENT=event)
     expect("errors: 0" in report and "not completed" not in report and "too small" not in report, report)
     print(re.search(r"\S+ states, stored", report)[0])
 

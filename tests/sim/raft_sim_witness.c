@@ -6,8 +6,8 @@
  *   W4  a leader that learns that its claim is revoked no longer counts it
  *   W5  a member that is stopping does not claim
  *
- * A disk that is rolled back must break none of the other checks, if the other voter has every committed entry and a pulse
- * is newer than the old disk. */
+ * A disk that is rolled back must break none of the other checks, if the other voter has every committed entry, and
+ * there was no commit and no election since its last pulse. */
 #include "tests/sim/raft_sim.h"
 
 enum { UPKEEP_MS = 300 };
@@ -90,16 +90,10 @@ static void take_image(struct sim_member *m)
     image->applied = m->disk.applied;
 }
 
-static bool pulse_is_newer(const struct sim *sim, const struct sim_member *m, const struct sim_member *other)
+static bool pulse_is_under_way(const struct witness_model *w)
 {
-    const struct witness_model *w = &sim->witness;
-    const struct sim_log *log = &sim->image.log;
-
     for (size_t i = 0; i < w->flight_count; i++)
         if (!w->flights[i].landed && w->flights[i].call.pulse.term != 0)
-            return false;
-    for (const struct model_pulse *p = w->pulses; p < w->pulses + w->pulse_count; p++)
-        if ((p->member == m->id || p->member == other->id) && p->pulse.index > sim_log_last(log))
             return true;
     return false;
 }
@@ -113,24 +107,22 @@ static bool has_settled_conf(const struct sim_member *m, uint64_t witness)
     return m->disk.applied.conf.witness == witness;
 }
 
-/* With any number of voters, an old disk may lead a term again of which the others hold no entry. */
 static bool may_roll_back(const struct sim_member *m, const struct sim_member *other)
 {
     const struct sim *sim = m->sim;
     const struct sim_checks *c = &sim->checks;
-    const uint64_t witness = sim->image.applied.conf.witness;
+    const uint64_t witness = sim->image.applied.conf.witness, term = c->committed[c->committed_count - 1].term;
 
-    return has_settled_conf(m, witness) && has_settled_conf(other, witness) &&
-           sim_log_term(&other->disk.log, sim_log_last(&other->disk.log)) >= m->status.term &&
-           sim_log_term(&other->disk.log, c->committed_count) == c->committed[c->committed_count - 1].term &&
-           pulse_is_newer(sim, m, other);
+    return has_settled_conf(m, witness) && has_settled_conf(other, witness) && m->status.term == term &&
+           other->status.term == term && sim_log_term(&other->disk.log, c->committed_count) == term &&
+           !pulse_is_under_way(&sim->witness);
 }
 
 /* Both lose power, and the old disk boots first. The network forgets what that member has sent. */
 static void roll_back(struct sim *sim)
 {
     const struct sim_image *image = &sim->image;
-    const uint64_t *voters = image->applied.conf.voters;
+    const uint64_t *voters = image->applied.conf.voters, last = sim->checks.committed_count;
     struct sim_member *m = sim_member(sim, image->member), *other = sim_member(sim, voters[voters[0] == m->id]);
 
     if (!m->up || !other->up || !may_roll_back(m, other))
@@ -144,6 +136,8 @@ static void roll_back(struct sim *sim)
     m->disk.applied = image->applied;
     sim->checks.vote_count[m->id - 1] = 0;
     sim->forgotten_us = sim->now_us;
+    *witness_model_pulse(&sim->witness, other->id) =
+        (struct witness_pulse){sim->checks.committed[last - 1].term, last, sim->now_us};
 }
 
 static void upset_machines(struct sim *sim)

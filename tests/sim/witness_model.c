@@ -29,7 +29,7 @@ void witness_model_create(struct witness_model *w, uint64_t id)
     w->witnesses[w->witness_count++] = (struct model_witness){.id = id};
 }
 
-static struct witness_pulse *pulse_of(struct witness_model *w, uint64_t member)
+struct witness_pulse *witness_model_pulse(struct witness_model *w, uint64_t member)
 {
     for (size_t i = 0; i < w->pulse_count; i++)
         if (w->pulses[i].member == member)
@@ -117,9 +117,9 @@ size_t witness_model_call(struct witness_model *w, struct tape *t, uint64_t call
 static void exchange_pulses(struct witness_model *w, struct witness_flight *f)
 {
     if (f->call.pulse.term != 0)
-        *pulse_of(w, f->caller) = f->call.pulse;
+        *witness_model_pulse(w, f->caller) = f->call.pulse;
     for (size_t i = 0; i < 2; i++)
-        f->result.pulses[i] = *pulse_of(w, f->call.voters[i]);
+        f->result.pulses[i] = *witness_model_pulse(w, f->call.voters[i]);
 }
 
 bool witness_model_land(struct witness_model *w, size_t flight)

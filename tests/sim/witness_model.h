@@ -43,6 +43,7 @@ void witness_model_deinit(struct witness_model *w);
 void witness_model_create(struct witness_model *w, uint64_t id);
 const char *witness_model_fault(struct witness_model *w, struct tape *t);             /* returns what it did */
 struct model_witness *witness_model_find(const struct witness_model *w, uint64_t id); /* NULL: it never existed */
+struct witness_pulse *witness_model_pulse(struct witness_model *w, uint64_t member);  /* until the next call */
 /* Returns the number of its flight. Without `faults` it is fast and succeeds. */
 size_t witness_model_call(struct witness_model *w, struct tape *t, uint64_t caller, const struct witness_call *call,
                           bool faults);
