@@ -48,7 +48,8 @@ def findings(path: str, rows: list[dict[str, str]], known: Unchanged) -> list[st
             json.dump(rows, f)
         command = ["clang-tidy", "-quiet", "-p", folder, "--extra-arg=-Wno-unknown-warning-option", path]
         done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
-    found = [f"{os.path.relpath(os.path.join(known.build, file), ROOT)}:{line}: {text}" for file, line, text in FINDING.findall(done.stdout)]
+    found = [f"{os.path.relpath(os.path.join(known.build, file), ROOT)}:{line}: {text}"
+             for file, line, text in FINDING.findall(done.stdout)]
     if done.returncode != 0 and not found:
         found = [f"{path}: {done.stderr.strip() or done.stdout.strip()}"]
     if not found:

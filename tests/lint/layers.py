@@ -160,7 +160,8 @@ def problems(path, text):
 
 def crowded(paths: list[str]) -> list[str]:
     counts = Counter(os.path.dirname(path) for path in paths)
-    return [f"{folder}: {count} C files; split a directory that has more than {FILES_MAX}" for folder, count in counts.items() if count > FILES_MAX]
+    return [f"{folder}: {count} C files; split a directory that has more than {FILES_MAX}"
+            for folder, count in counts.items() if count > FILES_MAX]
 
 
 def self_check():
