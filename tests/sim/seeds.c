@@ -31,7 +31,7 @@ struct arguments {
     const struct seeds_simulator *simulator;
     uint64_t seed, seeds, seconds, wall_seconds, jobs;
     bool trace, shrink, mutations, liveness, witness;
-    const char *mutation;
+    const char *mutation, *hints;
 };
 
 /* The run at hand, for assertions and signals. A test program of one thread may have this. */
@@ -434,23 +434,47 @@ static int run_seeds(const struct arguments *args)
 
 /* --- mutations ---------------------------------------------------------------------------------------------------- */
 
-/* Seeds until it is caught; 0: it survives. */
+/* The seed that an earlier table names for the mutant; 0: none. */
+static uint64_t hint_of(const struct arguments *args, const struct seeds_mutant *m)
+{
+    FILE *table = args->hints == NULL ? NULL : fopen(args->hints, "re");
+    const size_t len = strlen(m->name);
+    char line[SEEDS_LINE_BYTES];
+    uint64_t seed = 0;
+
+    if (table == NULL)
+        return 0;
+    while (fgets(line, sizeof line, table) != NULL)
+        if (strncmp(line, m->name, len) == 0 && line[len] == ' ')
+            seed = strtoull(line + len, NULL, 10);
+    fclose(table);
+    return seed;
+}
+
+static bool catches(const struct arguments *args, const struct seeds_mutant *m, uint64_t seed, char check[CHECK_BYTES])
+{
+    const struct seeds_attempt a = {
+        .seed = seed, .seconds = args->seconds, .liveness = m->liveness, .witness = m->witness};
+    struct seeds_totals totals = {0};
+    struct seeds_end end;
+    bool ok;
+    void *run = attempt(args, &a, &totals, &ok, &end);
+
+    snprintf(check, CHECK_BYTES, "%s", end.failure);
+    args->simulator->close(run, ok);
+    return !ok;
+}
+
+/* A seed that catches it; 0: it survives. A hint changes only the order of the seeds, so it cannot change the verdict. */
 static uint64_t hunt(const struct arguments *args, const struct seeds_mutant *m, char check[CHECK_BYTES])
 {
-    struct seeds_totals totals = {0};
+    const uint64_t hint = hint_of(args, m), end = args->seed + args->seeds;
 
-    for (uint64_t n = 1; n <= args->seeds; n++) {
-        struct seeds_attempt a = {
-            .seed = args->seed + n - 1, .seconds = args->seconds, .liveness = m->liveness, .witness = m->witness};
-        struct seeds_end end;
-        bool ok;
-        void *run = attempt(args, &a, &totals, &ok, &end);
-
-        snprintf(check, CHECK_BYTES, "%s", end.failure);
-        args->simulator->close(run, ok);
-        if (!ok)
-            return n;
-    }
+    if (hint >= args->seed && hint < end && catches(args, m, hint, check))
+        return hint;
+    for (uint64_t seed = args->seed; seed < end; seed++)
+        if (catches(args, m, seed, check))
+            return seed;
     return 0;
 }
 
@@ -461,15 +485,15 @@ static void work_on_mutants(const struct arguments *args, struct board *b, size_
     while (take(b, &mutant)) {
         const struct seeds_mutant *m = &args->simulator->mutants[mutant];
         char check[CHECK_BYTES] = "";
-        uint64_t seeds;
+        uint64_t seed;
 
         if ((args->liveness && !m->liveness) || (args->witness && !m->witness))
             continue;
         args->simulator->switch_on(mutant);
         b->totals[worker].work++;
-        seeds = hunt(args, m, check);
-        b->failures += seeds == 0;
-        printf("%-24s %8" PRIu64 "  %-24s %s\n", m->name, seeds, seeds == 0 ? "SURVIVES" : check, m->text);
+        seed = hunt(args, m, check);
+        b->failures += seed == 0;
+        printf("%-24s %8" PRIu64 "  %-24s %s\n", m->name, seed, seed == 0 ? "SURVIVES" : check, m->text);
         fflush(stdout);
     }
 }
@@ -484,7 +508,7 @@ static int run_mutations(const struct arguments *args)
         return 2;
     }
     b = board_new(args, 1, s->mutant_count);
-    printf("%-24s %8s  %-24s %s\n", "mutant", "seeds", "caught by", "what is wrong");
+    printf("%-24s %8s  %-24s %s\n", "mutant", "seed", "caught by", "what is wrong");
     run_workers(args, b, work_on_mutants);
     printf("%s: %" PRIu64 " mutants, %" PRIu64 " survive %" PRIu64 " seeds\n", s->name, sum(b).work, b->failures,
            args->seeds);
@@ -544,6 +568,8 @@ static bool parse(int argc, char **argv, struct arguments *a)
             a->mutations = true;
         else if (strcmp(argv[i], "--mutation") == 0 && i + 1 < argc)
             a->mutation = argv[++i];
+        else if (strcmp(argv[i], "--hints") == 0 && i + 1 < argc)
+            a->hints = argv[++i];
         else
             return false;
     }
@@ -565,7 +591,7 @@ int seeds_main(const struct seeds_simulator *s, int argc, char **argv)
     if (!parse(argc, argv, &args)) {
         fprintf(stderr,
                 "usage: %s [--seeds N] [--seed S] [--seconds T] [--for W] [--jobs N]\n"
-                "       [--liveness] [--witness] [--trace] [--shrink] [--mutation NAME | --mutations]\n",
+                "       [--liveness] [--witness] [--trace] [--shrink] [--mutation NAME | --mutations [--hints FILE]]\n",
                 s->name);
         return 2;
     }

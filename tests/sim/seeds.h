@@ -7,6 +7,7 @@
  *   [--liveness]                    every seed in the liveness mode, not one in four; for a simulator that has one
  *   [--witness]                     every seed has two voters and a witness
  *   [--mutation NAME | --mutations] one deliberate mistake, or the table of all
+ *   [--hints FILE]                  an earlier table, if the file exists: each mutant's seed in it is tried first
  *
  * Every 50th seed runs twice, and must leave the same trace. A failure prints its seed, options and
  * last events, the others go on, and the status is 1 in the end. Mutations exist in the programs
