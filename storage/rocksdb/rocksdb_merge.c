@@ -6,7 +6,10 @@
  *
  * For lists. A list steps over every older row of a key that is in a memtable or a recent file. After many writes to
  * few keys that takes most of its time. The column family is compacted when these steps have cost about twice as much
- * as the compaction would. */
+ * as the compaction would.
+ *
+ * For fewer files. RocksDB moves a file that overlaps no other to the last level, and leaves it there. Every flush of a
+ * quiet store adds such a file to `history`, so a run of small neighbours is merged. */
 #include "storage/rocksdb/rocksdb_private.h"
 
 #include <stdlib.h>
@@ -27,6 +30,9 @@ enum {
     STALE_STEPS_PER_ROW = 10,
     BYTES_PER_STALE_STEP = 16,
     STALE_STEPS_MIN = 200000,
+    SMALL_FILE_BYTES = 256 << 10,
+    SMALL_FILES_MAX = 16,
+    BOTTOMMOST_FORCE = 2, /* RocksDB's BottommostLevelCompaction::kForce */
 };
 
 struct family_rows {
@@ -137,6 +143,41 @@ static void merge(struct rocksdb_backend *b, enum kv_table t, const struct famil
     rocksdb_free(text); /* a failed compaction becomes the error of the next write */
 }
 
+static bool is_small(const rocksdb_livefiles_t *files, int i, enum kv_table t)
+{
+    return rocksdb_livefiles_level(files, i) > 0 && rocksdb_livefiles_size(files, i) < SMALL_FILE_BYTES &&
+           strcmp(rocksdb_livefiles_column_family_name(files, i), kv_rocksdb_families[t]) == 0;
+}
+
+static void merge_files(struct rocksdb_backend *b, enum kv_table t, const rocksdb_livefiles_t *files, int first,
+                        int last)
+{
+    rocksdb_compactoptions_t *const o = rocksdb_compactoptions_create();
+    size_t lower_len, upper_len;
+    const char *const lower = rocksdb_livefiles_smallestkey(files, first, &lower_len);
+    const char *const upper = rocksdb_livefiles_largestkey(files, last, &upper_len);
+
+    rocksdb_compactoptions_set_exclusive_manual_compaction(o, 0);
+    rocksdb_compactoptions_set_bottommost_level_compaction(o, BOTTOMMOST_FORCE);
+    rocksdb_compact_range_cf_opt(b->db, b->families[t], o, lower, lower_len, upper, upper_len);
+    rocksdb_compactoptions_destroy(o);
+}
+
+/* The list has each level's files in the order of their keys. One run is enough for one flush. */
+static void merge_small_files(struct rocksdb_backend *b, enum kv_table t, const rocksdb_livefiles_t *files)
+{
+    for (int first = 0, end; first < rocksdb_livefiles_count(files); first = end + (end == first)) {
+        end = first;
+        while (end < rocksdb_livefiles_count(files) && is_small(files, end, t) &&
+               rocksdb_livefiles_level(files, end) == rocksdb_livefiles_level(files, first))
+            end++;
+        if (end - first >= SMALL_FILES_MAX) {
+            merge_files(b, t, files, first, end - 1);
+            return;
+        }
+    }
+}
+
 void kv_rocksdb_merge(struct rocksdb_backend *b)
 {
     const rocksdb_livefiles_t *const files = rocksdb_livefiles(b->db);
@@ -149,6 +190,8 @@ void kv_rocksdb_merge(struct rocksdb_backend *b)
         count_rows(files, kv_rocksdb_families[t], &r);
         if (for_lists || (measured >> t & 1) != 0 || has_much_garbage(&r))
             merge(b, t, &r);
+        else
+            merge_small_files(b, t, files);
         if (for_lists)
             atomic_store_explicit(&b->stale_steps, 0, memory_order_relaxed);
     }

@@ -749,6 +749,40 @@ Test(kv_backend, rocksdb_gives_the_space_of_deleted_rows_back, .init = make_dire
     b->ops->close(b);
 }
 
+static size_t count_sst_files(void)
+{
+    DIR *const dir = opendir(directory);
+    size_t count = 0;
+
+    for (const struct dirent *e; (e = readdir(dir)) != NULL;)
+        count += strstr(e->d_name, ".sst") != NULL;
+    closedir(dir);
+    return count;
+}
+
+static bool has_few_files_after_a_flush(struct kv_backend *b, size_t count_max)
+{
+    cr_assert_eq(b->ops->flush_soon(b), OK);
+    return count_sst_files() <= count_max;
+}
+
+Test(kv_backend, rocksdb_merges_the_small_files_of_a_quiet_store, .init = make_directory, .fini = remove_directory)
+{
+    enum { FLUSHES = 40 };
+    struct kv_backend *b = open_or_die();
+    struct kv_batch *w = b->ops->batch_new(b);
+
+    for (uint8_t row = 0; row < FLUSHES; row++) {
+        b->ops->batch_clear(w);
+        b->ops->batch_put(w, KV_HISTORY, bytes_of(&row, 1), BYTES_LIT("v"));
+        cr_assert_eq(b->ops->write(b, w), OK);
+        cr_assert_eq(b->ops->flush(b), OK);
+    }
+    UNTIL(has_few_files_after_a_flush(b, FLUSHES / 2));
+    b->ops->batch_free(w);
+    b->ops->close(b);
+}
+
 enum { LISTED_ROWS = 1000 };
 
 static void write_listed(struct kv_backend *b, int times)
