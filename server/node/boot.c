@@ -13,7 +13,6 @@
 enum {
     KEEP_ENTRIES = 10000, /* of the log's tail in memory, while there are followers */
     KEEP_BYTES = 32 << 20,
-    FIRST_ENTRIES = 16, /* what a member has that ends right after its first start */
 };
 
 static bool is_forced(const struct boot_options *o)
@@ -571,17 +570,9 @@ err_t boot_open(const struct boot_options *o, char *report, size_t report_size, 
     return err == OK ? open_format(o, report, report_size, out) : err;
 }
 
-/* A member that somebody tried for a moment is gone at once, and makes no files in a directory that
- * may be on its way out already: tests of other programs do so. */
-static bool is_left_to_log(struct booted *b)
-{
-    return b->fresh && b->stage != NULL && stage_applied_index(b->stage) <= FIRST_ENTRIES &&
-           stage_note_applied(b->stage) == OK;
-}
-
 void boot_close(struct booted *b, bool clean)
 {
-    bool flush = clean && b->store != NULL && !b->damaged && !is_left_to_log(b);
+    bool flush = clean && b->store != NULL && !b->damaged;
 
     raft_entries_deinit(&b->raft.entries);
     applied_run_free(b->first);

@@ -122,6 +122,7 @@ static void timeout(struct node *n)
     u->posted = true;
     w = mem_zalloc(sizeof *w);
     w->kind = STAGE_MAINTAIN;
+    w->now_ms = n->now_ms;
     w->upgrade_format = wants_format_2(n) && members_accept_format_2(n);
     node_post(n, w);
 }

@@ -20,6 +20,10 @@ enum {
     /* A compaction that removed less gives its space back with the next flush that comes by itself. */
     REMOVED_BYTES_MIN = 64 << 20,
     CONVERTED_BYTES_MIN = 16 << 20, /* the same for the live data of a conversion */
+    /* Of flush_age_ms() */
+    MINUTE_MS = 60 * 1000,
+    FLUSH_BYTES_PER_MINUTE = 1000 * 1000,
+    FLUSH_MINUTES_MAX = 60,
 };
 
 struct term_start { /* entries from `index` on have `term` */
@@ -52,6 +56,9 @@ struct stage {
     struct arena arena;    /* scratch */
     int64_t removed_bytes; /* by the compaction under way */
     uint64_t applied_index;
+    struct {
+        uint64_t index, since_ms;
+    } unflushed;              /* the applied index at the first maintenance that found it ahead of the SST files */
     uint64_t conf_index;      /* of the newest configuration entry applied since the start */
     uint64_t snapshot_index;  /* of the newest WAL snapshot record */
     struct term_start *terms; /* ascending; what a snapshot record of an older index needs */
@@ -464,39 +471,25 @@ static err_t apply_held(struct stage *s, struct list *later)
 
 /* --- upkeep ---------------------------------------------------------------------------------------------------- */
 
-/* The log says durably that so much is committed. `record`: with it; or NULL. */
-static err_t record_commit(struct stage *s, const uint64_t commit, const struct raft_log_snapshot *record)
+err_t stage_record_snapshot(struct stage *s, const struct raft_log_snapshot *record)
 {
     struct raft_log_write write = {.state = s->state, .snapshot = record, .number = s->log_number + 1, .sync = true};
     err_t err;
 
-    if (write.state.commit < commit)
-        write.state.commit = commit;
+    if (write.state.commit < record->index)
+        write.state.commit = record->index;
     err = raft_log_append(s->o.log, &write);
     if (err == OK) {
         s->log_number = write.number;
         s->state = write.state;
-    }
-    return err;
-}
-
-err_t stage_record_snapshot(struct stage *s, const struct raft_log_snapshot *record)
-{
-    const err_t err = record_commit(s, record->index, record);
-
-    if (err == OK)
         s->snapshot_index = record->index;
+    }
     return err;
 }
 
 uint64_t stage_applied_index(const struct stage *s)
 {
     return s->applied_index;
-}
-
-err_t stage_note_applied(struct stage *s)
-{
-    return record_commit(s, s->applied_index, NULL);
 }
 
 static err_t write_snapshot_record(struct stage *s, const struct applied_run *state, uint64_t index)
@@ -601,6 +594,28 @@ static err_t tend_format(struct stage *s, struct stage_work *w)
     return status.db_bytes_in_use >= CONVERTED_BYTES_MIN ? s->o.tables->ops->flush_soon(s->o.tables) : OK;
 }
 
+/* After every few flushes RocksDB rewrites much of the database. So a larger one waits longer, which bounds that cost. */
+static uint64_t flush_age_ms(const struct stage *s)
+{
+    struct kv_store_status status;
+    uint64_t minutes;
+
+    kv_store_status(s->o.store, &status);
+    minutes = (uint64_t)status.db_bytes / FLUSH_BYTES_PER_MINUTE;
+    return MINUTE_MS * (minutes == 0 ? 1 : min_u64(minutes, FLUSH_MINUTES_MAX));
+}
+
+/* The count bounds the replay after a crash. The age bounds what a member loses if its WAL is lost too. */
+static bool is_flush_due(struct stage *s, uint64_t persisted, uint64_t now_ms)
+{
+    if (persisted >= s->unflushed.index) {
+        s->unflushed.index = s->applied_index;
+        s->unflushed.since_ms = now_ms;
+    }
+    return s->applied_index - persisted > s->o.limits.flush_entries ||
+           now_ms - s->unflushed.since_ms >= flush_age_ms(s);
+}
+
 static void maintain(struct stage *s, struct stage_work *w)
 {
     uint64_t persisted = 0;
@@ -610,7 +625,7 @@ static void maintain(struct stage *s, struct stage_work *w)
     err = s->o.files.check == NULL ? OK : s->o.files.check(s->o.files.ctx, w->report, sizeof w->report);
     if (err == OK)
         err = kv_store_persisted_index(s->o.store, &persisted);
-    if (err == OK && s->applied_index - persisted > s->o.limits.flush_entries && has_room(s)) {
+    if (err == OK && is_flush_due(s, persisted, w->now_ms) && has_room(s)) {
         err = s->o.tables->ops->flush_soon(s->o.tables);
         if (err == OK)
             err = kv_store_persisted_index(s->o.store, &persisted);

@@ -40,8 +40,9 @@ struct stage_work {
     bool restore; /* a received snapshot's record, alone in its write: `snapshot` */
     /* STAGE_COMPACT */
     size_t rows_max;
-    /* STAGE_MAINTAIN: every member accepts storage format 2, so change to it */
-    bool upgrade_format;
+    /* STAGE_MAINTAIN */
+    uint64_t now_ms;
+    bool upgrade_format; /* every member accepts storage format 2, so change to it */
     /* STAGE_CALL: any other work for the stage's thread; `called` comes on the loop, from
      * node_done() */
     void (*call)(void *ctx);
@@ -114,9 +115,6 @@ struct stage *stage_new(const struct stage_options *o);
 void stage_free(struct stage *s); /* closes log and applier */
 
 uint64_t stage_applied_index(const struct stage *s); /* while nothing runs */
-/* Likewise, and the last thing before stage_free(): the log says durably that all that was applied is
- * committed, so that whoever opens it next finds the same state without the tables. */
-MUST_CHECK err_t stage_note_applied(struct stage *s);
 /* While the disk is full works are held, and every later call tries them again. True: call it again
  * when `done` was looked at, without new items. */
 bool stage_run(struct stage *s, struct list *items, struct list *done);

@@ -25,7 +25,6 @@ def lose_the_last_write(member, value):
 @test
 def the_database_proves_that_a_segment_is_missing():
     member = Member().start()
-    member.restart()  # the first stop leaves a few entries to the WAL, and the database empty
     write_into_a_later_segment(member, member)
     member.put("k", "the last write")
     member.stop()

@@ -58,7 +58,6 @@ def write(member: Member, numbers: range) -> None:
 def killed_member(*flags: str) -> Member:
     """Its database has 10 keys, and its WAL 20."""
     member = Member(*flags).start()
-    member.restart()  # the first stop leaves a few entries to the WAL
     write(member, range(10))
     member.restart()
     write(member, range(10, 20))

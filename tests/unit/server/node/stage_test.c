@@ -17,17 +17,17 @@ static struct raft_log_stats log_of(const struct rig *g)
     return stats;
 }
 
-/* Puts values of an eighth of a segment, flushes them, and runs background maintenance. */
-static void put_and_maintain(struct rig *g, int count)
+/* Values of an eighth of a segment. */
+static void put(struct rig *g, int count)
 {
     static uint8_t key[] = "k", value[MIB / 8];
-    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    Etcdserverpb__PutRequest q = ETCDSERVERPB__PUT_REQUEST__INIT;
     static uint8_t body[sizeof value + 16];
     size_t len;
 
-    put.key = (ProtobufCBinaryData){1, key};
-    put.value = (ProtobufCBinaryData){sizeof value, value};
-    len = protobuf_c_message_pack(&put.base, body);
+    q.key = (ProtobufCBinaryData){1, key};
+    q.value = (ProtobufCBinaryData){sizeof value, value};
+    len = protobuf_c_message_pack(&q.base, body);
     for (int i = 0; i < count; i++) {
         struct node_request r = {0};
 
@@ -36,6 +36,11 @@ static void put_and_maintain(struct rig *g, int count)
         node_forget(g->n, &r);
         rig_settle(g);
     }
+}
+
+static void put_and_maintain(struct rig *g, int count)
+{
+    put(g, count);
     cr_assert_eq(g->place.b.tables->ops->flush(g->place.b.tables), OK);
     rig_pass(g, 1000);
 }
@@ -63,6 +68,44 @@ Test(stage, the_backup_holds_the_wal_up_to_a_size)
     cr_expect_eq(log_of(g).first_index, 1u);
     put_and_maintain(g, 2);
     cr_expect_gt(log_of(g).first_index, 1u);
+    rig_free(g);
+}
+
+static uint64_t flushed_index(const struct rig *g)
+{
+    uint64_t index;
+
+    cr_assert_eq(kv_store_persisted_index(g->place.b.store, &index), OK);
+    return index;
+}
+
+static unsigned flushes;
+
+static err_t count_flush(struct kv_backend *b)
+{
+    flushes++;
+    return b->ops->flush(b);
+}
+
+Test(stage, a_quiet_store_is_flushed_after_a_minute_per_megabyte_and_an_idle_one_never)
+{
+    enum { MINUTE_MS = 60000 };
+    struct rig *const g = rig_new(1);
+    const struct kv_backend_ops *const ops = g->place.b.tables->ops;
+    struct kv_backend_ops counting = *ops;
+
+    counting.flush_soon = count_flush;
+    g->place.b.tables->ops = &counting;
+    for (unsigned minutes = 1; minutes <= 2; minutes++) {
+        put(g, 8);
+        rig_pass(g, minutes * MINUTE_MS - 1000);
+        cr_expect_eq(flushes, minutes - 1);
+        rig_pass(g, 3000);
+        cr_expect_eq(flushed_index(g), log_of(g).last_index);
+        rig_pass(g, 3 * MINUTE_MS);
+        cr_expect_eq(flushes, minutes);
+    }
+    g->place.b.tables->ops = ops;
     rig_free(g);
 }
 
