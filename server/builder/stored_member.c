@@ -72,10 +72,12 @@ err_t stored_member_check(struct task *task, const struct data_dir *dir)
 
 static err_t boot(struct task *task, struct stored_member *s, const struct recovery *recovery)
 {
+    char advice[DIR_REPORT_MAX];
     struct boot_options o = {.disk = data_dir_disk(s->dir),
                              .place = s->place,
                              .wal_dir = data_dir_wal(s->dir),
                              .snap_dir = DIR_SNAP_PATH,
+                             .salvage_advice = dir_salvage_advice(data_dir_state(s->dir), advice),
                              .recovery = recovery,
                              .catch_up = true,
                              .raft = {.seed = 1, .heartbeat_ms = 100, .election_ms = 1000},

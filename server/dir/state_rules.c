@@ -3,11 +3,13 @@
 #include <stdio.h>
 
 #include "base/os/shell.h"
-#include "storage/wal/raft_log_salvage.h"
 
 /* In a message $D is the data directory, $Q the same as a shell word, $W the WAL directory, $F its flag if it needs
  * one, and $X the detail. */
-#define IF_LOST   ". If the WAL is lost, " RAFT_LOG_SALVAGE_ADVICE("$Q$F")
+#define SALVAGE                                                                                                        \
+    "run `orloputl recover $Q$F` to see what is intact, or restore a backup. In a cluster with quorum, "               \
+    "remove the member and add it again instead"
+#define IF_LOST   ". If the WAL is lost, " SALVAGE
 #define NOT_EMPTY "$D already exists and is not empty$X: choose another directory"
 #define IN_USE    "$D already exists and is not empty: choose another directory"
 #define NO_MEMBER                                                                                                      \
@@ -114,4 +116,10 @@ enum dir_action dir_decide(const struct dir_state *s, enum dir_intent intent, ch
 
     expand(s, action != DIR_REFUSE ? "" : own != NULL ? own : rules[s->kind].why, message);
     return action;
+}
+
+const char *dir_salvage_advice(const struct dir_state *s, char out[DIR_REPORT_MAX])
+{
+    expand(s, SALVAGE, out);
+    return out;
 }

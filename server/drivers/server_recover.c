@@ -216,7 +216,7 @@ bool server_recover_handle(const struct server_recover *s, struct peer_request *
     if (!is_authorised(s))
         reply_text(r, 403,
                    "client authentication is on, but the peer port requires no certificate, so it cannot authorise a "
-                   "recovery. Stop the best survivor, and run `orloputl recover DATA-DIR` on its host");
+                   "recovery. Stop the best survivor, and run `orloputl recover` on its data directory");
     else if (shared_ca_refuses(s->shared_ca, s->node, runtime_now_ms(s->runtime), r))
         reply_text(r, 403,
                    "this certificate names no member, so it cannot authorise a recovery. On a member's host, pass that "

@@ -42,7 +42,8 @@ struct boot_options {
     bool hashes_large;
     size_t run_bytes_max; /* of the applier's */
     const char *wal_dir, *snap_dir;
-    uint64_t segment_bytes; /* 0: the default */
+    const char *salvage_advice; /* ends a report about a corrupt or lost WAL; NULL: none */
+    uint64_t segment_bytes;     /* 0: the default */
     bool unsafe_no_sync;
     unsigned storage_format; /* --storage-format; 0: auto */
     const char *peers_path;  /* "member/peers" (incarnations.h); NULL: no such guard */

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "storage/snapshot/kv_snapshot_private.h"
-#include "storage/wal/raft_log_salvage.h"
 
 static err_t is_empty(const struct kv_place *p, const char *name, bool *empty)
 {
@@ -197,7 +196,7 @@ err_t kv_swap_recover(const struct kv_place *p, const struct raft_log_snapshot *
                  "the WAL continues from index %llu of term %llu, but the database ends earlier, and no received "
                  "snapshot in %s/" KV_INCOMING_NAME
                  " can replace it: %s; this member cannot start. If the data directory has its own disk, check that it "
-                 "is mounted. Otherwise " RAFT_LOG_SALVAGE_ADVICE("DATA-DIR"),
+                 "is mounted",
                  (unsigned long long)want->index, (unsigned long long)want->term, p->dir, what);
     mem_free(what);
     return err == OK || err == ERR_IO || err == ERR_NO_SPACE ? err : ERR_CORRUPT;

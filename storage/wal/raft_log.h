@@ -85,7 +85,7 @@ struct raft_log_recovered {
     struct buf storage;         /* owns the bytes */
     uint64_t last_index;        /* 0: no entry and no snapshot */
     uint64_t next_write_number; /* pass numbers from here on */
-    char report[512];           /* on ERR_CORRUPT: the problem, file, offset, and what to do */
+    char report[512];           /* on ERR_CORRUPT: the problem, file and offset */
 };
 void raft_log_recovered_deinit(struct raft_log_recovered *r);
 

@@ -30,7 +30,6 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "storage/wal/raft_log_reader.h"
-#include "storage/wal/raft_log_salvage.h"
 
 /* Zeros to write again behind the end of a zeroed segment: more than one group commit. */
 enum { ZEROS_AGAIN_BYTES = 2 * 1024 * 1024 };
@@ -84,9 +83,7 @@ __attribute__((format(printf, 3, 4))) static err_t damaged(struct scan *s, uint6
     vsnprintf(what, sizeof what, format, args);
     va_end(args);
     segment_name_format(s->reader.segment, name);
-    snprintf(s->rec->report, sizeof s->rec->report,
-             "WAL is corrupt: %.120s/%s, offset %" PRIu64
-             ": %.140s; this member cannot start: " RAFT_LOG_SALVAGE_ADVICE("DATA-DIR"),
+    snprintf(s->rec->report, sizeof s->rec->report, "WAL is corrupt: %.120s/%s, offset %" PRIu64 ": %.140s",
              s->log->dir, name, at, what);
     return ERR_CORRUPT;
 }

@@ -13,11 +13,6 @@
 
 #include "storage/wal/raft_log.h"
 
-/* The end of a message about a WAL that is corrupt or lost. */
-#define RAFT_LOG_SALVAGE_ADVICE(arguments)                                                                             \
-    "run `orloputl recover " arguments "` to see what is intact, or restore a backup. In a cluster with quorum, "      \
-    "remove the member and add it again instead"
-
 struct raft_log_salvaged {
     uint64_t member_id, cluster_id; /* 0: no segment's head is intact */
     uint64_t last_index, last_term; /* the highest that any intact record names, or the database's */

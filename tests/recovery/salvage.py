@@ -83,7 +83,7 @@ def advised_command(member: Member) -> list[str]:
     error = member.server.lines()[-1]["error"]
     advice = re.search(r"`orloputl (recover .*?)`", error)
     expect(advice, f"no advice in {error!r}")
-    return [ORLOPUTL, *advice[1].replace("DATA-DIR", member.data_dir).split()]
+    return [ORLOPUTL, *advice[1].split()]
 
 
 def expect_recovered(member: Member, count: int) -> None:
