@@ -189,8 +189,7 @@ static void applied(struct node *n, const struct applied_run *run)
 {
     struct alarms *a = alarms_of(n);
 
-    if (run->raise_nospace)
-        node_raise_nospace(n);
+    (void)run;
     if (a->logged == n->cluster)
         return;
     log_changes(n, a->logged);

@@ -2,8 +2,9 @@
  *
  * Without that flag the quota counts live data and history. With it, only live data gets a write rejected. History may
  * use the rest, and is compacted in rounds, oldest first, while the database is above a threshold. Every voter proposes
- * by its own size, so it depends on no leader's flags. A learner takes no writes, and does not decide how much history
- * the cluster keeps. Writers that outrun the removal wait here. */
+ * by its own size, so it depends on no leader's flags. Writers that outrun the removal wait here.
+ *
+ * A learner takes no writes, so its quota neither compacts the cluster's history nor raises the alarm. */
 #include <assert.h>
 
 #include "base/min.h"
@@ -56,6 +57,12 @@ bool node_quota_has_room(const struct node *n)
     return counted_bytes(n) <= n->o.quota_bytes / 100 * ROOM_PERCENT;
 }
 
+/* Until it is ready, a member may not have applied the entry that makes it a learner. */
+static bool binds_cluster(const struct node *n)
+{
+    return n->life == LIFE_READY && !node_is_learner(n);
+}
+
 enum status node_quota_admit(struct node *n, int64_t cost)
 {
     if (cost == 0 || counted_bytes(n) + cost < n->o.quota_bytes || node_alarm_active(n, ALARM_CORRUPT))
@@ -103,8 +110,8 @@ static bool can_compact(const struct node *n)
 
 static bool wants_round(const struct node *n)
 {
-    return node_quota_presses(n) && n->life == LIFE_READY && !node_is_learner(n) &&
-           !quota_of(n)->compaction.in_flight && !node_compact_runs(n) && can_compact(n);
+    return node_quota_presses(n) && binds_cluster(n) && !quota_of(n)->compaction.in_flight && !node_compact_runs(n) &&
+           can_compact(n);
 }
 
 /* A round keeps the newer half of the revisions. If that frees little, the bytes are in the newest revisions, and the
@@ -198,6 +205,8 @@ static void init(struct node *n, const struct applied_run *first)
 
 static void applied(struct node *n, const struct applied_run *run)
 {
+    if (run->raise_nospace && binds_cluster(n))
+        node_raise_nospace(n);
     if (run->compacted_to >= 0)
         quota_of(n)->retry_ms = 0;
 }

@@ -36,12 +36,12 @@ def overwriting_ten_times_the_quota_is_never_refused():
 
 
 @test
-def a_learners_smaller_quota_compacts_nothing():
+def a_learners_smaller_quota_compacts_nothing_and_raises_no_alarm():
     cluster = Cluster("--auto-compaction-at-quota", "--strict-reconfig-check=false", size=1).start()
     voter, learner = cluster[0], cluster.add("learner", learner=True).start(f"--quota-backend-bytes={QUOTA}")
     first = voter.put("k", "first")
-    for _ in range(2 * QUOTA // 200_000):
-        voter.put("k", "x" * 200_000)
+    for n in range(2 * QUOTA // 200_000):
+        voter.put(f"k{n}", "x" * 200_000)
     until(lambda: metric(learner.url, "etcd_mvcc_db_total_size_in_bytes") > 2 * QUOTA, "the learner to hold the whole history")
     expect_equal(voter.contents(revision=first), {"k": "first"}, "the oldest revision")
     report = voter.attempt("doctor").stdout
