@@ -58,6 +58,7 @@
     X(SNAPSHOT_CONF_OVERRULED, "a configuration older than the snapshot just taken comes into force")                  \
     X(READS_KEPT, "reads survive the end of the lead")                                                                 \
     X(TRANSFER_NEVER_ABORTED, "a transfer that does not end is waited for")                                            \
+    X(ANY_CONFLICT_DIVERGES, "a follower gives up when the leader replaces entries that are not committed")            \
     X(APPLIED_TWICE, "what is being applied is handed out again")                                                      \
     X(WINDOW_IGNORED, "any number of appends is on its way to a follower")                                             \
     RESET_MUTANTS(X)                                                                                                   \

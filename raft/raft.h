@@ -260,6 +260,7 @@ struct raft_notice {
         RAFT_NOTICE_STALLED,           /* this leader's disk is stalled, so it hands over to `peer` */
         RAFT_NOTICE_PEER_LOST_ENTRIES, /* `peer` no longer has `index`, which it had acknowledged */
         RAFT_NOTICE_LOST_ENTRIES,      /* the same of this member; `peer` is the leader */
+        RAFT_NOTICE_DIVERGED, /* the leader `peer` has replaced the committed entry `index`; this member can never follow it */
     } kind;
     uint64_t peer, index;
 };

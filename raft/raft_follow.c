@@ -95,10 +95,30 @@ static bool append_entries(struct raft *r, const struct raft_entries *e)
     return true;
 }
 
+/* Only a leader whose disk has lost writes lacks a committed entry. It may use a term again, so every entry counts, not
+ * just the last. Of an entry that is no longer in memory, only the highest possible term is known. */
+static bool contradicts_commit(struct raft *r, const struct raft_message *m)
+{
+    const uint64_t known = MUTANT(ANY_CONFLICT_DIVERGES) ? raft_tail_last(r) : r->commit;
+
+    for (uint64_t i = m->index; i <= min_u64(m->index + m->entries.count, known); i++) {
+        const uint64_t term = i == m->index ? m->log_term : m->entries.items[i - m->index - 1].term;
+
+        if (i < r->base_index ? term <= r->base_term : term == raft_term_at(r, i))
+            continue;
+        trace(r->tracer, "append has %" PRIu64 "^%" PRIu64 ", committed %" PRIu64 " -> diverged", term, i, r->commit);
+        r->notice = (struct raft_notice){RAFT_NOTICE_DIVERGED, m->from, i};
+        return true;
+    }
+    return false;
+}
+
 void raft_on_app(struct raft *r, const struct raft_message *m)
 {
     uint64_t last = m->index + m->entries.count;
 
+    if (contradicts_commit(r, m))
+        return;
     if (m->index < r->commit) {
         acknowledge(r, m->from, r->commit);
         return;

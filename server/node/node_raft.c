@@ -76,7 +76,22 @@ static bool concerns_all(const struct raft_entries *committed)
     return false;
 }
 
-static void log_notice(const struct node *n, const struct raft_notice *notice)
+/* Either history may hold acknowledged writes, so only an operator can choose. */
+static void stop_diverged(struct node *n, uint64_t leader_id)
+{
+    const struct member_info *leader = cluster_info_member(n->cluster, leader_id);
+    char report[512];
+
+    snprintf(report, sizeof report,
+             "there are two histories: the leader %.64s lacks writes that this member has committed, because its disk "
+             "was rolled back or lost them, and it went on from the older data. This member's data is intact. To keep "
+             "the leader's history, move this data directory away, and replace the member. To keep this one, stop the "
+             "other members, and run `orloputl recover` on this data directory. `orloputl export` saves either history",
+             leader != NULL ? leader->name : "of the cluster");
+    node_fail(n, report);
+}
+
+static void take_notice(struct node *n, const struct raft_notice *notice)
 {
     switch (notice->kind) {
     case RAFT_NOTICE_NONE:
@@ -87,15 +102,19 @@ static void log_notice(const struct node *n, const struct raft_notice *notice)
         break;
     case RAFT_NOTICE_PEER_LOST_ENTRIES:
         log_warn(n->o.logger,
-                 "a member has lost WAL entries that it had acknowledged: sending them again; check that its disk "
-                 "honours fsync",
+                 "a member has lost WAL entries that it had acknowledged: sending them again; unless its disk was "
+                 "rolled back, check that it honours fsync",
                  F_ID("remote-peer-id", notice->peer), F_UINT("acknowledged-index", notice->index));
         break;
     case RAFT_NOTICE_LOST_ENTRIES:
-        log_warn(n->o.logger,
-                 "this member has lost WAL entries that it had acknowledged: check that its disk honours fsync; if it "
-                 "does not catch up, move the leadership to another member",
-                 F_UINT("acknowledged-index", notice->index), F_UINT("last-index", n->status.last_index));
+        log_warn(
+            n->o.logger,
+            "this member has lost WAL entries that it had acknowledged: unless its disk was rolled back, check that "
+            "it honours fsync; if it does not catch up, move the leadership to another member",
+            F_UINT("acknowledged-index", notice->index), F_UINT("last-index", n->status.last_index));
+        break;
+    case RAFT_NOTICE_DIVERGED:
+        stop_diverged(n, notice->peer);
         break;
     }
 }
@@ -109,7 +128,7 @@ static void do_ready(struct node *n, struct raft_ready *ready)
 
     n->raft_deadline_ms = ready->deadline_ms;
     raft_status(n->raft, &n->status);
-    log_notice(n, &ready->notice);
+    take_notice(n, &ready->notice);
     node_backlog_ready(n, ready->load);
     if (ready->witness != NULL)
         node_witness_call(n, ready->witness);

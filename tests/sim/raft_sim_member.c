@@ -503,6 +503,8 @@ static bool crash_here(struct sim_member *m)
 
 static void do_duties(struct sim_member *m, struct raft_ready *ready, const struct raft_status *before)
 {
+    SIM_CHECK(m->sim, "diverged", ready->notice.kind != RAFT_NOTICE_DIVERGED,
+              "member %" PRIu64 " gives up at entry %" PRIu64, m->id, ready->notice.index);
     do_write(m, ready, before);
     if (crash_here(m))
         return;

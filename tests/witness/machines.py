@@ -49,6 +49,25 @@ def a_server_that_was_rolled_back_waits_for_the_other():
 
 
 @test
+def the_intact_server_explains_a_rollback_that_the_witness_missed():
+    share = folder()
+    whole, old = settled(pair(url=f"file://{share}"))
+    take_snapshot(old)
+    whole.put("after", "snapshot")
+    whole.stop()
+    old.kill()
+    roll_back(old)
+    shutil.rmtree(f"{share}/witness/pulse")  # as if the write had followed the last pulse
+    old.start()
+    expect_equal(whole.launch().wait_exit(), 1, "the exit status of the intact server")
+    expect(f"the leader {old.name} lacks writes" in whole.server.text(), whole.server.text()[-900:])
+    expect("has lost WAL entries" not in old.server.text(), "the leader blames the intact disk")
+    old.kill()
+    run(ORLOPUTL, "recover", whole.data_dir, "--yes")
+    expect_equal(whole.start().contents(), {"after": "snapshot"}, "the keys")
+
+
+@test
 def failover_works_after_both_were_rolled_back():
     cluster = pair()
     settled(cluster)

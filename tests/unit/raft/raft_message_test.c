@@ -637,6 +637,24 @@ Test(raft_message, a_member_that_lost_committed_entries_says_so_and_elects_nobod
     end(s);
 }
 
+Test(raft_message, a_leader_that_replaced_committed_entries_is_reported_and_not_acknowledged)
+{
+    static const struct {
+        uint64_t index, log_term, count;
+        bool diverged;
+    } rows[] = {{3, 1, 0, false}, {5, 1, 2, false}, {7, 2, 0, false},
+                {3, 1, 1, true},  {3, 1, 9, true},  {5, 2, 0, true}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct story *s = member(three, 2, 5, 10, ones);
+
+        receive(s, append_of(8, 2, rows[i].index, rows[i].log_term, rows[i].count, 2));
+        cr_expect_eq(s->ready.notice.kind == RAFT_NOTICE_DIVERGED, rows[i].diverged, "row %zu", i);
+        cr_expect(!rows[i].diverged || sent(s, RAFT_MSG_APP_RESP, 8) == NULL, "row %zu", i);
+        end(s);
+    }
+}
+
 Test(raft_message, an_idle_leader_sends_again_what_a_follower_has_lost)
 {
     struct story *s = leader();
