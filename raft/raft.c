@@ -111,7 +111,7 @@ static err_t on_event(struct raft *r, const struct raft_event *e)
         return OK;
     case RAFT_STOPPING:
         r->stopping = true;
-        r->witness.probe_at_ms = 0; /* a last pulse */
+        r->witness.pulsed_term = 0; /* so a pulse is due */
         return OK;
     }
     assert(false && "an event that exists");

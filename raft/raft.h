@@ -215,7 +215,7 @@ struct raft_event {
         RAFT_PEER_DOWN,       /* the process of `peer` seems to have exited; may be false */
         RAFT_LOADED,          /* the result of ready.load; exactly one for each */
         RAFT_WITNESSED,       /* likewise, of ready.witness */
-        RAFT_STOPPING,        /* the member will stop soon */
+        RAFT_STOPPING,        /* the member will stop soon; each such event makes it store a pulse */
     } type;
     uint64_t now_ms; /* monotonic; the only clock raft knows */
     union {

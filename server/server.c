@@ -33,6 +33,7 @@ enum {
     PREPARE_EVERY_MS = 250,
     REMOVED_GRACE_MS = 1000,    /* from the member's removal to its stop, as in etcd */
     WITNESS_TIMEOUT_MS = 10000, /* of a call, which may be dozens of requests after a start */
+    LAST_PULSE_MS = 2000,       /* that a stop waits for the witness */
     TOKEN_TTL_S = 300,          /* for --auth-token-ttl=0 */
 };
 
@@ -74,6 +75,7 @@ struct server {
     bool serving;  /* clients */
     bool replaced; /* the database, by a snapshot, so it needs no flush */
     bool untrusted, handing_over, removed, stopping, preparing;
+    bool pulsing;      /* the stop waits only for the witness */
     atomic_bool ended; /* work on pool threads should end, and its results are dropped */
     /* Written by prepare_work() on its thread. Not beside the flags above, which may be loaded together. */
     err_t prepare_err;
@@ -202,6 +204,8 @@ static void turn(void *ctx)
     set_timer(s);
     if (s->handing_over)
         stop_if_handed_over(s);
+    if (s->pulsing && !node_calls_witness(s->node))
+        runtime_stop(s->runtime, 0);
     if (more)
         runtime_wake(s->runtime);
 }
@@ -545,7 +549,10 @@ static void backup_finished(void *ctx)
 {
     struct server *s = ctx;
 
-    runtime_stop(s->runtime, 0);
+    node_store_last_pulse(s->node);
+    s->pulsing = true;
+    runtime_timer_set(s->stop_timer, runtime_now_ms(s->runtime) + LAST_PULSE_MS);
+    runtime_wake(s->runtime);
 }
 
 static void listener_closed(void *ctx)
@@ -594,7 +601,12 @@ static void stop_if_handed_over(struct server *s)
 
 static void stop_timer_fired(void *ctx)
 {
-    stop_now(ctx);
+    struct server *s = ctx;
+
+    if (s->pulsing)
+        runtime_stop(s->runtime, 0);
+    else
+        stop_now(s);
 }
 
 static void stop_asked(struct runtime_task *t)

@@ -176,8 +176,8 @@ void witness_link_close(struct witness_link *l)
         link_free(l);
         return;
     }
-    (void)await_thread(l); /* it may be storing the last pulse */
     l->abandoned = true;
+    (void)await_thread(l);
     pthread_mutex_lock(&l->lock);
     l->closed = true;
     if (l->running)

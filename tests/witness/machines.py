@@ -107,8 +107,10 @@ def a_server_that_stops_gives_up_a_claim_that_it_did_not_need():
     """As when a UPS shuts both down, and one is a little faster."""
     share = folder()
     leader, follower = settled(pair(url=f"file://{share}"))
-    leader.put("k", "v")
+    follower.put("k", "v")
+    index = int(follower.status()["raftIndex"])
     follower.stop()
+    expect(pulsed_index(share) >= index, "a clean stop stored no last pulse")
     takes_over(leader)
     leader.stop()
     expect_equal(follower.start().contents(), {"k": "v"}, "the keys")

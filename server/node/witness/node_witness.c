@@ -85,13 +85,23 @@ void node_witness_call(struct node *n, const struct witness_call *call)
 {
     struct witness_part *w = part_of(n);
 
-    if (w->call.op != WITNESS_NO_CALL || n->life == LIFE_UNTRUSTED) { /* it may be a copy of a running member */
+    if (node_calls_witness(n) || n->life == LIFE_UNTRUSTED) { /* it may be a copy of a running member */
         w->held = *call;
         return;
     }
     w->call = *call;
     w->call.address = own_address(n);
     n->o.call_witness(n->o.ctx, &w->call);
+}
+
+bool node_calls_witness(const struct node *n)
+{
+    return part_of(n)->call.op != WITNESS_NO_CALL;
+}
+
+void node_store_last_pulse(struct node *n)
+{
+    (void)!node_try_step(n, &(struct raft_event){.type = RAFT_STOPPING, .now_ms = n->now_ms});
 }
 
 static void make_held_call(struct node *n)
@@ -191,7 +201,7 @@ static void maintain(struct node *n)
 
     if (!follower_lacks_witness(n))
         w->lacks_since_ms = n->now_ms;
-    if (w->call.op != WITNESS_NO_CALL)
+    if (node_calls_witness(n))
         return;
     if (n->now_ms >= w->create_at_ms && may_set_up(n))
         node_witness_call(n, &(struct witness_call){.op = WITNESS_CREATE, .witness = prng_next(&w->ids) | 1});

@@ -11,6 +11,10 @@
 /* The result of node_options.call_witness: exactly one for each call, and never from inside it. */
 void node_witnessed(struct node *n, uint64_t now_ms, const struct witness_result *result, const char *error);
 
+/* When the member serves no more requests. The pulse is stored, or has failed, once node_calls_witness() is false. */
+void node_store_last_pulse(struct node *n);
+bool node_calls_witness(const struct node *n);
+
 bool node_needs_witness(const struct node *n); /* it runs with one, and is one of two voters */
 /* What keeps the witness from covering a failure; NULL: nothing, or none is needed. Borrowed for this turn. */
 const char *node_witness_problem(const struct node *n);

@@ -655,6 +655,27 @@ Test(raft_message, a_leader_that_replaced_committed_entries_is_reported_and_not_
     }
 }
 
+Test(raft_message, a_stopping_member_stores_a_pulse_after_the_call_in_flight)
+{
+    const struct raft_conf pair = {.voters = {7, 8}, .voter_count = 2, .witness = 1};
+    const struct witness_result ready = {.state = WITNESS_READY};
+    struct story *s = begin((struct raft_options){.conf = pair,
+                                                  .uses_witness = true,
+                                                  .hard_state = {1, 0, 5},
+                                                  .applied_index = 5,
+                                                  .entries = entries_of(1, 10, ones)});
+
+    timeout(s);
+    receive(s, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = 8, .term = 1, .commit = 5});
+    cr_assert_eq(step(s, (struct raft_event){.type = RAFT_WITNESSED, .witnessed = &ready}), OK);
+    cr_assert(s->ready.witness != NULL && s->ready.witness->pulse.index == 5);
+    receive(s, (struct raft_message){.type = RAFT_MSG_HEARTBEAT, .from = 8, .term = 1, .commit = 9});
+    cr_assert_eq(step(s, (struct raft_event){.type = RAFT_STOPPING}), OK);
+    cr_assert_eq(step(s, (struct raft_event){.type = RAFT_WITNESSED, .witnessed = &ready}), OK);
+    cr_expect(s->ready.witness != NULL && s->ready.witness->pulse.index == 9);
+    end(s);
+}
+
 Test(raft_message, an_idle_leader_sends_again_what_a_follower_has_lost)
 {
     struct story *s = leader();
