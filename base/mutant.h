@@ -176,7 +176,10 @@
     X(LATE_PUBLISH_IGNORED, "a member becomes ready only if its first write takes less than the request timeout")      \
     X(MATCH_NEVER_LOWERED, "the leader insists on entries that a follower has acknowledged and lost")
 
-/* Those of the witness, for the witness mode of raft_sim, */
+/* Those of the witness, for both simulators, */
+#define ROLLBACK_MUTANTS(X) X(PULSE_IGNORED, "the witness elects a disk that was rolled back")
+
+/* for the witness mode of raft_sim, */
 #define WITNESS_RAFT_MUTANTS(X)                                                                                        \
     X(WITNESS_VOTES_TWICE, "the witness votes in a term in which it has voted, or in an older one")                    \
     X(WITNESS_ELECTS_SHORT_LOG, "the witness votes for a member that lacks writes")                                    \
@@ -187,7 +190,7 @@
     X(RELEASED_CLAIM_COUNTS, "a claim counts until its release is confirmed")                                          \
     X(RELEASE_TOO_LOW, "a release names less than what is committed")                                                  \
     X(LOST_WITNESS_VOTES, "an emptied witness is a fresh voter")                                                       \
-    X(PULSE_IGNORED, "the witness elects a disk that was rolled back")                                                 \
+    ROLLBACK_MUTANTS(X)                                                                                                \
     X(REVOKED_CLAIM_COUNTS, "a leader goes on alone after a recovery, or after its claim was overwritten")             \
     X(STOPPING_MEMBER_CLAIMS, "a member takes a claim with it when it stops")                                          \
     X(WITNESS_VOTES_PAST_CONF, "the witness elects a log with an unapplied configuration")                             \
@@ -202,7 +205,6 @@
 
 /* and of its liveness mode. */
 #define WITNESS_LIVENESS_MUTANTS(X)                                                                                    \
-    X(OLD_DISK_ELECTED, "the witness elects a member whose whole disk was rolled back")                                \
     X(WITNESS_ROW_LOST, "the witness's row is not in the batch")                                                       \
     X(WITNESS_REFUSES_OWNER, "a member that ran alone cannot lead after its restart")                                  \
     X(WITNESS_AWAITS_TRUST, "a restarted member stays silent until the other one is back")                             \

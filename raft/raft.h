@@ -289,12 +289,6 @@ struct raft_ready {
     uint64_t deadline_ms; /* 4. send RAFT_TIMEOUT at or after this time; UINT64_MAX: never */
 };
 
-enum raft_partner { /* what the other voter's pulse says while that voter holds the claim */
-                    RAFT_PARTNER_STILL,
-                    RAFT_PARTNER_UNKNOWN, /* it was not watched for long enough */
-                    RAFT_PARTNER_SERVES,
-};
-
 struct raft_witness_status {  /* all zero unless this is one of two voters; without a witness, all but `shared` */
     enum witness_state state; /* also WITNESS_LOST if this leader's history cannot explain its newest record */
     bool shared;              /* the other voter has stored a pulse of this term, so both use the same store */
@@ -302,7 +296,7 @@ struct raft_witness_status {  /* all zero unless this is one of two voters; with
     bool one_copy;            /* that, or it is beginning or ending */
     bool outdated;            /* a pulse names an entry that this log lacks, although no claim explains that */
     uint64_t awaited;         /* there is no leader, and the witness would vote only for this other member; else 0 */
-    enum raft_partner partner;
+    enum witness_partner partner;
 };
 
 struct raft_status {

@@ -97,7 +97,7 @@ static bool log_reaches_pulses(const struct raft *r)
 {
     for (const struct witness_pulse *p = r->witness.pulses; p < r->witness.pulses + 2; p++)
         if (p->index > r->commit && raft_term_at(r, p->index) != p->term)
-            return MUTANT(PULSE_IGNORED) || MUTANT(OLD_DISK_ELECTED);
+            return MUTANT(PULSE_IGNORED);
     return true;
 }
 
@@ -185,7 +185,8 @@ static void take_record(struct raft *r, const struct witness_record *record)
     }
 }
 
-/* A store that is away or empty does not end a claim: the other voter cannot use it either. */
+/* A store that is away or empty does not end a claim. If the other voter still reaches the witness, it finds the claim
+ * there, which denies it the vote (2); an emptied one votes for nobody (5). */
 void raft_on_witnessed(struct raft *r, const struct witness_result *result)
 {
     struct witness *w = &r->witness;
@@ -343,16 +344,16 @@ static bool record_is_unexplained(const struct raft *r)
            (!log_reaches_record(r) || record->term > r->term || (record->term == r->term && record->owner != r->id));
 }
 
-static enum raft_partner partner_of(const struct raft *r)
+static enum witness_partner partner_of(const struct raft *r)
 {
     const struct witness *w = &r->witness;
 
     if (w->state == WITNESS_UNKNOWN)
-        return RAFT_PARTNER_UNKNOWN;
+        return WITNESS_PARTNER_UNKNOWN;
     if (w->state != WITNESS_READY || w->record.owner != other_voter(r)->id || w->record.index != WITNESS_CLAIMED ||
         w->read_ms >= w->beat_ms + (uint64_t)STILL_ELECTIONS * r->election_ms)
-        return RAFT_PARTNER_STILL;
-    return w->beat_changed ? RAFT_PARTNER_SERVES : RAFT_PARTNER_UNKNOWN;
+        return WITNESS_PARTNER_STILL;
+    return w->beat_changed ? WITNESS_PARTNER_SERVES : WITNESS_PARTNER_UNKNOWN;
 }
 
 struct raft_witness_status raft_witness_status(const struct raft *r)

@@ -25,6 +25,13 @@ struct witness_pulse {    /* all zero: none */
     uint64_t beat;        /* differs from that of its last pulse */
 };
 
+/* What the other voter's pulse says while that voter holds the claim. The numbers are sent to `orlopctl recover`. */
+enum witness_partner {
+    WITNESS_PARTNER_STILL,
+    WITNESS_PARTNER_UNKNOWN, /* it was not watched for long enough */
+    WITNESS_PARTNER_SERVES,
+};
+
 enum witness_op {
     WITNESS_NO_CALL,
     WITNESS_READ,   /* find the newest record; `record` is the newest that the caller knows */

@@ -55,8 +55,7 @@ void survivor_encode(const struct survivor *s, struct buf *out)
     json_write_text(out, "name", s->name);
     json_write_uint(out, "leader", s->leader);
     json_write_uint(out, "ranAlone", s->ran_alone);
-    json_write_bool(out, "otherServes", s->other_serves);
-    json_write_bool(out, "otherUnknown", s->other_unknown);
+    json_write_uint(out, "partner", s->partner);
     if (s->witness_problem != NULL)
         json_write_text(out, "witnessProblem", s->witness_problem);
     write_end(out, "end", &s->end);
@@ -92,12 +91,20 @@ static bool read_membership(const struct json_object *json, struct arena *arena,
     return valid;
 }
 
+/* Release 0.4.0 does not send it. A value of a later release counts as the one that forbids a recovery. */
+static enum witness_partner read_partner(const struct json_object *json)
+{
+    uint64_t partner = WITNESS_PARTNER_STILL;
+
+    (void)json_as_uint(json_get(json, "partner"), &partner);
+    return partner < WITNESS_PARTNER_SERVES ? (enum witness_partner)partner : WITNESS_PARTNER_SERVES;
+}
+
 bool survivor_decode(struct bytes text, struct arena *arena, struct survivor *out)
 {
     struct json_object *json = json_read_large(text);
     struct survivor s = {.auto_join = json_is_true(json_get(json, "autoJoin")),
-                         .other_serves = json_is_true(json_get(json, "otherServes")),
-                         .other_unknown = json_is_true(json_get(json, "otherUnknown")),
+                         .partner = read_partner(json),
                          .has_backup = json_is_true(json_get(json, "hasBackup"))};
     const bool valid = json_as_uint(json_get(json, "id"), &s.id) &&
                        json_as_uint(json_get(json, "clusterID"), &s.cluster_id) &&

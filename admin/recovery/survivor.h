@@ -10,14 +10,14 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "raft/witness.h"
 
 #define RECOVER_PATH        "/orlop/recover"
 #define RECOVER_BACKUP_PATH "/orlop/recover/backup"
 
 #define RECOVER_OTHER_SERVES                                                                                           \
     "the other server still serves with the witness's vote, as its pulse in the witness shows. A recovery would "      \
-    "split "                                                                                                           \
-    "the cluster. Repair the network between the servers, or switch the other one off"
+    "split the cluster. Repair the network between the servers, or switch the other one off"
 
 #define RECOVER_WITNESS_UNREAD                                                                                         \
     "Warning: the witness cannot show whether the other server still serves: %s.\n"                                    \
@@ -39,11 +39,10 @@ struct known_member {
 struct survivor {
     uint64_t id, cluster_id;
     const char *name;
-    uint64_t leader;    /* 0: none */
-    uint64_t ran_alone; /* another member that went on with the witness, and without this one; 0: none */
-    /* By its pulse in the witness, that member still serves; or the pulse has not been watched for long enough. */
-    bool other_serves, other_unknown;
-    const char *witness_problem; /* why it cannot read the witness of its cluster; NULL: it can, or there is none */
+    uint64_t leader;              /* 0: none */
+    uint64_t ran_alone;           /* another member that went on with the witness, and without this one; 0: none */
+    enum witness_partner partner; /* whether that member still serves */
+    const char *witness_problem;  /* why it cannot read the witness of its cluster; NULL: it can, or there is none */
     struct log_end end;
     const char *unusable; /* why no cluster can be formed from its data; "": one can */
     bool auto_join, has_backup;

@@ -163,9 +163,9 @@ static const char *why_refused(const struct server_recover *s, const struct surv
         return "the order is for another member";
     if (self->leader != 0)
         return "it has a leader now, so the cluster has quorum";
-    if (self->other_serves)
+    if (self->partner == WITNESS_PARTNER_SERVES)
         return RECOVER_OTHER_SERVES;
-    if (self->other_unknown)
+    if (self->partner == WITNESS_PARTNER_UNKNOWN)
         return "it cannot tell yet whether the other server still serves; run this again in a few seconds";
     if (recover_attempt_is_pending(s->attempt))
         return "another recovery is in progress";

@@ -25,7 +25,7 @@ ALLOWED: dict[str, list[str]] = {
     "base/os": ["base"],
     "base/tls": ["base", "base/os"],
     "base/cli": ["base", "base/os"],
-    "admin": ["base", "base/json"],
+    "admin": ["base", "base/json", "raft"],
     "proto": ["base"],
     "raft": ["base", "proto"],
     "watch": ["base", "proto"],

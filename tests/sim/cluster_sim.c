@@ -28,6 +28,7 @@ static const struct seeds_mutant mutants[] = {
     LIVENESS_MUTANTS(ROW_LIVENESS)
     WITNESS_MEMBER_MUTANTS(ROW_WITNESS)
     WITNESS_LIVENESS_MUTANTS(ROW_BOTH)
+    ROLLBACK_MUTANTS(ROW_BOTH)
 };
 static const enum mutant numbers[] = {
     MUTANT_NONE,
@@ -37,6 +38,7 @@ static const enum mutant numbers[] = {
     LIVENESS_MUTANTS(NUMBER)
     WITNESS_MEMBER_MUTANTS(NUMBER)
     WITNESS_LIVENESS_MUTANTS(NUMBER)
+    ROLLBACK_MUTANTS(NUMBER)
 };
 /* clang-format on */
 

@@ -103,6 +103,8 @@ def an_absent_witness_matters_only_when_a_server_fails():
     leader.put("k", "v")
     leader.kill()
     follower.server.wait_log("writes fail until the other member or the witness is back")
+    plan = run(ORLOPCTL, "recover", f"--peer-urls={follower.peer_url}", "--command-timeout=30s")
+    expect("Make sure that the other server is off" in plan, plan)
     os.rename(f"{share}.away", share)
     takes_over(follower)
     expect_equal(follower.contents(), {"k": "v"}, "the keys")

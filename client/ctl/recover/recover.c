@@ -30,7 +30,7 @@ static void survey_until_settled(struct ctl *c, struct survey *s)
 
     for (bool last = false, told = false;; usleep(POLL_MS * 1000)) {
         survey_members(c, urls, s);
-        if (s->ranking.verdict == RANKING_RECOVER && s->ranking.best->other_unknown) {
+        if (s->ranking.verdict == RANKING_RECOVER && s->ranking.best->partner == WITNESS_PARTNER_UNKNOWN) {
             if (!told)
                 fprintf(stderr, "Watching the witness, to see whether the other server still serves ...\n");
             told = true;
@@ -46,7 +46,7 @@ static void survey_until_settled(struct ctl *c, struct survey *s)
 static const char *lone_leader_refusal(struct ctl *c, const struct survivor *best)
 {
     c->seeks_the_dead = true;
-    if (best->other_serves)
+    if (best->partner == WITNESS_PARTNER_SERVES)
         return RECOVER_OTHER_SERVES;
     if (best->ran_alone == 0)
         return NULL;

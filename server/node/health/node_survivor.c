@@ -51,8 +51,7 @@ struct survivor node_survivor(const struct node *n, struct arena *arena)
     s.cluster_id = n->o.cluster_id;
     s.leader = n->status.leader;
     s.ran_alone = n->status.witness.awaited;
-    s.other_serves = n->status.witness.partner == RAFT_PARTNER_SERVES;
-    s.other_unknown = n->status.witness.partner == RAFT_PARTNER_UNKNOWN;
+    s.partner = n->status.witness.partner;
     if (n->conf.witness != 0 && n->status.witness.state != WITNESS_READY)
         s.witness_problem = node_witness_problem(n);
     s.end.index = n->status.last_index;
