@@ -4,7 +4,9 @@
  *
  *   GET  RECOVER_PATH          a struct survivor
  *   GET  RECOVER_BACKUP_PATH   the struct log_end of its backup; any other status has the reason as text
- *   POST RECOVER_PATH          a struct recover_order; status 202: the member restarts as a cluster of one */
+ *   POST RECOVER_PATH          a struct recover_order; status 202: the member restarts as a cluster of one
+ *
+ * A process that waits in --auto-join responds with status 503, and with RECOVER_CORRUPT if it has data. */
 #ifndef ORLOP_ADMIN_RECOVERY_SURVIVOR_H
 #define ORLOP_ADMIN_RECOVERY_SURVIVOR_H
 
@@ -14,6 +16,12 @@
 
 #define RECOVER_PATH        "/orlop/recover"
 #define RECOVER_BACKUP_PATH "/orlop/recover/backup"
+
+#define RECOVER_CORRUPT "the member has data that it cannot open"
+
+#define RECOVER_COMPARE                                                                                                \
+    "If another member's disk can be read, even with a corrupt or lost WAL, run `orloputl recover` on it first.\n"     \
+    "That shows its revision, and changes nothing. Recover from the member with the highest revision.\n"
 
 #define RECOVER_OTHER_SERVES                                                                                           \
     "the other server still serves with the witness's vote, as its pulse in the witness shows. A recovery would "      \

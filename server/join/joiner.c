@@ -10,6 +10,9 @@
 
 #define JOINED_PATH  "member/orlop.joined"
 #define CLUSTER_PATH "orlop.cluster" /* peer URLs, each followed by a comma */
+#define KEEPS_CORRUPT_DATA                                                                                             \
+    "this member keeps its corrupt data until a quorum of the others runs; if none will, stop it, and run `orloputl "  \
+    "recover` on it first, because it may have the newest writes"
 
 enum {
     TARGETS_MAX = 128, /* several URLs for each of at most 32 members */
@@ -405,6 +408,8 @@ static void end_round(struct joiner *j, uint64_t now_ms)
     else if (foreign != NULL)
         wait_for(j, "%s and %s belong to different clusters; stop one side, or correct --initial-cluster",
                  best->from.name, foreign->from.name);
+    else if (best != NULL && !best->from_leader && in_use == NULL && j->o.request.from.state == JOIN_STATE_CORRUPT)
+        wait_for(j, "%s. %s", KEEPS_CORRUPT_DATA, best->text);
     else if (best != NULL && !(MUTANT(JOIN_OUTVOTES_DATA) && !best->from_leader))
         wait_for(j, "%s", MUTANT(JOIN_WAITS_SILENTLY) ? "" : (in_use != NULL ? in_use : best)->text);
     else if (MUTANT(JOIN_RESETS_ALONE) && j->o.request.from.state == JOIN_STATE_CORRUPT)
@@ -614,8 +619,7 @@ static const char *why_no_plan(const struct joiner_options *o)
 {
     switch (o->request.from.state) {
     case JOIN_STATE_CORRUPT:
-        return "this member keeps its corrupt data until a quorum of the others runs; if none will, run `orloputl "
-               "recover` on it, or restore a backup";
+        return KEEPS_CORRUPT_DATA;
     case JOIN_STATE_REMOVED:
         return "this member was removed from its cluster";
     case JOIN_STATE_RUNNING:

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "admin/recovery/survivor.h"
 #include "base/url.h"
 #include "server/drivers/server_peers.h"
 #include "server/pages/endpoints.h"
@@ -16,7 +17,7 @@ struct waiter {
     struct runtime_timer *timer;
     struct metrics *metrics;
     struct endpoints *endpoints;
-    bool is_empty;
+    enum join_state state;
     struct auto_restore *restore;       /* may be NULL */
     char why_not_empty[DIR_REPORT_MAX]; /* "": the directory allows a cluster without data */
 };
@@ -45,7 +46,9 @@ static void handle_peer(void *ctx, struct peer_request *r)
     }
     if (r->from != 0)
         joiner_dialled(w->m->joiner, now_ms(w), r->peer_urls);
-    peer_request_reply(r, 503, "text/plain; charset=utf-8", "", BYTES_LIT("the member is not running\n"));
+    peer_request_reply(
+        r, 503, "text/plain; charset=utf-8", "",
+        bytes_str(w->state == JOIN_STATE_CORRUPT ? RECOVER_CORRUPT "\n" : "the member is not running\n"));
 }
 
 static const char *waits_for(void *ctx)
@@ -73,7 +76,7 @@ static void tick(void *ctx)
         runtime_stop(w->link.runtime, 0);
         return;
     }
-    if (w->is_empty && !joiner_sees_cluster(j))
+    if (w->state == JOIN_STATE_EMPTY && !joiner_sees_cluster(j))
         propose(w);
     joiner_remember(j, data_dir_disk(w->m->dir));
     joiner_timeout(j, now_ms(w));
@@ -111,7 +114,7 @@ static void new_joiner(struct waiter *w, struct join_identity self)
 
     o.initial = member_initial_cluster(&m->memory, m->config);
     o.why_not_form = join_link_why_not_form(m->config, why, sizeof why);
-    o.needs_proposal = w->is_empty;
+    o.needs_proposal = w->state == JOIN_STATE_EMPTY;
     o.redial_ms = redial_ms(m->config);
     joiner_free(m->joiner);
     m->joiner = joiner_new(&o);
@@ -188,11 +191,11 @@ err_t start_wait(struct start *m, struct join_identity self)
     struct waiter w = {
         .m = m,
         .link = {.config = m->config, .process = &m->auto_join, .logger = m->logger, .answered = answered},
-        .is_empty = self.state == JOIN_STATE_EMPTY};
+        .state = self.state};
     err_t err;
 
     dir_decide(data_dir_state(m->dir), DIR_FORM, w.why_not_empty);
-    if (w.is_empty)
+    if (w.state == JOIN_STATE_EMPTY)
         w.restore = auto_restore_new(m->config, m->config->auto_restore ? m->dir : NULL, m->logger);
     new_joiner(&w, self);
     start_set_stoppable(m, true);

@@ -63,10 +63,13 @@ static err_t check_quorum_is_lost(struct utl *u, const struct survivor *s, bool 
     }
     fflush(stdout);
     if (lost_wal && others_run)
-        return utl_fail(u, ERR_CONFIG,
-                        "another member runs, and may have the writes that this one lost. If the others have quorum, "
-                        "remove this member and add it again. Otherwise run `orlopctl recover`. To recover from this "
-                        "member anyway, stop the others first");
+        return utl_fail(
+            u, ERR_CONFIG,
+            "another member runs. If the others have quorum, remove this member and add it again. Otherwise compare: "
+            "`orlopctl recover` shows their revisions, and changes nothing. If none reaches %" PRId64
+            ", stop the others, "
+            "and run this again. If one does, leave this member stopped, and run `orlopctl recover --yes`",
+            s->end.revision);
     if (lost_wal || running <= voters / 2)
         return OK;
     if (voters == 1 && s->member_count == 1)
@@ -83,8 +86,7 @@ static void show_salvage_plan(const struct salvage *m, const struct survivor *s)
     if (m->lacks_members)
         printf("Warning: members have joined that this data does not list. Make sure that they do not run.\n");
     if (m->lacks_members || s->member_count > 1)
-        printf("If another member has an intact WAL, use that member instead. Old members that form a quorum would\n"
-               "go on as a second cluster.\n");
+        printf(RECOVER_COMPARE "Old members that form a quorum would go on as a second cluster.\n");
     if (m->lacks_ids)
         printf("The cluster ID was lost with the WAL, so %" PRIx64 " may be a new one.\n", s->cluster_id);
     printf("The plan: %s becomes a cluster of one with a new WAL, and the old files are kept. Its revision grows by\n"
@@ -107,7 +109,8 @@ static err_t show_plan(struct utl *u, const struct salvage *m, const struct surv
     else if (err == OK)
         printf("The plan: %s removes all other members, and becomes a cluster of one. Its revision grows by\n"
                "1,000,000,000 and its history is compacted, so that watchers resync.\n"
-               "Lost: writes that only other members or the backup have. `orlopctl recover` would compare them.\n",
+               "Lost: writes that only other members or the backup have. `orlopctl recover` would compare "
+               "them.\n" RECOVER_COMPARE,
                s->name);
     if (err == OK && s->witness_problem != NULL)
         printf(RECOVER_WITNESS_UNREAD, s->witness_problem);

@@ -72,7 +72,7 @@ ALLOWED: dict[str, list[str]] = {
     "server/utl": [*CORE, "base/cli", "server/apply", "server/etcd", "server/node", "server/backup", "server/config", "server/drivers",
                    "server/join", "server/dir", "server/builder", "server/utl/k3s"],
     "server/utl/k3s": [*CORE, "base/cli", "server/builder", "server/utl", "client/grpc"],
-    "server/start": [*CORE, *NET, "server", "server/apply", "server/backup", "server/builder", "server/config", "server/dir",
+    "server/start": [*CORE, *NET, "admin", "server", "server/apply", "server/backup", "server/builder", "server/config", "server/dir",
                      "server/discovery", "server/drivers", "server/join", "server/metrics", "server/pages", "server/peers"],
     "server/main": [*BASE, "base/cli", *NET, "server/builder", "server/config", "server/start", "server/utl", "client/grpc"],
     "client/grpc": BASE,

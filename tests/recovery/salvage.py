@@ -253,7 +253,7 @@ def a_cluster_member_is_recovered_only_when_no_other_runs() -> None:
     for other in others:
         expect_says(attempt(ORLOPUTL, "recover", member.data_dir, "--yes"), 1, "remove this member and add it again")
         kill(other)
-    expect_says(attempt(ORLOPUTL, "recover", member.data_dir, "--yes"), 0, "use that member instead", f"The plan: {member.name} ")
+    expect_says(attempt(ORLOPUTL, "recover", member.data_dir, "--yes"), 0, "the highest revision", f"The plan: {member.name} ")
     member.start()
     for other in others:
         shutil.rmtree(other.data_dir)

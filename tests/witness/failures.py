@@ -3,7 +3,8 @@ import os
 import shutil
 
 from pairs import doctor, failing, leave_follower_behind, one_copy, pair, records, settled, takes_over
-from testlib import ORLOPCTL, PeerProxy, b64, expect, expect_equal, folder, get_text, post, run, served, start_s3, test, until
+from testlib import (ORLOPCTL, ORLOPUTL, PeerProxy, attempt, b64, expect, expect_equal, folder, get_text, post, run, served, start_s3,
+                     test, until)
 
 
 @test
@@ -78,6 +79,24 @@ def a_recovery_names_the_loss_and_fences_the_other_server():
     until(lambda: not first.exists(), "the witness to be retired")
     older.stop()
     newer.launch().wait_log("writes fail until the other member or the witness is back")
+
+
+@test
+def no_advice_prefers_the_stale_server_to_one_that_lost_only_its_wal():
+    newer, older = leave_follower_behind(pair("--auto-join"))
+    newer.start().stop()
+    shutil.rmtree(f"{newer.data_dir}/member/wal")
+    older.launch().wait_log("the other member ran alone")
+    newer.launch().wait_log("auto-join: waiting")
+    until(lambda: "run `orloputl recover` on it first" in (said := get_text(f"{newer.url}/readyz")) and "has no quorum" in said, "advice")
+    refusal = attempt(ORLOPCTL, "recover", f"--peer-urls={older.peer_url}", "--command-timeout=30s", "--yes")
+    expect("has corrupt data" in refusal.stdout and f"Stop {newer.name}, and run `orloputl recover`" in refusal.stderr, refusal)
+    newer.stop()
+    expect("If none reaches 3, stop the others" in attempt(ORLOPUTL, "recover", newer.data_dir).stderr, "there is no comparison")
+    older.stop()
+    expect("the highest revision" in run(ORLOPUTL, "recover", older.data_dir), "the stale server's plan advises no comparison")
+    run(ORLOPUTL, "recover", newer.data_dir, "--yes")
+    expect_equal(newer.start().contents(), {"both": "1", "alone": "1"}, "the keys")
 
 
 @test

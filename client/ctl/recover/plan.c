@@ -28,8 +28,13 @@ static bool is_outdated(const struct survey *s, const struct survivor *report)
 
 static const char *state_of(struct ctl *c, const struct survey *s, const struct peer *p)
 {
+    static const char *const states[] = {[PEER_DOWN] = "unreachable",
+                                         [PEER_EMPTY] = "has no data",
+                                         [PEER_CORRUPT] = "has corrupt data",
+                                         [PEER_UNKNOWN] = "cannot be asked"};
+
     if (p->state != PEER_SURVIVOR)
-        return p->state == PEER_DOWN ? "unreachable" : p->state == PEER_EMPTY ? "has no data" : "cannot be asked";
+        return states[p->state];
     if (is_outdated(s, p->report))
         return "was removed";
     if (*p->report->unusable != '\0')
@@ -108,6 +113,20 @@ static const char *ranking_refusal(struct ctl *c, const struct survey *s)
     return NULL;
 }
 
+/* Without the witness's evidence, the plan only advises the comparison. */
+static const char *corrupt_member_refusal(struct ctl *c, const struct survey *s)
+{
+    for (const struct peer *p = s->peers; p < s->peers + s->peer_count; p++)
+        if (p->state == PEER_CORRUPT && s->ranking.best->ran_alone != 0)
+            return ctl_text(c,
+                            "the witness shows that %s may have writes that %s lacks, and they may be intact although "
+                            "it cannot start. Stop %s, and run `orloputl "
+                            "recover` on its data directory. If that shows a revision above %" PRId64
+                            ", recover there. Otherwise leave it stopped, and run this again",
+                            p->name, name_of(s, s->ranking.best), p->name, s->ranking.best->end.revision);
+    return NULL;
+}
+
 const char *plan_refusal(struct ctl *c, const struct survey *s)
 {
     for (const struct peer *p = s->peers; p < s->peers + s->peer_count; p++)
@@ -118,7 +137,7 @@ const char *plan_refusal(struct ctl *c, const struct survey *s)
                         "the backup may have writes that %s lacks, but it cannot be compared: %s. Fix that, or pass "
                         "--ignore-backup",
                         name_of(s, s->ranking.best), s->backup.why);
-    return ranking_refusal(c, s);
+    return ranking_refusal(c, s) ?: corrupt_member_refusal(c, s);
 }
 
 /* --- the plan --- */
@@ -169,6 +188,8 @@ void plan_print(struct ctl *c, const struct survey *s)
     printf("  %d. %s removes all other members, and becomes a cluster of one.\n", step++, name);
     printf("  %d. Its revision grows by 1,000,000,000 and its history is compacted, so that watchers resync.\n", step);
     print_loss(c, s);
+    if (names(c, s, false) != NULL)
+        printf(RECOVER_COMPARE);
     if (down != NULL)
         printf("Unreachable: %s. If you can start a quorum again, do that instead: it loses nothing. Members that\n"
                "still run behind a network fault would go on as a second cluster.\n",

@@ -14,7 +14,7 @@ enum { SURVEY_PEERS_MAX = 64 };
 struct peer {
     const char *url;
     const char *name; /* as another member knows it; else the URL */
-    enum { PEER_SURVIVOR, PEER_DOWN, PEER_EMPTY, PEER_UNKNOWN } state;
+    enum { PEER_SURVIVOR, PEER_DOWN, PEER_EMPTY, PEER_CORRUPT, PEER_UNKNOWN } state;
     const char *why; /* of PEER_DOWN and PEER_UNKNOWN */
     const struct survivor *report;
 };

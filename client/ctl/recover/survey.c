@@ -114,7 +114,7 @@ void survey_ask(struct ctl *c, struct peer *p, struct survivor *out)
     if (error == NULL && facts.status == 200 && survivor_decode(bytes_of(page.data, page.len - 1), &c->arena, out))
         p->state = PEER_SURVIVOR;
     else if (error == NULL && facts.status == 503)
-        p->state = PEER_EMPTY;
+        p->state = strcmp(survey_first_line(c, &page), RECOVER_CORRUPT) == 0 ? PEER_CORRUPT : PEER_EMPTY;
     else
         p->state = facts.unreachable ? PEER_DOWN : PEER_UNKNOWN;
     p->why = p->state == PEER_UNKNOWN ? why_unknown(c, error, facts.status, &page) : error;
