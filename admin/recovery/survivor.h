@@ -3,6 +3,7 @@
  * The routes are on the peer port, so they need the same proof of authority as a peer:
  *
  *   GET  RECOVER_PATH          a struct survivor
+ *   GET  RECOVER_TARGET_PATH   ends after one small request to its backup target, so the caller notices early if that hangs
  *   GET  RECOVER_BACKUP_PATH   the struct log_end of its backup; any other status has the reason as text
  *   POST RECOVER_PATH          a struct recover_order; status 202: the member restarts as a cluster of one
  *
@@ -15,6 +16,7 @@
 #include "raft/witness.h"
 
 #define RECOVER_PATH        "/orlop/recover"
+#define RECOVER_TARGET_PATH "/orlop/recover/target"
 #define RECOVER_BACKUP_PATH "/orlop/recover/backup"
 
 #define RECOVER_CORRUPT "the member has data that it cannot open"

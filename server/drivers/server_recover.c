@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "server/backup/first_start.h"
 #include "server/backup/newest.h"
 #include "server/node/health/node_survivor.h"
 
@@ -49,14 +50,21 @@ static void close_backup(struct open_backup *b)
 }
 
 /* Call close_backup() also after an error. */
+static err_t open_target(const struct config *c, const atomic_bool *stop, char *report, size_t size,
+                         struct open_backup *b)
+{
+    const err_t err = backup_keys_load(c->backup_key_file, report, size, &b->keys);
+    const struct backup_access access = {c->backup_target, b->keys, c->backup_s3_instance_role};
+
+    return err == OK ? backup_target_open(&access, stop, report, size, &b->target) : err;
+}
+
+/* Likewise. */
 static err_t open_backup(const struct config *c, uint64_t cluster_id, const atomic_bool *stop, char *report,
                          size_t size, struct open_backup *b)
 {
-    err_t err = backup_keys_load(c->backup_key_file, report, size, &b->keys);
-    const struct backup_access access = {c->backup_target, b->keys, c->backup_s3_instance_role};
+    const err_t err = open_target(c, stop, report, size, b);
 
-    if (err == OK)
-        err = backup_target_open(&access, stop, report, size, &b->target);
     return err == OK ? backup_newest_open(b->target, cluster_id, report, size, &b->newest) : err;
 }
 
@@ -69,6 +77,18 @@ struct backup_look {
     err_t err;
     char report[1024];
 };
+
+static void touch_work(void *ctx)
+{
+    struct backup_look *l = ctx;
+    struct open_backup b = {0};
+    bool is_new;
+
+    l->err = open_target(l->config, l->stop, l->report, sizeof l->report, &b);
+    if (l->err == OK)
+        l->err = backup_first_start_is_allowed(b.target, &is_new);
+    close_backup(&b);
+}
 
 static void look_work(void *ctx)
 {
@@ -95,12 +115,12 @@ static void look_done(void *ctx)
     mem_free(l);
 }
 
-static void backup_page(const struct server_recover *s, struct peer_request *r)
+static void backup_page(const struct server_recover *s, struct peer_request *r, void (*work)(void *ctx))
 {
     struct backup_look *l = mem_zalloc(sizeof *l);
 
     *l = (struct backup_look){s->config, s->stop, node_header(s->node).cluster_id, r, .err = OK};
-    runtime_offload(s->runtime, look_work, look_done, l);
+    runtime_offload(s->runtime, work, look_done, l);
 }
 
 struct counted_sink {
@@ -210,8 +230,9 @@ static bool is_authorised(const struct server_recover *s)
 bool server_recover_handle(const struct server_recover *s, struct peer_request *r)
 {
     const bool of_backup = bytes_eq(r->path, BYTES_LIT(RECOVER_BACKUP_PATH));
+    const bool of_target = bytes_eq(r->path, BYTES_LIT(RECOVER_TARGET_PATH));
 
-    if (!of_backup && !bytes_eq(r->path, BYTES_LIT(RECOVER_PATH)))
+    if (!of_backup && !of_target && !bytes_eq(r->path, BYTES_LIT(RECOVER_PATH)))
         return false;
     if (!is_authorised(s))
         reply_text(r, 403,
@@ -221,8 +242,8 @@ bool server_recover_handle(const struct server_recover *s, struct peer_request *
         reply_text(r, 403,
                    "this certificate names no member, so it cannot authorise a recovery. On a member's host, pass that "
                    "member's certificate as --peer-cert and --peer-key");
-    else if (of_backup)
-        backup_page(s, r);
+    else if (of_backup || of_target)
+        backup_page(s, r, of_backup ? look_work : touch_work);
     else if (bytes_eq(r->method, BYTES_LIT("POST")))
         take_order(s, r);
     else

@@ -1,7 +1,9 @@
 """`orlopctl recover` and `orloputl recover`."""
 import json
 import shutil
+import socket
 import subprocess
+import threading
 
 from testlib import (ETCD, ORLOPCTL, ORLOPUTL, PATIENCE, Authority, Cluster, Member, attempt, expect, expect_equal, folder, run, test,
                      until, wait_backed_up)
@@ -118,6 +120,20 @@ def recover_does_not_pass_over_a_backup_that_it_cannot_read() -> None:
     expect_says(recover(survivor, "--yes"), 1, "to read the backup", "Fix that, or pass --ignore-backup")
     expect_says(recover(survivor, "--yes", "--ignore-backup"), 0, "or the backup", "Recovered")
     expect_equal(survivor.contents(), {"early": "write"}, "the keys")
+
+
+@test
+def recover_explains_a_port_that_closes_and_a_target_that_hangs() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as store, socket.create_server(("127.0.0.1", 0)) as proxy:
+        survivor, other = cluster = Cluster("--backup-target=s3://bucket/shop", size=2)
+        for member in cluster:
+            member.env = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{store.getsockname()[1]}",
+                          "AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret"}
+        cluster.start()
+        other.kill()
+        threading.Thread(target=lambda: proxy.accept()[0].close(), daemon=True).start()
+        expect_says(attempt(ORLOPCTL, "recover", f"--peer-urls=http://127.0.0.1:{proxy.getsockname()[1]}"), 1, "stop the proxy")
+        expect_says(recover(survivor, "--command-timeout=10s"), 1, "has not responded within", "--ignore-backup")
 
 
 @test

@@ -89,8 +89,14 @@ const char *survey_first_line(struct ctl *c, const struct buf *page)
     return ctl_text(c, "%.*s", (int)strcspn(text, "\r\n"), text);
 }
 
-static const char *why_unknown(struct ctl *c, const char *error, long status, const struct buf *page)
+static const char *why_unknown(struct ctl *c, const char *url, const char *error, long status, const struct buf *page)
 {
+    if (error != NULL && strncmp(url, "http://", strlen("http://")) == 0)
+        return ctl_text(
+            c,
+            "%s. %s accepts connections, but does not respond in HTTP. If the member uses TLS, pass its https:// URL. "
+            "If a proxy listens there for a member that is gone, stop the proxy",
+            error, url);
     if (error != NULL)
         return ctl_text(c,
                         "%s. Its peer port needs a member's certificate: pass --peer-cert, --peer-key and "
@@ -117,7 +123,7 @@ void survey_ask(struct ctl *c, struct peer *p, struct survivor *out)
         p->state = strcmp(survey_first_line(c, &page), RECOVER_CORRUPT) == 0 ? PEER_CORRUPT : PEER_EMPTY;
     else
         p->state = facts.unreachable ? PEER_DOWN : PEER_UNKNOWN;
-    p->why = p->state == PEER_UNKNOWN ? why_unknown(c, error, facts.status, &page) : error;
+    p->why = p->state == PEER_UNKNOWN ? why_unknown(c, p->url, error, facts.status, &page) : error;
     buf_deinit(&page);
 }
 
@@ -180,6 +186,16 @@ const struct peer *survey_peer(const struct survey *s, const struct survivor *re
     return p;
 }
 
+/* Any response will do: the full request explains an error, and release 0.4.0 does not know the route. */
+static bool target_responds(struct ctl *c, const char *url)
+{
+    struct buf page = {0};
+    const char *error = http_get_any(c, url, RECOVER_TARGET_PATH, &page);
+
+    buf_deinit(&page);
+    return error == NULL;
+}
+
 void survey_backup(struct ctl *c, struct survey *s)
 {
     const struct http_request request = {.path = RECOVER_BACKUP_PATH, .any_status = true, .extra_ms = BACKUP_EXTRA_MS};
@@ -193,8 +209,12 @@ void survey_backup(struct ctl *c, struct survey *s)
         s->backup.state = BACKUP_IGNORED;
         return;
     }
-    fprintf(stderr, "Waiting up to a minute for %s to read the backup. If the target hangs, pass --ignore-backup.\n",
-            survey_peer(s, s->ranking.best)->name);
+    fprintf(stderr, "Waiting for %s to read the backup ...\n", survey_peer(s, s->ranking.best)->name);
+    if (!target_responds(c, survey_peer(s, s->ranking.best)->url)) {
+        s->backup.state = BACKUP_UNREADABLE;
+        s->backup.why = "its target has not responded within --command-timeout";
+        return;
+    }
     error = http_send(c, survey_peer(s, s->ranking.best)->url, &request, &page, &facts);
     if (error == NULL && facts.status == 200 && log_end_decode(bytes_of(page.data, page.len - 1), &s->backup.end)) {
         s->backup.state = BACKUP_FOUND;
