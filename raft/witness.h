@@ -11,6 +11,9 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
+
+#include "base/crc32c.h"
 
 #define WITNESS_CLAIMED UINT64_MAX /* as an index: every entry of the term, present and future */
 
@@ -45,11 +48,16 @@ struct witness_call {
     /* Its ID: random, and never used again. 0: the caller's cluster works and has none. The call then retires the witness
      * that last served `address`, because the cluster of that witness has been replaced. */
     uint64_t witness;
-    uint32_t address; /* a checksum of the caller's peer URL */
+    uint32_t address; /* witness_address() of the caller's first peer URL */
     struct witness_record record;
     uint64_t voters[2];         /* WITNESS_READ and WITNESS_WRITE: the caller, and the other one */
     struct witness_pulse pulse; /* WITNESS_READ: the caller's, to be stored; or none */
 };
+
+static inline uint32_t witness_address(const char *peer_url)
+{
+    return crc32c_update(0, peer_url, strlen(peer_url));
+}
 
 enum witness_state {
     WITNESS_UNKNOWN, /* there is no result yet */

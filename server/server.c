@@ -26,6 +26,7 @@
 #include "server/rpc/rpc.h"
 #include "server/tracing/tracing.h"
 #include "server/witness/link.h"
+#include "server/witness/store.h"
 
 enum {
     STOP_GRACE_MS = 1000,         /* for open calls, when the member stops */
@@ -800,13 +801,11 @@ static struct rpc_options rpc_options_of(const struct server *s)
 static err_t open_witness(struct server *s, char *report, size_t size)
 {
     const struct config *c = s->config;
-    const struct witness_link_options o = {
-        .access = {.url = c->witness,
-                   .instance_role = c->backup_s3_instance_role && strncmp(c->witness, "s3:", 3) == 0},
-        .runtime = s->runtime,
-        .timeout_ms = WITNESS_TIMEOUT_MS,
-        .done = witnessed,
-        .ctx = s};
+    const struct witness_link_options o = {.access = witness_store_access(c->witness, c->backup_s3_instance_role),
+                                           .runtime = s->runtime,
+                                           .timeout_ms = WITNESS_TIMEOUT_MS,
+                                           .done = witnessed,
+                                           .ctx = s};
 
     return *c->witness == '\0' ? OK : witness_link_open(&o, report, size, &s->witness);
 }

@@ -12,6 +12,7 @@
 #include "server/backup/first_start.h"
 #include "server/builder/backup_member.h"
 #include "server/drivers/backup_owner.h"
+#include "server/witness/store.h"
 
 enum {
     TEXT_BYTES = JOIN_TEXT_MAX,
@@ -84,6 +85,41 @@ static void wait_for_target(struct auto_restore *a, const char *reason)
 
 /* --- a round ------------------------------------------------------------------------------------------------------- */
 
+static err_t find_witness(struct auto_restore *a, char report[TEXT_BYTES], char first[BACKUP_NAME_MAX + 1])
+{
+    const struct config *c = a->config;
+    const struct backup_access access = witness_store_access(c->witness, c->backup_s3_instance_role);
+    struct backup_target *t;
+    err_t err = backup_target_open(&access, &a->stop, report, TEXT_BYTES, &t);
+
+    if (err != OK)
+        return err;
+    err = ERR_NOT_FOUND;
+    for (size_t i = 0; err == ERR_NOT_FOUND && i < c->initial_advertise_peer_urls.count; i++)
+        err = witness_store_find(t, c->initial_advertise_peer_urls.items[i], first);
+    snprintf(report, TEXT_BYTES, "%s", backup_target_why(t, err));
+    backup_target_close(t);
+    return err;
+}
+
+/* Deleting that record retires the witness, so the old servers cannot go on alone either. */
+static void check_witness(struct auto_restore *a)
+{
+    char report[TEXT_BYTES], first[BACKUP_NAME_MAX + 1];
+    const err_t err = *a->config->witness == '\0' ? ERR_NOT_FOUND : find_witness(a, report, first);
+
+    if (err == OK) {
+        wait_for(
+            a,
+            "the witness shows that a cluster has run at this peer URL, so no empty cluster is started. Check that "
+            "the data disks are mounted. If the data is lost, restore a backup. To start empty, delete %s in %s",
+            first, a->config->witness);
+    } else if (err != ERR_NOT_FOUND) {
+        wait_for(a, "cannot read the witness: %s", report);
+        a->result.state = OFFER_UNREADABLE;
+    }
+}
+
 static void propose_empty(struct auto_restore *a, struct backup_target *t)
 {
     bool allowed;
@@ -96,6 +132,8 @@ static void propose_empty(struct auto_restore *a, struct backup_target *t)
                     "its mount. If this cluster is new, run `orloputl backup init --target URL`");
     else
         a->result = empty_cluster;
+    if (err == OK && allowed)
+        check_witness(a);
 }
 
 static struct point point_of(const struct backup_catalog *c, const struct backup_job *j)
@@ -233,18 +271,16 @@ static void look_at(struct auto_restore *a, struct backup_target *t)
     backup_catalog_deinit(&c);
 }
 
-static void *check_round(void *ctx)
+static void check_backup(struct auto_restore *a)
 {
-    struct auto_restore *a = ctx;
     struct backup_own own;
     char report[TEXT_BYTES], when[32];
     const err_t err = backup_find_own(a->config, &a->stop, report, sizeof report, &own);
 
-    a->result = empty_cluster;
     if (err != OK && err != ERR_NOT_FOUND)
         wait_for_target(a, report);
     if (err != OK)
-        return NULL;
+        return;
     backup_time_text(own.unix_ms, when);
     wait_for(
         a,
@@ -255,6 +291,17 @@ static void *check_round(void *ctx)
         own.revision, when, own.unlisted_voter[0] == '\0' ? "Check that the data disks are mounted. " : "Its voter ",
         own.unlisted_voter,
         own.unlisted_voter[0] == '\0' ? "" : " is not in --initial-cluster, and may still run: list all members. ");
+}
+
+static void *check_round(void *ctx)
+{
+    struct auto_restore *a = ctx;
+
+    a->result = empty_cluster;
+    if (*a->config->backup_target != '\0')
+        check_backup(a);
+    if (a->result.state != OFFER_NONE)
+        check_witness(a);
     return NULL;
 }
 
@@ -282,6 +329,13 @@ static void *run_round(void *ctx)
 }
 
 /* --- the main thread ----------------------------------------------------------------------------------------------- */
+
+static const char *sources(const struct config *c)
+{
+    return *c->witness == '\0'         ? "the backup target"
+           : *c->backup_target == '\0' ? "the witness"
+                                       : "the backup target or the witness";
+}
 
 static void start_round(struct auto_restore *a, uint64_t now_ms)
 {
@@ -315,15 +369,15 @@ const struct auto_restore_offer *auto_restore_poll(struct auto_restore *a, uint6
         a->shown = a->result;
         a->due_ms = now_ms + ROUND_PAUSE_MS;
     } else if (a->running && now_ms >= a->due_ms) {
-        a->shown = (struct auto_restore_offer){.state = OFFER_UNREADABLE,
-                                               .text = "cannot read the backup target: it is not responding"};
+        a->shown.state = OFFER_UNREADABLE;
+        snprintf(a->shown.text, sizeof a->shown.text, "cannot read %s: it is not responding", sources(a->config));
     } else if (now_ms >= a->due_ms) {
         start_round(a, now_ms);
     }
     if (a->shown.state != OFFER_UNREADABLE || a->config->auto_restore)
         return &a->shown;
     if (!a->warned)
-        log_warn(a->logger, "starting empty without knowing whether the backup target holds this cluster's data",
+        log_warn(a->logger, "starting empty without knowing whether this cluster has had data",
                  F_STR("error", a->shown.text));
     a->warned = true;
     return &empty_cluster;
@@ -366,13 +420,14 @@ struct auto_restore *auto_restore_new(const struct config *config, struct data_d
 {
     struct auto_restore *a;
 
-    if (*config->backup_target == '\0')
+    if (*config->backup_target == '\0' && *config->witness == '\0')
         return NULL;
     a = mem_zalloc(sizeof *a);
     a->config = config;
     a->dir = dir;
     a->logger = logger;
-    a->shown = (struct auto_restore_offer){.state = OFFER_PENDING, .text = "reading the backup target"};
+    a->shown.state = OFFER_PENDING;
+    snprintf(a->shown.text, sizeof a->shown.text, "reading %s", sources(config));
     return a;
 }
 

@@ -8,6 +8,7 @@
  *
  * Without the flag a round only makes sure that the target holds no data of this cluster, and then proposes an empty one.
  * So it does, with a warning, if the target cannot be read: a new cluster does not depend on its backup.
+ * With or without the flag, a witness that still serves this member's peer URL also forbids an empty cluster.
  *
  * Invariants:
  *   1. A proposal is made only for a point that this member has restored in full, and that a later round chose again.
@@ -30,7 +31,7 @@ struct auto_restore_offer {
     char text[JOIN_TEXT_MAX]; /* if ready, the proposal, which must be equal on all members; else the reason to wait */
 };
 
-/* Borrows all three. The member in `dir` has no WAL. `dir` NULL: nothing is restored. NULL: there is no target. */
+/* Borrows all three. The member in `dir` has no WAL. `dir` NULL: nothing is restored. NULL: there is neither a target nor a witness. */
 struct auto_restore *auto_restore_new(const struct config *config, struct data_dir *dir, struct logger *logger);
 void auto_restore_free(struct auto_restore *a); /* accepts NULL; deletes what is staged */
 /* Does not block, and accepts NULL. The result is valid until the next call. */

@@ -45,7 +45,7 @@ static err_t empty_directory(struct start *m, const char *keep_as)
     return err;
 }
 
-/* Fails if the backup target forbids an empty cluster. */
+/* Fails if the backup target or the witness forbids an empty cluster. */
 static err_t check_backup(struct start *m)
 {
     struct auto_restore *check = auto_restore_new(m->config, NULL, m->logger);

@@ -30,6 +30,14 @@ static struct name pulse_name(uint64_t cluster_id, uint64_t member_id)
     return name;
 }
 
+static struct name address_name(uint32_t address)
+{
+    struct name name;
+
+    snprintf(name.text, sizeof name.text, "witness/address/%08" PRIx32, address);
+    return name;
+}
+
 /* --- one object --- */
 
 struct fields {
@@ -47,6 +55,11 @@ static struct fields record_fields(struct witness_record *r)
 static struct fields pulse_fields(struct witness_pulse *p)
 {
     return (struct fields){{{"term", &p->term}, {"index", &p->index}, {"beat", &p->beat}}};
+}
+
+static struct fields address_fields(uint64_t *cluster_id, uint64_t *witness)
+{
+    return (struct fields){{{"cluster", cluster_id}, {"witness", witness}}};
 }
 
 static err_t put_object(struct witness_store *s, struct name name, struct fields fields, bool only_new)
@@ -190,13 +203,12 @@ static err_t exchange_pulses(struct witness_store *s, const struct witness_call 
 static err_t note_address(struct witness_store *s, const struct witness_call *call)
 {
     uint64_t cluster_id = s->cluster_id, witness = call->witness;
-    const struct fields fields = {{{"cluster", &cluster_id}, {"witness", &witness}}};
-    struct name name;
+    const struct fields fields = address_fields(&cluster_id, &witness);
+    const struct name name = address_name(call->address);
     err_t err;
 
     if (call->witness != 0 && s->noted.witness == call->witness && s->noted.address == call->address)
         return OK;
-    snprintf(name.text, sizeof name.text, "witness/address/%08" PRIx32, call->address);
     if (call->witness != 0)
         err = put_object(s, name, fields, false);
     else if ((err = get_object(s, name, fields)) == OK)
@@ -206,6 +218,23 @@ static err_t note_address(struct witness_store *s, const struct witness_call *ca
     if (err == OK)
         s->noted = *call;
     return err;
+}
+
+err_t witness_store_find(struct backup_target *target, const char *peer_url, char first[BACKUP_NAME_MAX + 1])
+{
+    struct witness_store s = {.target = target};
+    struct witness_record record;
+    uint64_t witness;
+    err_t err = get_object(&s, address_name(witness_address(peer_url)), address_fields(&s.cluster_id, &witness));
+
+    if (err == OK)
+        err = get_record(&s, witness, 0, &record);
+    if (err == OK) {
+        const struct name name = record_name(s.cluster_id, witness, 0);
+
+        memcpy(first, name.text, sizeof name.text);
+    }
+    return is_missing(err) ? ERR_NOT_FOUND : err;
 }
 
 /* --- a call --- */

@@ -20,6 +20,15 @@ struct witness_store {
     struct witness_call noted; /* the last one that updated witness/address/ */
 };
 
+/* The role of the backup also serves a witness in S3. */
+static inline struct backup_access witness_store_access(const char *url, bool instance_role)
+{
+    return (struct backup_access){.url = url, .instance_role = instance_role && strncmp(url, "s3:", 3) == 0};
+}
+
 struct witness_result witness_store_call(struct witness_store *s, uint64_t now_ms, const struct witness_call *call);
+/* The name of the first record of the witness that last served this peer URL. ERR_NOT_FOUND: none did, or it is retired. */
+MUST_CHECK err_t witness_store_find(struct backup_target *target, const char *peer_url,
+                                    char first[BACKUP_NAME_MAX + 1]);
 
 #endif

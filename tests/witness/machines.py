@@ -116,6 +116,22 @@ def a_server_that_stops_gives_up_a_claim_that_it_did_not_need():
     expect_equal(follower.start().contents(), {"k": "v"}, "the keys")
 
 
+@test
+def two_empty_servers_form_no_cluster_beside_the_old_witness():
+    share = folder()
+    first, second = cluster = pair(url=f"file://{share}")
+    settled(cluster)
+    cut_power(first, second)
+    for member in cluster:
+        shutil.rmtree(member.data_dir)
+    expect_equal(first.launch().wait_exit(), 1, "the exit status")
+    expect(f"To start empty, delete {records(share)[0].relative_to(share)}" in first.server.text(), first.server.text())
+    for member in cluster:
+        member.launch("--auto-join").wait_log("no empty cluster is started")
+    records(share)[0].unlink()
+    first.server.wait_ready()
+
+
 def split(share):
     """The member that serves alone behind a cut link, and the one that waits."""
     cluster = pair(url=f"file://{share}")

@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "base/crc32c.h"
 #include "base/mutant.h"
 #include "base/prng.h"
 #include "server/apply/conf_change.h"
@@ -76,9 +75,8 @@ const char *node_witness_problem(const struct node *n)
 static uint32_t own_address(const struct node *n)
 {
     const struct member_info *self = cluster_info_member(n->cluster, n->o.member_id);
-    const struct bytes url = bytes_str(self != NULL && self->peer_url_count > 0 ? self->peer_urls[0] : "");
 
-    return crc32c_update(0, url.data, url.len);
+    return witness_address(self != NULL && self->peer_url_count > 0 ? self->peer_urls[0] : "");
 }
 
 void node_witness_call(struct node *n, const struct witness_call *call)
