@@ -34,6 +34,24 @@ const char *doctor_access_advice(const char *why)
     return NULL;
 }
 
+/* A waiting process has no ID. An address of --endpoints that waits for the same reason as a member is that member. */
+static void add_waiting(struct doctor *d, const struct probe *p, const char *text)
+{
+    struct verdict_finding *f = d->verdict.findings;
+
+    while (f != NULL && (p->member == NULL || f->member != 0 || strcmp(f->text, text) != 0))
+        f = f->next;
+    if (f == NULL)
+        f = verdict_add(&d->verdict,
+                        (struct verdict_finding){
+                            .level = VERDICT_BAD,
+                            .topic = VERDICT_SERVICE,
+                            .text = text,
+                            .help = "Do what the reason says. The manual's Troubleshooting page explains each one."});
+    f->who = p->name;
+    f->member = p->member == NULL ? 0 : p->member->id;
+}
+
 enum doctor_wait doctor_check_waiting(struct doctor *d, const struct probe *p)
 {
     static const char mark[] = "[-]auto_join failed: ";
@@ -43,9 +61,7 @@ enum doctor_wait doctor_check_waiting(struct doctor *d, const struct probe *p)
     if (strncmp(text, mark, strlen(mark)) != 0)
         return facts.connected && facts.unreachable ? DOCTOR_SILENT : DOCTOR_NO_WAIT;
     text += strlen(mark);
-    doctor_add(d, VERDICT_BAD, VERDICT_SERVICE, p->name,
-               ctl_text(d->c, "is waiting (--auto-join): %.*s", (int)strcspn(text, "\n"), text),
-               "Do what the reason says. The manual's Troubleshooting page explains each one.");
+    add_waiting(d, p, ctl_text(d->c, "is waiting (--auto-join): %.*s", (int)strcspn(text, "\n"), text));
     return DOCTOR_AUTO_JOIN;
 }
 
