@@ -5,26 +5,6 @@
 
 #include "base/cli/similar.h"
 
-static bool is_flag_with_value(const struct flag *flags, const char *word, bool *known)
-{
-    for (const struct flag *f = flags; f != NULL && f->name != NULL; f++) {
-        *known = word[1] == '-' ? strcmp(word + 2, f->name) == 0 : word[1] == f->letter && word[2] == '\0';
-        if (*known)
-            return f->kind != FLAG_SWITCH;
-    }
-    return false;
-}
-
-/* Flags may come before the command; a value that follows one is no command. */
-static bool takes_next(const char *word)
-{
-    bool known = false, takes = is_flag_with_value(program.flags, word, &known);
-
-    for (const struct command *c = program.commands; !known && c->name != NULL; c++)
-        takes = is_flag_with_value(c->flags, word, &known);
-    return takes;
-}
-
 /* A command of a group is as old as the group. */
 static bool is_of_etcd(const struct command *command)
 {
@@ -88,19 +68,47 @@ static err_t refuse(const struct command *group, const char *word, char *why, si
     return ERR_CONFIG;
 }
 
+static const struct flag *find_flag(const struct flag *flags, const char *word)
+{
+    for (const struct flag *f = flags; f != NULL && f->name != NULL; f++)
+        if (word[1] == '-' ? strcmp(word + 2, f->name) == 0 : word[1] == f->letter && word[2] == '\0')
+            return f;
+    return NULL;
+}
+
+/* Whether `next` is the value of the flag `word`, which comes before its command. If the flag is unknown, or a switch
+ * only in some commands, that is so unless `next` is a command of `group`. */
+static bool takes_next(const char *word, const char *next, const char *group)
+{
+    const struct flag *f = find_flag(program.flags, word);
+    bool is_switch = false, has_value = false;
+
+    if (f != NULL)
+        return f->kind != FLAG_SWITCH;
+    for (const struct command *c = program.commands; c->name != NULL; c++) {
+        f = find_flag(c->flags, word);
+        is_switch |= f != NULL && f->kind == FLAG_SWITCH;
+        has_value |= f != NULL && f->kind != FLAG_SWITCH;
+    }
+    if (is_switch != has_value)
+        return has_value;
+    return word[1] == '-' && strchr(word, '=') == NULL && *next != '-' && find_named(group, next) == NULL;
+}
+
 err_t find_command(char **words, size_t *count, const struct command **out, char *why, size_t why_size)
 {
     *out = NULL;
     for (size_t i = 0; i < *count;) {
+        const char *group = *out == NULL ? "" : (*out)->name;
         const struct command *next;
 
         if (strcmp(words[i], "--") == 0)
             break;
         if (words[i][0] == '-' && words[i][1] != '\0') {
-            i += takes_next(words[i]) ? 2 : 1;
+            i += i + 1 < *count && takes_next(words[i], words[i + 1], group) ? 2 : 1;
             continue;
         }
-        next = find_named(*out == NULL ? "" : (*out)->name, words[i]);
+        next = find_named(group, words[i]);
         if (next == NULL && *out != NULL && strcmp(words[i], "help") == 0)
             break;
         if (next == NULL)
