@@ -40,7 +40,7 @@ err_t format_change_admit(struct disk *d, unsigned format, struct logger *logger
         return d->ops->sync_dir(d, "member");
     f.version = format;
     err = write_file(d, f);
-    if (err == OK)
+    if (err == OK && (f.compatible & FORMAT_FILE_AUTO_UPGRADE) == 0) /* a new directory has nothing to roll back to */
         log_info(logger,
                  "upgraded the storage format; to roll back to release 0.2.0, first restart with --storage-format=1",
                  F_UINT("storage-format", format));

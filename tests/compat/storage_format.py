@@ -74,6 +74,7 @@ def a_new_member_changes_with_its_first_large_value_and_can_go_back() -> None:
     keys = {"small": "x" * 2047} | write(member, "a")
     wait_format([member], 2)
     keys |= write(member, "b")
+    expect("roll back" not in member.server.text(), "a new member gives advice on rolling back")
     member.restart()
     keys |= write(member, "c")
     member.kill()
