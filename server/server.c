@@ -540,7 +540,8 @@ static void removed_from_cluster(void *ctx)
         (!s->o.auto_join->has_served || node_leaderless_ms(s->node) > s->config->election_timeout_ms))
         ask_for_restart(s, SERVER_REJOIN);
     log_warn(s->logger, "server has been removed from the cluster: stopping",
-             F_ID("local-member-id", s->store.booted.member_id));
+             F_ID("local-member-id", s->store.booted.member_id),
+             F_STR("error", "the member has been permanently removed from the cluster")); /* scripts wait for this */
     runtime_timer_set(s->stop_timer, runtime_now_ms(s->runtime) + REMOVED_GRACE_MS);
 }
 

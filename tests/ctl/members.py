@@ -18,6 +18,11 @@ def prune_removes_a_dead_member_and_the_leader():
     has(cluster[1].ctl("member", "prune", "m0", WAIT_FOR_DEAD), "Leadership transferred from m1 to m0", "Member m1 (", "Member m2 (")
     expect_equal((names(cluster[0]), cluster[0].contents()), (["m0"], {"a": "1"}), "the members and the data")
     has(cluster[0].ctl("member", "prune", "m0", "not-yet-a-member"), "No member to remove")
+    for server in cluster[1].server, Server(cluster[2].arguments()):  # removed while it ran, and while it was down
+        server.wait_exit()
+        has(server.text(), "the member has been permanently removed from the cluster")  # Bitnami's scripts wait for it
+    cluster[1].launch().wait_exit()
+    has(cluster[1].server.text(), "the member has been permanently removed from the cluster")
 
 
 @test
