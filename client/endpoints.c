@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/proxy.h"
 #include "client/grpc/client_private.h"
 
 enum {
@@ -17,6 +18,7 @@ enum {
 struct endpoint {
     struct endpoints *all;
     const char *url;
+    struct buf proxy_url;             /* looked up instead of `url`; empty: it is reached directly */
     struct client_lookup *lookup;     /* under way; NULL: none */
     struct client_address *addresses; /* as they were found last */
     size_t count, next;               /* next: to be tried in this round */
@@ -171,7 +173,7 @@ static void waited_long(struct client_timer *t)
     note(e, GRPC_UNAVAILABLE, text);
     n->endpoint->bad = n->address;
     list_remove(&n->link);
-    if (n->client->state == CLIENT_CONNECTING)
+    if (n->client->state < CLIENT_SECURING)
         drop(n);
     else
         list_add_tail(&e->slow, &n->link);
@@ -205,6 +207,7 @@ static struct connection *begin_connection(struct endpoint *p, const struct clie
     list_init(&n->link);
     o.url = p->url;
     o.address = &n->address;
+    o.proxy = p->proxy_url.len > 0 ? o.proxy : NULL;
     o.connect_timeout_ms = o.connect_timeout_ms < SLOW_MAX_MS ? SLOW_MAX_MS : o.connect_timeout_ms;
     o.keepalive_ms = p->keepalive_ms;
     o.silence_ms = endpoints_choices(e) > 1 ? p->silence_ms : 0;
@@ -245,7 +248,7 @@ static void found(void *ctx, const struct client_address *list, size_t count, co
     p->lookup = NULL;
     if (why != NULL) {
         e->absent &= client_is_unknown_name(why);
-        snprintf(text, sizeof text, "%s: %s", p->url, why);
+        snprintf(text, sizeof text, "%s: %s%s", p->url, p->proxy_url.len > 0 ? "cannot find the proxy: " : "", why);
         note(e, GRPC_UNAVAILABLE, text);
         go_on(e);
         return;
@@ -287,7 +290,7 @@ static void go_on(struct endpoints *e)
     }
     if (e->begun < e->o.count) {
         struct endpoint *p = &e->list[(e->from + e->begun++) % e->o.count];
-        p->lookup = client_look_up(e->loop, p->url, found, p);
+        p->lookup = client_look_up(e->loop, p->proxy_url.len > 0 ? (const char *)p->proxy_url.data : p->url, found, p);
         return;
     }
     client_timer_clear(e->loop, &e->next);
@@ -409,6 +412,8 @@ struct endpoints *endpoints_new(struct client_loop *loop, const struct endpoints
     for (size_t i = 0; i < o->count; i++) {
         e->list[i].all = e;
         e->list[i].url = o->urls[i];
+        if (proxy_applies(o->client.proxy, o->no_proxy, o->urls[i]))
+            proxy_url(o->client.proxy, &e->list[i].proxy_url);
         e->list[i].keepalive_ms = o->client.keepalive_ms;
         e->list[i].silence_ms = o->client.silence_ms;
     }
@@ -420,8 +425,10 @@ void endpoints_free(struct endpoints *e)
     stop_searching(e);
     drop_all(&e->slow);
     drop_all(&e->connections);
-    for (size_t i = 0; i < e->o.count; i++)
+    for (size_t i = 0; i < e->o.count; i++) {
         mem_free(e->list[i].addresses);
+        buf_deinit(&e->list[i].proxy_url);
+    }
     mem_free(e->list);
     mem_free(e);
 }

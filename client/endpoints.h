@@ -21,6 +21,7 @@ struct endpoints_options {
     struct client_options client; /* strings must outlive this; its callbacks are not used */
     char *const *urls;            /* at least one; the same */
     size_t count;
+    const char *no_proxy;     /* the URLs that do not use client.proxy; only endpoints_new() reads it */
     void (*ready)(void *ctx); /* ask again */
     /* nobody takes calls; `why` is the last one's reason. `absent`: nobody even listens anywhere */
     void (*failed)(void *ctx, uint32_t code, bool absent, const char *why);

@@ -163,6 +163,10 @@ struct orlop_options {
      * reached yet, for a server that is starting. 0: until the request's timeout, or once per
      * endpoint if it has none. */
     uint64_t start_wait_ms;
+    /* An HTTP proxy, as [http://][USER:PASSWORD@]HOST[:PORT], and the endpoints that do not use it,
+     * as in NO_PROXY. NULL: none; the environment is never read. Unix sockets and loopback
+     * addresses are always reached directly. */
+    const char *proxy, *no_proxy;
 };
 #define ORLOP_OPTIONS .struct_size = sizeof(struct orlop_options)
 

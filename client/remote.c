@@ -23,7 +23,7 @@ struct remote {
     struct list waiting; /* struct transport_call */
     bool met;            /* a member was reached once: one that is gone comes back */
     bool absent;         /* what waits ends because nobody listens */
-    char *strings[4];    /* what the options point to */
+    char *strings[5];    /* what the options point to */
     char **urls;         /* ends with NULL */
 };
 
@@ -201,6 +201,7 @@ struct transport *remote_new(struct orlop_client *c, const struct orlop_options 
                    .cert_file = own(r, 1, o->cert_file),
                    .key_file = own(r, 2, o->key_file),
                    .server_name = own(r, 3, o->server_name),
+                   .proxy = own(r, 4, o->proxy),
                    .skip_verify = o->insecure_skip_verify,
                    .connect_timeout_ms = o->connect_timeout_ms != 0 ? o->connect_timeout_ms : CONNECT_TIMEOUT_MS,
                    .keepalive_ms = o->keepalive_ms == 0                 ? KEEPALIVE_MS
@@ -209,6 +210,7 @@ struct transport *remote_new(struct orlop_client *c, const struct orlop_options 
                    .keepalive_timeout_ms =
                        o->keepalive_timeout_ms != 0 ? o->keepalive_timeout_ms : KEEPALIVE_TIMEOUT_MS,
                    .silence_ms = SILENCE_MS},
+        .no_proxy = o->no_proxy,
         .ready = ready,
         .failed = failed,
         .trouble = trouble,

@@ -136,6 +136,17 @@ const char *ctl_with_scheme(struct ctl *c, const char *endpoints, bool tls)
     return (const char *)copy.data;
 }
 
+static const char *variable(const char *name, const char *other_name)
+{
+    return or_null(getenv(name) ?: "") ?: getenv(other_name);
+}
+
+void ctl_set_proxy(struct orlop_options *o)
+{
+    o->proxy = variable("HTTPS_PROXY", "https_proxy");
+    o->no_proxy = variable("NO_PROXY", "no_proxy");
+}
+
 static void log_line(void *ctx, enum orlop_level level, const char *line)
 {
     (void)ctx;
@@ -200,6 +211,7 @@ struct orlop_client *ctl_client_of(struct ctl *c, const char *endpoints)
         o.token = line_text(l, "auth-jwt-token");
     else
         set_user(c, &o);
+    ctl_set_proxy(&o);
     return orlop_connect(&o);
 }
 

@@ -65,6 +65,7 @@ struct orlop_client *ctl_client_of(struct ctl *c, const char *endpoints);
 /* Sets user and password from "NAME", or "NAME:PASSWORD" when `password` is empty; asks for what is
  * missing. */
 void ctl_credentials(struct ctl *c, const char *user, const char *password, struct orlop_options *o);
+void ctl_set_proxy(struct orlop_options *o); /* from HTTPS_PROXY and NO_PROXY */
 /* How long a server that is not there yet is waited for; 0: as long as the command may take. */
 uint64_t ctl_start_wait_ms(const struct ctl *c);
 /* The endpoints, those without a scheme with https:// if `tls`. */

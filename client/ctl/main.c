@@ -19,6 +19,7 @@ static const char *advice(const char *text)
     } rows[] = {
         {"unsupported output format", "use simple, fields, json, jsonl, protobuf or table"},
         {"required revision has been compacted", "use a newer revision, or restore the old one from a backup"},
+        {"the proxy", "check HTTPS_PROXY, or add the endpoint to NO_PROXY"},
         {"Connection refused",
          "check that the member is running, and that --endpoints or the saved cluster has its address"},
         {"Couldn't connect to server", "check that the member is running, and that --endpoints has its address"},

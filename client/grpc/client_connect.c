@@ -3,16 +3,18 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/epoll.h>
 
 #include "base/mem.h"
+#include "base/proxy.h"
 #include "client/grpc/client_private.h"
 
-enum { TCP_KEEPALIVE_SECONDS = 15, TCP_KEEPALIVE_PROBES = 4 };
+enum { TCP_KEEPALIVE_SECONDS = 15, TCP_KEEPALIVE_PROBES = 4, PROXY_RESPONSE_BYTES_MAX = 16 * 1024 };
 
 /* --- sockets ---------------------------------------------------------------------------------- */
 
-static void connected(struct client *c)
+static void reached_server(struct client *c)
 {
     CLIENT_OWN_ERRORS(c->ssl != NULL);
 
@@ -23,6 +25,52 @@ static void connected(struct client *c)
     else
         client_shake_hands(c);
     client_mark_dirty(c); /* what has been queued */
+}
+
+static void connected(struct client *c)
+{
+    if (c->tunnel.len == 0) {
+        reached_server(c);
+        return;
+    }
+    c->state = CLIENT_TUNNELING;
+    client_set_events(c, EPOLLIN);
+    if (send(c->fd, c->tunnel.data, c->tunnel.len, MSG_NOSIGNAL) != (ssize_t)c->tunnel.len)
+        client_lose(c, "cannot send a request to the proxy");
+    buf_clear(&c->tunnel);
+}
+
+static void proxy_responded(struct client *c)
+{
+    char text[160];
+    const char *head;
+
+    buf_append_byte(&c->tunnel, 0);
+    head = (const char *)c->tunnel.data;
+    if (strncmp(head + strcspn(head, " "), " 200", 4) == 0) {
+        reached_server(c);
+        return;
+    }
+    snprintf(text, sizeof text, "the proxy refused the connection with status %lu",
+             strtoul(head + strcspn(head, " "), NULL, 10));
+    client_lose(c, text);
+}
+
+/* Byte by byte, because the server's first bytes may follow the proxy's response. */
+static void read_proxy(struct client *c)
+{
+    uint8_t byte;
+    ssize_t n;
+
+    while ((n = recv(c->fd, &byte, 1, 0)) == 1 && c->tunnel.len < PROXY_RESPONSE_BYTES_MAX) {
+        buf_append_byte(&c->tunnel, byte);
+        if (c->tunnel.len >= 4 && memcmp(c->tunnel.data + c->tunnel.len - 4, "\r\n\r\n", 4) == 0) {
+            proxy_responded(c);
+            return;
+        }
+    }
+    if (n >= 0 || (errno != EAGAIN && errno != EINTR))
+        client_lose(c, "the proxy sent no HTTP response");
 }
 
 /* Begins with an address; 0, or an errno. */
@@ -54,13 +102,16 @@ static int try_address(struct client *c, const struct client_address *a)
 /* Goes through the addresses until one begins; `error` is what the last one ended with. */
 static void try_next(struct client *c, int error)
 {
+    char text[128];
+
     while (c->address_next < c->address_count) {
         error = try_address(c, &c->addresses[c->address_next++]);
         if (error == 0)
             return;
     }
     c->absent = error == ECONNREFUSED || error == ENOENT;
-    client_lose(c, strerror(error));
+    snprintf(text, sizeof text, "%s%s", c->tunnel.len > 0 ? "cannot reach the proxy: " : "", strerror(error));
+    client_lose(c, text);
 }
 
 static void found(void *ctx, const struct client_address *list, size_t count, const char *why)
@@ -84,6 +135,10 @@ void client_connect_ready(struct client *c)
     int error = 0;
     socklen_t size = sizeof error;
 
+    if (c->state == CLIENT_TUNNELING) {
+        read_proxy(c);
+        return;
+    }
     getsockopt(c->fd, SOL_SOCKET, SO_ERROR, &error, &size);
     if (error == 0)
         connected(c);
@@ -100,6 +155,7 @@ void client_connect_stop(struct client *c)
     client_timer_clear(c->loop, &c->silence_timer);
     client_lookup_cancel(c->lookup);
     mem_free(c->addresses);
+    buf_deinit(&c->tunnel);
     c->lookup = NULL;
     c->addresses = NULL;
     c->address_count = 0;
@@ -214,6 +270,8 @@ struct client *client_open(struct client_loop *loop, const struct client_options
     if (c->lost)
         return c;
     c->connect_timeout_ms = o->connect_timeout_ms > 0 ? o->connect_timeout_ms : CLIENT_CONNECT_TIMEOUT_MS;
+    if (o->proxy != NULL)
+        proxy_request(o->proxy, c->authority, &c->tunnel);
     if (o->address != NULL)
         found(c, o->address, 1, NULL);
     else

@@ -76,14 +76,15 @@ struct client_loop {
     nghttp2_option *option;
 };
 
-/*  client_open() --> CONNECTING --> SECURING --> GREETING --> UP     (no TLS: left out)
- *                        |             |            |         |
- *                        +--- lost <---+------------+---------+      client_lose(), buried by the next flush
+/*  client_open() --> CONNECTING --> TUNNELING --> SECURING --> GREETING --> UP
+ *                        |              |            |            |         |
+ *                        +--- lost <----+------------+------------+---------+    client_lose(), buried by the next flush
  *
+ * TUNNELING needs a proxy, and SECURING needs TLS.
  * GREETING: nothing of a call leaves before the server has said that it takes some. The kernel
  * takes connections for a process that hangs, too; a call that waits here was surely not begun and
  * can go elsewhere. */
-enum client_state { CLIENT_CONNECTING, CLIENT_SECURING, CLIENT_GREETING, CLIENT_UP };
+enum client_state { CLIENT_CONNECTING, CLIENT_TUNNELING, CLIENT_SECURING, CLIENT_GREETING, CLIENT_UP };
 
 struct client {
     struct list link, dirty;
@@ -102,6 +103,7 @@ struct client {
     struct client_lookup *lookup;     /* CONNECTING: under way */
     struct client_address *addresses; /* CONNECTING: which to try */
     size_t address_count, address_next;
+    struct buf tunnel; /* CONNECTING: the request for the proxy, if there is one; TUNNELING: its response so far */
     uint64_t connect_timeout_ms;
     struct client_timer connect_timer, keepalive_timer;
     uint64_t keepalive_ms, keepalive_timeout_ms, heard_ms;
@@ -188,7 +190,7 @@ void client_lose(struct client *c, const char *why);
 uint32_t client_lost_code(const struct client *c); /* for its calls */
 
 /* client_connect.c */
-void client_connect_ready(struct client *c); /* the descriptor of one that is CONNECTING is ready */
+void client_connect_ready(struct client *c); /* the descriptor of one that is CONNECTING or TUNNELING is ready */
 void client_connect_stop(struct client *c);  /* gives back what connecting needed */
 void client_secured(struct client *c);       /* or there is no TLS */
 void client_up(struct client *c);
