@@ -3,10 +3,13 @@
 #include <curl/curl.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/os/unreadable.h"
+#include "base/proxy.h"
 #include "base/tls/trust.h"
+#include "pages.pb-c.h"
 
 static size_t collect(char *data, size_t size, size_t count, void *ctx)
 {
@@ -67,6 +70,14 @@ static void set_tls(CURL *curl, const struct line *l)
     }
 }
 
+/* 0: `text` has another format. The release's libcurl is built without its own parser. */
+static int64_t parse_time(const char *text, const char *format)
+{
+    struct tm time = {0};
+
+    return strptime(text, format, &time) == NULL ? 0 : timegm(&time);
+}
+
 static size_t take_header(char *line, size_t size, size_t count, void *ctx)
 {
     struct http_facts *facts = ctx;
@@ -75,7 +86,7 @@ static size_t take_header(char *line, size_t size, size_t count, void *ctx)
     if (size * count > 5 && size * count < sizeof text && strncasecmp(line, "Date:", 5) == 0) {
         memcpy(text, line + 5, size * count - 5);
         text[size * count - 5] = '\0';
-        facts->now_s = curl_getdate(text, NULL);
+        facts->now_s = parse_time(text, " %a, %d %b %Y %T GMT");
     }
     return size * count;
 }
@@ -89,7 +100,7 @@ static void take_certificate(CURL *curl, struct http_facts *facts)
         return;
     for (const struct curl_slist *line = info->certinfo[0]; line != NULL; line = line->next) {
         if (strncmp(line->data, "Expire date:", 12) == 0)
-            facts->certificate_ends_s = curl_getdate(line->data + 12, NULL);
+            facts->certificate_ends_s = parse_time(line->data + 12, "%b %d %T %Y GMT");
     }
 }
 
@@ -104,14 +115,46 @@ static int close_socket(void *ctx, curl_socket_t fd)
     return close(fd);
 }
 
+/* By liborlop's rules instead of curl's. False: the endpoint is reached directly. */
+static bool set_proxy(CURL *curl, struct ctl *c, const char *endpoint)
+{
+    struct orlop_options o = {0};
+    struct buf url = {0};
+    struct bytes login;
+
+    ctl_set_proxy(&o);
+    if (!proxy_applies(o.proxy, o.no_proxy, ctl_with_scheme(c, endpoint, true)))
+        return false;
+    proxy_url(o.proxy, &url);
+    curl_easy_setopt(curl, CURLOPT_PROXY, url.data);
+    buf_deinit(&url);
+    login = proxy_login(o.proxy);
+    if (login.len > 0)
+        curl_easy_setopt(curl, CURLOPT_PROXYUSERPWD, ctl_text(c, "%.*s", (int)login.len, (const char *)login.data));
+    curl_easy_setopt(curl, CURLOPT_NOPROXY, "");
+    curl_easy_setopt(curl, CURLOPT_HTTPPROXYTUNNEL, 1L);
+    curl_easy_setopt(curl, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
+    return true;
+}
+
+static bool has_tunnel(CURL *curl)
+{
+    long status = 0;
+
+    curl_easy_getinfo(curl, CURLINFO_HTTP_CONNECTCODE, &status);
+    return status == 200;
+}
+
 const char *http_send(struct ctl *c, const char *endpoint, const struct http_request *r, struct buf *page,
                       struct http_facts *facts)
 {
     const struct line *l = &c->line;
     CURL *curl = curl_easy_init();
+    const bool has_proxy = !r->to_peer_url && set_proxy(curl, c, endpoint);
     struct curl_slist *headers = NULL;
     struct buf url = {0};
     CURLcode code;
+    bool blocked;
 
     buf_append_str(&url, ctl_with_scheme(c, endpoint, ctl_uses_tls(l)));
     while (url.len > 0 && url.data[url.len - 1] == '/')
@@ -119,10 +162,12 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
     buf_append_str(&url, r->path);
     buf_append_byte(&url, 0);
     curl_easy_setopt(curl, CURLOPT_URL, url.data);
-    curl_easy_setopt(curl, CURLOPT_NOPROXY, "*"); /* the API is spoken without one, too */
+    /* orlop serves HTTP/1 on every TLS port, also on one that keeps HTTP/2 for gRPC. */
+    curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    if (!has_proxy)
+        curl_easy_setopt(curl, CURLOPT_NOPROXY, "*");
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, collect);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, page);
-    curl_easy_setopt(curl, CURLOPT_FAILONERROR, r->any_status ? 0L : 1L);
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)line_ms(l, "dial-timeout"));
     curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)(ctl_timeout_ms(c) + r->extra_ms));
     if (r->body != NULL)
@@ -148,28 +193,66 @@ const char *http_send(struct ctl *c, const char *endpoint, const struct http_req
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &facts->status);
     facts->unreachable =
         code == CURLE_COULDNT_RESOLVE_HOST || code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
-    curl_easy_cleanup(curl);
+    blocked = has_proxy && !has_tunnel(curl);
+    curl_easy_cleanup(curl); /* may set facts->connected */
+    facts->connected &= !blocked;
     curl_slist_free_all(headers);
     buf_append_byte(page, 0);
     buf_deinit(&url);
-    return code == CURLE_OK || code == CURLE_HTTP_RETURNED_ERROR ? NULL : curl_easy_strerror(code);
+    return code == CURLE_OK ? NULL : curl_easy_strerror(code);
 }
 
-const char *http_look(struct ctl *c, const char *endpoint, const char *path, struct buf *page, struct http_facts *facts)
+/* As http_read(), but only over gRPC. On an error, `page` and its status stay as they are. */
+static const char *call(struct ctl *c, const char *endpoint, const char *path, struct buf *page,
+                        struct http_facts *facts)
 {
-    return http_send(c, endpoint, &(struct http_request){.path = path}, page, facts);
+    Orloppb__PageRequest q = ORLOPPB__PAGE_REQUEST__INIT;
+    struct orlop_client *client = ctl_client_of(c, endpoint);
+    struct orlop_reply *reply;
+    struct arena arena = {0};
+    const char *why = NULL;
+
+    if (c->token != NULL)
+        (void)orlop_client_set_token(client, c->token); /* saves a login for every page */
+    q.target = (char *)(uintptr_t)path;
+    reply = orlop_call(orlop_with(ctl_raw(client, "/orloppb.Pages/Get", &q.base), ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
+    facts->lacks_call = orlop_code(reply) == ORLOP_UNIMPLEMENTED;
+    if (orlop_code(reply) == ORLOP_OK) {
+        const Orloppb__PageResponse *response = ctl_decode(&arena, reply, &orloppb__page_response__descriptor);
+
+        facts->status = response->status;
+        facts->now_s = response->now_s;
+        buf_clear(page);
+        buf_append(page, response->body.data, response->body.len);
+        buf_append_byte(page, 0);
+    } else if (facts->lacks_call) {
+        why = "etcd, and orlop up to 0.4.0, serve it only at an http:// or https:// client URL; with "
+              "--listen-client-http-urls, only at those URLs";
+    } else {
+        why = ctl_text(c, "%s", orlop_text(reply));
+    }
+    arena_deinit(&arena);
+    orlop_reply_free(reply);
+    orlop_client_free(client);
+    return why;
+}
+
+const char *http_read(struct ctl *c, const char *endpoint, const char *path, struct buf *page, struct http_facts *facts)
+{
+    const char *why = http_send(c, endpoint, &(struct http_request){.path = path}, page, facts), *call_why;
+
+    if (facts->unreachable || (why == NULL && (facts->status == 200 || facts->status == 404)))
+        return why;
+    call_why = call(c, endpoint, path, page, facts);
+    return why == NULL ? NULL : call_why;
 }
 
 const char *http_get(struct ctl *c, const char *endpoint, const char *path, struct buf *page)
 {
     struct http_facts facts;
+    const char *why = http_read(c, endpoint, path, page, &facts);
 
-    return http_look(c, endpoint, path, page, &facts);
-}
-
-const char *http_get_any(struct ctl *c, const char *endpoint, const char *path, struct buf *page)
-{
-    struct http_facts facts;
-
-    return http_send(c, endpoint, &(struct http_request){.path = path, .any_status = true}, page, &facts);
+    if (facts.status != 200)
+        page->data[0] = '\0';
+    return why;
 }

@@ -1,32 +1,34 @@
-/* http -- the pages that a member has beside the API. */
+/* http -- the pages that a member has beside the API.
+ *
+ * A page is read over HTTP, which etcd and every release of orlop serve, also while they wait to start. Where the
+ * endpoint does not give it, such as a gRPC-only port or a Unix socket, it is read with Pages.Get (proto/pages.proto). */
 #ifndef ORLOP_CLIENT_CTL_HTTP_H
 #define ORLOP_CLIENT_CTL_HTTP_H
 
 #include "client/ctl/ctl.h"
-
-/* Appends the endpoint's page, and a 0 byte; "" when there is no such page. Not NULL: why it cannot
- * be had. */
-const char *http_get(struct ctl *c, const char *endpoint, const char *path, struct buf *page);
-
-/* The same, also for a page with an error status. */
-const char *http_get_any(struct ctl *c, const char *endpoint, const char *path, struct buf *page);
 
 struct http_facts { /* Unix time; 0: nobody said */
     int64_t now_s, certificate_ends_s;
     long status;
     bool unreachable; /* no connection, or no response in time; unlike a failure of TLS or HTTP */
     bool connected;   /* a TCP connection was open until the end, so a process listens there */
+    bool lacks_call;  /* the server has no Pages.Get: it is etcd, or orlop up to 0.4.0 */
 };
-/* The same, and what else the answer says. */
-const char *http_look(struct ctl *c, const char *endpoint, const char *path, struct buf *page,
+
+/* Fills the empty `page` with the endpoint's page, whatever its status, and a 0 byte. Not NULL: why there is no
+ * response. */
+const char *http_read(struct ctl *c, const char *endpoint, const char *path, struct buf *page,
                       struct http_facts *facts);
+/* The same, but the page is "" unless its status is 200. */
+const char *http_get(struct ctl *c, const char *endpoint, const char *path, struct buf *page);
 
 struct http_request {
     const char *path;
     const char *body; /* of a POST; NULL: a GET */
-    bool any_status;  /* also append the page of an error status */
     int64_t extra_ms; /* added to --command-timeout */
+    bool to_peer_url; /* never through a proxy, whose failure would look like a member that is down */
 };
+/* As http_read(), but only over HTTP. */
 const char *http_send(struct ctl *c, const char *endpoint, const struct http_request *r, struct buf *page,
                       struct http_facts *facts);
 

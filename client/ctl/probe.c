@@ -53,8 +53,10 @@ const char *probe_fetch(struct ctl *c, const struct probe *p, const char *path, 
     struct buf page = {0};
     const char *text = "";
 
-    if (*p->endpoint != '\0' &&
-        http_send(c, p->endpoint, &(struct http_request){.path = path, .any_status = true}, &page, facts) == NULL)
+    if (*p->endpoint == '\0')
+        return text;
+    if ((p->status != NULL ? http_read(c, p->endpoint, path, &page, facts) /* otherwise gRPC has just failed */
+                           : http_send(c, p->endpoint, &(struct http_request){.path = path}, &page, facts)) == NULL)
         text = (const char *)arena_copy(&c->arena, buf_bytes(&page)).data;
     buf_deinit(&page);
     return text;
@@ -65,21 +67,23 @@ const char *probe_page(struct ctl *c, const struct probe *p, const char *path)
     return probe_fetch(c, p, path, &(struct http_facts){0});
 }
 
-/* Only orlop has this page. */
+/* Only orlop has this page. Without it, the version tells: orlop up to 0.4.0 reports 3.7.1. */
 enum probe_kind probe_find_kind(struct ctl *c, const struct probe *p)
 {
-    struct buf page = {0};
-    enum probe_kind kind = PROBE_UNKNOWN;
+    struct http_facts facts = {0};
+    struct json_object *json;
+    bool has_page;
 
-    if ((p->status != NULL || probe_refuses_login(p)) &&
-        http_get(c, p->endpoint, "/orlop/revision?time=0", &page) == NULL) {
-        struct json_object *json = json_read(bytes_str((const char *)page.data));
-
-        kind = json_has(json, "revision") ? PROBE_ORLOP : PROBE_ETCD;
-        json_read_free(json);
-    }
-    buf_deinit(&page);
-    return kind;
+    if (p->status == NULL && !probe_refuses_login(p))
+        return PROBE_UNKNOWN;
+    json = json_read(bytes_str(probe_fetch(c, p, "/orlop/revision?time=0", &facts)));
+    has_page = json_has(json, "revision");
+    json_read_free(json);
+    if (has_page)
+        return PROBE_ORLOP;
+    if (facts.status == 404 || (facts.lacks_call && strcmp(p->status->version, "3.7.1") != 0))
+        return PROBE_ETCD;
+    return PROBE_UNKNOWN;
 }
 
 /* The value if the word at `index` sets the flag, as -name or --name; otherwise NULL. */

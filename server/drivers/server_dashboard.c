@@ -23,8 +23,8 @@ struct server_dashboard *server_dashboard_new(const struct server_dashboard_opti
     dashboard_cluster_init(&d->cluster);
     if (!o->config->enable_dashboard)
         return d;
-    /* Without .auth_enabled, a client certificate neither identifies a user nor causes a refusal. */
-    d->gateway = gateway_new(&(struct gateway_options){.runtime = o->runtime, .grpc = o->grpc});
+    d->gateway =
+        gateway_new(&(struct gateway_options){.runtime = o->runtime, .grpc = o->grpc, .passes_certificate = true});
     return d;
 }
 
@@ -170,7 +170,7 @@ static void state_page(const struct server_dashboard *d, const struct dashboard_
         refuse(r, 503, "this member is starting");
         return;
     }
-    status = rpc_token_user(rpc, r->headers[HTTP_AUTHORIZATION], &user);
+    status = rpc_http_user(rpc, r, &user);
     if (status != STATUS_OK) {
         refuse(r, 401, status_text(status));
         return;

@@ -1,8 +1,8 @@
 /* server_dashboard -- the dashboard's pages on the metrics listeners (--enable-dashboard), and this member's report.
  *
  * The pages are read-only: of the JSON gateway they offer only Authenticate and Range. With authentication on, a viewer
- * needs a token, and sees only the keys that its user may read. Keys are hidden if clients need a certificate but the
- * metrics listener does not.
+ * needs a token or a certificate (rpc_http_user()), and sees only the keys that its user may read. Keys are hidden if
+ * clients need a certificate but the metrics listener does not.
  *
  * Without TLS, a host name that is not in --host-whitelist is refused, to prevent DNS rebinding. */
 #ifndef ORLOP_SERVER_DRIVERS_SERVER_DASHBOARD_H

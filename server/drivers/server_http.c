@@ -531,7 +531,7 @@ static void render(void *ctx, bool client, struct buf *out)
  * and certificates. True: it was refused. */
 static bool refuses(struct server_http *h, bool client, struct http_request *r)
 {
-    bool reads_all = true;
+    const struct auth_user *user = NULL;
     enum status status = STATUS_OK;
 
     if (!client && !server_dashboard_host_is_safe(h->o.config, r->host)) {
@@ -540,8 +540,8 @@ static bool refuses(struct server_http *h, bool client, struct http_request *r)
         return true;
     }
     if (client && auth_enabled(h))
-        status = rpc_check_token(h->rpc, r->headers[HTTP_AUTHORIZATION], &reads_all);
-    if (status == STATUS_OK && reads_all)
+        status = rpc_http_user(h->rpc, r, &user);
+    if (status == STATUS_OK && (user == NULL || auth_user_may(user, AUTH_READ, BYTES_LIT("\0"), BYTES_LIT("\0"))))
         return false;
     http_reply(r, status == STATUS_OK ? 403 : 401, "text/plain; charset=utf-8", "X-Content-Type-Options: nosniff\r\n",
                bytes_str(status_text(status == STATUS_OK ? STATUS_AUTH_DENIED : status)));
@@ -677,6 +677,7 @@ void server_http_attach(struct server_http *h, struct node *node, struct rpc_ser
     h->rpc = rpc;
     h->store = store;
     h->peer_wait_ends_ms = runtime_now_ms(h->o.runtime) + PEER_WAIT_MS;
+    rpc_server_attach_pages(rpc, endpoints_client(h->endpoints));
     set_constants(h);
     stats = stage_stats(store->booted.stage);
     times = node_times(node);

@@ -229,7 +229,7 @@ static void start_call(struct exchange *x, const struct grpc_method *method, uin
             headers[headers[HTTP_AUTHORIZATION].data != NULL ? HTTP_AUTHORIZATION : HTTP_METADATA_AUTHORIZATION],
         .hasleader = headers[HTTP_METADATA_HASLEADER],
         .client_api_version = headers[HTTP_METADATA_CLIENT_API_VERSION],
-        .gateway_accept = BYTES_LIT(json_type),
+        .common_name = x->g->o.passes_certificate ? http_caller_name(r) : (struct bytes){0},
         .traceparent = headers[HTTP_METADATA_TRACEPARENT],
         .tracestate = headers[HTTP_METADATA_TRACESTATE],
         .client_fd = http_client_fd(r),

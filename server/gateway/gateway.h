@@ -22,6 +22,7 @@ struct gateway_options {
      * gateway ignores that name. NULL: never. */
     bool (*auth_enabled)(void *ctx);
     void *ctx;
+    bool passes_certificate; /* for the dashboard: http_caller_name() counts as the certificate of a gRPC call */
 };
 
 struct gateway *gateway_new(const struct gateway_options *o);

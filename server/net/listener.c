@@ -433,6 +433,8 @@ void listener_serve_probes(struct listener *l, struct http_options http)
 
 void listener_serve(struct listener *l)
 {
+    if (l->port.http1_only && !l->port.serve_http) /* the connections of probes must not reach the other pages */
+        close_conns(l);
     l->http.http = l->options.http;
     l->port.http1_only = false;
     l->serving = true;

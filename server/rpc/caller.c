@@ -101,16 +101,13 @@ bool rpc_look(struct rpc_server *s)
     return s->io_loop.read_state != NULL;
 }
 
-/* Never for a request through the JSON gateway, whose certificate may belong to a proxy. */
-static struct bytes certified_name(const struct grpc_call *call, const struct rpc_server *s)
+/* The caller that a verified certificate names. .name empty: none. */
+static struct auth_caller caller_of_certificate(const struct rpc_server *s, struct bytes name)
 {
-    struct bytes name = {0};
-
-    if (s->o.certificate_users && grpc_call_metadata(call, "grpcgateway-accept").data == NULL)
-        name = grpc_call_tls_common_name(call);
-    if (name.len > 0 && memchr(name.data, '\0', name.len) != NULL)
-        return (struct bytes){0}; /* a log entry would cut it there, giving another name */
-    return name;
+    /* A log entry would cut a name at a zero byte, giving another name. */
+    if (!s->o.certificate_users || name.len == 0 || memchr(name.data, '\0', name.len) != NULL)
+        return (struct auth_caller){0};
+    return (struct auth_caller){name, rpc_auth(s)->revision};
 }
 
 /* A JSON web token is revoked when its user gets a new password or is deleted, and when authentication is disabled.
@@ -154,8 +151,8 @@ static enum status identify(struct grpc_call *call, struct rpc_server *s, struct
         out->who = caller_of_token(call, s, token);
         return check_token_owner(rpc_auth(s), out->who);
     }
-    out->who.name = certified_name(call, s);
-    out->who.revision = out->who.name.len > 0 ? rpc_auth(s)->revision : 0;
+    if (grpc_call_metadata(call, "grpcgateway-accept").data == NULL) /* a gateway's certificate is not its caller's */
+        out->who = caller_of_certificate(s, grpc_call_tls_common_name(call));
     return STATUS_OK;
 }
 
@@ -186,22 +183,17 @@ enum status rpc_user(struct grpc_call *call, struct rpc_server *s, const struct 
     return STATUS_OK;
 }
 
-enum status rpc_token_user(struct rpc_server *s, struct bytes token, const struct auth_user **out)
+enum status rpc_http_user(struct rpc_server *s, const struct http_request *r, const struct auth_user **out)
 {
     const struct auth_state *auth = rpc_auth(s);
+    const struct bytes token = r->headers[HTTP_AUTHORIZATION];
 
     *out = NULL;
-    return auth->enabled ? auth_check_user(auth, caller_of_token(NULL, s, without_scheme(token)), out) : STATUS_OK;
-}
-
-enum status rpc_check_token(struct rpc_server *s, struct bytes token, bool *reads_all)
-{
-    const struct auth_user *user;
-    const enum status status = rpc_token_user(s, token, &user);
-
-    *reads_all =
-        status == STATUS_OK && (user == NULL || auth_user_may(user, AUTH_READ, BYTES_LIT("\0"), BYTES_LIT("\0")));
-    return status;
+    if (!auth->enabled)
+        return STATUS_OK;
+    if (token.data == NULL)
+        return auth_check_user(auth, caller_of_certificate(s, http_caller_name(r)), out);
+    return auth_check_user(auth, caller_of_token(NULL, s, without_scheme(token)), out);
 }
 
 enum status rpc_check_root_token(struct rpc_server *s, struct bytes token)

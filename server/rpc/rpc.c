@@ -614,6 +614,9 @@ static void on_closed(struct grpc_call *call)
     case RPC_STATE_AUTH_CHANGE:
         auth_change_closed(state);
         break;
+    case RPC_STATE_PAGE:
+        pages_get_closed(state);
+        break;
     }
 }
 

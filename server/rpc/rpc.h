@@ -9,6 +9,7 @@
 #define ORLOP_SERVER_RPC_RPC_H
 
 #include "server/net/grpc/grpc.h"
+#include "server/net/http/http.h"
 #include "server/net/loop/runtime.h"
 #include "server/node/node.h"
 
@@ -43,7 +44,8 @@ struct rpc_options {
 
 /* Made before the listeners, which need it; no call may come before rpc_server_attach(). */
 struct rpc_server *rpc_server_new(const struct rpc_options *o);
-void rpc_server_attach(struct rpc_server *s, struct node *node); /* borrowed */
+void rpc_server_attach(struct rpc_server *s, struct node *node);              /* borrowed */
+void rpc_server_attach_pages(struct rpc_server *s, struct http_options http); /* what Pages.Get serves */
 /* The next five are for the server of an I/O loop. */
 void rpc_server_attach_relay(struct rpc_server *s, struct relay *relay);
 /* True: `ctx`, a struct rpc_server, serves this stream. False: it must be relayed. */
@@ -97,13 +99,11 @@ struct rpc_waiter {
 void rpc_wish_leader(struct grpc_call *call, struct rpc_waiter *w);
 void rpc_await_changes(struct grpc_call *call, struct rpc_waiter *w);
 
-/* For pages that are no calls: whose token this is, with "Bearer " before it or without. While
- * authentication is off everybody's is good. `reads_all`: he may read every key. */
-enum status rpc_check_token(struct rpc_server *s, struct bytes token, bool *reads_all);
-/* Likewise, but gives the user, borrowed until the loop continues. NULL with STATUS_OK: authentication is off. */
+/* The user of an HTTP request, by its token or else by its certificate; borrowed until the loop continues. NULL with
+ * STATUS_OK: authentication is off. */
 struct auth_user;
-enum status rpc_token_user(struct rpc_server *s, struct bytes token, const struct auth_user **out);
-/* Likewise, for a request that needs the role root. */
+enum status rpc_http_user(struct rpc_server *s, const struct http_request *r, const struct auth_user **out);
+/* For a request that needs the role root. The token may begin with "Bearer ". */
 enum status rpc_check_root_token(struct rpc_server *s, struct bytes token);
 
 /* For the handlers. */

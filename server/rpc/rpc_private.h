@@ -22,6 +22,7 @@ struct lease_estimates {
 struct rpc_server {
     struct rpc_options o;
     struct node *node;
+    struct http_options pages;
     struct list jobs;           /* struct rpc_job, served in turn */
     struct list leader_wishes;  /* struct rpc_waiter */
     struct list change_waiters; /* likewise */
@@ -167,7 +168,8 @@ enum rpc_state_kind {
     RPC_STATE_MEMBER,
     RPC_STATE_JOB,
     RPC_STATE_OFFLOAD,
-    RPC_STATE_AUTH_CHANGE
+    RPC_STATE_AUTH_CHANGE,
+    RPC_STATE_PAGE
 };
 struct rpc_state { /* head of everything given to grpc_call_set_state() by unary and server-stream calls */
     enum rpc_state_kind kind;
@@ -235,6 +237,8 @@ void election_campaign(struct grpc_call *call, struct rpc_server *s, struct byte
 void election_proclaim(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void election_leader(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void election_resign(struct grpc_call *call, struct rpc_server *s, struct bytes message);
+void pages_get(struct grpc_call *call, struct rpc_server *s, struct bytes message);
+void pages_get_closed(struct rpc_state *state);
 void health_check(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void health_list(struct grpc_call *call, struct rpc_server *s, struct bytes message);
 void health_watch(struct grpc_call *call, struct rpc_server *s, struct bytes message);

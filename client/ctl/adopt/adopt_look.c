@@ -101,7 +101,9 @@ static const char *obstacle_of(struct adopt *a, const struct probe *p)
     if (s->downgradeinfo != NULL && s->downgradeinfo->enabled && !a->goes_back)
         return "is in a downgrade; end it with `orlopctl downgrade cancel`";
     if (p->kind == PROBE_UNKNOWN)
-        return ctl_text(a->c, "does not serve HTTP at %s, so adopt cannot tell whether it runs etcd or orlop",
+        return ctl_text(a->c,
+                        "does not serve HTTP at %s, so adopt cannot tell whether it runs etcd or orlop; if it has "
+                        "--listen-client-http-urls, restart it without that flag",
                         p->endpoint);
     if (is_older(s->version, oldest))
         return ctl_text(a->c, "runs version %s; upgrade the cluster to etcd 3.%d first", s->version, oldest);

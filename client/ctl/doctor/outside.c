@@ -83,8 +83,11 @@ void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict
 
     if (p->status != NULL && p->report == NULL)
         doctor_add(d, VERDICT_NOTE, VERDICT_OTHER, p->name,
-                   "cannot read /metrics: its disk, settings and backup were not checked",
-                   "Give --endpoints an http:// or https:// URL on which the member serves /metrics.");
+                   "cannot read its report: its disk, settings and backup were not checked",
+                   p->facts.lacks_call
+                       ? "etcd, and orlop up to 0.4.0, report only over HTTP, which this address does not serve. Check "
+                         "this member with its /metrics, or run the current orlop on it."
+                       : "It has answered other requests. Run doctor again; if this lasts, read its log.");
     m->is_explained = (p->status == NULL || p->is_learner) && doctor_check_waiting(d, p) == DOCTOR_AUTO_JOIN;
     if (p->status != NULL || m->is_explained || (doctor_access_advice(p->why) == NULL && !is_seen_by_peers(d, p)))
         return;

@@ -67,7 +67,7 @@ static const char *lone_leader_refusal(struct ctl *c, const struct survivor *bes
 static void send_order(struct ctl *c, const struct peer *p, const struct recover_order *order)
 {
     struct buf body = {0}, page = {0};
-    struct http_request request = {.path = RECOVER_PATH, .any_status = true};
+    struct http_request request = {.path = RECOVER_PATH, .to_peer_url = true};
     struct http_facts facts;
 
     recover_order_encode(order, &body);

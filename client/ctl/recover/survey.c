@@ -112,7 +112,7 @@ static const char *why_unknown(struct ctl *c, const char *url, const char *error
 
 void survey_ask(struct ctl *c, struct peer *p, struct survivor *out)
 {
-    const struct http_request request = {.path = RECOVER_PATH, .any_status = true};
+    const struct http_request request = {.path = RECOVER_PATH, .to_peer_url = true};
     struct http_facts facts;
     struct buf page = {0};
     const char *error = http_send(c, p->url, &request, &page, &facts);
@@ -189,8 +189,9 @@ const struct peer *survey_peer(const struct survey *s, const struct survivor *re
 /* Any response will do: the full request explains an error, and release 0.4.0 does not know the route. */
 static bool target_responds(struct ctl *c, const char *url)
 {
+    const struct http_request request = {.path = RECOVER_TARGET_PATH, .to_peer_url = true};
     struct buf page = {0};
-    const char *error = http_get_any(c, url, RECOVER_TARGET_PATH, &page);
+    const char *error = http_send(c, url, &request, &page, &(struct http_facts){0});
 
     buf_deinit(&page);
     return error == NULL;
@@ -198,7 +199,7 @@ static bool target_responds(struct ctl *c, const char *url)
 
 void survey_backup(struct ctl *c, struct survey *s)
 {
-    const struct http_request request = {.path = RECOVER_BACKUP_PATH, .any_status = true, .extra_ms = BACKUP_EXTRA_MS};
+    const struct http_request request = {.path = RECOVER_BACKUP_PATH, .to_peer_url = true, .extra_ms = BACKUP_EXTRA_MS};
     struct http_facts facts;
     struct buf page = {0};
     const char *error;

@@ -26,6 +26,7 @@ function complain(error) {
 }
 
 function askWho(why) {
+  clearTimeout(timer);
   latest = shown = undefined;
   $("login").hidden = false;
   $("view").replaceChildren();
@@ -59,7 +60,8 @@ async function refresh() {
     complain(null);
     $("login").hidden = true;
     $("views").hidden = false;
-    $("logout").hidden = !loggedIn();
+    $("logout").hidden = !latest.auth;
+    $("logout").textContent = loggedIn() ? "Log out" : "Switch user"; // a certificate names the user
     $("footer").textContent = `Served by ${latest.name}, orlop ${latest.version}. Cluster ID ${latest.cluster}, cluster version ${latest.cluster_version || "unknown"}. This page is read-only.`;
     showHealth(latest.health.level, status(latest));
     draw(shown === undefined);
@@ -91,6 +93,7 @@ $("login").addEventListener("submit", async (event) => {
   button.disabled = false;
 });
 $("logout").addEventListener("click", () => {
+  if (!loggedIn()) return askWho("");
   logOut();
   refresh();
 });

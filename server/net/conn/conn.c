@@ -212,7 +212,7 @@ static void sniff(struct conn *c, struct bytes in)
         line_end = memchr(seen.data, '\n', seen.len);
         if (line_end == NULL && seen.len < SNIFF_BYTES_MAX)
             return;
-        if (line_end == NULL || !c->port->serve_http ||
+        if (line_end == NULL || !(c->port->serve_http || c->port->http1_only) ||
             !is_request_line(bytes_of(seen.data, (size_t)(line_end - seen.data)))) {
             conn_fail(c); /* closed without a response */
             return;

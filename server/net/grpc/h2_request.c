@@ -213,7 +213,7 @@ static void keep_for_http(struct h2 *h, struct grpc_call *call, enum http_header
         *kept = value.len == 0 ? BYTES_LIT("") : arena_copy(&call->arena, value);
 }
 
-/* What only the JSON gateway reads. False: not one of them. */
+/* What only HTTP handlers read. False: not one of them. */
 static bool gateway_header(struct h2 *h, struct grpc_call *call, struct bytes name, struct bytes value)
 {
     enum http_header which;
@@ -255,7 +255,7 @@ static bool known_header(struct h2 *h, struct grpc_call *call, struct bytes name
         return true;
     case 9:
         if (!IS(name, "hasleader"))
-            return false;
+            return gateway_header(h, call, name, value);
         keep_meta(call, META_HASLEADER, value);
         return true;
     case 10:
@@ -301,6 +301,7 @@ static bool known_header(struct h2 *h, struct grpc_call *call, struct bytes name
         else
             return false;
         return true;
+    case 15:
     case 19:
     case 23:
     case 24:

@@ -112,12 +112,12 @@ struct local_call *local_call_start(struct local_calls *p, const struct local_ca
         .call = call};
     call->taker = &c->taker;
     call->gateway_fd = o->client_fd;
+    call->common_name = arena_copy(&call->arena, o->common_name);
     list_init(&c->ended);
     set_metadata(call, META_TOKEN, o->token);
     set_metadata(call, META_AUTHORIZATION, o->authorization);
     set_metadata(call, META_HASLEADER, o->hasleader);
     set_metadata(call, META_CLIENT_API_VERSION, o->client_api_version);
-    set_metadata(call, META_GATEWAY_ACCEPT, o->gateway_accept);
     set_metadata(call, META_TRACEPARENT, o->traceparent);
     set_metadata(call, META_TRACESTATE, o->tracestate);
     if (o->timeout_ms != UINT64_MAX)

@@ -13,7 +13,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 
-/* The request headers that the JSON gateway needs (http_header_find()). */
+/* The request headers that handlers need (http_header_find()). */
 enum http_header {
     HTTP_AUTHORIZATION,
     HTTP_GRPC_TIMEOUT,
@@ -26,6 +26,8 @@ enum http_header {
     HTTP_UPGRADE,
     HTTP_WEBSOCKET_KEY,
     HTTP_WEBSOCKET_PROTOCOL,
+    HTTP_FORWARDED,
+    HTTP_FORWARDED_FOR,
     HTTP_HEADER_COUNT
 };
 
@@ -59,6 +61,9 @@ bool http_websocket_accept(struct http_request *r);
 struct bytes http_websocket_token(const struct http_request *r);
 /* The CN of the verified client certificate, or {NULL, 0}. */
 struct bytes http_tls_common_name(const struct http_request *r);
+/* That name, if the certificate's holder made the request. Otherwise {NULL, 0}: a browser also sends its certificate for
+ * the pages of other sites, whatever --cors allows, and a reverse proxy sends its own for every visitor. */
+struct bytes http_caller_name(const struct http_request *r);
 int http_client_fd(const struct http_request *r); /* -1: the connection is closed, or on another loop */
 
 /* False: it is a cross-origin request from an origin that --cors does not allow. */

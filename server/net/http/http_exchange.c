@@ -37,6 +37,8 @@ bool http_header_find(struct bytes name, enum http_header *out)
         [HTTP_UPGRADE] = BYTES_LIT("upgrade"),
         [HTTP_WEBSOCKET_KEY] = BYTES_LIT("sec-websocket-key"),
         [HTTP_WEBSOCKET_PROTOCOL] = BYTES_LIT("sec-websocket-protocol"),
+        [HTTP_FORWARDED] = BYTES_LIT("forwarded"),
+        [HTTP_FORWARDED_FOR] = BYTES_LIT("x-forwarded-for"),
     };
 
     for (size_t i = 0; i < HTTP_HEADER_COUNT; i++) {
@@ -191,6 +193,15 @@ struct bytes http_tls_common_name(const struct http_request *r)
     if (x->taker != NULL)
         return x->taker->common_name;
     return x->c == NULL || x->c->tls == NULL ? (struct bytes){0} : tls_common_name(x->c->tls);
+}
+
+struct bytes http_caller_name(const struct http_request *r)
+{
+    const struct bytes scheme = BYTES_LIT("https://");
+    const bool is_own_page = bytes_start_with(r->origin, scheme) && bytes_eq(skip(r->origin, scheme.len), r->host);
+    const bool is_forwarded = r->headers[HTTP_FORWARDED].data != NULL || r->headers[HTTP_FORWARDED_FOR].data != NULL;
+
+    return (r->origin.len == 0 || is_own_page) && !is_forwarded ? http_tls_common_name(r) : (struct bytes){0};
 }
 
 /* --- targets and queries --------------------------------------------------------------------------------------- */

@@ -8,7 +8,7 @@
 struct conn;
 struct grpc_call;
 
-/* Receives the response to a request that was relayed from another loop (relay_http.c). */
+/* Receives the response to a request that was relayed from another loop (relay_http.c) or protocol (local_get.c). */
 struct http_taker {
     void (*reply)(struct http_taker *t, int status, const char *content_type, const char *headers, struct bytes body);
     void (*begin)(struct http_taker *t, int status, const char *content_type, const char *headers);
