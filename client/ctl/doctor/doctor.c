@@ -115,6 +115,7 @@ void ctl_doctor(struct ctl *c)
     in.has_quorum = doctor_check_reads(&d);
     if (d.count > 0)
         verdict_make(&in, &d.verdict);
+    doctor_check_space(&d, &in);
     doctor_check_clocks(&d);
     for (const struct verdict_finding *f = d.verdict.findings; f != NULL; f = f->next) {
         problems += f->level >= VERDICT_WARN;

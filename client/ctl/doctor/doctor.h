@@ -4,6 +4,7 @@
  *
  *   addresses.c  finds the members, and checks that every address leads to this cluster
  *   outside.c    access, linearizable reads, clocks and certificates
+ *   space.c      the prefix that fills the quota
  *   doctor.c     the order of the steps, and the output */
 #ifndef ORLOP_CLIENT_CTL_DOCTOR_H
 #define ORLOP_CLIENT_CTL_DOCTOR_H
@@ -42,6 +43,7 @@ enum doctor_wait doctor_check_waiting(struct doctor *d, const struct probe *p);
 /* Adds a finding and amends `m` if a member that does not respond is not simply down. */
 void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict_member *m);
 bool doctor_check_reads(struct doctor *d); /* true: one has succeeded */
+void doctor_check_space(struct doctor *d, const struct verdict_input *in);
 void doctor_check_clocks(struct doctor *d);
 void doctor_check_tls(struct doctor *d);
 
