@@ -69,6 +69,7 @@ void hour_note(struct hour *h, uint64_t now_ms, const struct hour_counts *now)
             s.median_ms[i] = quantile_ms(&now->times[i], &h->before.times[i], 0.5, 1);
             s.slowest_ms[i] = quantile_ms(&now->times[i], &h->before.times[i], 0.99, 1);
         }
+        h->db_bytes[h->next] = now->db_bytes;
         hour_push(h, &s);
         if (h->next % HOUR_SYNC_WINDOW == 0) {
             h->syncs[0] = h->syncs[1];
@@ -89,6 +90,20 @@ int64_t hour_sync_p99_us(const struct hour *h, const struct histogram *syncs)
     return ms < 0 ? -1 : (int64_t)(ms * 1000);
 }
 
+/* Where the ring has sample `i`, counted from the oldest. */
+static size_t place_of(const struct hour *h, size_t i)
+{
+    return (h->next + HOUR_SAMPLES - h->count + i) % HOUR_SAMPLES;
+}
+
+void hour_sizes_json(const struct hour *h, const char *name, struct buf *out)
+{
+    json_begin_array(out, name);
+    for (size_t i = 0; i < h->count; i++)
+        json_write_int(out, NULL, h->db_bytes[place_of(h, i)]);
+    json_end_array(out);
+}
+
 /* `at` is the offset of the value in a sample. */
 static void append_list(const struct hour *h, const char *name, const char *end, size_t at, struct buf *out)
 {
@@ -97,7 +112,7 @@ static void append_list(const struct hour *h, const char *name, const char *end,
     snprintf(text, sizeof text, "%s%s", name, end);
     json_begin_array(out, text);
     for (size_t i = 0; i < h->count; i++) {
-        const struct hour_sample *s = &h->samples[(h->next + HOUR_SAMPLES - h->count + i) % HOUR_SAMPLES];
+        const struct hour_sample *s = &h->samples[place_of(h, i)];
         float value;
 
         memcpy(&value, (const char *)s + at, sizeof value);

@@ -33,6 +33,7 @@ struct hour_buckets { /* the sum of histograms with equal bucket bounds */
 struct hour_counts {
     uint64_t counters[HOUR_COUNTERS];
     struct hour_buckets times[HOUR_TIMES];
+    int64_t db_bytes; /* kept as it is, not as a difference */
 };
 
 struct hour { /* zeroed: no sample yet */
@@ -43,6 +44,7 @@ struct hour { /* zeroed: no sample yet */
         float per_second[HOUR_COUNTERS];
         float median_ms[HOUR_TIMES], slowest_ms[HOUR_TIMES]; /* p50 and p99; below 0: nothing was observed */
     } samples[HOUR_SAMPLES];
+    int64_t db_bytes[HOUR_SAMPLES]; /* at the end of each sample of hour_note() */
     size_t count, next;
 };
 
@@ -57,5 +59,6 @@ int64_t hour_sync_p99_us(const struct hour *h, const struct histogram *syncs);
 /* An object of lists, oldest sample first: "writes": [1.5, ...], "write_p50": [2.1, null, ...],
  * "write_p99", ... */
 void hour_json(const struct hour *h, struct buf *out);
+void hour_sizes_json(const struct hour *h, const char *name, struct buf *out); /* db_bytes, as such a list */
 
 #endif

@@ -290,6 +290,7 @@ void dashboard_state(const struct dashboard_facts *f, const struct auth_user *us
     json_write_int(out, "hour_every_s", HOUR_EVERY_MS / 1000);
     json_write_name(out, "hour");
     hour_json(f->hour, out);
+    hour_sizes_json(f->hour, "hour_db_bytes", out);
     json_write_name(out, "cluster_hour");
     hour_json(f->cluster_hour, out);
     json_end_object(out);

@@ -44,7 +44,7 @@ static void sample_load(struct server_dashboard *d, const struct dashboard_facts
     static const enum request_op writes[] = {REQUEST_OP_PUT, REQUEST_OP_DELETE_RANGE, REQUEST_OP_TXN};
     uint64_t now_ms = runtime_now_ms(d->o.runtime);
     const struct node_times *times = node_times(f->node);
-    struct hour_counts now = {0};
+    struct hour_counts now = {.db_bytes = kv_view_db_bytes(node_view(f->node))};
     struct watch_hub_stats hub;
     struct node_stats s;
 

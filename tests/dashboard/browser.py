@@ -8,10 +8,14 @@ import time
 
 
 class Browser:
-    def __init__(self, program):
+    def __init__(self, program, preferences=None, home=None):
+        """`home` replaces the home directory, where the browser looks for certificates."""
         read, self.to = os.pipe()
         self.back, write = os.pipe()
         self.profile = tempfile.TemporaryDirectory(prefix="orlop-browser-", ignore_cleanup_errors=True)
+        os.mkdir(f"{self.profile.name}/Default")
+        with open(f"{self.profile.name}/Default/Preferences", "w") as file:
+            json.dump(preferences or {}, file)
 
         def place():  # the browser reads commands from 3 and answers at 4
             a, b = os.dup(read), os.dup(write)
@@ -22,6 +26,7 @@ class Browser:
                                          f"--user-data-dir={self.profile.name}", "--no-first-run", "--disable-background-networking",
                                          "--disable-quic", "--disable-component-update", "--disable-sync",
                                          *(["--no-sandbox"] if os.geteuid() == 0 else [])],
+                                        env={**os.environ, "HOME": home or self.profile.name},
                                         preexec_fn=place, close_fds=False, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         os.close(read)
         os.close(write)

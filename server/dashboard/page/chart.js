@@ -21,13 +21,13 @@ function path(values, x, y) {
   }).join("");
 }
 
-/** `every` and `range` are in seconds. */
-export function chart({ id, title, note, unit, tick = tickNumber.format, every, range, now, lines, show }) {
+/** `every` and `range` are in seconds. `limit` is a level line with a `label` and a `value`. */
+export function chart({ id, title, note, unit, tick = tickNumber.format, every, range, now, lines, limit, show }) {
   const steps = range / every, series = lines.map((l) => l.values.slice(-steps - 1)), last = series[0].length - 1;
   const heading = el("div", { class: "title" }, el("h2", { id }, title), el("p", { class: "note" }, note));
   if (last < 0) return el("section", { class: "card", "aria-labelledby": id }, heading, el("p", { class: "empty" }, `The first sample takes ${every} seconds.`));
 
-  const top = above(Math.max(...series.flat(), 1)), x = (i) => WIDTH - ((last - i) * WIDTH) / steps, y = (v) => HEIGHT - (v / top) * HEIGHT;
+  const top = above(Math.max(...series.flat(), limit?.value ?? 1)), x = (i) => WIDTH - ((last - i) * WIDTH) / steps, y = (v) => HEIGHT - (v / top) * HEIGHT;
   const numbers = lines.map(() => el("strong")), moment = el("li", { class: "moment" }), cursor = svg("path", { class: "cursor" });
   const tell = (i) => {
     series.forEach((values, n) => (numbers[n].textContent = values[i] === null ? "–" : show(values[i])));
@@ -40,10 +40,12 @@ export function chart({ id, title, note, unit, tick = tickNumber.format, every, 
   };
   const drawing = svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": `${title}, ${unit}, last ${range / 60} minutes`, onpointermove: point, onpointerleave: () => tell(last) },
     [0, 0.5, 1].map((part) => svg("path", { class: "grid", d: `M0 ${y(part * top)}H${WIDTH}` })),
+    limit ? svg("path", { class: "line line-limit", d: `M0 ${y(limit.value)}H${WIDTH}` }) : [],
     series.map((values, n) => svg("path", { class: `line line-${n}`, d: path(values, x, y) })), cursor);
   tell(last);
   return el("section", { class: "card chart", "aria-labelledby": id }, heading,
-    el("ul", { class: "legend" }, lines.map((l, n) => el("li", { class: `line-${n}` }, l.label, " ", numbers[n])), moment),
+    el("ul", { class: "legend" }, lines.map((l, n) => el("li", { class: `line-${n}` }, l.label, " ", numbers[n])),
+      limit && el("li", { class: "line-limit" }, limit.label, " ", el("strong", {}, show(limit.value))), moment),
     el("div", { class: "plot" },
       el("p", { class: "unit", "aria-hidden": "true" }, unit),
       el("p", { class: "y axis", "aria-hidden": "true" }, [1, 0.5, 0].map((part) => el("span", {}, tick(part * top)))),

@@ -1,6 +1,7 @@
 // The cluster view: health, totals, members, requests and prefixes.
 
 import { fromBase64, show, toPath } from "/dashboard/bytes.js";
+import { chart } from "/dashboard/chart.js";
 import { choice, count, duration, el, meter, rate, size, table } from "/dashboard/dom.js";
 import { headline, quorumIsLost } from "/dashboard/health.js";
 import { members } from "/dashboard/members.js";
@@ -33,6 +34,10 @@ function tiles(s) {
     backupTile(s, complete),
     tile("Consistency check", ...(CONSISTENCY[s.health.consistency] ?? ["not needed", "single member"])));
 }
+
+const sizeChart = (s) => chart({ id: "size", title: "Database size", note: `${s.name}, last hour`, unit: "with history", tick: size, show: size,
+  every: s.hour_every_s, now: s.now, range: 3600, lines: [{ label: "Size", values: s.hour_db_bytes }],
+  limit: s.quota_bytes > 0 ? { label: "Quota", value: s.quota_bytes } : undefined });
 
 /** Writes and reads per second, since the previous refresh. */
 let before = { at: 0, rows: new Map() }, rates = new Map();
@@ -81,7 +86,7 @@ function prefixes(s, again) {
 export function showCluster(view, s) {
   const focused = document.activeElement?.id, moved = new Map([...view.querySelectorAll(".scroll")].map((node) => [node.getAttribute("aria-labelledby"), node.scrollLeft]));
   const again = () => showCluster(view, s);
-  view.replaceChildren(headline(s), tiles(s), members(s), charts(s, again), prefixes(s, again), slowRequests(s));
+  view.replaceChildren(headline(s), tiles(s), members(s), charts(s, again), sizeChart(s), prefixes(s, again), slowRequests(s));
   for (const node of view.querySelectorAll(".scroll")) node.scrollLeft = moved.get(node.getAttribute("aria-labelledby")) ?? 0;
   if (focused) document.getElementById(focused)?.focus({ preventScroll: true });
 }
