@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "base/proxy.h"
+#include "base/os/proxy.h"
 #include "client/grpc/client_private.h"
 
 enum {

@@ -6,8 +6,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/os/proxy.h"
 #include "base/os/unreadable.h"
-#include "base/proxy.h"
 #include "base/tls/trust.h"
 #include "pages.pb-c.h"
 

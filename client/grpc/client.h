@@ -50,7 +50,7 @@ struct client_options {
     const char *url; /* http://host:port, https://, unix://path, unixs:// */
     /* Which of the URL's addresses; NULL: the first that takes the connection. */
     const struct client_address *address;
-    const char *proxy; /* `address` is that of this proxy (base/proxy.h), which opens a tunnel; NULL: none */
+    const char *proxy; /* `address` is that of this proxy (base/os/proxy.h), which opens a tunnel; NULL: none */
     /* For https and unixs. */
     const char *ca_file;              /* NULL: the system's */
     const char *cert_file, *key_file; /* NULL: no client certificate; it is in the same file */

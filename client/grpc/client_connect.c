@@ -7,7 +7,7 @@
 #include <sys/epoll.h>
 
 #include "base/mem.h"
-#include "base/proxy.h"
+#include "base/os/proxy.h"
 #include "client/grpc/client_private.h"
 
 enum { TCP_KEEPALIVE_SECONDS = 15, TCP_KEEPALIVE_PROBES = 4, PROXY_RESPONSE_BYTES_MAX = 16 * 1024 };

@@ -6,8 +6,8 @@
  *   *              every endpoint         example.com    that name and its subdomains
  *   10.0.0.1       that address           .example.com   only its subdomains; so does *.example.com
  *   10.0.0.0/8     that network           NAME:2379      a name or an address, only with that port */
-#ifndef ORLOP_BASE_PROXY_H
-#define ORLOP_BASE_PROXY_H
+#ifndef ORLOP_BASE_OS_PROXY_H
+#define ORLOP_BASE_OS_PROXY_H
 
 #include "base/buf.h"
 

@@ -1,4 +1,4 @@
-#include "base/proxy.h"
+#include "base/os/proxy.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>
