@@ -896,7 +896,7 @@ static void expect_stopped(struct member *m, const char *path, const char *word)
         cr_expect(swapped);
         cr_expect_not_null(strstr(report, path), "%s: %s", path, report);
         cr_expect_not_null(strstr(report, word), "%s: %s", word, report);
-        cr_expect_not_null(strstr(report, "add it again"), "%s", report);
+        cr_expect_not_null(strstr(report, "this member cannot start"), "%s", report);
         member_stop(m);
     }
 }
