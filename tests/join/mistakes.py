@@ -154,6 +154,18 @@ def doctor_does_not_blame_the_address_of_a_member_that_waits() -> None:
 
 
 @test
+def doctor_lists_a_member_that_waits_once_under_any_address() -> None:
+    survivor, waiting = Cluster(*FLAGS, size=2).start()
+    waiting.kill()
+    shutil.rmtree(waiting.data_dir)
+    survivor.server.wait_log("no leader:")
+    waiting.launch()
+    await_reason(waiting, "the cluster has no quorum")
+    said = attempt(ORLOPCTL, f"--endpoints={survivor.url},{waiting.url.replace('127.0.0.1', 'localhost')}", "doctor").stdout
+    expect(said.count("is waiting") == 1 and "m1: is waiting" in said, said)
+
+
+@test
 def doctor_reports_a_member_that_cannot_finish_joining() -> None:
     cluster = Cluster().start()
     learner = cluster.add("m3", learner=True)
