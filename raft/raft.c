@@ -342,6 +342,7 @@ void raft_status(const struct raft *r, struct raft_status *out)
         .applied = r->applied,
         .persisted = r->persisted,
         .last_index = raft_tail_last(r),
+        .known_index = raft_max(raft_tail_last(r), r->leader_last_index),
         .first_index = r->base_index + 1,
         .pending_bytes = r->bytes - r->done_bytes,
         .transferee = r->transferee,

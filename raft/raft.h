@@ -40,7 +40,8 @@
  * Rounds. Every broadcast of heartbeats is a numbered round; the number travels as the heartbeat's
  * context and followers echo it. A round that a quorum has echoed proves that this member led when
  * the round was *sent*: reads wait for a round sent after they arrived, leases look at
- * `confirmed_ms`.
+ * `confirmed_ms`. A heartbeat's `index` is the end of the leader's log, and that of its response the
+ * end of the follower's log while a write is under way. etcd and older releases send 0, and ignore both.
  *
  * Failover. After RAFT_PEER_DOWN about their leader, followers may elect another one before the
  * election timeout (raft_failover.c). The event may be false, so a leader can rely on being the
@@ -258,6 +259,7 @@ struct raft_notice {
     enum {
         RAFT_NOTICE_NONE,
         RAFT_NOTICE_STALLED,           /* this leader's disk is stalled, so it hands over to `peer` */
+        RAFT_NOTICE_CUT_OFF,           /* this leader's entries reach no quorum, so it has stepped down */
         RAFT_NOTICE_PEER_LOST_ENTRIES, /* `peer` no longer has `index`, which it had acknowledged */
         RAFT_NOTICE_LOST_ENTRIES,      /* the same of this member; `peer` is the leader */
         RAFT_NOTICE_DIVERGED, /* the leader `peer` has replaced the committed entry `index`; this member can never follow it */
@@ -302,6 +304,7 @@ struct raft_witness_status {  /* all zero unless this is one of two voters; with
 struct raft_status {
     enum raft_role role;
     uint64_t term, vote, leader, commit, applied, persisted, last_index, first_index;
+    uint64_t known_index; /* last_index, or the leader's if that is known to be higher */
     size_t pending_bytes; /* of the entries that are not applied and durable yet */
     uint64_t transferee;  /* the lead is being handed to it; 0: no */
     /* Leader: a quorum has echoed a round sent at this time; a sole voter: the time of the last

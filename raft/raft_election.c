@@ -73,7 +73,7 @@ static void leave_role(struct raft *r)
     raft_failover_end(r);
     raft_drop_reads(r);
     r->transferee = 0;
-    r->confirmed_ms = 0;
+    r->confirmed_ms = r->leader_last_index = 0;
     draw_timeout(r);
 }
 
@@ -130,6 +130,7 @@ static void become_leader(struct raft *r)
     for (size_t i = 0; i < r->peer_count; i++) {
         raft_progress_init(&r->peers[i], raft_tail_last(r) + 1);
         expect_response(r, &r->peers[i]);
+        r->peers[i].fed_ms = r->run_ms;
     }
     /* Changes of the configuration may lie anywhere in the log: none more before all of it is
      * applied (#9073: without looking). The own entry counts as one too, because a change may only
@@ -433,6 +434,17 @@ static uint64_t heard_from(const struct peer *p)
     return p->recent_active ? 1 : 0;
 }
 
+/* Its log is the longest, so it would win again. It campaigns only if the others fail to elect a leader. */
+static void give_way(struct raft *r)
+{
+    enum { ABSTAIN_ELECTIONS = 5 };
+
+    trace(r->tracer, "entries reach no quorum -> step down");
+    raft_become_follower(r, r->term, 0);
+    r->election_at_ms += (uint64_t)ABSTAIN_ELECTIONS * r->election_ms;
+    r->notice = (struct raft_notice){.kind = RAFT_NOTICE_CUT_OFF};
+}
+
 static void check_quorum(struct raft *r)
 {
     r->quorum_at_ms = r->run_ms + r->election_ms;
@@ -441,6 +453,8 @@ static void check_quorum(struct raft *r)
         raft_become_follower(r, r->term, 0);
         return;
     }
+    if (raft_stall_is_cut_off(r))
+        give_way(r);
     for (size_t i = 0; i < r->peer_count; i++)
         r->peers[i].recent_active = false;
 }

@@ -153,6 +153,8 @@ void raft_on_heartbeat(struct raft *r, const struct raft_message *m)
 
     out->context_len = m->context_len;
     memcpy(out->context, m->context, m->context_len);
+    out->index = r->write_count > 0 ? raft_tail_last(r) : 0;
+    r->leader_last_index = m->index;
     out->reject = m->commit > raft_tail_last(r); /* etcd and older releases ignore this */
     if (out->reject)
         note_lost(r, m);

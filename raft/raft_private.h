@@ -5,7 +5,7 @@
  *   raft_conf.c       who is a member, quorums
  *   raft_election.c   roles, terms, votes, timers, the hand-over of the lead
  *   raft_failover.c   early elections, when the leader's process seems to have exited
- *   raft_stall.c      a leader with a stalled disk hands over
+ *   raft_stall.c      a leader that cannot commit gives way
  *   raft_witness.c    the third vote for two voters
  *   raft_backlog.c    entries from the disk, for a follower that continues from a snapshot
  *   raft_progress.c   how far each follower is; what is on its way to it
@@ -87,6 +87,7 @@ struct peer {
     bool nudge;  /* send an append even if it is empty: its answer tells how far the follower is */
     bool recent_active;
     uint64_t silent_at_ms; /* run_ms from which a witness may take its place */
+    uint64_t fed_ms;       /* run_ms when it last had all entries, stored more of them, or was storing some */
     uint64_t sent_commit;  /* #171: known to the follower, if nothing was lost */
     /* somebody there waits for the commit of these indexes, from .. to */
     uint64_t awaited, awaited_last;
@@ -210,7 +211,8 @@ struct raft {
     uint64_t round_sent_ms[ROUND_TIMES];
     bool round_started; /* in this step */
 
-    bool unwatched; /* nobody here waits for what others propose */
+    uint64_t leader_last_index; /* follower: the end of the leader's log, by its last heartbeat; 0: unknown */
+    bool unwatched;             /* nobody here waits for what others propose */
     /* Follower: what the leader must be told once it is durable. */
     struct {
         uint64_t to, index, told;
@@ -303,7 +305,8 @@ bool raft_failover_admits(struct raft *r, const struct raft_message *m);
 void raft_failover_support(struct raft *r, uint64_t candidate); /* it got our pre-vote */
 
 /* --- raft_stall.c --- */
-void raft_stall_step(struct raft *r); /* once per step, after its write */
+void raft_stall_step(struct raft *r);             /* once per step, after its write */
+bool raft_stall_is_cut_off(const struct raft *r); /* the leader should step down; ask before recent_active is cleared */
 
 /* --- raft_witness.c --- */
 void raft_witness_step(struct raft *r); /* once per step, before its duties */

@@ -45,6 +45,7 @@ void raft_start_round(struct raft *r)
         m->commit = p->match < r->commit && !MUTANT(HEARTBEAT_COMMIT) ? p->match : r->commit;
         if (m->commit > p->sent_commit)
             p->sent_commit = m->commit;
+        m->index = raft_tail_last(r);
         m->context_len = sizeof round;
         memcpy(m->context, &round, sizeof round);
     }
@@ -80,6 +81,8 @@ void raft_on_heartbeat_resp(struct raft *r, const struct raft_message *m)
     raft_heard_peer(r, p);
     if (round <= r->round && round > p->acked_round)
         p->acked_round = MUTANT(ECHO_COUNTS_FOR_NEWEST) ? r->round : round;
+    if (p->match == raft_tail_last(r) || (m->index != 0 && !MUTANT(SLOW_DISKS_DEPOSE)))
+        p->fed_ms = r->run_ms;
     raft_backlog_heard(r, p);
     if (m->reject && p->state == RAFT_REPLICATE) /* it has less than it acknowledged */
         raft_progress_probe(p, p->match + 1);

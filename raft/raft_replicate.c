@@ -205,6 +205,7 @@ void raft_on_app_resp(struct raft *r, const struct raft_message *m)
     more = m->index > p->match;
     if (more) {
         p->match = m->index;
+        p->fed_ms = r->run_ms;
         if (p->next <= m->index)
             p->next = m->index + 1;
     }

@@ -1,7 +1,10 @@
-/* A leader whose disk is stalled transfers leadership, but only when the others are known to be better off.
+/* A leader that cannot commit gives way, but only when the others are known to be better off.
+ *
+ * It steps down if its heartbeats arrive and its entries do not, and the others are a quorum without it. A transfer is
+ * impossible then, because no follower has its whole log. A follower that is writing to its disk has received entries.
  *
  * If all disks are slow, an election only adds an outage. So the leader times its commits, one entry at a time. It
- * transfers leadership when all of this holds:
+ * transfers leadership because of its disk when all of this holds:
  *
  *   1. Its own disk has finished no write for two election timeouts. The others commit without it meanwhile, and its own
  *      clients would wait for more fsyncs during a transfer than they do now, so a disk that is merely slow keeps it.
@@ -10,12 +13,25 @@
 #include "raft/raft_private.h"
 
 enum {
+    CUT_OFF_ELECTIONS = 4, /* enough for an append of 1 MiB at 2 Mbit/s */
     STALLED_ELECTIONS = 2,
     /* Equal disks differ by chance, and a write may wait for the one before it. */
     SLOWER_FACTOR = 3,
     RECENT_ELECTIONS = 10,
     CATCH_UP_COMMITS = 2, /* the successor's write under way, and the one with the rest */
 };
+
+bool raft_stall_is_cut_off(const struct raft *r)
+{
+    const size_t quorum = r->conf.voter_count / 2 + 1;
+    size_t responding = 0, fed = raft_conf_votes(&r->conf, r->id);
+
+    for (const struct peer *p = r->peers; p < r->peers + r->peer_count; p++) {
+        responding += !p->learner && p->recent_active;
+        fed += !p->learner && r->run_ms < p->fed_ms + (uint64_t)CUT_OFF_ELECTIONS * r->election_ms;
+    }
+    return fed < quorum && responding >= quorum && r->commit < r->persisted && !MUTANT(CUT_OFF_LEADER_STAYS);
+}
 
 static bool is_timing(const struct stall *s)
 {

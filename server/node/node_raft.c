@@ -100,6 +100,13 @@ static void take_notice(struct node *n, const struct raft_notice *notice)
         log_warn(n->o.logger, "the leader's WAL writes are stalled on its disk: transferring leadership",
                  F_ID("transferee-member-id", notice->peer), F_UINT("election-timeout-ms", n->o.raft.election_ms));
         break;
+    case RAFT_NOTICE_CUT_OFF:
+        log_warn(
+            n->o.logger,
+            "the leader's heartbeats arrive but its entries do not: stepping down; check the MTU and the firewalls "
+            "between the members",
+            F_UINT("commit-index", n->status.commit), F_UINT("last-index", n->status.last_index));
+        break;
     case RAFT_NOTICE_PEER_LOST_ENTRIES:
         log_warn(n->o.logger,
                  "a member has lost WAL entries that it had acknowledged: sending them again; unless its disk was "

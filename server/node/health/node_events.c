@@ -22,7 +22,8 @@ struct events {
     struct cluster_info *cluster; /* a reference; as last logged */
 };
 
-static const char no_quorum[] = "the leader heard from no quorum within the election timeout";
+static const char no_quorum[] =
+    "the leader heard from no quorum within the election timeout, or its entries reached none";
 
 static struct events *events_of(const struct node *n)
 {
