@@ -409,6 +409,18 @@ static void serve_clients(struct server *s)
     runtime_timer_set(s->prepare_timer, runtime_now_ms(s->runtime) + PREPARE_EVERY_MS);
 }
 
+static const char *refuses_clients(void *ctx)
+{
+    const struct server *s = ctx;
+
+    if (memory_is_over(&s->clients))
+        return "open calls, watchers and leases have used up their share of --memory-budget";
+    for (size_t i = 0; i < s->served_count && !s->stopping; i++)
+        if (listener_is_full(s->served[i].listener))
+            return "the connection limit is reached, which follows from --memory-budget and the open file limit";
+    return NULL;
+}
+
 static void checked(void *ctx, bool differs)
 {
     struct server *s = ctx;
@@ -698,6 +710,7 @@ static err_t start_node(struct server *s, bool reopened)
         .members = members_changed,
         .knows = member_knows,
         .may_be_copy = may_be_copy,
+        .refuses_clients = refuses_clients,
         .fresh_ms = fresh_ms,
         .wall_ms = wall_ms,
         .removed = removed_from_cluster,
@@ -825,8 +838,9 @@ static err_t open_services(struct server *s, char *report, size_t size)
     s->usage = c->usage_prefix_depth > 0 ? usage_new((unsigned)c->usage_prefix_depth) : NULL;
     rpc = rpc_options_of(s);
     s->rpc = rpc_server_new(&rpc);
-    s->http = server_http_new(&(struct server_http_options){c, s->runtime, s->o.snapshots, s->o.host.publisher,
-                                                            grpc_of(s), s->tracing, s->usage, s->slow, &s->shared_ca});
+    s->http =
+        server_http_new(&(struct server_http_options){c, s->runtime, s->o.snapshots, s->o.host.publisher, grpc_of(s),
+                                                      s->tracing, s->usage, s->slow, &s->shared_ca, s->o.tls});
     err = server_peers_open(&peers, report, size, &s->peers);
     if (err == OK)
         err = server_backup_open(c, s->runtime, s->logger, report, size, &s->backup);

@@ -16,6 +16,7 @@ struct field {
 /* clang-format off */
 #define R(name) {#name, offsetof(struct report, name)}
 #define L(name) {#name, offsetof(struct report_link, name)}
+#define P(name) {#name, offsetof(struct report_proof, name)}
 static const struct field report_fields[] = {
     R(uptime_s), R(memory_bytes), R(open_files), R(open_files_max), R(has_leader), R(is_leader), R(db_bytes),
     R(quota_bytes), R(disk_free_bytes), R(disk_full), R(disk_hangs), R(fsync_p99_us), R(wal_disk_free_bytes),
@@ -23,10 +24,17 @@ static const struct field report_fields[] = {
     R(backup_verified_unix_s), R(backup_shares_disk), R(backup_missing), R(unsafe_no_fsync), R(debug_logging),
     R(force_new_cluster), R(force_names_nobody), R(auto_join), R(auto_restore), R(token_hash), R(split_members),
     R(peer_port_admits_clients), R(auth_enabled),
-    R(urls_pending), R(has_witness), R(one_copy), R(lacks_writes),
+    R(urls_pending), R(has_witness), R(one_copy), R(lacks_writes), R(witness_age_s), R(free_inodes),
+    R(quota_left_s), R(disk_left_s), R(has_proofs), R(compacts_at_quota),
 };
 static const struct field link_fields[] = {L(connected), L(silent_s), L(lag), L(data)};
+static const struct field proof_fields[] = {P(age_ms), P(took_ms)};
 /* clang-format on */
+
+const char *const report_own_proof_names[] = {"writes", "reads", "leases", "calls"};
+const char *const report_link_proof_names[] = {"messages", "dial"};
+const char *const report_certificate_flags[] = {"cert-file", "trusted-ca-file", "peer-cert-file",
+                                                "peer-client-cert-file", "peer-trusted-ca-file"};
 
 const struct report_link *report_link(const struct report *r, uint64_t id)
 {
@@ -58,15 +66,43 @@ static void encode_floats(const char *name, const float *values, size_t count, s
     json_end_array(out);
 }
 
+static void encode_text(const char *name, const char *text, struct buf *out)
+{
+    if (text[0] != '\0')
+        json_write_styled(out, name, bytes_str(text), JSON_STYLE_LOG);
+}
+
+static void encode_proofs(const struct report_proof *proofs, const char *const *names, size_t count, struct buf *out)
+{
+    json_begin_object(out, "proofs");
+    for (size_t i = 0; i < count; i++) {
+        json_begin_object(out, names[i]);
+        encode_fields(&proofs[i], proof_fields, ARRAY_LEN(proof_fields), out);
+        encode_text("error", proofs[i].error, out);
+        json_end_object(out);
+    }
+    json_end_object(out);
+}
+
+static void encode_certificates(const struct report *r, struct buf *out)
+{
+    json_begin_object(out, "certificate_left_s");
+    for (size_t i = 0; i < REPORT_CERTIFICATES; i++)
+        if (r->certificate_left_s[i] != REPORT_UNKNOWN)
+            json_write_int(out, report_certificate_flags[i], r->certificate_left_s[i]);
+    json_end_object(out);
+}
+
 void report_encode(const struct report *r, struct buf *out)
 {
     json_begin_object(out, NULL);
     json_write_text(out, "version", r->version);
     encode_fields(r, report_fields, ARRAY_LEN(report_fields), out);
-    if (r->backup_reason[0] != '\0')
-        json_write_styled(out, "backup_reason", bytes_str(r->backup_reason), JSON_STYLE_LOG);
-    if (r->witness_problem[0] != '\0')
-        json_write_styled(out, "witness_problem", bytes_str(r->witness_problem), JSON_STYLE_LOG);
+    encode_text("backup_reason", r->backup_reason, out);
+    encode_text("witness_problem", r->witness_problem, out);
+    encode_text("tls_problem", r->tls_problem, out);
+    encode_proofs(r->proofs, report_own_proof_names, REPORT_OWN_PROOFS, out);
+    encode_certificates(r, out);
     if (r->has_sample) {
         encode_floats("per_1000_s", r->sample.per_second, HOUR_COUNTERS, out);
         encode_floats("p50_us", r->sample.median_ms, HOUR_TIMES, out);
@@ -77,6 +113,7 @@ void report_encode(const struct report *r, struct buf *out)
         json_begin_object(out, NULL);
         json_write_hex(out, "id", r->links[i].id);
         encode_fields(&r->links[i], link_fields, ARRAY_LEN(link_fields), out);
+        encode_proofs(r->links[i].proofs, report_link_proof_names, REPORT_LINK_PROOFS, out);
         json_end_object(out);
     }
     json_end_array(out);
@@ -101,9 +138,33 @@ static void decode_fields(const struct json_object *json, const struct field *fi
     }
 }
 
+static void decode_text(const struct json_object *json, const char *name, char *out, size_t size)
+{
+    snprintf(out, size, "%s", json_as_text(json_get(json, name)) ?: "");
+}
+
+static void decode_proofs(const struct json_object *json, const char *const *names, size_t count,
+                          struct report_proof *out)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct json_object *proof = json_get(json_get(json, "proofs"), names[i]);
+
+        decode_fields(proof, proof_fields, ARRAY_LEN(proof_fields), &out[i]);
+        decode_text(proof, "error", out[i].error, sizeof out[i].error);
+    }
+}
+
+static void decode_certificates(const struct json_object *json, struct report *out)
+{
+    for (size_t i = 0; i < REPORT_CERTIFICATES; i++)
+        out->certificate_left_s[i] =
+            number_of(json_get(json_get(json, "certificate_left_s"), report_certificate_flags[i]));
+}
+
 void report_init(struct report *r)
 {
     *r = (struct report){0};
+    decode_certificates(NULL, r);
     decode_fields(NULL, report_fields, ARRAY_LEN(report_fields), r);
 }
 
@@ -143,6 +204,7 @@ static void decode_links(const struct json_object *list, struct report *out)
         link = &out->links[out->link_count++];
         link->id = strtoull(id, NULL, 16);
         decode_fields(item, link_fields, ARRAY_LEN(link_fields), link);
+        decode_proofs(item, report_link_proof_names, REPORT_LINK_PROOFS, link->proofs);
         if (link->data < REPORT_DATA_VERIFIED || link->data > REPORT_DATA_DIFFERENT)
             link->data = REPORT_DATA_UNKNOWN;
     }
@@ -155,10 +217,11 @@ bool report_decode(struct bytes json, struct report *out)
 
     if (is_report) {
         decode_fields(root, report_fields, ARRAY_LEN(report_fields), out);
-        snprintf(out->backup_reason, sizeof out->backup_reason, "%s",
-                 json_as_text(json_get(root, "backup_reason")) ?: "");
-        snprintf(out->witness_problem, sizeof out->witness_problem, "%s",
-                 json_as_text(json_get(root, "witness_problem")) ?: "");
+        decode_text(root, "backup_reason", out->backup_reason, sizeof out->backup_reason);
+        decode_text(root, "witness_problem", out->witness_problem, sizeof out->witness_problem);
+        decode_text(root, "tls_problem", out->tls_problem, sizeof out->tls_problem);
+        decode_proofs(root, report_own_proof_names, REPORT_OWN_PROOFS, out->proofs);
+        decode_certificates(root, out);
         out->has_sample = decode_floats(root, "per_1000_s", out->sample.per_second, HOUR_COUNTERS) &&
                           decode_floats(root, "p50_us", out->sample.median_ms, HOUR_TIMES) &&
                           decode_floats(root, "p99_us", out->sample.slowest_ms, HOUR_TIMES);

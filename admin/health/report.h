@@ -11,36 +11,65 @@
 #include "admin/health/hour.h"
 
 enum { REPORT_UNKNOWN = -1, REPORT_LINKS_MAX = 64, REPORT_VERSION_BYTES = 32, REPORT_REASON_BYTES = 1024 };
-enum { REPORT_BYTES_MAX = 64 * 1024 };
+enum { REPORT_BYTES_MAX = 64 * 1024, REPORT_ERROR_BYTES = 160 };
 
 /* Results of the consistency check, from best to worst. The numbers are sent to other members. */
 enum report_data { REPORT_DATA_VERIFIED, REPORT_DATA_PARTIAL, REPORT_DATA_UNKNOWN, REPORT_DATA_DIFFERENT };
 
+/* What a member proves again and again, of itself and of its link to each other member (node_proofs.c). */
+enum report_own_proof { REPORT_WRITES, REPORT_READS, REPORT_LEASES, REPORT_CALLS, REPORT_OWN_PROOFS };
+enum report_link_proof { REPORT_MESSAGES, REPORT_DIAL, REPORT_LINK_PROOFS };
+extern const char *const report_own_proof_names[REPORT_OWN_PROOFS], *const report_link_proof_names[REPORT_LINK_PROOFS];
+
+enum report_certificate {
+    REPORT_SERVER_CERTIFICATE,
+    REPORT_CLIENT_CA,
+    REPORT_PEER_CERTIFICATE,
+    REPORT_PEER_CLIENT_CERTIFICATE,
+    REPORT_PEER_CA,
+    REPORT_CERTIFICATES
+};
+extern const char *const report_certificate_flags[REPORT_CERTIFICATES]; /* that name their files */
+
 /* Every number may be REPORT_UNKNOWN. Flags are 0 or 1. */
+struct report_proof {
+    int64_t age_ms, took_ms;        /* of the last attempt that succeeded, from its start */
+    char error[REPORT_ERROR_BYTES]; /* why attempts have kept failing since; empty: they have not */
+};
+
 struct report_link { /* the sender's view of another member */
     uint64_t id;
     int64_t connected;
     int64_t silent_s; /* since its last message */
     int64_t lag;      /* log entries that it lacks; only the leader knows */
     int64_t data;     /* enum report_data */
+    struct report_proof proofs[REPORT_LINK_PROOFS];
 };
 
 struct report {
     char version[REPORT_VERSION_BYTES];
     int64_t uptime_s, memory_bytes, open_files, open_files_max, has_leader, is_leader;
     int64_t db_bytes, quota_bytes, disk_free_bytes, disk_full, disk_hangs, fsync_p99_us;
-    int64_t wal_disk_free_bytes; /* only if the WAL is on another file system */
+    int64_t wal_disk_free_bytes;       /* only if the WAL is on another file system */
+    int64_t free_inodes;               /* on the data's or the WAL's file system, whichever has fewer */
+    int64_t quota_left_s, disk_left_s; /* until it is full at the present rate (trend.h) */
+    int64_t has_proofs;                /* from release 0.5.0 on; otherwise no report_proof means anything */
+    struct report_proof proofs[REPORT_OWN_PROOFS];
+    int64_t certificate_left_s[REPORT_CERTIFICATES]; /* 0: it has expired; unknown: that file is not in use */
+    char tls_problem[REPORT_REASON_BYTES];           /* why a start could not load the TLS files; may be empty */
     int64_t watchers, slow_watchers;
     int64_t other_history_peers; /* callers with this cluster's ID but other data */
     int64_t has_backup, backup_age_s, backup_failing, backup_verified_unix_s, backup_shares_disk;
     int64_t backup_missing;                    /* the age has been unknown for too long */
     char backup_reason[REPORT_REASON_BYTES];   /* why it fails, or a warning; may be empty */
     int64_t has_witness;                       /* it runs with one, and is one of two voters */
+    int64_t witness_age_s;                     /* since its last response */
     int64_t one_copy;                          /* it leads with the witness's vote */
     int64_t lacks_writes;                      /* it has no leader, and the other voter went on without it */
     char witness_problem[REPORT_REASON_BYTES]; /* why the witness cannot vote; empty: it can */
     /* Settings in effect, whether from flags, the environment or a file. */
     int64_t unsafe_no_fsync, debug_logging, force_new_cluster, force_names_nobody, auto_join, auto_restore;
+    int64_t compacts_at_quota;
     int64_t token_hash;    /* of --initial-cluster-token */
     int64_t split_members; /* how many members would form a second cluster by its flags if they started empty */
     int64_t urls_pending;  /* --auto-join has not registered its peer URLs */

@@ -1,20 +1,12 @@
-#include "admin/health/verdict.h"
+#include "admin/health/verdict_private.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { TEXT_BYTES = 2048, CONNECT_S = 10 /* a member that has just started is still dialling its peers */ };
-
-#define EACH_MEMBER(m, in)                                                                                             \
-    for (const struct verdict_member *m = (in)->members; m < (in)->members + (in)->member_count; m++)
-
-#define FREE_QUOTA "Find large prefixes with orlopctl du, and free space with orlopctl del and orlopctl compaction. "
+enum { TEXT_BYTES = 2048 };
 
 /* clang-format off */
-#define RULE(code, level, topic, help) \
-    static const struct verdict_finding code##_rule = {VERDICT_##level, VERDICT_##topic, #code, help, .next = NULL}
-
 RULE(two_histories, BAD, SPLIT, "One side started with empty or restored data; this member's log names the callers. "
      "Stop the side that you do not want now, because clients may write to either.");
 RULE(disk_hangs, BAD, SERVICE, "Check the device that holds its WAL, and the kernel log. The member resumes when the "
@@ -32,8 +24,7 @@ RULE(member_down, WARN, SERVICE, "Start it, or read its log. If it is permanentl
 RULE(member_error, WARN, SERVICE, "Read its log.");
 RULE(member_leaderless, WARN, SERVICE, "Check that it and the other members reach each other's peer URLs.");
 RULE(member_lags, WARN, SERVICE, "This is normal just after a start. Otherwise check its disk and network latency.");
-RULE(link_down, WARN, SERVICE, "Check the network and the peer certificates.");
-RULE(alarm_nospace, BAD, ALARM, FREE_QUOTA "If the alarm is still there ten seconds later, run orlopctl alarm disarm.");
+RULE(alarm_nospace, BAD, ALARM, NULL);
 RULE(alarm_corrupt, BAD, ALARM, "Replace it: orlopctl member remove, orlopctl member add, start it with an empty data "
      "directory. With --auto-join, skip the two commands. If the alarm stays, run orlopctl alarm disarm.");
 RULE(alarm, BAD, ALARM, "Run orlopctl alarm list.");
@@ -49,13 +40,8 @@ RULE(backup_pending, UNKNOWN, BACKUP, "The first base backup may still be runnin
 RULE(backup_shares_disk, NOTE, BACKUP, "The loss of that disk loses both. If the target should be a mount, mount it. "
      "Otherwise move --backup-target to another disk or to S3.");
 RULE(backup_off, NOTE, BACKUP, "Start the members with --backup-target, or run orlopctl snapshot save on a schedule.");
-RULE(disk_full, BAD, OTHER, "Free disk space. Writes then resume.");
-RULE(disk_low, WARN, OTHER, "Free disk space or enlarge the volume. Writes are rejected when the disk is full.");
-RULE(disk_slow, WARN, OTHER, "Use a dedicated SSD for the data directory, or only for the WAL: stop the member, move "
-     "the files in member/wal to a directory on the SSD, and start it with that as --wal-dir.");
-RULE(quota_high, WARN, OTHER, FREE_QUOTA "Or set --auto-compaction-at-quota, or raise --quota-backend-bytes.");
-RULE(files_high, WARN, OTHER, "Raise LimitNOFILE in its systemd unit, or find the client with so many connections.");
-RULE(slow_watchers, NOTE, OTHER, "Their clients read slowly, or are catching up on history.");
+RULE(disk_full, BAD, OTHER, "Free disk space, and it accepts writes again. While a quorum has room, the other "
+     "members accept them.");
 RULE(data_differs, BAD, OTHER, "Follow the advice for the CORRUPT alarm. The members' logs say which data differs.");
 RULE(data_unverified, UNKNOWN, OTHER, "This is normal just after a start. Otherwise check the peer connections.");
 RULE(data_partial, NOTE, OTHER, "Compare the keys of etcd members with orlopctl endpoint hashkv --cluster. Leases and "
@@ -96,9 +82,8 @@ struct verdict_finding *verdict_add(struct verdict *v, struct verdict_finding fi
     return *at;
 }
 
-/* `m` NULL: the finding is about the cluster. */
-__attribute__((format(printf, 4, 5))) static struct verdict_finding *
-add(struct verdict *v, struct verdict_finding rule, const struct verdict_member *m, const char *format, ...)
+struct verdict_finding *verdict_addf(struct verdict *v, struct verdict_finding rule, const struct verdict_member *m,
+                                     const char *format, ...)
 {
     char text[TEXT_BYTES];
     va_list arguments;
@@ -110,6 +95,15 @@ add(struct verdict *v, struct verdict_finding rule, const struct verdict_member 
     rule.member = m == NULL ? 0 : m->id;
     rule.who = m == NULL ? NULL : m->name;
     return verdict_add(v, rule);
+}
+
+const char *verdict_list(struct verdict *v, const char *list, const char *prefix, const char *item)
+{
+    const size_t size = strlen(list) + strlen(prefix) + strlen(item) + sizeof ", ";
+    char *longer = arena_alloc(v->arena, size);
+
+    snprintf(longer, size, "%s%s%s%s", list, *list == '\0' ? "" : ", ", prefix, item);
+    return longer;
 }
 
 const struct verdict_member *verdict_leader(const struct verdict_input *in)
@@ -133,13 +127,13 @@ int64_t verdict_quota_percent(const struct report *r)
 static void check_causes(const struct verdict_member *m, const struct report *r, struct verdict *v)
 {
     if (r->other_history_peers > 0)
-        add(v, two_histories_rule, m,
-            "there are two histories: %" PRId64 " member(s) with the same cluster ID but other data dial it",
-            r->other_history_peers);
+        verdict_addf(v, two_histories_rule, m,
+                     "there are two histories: %" PRId64 " member(s) with the same cluster ID but other data dial it",
+                     r->other_history_peers);
     if (r->disk_hangs == 1)
-        add(v, disk_hangs_rule, m, "its disk is not completing writes");
+        verdict_addf(v, disk_hangs_rule, m, "its disk is not completing writes");
     if (r->disk_full == 1)
-        add(v, disk_full_rule, m, "its disk is full, so it rejects writes");
+        verdict_addf(v, disk_full_rule, m, "its disk is full, so this member rejects writes");
 }
 
 enum witness_role { WITNESS_OFF, WITNESS_FAILS, WITNESS_STANDS_BY, WITNESS_VOTES };
@@ -156,12 +150,13 @@ static enum witness_role check_witness(const struct verdict_input *in, struct ve
         if (r == NULL || m->is_learner || !configured)
             continue;
         if (r->lacks_writes == 1)
-            add(v, lacks_writes_rule, m,
+            verdict_addf(
+                v, lacks_writes_rule, m,
                 "cannot lead: the other member went on alone or this disk was rolled back, so it may lack writes");
         if (r->one_copy == 1)
-            add(v, one_copy_rule, m, "leads with the witness's vote: writes are stored on this member only");
+            verdict_addf(v, one_copy_rule, m, "leads with the witness's vote: writes are stored on this member only");
         if (r->witness_problem[0] != '\0')
-            add(v, witness_away_rule, m, "reports a failing witness: %s", r->witness_problem);
+            verdict_addf(v, witness_away_rule, m, "reports a failing witness: %s", r->witness_problem);
         ready = ready && r->has_witness == 1 && r->witness_problem[0] == '\0' && r->lacks_writes != 1;
         one_copy = one_copy || r->one_copy == 1;
     }
@@ -187,14 +182,15 @@ static bool check_quorum(const struct verdict_input *in, struct verdict *v)
     v->may_fail = usable > v->quorum && witness != WITNESS_VOTES ? usable - v->quorum : 0;
     v->can_fail_over = witness == WITNESS_STANDS_BY && v->may_fail > 0 && led == in->member_count;
     if (v->voters == 1)
-        add(v, one_voter_rule, NULL, "the cluster has one voting member and tolerates no failure");
+        verdict_addf(v, one_voter_rule, NULL, "the cluster has one voting member and tolerates no failure");
     else if (v->voters % 2 == 0 && witness == WITNESS_OFF)
-        add(v, even_voters_rule, NULL, "%zu voting members tolerate no more failures than %zu", v->voters,
-            v->voters - 1);
+        verdict_addf(v, even_voters_rule, NULL, "%zu voting members tolerate no more failures than %zu", v->voters,
+                     v->voters - 1);
     if (v->voters_up < v->quorum && !in->has_quorum)
-        add(v, quorum_lost_rule, NULL, "quorum lost: %zu of %zu voting members reachable", v->voters_up, v->voters);
+        verdict_addf(v, quorum_lost_rule, NULL, "quorum lost: %zu of %zu voting members reachable", v->voters_up,
+                     v->voters);
     else if (leaderless > 0 && led == 0)
-        add(v, no_leader_rule, NULL, "the cluster has no leader and cannot accept writes");
+        verdict_addf(v, no_leader_rule, NULL, "the cluster has no leader and cannot accept writes");
     else
         return true;
     return false;
@@ -204,21 +200,21 @@ static void check_service(const struct verdict_member *m, bool cluster_serves, s
 {
     if (!m->is_up && !m->is_explained) {
         struct verdict_finding *f =
-            add(v, member_down_rule, m, "unreachable%s%s", m->error == NULL ? "" : ": ", m->error ?: "");
+            verdict_addf(v, member_down_rule, m, "unreachable%s%s", m->error == NULL ? "" : ": ", m->error ?: "");
 
         if (!cluster_serves) /* a membership change needs quorum */
             f->help = "Start it, or read its log.";
     }
     if (m->is_up && m->report == NULL && !m->is_explained)
-        add(v, no_report_rule, m, "is running, but has not reported its status");
+        verdict_addf(v, no_report_rule, m, "is running, but has not reported its status");
     if (m->report != NULL && m->error != NULL)
-        add(v, member_error_rule, m, "reports an error: %s", m->error);
+        verdict_addf(v, member_error_rule, m, "reports an error: %s", m->error);
     if (m->report != NULL && m->report->has_leader == 0 && cluster_serves)
-        add(v, member_leaderless_rule, m, "has no leader and cannot accept writes");
+        verdict_addf(v, member_leaderless_rule, m, "has no leader and cannot accept writes");
     if (m->is_up && m->lag > VERDICT_LAG_MAX)
-        add(v, member_lags_rule, m, "is %" PRId64 " Raft entries behind", m->lag);
+        verdict_addf(v, member_lags_rule, m, "is %" PRId64 " Raft entries behind", m->lag);
     if (m->is_learner)
-        add(v, learner_rule, m, "is a learner and does not vote");
+        verdict_addf(v, learner_rule, m, "is a learner and does not vote");
 }
 
 static bool all_have_room(const struct verdict_input *in)
@@ -232,108 +228,97 @@ static bool all_have_room(const struct verdict_input *in)
     return true;
 }
 
+static const char *nospace_advice(const struct verdict_input *in, const struct verdict_member *owner, struct verdict *v)
+{
+    char text[TEXT_BYTES];
+
+    if (all_have_room(in))
+        return "Every member is well below its quota, so the cause is gone or it was set by hand. Run orlopctl alarm "
+               "disarm.";
+    if (owner != NULL && owner->report != NULL && owner->report->disk_full == 1)
+        return "Free space on its disk. If the alarm is still there ten seconds later, run orlopctl alarm disarm.";
+    snprintf(text, sizeof text, "%s If the alarm is still there ten seconds later, run orlopctl alarm disarm.",
+             verdict_quota_advice(owner == NULL ? NULL : owner->report));
+    return (const char *)arena_copy(v->arena, bytes_of(text, strlen(text) + 1)).data;
+}
+
 static void check_alarm(const struct verdict_input *in, const struct verdict_alarm *alarm, struct verdict *v)
 {
     const struct verdict_member *owner = NULL;
 
     EACH_MEMBER(m, in)
         owner = m->id == alarm->member ? m : owner;
-    if (alarm->no_space && all_have_room(in))
-        add(v, alarm_nospace_rule, owner, "alarm NOSPACE: writes are rejected")->help =
-            "Every member is well below its quota, so the cause is gone or it was set by hand. Run orlopctl alarm "
-            "disarm.";
-    else if (alarm->no_space)
-        add(v, alarm_nospace_rule, owner, "alarm NOSPACE: writes are rejected");
+    v->is_out_of_space |= alarm->no_space;
+    if (alarm->no_space)
+        verdict_addf(v, alarm_nospace_rule, owner, "alarm NOSPACE: writes are rejected")->help =
+            nospace_advice(in, owner, v);
     else if (!alarm->is_corrupt)
-        add(v, alarm_rule, owner, "an alarm of an unknown type is active");
+        verdict_addf(v, alarm_rule, owner, "an alarm of an unknown type is active");
     else if (alarm->member == 0)
-        add(v, alarm_corrupt_rule, NULL, "alarm CORRUPT: the members' data differs, and no majority agrees")->help =
+        verdict_addf(v, alarm_corrupt_rule, NULL, "alarm CORRUPT: the members' data differs, and no majority agrees")
+            ->help =
             "Decide which member has the right data, save a snapshot of it with orlopctl snapshot save, and restore "
             "all "
             "members from that file. If they already agree, run orlopctl alarm disarm.";
     else if (owner == NULL)
-        add(v, alarm_corrupt_rule, NULL, "alarm CORRUPT: member %" PRIx64 " was removed, but its alarm blocks writes",
-            alarm->member)
+        verdict_addf(v, alarm_corrupt_rule, NULL,
+                     "alarm CORRUPT: member %" PRIx64 " was removed, but its alarm blocks writes", alarm->member)
             ->help = "Run orlopctl alarm disarm.";
     else
-        add(v, alarm_corrupt_rule, owner, "alarm CORRUPT: its data differs from that of the other members");
+        verdict_addf(v, alarm_corrupt_rule, owner, "alarm CORRUPT: its data differs from that of the other members");
 }
 
-static bool has_just_started(const struct report *r)
-{
-    return r != NULL && r->uptime_s != REPORT_UNKNOWN && r->uptime_s < CONNECT_S;
-}
-
-/* Its connections to the other running members, and its comparisons with them. */
-static void check_links(const struct verdict_input *in, const struct verdict_member *m, struct verdict *v)
+/* Its comparisons with the other running members. */
+static void check_data(const struct verdict_input *in, const struct verdict_member *m, struct verdict *v)
 {
     enum report_data worst = REPORT_DATA_VERIFIED;
 
     EACH_MEMBER(other, in) {
         const struct report_link *link = report_link(m->report, other->id);
-        const enum report_data data = link == NULL ? REPORT_DATA_UNKNOWN : (enum report_data)link->data;
+        const enum report_data unsaid = verdict_has_proofs(m) ? REPORT_DATA_UNKNOWN : REPORT_DATA_PARTIAL;
+        const enum report_data data = link == NULL ? unsaid : (enum report_data)link->data;
 
         if (other == m || !other->is_up)
             continue;
-        if (link != NULL && link->connected == 0 && other->report != NULL && !has_just_started(m->report) &&
-            !has_just_started(other->report))
-            add(v, link_down_rule, m, "cannot reach %s", other->name);
         worst = data > worst ? data : worst;
     }
     if (worst == REPORT_DATA_DIFFERENT)
-        add(v, data_differs_rule, m, "consistency check: its data differs from that of other members");
+        verdict_addf(v, data_differs_rule, m, "consistency check: its data differs from that of other members");
     v->data = worst > v->data ? worst : v->data;
 }
 
-/* --- resources and settings ------------------------------------------------------------------- */
-
-static void check_resources(const struct verdict_member *m, const struct report *r, struct verdict *v)
-{
-    if (r->disk_full != 1 && r->disk_free_bytes >= 0 && r->disk_free_bytes < VERDICT_DISK_FREE_BYTES)
-        add(v, disk_low_rule, m, "only %" PRId64 " MB of disk space is free", r->disk_free_bytes / 1000000);
-    if (r->wal_disk_free_bytes >= 0 && r->wal_disk_free_bytes < VERDICT_DISK_FREE_BYTES)
-        add(v, disk_low_rule, m, "only %" PRId64 " MB is free on the disk of its WAL",
-            r->wal_disk_free_bytes / 1000000);
-    if (r->fsync_p99_us > VERDICT_FSYNC_P99_MS * INT64_C(1000))
-        add(v, disk_slow_rule, m, "p99 WAL fsync latency is above %d ms", VERDICT_FSYNC_P99_MS);
-    if (verdict_quota_percent(r) >= VERDICT_QUOTA_PERCENT)
-        add(v, quota_high_rule, m, "%" PRId64 " %% of the storage quota is used", verdict_quota_percent(r));
-    if (r->open_files_max > 0 && r->open_files * 100 > r->open_files_max * VERDICT_FILES_PERCENT)
-        add(v, files_high_rule, m, "%" PRId64 " of %" PRId64 " file descriptors are in use", r->open_files,
-            r->open_files_max);
-    if (r->slow_watchers > 0)
-        add(v, slow_watchers_rule, m, "%" PRId64 " of %" PRId64 " watchers are behind", r->slow_watchers, r->watchers);
-}
+/* --- settings --------------------------------------------------------------------------------- */
 
 static void check_settings(const struct verdict_member *m, const struct report *r, struct verdict *v)
 {
     if (r->unsafe_no_fsync == 1)
-        add(v, no_fsync_rule, m, "--unsafe-no-fsync: a power failure can lose acknowledged writes");
+        verdict_addf(v, no_fsync_rule, m, "--unsafe-no-fsync: a power failure can lose acknowledged writes");
     if (r->force_new_cluster == 1)
-        add(v, forced_rule, m, "--force-new-cluster is still set: a later start can remove all other members");
+        verdict_addf(v, forced_rule, m, "--force-new-cluster is still set: a later start can remove all other members");
     if (r->force_names_nobody == 1)
-        add(v, forced_rule, m, "--force-new-cluster-on names no member, so it has no effect");
+        verdict_addf(v, forced_rule, m, "--force-new-cluster-on names no member, so it has no effect");
     if (r->split_members == 1)
-        add(v, can_split_rule, m,
-            "its --initial-cluster lists only itself: if it starts empty, it forms a second cluster");
+        verdict_addf(v, can_split_rule, m,
+                     "its --initial-cluster lists only itself: if it starts empty, it forms a second cluster");
     if (r->split_members > 1) {
         struct verdict_finding unlikely = can_split_rule;
 
         unlikely.level = VERDICT_NOTE;
-        add(v, unlikely, m,
+        verdict_addf(
+            v, unlikely, m,
             "its --initial-cluster omits voters: if all listed members start empty, they form a second cluster");
     }
     if (r->urls_pending == 1)
-        add(v, urls_pending_rule, m, "the cluster has not registered its --initial-advertise-peer-urls");
+        verdict_addf(v, urls_pending_rule, m, "the cluster has not registered its --initial-advertise-peer-urls");
     if (r->peer_port_admits_clients == 1) {
         struct verdict_finding rule = shared_ca_rule;
 
         if (r->auth_enabled != 1) /* clients have full access anyway */
             rule.level = VERDICT_NOTE;
-        add(v, rule, m, "its peer port accepts client certificates, so a client can bypass users and roles");
+        verdict_addf(v, rule, m, "its peer port accepts client certificates, so a client can bypass users and roles");
     }
     if (r->debug_logging == 1)
-        add(v, debug_logging_rule, m, "debug logging is on, which costs CPU time and disk space");
+        verdict_addf(v, debug_logging_rule, m, "debug logging is on, which costs CPU time and disk space");
 }
 
 /* Only --auto-join and --auto-restore read the token once a cluster exists. */
@@ -373,15 +358,18 @@ static void check_agreement(const struct verdict_input *in, struct verdict *v)
     EACH_MEMBER(m, in) {
         for (const struct verdict_member *other = in->members; other < m; other++)
             if (strcmp(other->name, m->name) == 0)
-                add(v, same_name_rule, m, "members %" PRIx64 " and %" PRIx64 " have the same name", other->id, m->id);
+                verdict_addf(v, same_name_rule, m, "members %" PRIx64 " and %" PRIx64 " have the same name", other->id,
+                             m->id);
         if (versioned != NULL && m->version != NULL && strcmp(m->version, versioned->version) != 0)
-            add(v, version_differs_rule, m, "runs %s, but %s runs %s", m->version, versioned->name, versioned->version);
+            verdict_addf(v, version_differs_rule, m, "runs %s, but %s runs %s", m->version, versioned->name,
+                         versioned->version);
         if (has_token != NULL && uses_token(m->report) && m->report->token_hash != has_token->report->token_hash)
-            add(v, token_differs_rule, m, "its --initial-cluster-token differs from that of %s", has_token->name);
+            verdict_addf(v, token_differs_rule, m, "its --initial-cluster-token differs from that of %s",
+                         has_token->name);
         if (joins != NULL && m->report != NULL && m->report->auto_join == 0)
-            add(v, setting_differs_rule, m, "runs without --auto-join, unlike %s", joins->name);
+            verdict_addf(v, setting_differs_rule, m, "runs without --auto-join, unlike %s", joins->name);
         if (restores != NULL && m->report != NULL && m->report->auto_restore == 0)
-            add(v, setting_differs_rule, m, "runs without --auto-restore, unlike %s", restores->name);
+            verdict_addf(v, setting_differs_rule, m, "runs without --auto-restore, unlike %s", restores->name);
     }
 }
 
@@ -397,8 +385,8 @@ static void check_quotas(const struct verdict_input *in, struct verdict *v)
         if (least == NULL || m->report == NULL || m->report->quota_bytes == REPORT_UNKNOWN ||
             m->report->quota_bytes == least->report->quota_bytes)
             continue;
-        add(v, quota_differs_rule, least, "its quota of %" PRId64 " bytes is smaller than that of %s",
-            least->report->quota_bytes, m->name);
+        verdict_addf(v, quota_differs_rule, least, "its quota of %" PRId64 " bytes is smaller than that of %s",
+                     least->report->quota_bytes, m->name);
         return;
     }
 }
@@ -415,13 +403,15 @@ static void check_backup_target(const struct verdict_member *m, const struct rep
                                 struct verdict *v)
 {
     if (r->has_backup == 0 && m->is_leader)
-        add(v, backup_target_rule, m, "is the leader and has no --backup-target, so nothing is being backed up");
+        verdict_addf(v, backup_target_rule, m,
+                     "is the leader and has no --backup-target, so nothing is being backed up");
     else if (r->has_backup == 0)
-        add(v, backup_partly_off_rule, m, "has no --backup-target, so the backup stops whenever it leads");
+        verdict_addf(v, backup_partly_off_rule, m, "has no --backup-target, so the backup stops whenever it leads");
     else if (r->backup_failing == 1 && leader_works)
-        add(v, backup_target_rule, m, "its backup is failing, although the leader's works: %s", reason_of(r));
+        verdict_addf(v, backup_target_rule, m, "its backup is failing, although the leader's works: %s", reason_of(r));
     if (r->backup_shares_disk == 1)
-        add(v, backup_shares_disk_rule, m, "its backup target is on the same file system as its data directory");
+        verdict_addf(v, backup_shares_disk_rule, m,
+                     "its backup target is on the same file system as its data directory");
 }
 
 /* The leader makes the backup. If its report has none, the other members still know the age of the last one. */
@@ -436,7 +426,7 @@ static void check_backup(const struct verdict_input *in, struct verdict *v)
             source = m;
     }
     if (without == in->member_count)
-        add(v, backup_off_rule, NULL, "continuous backup is not configured");
+        verdict_addf(v, backup_off_rule, NULL, "continuous backup is not configured");
     if (source == NULL)
         return;
     v->backup = source->report;
@@ -444,14 +434,15 @@ static void check_backup(const struct verdict_input *in, struct verdict *v)
         if (m->report != NULL)
             check_backup_target(m, m->report, source->is_leader && v->backup->backup_failing == 0, v);
     if (v->backup->backup_failing == 1)
-        add(v, backup_failing_rule, NULL, "the continuous backup is failing: %s", reason_of(v->backup));
+        verdict_addf(v, backup_failing_rule, NULL, "the continuous backup is failing: %s", reason_of(v->backup));
     else if (v->backup->backup_reason[0] != '\0')
-        add(v, backup_warning_rule, NULL, "backup: %s", v->backup->backup_reason);
+        verdict_addf(v, backup_warning_rule, NULL, "backup: %s", v->backup->backup_reason);
     if (v->backup->backup_age_s > VERDICT_BACKUP_AGE_S)
-        add(v, backup_old_rule, NULL, "the newest backup is %" PRId64 " minutes old", v->backup->backup_age_s / 60);
+        verdict_addf(v, backup_old_rule, NULL, "the newest backup is %" PRId64 " minutes old",
+                     v->backup->backup_age_s / 60);
     else if (v->backup->backup_age_s == REPORT_UNKNOWN && v->backup->backup_failing != 1)
-        add(v, v->backup->backup_missing == 1 ? backup_unknown_rule : backup_pending_rule, NULL,
-            "no restorable backup is known");
+        verdict_addf(v, v->backup->backup_missing == 1 ? backup_unknown_rule : backup_pending_rule, NULL,
+                     "no restorable backup is known");
 }
 
 /* --- the verdict ------------------------------------------------------------------------------ */
@@ -459,11 +450,15 @@ static void check_backup(const struct verdict_input *in, struct verdict *v)
 void verdict_make(const struct verdict_input *in, struct verdict *v)
 {
     size_t up = 0;
-    bool serves;
+    bool serves, is_sound = true;
 
-    EACH_MEMBER(m, in)
-        if (m->report != NULL)
-            check_causes(m, m->report, v);
+    EACH_MEMBER(m, in) {
+        if (m->report == NULL)
+            continue;
+        check_causes(m, m->report, v);
+        is_sound &= verdict_check_certificates(m, v);
+    }
+    is_sound &= verdict_check_links(in, v);
     serves = check_quorum(in, v);
     for (size_t i = 0; i < in->alarm_count; i++)
         check_alarm(in, &in->alarms[i], v);
@@ -471,11 +466,15 @@ void verdict_make(const struct verdict_input *in, struct verdict *v)
         up += m->is_up;
         check_service(m, serves, v);
     }
+    if (!serves || !verdict_check_proofs(in, v) || !is_sound) {
+        v->may_fail = 0;
+        v->can_fail_over = false;
+    }
     EACH_MEMBER(m, in) {
         if (m->report == NULL)
             continue;
-        check_links(in, m, v);
-        check_resources(m, m->report, v);
+        check_data(in, m, v);
+        verdict_check_resources(m, v);
         check_settings(m, m->report, v);
     }
     check_agreement(in, v);
@@ -484,9 +483,10 @@ void verdict_make(const struct verdict_input *in, struct verdict *v)
     if (up < 2 && in->member_count > 1)
         v->data = REPORT_DATA_UNKNOWN; /* nothing to compare with; the members that are down are findings already */
     else if (v->data == REPORT_DATA_UNKNOWN)
-        add(v, data_unverified_rule, NULL, "consistency check: there is no recent result");
+        verdict_addf(v, data_unverified_rule, NULL, "consistency check: there is no recent result");
     else if (v->data == REPORT_DATA_PARTIAL)
-        add(v, data_partial_rule, NULL, "consistency check: not all data could be compared between the members");
+        verdict_addf(v, data_partial_rule, NULL,
+                     "consistency check: not all data could be compared between the members");
     v->level = v->findings != NULL && v->findings->level > VERDICT_GOOD ? v->findings->level : VERDICT_GOOD;
 }
 

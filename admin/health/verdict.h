@@ -1,5 +1,7 @@
 /* verdict -- the health rules: a pure function from the members' reports to findings.
  *
+ * "Good" needs a fresh proof of every promise from every member that makes proofs. A missing one is "unknown".
+ *
  * `orlopctl doctor`, `orlopctl adopt` and the dashboard differ only in how they collect the input. A finding that merely
  * follows from another is left out, and the rest are sorted by level, with causes before their effects.
  * tests/process/monitoring.py holds the Prometheus alerts to the thresholds below. */
@@ -16,7 +18,17 @@ enum {
     VERDICT_BACKUP_AGE_S = 300,
     VERDICT_FSYNC_P99_MS = 64, /* a bucket bound of the histogram, so every way to estimate the quantile agrees */
     VERDICT_DISK_FREE_BYTES = 1000000000,
+    VERDICT_CERTIFICATE_DAYS = 30,
+    VERDICT_PROOF_AGE_MS = 15000,
+    VERDICT_WITNESS_AGE_S = 300,
+    VERDICT_SLOW_MS = 2000, /* for one of a member's own proofs */
 };
+
+#define VERDICT_RENEW_CERTIFICATE                                                                                      \
+    "Replace the certificate and key files; no restart is needed. On a kubeadm host: kubeadm certs renew."
+#define VERDICT_ROTATE_CA                                                                                              \
+    "Rotate the CA: add a new CA certificate to the trusted CA files of all members and clients, reissue their "       \
+    "certificates, then remove the old CA."
 
 struct verdict_member {
     uint64_t id;
@@ -39,7 +51,8 @@ struct verdict_input {
     const struct verdict_member *members;
     const struct verdict_alarm *alarms;
     size_t member_count, alarm_count;
-    bool has_quorum; /* proven by a linearizable read, however few members are known to be up */
+    bool has_quorum;          /* proven by a linearizable read, however few members are known to be up */
+    int64_t proof_age_ms_max; /* 0: VERDICT_PROOF_AGE_MS */
 };
 
 /* From VERDICT_WARN on, a finding is a problem. A note does not raise the level of the verdict. */
@@ -63,8 +76,10 @@ struct verdict { /* starts zeroed, except for the arena */
     bool has_problem[VERDICT_TOPICS];
     enum verdict_level level; /* of the worst finding */
     size_t voters, voters_up, quorum;
-    size_t may_fail;    /* further voters that can fail without loss of quorum */
-    bool can_fail_over; /* both of two voters report that the witness would vote for them */
+    size_t may_fail;      /* further voters whose failure the cluster is known to survive */
+    bool can_fail_over;   /* both of two voters report that the witness would vote for them */
+    bool awaits_proofs;   /* some have neither succeeded nor failed recently, so later reports will say more */
+    bool is_out_of_space; /* the NOSPACE alarm is active */
     enum report_data data;
     const struct report *backup; /* the report that describes the backup; NULL: none does */
 };

@@ -513,6 +513,39 @@ struct trust_period trust_period(const STACK_OF(X509) * way)
     return p;
 }
 
+static bool is_renewed(X509 *x, const STACK_OF(X509) * all)
+{
+    for (int i = 0; i < sk_X509_num(all) && X509_check_ca(x) != 0; i++) {
+        const X509 *other = sk_X509_value(all, i);
+
+        if (X509_subject_name_cmp(x, other) == 0 &&
+            seconds_of(X509_get0_notAfter(other)) > seconds_of(X509_get0_notAfter(x)))
+            return true;
+    }
+    return false;
+}
+
+int64_t trust_file_expiry(const char *file)
+{
+    X509_STORE *store;
+    STACK_OF(X509) * all;
+    int64_t first = 0;
+    char report[1];
+
+    if (trust_open(file, report, sizeof report, &store) != OK)
+        return 0;
+    all = X509_STORE_get1_all_certs(store);
+    for (int i = 0; i < sk_X509_num(all); i++) {
+        const int64_t until = seconds_of(X509_get0_notAfter(sk_X509_value(all, i)));
+
+        if ((first == 0 || until < first) && !is_renewed(sk_X509_value(all, i), all))
+            first = until;
+    }
+    sk_X509_pop_free(all, X509_free);
+    X509_STORE_free(store);
+    return first;
+}
+
 /* --- keys ---------------------------------------------------------------------------------------------------------------- */
 
 int trust_no_passphrase(char *buf, int size, int writing, void *asked)

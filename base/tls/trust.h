@@ -51,6 +51,8 @@ struct trust_period {
     int64_t from, until; /* `until` is within */
 };
 struct trust_period trust_period(const STACK_OF(X509) * way); /* of none: always */
+/* When the first certificate of a PEM file expires; a CA that the file also has renewed does not count. 0: it cannot be read. */
+int64_t trust_file_expiry(const char *file);
 static inline bool trust_period_has(const struct trust_period *p, int64_t now)
 {
     return now >= p->from && now <= p->until;

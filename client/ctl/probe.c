@@ -166,8 +166,12 @@ static void read_links(const char *metrics, struct report *r)
         const uint64_t id = strtoull(at + strlen("Remote=\""), &end, 16);
 
         /* Without the uptime, a missing connection may only mean that the member has just started. */
-        r->links[r->link_count++] = (struct report_link){id, strncmp(end, "\"} 1", 4) == 0 ? 1 : REPORT_UNKNOWN,
-                                                         REPORT_UNKNOWN, REPORT_UNKNOWN, data};
+        r->links[r->link_count++] =
+            (struct report_link){.id = id,
+                                 .connected = strncmp(end, "\"} 1", 4) == 0 ? 1 : REPORT_UNKNOWN,
+                                 .silent_s = REPORT_UNKNOWN,
+                                 .lag = REPORT_UNKNOWN,
+                                 .data = data};
     }
 }
 
@@ -224,6 +228,18 @@ void probe_report(struct ctl *c, struct probe *p)
     r->debug_logging = strcmp(probe_flag(c, p, "log-level") ?: "", "debug") == 0;
     r->disk_hangs = p->kind == PROBE_ORLOP && strstr(probe_page(c, p, "/readyz"), "writes wait for the disk") != NULL;
     p->report = r;
+}
+
+bool probe_report_again(struct ctl *c, struct probe *p)
+{
+    struct probe again = *p;
+
+    again.report = NULL;
+    probe_report(c, &again);
+    if (again.report == NULL || again.report->has_proofs != p->report->has_proofs)
+        return false;
+    *p = again;
+    return true;
 }
 
 /* --- the input of the verdict ------------------------------------------------------------------- */

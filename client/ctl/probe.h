@@ -26,6 +26,7 @@ struct probe {
 void probe_init(struct ctl *c, const Etcdserverpb__Member *member, struct probe *out); /* borrows `member` */
 void probe_status(struct ctl *c, struct probe *probes, size_t count);                  /* in parallel */
 void probe_report(struct ctl *c, struct probe *p);                                     /* also sets `kind` */
+bool probe_report_again(struct ctl *c, struct probe *p); /* false: there is no new one, and *p is unchanged */
 enum probe_kind probe_find_kind(struct ctl *c, const struct probe *p);
 const char *probe_page(struct ctl *c, const struct probe *p,
                        const char *path); /* with any HTTP status; "": no response */

@@ -8,41 +8,24 @@
 #include "base/version.h"
 #include "server/drivers/dashboard_state.h"
 #include "server/drivers/ignored_flags.h"
+#include "server/drivers/outlook.h"
 #include "server/drivers/server_auto_join.h"
 #include "server/drivers/server_backup.h"
 #include "server/drivers/shared_ca.h"
 #include "server/metrics/process_stats.h"
-#include "server/node/node_compare.h"
-#include "server/node/witness/node_witness.h"
+#include "server/node/health/node_proofs.h"
 
 enum { POLL_TIMEOUT_MS = 5000, REPORT_AGE_MS_MAX = 10000, HEX_BYTES = 17 };
 
 /* --- this member's report --------------------------------------------------------------------- */
 
-static struct report_link link_to(const struct dashboard_facts *f, const struct raft_status *raft, uint64_t id)
+static void report_silence(const struct dashboard_facts *f, struct report_link *link)
 {
-    static const enum report_data results[CONSISTENCY_COUNT] = {
-        [CONSISTENCY_UNKNOWN] = REPORT_DATA_UNKNOWN,
-        [CONSISTENCY_PARTIAL] = REPORT_DATA_PARTIAL,
-        [CONSISTENCY_VERIFIED] = REPORT_DATA_VERIFIED,
-        [CONSISTENCY_DIFFERENT] = REPORT_DATA_DIFFERENT,
-    };
-    struct report_link link = {.id = id,
-                               .connected = node_connected_ms(f->node, id) > 0,
-                               .silent_s = REPORT_UNKNOWN,
-                               .lag = REPORT_UNKNOWN,
-                               .data = results[node_consistency(f->node, id)]};
     const uint64_t now_ms = runtime_now_ms(f->runtime);
-    struct raft_peer_status progress;
     struct peer_stats stats;
 
-    if (peers_stats_of(f->peers, id, &stats) && stats.last_received_ms != 0)
-        link.silent_s = now_ms > stats.last_received_ms ? (int64_t)((now_ms - stats.last_received_ms) / 1000) : 0;
-    /* A new leader knows no follower's position until that follower responds. */
-    if (raft->role == RAFT_LEADER && node_peer_status(f->node, id, &progress) &&
-        (progress.match > 0 || progress.state == RAFT_SNAPSHOT))
-        link.lag = (int64_t)(raft->last_index - progress.match);
-    return link;
+    if (peers_stats_of(f->peers, link->id, &stats) && stats.last_received_ms != 0)
+        link->silent_s = now_ms > stats.last_received_ms ? (int64_t)((now_ms - stats.last_received_ms) / 1000) : 0;
 }
 
 static void report_backup(const struct dashboard_facts *f, struct report *out)
@@ -72,55 +55,45 @@ static int64_t token_hash(const struct dashboard_facts *f)
     return hash[0] << 16 | hash[1] << 8 | hash[2];
 }
 
+static void report_settings(const struct dashboard_facts *f, struct report *out)
+{
+    out->quota_bytes = f->config->quota_backend_bytes > 0 ? f->config->quota_backend_bytes : 0;
+    out->unsafe_no_fsync = f->config->unsafe_no_fsync;
+    out->debug_logging = f->config->log_level == LOG_DEBUG;
+    out->force_new_cluster = f->config->force_new_cluster;
+    out->force_names_nobody = ignored_flags_force_names_nobody(f->config, node_cluster(f->node));
+    out->auto_join = f->config->auto_join;
+    out->auto_restore = f->config->auto_restore;
+    out->token_hash = token_hash(f);
+    out->split_members = f->auto_join == NULL ? 0 : (int64_t)server_auto_join_split_members(f->auto_join);
+    out->urls_pending = f->auto_join != NULL && server_auto_join_urls_pending(f->auto_join);
+    out->peer_port_admits_clients = shared_ca_admits_clients(f->shared_ca);
+}
+
 void dashboard_cluster_report(const struct dashboard_facts *f, struct report *out)
 {
-    const struct cluster_info *c = node_cluster(f->node);
     const struct dashboard_disks disks = dashboard_disks(f->config, f->store);
     const uint64_t resident_bytes = process_stats_resident_bytes();
     struct watch_hub_stats hub;
-    struct raft_status raft;
 
-    node_raft_status(f->node, &raft);
+    node_report(f->node, out);
     watch_hub_stats(node_watch_hub(f->node), &hub);
-    *out = (struct report){
-        .version = ORLOP_VERSION,
-        .uptime_s = (int64_t)((runtime_now_ms(f->runtime) - f->started_ms) / 1000),
-        .memory_bytes = resident_bytes > 0 ? (int64_t)resident_bytes : REPORT_UNKNOWN,
-        .has_leader = raft.leader != 0,
-        .is_leader = raft.role == RAFT_LEADER,
-        .db_bytes = kv_view_db_bytes(node_view(f->node)),
-        .quota_bytes = f->config->quota_backend_bytes > 0 ? f->config->quota_backend_bytes : 0,
-        .open_files = REPORT_UNKNOWN, /* too costly to count at every poll */
-        .open_files_max = REPORT_UNKNOWN,
-        .disk_free_bytes = disks.data_free_bytes,
-        .wal_disk_free_bytes = disks.are_separate ? disks.wal_free_bytes : REPORT_UNKNOWN,
-        .disk_hangs = node_log_hangs(f->node) || node_is_stalled(f->node),
-        .fsync_p99_us = hour_sync_p99_us(f->hour, &stage_stats(f->store->booted.stage)->fsync_seconds),
-        .disk_full = stage_disk_full(f->store->booted.stage),
-        .watchers = (int64_t)hub.watchers,
-        .slow_watchers = (int64_t)hub.slow_watchers,
-        .other_history_peers = f->peers == NULL ? 0 : (int64_t)peers_strangers(f->peers),
-        .unsafe_no_fsync = f->config->unsafe_no_fsync,
-        .debug_logging = f->config->log_level == LOG_DEBUG,
-        .force_new_cluster = f->config->force_new_cluster,
-        .force_names_nobody = ignored_flags_force_names_nobody(f->config, c),
-        .auto_join = f->config->auto_join,
-        .auto_restore = f->config->auto_restore,
-        .token_hash = token_hash(f),
-        .split_members = f->auto_join == NULL ? 0 : (int64_t)server_auto_join_split_members(f->auto_join),
-        .urls_pending = f->auto_join != NULL && server_auto_join_urls_pending(f->auto_join),
-        .peer_port_admits_clients = shared_ca_admits_clients(f->shared_ca),
-        .auth_enabled = node_auth(f->node)->enabled,
-        .has_witness = node_needs_witness(f->node),
-        .one_copy = raft.witness.one_copy,
-        .lacks_writes = raft.witness.awaited != 0,
-    };
-    snprintf(out->witness_problem, sizeof out->witness_problem, "%s", node_witness_problem(f->node) ?: "");
-    report_backup(f, out);
+    snprintf(out->version, sizeof out->version, "%s", ORLOP_VERSION);
+    out->uptime_s = (int64_t)((runtime_now_ms(f->runtime) - f->started_ms) / 1000);
+    out->memory_bytes = resident_bytes > 0 ? (int64_t)resident_bytes : REPORT_UNKNOWN;
+    out->disk_free_bytes = disks.data_free_bytes;
+    out->wal_disk_free_bytes = disks.are_separate ? disks.wal_free_bytes : REPORT_UNKNOWN;
+    out->free_inodes = disks.free_inodes;
+    out->fsync_p99_us = hour_sync_p99_us(f->hour, &stage_stats(f->store->booted.stage)->fsync_seconds);
+    out->watchers = (int64_t)hub.watchers;
+    out->slow_watchers = (int64_t)hub.slow_watchers;
+    out->other_history_peers = f->peers == NULL ? 0 : (int64_t)peers_strangers(f->peers);
     out->has_sample = hour_newest(f->hour, &out->sample);
-    for (size_t i = 0; i < c->member_count && out->link_count < REPORT_LINKS_MAX; i++)
-        if (c->members[i].id != f->store->booted.member_id)
-            out->links[out->link_count++] = link_to(f, &raft, c->members[i].id);
+    report_settings(f, out);
+    report_backup(f, out);
+    outlook_report(f->outlook, out);
+    for (size_t i = 0; i < out->link_count; i++)
+        report_silence(f, &out->links[i]);
 }
 
 /* --- polling ---------------------------------------------------------------------------------- */
@@ -354,5 +327,5 @@ struct dashboard_view dashboard_cluster_view(const struct dashboard_cluster *c, 
 
         judged[i].lag = link == NULL ? REPORT_UNKNOWN : link->lag;
     }
-    return (struct dashboard_view){{judged, alarms_of(cluster, arena), count, cluster->alarm_count, false}, shown};
+    return (struct dashboard_view){{judged, alarms_of(cluster, arena), count, cluster->alarm_count, false, 0}, shown};
 }

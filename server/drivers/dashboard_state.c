@@ -12,11 +12,18 @@
 #include "server/metrics/process_stats.h"
 #include "server/pages/usage_pages.h"
 
+/* Some file systems have no limit, and report none. */
+static void note_inodes(const struct statvfs *space, struct dashboard_disks *d)
+{
+    if (space->f_files > 0 && (d->free_inodes == REPORT_UNKNOWN || (int64_t)space->f_favail < d->free_inodes))
+        d->free_inodes = (int64_t)space->f_favail;
+}
+
 struct dashboard_disks dashboard_disks(const struct config *config, const struct server_store *store)
 {
     struct disk *disk = data_dir_disk(store->dir);
     const char *wal = data_dir_wal(store->dir);
-    struct dashboard_disks d = {REPORT_UNKNOWN, REPORT_UNKNOWN, false};
+    struct dashboard_disks d = {REPORT_UNKNOWN, REPORT_UNKNOWN, REPORT_UNKNOWN, false};
     struct stat wal_stat, data_stat;
     struct statvfs space;
     uint64_t bytes;
@@ -25,10 +32,14 @@ struct dashboard_disks dashboard_disks(const struct config *config, const struct
         d.data_free_bytes = (int64_t)bytes;
     d.are_separate = wal[0] == '/' && stat(wal, &wal_stat) == 0 && stat(config->data_dir, &data_stat) == 0 &&
                      wal_stat.st_dev != data_stat.st_dev;
-    if (!d.are_separate)
+    if (statvfs(config->data_dir, &space) == 0)
+        note_inodes(&space, &d);
+    if (!d.are_separate) {
         d.wal_free_bytes = d.data_free_bytes;
-    else if (statvfs(wal, &space) == 0)
+    } else if (statvfs(wal, &space) == 0) {
         d.wal_free_bytes = (int64_t)(space.f_bavail * space.f_frsize);
+        note_inodes(&space, &d);
+    }
     return d;
 }
 

@@ -10,6 +10,7 @@
 #include "server/peers/peers.h"
 
 struct auth_user;
+struct outlook;
 struct server_auto_join;
 struct server_backup;
 struct shared_ca;
@@ -25,6 +26,7 @@ struct dashboard_facts { /* all borrowed */
     struct usage *usage;                      /* NULL: it is not counted */
     const struct server_auto_join *auto_join; /* NULL: the flag is not set */
     struct shared_ca *shared_ca;
+    struct outlook *outlook;
     /* Filled in by server_dashboard.c: */
     uint64_t started_ms;
     const struct hour *hour, *cluster_hour;
@@ -34,8 +36,8 @@ struct dashboard_facts { /* all borrowed */
 };
 
 struct dashboard_disks {
-    int64_t data_free_bytes, wal_free_bytes; /* or REPORT_UNKNOWN */
-    bool are_separate;                       /* the WAL is on another file system */
+    int64_t data_free_bytes, wal_free_bytes, free_inodes; /* or REPORT_UNKNOWN */
+    bool are_separate;                                    /* the WAL is on another file system */
 };
 struct dashboard_disks dashboard_disks(const struct config *config, const struct server_store *store);
 

@@ -5,6 +5,7 @@
 #include "server/dashboard/page.h"
 #include "server/gateway/gateway.h"
 #include "server/metrics/process_stats.h"
+#include "server/node/health/node_proofs.h"
 
 struct server_dashboard {
     struct server_dashboard_options o;
@@ -96,7 +97,7 @@ void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_
     dashboard_cluster_poll(&d->cluster, &f);
 }
 
-void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool counts_files,
+void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool for_client,
                              struct buf *out)
 {
     const struct dashboard_facts f = complete(d, facts);
@@ -104,7 +105,9 @@ void server_dashboard_report(const struct server_dashboard *d, const struct dash
     struct report report;
 
     dashboard_cluster_report(&f, &report);
-    if (counts_files) {
+    if (for_client) {
+        node_prove_again(f.node);
+        runtime_wake(d->o.runtime);
         process_stats_read(&process);
         report.open_files = (int64_t)process.fd_count;
         report.open_files_max = (int64_t)process.fd_limit;

@@ -26,8 +26,9 @@ struct server_dashboard *server_dashboard_new(const struct server_dashboard_opti
 void server_dashboard_free(struct server_dashboard *d); /* after the runtime; NULL is fine */
 /* Samples the load and polls the other members; call it every few seconds. */
 void server_dashboard_sample(struct server_dashboard *d, const struct dashboard_facts *facts);
-/* Appends the response to /orlop/status. Counting open files takes time, so the peers' frequent polls go without. */
-void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool counts_files,
+/* Appends the response to /orlop/status. Only a client's request counts the open files and repeats the proofs:
+ * the peers poll too often for that. */
+void server_dashboard_report(const struct server_dashboard *d, const struct dashboard_facts *facts, bool for_client,
                              struct buf *out);
 /* facts->node NULL: the member has not started yet. False: not one of its pages. */
 bool server_dashboard_page(struct server_dashboard *d, const struct dashboard_facts *facts, struct rpc_server *rpc,

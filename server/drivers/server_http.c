@@ -8,12 +8,14 @@
 #include "base/version.h"
 #include "server/drivers/ignored_flags.h"
 #include "server/drivers/io_loops.h"
+#include "server/drivers/outlook.h"
 #include "server/drivers/revision_page.h"
 #include "server/drivers/server_auto_join.h"
 #include "server/drivers/server_backup.h"
 #include "server/drivers/server_dashboard.h"
 #include "server/gateway/gateway.h"
 #include "server/metrics/metrics_peers.h"
+#include "server/node/health/node_proofs.h"
 #include "server/node/node_compare.h"
 #include "server/node/witness/node_witness.h"
 #include "server/pages/usage_pages.h"
@@ -40,6 +42,7 @@ struct server_http {
     uint64_t known_gets;       /* cache hits of publisher_get(), noted already */
     char version_shown[16];    /* of the cluster */
     struct revision_page revision_page;
+    struct outlook outlook;
     uint64_t peer_wait_ends_ms;
 };
 
@@ -160,6 +163,32 @@ static void read_done(struct node_read *read, enum status status)
     mem_free(r);
 }
 
+/* A read succeeds although writes or lease renewals fail. True: `page` is done, with that failure. */
+static bool fails_otherwise(const struct server_http *h, struct endpoint_read *page)
+{
+    static const char *const failures[] = {[REPORT_WRITES] = "writes do not complete",
+                                           [REPORT_LEASES] = "lease renewals fail",
+                                           [REPORT_CALLS] = "new clients are refused"};
+    char text[2 * REPORT_ERROR_BYTES];
+
+    if (node_log_hangs(h->node)) {
+        endpoint_read_done(page, "orlop: writes wait for the disk of this member, which is not responding");
+        return true;
+    }
+    for (enum report_own_proof i = 0; i < REPORT_OWN_PROOFS && node_has_leader(h->node); i++) {
+        const struct report_proof proof = node_own_proof(h->node, i);
+
+        /* A full disk has its own reason, which the caller may exclude. */
+        if (proof.error[0] == '\0' || i == REPORT_READS ||
+            (i == REPORT_WRITES && stage_disk_full(h->store->booted.stage)))
+            continue;
+        snprintf(text, sizeof text, "orlop: %s: %s", failures[i], proof.error);
+        endpoint_read_done(page, text);
+        return true;
+    }
+    return false;
+}
+
 static void read_key(void *ctx, bool serializable, struct endpoint_read *page)
 {
     struct server_http *h = ctx;
@@ -169,11 +198,8 @@ static void read_key(void *ctx, bool serializable, struct endpoint_read *page)
         endpoint_read_done(page, status_text(STATUS_TIMEOUT));
         return;
     }
-    /* A sole voter reads on, and nothing else would tell that every write times out. */
-    if (!serializable && node_log_hangs(h->node)) {
-        endpoint_read_done(page, "orlop: writes wait for the disk of this member, which is not responding");
+    if (!serializable && fails_otherwise(h, page))
         return;
-    }
     if (serializable || node_reads_now(h->node)) {
         look(h, page);
         return;
@@ -466,6 +492,43 @@ static void set_witness(struct server_http *h)
     set(h, METRIC_WITNESS_ONE_COPY, raft.witness.one_copy);
 }
 
+static void set_proof(struct server_http *h, const char *name, bool fails)
+{
+    char label[32];
+
+    snprintf(label, sizeof label, "proof=\"%s\"", name);
+    metrics_set(h->metrics, METRIC_PROOF_FAILING, label, fails);
+}
+
+/* A member that is down, and a missing leader, have their own metrics. */
+static void set_proofs(struct server_http *h)
+{
+    const struct cluster_info *c = node_cluster(h->node);
+
+    for (enum report_own_proof which = 0; which < REPORT_OWN_PROOFS; which++)
+        set_proof(h, report_own_proof_names[which],
+                  node_has_leader(h->node) && node_own_proof(h->node, which).error[0] != '\0');
+    for (enum report_link_proof which = 0; which < REPORT_LINK_PROOFS; which++) {
+        bool fails = false;
+
+        for (const struct member_info *m = c->members; m < c->members + c->member_count; m++)
+            fails |= node_connected_ms(h->node, m->id) > 0 && node_link_proof(h->node, m->id, which).error[0] != '\0';
+        set_proof(h, report_link_proof_names[which], fails);
+    }
+}
+
+static void set_certificates(struct server_http *h)
+{
+    char label[48];
+
+    outlook_read_certificates(&h->outlook);
+    for (size_t i = 0; i < REPORT_CERTIFICATES; i++) {
+        snprintf(label, sizeof label, "flag=\"%s\"", report_certificate_flags[i]);
+        if (h->outlook.expiry_unix_s[i] != 0)
+            metrics_set(h->metrics, METRIC_CERTIFICATE_EXPIRY, label, h->outlook.expiry_unix_s[i]);
+    }
+}
+
 static void set_peers(struct server_http *h)
 {
     enum { PEERS_MAX = 64 };
@@ -507,6 +570,8 @@ static void render(void *ctx, bool client, struct buf *out)
         set_disk(h);
         set_tracing(h);
         set_alarms(h);
+        set_proofs(h);
+        set_certificates(h);
         set_rpc(h);
         show_times(h);
         if (h->peers != NULL)
@@ -548,7 +613,7 @@ static bool refuses(struct server_http *h, bool client, struct http_request *r)
     return true;
 }
 
-static struct dashboard_facts facts(const struct server_http *h)
+static struct dashboard_facts facts(struct server_http *h)
 {
     return (struct dashboard_facts){
         .config = h->o.config,
@@ -560,6 +625,7 @@ static struct dashboard_facts facts(const struct server_http *h)
         .usage = h->o.usage,
         .auto_join = h->auto_join,
         .shared_ca = h->o.shared_ca,
+        .outlook = &h->outlook,
     };
 }
 
@@ -604,12 +670,13 @@ void server_http_sample(struct server_http *h)
 {
     const struct dashboard_facts f = facts(h);
 
+    outlook_sample(&h->outlook, &f);
     server_dashboard_sample(h->dashboard, &f);
 }
 
 void server_http_report(void *ctx, struct buf *out)
 {
-    const struct server_http *h = ctx;
+    struct server_http *h = ctx;
     const struct dashboard_facts f = facts(h);
 
     server_dashboard_report(h->dashboard, &f, false, out);
@@ -638,6 +705,8 @@ struct server_http *server_http_new(const struct server_http_options *o)
 
     h->o = *o;
     h->revision_page.runtime = o->runtime;
+    h->outlook.tls = o->tls;
+    outlook_read_certificates(&h->outlook);
     if (o->config->enable_grpc_gateway) {
         h->gateway = gateway_new(
             &(struct gateway_options){.runtime = o->runtime, .grpc = o->grpc, .auth_enabled = auth_enabled, .ctx = h});

@@ -13,6 +13,7 @@ struct io_loops;
 struct server_auto_join;
 struct server_backup;
 struct server_http;
+struct server_tls;
 struct publisher;
 struct shared_ca;
 struct slow_calls;
@@ -29,6 +30,7 @@ struct server_http_options {
     struct usage *usage;                    /* borrowed; NULL: nobody counts it */
     struct slow_calls *slow;                /* borrowed; for the dashboard */
     struct shared_ca *shared_ca;            /* borrowed */
+    const struct server_tls *tls;           /* borrowed */
 };
 
 /* Made before the listeners; says "no leader" until it is attached. */

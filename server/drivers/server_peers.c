@@ -45,9 +45,24 @@ struct server_peers {
 
 struct asked {
     struct server_peers *p;
-    uint64_t ask_id;
+    uint64_t ask_id, to;
+    enum node_question kind;
     struct snapshot_trip trip; /* ASK_SNAPSHOT_OFFER */
 };
+
+/* Why there is no answer that counts; NULL: there is one. */
+static const char *error_of(const struct asked *a, const struct peers_response *r)
+{
+    struct peer_stats peer;
+
+    if (r->status == 0)
+        return r->error;
+    if (r->from != 0 && r->from != a->to)
+        return "a different member responds at the peer URL";
+    if (a->kind == ASK_LINK_MESSAGES && peers_stats_of(a->p->transport, a->to, &peer) && !peer.streams_deliver)
+        return "a Raft stream delivers nothing";
+    return NULL;
+}
 
 static void answered(void *ctx, const struct peers_response *r)
 {
@@ -58,8 +73,11 @@ static void answered(void *ctx, const struct peers_response *r)
                       : r->status == 404 ? SNAPSHOT_NOT_WANTED
                                          : SNAPSHOT_FAILED,
                       runtime_fresh_ns());
-    if (a->p->node != NULL)
-        node_answered(a->p->node, a->ask_id, r->status, r->body);
+    if (a->p->node != NULL) {
+        const char *error = error_of(a, r);
+
+        node_answered(a->p->node, a->ask_id, error == NULL ? r->status : 0, error == NULL ? r->body : bytes_str(error));
+    }
     mem_free(a);
 }
 
@@ -93,7 +111,7 @@ void server_peers_ask(struct server_peers *p, uint64_t to, uint64_t ask_id, enum
         .ctx = a,
     };
 
-    *a = (struct asked){.p = p, .ask_id = ask_id};
+    *a = (struct asked){.p = p, .ask_id = ask_id, .to = to, .kind = kind};
     switch (kind) {
     case ASK_LEASE_RENEW:
         snprintf(path, sizeof path, "/leases");
@@ -120,6 +138,13 @@ void server_peers_ask(struct server_peers *p, uint64_t to, uint64_t ask_id, enum
     case ASK_MEMBER_VERSION:
         request.method = "GET";
         snprintf(path, sizeof path, "/version");
+        break;
+    case ASK_LINK_MESSAGES:
+    case ASK_LINK_DIAL:
+        request.method = "GET";
+        snprintf(path, sizeof path, "/raft/probing");
+        request.urgent = true;
+        request.own_connection = kind == ASK_LINK_DIAL;
         break;
     case ASK_PROMOTE:
         snprintf(path, sizeof path, "/members/promote/%.*s", (int)take_token(body, &headers), body.data);

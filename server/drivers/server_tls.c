@@ -83,13 +83,15 @@ err_t server_tls_open(const struct config *c, char *report, size_t report_size, 
     struct server_tls t = {.client = client_of(c), .peer = peer_of(c)};
     err_t err = OK;
 
-    if (c->auto_tls && c->cert_file[0] == '\0' &&
-        (any_tls(&c->listen_client_urls) || any_tls(&c->listen_client_http_urls) || any_tls(&c->listen_metrics_urls))) {
+    t.client_in_use =
+        any_tls(&c->listen_client_urls) || any_tls(&c->listen_client_http_urls) || any_tls(&c->listen_metrics_urls);
+    t.peer_in_use = any_tls(&c->listen_peer_urls);
+    if (c->auto_tls && c->cert_file[0] == '\0' && t.client_in_use) {
         err = make_pair(c, "client", &c->listen_client_urls, report, report_size, &t.paths[0], &t.paths[1]);
         t.client.cert_file = t.paths[0];
         t.client.key_file = t.paths[1];
     }
-    if (err == OK && c->peer_auto_tls && c->peer_cert_file[0] == '\0' && any_tls(&c->listen_peer_urls)) {
+    if (err == OK && c->peer_auto_tls && c->peer_cert_file[0] == '\0' && t.peer_in_use) {
         err = make_pair(c, "peer", &c->listen_peer_urls, report, report_size, &t.paths[2], &t.paths[3]);
         t.peer.cert_file = t.paths[2];
         t.peer.key_file = t.paths[3];

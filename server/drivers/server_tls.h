@@ -10,6 +10,7 @@
 struct server_tls {
     struct tls_options client, peer; /* borrow from the configuration and from the paths below */
     bool peer_possible;              /* there is something to serve https with between members */
+    bool client_in_use, peer_in_use; /* a listener of that kind has TLS */
     char *paths[4];                  /* made: client cert, key, peer cert, key; or NULL */
 };
 

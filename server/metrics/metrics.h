@@ -137,6 +137,8 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "The value of --backup-verify-interval; 0 = never.")                                                             \
     X(BACKUP_VERIFIED, "orlop_backup_verified_timestamp_seconds", GAUGE, 0, 0,                                         \
       "Unix time of the last successful backup verification (test restore).")                                          \
+    X(CERTIFICATE_EXPIRY, "orlop_certificate_expiry_timestamp_seconds", GAUGE, 0, 0,                                   \
+      "Unix time at which the first certificate in a TLS file expires, by the flag that names the file.")              \
     X(CONSISTENCY, "orlop_consistency_members", GAUGE, 0, 0, "Other members, by the result of the consistency check.") \
     X(DB_LIVE_SIZE, "orlop_db_live_size_bytes", GAUGE, 0, 0, "Database size without the history, in bytes.")           \
     X(DB_PHYSICAL_SIZE, "orlop_db_physical_size_bytes", GAUGE, 0, 0, "Size of the database files on disk, in bytes.")  \
@@ -157,6 +159,8 @@ enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
       "Proposals that were lost in a leader change and submitted again.")                                              \
     X(READ_BLOCK_BYTES, "orlop_read_block_bytes_total", COUNTER, 0, 0,                                                 \
       "Compressed bytes of the SST blocks that scans and value reads have loaded.")                                    \
+    X(PROOF_FAILING, "orlop_proof_failing", GAUGE, 0, 0,                                                               \
+      "1 while a proof of health fails: writes, reads, leases, calls, or messages or dial to a connected member.")     \
     X(READ_FALLBACKS, "orlop_read_fallbacks_total", COUNTER, 0, 0,                                                     \
       "Value lookups that fell back to RocksDB: the value was not flushed yet, or its SST file could not be read "     \
       "directly.")                                                                                                     \

@@ -46,7 +46,7 @@ static size_t connections_max(const struct listener *l)
 }
 
 /* Of all loops together. Members, whose connections are handed on, have a reserve and do not wait for clients. */
-static bool is_full(const struct listener *l)
+bool listener_is_full(const struct listener *l)
 {
     size_t count = l->port.loop->connections;
 
@@ -59,7 +59,7 @@ static bool is_full(const struct listener *l)
 
 static void update_poll(struct listener *l)
 {
-    bool poll = l->serving && l->handle_open && !l->port.closing && l->retry.entry.place == 0 && !is_full(l);
+    bool poll = l->serving && l->handle_open && !l->port.closing && l->retry.entry.place == 0 && !listener_is_full(l);
 
     if (poll && !l->polling)
         uv_poll_start(&l->poll, UV_READABLE, on_acceptable);
@@ -102,7 +102,7 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
     struct runtime *r = l->r;
 
     (void)status, (void)events;
-    for (int i = 0; i < ACCEPTS_PER_TURN && !is_full(l); i++) {
+    for (int i = 0; i < ACCEPTS_PER_TURN && !listener_is_full(l); i++) {
         int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             close_on_fork(fd);
@@ -122,9 +122,9 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
         if (errno != ECONNABORTED && errno != EINTR)
             break;
     }
-    if (is_full(l))
+    if (listener_is_full(l))
         warn_of_waiting(l);
-    if (l->io_listener_count > 0 && is_full(l)) /* other loops do not say when there is room again */
+    if (l->io_listener_count > 0 && listener_is_full(l)) /* other loops do not say when there is room again */
         net_timer_set(r, &l->retry, uv_now(&r->loop) + ACCEPT_RETRY_MS);
     update_poll(l); /* the cap may be reached */
 }
@@ -133,7 +133,7 @@ static void on_retry(struct net_timer *t)
 {
     struct listener *l = LIST_ENTRY(t, struct listener, retry);
 
-    if (l->io_listener_count > 0 && !l->port.closing && is_full(l))
+    if (l->io_listener_count > 0 && !l->port.closing && listener_is_full(l))
         net_timer_set(l->r, &l->retry, uv_now(&l->r->loop) + ACCEPT_RETRY_MS);
     update_poll(l);
 }

@@ -49,6 +49,10 @@ enum node_question {
     /* POST /members/promote/<id>; the body is the id in decimal, and on the way out perhaps a space and a token -> JSON array of members */
     ASK_PROMOTE,
     ASK_MEMBER_VERSION, /* GET /version: nothing -> {"etcdserver":"3.7.1",...} */
+    /* GET /raft/probing, which the transport answers itself: with a body of several packets, and on a new connection.
+     * The first also fails while a stream from that member delivers nothing. */
+    ASK_LINK_MESSAGES,
+    ASK_LINK_DIAL,
 };
 
 /* What a member says of itself that the released version could not. */
@@ -120,6 +124,8 @@ struct node_options {
     bool (*knows)(void *ctx, uint64_t peer, const char *capability);
     /* Another process may be running on a copy of this data directory. NULL: nobody looks for one. */
     bool (*may_be_copy)(void *ctx);
+    /* Why a new client would be refused or kept waiting now; NULL: it would be served. The function may be NULL too. */
+    const char *(*refuses_clients)(void *ctx);
     uint64_t (*fresh_ms)(void *ctx); /* the same clock as now_ms, read anew */
     uint64_t (*wall_ms)(void *ctx);  /* Unix time, which may jump. NULL: entries get no stamps */
     /* A received snapshot waits in the log and beside the tables: close this node and its store and
@@ -275,7 +281,7 @@ struct node_asked {
 void node_asked(struct node *n, struct node_asked *a, enum node_question kind, struct bytes body);
 /* Not while the stage runs. */
 void node_asked_forget(struct node *n, struct node_asked *a);
-/* http_status 0: no answer. */
+/* http_status 0: no answer, and `body` may say why. */
 void node_answered(struct node *n, uint64_t ask_id, int http_status, struct bytes body);
 
 /* --- state ------------------------------------------------------------------------------------------------------------- */
@@ -338,6 +344,7 @@ bool node_is_ready(const struct node *n);
 const struct member_info *node_name_owner(const struct node *n);
 void node_raft_status(const struct node *n, struct raft_status *out);
 size_t node_request_bytes_max(const struct node *n);
+int64_t node_quota_counted_bytes(const struct node *n); /* at the quota, writes are rejected */
 
 struct node_stats {
     uint64_t proposals_applied, proposals_committed, proposals_failed, proposals_pending, proposals_resubmitted;

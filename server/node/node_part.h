@@ -24,6 +24,7 @@
     X(STAMPS, stamps)           /* likewise */                                                                         \
     X(ALARMS, alarms)           /* likewise */                                                                         \
     X(QUOTA, quota)             /* likewise */                                                                         \
+    X(PROOFS, proofs)           /* before reads and lease calls, which serve its own */                                \
     X(REQUESTS, requests)       /* before reads: Raft sees a write before a read that arrived after it */              \
     X(READS, reads)                                                                                                    \
     X(LEASE_CALLS, lease_calls)                                                                                        \

@@ -47,14 +47,14 @@ static struct node_request *first_held(const struct node *n)
 
 /* --- admission -------------------------------------------------------------------------------- */
 
-static int64_t counted_bytes(const struct node *n)
+int64_t node_quota_counted_bytes(const struct node *n)
 {
     return n->o.compact_at_quota ? kv_view_db_bytes_in_use(n->view) : kv_view_db_bytes(n->view);
 }
 
 bool node_quota_has_room(const struct node *n)
 {
-    return counted_bytes(n) <= n->o.quota_bytes / 100 * ROOM_PERCENT;
+    return node_quota_counted_bytes(n) <= n->o.quota_bytes / 100 * ROOM_PERCENT;
 }
 
 /* Until it is ready, a member may not have applied the entry that makes it a learner. */
@@ -65,7 +65,7 @@ static bool binds_cluster(const struct node *n)
 
 enum status node_quota_admit(struct node *n, int64_t cost)
 {
-    if (cost == 0 || counted_bytes(n) + cost < n->o.quota_bytes || node_alarm_active(n, ALARM_CORRUPT))
+    if (cost == 0 || node_quota_counted_bytes(n) + cost < n->o.quota_bytes || node_alarm_active(n, ALARM_CORRUPT))
         return STATUS_OK;
     node_raise_nospace(n);
     return STATUS_NO_SPACE;

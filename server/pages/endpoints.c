@@ -140,7 +140,7 @@ struct probe {
     bool verbose;
     struct {
         bool asked, failed;
-        char error[128]; /* of a failure */
+        char error[160]; /* of a failure */
     } checks[CHECK_COUNT];
     struct endpoint_read reads[CHECK_COUNT];
     size_t pending; /* reads under way, and one more while they are being started */
@@ -323,11 +323,19 @@ static bool is_excluded(struct http_request *r, const char *name)
     return false;
 }
 
+/* It must not fail for what a restart would not cure. */
+static bool is_liveness_probe(struct http_request *r)
+{
+    bool found;
+
+    return bytes_eq(http_query_value(r, "serializable", &found), BYTES_LIT("true"));
+}
+
 static void health_page(struct endpoints *e, struct http_request *r)
 {
     const struct endpoint_facts *f = &e->options.facts;
-    unsigned alarms = f->alarms(f->ctx);
-    bool found, serializable = bytes_eq(http_query_value(r, "serializable", &found), BYTES_LIT("true"));
+    const bool serializable = is_liveness_probe(r);
+    const unsigned alarms = serializable ? 0 : f->alarms(f->ctx);
     const bool checks[CHECK_COUNT] = {
         [CHECK_SERIALIZABLE_READ] = serializable, [CHECK_LINEARIZABLE_READ] = !serializable};
 
@@ -411,7 +419,7 @@ static void handle_probe(void *ctx, struct http_request *r)
     else if (bytes_start_with(r->path, BYTES_LIT("/readyz")))
         reply_not_ready(r, reason);
     else if (path_is(r, "/health"))
-        reply_health(e, r, reason);
+        reply_health(e, r, is_liveness_probe(r) ? "" : reason);
     else
         reply_unavailable(r, reason);
 }

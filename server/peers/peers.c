@@ -735,6 +735,9 @@ static void fill_stats(const struct peer *peer, struct peer_stats *out)
     *out = peer->stats;
     out->capabilities = peer->capabilities;
     out->round_trips = peer->round_trips;
+    out->streams_deliver = true;
+    for (int kind = 0; kind < PEER_STREAM_KINDS; kind++)
+        out->streams_deliver &= peer->in[kind].up && !peer->in[kind].timed_out;
     out->writable_message = peer->out[PEER_STREAM_MESSAGE] != NULL;
     out->writable_append = peer->out[PEER_STREAM_APPEND] != NULL;
 }

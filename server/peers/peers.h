@@ -170,6 +170,7 @@ struct peers_response {
     const char *error;
     struct bytes body;   /* borrowed for the call */
     uint64_t cluster_id; /* X-Etcd-Cluster-ID; 0: none */
+    uint64_t from;       /* X-Server-From; 0: none */
     uint64_t elapsed_ns; /* since the request was written */
 };
 struct peers_request {
@@ -184,6 +185,8 @@ struct peers_request {
     void (*tail)(void *ctx, struct buf *out);
     uint32_t timeout_ms;       /* for all of it, waiting included */
     size_t response_bytes_max; /* 0: PEER_REQUEST_BYTES_MAX */
+    bool urgent;               /* a message or a probe: there is always a connection that only these may take */
+    bool own_connection;       /* it opens a new one, and closes it afterwards */
     /* exactly once, from the loop (or from peers_close()) */
     void (*done)(void *ctx, const struct peers_response *r);
     void *ctx;
@@ -195,7 +198,8 @@ void peers_request(struct peers *p, const struct peers_request *request);
 
 struct peer_stats {
     uint64_t id;
-    bool active; /* a stream of ours from it is up */
+    bool active;          /* a stream of ours from it is up */
+    bool streams_deliver; /* both are, and neither has stayed silent since it last timed out */
     /* loop time; 0: it is not. etcd's five-second rule looks at this */
     uint64_t active_since_ms;
     /* loop time of its last byte on a stream, or of its last POST; 0: never */

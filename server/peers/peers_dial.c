@@ -187,6 +187,7 @@ static bool on_body(struct http_reader *h, struct bytes part)
         return true;
     }
     peers_received(s->peer, part.len);
+    s->timed_out = false;
     err = peer_stream_decode(&s->decoder, part, &why);
     if (err != OK && err != ERR_STOPPED) {
         s->peer->stats.received_failures++;
@@ -285,6 +286,7 @@ void stream_in_tick(struct stream_in *s)
         else if (now < s->redial_at_ms)
             peers_tick_by(p, s->redial_at_ms);
     } else if (s->l->state == LINK_OPEN && now - s->l->last_read_ms >= p->o.read_timeout_ms) {
+        s->timed_out = true;
         stream_in_drop(s, "read timed out");
     }
 }

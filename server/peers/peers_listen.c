@@ -544,7 +544,8 @@ static void answer_probe(struct inbound *in)
     json_write_text(&body, "Now", text);
     json_end_object(&body);
     buf_append_byte(&body, '\n');
-    answer(in, 200, text_json, "", buf_bytes(&body), false);
+    snprintf(text, sizeof text, "X-Server-From: %llx\r\n", (unsigned long long)in->p->id);
+    answer(in, 200, text_json, in->from != 0 ? text : "", buf_bytes(&body), false);
     buf_deinit(&body);
 }
 

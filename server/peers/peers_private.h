@@ -25,9 +25,9 @@ enum {
     TICK_DIALLING_MS = 100,
     REDIAL_MS = 100,
     KEEP_ALIVE_MS = 5000 / 3,
-    PROBE_MS = 4000,
+    PROBE_MS = 3000, /* keeps one connection open, so that a request needs no name resolution and no handshake */
     POST_TIMEOUT_MS = 5000,
-    IDLE_CONNECTION_MS = 3000,          /* ours; etcd closes them after 5 s */
+    IDLE_CONNECTION_MS = 3000,          /* our other ones; etcd closes any after 5 s */
     INBOUND_MAX = 1024,                 /* accepted connections */
     BODY_BYTES_MAX = 256 * 1024 * 1024, /* unless the options say it */
     REMOTES_MAX = 32,                   /* unknown members that are answered by POST */
@@ -65,6 +65,7 @@ struct stream_in {
     struct peer_stream_decoder decoder;
     struct buf refusal; /* body of an answer other than 200 */
     bool up;
+    bool timed_out; /* and it has delivered nothing since */
     uint64_t up_since_ms, redial_at_ms;
     uint64_t backoff_ms;       /* before the next dial */
     uint64_t unknown_until_ms; /* the end of the grace period for consecutive 404 responses; 0: none began */
@@ -140,7 +141,6 @@ struct peer_call {
     bool is_post;
     bool at_most_once; /* not sent again after a connection broke */
     uint64_t tail_left;
-    bool urgent; /* a message or a probe: there is always a connection that only these may take */
     size_t tries;
     uint64_t deadline_ms, sent_ns;
     const char *failure; /* on the list `failed` */

@@ -1,5 +1,5 @@
 /* Requests of ours: a queue per endpoint, at most PEER_PARALLEL_MAX connections, which are kept for
- * a while.
+ * a while. One to each peer is kept for good.
  *
  * A connection that has answered before may be closed by the other side just as we use it again:
  * such a call is tried once more on a new one. A peer with several URLs is tried at each. */
@@ -95,7 +95,7 @@ static void release_conn(struct grave *g)
 static void attach_call(struct request_conn *c, struct peer_call *call)
 {
     c->call = call;
-    c->e->patient += !call->urgent;
+    c->e->patient += !call->request.urgent;
 }
 
 static struct peer_call *detach_call(struct request_conn *c)
@@ -104,7 +104,7 @@ static struct peer_call *detach_call(struct request_conn *c)
 
     c->call = NULL;
     if (call != NULL)
-        c->e->patient -= !call->urgent;
+        c->e->patient -= !call->request.urgent;
     return call;
 }
 
@@ -271,9 +271,10 @@ static void on_complete(struct http_reader *h)
                                       .error = "",
                                       .body = buf_bytes(&c->body),
                                       .elapsed_ns = runtime_fresh_ns() - call->sent_ns};
-    bool keep = h->message.keep_alive;
+    bool keep = h->message.keep_alive && !call->request.own_connection;
 
     (void)peer_parse_hex(http_reader_header(h, "x-etcd-cluster-id"), &response.cluster_id);
+    (void)peer_parse_hex(http_reader_header(h, "x-server-from"), &response.from);
     detach_call(c);
     e->posts -= call->is_post;
     if (keep) {
@@ -339,7 +340,7 @@ static struct peer_call *next_call(const struct peer_endpoint *e)
 {
     LIST_EACH(it, &e->waiting) {
         struct peer_call *call = LIST_ENTRY(it, struct peer_call, link);
-        if (call->urgent || e->patient < PEER_PARALLEL_MAX - 1)
+        if (call->request.urgent || e->patient < PEER_PARALLEL_MAX - 1)
             return call;
     }
     return NULL;
@@ -350,9 +351,9 @@ static void pump(struct peer_endpoint *e)
     struct peer_call *call;
 
     while (e->url_count > 0 && (call = next_call(e)) != NULL) {
-        struct request_conn *c = idle_conn(e);
+        struct request_conn *c = call->request.own_connection ? NULL : idle_conn(e);
 
-        if (c == NULL && e->conn_count >= PEER_PARALLEL_MAX)
+        if (c == NULL && e->conn_count >= PEER_PARALLEL_MAX && !call->request.own_connection)
             return;
         list_remove(&call->link);
         e->waiting_count--;
@@ -435,7 +436,9 @@ void endpoint_tick(struct peer_endpoint *e)
     }
     LIST_EACH_SAFE(it, next, &e->conns) {
         struct request_conn *c = LIST_ENTRY(it, struct request_conn, link);
-        if (c->call != NULL ? overdue(c->call, now) : now - c->idle_since_ms >= IDLE_CONNECTION_MS)
+        const bool is_kept = e->peer != NULL && c == idle_conn(e);
+
+        if (c->call != NULL ? overdue(c->call, now) : !is_kept && now - c->idle_since_ms >= IDLE_CONNECTION_MS)
             close_conn(c, late);
     }
     pump(e);
@@ -555,7 +558,7 @@ void request_post(struct peer *peer, const struct raft_message *m)
     request.body = buf_bytes(&body);
     request.ctx = posted;
     call = new_call(p, &request);
-    call->is_post = call->urgent = true;
+    call->is_post = call->request.urgent = true;
     /* The leader may have read it, and would append it twice. */
     call->at_most_once = m->type == RAFT_MSG_PROP || m->type == RAFT_MSG_TERM_PROP;
     buf_deinit(&body);
@@ -636,14 +639,11 @@ void request_probe(struct peer *peer)
                                     .path = "/raft/probing",
                                     .timeout_ms = PROBE_TIMEOUT_MS,
                                     .response_bytes_max = PROBE_BYTES_MAX,
+                                    .urgent = true,
                                     .done = on_probed,
                                     .ctx = probe};
 
-    struct peer_call *call;
-
     *probe = (struct posted){peer->p, peer->id};
     peer->probing = true;
-    call = new_call(peer->p, &request);
-    call->urgent = true;
-    submit(&peer->endpoint, call);
+    submit(&peer->endpoint, new_call(peer->p, &request));
 }

@@ -11,20 +11,23 @@
 #include "client/ctl/commands.h"
 #include "client/ctl/print/print.h"
 
+enum { POLL_MS_MIN = 10, POLL_MS_MAX = 250 };
+
 static void print_finding(struct ctl *c, const struct verdict_finding *f)
 {
     const bool is_problem = f->level >= VERDICT_WARN;
+    const char *label = is_problem ? "problem" : f->level == VERDICT_UNKNOWN ? "unknown" : "note";
     const char *colour = !terminal_has_colours(STDOUT_FILENO) ? "" : is_problem ? "\033[31m" : "\033[33m";
     struct buf out = {0};
 
     if (c->format == CTL_SIMPLE) {
-        printf("%s%s%s  %s%s%s\n         %s\n", colour, is_problem ? "problem" : "note   ",
-               *colour == '\0' ? "" : "\033[0m", print_escaped(c, f->who ?: ""), f->who == NULL ? "" : ": ",
-               print_escaped(c, f->text), print_escaped(c, f->help));
+        printf("%s%-7s%s  %s%s%s\n         %s\n", colour, label, *colour == '\0' ? "" : "\033[0m",
+               print_escaped(c, f->who ?: ""), f->who == NULL ? "" : ": ", print_escaped(c, f->text),
+               print_escaped(c, f->help));
         return;
     }
     json_begin_object(&out, NULL);
-    jsonl_text(&out, "level", is_problem ? "problem" : "note");
+    jsonl_text(&out, "level", label);
     if (f->who != NULL)
         jsonl_text(&out, "member", f->who);
     jsonl_text(&out, "what", f->text);
@@ -39,7 +42,7 @@ static void list_facts(const struct doctor *d, const struct verdict_input *in, s
     const struct verdict_member *leader = verdict_leader(in);
     const char *version = NULL;
     int64_t quota = REPORT_UNKNOWN, fsync_us = REPORT_UNKNOWN;
-    size_t reached = 0;
+    size_t reached = 0, proving = 0;
     struct tm day;
 
     for (size_t i = 0; i < d->count; i++) {
@@ -48,6 +51,7 @@ static void list_facts(const struct doctor *d, const struct verdict_input *in, s
         if (r == NULL)
             continue;
         reached++;
+        proving += r->has_proofs == 1;
         version =
             version == NULL || strcmp(version, d->members[i].status->version) == 0 ? d->members[i].status->version : "";
         quota = verdict_quota_percent(r) > quota ? verdict_quota_percent(r) : quota;
@@ -60,6 +64,12 @@ static void list_facts(const struct doctor *d, const struct verdict_input *in, s
         buf_printf(out, "; %s is the leader", print_escaped(d->c, leader->name));
     if (reached > 1 && !v->has_problem[VERDICT_SERVICE])
         buf_printf(out, "; no member is lagging");
+    if (proving == d->count && !v->has_problem[VERDICT_SERVICE] && !v->has_problem[VERDICT_ALARM] &&
+        v->level != VERDICT_BAD && !v->awaits_proofs)
+        buf_printf(out, "; writes, reads and lease renewals work");
+    if (proving == d->count && v->may_fail > 0 && !v->can_fail_over)
+        buf_printf(out, "; %zu %smember%s may fail or restart", v->may_fail, v->voters_up < v->voters ? "more " : "",
+                   v->may_fail == 1 ? "" : "s");
     if (v->can_fail_over)
         buf_printf(out, "; either member can take over");
     if (version != NULL && *version != '\0')
@@ -74,11 +84,11 @@ static void list_facts(const struct doctor *d, const struct verdict_input *in, s
         buf_printf(out, "; clocks agree");
     if (v->backup != NULL && v->backup->backup_age_s >= 0 && !v->has_problem[VERDICT_BACKUP])
         buf_printf(out, "; the backup is %" PRId64 " s old", v->backup->backup_age_s);
-    if (d->certificates_end_s > clock_unix_s() && gmtime_r(&d->certificates_end_s, &day) != NULL)
+    if (proving == d->count && d->certificates_end_s > clock_unix_s() && gmtime_r(&d->certificates_end_s, &day) != NULL)
         buf_printf(out, "; certificates are valid until %d-%02d-%02d", day.tm_year + 1900, day.tm_mon + 1, day.tm_mday);
 }
 
-static void print_summary(const struct doctor *d, const struct verdict_input *in, size_t problems)
+static void print_summary(const struct doctor *d, const struct verdict_input *in, size_t problems, size_t unknowns)
 {
     struct buf facts = {0};
 
@@ -87,17 +97,53 @@ static void print_summary(const struct doctor *d, const struct verdict_input *in
     buf_append_byte(&facts, 0);
     if (problems > 0)
         printf("summary  %zu problem%s%s\n", problems, problems == 1 ? "" : "s", (const char *)facts.data);
+    else if (unknowns > 0)
+        printf("summary  no problem was found, but not everything is proven%s\n", (const char *)facts.data);
     else if (facts.len > 1)
         printf("good     %s\n", (const char *)facts.data + strlen("; "));
     buf_deinit(&facts);
 }
 
+/* A result of the consistency check or the first backup is worth the wait only if nothing else is wrong. */
+static bool may_change_soon(struct doctor *d, const struct verdict_input *in)
+{
+    struct verdict v = {.arena = &d->c->arena};
+
+    verdict_make(in, &v);
+    return v.awaits_proofs || v.level == VERDICT_UNKNOWN;
+}
+
+/* A request for a report makes the member repeat its proofs. Only those count that began after doctor did, so doctor
+ * asks again until each has succeeded or failed. */
+static void await_proofs(struct doctor *d, int64_t began_ms, struct verdict_member *members, struct verdict_input *in)
+{
+    const int64_t until_ms = ctl_now_ms() + ctl_timeout_ms(d->c);
+
+    for (unsigned pause_ms = POLL_MS_MIN; may_change_soon(d, in) && ctl_now_ms() < until_ms;
+         pause_ms = pause_ms < POLL_MS_MAX ? 2 * pause_ms : pause_ms) {
+        struct verdict_member *now;
+        int64_t age_ms_max;
+
+        usleep(pause_ms * 1000);
+        age_ms_max = ctl_now_ms() - began_ms;
+        DOCTOR_EACH(p, d)
+            if (p->report != NULL && !probe_report_again(d->c, p))
+                return;
+        probe_input(d->c, d->members, d->count, &now);
+        for (size_t i = 0; i < d->count; i++)
+            members[i].report = now[i].report;
+        in->proof_age_ms_max = age_ms_max;
+    }
+}
+
 void ctl_doctor(struct ctl *c)
 {
+    const int64_t began_ms = ctl_now_ms();
     struct doctor d = {.c = c, .verdict.arena = &c->arena};
     struct verdict_member *members;
     struct verdict_input in;
-    size_t problems = 0;
+    size_t problems = 0, unknowns = 0;
+    int64_t age_ms_max;
 
     if (c->line.arg_count > 0)
         ctl_fail(CTL_BAD_ARGUMENTS, "doctor takes no arguments; select the cluster with --endpoints");
@@ -105,24 +151,29 @@ void ctl_doctor(struct ctl *c)
         print_refuse(c);
     c->seeks_the_dead = true;
     doctor_find_members(&d);
+    age_ms_max = ctl_now_ms() - began_ms + 1;
     DOCTOR_EACH(p, &d)
         if (p->status != NULL)
             probe_report(c, p);
     in = probe_input(c, d.members, d.count, &members);
+    in.proof_age_ms_max = age_ms_max;
     doctor_check_tls(&d);
     for (size_t i = 0; i < d.count; i++)
         doctor_check_access(&d, &d.members[i], &members[i]);
     in.has_quorum = doctor_check_reads(&d);
-    if (d.count > 0)
+    if (d.count > 0) {
+        await_proofs(&d, began_ms, members, &in);
         verdict_make(&in, &d.verdict);
+    }
     doctor_check_space(&d, &in);
     doctor_check_clocks(&d);
     for (const struct verdict_finding *f = d.verdict.findings; f != NULL; f = f->next) {
         problems += f->level >= VERDICT_WARN;
+        unknowns += f->level == VERDICT_UNKNOWN;
         print_finding(c, f);
     }
     if (c->format == CTL_SIMPLE)
-        print_summary(&d, &in, problems);
-    if (problems > 0)
+        print_summary(&d, &in, problems, unknowns);
+    if (problems + unknowns > 0)
         ctl_end(c, CTL_ERROR);
 }

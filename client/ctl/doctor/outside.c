@@ -1,14 +1,11 @@
 #include <inttypes.h>
-#include <openssl/pem.h>
-#include <openssl/x509.h>
-#include <stdio.h>
-#include <time.h>
 
 #include "base/os/clock.h"
+#include "base/tls/trust.h"
 #include "client/ctl/doctor/doctor.h"
 #include "client/ctl/etcdctl/endpoint.h"
 
-enum { CLOCK_S = 2, CERTIFICATE_DAYS = 30, DAY_S = 24 * 60 * 60 };
+enum { CLOCK_S = 2, DAY_S = 24 * 60 * 60 };
 
 const char *doctor_access_advice(const char *why)
 {
@@ -153,51 +150,47 @@ void doctor_check_clocks(struct doctor *d)
     d->clocks_agree = known && !wrong;
 }
 
+static void note_expiry(struct doctor *d, int64_t ends_s)
+{
+    if (d->certificates_end_s == 0 || ends_s < d->certificates_end_s)
+        d->certificates_end_s = ends_s;
+}
+
 static void check_certificate(struct doctor *d, const char *who, const char *what, int64_t ends_s, const char *help)
 {
     const int64_t left_s = ends_s - clock_unix_s();
 
     if (ends_s == 0)
         return;
-    if (d->certificates_end_s == 0 || ends_s < d->certificates_end_s)
-        d->certificates_end_s = ends_s;
+    note_expiry(d, ends_s);
     if (left_s < 0)
         doctor_add(d, VERDICT_BAD, VERDICT_OTHER, who, ctl_text(d->c, "%s has expired", what), help);
-    else if (left_s / DAY_S < CERTIFICATE_DAYS)
+    else if (left_s / DAY_S < VERDICT_CERTIFICATE_DAYS)
         doctor_add(d, VERDICT_WARN, VERDICT_OTHER, who,
                    ctl_text(d->c, "%s expires in %" PRId64 " days", what, left_s / DAY_S), help);
 }
 
-/* 0: the file cannot be read. */
-static int64_t expiry_of(const char *path)
+/* The verdict judges those that a member reports. */
+static void check_member_certificates(struct doctor *d, const struct probe *p)
 {
-    FILE *in = *path == '\0' ? NULL : fopen(path, "re");
-    X509 *certificate = in == NULL ? NULL : PEM_read_X509(in, NULL, NULL, NULL);
-    struct tm end;
-    int64_t ends_s = 0;
+    const struct report *r = p->report;
 
-    if (certificate != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1)
-        ends_s = timegm(&end);
-    X509_free(certificate);
-    if (in != NULL)
-        fclose(in);
-    return ends_s;
+    if (r == NULL || r->certificate_left_s[REPORT_SERVER_CERTIFICATE] == REPORT_UNKNOWN)
+        check_certificate(d, p->name, "its server certificate", p->facts.certificate_ends_s, VERDICT_RENEW_CERTIFICATE);
+    for (size_t i = 0; r != NULL && i < REPORT_CERTIFICATES; i++)
+        if (r->certificate_left_s[i] != REPORT_UNKNOWN)
+            note_expiry(d, p->asked_s + r->certificate_left_s[i]);
 }
 
 void doctor_check_tls(struct doctor *d)
 {
     const char *cert = line_text(&d->c->line, "cert"), *ca = line_text(&d->c->line, "cacert");
 
-    check_certificate(
-        d, NULL, ctl_text(d->c, "the CA certificate %s", ca), expiry_of(ca),
-        "Rotate the CA: add a new CA certificate to the trusted CA files of all members and clients, reissue their "
-        "certificates, then remove the old CA.");
-    check_certificate(d, NULL, ctl_text(d->c, "the client certificate %s", cert), expiry_of(cert),
+    check_certificate(d, NULL, ctl_text(d->c, "the CA certificate %s", ca), trust_file_expiry(ca), VERDICT_ROTATE_CA);
+    check_certificate(d, NULL, ctl_text(d->c, "the client certificate %s", cert), trust_file_expiry(cert),
                       "Issue a new client certificate. On a kubeadm host: kubeadm certs renew.");
     DOCTOR_EACH(p, d) {
-        check_certificate(
-            d, p->name, "its server certificate", p->facts.certificate_ends_s,
-            "Replace the certificate and key files; no restart is needed. On a kubeadm host: kubeadm certs renew.");
+        check_member_certificates(d, p);
         if (strncmp(p->endpoint, "http://", 7) == 0 && strncmp(p->endpoint, "http://127.", 11) != 0 &&
             strncmp(p->endpoint, "http://localhost", 16) != 0 && strncmp(p->endpoint, "http://[::1]", 12) != 0)
             doctor_add(d, VERDICT_NOTE, VERDICT_OTHER, p->name, "client traffic is not encrypted",

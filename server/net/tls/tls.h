@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/logger.h"
+#include "base/os/file_stamp.h"
 #include "server/net/tls/tls_options.h"
 
 struct tls_context;
@@ -20,6 +21,14 @@ MUST_CHECK err_t tls_context_new(const struct tls_options *o, struct logger *log
 /* A reference for another listener, which may run on another thread. Session tickets are valid on all of them. */
 struct tls_context *tls_context_share(struct tls_context *t);
 void tls_context_free(struct tls_context *t); /* releases one reference; NULL is fine */
+
+enum { TLS_FILES = 6 };
+struct tls_stamps {
+    struct file_stamp of[TLS_FILES];
+};
+struct tls_stamps tls_files_stamps(const struct tls_options *o);
+/* Whether tls_context_new() could load the files now. */
+MUST_CHECK err_t tls_files_try(const struct tls_options *o, char *report, size_t report_size);
 
 /* Starts the handshake of an accepted connection. NULL: OpenSSL failed. */
 struct tls_session *tls_session_new(struct tls_context *t);

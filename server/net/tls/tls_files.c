@@ -173,13 +173,24 @@ static err_t load(const struct tls_options *o, char *report, size_t size, struct
     return OK;
 }
 
-static void take_stamps(const struct tls_options *o, struct file_stamp *out)
+err_t tls_files_try(const struct tls_options *o, char *report, size_t report_size)
+{
+    struct tls_loaded *loaded = NULL;
+    const err_t err = load(o, report, report_size, &loaded);
+
+    tls_loaded_free(loaded);
+    return err;
+}
+
+struct tls_stamps tls_files_stamps(const struct tls_options *o)
 {
     const char *const files[TLS_FILES] = {o->cert_file, o->key_file,         o->trusted_ca_file,
                                           o->crl_file,  o->client_cert_file, o->client_key_file};
+    struct tls_stamps stamps;
 
     for (size_t i = 0; i < TLS_FILES; i++)
-        out[i] = file_stamp(files[i]);
+        stamps.of[i] = file_stamp(files[i]);
+    return stamps;
 }
 
 static const char *copy(struct arena *a, const char *s)
@@ -227,7 +238,7 @@ err_t tls_context_new(const struct tls_options *o, struct logger *logger, char *
     pthread_mutex_init(&t->lock, NULL);
     t->logger = logger;
     copy_options(t, o);
-    take_stamps(&t->options, t->stamps);
+    t->stamps = tls_files_stamps(&t->options);
     err = load(&t->options, report, report_size, &t->loaded);
     if (err != OK) {
         tls_context_free(t);
@@ -277,17 +288,16 @@ static bool renew(SSL_CTX *ssl, SSL_CTX *fresh)
 /* What is only half good is not taken: it may be half written. */
 void tls_reload_if_changed(struct tls_context *t)
 {
-    struct file_stamp now[TLS_FILES];
+    const struct tls_stamps now = tls_files_stamps(&t->options);
     struct tls_loaded *fresh = NULL;
     char report[512];
     bool same_trust;
 
-    take_stamps(&t->options, now);
-    if (file_stamps_eq(now, t->stamps, TLS_FILES))
+    if (file_stamps_eq(now.of, t->stamps.of, TLS_FILES))
         return;
-    same_trust =
-        !t->options.peer && file_stamps_eq(now + TLS_OWN_FILES, t->stamps + TLS_OWN_FILES, TLS_FILES - TLS_OWN_FILES);
-    memcpy(t->stamps, now, sizeof now); /* a set that does not load is tried again when it changes again */
+    same_trust = !t->options.peer &&
+                 file_stamps_eq(now.of + TLS_OWN_FILES, t->stamps.of + TLS_OWN_FILES, TLS_FILES - TLS_OWN_FILES);
+    t->stamps = now; /* a set that does not load is tried again when it changes again */
     if (load(&t->options, report, sizeof report, &fresh) != OK || report[0] != '\0') {
         log_warn(t->logger, "net: cannot load the changed TLS files; keeping the previous ones",
                  F_STR("error", report));

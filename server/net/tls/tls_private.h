@@ -7,12 +7,11 @@
 #include <stdatomic.h>
 
 #include "base/arena.h"
-#include "base/os/file_stamp.h"
 #include "base/tls/tls_wire.h"
 #include "server/net/tls/tls.h"
 #include "server/net/tls/tls_known.h"
 
-enum { TLS_FILES = 6, TLS_OWN_FILES = 2 /* the first ones: our certificate and key */ };
+enum { TLS_OWN_FILES = 2 /* the first of TLS_FILES: our certificate and key */ };
 
 /* What the files had, until others are loaded and the last session that began with it is over. */
 struct tls_loaded {
@@ -30,7 +29,7 @@ struct tls_context {
     struct logger *logger;
     pthread_mutex_t lock; /* for the rest */
     struct tls_loaded *loaded;
-    struct file_stamp stamps[TLS_FILES]; /* of the files as they were loaded, or tried */
+    struct tls_stamps stamps; /* of the files as they were loaded, or tried */
 };
 
 struct tls_session {

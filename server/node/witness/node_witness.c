@@ -14,6 +14,7 @@ struct witness_part {
     struct prng ids;
     uint64_t create_at_ms, retire_at_ms;
     uint64_t lacks_since_ms; /* follower_lacks_witness() */
+    uint64_t responded_ms;   /* 0: never */
     struct node_request proposal;
     bool proposing;
     char error[ERROR_BYTES]; /* of the last call */
@@ -35,6 +36,11 @@ bool node_needs_witness(const struct node *n)
 {
     return n->o.call_witness != NULL && n->conf.voter_count == 2 &&
            (n->conf.voters[0] == n->o.member_id || n->conf.voters[1] == n->o.member_id);
+}
+
+uint64_t node_witness_responded_ms(const struct node *n)
+{
+    return part_of(n)->responded_ms;
 }
 
 static bool store_is_shared(const struct node *n)
@@ -182,6 +188,7 @@ void node_witness_done(struct node *n, const struct witness_result *result, cons
     const struct witness_call call = w->call;
 
     w->call.op = WITNESS_NO_CALL;
+    w->responded_ms = result->state == WITNESS_READY ? n->now_ms : w->responded_ms;
     snprintf(w->error, sizeof w->error, "%s", result->state == WITNESS_READY ? "" : error);
     make_held_call(n);
     if (call.op == WITNESS_READ || call.op == WITNESS_WRITE)

@@ -15,7 +15,8 @@ void node_witnessed(struct node *n, uint64_t now_ms, const struct witness_result
 void node_store_last_pulse(struct node *n);
 bool node_calls_witness(const struct node *n);
 
-bool node_needs_witness(const struct node *n); /* it runs with one, and is one of two voters */
+bool node_needs_witness(const struct node *n);            /* it runs with one, and is one of two voters */
+uint64_t node_witness_responded_ms(const struct node *n); /* when a call last succeeded; 0: never */
 /* What keeps the witness from covering a failure; NULL: nothing, or none is needed. Borrowed for this turn. */
 const char *node_witness_problem(const struct node *n);
 

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "admin/health/hour.h"
+#include "admin/health/trend.h"
 #include "admin/health/verdict.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -61,16 +62,21 @@ Test(verdict, an_hour_is_kept_and_no_more)
 
 Test(verdict, a_report_survives_encoding)
 {
-    const struct report sent = {
-        .version = "0.2.0",
-        .backup_reason = "cannot open \"x\"",
-        .db_bytes = 1LL << 40,
-        .disk_free_bytes = REPORT_UNKNOWN,
-        .has_sample = true,
-        .sample = {.per_second = {1.5F, 0, 7}, .slowest_ms = {-1, 0.25F, 3}},
-        .links = {{.id = UINT64_MAX, .connected = 1, .lag = REPORT_UNKNOWN, .data = REPORT_DATA_PARTIAL}},
-        .link_count = 1};
-    struct report got;
+    const struct report sent = {.version = "0.2.0",
+                                .backup_reason = "cannot open \"x\"",
+                                .db_bytes = 1LL << 40,
+                                .disk_free_bytes = REPORT_UNKNOWN,
+                                .has_sample = true,
+                                .sample = {.per_second = {1.5F, 0, 7}, .slowest_ms = {-1, 0.25F, 3}},
+                                .links = {{.id = UINT64_MAX,
+                                           .connected = 1,
+                                           .lag = REPORT_UNKNOWN,
+                                           .data = REPORT_DATA_PARTIAL,
+                                           .proofs[REPORT_DIAL] = {7, 1, "refused"}}},
+                                .proofs[REPORT_LEASES] = {REPORT_UNKNOWN, REPORT_UNKNOWN, "timed out"},
+                                .certificate_left_s = {REPORT_UNKNOWN, 0, 5},
+                                .link_count = 1};
+    struct report got = {0};
     struct buf json = {0};
 
     report_encode(&sent, &json);
@@ -79,6 +85,8 @@ Test(verdict, a_report_survives_encoding)
     cr_expect(got.sample.per_second[0] == 1.5F && got.sample.slowest_ms[0] < 0 && got.sample.slowest_ms[1] == 0.25F);
     cr_expect_str_eq(got.backup_reason, sent.backup_reason);
     cr_expect(got.link_count == 1 && memcmp(got.links, sent.links, sizeof *got.links) == 0);
+    cr_expect(memcmp(got.proofs, sent.proofs, sizeof got.proofs) == 0);
+    cr_expect(memcmp(got.certificate_left_s, sent.certificate_left_s, sizeof got.certificate_left_s) == 0);
     for (size_t len = 0; len < json.len; len++)
         cr_expect(!report_decode(bytes_of(json.data, len), &got), "%zu bytes", len);
     buf_deinit(&json);
@@ -114,7 +122,7 @@ static void set_up(struct fixture *f, const char *letters)
         struct report *r = &f->reports[m];
 
         report_init(r);
-        r->has_leader = 1;
+        r->has_leader = r->has_proofs = 1;
         r->disk_full = letters[m] == 'f';
         for (; r->link_count < count; r->link_count++)
             r->links[r->link_count] =
@@ -179,6 +187,13 @@ Test(verdict, each_rule_fires_at_its_threshold_and_not_before)
         {AT(db_bytes), 79, 80, "quota_high:m2 "},
         {AT(quota_bytes), 100, 99, "quota_differs:m2 "},
         {AT(quota_bytes), 100, 0, "quota_differs:m1 "}, /* no quota */
+        {AT(quota_left_s), REPORT_UNKNOWN, 180, "quota_high:m2 "},
+        {AT(disk_left_s), REPORT_UNKNOWN, 180, "disk_low:m2 "},
+        {AT(free_inodes), 100, 0, "inodes_low:m2 "},
+        {AT(certificate_left_s[REPORT_PEER_CA]), 30 * 86400, 30 * 86400 - 1, "certificate_expires:m2 "},
+        {AT(certificate_left_s[REPORT_PEER_CERTIFICATE]), 30 * 86400, 0, "certificate_expired:m2 "},
+        {AT(proofs[REPORT_READS].took_ms), 1999, 2000, "member_slow:m2 "},
+        {AT(witness_age_s), 300, 301, "unproven:m2 "},
         {AT(open_files), 80, 81, "files_high:m2 "},
         {AT(disk_hangs), 0, 1, "disk_hangs:m2 "},
         {AT(has_leader), 1, 0, "member_leaderless:m2 "},
@@ -227,6 +242,97 @@ Test(verdict, causes_come_first_and_their_effects_are_left_out)
     f.in.alarms = &(struct verdict_alarm){.member = 3, .no_space = true};
     f.in.alarm_count = 1;
     expect_findings(&f, "disk_full:m3 alarm_nospace:m3 member_lags:m3 ");
+}
+
+static size_t may_fail(struct fixture *f)
+{
+    struct verdict v = {.arena = &f->arena};
+
+    verdict_make(&f->in, &v);
+    arena_deinit(&f->arena);
+    return v.may_fail;
+}
+
+Test(verdict, good_needs_every_proof_to_be_fresh)
+{
+    for (size_t i = 0; i < REPORT_OWN_PROOFS + REPORT_LINK_PROOFS; i++) {
+        struct fixture f;
+        struct report *r = &f.reports[1];
+        struct report_proof *p = i < REPORT_OWN_PROOFS ? &r->proofs[i] : &r->links[2].proofs[i - REPORT_OWN_PROOFS];
+
+        set_up(&f, "uuu");
+        p->age_ms = VERDICT_PROOF_AGE_MS;
+        expect_findings(&f, "");
+        f.in.proof_age_ms_max = 100;
+        expect_findings(&f, "unproven:m2 ");
+        p->age_ms = REPORT_UNKNOWN;
+        expect_findings(&f, "unproven:m2 ");
+        cr_expect_eq(may_fail(&f), 0);
+        r->has_proofs = REPORT_UNKNOWN;
+        expect_findings(&f, "without_proofs: ");
+        cr_expect_eq(may_fail(&f), 1);
+    }
+}
+
+Test(verdict, the_member_that_all_bad_links_share_gets_one_finding_before_their_effects)
+{
+    struct fixture f;
+
+    set_up(&f, "uuuuu");
+    for (size_t other = 0; other < 4; other++) {
+        strcpy(f.reports[other].links[4].proofs[REPORT_DIAL].error, "certificate expired");
+        strcpy(f.reports[4].links[other].proofs[REPORT_DIAL].error, "certificate expired");
+    }
+    expect_findings(&f, "link_refuses_connections:m5 ");
+    cr_expect_eq(may_fail(&f), 0);
+    set_up(&f, "uuu");
+    for (size_t m = 0; m < 3; m++) {
+        strcpy(f.reports[m].proofs[REPORT_WRITES].error, "no quorum has stored them");
+        strcpy(f.reports[0].links[m].proofs[REPORT_MESSAGES].error, "request timed out");
+    }
+    expect_findings(&f, "link_loses_messages:m1 no_commit:m1 ");
+    set_up(&f, "uuu");
+    strcpy(f.reports[2].proofs[REPORT_LEASES].error, "request timed out");
+    expect_findings(&f, "not_serving:m3 ");
+}
+
+static int64_t flood(int64_t s)
+{
+    return 200000000 - 1000000 * s;
+}
+
+static int64_t slow_growth(int64_t s)
+{
+    return 2000000000 - 50000 * s;
+}
+
+static int64_t one_import(int64_t s)
+{
+    return s < 1000 ? 2000000000 : 1500000000;
+}
+
+/* Kubernetes compacts every five minutes. */
+static int64_t sawtooth(int64_t s)
+{
+    return 1500000000 - 1000000 * (s % 300);
+}
+
+Test(verdict, only_sustained_growth_predicts_an_end)
+{
+    static const struct {
+        int64_t (*room)(int64_t s);
+        int64_t seconds, left_s;
+    } rows[] = {{flood, 20, 180}, {slow_growth, 4000, 36000}, {one_import, 8000, -1}, {sawtooth, 8000, -1}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct trend t = {0};
+
+        for (int64_t s = 0; s <= rows[i].seconds; s += 2) {
+            trend_note(&t, (uint64_t)s * 1000, rows[i].room(s));
+            cr_assert(rows[i].left_s >= 0 || trend_left_s(&t) < 0, "row %zu at %d s", i, (int)s);
+        }
+        cr_expect_eq(trend_left_s(&t), rows[i].left_s, "row %zu", i);
+    }
 }
 
 Test(verdict, the_odd_token_is_named_but_only_where_tokens_are_read)

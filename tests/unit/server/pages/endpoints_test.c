@@ -202,11 +202,11 @@ Test(endpoints, health_names_the_first_trouble, .init = set_up)
     expect_page("/health", "", 503, "{\"health\":\"false\",\"reason\":\"ALARM NOSPACE\"}\n");
     expect_page("/health", "exclude=NOSPACE", 503, "{\"health\":\"false\",\"reason\":\"ALARM CORRUPT\"}\n");
     expect_page("/health", "exclude=CORRUPT&exclude=NOSPACE", 200, "{\"health\":\"true\",\"reason\":\"\"}");
-    state.alarms = 0;
     state.no_leader = true;
     state.linearizable_error = "etcdserver: request timed out";
-    expect_page("/health", "", 503, "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}\n");
     expect_page("/health", "serializable=true", 200, "{\"health\":\"true\",\"reason\":\"\"}");
+    state.alarms = 0;
+    expect_page("/health", "", 503, "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}\n");
     cr_expect_eq(state.reads[0], 1);
     cr_expect_eq(state.reads[1], 1);
     state.no_leader = false;

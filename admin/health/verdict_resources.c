@@ -1,0 +1,117 @@
+/* What runs out: disk space, inodes, the quota, file descriptors, and the validity of certificates. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "admin/health/verdict_private.h"
+
+enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S, INODES_MIN = 100, DURATION_BYTES = 32 };
+
+/* clang-format off */
+RULE(disk_low, WARN, OTHER, "Free disk space or enlarge the volume. Writes are rejected when the disk is full.");
+RULE(inodes_low, WARN, OTHER, "Delete other files on that file system; df -i shows the inodes. Without any, writes fail.");
+RULE(disk_slow, WARN, OTHER, "Use a dedicated SSD for the data directory, or only for the WAL: stop the member, move "
+     "the files in member/wal to a directory on the SSD, and start it with that as --wal-dir.");
+RULE(quota_high, WARN, OTHER, NULL);
+RULE(files_high, WARN, OTHER, "Raise LimitNOFILE in its systemd unit, or find the client with so many connections.");
+RULE(slow_watchers, NOTE, OTHER, "Their clients read slowly, or are catching up on history.");
+RULE(certificate_expires, WARN, OTHER, NULL);
+RULE(certificate_expired, BAD, OTHER, NULL);
+RULE(tls_unusable, WARN, OTHER, "It keeps using the previous files, but would not start again. Correct the files.");
+/* clang-format on */
+
+/* Rounded down. */
+static const char *duration(int64_t s, char out[DURATION_BYTES])
+{
+    const int64_t unit_s = s >= 2 * DAY_S ? DAY_S : s >= 2 * HOUR_S ? HOUR_S : s >= 2 * MINUTE_S ? MINUTE_S : 1;
+    const char *unit = unit_s == DAY_S ? "days" : unit_s == HOUR_S ? "hours" : unit_s == MINUTE_S ? "minutes" : "s";
+
+    snprintf(out, DURATION_BYTES, "%" PRId64 " %s", s / unit_s, unit);
+    return out;
+}
+
+const char *verdict_quota_advice(const struct report *r)
+{
+    if (r != NULL && r->compacts_at_quota == 1)
+        return "Find large prefixes with orlopctl du, and delete keys with orlopctl del. Or raise "
+               "--quota-backend-bytes.";
+    return "Find large prefixes with orlopctl du, and free space with orlopctl del and orlopctl compaction. Or set "
+           "--auto-compaction-at-quota, or raise --quota-backend-bytes.";
+}
+
+static void check_quota(const struct verdict_member *m, const struct report *r, struct verdict *v)
+{
+    struct verdict_finding rule = quota_high_rule;
+    char left[DURATION_BYTES];
+
+    rule.help = verdict_quota_advice(r);
+    if (v->is_out_of_space)
+        return;
+    if (r->quota_left_s != REPORT_UNKNOWN)
+        verdict_addf(v, rule, m, "the storage quota will be full in %s at the present rate; %" PRId64 " %% is used",
+                     duration(r->quota_left_s, left), verdict_quota_percent(r));
+    else if (verdict_quota_percent(r) >= VERDICT_QUOTA_PERCENT)
+        verdict_addf(v, rule, m, "%" PRId64 " %% of the storage quota is used", verdict_quota_percent(r));
+}
+
+static void check_disks(const struct verdict_member *m, const struct report *r, struct verdict *v)
+{
+    char left[DURATION_BYTES];
+
+    if (r->disk_full != 1 && r->disk_free_bytes >= 0 && r->disk_free_bytes < VERDICT_DISK_FREE_BYTES)
+        verdict_addf(v, disk_low_rule, m, "only %" PRId64 " MB of disk space is free", r->disk_free_bytes / 1000000);
+    if (r->wal_disk_free_bytes >= 0 && r->wal_disk_free_bytes < VERDICT_DISK_FREE_BYTES)
+        verdict_addf(v, disk_low_rule, m, "only %" PRId64 " MB is free on the disk of its WAL",
+                     r->wal_disk_free_bytes / 1000000);
+    if (r->disk_full != 1 && r->disk_left_s != REPORT_UNKNOWN)
+        verdict_addf(v, disk_low_rule, m, "its disk will be full in %s at the present rate",
+                     duration(r->disk_left_s, left));
+    if (r->free_inodes >= 0 && r->free_inodes < INODES_MIN)
+        verdict_addf(v, inodes_low_rule, m, "its disk has %" PRId64 " free inodes", r->free_inodes);
+    if (r->fsync_p99_us > VERDICT_FSYNC_P99_MS * INT64_C(1000))
+        verdict_addf(v, disk_slow_rule, m, "p99 WAL fsync latency is above %d ms", VERDICT_FSYNC_P99_MS);
+}
+
+void verdict_check_resources(const struct verdict_member *m, struct verdict *v)
+{
+    const struct report *r = m->report;
+
+    check_disks(m, r, v);
+    check_quota(m, r, v);
+    if (r->open_files_max > 0 && r->open_files > r->open_files_max * VERDICT_FILES_PERCENT / 100)
+        verdict_addf(v, files_high_rule, m, "%" PRId64 " of %" PRId64 " file descriptors are in use", r->open_files,
+                     r->open_files_max);
+    if (r->slow_watchers > 0)
+        verdict_addf(v, slow_watchers_rule, m, "%" PRId64 " of %" PRId64 " watchers are behind", r->slow_watchers,
+                     r->watchers);
+}
+
+static void add_certificate(const struct verdict_member *m, enum report_certificate which, struct verdict *v)
+{
+    static const char *const names[] = {[REPORT_SERVER_CERTIFICATE] = "its server certificate",
+                                        [REPORT_CLIENT_CA] = "a CA certificate for its clients",
+                                        [REPORT_PEER_CERTIFICATE] = "its peer certificate",
+                                        [REPORT_PEER_CLIENT_CERTIFICATE] = "its peer client certificate",
+                                        [REPORT_PEER_CA] = "a CA certificate for its peers"};
+    const int64_t left_s = m->report->certificate_left_s[which];
+    struct verdict_finding rule = left_s == 0 ? certificate_expired_rule : certificate_expires_rule;
+    char left[DURATION_BYTES];
+
+    rule.help = which == REPORT_CLIENT_CA || which == REPORT_PEER_CA ? VERDICT_ROTATE_CA : VERDICT_RENEW_CERTIFICATE;
+    verdict_addf(v, rule, m, "%s (--%s) %s%s", names[which], report_certificate_flags[which],
+                 left_s == 0 ? "has expired" : "expires in ", left_s == 0 ? "" : duration(left_s, left));
+}
+
+bool verdict_check_certificates(const struct verdict_member *m, struct verdict *v)
+{
+    const struct report *r = m->report;
+    bool usable = r->tls_problem[0] == '\0';
+
+    if (!usable)
+        verdict_addf(v, tls_unusable_rule, m, "its TLS files have changed and cannot be loaded: %s", r->tls_problem);
+    for (enum report_certificate i = 0; i < REPORT_CERTIFICATES; i++) {
+        if (r->certificate_left_s[i] != REPORT_UNKNOWN && r->certificate_left_s[i] < VERDICT_CERTIFICATE_DAYS * DAY_S)
+            add_certificate(m, i, v);
+        usable &= r->certificate_left_s[i] != 0;
+    }
+    return usable || m->is_learner;
+}

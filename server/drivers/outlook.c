@@ -1,0 +1,70 @@
+#include "server/drivers/outlook.h"
+
+#include <stdio.h>
+
+#include "base/os/clock.h"
+#include "base/tls/trust.h"
+#include "server/drivers/dashboard_state.h"
+
+static bool files_changed(const struct tls_options *files, bool in_use, struct tls_stamps *stamps)
+{
+    const struct tls_stamps before = *stamps;
+
+    if (in_use)
+        *stamps = tls_files_stamps(files);
+    return !file_stamps_eq(before.of, stamps->of, TLS_FILES);
+}
+
+static int64_t expiry_of(const char *file, bool in_use)
+{
+    return in_use && file != NULL && *file != '\0' ? trust_file_expiry(file) : 0;
+}
+
+/* The start has loaded the files, so only a change needs a trial. */
+void outlook_read_certificates(struct outlook *o)
+{
+    const struct server_tls *t = o->tls;
+    const bool client_changed = files_changed(&t->client, t->client_in_use, &o->client_stamps);
+    const bool peer_changed = files_changed(&t->peer, t->peer_in_use, &o->peer_stamps);
+    const bool peers_verify = t->peer_in_use && !t->peer.skip_verify;
+    char why[sizeof o->tls_problem];
+
+    if (!client_changed && !peer_changed)
+        return;
+    o->tls_problem[0] = '\0';
+    if (o->has_read_files && ((t->client_in_use && tls_files_try(&t->client, why, sizeof why) != OK) ||
+                              (t->peer_in_use && tls_files_try(&t->peer, why, sizeof why) != OK))) {
+        snprintf(o->tls_problem, sizeof o->tls_problem, "%s", why);
+        return; /* the previous certificates stay in use */
+    }
+    o->has_read_files = true;
+    o->expiry_unix_s[REPORT_SERVER_CERTIFICATE] = expiry_of(t->client.cert_file, t->client_in_use);
+    o->expiry_unix_s[REPORT_CLIENT_CA] = expiry_of(t->client.trusted_ca_file, t->client_in_use);
+    o->expiry_unix_s[REPORT_PEER_CERTIFICATE] = expiry_of(t->peer.cert_file, peers_verify);
+    o->expiry_unix_s[REPORT_PEER_CLIENT_CERTIFICATE] = expiry_of(t->peer.client_cert_file, peers_verify);
+    o->expiry_unix_s[REPORT_PEER_CA] = expiry_of(t->peer.trusted_ca_file, peers_verify);
+}
+
+void outlook_sample(struct outlook *o, const struct dashboard_facts *f)
+{
+    const uint64_t now_ms = runtime_now_ms(f->runtime);
+    const struct dashboard_disks disks = dashboard_disks(f->config, f->store);
+
+    if (f->config->quota_backend_bytes > 0)
+        trend_note(&o->quota, now_ms, f->config->quota_backend_bytes - node_quota_counted_bytes(f->node));
+    trend_note(&o->data_disk, now_ms, disks.data_free_bytes);
+    trend_note(&o->wal_disk, now_ms, disks.wal_free_bytes);
+}
+
+void outlook_report(struct outlook *o, struct report *out)
+{
+    const int64_t data_s = trend_left_s(&o->data_disk), wal_s = trend_left_s(&o->wal_disk), now_s = clock_unix_s();
+
+    out->quota_left_s = trend_left_s(&o->quota);
+    out->disk_left_s = data_s < 0 || (wal_s >= 0 && wal_s < data_s) ? wal_s : data_s;
+    outlook_read_certificates(o);
+    snprintf(out->tls_problem, sizeof out->tls_problem, "%s", o->tls_problem);
+    for (size_t i = 0; i < REPORT_CERTIFICATES; i++)
+        if (o->expiry_unix_s[i] != 0)
+            out->certificate_left_s[i] = o->expiry_unix_s[i] > now_s ? o->expiry_unix_s[i] - now_s : 0;
+}

@@ -1,0 +1,26 @@
+/* outlook -- will this member still work tomorrow? The expiry of its certificates, whether a start could load them, and
+ * when the quota or a disk will be full at the present rate. */
+#ifndef ORLOP_SERVER_DRIVERS_OUTLOOK_H
+#define ORLOP_SERVER_DRIVERS_OUTLOOK_H
+
+#include "admin/health/report.h"
+#include "admin/health/trend.h"
+#include "server/drivers/server_tls.h"
+#include "server/net/tls/tls.h"
+
+struct dashboard_facts;
+
+struct outlook { /* set `tls`, which is borrowed, and zero the rest */
+    const struct server_tls *tls;
+    bool has_read_files;
+    struct tls_stamps client_stamps, peer_stamps;
+    int64_t expiry_unix_s[REPORT_CERTIFICATES]; /* 0: that file is not in use, or cannot be read */
+    char tls_problem[REPORT_REASON_BYTES];
+    struct trend quota, data_disk, wal_disk;
+};
+
+void outlook_read_certificates(struct outlook *o);                       /* if their files have changed */
+void outlook_sample(struct outlook *o, const struct dashboard_facts *f); /* every few seconds */
+void outlook_report(struct outlook *o, struct report *out);
+
+#endif
