@@ -18,7 +18,8 @@
  * cluster_sim_net (messages and questions), cluster_sim_load (clients), cluster_sim_users (their rights), cluster_sim_watch (watchers), cluster_sim_fault (what goes wrong),
  * cluster_sim_conf (members that come and go), cluster_sim_loss (members that lose what they had), cluster_sim_join and
  * cluster_sim_join_fault (--auto-join), cluster_sim_restore (--auto-restore), cluster_sim_format (storage formats),
- * cluster_sim_lasting and cluster_sim_live (lasting faults, and progress under them), cluster_sim_calm (single faults after healing), cluster_sim_run (one seed
+ * cluster_sim_lasting and cluster_sim_live (lasting faults, and progress under them), cluster_sim_verdict (what the health rules say meanwhile),
+ * cluster_sim_calm (single faults after healing), cluster_sim_run (one seed
  * from start to verdict), cluster_sim (the program). Decisions come from tape, the command line is that of seeds; the network
  * and the disk of raft_sim carry bare raft messages and a toy state, and are of no use here. */
 #ifndef ORLOP_TESTS_SIM_CLUSTER_SIM_H
@@ -166,9 +167,16 @@ enum {
     X(LIVE_ONE_WAY, "liveness: runs with one-way partitions")                                                          \
     X(LIVE_CATCH_UP, "liveness: runs with a snapshot under steady writes")                                             \
     X(LIVE_LOST_TAIL, "liveness: runs with a WAL that lost its end")                                                   \
+    X(LIVE_LARGE_LOST, "liveness: runs in which large messages are lost")                                              \
+    X(LIVE_DEAD_STREAM, "liveness: runs with a dead append stream")                                                    \
+    X(LIVE_NO_DIAL, "liveness: runs in which no new connection opens")                                                 \
+    X(LIVE_NO_FAULT, "liveness: runs without a lasting fault")                                                         \
     X(LIVE_SURVIVOR, "witness mode: runs with one member that restarts alone")                                         \
     X(LIVE_OLD_DISK, "witness mode: runs in which a disk is rolled back, and boots first")                             \
     X(LIVE_COMMITS, "liveness: commits within the bound")                                                              \
+    X(VERDICT_FAILING, "verdicts checked while writes fail")                                                           \
+    X(VERDICT_TRIALS, "members killed because the verdict tolerates it")                                               \
+    X(VERDICT_CALM, "verdicts checked without a fault")                                                                \
     X(WITNESS_RECORDS, "witness mode: claims and releases")                                                            \
     X(HEALED, "runs that healed")
 
@@ -331,6 +339,7 @@ enum cs_event_kind {
     CS_CALM,
     CS_LIVE,
     CS_LASTING,
+    CS_VERDICT,
     CS_WITNESS_LANDS,
     CS_WITNESSED,
     CS_WITNESS_FAULT,
@@ -414,6 +423,19 @@ struct cs_conf_change { /* the one under way */
     struct cs_member *next; /* to be added; NULL: a new one is made */
 };
 
+struct cs_writer { /* the client of one member, for the verdict */
+    struct node_request request;
+    uint64_t asked_us, failing_us; /* the last write; the first one since the last success, if it failed */
+    bool has_failed;               /* since the last verdict */
+};
+
+enum cs_link_fault {
+    CS_LINK_SOUND,
+    CS_LINK_LOSES_LARGE,
+    CS_LINK_LOSES_APPENDS,
+    CS_LINK_NO_DIAL
+}; /* heartbeats pass all */
+
 struct cs_live {         /* the liveness mode. Sets of members are bits by place */
     uint32_t kind;       /* of the lasting fault */
     bool under_way;      /* the fault is */
@@ -434,7 +456,11 @@ struct cs_live {         /* the liveness mode. Sets of members are bits by place
     uint32_t snapshots;                         /* that the victim had received before */
     struct disk *old_disk;
     struct node_request probes[CS_LIVE_MAX];
-    uint32_t probed; /* counts them */
+    uint32_t probed;                                               /* counts them */
+    enum cs_link_fault link_fault[CS_MEMBERS_MAX][CS_MEMBERS_MAX]; /* [from][to] */
+    struct cs_writer writers[CS_LIVE_MAX];
+    struct cs_member *killed; /* because the verdict tolerates it */
+    uint64_t calm_us;         /* from then on the verdict must be good; 0: a fault is under way */
 };
 
 struct cs {
@@ -611,6 +637,12 @@ void cs_lasting_begin(struct cs *s);
 void cs_lasting_event(struct cs *s, const struct cs_event *e);
 bool cs_lasting_is_done(struct cs *s, uint64_t bound_us); /* checks what the fault demands beside commits */
 void cs_lasting_end(struct cs *s);
+
+/* cluster_sim_verdict */
+void cs_verdict_event(struct cs *s);
+void cs_verdict_calm(struct cs *s);                             /* there is no fault from now on */
+bool cs_verdict_trial_goes_on(struct cs *s, uint64_t bound_us); /* at the end of the lasting fault, until it is false */
+void cs_verdict_forget(struct cs_member *m);                    /* before its node goes */
 
 /* cluster_sim_witness */
 void cs_witness_options(struct cs *s);

@@ -19,6 +19,10 @@ enum kind {
     ONE_WAY,
     CATCH_UP,
     LOST_TAIL,
+    LARGE_LOST,
+    DEAD_STREAM,
+    NO_DIAL,
+    NO_FAULT,
     SURVIVOR, /* with a witness only, */
     OLD_DISK  /* and this one too */
 };
@@ -155,6 +159,22 @@ static void cut_one_way(struct cs *s)
     cs_net_links(s);
 }
 
+/* The same directions, for a fault that lets heartbeats through. Connections that cannot be opened are, by direction:
+ * names that the victim cannot resolve, its firewall, and its expired certificate. */
+static void impair_links(struct cs *s, enum cs_link_fault fault)
+{
+    const uint32_t how = draw(s, 4);
+
+    choose_minority(s, 1);
+    for (uint32_t i = 0; i < s->member_count; i++)
+        for (uint32_t k = 0; k < s->member_count; k++)
+            if (i != k && (is_victim(s, i) || is_victim(s, k)) &&
+                (how == 0   ? is_victim(s, i)
+                 : how == 1 ? is_victim(s, k)
+                            : how == 2 || draw(s, 2) == 1))
+                s->live.link_fault[i][k] = fault;
+}
+
 /* --- pauses ------------------------------------------------------------------------------------------------------- */
 
 static void pause_victims(struct cs *s)
@@ -221,7 +241,8 @@ static void boot_old_disk_first(struct cs *s)
 void cs_lasting_draw(struct cs *s)
 {
     static const uint8_t kinds[] = {SLOW_ALIKE, SLOW_ELECTIONS, SLOW_ELECTIONS, SLOW_DISKS, SLOW_DISKS, HUNG_DISK,
-                                    SLOW_LINK,  PAUSE_ALL,      PAUSE_SOME,     ONE_WAY,    CATCH_UP,   LOST_TAIL};
+                                    SLOW_LINK,  PAUSE_ALL,      PAUSE_SOME,     ONE_WAY,    CATCH_UP,   LOST_TAIL,
+                                    LARGE_LOST, DEAD_STREAM,    NO_DIAL,        NO_FAULT};
     struct cs_options *o = &s->options;
 
     s->live.kind = kinds[tape_draw(&s->tape, TAPE_OPTIONS, ARRAY_LEN(kinds))];
@@ -284,6 +305,19 @@ void cs_lasting_begin(struct cs *s)
         choose_minority(s, minority);
         cut_one_way(s);
         break;
+    case LARGE_LOST:
+    case DEAD_STREAM:
+        impair_links(s, kind == LARGE_LOST ? CS_LINK_LOSES_LARGE : CS_LINK_LOSES_APPENDS);
+        break;
+    case NO_DIAL:
+        keep_term(s);
+        impair_links(s, CS_LINK_NO_DIAL);
+        s->live.core |= s->live.victims;
+        break;
+    case NO_FAULT:
+        keep_term(s);
+        cs_verdict_calm(s);
+        break;
     case CATCH_UP:
         keep_term(s);
         choose_follower(s);
@@ -312,7 +346,7 @@ void cs_lasting_begin(struct cs *s)
 
 void cs_lasting_event(struct cs *s, const struct cs_event *e)
 {
-    if (!s->live.under_way)
+    if (!s->live.under_way || s->live.killed != NULL)
         return;
     switch ((enum step)e->number) {
     case STEP_RESTART_LEADER:
@@ -362,6 +396,7 @@ bool cs_lasting_is_done(struct cs *s, uint64_t bound_us)
 void cs_lasting_end(struct cs *s)
 {
     memset(s->live.link_us, 0, sizeof s->live.link_us);
+    memset(s->live.link_fault, 0, sizeof s->live.link_fault);
     memset(s->cut, 0, sizeof s->cut);
     cs_net_links(s);
     for (struct cs_member *m = s->members; m < s->members + s->member_count; m++) {

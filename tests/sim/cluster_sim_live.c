@@ -69,7 +69,7 @@ static uint64_t bound_us(const struct cs *s)
             trip = 2 * s->live.link_us[i][k] > trip ? 2 * s->live.link_us[i][k] : trip;
     }
     commit = SLACK_US + SYNCS_PER_COMMIT * sync + TRIPS_PER_COMMIT * trip;
-    if (s->live.kept_term != 0)
+    if (s->live.kept_term != 0 && s->live.killed == NULL)
         return commit;
     return commit + ELECTIONS_MAX * (2000 * CS_ELECTION_MS + SYNCS_PER_ELECTION * sync + TRIPS_PER_ELECTION * trip);
 }
@@ -82,12 +82,21 @@ static void probe_done(struct node_request *r, enum status status, struct bytes 
     r->done = NULL;
 }
 
+static void forget_probe(struct cs_member *m)
+{
+    struct node_request *r = &m->sim->live.probes[m->place];
+
+    if (r->done != NULL)
+        node_forget(m->node, r);
+    r->done = NULL;
+}
+
 void cs_live_forget(struct cs_member *m)
 {
-    if (!m->sim->liveness || m->sim->live.probes[m->place].done == NULL)
+    if (!m->sim->liveness)
         return;
-    node_forget(m->node, &m->sim->live.probes[m->place]);
-    m->sim->live.probes[m->place].done = NULL;
+    forget_probe(m);
+    cs_verdict_forget(m);
 }
 
 static void probe(struct cs *s)
@@ -101,7 +110,7 @@ static void probe(struct cs *s)
     m = lone_leader(s) ?: m;
     if (!m->up || m->closing || m->paused_until_us > s->now_us)
         return;
-    cs_live_forget(m);
+    forget_probe(m);
     r = &s->live.probes[m->place];
     *r = (struct node_request){.done = probe_done, .only_reply = true};
     if (cs_load_put(m, r) != STATUS_OK)
@@ -113,7 +122,9 @@ static void probe(struct cs *s)
 
 static bool reaches(const struct cs *s, uint32_t a, uint32_t b)
 {
-    return !s->cut[a][b] && !s->cut[b][a];
+    const enum cs_link_fault fault = s->live.link_fault[a][b];
+
+    return !s->cut[a][b] && !s->cut[b][a] && (fault == CS_LINK_SOUND || fault == CS_LINK_NO_DIAL);
 }
 
 static bool must_work(struct cs *s, const struct cs_member *m)
@@ -219,6 +230,7 @@ static void begin(struct cs *s)
     l->target_rev = s->model.rev + 1;
     l->target_us = s->now_us;
     cs_lasting_begin(s);
+    cs_schedule(s, CS_VERDICT, 0, NULL);
     CS_TRACE(s, "-- lasting fault %u: core %x, victims %x, bound %" PRIu64 " ms", l->kind, l->core, l->victims,
              bound_us(s) / 1000);
 }
@@ -235,13 +247,14 @@ void cs_live_event(struct cs *s)
 {
     if (!s->live.under_way) {
         begin(s);
-    } else if (is_over(s)) {
+    } else if ((s->live.killed != NULL || is_over(s)) && !cs_verdict_trial_goes_on(s, bound_us(s))) {
         s->live.under_way = false;
         cs_lasting_end(s);
+        cs_verdict_calm(s);
         CS_TRACE(s, "-- the lasting fault ends");
         cs_heal_within(s, s->now_us);
         return;
-    } else if (s->live.core != 0) {
+    } else if (s->live.core != 0 && s->live.killed == NULL) {
         probe(s);
     }
     cs_schedule(s, CS_LIVE, TICK_US, NULL);

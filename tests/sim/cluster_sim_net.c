@@ -8,6 +8,7 @@ enum {
     BROKEN_US = 2000000, /* a lost question is noticed after this, or its own time */
     TOLD_REMOVED_US = 50000,
     MEET_AGAIN_US = 300000,
+    MTU_BYTES = 120, /* above any heartbeat or vote, and below most appends */
 };
 
 static bool lossy(struct cs *s)
@@ -28,6 +29,16 @@ static uint64_t link_delay(struct cs *s, uint32_t from, uint32_t to)
 
 /* --- links -------------------------------------------------------------------------------------------------------- */
 
+static bool has_fault(const struct cs *s, uint32_t from, uint32_t to, enum cs_link_fault fault)
+{
+    return s->live.link_fault[from][to] == fault;
+}
+
+static bool is_too_large(const struct cs *s, uint32_t from, uint32_t to, size_t bytes)
+{
+    return bytes > MTU_BYTES && has_fault(s, from, to, CS_LINK_LOSES_LARGE);
+}
+
 void cs_net_links(struct cs *s)
 {
     for (uint32_t i = 0; i < s->member_count; i++)
@@ -35,7 +46,8 @@ void cs_net_links(struct cs *s)
             bool open = s->members[i].up && s->members[k].up && !s->cut[i][k] && !s->cut[k][i];
             if (!open)
                 s->link_since_us[i][k] = 0;
-            else if (s->link_since_us[i][k] == 0) {
+            else if (s->link_since_us[i][k] == 0 &&
+                     !(has_fault(s, i, k, CS_LINK_NO_DIAL) && has_fault(s, k, i, CS_LINK_NO_DIAL))) {
                 s->link_since_us[i][k] = s->now_us + 1;
                 cs_schedule(s, CS_MEET, delay(s), &s->members[i])->from = k;
             }
@@ -230,6 +242,8 @@ static void send_one(struct cs_member *from, const struct raft_message *m)
         s, "%s > %s: type %d term %" PRIu64 " index %" PRIu64 " log term %" PRIu64 " commit %" PRIu64 " entries %zu%s",
         from->name, to->name, m->type, m->term, m->index, m->log_term, m->commit, m->entries.count,
         m->reject ? " reject" : "");
+    if (m->type == RAFT_MSG_APP && has_fault(s, from->place, to->place, CS_LINK_LOSES_APPENDS))
+        return;
     if (!to->up || s->cut[from->place][to->place] || (lossy(s) && tape_chance(&s->tape, TAPE_NET, s->options.loss))) {
         cs_cover(s, CS_COVER_MESSAGES_LOST);
         if (tape_chance(&s->tape, TAPE_NET, s->options.unreachable_told))
@@ -260,7 +274,8 @@ static void deliver(struct cs_member *m, struct cs_event *e)
     struct raft_message message;
     const char *why = "";
 
-    if (s->cut[e->from][m->place] || refused_as_removed(m, from) || !m->met[e->from]) {
+    if (s->cut[e->from][m->place] || refused_as_removed(m, from) || !m->met[e->from] ||
+        is_too_large(s, e->from, m->place, e->bytes.len)) {
         cs_cover(s, CS_COVER_MESSAGES_LOST);
         return;
     }
@@ -287,6 +302,12 @@ static void answer_later(struct cs *s, uint64_t number, int status, struct bytes
     buf_append_bytes(&e->bytes, body);
 }
 
+static bool fails_question(const struct cs *s, uint32_t from, uint32_t to, enum node_question kind, size_t bytes)
+{
+    return is_too_large(s, from, to, bytes) || (kind == ASK_LINK_DIAL && has_fault(s, from, to, CS_LINK_NO_DIAL)) ||
+           (kind == ASK_LINK_MESSAGES && has_fault(s, to, from, CS_LINK_LOSES_APPENDS));
+}
+
 void cs_net_ask(void *ctx, uint64_t to_id, uint64_t ask_id, enum node_question kind, struct bytes body,
                 uint64_t timeout_ms)
 {
@@ -304,12 +325,15 @@ void cs_net_ask(void *ctx, uint64_t to_id, uint64_t ask_id, enum node_question k
     if (kind == ASK_SNAPSHOT_CHUNK)
         cs_cover(s, CS_COVER_SNAPSHOT_CHUNKS);
     if (to == NULL || !to->up || s->link_since_us[m->place][to->place] == 0 || !m->met[to->place] ||
+        fails_question(s, m->place, to->place, kind, body.len) ||
         (lossy(s) && tape_chance(&s->tape, TAPE_NET, s->options.loss))) {
         answer_later(s, a->number, 0, (struct bytes){0}, broken);
         return;
     }
     if (timeout_ms < 600000)
         answer_later(s, a->number, 0, (struct bytes){0}, timeout_ms * 1000);
+    if (kind == ASK_LINK_MESSAGES || kind == ASK_LINK_DIAL)
+        body = (struct bytes){0}; /* nobody reads it */
     e = cs_schedule(s, CS_ASKED, link_delay(s, m->place, to->place), to);
     e->from = m->place;
     e->number = a->number;
@@ -333,7 +357,8 @@ static void question_done(struct node_asked *asked, int status, struct bytes bod
     bool lost = lossy(s) && tape_chance(&s->tape, TAPE_NET, s->options.loss);
 
     list_remove(&q->link);
-    if (a != NULL && (lost || s->link_since_us[q->member->place][a->from] == 0))
+    if (a != NULL && (lost || s->link_since_us[q->member->place][a->from] == 0 ||
+                      is_too_large(s, q->member->place, a->from, body.len)))
         answer_later(s, q->number, 0, (struct bytes){0}, BROKEN_US);
     else if (a != NULL)
         answer_later(s, q->number, status, body, link_delay(s, q->member->place, a->from) + held_us);
@@ -354,7 +379,10 @@ static void asked(struct cs_member *m, struct cs_event *e)
     q->kind = (enum node_question)e->status;
     q->asked.done = question_done;
     list_add_tail(&m->questions, &q->link);
-    node_asked(m->node, &q->asked, q->kind, buf_bytes(&e->bytes));
+    if (q->kind == ASK_LINK_MESSAGES || q->kind == ASK_LINK_DIAL)
+        question_done(&q->asked, 200, (struct bytes){0}); /* as the transport does */
+    else
+        node_asked(m->node, &q->asked, q->kind, buf_bytes(&e->bytes));
 }
 
 static void answered(struct cs_member *m, struct cs_event *e)

@@ -175,6 +175,9 @@ static void dispatch(struct cs *s, struct cs_event *e)
     case CS_LASTING:
         cs_lasting_event(s, e);
         break;
+    case CS_VERDICT:
+        cs_verdict_event(s);
+        break;
     case CS_HEAL:
         s->finished = !s->liveness && cs_loss_of_all_but_one(s);
         if (!s->finished)

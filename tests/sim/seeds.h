@@ -21,7 +21,7 @@
 
 #include "tests/sim/tape.h"
 
-enum { SEEDS_LINE_BYTES = 240, SEEDS_COVER_MAX = 128 };
+enum { SEEDS_LINE_BYTES = 240, SEEDS_COVER_MAX = 160 };
 
 struct seeds_attempt { /* one run of a seed */
     uint64_t seed, seconds;
