@@ -7,12 +7,36 @@ const SHOWN_ELSEWHERE = ["one_voter", "backup_off", "learner", "data_partial"]; 
 
 export const quorumIsLost = (s) => s.health.voters_up < s.health.quorum;
 
-/** A word or two, for the header. */
+/** What each kind of finding means for the cluster, the worst first. Other kinds are named by their level. */
+const TRUTHS = [
+  ["Two clusters have the same ID", "two_histories"],
+  ["Quorum lost", "quorum_lost"],
+  ["No leader", "no_leader"],
+  ["Writes are rejected", "alarm_nospace", "alarm_corrupt", "alarm"],
+  ["Writes do not complete", "no_commit"],
+  ["The members' data differs", "data_differs"],
+  ["A member's disk is full", "disk_full"],
+  ["A member's disk hangs", "disk_hangs"],
+  ["A certificate has expired", "certificate_expired"],
+  ["The backup is failing", "backup_failing", "backup_old", "backup_target"],
+  ["A member cannot serve", "not_serving", "member_leaderless"],
+  ["A link between members fails", "link_down", "link_loses_messages"],
+  ["A restarted member may not return", "link_refuses_connections", "tls_unusable"],
+  ["Space is running out", "quota_high", "disk_low", "inodes_low"],
+  ["A certificate expires soon", "certificate_expires"],
+];
+
+function worstTruth({ health: h }) {
+  const noQuorumWithout = (code) => h.voters_up - h.findings.filter((f) => f.code === code).length < h.quorum;
+  if (h.voters_up >= h.quorum && noQuorumWithout("disk_full")) return "Writes are rejected";
+  if (h.voters_up >= h.quorum && noQuorumWithout("disk_hangs")) return "Writes do not complete";
+  return TRUTHS.find(([, ...codes]) => h.findings.some((f) => codes.includes(f.code)))?.[0];
+}
+
+/** A few words, for the header. */
 export function status(s) {
-  if (quorumIsLost(s)) return "Quorum lost";
-  if (s.health.findings.some((f) => f.code === "no_leader")) return "No leader";
-  if (s.health.level === "warn") return s.members.every((m) => m.up) ? "Warning" : "Degraded";
-  return { good: "Healthy", unknown: "Partly unknown", bad: "Needs attention" }[s.health.level];
+  const warning = s.members.every((m) => m.up) ? "Warning" : "Degraded";
+  return worstTruth(s) ?? { good: "Healthy", unknown: "Partly unknown", warn: warning, bad: "Needs attention" }[s.health.level];
 }
 
 function tolerance({ voters, voters_up, may_fail }) {
@@ -21,18 +45,32 @@ function tolerance({ voters, voters_up, may_fail }) {
   return may_fail === 0 ? `tolerates no ${more}failures` : `tolerates ${plural(may_fail, `${more}failure`)}`;
 }
 
-function finding(s, f) {
-  const member = s.members.find((m) => m.id === f.member);
-  const text = f.code === "member_down" ? `${member.name || member.id} ${member.name === "" ? "has" : "has been"} ${downtime(member, s.now)}.` : f.text;
-  return el("li", { class: f.level }, el("strong", {}, text), " ", f.help);
+/** Members of which the same is true share a sentence. */
+function sentences(s, findings) {
+  const names = new Map();
+  for (const f of findings) {
+    const member = s.members.find((m) => m.id === f.member), name = member && (member.name || member.id);
+    if (f.code === "member_down") names.set(`${name} ${member.name === "" ? "has" : "has been"} ${downtime(member, s.now)}.`, []);
+    else if (member === undefined) names.set(f.text, []);
+    else names.set(f.text.slice(name.length), [...names.get(f.text.slice(name.length)) ?? [], name]);
+  }
+  return [...names].map(([text, who]) => who.sort().join(", ") + text).join(" ");
+}
+
+/** One item for each kind of finding. */
+function items(s, findings) {
+  const alike = (a, b) => a.code === b.code && a.help === b.help;
+  return findings.filter((f, i) => findings.findIndex((other) => alike(f, other)) === i).map((f) =>
+    el("li", { class: f.level }, el("strong", {}, sentences(s, findings.filter((other) => alike(f, other)))), " ", f.help));
 }
 
 export function headline(s) {
   const h = s.health, lost = quorumIsLost(s);
   const findings = [...h.findings.filter((f) => f.code !== "quorum_lost"), ...(h.level === "bad" ? [] : h.notes.filter((f) => !SHOWN_ELSEWHERE.includes(f.code)))];
+  const alone = worstTruth(s) !== undefined || h.findings.some((f) => f.code === "unproven");
   return el("section", { class: `card headline ${h.level}${lost ? " lost" : ""}`, "aria-labelledby": "headline" },
-    el("h1", { id: "headline" }, lost ? "Quorum lost" : `${status(s)}: ${tolerance(h)}`),
+    el("h1", { id: "headline" }, alone ? status(s) : `${status(s)}: ${tolerance(h)}`),
     el("p", {}, `${h.voters_up} of ${plural(h.voters, "voting member")} ${lost ? `reachable from ${s.name}` : "up"}; quorum is ${h.quorum}. `,
       lost && h.findings.find((f) => f.code === "quorum_lost").help),
-    findings.length > 0 && el("ul", {}, findings.map((f) => finding(s, f))));
+    findings.length > 0 && el("ul", {}, items(s, findings)));
 }
