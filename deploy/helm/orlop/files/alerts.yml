@@ -29,6 +29,21 @@ groups:
           summary: "Not all of the {{ $value }} members of {{ $labels.job }} are running"
           description: A missing member still counts towards the quorum. Start it, or remove it from the cluster.
           runbook_url: docs/operate/alerts.md#orlopmemberdown
+      - alert: OrlopProofFailing
+        expr: orlop_proof_failing == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The proof of {{ $labels.proof }} fails on {{ $labels.instance }}"
+          description: It cannot serve, or a link to another member is impaired. `orlopctl doctor` gives the reason.
+          runbook_url: docs/operate/alerts.md#orlopprooffailing
+      - alert: OrlopCertificateExpires
+        expr: orlop_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate in --{{ $labels.flag }} of {{ $labels.instance }} expires within 30 days"
+          description: Open connections outlive it, but new ones then fail.
+          runbook_url: docs/operate/alerts.md#orlopcertificateexpires
       - alert: OrlopOneCopy
         expr: orlop_witness_one_copy == 1
         for: 5m
