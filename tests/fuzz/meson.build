@@ -30,6 +30,6 @@ if get_option('fuzz')
         error('-Dfuzz=true needs clang')
     endif
     foreach t : fuzz_targets
-        executable(fs.stem(t[0]), t[0], dependencies: t[1], c_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer')
+        executable(fs.stem(t[0]), t[0], dependencies: t[1] + [fast_link_dep], c_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer')
     endforeach
 endif
