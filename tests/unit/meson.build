@@ -114,9 +114,10 @@ unit_tests = [
 ]
 
 if criterion_dep.found()
+    support_lib = static_library('support', 'support/leak_check.c', 'support/no_diff.c', include_directories: top_inc)
     foreach t : unit_tests
         name = fs.stem(t[0])
-        test(name, executable(name, t[0], 'support/leak_check.c', dependencies: t[1] + [criterion_dep, test_lib_dep],
+        test(name, executable(name, t[0], link_whole: support_lib, dependencies: t[1] + [criterion_dep, test_lib_dep],
             c_args: ['-Wno-missing-prototypes', '-Wno-shadow', '-Wno-conversion']),
             suite: 'unit', timeout: 300, args: ['--jobs', '1'])
     endforeach

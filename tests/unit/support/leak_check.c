@@ -4,6 +4,13 @@
 
 #if defined(__SANITIZE_ADDRESS__)
 #include <sanitizer/lsan_interface.h>
+
+/* A second search at exit would only take time: Criterion ignores its result. */
+const char *__asan_default_options(void);
+const char *__asan_default_options(void)
+{
+    return "leak_check_at_exit=0";
+}
 #endif
 
 void leak_check(void)
