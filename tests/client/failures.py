@@ -153,9 +153,8 @@ def test_examples(cluster):
         raise Failed(f"done were: {jobs}")
 
 
-BUILT = folder()
-LANGUAGES = {"C++": [f"{BUILT}/twenty"], "Go": [f"{BUILT}/twenty-go"], "Python": [sys.executable, f"{ROOT}/tests/client/twenty.py"],
-             "asyncio": [sys.executable, f"{ROOT}/tests/client/asynchronous.py"]}
+SCRIPTS = {"Python": [sys.executable, f"{ROOT}/tests/client/twenty.py"],
+           "asyncio": [sys.executable, f"{ROOT}/tests/client/asynchronous.py"]}
 LATER = {"Rust": ["cargo", "run", "--quiet", "--offline", f"--manifest-path={ROOT}/client/rust/Cargo.toml", "--example=twenty", "--"]}
 # The library and etcdctl are found as if they were installed.
 LIBRARY = dict(os.environ, LD_LIBRARY_PATH=f"{BUILD}/client", PYTHONPATH=f"{ROOT}/client/python", PYTHONDONTWRITEBYTECODE="1",
@@ -167,21 +166,22 @@ LIBRARY = dict(os.environ, LD_LIBRARY_PATH=f"{BUILD}/client", PYTHONPATH=f"{ROOT
 
 def build_twenty():
     """Those that are compiled; Go's package has tests of its own, of the member inside a program."""
+    built = folder()
     for command in (["c++", "-std=c++17", "-Wall", "-Wextra", "-Werror", f"-I{ROOT}/client", f"-I{ROOT}/client/cpp", f"-L{BUILD}/client",
-                     f"-o{BUILT}/twenty", f"{ROOT}/tests/client/twenty.cpp", "-lorlop"],
+                     f"-o{built}/twenty", f"{ROOT}/tests/client/twenty.cpp", "-lorlop"],
                     [os.environ["GO"], "test", "-count=1", "."],
-                    [os.environ["GO"], "build", "-o", f"{BUILT}/twenty-go", "./examples/twenty"]):
+                    [os.environ["GO"], "build", "-o", f"{built}/twenty-go", "./examples/twenty"]):
         done = subprocess.run(command, cwd=f"{ROOT}/client/go", env=LIBRARY, text=True, timeout=300,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         if done.returncode != 0:
             raise Failed(f"{command[0]} ends with {done.returncode}:\n{done.stdout}")
+    return {"C++": [f"{built}/twenty"], "Go": [f"{built}/twenty-go"]}
 
 
 def test_languages(cluster):
     """Twenty tests, written once, by the packages of every language, and many requests at once with asyncio; in the long form also those
     whose compilers are not on every machine."""
-    build_twenty()
-    for language, command in {**LANGUAGES, **(LATER if LONG else {})}.items():
+    for language, command in {**build_twenty(), **SCRIPTS, **(LATER if LONG else {})}.items():
         with open(os.path.join(ROOT, "tests/client/twenty.txt")) as tests:
             done = subprocess.run([*command, cluster.endpoints(), language + "/"], stdin=tests,
                                   env=LIBRARY, text=True, timeout=300, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)

@@ -7,11 +7,13 @@ import threading
 FIRST, BLOCKS, SIZE = 29000, 37, 100
 
 lock = threading.Lock()
-claim = socket.socket(socket.AF_UNIX)  # bound to the name of our block; gone with the process
+claims: list[socket.socket] = []  # bound to the name of our block; gone with the process
 ports: list[int] = []  # the next one first
 
 
 def take_block() -> list[int]:
+    claim = socket.socket(socket.AF_UNIX)  # not at import: forked tests would share it
+    claims.append(claim)
     for first in range(FIRST, FIRST + BLOCKS * SIZE, SIZE):
         try:
             claim.bind(f"\0orlop-test-ports-{first}")

@@ -4,21 +4,19 @@ import contextlib
 import functools
 import importlib
 import os
-import re
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import time
 import traceback
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import NoReturn, TypeVar
+from typing import IO, NoReturn, TypeVar
 
 LONG = "--long" in sys.argv
 TESTS: dict[str, Callable[[], None]] = {}
+_SKIPPED_STATUS = 77
 
 T = TypeVar("T")
 
@@ -129,10 +127,31 @@ def _run_here(name: str, part: Path) -> bool | None:
     return failure is None
 
 
-def _run_in_child(name: str, part: Path) -> bool | None:
-    done = subprocess.run([part / "run", name, *(["--long"] if LONG else [])], stdout=subprocess.PIPE, text=True, check=False)
-    print(re.sub(r"^\d+ passed, \d+ failed\n", "", done.stdout, flags=re.M), end="", flush=True)
-    return None if done.returncode == 0 and done.stdout.endswith("\n0 passed, 0 failed\n") else done.returncode == 0
+def _fork(name: str, part: Path, output: IO[str]) -> int:
+    """A new interpreter would import the whole part again, which takes longer than many a test."""
+    pid = os.fork()
+    if pid == 0:
+        _scopes[0].pop_all()  # they are the parent's
+        os.dup2(output.fileno(), sys.stdout.fileno())
+        sys.exit({True: 0, False: 1, None: _SKIPPED_STATUS}[_run_here(name, part)])
+    return pid
+
+
+def _run_in_children(names: list[str], part: Path, parallel: int) -> list[bool | None]:
+    """The output of each test is printed in one piece."""
+    waiting = names[::-1]
+    outputs: dict[int, IO[str]] = {}
+    results: list[bool | None] = []
+    while waiting or outputs:
+        while waiting and len(outputs) < parallel:
+            output = tempfile.TemporaryFile("w+", errors="replace")
+            outputs[_fork(waiting.pop(), part, output)] = output
+        pid, status = os.wait()
+        with outputs.pop(pid) as ended:
+            ended.seek(0)
+            print(ended.read(), end="", flush=True)
+        results.append(None if os.waitstatus_to_exitcode(status) == _SKIPPED_STATUS else status == 0)
+    return results
 
 
 def main(run_script: str, parallel: int = 1) -> NoReturn:
@@ -147,8 +166,7 @@ def main(run_script: str, parallel: int = 1) -> NoReturn:
             importlib.import_module(module.stem)
     names = [a for a in sys.argv[1:] if not a.startswith("--")] or list(TESTS)
     if parallel > 1 and len(names) > 1:
-        with ThreadPoolExecutor(parallel) as pool:
-            results = list(pool.map(lambda name: _run_in_child(name, part), names))
+        results = _run_in_children(names, part, parallel)
     else:
         results = [_run_here(name, part) for name in names]
     print(f"{results.count(True)} passed, {results.count(False)} failed")
