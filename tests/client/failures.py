@@ -8,8 +8,10 @@ import subprocess
 import sys
 import threading
 
+from go_and_rust import BUILDING
 from testlib import (BUILD, CLIENTS, ETCD, ETCDCTL, LONG, ORLOP, PATIENCE, ROOT, Cluster, Failed, add_test,
                      expect, finish, folder, metric, outlast, run, spawn, until)
+from user_programs import compiled
 
 PROGRAMS = os.path.join(BUILD, "tests", "client")
 SERVERS = {"orlop": ORLOP, "etcd": ETCD}
@@ -157,25 +159,13 @@ SCRIPTS = {"Python": [sys.executable, f"{ROOT}/tests/client/twenty.py"],
            "asyncio": [sys.executable, f"{ROOT}/tests/client/asynchronous.py"]}
 LATER = {"Rust": ["cargo", "run", "--quiet", "--offline", f"--manifest-path={ROOT}/client/rust/Cargo.toml", "--example=twenty", "--"]}
 # The library and etcdctl are found as if they were installed.
-LIBRARY = dict(os.environ, LD_LIBRARY_PATH=f"{BUILD}/client", PYTHONPATH=f"{ROOT}/client/python", PYTHONDONTWRITEBYTECODE="1",
-               PKG_CONFIG_PATH=f"{BUILD}/meson-uninstalled", CGO_ENABLED="1", ORLOP_LIB_DIR=f"{BUILD}/client",
-               CARGO_TARGET_DIR=f"{BUILD}/cargo",
-               CGO_LDFLAGS=f"-L{BUILD}/client",  # Go's build cache ignores what pkg-config prints, and tests/docs builds with other flags
-               PATH=f"{CLIENTS}:{os.environ['PATH']}")
+LIBRARY = dict(os.environ, **BUILDING, PATH=f"{CLIENTS}:{os.environ['PATH']}")
 
 
 def build_twenty():
-    """Those that are compiled; Go's package has tests of its own, of the member inside a program."""
-    built = folder()
-    for command in (["c++", "-std=c++17", "-Wall", "-Wextra", "-Werror", f"-I{ROOT}/client", f"-I{ROOT}/client/cpp", f"-L{BUILD}/client",
-                     f"-o{built}/twenty", f"{ROOT}/tests/client/twenty.cpp", "-lorlop"],
-                    [os.environ["GO"], "test", "-count=1", "."],
-                    [os.environ["GO"], "build", "-o", f"{built}/twenty-go", "./examples/twenty"]):
-        done = subprocess.run(command, cwd=f"{ROOT}/client/go", env=LIBRARY, text=True, timeout=300,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        if done.returncode != 0:
-            raise Failed(f"{command[0]} ends with {done.returncode}:\n{done.stdout}")
-    return {"C++": [f"{built}/twenty"], "Go": [f"{built}/twenty-go"]}
+    in_go = f"{folder()}/twenty"
+    run(os.environ["GO"], "build", "-o", in_go, "./examples/twenty", cwd=f"{ROOT}/client/go", env=BUILDING, seconds=600)
+    return {"C++": [compiled("twenty.cpp")], "Go": [in_go]}
 
 
 def test_languages(cluster):

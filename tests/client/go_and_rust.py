@@ -2,10 +2,12 @@
 import os
 import shutil
 
-from testlib import BUILD, ETCD, ORLOP, ROOT, Authority, Member, add_test, attempt, expect, folder, run
+from testlib import BUILD, ETCD, ORLOP, ROOT, Authority, Member, add_test, attempt, expect, folder, run, test
 from user_programs import INSTALLED
 
-BUILDING = {**INSTALLED, "CGO_ENABLED": "1", "PKG_CONFIG_PATH": f"{BUILD}/meson-uninstalled", "CGO_LDFLAGS": f"-L{BUILD}/client",
+# Go's build cache ignores what pkg-config prints, which differs in tests/docs. Other linker flags keep the two apart.
+# A path among them would make every clone compile the standard library again.
+BUILDING = {**INSTALLED, "CGO_ENABLED": "1", "PKG_CONFIG_PATH": f"{BUILD}/meson-uninstalled", "CGO_LDFLAGS": "-O2",
             "ORLOP_LIB_DIR": f"{BUILD}/client", "CARGO_TARGET_DIR": f"{BUILD}/cargo"}
 
 
@@ -24,6 +26,11 @@ def secured(program):
 def go(program):
     run(os.environ.get("GO", "go"), "test", "-count=1", "-run=^TestAPI", ".", cwd=f"{ROOT}/client/go",
         env=BUILDING | secured(program), seconds=600)
+
+
+@test
+def go_api_and_embedded_server():
+    run(os.environ.get("GO", "go"), "test", "-count=1", ".", cwd=f"{ROOT}/client/go", env=BUILDING, seconds=600)
 
 
 def rust(program):

@@ -44,7 +44,7 @@ def spawn_python(source, *arguments, env=None):
 def compiled(name):
     """A C or C++ program of this directory."""
     program = f"{folder()}/program"
-    compiler = ["c++", "-std=c++17"] if name.endswith(".cpp") else ["cc", "-D_GNU_SOURCE"]
-    run(*compiler, "-Wall", "-Wextra", "-Werror", "-g", "-pthread", "-fsanitize=address", f"-I{ROOT}/client", f"-I{ROOT}/client/cpp",
-        "-o", program, HERE / name, f"-L{BUILD}/client", "-lorlop")
+    compiler = [*(["c++", "-std=c++17"] if name.endswith(".cpp") else ["cc", "-D_GNU_SOURCE"]), "-g", "-pthread", "-fsanitize=address"]
+    run("ccache", *compiler, "-Wall", "-Wextra", "-Werror", "-Iclient", "-Iclient/cpp", "-c", "-o", f"{program}.o", HERE / name, cwd=ROOT)
+    run(*compiler, "-o", program, f"{program}.o", f"-L{BUILD}/client", "-lorlop")
     return program
