@@ -1,6 +1,7 @@
 """witness.pml holds with all its rules, and fails without any one of them."""
 import functools
 import re
+import shutil
 from pathlib import Path
 
 from testlib import LONG, add_test, expect, folder, run
@@ -12,8 +13,10 @@ EVENTS = {"PULSE_CHECK": "ROLLBACK", "OVERWRITE_NOTICED": "TWO_WINNERS", "RETIRE
 
 def search(**defines):
     place = folder()
-    run("spin", *(f"-D{name}={value}" for name, value in defines.items()), "-a", MODEL, cwd=place)
-    run("cc", "-O2" if LONG else "-O0", "-w", "-DSAFETY", "-DNOREDUCE", "-DMEMLIM=8000", "-o", "pan", "pan.c", cwd=place)
+    shutil.copy(MODEL, place)  # its path goes into pan.c, and so into ccache's key
+    run("spin", *(f"-D{name}={value}" for name, value in defines.items()), "-a", MODEL.name, cwd=place)
+    run("ccache", "cc", "-O0" if "WITHOUT" in defines else "-O2", "-w", "-DSAFETY", "-DNOREDUCE", "-DMEMLIM=8000", "-c", "pan.c", cwd=place)
+    run("cc", "-o", "pan", "pan.o", cwd=place)
     return run("./pan", "-n", cwd=place, seconds=3600)
 
 
