@@ -629,6 +629,11 @@ static void answers_wanted(struct answer want[QUESTIONS + 1])
     tables_close(&t);
 }
 
+static bool is_canary_caught(const struct totals *n)
+{
+    return blind && n->wrong > 0;
+}
+
 /* On a store of their own. */
 static void run_seeds(uint64_t first, uint64_t end, struct totals *n)
 {
@@ -640,7 +645,7 @@ static void run_seeds(uint64_t first, uint64_t end, struct totals *n)
         must(ERR_IO, root);
     make_store();
     answers_wanted(want);
-    for (uint64_t seed = first; seed < end; seed += STORES)
+    for (uint64_t seed = first; seed < end && !is_canary_caught(n); seed += STORES)
         run_seed(seed, want, n);
     snprintf(command, sizeof command, "rm -rf %s", root);
     must(system(command) == 0 ? OK : ERR_IO, command);
@@ -662,7 +667,7 @@ int main(int argc, char **argv)
         }
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
-    for (uint64_t seed = first; seed < first + seeds && seed < first + STORES; seed++) {
+    for (uint64_t seed = first; seed < first + seeds && seed < first + STORES && !is_canary_caught(&n); seed++) {
         history = (enum history)(seed / 2 % HISTORY_COUNT);
         cache_bytes = seed % 2 != 0 ? 0 : 1 << 20;
         run_seeds(seed, first + seeds, &n);
