@@ -62,7 +62,7 @@ def go_vet():
     packages = {Path(ROOT, name).parent for name in files_of(".go") if "//go:build tools" not in Path(ROOT, name).read_text()}
     for package in sorted(packages):
         cgo = {"CGO_ENABLED": "1", "PKG_CONFIG_PATH": f"{BUILD}/meson-uninstalled"} if "client/go" in str(package) else {}
-        run(os.environ.get("GO", "go"), "vet", ".", cwd=package, env=cgo, seconds=SECONDS)
+        run(os.environ.get("GO", "go"), "vet", "-trimpath", ".", cwd=package, env=cgo, seconds=SECONDS)
 
 
 @test
