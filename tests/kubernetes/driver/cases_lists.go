@@ -174,7 +174,7 @@ func testEventsExpire(t *T) {
 
 // kubectl get -w prints every change, in order, once; a streamed list starts with what is there.
 func testWatches(t *T) {
-	ctx, cancel := context.WithTimeout(context.Background(), t.patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*t.patience) // for all of its writes, which outages delay
 	defer cancel()
 	t.kubectl("create", "configmap", "seen-0")
 	cmd := t.kubectlCommand(ctx, "-n", t.namespace, "get", "configmaps", "-w", "--output-watch-events",
