@@ -174,7 +174,7 @@
     X(CUT_OFF_LEADER_STAYS, "a leader whose entries reach nobody keeps the lead")                                      \
     X(SLOW_DISKS_DEPOSE, "a leader takes followers with slow disks for followers that receive nothing")                \
     X(PROOF_NEVER_DIALS, "an open connection counts as proof that a new one can be opened")                            \
-    X(PROOF_IGNORES_PENDING, "writes count as proven while entries wait")                                              \
+    X(PROOF_IN_ONE_PACKET, "a small message counts as proof that a link carries large ones")                           \
     X(BACKLOG_NOT_READ, "entries that left memory during a snapshot transfer are not sent")                            \
     X(BACKLOG_NOT_HELD, "the WAL is trimmed during a snapshot transfer")                                               \
     X(LATE_PUBLISH_IGNORED, "a member becomes ready only if its first write takes less than the request timeout")      \

@@ -107,8 +107,7 @@ static void check_writes(const struct node *n)
     const struct proofs *all = proofs_of(n);
 
     if (all->own[REPORT_WRITES].busy &&
-        (kv_view_applied_index(n->view) >= min_u64(all->awaited_index, n->status.known_index) ||
-         MUTANT(PROOF_IGNORES_PENDING)))
+        kv_view_applied_index(n->view) >= min_u64(all->awaited_index, n->status.known_index))
         end_own(n, REPORT_WRITES, NULL);
 }
 
@@ -215,7 +214,7 @@ static void prove_link(struct node *n, struct link *l, enum report_link_proof wh
         return;
     p->ask_id = node_next_ask(n);
     n->o.ask(n->o.ctx, l->id, p->ask_id, dials && !MUTANT(PROOF_NEVER_DIALS) ? ASK_LINK_DIAL : ASK_LINK_MESSAGES,
-             bytes_of(large, dials ? 0 : sizeof large), link_timeout_ms(n));
+             bytes_of(large, dials || MUTANT(PROOF_IN_ONE_PACKET) ? 0 : sizeof large), link_timeout_ms(n));
 }
 
 struct report_proof node_link_proof(const struct node *n, uint64_t member, enum report_link_proof which)

@@ -1,6 +1,7 @@
 /* When a member whose disk completes no writes sends its clients away. */
 #include <criterion/criterion.h>
 
+#include "server/node/health/node_proofs.h"
 #include "tests/unit/support/leak_check.h"
 #include "tests/unit/support/node_rig.h"
 
@@ -155,5 +156,22 @@ Test(node_stall, never_a_sole_voter)
     cr_assert_eq(node_propose(g->n, &put, REQUEST_PUT, BYTES_LIT("\n\1k"), 0, false), STATUS_OK);
     hang(g, 60000, 50);
     cr_expect(node_log_hangs(g->n) && !node_is_stalled(g->n) && node_reads_now(g->n));
+    rig_free(g);
+}
+
+Test(node_stall, writes_are_not_proven_while_an_entry_waits)
+{
+    struct rig *g = rig_new(1);
+
+    rig_pass(g, 500);
+    cr_expect_lt(node_own_proof(g->n, REPORT_WRITES).age_ms, 500);
+    node_version_again(g->n);
+    hang(g, 11000, 100);
+    cr_expect_str_empty(node_own_proof(g->n, REPORT_WRITES).error);
+    hang(g, 2000, 100);
+    cr_expect_str_eq(node_own_proof(g->n, REPORT_WRITES).error, "this member's disk has not stored them");
+    cr_expect_lt(node_own_proof(g->n, REPORT_LEASES).age_ms, 6000);
+    rig_settle(g);
+    cr_expect_str_empty(node_own_proof(g->n, REPORT_WRITES).error);
     rig_free(g);
 }
