@@ -25,7 +25,7 @@ enum {
     TICK_DIALLING_MS = 100,
     REDIAL_MS = 100,
     KEEP_ALIVE_MS = 5000 / 3,
-    PROBE_MS = 3000, /* keeps one connection open, so that a request needs no name resolution and no handshake */
+    PROBE_MS = 3500, /* keeps one connection open, so that a request needs no name resolution and no handshake */
     POST_TIMEOUT_MS = 5000,
     IDLE_CONNECTION_MS = 3000,          /* our other ones; etcd closes any after 5 s */
     INBOUND_MAX = 1024,                 /* accepted connections */

@@ -7,10 +7,11 @@
 #include "server/node/node_private.h"
 
 enum {
-    OWN_EVERY_MS = 5000,
-    LINK_EVERY_MS = 9000,
+    LOCAL_EVERY_MS = 3000,
+    REMOTE_EVERY_MS = 9500, /* for those that send messages */
     RETRY_MS = 500,
     AGAIN_MS = 200,
+    SLACK_MS = 1100,              /* another part's timer fires within it, which saves an idle member a wakeup */
     LINK_TIMEOUT_EXTRA_MS = 2000, /* beyond an election timeout; a dial may take half of it */
     LARGE_BYTES = 10000,          /* more than a jumbo frame */
     MEMBERS_MAX = RAFT_VOTERS_MAX + RAFT_LEARNERS_MAX,
@@ -33,6 +34,7 @@ struct link {
 
 struct proofs {
     uint64_t next_ms; /* no attempt is due before */
+    bool is_regular;  /* nobody waits for that one */
     struct proof own[REPORT_OWN_PROOFS];
     uint64_t awaited_index;
     struct node *node;
@@ -98,7 +100,9 @@ static struct report_proof describe(const struct node *n, const struct proof *p,
 
 static void end_own(const struct node *n, enum report_own_proof which, const char *error)
 {
-    end(n, &proofs_of(n)->own[which], OWN_EVERY_MS, bytes_str(error ?: ""));
+    const bool is_local = which == REPORT_WRITES || which == REPORT_CALLS;
+
+    end(n, &proofs_of(n)->own[which], is_local ? LOCAL_EVERY_MS : REMOTE_EVERY_MS, bytes_str(error ?: ""));
 }
 
 /* A log that was cut back no longer has the awaited entry. */
@@ -163,6 +167,7 @@ struct report_proof node_own_proof(const struct node *n, enum report_own_proof w
 /* Each leader gets a whole timeout. */
 static void leader_changed(struct node *n)
 {
+    proofs_of(n)->is_regular = false;
     for (struct proof *p = proofs_of(n)->own; p < proofs_of(n)->own + REPORT_OWN_PROOFS; p++) {
         p->began_ms = n->now_ms;
         p->trying_since_ms = p->busy ? n->now_ms : 0;
@@ -244,7 +249,7 @@ static void end_link(const struct node *n, struct link *l, enum report_link_proo
 {
     const struct bytes error = body.len > 0 ? body : BYTES_LIT("no response");
 
-    end(n, &l->proofs[which], LINK_EVERY_MS, http_status == 200 ? (struct bytes){0} : error);
+    end(n, &l->proofs[which], REMOTE_EVERY_MS, http_status == 200 ? (struct bytes){0} : error);
     log_link(n, l, which);
 }
 
@@ -265,6 +270,7 @@ static bool answered(struct node *n, uint64_t ask_id, int http_status, struct by
 
 static void hurry(const struct node *n, struct proof *proofs, size_t count)
 {
+    proofs_of(n)->is_regular = false;
     for (struct proof *p = proofs; p < proofs + count; p++)
         schedule(n, p, min_u64(p->due_ms, p->began_ms + AGAIN_MS));
 }
@@ -281,7 +287,11 @@ void node_prove_again(struct node *n)
 /* An attempt can become due after this part's timeout, when a later part ends the one before. */
 static uint64_t deadline_ms(const struct node *n)
 {
-    return n->life == LIFE_READY ? max_u64(proofs_of(n)->next_ms, n->now_ms + 1) : UINT64_MAX;
+    const struct proofs *all = proofs_of(n);
+
+    if (n->life != LIFE_READY || all->next_ms == UINT64_MAX)
+        return UINT64_MAX;
+    return max_u64(all->next_ms + (all->is_regular ? SLACK_MS : 0), n->now_ms + 1);
 }
 
 static void timeout(struct node *n)
@@ -291,6 +301,7 @@ static void timeout(struct node *n)
     if (n->life != LIFE_READY || n->now_ms < all->next_ms)
         return;
     all->next_ms = UINT64_MAX;
+    all->is_regular = true;
     if (n->status.leader != 0)
         prove_own(n);
     follow_membership(n);

@@ -166,11 +166,11 @@ Test(node_stall, writes_are_not_proven_while_an_entry_waits)
     rig_pass(g, 500);
     cr_expect_lt(node_own_proof(g->n, REPORT_WRITES).age_ms, 500);
     node_version_again(g->n);
-    hang(g, 11000, 100);
+    hang(g, 9000, 100);
     cr_expect_str_empty(node_own_proof(g->n, REPORT_WRITES).error);
     hang(g, 2000, 100);
     cr_expect_str_eq(node_own_proof(g->n, REPORT_WRITES).error, "this member's disk has not stored them");
-    cr_expect_lt(node_own_proof(g->n, REPORT_LEASES).age_ms, 6000);
+    cr_expect_lt(node_own_proof(g->n, REPORT_LEASES).age_ms, 11000);
     rig_settle(g);
     cr_expect_str_empty(node_own_proof(g->n, REPORT_WRITES).error);
     rig_free(g);
