@@ -157,3 +157,27 @@ tests:
               summary: /x/ of c has grown by 286.1MiB in an hour
               description: That is more than 10% of the quota. `orlopctl top` shows the busiest prefixes.
               runbook_url: docs/operate/alerts.md#orlopprefixgrows
+  - name: a proof must fail for two minutes, and a certificate expire within 30 days
+    interval: 1m
+    input_series:
+      - {series: 'orlop_proof_failing{job="a", instance="1", proof="dial"}', values: 1x10}
+      - {series: 'orlop_proof_failing{job="a", instance="1", proof="writes"}', values: 0x8 1 1}
+      - {series: 'orlop_certificate_expiry_timestamp_seconds{job="a", instance="1", flag="peer-cert-file"}', values: 2505600x10} # 29 days
+      - {series: 'orlop_certificate_expiry_timestamp_seconds{job="a", instance="1", flag="cert-file"}', values: 2678400x10} # 31 days
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: OrlopProofFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: "1", proof: dial}
+            exp_annotations:
+              summary: The proof of dial fails on 1
+              description: It cannot serve, or a link to another member is impaired. `orlopctl doctor` gives the reason.
+              runbook_url: docs/operate/alerts.md#orlopprooffailing
+      - eval_time: 10m
+        alertname: OrlopCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, instance: "1", flag: peer-cert-file}
+            exp_annotations:
+              summary: A certificate in --peer-cert-file of 1 expires within 30 days
+              description: Open connections outlive it, but new ones then fail.
+              runbook_url: docs/operate/alerts.md#orlopcertificateexpires
