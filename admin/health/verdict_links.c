@@ -7,8 +7,8 @@ enum fault { FAULT_DOWN, FAULT_MESSAGES, FAULT_DIAL, FAULT_NONE }; /* the worst 
 
 /* clang-format off */
 RULE(link_down, WARN, SERVICE, "Check the network, name resolution and the peer certificates.");
-RULE(link_loses_messages, WARN, SERVICE, "Heartbeats may arrive while writes do not. Check the MTU on that path, and the "
-     "firewalls and proxies on it.");
+RULE(link_loses_messages, WARN, SERVICE, "Heartbeats may arrive while writes do not. Check that the peer URLs lead to "
+     "these members, and the MTU, firewalls and proxies on that path.");
 RULE(link_refuses_connections, WARN, SERVICE, "Restart no member until this is fixed, because it may not return. Check "
      "name resolution, the peer certificates and the firewalls.");
 /* clang-format on */

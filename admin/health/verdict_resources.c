@@ -71,20 +71,6 @@ static void check_disks(const struct verdict_member *m, const struct report *r, 
         verdict_addf(v, disk_slow_rule, m, "p99 WAL fsync latency is above %d ms", VERDICT_FSYNC_P99_MS);
 }
 
-void verdict_check_resources(const struct verdict_member *m, struct verdict *v)
-{
-    const struct report *r = m->report;
-
-    check_disks(m, r, v);
-    check_quota(m, r, v);
-    if (r->open_files_max > 0 && r->open_files > r->open_files_max * VERDICT_FILES_PERCENT / 100)
-        verdict_addf(v, files_high_rule, m, "%" PRId64 " of %" PRId64 " file descriptors are in use", r->open_files,
-                     r->open_files_max);
-    if (r->slow_watchers > 0)
-        verdict_addf(v, slow_watchers_rule, m, "%" PRId64 " of %" PRId64 " watchers are behind", r->slow_watchers,
-                     r->watchers);
-}
-
 static void add_certificate(const struct verdict_member *m, enum report_certificate which, struct verdict *v)
 {
     static const char *const names[] = {[REPORT_SERVER_CERTIFICATE] = "its server certificate",
@@ -101,6 +87,23 @@ static void add_certificate(const struct verdict_member *m, enum report_certific
                  left_s == 0 ? "has expired" : "expires in ", left_s == 0 ? "" : duration(left_s, left));
 }
 
+void verdict_check_resources(const struct verdict_member *m, struct verdict *v)
+{
+    const struct report *r = m->report;
+
+    check_disks(m, r, v);
+    check_quota(m, r, v);
+    for (enum report_certificate i = 0; i < REPORT_CERTIFICATES; i++)
+        if (r->certificate_left_s[i] > 0 && r->certificate_left_s[i] < VERDICT_CERTIFICATE_DAYS * DAY_S)
+            add_certificate(m, i, v);
+    if (r->open_files_max > 0 && r->open_files > r->open_files_max * VERDICT_FILES_PERCENT / 100)
+        verdict_addf(v, files_high_rule, m, "%" PRId64 " of %" PRId64 " file descriptors are in use", r->open_files,
+                     r->open_files_max);
+    if (r->slow_watchers > 0)
+        verdict_addf(v, slow_watchers_rule, m, "%" PRId64 " of %" PRId64 " watchers are behind", r->slow_watchers,
+                     r->watchers);
+}
+
 bool verdict_check_certificates(const struct verdict_member *m, struct verdict *v)
 {
     const struct report *r = m->report;
@@ -109,7 +112,7 @@ bool verdict_check_certificates(const struct verdict_member *m, struct verdict *
     if (!usable)
         verdict_addf(v, tls_unusable_rule, m, "its TLS files have changed and cannot be loaded: %s", r->tls_problem);
     for (enum report_certificate i = 0; i < REPORT_CERTIFICATES; i++) {
-        if (r->certificate_left_s[i] != REPORT_UNKNOWN && r->certificate_left_s[i] < VERDICT_CERTIFICATE_DAYS * DAY_S)
+        if (r->certificate_left_s[i] == 0)
             add_certificate(m, i, v);
         usable &= r->certificate_left_s[i] != 0;
     }

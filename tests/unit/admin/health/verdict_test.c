@@ -284,6 +284,8 @@ Test(verdict, the_member_that_all_bad_links_share_gets_one_finding_before_their_
         strcpy(f.reports[4].links[other].proofs[REPORT_DIAL].error, "certificate expired");
     }
     expect_findings(&f, "link_refuses_connections:m5 ");
+    f.reports[0].certificate_left_s[REPORT_PEER_CA] = 86400; /* no cause of anything yet */
+    expect_findings(&f, "link_refuses_connections:m5 certificate_expires:m1 ");
     cr_expect_eq(may_fail(&f), 0);
     set_up(&f, "uuu");
     for (size_t m = 0; m < 3; m++) {
