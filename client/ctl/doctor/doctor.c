@@ -107,10 +107,13 @@ static void print_summary(const struct doctor *d, const struct verdict_input *in
 /* A result of the consistency check or the first backup is worth the wait only if nothing else is wrong. */
 static bool may_change_soon(struct doctor *d, const struct verdict_input *in)
 {
+    const bool found_problem = d->verdict.findings != NULL && d->verdict.findings->level >= VERDICT_WARN;
     struct verdict v = {.arena = &d->c->arena};
 
+    if (d->verdict.has_problem[VERDICT_SPLIT]) /* members of different clusters prove no links to each other */
+        return false;
     verdict_make(in, &v);
-    return v.awaits_proofs || v.level == VERDICT_UNKNOWN;
+    return v.awaits_proofs || (v.level == VERDICT_UNKNOWN && !found_problem);
 }
 
 /* A request for a report makes the member repeat its proofs. Only those count that began after doctor did, so doctor
