@@ -138,6 +138,14 @@ static void check_causes(const struct verdict_member *m, const struct report *r,
 
 enum witness_role { WITNESS_OFF, WITNESS_FAILS, WITNESS_STANDS_BY, WITNESS_VOTES };
 
+static const char *other_voter(const struct verdict_input *in, const struct verdict_member *m)
+{
+    EACH_MEMBER(other, in)
+        if (other != m && !other->is_learner)
+            return other->name;
+    return "another voter";
+}
+
 static enum witness_role check_witness(const struct verdict_input *in, struct verdict *v)
 {
     bool configured = false, ready = true, one_copy = false;
@@ -150,9 +158,10 @@ static enum witness_role check_witness(const struct verdict_input *in, struct ve
         if (r == NULL || m->is_learner || !configured)
             continue;
         if (r->lacks_writes == 1)
-            verdict_addf(
-                v, lacks_writes_rule, m,
-                "cannot lead: the other member went on alone or this disk was rolled back, so it may lack writes");
+            verdict_addf(v, lacks_writes_rule, m,
+                         "cannot lead without %s: the other member went on alone or this disk was rolled back, so it "
+                         "may lack writes",
+                         other_voter(in, m));
         if (r->one_copy == 1)
             verdict_addf(v, one_copy_rule, m, "leads with the witness's vote: writes are stored on this member only");
         if (r->witness_problem[0] != '\0')
