@@ -346,10 +346,26 @@ static struct peer_call *next_call(const struct peer_endpoint *e)
     return NULL;
 }
 
+/* A dial can take seconds, as when name resolution hangs. Its call takes an open connection as soon as one is free. */
+static void overtake_dials(struct peer_endpoint *e)
+{
+    LIST_EACH(it, &e->conns) {
+        struct request_conn *dialling = LIST_ENTRY(it, struct request_conn, link), *open;
+
+        if (dialling->call == NULL || dialling->l->state == LINK_OPEN || dialling->call->request.own_connection ||
+            (open = idle_conn(e)) == NULL)
+            continue;
+        attach_call(open, detach_call(dialling));
+        dialling->idle_since_ms = peers_now(e->p);
+        write_call(open);
+    }
+}
+
 static void pump(struct peer_endpoint *e)
 {
     struct peer_call *call;
 
+    overtake_dials(e);
     while (e->url_count > 0 && (call = next_call(e)) != NULL) {
         struct request_conn *c = call->request.own_connection ? NULL : idle_conn(e);
 
