@@ -92,6 +92,7 @@ struct listener_options server_port_options(const struct server_port *port, cons
         .socket = socket,
         .serve_grpc = port->use == PORT_GRPC_AND_HTTP || port->use == PORT_GRPC,
         .serve_http = port->use != PORT_GRPC,
+        .for_probes = port->use == PORT_METRICS,
         .cors = c->cors.items,
         .cors_count = port->use == PORT_METRICS ? 0 : c->cors.count,
         .host_whitelist = c->host_whitelist.items,

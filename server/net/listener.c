@@ -24,6 +24,7 @@
 enum {
     ACCEPTS_PER_TURN = 64, /* then the connections there are have their turn */
     ACCEPT_RETRY_MS = 100,
+    PROBE_CONNECTIONS = 8,
     TCP_KEEPALIVE_SECONDS = 30,
     TCP_KEEPALIVE_PROBES = 9,
     KEEPALIVE_MIN_MS = 5 * 60 * 1000,
@@ -54,7 +55,7 @@ bool listener_is_full(const struct listener *l)
         return false;
     for (size_t i = 0; i < l->io_listener_count; i++)
         count += l->io_listeners[i]->port.loop->connections;
-    return count >= connections_max(l);
+    return count >= connections_max(l) + (l->options.for_probes ? PROBE_CONNECTIONS : 0);
 }
 
 static void update_poll(struct listener *l)

@@ -13,6 +13,7 @@ struct listener_options {
     const int *socket;             /* already listens at `url`, and is duplicated; NULL: bind one */
     bool serve_grpc, serve_http;
     bool reuse_port, reuse_address;
+    bool for_probes; /* it accepts a few connections beyond the limit, so that probes outlive a client's leak */
     struct grpc_options grpc;
     struct http_options http;
     const char *const *cors; /* allowed origins; "*" */
