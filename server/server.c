@@ -840,7 +840,7 @@ static err_t open_services(struct server *s, char *report, size_t size)
     s->rpc = rpc_server_new(&rpc);
     s->http =
         server_http_new(&(struct server_http_options){c, s->runtime, s->o.snapshots, s->o.host.publisher, grpc_of(s),
-                                                      s->tracing, s->usage, s->slow, &s->shared_ca, s->o.tls});
+                                                      s->tracing, s->usage, s->slow, &s->shared_ca, s->o.tls, s->jwt});
     err = server_peers_open(&peers, report, size, &s->peers);
     if (err == OK)
         err = server_backup_open(c, s->runtime, s->logger, report, size, &s->backup);

@@ -100,7 +100,7 @@ void report_encode(const struct report *r, struct buf *out)
     encode_fields(r, report_fields, ARRAY_LEN(report_fields), out);
     encode_text("backup_reason", r->backup_reason, out);
     encode_text("witness_problem", r->witness_problem, out);
-    encode_text("tls_problem", r->tls_problem, out);
+    encode_text("start_problem", r->start_problem, out);
     encode_proofs(r->proofs, report_own_proof_names, REPORT_OWN_PROOFS, out);
     encode_certificates(r, out);
     if (r->has_sample) {
@@ -219,7 +219,7 @@ bool report_decode(struct bytes json, struct report *out)
         decode_fields(root, report_fields, ARRAY_LEN(report_fields), out);
         decode_text(root, "backup_reason", out->backup_reason, sizeof out->backup_reason);
         decode_text(root, "witness_problem", out->witness_problem, sizeof out->witness_problem);
-        decode_text(root, "tls_problem", out->tls_problem, sizeof out->tls_problem);
+        decode_text(root, "start_problem", out->start_problem, sizeof out->start_problem);
         decode_proofs(root, report_own_proof_names, REPORT_OWN_PROOFS, out->proofs);
         decode_certificates(root, out);
         out->has_sample = decode_floats(root, "per_1000_s", out->sample.per_second, HOUR_COUNTERS) &&

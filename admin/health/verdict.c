@@ -465,7 +465,7 @@ void verdict_make(const struct verdict_input *in, struct verdict *v)
         if (m->report == NULL)
             continue;
         check_causes(m, m->report, v);
-        is_sound &= verdict_check_certificates(m, v);
+        is_sound &= verdict_check_restart(m, v);
     }
     is_sound &= verdict_check_links(in, v);
     serves = check_quorum(in, v);

@@ -35,7 +35,7 @@ const char *verdict_quota_advice(const struct report *r); /* accepts NULL */
 /* These three return false if they have found that a voter may not return from a restart, or may not cover for another. */
 bool verdict_check_links(const struct verdict_input *in, struct verdict *v);
 bool verdict_check_proofs(const struct verdict_input *in, struct verdict *v);
-bool verdict_check_certificates(const struct verdict_member *m, struct verdict *v);
+bool verdict_check_restart(const struct verdict_member *m, struct verdict *v);
 void verdict_check_resources(const struct verdict_member *m, struct verdict *v);
 
 #endif

@@ -4,7 +4,14 @@
 
 #include "admin/health/verdict_private.h"
 
-enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S, INODES_MIN = 100, DURATION_BYTES = 32 };
+enum {
+    MINUTE_S = 60,
+    HOUR_S = 60 * MINUTE_S,
+    DAY_S = 24 * HOUR_S,
+    INODES_MIN = 100,
+    FULL_BYTES = 16 << 20,
+    DURATION_BYTES = 32
+};
 
 /* clang-format off */
 RULE(disk_low, WARN, OTHER, "Free disk space or enlarge the volume. Writes are rejected when the disk is full.");
@@ -16,7 +23,7 @@ RULE(files_high, WARN, OTHER, "Raise LimitNOFILE in its systemd unit, or find th
 RULE(slow_watchers, NOTE, OTHER, "Their clients read slowly, or are catching up on history.");
 RULE(certificate_expires, WARN, OTHER, NULL);
 RULE(certificate_expired, BAD, OTHER, NULL);
-RULE(tls_unusable, WARN, OTHER, "It keeps using the previous files, but would not start again. Correct the files.");
+RULE(cannot_restart, WARN, OTHER, "It keeps using the previous files, but would not start again. Correct the files.");
 /* clang-format on */
 
 /* Rounded down. */
@@ -71,6 +78,12 @@ static void check_disks(const struct verdict_member *m, const struct report *r, 
         verdict_addf(v, disk_slow_rule, m, "p99 WAL fsync latency is above %d ms", VERDICT_FSYNC_P99_MS);
 }
 
+/* A file may hold CAs that nothing depends on. If the peers do, their links fail too. */
+static bool is_ca(enum report_certificate which)
+{
+    return which == REPORT_CLIENT_CA || which == REPORT_PEER_CA;
+}
+
 static void add_certificate(const struct verdict_member *m, enum report_certificate which, struct verdict *v)
 {
     static const char *const names[] = {[REPORT_SERVER_CERTIFICATE] = "its server certificate",
@@ -82,7 +95,9 @@ static void add_certificate(const struct verdict_member *m, enum report_certific
     struct verdict_finding rule = left_s == 0 ? certificate_expired_rule : certificate_expires_rule;
     char left[DURATION_BYTES];
 
-    rule.help = which == REPORT_CLIENT_CA || which == REPORT_PEER_CA ? VERDICT_ROTATE_CA : VERDICT_RENEW_CERTIFICATE;
+    rule.help = is_ca(which) ? VERDICT_ROTATE_CA " If nothing depends on it any more, only remove it."
+                             : VERDICT_RENEW_CERTIFICATE;
+    rule.level = is_ca(which) ? VERDICT_WARN : rule.level;
     verdict_addf(v, rule, m, "%s (--%s) %s%s", names[which], report_certificate_flags[which],
                  left_s == 0 ? "has expired" : "expires in ", left_s == 0 ? "" : duration(left_s, left));
 }
@@ -104,17 +119,24 @@ void verdict_check_resources(const struct verdict_member *m, struct verdict *v)
                      r->watchers);
 }
 
-bool verdict_check_certificates(const struct verdict_member *m, struct verdict *v)
+static bool is_nearly_full(int64_t free_bytes)
+{
+    return free_bytes >= 0 && free_bytes < FULL_BYTES;
+}
+
+bool verdict_check_restart(const struct verdict_member *m, struct verdict *v)
 {
     const struct report *r = m->report;
-    bool usable = r->tls_problem[0] == '\0';
+    bool usable = r->start_problem[0] == '\0';
 
     if (!usable)
-        verdict_addf(v, tls_unusable_rule, m, "its TLS files have changed and cannot be loaded: %s", r->tls_problem);
+        verdict_addf(v, cannot_restart_rule, m, "%s", r->start_problem);
+    usable &= (r->free_inodes < 0 || r->free_inodes >= INODES_MIN) && !is_nearly_full(r->disk_free_bytes) &&
+              !is_nearly_full(r->wal_disk_free_bytes);
     for (enum report_certificate i = 0; i < REPORT_CERTIFICATES; i++) {
         if (r->certificate_left_s[i] == 0)
             add_certificate(m, i, v);
-        usable &= r->certificate_left_s[i] != 0;
+        usable &= r->certificate_left_s[i] != 0 || is_ca(i);
     }
     return usable || m->is_learner;
 }

@@ -31,6 +31,7 @@ struct jwt {
     uint64_t generation; /* jwt_generation() */
     struct file_stamp stamps[KEY_FILES];
     uint64_t refresh_ms;
+    char problem[256];   /* jwt_problem() */
     struct known *known; /* KNOWN_TOKENS slots, by hash; then the slot for long tokens */
 };
 
@@ -124,7 +125,6 @@ void jwt_refresh(struct jwt *j, uint64_t now_ms)
 {
     struct file_stamp now[KEY_FILES];
     struct jwt_key *key;
-    char report[256];
 
     if (now_ms < j->refresh_ms)
         return;
@@ -132,14 +132,20 @@ void jwt_refresh(struct jwt *j, uint64_t now_ms)
     take_stamps(j, now);
     if (file_stamps_eq(now, j->stamps, KEY_FILES))
         return;
-    if (read_keys(j, report, sizeof report, &key) != OK) {
-        log_warn(j->logger, "cannot load the changed JWT keys; keeping the previous keys", F_STR("error", report));
+    if (read_keys(j, j->problem, sizeof j->problem, &key) != OK) {
+        log_warn(j->logger, "cannot load the changed JWT keys; keeping the previous keys", F_STR("error", j->problem));
         return;
     }
+    j->problem[0] = '\0';
     jwt_key_unref(j->key);
     j->key = key;
     forget_known(j);
     log_info(j->logger, "reloaded the JWT keys", F_STR("sign-method", j->method));
+}
+
+const char *jwt_problem(const struct jwt *j)
+{
+    return j->problem[0] == '\0' ? NULL : j->problem;
 }
 
 uint64_t jwt_generation(const struct jwt *j)

@@ -20,6 +20,7 @@ MUST_CHECK err_t jwt_open(const char *options, struct logger *logger, char *repo
 void jwt_free(struct jwt *j); /* NULL is fine */
 /* Checks the key files for changes, at most once a second. */
 void jwt_refresh(struct jwt *j, uint64_t now_ms);
+const char *jwt_problem(const struct jwt *j); /* why the changed files cannot be loaded; NULL: they can */
 
 /* Changes whenever the key is replaced, after which a verified token may no longer be valid. */
 uint64_t jwt_generation(const struct jwt *j);

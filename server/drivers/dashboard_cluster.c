@@ -91,7 +91,7 @@ void dashboard_cluster_report(const struct dashboard_facts *f, struct report *ou
     out->has_sample = hour_newest(f->hour, &out->sample);
     report_settings(f, out);
     report_backup(f, out);
-    outlook_report(f->outlook, out);
+    outlook_report(f->outlook, f, out);
     for (size_t i = 0; i < out->link_count; i++)
         report_silence(f, &out->links[i]);
 }

@@ -4,6 +4,8 @@
 
 #include "base/os/clock.h"
 #include "base/tls/trust.h"
+#include "server/auth/jwt.h"
+#include "server/backup/keys.h"
 #include "server/drivers/dashboard_state.h"
 
 static bool files_changed(const struct tls_options *files, bool in_use, struct tls_stamps *stamps)
@@ -56,14 +58,35 @@ void outlook_sample(struct outlook *o, const struct dashboard_facts *f)
     trend_note(&o->wal_disk, now_ms, disks.wal_free_bytes);
 }
 
-void outlook_report(struct outlook *o, struct report *out)
+static void report_start_problem(const struct outlook *o, const struct dashboard_facts *f, struct report *out)
+{
+    char why[sizeof o->tls_problem];
+    const char *what = NULL, *reason = why;
+    struct backup_keys *keys;
+
+    if (o->jwt != NULL)
+        jwt_refresh(o->jwt, runtime_now_ms(f->runtime));
+    if (o->tls_problem[0] != '\0')
+        what = "TLS files", reason = o->tls_problem;
+    else if (o->jwt != NULL && jwt_problem(o->jwt) != NULL)
+        what = "JWT keys", reason = jwt_problem(o->jwt);
+    else if (backup_keys_load(f->config->backup_key_file, why, sizeof why, &keys) != OK)
+        what = "backup keys";
+    else
+        backup_keys_free(keys);
+    if (what != NULL)
+        snprintf(out->start_problem, sizeof out->start_problem, "its %s have changed and cannot be loaded: %s", what,
+                 reason);
+}
+
+void outlook_report(struct outlook *o, const struct dashboard_facts *f, struct report *out)
 {
     const int64_t data_s = trend_left_s(&o->data_disk), wal_s = trend_left_s(&o->wal_disk), now_s = clock_unix_s();
 
     out->quota_left_s = trend_left_s(&o->quota);
     out->disk_left_s = data_s < 0 || (wal_s >= 0 && wal_s < data_s) ? wal_s : data_s;
     outlook_read_certificates(o);
-    snprintf(out->tls_problem, sizeof out->tls_problem, "%s", o->tls_problem);
+    report_start_problem(o, f, out);
     for (size_t i = 0; i < REPORT_CERTIFICATES; i++)
         if (o->expiry_unix_s[i] != 0)
             out->certificate_left_s[i] = o->expiry_unix_s[i] > now_s ? o->expiry_unix_s[i] - now_s : 0;

@@ -1,4 +1,4 @@
-/* outlook -- will this member still work tomorrow? The expiry of its certificates, whether a start could load them, and
+/* outlook -- will this member still work tomorrow? The expiry of its certificates, whether a start could load its keys, and
  * when the quota or a disk will be full at the present rate. */
 #ifndef ORLOP_SERVER_DRIVERS_OUTLOOK_H
 #define ORLOP_SERVER_DRIVERS_OUTLOOK_H
@@ -9,18 +9,20 @@
 #include "server/net/tls/tls.h"
 
 struct dashboard_facts;
+struct jwt;
 
-struct outlook { /* set `tls`, which is borrowed, and zero the rest */
+struct outlook { /* set the first two, which are borrowed, and zero the rest */
     const struct server_tls *tls;
+    struct jwt *jwt; /* NULL: there is none */
     bool has_read_files;
     struct tls_stamps client_stamps, peer_stamps;
     int64_t expiry_unix_s[REPORT_CERTIFICATES]; /* 0: that file is not in use, or cannot be read */
-    char tls_problem[REPORT_REASON_BYTES];
+    char tls_problem[REPORT_REASON_BYTES / 2];
     struct trend quota, data_disk, wal_disk;
 };
 
 void outlook_read_certificates(struct outlook *o);                       /* if their files have changed */
 void outlook_sample(struct outlook *o, const struct dashboard_facts *f); /* every few seconds */
-void outlook_report(struct outlook *o, struct report *out);
+void outlook_report(struct outlook *o, const struct dashboard_facts *f, struct report *out);
 
 #endif

@@ -705,7 +705,7 @@ struct server_http *server_http_new(const struct server_http_options *o)
 
     h->o = *o;
     h->revision_page.runtime = o->runtime;
-    h->outlook.tls = o->tls;
+    h->outlook = (struct outlook){.tls = o->tls, .jwt = o->jwt};
     outlook_read_certificates(&h->outlook);
     if (o->config->enable_grpc_gateway) {
         h->gateway = gateway_new(

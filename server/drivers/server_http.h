@@ -10,6 +10,7 @@
 #include "server/rpc/rpc.h"
 
 struct io_loops;
+struct jwt;
 struct server_auto_join;
 struct server_backup;
 struct server_http;
@@ -31,6 +32,7 @@ struct server_http_options {
     struct slow_calls *slow;                /* borrowed; for the dashboard */
     struct shared_ca *shared_ca;            /* borrowed */
     const struct server_tls *tls;           /* borrowed */
+    struct jwt *jwt;                        /* borrowed; NULL: none */
 };
 
 /* Made before the listeners; says "no leader" until it is attached. */

@@ -21,7 +21,7 @@ const TRUTHS = [
   ["The backup is failing", "backup_failing", "backup_old", "backup_target"],
   ["A member cannot serve", "not_serving", "member_leaderless"],
   ["A link between members fails", "link_down", "link_loses_messages"],
-  ["A restarted member may not return", "link_refuses_connections", "tls_unusable"],
+  ["A restarted member may not return", "link_refuses_connections", "cannot_restart"],
   ["Space is running out", "quota_high", "disk_low", "inodes_low"],
   ["A certificate expires soon", "certificate_expires"],
 ];

@@ -298,6 +298,22 @@ Test(verdict, the_member_that_all_bad_links_share_gets_one_finding_before_their_
     expect_findings(&f, "not_serving:m3 ");
 }
 
+Test(verdict, a_member_that_could_not_start_again_voids_the_promise)
+{
+    for (int i = 0; i < 5; i++) {
+        struct fixture f;
+        struct report *r = &f.reports[2];
+
+        set_up(&f, "uuu");
+        r->free_inodes = i == 0 ? 0 : REPORT_UNKNOWN;
+        r->disk_free_bytes = i == 1 ? 0 : REPORT_UNKNOWN;
+        strcpy(r->start_problem, i == 2 ? "its backup keys have changed" : "");
+        r->certificate_left_s[REPORT_PEER_CERTIFICATE] = i == 3 ? 0 : REPORT_UNKNOWN;
+        r->certificate_left_s[REPORT_PEER_CA] = 0; /* an unused one, as the links work */
+        cr_expect_eq(may_fail(&f), i == 4, "case %d", i);
+    }
+}
+
 static int64_t flood(int64_t s)
 {
     return 200000000 - 1000000 * s;
