@@ -163,6 +163,21 @@ static void read_done(struct node_read *read, enum status status)
     mem_free(r);
 }
 
+/* If two or more links lose messages and none carries them, the fault is this member's. */
+static bool loses_messages(const struct server_http *h)
+{
+    const struct cluster_info *c = node_cluster(h->node);
+    size_t connected = 0, failing = 0;
+
+    for (const struct member_info *m = c->members; m < c->members + c->member_count; m++) {
+        if (m->id == h->store->booted.member_id || node_connected_ms(h->node, m->id) == 0)
+            continue;
+        connected++;
+        failing += node_link_proof(h->node, m->id, REPORT_MESSAGES).error[0] != '\0';
+    }
+    return failing >= 2 && failing == connected;
+}
+
 /* A read succeeds although writes or lease renewals fail. True: `page` is done, with that failure. */
 static bool fails_otherwise(const struct server_http *h, struct endpoint_read *page)
 {
@@ -173,6 +188,10 @@ static bool fails_otherwise(const struct server_http *h, struct endpoint_read *p
 
     if (node_log_hangs(h->node)) {
         endpoint_read_done(page, "orlop: writes wait for the disk of this member, which is not responding");
+        return true;
+    }
+    if (loses_messages(h)) {
+        endpoint_read_done(page, "orlop: the links to all other members lose messages");
         return true;
     }
     for (enum report_own_proof i = 0; i < REPORT_OWN_PROOFS && node_has_leader(h->node); i++) {
