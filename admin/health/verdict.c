@@ -46,7 +46,8 @@ RULE(data_differs, BAD, OTHER, "Follow the advice for the CORRUPT alarm. The mem
 RULE(data_unverified, UNKNOWN, OTHER, "This is normal just after a start. Otherwise check the peer connections.");
 RULE(data_partial, NOTE, OTHER, "Compare the keys of etcd members with orlopctl endpoint hashkv --cluster. Leases and "
      "users are compared only between current orlop members. If all are, search their logs for \"consistency check\".");
-RULE(no_report, UNKNOWN, OTHER, "Its disk, memory and load are unknown. etcd and older releases do not report them.");
+RULE(no_report, UNKNOWN, OTHER, "Its proofs, disk, memory and load are unknown. If this lasts, check the peer connections.");
+RULE(other_program, NOTE, OTHER, "Its proofs, disk, memory and load are unknown here. orlopctl doctor checks some of it.");
 RULE(same_name, WARN, OTHER, "Restart one of them with its own --name. Until then --auto-join replaces neither.");
 RULE(no_fsync, WARN, OTHER, "Remove this flag from its command line, environment or configuration file; restart it.");
 RULE(forced, WARN, OTHER, "Remove this flag, or --force-new-cluster-on, from its command line, environment or "
@@ -214,7 +215,9 @@ static void check_service(const struct verdict_member *m, bool cluster_serves, s
         if (!cluster_serves) /* a membership change needs quorum */
             f->help = "Start it, or read its log.";
     }
-    if (m->is_up && m->report == NULL && !m->is_explained)
+    if (m->is_up && m->makes_no_report)
+        verdict_addf(v, other_program_rule, m, "is etcd or an old release, which makes no report");
+    else if (m->is_up && m->report == NULL && !m->is_explained)
         verdict_addf(v, no_report_rule, m, "is running, but has not reported its status");
     if (m->report != NULL && m->error != NULL)
         verdict_addf(v, member_error_rule, m, "reports an error: %s", m->error);

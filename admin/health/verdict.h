@@ -37,6 +37,7 @@ struct verdict_member {
     bool is_learner, is_leader;
     bool is_up;                  /* it responds, or a reporting member is connected to it */
     bool is_explained;           /* the caller has a finding of its own on why there is no report */
+    bool makes_no_report;        /* it is known to be etcd or an old release */
     int64_t lag;                 /* log entries that it lacks, or REPORT_UNKNOWN */
     const char *error;           /* why it is down, or an error that it reports; may be NULL */
     const struct report *report; /* NULL: there is no recent one */

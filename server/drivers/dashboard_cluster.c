@@ -105,6 +105,7 @@ struct poll {
     uint64_t asked_ms;    /* of the request in flight; 0: there is none */
     uint64_t reported_ms; /* when `report` was requested; 0: there is none */
     uint64_t lost_ms;     /* the first poll that found it disconnected; 0: it is connected */
+    bool lacks_page;      /* its last response was 404 */
     struct report report;
     char etcd_version[REPORT_VERSION_BYTES];
 };
@@ -146,6 +147,7 @@ static void report_received(void *ctx, const struct peers_response *r)
     struct poll *p = ctx;
     struct peer_stats stats;
 
+    p->lacks_page = r->status == 404;
     if (r->status == 404)
         p->reported_ms = 0;
     if (r->status == 404 && peers_stats_of(p->peers, p->id, &stats) && stats.incarnation == 0) {
@@ -311,6 +313,7 @@ struct dashboard_view dashboard_cluster_view(const struct dashboard_cluster *c, 
             .name = name_of(m, arena),
             .is_learner = m->is_learner,
             .is_up = is_self || node_connected_ms(f->node, m->id) > 0 || others_reach(c, f, p),
+            .makes_no_report = p != NULL && p->lacks_page,
             .report = has_report(p, f) ? &p->report : NULL,
         };
         if (is_self)

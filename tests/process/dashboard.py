@@ -192,13 +192,13 @@ def the_dashboard_shows_a_follower_with_another_backup_target():
 
 
 @test
-def the_dashboard_shows_other_versions_as_unknown():
+def the_dashboard_has_a_note_on_members_that_make_no_report():
     cluster = Cluster(programs=[ORLOP, ETCD, f"{released('d60e420')}/orlop"])
     new, etcd, old = with_page(cluster[0]), cluster[1], cluster[2]
     cluster.start()
     state = wait_state(new, lambda s: s["health"]["voters_up"] == 3 and s["has_leader"] and "etcd_version" in row(s, etcd)
-                       and s["cluster_hour"]["reads"], "etcd's version")
-    expect(state["health"]["level"] != "good" and codes(state).count("no_report") == 2, state["health"])
+                       and s["cluster_hour"]["reads"] and s["health"]["level"] == "good", "etcd's version, and a good verdict")
+    expect([note["code"] for note in state["health"]["notes"]].count("other_program") == 2, state["health"])
     expect_equal(state["health"]["may_fail"], 1, "the members that may fail")
     expect(row(state, etcd)["etcd_version"].startswith("3.7.") and "etcd_version" not in row(state, old), state["members"])
     for member in etcd, old:
