@@ -53,7 +53,8 @@ struct report {
     int64_t wal_disk_free_bytes;       /* only if the WAL is on another file system */
     int64_t free_inodes;               /* on the data's or the WAL's file system, whichever has fewer */
     int64_t quota_left_s, disk_left_s; /* until it is full at the present rate (trend.h) */
-    int64_t has_proofs;                /* from release 0.5.0 on; otherwise no report_proof means anything */
+    int64_t
+        has_proofs; /* 1 from release 0.5.0 on; 0: set by a reader that got no response. Only with 1 do proofs mean anything */
     struct report_proof proofs[REPORT_OWN_PROOFS];
     int64_t certificate_left_s[REPORT_CERTIFICATES]; /* 0: it has expired; unknown: that file is not in use */
     char start_problem[REPORT_REASON_BYTES];         /* which changed files a start could not load; may be empty */

@@ -217,6 +217,8 @@ void probe_report(struct ctl *c, struct probe *p)
         p->report = r;
         return;
     }
+    if (p->facts.status == 0 && !p->facts.lacks_call) /* no response says nothing about its release */
+        return;
     p->kind = probe_find_kind(c, p);
     metrics = probe_page(c, p, "/metrics");
     if (metric(metrics, "etcd_server_has_leader") < 0)
@@ -278,6 +280,8 @@ static void read_status(struct ctl *c, const struct probe *p, struct verdict_mem
         *r = *p->report;
     else
         report_init(r);
+    if (p->report == NULL && !p->facts.lacks_call)
+        r->has_proofs = 0;
     r->has_leader = s->leader != 0;
     r->db_bytes = s->dbsize;
     r->quota_bytes = s->dbsizequota == 0 ? REPORT_UNKNOWN : s->dbsizequota < 0 ? 0 : s->dbsizequota;

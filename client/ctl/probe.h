@@ -20,7 +20,8 @@ struct probe {
     /* Set by probe_report(): */
     const struct report *report; /* NULL: there is only the status */
     struct http_facts facts;
-    int64_t asked_s; /* this host's time at that request */
+    int64_t asked_s;        /* this host's time at that request */
+    const char *read_error; /* set by doctor: a linearizable read timed out */
 };
 
 void probe_init(struct ctl *c, const Etcdserverpb__Member *member, struct probe *out); /* borrows `member` */

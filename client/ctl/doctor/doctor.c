@@ -163,11 +163,12 @@ void ctl_doctor(struct ctl *c)
     doctor_check_tls(&d);
     for (size_t i = 0; i < d.count; i++)
         doctor_check_access(&d, &d.members[i], &members[i]);
-    in.has_quorum = doctor_check_reads(&d);
+    in.has_quorum = doctor_try_reads(&d);
     if (d.count > 0) {
         await_proofs(&d, began_ms, members, &in);
         verdict_make(&in, &d.verdict);
     }
+    doctor_check_reads(&d);
     doctor_check_space(&d, &in);
     doctor_check_clocks(&d);
     for (const struct verdict_finding *f = d.verdict.findings; f != NULL; f = f->next) {

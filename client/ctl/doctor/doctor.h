@@ -42,7 +42,8 @@ enum doctor_wait {
 enum doctor_wait doctor_check_waiting(struct doctor *d, const struct probe *p);
 /* Adds a finding and amends `m` if a member that does not respond is not simply down. */
 void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict_member *m);
-bool doctor_check_reads(struct doctor *d); /* true: one has succeeded */
+bool doctor_try_reads(struct doctor *d);   /* true: one has succeeded */
+void doctor_check_reads(struct doctor *d); /* after the verdict, which has the causes */
 void doctor_check_space(struct doctor *d, const struct verdict_input *in);
 void doctor_check_clocks(struct doctor *d);
 void doctor_check_tls(struct doctor *d);

@@ -22,6 +22,9 @@ const char *doctor_access_advice(const char *why)
          "A learner accepts no login. Use root's certificate, or promote it."},
         {"certificate", tls},
         {"TLS", tls},
+        {" mismatch", tls},
+        {"hold too much of this member's memory",
+         "It runs, but refuses new calls. Stop the client that leaks watches or streams, or raise --memory-budget."},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -79,12 +82,13 @@ void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict
     const char *help = "It needs a leader, and time to catch up. If this lasts, read its log.";
 
     if (p->status != NULL && p->report == NULL)
-        doctor_add(d, VERDICT_NOTE, VERDICT_OTHER, p->name,
+        doctor_add(d, p->facts.lacks_call ? VERDICT_NOTE : VERDICT_UNKNOWN, VERDICT_OTHER, p->name,
                    "cannot read its report: its disk, settings and backup were not checked",
                    p->facts.lacks_call
                        ? "etcd, and orlop up to 0.4.0, report only over HTTP, which this address does not serve. Check "
                          "this member with its /metrics, or run the current orlop on it."
-                       : "It has answered other requests. Run doctor again; if this lasts, read its log.");
+                       : "It has answered other requests. Run doctor again; if this lasts, check the MTU on the way to "
+                         "it, and read its log.");
     m->is_explained = (p->status == NULL || p->is_learner) && doctor_check_waiting(d, p) == DOCTOR_AUTO_JOIN;
     if (p->status != NULL || m->is_explained || (doctor_access_advice(p->why) == NULL && !is_seen_by_peers(d, p)))
         return;
@@ -94,18 +98,19 @@ void doctor_check_access(struct doctor *d, const struct probe *p, struct verdict
     } else if (p->member->n_clienturls > 0) {
         text = ctl_text(d->c, "not checked: connected to its peers, but unreachable from this host: %s", p->why);
         help = "If it has only just stopped responding, run doctor again in a minute. Otherwise add an address that "
-               "reaches it to --endpoints, or correct its --advertise-client-urls.";
+               "reaches it to --endpoints, or correct its --advertise-client-urls. Its log says if it has reached its "
+               "connection limit.";
     }
     doctor_add(d, VERDICT_WARN, VERDICT_SERVICE, p->name, text, help);
     m->is_up = m->is_explained = true;
 }
 
-/* A member that hears the leader but cannot reach it reports a normal status. */
-bool doctor_check_reads(struct doctor *d)
+/* An etcd that hears the leader but cannot reach it reports a normal status. */
+bool doctor_try_reads(struct doctor *d)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     struct answer *all = arena_zalloc(&d->c->arena, (d->count + 1) * sizeof *all);
-    const char **names = arena_alloc(&d->c->arena, (d->count + 1) * sizeof *names);
+    struct probe **asked = arena_alloc(&d->c->arena, (d->count + 1) * sizeof *asked);
     size_t count = 0;
     bool served = false;
 
@@ -113,7 +118,7 @@ bool doctor_check_reads(struct doctor *d)
         if (p->status == NULL || p->status->leader == 0 || p->is_learner)
             continue;
         all[count].client = ctl_client_of(d->c, p->endpoint);
-        names[count++] = p->name;
+        asked[count++] = p;
     }
     request.key = pb_binary(BYTES_LIT("health"));
     endpoint_ask(d->c, all, count, "/etcdserverpb.KV/Range", &request.base, &etcdserverpb__range_response__descriptor);
@@ -122,13 +127,23 @@ bool doctor_check_reads(struct doctor *d)
 
         served |= all[i].message != NULL;
         if (strstr(why, "deadline exceeded") != NULL || strstr(why, "timed out") != NULL)
-            doctor_add(d, VERDICT_WARN, VERDICT_SERVICE, names[i],
-                       ctl_text(d->c, "cannot serve a linearizable read: %s", why),
-                       "Check that it and the leader reach each other's peer URLs in both directions, and that its "
-                       "disk responds.");
+            asked[i]->read_error = why;
         orlop_client_free(all[i].client);
     }
     return served;
+}
+
+void doctor_check_reads(struct doctor *d)
+{
+    DOCTOR_EACH(p, d) {
+        const struct report *r = p->report;
+
+        if (p->read_error != NULL && (r == NULL || r->proofs[REPORT_READS].error[0] == '\0'))
+            doctor_add(d, VERDICT_WARN, VERDICT_SERVICE, p->name,
+                       ctl_text(d->c, "cannot serve a linearizable read: %s", p->read_error),
+                       "Check that it and the leader reach each other's peer URLs in both directions, and that its "
+                       "disk responds.");
+    }
 }
 
 void doctor_check_clocks(struct doctor *d)
