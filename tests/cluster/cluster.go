@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -19,7 +20,7 @@ import (
 )
 
 // slot is one member's share of the machine. Tests run one after the other and use the same slots.
-type slot struct{ client, peer, door int }
+type slot struct{ client, peer, door, dashboard int }
 
 // node is one member, orlop or etcd: a process that can be ended and started again over its data directory.
 type node struct {
@@ -40,6 +41,7 @@ type cluster struct {
 	tls        *tls.Config // clients speak TLS
 	peerScheme string
 	flags      []string // for every member
+	dashboards bool
 	created    int
 }
 
@@ -49,6 +51,7 @@ type options struct {
 	flags      []string
 	tls        *tls.Config
 	peerScheme string // http, unless said otherwise
+	dashboards bool   // every member serves its verdict
 	prepare    func(n *node) error
 }
 
@@ -64,7 +67,7 @@ func (s *setup) newCluster(o options) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &cluster{s: s, dir: dir, net: newNetwork(), tls: o.tls, flags: o.flags, peerScheme: o.peerScheme}
+	c := &cluster{s: s, dir: dir, net: newNetwork(), tls: o.tls, flags: o.flags, peerScheme: o.peerScheme, dashboards: o.dashboards}
 	for range o.size {
 		if _, err := c.addNode(o.program); err != nil {
 			c.close()
@@ -119,7 +122,13 @@ func (n *node) clientURL() string {
 	return fmt.Sprintf("%s://127.0.0.1:%d", scheme, n.slot.client)
 }
 
+func (n *node) dashboardURL() string { return fmt.Sprintf("http://127.0.0.1:%d", n.slot.dashboard) }
+
 func (n *node) configure(state, initial string) {
+	flags := slices.Concat(n.cluster.flags, strings.Fields(os.Getenv("CLUSTER_FLAGS")))
+	if n.cluster.dashboards {
+		flags = append(flags, "--enable-dashboard", "--listen-metrics-urls="+n.dashboardURL())
+	}
 	n.process = testlib.NewServer(n.program, append([]string{
 		"--name=" + n.name, "--data-dir=" + n.dir,
 		"--listen-client-urls=" + n.clientURL(), "--advertise-client-urls=" + n.clientURL(),
@@ -127,7 +136,7 @@ func (n *node) configure(state, initial string) {
 		"--initial-advertise-peer-urls=" + n.peerURL(),
 		"--initial-cluster=" + initial, "--initial-cluster-state=" + state,
 		"--initial-cluster-token=" + filepath.Base(n.cluster.dir),
-	}, append(n.cluster.flags, strings.Fields(os.Getenv("CLUSTER_FLAGS"))...)...)...)
+	}, flags...)...)
 }
 
 func (n *node) launch() error {

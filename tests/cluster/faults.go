@@ -48,8 +48,12 @@ func (f *storm) kill(leads bool) error {
 	if err != nil {
 		return err
 	}
+	tolerated := f.c.dashboardsTolerateFailure()
 	n.kill()
 	time.Sleep(f.while() / 2)
+	if tolerated {
+		return f.c.survivesLossOf(n)
+	}
 	return n.start()
 }
 
@@ -214,7 +218,7 @@ func faults(s *setup) error {
 }
 
 func (s *setup) storm(size, rounds int) error {
-	c, err := s.newCluster(options{size: size})
+	c, err := s.newCluster(options{size: size, dashboards: true})
 	if err != nil {
 		return err
 	}
@@ -224,8 +228,11 @@ func (s *setup) storm(size, rounds int) error {
 		if err != nil {
 			return err
 		}
-		err = (&storm{s, c}).round()
-		if err := errors.Join(err, l.finish()); err != nil {
+		a := c.startAudit(nil)
+		if err = (&storm{s, c}).round(); err == nil {
+			err = c.awaitGood()
+		}
+		if err := errors.Join(err, a.finish(), l.finish()); err != nil {
 			return err
 		}
 		fmt.Println(" ", l.summary())

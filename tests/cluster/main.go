@@ -2,6 +2,7 @@
 //
 //	self_check              the checks below find histories that are wrong
 //	faults                  16 writers, 8 watchers, readers; kill -9, pauses, partitions, delay, transfers, rolling restart
+//	lasting_faults          lost large packets, refused connections and a dead stream, with the health verdict held to account
 //	deadlines               clients with short deadlines on members that get little CPU time; no write is applied twice
 //	snapshots               100 writers, a log so short that every restart needs a snapshot
 //	damaged_tables          bits flipped in the tables of a member: it gets others from the leader, and comes back by itself
@@ -74,6 +75,7 @@ func main() {
 	status := suite.Run("cluster", s, []suite.Test[*setup]{
 		{Name: "self_check", Run: selfCheck},
 		{Name: "faults", Run: faults},
+		{Name: "lasting_faults", Run: lastingFaults},
 		{Name: "deadlines", Run: deadlines},
 		{Name: "snapshots", Run: snapshots},
 		{Name: "damaged_tables", Run: damagedTables},
@@ -106,7 +108,7 @@ func newSetup() (*setup, error) {
 	}
 	s.random = rand.NewChaCha8(bytes)
 	for range slotCount {
-		s.slots = append(s.slots, slot{testlib.FreePort(), testlib.FreePort(), testlib.FreePort()})
+		s.slots = append(s.slots, slot{testlib.FreePort(), testlib.FreePort(), testlib.FreePort(), testlib.FreePort()})
 	}
 	var err error
 	s.workDir, err = os.MkdirTemp(os.Getenv("CLUSTER_DIR"), "cluster-test-")

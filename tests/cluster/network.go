@@ -1,16 +1,18 @@
 package main
 
 import (
-	"bufio"
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -32,12 +34,25 @@ type link struct {
 	cut   bool
 	delay time.Duration
 	rate  int // bytes per second, over all connections; 0: no limit
+
+	// These let heartbeats through.
+	losesLarge   bool // a connection stalls at its first write of more than packetBytes
+	losesAppends bool // the stream of log entries delivers nothing, also after a reconnection
+	refuses      bool // new connections are closed; open ones stay
 }
+
+const packetBytes = 1400
 
 // carried is one connection: dialed by `from`, accepted by `to`.
 type carried struct {
 	from, to       int
 	client, server net.Conn
+	appends        atomic.Bool // `to` sends log entries on it
+}
+
+// holdsBack reports whether these bytes, sent by a member on this connection, cannot pass now.
+func (l link) holdsBack(c *carried, sender int, data []byte) bool {
+	return l.cut || l.losesLarge && len(data) > packetBytes || l.losesAppends && sender == c.to && c.appends.Load()
 }
 
 func newNetwork() *network {
@@ -100,7 +115,7 @@ func (n *network) link(from, to int) link {
 }
 
 // reserve returns how long these bytes take on a link with a rate, behind those that are on it already.
-func (n *network) reserve(from, to, bytes int) time.Duration {
+func (n *network) reserve(from, to, size int) time.Duration {
 	const burst = 20 * time.Millisecond // makes up for sleeps that end late
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -112,7 +127,7 @@ func (n *network) reserve(from, to, bytes int) time.Duration {
 	if n.busy[key].After(start) {
 		start = n.busy[key]
 	}
-	n.busy[key] = start.Add(time.Duration(bytes) * time.Second / time.Duration(n.links[key].rate))
+	n.busy[key] = start.Add(time.Duration(size) * time.Second / time.Duration(n.links[key].rate))
 	return time.Until(n.busy[key])
 }
 
@@ -136,7 +151,7 @@ func (n *network) reset(number int) {
 
 func (n *network) carry(client net.Conn, to, doorPort, peerPort int) {
 	from, err := n.dialer(client.RemoteAddr().(*net.TCPAddr).Port, doorPort)
-	if err != nil {
+	if err != nil || n.link(from, to).refuses {
 		client.Close()
 		return
 	}
@@ -158,8 +173,8 @@ func (n *network) between(client net.Conn, from, to, peerPort int) {
 	n.conns[c] = true
 	n.mu.Unlock()
 	var both sync.WaitGroup
-	both.Go(func() { n.pump(from, to, client, server) })
-	both.Go(func() { n.pump(to, from, server, client) })
+	both.Go(func() { n.pump(c, from, to, client, server) })
+	both.Go(func() { n.pump(c, to, from, server, client) })
 	both.Wait()
 	client.Close()
 	server.Close()
@@ -174,7 +189,7 @@ type chunk struct {
 }
 
 // pump carries one direction. What waits is bounded, so that a sender feels a slow link as it would a real one.
-func (n *network) pump(from, to int, source, target net.Conn) {
+func (n *network) pump(conn *carried, from, to int, source, target net.Conn) {
 	waiting := make(chan chunk, 64)
 	go func() {
 		defer close(waiting)
@@ -196,7 +211,10 @@ func (n *network) pump(from, to int, source, target net.Conn) {
 		}
 		time.Sleep(time.Until(c.due))
 		time.Sleep(n.reserve(from, to, len(c.data)))
-		for n.link(from, to).cut {
+		if bytes.HasPrefix(c.data, []byte("GET /raft/stream/msgapp")) {
+			conn.appends.Store(true)
+		}
+		for n.link(from, to).holdsBack(conn, from, c.data) {
 			time.Sleep(5 * time.Millisecond)
 		}
 		if _, err := target.Write(c.data); err != nil {
@@ -217,13 +235,14 @@ func (n *network) dialer(port, doorPort int) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	socket := fmt.Sprintf("socket:[%d]", inode)
 	n.mu.Lock()
 	pids := maps.Clone(n.pids)
 	n.mu.Unlock() // the search takes long on a busy machine, and every chunk asks for its link
 	for number, pid := range pids {
 		descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
 		for _, descriptor := range descriptors {
-			if target, err := os.Readlink(descriptor); err == nil && target == "socket:["+inode+"]" {
+			if target, err := os.Readlink(descriptor); err == nil && target == socket {
 				return number, nil
 			}
 		}
@@ -231,19 +250,33 @@ func (n *network) dialer(port, doorPort int) (int, error) {
 	return 0, errUnknownDialer
 }
 
-func socketInode(localPort, remotePort int) (string, error) {
-	table, err := os.Open("/proc/net/tcp")
+// socketInode asks sock_diag(7) for one socket. /proc/net/tcp lists all sockets of the machine, which can take so long that
+// the members time out and dial again faster than their connections are found.
+func socketInode(localPort, remotePort int) (uint32, error) {
+	const sockDiagByFamily, inodeOffset = 20, syscall.NLMSG_HDRLEN + 68
+	request := struct {
+		header           syscall.NlMsghdr
+		family, protocol uint8
+		_                [6]byte
+		ports            [4]byte
+		local, remote    [16]byte
+		_                uint32
+		cookie           uint64
+	}{family: syscall.AF_INET, protocol: syscall.IPPROTO_TCP, local: [16]byte{127, 0, 0, 1}, remote: [16]byte{127, 0, 0, 1}, cookie: math.MaxUint64}
+	request.header = syscall.NlMsghdr{Len: uint32(binary.Size(request)), Type: sockDiagByFamily, Flags: syscall.NLM_F_REQUEST}
+	binary.BigEndian.PutUint32(request.ports[:], uint32(localPort<<16|remotePort))
+	descriptor, err := syscall.Socket(syscall.AF_NETLINK, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, syscall.NETLINK_INET_DIAG)
 	if err != nil {
-		return "", err
+		return 0, err
 	}
-	defer table.Close()
-	local, remote := fmt.Sprintf(":%04X", localPort), fmt.Sprintf(":%04X", remotePort)
-	lines := bufio.NewScanner(io.Reader(table))
-	for lines.Scan() {
-		fields := strings.Fields(lines.Text())
-		if len(fields) > 9 && strings.HasSuffix(fields[1], local) && strings.HasSuffix(fields[2], remote) {
-			return fields[9], nil
-		}
+	kernel := os.NewFile(uintptr(descriptor), "sock_diag")
+	defer kernel.Close()
+	if err := binary.Write(kernel, binary.NativeEndian, request); err != nil {
+		return 0, err
 	}
-	return "", errUnknownDialer
+	response := make([]byte, 1024)
+	if _, err := kernel.Read(response); err != nil || binary.NativeEndian.Uint16(response[4:]) != sockDiagByFamily {
+		return 0, errors.Join(errUnknownDialer, err)
+	}
+	return binary.NativeEndian.Uint32(response[inodeOffset:]), nil
 }
