@@ -5,11 +5,13 @@ import re
 import time
 from pathlib import Path
 
+import verdict
 from model import Model, Moment
 from testlib import (ETCD, ORLOP, ORLOPCTL, ORLOPUTL, PATIENCE, Clock, Cluster, Member, attempt, b64, expect, expect_equal, folder, run,
                      served, until)
 
 PREFIX = "app/"
+TRIAL_CHANCE = 0.2  # that a member is restarted after a step; otherwise its state in memory lasts into the next one
 
 
 class Deployment:
@@ -126,4 +128,7 @@ class Deployment:
                 self.check_moment(member, moment)
         expect_equal(served(self.cluster[0].url, "maintenance/alarm", {}, token).get("alarms", []), [], "the alarms")
         report = self.doctor()
+        verdict.expect_good(report)
         expect("all 3 members are reachable" in report and "differs" not in report, f"doctor on a healthy cluster: {report}")
+        if self.random.random() < TRIAL_CHANCE:
+            verdict.expect_survival(self.cluster, self.any_member(), self.write)

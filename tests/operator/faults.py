@@ -3,6 +3,7 @@ import os
 import re
 import time
 
+import verdict
 from deployment import PREFIX, Deployment
 from testlib import ORLOP, expect, expect_equal, metric, served, until
 
@@ -35,10 +36,12 @@ def kill_all(d: Deployment) -> None:
 
 
 def kill_one(d: Deployment) -> None:
-    d.any_member().kill()
+    lost = d.any_member()
+    lost.kill()
     d.cluster.leader()
     d.mark()
-    d.doctor("all 3 members are reachable", "no member is lagging", "all members have the same data")
+    report = d.doctor("all 3 members are reachable", "no member is lagging", "all members have the same data")
+    verdict.expect_fault(report, f"{lost.name}: ")
     d.cluster.start()
 
 
