@@ -1,0 +1,139 @@
+"""What a member proves and foresees, as doctor, the metrics and the probes show it."""
+import contextlib
+import itertools
+import json
+import shutil
+import socket
+import ssl
+import time
+from pathlib import Path
+
+from common import has, lacks
+from testlib import (ETCD, VERSIONS, Authority, Clock, Member, at_end, attempt, expect, expect_equal, folder, get_text, metric, released,
+                     run, served, skip, test, until)
+from testlib.http2 import DATA, END_HEADERS, HEADERS, Connection, field, frame, message, request
+
+
+def with_peer_tls(identity, **options):
+    member = Member(*identity.peer_flags(), **options)
+    member.peer_url = member.peer_url.replace("http:", "https:")
+    return member.start()
+
+
+def expect_expiry(member, flag, file):
+    end = ssl.cert_time_to_seconds(run("openssl", "x509", "-noout", "-enddate", "-in", file).strip().removeprefix("notAfter="))
+    expect_equal(metric(member.url, f'orlop_certificate_expiry_timestamp_seconds{{flag="{flag}"}}'), end, f"the expiry of --{flag}")
+
+
+@test
+def expiring_peer_certificates_are_named_until_they_are_renewed():
+    authority = Authority(days=20)
+    identity, renewed = authority.issue(days=10), authority.issue()
+    member = with_peer_tls(identity)
+    done = member.attempt("doctor")
+    has(done.stdout, "problem  m0: its peer certificate (--peer-cert-file) expires in ",
+        "problem  m0: a CA certificate for its peers (--peer-trusted-ca-file) expires in ")
+    expect_equal(done.returncode, 1, "the exit status")
+    expect_expiry(member, "peer-cert-file", identity.cert)
+    expect_expiry(member, "peer-trusted-ca-file", authority.cert)
+
+    shutil.copy(renewed.cert, identity.cert)  # without its key
+    has(member.attempt("doctor").stdout, "problem  m0: its TLS files have changed and cannot be loaded", "its peer certificate")
+    shutil.copy(renewed.key, identity.key)
+    expect_expiry(member, "peer-cert-file", renewed.cert)
+    lacks(member.attempt("doctor").stdout, "its peer certificate", "cannot be loaded")
+
+
+@test
+def an_expired_ca_is_no_finding_beside_its_successor():
+    old, new, clock = Authority(days=1), Authority(), Clock(2 * 86400)
+    bundle = Path(folder(), "bundle.pem")
+    bundle.write_text(Path(old.cert).read_text() + Path(new.cert).read_text())
+    member = with_peer_tls(new.issue()._replace(ca=str(bundle)), env=clock.env)
+    lacks(member.attempt("doctor", env=clock.env).stdout, "CA certificate")
+    expect_expiry(member, "peer-trusted-ca-file", new.cert)
+    bundle.write_text(Path(old.cert).read_text() + Path(Authority("another").cert).read_text())
+    has(member.attempt("doctor", env=clock.env).stdout, "(--peer-trusted-ca-file) has expired")
+
+
+@test
+def steady_growth_gives_the_time_until_the_quota_is_full():
+    member, began, seconds_written = Member("--quota-backend-bytes=20000000").start(), time.monotonic(), 0
+
+    def grow_and_ask():
+        nonlocal seconds_written
+        while seconds_written < time.monotonic() - began:  # by the clock, so that a busy machine keeps the rate
+            member.put("k", "v" * 150_000)
+            seconds_written += 1
+        return "problem  m0: the storage quota will be full in" in member.attempt("doctor").stdout
+
+    until(grow_and_ask, "the forecast", poll_seconds=1)
+
+
+def expect_alive(member):
+    expect_equal(get_text(f"{member.url}/livez"), "ok\n", "/livez")
+    expect_equal(json.loads(get_text(f"{member.url}/health?serializable=true"))["health"], "true", "the serializable /health")
+
+
+def leak_watches(connection):
+    """Until the member refuses one. Returns how many it has accepted."""
+    connection.send(frame(HEADERS, END_HEADERS, 1, request("/etcdserverpb.Watch/Watch")))
+    responses = (payload for kind, _, _, payload in connection.frames() if kind == DATA or (kind == HEADERS and "grpc-status" in payload))
+    for count in itertools.count():
+        connection.send(frame(DATA, 0, 1, message(field(1, field(1, b"%016000d" % count)))))
+        if "too much" in str(next(responses)):
+            return count
+
+
+@test
+def a_member_without_room_for_clients_is_alive_but_not_ready():
+    member = Member("--memory-budget=64MiB", "--heartbeat-interval=10", "--election-timeout=100").start()
+    with contextlib.ExitStack() as leaks:
+        until(lambda: leak_watches(leaks.enter_context(Connection(int(member.url.rpartition(":")[2])))) == 0, "the share to be used up")
+        get_text(f"{member.url}/orlop/status")  # repeats the proofs now
+        for page in "health", "readyz?verbose":
+            until(lambda page=page: "new clients are refused" in get_text(f"{member.url}/{page}"), f"/{page} to fail")
+        expect_alive(member)
+    until(lambda: get_text(f"{member.url}/readyz") == "ok\n", "the member to be ready again")
+
+
+@test
+def a_member_without_space_is_alive():
+    member = Member().start()
+    served(member.url, "maintenance/alarm", {"action": "ACTIVATE", "memberID": str(member.id()), "alarm": "NOSPACE"})
+    has(get_text(f"{member.url}/health"), "NOSPACE")
+    expect_alive(member)
+
+
+@test
+def a_first_backup_that_is_pending_is_unknown():
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        env = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{silent.getsockname()[1]}", "AWS_REGION": "test", "AWS_ACCESS_KEY_ID": "id",
+               "AWS_SECRET_ACCESS_KEY": "secret"}
+        done = Member("--backup-target=s3://bucket/backup", env=env).start().attempt("doctor", "--command-timeout=3s")
+    has(done.stdout, "unknown  no restorable backup is known")
+    lacks(done.stdout, "good ")
+    expect_equal(done.returncode, 1, "the exit status")
+
+
+@test
+def a_note_says_what_etcd_and_older_releases_do_not_prove():
+    for program in ETCD, f"{released(VERSIONS['0.4.0'])}/orlop":
+        report = Member(program=program).start().attempt("doctor").stdout
+        has(report, "note     not checked on m0: writes, lease renewals")
+        lacks(report, "renewals work", "unknown ")
+
+
+@test
+def doctor_reports_a_disk_without_inodes():
+    disk = folder()
+    if attempt("mount", "-t", "tmpfs", "-o", "size=2g,nr_inodes=200", "orlop-ctl", disk).returncode != 0:
+        skip("mounting is not allowed")
+    at_end(run, "umount", "--lazy", disk)
+    member = Member(f"--data-dir={disk}/data").start()
+    lacks(member.attempt("doctor").stdout, "inodes")
+    with contextlib.suppress(OSError):
+        for number in range(200):
+            Path(disk, str(number)).touch()
+    report = member.attempt("doctor").stdout
+    expect("free inodes" in report and "good " not in report, report)
