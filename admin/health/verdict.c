@@ -426,6 +426,14 @@ static void check_backup_target(const struct verdict_member *m, const struct rep
                      "its backup target is on the same file system as its data directory");
 }
 
+/* Releases before 0.3.0 do not say whether their backup fails. */
+static bool knows_backup_better(const struct verdict_member *m, const struct verdict_member *than)
+{
+    const bool knows = m->report->backup_failing != REPORT_UNKNOWN;
+
+    return than == NULL || (knows == (than->report->backup_failing != REPORT_UNKNOWN) ? m->is_leader : knows);
+}
+
 /* The leader makes the backup. If its report has none, the other members still know the age of the last one. */
 static void check_backup(const struct verdict_input *in, struct verdict *v)
 {
@@ -434,7 +442,7 @@ static void check_backup(const struct verdict_input *in, struct verdict *v)
 
     EACH_MEMBER(m, in) {
         without += m->report != NULL && m->report->has_backup == 0;
-        if (m->report != NULL && m->report->has_backup == 1 && (source == NULL || m->is_leader))
+        if (m->report != NULL && m->report->has_backup == 1 && knows_backup_better(m, source))
             source = m;
     }
     if (without == in->member_count)

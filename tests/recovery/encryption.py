@@ -167,7 +167,8 @@ def a_leader_of_0_2_0_is_reported_and_deletes_nothing():
     cluster.transfer_leadership(old)
     until(lambda: new.put("k", "v") and copies(old) >= 3 and failing(new), "base backups of the old release, and a report")
     expect("the leader makes no encrypted backup" in new.server.text(), "no reason is given")
-    expect(" s old" not in new.attempt("doctor").stdout, "doctor calls the backup good")
+    report = new.attempt("doctor").stdout
+    expect("backup is failing: the leader makes no encrypted backup" in report and " s old" not in report, f"doctor: {report}")
     expect(encrypted and all(path.exists() for path in encrypted), "the old release deleted encrypted objects")
     history = encrypted[0].parent.name
     expect(b"ENCRYPTED" in restore(target, keys, f"--history={history}", f"--revision={revision}")[1], "the encrypted history is lost")
