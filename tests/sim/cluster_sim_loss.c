@@ -143,6 +143,15 @@ bool cs_loss_has_data(const struct cs_member *m)
            cluster_info_member(node_cluster(m->node), m->id) != NULL;
 }
 
+/* A leader that was paused can wake up after its successor has crashed, and not know of it. */
+static bool leads_newest_term(struct cs *s, const struct cs_member *m)
+{
+    for (uint64_t term = m->leader_term + 1; term < s->term_cap; term++)
+        if (s->terms[term].leader != 0)
+            return false;
+    return m == cs_leader(s);
+}
+
 /* At times a run ends so: all are killed at one moment, and one becomes a cluster of its own. What it has shown is there, and if it
  * led, everything that anybody was answered. But a leader that is being removed may not know yet that it is. */
 bool cs_loss_of_all_but_one(struct cs *s)
@@ -155,7 +164,7 @@ bool cs_loss_of_all_but_one(struct cs *s)
     if (draw(s, 6) != 5 || !cs_loss_has_data(m))
         return false;
     index = kv_view_applied_index(node_view(m->node));
-    if (m == cs_leader(s) && s->options.conf_ms == 0 && s->options.auto_join_ms == 0 && s->acked_index > index)
+    if (leads_newest_term(s, m) && s->options.conf_ms == 0 && s->options.auto_join_ms == 0 && s->acked_index > index)
         index = s->acked_index < m->written_index ? s->acked_index : m->written_index;
     if (index == 0)
         return false;
