@@ -9,8 +9,8 @@ import time
 from pathlib import Path
 
 from common import has, lacks
-from testlib import (ETCD, VERSIONS, Authority, Clock, Member, at_end, attempt, expect, expect_equal, folder, get_text, metric, released,
-                     run, served, skip, test, until)
+from testlib import (ETCD, ORLOPUTL, VERSIONS, Authority, Clock, Member, at_end, attempt, expect, expect_equal, folder, get_text, metric,
+                     released, run, served, skip, test, until)
 from testlib.http2 import DATA, END_HEADERS, HEADERS, Connection, field, frame, message, request
 
 
@@ -54,6 +54,17 @@ def an_expired_ca_is_no_finding_beside_its_successor():
     expect_expiry(member, "peer-trusted-ca-file", new.cert)
     bundle.write_text(Path(old.cert).read_text() + Path(Authority("another").cert).read_text())
     has(member.attempt("doctor", env=clock.env).stdout, "(--peer-trusted-ca-file) has expired")
+
+
+@test
+def a_backup_key_that_is_gone_is_a_problem_before_the_next_start():
+    key = Path(folder(), "key")
+    run(ORLOPUTL, "backup", "keygen", key)
+    member = Member("--storage-format=2").start()
+    member.restart(f"--backup-target=file://{folder()}", f"--backup-key-file={key}")
+    lacks(member.attempt("doctor").stdout, "cannot be loaded")
+    key.unlink()
+    has(member.attempt("doctor").stdout, "problem  m0: its backup keys have changed and cannot be loaded")
 
 
 @test

@@ -26,11 +26,13 @@ def crowd(server: Server, count: int) -> Iterator[dict]:
 
 
 @test
-def members_do_not_wait_for_connections_of_clients() -> None:
-    peer = f"http://127.0.0.1:{free_ports(1)[0]}"
-    with started(urls(peer=peer), wrap=["sh", "-c", 'ulimit -n 200 && exec "$@"', "sh"]) as server, crowd(server, 100) as said:
+def members_and_probes_do_not_wait_for_connections_of_clients() -> None:
+    peer, metrics = (f"http://127.0.0.1:{port}" for port in free_ports(2))
+    flags = [*urls(peer=peer), f"--listen-metrics-urls={metrics}"]
+    with started(flags, wrap=["sh", "-c", 'ulimit -n 200 && exec "$@"', "sh"]) as server, crowd(server, 100) as said:
         expect("open file limit" in said["remedy"], said)
         expect(b"etcdserver" in urllib.request.urlopen(f"{peer}/version", timeout=PATIENCE).read(), "no version")
+        expect(urllib.request.urlopen(f"{metrics}/livez", timeout=PATIENCE).read() == b"ok\n", "not alive")
 
 
 @test
