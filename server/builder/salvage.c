@@ -15,6 +15,20 @@ static bool lacks_wal_directory(const struct dir_state *s)
     return s->kind == DIR_WAL_FOREIGN && !s->has_wal;
 }
 
+/* The data directory was moved or copied, so `last` may be the WAL of an original that still runs. */
+static err_t refuse_if_intact_elsewhere(struct task *task, struct data_dir *dir, const char *last)
+{
+    uint64_t id;
+
+    if (*last == '\0' || dir_read_incarnation(data_dir_disk(dir), last, &id) != OK || id == 0 ||
+        id != data_dir_incarnation(dir))
+        return OK;
+    return task_fail(task, ERR_CONFIG,
+                     "the WAL of this member is in %s: run this with that --wal-dir. If the data directory is a copy, "
+                     "copy the WAL too, and name the copy",
+                     last);
+}
+
 /* Only the WAL directory that the member last used can be lost. Any other is a mistake in the flags. */
 static err_t open_damaged(struct task *task, const char *data_dir, const char *wal_dir, struct data_dir **out)
 {
@@ -27,8 +41,10 @@ static err_t open_damaged(struct task *task, const char *data_dir, const char *w
     if (dir_classify(data_dir_disk(*out), data_dir_path(*out), "", &usual) == OK && usual.kind == DIR_MEMBER)
         return task_fail(task, ERR_CONFIG, "the WAL of this member is in %s, not in %s: run this without --wal-dir",
                          usual.wal, data_dir_wal(*out));
-    if (*wal_dir != '\0' || !dir_read_wal_note(data_dir_disk(*out), DIR_WAL_NOTE_PATH, data_dir_path(*out), last))
+    if (*wal_dir != '\0')
         return OK;
+    if (!dir_read_wal_note(data_dir_disk(*out), DIR_WAL_NOTE_PATH, data_dir_path(*out), last))
+        return refuse_if_intact_elsewhere(task, *out, last);
     data_dir_close(*out);
     *out = NULL;
     return data_dir_open(&(struct data_dir_options){.data_dir = data_dir, .wal_dir = last}, task->report, out);

@@ -15,8 +15,8 @@
 #include "base/logger.h"
 
 struct task {
-    struct arena arena;       /* the owner releases it */
-    char report[1024];        /* of task_fail() */
+    struct arena arena;        /* the owner releases it */
+    char report[1024];         /* of task_fail() */
     const char *const *inputs; /* words of the user that may be paths; each may be NULL */
     size_t input_count;
     sigset_t signals;         /* held back while it runs; asked for by task_progress() */

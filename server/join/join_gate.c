@@ -567,11 +567,12 @@ static void judge(struct visit *v, bool may_be_client)
                 "client authentication is on, so --auto-join requires peer certificates: use https peer URLs with "
                 "--peer-client-cert-auth on every member");
     else if (may_be_client)
-        respond(v, JOIN_WAIT,
-                "the peers' CA also signs client certificates, and this process's certificate names no member. For a "
-                "new member, run `orlopctl member add %s --learner --peer-urls=%s`; for a member that has moved, issue "
-                "a certificate with its name as the common name",
-                q->from.name, q->urls[0]);
+        respond(
+            v, JOIN_WAIT,
+            "the peers' CA also signs client certificates, and this process's certificate names no member, or names "
+            "a user. For a new member, run `orlopctl member add %s --learner --peer-urls=%s`. For one that is "
+            "replaced or has moved, issue a certificate with the common name %s",
+            q->from.name, q->urls[0], q->from.name);
     else if (q->from.cluster_id != 0 && q->from.cluster_id != o->own.from.cluster_id)
         respond(v, JOIN_WAIT,
                 "this data directory belongs to cluster %" PRIx64 ", but %s is in cluster %" PRIx64

@@ -72,6 +72,7 @@ void utl_print(const struct utl *u, const struct utl_field *fields, size_t count
 void utl_print_salvage(const struct salvage *s)
 {
     const int64_t revision = kv_view_revision(s->member.booted.first->view);
+    const struct auth_state *auth = s->member.booted.first->auth;
 
     printf("The WAL in %s is corrupt, outdated or missing. If its disk is only not mounted, mount it instead.\n",
            data_dir_wal(s->damaged));
@@ -82,5 +83,7 @@ void utl_print_salvage(const struct salvage *s)
         printf("Lost: all later writes, which are at least %" PRIu64 " WAL entries.\n", s->lost_count);
     else
         printf("Lost: any later writes. Their number is unknown, because the WAL does not show them.\n");
+    if (!auth->enabled && auth->users.count > 0)
+        printf("Warning: authentication is off in what is kept. If it was on, run `orlopctl auth enable` again.\n");
     printf("If there is a backup, compare its last revision: `orloputl backup list --target TARGET`.\n");
 }

@@ -191,6 +191,25 @@ def recover_replaces_only_the_members_own_wal_directory() -> None:
 
 
 @test
+def recover_of_a_moved_directory_asks_for_its_wal() -> None:
+    wal_dir, moved = f"{folder()}/wal", f"{folder()}/moved"
+    shutil.move(killed_member(f"--wal-dir={wal_dir}").data_dir, moved)
+    expect_says(attempt(ORLOPUTL, "recover", moved, "--yes"), 1, f"is in {wal_dir}")
+    expect_says(attempt(ORLOPUTL, "export", "--salvage", f"--data-dir={moved}", f"{folder()}/saved.db"), 1, f"is in {wal_dir}")
+    shutil.rmtree(wal_dir)
+    expect_says(attempt(ORLOPUTL, "recover", moved, "--yes"), 0, "Recovered")
+
+
+@test
+def recover_warns_when_authentication_is_off_in_what_it_keeps() -> None:
+    member = Member().start()
+    member.ctl("user", "add", "root:secret")
+    member.stop()
+    shutil.rmtree(wal_of(member))
+    expect_says(attempt(ORLOPUTL, "recover", member.data_dir), 0, "authentication is off")
+
+
+@test
 def an_interrupted_recovery_bumps_the_revision_once() -> None:
     wal_dir, saved, interrupter = f"{folder()}/wal", folder(), preloaded(INTERRUPTER)
     member = killed_member(f"--wal-dir={wal_dir}")
