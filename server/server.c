@@ -23,6 +23,7 @@
 #include "server/net/grpc/embedded_calls.h"
 #include "server/node/witness/node_witness.h"
 #include "server/publisher/publisher.h"
+#include "server/rpc/request_log.h"
 #include "server/rpc/rpc.h"
 #include "server/tracing/tracing.h"
 #include "server/witness/link.h"
@@ -303,6 +304,16 @@ static void prepare_next(void *ctx)
 
 /* --- listeners --------------------------------------------------------------------------------------------------------- */
 
+static void report_slow_call(void *ctx, const struct grpc_slow_call *call)
+{
+    const struct server *s = ctx;
+    const struct request_part key = request_log_key(call->method, call->head);
+
+    request_log_slow(s->logger, call);
+    if (s->slow != NULL)
+        slow_calls_note(s->slow, call, key.bytes, key.is_cut);
+}
+
 static struct grpc_options grpc_of(struct server *s)
 {
     const struct config *c = s->config;
@@ -315,8 +326,8 @@ static struct grpc_options grpc_of(struct server *s)
         .keepalive_timeout_ms = (uint64_t)c->grpc_keepalive_timeout / 1000000,
         .slow_unary_ns = c->warning_unary_request_duration < 0 ? 1 : (uint64_t)c->warning_unary_request_duration,
         .histograms = strcmp(c->metrics, "extensive") == 0,
-        .slow = s->slow == NULL ? NULL : slow_calls_note,
-        .slow_ctx = s->slow,
+        .slow = report_slow_call,
+        .slow_ctx = s,
         .tracer = tracing_tracer(s->tracing),
     };
 

@@ -1,28 +1,26 @@
 #include "server/dashboard/slow_calls.h"
 
 #include <inttypes.h>
-#include <netdb.h>
 #include <pthread.h>
 #include <stdio.h>
-#include <sys/socket.h>
 
 #include "base/json/write.h"
 #include "base/mem.h"
 #include "base/min.h"
 #include "base/os/clock.h"
-#include "proto/wire.h"
+#include "base/os/peer_address.h"
 
-enum { KEPT = 50, ADDRESS_BYTES = 80, COMMON_NAME_BYTES = 64 };
+enum { KEPT = 50, COMMON_NAME_BYTES = 64 };
 
 struct slow_call {
     const struct grpc_method *method;
     int64_t unix_s;
     uint64_t took_ms;
-    size_t request_bytes;
+    uint64_t request_bytes;
     uint8_t key[GRPC_HEAD_BYTES], common_name[COMMON_NAME_BYTES];
     size_t key_len, common_name_len;
     bool key_is_cut;
-    char address[ADDRESS_BYTES]; /* "": unknown */
+    char address[PEER_ADDRESS_BYTES]; /* "": unknown */
 };
 
 struct slow_calls {
@@ -47,70 +45,6 @@ void slow_calls_free(struct slow_calls *s)
     mem_free(s);
 }
 
-/* --- the key and the client ------------------------------------------------------------------- */
-
-struct part { /* of a message whose end may be missing */
-    struct bytes bytes;
-    bool is_cut;
-};
-
-/* The first length-delimited field with this number; empty: there is none. */
-static struct part field_of(struct part message, uint64_t number)
-{
-    struct bytes in = message.bytes;
-    const char *why;
-    uint64_t tag, value;
-
-    while (wire_read_varint(&in, &tag, &why) == OK && wire_read_varint(&in, &value, &why) == OK) {
-        const size_t len = (size_t)min_u64(value, in.len);
-
-        if (tag == WIRE_TAG(number))
-            return (struct part){bytes_of(in.data, len), value > in.len};
-        if ((tag & 7) == WIRE_BYTES)
-            in = bytes_of(in.data + len, in.len - len);
-        else if ((tag & 7) != WIRE_VARINT)
-            break;
-    }
-    return (struct part){0};
-}
-
-/* The key of the first comparison, or else of the first operation. */
-static struct part key_of_txn(struct part txn)
-{
-    enum { TXN_COMPARE = 1, TXN_SUCCESS = 2, COMPARE_KEY = 3, OP_RANGE = 1, OP_DELETE_RANGE = 3 };
-    struct part key = field_of(field_of(txn, TXN_COMPARE), COMPARE_KEY);
-
-    for (uint64_t op = OP_RANGE; op <= OP_DELETE_RANGE && key.bytes.len == 0; op++)
-        key = field_of(field_of(field_of(txn, TXN_SUCCESS), op), 1);
-    return key;
-}
-
-/* Only the KV service has keys. Other requests begin with user names and passwords. */
-static struct part key_of(const struct grpc_slow_call *call)
-{
-    const struct part request = {.bytes = call->head};
-    const char *name = call->method->name;
-
-    if (strcmp(call->method->service, "etcdserverpb.KV") != 0 || strcmp(name, "Compact") == 0)
-        return (struct part){0};
-    return strcmp(name, "Txn") == 0 ? key_of_txn(request) : field_of(request, 1);
-}
-
-static void address_of(int fd, char out[ADDRESS_BYTES])
-{
-    struct sockaddr_storage address = {0};
-    socklen_t len = sizeof address;
-    char host[64], port[8];
-
-    if (fd < 0 || getpeername(fd, (struct sockaddr *)&address, &len) != 0)
-        return;
-    if (address.ss_family == AF_UNIX)
-        snprintf(out, ADDRESS_BYTES, "Unix socket");
-    else if (getnameinfo((struct sockaddr *)&address, len, host, sizeof host, port, sizeof port,
-                         NI_NUMERICHOST | NI_NUMERICSERV) == 0)
-        snprintf(out, ADDRESS_BYTES, address.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
-}
-
 static size_t copy_some(uint8_t *to, size_t size, struct bytes from)
 {
     const size_t len = (size_t)min_u64(from.len, size);
@@ -120,19 +54,17 @@ static size_t copy_some(uint8_t *to, size_t size, struct bytes from)
     return len;
 }
 
-void slow_calls_note(void *ctx, const struct grpc_slow_call *call)
+void slow_calls_note(struct slow_calls *s, const struct grpc_slow_call *call, struct bytes key, bool key_is_cut)
 {
-    struct slow_calls *s = ctx;
-    const struct part key = key_of(call);
     struct slow_call c = {.method = call->method,
                           .unix_s = (int64_t)clock_unix_s(),
-                          .took_ms = call->took_ms,
+                          .took_ms = call->took_ns / 1000000,
                           .request_bytes = call->request_bytes,
-                          .key_is_cut = key.is_cut};
+                          .key_is_cut = key_is_cut};
 
-    c.key_len = copy_some(c.key, sizeof c.key, key.bytes);
+    c.key_len = copy_some(c.key, sizeof c.key, key);
     c.common_name_len = copy_some(c.common_name, sizeof c.common_name, call->common_name);
-    address_of(call->client_fd, c.address);
+    snprintf(c.address, sizeof c.address, "%s", call->remote);
     pthread_mutex_lock(&s->lock);
     s->calls[s->noted++ % KEPT] = c;
     pthread_mutex_unlock(&s->lock);

@@ -15,8 +15,7 @@ struct slow_calls_viewer {
 
 struct slow_calls *slow_calls_new(void);
 void slow_calls_free(struct slow_calls *s); /* NULL is fine */
-/* For grpc_options.slow; `ctx` is the slow_calls. */
-void slow_calls_note(void *ctx, const struct grpc_slow_call *call);
+void slow_calls_note(struct slow_calls *s, const struct grpc_slow_call *call, struct bytes key, bool key_is_cut);
 /* A list, newest first. "key" and "certificate" are in base64. */
 void slow_calls_json(struct slow_calls *s, const struct slow_calls_viewer *viewer, struct buf *out);
 

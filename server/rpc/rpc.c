@@ -7,6 +7,7 @@
 #include "base/min.h"
 #include "proto/pb_plain.h"
 #include "server/rpc/caller.h"
+#include "server/rpc/request_log.h"
 #include "server/rpc/rpc_table.h"
 #include "server/rpc/services/watch.h"
 #include "server/rpc/services/watch_rights.h"
@@ -128,6 +129,8 @@ struct rpc_times *rpc_server_times(struct rpc_server *s)
 
 void rpc_finish(struct grpc_call *call, enum status status)
 {
+    if (status == STATUS_AUTH_DENIED)
+        request_log_denial(call, server_of(call));
     grpc_call_finish(call, (enum grpc_code)status_code(status), status_text(status));
 }
 

@@ -48,6 +48,7 @@ struct rpc_server {
     struct lease_estimates leases;
     size_t kept_list_bytes;  /* services/range.c */
     uint32_t snapshot_count; /* being sent */
+    struct log_limit denials;
     struct rpc_stats stats;
     struct rpc_times times;
     struct rpc_io_loop io_loop;

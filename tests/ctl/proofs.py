@@ -87,20 +87,21 @@ def expect_alive(member):
 
 
 def leak_watches(connection):
-    """Until the member refuses one. Returns how many it has accepted."""
+    """Until the member refuses one."""
     connection.send(frame(HEADERS, END_HEADERS, 1, request("/etcdserverpb.Watch/Watch")))
     responses = (payload for kind, _, _, payload in connection.frames() if kind == DATA or (kind == HEADERS and "grpc-status" in payload))
     for count in itertools.count():
         connection.send(frame(DATA, 0, 1, message(field(1, field(1, b"%016000d" % count)))))
         if "too much" in str(next(responses)):
-            return count
+            return
 
 
 @test
 def a_member_without_room_for_clients_is_alive_but_not_ready():
     member = Member("--memory-budget=64MiB", "--heartbeat-interval=10", "--election-timeout=100").start()
     with contextlib.ExitStack() as leaks:
-        until(lambda: leak_watches(leaks.enter_context(Connection(int(member.url.rpartition(":")[2])))) == 0, "the share to be used up")
+        for _ in range(60):  # the share's reserve outlasts about 40
+            leak_watches(leaks.enter_context(Connection(int(member.url.rpartition(":")[2]))))
         get_text(f"{member.url}/orlop/status")  # repeats the proofs now
         for page in "health", "readyz?verbose":
             until(lambda page=page: "new clients are refused" in get_text(f"{member.url}/{page}"), f"/{page} to fail")

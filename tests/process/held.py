@@ -87,6 +87,24 @@ def open_streams_stay_within_the_budget() -> None:
         await_put(server)
 
 
+def refuses_watch(c: Connection, key: bytes) -> bool:
+    c.send(data_frames(1, message(field(1, field(1, key)))))
+    return REFUSAL in str(next(payload for kind, flags, _, payload in c.frames() if kind == DATA or (kind == HEADERS and flags & END_STREAM)))
+
+
+@test
+def clients_that_leak_watches_are_refused_before_the_others() -> None:
+    with started([*urls(), BUDGET]) as server, contextlib.ExitStack() as open_now:
+        *leaks, calm = (open_now.enter_context(Connection(port_of(server))) for _ in range(11))
+        for c in leaks:
+            c.send(frame(HEADERS, END_HEADERS, 1, request(WATCH)))
+            expect(any(refuses_watch(c, b"%08000d" % n) for n in range(10000)), "no watch is refused")
+        calm.send(frame(HEADERS, END_HEADERS, 1, request(WATCH)))
+        expect(not refuses_watch(calm, b"k"), "another client's watch is refused")
+        expect(call(port_of(server), PUT, field(1, b"k"))[0] == "0", "another client's put is refused")
+        server.wait_log(f"127.0.0.1:{leaks[0].socket.getsockname()[1]}")
+
+
 # ------------------------------------------------------------------------------------------- writes that nobody waits for
 
 def leave_writes(server: Server) -> None:

@@ -196,6 +196,7 @@ void ctl_top(struct ctl *c)
 {
     struct bytes prefix = bytes_str(ctl_usage_prefix(c, "top"));
     int64_t interval_ms = line_ms(&c->line, "interval"), left = line_int(&c->line, "count");
+    const int64_t least_depth = line_given(&c->line, "depth") ? line_int(&c->line, "depth") : 1;
     struct look looks[2] = {0};
     bool has_counters;
 
@@ -204,7 +205,8 @@ void ctl_top(struct ctl *c)
     if (!isatty(STDOUT_FILENO) && !line_given(&c->line, "count") && !line_given(&c->line, "interval"))
         left = 1;
     ctl_catch_signals(c);
-    has_counters = look(c, &looks[0]) && counters_tell(&looks[0].all, prefix, 0, line_text(&c->line, "separator"));
+    has_counters =
+        look(c, &looks[0]) && counters_tell(&looks[0].all, prefix, least_depth, line_text(&c->line, "separator"));
     listen_for_q(c); /* only now: look() may have asked for a password */
     if (has_counters)
         top_of_counters(c, prefix, looks, interval_ms, left);

@@ -54,6 +54,10 @@ void *grpc_call_token_note(const struct grpc_call *c);
 bool grpc_call_finished(const struct grpc_call *c);
 /* The socket of the client's connection; -1: an in-process call. */
 int grpc_call_fd(const struct grpc_call *c);
+/* The client's address, borrowed for the call; "": an embedded client. */
+const char *grpc_call_remote(struct grpc_call *c);
+/* The first GRPC_HEAD_BYTES of a unary request. They may hold secrets. */
+struct bytes grpc_call_head(const struct grpc_call *c);
 /* The verified client certificate's CN, or {NULL, 0}. */
 struct bytes grpc_call_tls_common_name(const struct grpc_call *c);
 
@@ -95,8 +99,9 @@ enum { GRPC_CALL_BYTES = 5 * 1024 }; /* the base cost of a call: its struct, an 
 /* Sets the memory that the handler holds for the call, outside its arena. Streams report it themselves; other calls are
  * charged the size of their request. */
 void grpc_call_keeps(struct grpc_call *c, size_t bytes);
-/* False: open calls have reached their memory limit, per connection or in total. grpc_too_much_held is the error. */
-bool grpc_call_may_keep_more(const struct grpc_call *c);
+/* False: open calls have reached their memory limit, per connection or in total. This is logged, and
+ * grpc_too_much_held is the error. */
+bool grpc_call_may_keep_more(struct grpc_call *c);
 extern const char grpc_too_much_held[];
 bool grpc_call_gzip(const struct grpc_call *c); /* the response will be compressed */
 
@@ -117,10 +122,9 @@ struct grpc_tracer {
 enum { GRPC_HEAD_BYTES = 256 };
 struct grpc_slow_call { /* all borrowed */
     const struct grpc_method *method;
-    uint64_t took_ms;
-    size_t request_bytes;
-    struct bytes head;        /* the first GRPC_HEAD_BYTES of the request; may hold secrets */
-    int client_fd;            /* -1: unknown */
+    uint64_t took_ns, request_bytes, response_bytes;
+    struct bytes head;        /* grpc_call_head() */
+    const char *remote;       /* grpc_call_remote() */
     struct bytes common_name; /* of the client's certificate */
 };
 
@@ -131,8 +135,8 @@ struct grpc_options {
     size_t receive_bytes_max; /* max-request-bytes + 524288 */
     uint32_t concurrent_streams_max;
     uint64_t keepalive_min_ms, keepalive_interval_ms, keepalive_timeout_ms;
-    uint64_t slow_unary_ns; /* unary calls that take longer are logged; 0: none */
-    /* Also called for those calls, on the call's thread. May be NULL. */
+    uint64_t slow_unary_ns; /* 0: no call is slow */
+    /* Called for unary calls that take longer than that, on the call's thread. */
     void (*slow)(void *slow_ctx, const struct grpc_slow_call *call);
     void *slow_ctx;
     bool histograms;                  /* record latencies in grpc_method_stats; two clock readings per call */

@@ -150,28 +150,23 @@ static uint64_t now_ns(const struct grpc_call *call)
     return is_timed_closely(call->options) ? runtime_fresh_ns() : runtime_now_ms(call->r) * 1000000;
 }
 
-/* etcd's line for it, without the content: that may be a secret. Only its own services: who waits for a lock is not slow. */
-static void log_if_slow(const struct grpc_call *call, const uint64_t took_ns)
+/* Only calls of etcd's own services: a client that waits for a lock is not slow. */
+static void report_if_slow(struct grpc_call *call, const uint64_t took_ns)
 {
     static const char own[] = "etcdserverpb.";
-    const struct runtime *r = call->r;
     const uint64_t limit_ns = call->options->slow_unary_ns;
-    char name[128];
 
     if (call->method->kind != GRPC_UNARY || limit_ns == 0 || took_ns <= limit_ns ||
         strncmp(call->method->service, own, sizeof own - 1) != 0)
         return;
-    snprintf(name, sizeof name, "/%s/%s", call->method->service, call->method->name);
-    log_warn(r->options.logger, "request stats", F_NS("time spent", (int64_t)took_ns), F_STR("response type", name),
-             F_UINT("request size", call->message_len));
-    if (call->options->slow != NULL)
-        call->options->slow(call->options->slow_ctx,
-                            &(struct grpc_slow_call){.method = call->method,
-                                                     .took_ms = took_ns / 1000000,
-                                                     .request_bytes = call->message_len,
-                                                     .head = call->head,
-                                                     .client_fd = call->c != NULL ? call->c->fd : call->gateway_fd,
-                                                     .common_name = grpc_call_tls_common_name(call)});
+    call->options->slow(call->options->slow_ctx,
+                        &(struct grpc_slow_call){.method = call->method,
+                                                 .took_ns = took_ns,
+                                                 .request_bytes = call->message_len,
+                                                 .response_bytes = call->response_bytes,
+                                                 .head = call->head,
+                                                 .remote = grpc_call_remote(call),
+                                                 .common_name = grpc_call_tls_common_name(call)});
 }
 
 static void count_handled(struct grpc_call *call, enum grpc_code code, const char *text)
@@ -188,7 +183,7 @@ static void count_handled(struct grpc_call *call, enum grpc_code code, const cha
         stat_add(&s->sent,
                  1); /* etcd's interceptor counts the answer of every unary call, also one that is only a status */
     took_ns = now_ns(call) - call->started_ns;
-    log_if_slow(call, took_ns);
+    report_if_slow(call, took_ns);
     if (call->span != NULL)
         call->options->tracer->end(call->span, code, text == NULL ? "" : text);
     if (!call->options->histograms)
@@ -262,7 +257,7 @@ void grpc_call_hand_over(struct grpc_call *const call, const struct bytes messag
     if (is_request && !reservation_is_granted(&call->reservation) && !grpc_call_fits(call))
         return;
     grpc_call_set_working(call, call->c != NULL && call->method->is_prompt);
-    if (call->options->slow != NULL && call->method->kind == GRPC_UNARY)
+    if (call->method->kind == GRPC_UNARY)
         call->head = arena_copy(&call->arena, bytes_of(message.data, min_size(message.len, GRPC_HEAD_BYTES)));
     if (call->span != NULL)
         call->options->tracer->message(call->span, call, message);
@@ -516,6 +511,7 @@ static bool begin_message(struct grpc_call *call, uint64_t bytes)
     }
     stat_add(&call->stats->sent, 1);
     stat_add(&call->stats->sent_bytes, bytes);
+    call->response_bytes += bytes;
     if (call->c != NULL && !call->headers_sent)
         start_answer(call);
     return true;
@@ -795,6 +791,20 @@ bool grpc_call_finished(const struct grpc_call *call)
 int grpc_call_fd(const struct grpc_call *call)
 {
     return call->c == NULL ? -1 : call->c->fd;
+}
+
+const char *grpc_call_remote(struct grpc_call *call)
+{
+    if (call->c != NULL)
+        return call->c->h2->remote[0] != '\0' ? call->c->h2->remote : peer_address(call->c->fd, call->c->h2->remote);
+    if (call->remote == NULL && call->gateway_fd >= 0)
+        call->remote = peer_address(call->gateway_fd, arena_alloc(&call->arena, PEER_ADDRESS_BYTES));
+    return call->remote == NULL ? "" : call->remote;
+}
+
+struct bytes grpc_call_head(const struct grpc_call *call)
+{
+    return call->head;
 }
 
 struct bytes grpc_call_tls_common_name(const struct grpc_call *call)

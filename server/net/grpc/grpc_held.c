@@ -52,12 +52,33 @@ void grpc_call_set_working(struct grpc_call *const call, const bool working)
         h2_call_stopped_working(call->c->h2);
 }
 
-bool grpc_call_may_keep_more(const struct grpc_call *const call)
+/* The last eighth of the share is a reserve for prompt calls, and for connections that hold little. So a client that
+ * leaks watches is refused before the others. What counts as little shrinks with the reserve, so that it lasts for
+ * dozens of leaking connections. */
+static bool would_take_the_reserve(const struct grpc_call *const call, const struct memory_account *const all)
+{
+    enum { UNRESERVED_EIGHTHS = 7, RESERVE_PARTS = 16 };
+
+    return call->method != NULL && !call->method->is_prompt && memory_is_above(all, UNRESERVED_EIGHTHS) &&
+           memory_used(&call->c->calls) > (all->limit - memory_used(all)) / RESERVE_PARTS;
+}
+
+bool grpc_call_may_keep_more(struct grpc_call *const call)
 {
     const struct memory_account *const all = call->r->options.memory.clients;
 
-    return all == NULL || call->prepaid ||
-           (!memory_is_over(all) && (call->c == NULL || !memory_is_over(&call->c->calls)));
+    if (all == NULL || call->prepaid)
+        return true;
+    if (!memory_is_over(all) &&
+        (call->c == NULL || (!memory_is_over(&call->c->calls) && !would_take_the_reserve(call, all))))
+        return true;
+    log_warn_limited(call->r->options.logger, &call->loop->refusals, runtime_now_ms(call->r),
+                     "refused a call or watch: open calls and watchers hold too much memory",
+                     F_STR("remote", grpc_call_remote(call)),
+                     F_INT("connection-bytes", call->c == NULL ? 0 : memory_used(&call->c->calls)),
+                     F_INT("all-bytes", memory_used(all)), F_INT("limit-bytes", all->limit),
+                     F_STR("advice", "check this client for watches that it never cancels, or raise --memory-budget"));
+    return false;
 }
 
 bool grpc_call_fits(struct grpc_call *const call)

@@ -18,7 +18,8 @@ struct grpc_loop {
 
     struct grpc_call *calls_free; /* kept for reuse */
     size_t calls_free_count, call_count, calls_max;
-    size_t collecting_count; /* calls that hold a whole JSON response: grpc_held.c */
+    size_t collecting_count;   /* calls that hold a whole JSON response: grpc_held.c */
+    struct log_limit refusals; /* grpc_held.c */
 
     /* grpc_wait.c */
     struct memory_queue for_responses, for_account;

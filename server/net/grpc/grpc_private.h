@@ -59,8 +59,10 @@ struct grpc_call {
     struct grpc_method_stats *stats; /* set before the call begins; a relayed call counts on its I/O loop */
     struct relay_call *relayed;      /* relay.c: NULL: it is answered on this loop */
     struct bytes common_name;        /* of a relayed or local call: from the client's verified certificate */
-    struct bytes head;               /* of a unary request, if options->slow is set */
-    int gateway_fd;                  /* of a gateway call: the socket of its HTTP client; else -1 */
+    struct bytes head;               /* of a unary request */
+    const char *remote;              /* of a relayed or gateway call; NULL: not known yet */
+    uint64_t response_bytes;
+    int gateway_fd; /* of a gateway call: the socket of its HTTP client; else -1 */
     void *state;
     void *span; /* the tracer's; NULL: none */
     struct arena arena;

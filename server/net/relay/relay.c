@@ -17,6 +17,7 @@ struct relay_call {
     const struct grpc_method *method; /* the main loop's */
     /* Set before the first item: */
     struct bytes meta[META_COUNT], common_name;
+    const char *remote;
     bool gzip;
     /* The I/O loop's. */
     struct list link;
@@ -275,6 +276,7 @@ static void begin(struct relay_call *c)
     c->main_call = call;
     memcpy(call->meta, c->meta, sizeof call->meta); /* the values outlive the call */
     call->common_name = c->common_name;
+    call->remote = c->remote;
     call->gzip_out = c->gzip;
     call->prepaid = c->method->is_prompt;
     call->stats = &c->relay->uncounted;
@@ -421,7 +423,8 @@ static struct relay_call *new_call(struct grpc_call *io_call, size_t more, void 
 {
     struct relay *r = io_call->loop->relay;
     struct bytes name = grpc_call_tls_common_name(io_call);
-    size_t bytes = sizeof(struct relay_call) + name.len + 1;
+    const struct bytes remote = bytes_str(grpc_call_remote(io_call));
+    size_t bytes = sizeof(struct relay_call) + name.len + remote.len + 1;
     struct relay_call *c;
     uint8_t *to;
 
@@ -441,6 +444,7 @@ static struct relay_call *new_call(struct grpc_call *io_call, size_t more, void 
     for (size_t i = 0; i < META_COUNT; i++)
         c->meta[i] = copy_text(&to, io_call->meta[i]);
     c->common_name = copy_text(&to, name);
+    c->remote = (const char *)copy_text(&to, remote).data; /* the block's next byte is zero */
     list_init(&c->ended);
     list_add_tail(&r->calls, &c->link);
     io_call->relayed = c;

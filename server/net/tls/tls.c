@@ -1,12 +1,11 @@
 #include "server/net/tls/tls_private.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
 #include <openssl/err.h>
 #include <stdio.h>
 #include <sys/socket.h>
 
 #include "base/mem.h"
+#include "base/os/peer_address.h"
 #include "base/tls/trust.h"
 
 enum { TLS_HANDSHAKE_RECORD = 0x16 };
@@ -90,33 +89,12 @@ static const char *reason_text(unsigned long e)
     return NULL;
 }
 
-static void peer_address(int fd, char *out, size_t size)
-{
-    struct sockaddr_storage a = {0};
-    socklen_t len = sizeof a;
-    char host[INET6_ADDRSTRLEN] = "";
-
-    snprintf(out, size, "@");
-    if (getpeername(fd, (struct sockaddr *)&a, &len) != 0)
-        return;
-    if (a.ss_family == AF_INET) {
-        const struct sockaddr_in *in = (const struct sockaddr_in *)&a;
-        inet_ntop(AF_INET, &in->sin_addr, host, sizeof host);
-        snprintf(out, size, "%s:%u", host, ntohs(in->sin_port));
-    } else if (a.ss_family == AF_INET6) {
-        const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)&a;
-        bool old = IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr); /* came to a socket for both kinds */
-        inet_ntop(old ? AF_INET : AF_INET6, in6->sin6_addr.s6_addr + (old ? 12 : 0), host, sizeof host);
-        snprintf(out, size, old ? "%s:%u" : "[%s]:%u", host, ntohs(in6->sin6_port));
-    }
-}
-
 void tls_log_rejected(const struct tls_session *s, struct logger *logger, int fd, bool peer, const char *why)
 {
     const char *name = SSL_get_servername(s->ssl, TLSEXT_NAMETYPE_host_name);
-    char address[80];
+    char address[PEER_ADDRESS_BYTES];
 
-    peer_address(fd, address, sizeof address);
+    peer_address(fd, address);
     log_warn(logger, peer ? "rejected connection on peer endpoint" : "rejected connection on client endpoint",
              F_STR("remote-addr", address), F_STR("server-name", name == NULL ? "" : name), F_STR("error", why));
 }

@@ -25,7 +25,9 @@ Test(dashboard, the_newest_slow_calls_come_first)
     slow_calls_json(s, &everything, &out);
     expect_text(&out, "[]");
     for (uint64_t i = 0; i < 120; i++)
-        slow_calls_note(s, &(struct grpc_slow_call){.method = &put, .took_ms = i, .request_bytes = 7, .client_fd = -1});
+        slow_calls_note(
+            s, &(struct grpc_slow_call){.method = &put, .took_ns = i * 1000000, .request_bytes = 7, .remote = ""},
+            (struct bytes){0}, false);
     slow_calls_json(s, &everything, &out);
     buf_append_byte(&out, 0);
     for (const char *at = (const char *)out.data; (at = strstr(at, "\"method\":\"Put\",\"ms\":")) != NULL; at++)

@@ -85,7 +85,7 @@ void grpc_call_keeps(struct grpc_call *const c, const size_t bytes)
     c->kept = bytes;
 }
 
-bool grpc_call_may_keep_more(const struct grpc_call *const c)
+bool grpc_call_may_keep_more(struct grpc_call *const c)
 {
     return c->kept_max == 0 || c->kept <= c->kept_max;
 }
