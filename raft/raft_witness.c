@@ -15,12 +15,14 @@
  *   4. A leader stops counting the witness before it sends a release, which names its commit index.
  *   5. A lost witness does not vote.
  *   6. The witness counts for nothing beyond a configuration entry that is not applied: not for a candidate's log, a commit
- *      or a read. So that entry may change the voters and drop the witness at once.
+ *      or a read. So that entry may change the voters and drop the witness at once. Nor does it commit the leader's own
+ *      removal, which would take away the only copy of the latest entries.
  *
  * Those rules trust the disks and the store. These two limit the damage when that trust is misplaced:
  *
  *   7. A member whose log lacks an entry that a pulse names does not claim: its disk was rolled back.
  *   8. A claim ends when a probe shows that it was revoked or is not the newest record. */
+#include "proto/wire.h"
 #include "raft/raft_private.h"
 
 enum {
@@ -60,6 +62,21 @@ static uint64_t unapplied_conf_index(const struct raft *r)
     return UINT64_MAX;
 }
 
+/* `change`: a raftpb.ConfChange. */
+static bool removes_member(struct bytes change, uint64_t id)
+{
+    enum { FIELD_TYPE = 2, FIELD_NODE_ID = 3, TYPE_REMOVE_NODE = 1 };
+    bool removes = false, names_it = false;
+    struct wire_field f;
+    const char *why;
+
+    while (change.len > 0 && wire_read_field(&change, &f, &why) == OK) {
+        removes |= f.number == FIELD_TYPE && f.kind == WIRE_VARINT && f.value == TYPE_REMOVE_NODE;
+        names_it |= f.number == FIELD_NODE_ID && f.kind == WIRE_VARINT && f.value == id;
+    }
+    return removes && names_it;
+}
+
 /* --- what the witness counts for --- */
 
 bool raft_witness_claimed(const struct raft *r)
@@ -69,9 +86,14 @@ bool raft_witness_claimed(const struct raft *r)
 
 uint64_t raft_witness_match(const struct raft *r)
 {
+    uint64_t last;
+
     if (!raft_witness_claimed(r))
         return 0;
-    return MUTANT(WITNESS_COMMITS_PAST_CONF) ? r->persisted : min_u64(r->persisted, unapplied_conf_index(r));
+    last = MUTANT(WITNESS_COMMITS_PAST_CONF) ? UINT64_MAX : unapplied_conf_index(r);
+    if (last != UINT64_MAX && removes_member(raft_tail_at(r, last)->data, r->id))
+        last--;
+    return min_u64(r->persisted, last);
 }
 
 bool raft_witness_confirms(const struct raft *r)

@@ -12,7 +12,7 @@ raft_sim_sources = files('raft_sim.c', 'raft_sim_check.c', 'raft_sim_check_lead.
 raft_sim = executable('raft_sim', raft_sim_sources, dependencies: raft_dep)
 # The same with a copy of raft/ that has deliberate mistakes in it.
 raft_sim_mutants = executable('raft_sim_mutants', raft_sim_sources, raft_sources, c_args: '-DMUTATIONS',
-    dependencies: base_dep)
+    dependencies: [base_dep, proto_dep])
 test('raft_sim', raft_sim, suite: 'sim', args: ['--seeds', '30'], timeout: 600)
 test('raft_sim_witness', raft_sim, suite: 'sim', args: ['--witness', '--seeds', '20'], timeout: 600)
 

@@ -22,6 +22,19 @@ def one_member_grows_to_two_and_three():
 
 
 @test
+def a_leader_with_the_only_copy_is_removed_only_when_the_other_has_caught_up():
+    leader, follower = settled(pair("--strict-reconfig-check=false"))
+    follower.kill()
+    takes_over(leader)
+    leader.put("only", "here")
+    expect(leader.attempt("member", "remove", f"{leader.id():x}", "--command-timeout=2s").returncode != 0, "the only copy was removed")
+    follower.start()
+    until(lambda: len(follower.attempt("member", "list").stdout.splitlines()) == 1, "the removal to commit")
+    follower.put("later", "too")
+    expect_equal(follower.contents(), {"only": "here", "later": "too"}, "the keys")
+
+
+@test
 def release_0_3_0_delays_the_witness_and_opens_its_data():
     old = f"{released('2a5c00f')}/orlop"
     cluster = pair(programs=[ORLOP, old])
