@@ -129,9 +129,9 @@ static void change_address(struct cs *s, struct cs_member *m)
     if (!m->up)
         return;
     kill_process(m);
-    m->join.is_copy = true; /* the process at the old address still runs */
     memcpy(m->join.original_url, m->url, sizeof m->url);
     snprintf(m->url, sizeof m->url, "http://p%u:%u", m->place, 3000 + draw(s, 1000));
+    m->join.is_copy = strcmp(m->url, m->join.original_url) != 0; /* the process at the old address still runs */
     s->urls_changed = true;
     CS_TRACE(s, "%s moves to %s", m->name, m->url);
     start_soon(m);
