@@ -164,7 +164,9 @@ static enum witness_role check_witness(const struct verdict_input *in, struct ve
                          "may lack writes",
                          other_voter(in, m));
         if (r->one_copy == 1)
-            verdict_addf(v, one_copy_rule, m, "leads with the witness's vote: writes are stored on this member only");
+            verdict_addf(v, one_copy_rule, m,
+                         "leads with the witness's vote: writes are stored on this member only, not on %s",
+                         other_voter(in, m));
         if (r->witness_problem[0] != '\0')
             verdict_addf(v, witness_away_rule, m, "reports a failing witness: %s", r->witness_problem);
         ready = ready && r->has_witness == 1 && r->witness_problem[0] == '\0' && r->lacks_writes != 1;

@@ -159,17 +159,18 @@ static void check_endpoint(struct doctor *d, const struct probe *a, uint64_t clu
                    "Run doctor again.");
         return;
     }
-    doctor_add(
-        d, VERDICT_BAD, VERDICT_SPLIT, a->name,
-        h->cluster_id == cluster_id
-            ? ctl_text(
-                  d->c,
-                  "this endpoint leads to a different cluster with the same ID, as after a recovery: member %" PRIx64
-                  " is not in the member list",
-                  h->member_id)
-            : ctl_text(d->c, "this endpoint leads to a different cluster: %" PRIx64 ", not %" PRIx64, h->cluster_id,
-                       cluster_id),
-        split_advice);
+    if (h->cluster_id == cluster_id)
+        doctor_add(d, VERDICT_BAD, VERDICT_SPLIT, a->name,
+                   ctl_text(d->c,
+                            "member %" PRIx64 " is not in the member list: it was removed, or this endpoint leads to a "
+                            "different cluster with the same ID, as after a recovery",
+                            h->member_id),
+                   ctl_text(d->c, "If you have removed it, delete it from --endpoints. Otherwise: %s", split_advice));
+    else
+        doctor_add(d, VERDICT_BAD, VERDICT_SPLIT, a->name,
+                   ctl_text(d->c, "this endpoint leads to a different cluster: %" PRIx64 ", not %" PRIx64,
+                            h->cluster_id, cluster_id),
+                   split_advice);
 }
 
 /* A member that was started with --force-new-cluster keeps its IDs, and leads a cluster of its own. */

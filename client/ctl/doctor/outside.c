@@ -70,7 +70,7 @@ static bool is_seen_by_peers(const struct doctor *d, const struct probe *p)
     DOCTOR_EACH(peer, d) {
         const struct report_link *link = report_link(peer->report, p->member->id);
 
-        if (link != NULL && link->connected == 1)
+        if (link != NULL && link->connected == 1 && link->proofs[REPORT_MESSAGES].error[0] == '\0')
             return true;
     }
     return false;
