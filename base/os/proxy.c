@@ -42,11 +42,13 @@ static bool is_in_network(const char *host, char *network)
     uint8_t a[16], b[16];
     const unsigned size = parse_address(host, a);
     uint64_t bits = size;
+    size_t whole;
 
     if (size == 0 || parse_address(first, b) != size ||
         (network != NULL && value_parse_uint(network, size, &bits) != NULL))
         return false;
-    return memcmp(a, b, bits / 8) == 0 && (bits % 8 == 0 || (a[bits / 8] ^ b[bits / 8]) >> (8 - bits % 8) == 0);
+    whole = (size_t)(bits / 8);
+    return memcmp(a, b, whole) == 0 && (bits % 8 == 0 || (a[whole] ^ b[whole]) >> (8 - bits % 8) == 0);
 }
 
 static bool is_in_domain(const char *host, const char *domain)

@@ -13,5 +13,6 @@ def a_denial_is_logged_with_user_address_and_key() -> None:
             member.stop()
             lines = [line for line in member.server.lines() if line["msg"] == "refused a request: permission denied"]
             expect(len(lines) == 1 and lines[0]["remote"].startswith("127.0.0.1:"), lines)
-            expect_equal([lines[0][name] for name in ("user", "key", "method")], ["alice", "b/settings", f"/etcdserverpb.KV/{method}"], "the line")
+            said = [lines[0][name] for name in ("user", "key", "method")]
+            expect_equal(said, ["alice", "b/settings", f"/etcdserverpb.KV/{method}"], "the line")
             expect("hidden" not in member.server.text(), "the value is in the log")
