@@ -69,9 +69,10 @@ def an_upgraded_member_stays_in_format_1_until_it_is_told() -> None:
 def a_new_member_changes_with_its_first_large_value_and_can_go_back() -> None:
     member = Member().start()
     member.put("small", "x" * 2047)
+    member.put("tiny", "x")  # a start looks at the average size of keys and values
     member.restart()
     expect_equal(member.storage_format(), 1, "the format with small values")
-    keys = {"small": "x" * 2047} | write(member, "a")
+    keys = {"small": "x" * 2047, "tiny": "x"} | write(member, "a")
     wait_format([member], 2)
     keys |= write(member, "b")
     expect("roll back" not in member.server.text(), "a new member gives advice on rolling back")
