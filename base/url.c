@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <ctype.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #include "base/err.h"
@@ -78,6 +79,23 @@ bool url_is_host_byte(const uint8_t c)
 static bool is_escape(const char *const p)
 {
     return p[0] == '%' && isxdigit((unsigned char)p[1]) && isxdigit((unsigned char)p[2]);
+}
+
+size_t url_unescape(struct bytes text, uint8_t *out)
+{
+    size_t len = 0;
+
+    for (size_t i = 0; i < text.len; i++) {
+        const char *at = (const char *)text.data + i;
+
+        if (text.len - i > 2 && is_escape(at)) {
+            out[len++] = (uint8_t)strtoul((const char[]){at[1], at[2], '\0'}, NULL, 16);
+            i += 2;
+        } else {
+            out[len++] = text.data[i];
+        }
+    }
+    return len;
 }
 
 /* What stands in brackets: an address of IPv6, and perhaps its zone. */

@@ -1,7 +1,6 @@
 #include "base/os/proxy.h"
 
 #include <arpa/inet.h>
-#include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -121,25 +120,11 @@ void proxy_url(const char *proxy, struct buf *out)
     buf_append_byte(out, 0);
 }
 
-static void append_unescaped(struct buf *out, struct bytes text)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        const uint8_t *at = text.data + i;
-
-        if (*at == '%' && i + 2 < text.len && isxdigit(at[1]) && isxdigit(at[2])) {
-            buf_append_byte(out, (uint8_t)strtoul((const char[]){(char)at[1], (char)at[2], '\0'}, NULL, 16));
-            i += 2;
-        } else {
-            buf_append_byte(out, *at);
-        }
-    }
-}
-
 static void append_login(struct buf *out, struct bytes login)
 {
     struct buf plain = {0};
 
-    append_unescaped(&plain, login);
+    buf_advance(&plain, url_unescape(login, buf_reserve(&plain, login.len)));
     if (memchr(login.data, ':', login.len) == NULL)
         buf_append_byte(&plain, ':');
     buf_append_str(out, "Proxy-Authorization: Basic ");

@@ -335,25 +335,10 @@ static bool is_grpc(struct bytes type)
            (type.len == want.len || type.data[want.len] == '+' || type.data[want.len] == ';');
 }
 
-static int hex(uint8_t b)
-{
-    return b >= '0' && b <= '9'   ? b - '0'
-           : b >= 'A' && b <= 'F' ? b - 'A' + 10
-           : b >= 'a' && b <= 'f' ? b - 'a' + 10
-                                  : -1;
-}
-
 static void percent_decode(struct bytes in, struct buf *out)
 {
     buf_clear(out);
-    for (size_t i = 0; i < in.len; i++) {
-        if (in.data[i] == '%' && i + 2 < in.len && hex(in.data[i + 1]) >= 0 && hex(in.data[i + 2]) >= 0) {
-            buf_append_byte(out, (uint8_t)(hex(in.data[i + 1]) * 16 + hex(in.data[i + 2])));
-            i += 2;
-        } else {
-            buf_append_byte(out, in.data[i]);
-        }
-    }
+    buf_advance(out, url_unescape(in, buf_reserve(out, in.len)));
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name, size_t name_len,

@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "base/url.h"
 #include "server/tracing/tracing_private.h"
 
 static void set_attribute(Otlp__Resource *r, struct arena *arena, struct bytes key, struct bytes value)
@@ -33,19 +34,8 @@ static struct bytes trimmed(const char *from, const char *to)
 static struct bytes percent_decoded(struct arena *arena, struct bytes text)
 {
     uint8_t *out = arena_alloc(arena, text.len + 1);
-    size_t len = 0;
 
-    for (size_t i = 0; i < text.len; i++) {
-        const uint8_t *at = text.data + i;
-
-        if (*at == '%' && text.len - i > 2 && isxdigit(at[1]) && isxdigit(at[2])) {
-            out[len++] = (uint8_t)strtoul((char[]){(char)at[1], (char)at[2], '\0'}, NULL, 16);
-            i += 2;
-        } else {
-            out[len++] = *at;
-        }
-    }
-    return bytes_of(out, len);
+    return bytes_of(out, url_unescape(text, out));
 }
 
 /* "key=value,key=value" */
