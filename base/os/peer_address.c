@@ -11,7 +11,7 @@ const char *peer_address(int fd, char out[PEER_ADDRESS_BYTES])
     socklen_t len = sizeof a;
     char host[INET6_ADDRSTRLEN] = "";
 
-    snprintf(out, PEER_ADDRESS_BYTES, "@");
+    out[0] = '\0';
     if (getpeername(fd, (struct sockaddr *)&a, &len) != 0)
         return out;
     if (a.ss_family == AF_INET) {
@@ -23,6 +23,8 @@ const char *peer_address(int fd, char out[PEER_ADDRESS_BYTES])
         bool old = IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr); /* came to a socket for both kinds */
         inet_ntop(old ? AF_INET : AF_INET6, in6->sin6_addr.s6_addr + (old ? 12 : 0), host, sizeof host);
         snprintf(out, PEER_ADDRESS_BYTES, old ? "%s:%u" : "[%s]:%u", host, ntohs(in6->sin6_port));
+    } else {
+        snprintf(out, PEER_ADDRESS_BYTES, "@");
     }
     return out;
 }

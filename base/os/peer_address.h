@@ -4,7 +4,7 @@
 
 enum { PEER_ADDRESS_BYTES = 56 };
 
-/* "host:port". As in etcd's log, "@" stands for a Unix socket, or for a peer that has gone. Returns `out`. */
+/* "host:port". As in etcd's log, "@" stands for a Unix socket. "": the peer has gone. Returns `out`. */
 const char *peer_address(int fd, char out[PEER_ADDRESS_BYTES]);
 
 #endif

@@ -64,7 +64,7 @@ void slow_calls_note(struct slow_calls *s, const struct grpc_slow_call *call, st
 
     c.key_len = copy_some(c.key, sizeof c.key, key);
     c.common_name_len = copy_some(c.common_name, sizeof c.common_name, call->common_name);
-    snprintf(c.address, sizeof c.address, "%s", call->remote);
+    snprintf(c.address, sizeof c.address, "%s", strcmp(call->remote, "@") == 0 ? "Unix socket" : call->remote);
     pthread_mutex_lock(&s->lock);
     s->calls[s->noted++ % KEPT] = c;
     pthread_mutex_unlock(&s->lock);

@@ -96,7 +96,8 @@ void tls_log_rejected(const struct tls_session *s, struct logger *logger, int fd
 
     peer_address(fd, address);
     log_warn(logger, peer ? "rejected connection on peer endpoint" : "rejected connection on client endpoint",
-             F_STR("remote-addr", address), F_STR("server-name", name == NULL ? "" : name), F_STR("error", why));
+             F_STR("remote-addr", *address == '\0' ? "@" : address), F_STR("server-name", name == NULL ? "" : name),
+             F_STR("error", why));
 }
 
 void tls_failure_text(const struct tls_session *s, char *text, size_t size)

@@ -37,3 +37,17 @@ Test(dashboard, the_newest_slow_calls_come_first)
     buf_deinit(&out);
     slow_calls_free(s);
 }
+
+Test(dashboard, a_slow_client_on_a_unix_socket_is_shown_as_such)
+{
+    static const struct grpc_method put = {.service = "etcdserverpb.KV", .name = "Put"};
+    struct slow_calls *s = slow_calls_new();
+    struct buf out = {0};
+
+    slow_calls_note(s, &(struct grpc_slow_call){.method = &put, .remote = "@"}, (struct bytes){0}, false);
+    slow_calls_json(s, &(struct slow_calls_viewer){.sees_all = true}, &out);
+    buf_append_byte(&out, 0);
+    cr_expect(strstr((const char *)out.data, "\"client\":\"Unix socket\"") != NULL);
+    buf_deinit(&out);
+    slow_calls_free(s);
+}
