@@ -7,6 +7,8 @@
 
 #define STAGED_MEMBER  DIR_STAGING_PATH "/member"
 #define DELETED_MEMBER DIR_STAGING_PATH "/deleted"
+/* What dir_file_write() leaves if the process ends in step 1. */
+#define UNFINISHED_RECORD DIR_RETIRING_PATH ".tmp"
 
 enum { RECORD_BYTES_MAX = 2 * DIR_PATH_MAX };
 
@@ -156,7 +158,9 @@ err_t replace_recover(struct disk *d, bool *completed)
     const bool retiring = dir_has(d, DIR_RETIRING_PATH, &err);
 
     *completed = false;
-    if (!retiring && !dir_has(d, DIR_INSTALLING_PATH, &err))
+    if (dir_has(d, UNFINISHED_RECORD, &err))
+        err = remove_durably(d, ".", UNFINISHED_RECORD);
+    if (err != OK || (!retiring && !dir_has(d, DIR_INSTALLING_PATH, &err)))
         return err;
     err = dir_file_read(d, retiring ? DIR_RETIRING_PATH : DIR_INSTALLING_PATH, RECORD_BYTES_MAX, &record);
     buf_append_byte(&record, '\0');

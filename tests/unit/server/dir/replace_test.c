@@ -139,7 +139,8 @@ static const char *what_is_wrong(struct disk *d, const struct scene *s, bool com
 {
     err_t err = OK;
 
-    if (dir_has(d, DIR_RETIRING_PATH, &err) || dir_has(d, DIR_INSTALLING_PATH, &err))
+    if (dir_has(d, DIR_RETIRING_PATH, &err) || dir_has(d, DIR_RETIRING_PATH ".tmp", &err) ||
+        dir_has(d, DIR_INSTALLING_PATH, &err))
         return "a record is left";
     if (s->wal[0] != '\0' && !holds(d, s->wal, "notes", "foreign"))
         return "a foreign file is lost";
