@@ -182,6 +182,32 @@ static int by_hash(const void *left, const void *right)
     return c != 0 ? c : memcmp(a->sha256, b->sha256, sizeof a->sha256);
 }
 
+/* A log without entries has only marks, of its entry `last`. Those may also precede or follow the other log. */
+static bool covers(const struct backup_object *o, const struct backup_object *part)
+{
+    if (o->kind != BACKUP_LOG || part->kind != BACKUP_LOG || o->cluster != part->cluster || o->writer != part->writer)
+        return false;
+    return part->first <= part->last ? o->first <= part->first && part->last <= o->last
+                                     : o->first <= part->last && part->last < o->last;
+}
+
+static void set_merged_apart(struct backup_catalog *c)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < c->count; i++) {
+        const struct backup_object o = c->objects[i];
+
+        while (kept > 0 && covers(&o, &c->objects[kept - 1]))
+            append(&c->merged, &c->merged_count, &c->merged_cap, &c->objects[--kept]);
+        if (kept > 0 && covers(&c->objects[kept - 1], &o))
+            append(&c->merged, &c->merged_count, &c->merged_cap, &o);
+        else
+            c->objects[kept++] = o;
+    }
+    c->count = kept;
+}
+
 static err_t read_names(struct backup_target *t, const char *prefix, struct backup_catalog *out)
 {
     struct backup_catalog c = {0};
@@ -198,6 +224,7 @@ static err_t read_names(struct backup_target *t, const char *prefix, struct back
         qsort(c.objects, c.count, sizeof *c.objects, by_place);
     if (c.file_count > 0)
         qsort(c.files, c.file_count, sizeof *c.files, by_hash);
+    set_merged_apart(&c);
     backup_notes_apply(&c);
     *out = c;
     return OK;
@@ -224,6 +251,7 @@ void backup_catalog_deinit(struct backup_catalog *c)
 {
     mem_free(c->objects);
     mem_free(c->notes);
+    mem_free(c->merged);
     mem_free(c->files);
     *c = (struct backup_catalog){0};
 }

@@ -83,6 +83,8 @@ struct backup_catalog {
     size_t count, cap;
     struct backup_object *notes; /* and logs that are too short for their entries; in no order */
     size_t note_count, note_cap;
+    struct backup_object *merged; /* logs whose entries another log of their writer has too; not among the objects */
+    size_t merged_count, merged_cap;
     struct backup_file *files; /* by cluster, hash */
     size_t file_count, file_cap;
 };

@@ -233,15 +233,12 @@ static const struct backup_object *base_of(const struct backup_retention *r, con
     return NULL;
 }
 
-/* A segment that was replaced by a longer one, but not removed. */
+/* A segment without entries is of no use once its writer has a later one that begins at the same entry. */
 static bool is_replaced(const struct backup_catalog *c, size_t i)
 {
-    const struct backup_object *o = &c->objects[i];
+    const struct backup_object *o = &c->objects[i], *next = o + 1;
 
-    for (i++; i < c->count && c->objects[i].writer == o->writer && c->objects[i].kind == BACKUP_LOG; i++)
-        if (c->objects[i].first == o->first)
-            return true;
-    return false;
+    return i + 1 < c->count && next->writer == o->writer && next->kind == BACKUP_LOG && next->first == o->first;
 }
 
 struct other_histories {
@@ -288,6 +285,9 @@ static err_t remove_objects(struct backup_retention *r, struct backup_catalog *c
     size_t kept = 0;
     err_t err = OK;
 
+    for (size_t i = 0; err == OK && i < c->merged_count; i++)
+        if (backup_history_reach(h, &c->merged[i]) != 0)
+            err = remove_object(r, &c->merged[i]);
     find_other_histories(c, h, &others);
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];

@@ -4,48 +4,102 @@
 
 #include "server/backup/log.h"
 
-enum {
-    LOG_BYTES_MAX = 1 << 30, /* a segment is a few MiB, plus one entry of the largest request size */
-    FETCH_TRIES = 5,
-};
+enum { FETCH_TRIES = 5 };
 
-/* The leader keeps replacing its newest segment by a longer one. ERR_NOT_FOUND: there is no such successor. */
-static err_t find_longer(struct backup_target *t, const struct backup_object *log, char name[BACKUP_NAME_MAX + 1])
+void backup_log_reader_deinit(struct backup_log_reader *r)
+{
+    buf_deinit(&r->records);
+    buf_deinit(&r->part);
+}
+
+static bool spans(const struct backup_object *o, const struct backup_object *log)
+{
+    return o->kind == BACKUP_LOG && o->cluster == log->cluster && o->writer == log->writer && o->first <= log->first &&
+           o->last >= log->last;
+}
+
+/* ERR_NOT_FOUND: no object has taken the place of this log. */
+static err_t find_merged(struct backup_target *t, const struct backup_object *log, struct backup_object *out)
 {
     struct backup_catalog c;
-    err_t err = backup_catalog_read(t, log->cluster, &c);
+    err_t err = backup_catalog_read_writer(t, log->cluster, log->writer, &c);
 
     if (err != OK)
         return err;
     err = ERR_NOT_FOUND;
-    for (size_t i = 0; i < c.count; i++) {
-        const struct backup_object *o = &c.objects[i];
-        if (o->kind != BACKUP_LOG || o->writer != log->writer || o->first != log->first || o->last < log->last)
-            continue;
-        backup_object_name(o, name);
-        err = OK;
-    }
+    for (size_t i = 0; i < c.count; i++)
+        if (spans(&c.objects[i], log)) {
+            *out = c.objects[i];
+            err = OK;
+        }
     backup_catalog_deinit(&c);
     return err;
 }
 
-err_t backup_fetch_log(struct backup_target *t, const struct backup_object *log, struct buf *object, struct bytes *rest)
+static err_t read_log(struct backup_target *t, const struct backup_object *log, struct backup_log_reader *reader)
 {
     char name[BACKUP_NAME_MAX + 1];
+    struct buf object = {0};
     err_t err;
 
     backup_object_name(log, name);
-    err = backup_target_get_bytes(t, name, LOG_BYTES_MAX, object);
+    err = backup_target_get_bytes(t, name, BACKUP_LOG_BYTES_MAX, &object);
+    reader->bytes += object.len;
+    if (err == OK && (err = backup_log_decode(buf_bytes(&object), &reader->records)) != OK)
+        snprintf(t->report, sizeof t->report, "a log segment of the backup %s: %s",
+                 err == ERR_VERSION ? "needs a newer release of orlop" : "is corrupt", name);
+    buf_deinit(&object);
+    return err;
+}
+
+static bool belongs_to(const struct backup_log_item *item, const struct backup_object *log, bool is_start)
+{
+    const uint64_t index = item->is_mark ? item->mark.index : item->entry.index;
+
+    return item->is_setting || (index <= log->last && (index >= log->first || is_start));
+}
+
+/* The records that the log had before it was merged. */
+static err_t cut_out(struct backup_log_reader *reader, const struct backup_object *log, struct bytes *out)
+{
+    struct bytes rest = buf_bytes(&reader->records);
+    struct backup_log_item item;
+    err_t err;
+
+    buf_clear(&reader->part);
+    for (const uint8_t *at = rest.data; (err = backup_log_next(&rest, &item)) == OK; at = rest.data)
+        if (belongs_to(&item, log, log->first == reader->merged.first))
+            buf_append(&reader->part, at, (size_t)(rest.data - at));
+    *out = buf_bytes(&reader->part);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+err_t backup_fetch_log(struct backup_target *t, const struct backup_object *log, struct backup_log_reader *reader,
+                       struct bytes *rest)
+{
+    struct backup_object merged = {0};
+    char name[BACKUP_NAME_MAX + 1];
+    err_t err;
+
+    if (reader->merged.writer != 0 && log->first <= log->last && spans(&reader->merged, log))
+        return cut_out(reader, log, rest);
+    reader->merged.writer = 0;
+    err = read_log(t, log, reader);
     for (int i = 1; i < FETCH_TRIES && err == ERR_NOT_FOUND; i++) {
-        err = find_longer(t, log, name);
+        err = find_merged(t, log, &merged);
         if (err == OK)
-            err = backup_target_get_bytes(t, name, LOG_BYTES_MAX, object);
+            err = read_log(t, &merged, reader);
     }
-    if (err != ERR_NOT_FOUND && (err != OK || backup_log_open(buf_bytes(object), rest) == OK))
+    if (err == ERR_NOT_FOUND) {
+        backup_object_name(log, name);
+        snprintf(t->report, sizeof t->report, "a log segment of the backup is missing: %s", name);
+        return ERR_CORRUPT;
+    }
+    if (err != OK)
         return err;
-    snprintf(t->report, sizeof t->report, "a log segment of the backup is %s: %s", err == OK ? "corrupt" : "missing",
-             name);
-    return ERR_CORRUPT;
+    reader->merged = merged;
+    *rest = buf_bytes(&reader->records);
+    return merged.writer == 0 ? OK : cut_out(reader, log, rest);
 }
 
 err_t backup_fetch_manifest(struct backup_target *t, const struct backup_object *copy, struct kv_manifest *out)

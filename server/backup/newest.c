@@ -14,13 +14,13 @@ static err_t target_failed(struct backup_target *t, err_t err, char *report, siz
     return err;
 }
 
-/* Appends the log's entries in [from, last] to `entries`. They borrow from `object`. */
+/* Appends the log's entries in [from, last] to `entries`. They borrow from `reader`. */
 static err_t read_log(struct backup_target *t, const struct backup_object *log, uint64_t from, uint64_t last,
-                      struct buf *object, struct buf *entries)
+                      struct backup_log_reader *reader, struct buf *entries)
 {
     struct backup_log_item item;
     struct bytes rest;
-    err_t err = backup_fetch_log(t, log, object, &rest);
+    err_t err = backup_fetch_log(t, log, reader, &rest);
 
     while (err == OK && (err = backup_log_next(&rest, &item)) == OK)
         if (!item.is_mark && !item.is_setting && item.entry.index >= from && item.entry.index <= last)
@@ -33,6 +33,7 @@ err_t backup_newest_read(const struct backup_newest *n, uint64_t from,
                          err_t (*take)(void *ctx, const struct raft_log_entry *entries, size_t count), void *ctx,
                          char *report, size_t size)
 {
+    struct backup_log_reader reader = {0};
     struct backup_history h;
     err_t err = OK;
 
@@ -41,19 +42,19 @@ err_t backup_newest_read(const struct backup_newest *n, uint64_t from,
         for (size_t i = 0; i < n->catalog.count && err == OK; i++) {
             const struct backup_object *o = &n->catalog.objects[i];
             const uint64_t last = min_u64(o->last, backup_history_reach(&h, o));
-            struct buf object = {0}, entries = {0};
+            struct buf entries = {0};
 
             if (o->kind != BACKUP_LOG || o->writer != h.writers[w].writer || last < from || o->first > last)
                 continue;
-            err = target_failed(n->target, read_log(n->target, o, from, last, &object, &entries), report, size);
+            err = target_failed(n->target, read_log(n->target, o, from, last, &reader, &entries), report, size);
             if (err == OK)
                 err = take(ctx, (void *)entries.data, entries.len / sizeof(struct raft_log_entry));
             from = last + 1;
-            buf_deinit(&object);
             buf_deinit(&entries);
         }
     }
     backup_history_deinit(&h);
+    backup_log_reader_deinit(&reader);
     return err;
 }
 

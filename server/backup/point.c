@@ -118,14 +118,6 @@ static void add_mark(struct scan *s, const struct backup_mark *m, bool exact)
 
 /* --- which logs are read ------------------------------------------------------------------------------------------ */
 
-static bool is_replaced(const struct backup_catalog *c, size_t i)
-{
-    const struct backup_object *o = &c->objects[i], *next = o + 1;
-
-    return i + 1 < c->count && next->kind == BACKUP_LOG && next->writer == o->writer && next->first == o->first &&
-           o->first <= o->last; /* segments that hold only marks all have the same `first` */
-}
-
 static size_t list_logs(const struct backup_catalog *c, const struct backup_history *h, uint64_t cluster,
                         struct history_log *out)
 {
@@ -135,7 +127,7 @@ static size_t list_logs(const struct backup_catalog *c, const struct backup_hist
         const struct backup_object *o = &c->objects[i];
         const uint64_t reach = o->cluster == cluster && o->kind == BACKUP_LOG ? backup_history_reach(h, o) : 0;
 
-        if (reach != 0 && o->first - 1 <= reach && !is_replaced(c, i))
+        if (reach != 0 && o->first - 1 <= reach)
             out[count++] = (struct history_log){o, reach, o->last > reach};
     }
     return count;
@@ -164,12 +156,12 @@ static void choose_logs(struct history_log *logs, size_t count, uint64_t unix_ms
     }
 }
 
-static err_t scan_marks(struct scan *s, struct backup_target *t, const struct history_log *log)
+static err_t scan_marks(struct scan *s, struct backup_target *t, struct backup_log_reader *reader,
+                        const struct history_log *log)
 {
     struct backup_log_item item;
-    struct buf object = {0};
     struct bytes rest;
-    err_t err = backup_fetch_log(t, log->object, &object, &rest);
+    err_t err = backup_fetch_log(t, log->object, reader, &rest);
 
     while (err == OK && (err = backup_log_next(&rest, &item)) == OK) {
         if (item.is_mark && item.mark.index <= log->reach && item.mark.unix_ms != 0)
@@ -177,14 +169,13 @@ static err_t scan_marks(struct scan *s, struct backup_target *t, const struct hi
         else if (!item.is_mark && !item.is_setting && item.entry.index <= log->reach)
             add_entry(s, &item.entry);
     }
-    buf_deinit(&object);
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
 /* A segment that is corrupt or cannot be decrypted is judged by its name, because the restore may not need it.
  * `report` then names the segment. */
-static err_t scan_logs(struct scan *s, struct backup_target *t, const struct history_log *logs, size_t count,
-                       char *report, size_t report_size)
+static err_t scan_logs(struct scan *s, struct backup_target *t, struct backup_log_reader *reader,
+                       const struct history_log *logs, size_t count, char *report, size_t report_size)
 {
     for (size_t i = 0; i < count; i++) {
         const struct backup_object *o = logs[i].object;
@@ -192,7 +183,7 @@ static err_t scan_logs(struct scan *s, struct backup_target *t, const struct his
         err_t err;
 
         s->writer = o->writer;
-        err = logs[i].wanted ? scan_marks(s, t, &logs[i]) : OK;
+        err = logs[i].wanted ? scan_marks(s, t, reader, &logs[i]) : OK;
         crosses = s->last.unix_ms <= s->unix_ms && s->unix_ms < o->unix_ms;
         if (err != OK)
             snprintf(report, report_size, "%s", backup_target_why(t, err));
@@ -290,6 +281,7 @@ static err_t scan_history(struct scan *s, struct backup_target *t, const struct 
                           const struct backup_goal *g, char *report, size_t report_size)
 {
     struct history_log *logs = mem_alloc((c->count + 1) * sizeof *logs);
+    struct backup_log_reader reader = {0};
     struct backup_history h;
     size_t count;
     err_t err;
@@ -299,13 +291,14 @@ static err_t scan_history(struct scan *s, struct backup_target *t, const struct 
     count = list_logs(c, &h, g->cluster, logs);
     choose_logs(logs, count, g->unix_ms);
     snprintf(report, report_size, "a log segment of the backup does not contain the time range in its name");
-    err = scan_logs(s, t, logs, count, report, report_size);
+    err = scan_logs(s, t, &reader, logs, count, report, report_size);
     if (err == OK && s->first_ms > g->unix_ms && !s->stepped) {
         *s = (struct scan){.unix_ms = g->unix_ms};
         start_at_copy(s, c, &h, g->cluster);
-        err = scan_logs(s, t, logs, count, report, report_size);
+        err = scan_logs(s, t, &reader, logs, count, report, report_size);
     }
     backup_history_deinit(&h);
+    backup_log_reader_deinit(&reader);
     mem_free(logs);
     return err;
 }

@@ -143,6 +143,7 @@ static err_t fetch_copy(struct backup_restore *r)
 struct replay {
     struct backup_restore *restore;
     struct applier *applier;
+    struct backup_log_reader reader;
     int64_t lease_min_ttl; /* of the applier */
     uint64_t applied, last;
     int64_t revision;
@@ -243,17 +244,15 @@ static err_t replay_item(struct replay *p, const struct backup_stretch *s, const
 static err_t replay_log(struct replay *p, const struct backup_stretch *s)
 {
     struct backup_log_item item;
-    struct buf object = {0};
     struct bytes rest;
-    err_t err = backup_fetch_log(p->restore->target, &s->log, &object, &rest);
+    err_t err = backup_fetch_log(p->restore->target, &s->log, &p->reader, &rest);
 
     if (err != OK)
         fail(p->restore, err, "%s", backup_target_why(p->restore->target, err));
     while (err == OK && (err = backup_log_next(&rest, &item)) == OK)
         err = replay_item(p, s, &item);
     if (err == ERR_NOT_FOUND)
-        err = apply_batch(p); /* the entries are borrowed from the object */
-    buf_deinit(&object);
+        err = apply_batch(p); /* the entries are borrowed from the reader */
     return err;
 }
 
@@ -305,6 +304,7 @@ static err_t replay(struct backup_restore *r)
     if (err == OK) /* a new applier reports the members */
         err = open_applier(p, p->lease_min_ttl);
     applier_close(p->applier);
+    backup_log_reader_deinit(&p->reader);
     mem_free(p);
     return err;
 }

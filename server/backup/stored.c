@@ -3,11 +3,10 @@
 #include "base/mem.h"
 #include "server/backup/route.h"
 
-void backup_stored_add(struct backup_stored *s, const struct backup_object *log, bool replaces)
+void backup_stored_add(struct backup_stored *s, const struct backup_object *log, size_t merged)
 {
-    if (s->count == 0 || !replaces)
-        s->count++;
-    s->sizes[(s->count - 1) % BACKUP_SIZES_MAX] = (struct backup_size){log->first, log->last, log->bytes};
+    s->count -= merged;
+    s->sizes[s->count++ % BACKUP_SIZES_MAX] = (struct backup_size){log->first, log->last, log->unix_ms, log->bytes};
     s->newest = *log;
 }
 
@@ -15,22 +14,25 @@ static bool is_cut(const struct backup_stored *s, const struct backup_object *o)
 {
     if (o->kind != BACKUP_LOG || o->writer != s->newest.writer || o->bytes == BACKUP_BYTES_UNKNOWN)
         return false;
-    for (size_t i = 0; i < s->count && i < BACKUP_SIZES_MAX; i++)
-        if (s->sizes[i].first == o->first && s->sizes[i].last == o->last)
-            return s->sizes[i].bytes != o->bytes;
+    for (size_t age = 1; age <= s->count && age <= BACKUP_SIZES_MAX; age++) {
+        const struct backup_size *put = &s->sizes[(s->count - age) % BACKUP_SIZES_MAX];
+
+        if (put->first == o->first && put->last == o->last && put->unix_ms == o->unix_ms)
+            return put->bytes != o->bytes;
+    }
     return false;
 }
 
 static void take_whole(struct backup_stored *s, const struct backup_catalog *c, struct backup_catalog *out)
 {
     *out = (struct backup_catalog){.objects = mem_alloc((c->count + 1) * sizeof *c->objects)};
-    s->cut[0] = '\0';
+    s->cut.writer = 0;
     for (size_t i = 0; i < c->count; i++) {
         const struct backup_object *o = &c->objects[i];
         if (!is_cut(s, o))
             out->objects[out->count++] = *o;
-        else if (o->first != s->newest.first) /* that one is put again by itself */
-            backup_object_name(o, s->cut);
+        else if (s->cut.writer == 0)
+            s->cut = *o;
     }
 }
 

@@ -9,17 +9,14 @@ enum { BACKUP_SIZES_MAX = 1024 };
 struct backup_stored {
     struct backup_object newest; /* log; its `bytes` as it was put */
     struct backup_size {
-        uint64_t first, last, bytes;
+        uint64_t first, last, unix_ms, bytes;
     } sizes[BACKUP_SIZES_MAX]; /* of the newest logs; a ring */
     size_t count;
-    char cut[BACKUP_NAME_MAX +
-             /* out: a log before the newest that is not as long as it was put: nobody can use it;
-              * "": none */
-             1];
+    struct backup_object cut; /* out: the oldest log that is not as long as it was put; `writer` 0: none */
 };
 
-/* `replaces`: the one before, which had the same beginning. */
-void backup_stored_add(struct backup_stored *s, const struct backup_object *log, bool replaces);
+/* `merged`: how many of the last ones it takes the place of. */
+void backup_stored_add(struct backup_stored *s, const struct backup_object *log, size_t merged);
 
 struct backup_end {
     uint64_t last, unix_ms; /* 0: there is none */

@@ -3,13 +3,13 @@
 #include <stdio.h>
 
 #include "base/digest.h"
-#include "server/backup/fetch.h"
 
 enum { PARTS = 24 };
 
 void backup_verifier_deinit(struct backup_verifier *v)
 {
     buf_deinit(&v->intact);
+    backup_log_reader_deinit(&v->logs);
 }
 
 static bool is_known_intact(const struct backup_verifier *v, const struct backup_file *f)
@@ -56,12 +56,11 @@ static err_t verify_file(struct backup_verifier *v, uint64_t cluster, uint64_t k
 
 static err_t verify_log(struct backup_verifier *v, const struct backup_object *log)
 {
-    struct buf object = {0};
+    const uint64_t before = v->logs.bytes;
     struct bytes rest;
-    const err_t err = backup_fetch_log(v->target, log, &object, &rest);
+    const err_t err = backup_fetch_log(v->target, log, &v->logs, &rest);
 
-    v->bytes += object.len;
-    buf_deinit(&object);
+    v->bytes += v->logs.bytes - before;
     return err;
 }
 

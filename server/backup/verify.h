@@ -6,12 +6,14 @@
 #ifndef ORLOP_SERVER_BACKUP_VERIFY_H
 #define ORLOP_SERVER_BACKUP_VERIFY_H
 
+#include "server/backup/fetch.h"
 #include "server/backup/route.h"
 
 struct backup_verifier { /* zeroed, except for the target */
     struct backup_target *target;
     uint64_t bytes;    /* read so far */
     struct buf intact; /* struct backup_file: base backups share files, and an intact one is read once */
+    struct backup_log_reader logs;
 };
 void backup_verifier_deinit(struct backup_verifier *v);
 

@@ -12,15 +12,16 @@
 enum {
     MARKS_MAX = 4096,
     MARK_EVERY_MS = 1000,
-    DATA_BYTES_MAX = 4 << 20, /* of one segment, while catching up */
-    OBJECT_MS = 600000,       /* a segment of this age is complete */
+    SEGMENT_MS = 600000, /* a segment of this age is complete */
+    GARBAGE_MAX = 1024,  /* objects that wait to be removed; retention finds any others */
     RETRY_MS = 500,
     RETRY_MS_MAX = 10000,
     COPY_RETRY_MS = 5000,
     COPY_RETRY_MS_MAX = 300000,
     CHECK_AGAIN_MS = 1000,
     CHECK_MS_MAX = 60000,
-    CHECK_SHARE = 50,
+    CHECK_SHARE = 50,        /* checks take at most a fiftieth of the time */
+    CHECK_MS_PER_NAME = 100, /* and download some 3 KB a second */
     ANCHOR_ENTRIES = 16,
 };
 
@@ -37,10 +38,15 @@ struct backup_writer {
     int64_t lease_min_ttl;
     const struct backup_keys *keys;
     struct prng random;
-    /* being written; `last` is how far the entries have been read */
+    /* the current segment; `last` is how far the entries have been read */
     struct backup_object object;
-    struct buf data;                  /* of it */
-    char stored[BACKUP_NAME_MAX + 1]; /* its name in the target; "": it is not there */
+    struct buf data;                      /* its records */
+    struct buf parts;                     /* struct backup_object: its parts in the target that have entries */
+    uint64_t part_first;                  /* the first entry of the next part, */
+    size_t part_at;                       /* and where that begins in `data` */
+    char marks_only[BACKUP_NAME_MAX + 1]; /* the name of an uploaded part that the next one replaces; "": none */
+    bool merges;                          /* the next upload is the whole segment */
+    struct buf garbage;                   /* struct backup_object: to be removed, the last one first */
     bool changed;
     uint64_t begun_ms, due_ms, retry_ms;
     struct pending_mark marks[MARKS_MAX]; /* whose entries have not been read yet */
@@ -100,6 +106,8 @@ void backup_writer_free(struct backup_writer *w)
         return;
     forget_tips(w);
     buf_deinit(&w->data);
+    buf_deinit(&w->parts);
+    buf_deinit(&w->garbage);
     mem_free(w);
 }
 
@@ -114,7 +122,7 @@ static void forget(struct backup_writer *w)
     w->found = WHOLE;
     w->identity = UNIDENTIFIED;
     w->put.count = 0;
-    w->put.cut[0] = '\0';
+    buf_clear(&w->garbage);
     forget_tips(w);
     buf_deinit(&w->data);
 }
@@ -138,12 +146,13 @@ static void begin(struct backup_writer *w, const struct backup_facts *f)
 
 static void begin_object(struct backup_writer *w, uint64_t now_ms)
 {
-    w->object.first = w->object.last + 1;
-    w->stored[0] = '\0';
-    w->changed = false;
+    w->object.first = w->part_first = w->object.last + 1;
+    w->part_at = 0;
+    w->marks_only[0] = '\0';
+    w->changed = w->merges = false;
     w->begun_ms = now_ms;
-    backup_log_begin(&w->data);
-    backup_log_add_lease_min_ttl(&w->data, w->lease_min_ttl);
+    buf_clear(&w->data);
+    buf_clear(&w->parts);
 }
 
 /* Begins to upload the entries after `last`. */
@@ -350,23 +359,81 @@ void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, con
     }
 }
 
+/* --- parts --------------------------------------------------------------------------------------------------------- */
+
+static struct backup_object next_upload(const struct backup_writer *w)
+{
+    struct backup_object o = w->object;
+
+    o.first = w->merges ? o.first : w->part_first;
+    return o;
+}
+
+static bool is_complete(const struct backup_writer *w, uint64_t now_ms)
+{
+    return w->data.len >= BACKUP_SEGMENT_BYTES || now_ms - w->begun_ms >= SEGMENT_MS;
+}
+
+static void discard(struct backup_writer *w, const struct backup_object *o)
+{
+    if (w->garbage.len < GARBAGE_MAX * sizeof *o)
+        buf_append(&w->garbage, o, sizeof *o);
+}
+
+/* Returns how many parts there were. */
+static size_t discard_parts(struct backup_writer *w, const struct backup_object *merged)
+{
+    const struct backup_object *parts = (const void *)w->parts.data;
+    const size_t count = w->parts.len / sizeof *parts;
+    char name[BACKUP_NAME_MAX + 1], merged_name[BACKUP_NAME_MAX + 1];
+
+    backup_object_name(merged, merged_name);
+    for (size_t i = 0; i < count; i++) {
+        backup_object_name(&parts[i], name);
+        if (strcmp(name, merged_name) != 0)
+            discard(w, &parts[i]);
+    }
+    buf_clear(&w->parts);
+    return count;
+}
+
+static void note_part(struct backup_writer *w, const struct backup_object *o)
+{
+    backup_stored_add(&w->put, o, (w->marks_only[0] != '\0') + (w->merges ? discard_parts(w, o) : 0));
+    w->marks_only[0] = '\0';
+    if (o->first > o->last) {
+        backup_object_name(o, w->marks_only);
+        return;
+    }
+    buf_append(&w->parts, o, sizeof *o);
+    w->part_first = o->last + 1;
+    w->part_at = w->data.len;
+}
+
 /* --- checks -------------------------------------------------------------------------------------------------------- */
 
-static void note_stored(struct backup_writer *w)
+static void note_stored(struct backup_writer *w, uint64_t bytes)
 {
-    w->object.bytes = backup_cipher_stored_bytes(backup_keys_current(w->keys), w->data.len + BACKUP_LOG_END_BYTES);
-    backup_stored_add(&w->put, &w->object, w->stored[0] != '\0');
-    backup_object_name(&w->object, w->stored);
+    struct backup_object o = next_upload(w);
+
+    o.bytes = backup_cipher_stored_bytes(backup_keys_current(w->keys), bytes);
+    note_part(w, &o);
     w->unchecked = true;
     w->stored_ms = later_of(w->stored_ms, w->object_ms);
     if (w->has_copy && w->found == WHOLE)
         w->safe_ms = later_of(w->safe_ms, w->stored_ms);
 }
 
+static void upload_again(struct backup_writer *w)
+{
+    w->changed = w->merges = true;
+}
+
 /* One bad listing may have raced with a base backup or retention, so only the second counts. */
 bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_catalog *c)
 {
-    uint64_t took_ms = (now_ms - w->check_began_ms) * CHECK_SHARE;
+    const uint64_t pause_ms =
+        max_u64((now_ms - w->check_began_ms) * CHECK_SHARE, (c->count + c->file_count) * CHECK_MS_PER_NAME);
     struct backup_end end = {0};
     bool was_lost = w->found == LOST;
     int64_t end_ms;
@@ -374,13 +441,11 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
     if (w->phase != WRITES)
         return false;
     w->unchecked = false;
-    w->check_ms = now_ms + (took_ms < BACKUP_CHECK_EVERY_MS ? BACKUP_CHECK_EVERY_MS
-                            : took_ms > CHECK_MS_MAX        ? CHECK_MS_MAX
-                                                            : took_ms);
+    w->check_ms = now_ms + min_u64(max_u64(pause_ms, BACKUP_CHECK_EVERY_MS), CHECK_MS_MAX);
     if (err == OK)
         end = backup_stored_find_end(&w->put, c, w->object.cluster, w->object.writer);
-    if (w->put.cut[0] != '\0')
-        w->begun_ms = 0; /* the next segment's first upload removes it */
+    if (err == OK && w->put.cut.writer != 0 && w->put.cut.first < w->object.first)
+        discard(w, &w->put.cut);
     if (err == OK && end.unix_ms != 0 && end.last >= w->put.newest.last) {
         w->found = WHOLE;
         w->safe_ms = w->whole_ms = w->stored_ms;
@@ -389,6 +454,8 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
     if (w->found == WHOLE) {
         w->found = DOUBTED;
         w->check_ms = now_ms + CHECK_AGAIN_MS;
+        if (err == OK)
+            upload_again(w);
         return false;
     }
     end_ms = monotonic_of(w, now_ms, end.unix_ms);
@@ -397,7 +464,7 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
         return false;
     w->found = LOST;
     w->copy_ms = now_ms;
-    w->changed = true; /* upload the current segment again */
+    upload_again(w);
     w->identity = UNIDENTIFIED;
     return true;
 }
@@ -413,10 +480,8 @@ static bool has_more(const struct backup_writer *w)
     return w->mark_count > 0 && w->marks[w->mark_count - 1].mark.index > w->object.last;
 }
 
-void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err)
+void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err, uint64_t bytes)
 {
-    if (w->phase == WRITES)
-        w->data.len -= BACKUP_LOG_END_BYTES;
     if (err != OK) {
         retry(w, now_ms);
         return;
@@ -428,11 +493,12 @@ void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err)
         write_from(w, now_ms, w->object.last);
         return;
     }
-    note_stored(w);
+    note_stored(w, bytes);
     w->changed = false;
     w->due_ms = has_more(w) ? now_ms : now_ms + BACKUP_LOG_EVERY_MS;
-    if (w->data.len >= BACKUP_OBJECT_BYTES || now_ms - w->begun_ms >= OBJECT_MS)
+    if (w->merges && is_complete(w, now_ms))
         begin_object(w, now_ms);
+    w->merges = false;
 }
 
 void backup_writer_identified(struct backup_writer *w, uint64_t now_ms, err_t err)
@@ -489,21 +555,46 @@ static void put_name(const struct backup_writer *w, struct backup_step *out)
     out->kind = BACKUP_PUT;
 }
 
-static void write_on(struct backup_writer *w, struct backup_step *out)
+/* A stop has little time, so it merges only a segment that cannot grow. */
+static void put_log(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
+{
+    struct backup_object o;
+    size_t at;
+
+    w->merges = w->merges || is_complete(w, f->flush ? w->begun_ms : f->now_ms);
+    o = next_upload(w);
+    at = w->merges ? 0 : w->part_at;
+    backup_object_name(&o, out->name);
+    /* The next leader may be listing the target, and could miss both parts. */
+    if (!w->deposed && strcmp(w->marks_only, out->name) != 0)
+        strcpy(out->old, w->marks_only);
+    out->kind = BACKUP_PUT;
+    out->log = (struct backup_log_content){.format = f->has_old_member ? BACKUP_LOG_PLAIN : BACKUP_LOG_COMPRESSED,
+                                           .lease_min_ttl = w->lease_min_ttl,
+                                           .first = o.first,
+                                           .last = o.last};
+    if (at < w->data.len)
+        out->log.records = bytes_of(w->data.data + at, w->data.len - at);
+}
+
+static void write_on(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
 {
     add_marks(w);
-    if (has_more(w) && w->data.len < DATA_BYTES_MAX) {
+    if (has_more(w) && w->data.len < BACKUP_SEGMENT_BYTES) {
         out->kind = BACKUP_READ;
         out->from = w->object.last + 1;
         out->to = w->marks[w->mark_count - 1].mark.index + 1;
     } else if (w->changed) {
-        backup_log_end(&w->data);
-        backup_object_name(&w->object, out->name);
-        if (!w->deposed) /* the next leader may be listing the target, and could miss both segments */
-            strcpy(out->old, w->stored[0] == '\0' ? w->put.cut : strcmp(w->stored, out->name) == 0 ? "" : w->stored);
-        out->kind = BACKUP_PUT;
-        out->content = buf_bytes(&w->data);
+        put_log(w, f, out);
     }
+}
+
+/* The remaining parts stay contiguous, which readers of older releases need. */
+static void remove_garbage(struct backup_writer *w, struct backup_step *out)
+{
+    w->garbage.len -= sizeof(struct backup_object);
+    backup_object_name((const void *)(w->garbage.data + w->garbage.len), out->name);
+    out->kind = BACKUP_REMOVE;
 }
 
 /* A deposed leader that has not uploaded anything leaves the log to its successor: two starts would make a fork. */
@@ -525,7 +616,7 @@ static void take_facts(struct backup_writer *w, const struct backup_facts *f)
     }
 }
 
-void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
+static void choose_step(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
 {
     *out = (struct backup_step){.kind = BACKUP_REST, .at_ms = f->now_ms + MARK_EVERY_MS};
     w->unix_offset_ms = f->unix_ms - f->now_ms;
@@ -557,7 +648,34 @@ void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, s
     else if (w->phase == NAMES)
         put_name(w, out);
     if (w->phase == WRITES)
-        write_on(w, out);
+        write_on(w, f, out);
+}
+
+void backup_writer_next(struct backup_writer *w, const struct backup_facts *f, struct backup_step *out)
+{
+    choose_step(w, f, out);
+    if (out->kind == BACKUP_REST && w->garbage.len > 0 && w->retry_ms == 0 && !f->flush)
+        remove_garbage(w, out);
+}
+
+err_t backup_step_run(const struct backup_step *s, struct backup_target *t, uint64_t *bytes)
+{
+    struct buf object = {0};
+    err_t err;
+
+    if (s->kind == BACKUP_REMOVE)
+        return t->ops->remove(t, s->name);
+    if (s->log.format != 0)
+        backup_log_encode(&s->log, &object);
+    err = backup_target_put_bytes(t, s->name, buf_bytes(&object));
+    *bytes = object.len;
+    buf_deinit(&object);
+    if (err == OK && s->old[0] != '\0') {
+        const err_t removed = t->ops->remove(t, s->old);
+
+        (void)removed; /* retention finds it */
+    }
+    return err;
 }
 
 /* --- base backups -------------------------------------------------------------------------------------------- */

@@ -7,13 +7,18 @@
  * The caller asks backup_writer_next() for a step, performs it, and reports the result, one step at a time. Base backups
  * run beside the steps, when backup_writer_copy_due() says so, so a long one never delays the log.
  *
- * New entries are uploaded every BACKUP_LOG_EVERY_MS. A segment grows by being replaced until it is large or old, so a
- * quiet cluster leaves few objects. While the target is slow or away, only a bounded list of marks grows here. The
- * entries wait in the WAL, which is kept from backup_writer_hold() on, as far as the storage thread allows.
+ * Every BACKUP_LOG_EVERY_MS the new entries are uploaded as a part. When the parts add up to a large or old segment, it is
+ * uploaded as one object, which compresses much better, and the parts are removed between the next uploads. So an entry
+ * is uploaded at most twice, and few objects stay. A part without entries is replaced by the next one.
+ *
+ *   [part][part][part] ... [new entries]   ─►   [segment], then REMOVE each part, the newest first
+ *
+ * While the target is slow or away, only a bounded list of marks grows here. The entries wait in the WAL, which is kept
+ * from backup_writer_hold() on, as far as the storage thread allows.
  *
  * Uploaded objects can vanish, as when a disk is unmounted or a directory is emptied. So a CHECK tests by names and
- * sizes whether the newest point can still be restored. If not, a base backup starts, and until it is complete the age
- * is that of the newest point that can.
+ * sizes whether the newest point can still be restored. If not, the current segment is uploaded again. If that does
+ * not help, a base backup starts, and until it is complete the age is that of the newest point that can.
  *
  * Invariant: only applied entries are read. They are the same on every member, for ever. */
 #ifndef ORLOP_SERVER_BACKUP_WRITER_H
@@ -26,11 +31,10 @@ struct backup_writer;
 
 enum {
     BACKUP_LOG_EVERY_MS = 2000,
-    BACKUP_CHECK_EVERY_MS = 5000, /* or longer: checks take no more than a fiftieth of the time */
+    BACKUP_CHECK_EVERY_MS = 5000, /* or longer, if the listing is long or slow */
     /* an idle leader still uploads a mark every minute */
     BACKUP_QUIET_MARK_MS = 60000,
-    BACKUP_OBJECT_BYTES = 1 << 20, /* a segment of this size is complete */
-    BACKUP_READ_BYTES = 1 << 20,   /* of one READ; at least one entry comes */
+    BACKUP_READ_BYTES = 1 << 20, /* of one READ; at least one entry comes */
 };
 
 struct backup_facts { /* of the member, right now */
@@ -39,7 +43,8 @@ struct backup_facts { /* of the member, right now */
     bool flush; /* upload what is applied at once, even if the member no longer leads */
     uint64_t applied;
     int64_t revision;
-    uint64_t voters; /* changes with the member list */
+    uint64_t voters;     /* changes with the member list */
+    bool has_old_member; /* that may lead next, and cannot read a compressed log */
 };
 
 struct backup_step {
@@ -49,6 +54,7 @@ struct backup_step {
         BACKUP_CHECK,
         BACKUP_READ,
         BACKUP_PUT,
+        BACKUP_REMOVE,  /* has no result: retention finds what stays */
         BACKUP_IDENTIFY /* backup_identity_put() */
     } kind;
     uint64_t at_ms;    /* REST: until then */
@@ -58,8 +64,10 @@ struct backup_step {
     uint64_t from, to; /* READ: own entries [from, to) */
     char name[BACKUP_NAME_MAX + 1];
     char old[BACKUP_NAME_MAX + 1]; /* PUT: remove this afterwards; "": nothing */
-    struct bytes content;          /* PUT: borrowed until the result is reported */
+    struct backup_log_content log; /* PUT: borrowed until the result is reported; `format` 0: an empty object */
 };
+/* Performs a PUT or a REMOVE. Blocks. *bytes: the size of what was put, before encryption. */
+MUST_CHECK err_t backup_step_run(const struct backup_step *s, struct backup_target *t, uint64_t *bytes);
 
 /* `copy_every_ms`: between two base backups. `keys`: those of the target; borrowed. */
 struct backup_writer *backup_writer_new(uint64_t cluster, uint64_t copy_every_ms, int64_t lease_min_ttl,
@@ -72,7 +80,7 @@ void backup_writer_looked(struct backup_writer *w, uint64_t now_ms, err_t err, c
 bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_catalog *c);
 void backup_writer_read(struct backup_writer *w, uint64_t now_ms, err_t err, const struct raft_log_entry *entries,
                         size_t count);
-void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err);
+void backup_writer_put(struct backup_writer *w, uint64_t now_ms, err_t err, uint64_t bytes);
 void backup_writer_identified(struct backup_writer *w, uint64_t now_ms, err_t err);
 
 void backup_writer_retry_now(struct backup_writer *w); /* ends the pause after a failure */

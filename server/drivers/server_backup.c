@@ -255,18 +255,6 @@ static err_t check(struct server_backup *b)
     return err;
 }
 
-static err_t put(struct log_step *l)
-{
-    const err_t err = backup_target_put_bytes(l->target, l->step.name, l->step.content);
-
-    if (err == OK && l->step.old[0] != '\0') {
-        const err_t removed = l->target->ops->remove(l->target, l->step.old);
-
-        (void)removed; /* retention finds it */
-    }
-    return err;
-}
-
 static err_t identify(struct log_step *l)
 {
     const err_t err = kv_origin_get(l->view, &l->identity.start.origin);
@@ -286,7 +274,9 @@ static void run_step(void *ctx)
     else if (l->step.kind == BACKUP_IDENTIFY)
         l->err = identify(l);
     else
-        l->err = l->step.kind == BACKUP_LOOK ? look(b) : l->step.kind == BACKUP_CHECK ? check(b) : put(l);
+        l->err = l->step.kind == BACKUP_LOOK    ? look(b)
+                 : l->step.kind == BACKUP_CHECK ? check(b)
+                                                : backup_step_run(&l->step, l->target, &l->put_bytes);
 }
 
 /* --- their results ------------------------------------------------------------------------------------------------ */
@@ -336,6 +326,8 @@ static void take_result(struct server_backup *b)
     struct log_step *l = &b->log;
     const uint64_t now_ms = runtime_now_ms(b->runtime);
 
+    if (l->step.kind == BACKUP_REMOVE)
+        return;
     if (l->step.kind == BACKUP_READ) {
         backup_writer_read(b->writer, now_ms, l->err, l->entries, l->count);
         return;
@@ -350,8 +342,8 @@ static void take_result(struct server_backup *b)
     } else if (l->step.kind == BACKUP_IDENTIFY) {
         backup_writer_identified(b->writer, now_ms, l->err);
     } else {
-        b->stats.put_bytes += l->err == OK ? l->step.content.len : 0;
-        backup_writer_put(b->writer, now_ms, l->err);
+        b->stats.put_bytes += l->err == OK ? l->put_bytes : 0;
+        backup_writer_put(b->writer, now_ms, l->err, l->put_bytes);
     }
 }
 
@@ -423,6 +415,19 @@ static uint64_t hash_of_voters(const struct cluster_info *cluster)
     return hash;
 }
 
+/* As far as it is known: a member that has not connected since the start counts as current, and etcd makes no backup. */
+static bool has_old_member(const struct server_backup *b)
+{
+    const struct cluster_info *cluster = node_cluster(b->node);
+    struct peer_stats s;
+
+    for (size_t i = 0; i < cluster->member_count; i++)
+        if (peers_stats_of(b->peers, cluster->members[i].id, &s) && s.incarnation != 0 &&
+            strstr(s.capabilities, BACKUP_CAPABILITY) == NULL)
+            return true;
+    return false;
+}
+
 /* A deposed leader finishes its upload only if no successor may do it. */
 static struct backup_facts facts(const struct server_backup *b, const struct raft_status *raft)
 {
@@ -437,6 +442,7 @@ static struct backup_facts facts(const struct server_backup *b, const struct raf
         .applied = kv_view_applied_index(view),
         .revision = kv_view_revision(view),
         .voters = leading ? hash_of_voters(node_cluster(b->node)) : 0,
+        .has_old_member = has_old_member(b),
     };
 }
 

@@ -13,6 +13,8 @@
 #include "server/net/loop/runtime.h"
 #include "server/peers/peers.h"
 
+#define BACKUP_CAPABILITY "backup-3" /* announced to peers: it reads backup format 3 */
+
 struct server_backup;
 
 /* *out NULL: the configuration wants none. ERR_CONFIG: `report` says what is wrong with the target. */

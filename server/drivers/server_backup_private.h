@@ -20,6 +20,7 @@ struct log_step {
     size_t listed_copies;          /* LOOK, CHECK: the base backups that the listing showed */
     struct backup_event choice;    /* CHECK: with a `detail` if the choice of a restore is to be tested */
     char choice_report[768];
+    uint64_t put_bytes; /* PUT */
     struct buf storage; /* READ */
     struct raft_log_entry *entries;
     size_t count;

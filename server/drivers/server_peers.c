@@ -831,7 +831,7 @@ static bool knows_nobody(const struct server_store *store)
 
 #define CAPABILITIES                                                                                                   \
     "snapshot-pull," CAPABILITY_USERS "," CAPABILITY_CHECKPOINTS "," CAPABILITY_FAILOVER "," CAPABILITY_PULSE          \
-    "," KV_QUICK_HASHES
+    "," KV_QUICK_HASHES "," BACKUP_CAPABILITY
 
 static const char *capabilities_of(const struct server_peers *p)
 {

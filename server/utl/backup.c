@@ -213,16 +213,16 @@ static void advise_on_corrupt_log(struct utl *u, struct backup_target *t, const 
 {
     const size_t len = strlen(u->task.report);
     uint64_t revision = route->copy.revision;
-    struct buf object = {0};
+    struct backup_log_reader reader = {0};
     struct bytes rest;
     err_t err = OK;
 
     for (size_t i = 0; err == OK && i < route->count; i++) {
-        err = backup_fetch_log(t, &route->logs[i].log, &object, &rest);
+        err = backup_fetch_log(t, &route->logs[i].log, &reader, &rest);
         if (err == OK && route->logs[i].log.revision > revision)
             revision = route->logs[i].log.revision;
     }
-    buf_deinit(&object);
+    backup_log_reader_deinit(&reader);
     if (err == ERR_CORRUPT)
         snprintf(u->task.report + len, sizeof u->task.report - len,
                  "; pass --revision %" PRIu64 " --history %" PRIx64 " to restore the newest state before the damage",

@@ -1,4 +1,4 @@
-"""What is stored under format-1/ and format-2/, and how a member is asked for it."""
+"""What is stored under format-N/, and how a member is asked for it."""
 import json
 from pathlib import Path
 from typing import Any
@@ -8,6 +8,7 @@ from testlib import ORLOPCTL, Member
 FILES = Path(__file__).resolve().parent / "format-1"
 ENCRYPTED_FILES = FILES.with_name("format-2")
 FORMAT_2_FILES = ENCRYPTED_FILES / "storage"
+COMPRESSED_FILES = FILES.with_name("format-3")
 REVISIONS_BACK = 40
 APP = "--user=app:app-secret"
 

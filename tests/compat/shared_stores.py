@@ -1,5 +1,7 @@
 """The witness records and the backup descent of a release have the same meaning for the current version, and the reverse."""
-from testlib import (BUILD, ORLOP, ORLOPUTL, RELEASES, VERSIONS, Cluster, Member, add_test, backup_ranges, expect_equal, folder,
+from subprocess import CompletedProcess
+
+from testlib import (BUILD, ORLOP, ORLOPUTL, RELEASES, VERSIONS, Cluster, Member, add_test, attempt, backup_ranges, expect_equal, folder,
                      metric, released, run, test, until, wait_backed_up)
 
 
@@ -54,15 +56,34 @@ for commit in RELEASES[RELEASES.index(VERSIONS["0.4.0"]):]:
 
 
 @test
-def the_last_release_restores_an_encrypted_backup_of_format_2() -> None:
+def a_backup_stays_whole_in_a_rolling_upgrade_and_its_rollback() -> None:
     old, target, key = released(RELEASES[-1]), f"file://{folder()}", f"{folder()}/key"
     run(ORLOPUTL, "backup", "keygen", key)
-    member = Member("--storage-format=2").start()
-    member.put("large", "x" * 3000)
-    expect_equal(member.storage_format(), 2, "the format")
-    member.restart(f"--backup-target={target}", f"--backup-key-file={key}")
-    member.put("small", "x")
-    member.stop()
-    back = Member(program=f"{old}/orlop")
-    run(f"{old}/orloputl", "backup", "restore", f"--target={target}", f"--backup-key-file={key}", *back.identity_flags())
-    expect_equal(back.start().contents(), {"large": "x" * 3000, "small": "x"}, "the keys")
+    cluster = Cluster(f"--backup-target={target}", f"--backup-key-file={key}", programs=[f"{old}/orlop"] * 3).start()
+
+    def restore(build: str, *flags: str) -> CompletedProcess[str]:
+        return attempt(f"{build}/orloputl", "backup", "restore", f"{folder()}/db", f"--target={target}", f"--backup-key-file={key}", *flags)
+
+    def lead(member: Member, reader: str) -> None:
+        cluster.transfer_leadership(member)
+        revision = member.put(member.name, "x" * 3000)
+        until(lambda: restore(reader, f"--revision={revision}").returncode == 0, f"{reader} to restore the write of {member.name}")
+        expect_equal(metric(member.url, "orlop_backup_failures_total"), 0, f"the failures of {member.name}")
+
+    def switch(member: Member, build: str) -> None:
+        member.stop()
+        member.program = f"{build}/orlop"
+        member.start()
+
+    lead(cluster[0], old)
+    switch(cluster[1], BUILD)
+    lead(cluster[1], old)
+    lead(cluster[0], old)
+    switch(cluster[2], BUILD)
+    switch(cluster[0], BUILD)
+    lead(cluster[2], BUILD)
+    expect_equal(restore(old).returncode, 1, "the status of the release's orloputl on a compressed log")
+    switch(cluster[0], old)
+    lead(cluster[0], BUILD)
+    run(ORLOPUTL, "backup", "verify", f"--target={target}", f"--backup-key-file={key}")
+    expect_equal(len(run(ORLOPUTL, "backup", "list", f"--target={target}", f"--backup-key-file={key}").splitlines()), 1, "the ranges")

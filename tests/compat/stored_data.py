@@ -1,9 +1,10 @@
 """What a release stored opens without loss."""
 import json
+from pathlib import Path
 from typing import Any
 
-from content import APP, ENCRYPTED_FILES, REVISIONS_BACK, content, credentials, files_of
-from testlib import ORLOPUTL, RELEASES, Member, backup_ranges, expect, expect_equal, folder, released, run, test
+from content import APP, COMPRESSED_FILES, ENCRYPTED_FILES, REVISIONS_BACK, content, credentials, files_of
+from testlib import ORLOPUTL, RELEASES, Member, backup_ranges, expect, expect_equal, folder, run, test
 
 
 def unpacked(release: str, name: str) -> str:
@@ -84,16 +85,24 @@ def a_cluster_restored_into_the_target_of_a_release_succeeds_it() -> None:
         member.start(f"--backup-target={target}").ctl("put", "new", "write", *credentials(release))
         member.stop()
         own = [row for row in backup_ranges(target) if row["origin"].startswith("restored from revision")][-1]
-        for program in ORLOPUTL, f"{released(RELEASES[-1])}/orloputl":
-            said = run(program, "backup", "restore", f"{folder()}/newest.db", f"--target={target}")
-            expect(f"revision {own['toRevision']}," in said, f"{program} on the target of {release}: {said}")
+        said = run(ORLOPUTL, "backup", "restore", f"{folder()}/newest.db", f"--target={target}")
+        expect(f"revision {own['toRevision']}," in said, f"the target of {release}: {said}")
+
+
+def expect_encrypted_backup(files: Path) -> None:
+    there, member = folder(), Member()
+    run("tar", "-C", there, "-x", "-J", "-f", files / "backup.tar.xz")
+    run(ORLOPUTL, "backup", "restore", f"--target=file://{there}/backup", f"--backup-key-file={there}/backup.key", "--bump-revision=0",
+        *member.identity_flags())
+    got, wanted = content(member.start(), "d60e420"), json.loads((files / "content.json").read_text())
+    expect_equal(got | {"cluster": 0}, wanted | {"cluster": 0}, "the contents")
 
 
 @test
 def an_encrypted_backup_is_restored() -> None:
-    there, member = folder(), Member()
-    run("tar", "-C", there, "-x", "-J", "-f", ENCRYPTED_FILES / "backup.tar.xz")
-    run(ORLOPUTL, "backup", "restore", f"--target=file://{there}/backup", f"--backup-key-file={there}/backup.key", "--bump-revision=0",
-        *member.identity_flags())
-    got, wanted = content(member.start(), "d60e420"), json.loads((ENCRYPTED_FILES / "content.json").read_text())
-    expect_equal(got | {"cluster": 0}, wanted | {"cluster": 0}, "the contents")
+    expect_encrypted_backup(ENCRYPTED_FILES)
+
+
+@test
+def a_compressed_backup_is_restored() -> None:
+    expect_encrypted_backup(COMPRESSED_FILES)

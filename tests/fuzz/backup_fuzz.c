@@ -3,6 +3,7 @@
  * way to a moment are made. */
 #include <stdlib.h>
 
+#include "base/digest.h"
 #include "base/mem.h"
 #include "server/backup/log.h"
 #include "server/backup/restore.h"
@@ -18,19 +19,25 @@ static void expect(bool condition)
 static void read_log(struct bytes in)
 {
     struct backup_log_item item;
-    struct buf log = {0};
-    struct bytes rest;
+    struct buf log = {0}, records = {0};
+    struct bytes rest = in;
+    uint8_t sha256[32];
     err_t err;
 
-    backup_log_begin(&log);
+    backup_log_encode(&(struct backup_log_content){.format = BACKUP_LOG_COMPRESSED, .records = in}, &log);
+    expect(backup_log_decode(buf_bytes(&log), &records) == OK && records.len > in.len &&
+           bytes_eq(bytes_of(records.data + records.len - in.len, in.len), in));
+    log.len = 12; /* the magic and the format stay */
     buf_append_bytes(&log, in);
-    backup_log_end(&log);
-    expect(backup_log_open(buf_bytes(&log), &rest) == OK && bytes_eq(rest, in));
+    digest_sha256(buf_bytes(&log), sha256);
+    buf_append(&log, sha256, sizeof sha256);
+    (void)!backup_log_decode(buf_bytes(&log), &records);
     while ((err = backup_log_next(&rest, &item)) == OK)
         if (!item.is_mark && !item.is_setting)
             (void)!backup_entry_hash(&item.entry);
     expect(err == (rest.len == 0 ? ERR_NOT_FOUND : ERR_CORRUPT));
     buf_deinit(&log);
+    buf_deinit(&records);
 }
 
 struct names {

@@ -3,6 +3,7 @@ import os
 import re
 import shutil
 import time
+import zlib
 from pathlib import Path
 
 from backup_trust import expect_refused, restore, restore_member, verified
@@ -244,10 +245,10 @@ def a_corrupt_log_segment_names_a_revision_that_restores():
     then = moment()
     wait_backed_up(target, member.put("k", "VALUE-3"))
     member.stop()
-    damaged = [path for path in place.glob("*/*/log-*") if b"VALUE-2" in path.read_bytes()]
+    damaged = [path for path in place.glob("*/*/log-*") if b"VALUE-2" in zlib.decompressobj().decompress(path.read_bytes()[16:])]
     expect(damaged, "no log segment has the value")
     for path in damaged:
-        path.write_bytes(path.read_bytes().replace(b"VALUE-2", b"VALUE-9"))
+        path.write_bytes(path.read_bytes().replace(b"orlopzip", b"orlopZIP"))
     for goal in [], [f"--time=@{then}"]:
         done, _ = restore(target, *goal)
         advice = re.search(r"is corrupt.*pass (--revision \d+ --history \w+)", done.stderr)

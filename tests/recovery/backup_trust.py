@@ -8,7 +8,7 @@ from pathlib import Path
 from backups import copies, restored_revision
 from consistency import alarms, snapshot_after
 from moments import moment
-from testlib import (ORLOPUTL, RELEASES, Clock, Cluster, Member, attempt, backup_ranges, expect, expect_equal, folder, metric, released,
+from testlib import (ORLOPUTL, Clock, Cluster, Member, attempt, backup_ranges, expect, expect_equal, folder, metric, released,
                      run, test, until, wait_backed_up)
 
 
@@ -172,7 +172,6 @@ def a_lost_log_segment_does_not_shorten_the_newest_state():
         last = member.start().put("k", value)
         wait_backed_up(target, last)
         member.stop()
-    expect_equal(restored_revision(target, program=f"{released(RELEASES[-1])}/orloputl"), last, "what the last release restores")
     _, middle, newest = sorted({path.parent.name for path in place.glob("*/*/log-*")})
     for writer, pattern, damage in ((middle, "log-*", os.remove), (middle, "after-*", os.remove),
                                     (middle, "log-*", lambda p: os.truncate(p, 0)), (newest, "log-*", lambda p: os.truncate(p, 0))):

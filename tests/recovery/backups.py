@@ -7,8 +7,8 @@ from datetime import datetime
 from pathlib import Path
 
 from moments import moment
-from testlib import (ORLOPUTL, RELEASES, Clock, Cluster, Member, attempt, expect, expect_equal, folder, free_port, get_text, metric,
-                     released, run, served, test, until, wait_backed_up)
+from testlib import (ORLOPUTL, Clock, Cluster, Member, attempt, expect, expect_equal, folder, free_port, get_text, metric,
+                     run, served, test, until, wait_backed_up)
 
 
 def age(member):
@@ -19,10 +19,10 @@ def copies(member):
     return metric(member.url, "orlop_backup_copies_total")
 
 
-def restored_revision(target, *goal, program=ORLOPUTL):
+def restored_revision(target, *goal):
     """None: the restore was refused."""
     path = f"{folder()}/restored.db"
-    if attempt(program, "backup", "restore", path, f"--target={target}", *goal).returncode != 0:
+    if attempt(ORLOPUTL, "backup", "restore", path, f"--target={target}", *goal).returncode != 0:
         return None
     return json.loads(run(ORLOPUTL, "snapshot", "status", path, "-w", "json"))["revision"]
 
@@ -104,7 +104,7 @@ def a_time_is_right_after_a_start_with_the_clock_behind():
     wait_backed_up(target, last)
     expect_equal(restored_revision(target, f"--time=@{then}"), good, "the revision before the wrong clock")
     expect_equal(restored_revision(target, f"--time=@{during}"), None, "the revision under the wrong clock")
-    expect_equal(restored_revision(target, program=f"{released(RELEASES[-1])}/orloputl"), last, "what the last release restores")
+    expect_equal(restored_revision(target), last, "the newest revision")
 
 
 @test

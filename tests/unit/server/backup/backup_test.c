@@ -10,7 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/prng.h"
 #include "server/backup/copy.h"
+#include "server/backup/fetch.h"
 #include "server/backup/notes.h"
 #include "server/backup/point.h"
 #include "server/backup/restore.h"
@@ -34,7 +36,8 @@ struct leader {
     uint64_t revision_ahead; /* of the entries */
     int64_t clock_error_ms;
     size_t copies, losses;
-    bool copies_fail, flush;
+    uint64_t put_bytes;
+    bool copies_fail, flush, has_old_member;
 };
 
 static struct leader *leader_new(struct memory_target *t, uint64_t history)
@@ -98,14 +101,15 @@ static void read_entries(struct leader *l, const struct backup_step *s)
 
 static void put(struct leader *l, const struct backup_step *s)
 {
+    uint64_t bytes = 0;
     err_t err;
 
-    cr_assert_leq(s->content.len, 8 << 20, "memory is bounded");
+    cr_assert_leq(s->log.records.len, 8 << 20, "memory is bounded");
     pass(l, l->put_ms);
-    err = backup_target_put_bytes(&l->target->base, s->name, s->content);
-    if (err == OK && s->old[0] != '\0')
-        cr_assert_eq(l->target->base.ops->remove(&l->target->base, s->old), OK);
-    backup_writer_put(l->writer, l->now_ms, err);
+    err = backup_step_run(s, &l->target->base, &bytes);
+    l->put_bytes += bytes;
+    if (s->kind == BACKUP_PUT)
+        backup_writer_put(l->writer, l->now_ms, err, bytes);
 }
 
 static void put_copy(struct leader *l, const uint8_t *file, size_t count)
@@ -146,6 +150,7 @@ static void step(struct leader *l, uint64_t end_ms, bool leads)
                              .unix_ms = wall_ms(l),
                              .leads = leads,
                              .flush = l->flush,
+                             .has_old_member = l->has_old_member,
                              .applied = l->applied,
                              .revision = (int64_t)(l->applied + l->revision_ahead)};
     struct backup_step s;
@@ -175,6 +180,7 @@ static void step(struct leader *l, uint64_t end_ms, bool leads)
         read_entries(l, &s);
         break;
     case BACKUP_PUT:
+    case BACKUP_REMOVE:
         put(l, &s);
         break;
     case BACKUP_IDENTIFY:
@@ -204,9 +210,9 @@ static uint64_t follow_entries(struct leader *l, uint64_t *from)
     struct backup_catalog c;
     struct backup_route r;
     struct backup_log_item item;
-    struct buf object = {0};
+    struct backup_log_reader reader = {0};
     struct bytes rest;
-    char report[256], name[BACKUP_NAME_MAX + 1];
+    char report[256];
     uint8_t *data = mem_alloc(l->entry_bytes);
     uint64_t last;
 
@@ -214,9 +220,7 @@ static uint64_t follow_entries(struct leader *l, uint64_t *from)
     cr_assert_eq(backup_route_find(&c, &newest, report, sizeof report, &r), OK, "%s", report);
     last = *from = r.copy.last;
     for (size_t i = 0; i < r.count; i++) {
-        backup_object_name(&r.logs[i].log, name);
-        cr_assert_eq(backup_target_get_bytes(&l->target->base, name, 64 << 20, &object), OK);
-        cr_assert_eq(backup_log_open(buf_bytes(&object), &rest), OK);
+        cr_assert_eq(backup_fetch_log(&l->target->base, &r.logs[i].log, &reader, &rest), OK);
         while (backup_log_next(&rest, &item) == OK) {
             if (item.is_mark || item.is_setting || item.entry.index <= last || item.entry.index > r.logs[i].last)
                 continue;
@@ -226,7 +230,7 @@ static uint64_t follow_entries(struct leader *l, uint64_t *from)
         }
     }
     mem_free(data);
-    buf_deinit(&object);
+    backup_log_reader_deinit(&reader);
     backup_route_deinit(&r);
     backup_catalog_deinit(&c);
     return last;
@@ -247,13 +251,100 @@ Test(backup, follows_the_log_within_seconds)
 
     lead_for(l, 30000);
     expect_whole(l, 3000);
-    cr_expect_leq(t->count, 7, "beside three notes, a segment grows by being replaced");
     l->entries_per_second = 0;
     lead_for(l, 10 * 60000);
     cr_expect_leq(backup_writer_age_ms(l->writer, l->now_ms), 65000, "a quiet cluster says so");
     lead_for(l, 2 * HOUR_MS);
     cr_expect_eq(l->copies, 3);
+    cr_expect_leq(t->count, 25, "a segment for every ten minutes");
     leader_free(l);
+    memory_close(&t->base);
+}
+
+Test(backup, an_entry_is_uploaded_at_most_twice_and_few_objects_stay)
+{
+    static const struct {
+        uint64_t per_second, bytes, ms;
+        size_t objects_max;
+    } loads[] = {{1, 600, HOUR_MS + 60000, 50}, {30, 600, 700000, 130}, {100, 20000, 20000, 20}};
+
+    for (size_t i = 0; i < ARRAY_LEN(loads); i++) {
+        struct memory_target *t = memory_target_new();
+        struct leader *l = leader_new(t, 1);
+
+        l->has_old_member = true; /* no compression, which would hide repeated uploads */
+        l->entries_per_second = loads[i].per_second;
+        l->entry_bytes = loads[i].bytes;
+        lead_for(l, loads[i].ms);
+        expect_whole(l, 3000);
+        cr_expect_leq(l->put_bytes, (l->applied - 100) * (l->entry_bytes + 100) * 2, "load %zu", i);
+        cr_expect_leq(t->count, loads[i].objects_max, "load %zu: %zu objects", i, t->count);
+        leader_free(l);
+        memory_close(&t->base);
+    }
+}
+
+static void read_route(struct memory_target *t, const struct backup_route *r, struct buf *out)
+{
+    struct backup_log_reader reader = {0};
+    struct bytes rest;
+
+    for (size_t i = 0; i < r->count; i++) {
+        cr_assert_eq(backup_fetch_log(&t->base, &r->logs[i].log, &reader, &rest), OK, "%s", t->base.report);
+        buf_append_bytes(out, rest);
+    }
+    backup_log_reader_deinit(&reader);
+}
+
+Test(backup, a_route_can_be_read_after_its_parts_were_merged)
+{
+    struct memory_target *t = memory_target_new();
+    struct leader *l = leader_new(t, 1);
+    struct buf before = {0}, after = {0};
+    char report[256], name[BACKUP_NAME_MAX + 1];
+    struct backup_catalog c;
+    struct backup_route r;
+
+    lead_for(l, 590000);
+    cr_assert_eq(backup_catalog_read(&t->base, 0, &c), OK);
+    cr_assert_eq(backup_route_find(&c, &(struct backup_goal){.cluster = CLUSTER}, report, sizeof report, &r), OK);
+    read_route(t, &r, &before);
+    lead_for(l, 30000);
+    backup_object_name(&r.logs[100].log, name);
+    cr_expect_eq(memory_find(t, name), t->count, "the part is gone");
+    read_route(t, &r, &after);
+    cr_expect(bytes_eq(buf_bytes(&before), buf_bytes(&after)));
+    buf_deinit(&before);
+    buf_deinit(&after);
+    backup_route_deinit(&r);
+    backup_catalog_deinit(&c);
+    leader_free(l);
+    memory_close(&t->base);
+}
+
+Test(backup, retention_removes_the_parts_that_an_earlier_leader_has_merged)
+{
+    struct memory_target *t = memory_target_new();
+    struct leader *a = leader_new(t, 1), *b = leader_new(t, 1);
+    struct backup_garbage garbage = {0};
+    struct backup_retention r = {.target = &t->base, .cluster = CLUSTER, .keep_ms = HOUR_MS, .garbage = &garbage};
+
+    lead_for(a, 590000);
+    for (size_t most = t->count; t->count >= most; most = t->count > most ? t->count : most)
+        step(a, UINT64_MAX, true);
+    b->now_ms = a->now_ms;
+    b->applied = a->applied;
+    lead_for(b, 10000);
+    expect_whole(b, 3000);
+    cr_expect_gt(t->count, 250);
+    r.writer = backup_writer_id(b->writer);
+    cr_assert_eq(backup_retain(&r), OK);
+    cr_expect_lt(t->count, 20);
+    expect_whole(b, 3000);
+    cr_expect_eq(b->copies, 0);
+    mem_free(garbage.files);
+    leader_free(a);
+    leader_free(b);
     memory_close(&t->base);
 }
 
@@ -440,7 +531,7 @@ Test(backup, what_vanishes_is_put_anew_within_seconds)
 {
     static const struct {
         const char *part;
-        size_t losses; /* the newest log is put again and again: it comes back by itself */
+        size_t losses; /* the current segment is uploaded again */
     } examples[] = {{"", 1}, {"copy-", 1}, {"log-", 0}, {"files/", 1}};
 
     for (size_t i = 0; i < ARRAY_LEN(examples); i++) {
@@ -471,7 +562,7 @@ Test(backup, a_log_that_is_cut_short_is_replaced)
     for (size_t i = 0; i < t->count && name[0] == '\0'; i++)
         if (strstr(t->objects[i].name, "log-") != NULL) {
             strcpy(name, t->objects[i].name);
-            t->objects[i].content.len -= 1000;
+            t->objects[i].content.len -= 10;
         }
     lead_for(l, 20000);
     cr_expect_eq(l->losses, 1);
@@ -811,17 +902,19 @@ Test(backup, a_time_has_its_own_entry_or_none_whatever_the_clock_did)
 
 /* --- bytes and files ---------------------------------------------------------------------------------------------- */
 
-Test(backup, a_damaged_log_is_refused)
+static void expect_damage_is_refused(enum backup_log_format format)
 {
     struct backup_log_item item;
-    struct buf b = {0};
+    struct buf records = {0}, b = {0};
     struct bytes rest;
 
-    backup_log_begin(&b);
-    backup_log_add(&b, &(struct raft_log_entry){.term = 1, .index = 2, .data = BYTES_LIT("entry")});
-    backup_log_add_mark(&b, &(struct backup_mark){3, 2, 1});
-    backup_log_end(&b);
-    cr_assert_eq(backup_log_open(buf_bytes(&b), &rest), OK);
+    backup_log_add(&records, &(struct raft_log_entry){.term = 1, .index = 2, .data = BYTES_LIT("entry")});
+    backup_log_add_mark(&records, &(struct backup_mark){3, 2, 1});
+    backup_log_encode(&(struct backup_log_content){format, 5, 2, 2, buf_bytes(&records)}, &b);
+    cr_assert_eq(backup_log_decode(buf_bytes(&b), &records), OK);
+    rest = buf_bytes(&records);
+    cr_assert_eq(backup_log_next(&rest, &item), OK);
+    cr_expect(item.is_setting && item.lease_min_ttl == 5);
     cr_assert_eq(backup_log_next(&rest, &item), OK);
     cr_expect(bytes_eq(item.entry.data, BYTES_LIT("entry")));
     cr_assert_eq(backup_log_next(&rest, &item), OK);
@@ -829,11 +922,38 @@ Test(backup, a_damaged_log_is_refused)
     cr_expect_eq(backup_log_next(&rest, &item), ERR_NOT_FOUND);
     for (size_t i = 0; i < b.len; i++) {
         b.data[i] ^= 0x10;
-        cr_expect_eq(backup_log_open(buf_bytes(&b), &rest), ERR_CORRUPT, "byte %zu", i);
+        cr_expect_eq(backup_log_decode(buf_bytes(&b), &records), ERR_CORRUPT, "byte %zu", i);
         b.data[i] ^= 0x10;
-        cr_expect_eq(backup_log_open(bytes_of(b.data, i), &rest), ERR_CORRUPT, "cut at %zu", i);
+        cr_expect_eq(backup_log_decode(bytes_of(b.data, i), &records), ERR_CORRUPT, "cut at %zu", i);
     }
+    buf_deinit(&records);
     buf_deinit(&b);
+}
+
+Test(backup, a_damaged_log_is_refused)
+{
+    expect_damage_is_refused(BACKUP_LOG_PLAIN);
+    expect_damage_is_refused(BACKUP_LOG_COMPRESSED);
+}
+
+Test(backup, a_full_segment_of_any_content_is_read_back)
+{
+    for (int random = 0; random < 2; random++) {
+        struct buf records = {0}, b = {0}, got = {0};
+        struct prng prng;
+
+        prng_init(&prng, 1);
+        while (records.len < BACKUP_SEGMENT_BYTES)
+            buf_append(&records, &(uint64_t){random ? prng_next(&prng) : 0}, 8);
+        backup_log_encode(&(struct backup_log_content){BACKUP_LOG_COMPRESSED, 2, 1, 10000, buf_bytes(&records)}, &b);
+        cr_expect_geq(b.len, backup_log_bytes_min(1, 10000), "it would pass for truncated");
+        cr_expect_leq(b.len, random ? records.len + 1000 : records.len / 10);
+        cr_assert_eq(backup_log_decode(buf_bytes(&b), &got), OK);
+        cr_expect(bytes_eq(bytes_of(got.data + 32, got.len - 32), buf_bytes(&records)));
+        buf_deinit(&records);
+        buf_deinit(&b);
+        buf_deinit(&got);
+    }
 }
 
 static void count_name(void *ctx, const char *name)
