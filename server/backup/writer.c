@@ -432,8 +432,8 @@ static void upload_again(struct backup_writer *w)
 /* One bad listing may have raced with a base backup or retention, so only the second counts. */
 bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, const struct backup_catalog *c)
 {
-    const uint64_t pause_ms =
-        max_u64((now_ms - w->check_began_ms) * CHECK_SHARE, (c->count + c->file_count) * CHECK_MS_PER_NAME);
+    const uint64_t slow_ms = min_u64((now_ms - w->check_began_ms) * CHECK_SHARE, CHECK_MS_MAX);
+    const uint64_t long_ms = min_u64((c->count + c->file_count) * CHECK_MS_PER_NAME, SEGMENT_MS);
     struct backup_end end = {0};
     bool was_lost = w->found == LOST;
     int64_t end_ms;
@@ -441,7 +441,7 @@ bool backup_writer_checked(struct backup_writer *w, uint64_t now_ms, err_t err, 
     if (w->phase != WRITES)
         return false;
     w->unchecked = false;
-    w->check_ms = now_ms + min_u64(max_u64(pause_ms, BACKUP_CHECK_EVERY_MS), CHECK_MS_MAX);
+    w->check_ms = now_ms + max_u64(max_u64(slow_ms, long_ms), BACKUP_CHECK_EVERY_MS);
     if (err == OK)
         end = backup_stored_find_end(&w->put, c, w->object.cluster, w->object.writer);
     if (err == OK && w->put.cut.writer != 0 && w->put.cut.first < w->object.first)
