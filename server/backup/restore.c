@@ -8,11 +8,11 @@
 #include "server/apply/applier.h"
 #include "server/apply/request.h"
 #include "server/backup/fetch.h"
-#include "server/backup/log.h"
 
 enum {
     HASH_BYTES = 4 << 20,
     BATCH_ENTRIES = 1000,
+    COMPACT_ROWS = 10000,
     LEASE_MIN_TTL = 2, /* for logs of older releases, which do not say: that of the default election timeout */
 };
 
@@ -194,6 +194,37 @@ static err_t replay_entry(struct replay *p, const struct raft_log_entry *e)
     return p->count >= batch_max(p) || is_bump ? apply_batch(p) : OK;
 }
 
+/* Applies the entry alone, so that its changes are known. */
+static err_t replay_observed(struct replay *p, const struct raft_log_entry *e)
+{
+    const struct backup_observer *o = p->restore->observer;
+    struct kv_view *view;
+    err_t err = apply_batch(p);
+    const int64_t before = p->revision;
+
+    if (err == OK)
+        err = replay_entry(p, e);
+    if (err == OK)
+        err = apply_batch(p);
+    if (err != OK || p->revision == before || request_is_revision_bump(e->data))
+        return err;
+    view = kv_store_view(p->restore->store);
+    err = o->changed(o->ctx, e, view);
+    kv_view_unref(view);
+    return err;
+}
+
+/* An observer may replay a week, whose history would fill the disk. */
+static err_t remove_compacted(struct replay *p)
+{
+    bool done = p->restore->observer == NULL;
+    err_t err = OK;
+
+    while (err == OK && !done)
+        err = kv_compact_step(p->restore->store, COMPACT_ROWS, &done);
+    return err;
+}
+
 static err_t open_applier(struct replay *p, int64_t lease_min_ttl)
 {
     const struct applier_options o = {.store = p->restore->store,
@@ -230,10 +261,15 @@ static void note_time(struct replay *p, const struct backup_stretch *s, const st
 
 static err_t replay_item(struct replay *p, const struct backup_stretch *s, const struct backup_log_item *item)
 {
+    const struct backup_observer *o = p->restore->observer;
+
     if (item->is_setting) /* the first record of a log: no entry waits in the batch */
         return item->lease_min_ttl == p->lease_min_ttl || item->lease_min_ttl < 0 || item->lease_min_ttl > INT32_MAX
                    ? OK
                    : open_applier(p, item->lease_min_ttl);
+    if (o != NULL && (item->is_mark ? item->mark.index : item->entry.index) <= s->last && o->wants(o->ctx, item) &&
+        !item->is_mark)
+        return replay_observed(p, &item->entry);
     if (!item->is_mark)
         return item->entry.index <= s->last ? replay_entry(p, &item->entry) : OK;
     if (!backup_goal_is_time(&p->restore->goal))
@@ -276,6 +312,8 @@ static err_t replay_logs(struct backup_restore *r, struct replay *p)
 
     for (size_t i = 0; err == OK && i < r->route->count && p->applied < p->last; i++) {
         err = replay_log(p, &r->route->logs[i]);
+        if (err == OK)
+            err = remove_compacted(p);
         if (err == OK)
             err = advance(r, i + 1, r->route->count);
     }

@@ -7,11 +7,20 @@
 #ifndef ORLOP_SERVER_BACKUP_RESTORE_H
 #define ORLOP_SERVER_BACKUP_RESTORE_H
 
+#include "server/backup/log.h"
 #include "server/backup/route.h"
 #include "storage/kv/kv_store.h"
 #include "storage/snapshot/kv_snapshot.h"
 
 struct cluster_info;
+
+/* Follows the replay of the log. */
+struct backup_observer {
+    /* Gets every entry and mark in order. True: `changed` is called if that entry changes a key, which slows the replay. */
+    bool (*wants)(void *ctx, const struct backup_log_item *item);
+    err_t (*changed)(void *ctx, const struct raft_log_entry *e, struct kv_view *after); /* not OK: stop with that */
+    void *ctx;
+};
 
 struct backup_restore {
     struct backup_target *target;
@@ -22,8 +31,9 @@ struct backup_restore {
     /* Often; not OK: stop with that. May be NULL. */
     err_t (*progress)(void *ctx, uint64_t done, uint64_t total);
     void *ctx;
-    char report[512];  /* out, on error: for people */
-    bool copy_damaged; /* out, with ERR_CORRUPT: an older copy and a longer log may do */
+    const struct backup_observer *observer; /* may be NULL */
+    char report[512];                       /* out, on error: for people */
+    bool copy_damaged;                      /* out, with ERR_CORRUPT: an older copy and a longer log may do */
     struct kv_backend *tables;
     struct kv_store *store;
     struct kv_view *view;         /* out: the state */

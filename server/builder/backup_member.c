@@ -52,7 +52,8 @@ static void note_unlisted_voter(struct backup_job *j, const struct cluster_info 
                  m->peer_url_count > 0 ? m->peer_urls[0] : "");
 }
 
-err_t backup_job_write_file(struct task *task, struct backup_job *j, const char *scratch, const char *path)
+err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scratch,
+                       err_t (*use)(void *ctx, struct kv_view *view), void *ctx)
 {
     struct disk *here = disk_posix_new(".");
     struct tables tables = {task, {.disk = here, .dir = scratch, .open = open_tables, .ctx = &tables}};
@@ -61,7 +62,8 @@ err_t backup_job_write_file(struct task *task, struct backup_job *j, const char 
                                .goal = j->goal,
                                .place = &tables.place,
                                .progress = progress,
-                               .ctx = task};
+                               .ctx = task,
+                               .observer = j->observer};
     err_t err = backup_restore(&r), removed;
 
     j->copy_damaged = r.copy_damaged;
@@ -73,13 +75,33 @@ err_t backup_job_write_file(struct task *task, struct backup_job *j, const char 
         j->index = kv_view_applied_index(r.view);
         j->unix_ms = r.unix_ms;
         note_unlisted_voter(j, r.cluster);
-        err = db_file_write(task, here, path, r.view, true);
+        err = use == NULL ? OK : use(ctx, r.view);
     }
     backup_restore_close(&r);
     removed = backup_restore_remove(&tables.place);
     disk_destroy(here);
     return err != OK || removed == OK ? err
                                       : task_fail(task, removed, "cannot remove %s: %s", scratch, err_text(removed));
+}
+
+struct snapshot_file {
+    struct task *task;
+    const char *path;
+};
+
+static err_t write_snapshot(void *ctx, struct kv_view *view)
+{
+    const struct snapshot_file *f = ctx;
+    struct disk *here = disk_posix_new(".");
+    const err_t err = db_file_write(f->task, here, f->path, view, true);
+
+    disk_destroy(here);
+    return err;
+}
+
+err_t backup_job_write_file(struct task *task, struct backup_job *j, const char *scratch, const char *path)
+{
+    return backup_job_visit(task, j, scratch, write_snapshot, &(struct snapshot_file){task, path});
 }
 
 err_t backup_job_name_cluster(struct task *task, const struct backup_job *j, const struct config *config,

@@ -15,10 +15,11 @@ struct backup_job {
     struct backup_target *target;
     struct backup_goal goal;
     struct backup_route route;
-    uint64_t highest;            /* revision of any cluster in the target */
-    int64_t bump;                /* of a member; BACKUP_BUMP_AUTO is replaced by backup_job_bump() */
-    struct restore_flags flags;  /* of a member */
-    const struct config *listed; /* NULL, or the flags to compare the old voters with */
+    uint64_t highest;                       /* revision of any cluster in the target */
+    int64_t bump;                           /* of a member; BACKUP_BUMP_AUTO is replaced by backup_job_bump() */
+    struct restore_flags flags;             /* of a member */
+    const struct config *listed;            /* NULL, or the flags to compare the old voters with */
+    const struct backup_observer *observer; /* may be NULL */
 
     /* out */
     char unlisted_voter[256];       /* its name and peer URL: see backup_owner_unlisted_voter(); "": none */
@@ -31,7 +32,10 @@ struct backup_job {
 
 /* A multiple of 1,000,000,000 that takes the restored revision well past `highest`. */
 int64_t backup_job_bump(const struct backup_job *j);
-/* Writes a snapshot file at `path`. `scratch` is an empty directory, and is removed. */
+/* Restores the point into the empty directory `scratch`, calls `use` unless that is NULL, and removes the directory. */
+MUST_CHECK err_t backup_job_visit(struct task *task, struct backup_job *j, const char *scratch,
+                                  err_t (*use)(void *ctx, struct kv_view *view), void *ctx);
+/* The same, to write a snapshot file at `path`. */
 MUST_CHECK err_t backup_job_write_file(struct task *task, struct backup_job *j, const char *scratch, const char *path);
 /* Fills `m`, which is then ready for new_member_commit(). `config` gives the name, the members and the token. */
 MUST_CHECK err_t backup_job_fill_member(struct task *task, struct backup_job *j, const struct config *config,

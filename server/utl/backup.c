@@ -7,7 +7,6 @@
 #include "base/os/shell.h"
 #include "server/backup/fetch.h"
 #include "server/backup/point.h"
-#include "server/builder/backup_member.h"
 #include "server/builder/stored_member.h"
 #include "server/utl/backup.h"
 #include "server/utl/new_cluster.h"
@@ -424,14 +423,14 @@ static err_t read_output(struct utl *u, struct backup_job *j, struct new_cluster
     return err == OK ? task_assume_owner(&u->task, line_text(&u->line, "data-dir")) : err;
 }
 
-static err_t restore(struct utl *u, struct backup_job *j, const struct config *config)
+static err_t run_on_route(struct utl *u, struct backup_job *j, utl_backup_work *work, void *ctx)
 {
     for (;;) {
         err_t err = find_route(u, j->target, &j->goal, &j->route, &j->highest);
 
         j->copy_damaged = j->log_damaged = false;
         if (err == OK)
-            err = config != NULL ? restore_member(u, j, config) : restore_file(u, j, u->line.args[0]);
+            err = work(u, j, ctx);
         if (j->log_damaged)
             advise_on_corrupt_log(u, j->target, &j->route);
         if (!j->copy_damaged)
@@ -458,6 +457,30 @@ static void warn_of_whole_second(const struct backup_job *j)
             start, (int)strlen(start) - 1, start);
 }
 
+err_t utl_backup_at_point(struct utl *u, struct backup_job *j, const char *what, utl_backup_work *work, void *ctx)
+{
+    err_t err = utl_backup_goal(u, &j->goal);
+
+    if (err == OK)
+        err = utl_backup_open(u, &j->target);
+    if (err == OK && line_has(&u->line, "allow-unencrypted"))
+        j->target->accepts_plain = true;
+    task_progress_begin(&u->task, what);
+    if (err == OK)
+        err = run_on_route(u, j, work, ctx);
+    task_progress_end(&u->task);
+    if (err == OK)
+        warn_of_whole_second(j);
+    backup_route_deinit(&j->route);
+    utl_backup_close(j->target);
+    return err;
+}
+
+static err_t restore(struct utl *u, struct backup_job *j, void *config)
+{
+    return config != NULL ? restore_member(u, j, config) : restore_file(u, j, u->line.args[0]);
+}
+
 err_t utl_backup_restore(struct utl *u)
 {
     struct backup_job j = {0};
@@ -465,19 +488,7 @@ err_t utl_backup_restore(struct utl *u)
     err_t err = read_output(u, &j, &cluster);
 
     if (err == OK)
-        err = utl_backup_goal(u, &j.goal);
-    if (err == OK)
-        err = utl_backup_open(u, &j.target);
-    if (err == OK && line_has(&u->line, "allow-unencrypted"))
-        j.target->accepts_plain = true;
-    task_progress_begin(&u->task, "restoring");
-    if (err == OK)
-        err = restore(u, &j, cluster.config);
-    task_progress_end(&u->task);
-    if (err == OK)
-        warn_of_whole_second(&j);
-    backup_route_deinit(&j.route);
-    utl_backup_close(j.target);
+        err = utl_backup_at_point(u, &j, "restoring", restore, cluster.config);
     new_cluster_deinit(&cluster);
     return err;
 }

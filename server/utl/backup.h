@@ -2,7 +2,7 @@
 #ifndef ORLOP_SERVER_UTL_BACKUP_H
 #define ORLOP_SERVER_UTL_BACKUP_H
 
-#include "server/backup/route.h"
+#include "server/builder/backup_member.h"
 #include "server/utl/utl.h"
 
 /* Of --target, --backup-key-file and --backup-s3-instance-role. */
@@ -15,5 +15,11 @@ bool utl_backup_lacks_base(const struct backup_catalog *c, const struct backup_r
                            size_t size);
 /* Of --revision and --time; the cluster stays as it is. */
 MUST_CHECK err_t utl_backup_goal(struct utl *u, struct backup_goal *out);
+
+typedef err_t utl_backup_work(struct utl *u, struct backup_job *j, void *ctx);
+/* Opens the target, and calls `work` with the route to the point that the flags name; again with an older base backup
+ * if it finds one corrupt. `what` is shown with the progress. */
+MUST_CHECK err_t utl_backup_at_point(struct utl *u, struct backup_job *j, const char *what, utl_backup_work *work,
+                                     void *ctx);
 
 #endif

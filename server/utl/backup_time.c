@@ -23,8 +23,8 @@ static err_t read_time(struct utl *u, struct backup_goal *out)
 
 err_t utl_backup_goal(struct utl *u, struct backup_goal *out)
 {
-    *out = (struct backup_goal){.revision = line_int(&u->line, "revision"), .now_unix_ms = clock_unix_ms()};
-    if (line_given(&u->line, "revision") && out->revision <= 0)
+    *out = (struct backup_goal){.now_unix_ms = clock_unix_ms()};
+    if (line_given(&u->line, "revision") && (out->revision = line_int(&u->line, "revision")) <= 0)
         return utl_misused(u, "--revision must be positive");
     return line_given(&u->line, "time") ? read_time(u, out) : OK;
 }

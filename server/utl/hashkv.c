@@ -2,10 +2,8 @@
  * revisions; so the file is loaded into tables that are thrown away. One implementation of the hash
  * for all. */
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "server/builder/new_member.h"
 #include "server/builder/stored_member.h"
@@ -59,19 +57,13 @@ static err_t hash_tables(struct utl *u, struct kv_backend *tables)
     return err;
 }
 
-/* On a disk: /tmp may be memory. */
 static err_t hash_file(struct utl *u, const char *path)
 {
-    const char *where = getenv("TMPDIR");
     struct etcd_db_load_options load = {.disk = disk_posix_new("."), .path = path};
     struct new_member m = {0};
     struct etcd_db_summary s;
-    char scratch[4096];
-    err_t err;
+    err_t err = new_member_begin(&u->task, utl_scratch_path(u), "", DIR_RESTORE, &m);
 
-    snprintf(scratch, sizeof scratch, "%s/orloputl-%d", where != NULL && where[0] != '\0' ? where : "/var/tmp",
-             (int)getpid());
-    err = new_member_begin(&u->task, scratch, "", DIR_RESTORE, &m);
     task_progress_begin(&u->task, "reading");
     if (err == OK)
         err = new_member_load(&u->task, &m, load, &s);

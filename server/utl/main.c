@@ -54,14 +54,30 @@ static const struct flag backup_verify_flags[] = {
     {"allow-unencrypted", 0, FLAG_SWITCH, NULL, "with --backup-key-file, also accept objects that are not encrypted"},
     {0},
 };
+#define BACKUP_SOURCE_FLAGS                                                                                            \
+    BACKUP_TARGET_FLAGS,                                                                                               \
+        {"cluster", 0, FLAG_TEXT, NULL, "the cluster ID, if the target holds backups of several clusters"},            \
+        {"history", 0, FLAG_TEXT, NULL, "one of several histories, by its ID in `backup list -w table`"},              \
+        {"allow-diverged", 0, FLAG_SWITCH, NULL, "also use base backups from a member that had a CORRUPT alarm"},      \
+    {                                                                                                                  \
+        "allow-unencrypted", 0, FLAG_SWITCH, NULL, "with --backup-key-file, also use objects that are not encrypted"   \
+    }
+static const struct flag backup_log_flags[] = {
+    BACKUP_SOURCE_FLAGS,
+    {"since", 0, FLAG_TEXT, NULL, "begin at this time, such as 2h or 14:30; default: the oldest point"},
+    {"contains", 0, FLAG_TEXT, NULL, "only keys that contain this text"},
+    {0},
+};
+static const struct flag backup_dump_flags[] = {
+    BACKUP_SOURCE_FLAGS,
+    {"revision", 0, FLAG_INT, NULL, "the revision to read; default: the newest"},
+    {"time", 0, FLAG_TEXT, NULL, "the point in time to read"},
+    {0},
+};
 static const struct flag backup_restore_flags[] = {
-    BACKUP_TARGET_FLAGS,
+    BACKUP_SOURCE_FLAGS,
     {"revision", 0, FLAG_INT, NULL, "the revision to restore; default: the newest"},
     {"time", 0, FLAG_TEXT, NULL, "the point in time to restore"},
-    {"cluster", 0, FLAG_TEXT, NULL, "the cluster ID, if the target holds backups of several clusters"},
-    {"history", 0, FLAG_TEXT, NULL, "one of several histories, by its ID in `backup list -w table`"},
-    {"allow-diverged", 0, FLAG_SWITCH, NULL, "also use base backups from a member that had a CORRUPT alarm"},
-    {"allow-unencrypted", 0, FLAG_SWITCH, NULL, "with --backup-key-file, also use objects that are not encrypted"},
     {"data-dir", 0, FLAG_TEXT, NULL, "create this data directory instead of FILE"},
     {"set-aside", 0, FLAG_SWITCH, NULL, "accept a --data-dir with data, and keep that in member.before-restore-N"},
     {"wal-dir", 0, FLAG_TEXT, NULL, "a separate directory for the new WAL"},
@@ -168,6 +184,21 @@ static const struct command commands[] = {
      "have that revision or time, add --history. The output's disk needs free space of twice the data size.\n"
      "With --data-dir, the member starts a new cluster. For several members, run it once for each with the same\n"
      "point, --initial-cluster and --initial-cluster-token, before you start any of them.\n"},
+    {"backup log",
+     "[PREFIX]",
+     "list the changes of keys in a backup",
+     {.utl = utl_backup_log},
+     backup_log_flags,
+     "Prints the time, revision, user, type and key of each change, the oldest first. The user is - without\n"
+     "authentication, and when a lease expired. With -w json it adds the new and the previous value. To undo a\n"
+     "change, restore the revision before it with `orlopctl restore --backup-target`.\n"
+     "It replays the log in a temporary database in $TMPDIR (default: /var/tmp), so --since saves time.\n"},
+    {"backup dump",
+     "[PREFIX]",
+     "print the keys of a point in time as JSON lines",
+     {.utl = utl_backup_dump},
+     backup_dump_flags,
+     "`orlopctl load` imports the output. It needs a temporary database in $TMPDIR (default: /var/tmp).\n"},
     {"backup init",
      "",
      "let --auto-restore form a new cluster on an empty target",

@@ -97,6 +97,15 @@ err_t output_dir_begin(struct utl *u, const char *path, struct output_file *out)
     return begin(u, path, true, out);
 }
 
+const char *utl_scratch_path(struct utl *u)
+{
+    const char *where = getenv("TMPDIR");
+    struct buf path = {0};
+
+    buf_printf(&path, "%s/orloputl-%d", where != NULL && where[0] != '\0' ? where : "/var/tmp", (int)getpid());
+    return arena_take_text(&u->task.arena, &path);
+}
+
 err_t output_file_commit(struct utl *u, struct output_file *f)
 {
     int parent;

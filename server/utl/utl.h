@@ -65,6 +65,8 @@ err_t utl_recover(struct utl *u);
 err_t utl_backup_list(struct utl *u);
 err_t utl_backup_verify(struct utl *u);
 err_t utl_backup_restore(struct utl *u);
+err_t utl_backup_dump(struct utl *u);
+err_t utl_backup_log(struct utl *u);
 err_t utl_backup_init(struct utl *u);
 err_t utl_backup_keygen(struct utl *u);
 err_t utl_backup_keys(struct utl *u);
