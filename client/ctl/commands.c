@@ -89,6 +89,18 @@ static const struct flag restore_flags[] = {
     SWITCH("from-key", "all keys greater than or equal to KEY"),
     REVISION("restore to this revision"),
     TEXT("time", NULL, "restore to this time: 10m (ten minutes ago), 14:30, 2026-01-31T14:30"),
+    TEXT("namespace", NULL, "undo the deletion of this Kubernetes namespace"),
+    TEXT("crd", NULL, "undo the deletion of this CRD, such as widgets.example.com"),
+    SWITCH("overwrite", "with --namespace or --crd, also replace objects that exist"),
+    TEXT("etcd-prefix", NULL, "the API server's --etcd-prefix; default: detected"),
+    TEXT("backup-target", NULL, "read the earlier state from this continuous backup"),
+    TEXT("backup-key-file", NULL, "the keys of an encrypted backup"),
+    SWITCH("backup-s3-instance-role", "use the credentials of this EC2 instance's role for S3"),
+    TEXT("cluster", NULL, "read the backup of this cluster ID; default: that of the endpoints"),
+    TEXT("history", NULL, "one of the backup's histories, from `orloputl backup list -w table`"),
+    SWITCH("allow-unencrypted", "with --backup-key-file, also use objects that are not encrypted"),
+    SWITCH("allow-diverged", "also use base backups from a member that had a CORRUPT alarm"),
+    SWITCH("only-missing", "only create missing keys; overwrite and delete nothing"),
     SWITCH("skip-leased", "leave alone the keys that have or had a lease, such as those of locks"),
     SWITCH("dry-run", "show the changes without making them"),
     SWITCH("yes", "do not ask for confirmation"),
@@ -100,6 +112,8 @@ static const struct flag dump_flags[] = {
     END,
 };
 static const struct flag load_flags[] = {
+    SWITCH("only-missing", "only create missing keys; overwrite nothing"),
+    SWITCH("dry-run", "show the changes without making them"),
     SWITCH("skip-leased", "leave out the keys that had a lease, such as those of locks"),
     INT("max-txn-ops", "128", "maximum number of operations per transaction"),
     END,
@@ -289,12 +303,16 @@ static const struct command commands[] = {
          "  diff 10m now app/          times also work: 14:30, 2026-01-31T14:30\n"
          "  + added key\n  - deleted key\n  ~ changed value\n"
          "A key that was written again with the same value counts as changed. Memory use is constant.\n"),
-    WITH("restore", "KEY [END]", "restore keys to an earlier revision or time", ctl_restore, restore_flags,
+    WITH("restore", "[KEY [END]]", "restore keys to an earlier revision or time", ctl_restore, restore_flags,
          "  orlopctl restore app/ --prefix --time 10m\n"
+         "  orlopctl restore --namespace shop --backup-target s3://bucket/prod\n"
          "Shows the changes and asks for confirmation. Keys that another client modifies in the meantime are\n"
          "skipped and reported. Keys are restored without their leases, so they never expire.\n"
          "Keys that were created since then are deleted. If a member with a small --memory-budget rejects a batch,\n"
-         "run the command again with a lower --max-txn-ops.\n"),
+         "run the command again with a lower --max-txn-ops.\n"
+         "--namespace and --crd only create missing objects. Without --rev or --time, they search the backup for\n"
+         "the last deletion. --backup-target runs orloputl, which needs room for twice the data in $TMPDIR\n"
+         "(default: /var/tmp). An interrupted restore can be repeated.\n"),
     WITH("edit", "KEY", "edit a value in $EDITOR", ctl_edit, NULL,
          "The key is not written if the editor fails or another client has modified the key. In both cases your\ntext "
          "is kept in a file, and the error message names it.\n"

@@ -7,6 +7,8 @@ void pieces_open(struct pieces *p, struct orlop_request *r)
 
 const struct orlop_kv *pieces_next(struct pieces *p)
 {
+    if (p->next != NULL)
+        return p->next(p->ctx);
     while (p->at == p->count) {
         orlop_reply_free(p->page);
         p->page = orlop_next(p->stream, -1);
@@ -26,4 +28,17 @@ void pieces_close(struct pieces *p)
 {
     orlop_reply_free(p->page);
     orlop_close(p->stream);
+}
+
+struct orlop_reply *pieces_get(struct ctl *c, struct bytes key, const struct orlop_kv **kv)
+{
+    struct orlop_request *r = orlop_get(ctl_client(c), ctl_bytes(key));
+    struct orlop_reply *reply = orlop_call(orlop_with(r, ORLOP_TIMEOUT_MS, ctl_timeout_ms(c)));
+    size_t count;
+
+    if (orlop_code(reply) != ORLOP_OK)
+        ctl_fail(CTL_ERROR, "cannot read %.*s: %s", (int)key.len, (const char *)key.data, orlop_text(reply));
+    *kv = orlop_kvs(reply, &count);
+    *kv = count > 0 ? *kv : NULL;
+    return reply;
 }

@@ -13,11 +13,9 @@
 
 enum { SHARED_SHOWN = 8 }; /* bytes of the common prefix that are shown before the first difference */
 
-void difference_open(struct difference *d, struct orlop_request *before, struct orlop_request *after)
+void difference_open(struct difference *d, struct pieces before, struct pieces after)
 {
-    *d = (struct difference){.used_a = true, .used_b = true};
-    pieces_open(&d->before, before);
-    pieces_open(&d->after, after);
+    *d = (struct difference){.before = before, .after = after, .used_a = true, .used_b = true};
 }
 
 bool difference_next(struct difference *d, const struct orlop_kv **before, const struct orlop_kv **after)
@@ -34,7 +32,9 @@ bool difference_next(struct difference *d, const struct orlop_kv **before, const
         order = d->a == NULL ? 1 : d->b == NULL ? -1 : bytes_cmp(ctl_from(d->a->key), ctl_from(d->b->key));
         d->used_a = order <= 0 && d->a != NULL;
         d->used_b = order >= 0 && d->b != NULL;
-        if (order == 0 && d->a->mod_revision == d->b->mod_revision)
+        /* A backup may be of another history, in which that revision was another write. */
+        if (order == 0 && d->a->mod_revision == d->b->mod_revision && d->a->lease == d->b->lease &&
+            bytes_eq(ctl_from(d->a->value), ctl_from(d->b->value)))
             continue;
         *before = d->used_a ? d->a : NULL;
         *after = d->used_b ? d->b : NULL;
@@ -217,12 +217,15 @@ static struct orlop_request *state_at(struct ctl *c, const char *text)
 void ctl_diff(struct ctl *c)
 {
     const struct orlop_kv *before, *after;
+    struct pieces states[2];
     struct difference d;
 
     difference_check_format(c);
     if (c->line.arg_count != 2 && c->line.arg_count != 3)
         ctl_fail(CTL_BAD_ARGUMENTS, "diff takes two revisions and an optional prefix");
-    difference_open(&d, state_at(c, c->line.args[0]), state_at(c, c->line.args[1]));
+    for (size_t i = 0; i < 2; i++)
+        pieces_open(&states[i], state_at(c, c->line.args[i]));
+    difference_open(&d, states[0], states[1]);
     while (difference_next(&d, &before, &after))
         difference_print(c, before, after);
     difference_close(&d);

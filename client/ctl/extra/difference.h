@@ -12,8 +12,8 @@ struct difference {
     bool used_a, used_b;          /* already returned */
 };
 
-/* Takes the requests. */
-void difference_open(struct difference *d, struct orlop_request *before, struct orlop_request *after);
+/* Takes both, which are open. */
+void difference_open(struct difference *d, struct pieces before, struct pieces after);
 /* The next key that changed between the two states; a side is NULL if the key did not exist. Valid until the next
  * call. False: there are no more. */
 bool difference_next(struct difference *d, const struct orlop_kv **before, const struct orlop_kv **after);

@@ -15,6 +15,7 @@
 #include "base/json/scan.h"
 #include "client/ctl/batch.h"
 #include "client/ctl/commands.h"
+#include "client/ctl/extra/difference.h"
 
 /* --- a line ----------------------------------------------------------------------------------- */
 
@@ -108,21 +109,44 @@ struct load {
     off_t begin, size;   /* 0: unknown */
     struct batch *batch; /* NULL: the lines are only checked */
     uint64_t leased;
-    struct batch_change largest; /* of the lines that were checked; in `arena` */
+    uint64_t existing, previewed; /* left by --only-missing; shown by --dry-run */
+    struct batch_change largest;  /* of the lines that were checked; in `arena` */
     struct arena arena;
 };
+
+static void count_existing(void *ctx, struct bytes key)
+{
+    (void)key;
+    ((struct load *)ctx)->existing++;
+}
+
+static void preview(struct load *load, const struct batch_change *put)
+{
+    const struct orlop_kv after = {.key = ctl_bytes(put->key), .value = ctl_bytes(put->value)}, *before;
+    struct orlop_reply *reply = pieces_get(load->c, put->key, &before);
+
+    if (before != NULL && put->guard != BATCH_ANY) {
+        load->existing++;
+    } else if (before == NULL || before->lease != 0 || !bytes_eq(ctl_from(before->value), put->value)) {
+        difference_print(load->c, before, &after);
+        load->previewed++;
+    }
+    orlop_reply_free(reply);
+}
 
 static void take_pair(struct load *load, const struct pair *pair, uint64_t line)
 {
     struct batch_change put = {.key = buf_bytes(&pair->fields[KEY]),
                                .value = buf_bytes(&pair->fields[VALUE]),
-                               .guard = BATCH_ANY,
+                               .guard = line_has(&load->c->line, "only-missing") ? 0 : BATCH_ANY,
                                .line = line};
 
     load->leased += pair->leased;
     if (pair->leased && line_has(&load->c->line, "skip-leased"))
         return;
-    if (load->batch != NULL) {
+    if (load->batch != NULL && line_has(&load->c->line, "dry-run")) {
+        preview(load, &put);
+    } else if (load->batch != NULL) {
         batch_add(load->batch, &put);
     } else if (put.key.len + put.value.len > load->largest.key.len + load->largest.value.len) {
         arena_reset(&load->arena);
@@ -165,16 +189,41 @@ static void read_lines(struct load *load)
     buf_deinit(&pair.fields[VALUE]);
 }
 
+static void print_summary(const struct load *load)
+{
+    const bool is_preview = line_has(&load->c->line, "dry-run");
+
+    if (is_preview)
+        fprintf(stderr, "%" PRIu64 " keys would change.\n", load->previewed);
+    else
+        printf("%" PRIu64 " keys were written\n", load->batch->done);
+    if (load->existing > 0)
+        fprintf(stderr, "%" PRIu64 " keys exist and stay as they are.\n", load->existing);
+    if (load->leased > 0 && line_has(&load->c->line, "skip-leased"))
+        fprintf(stderr, "%" PRIu64 " keys had a lease and were left out.\n", load->leased);
+    else if (load->leased > 0)
+        fprintf(stderr,
+                "%" PRIu64 " of them had a lease. They %s loaded without one and will not expire, so a lock among "
+                "them blocks until you delete it. --skip-leased leaves such keys out.\n",
+                load->leased, is_preview ? "would be" : "were");
+}
+
 void ctl_load(struct ctl *c)
 {
     const struct line *l = &c->line;
     bool is_input = l->arg_count == 0 || strcmp(l->args[0], "-") == 0;
     struct load load = {.c = c, .in = stdin, .name = is_input ? "standard input" : l->args[0]};
-    struct batch batch = {.c = c, .ops_max = batch_ops_max(l), .refused = ctl_text(c, "cannot load %s", load.name)};
+    struct batch batch = {.c = c,
+                          .ops_max = batch_ops_max(l),
+                          .refused = ctl_text(c, "cannot load %s", load.name),
+                          .left = count_existing,
+                          .ctx = &load};
     struct stat info;
 
     if (l->arg_count > 1)
         ctl_fail(CTL_BAD_ARGUMENTS, "load takes one FILE, or reads standard input");
+    if (line_has(l, "dry-run"))
+        difference_check_format(c);
     if (!is_input)
         load.in = fopen(load.name, "re");
     if (load.in == NULL || fstat(fileno(load.in), &info) != 0)
@@ -193,14 +242,7 @@ void ctl_load(struct ctl *c)
     load.batch = &batch;
     read_lines(&load);
     batch_flush(&batch);
-    printf("%" PRIu64 " keys were written\n", batch.done);
-    if (load.leased > 0 && line_has(l, "skip-leased"))
-        fprintf(stderr, "%" PRIu64 " keys had a lease and were left out.\n", load.leased);
-    else if (load.leased > 0)
-        fprintf(stderr,
-                "%" PRIu64 " of them had a lease. They were loaded without one and will not expire, so a lock among "
-                "them blocks until you delete it. --skip-leased leaves such keys out.\n",
-                load.leased);
+    print_summary(&load);
     batch_deinit(&batch);
     if (!is_input)
         fclose(load.in);

@@ -1,4 +1,4 @@
-/* restore -- resets keys to their state at an earlier revision or time.
+/* restore -- resets keys to their state at an earlier revision or time, from the cluster or its backup.
  *
  * The current and the earlier state, each at a fixed revision, are merged twice: once to show the changes, and once to
  * make them. Each write is conditional on the key's mod revision, so a concurrent write is never overwritten. */
@@ -6,36 +6,32 @@
 #include <stdio.h>
 
 #include "base/cli/progress.h"
-#include "base/moment.h"
-#include "base/os/clock.h"
-#include "base/value.h"
 #include "client/ctl/batch.h"
 #include "client/ctl/commands.h"
 #include "client/ctl/extra/difference.h"
 #include "client/ctl/print/print.h"
+#include "client/ctl/undo/past.h"
 
-enum {
-    SHOWN_MAX = 50,          /* changes that are shown before the question */
-    UNIX_S_MIN = 1000000000, /* 2001 */
-};
+enum { SHOWN_MAX = 50 }; /* changes that are shown before the question */
 
 struct restore {
     struct ctl *c;
-    int64_t now, then;
+    int64_t now;
+    struct past then;
     uint64_t puts, deletes, leases, left;
     uint64_t skipped; /* by --skip-leased */
+    bool lists_kept;  /* the keys that --only-missing leaves */
 };
 
-static void open_states(const struct restore *r, struct difference *d)
+static void open_states(struct restore *r, struct difference *d)
 {
     const struct line *l = &r->c->line;
-    struct orlop_request *states[2];
+    struct pieces now, then;
 
-    for (size_t i = 0; i < 2; i++) {
-        states[i] = ctl_with_range(orlop_get(ctl_client(r->c), orlop_str(l->args[0])), l);
-        orlop_with(states[i], ORLOP_REVISION, i == 0 ? r->now : r->then);
-    }
-    difference_open(d, states[0], states[1]);
+    past_open(&r->then, &then);
+    pieces_open(&now, orlop_with(ctl_with_range(orlop_get(ctl_client(r->c), orlop_str(l->args[0])), l), ORLOP_REVISION,
+                                 r->now));
+    difference_open(d, now, then);
 }
 
 /* The next key with another value, or with a lease that it did not have then and that would delete it. */
@@ -46,6 +42,12 @@ static bool next_change(struct restore *r, struct difference *d, const struct or
         if (*now != NULL && *then != NULL && bytes_eq(ctl_from((*now)->value), ctl_from((*then)->value)) &&
             ((*now)->lease == 0 || (*now)->lease == (*then)->lease))
             continue;
+        if (*now != NULL && line_has(&r->c->line, "only-missing")) {
+            if (*then != NULL && r->lists_kept)
+                fprintf(stderr, "exists with other content: %.*s\n", (int)(*now)->key.len,
+                        (const char *)(*now)->key.data);
+            continue;
+        }
         if (!line_has(&r->c->line, "skip-leased") ||
             ((*now == NULL || (*now)->lease == 0) && (*then == NULL || (*then)->lease == 0)))
             return true;
@@ -63,6 +65,7 @@ static uint64_t show(struct restore *r)
     uint64_t count;
 
     open_states(r, &d);
+    r->lists_kept = true;
     while (next_change(r, &d, &now, &then)) {
         if (!asks || r->puts + r->deletes < SHOWN_MAX)
             difference_print(r->c, now, then);
@@ -71,6 +74,7 @@ static uint64_t show(struct restore *r)
         r->leases += then != NULL && then->lease != 0;
     }
     difference_close(&d);
+    r->lists_kept = false;
     count = r->puts + r->deletes;
     if (asks && count > SHOWN_MAX)
         printf("and %" PRIu64 " more; --dry-run shows all\n", count - SHOWN_MAX);
@@ -114,88 +118,90 @@ static void change(struct restore *r, uint64_t count)
     batch_flush(&batch);
     progress_end(&progress);
     difference_close(&d);
-    fprintf(stderr, "%" PRIu64 " of %" PRIu64 " keys are as they were at revision %" PRId64 ".\n", batch.done, count,
-            r->then);
+    fprintf(stderr, "%" PRIu64 " of %" PRIu64 " keys are as they were at %s.\n", batch.done, count,
+            past_text(&r->then));
     batch_deinit(&batch);
 }
 
-/* Says which moment was understood: "14:30" typed at 14:29 is yesterday. */
-static int64_t revision_at(struct ctl *c, const char *text)
+static void set_range(struct restore *r)
 {
-    const struct ctl_time then = ctl_time_of(c, text);
-    const uint64_t now_ms = clock_unix_ms(), ago_s = now_ms > then.unix_ms ? (now_ms - then.unix_ms) / 1000 : 0;
-    char when[MOMENT_TEXT_BYTES];
+    const struct line *l = &r->c->line;
+    const struct bytes key = bytes_str(l->args[0]);
 
-    moment_text(then.unix_ms, when);
-    if (then.before_cluster)
-        ctl_fail(CTL_ERROR,
-                 "nothing was changed: the cluster did not exist at %s, so every key would be deleted; give a later "
-                 "time, or restore from a backup",
-                 when);
-    fprintf(stderr, "At %s (%" PRIu64 "h%02" PRIu64 "m%02" PRIu64 "s ago) the cluster had revision %" PRId64 ".\n",
-            when, ago_s / 3600, ago_s / 60 % 60, ago_s % 60, then.revision);
-    return then.revision;
+    r->then.key = key;
+    if (line_has(l, "prefix"))
+        r->then.end = ctl_prefix_end(&r->c->arena, key);
+    else if (l->arg_count > 1 && *l->args[1] != '\0')
+        r->then.end = bytes_str(l->args[1]);
+    else if (!line_has(l, "from-key"))
+        r->then.end = bytes_of(key.data, key.len + 1); /* with its zero byte */
 }
 
-/* --rev or --time. */
-static int64_t wanted_revision(struct ctl *c)
+void ctl_restore_confirm(struct ctl *c, const char *question)
 {
-    const char *rev = line_text(&c->line, "rev"), *time = line_text(&c->line, "time");
-    const char *text = *rev == '\0' ? time : rev;
-    int64_t revision;
+    if (line_has(&c->line, "yes"))
+        return;
+    if (!ctl_can_ask())
+        ctl_fail(CTL_ERROR, "nothing was changed: there is no terminal to confirm on, so pass --yes");
+    if (!ctl_confirm(c, "%s", question))
+        ctl_fail(CTL_INTERRUPTED, "nothing was changed");
+}
 
-    if ((*rev == '\0') == (*time == '\0'))
-        ctl_fail(CTL_BAD_ARGUMENTS, "pass exactly one of --rev and --time, to say which state to restore");
-    if (value_parse_int(text, &revision) != NULL || (text == time && revision >= UNIX_S_MIN))
-        return revision_at(c, text);
-    if (text == time)
-        ctl_fail(CTL_BAD_ARGUMENTS, "--time %s has no unit: write %sm for minutes ago, or --rev %s for a revision",
-                 text, text, text);
-    return revision;
+static void check_arguments(const struct ctl *c)
+{
+    const struct line *l = &c->line;
+
+    difference_check_format(c);
+    if (l->arg_count == 0 || l->arg_count > 2)
+        ctl_fail(CTL_BAD_ARGUMENTS, "restore takes a KEY, or KEY and END, or --prefix KEY, or --namespace or --crd");
+    if (line_has(l, "overwrite") || line_given(l, "etcd-prefix"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--overwrite and --etcd-prefix require --namespace or --crd");
+    ctl_check_range(l);
+    if (l->arg_count == 2 && *l->args[1] != '\0' && strcmp(l->args[0], l->args[1]) >= 0)
+        ctl_fail(CTL_BAD_ARGUMENTS, "the range is empty: END must sort after KEY");
+}
+
+static void print_summary(const struct restore *r, uint64_t count)
+{
+    const struct line *l = &r->c->line;
+
+    if (r->skipped > 0)
+        fprintf(stderr, "%" PRIu64 " keys differ, but have or had a lease and are left out.\n", r->skipped);
+    if (count == 0 && r->skipped == 0)
+        fprintf(stderr, "Nothing %s from %s.%s\n", line_has(l, "only-missing") ? "is missing" : "differs",
+                past_text(&r->then),
+                l->arg_count > 1 || line_has(l, "prefix") || line_has(l, "from-key")
+                    ? ""
+                    : " Only that key was compared; add --prefix for all keys that begin with it.");
+    if (r->leases > 0)
+        fprintf(stderr,
+                "%" PRIu64 " of them had a lease. They are restored without one and will not expire, so a lock among "
+                "them blocks until you delete it. --skip-leased leaves such keys out.\n",
+                r->leases);
 }
 
 void ctl_restore(struct ctl *c)
 {
-    const struct line *l = &c->line;
-    struct restore r = {.c = c};
+    struct restore r = {.c = c, .then.c = c};
     uint64_t count;
 
-    difference_check_format(c);
-    if (l->arg_count == 0 || l->arg_count > 2)
-        ctl_fail(CTL_BAD_ARGUMENTS, "restore takes a KEY, or KEY and END, or --prefix KEY");
-    ctl_check_range(l);
-    if (l->arg_count == 2 && *l->args[1] != '\0' && strcmp(l->args[0], l->args[1]) >= 0)
-        ctl_fail(CTL_BAD_ARGUMENTS, "the range is empty: END must sort after KEY");
-    r.then = wanted_revision(c);
+    past_check_flags(&c->line);
+    if (line_given(&c->line, "namespace") || line_given(&c->line, "crd")) {
+        ctl_undo_deletion(c);
+        return;
+    }
+    check_arguments(c);
+    set_range(&r);
+    past_choose(&r.then);
+    past_read(&r.then);
     r.now = ctl_revision_now(c);
-    if (r.then <= 0 || r.then > r.now)
-        ctl_fail(CTL_BAD_ARGUMENTS, "there is no revision %" PRId64 "; the newest one is %" PRId64, r.then, r.now);
     count = show(&r);
-    if (r.skipped > 0)
-        fprintf(stderr, "%" PRIu64 " keys differ, but have or had a lease and are left out.\n", r.skipped);
-    if (count == 0 && r.skipped > 0)
-        return;
-    if (count == 0) {
-        fprintf(stderr, "Nothing differs from revision %" PRId64 ".%s\n", r.then,
-                l->arg_count > 1 || line_has(l, "prefix") || line_has(l, "from-key")
-                    ? ""
-                    : " Only that key was compared; add --prefix for all keys that begin with it.");
-        return;
+    print_summary(&r, count);
+    if (count > 0 && !line_has(&c->line, "dry-run")) {
+        ctl_restore_confirm(c, ctl_text(c, "Write %" PRIu64 " keys and delete %" PRIu64 "?", r.puts, r.deletes));
+        change(&r, count);
     }
-    if (r.leases > 0)
-        fprintf(stderr,
-                "%" PRIu64 " of them had a lease. They are restored without one and will not expire, so a lock among "
-                "them blocks until you delete it. --skip-leased leaves such keys out.\n",
-                r.leases);
-    if (line_has(l, "dry-run"))
-        return;
-    if (!line_has(l, "yes")) {
-        if (!ctl_can_ask())
-            ctl_fail(CTL_ERROR, "nothing was changed: there is no terminal to confirm on, so pass --yes");
-        if (!ctl_confirm(c, "Write %" PRIu64 " keys and delete %" PRIu64 "?", r.puts, r.deletes))
-            ctl_fail(CTL_INTERRUPTED, "nothing was changed");
-    }
-    change(&r, count);
+    past_close(&r.then);
     if (r.left > 0)
         ctl_end(c, CTL_ERROR);
 }

@@ -14,8 +14,7 @@ bool kubernetes_is_object(struct bytes value)
     return bytes_start_with(value, magic);
 }
 
-/* The contents of the first field with this number; empty: there is none. */
-static struct bytes field_of(struct bytes message, uint64_t number)
+struct bytes kubernetes_field(struct bytes message, uint64_t number)
 {
     struct wire_field f;
     const char *why;
@@ -29,12 +28,29 @@ static struct bytes field_of(struct bytes message, uint64_t number)
 
 static struct bytes meta_of(struct bytes object)
 {
-    return field_of(field_of(object, 2), 1);
+    return kubernetes_field(kubernetes_field(object, 2), 1);
 }
 
 static struct bytes unwrap(struct bytes value)
 {
     return bytes_of(value.data + magic.len, value.len - magic.len);
+}
+
+struct bytes kubernetes_body(struct bytes value)
+{
+    return kubernetes_field(unwrap(value), 2);
+}
+
+uint64_t kubernetes_number(struct bytes message, uint64_t number)
+{
+    struct wire_field f;
+    const char *why;
+
+    while (message.len > 0 && wire_read_field(&message, &f, &why) == OK) {
+        if (f.number == number && f.kind == WIRE_VARINT)
+            return f.value;
+    }
+    return 0;
 }
 
 /* --- ObjectMeta ------------------------------------------------------------------------------- */
@@ -87,10 +103,10 @@ static void append_all(struct buf *out, const char *name, struct bytes meta, uin
             continue;
         if (count++ == 0)
             (is_map ? json_begin_object : json_begin_array)(out, name);
-        jsonl_string(out, is_map ? field_of(f.bytes, 1) : f.bytes);
+        jsonl_string(out, is_map ? kubernetes_field(f.bytes, 1) : f.bytes);
         if (is_map) {
             buf_append_byte(out, ':');
-            jsonl_string(out, field_of(f.bytes, 2));
+            jsonl_string(out, kubernetes_field(f.bytes, 2));
         }
     }
     if (count > 0)
@@ -99,13 +115,10 @@ static void append_all(struct buf *out, const char *name, struct bytes meta, uin
 
 static void append_number(struct buf *out, const char *name, struct bytes meta, uint64_t number)
 {
-    struct wire_field f;
-    const char *why;
+    const uint64_t value = kubernetes_number(meta, number);
 
-    while (meta.len > 0 && wire_read_field(&meta, &f, &why) == OK) {
-        if (f.number == number && f.kind == WIRE_VARINT && f.value != 0)
-            json_write_int(out, name, (int64_t)f.value);
-    }
+    if (value != 0)
+        json_write_int(out, name, (int64_t)value);
 }
 
 static void append_text(struct buf *out, const char *name, struct bytes text)
@@ -121,13 +134,13 @@ static void append_meta(struct buf *out, struct bytes meta)
     for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
         switch (fields[i].kind) {
         case TEXT:
-            append_text(out, fields[i].name, field_of(meta, fields[i].number));
+            append_text(out, fields[i].name, kubernetes_field(meta, fields[i].number));
             break;
         case NUMBER:
             append_number(out, fields[i].name, meta, fields[i].number);
             break;
         case TIME:
-            append_time(out, fields[i].name, field_of(meta, fields[i].number));
+            append_time(out, fields[i].name, kubernetes_field(meta, fields[i].number));
             break;
         case MAP:
         case LIST:
@@ -140,11 +153,11 @@ static void append_meta(struct buf *out, struct bytes meta)
 
 void kubernetes_json(struct buf *out, struct bytes value)
 {
-    struct bytes object = unwrap(value), type = field_of(object, 1);
+    struct bytes object = unwrap(value), type = kubernetes_field(object, 1);
 
     json_begin_object(out, NULL);
-    append_text(out, "apiVersion", field_of(type, 1));
-    append_text(out, "kind", field_of(type, 2));
+    append_text(out, "apiVersion", kubernetes_field(type, 1));
+    append_text(out, "kind", kubernetes_field(type, 2));
     json_begin_object(out, "metadata");
     append_meta(out, meta_of(object));
     json_end_object(out);
@@ -153,9 +166,9 @@ void kubernetes_json(struct buf *out, struct bytes value)
 
 void kubernetes_title(struct buf *out, struct bytes value)
 {
-    struct bytes object = unwrap(value), type = field_of(object, 1), meta = meta_of(object);
-    struct bytes parts[] = {field_of(type, 1), BYTES_LIT(" "), field_of(type, 2), BYTES_LIT(" "),
-                            field_of(meta, 3), BYTES_LIT("/"), field_of(meta, 1)};
+    struct bytes object = unwrap(value), type = kubernetes_field(object, 1), meta = meta_of(object);
+    struct bytes parts[] = {kubernetes_field(type, 1), BYTES_LIT(" "), kubernetes_field(type, 2), BYTES_LIT(" "),
+                            kubernetes_field(meta, 3), BYTES_LIT("/"), kubernetes_field(meta, 1)};
     struct buf title = {0}, quoted = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {

@@ -12,6 +12,10 @@
 #include "base/buf.h"
 
 bool kubernetes_is_object(struct bytes value);
+struct bytes kubernetes_body(struct bytes value); /* the message `raw` of an object */
+/* The first field with this number; empty or 0: there is none. */
+struct bytes kubernetes_field(struct bytes message, uint64_t number);
+uint64_t kubernetes_number(struct bytes message, uint64_t number);
 /* Appends {"apiVersion":"v1","kind":"Pod","metadata":{...}}; what cannot be read is left out. */
 void kubernetes_json(struct buf *out, struct bytes value);
 /* Appends "v1 Pod default/web-1". */

@@ -126,6 +126,8 @@ var alone = []test{
 	{"k3s-https", testK3sHTTPS, true},
 	{"from-kine", testFromKine, true},
 	{"full-quota", testFullQuota, true},
+	{"undo", testUndo, true},
+	{"undo-all-encrypted", testUndoAllEncrypted, false},
 }
 
 // Six tests at a time keep two cores busy: most of a test is waiting for a controller.
@@ -160,7 +162,7 @@ func runAll() int {
 		r.runGroup(g)
 	}
 	for _, one := range alone {
-		if selected(one.name) {
+		if selected(one.name) && (one.short || options.long || slices.Contains(options.names, one.name)) {
 			r.runTest(one.name, one, nil)
 		}
 	}

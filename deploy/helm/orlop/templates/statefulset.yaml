@@ -88,6 +88,8 @@ spec:
             - name: ETCDCTL_ENDPOINTS
               value: {{ $scheme }}://$(POD_NAME).{{ $domain }}:2379
             {{- include "orlop.clientEnv" . | indent 12 }}
+            # For `orlopctl restore --backup-target`: the root file system is read-only.
+            - {name: TMPDIR, value: /var/lib/etcd}
             # For `orlopctl recover`, which talks to the peer ports.
             - name: ORLOPCTL_PEER_URLS
               value: {{ $scheme }}://$(POD_NAME).{{ $domain }}:2380

@@ -1,0 +1,170 @@
+#include "client/ctl/undo/deletion.h"
+
+#include <inttypes.h>
+
+#include "base/moment.h"
+#include "client/ctl/undo/past.h"
+
+enum {
+    RELATED_MS = 60000, /* changes that are so close together may have one cause */
+    ADMITTED_MS = 2000, /* an object that was admitted before the deletion may be stored so much later */
+};
+
+struct point {
+    int64_t revision; /* 0: none */
+    int64_t unix_ms;
+};
+
+struct burst { /* changes with at most RELATED_MS between them */
+    struct point first, last;
+    uint64_t count;
+};
+
+struct search {
+    const struct subject *subject;
+    struct point began;
+    bool deleted;         /* there was a deletion, even if its beginning is not known */
+    bool inferred;        /* `began` comes from the order of the changes */
+    struct burst earlier; /* the deletions of contents that led up to `began` */
+    struct burst deletions;
+    struct burst updates;    /* of the encrypted object, since the last creation */
+    struct point suspect;    /* the first of these that a deletion followed */
+    bool created, was_alive; /* a creation was seen; it preceded `began` */
+};
+
+static bool is_related(const struct burst *b, struct point p)
+{
+    return b->count > 0 && p.unix_ms - b->last.unix_ms <= RELATED_MS;
+}
+
+static void add_to_burst(struct burst *b, struct point p)
+{
+    if (!is_related(b, p))
+        *b = (struct burst){.first = p};
+    b->last = p;
+    b->count++;
+}
+
+static void note_creation(struct search *s, struct point p)
+{
+    if (s->updates.count > 0 && p.unix_ms - s->updates.first.unix_ms <= ADMITTED_MS)
+        return;
+    s->created = true;
+    s->updates = (struct burst){0};
+    s->suspect = (struct point){0};
+}
+
+static void note_deletion(struct search *s, struct point p)
+{
+    if (s->suspect.revision == 0 && is_related(&s->updates, p))
+        s->suspect = s->updates.first;
+}
+
+static void note_beginning(struct search *s, struct point p, bool inferred)
+{
+    s->began = p;
+    s->deleted = true;
+    s->inferred = inferred;
+    s->was_alive = s->created;
+    s->earlier = !inferred && is_related(&s->deletions, p) ? s->deletions : (struct burst){0};
+}
+
+static void take_own(struct search *s, struct past_lines *l, struct point p)
+{
+    const struct bytes value = past_lines_bytes(l, "value"), before = past_lines_bytes(l, "prev_value");
+    const struct object_meta is = object_meta_of(&l->arena, value), was = object_meta_of(&l->arena, before);
+
+    if (before.data == NULL) {
+        s->updates = (struct burst){0};
+        note_creation(s, p);
+    } else if (was.deleting) {
+        s->deleted = true;
+    } else if (was.readable && (is.deleting || value.data == NULL)) {
+        note_beginning(s, p, false);
+    } else if (value.data == NULL) {
+        note_deletion(s, p);
+        note_beginning(s, s->suspect.revision != 0 ? s->suspect : p, true);
+    } else {
+        add_to_burst(&s->updates, p);
+    }
+}
+
+static void take_change(struct search *s, struct past_lines *l)
+{
+    const struct point p = {past_lines_int(l, "revision"), past_lines_int(l, "unix_ms")};
+    const struct bytes key = past_lines_bytes(l, "key"), type = past_lines_bytes(l, "type");
+    const struct object_name name = object_name_of(s->subject->prefix, key);
+    bool comes_and_goes;
+
+    if (bytes_eq(key, s->subject->key))
+        take_own(s, l, p);
+    if (!subject_contains(s->subject, &name) || object_is(&name, "events"))
+        return;
+    comes_and_goes = object_is(&name, "pods", "replicasets", "jobs", "leases", "endpointslices", "services/endpoints");
+    if (bytes_eq(type, BYTES_LIT("CREATE"))) {
+        note_creation(s, p);
+        s->deletions.count = comes_and_goes ? s->deletions.count : 0;
+    } else if (bytes_eq(type, BYTES_LIT("DELETE"))) {
+        note_deletion(s, p);
+        if (!comes_and_goes)
+            add_to_burst(&s->deletions, p);
+    }
+}
+
+/* The subject's own key and those of its contents all have a slash and its first word. */
+static struct search search_since(struct ctl *c, const struct subject *subject, const char *since)
+{
+    const struct bytes name = object_name_of(subject->prefix, subject->key).name;
+    const char *word = ctl_text(c, "%.*s", (int)name.len, (const char *)name.data);
+    struct search s = {.subject = subject};
+    struct past_lines l;
+
+    past_lines_open(&l, c, "log",
+                    (const char *[]){"--write-out=json", ctl_text(c, "--since=%s", since),
+                                     ctl_text(c, "--contains=/%.*s", (int)strcspn(word, "."), word), "--",
+                                     ctl_text(c, "%.*s", (int)subject->prefix.len, (const char *)subject->prefix.data),
+                                     NULL});
+    while (past_lines_next(&l))
+        take_change(&s, &l);
+    past_lines_close(&l);
+    return s;
+}
+
+static void tell(const struct search *s)
+{
+    char when[MOMENT_TEXT_BYTES];
+
+    moment_text((uint64_t)s->began.unix_ms, when);
+    fprintf(stderr, "The deletion of %s began at %s, with revision %" PRId64 ".\n", s->subject->text, when,
+            s->began.revision);
+    if (s->inferred)
+        fprintf(stderr, "Its object is encrypted, so that was inferred from the order of the changes. `orloputl backup "
+                        "log` shows them, and --rev selects another state.\n");
+    if (s->earlier.count > 0 && s->earlier.first.revision < s->began.revision)
+        fprintf(stderr,
+                "%" PRIu64 " of its objects were deleted shortly before. To restore those too, pass --rev %" PRId64
+                ".\n",
+                s->earlier.count, s->earlier.first.revision - 1);
+}
+
+int64_t deletion_find(struct ctl *c, const struct subject *subject)
+{
+    /* Most deletions are recent, and a search replays all that follows its start. */
+    static const char *const periods[] = {"1h", "24h", "@1000000000"};
+    struct search s = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(periods) && (s.began.revision == 0 || (s.inferred && !s.was_alive)); i++)
+        s = search_since(c, subject, periods[i]);
+    if (s.began.revision == 0 && s.deleted)
+        ctl_fail(CTL_ERROR,
+                 "nothing was changed: the deletion of %s began at a time that the backup does not have; "
+                 "see `orloputl backup list`, and pass --rev or --time if it has an earlier state",
+                 subject->text);
+    if (s.began.revision == 0)
+        ctl_fail(CTL_ERROR,
+                 "nothing was changed: the backup has no deletion of %s. Check the name, or pass --rev or "
+                 "--time to restore the objects that it had then",
+                 subject->text);
+    tell(&s);
+    return s.began.revision - 1;
+}

@@ -1,0 +1,14 @@
+/* deletion -- finds in the backup when the last deletion of a namespace or CRD began.
+ *
+ * It begins with the write that sets the object's deletionTimestamp. If the object is encrypted, the order of the changes
+ * has to tell: nothing can be created in it after that write, and the first deletion follows soon. */
+#ifndef ORLOP_CLIENT_CTL_UNDO_DELETION_H
+#define ORLOP_CLIENT_CTL_UNDO_DELETION_H
+
+#include "client/ctl/ctl.h"
+#include "client/ctl/undo/object.h"
+
+/* Says when that was, and returns the revision before it. Ends the program if there is none. */
+int64_t deletion_find(struct ctl *c, const struct subject *s);
+
+#endif

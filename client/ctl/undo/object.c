@@ -1,0 +1,103 @@
+#include "client/ctl/undo/object.h"
+
+#include "base/buf.h"
+#include "base/json/read.h"
+#include "client/ctl/print/kubernetes.h"
+#include "proto/wire.h"
+
+enum { META_UID = 5, META_DELETION = 9, META_OWNER = 13, OWNER_UID = 4, OWNER_CONTROLLER = 6 }; /* field numbers */
+
+/* Takes the bytes up to the next slash, and that slash. */
+static struct bytes take_word(struct bytes *rest)
+{
+    const uint8_t *slash = rest->len == 0 ? NULL : memchr(rest->data, '/', rest->len);
+    const struct bytes word = bytes_of(rest->data, slash == NULL ? rest->len : (size_t)(slash - rest->data));
+    const size_t taken = word.len + (slash != NULL);
+
+    *rest = bytes_of(rest->data + taken, rest->len - taken);
+    return word;
+}
+
+struct object_name object_name_of(struct bytes prefix, struct bytes key)
+{
+    struct object_name n = {0};
+    struct bytes rest;
+
+    if (key.len <= prefix.len || !bytes_start_with(key, prefix))
+        return n;
+    rest = bytes_of(key.data + prefix.len, key.len - prefix.len);
+    n.resource = take_word(&rest);
+    if (memchr(n.resource.data, '.', n.resource.len) != NULL || bytes_eq(n.resource, BYTES_LIT("services")))
+        n.resource.len += 1 + take_word(&rest).len;
+    n.name = take_word(&rest);
+    if (rest.len > 0) {
+        n.space = n.name;
+        n.name = take_word(&rest);
+    }
+    return n.name.len == 0 || rest.len > 0 ? (struct object_name){0} : n;
+}
+
+bool object_is_any(const struct object_name *n, const char *const *resources)
+{
+    while (*resources != NULL && !bytes_eq(n->resource, bytes_str(*resources)))
+        resources++;
+    return *resources != NULL;
+}
+
+bool subject_contains(const struct subject *s, const struct object_name *n)
+{
+    return s->space.len > 0 ? bytes_eq(n->space, s->space) : bytes_eq(n->resource, s->resource);
+}
+
+static void add_owner(struct arena *arena, struct buf *owners, struct bytes uid)
+{
+    uid = arena_copy(arena, uid);
+    buf_append(owners, &uid, sizeof uid);
+}
+
+static void read_protobuf(struct arena *arena, struct bytes value, struct buf *owners, struct object_meta *out)
+{
+    struct bytes meta = kubernetes_field(kubernetes_body(value), 1);
+    struct wire_field f;
+    const char *why;
+
+    out->uid = arena_copy(arena, kubernetes_field(meta, META_UID));
+    out->deleting = kubernetes_field(meta, META_DELETION).len > 0;
+    while (meta.len > 0 && wire_read_field(&meta, &f, &why) == OK) {
+        if (f.number != META_OWNER || f.kind != WIRE_BYTES)
+            continue;
+        add_owner(arena, owners, kubernetes_field(f.bytes, OWNER_UID));
+        out->controlled |= kubernetes_number(f.bytes, OWNER_CONTROLLER) != 0;
+    }
+}
+
+static void read_json(struct arena *arena, struct bytes value, struct buf *owners, struct object_meta *out)
+{
+    struct json_object *document = json_read_large(value);
+    const struct json_object *meta = json_get(document, "metadata"), *references = json_get(meta, "ownerReferences");
+
+    out->uid = arena_copy(arena, json_as_bytes(json_get(meta, "uid")));
+    out->deleting = json_get(meta, "deletionTimestamp") != NULL;
+    for (size_t i = 0; i < json_count(references); i++) {
+        add_owner(arena, owners, json_as_bytes(json_get(json_at(references, i), "uid")));
+        out->controlled |= json_is_true(json_get(json_at(references, i), "controller"));
+    }
+    json_read_free(document);
+}
+
+struct object_meta object_meta_of(struct arena *arena, struct bytes value)
+{
+    struct object_meta meta = {0};
+    struct buf owners = {0};
+
+    if (kubernetes_is_object(value))
+        read_protobuf(arena, value, &owners, &meta);
+    else if (bytes_start_with(value, BYTES_LIT("{")))
+        read_json(arena, value, &owners, &meta);
+    meta.readable = meta.uid.len > 0;
+    meta.owner_count = owners.len / sizeof *meta.owners;
+    if (owners.len > 0)
+        meta.owners = memcpy(arena_alloc(arena, owners.len), owners.data, owners.len);
+    buf_deinit(&owners);
+    return meta;
+}

@@ -1,0 +1,44 @@
+/* object -- what the key and the value of a stored Kubernetes object tell without its schema.
+ *
+ *   <prefix>/<resource>/<name>   or   <prefix>/<resource>/<namespace>/<name>
+ *
+ * A resource is one word, or "<group>/<plural>", or "services/<word>". A value is protobuf (print/kubernetes.h) or JSON.
+ * Anything else is opaque, and usually encrypted. */
+#ifndef ORLOP_CLIENT_CTL_UNDO_OBJECT_H
+#define ORLOP_CLIENT_CTL_UNDO_OBJECT_H
+
+#include "base/arena.h"
+
+#define OBJECT_NAMESPACES "namespaces"
+#define OBJECT_CRDS       "apiextensions.k8s.io/customresourcedefinitions"
+
+struct object_name { /* borrows from the key; all empty if that is no object's */
+    struct bytes resource, space, name;
+};
+/* `prefix` ends with a slash. */
+struct object_name object_name_of(struct bytes prefix, struct bytes key);
+/* Whether its resource is one of these, which end with NULL. */
+bool object_is_any(const struct object_name *n, const char *const *resources);
+#define object_is(n, ...) object_is_any(n, (const char *const[]){__VA_ARGS__, NULL})
+
+struct object_meta { /* all zero if the value is opaque */
+    struct bytes uid;
+    struct bytes *owners; /* their UIDs */
+    size_t owner_count;
+    bool readable;
+    bool controlled; /* an owner is its controller */
+    bool deleting;   /* it has a deletionTimestamp */
+};
+struct object_meta object_meta_of(struct arena *arena, struct bytes value); /* copies */
+
+/* The namespace or CRD whose deletion is undone. */
+struct subject {
+    const char *text;      /* "namespace shop" */
+    struct bytes prefix;   /* of the cluster's keys, with its slash */
+    struct bytes key;      /* of its own object */
+    struct bytes space;    /* of a namespace, or empty */
+    struct bytes resource; /* of a CRD, or empty */
+};
+bool subject_contains(const struct subject *s, const struct object_name *n);
+
+#endif

@@ -1,0 +1,304 @@
+#include "client/ctl/undo/past.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/base64.h"
+#include "base/moment.h"
+#include "base/os/clock.h"
+#include "base/value.h"
+#include "client/ctl/commands.h"
+
+enum {
+    UNIX_S_MIN = 1000000000, /* 2001 */
+    WORDS_MAX = 24,
+    NOT_STARTED = 127,
+};
+
+/* They have the same names in orloputl. */
+static const char *const backup_texts[] = {"backup-key-file", "cluster", "history"};
+static const char *const backup_switches[] = {"backup-s3-instance-role", "allow-unencrypted", "allow-diverged"};
+
+void past_check_flags(const struct line *l)
+{
+    if (line_given(l, "backup-target") && !line_has(l, "backup-target"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--backup-target is empty");
+    for (size_t i = 0; i < ARRAY_LEN(backup_texts) + ARRAY_LEN(backup_switches); i++) {
+        const char *flag = i < ARRAY_LEN(backup_texts) ? backup_texts[i] : backup_switches[i - ARRAY_LEN(backup_texts)];
+
+        if (line_given(l, flag) && !line_has(l, "backup-target"))
+            ctl_fail(CTL_BAD_ARGUMENTS, "--%s requires --backup-target", flag);
+    }
+}
+
+/* --- orloputl --------------------------------------------------------------------------------- */
+
+/* The one beside this program, or else the one in PATH. */
+static const char *find_orloputl(struct ctl *c)
+{
+    char self[PATH_MAX] = "";
+    const char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
+    const char *beside = slash == NULL ? NULL : ctl_text(c, "%.*s/orloputl", (int)(slash - self), self);
+
+    return beside != NULL && access(beside, X_OK) == 0 ? beside : "orloputl";
+}
+
+static FILE *open_scratch(struct ctl *c)
+{
+    const char *tmp = getenv("TMPDIR"), *dir = tmp != NULL && *tmp != '\0' ? tmp : "/var/tmp"; /* /tmp may be memory */
+    char *path = (char *)ctl_text(c, "%s/orlopctl-XXXXXX", dir);
+    const int fd = mkostemp(path, O_CLOEXEC);
+    FILE *file = fd < 0 || unlink(path) != 0 ? NULL : fdopen(fd, "r");
+
+    if (file == NULL)
+        ctl_fail(CTL_IO, "cannot create a file in %s: %s; set TMPDIR to another directory", dir, strerror(errno));
+    return file;
+}
+
+static uint64_t cluster_id(struct ctl *c)
+{
+    const Etcdserverpb__StatusResponse *status =
+        ctl_call(c, orlop_status(ctl_client(c)), &etcdserverpb__status_response__descriptor);
+
+    return status->header == NULL ? 0 : status->header->cluster_id;
+}
+
+/* Returns how many words it has added. The backup of another cluster is read only on request. */
+static size_t add_backup_flags(struct ctl *c, const char **words)
+{
+    const struct line *l = &c->line;
+    size_t count = 0;
+
+    words[count++] = ctl_text(c, "--target=%s", line_text(l, "backup-target"));
+    for (size_t i = 0; i < ARRAY_LEN(backup_texts); i++)
+        if (line_given(l, backup_texts[i]))
+            words[count++] = ctl_text(c, "--%s=%s", backup_texts[i], line_text(l, backup_texts[i]));
+    for (size_t i = 0; i < ARRAY_LEN(backup_switches); i++)
+        if (line_has(l, backup_switches[i]))
+            words[count++] = ctl_text(c, "--%s", backup_switches[i]);
+    if (!line_given(l, "cluster") && !line_given(l, "history"))
+        words[count++] = ctl_text(c, "--cluster=%" PRIx64, cluster_id(c));
+    return count;
+}
+
+/* If this program is killed, orloputl gets SIGTERM, and removes its scratch directory. */
+static int run(const char *const *words, int output)
+{
+    const pid_t pid = fork();
+    int status = 0;
+
+    if (pid == 0) {
+        prctl(PR_SET_PDEATHSIG, SIGTERM);
+        if (dup2(output, STDOUT_FILENO) >= 0)
+            execvp(words[0], (char *const *)words);
+        _exit(NOT_STARTED);
+    }
+    if (pid < 0 || waitpid(pid, &status, 0) < 0)
+        return NOT_STARTED;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+void past_lines_open(struct past_lines *l, struct ctl *c, const char *command, const char *const *words)
+{
+    const char *all[WORDS_MAX] = {find_orloputl(c), "backup", command};
+    size_t count = 3 + add_backup_flags(c, all + 3);
+    int status;
+
+    while (*words != NULL)
+        all[count++] = *words++;
+    *l = (struct past_lines){.file = open_scratch(c)};
+    status = run(all, fileno(l->file));
+    if (status == NOT_STARTED)
+        ctl_fail(CTL_ERROR, "cannot run %s, which reads the backup: install it, or run this command on a member",
+                 all[0]);
+    if (status != 0)
+        ctl_fail(CTL_ERROR,
+                 "nothing was changed: orloputl could not read the backup. Its --revision is --rev here, and --cluster "
+                 "selects the backup of another cluster");
+    rewind(l->file);
+}
+
+bool past_lines_next(struct past_lines *l)
+{
+    const ssize_t len = getline(&l->text, &l->room, l->file);
+
+    json_read_free(l->line);
+    arena_reset(&l->arena);
+    l->line = len > 0 ? json_read_large(bytes_of(l->text, (size_t)len)) : NULL;
+    if (ferror(l->file) || (len > 0 && l->line == NULL))
+        ctl_fail(CTL_IO, "cannot read the output of orloputl: use the one of this release");
+    return len > 0;
+}
+
+struct bytes past_lines_bytes(struct past_lines *l, const char *name)
+{
+    char suffixed[32];
+    struct bytes text;
+    uint8_t *data;
+    size_t len;
+
+    snprintf(suffixed, sizeof suffixed, "%s_base64", name);
+    text = json_as_bytes(json_get(l->line, suffixed));
+    if (text.data == NULL)
+        return json_as_bytes(json_get(l->line, name));
+    data = arena_alloc(&l->arena, text.len + 1);
+    if (!base64_decode(text, data, &len))
+        ctl_fail(CTL_IO, "cannot read the output of orloputl: invalid base64");
+    return bytes_of(data, len);
+}
+
+int64_t past_lines_int(const struct past_lines *l, const char *name)
+{
+    int64_t value;
+
+    return json_as_int(json_get(l->line, name), &value) ? value : 0;
+}
+
+void past_lines_close(struct past_lines *l)
+{
+    if (l->file != NULL)
+        fclose(l->file);
+    free(l->text);
+    json_read_free(l->line);
+    arena_deinit(&l->arena);
+}
+
+/* --- which state ------------------------------------------------------------------------------ */
+
+/* Says which moment was understood: "14:30" typed at 14:29 is yesterday. */
+static int64_t revision_at(struct ctl *c, const char *text)
+{
+    const struct ctl_time then = ctl_time_of(c, text);
+    const uint64_t now_ms = clock_unix_ms(), ago_s = now_ms > then.unix_ms ? (now_ms - then.unix_ms) / 1000 : 0;
+    char when[MOMENT_TEXT_BYTES];
+
+    moment_text(then.unix_ms, when);
+    if (then.before_cluster)
+        ctl_fail(CTL_ERROR,
+                 "nothing was changed: the cluster did not exist at %s, so every key would be deleted; give a later "
+                 "time, or restore from a backup",
+                 when);
+    fprintf(stderr, "At %s (%" PRIu64 "h%02" PRIu64 "m%02" PRIu64 "s ago) the cluster had revision %" PRId64 ".\n",
+            when, ago_s / 3600, ago_s / 60 % 60, ago_s % 60, then.revision);
+    return then.revision;
+}
+
+/* orloputl would take a whole second for its end, but here a time never means a later state. */
+static const char *backup_time(struct ctl *c, const char *text)
+{
+    const uint64_t now_ms = clock_unix_ms();
+    struct moment moment;
+    char why[256];
+
+    if (moment_parse(text, now_ms, &moment, why, sizeof why) != OK)
+        ctl_fail(CTL_BAD_ARGUMENTS, "%s", why);
+    return moment.from_ms == now_ms ? "now" : ctl_text(c, "@%013" PRIu64, moment.from_ms);
+}
+
+void past_choose(struct past *p)
+{
+    const struct line *l = &p->c->line;
+    const char *rev = line_text(l, "rev"), *time = line_text(l, "time"), *text = *rev == '\0' ? time : rev;
+    const bool in_backup = line_has(l, "backup-target");
+    bool is_time;
+    int64_t newest;
+
+    if ((*rev == '\0') == (*time == '\0'))
+        ctl_fail(CTL_BAD_ARGUMENTS, "pass exactly one of --rev and --time, to say which state to restore");
+    is_time = value_parse_int(text, &p->revision) != NULL || (text == time && p->revision >= UNIX_S_MIN);
+    if (!is_time && text == time)
+        ctl_fail(CTL_BAD_ARGUMENTS, "--time %s has no unit: write %sm for minutes ago, or --rev %s for a revision",
+                 text, text, text);
+    if (is_time && in_backup) {
+        p->time = backup_time(p->c, text);
+        p->revision = 0;
+        return;
+    }
+    if (is_time)
+        p->revision = revision_at(p->c, text);
+    newest = ctl_revision_now(p->c);
+    if (p->revision <= 0 || (p->revision > newest && !in_backup))
+        ctl_fail(CTL_BAD_ARGUMENTS, "there is no revision %" PRId64 "; the newest one is %" PRId64, p->revision,
+                 newest);
+}
+
+const char *past_text(const struct past *p)
+{
+    return p->revision != 0 ? ctl_text(p->c, "revision %" PRId64, p->revision) : "that point of the backup";
+}
+
+/* --- its keys --------------------------------------------------------------------------------- */
+
+static const struct orlop_kv *next_of_dump(void *ctx)
+{
+    struct past *p = ctx;
+    struct past_lines *l = &p->dump;
+
+    while (past_lines_next(l)) {
+        const struct bytes key = past_lines_bytes(l, "key");
+        const char *lease = json_as_text(json_get(l->line, "lease"));
+
+        if (bytes_cmp(key, p->key) < 0 || (p->end.len > 0 && bytes_cmp(key, p->end) >= 0))
+            continue;
+        p->kv = (struct orlop_kv){.key = ctl_bytes(key),
+                                  .value = ctl_bytes(past_lines_bytes(l, "value")),
+                                  .create_revision = past_lines_int(l, "create_revision"),
+                                  .mod_revision = past_lines_int(l, "mod_revision"),
+                                  .version = past_lines_int(l, "version"),
+                                  .lease = lease == NULL ? 0 : (int64_t)strtoull(lease, NULL, 16)};
+        return &p->kv;
+    }
+    return NULL;
+}
+
+/* A prefix that all keys of the range have. */
+static const char *prefix_of(const struct past *p)
+{
+    size_t len = 0;
+
+    if (p->key.len > 0 && bytes_eq(p->end, ctl_prefix_end(&p->c->arena, p->key)))
+        len = p->key.len;
+    while (len < p->key.len && len < p->end.len && p->key.data[len] == p->end.data[len])
+        len++;
+    return len == 0 ? "" : ctl_text(p->c, "%.*s", (int)len, (const char *)p->key.data);
+}
+
+static struct orlop_request *request_of(const struct past *p)
+{
+    struct orlop_request *r = orlop_get(ctl_client(p->c), ctl_bytes(p->key));
+
+    r = p->end.len > 0 ? orlop_until(r, ctl_bytes(p->end)) : orlop_with(r, ORLOP_FROM_KEY, 1);
+    return orlop_with(r, ORLOP_REVISION, p->revision);
+}
+
+void past_read(struct past *p)
+{
+    struct ctl *c = p->c;
+    const char *point =
+        p->time != NULL ? ctl_text(c, "--time=%s", p->time) : ctl_text(c, "--revision=%" PRId64, p->revision);
+
+    if (line_has(&c->line, "backup-target"))
+        past_lines_open(&p->dump, c, "dump", (const char *[]){point, "--", prefix_of(p), NULL});
+}
+
+void past_open(struct past *p, struct pieces *out)
+{
+    if (p->dump.file == NULL) {
+        pieces_open(out, request_of(p));
+        return;
+    }
+    rewind(p->dump.file);
+    *out = (struct pieces){.next = next_of_dump, .ctx = p};
+}
+
+void past_close(struct past *p)
+{
+    past_lines_close(&p->dump);
+}

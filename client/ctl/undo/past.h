@@ -1,0 +1,46 @@
+/* past -- the earlier state that `restore` reads: a revision of the cluster's own history, or a point of its backup.
+ *
+ * orlopctl links no database, so it runs orloputl to read a backup. The JSON lines that come back are kept in a file
+ * without a name, which no exit can leave behind. Every function ends the program on an error. */
+#ifndef ORLOP_CLIENT_CTL_UNDO_PAST_H
+#define ORLOP_CLIENT_CTL_UNDO_PAST_H
+
+#include <stdio.h>
+
+#include "base/json/read.h"
+#include "client/ctl/pieces.h"
+
+struct past_lines { /* the output of orloputl */
+    FILE *file;
+    char *text;
+    size_t room;
+    struct json_object *line; /* the current one */
+    struct arena arena;       /* lasts as long as that */
+};
+/* Runs `orloputl backup COMMAND` with the backup's flags and these words, which end with NULL. */
+void past_lines_open(struct past_lines *l, struct ctl *c, const char *command, const char *const *words);
+bool past_lines_next(struct past_lines *l);
+/* The field NAME or NAME_base64; .data is NULL if there is neither. */
+struct bytes past_lines_bytes(struct past_lines *l, const char *name);
+int64_t past_lines_int(const struct past_lines *l, const char *name);
+void past_lines_close(struct past_lines *l);
+
+struct past {
+    struct ctl *c;
+    struct bytes key, end; /* the range excludes `end`; empty: it has no end */
+    int64_t revision;      /* 0: `time` says which state of the backup */
+    const char *time;
+    struct past_lines dump; /* of a backup, after past_read() */
+    struct orlop_kv kv;
+};
+void past_check_flags(const struct line *l);
+/* Sets the revision or the time from --rev or --time. */
+void past_choose(struct past *p);
+/* Fetches the range, if it comes from a backup. That can take minutes. */
+void past_read(struct past *p);
+/* After that: starts to go through the range. May be repeated, one at a time. */
+void past_open(struct past *p, struct pieces *out);
+const char *past_text(const struct past *p); /* "revision 5" */
+void past_close(struct past *p);
+
+#endif

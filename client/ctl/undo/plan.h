@@ -1,0 +1,64 @@
+/* plan -- which objects return when the deletion of a namespace or CRD is undone, and in which order.
+ *
+ * The plan covers the subject, its contents, and all that these own. It reads the metadata of every object of the earlier
+ * state, to find owners and dependents, and keeps the values of the covered ones in memory.
+ *
+ * Controllers run while the objects are written, so the order matters:
+ *   1. The subject comes first, and with it the default ServiceAccount, which a controller would create empty.
+ *   2. Claims and configuration precede the workloads: a StatefulSet creates the claims that it does not find.
+ *   3. Dependents directly follow their owners, so that they exist before a controller misses them.
+ *   4. Opaque objects come last, because their owners are not known.
+ *   5. The garbage collector remembers deleted owners. If it sees a dependent before its owner, it checks that owner's
+ *      owner against this memory. So each further generation is a wave of its own, which is written after a pause. */
+#ifndef ORLOP_CLIENT_CTL_UNDO_PLAN_H
+#define ORLOP_CLIENT_CTL_UNDO_PLAN_H
+
+#include "base/buf.h"
+#include "client/ctl/undo/object.h"
+#include "client/ctl/undo/past.h"
+
+enum fate { FATE_UNDECIDED, FATE_WRITE, FATE_SAME, FATE_DIFFERS, FATE_LEFT_OUT, FATE_BLOCKED };
+
+struct plan_object {
+    struct bytes key, value; /* the value only if it is covered */
+    struct object_name name;
+    struct object_meta meta;
+    bool leased, covered;
+    enum fate fate;
+    const char *note; /* why it is blocked, or what does not return with it; NULL: nothing */
+    struct {
+        bool known, same;
+        int64_t mod_revision; /* 0: the key is missing */
+        struct object_meta meta;
+    } now;
+    unsigned rank, depth; /* of its family's root; its generations of owners that are written too */
+    const struct plan_object *root;
+};
+
+struct plan {
+    struct ctl *c;
+    const struct subject *subject;
+    struct plan_object *objects; /* by key */
+    size_t count;
+    struct plan_object **by_uid;
+    struct plan_object **writes; /* in their order */
+    size_t write_count;
+    struct buf addresses; /* for losses.c */
+    bool knows_addresses;
+};
+
+/* Ends the program if the subject cannot be restored. */
+void plan_make(struct plan *p, struct past *past);
+void plan_deinit(struct plan *p);
+static inline unsigned plan_wave(const struct plan_object *o)
+{
+    return o->depth < 2 ? 0 : o->depth - 1;
+}
+
+bool plan_key_exists(const struct plan *p, struct bytes key);
+struct bytes plan_key(const struct plan *p, const char *resource, struct bytes name);
+
+/* losses.c: for an object that is to be written, notes what cannot return with it, and blocks it if it would do harm. */
+void plan_check_losses(struct plan *p, struct plan_object *o);
+
+#endif

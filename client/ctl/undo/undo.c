@@ -1,0 +1,275 @@
+/* `restore --namespace` and `restore --crd`: undoes a deletion in a running Kubernetes cluster.
+ *
+ * The stored bytes are written back, so UIDs and encrypted values stay as they were. deletion.h finds the moment, and
+ * plan.h the objects. Each write is conditional, so an interrupted run can simply be repeated. */
+#include <inttypes.h>
+#include <time.h>
+
+#include "base/cli/progress.h"
+#include "client/ctl/batch.h"
+#include "client/ctl/commands.h"
+#include "client/ctl/extra/difference.h"
+#include "client/ctl/print/print.h"
+#include "client/ctl/undo/deletion.h"
+#include "client/ctl/undo/plan.h"
+
+enum { SETTLE_S = 2 }; /* for controllers to see a write, and to act on it */
+
+/* --- the subject ------------------------------------------------------------------------------ */
+
+/* Every cluster has the namespace kube-system. */
+static const char *find_prefix(struct ctl *c)
+{
+    const struct bytes suffix = BYTES_LIT("/" OBJECT_NAMESPACES "/kube-system");
+    const char *prefix = NULL;
+    const struct orlop_kv *kv;
+    struct pieces keys;
+
+    pieces_open(&keys,
+                orlop_with(orlop_with(orlop_get(ctl_client(c), orlop_str("/")), ORLOP_PREFIX, 1), ORLOP_KEYS_ONLY, 1));
+    while ((kv = pieces_next(&keys)) != NULL) {
+        const struct bytes key = ctl_from(kv->key);
+        const char *found;
+
+        if (key.len < suffix.len || !bytes_eq(bytes_of(key.data + key.len - suffix.len, suffix.len), suffix))
+            continue;
+        found = ctl_text(c, "%.*s/", (int)(key.len - suffix.len), (const char *)key.data);
+        if (prefix != NULL)
+            ctl_fail(CTL_BAD_ARGUMENTS,
+                     "there are several Kubernetes clusters, such as %s and %s: choose one with --etcd-prefix", prefix,
+                     found);
+        prefix = found;
+    }
+    pieces_close(&keys);
+    if (prefix == NULL)
+        ctl_fail(
+            CTL_ERROR,
+            "found no Kubernetes cluster in this store: check --endpoints, or pass the API server's --etcd-prefix");
+    return prefix;
+}
+
+/* The API server accepts its prefix with and without slashes at the ends. */
+static const char *read_prefix(struct ctl *c)
+{
+    const char *text = line_text(&c->line, "etcd-prefix");
+    size_t len;
+
+    if (!line_given(&c->line, "etcd-prefix"))
+        return find_prefix(c);
+    text += strspn(text, "/");
+    for (len = strlen(text); len > 0 && text[len - 1] == '/';)
+        len--;
+    return len == 0 ? "/" : ctl_text(c, "/%.*s/", (int)len, text);
+}
+
+static struct subject read_subject(struct ctl *c)
+{
+    const bool is_crd = line_given(&c->line, "crd");
+    const char *name = line_text(&c->line, is_crd ? "crd" : "namespace"), *dot = strchr(name, '.'), *prefix;
+    struct subject s = {.text = ctl_text(c, "%s %s", is_crd ? "CRD" : "namespace", name)};
+
+    if (*name == '\0' || name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-.")] != '\0' ||
+        is_crd != (dot != NULL))
+        ctl_fail(CTL_BAD_ARGUMENTS, "\"%s\" is not the name of a %s", name,
+                 is_crd ? "CRD: write PLURAL.GROUP, such as widgets.example.com" : "namespace");
+    prefix = read_prefix(c);
+    s.prefix = bytes_str(prefix);
+    s.key = bytes_str(ctl_text(c, "%s%s/%s", prefix, is_crd ? OBJECT_CRDS : OBJECT_NAMESPACES, name));
+    if (is_crd)
+        s.resource = bytes_str(ctl_text(c, "%s/%.*s", dot + 1, (int)(dot - name), name));
+    else
+        s.space = bytes_str(name);
+    return s;
+}
+
+static void check_flags(const struct ctl *c)
+{
+    const struct line *l = &c->line;
+
+    if (line_given(l, "namespace") && line_given(l, "crd"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "pass only one of --namespace and --crd");
+    if (l->arg_count > 0 || line_has(l, "prefix") || line_has(l, "from-key"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "--namespace and --crd take no KEY, --prefix or --from-key");
+    if (line_has(l, "overwrite") && line_has(l, "only-missing"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "pass only one of --overwrite and --only-missing");
+    if (!line_given(l, "rev") && !line_given(l, "time") && !line_has(l, "backup-target"))
+        ctl_fail(CTL_BAD_ARGUMENTS, "pass --backup-target to search the backup for the deletion, or name an earlier "
+                                    "state with --rev or --time");
+    if (c->format != CTL_SIMPLE && c->format != CTL_TABLE)
+        print_refuse(c);
+}
+
+/* --- the preview ------------------------------------------------------------------------------ */
+
+static void print_resources(const struct plan *p)
+{
+    static const char *const titles[] = {"RESOURCE", "TO RESTORE", "UNCHANGED", "DIFFERENT", "LEFT OUT"};
+    const char **cells = arena_alloc(&p->c->arena, p->count * sizeof titles);
+    size_t counts[ARRAY_LEN(titles)] = {0}, used = 0, covered = 0;
+
+    for (const struct plan_object *o = p->objects, *end = o + p->count; o < end; o++) {
+        counts[o->fate == FATE_BLOCKED ? FATE_LEFT_OUT : o->fate]++;
+        covered += o->fate != FATE_UNDECIDED;
+        if (covered == 0 || (o + 1 < end && bytes_eq(o[1].name.resource, o->name.resource)))
+            continue;
+        cells[used++] = ctl_text(p->c, "%.*s", (int)o->name.resource.len, (const char *)o->name.resource.data);
+        for (size_t fate = FATE_WRITE; fate <= FATE_LEFT_OUT; fate++)
+            cells[used++] = counts[fate] == 0 ? "" : ctl_text(p->c, "%zu", counts[fate]);
+        memset(counts, 0, sizeof counts);
+        covered = 0;
+    }
+    print_table(titles, ARRAY_LEN(titles), cells, used / ARRAY_LEN(titles));
+}
+
+enum list { LIST_CREATED, LIST_REPLACED, LIST_DIFFERENT, LIST_BLOCKED, LIST_INCOMPLETE, LIST_OPAQUE_PODS };
+
+static bool is_listed(const struct plan *p, const struct plan_object *o, enum list list)
+{
+    switch (list) {
+    case LIST_CREATED:
+        return o->fate == FATE_WRITE && o->now.mod_revision == 0 && line_has(&p->c->line, "dry-run");
+    case LIST_REPLACED:
+        return o->fate == FATE_WRITE && o->now.mod_revision != 0;
+    case LIST_DIFFERENT:
+        return o->fate == FATE_DIFFERS;
+    case LIST_BLOCKED:
+        return o->fate == FATE_BLOCKED;
+    case LIST_INCOMPLETE:
+        return o->fate == FATE_WRITE && o->note != NULL;
+    case LIST_OPAQUE_PODS:
+        return o->fate == FATE_LEFT_OUT && !o->meta.readable && object_is(&o->name, "pods");
+    }
+    return false;
+}
+
+static void print_list(const struct plan *p, enum list list, const char *title)
+{
+    size_t count = 0;
+
+    for (const struct plan_object *o = p->objects; o < p->objects + p->count; o++) {
+        if (!is_listed(p, o, list))
+            continue;
+        if (count++ == 0)
+            printf("%s:\n", title);
+        printf("  ");
+        print_short(ctl_bytes(o->key));
+        if (list == LIST_BLOCKED || list == LIST_INCOMPLETE)
+            printf(": %s", o->note);
+        else if (o->meta.readable && o->now.meta.readable && !bytes_eq(o->meta.uid, o->now.meta.uid))
+            printf(" (created again)");
+        putchar('\n');
+    }
+}
+
+static void print_plan(const struct plan *p)
+{
+    print_resources(p);
+    puts("Objects are left out if controllers create them again, or if they had a lease or were being deleted.");
+    print_list(p, LIST_CREATED, "To be created");
+    print_list(p, LIST_REPLACED, "To be overwritten");
+    print_list(p, LIST_DIFFERENT, "These exist with other content, and stay unless you pass --overwrite");
+    print_list(p, LIST_OPAQUE_PODS, "These pods are encrypted, and return only if they had a controller");
+    print_list(p, LIST_BLOCKED, "These cannot be restored");
+    print_list(p, LIST_INCOMPLETE, "These are restored, but need attention");
+    fflush(stdout);
+}
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+static void settle(void)
+{
+    nanosleep(&(struct timespec){.tv_sec = SETTLE_S}, NULL);
+}
+
+static void tell_left(void *ctx, struct bytes key)
+{
+    (void)ctx;
+    fprintf(stderr, "skipped, because another client wrote it meanwhile: %.*s\n", (int)key.len, (const char *)key.data);
+}
+
+/* Returns how many objects were written. */
+static uint64_t write_objects(const struct plan *p)
+{
+    struct progress progress = {.what = "restoring"};
+    struct batch batch = {.c = p->c,
+                          .to = ctl_client(p->c),
+                          .ops_max = batch_ops_max(&p->c->line),
+                          .refused = "cannot restore; repeat the command to continue",
+                          .left = tell_left};
+
+    for (size_t i = 0; i < p->write_count; i++) {
+        const struct plan_object *o = p->writes[i];
+
+        batch_add(&batch, &(struct batch_change){.key = o->key, .value = o->value, .guard = o->now.mod_revision});
+        progress_show(&progress, NULL, (double)i / (double)p->write_count);
+        if (i + 1 == p->write_count || plan_wave(p->writes[i + 1]) != plan_wave(o)) {
+            batch_flush(&batch);
+            settle();
+        }
+    }
+    progress_end(&progress);
+    batch_deinit(&batch);
+    return batch.done;
+}
+
+/* A deletion that was still under way, or an owner that could not be seen, removes objects again. */
+static void check_objects(const struct plan *p)
+{
+    struct progress progress = {.what = "checking"};
+    size_t missing = 0;
+
+    for (size_t i = 0; i < p->count; i++) {
+        const struct plan_object *o = &p->objects[i];
+
+        progress_show(&progress, NULL, (double)i / (double)p->count);
+        if (o->fate < FATE_WRITE || o->fate > FATE_DIFFERS || plan_key_exists(p, o->key))
+            continue;
+        progress_end(&progress);
+        fprintf(stderr, "deleted again: %.*s\n", (int)o->key.len, (const char *)o->key.data);
+        missing++;
+    }
+    progress_end(&progress);
+    if (missing > 0)
+        ctl_fail(CTL_ERROR,
+                 "a controller deleted %zu objects during the restore; repeat the command if they should exist",
+                 missing);
+}
+
+static void carry_out(const struct plan *p, const struct past *past)
+{
+    uint64_t written;
+
+    if (p->write_count == 0) {
+        fprintf(stderr, "There is nothing to restore.\n");
+        return;
+    }
+    if (line_has(&p->c->line, "dry-run"))
+        return;
+    ctl_restore_confirm(p->c, ctl_text(p->c, "Restore %zu objects of %s?", p->write_count, p->subject->text));
+    written = write_objects(p);
+    fprintf(stderr, "%" PRIu64 " of %zu objects were restored from %s.\n", written, p->write_count, past_text(past));
+    check_objects(p);
+}
+
+void ctl_undo_deletion(struct ctl *c)
+{
+    struct subject subject;
+    struct past past = {.c = c};
+    struct plan plan = {.c = c, .subject = &subject};
+
+    check_flags(c);
+    batch_ops_max(&c->line);
+    subject = read_subject(c);
+    past.key = subject.prefix;
+    past.end = ctl_prefix_end(&c->arena, subject.prefix);
+    if (line_given(&c->line, "rev") || line_given(&c->line, "time"))
+        past_choose(&past);
+    else
+        past.revision = deletion_find(c, &subject);
+    past_read(&past);
+    plan_make(&plan, &past);
+    print_plan(&plan);
+    carry_out(&plan, &past);
+    plan_deinit(&plan);
+    past_close(&past);
+}
