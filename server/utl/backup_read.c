@@ -1,13 +1,11 @@
 /* `orloputl backup dump` and `backup log`: the keys of a backup at one point, and their changes.
  *
  * Only a replay shows which transactions succeeded. So both restore a base backup into a scratch directory. */
+#include <errno.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <unistd.h>
 
-#include "base/cli/table.h"
 #include "base/json/write.h"
-#include "base/min.h"
 #include "base/moment.h"
 #include "base/os/clock.h"
 #include "base/utf8.h"
@@ -20,6 +18,7 @@ struct reading {
     struct bytes prefix, contains;
     struct buf line;
     uint64_t count;
+    int write_errno;
     /* of `backup log` */
     bool json;
     uint64_t since_ms, mark_ms;
@@ -65,7 +64,21 @@ static err_t print_line(struct reading *r)
     fwrite(r->line.data, 1, r->line.len, stdout);
     buf_clear(&r->line);
     r->count++;
-    return ferror(stdout) ? utl_fail(r->u, ERR_IO, "cannot write the output") : task_progress(&r->u->task, 0, 0);
+    r->write_errno = ferror(stdout) ? errno : 0;
+    return r->write_errno != 0 ? ERR_IO : task_progress(&r->u->task, 0, 0);
+}
+
+/* A closed pipe now ends the program silently, as it does others. */
+static err_t finish(struct reading *r, err_t err)
+{
+    arena_deinit(&r->arena);
+    buf_deinit(&r->line);
+    if (err == OK && fflush(stdout) != 0)
+        r->write_errno = errno;
+    signal(SIGPIPE, SIG_DFL);
+    if (r->write_errno == EPIPE)
+        raise(SIGPIPE);
+    return r->write_errno == 0 ? err : utl_fail(r->u, ERR_IO, "cannot write the output: %s", strerror(r->write_errno));
 }
 
 /* --- dump --------------------------------------------------------------------------------------------------------- */
@@ -117,10 +130,8 @@ static err_t dump(struct utl *u, struct backup_job *j, void *ctx)
 err_t utl_backup_dump(struct utl *u)
 {
     struct reading r = reading_of(u);
-    const err_t err = utl_backup_at_point(u, &(struct backup_job){0}, "reading the backup", dump, &r);
 
-    buf_deinit(&r.line);
-    return err;
+    return finish(&r, utl_backup_at_point(u, &(struct backup_job){0}, "reading the backup", dump, &r));
 }
 
 /* --- log ---------------------------------------------------------------------------------------------------------- */
@@ -255,8 +266,8 @@ static const struct backup_object *next_copy(const struct reading *r, const stru
     const struct backup_object *found = NULL;
 
     for (const struct backup_object *o = c->objects; o < c->objects + c->count; o++) {
-        if (o->kind != BACKUP_COPY || o->trust == BACKUP_DIVERGED || o->last <= after ||
-            o->last > backup_history_reach(h, o))
+        if (o->kind != BACKUP_COPY || (o->trust == BACKUP_DIVERGED && !line_has(&r->u->line, "allow-diverged")) ||
+            o->last <= after || o->last > backup_history_reach(h, o))
             continue;
         if (found != NULL && o->unix_ms > r->since_ms)
             break;
@@ -329,7 +340,5 @@ err_t utl_backup_log(struct utl *u)
     err = utl_backup_at_point(u, &(struct backup_job){.observer = &observer}, "searching the backup", print_log, &r);
     if (err == OK && r.count == 0 && !r.json)
         fprintf(stderr, "No matching key has changed in that time.\n");
-    arena_deinit(&r.arena);
-    buf_deinit(&r.line);
-    return err;
+    return finish(&r, err);
 }

@@ -150,11 +150,13 @@ static void tell(const struct search *s)
 int64_t deletion_find(struct ctl *c, const struct subject *subject)
 {
     /* Most deletions are recent, and a search replays all that follows its start. */
-    static const char *const periods[] = {"1h", "24h", "@1000000000"};
-    struct search s = {0};
+    static const char *const periods[][2] = {{"24h", "the last day"}, {"@1000000000", "the whole backup"}};
+    struct search s = search_since(c, subject, "1h");
 
-    for (size_t i = 0; i < ARRAY_LEN(periods) && (s.began.revision == 0 || (s.inferred && !s.was_alive)); i++)
-        s = search_since(c, subject, periods[i]);
+    for (size_t i = 0; i < ARRAY_LEN(periods) && (s.began.revision == 0 || (s.inferred && !s.was_alive)); i++) {
+        fprintf(stderr, "Searching %s for the deletion of %s.\n", periods[i][1], subject->text);
+        s = search_since(c, subject, periods[i][0]);
+    }
     if (s.began.revision == 0 && s.deleted)
         ctl_fail(CTL_ERROR,
                  "nothing was changed: the deletion of %s began at a time that the backup does not have; "
